@@ -35,17 +35,20 @@ const (
 	Expired  Kind = 18 // it ended with its time, or with its holder's session
 	Forced   Kind = 19 // somebody ended it in its holder's place
 	Released Kind = 20 // its holder gave it back
+	Held     Kind = 21 // it is held, and may have been granted long ago; events alone tell so
 
 	Started Kind = 32 // the daemon began
 	Ended   Kind = 33 // it ended cleanly: where that is missing, what came last before the next start may be, too
 	Dropped Kind = 34 // older records were dropped for their age or size
 	Lost    Kind = 35 // records could not be written
+	Missed  Kind = 36 // what became of locks meanwhile was not heard; events alone tell so
 )
 
 var kindNames = map[Kind]string{
 	Published: "published", Applied: "applied", Recovered: "recovered", Conflict: "conflict", Behind: "behind",
 	Granted: "lock-granted", Recalled: "lock-recalled", Expired: "lock-expired", Forced: "lock-forced", Released: "lock-released",
-	Started: "started", Ended: "ended", Dropped: "dropped", Lost: "lost",
+	Held:    "lock-held",
+	Started: "started", Ended: "ended", Dropped: "dropped", Lost: "lost", Missed: "missed",
 }
 
 // String returns the name of k, for people and scripts.
@@ -57,7 +60,7 @@ func (k Kind) String() string {
 }
 
 // Lock tells whether it is about a lock.
-func (k Kind) Lock() bool { return k >= Granted && k <= Released }
+func (k Kind) Lock() bool { return k >= Granted && k <= Held }
 
 // A Claim is what a node knows of a version that is said to be its own.
 type Claim uint8

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -49,11 +50,20 @@ func errnoOf(err error) error {
 	return unix.EIO
 }
 
-// Stat tells what stands at a path; no link is followed.
+// Stat tells what stands at a path; no link is followed. That nothing does, which each new file is asked about, takes
+// one call.
 func (u User) Stat(path string, st *unix.Stat_t) error {
-	return u.at(path, func(p place) error {
-		return again(func() error { return unix.Fstatat(p.fd, p.name, st, unix.AT_SYMLINK_NOFOLLOW) })
-	})
+	if !strings.Contains(path, "/") {
+		return u.at(path, func(p place) error {
+			return again(func() error { return unix.Fstatat(p.fd, p.name, st, unix.AT_SYMLINK_NOFOLLOW) })
+		})
+	}
+	fd, err := u.Open(path, unix.O_PATH, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	return errnoOf(again(func() error { return unix.Fstat(fd, st) }))
 }
 
 // leaseWait is how long another process is waited for that has a lease on a file: BusyWriting has one for an instant,

@@ -49,6 +49,7 @@ type Event struct {
 	Delegated bool       `json:"delegated,omitempty"` // of a lock: kept after use, and given up when somebody asks
 	Cause     string     `json:"cause,omitempty"`     // in words
 	Until     *time.Time `json:"until,omitempty"`     // of a pause that has an end
+	Since     *time.Time `json:"since,omitempty"`     // of what was missed: until when all was heard
 }
 
 // A NodeName is a node, as a person would call it.

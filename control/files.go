@@ -19,6 +19,8 @@ var (
 	ErrNotSynced = errors.New("not synchronised on this node")
 	// ErrTooLarge: the content has more than MaxFile bytes.
 	ErrTooLarge = fmt.Errorf("want at most %d bytes", MaxFile)
+	// ErrTooMany: a request for several files is beyond MaxTogether or MaxChanges.
+	ErrTooMany = fmt.Errorf("want at most %d files, in %d bytes of JSON: put long ones by themselves", MaxChanges, MaxTogether)
 	// ErrNoSpace: the disk of this node is full.
 	ErrNoSpace = errors.New("no space left on the disk")
 )
@@ -26,6 +28,9 @@ var (
 const (
 	// MaxFile is the most bytes that a script can put at once.
 	MaxFile = 1 << 30
+	// MaxTogether bounds a request that changes several files, in bytes of JSON, and MaxChanges the number of these.
+	MaxTogether = 8 << 20
+	MaxChanges  = 1000
 	// MinFileWait is the shortest time for which a put waits for its lock: a delegation of another node is had back within it.
 	MinFileWait = time.Second
 )
@@ -38,6 +43,11 @@ type Files interface {
 	// node. created tells that nothing was there. Fails with a *ChangedError where q wants something else, with ErrNoMajority
 	// where that cannot be known; after ErrTimeout the version may stand or not.
 	Put(ctx context.Context, q FilePut, content io.Reader) (v FileVersion, created bool, err error)
+	// PutAll makes several changes, of different paths, as Put does: all of them, in one moment for who is connected,
+	// or none. After a *ChangedError, which names the path, and whatever else Put does nothing after, nothing was
+	// done. The versions are in the order of the changes. read is called when the contents are not in memory any more:
+	// what comes then may wait for long.
+	PutAll(ctx context.Context, changes []FileChange, wait time.Duration, read func()) ([]FileVersion, error)
 	// Open returns what is agreed at a path, which is fetched where it is not on this disk. Before it fails with ErrNoFile, the peers are asked.
 	Open(ctx context.Context, path string) (*OpenFile, error)
 }
@@ -50,6 +60,13 @@ type FilePut struct {
 	Except []string      // not over a file whose content has one of these hashes
 	Since  time.Time     // not over what was modified after this second; zero: whenever
 	Wait   time.Duration // for how long the lock is waited for
+}
+
+// FileChange is one of several that are made together.
+type FileChange struct {
+	FilePut
+	Delete  bool // what is there; Content counts for nothing then
+	Content []byte
 }
 
 // Wants tells whether q lets v be replaced; nil: nothing was ever there.

@@ -13,6 +13,7 @@ const (
 	routeLock     = "/v1/locks/lock"
 	routeRenew    = "/v1/locks/renew"
 	routeUnlock   = "/v1/locks/unlock"
+	routeSettle   = "/v1/locks/settle"
 	routeForce    = "/v1/locks/force"
 	routeWatch    = "/v1/locks/watch"
 	routeLocks    = "/v1/locks"
@@ -47,6 +48,9 @@ func lockRoutes(s *server, mux *http.ServeMux, l Locker) {
 	}))
 	mux.HandleFunc("POST "+routeUnlock, s.answer(func(r *http.Request) (any, error) {
 		return struct{}{}, l.Unlock(r.Context(), r.Form.Get("id"))
+	}))
+	mux.HandleFunc("POST "+routeSettle, s.answer(func(r *http.Request) (any, error) {
+		return struct{}{}, l.Settle(r.Context(), r.Form.Get("id"), r.Form.Get("stays") == "true")
 	}))
 	mux.HandleFunc("POST "+routeForce, s.answer(func(r *http.Request) (any, error) {
 		on, err := ParseResource(r.Form.Get("resource"))
@@ -88,13 +92,15 @@ func (q LockRequest) form() url.Values {
 	return url.Values{
 		"request": {q.RequestID}, "resource": {q.Resource.String()}, "shared": {strconv.FormatBool(q.Shared)},
 		"permits": {strconv.Itoa(q.Permits)}, "ttl": {q.TTL.String()}, "wait": {q.Wait.String()},
-		"session": {strconv.FormatBool(q.Session)}, "batch": {strconv.FormatBool(q.Batch)}, "owner": {q.Owner}, "why": {q.Why},
+		"session": {strconv.FormatBool(q.Session)}, "batch": {strconv.FormatBool(q.Batch)},
+		"undo": {strconv.FormatBool(q.Undo)}, "owner": {q.Owner}, "why": {q.Why},
 	}
 }
 
 func readLockRequest(form url.Values) (LockRequest, error) {
 	q := LockRequest{
 		RequestID: form.Get("request"), Shared: form.Get("shared") == "true", Session: form.Get("session") == "true", Batch: form.Get("batch") == "true",
+		Undo:  form.Get("undo") == "true",
 		Owner: form.Get("owner"), Why: form.Get("why"),
 	}
 	var err error
@@ -135,6 +141,11 @@ func (c *Client) Renew(ctx context.Context, id string, ttl time.Duration) (l Loc
 // Unlock implements [Locker].
 func (c *Client) Unlock(ctx context.Context, id string) error {
 	return c.call(ctx, http.MethodPost, routeUnlock, url.Values{"id": {id}}, nil)
+}
+
+// Settle implements [Locker].
+func (c *Client) Settle(ctx context.Context, id string, stays bool) error {
+	return c.call(ctx, http.MethodPost, routeSettle, url.Values{"id": {id}, "stays": {strconv.FormatBool(stays)}}, nil)
 }
 
 // Force implements [Locker].

@@ -52,6 +52,9 @@ type Locker interface {
 	// meanwhile. It goes on when ctx ends before the answer, and is done again without harm. ErrNotHeld: the lock was over before, by time or by force, so its holder was fenced;
 	// ErrNotFound: there is no such lock, or not any more; ErrTimeout: it is let go, and not all was let out.
 	Unlock(ctx context.Context, id string) error
+	// Settle says whether what was changed under a lock with Undo stays, and returns when it is undone otherwise.
+	// ErrNotHeld: it is undone, for the lock was over before.
+	Settle(ctx context.Context, id string, stays bool) error
 	// Force ends all locks that overlap r, whoever holds them, and returns what they were. Their holders are fenced. why is kept and shown.
 	Force(ctx context.Context, r Resource, why string) ([]Lock, error)
 	// Watch returns as soon as the lock with that ID is over, with ErrNotHeld, or ErrNotFound; or when ctx ends. The node
@@ -78,6 +81,7 @@ type LockRequest struct {
 	TTL       time.Duration // how long it is held unless it is renewed
 	Wait      time.Duration // for how long it is waited for; 0: not
 	Batch     bool          // of a path: what this node changes there is let out as one operation, when the lock is let go
+	Undo      bool          // with Batch: it is undone when the lock is over, unless Settle says that it stays
 	Session   bool          // it ends before its TTL when this node ends, or is cut off for as long as a session lasts
 	Owner     string        // who asks: a user, a program
 	Why       string        // shown to whoever is kept from it
@@ -101,6 +105,7 @@ type Lock struct {
 	State     string     `json:"state"`               // "held", "waiting"
 	Position  int        `json:"position,omitempty"`  // of one that waits: 1 is next
 	Delegated bool       `json:"delegated,omitempty"` // kept by the node after use, and given up when somebody asks
+	Undo      bool       `json:"undo,omitempty"`      // see LockRequest
 	Warning   string     `json:"warning,omitempty"`   // to who has just got it: what it may have been mistaken for
 }
 
@@ -166,6 +171,8 @@ func (q LockRequest) Check() error {
 		return bad("a lock is shared, or has permits, and not both")
 	case q.Batch && (q.Resource.Name != "" || q.Shared || q.Permits > 0):
 		return bad("only who has a path alone changes it in a batch")
+	case q.Undo && !q.Batch:
+		return bad("only a batch can be undone")
 	case q.Wait < 0 || q.Wait > MaxWait:
 		return bad("wait of %v: want at most %v", q.Wait, MaxWait)
 	case len(q.Owner) > maxOwner || !utf8.ValidString(q.Owner):
@@ -225,6 +232,7 @@ func (noLocks) Lock(context.Context, LockRequest) (Lock, error)            { ret
 func (noLocks) Renew(context.Context, string, time.Duration) (Lock, error) { return Lock{}, ErrNoLocks }
 func (noLocks) Unlock(context.Context, string) error                       { return ErrNoLocks }
 func (noLocks) Force(context.Context, Resource, string) ([]Lock, error)    { return nil, ErrNoLocks }
+func (noLocks) Settle(context.Context, string, bool) error                 { return ErrNoLocks }
 func (noLocks) Watch(context.Context, string) error                        { return ErrNoLocks }
 func (noLocks) Locks(context.Context, Resource) ([]Lock, error)            { return nil, ErrNoLocks }
 func (noLocks) Cached(context.Context, string, int) ([]time.Duration, error) {

@@ -85,7 +85,8 @@ func (f *told) Lock(_ context.Context, q control.LockRequest) (control.Lock, err
 func (f *told) Renew(context.Context, string, time.Duration) (control.Lock, error) {
 	return f.lock, f.err
 }
-func (f *told) Unlock(context.Context, string) error { return f.err }
+func (f *told) Unlock(context.Context, string) error       { return f.err }
+func (f *told) Settle(context.Context, string, bool) error { return f.err }
 
 func (f *told) Cached(_ context.Context, path string, times int) ([]time.Duration, error) {
 	return []time.Duration{time.Duration(len(path)), time.Duration(times)}, f.err

@@ -24,8 +24,9 @@ const (
 func fileRoutes(s *rest, mux *http.ServeMux) {
 	mux.HandleFunc("PUT "+filesPath, s.putFile)
 	mux.HandleFunc("GET "+filesPath, s.getFile)
+	mux.HandleFunc("POST /files", s.putFiles(make(chan struct{}, maxFilesAtOnce)))
 	mux.HandleFunc("/files", func(w http.ResponseWriter, r *http.Request) {
-		f, status := restFailureOf(fmt.Errorf("%s /files: want /files/PATH: %w", r.Method, ErrBadArgument))
+		f, status := restFailureOf(fmt.Errorf("%s /files: want /files/PATH, or POST for several: %w", r.Method, ErrBadArgument))
 		s.write(w, r, status, f)
 	})
 	mux.HandleFunc(filesPath, func(w http.ResponseWriter, r *http.Request) {
@@ -120,10 +121,14 @@ func readPut(r *http.Request) (q FilePut, err error) {
 // filePath is the path that a call is about. It is checked further by the node.
 func filePath(r *http.Request) (string, error) {
 	path := r.PathValue("path")
+	return path, checkFilePath(path)
+}
+
+func checkFilePath(path string) error {
 	if err := (Resource{Path: path}).Check(); err != nil {
-		return "", fmt.Errorf("file %.200q: want a path relative to the folder, such as docs/a.txt: %w", path, ErrBadArgument)
+		return fmt.Errorf("file %.200q: want a path relative to the folder, such as docs/a.txt: %w", path, ErrBadArgument)
 	}
-	return path, nil
+	return nil
 }
 
 // queryTime reads a time as bodies have it: 30, or 30s.

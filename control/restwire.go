@@ -107,6 +107,7 @@ type restFailure struct {
 	Waiting int        `json:"waiting,omitempty"` // how many wait for it
 
 	Current *FileVersion `json:"current,omitempty"` // of a put that wants something else: what is there
+	Path    string       `json:"path,omitempty"`    // of several files: which it is
 }
 
 // What only scripts can meet.
@@ -139,6 +140,7 @@ var restCodes = []struct {
 	{ErrNotSynced, "NOT_SYNCED", 603, http.StatusConflict},
 	{ErrPaused, "PAUSED", 604, http.StatusConflict},
 	{ErrTooLarge, "FILE_TOO_LARGE", 605, http.StatusRequestEntityTooLarge},
+	{ErrTooMany, "FILE_TOO_LARGE", 605, http.StatusRequestEntityTooLarge},
 	{ErrNoSpace, "NO_SPACE", 606, http.StatusInsufficientStorage},
 	{ErrBadArgument, "INVALID_ARGUMENT", 305, http.StatusBadRequest},
 	{errNoToken, "PERMISSION_DENIED", 306, http.StatusUnauthorized},

@@ -27,6 +27,7 @@ type Status struct {
 	Bytes       int64 `json:"bytes"` // of all files
 
 	Peers []Peer `json:"peers"`
+	Sites []Site `json:"sites,omitempty"` // with -site: the own one first
 
 	// Traffic since the start, keep-alives apart.
 	MessagesSent       uint64 `json:"messages_sent"`
@@ -85,6 +86,13 @@ type Peer struct {
 	ToSend    Work       `json:"to_send"`
 	ToReceive Work       `json:"to_receive"`
 	Error     string     `json:"error,omitempty"` // why it is not connected
+}
+
+// Site is a place with nodes that are connected with this one, or this one itself.
+type Site struct {
+	Name  string   `json:"name"`
+	Nodes int      `json:"nodes"`
+	By    []string `json:"by"` // IDs of the nodes that exchange with other sites for it: mostly one
 }
 
 // Work is what is still to do.

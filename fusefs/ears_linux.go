@@ -55,9 +55,14 @@ type kept struct {
 	watch   int32                // 0: it is not watched, and nothing is kept
 	absent  map[string]bool      // names that the kernel knows not to be there
 	made    map[string]time.Time // names that were made through the mount lately: the kernel may not have the answer yet
+	files   map[string]making    // those of them that are files
 	changed map[string]bool      // names that it is to be told of
 	telling bool
 }
+
+// A making is a file that is made through the mount. The kernel learns of it by the answer, and need not be told of the
+// event, which is heard before the answer or after it.
+type making struct{ heard, answered bool }
 
 // heardOn are the file systems without a disk of their own of which all changes are heard. On others somebody else may change files.
 var heardOn = []int64{unix.TMPFS_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, unix.RAMFS_MAGIC, 0x2fc12fc1} // the last is zfs
@@ -121,7 +126,10 @@ func (n *node) watch() bool {
 		old.kept = kept{}
 	}
 	e.dirs[int32(wd)] = n
-	n.kept = kept{watch: int32(wd), absent: make(map[string]bool), made: make(map[string]time.Time), changed: make(map[string]bool)}
+	n.kept = kept{
+		watch: int32(wd), absent: make(map[string]bool), made: make(map[string]time.Time), files: make(map[string]making),
+		changed: make(map[string]bool),
+	}
 	return true
 }
 
@@ -186,6 +194,42 @@ func (n *node) makes(name string) {
 	if n.kept.watch != 0 {
 		n.kept.made[name] = time.Now()
 	}
+}
+
+// makesFile is makes for a file.
+func (n *node) makesFile(name string) {
+	n.makes(name)
+	n.m.ears.mu.Lock()
+	defer n.m.ears.mu.Unlock()
+	if n.kept.watch != 0 {
+		n.kept.files[name] = making{}
+	}
+}
+
+// madeFile tells that it was made, or not: then somebody else may have.
+func (n *node) madeFile(name string, made bool) {
+	if !made {
+		n.settled(name)
+		n.changes(name)
+		return
+	}
+	n.isOfMaking(name, making{answered: true})
+}
+
+// isOfMaking notes what has become of a file that is being made, and tells whether it is.
+func (n *node) isOfMaking(name string, now making) bool {
+	n.m.ears.mu.Lock()
+	defer n.m.ears.mu.Unlock()
+	before, is := n.kept.files[name]
+	switch {
+	case !is:
+		return false
+	case before.heard || before.answered:
+		n.kept.settled(name)
+	default:
+		n.kept.files[name] = now
+	}
+	return true
 }
 
 // hear tells the kernel of what changes, until the ears are closed.
@@ -255,6 +299,7 @@ func (m *Mount) heard(wd int32, mask uint32, name string) {
 	case name == "":
 		n.NotifyContent(-1, 0)
 	case mask&namesMask == 0 && n.attributesChanged(name):
+	case mask&namesMask == unix.IN_CREATE && n.isOfMaking(name, making{heard: true}):
 	default:
 		n.changes(name)
 	}
@@ -368,6 +413,7 @@ func (n *node) changes(name string) {
 	if n.kept.watch == 0 {
 		return
 	}
+	delete(n.kept.files, name) // what is made now, another may have made
 	n.kept.changed[name] = true
 	if !n.kept.telling {
 		n.kept.telling = true
@@ -430,14 +476,19 @@ func (n *node) nameChanged(name string) {
 func (n *node) isMaking(name string) bool {
 	n.m.ears.mu.Lock()
 	defer n.m.ears.mu.Unlock()
-	since, making := n.kept.made[name]
-	return making && time.Since(since) < answerTime
+	since, is := n.kept.made[name]
+	return is && time.Since(since) < answerTime
 }
 
 // settled forgets what was noted of a name.
 func (n *node) settled(name string) {
 	n.m.ears.mu.Lock()
 	defer n.m.ears.mu.Unlock()
-	delete(n.kept.made, name)
-	delete(n.kept.absent, name)
+	n.kept.settled(name)
+}
+
+func (k *kept) settled(name string) {
+	delete(k.made, name)
+	delete(k.files, name)
+	delete(k.absent, name)
 }

@@ -99,12 +99,17 @@ func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs
 
 // found returns the node of what stands at p, which is n's name.
 func (n *node) found(ctx context.Context, p, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	return n.foundBy(ctx, name, out, func(st *unix.Stat_t) error { return n.m.store.Stat(p, st) })
+}
+
+// foundBy is found where the caller has a way of his own to look.
+func (n *node) foundBy(ctx context.Context, name string, out *fuse.EntryOut, stat func(*unix.Stat_t) error) (*fs.Inode, syscall.Errno) {
 	kept := n.watch()
 	if child := n.GetChild(name); child != nil {
 		child.Operations().(*node).known.Store(true)
 	}
 	var st unix.Stat_t
-	if err := n.m.store.Stat(p, &st); err != nil {
+	if err := stat(&st); err != nil {
 		return nil, errnoOf(err)
 	}
 	if child := n.GetChild(name); child != nil {
@@ -249,8 +254,9 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (
 	child *fs.Inode, h fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	p := n.below(name)
-	errno = n.changeUnder(ctx, Claim{Paths: []string{p}}, func(hold Hold) error {
-		n.makes(name)
+	errno = n.changeUnder(ctx, Claim{Paths: []string{p}}, func(hold Hold) (err error) {
+		n.makesFile(name)
+		defer func() { n.madeFile(name, err == nil) }()
 		fd, err := n.m.store.Open(p, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR, mode&0o7777)
 		if err == syscall.EEXIST && flags&unix.O_EXCL == 0 { // it came while the lock was waited for
 			fd, err = n.m.store.Open(p, unix.O_RDWR|int(flags)&unix.O_TRUNC, 0)
@@ -263,7 +269,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 			return err
 		}
 		if err = n.give(ctx, p); err == nil {
-			if child, errno = n.found(ctx, p, name, out); errno == 0 {
+			if child, errno = n.foundBy(ctx, name, out, func(st *unix.Stat_t) error { return unix.Fstat(fd, st) }); errno == 0 {
 				h, fuseFlags, errno = child.Operations().(*node).open(p, flags&^(unix.O_EXCL|unix.O_CREAT|unix.O_TRUNC))
 			}
 		}

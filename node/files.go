@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"resonate/control"
@@ -35,12 +36,25 @@ func (f *Files) Put(ctx context.Context, q control.FilePut, content io.Reader) (
 		return v, false, ended(err)
 	}
 	defer got.Discard()
-	for end := time.Now().Add(q.Wait); ; {
-		token, done, err := f.hold(ctx, q.Path, time.Until(end))
-		if err != nil {
-			return v, false, err
+	scope := locking.Scope{Kind: locking.OnePath, Path: q.Path}
+	err = f.under(ctx, []locking.Scope{scope}, q.Wait, func(tokens map[string]locking.Token) (err error) {
+		if f.files.Withheld(ctx, q.Path) {
+			return fmt.Errorf("%s: %w", q.Path, replica.ErrWithheld)
 		}
-		v, created, err = f.files.PutReceived(ctx, got, q, token)
+		v, created, err = f.files.PutReceived(ctx, got, q, tokens[q.Path])
+		return err
+	})
+	return v, created, err
+}
+
+// under makes a change under the locks of some paths, which are sorted: again, if they are lost before anything is done.
+func (f *Files) under(ctx context.Context, scopes []locking.Scope, wait time.Duration, change func(tokens map[string]locking.Token) error) error {
+	for end := time.Now().Add(wait); ; {
+		tokens, done, err := f.hold(ctx, scopes, time.Until(end))
+		if err != nil {
+			return err
+		}
+		err = change(tokens)
 		done()
 		if errors.Is(err, replica.ErrLockLost) && !errors.Is(err, control.ErrTimeout) {
 			if time.Now().Before(end) {
@@ -48,7 +62,7 @@ func (f *Files) Put(ctx context.Context, q control.FilePut, content io.Reader) (
 			}
 			err = fmt.Errorf("%w: %w", control.ErrNoMajority, err)
 		}
-		return v, created, ended(err)
+		return ended(err)
 	}
 }
 
@@ -71,29 +85,59 @@ const (
 	sureStep     = 100 * time.Millisecond
 )
 
-// hold has the lock of a path until done is called: under a delegation of this node, or one that is asked for. So a put is like what somebody changes in the
-// folder: another node's explicit lock keeps it off, and this node's does not.
-func (f *Files) hold(ctx context.Context, path string, wait time.Duration) (token locking.Token, done func(), err error) {
-	d, scope := f.locks.desk, locking.Scope{Kind: locking.OnePath, Path: path}
-	done = func() { d.EndUse(scope) }
+// hold has the locks of some paths, which are sorted, until done is called: under delegations that this node has, or one
+// that is asked for. So a put is like what somebody changes in the folder: another node's explicit lock keeps it off, and
+// this node's does not. It returns the token of each path.
+func (f *Files) hold(ctx context.Context, scopes []locking.Scope, wait time.Duration) (tokens map[string]locking.Token, done func(), err error) {
+	d := f.locks.desk
+	tokens = make(map[string]locking.Token, len(scopes))
 	for end := time.Now().Add(wait); ; {
-		if token, ok := d.Use(scope); ok {
-			return token, done, nil
+		if f.useAll(scopes, tokens) {
+			return tokens, func() { d.EndUse(scopes...) }, nil
 		}
-		a := f.ask(ctx, scope, max(time.Until(end), control.MinFileWait))
+		asked := scopes
+		if len(locking.SplitScopes(scopes)) > 1 {
+			asked = []locking.Scope{locking.Around(scopes)}
+		}
+		a := f.ask(ctx, asked, max(time.Until(end), control.MinFileWait))
 		if a.Err == nil {
-			return a.Grant.Token, done, nil
+			for _, s := range scopes {
+				tokens[s.Path] = a.Grant.Token
+			}
+			return tokens, func() { d.EndUse(asked...) }, nil
 		}
 		var refused *desk.RefusedError
 		if errors.As(a.Err, &refused) && endedEarly(refused) && time.Now().Before(end) {
 			if err := pauseFor(ctx, sureStep); err != nil {
-				return token, nil, err
+				return nil, nil, err
 			}
 			continue
 		}
-		q := control.LockRequest{Resource: control.Resource{Path: path}}
-		return token, nil, f.locks.explain(ctx, q, a.Err)
+		return nil, nil, f.locks.explain(ctx, control.LockRequest{Resource: blockedOf(scopes, refused)}, a.Err)
 	}
+}
+
+// useAll uses the delegations that this node has, if they cover all scopes.
+func (f *Files) useAll(scopes []locking.Scope, tokens map[string]locking.Token) bool {
+	for i, s := range scopes {
+		token, ok := f.locks.desk.Use(s)
+		if !ok {
+			f.locks.desk.EndUse(scopes[:i]...)
+			return false
+		}
+		tokens[s.Path] = token
+	}
+	return true
+}
+
+// blockedOf is the path that somebody else has, or the first.
+func blockedOf(scopes []locking.Scope, refused *desk.RefusedError) control.Resource {
+	for _, s := range scopes {
+		if refused != nil && refused.Blocker != nil && slices.ContainsFunc(refused.Blocker.Scopes, s.Overlaps) {
+			return control.Resource{Path: s.Path}
+		}
+	}
+	return control.Resource{Path: scopes[0].Path}
 }
 
 // endedEarly tells whether a request was not refused, but is over before its time: the table has changed hands, or its turn came and went while nothing was
@@ -102,11 +146,11 @@ func endedEarly(r *desk.RefusedError) bool {
 	return r.Reason == locking.NoSession || r.Cause != locking.TimedOut && (r.Reason == locking.Over || r.Reason == locking.Freed)
 }
 
-// ask asks for a delegation that covers scope, and waits for it.
-func (f *Files) ask(ctx context.Context, scope locking.Scope, wait time.Duration) desk.Asked {
+// ask asks for a delegation that covers scopes, which are sorted, and waits for it.
+func (f *Files) ask(ctx context.Context, scopes []locking.Scope, wait time.Duration) desk.Asked {
 	d := f.locks.desk
 	told := make(chan desk.Asked, 1)
-	id, err := d.Ask([]locking.Scope{scope}, min(wait, locking.MaxWait), func(a desk.Asked) {
+	id, err := d.Ask(scopes, min(wait, locking.MaxWait), func(a desk.Asked) {
 		if a.Over() {
 			told <- a
 		}
@@ -134,7 +178,7 @@ func (f *Files) ask(ctx context.Context, scope locking.Scope, wait time.Duration
 	}
 	if !d.Cancel(id) {
 		if a := <-told; a.Grant != nil {
-			d.EndUse(scope)
+			d.EndUse(scopes...)
 		}
 	}
 	return desk.Asked{Err: err}

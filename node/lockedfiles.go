@@ -17,21 +17,11 @@ func (l *Locker) bringNewest(ctx context.Context, held *desk.Lock, s locking.Sco
 	if l.files == nil || s.Kind == locking.Name {
 		return granted
 	}
-	came := make(chan error, 1)
-	go func() { came <- l.files.AwaitNewest(ctx, s, held.Grant) }()
-	for {
-		select {
-		case err := <-came:
-			if err != nil {
-				l.log.Debug("a lock may not have brought the newest version", "scope", s.String(), "cause", err)
-			}
-			return granted
-		case <-time.After(ttl / 3):
-			if begun := time.Now(); l.desk.Renew(ctx, held.ID, ttl) == nil {
-				granted = begun
-			}
-		}
+	granted, err := l.renewing(ctx, held, ttl, granted, func() error { return l.files.AwaitNewest(ctx, s, held.Grant) })
+	if err != nil {
+		l.log.Debug("a lock may not have brought the newest version", "scope", s.String(), "cause", err)
 	}
+	return granted
 }
 
 // awaitRead waits until what was changed under a lock is read, before that is let go: who has it next would otherwise not have it, and it would be set

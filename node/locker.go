@@ -55,6 +55,7 @@ type ownLock struct {
 	done  chan struct{} // closed when it is over
 	err   error         // why: valid then; ErrNotHeld
 	freed bool          // by its holder
+	heard time.Time     // when somebody last asked something about it
 
 	abandoned time.Time // unless renewed until then, its end is prepared for: letOutInTime
 }
@@ -199,8 +200,8 @@ func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.Lo
 				q.TTL = locking.MaxTTL
 			}
 			granted = l.bringNewest(ctx, held, c.Scopes[0], q.TTL, granted)
-			if q.Batch && l.files != nil {
-				l.files.HoldBatch(held.ID, c.Scopes[0])
+			if granted, err = l.gather(ctx, q, held, c.Scopes[0], granted); err != nil {
+				return control.Lock{}, err
 			}
 			return l.keep(q, held, begun, granted), nil
 		}
@@ -253,7 +254,7 @@ func (l *Locker) keep(q control.LockRequest, held *desk.Lock, begun, granted tim
 	o := &ownLock{ended: held.Ended, done: make(chan struct{}), lock: control.Lock{
 		ID: hex.EncodeToString(held.ID[:]), Resource: q.Resource, Mode: modeOf(q), Permits: q.Permits, Token: control.Token(held.Grant.Token),
 		Node: merkle.NodeID(l.self).String(), Host: l.host, Mine: true, Owner: q.Owner, Why: q.Why, Since: begun,
-		Session: q.Session, State: "held",
+		Session: q.Session, State: "held", Undo: q.Undo,
 	}}
 	o.lasts(granted, q.TTL)
 	l.mu.Lock()
@@ -263,49 +264,11 @@ func (l *Locker) keep(q control.LockRequest, held *desk.Lock, begun, granted tim
 	} else {
 		l.own[held.ID] = o
 		go l.follow(held.ID, o)
-		if q.Batch && l.files != nil {
+		if q.Batch && !q.Undo && l.files != nil {
 			go l.letOutInTime(held.ID, o)
 		}
 	}
 	return o.lock
-}
-
-// follow notes how a lock ends. It ends with it, or with the desk, which ends all.
-func (l *Locker) follow(id locking.RequestID, o *ownLock) {
-	select {
-	case <-o.ended.Done:
-		why := o.ended.Cause.String()
-		if o.ended.By != "" {
-			why += " by " + o.ended.By
-		}
-		l.end(id, o.ended.Cause == locking.Released, fmt.Errorf("%s: %w", why, control.ErrNotHeld))
-	case <-o.done:
-	}
-	if l.files != nil && !l.desk.Ends() { // else a command goes on under it when the node is started anew
-		l.files.DropBatch(id)
-	}
-}
-
-// end notes that a lock is over.
-func (l *Locker) end(id locking.RequestID, freed bool, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	o := l.own[id]
-	if o == nil {
-		return
-	}
-	select {
-	case <-o.done:
-		return
-	default:
-	}
-	o.err, o.freed = err, freed
-	close(o.done)
-	l.over = append(l.over, id)
-	if len(l.over) > maxOver {
-		delete(l.own, l.over[0])
-		l.over = l.over[1:]
-	}
 }
 
 // explain turns an error of the desk into one of the API.
@@ -387,6 +350,7 @@ func (l *Locker) find(id string) (key locking.RequestID, o *ownLock, err error) 
 	if o = l.own[key]; o == nil {
 		return key, nil, fmt.Errorf("lock %s: %w", id, control.ErrNotFound)
 	}
+	o.heard = time.Now()
 	select {
 	case <-o.done:
 		return key, o, o.err
@@ -409,6 +373,11 @@ func (l *Locker) Unlock(ctx context.Context, id string) error {
 
 func (l *Locker) unlock(ctx context.Context, id string) error {
 	key, o, err := l.find(id)
+	if l.files != nil && (o == nil || o.lock.Undo) { // of a lock of an earlier run, only the files know
+		if undoErr := l.files.UndoBatch(ctx, key); undoErr != nil { // nothing, if it was said that it stays
+			l.log.Warn("what a command did is not undone in all", "cause", undoErr)
+		}
+	}
 	switch {
 	case o != nil && err != nil && o.freed:
 		return l.gone(ctx, key)
@@ -481,23 +450,6 @@ func (l *Locker) Force(ctx context.Context, r control.Resource, why string) ([]c
 		}
 	}
 	return out, nil
-}
-
-// Watch returns when a lock is over: see control.Locker.
-func (l *Locker) Watch(ctx context.Context, id string) error {
-	key, o, err := l.find(id)
-	switch {
-	case o != nil && err == nil:
-		select {
-		case <-o.done:
-			return o.err
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	case errors.Is(err, control.ErrNotFound):
-		return l.watchForeign(ctx, key, err)
-	}
-	return err
 }
 
 // Locks lists what overlaps r: see control.Locker.

@@ -175,6 +175,10 @@ func (a *anyNode) Renew(ctx context.Context, id string, ttl time.Duration) (cont
 
 func (a *anyNode) Unlock(ctx context.Context, id string) error { return a.next().Unlock(ctx, id) }
 
+func (a *anyNode) Settle(ctx context.Context, id string, stays bool) error {
+	return a.next().Settle(ctx, id, stays)
+}
+
 func (a *anyNode) Force(ctx context.Context, r control.Resource, why string) ([]control.Lock, error) {
 	return a.next().Force(ctx, r, why)
 }

@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"time"
 
 	"resonate/audit"
 	"resonate/locking"
@@ -16,15 +17,24 @@ import (
 // lockNotes are what became of locks, on the way to the replica's audit and events: who tells one does not wait for those.
 type lockNotes struct {
 	mu   sync.Mutex
-	list []replica.LockNote
+	list []lockNote
 	lost uint64
 	more chan struct{} // holds a token when there is something
+	busy bool          // with what next returned last
+}
+
+// A lockNote is what became of a lock of this node, or news of those of all.
+type lockNote struct {
+	replica.LockNote
+	lockEvent
+	last bool        // the node ends: no news are to be waited for
+	news *desk.Heard // in place of all else but the time
 }
 
 // maxLockNotes bounds how many wait.
 const maxLockNotes = 1 << 14
 
-func (q *lockNotes) add(n replica.LockNote) {
+func (q *lockNotes) add(n lockNote) {
 	q.mu.Lock()
 	if len(q.list) < maxLockNotes {
 		q.list = append(q.list, n)
@@ -38,26 +48,64 @@ func (q *lockNotes) add(n replica.LockNote) {
 	}
 }
 
-// take returns what waits, and how much was lost after it.
-func (q *lockNotes) take() []replica.LockNote {
+// take returns what waits as the node ends, when no news are listened to any more.
+func (q *lockNotes) take() (list []replica.LockNote) {
+	for _, n := range q.next() {
+		if n.news == nil {
+			list = append(list, n.LockNote)
+		}
+	}
+	return list
+}
+
+// waits tells whether there is something that is not dealt with yet.
+func (q *lockNotes) waits() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.busy || len(q.list) > 0
+}
+
+// next returns what waits, and how much was lost after it. Who calls it has dealt with what it returned before.
+func (q *lockNotes) next() []lockNote {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	list := q.list
 	if q.lost > 0 {
-		list = append(list, replica.LockNote{Record: audit.Record{Kind: audit.Lost, Count: q.lost, Cause: "locks changed faster than that was noted"}})
+		lost := audit.Record{Kind: audit.Lost, Count: q.lost, Cause: "locks changed faster than that was noted"}
+		list = append(list, lockNote{LockNote: replica.LockNote{Record: lost}})
 	}
-	q.list, q.lost = nil, 0
+	q.list, q.lost, q.busy = nil, 0, len(list) > 0
 	return list
 }
 
 // keepLockNotes hands on what became of locks until ctx ends.
 func (n *Node) keepLockNotes(ctx context.Context) error {
+	t := lockTeller{self: n.replica.Node(), name: n.replica.Name()}
+	timer := time.NewTimer(0)
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-n.notes.more:
-			n.replica.NoteLocks(n.notes.take())
+		case <-timer.C:
+		}
+		now := time.Now()
+		var out []replica.LockNote
+		for _, note := range n.notes.next() {
+			switch {
+			case note.news != nil:
+				out = append(out, t.heard(*note.news, note.Time)...)
+			case note.Kind == audit.Lost:
+				out = append(out, note.LockNote)
+			default:
+				out = append(out, t.noted(note, n.replica.Listened(), now))
+			}
+		}
+		late, next := t.overdue(now, n.news.waits())
+		n.replica.NoteLocks(append(out, late...))
+		if !next.IsZero() {
+			timer.Reset(time.Until(next))
 		}
 	}
 }
@@ -80,7 +128,10 @@ func (n *Node) noteLock(what desk.Note) {
 	default:
 		rec.Kind = audit.Released
 	}
-	n.notes.add(replica.LockNote{Record: rec, Delegated: what.Delegation})
+	n.notes.add(lockNote{
+		LockNote: replica.LockNote{Record: rec, Delegated: what.Delegation}, lockEvent: lockEvent{what.Request, what.What == desk.NoteEnded},
+		last: what.What == desk.NoteEnded && what.Cause == locking.Closed,
+	})
 }
 
 // noteForced notes that this node has ended a lock of another one.
@@ -88,7 +139,7 @@ func (n *Node) noteForced(c *locking.Claim, why string) {
 	rec := lockRecord(c.Scopes, c.Mode, c.Token)
 	rec.Kind, rec.Cause = audit.Forced, why
 	rec.Author, rec.Peer = merkle.NodeID(c.Session.Node), n.replica.Node()
-	n.notes.add(replica.LockNote{Record: rec})
+	n.notes.add(lockNote{LockNote: replica.LockNote{Record: rec}, lockEvent: lockEvent{c.Request, true}})
 }
 
 // lockRecord returns a record of a lock on scopes: of several, it names the directory around all, and how many they are.

@@ -47,7 +47,7 @@ func TestLockReason(t *testing.T) {
 func TestLockNotesAreBounded(t *testing.T) {
 	q := lockNotes{more: make(chan struct{}, 1)}
 	for i := range maxLockNotes + 3 {
-		q.add(replica.LockNote{Record: audit.Record{Kind: audit.Granted, Name: fmt.Sprint(i)}})
+		q.add(lockNote{LockNote: replica.LockNote{Record: audit.Record{Kind: audit.Granted, Name: fmt.Sprint(i)}}})
 	}
 	got := q.take()
 	last := got[len(got)-1]

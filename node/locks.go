@@ -17,7 +17,8 @@ import (
 func (n *Node) openDesk() (err error) {
 	n.desk, err = desk.Open(desk.Config{
 		Dir: filepath.Join(n.replica.State(), "locks"), Node: locking.NodeID(n.replica.Node()), Host: members.FitName(n.replica.Name()),
-		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, Leave: n.replica.Left, HandBack: n.handBack, Note: n.noteLock, Log: n.o.Folder.Log,
+		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, Leave: n.replica.Left, HandBack: n.handBack,
+		Note: n.noteLock, Hear: n.hearLocks, Log: n.o.Folder.Log,
 	})
 	if err == nil {
 		n.replica.UseLocks(n.desk)

@@ -60,6 +60,9 @@ func (f *MountedFolder) Wrote(path string) { f.n.replica.Wrote(path) }
 
 // Sync implements fusefs.Folder.
 func (f *MountedFolder) Sync(ctx context.Context, path string) error {
+	if f.reach != replica.ReachLocal && f.n.replica.Withheld(ctx, path) { // no other node is to have it yet
+		return nil
+	}
 	return f.n.replica.AwaitReach(ctx, path, f.reach)
 }
 

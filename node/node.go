@@ -56,7 +56,8 @@ type Node struct {
 	tickets    tickets
 	desk       *desk.Desk
 	locks      *Locker
-	notes      lockNotes
+	notes      lockNotes     // of this node's locks, with the news
+	news       lockNotes     // of the locks of all, which wait for what was changed under them
 	changed    chan struct{} // the set of members has changed, or this node's addresses may have
 
 	mu    sync.Mutex
@@ -70,7 +71,8 @@ var _ control.Cluster = (*Node)(nil)
 // Open claims the folder, makes this node known to the other daemons of its user, and listens.
 func Open(o Options) (_ *Node, err error) {
 	o.Folder.ConfigHome = o.ConfigHome
-	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1), notes: lockNotes{more: make(chan struct{}, 1)}}
+	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1)}
+	n.notes.more, n.news.more = make(chan struct{}, 1), make(chan struct{}, 1)
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
 	n.o.Folder.Network, n.o.Folder.MembersChanged, n.o.Folder.Resumed, n.o.Folder.Met = n.network, n.wake, n.resumed, n.met
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
@@ -139,7 +141,7 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	runs := []func(context.Context) error{n.replica.Run, n.mesh.Load().Run, n.keep, n.keepLockNotes, n.locks.resumeBatches, n.desk.Run}
+	runs := []func(context.Context) error{n.replica.Run, n.mesh.Load().Run, n.keep, n.keepLockNotes, n.handNewsOn, n.locks.resumeBatches, n.desk.Run}
 	if n.o.MarkLocked && !n.o.Folder.Witness {
 		runs = append(runs, n.markLocked)
 	}
@@ -250,9 +252,15 @@ func (n *Node) resumed() {
 func (n *Node) keep(ctx context.Context) error {
 	timer := time.NewTimer(addressInterval)
 	defer timer.Stop()
-	var told []string
+	var told, toldHere []string
 	first := true
 	for {
+		if own := n.loopbacks(); !slices.Equal(own, toldHere) {
+			if err := n.tellNeighbours(own); err != nil {
+				n.o.Folder.Log.Warn("other folders on this machine cannot be told where this one is", "cause", err)
+			}
+			toldHere = own
+		}
 		if own := n.ownAddresses(); first || !slices.Equal(own, told) {
 			if err := n.tellProfile(ctx, own); err == nil {
 				told, first = own, false
@@ -264,6 +272,7 @@ func (n *Node) keep(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			n.noteSeen(true)
+			_ = n.tellNeighbours(nil) // who tries it there finds nobody
 			return nil
 		case <-n.changed:
 		case <-timer.C:
@@ -306,7 +315,8 @@ func (n *Node) dialMembers() {
 			mesh.Drop(meshID(m.Key), n.replica.Refuses(m.ID))
 			n.desk.Forget(locking.NodeID(m.ID))
 		default:
-			near := n.foundAt(discover.Key(m.Key)) // what was heard a moment ago goes before what was told once
+			// What was heard a moment ago goes before what was told once.
+			near := slices.Concat(n.neighbourAt(m.ID), n.foundAt(discover.Key(m.Key)))
 			there := slices.DeleteFunc(slices.Concat(near, m.Addresses), func(addr string) bool { return slices.Contains(here, addr) })
 			targets = append(targets, sshconn.Target{ID: meshID(m.Key), Addresses: there})
 		}

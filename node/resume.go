@@ -16,6 +16,10 @@ const resumePatience = 30 * time.Second
 func (l *Locker) resumeBatches(ctx context.Context) error {
 	held, _ := l.files.Batches(ctx) // else the node ends
 	for id, s := range held {
+		if l.files.Undoable(ctx, id) {
+			go l.endInterrupted(ctx, id, s)
+			continue
+		}
 		go func() { // ends with the node, at the latest
 			if !l.resumeBatch(ctx, id, s) && ctx.Err() == nil {
 				l.files.DropBatch(id)

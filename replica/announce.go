@@ -154,6 +154,9 @@ func (p *peer) full() bool {
 
 // mostAlong returns how many bytes of small files may be on their way to p.
 func (p *peer) mostAlong() int {
+	if p.indirect {
+		return 0 // others bring it
+	}
 	if rtt := p.link.RTT(); rtt > 0 && rtt < nearRTT {
 		return alongNear
 	}
@@ -167,6 +170,9 @@ func (p *peer) room() int { return max(0, p.link.Room()-p.conn.Queued()-p.along)
 
 // pump announces what waits to be announced, in order, as long as the peer keeps up.
 func (r *Replica) pump(p *peer) {
+	if r.heldBack(p, time.Now()) {
+		return
+	}
 	for len(p.out) > 0 && p.loading < maxLoading && p.conn.Queued() < maxQueued {
 		if ok, wait := p.admits(time.Now()); !ok {
 			r.wakeIn(wait)
@@ -200,6 +206,7 @@ func (r *Replica) pump(p *peer) {
 		p.out = nil
 		if len(p.unacked) == 0 {
 			p.clear, p.stuck = time.Now(), 0
+			p.urged, p.held = false, time.Time{}
 		}
 	}
 }

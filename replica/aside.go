@@ -167,10 +167,11 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 	return false
 }
 
-// readsUndone tells whether somebody has written to what is being undone, and that is being read.
+// readsUndone tells whether somebody has written to what is being undone, and that is being read; or a command that
+// may yet be undone runs there.
 func (r *Replica) readsUndone(path string) bool {
 	h := r.held[path]
-	return h != nil && h.reinstated && r.hashing[path] != nil
+	return h != nil && h.reinstated && r.hashing[path] != nil || r.mayBeUndone(path)
 }
 
 // asUndone checks that at a path where a change is undone there stands nothing that was written since.

@@ -50,6 +50,17 @@ func (r *Replica) note(rec audit.Record) {
 	if r.audit == nil {
 		return
 	}
+	rec = r.keepRecord(rec)
+	if r.feed.Heard() {
+		r.feed.Tell(eventOf(rec, r.self, r.nameKnown))
+	}
+}
+
+// keepRecord adds a record, and returns it as it stands in the audit.
+func (r *Replica) keepRecord(rec audit.Record) audit.Record {
+	if r.audit == nil {
+		return rec
+	}
 	rec.Time = time.Now()
 	if rec.Peer.IsZero() && rec.Author == r.self {
 		rec.Author = merkle.NodeID{} // that goes without saying
@@ -58,9 +69,7 @@ func (r *Replica) note(rec audit.Record) {
 	if r.auditing.due.IsZero() {
 		r.auditing.due = rec.Time.Add(auditDelay)
 	}
-	if r.feed.Heard() {
-		r.feed.Tell(eventOf(rec, r.self, r.nameKnown))
-	}
+	return rec
 }
 
 // tellEvent tells what is not in the audit.
@@ -257,6 +266,9 @@ func (r *Replica) nodeName(n merkle.NodeID) *control.NodeName {
 
 // Events implements control.Daemon.
 func (r *Replica) Events(ctx context.Context, report func(control.Event) error) error {
+	if r.locks != nil {
+		defer r.locks.Listen(ctx)()
+	}
 	return r.feed.Listen(ctx, report)
 }
 

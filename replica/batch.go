@@ -51,6 +51,7 @@ func (r *Replica) loadBatches() {
 			r.batches[locking.RequestID(id)] = s
 		}
 	}
+	r.loadUndoables()
 }
 
 // Batches returns for which locks changes gather.

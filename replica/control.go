@@ -40,6 +40,7 @@ func (r *Replica) status(s *control.Status, network []control.Peer) {
 	s.Roots = control.Roots{State: root.State.String(), Content: root.Content.String()}
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
 	s.Peers = r.peerList(network, root.State)
+	s.Sites = r.sites()
 	r.traffic(s)
 	if s.Mode = r.o.Mode.String(); r.o.Witness {
 		s.Mode = "witness"
@@ -406,6 +407,7 @@ func (r *Replica) missingFor(w *waiter) error {
 	default:
 		w.since = time.Now()
 		for _, p := range r.peers {
+			r.urge(p)
 			r.pump(p)
 		}
 	}

@@ -69,7 +69,9 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	case *syncproto.Root:
 		p.tells(m.State, m.Members)
 		r.learn(m.Members, m.Horizon, p)
-		r.compareRoots(p)
+		if !r.leavesToOthers(p) {
+			r.compareRoots(p)
+		}
 	case *syncproto.AskLevels:
 		for _, answer := range syncproto.Answer(&r.tree, m) {
 			r.send(p, answer)
@@ -102,6 +104,8 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 		r.handleBarrier(p, m)
 	case *syncproto.Batch:
 		err = r.handleBatch(p, m)
+	case *syncproto.Site:
+		r.handleSite(p, m)
 	case *syncproto.Bye:
 		return &ByeError{m.Reason}
 	case *syncproto.Unknown:
@@ -279,7 +283,7 @@ func (r *Replica) working() bool {
 
 // tellRoot tells a peer what the tree has come to, once it has dealt with all that was announced, if that is news.
 func (r *Replica) tellRoot(p *peer, now time.Time) {
-	if !r.quiet() || len(p.out) > 0 || len(p.unacked) > 0 || p.diff != nil {
+	if !r.quiet() || p.owes() || p.diff != nil {
 		return
 	}
 	rests := now.Sub(r.lastChange)
@@ -287,7 +291,10 @@ func (r *Replica) tellRoot(p *peer, now time.Time) {
 		r.wakeIn(rootDelay - rests)
 		return
 	}
-	key := rootKey{r.tree.Root().State, r.knowledge()}
+	key := rootKey{r.tree.Root().State, merkle.Hash{1}} // an empty folder is told, too
+	if !p.indirect {                                    // who has seen what goes the way of what is new
+		key.knowledge = r.knowledge()
+	}
 	switch {
 	case key == p.told:
 		r.compareLate(p, now)
@@ -297,7 +304,11 @@ func (r *Replica) tellRoot(p *peer, now time.Time) {
 		return
 	}
 	p.told, p.toldAt = key, now
-	r.send(p, r.rootNow())
+	root := r.rootNow()
+	if p.indirect {
+		root.Members = root.Members[:1] // this node
+	}
+	r.send(p, root)
 	r.compareLate(p, now)
 }
 
@@ -312,7 +323,7 @@ func (r *Replica) rootNow() *syncproto.Root {
 
 // compareLate is compareRoots after the own root was told.
 func (r *Replica) compareLate(p *peer, now time.Time) {
-	switch wait := r.answerWait - now.Sub(p.toldAt); {
+	switch wait := r.answerIn(p, now); {
 	case p.toldAt.IsZero():
 	case wait > 0 && r.tree.Root().State != p.root:
 		r.wakeIn(wait)
@@ -331,7 +342,7 @@ func (r *Replica) compareRoots(p *peer) {
 	}
 	if root != p.root {
 		// A peer that cannot take what it is told may have had something before the session, all the same.
-		if !p.met || r.idle() && len(p.out) == 0 && len(p.unacked) == 0 {
+		if !p.met || r.idle() && !p.owes() {
 			r.startDiff(p)
 		}
 		return
@@ -339,6 +350,7 @@ func (r *Replica) compareRoots(p *peer) {
 	p.equal, p.met = true, true
 	p.untaken = untaken{}
 	clear(p.theirs)
+	p.dropHeld()
 	if len(r.incoming) == 0 {
 		r.dropSettled(time.Now())
 	}

@@ -59,6 +59,9 @@ func (r *Replica) fetch(in *incoming) error {
 	if len(peers) == 0 {
 		return errNoSource
 	}
+	if r.takesDetour(in, peers, time.Now()) {
+		return errDetour
+	}
 	if err := r.awaitPrefetch(in.path, e.Content); err != nil {
 		return err
 	}
@@ -84,7 +87,7 @@ func (r *Replica) fetch(in *incoming) error {
 		}
 		return errNoSource
 	}
-	in.fetching, in.job = true, job
+	in.fetching, in.job, in.detour = true, job, false
 	return nil
 }
 
@@ -105,10 +108,12 @@ func (r *Replica) sources(in *incoming) []*peer {
 		return cmp.Or(r.lazyLast(a.id, b.id), int(a.mute.Load()-b.mute.Load()))
 	})
 	if len(out) > 0 && in.tries <= triesOfTellers || len(r.peers) == 0 {
-		return out
+		return nearFirst(out)
 	}
 	nodes := sortedNodes(r.peers) // another may have it by now; a different one at each try
-	slices.SortStableFunc(nodes, r.lazyLast)
+	slices.SortStableFunc(nodes, func(a, b merkle.NodeID) int {
+		return cmp.Or(r.lazyLast(a, b), indirectLast(r.peers[a], r.peers[b]))
+	})
 	return []*peer{r.peers[nodes[in.tries%len(nodes)]]}
 }
 

@@ -31,16 +31,17 @@ const (
 
 // gating is the loop's state of the locks that changes need.
 type gating struct {
-	locks    *desk.Desk // nil: no change needs one
-	permits  []*permit
-	unsure   time.Time                           // since when no lock is to be had; zero: they are
-	lockFree time.Time                           // until then changes go out without locks: nobody has answered
-	batches  map[locking.RequestID]locking.Scope // in which changes gather until their lock is let go
-	asked    time.Time                           // when a lock was last asked for
-	denied   bool                                // and was not had
-	streak   int                                 // how many requests followed each other until then
-	cutOff   bool                                // changes wait until locks are to be had, however long that takes
-	away     map[locking.NodeID]*absentee        // whose delegations are in the way
+	locks     *desk.Desk // nil: no change needs one
+	permits   []*permit
+	unsure    time.Time                           // since when no lock is to be had; zero: they are
+	lockFree  time.Time                           // until then changes go out without locks: nobody has answered
+	batches   map[locking.RequestID]locking.Scope // in which changes gather until their lock is let go
+	undoables map[locking.RequestID]*undoable     // those of them that may have to be undone
+	asked     time.Time                           // when a lock was last asked for
+	denied    bool                                // and was not had
+	streak    int                                 // how many requests followed each other until then
+	cutOff    bool                                // changes wait until locks are to be had, however long that takes
+	away      map[locking.NodeID]*absentee        // whose delegations are in the way
 }
 
 // A permit is a lock that changes wait for.
@@ -141,6 +142,9 @@ func (r *Replica) sharesLocks() bool {
 // awaitsLock tells whether the change of a path is not to be let out yet. What has come to lie in what was granted for others is let out with them, when
 // the newest version is here.
 func (r *Replica) awaitsLock(path string) bool {
+	if r.mayBeUndone(path) {
+		return true
+	}
 	if h := r.holdOn(path); h != nil {
 		return !h.ready()
 	}

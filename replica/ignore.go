@@ -340,16 +340,21 @@ func (r *Replica) hasLive(dir string) bool {
 	return false
 }
 
-// rulesLinger is how long the deletion of a rule file by a peer waits for that of its directory.
-const rulesLinger = 150 * time.Millisecond
+// The deletion of a rule file by a peer waits for that of its directory: until nothing has changed for rulesLinger, since removing a large
+// directory takes its time, but no longer than rulesWait.
+const (
+	rulesLinger = 2 * time.Second
+	rulesWait   = 30 * time.Second
+)
 
 // awaitRules returns how long the deletion of a rule file still waits. Were it applied before that of the directory, what it
-// has ignored would pass for something new, and bring the directory back.
+// has ignored would pass for something new, be sent, and bring the directory back.
 func (r *Replica) awaitRules(in *incoming, now time.Time) time.Duration {
 	if in.theirs.Live() || !isRuleFile(in.path) || r.diskAt(in.path).Kind == 0 {
 		return 0
 	}
-	return in.came.Add(rulesLinger).Sub(now)
+	waited := now.Sub(in.came)
+	return min(rulesLinger-min(waited, now.Sub(r.lastChange)), rulesWait-waited)
 }
 
 // rulesAlone tells whether a directory holds nothing but a rule file.

@@ -300,6 +300,26 @@ func TestLeftDirectoryComesBack(t *testing.T) {
 	}
 }
 
+// TestRulesGoLast has a peer remove a directory bit by bit, its rule file early: what that has ignored is not to be sent.
+func TestRulesGoLast(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n", tree{"d/" + rule: "*.log\n"})
+	n.flushed()
+	now := time.Now()
+	for _, row := range []struct {
+		told, changed time.Duration // ago
+		waits         bool
+	}{{0, time.Hour, true}, {10 * time.Second, time.Second, true}, {10 * time.Second, 10 * time.Second, false}, {time.Minute, 0, false}} {
+		n.inLoop(func(r *Replica) {
+			r.lastChange = now.Add(-row.changed)
+			in := &incoming{path: "d/" + rule, theirs: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}, came: now.Add(-row.told)}
+			if got := r.awaitRules(in, now) > 0; got != row.waits {
+				t.Errorf("told %v ago, last change %v ago: waits %t, want %t", row.told, row.changed, got, row.waits)
+			}
+		})
+	}
+}
+
 // What is ignored and was agreed goes with its directory where somebody removes that, and stays elsewhere.
 func TestDeletedDirectoryOfAgreedAndIgnored(t *testing.T) {
 	t.Parallel()

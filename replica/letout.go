@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"resonate/beneath"
+	"resonate/control"
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
@@ -203,4 +205,95 @@ func (r *Replica) recoverLeft(i index.Intent) error {
 		err = r.keep(i.Temp, i.Path)
 	}
 	return ignoreMissing(err)
+}
+
+// undoPuts takes back what a script was putting when this node was killed, if nobody can know of it: neither the
+// script nor a peer. Through another node, something else may have been put there since, and the two would meet as a
+// conflict. What stood there stands there again, and what was put is in the history. The intents that are left count.
+func (r *Replica) undoPuts(intents []index.Intent) []index.Intent {
+	moved := slices.ContainsFunc(intents, func(i index.Intent) bool { return i.From != "" })
+	if r.unclean || moved || !r.place.marker.folder.Shared {
+		return intents
+	}
+	var left []index.Intent
+	for n, i := range intents {
+		if r.isUntoldPut(i, intents[:n], intents[n+1:]) {
+			err := r.undoPut(i)
+			if err == nil {
+				r.log.Info("taken back, as this node was killed before anybody knew of it", "path", i.Path, "by", "a script")
+				continue
+			}
+			r.log.Debug("what a script has put stays", "path", i.Path, "cause", err)
+		}
+		left = append(left, i)
+	}
+	return left
+}
+
+// isUntoldPut tells whether an intent is of a script's content alone, over a file or nothing, and the last thing known of
+// its path: what peers or the script were told was written down after it.
+func (r *Replica) isUntoldPut(i index.Intent, before, after []index.Intent) bool {
+	if i.Entry == nil || i.Batch || pathAllowed(i.Path) != nil || !strings.HasPrefix(i.Temp, tmpDir+"/") ||
+		!strings.HasSuffix(strings.TrimSuffix(i.Temp, partial), ofPut) {
+		return false
+	}
+	mine, together := r.tree.Get(i.Path), false
+	for _, other := range before {
+		together = together || other.Batch && other.Entry != nil && other.Entry.Version.Stamp == i.Entry.Version.Stamp
+		switch {
+		case other.Path != i.Path || other.Batch:
+		case other.Known != nil:
+			mine = other.Known.Entry
+		case other.Entry != nil:
+			mine = other.Entry
+		}
+	}
+	later := slices.ContainsFunc(after, func(other index.Intent) bool { return other.Path == i.Path })
+	if together || later || mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) != merkle.After {
+		return false
+	}
+	if !mine.Live() {
+		return i.Old.IsZero()
+	}
+	return mine.Kind == merkle.File && mine.Content == i.Old
+}
+
+// undoPut undoes the swap of a file that an intent tells of, if it has happened and nobody has written there since.
+func (r *Replica) undoPut(i index.Intent) error {
+	info, err := r.root.Lstat(i.Path)
+	if err != nil {
+		return err
+	}
+	if changedSince(i.Disk, info) {
+		return errChangedHere
+	}
+	if i.Old.IsZero() {
+		return r.keep(i.Path, i.Path)
+	}
+	displaced := i.Temp
+	if _, err := r.root.Lstat(displaced); absent(err) {
+		if displaced, err = r.lastKept(i.Path); err != nil {
+			return err
+		}
+	}
+	if hash, _, err := r.contentOf(displaced, nil); err != nil || hash != i.Old {
+		return cmp.Or(err, errChangedHere)
+	}
+	if err := r.root.Exchange("recover.back", displaced, i.Path); err != nil || displaced != i.Temp {
+		return err
+	}
+	r.keepOrLeave(i.Temp, i.Path)
+	return nil
+}
+
+// lastKept returns where the history has what was displaced from path last.
+func (r *Replica) lastKept(path string) (string, error) {
+	var last control.Kept
+	err := r.kept(path, func(k control.Kept) error {
+		if k.Path == path && k.Time.After(last.Time) {
+			last = k
+		}
+		return nil
+	})
+	return last.File, err
 }

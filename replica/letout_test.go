@@ -2,7 +2,11 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"testing"
+
+	"resonate/beneath"
+	"resonate/control"
 )
 
 // TestKilledAfterLettingOut kills a node when a peer has made something of a change that the node has told and not yet written to its index: the change is
@@ -42,6 +46,59 @@ func TestKilledAfterLettingOut(t *testing.T) {
 			a.flushed()
 			w.restore()
 			holds(t, row.want, a, b)
+		})
+	}
+}
+
+// TestPutThatNobodyKnowsOfIsUndone kills a node that has a script's content in place and has told nobody of it. What another
+// node puts there meanwhile meets no conflict.
+func TestPutThatNobodyKnowsOfIsUndone(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, path string
+		at         beneath.Label // "": when the script has its answer
+		peer       bool          // changes the file meanwhile
+	}{
+		{"before what was there is in the history", "f", "history.mkdir", true},
+		{"after that", "f", "publish.intent", true},
+		{"new", "new", "publish.intent", true},
+		{"and nothing else is put", "f", "publish.intent", false},
+		{"but for the script", "f", "", false},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			t.Parallel()
+			a, b := newNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
+			withLocks(a)
+			a.start()
+			w := connect(a, b)
+			holds(t, tree{"f": "base"}, a, b)
+			a.committed()
+			w.cut()
+			a.on(row.at, func() error {
+				a.dead.Store(true)
+				return errKilled
+			})
+			_, _, err := a.put(control.FilePut{Path: row.path}, "put")
+			if row.at == "" && err != nil || row.at != "" && !a.dead.Load() {
+				t.Fatalf("put: got %v, and the node is killed: %v", err, a.dead.Load())
+			}
+			a.kill()
+			a.on(row.at, nil)
+			want := tree{"f": "base"}
+			if row.at == "" {
+				want["f"] = "put"
+			}
+			if row.peer {
+				b.write(row.path, "of the peer")
+				b.flushed()
+				want[row.path] = "of the peer"
+			}
+			a.start()
+			w.restore()
+			holds(t, want, a, b)
+			if got := a.history()[row.path]; row.at != "" && !slices.Contains(got, "put") {
+				t.Errorf("what was put is not in the history, which has %q", got)
+			}
 		})
 	}
 }

@@ -175,6 +175,9 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 		}
 	}
 	if id.IsZero() {
+		id = r.sharedLink(paths)
+	}
+	if id.IsZero() {
 		rand.Read(id[:])
 	}
 	for _, path := range paths {
@@ -187,6 +190,25 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 			r.changedAlike(path, c, id)
 		}
 	}
+}
+
+// sharedLink returns the ID of a file of which paths are all names, where it was replaced by another one under each of
+// them; zero: they were no such file.
+func (r *Replica) sharedLink(paths []string) (id merkle.Hash) {
+	if e := r.tree.Get(paths[0]); e.Live() {
+		id = e.Link
+	}
+	for _, path := range paths {
+		if e := r.tree.Get(path); !e.Live() || e.Link != id {
+			return merkle.Hash{}
+		}
+	}
+	for path := range r.linked[id] {
+		if e := r.tree.Get(path); e.Live() && e.Link == id && !slices.Contains(paths, path) {
+			return merkle.Hash{}
+		}
+	}
+	return id
 }
 
 // changedAlike notes for another name of the file that c was found at what c says.

@@ -344,6 +344,7 @@ func (h *Hold) covers(path string) bool {
 
 // here tells whether the newest version is in the folder.
 func (h *Hold) here() bool {
+	h.r.hurry(h.covers)
 	return h.ready() && !anyKey(h.r.incoming, func(path string) bool { return h.covers(path) && h.r.comesNow(path) })
 }
 

@@ -286,7 +286,7 @@ func (r *Replica) derivable(op *operation) bool {
 	if op.to != "" {
 		covers = below(op.from, op.to)
 	}
-	return !anyKey(r.incoming, covers) && !anyKey(r.held, covers) && !r.ignoresPart(op.from, op.to)
+	return !anyKey(r.incoming, covers) && !anyKey(r.held, covers) && !r.ignoresPart(op.from, op.to) && !r.mayBeUndoneBelow(op.from, op.to)
 }
 
 // move renames what stands at the one path to the other, if nothing stands there. What was changed below it here and is not

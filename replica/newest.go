@@ -98,7 +98,9 @@ func (r *Replica) beginBarrier(b barrier, peers ...*peer) *barrier {
 	}
 	r.barriers[b.id] = &b
 	for _, p := range peers {
-		b.silent[p] = false
+		if b.silent[p] = false; p.indirect && !p.met {
+			r.startDiff(p)
+		}
 	}
 	r.askMet(&b)
 	r.wakeIn(newestTime)
@@ -187,7 +189,7 @@ func (r *Replica) toldByOthers(p *peer, path string) bool {
 // comesNow tells whether what is on its way in at path comes by itself. What waits for anything else may wait for the very lock that the asker has.
 func (r *Replica) comesNow(path string) bool {
 	queue := r.incoming[path]
-	return len(queue) > 0 && (queue[0].fetching || queue[0].ready()) && !r.unpublished(path)
+	return len(queue) > 0 && (queue[0].fetching || queue[0].ready() || queue[0].detour) && !r.unpublished(path)
 }
 
 // passBarriers answers those for which nothing is waited for any more, when all that could go on in this turn has.
@@ -254,8 +256,10 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	if err := r.do(ctx, func() { b = r.startBarrier(g, s) }); err != nil {
 		return err
 	}
+	inside := func(path string) bool { return s.Covers(onePath(path)) }
 	return r.await(ctx, func() bool {
-		return b.passed() && !anyKey(r.incoming, func(path string) bool { return s.Covers(onePath(path)) })
+		r.hurry(inside)
+		return b.passed() && !anyKey(r.incoming, inside)
 	})
 }
 

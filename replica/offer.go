@@ -118,18 +118,14 @@ func (r *Replica) grown(o *offer, list merkle.BlockList) {
 
 // tellOffer tells each peer of the blocks that it was not told of yet.
 func (r *Replica) tellOffer(o *offer) {
-	if len(o.told) == 0 {
-		_, moved := r.gone[o.info.Inode]
-		o.refused = r.unclean || r.o.Mode == Receive || moved || r.tree.Get(o.path).Live() || len(r.incoming[o.path]) > 0 || r.mayBeCopy(o.info.Size)
-	}
-	if o.refused {
+	if o.refused = o.refused || r.mayBeUndone(o.path) || len(o.told) == 0 && !r.mayOffer(o); o.refused {
 		return
 	}
 	o.mu.Lock()
 	list := o.list[:min(len(o.list), maxOffer)]
 	o.mu.Unlock()
 	for _, p := range r.peers {
-		if p.deaf {
+		if p.deaf || p.indirect {
 			continue
 		}
 		for at := o.told[p]; at < len(list) && p.conn.Queued() < maxQueued; at = o.told[p] {
@@ -138,6 +134,13 @@ func (r *Replica) tellOffer(o *offer) {
 			r.send(p, &syncproto.Offer{Path: o.path, Name: o.name, Size: o.info.Size, From: uint64(at), Blocks: blocks})
 		}
 	}
+}
+
+// mayOffer tells whether a file is worth being offered.
+func (r *Replica) mayOffer(o *offer) bool {
+	_, moved := r.gone[o.info.Inode]
+	return !r.unclean && r.o.Mode != Receive && !moved && !r.tree.Get(o.path).Live() && len(r.incoming[o.path]) == 0 &&
+		!r.mayBeCopy(o.info.Size)
 }
 
 // withdrawOffer ends what was offered of path: it has changed since. Where it was only renamed, what was offered is still good.

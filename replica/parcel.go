@@ -103,7 +103,7 @@ func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	switch {
 	case !slices.Contains(queue, in) || in.ready():
 		return false
-	case queue[0].fetching || in.comes:
+	case queue[0].fetching || in.comes || r.mayBeUndone(in.path):
 		return true
 	case queue[0] != in:
 		return false

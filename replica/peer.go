@@ -68,6 +68,7 @@ type peer struct {
 	cut    bool                               // the hello to it had no room for what this node has seen
 	first  merkle.Hash                        // the root in that hello
 	hearing
+	sited
 
 	announcing
 	clear  time.Time              // when all that was to be announced had last been dealt with
@@ -290,7 +291,7 @@ func (r *Replica) hello(p *peer) *syncproto.Hello {
 	h := &syncproto.Hello{
 		Protocol: syncproto.Protocol, Node: r.self, Instance: r.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + r.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: r.highest[p.id],
-		Members: r.known(), Horizon: r.horizon, Root: r.tree.Root().State, SendsOnly: r.o.Mode == Send, Lazy: r.o.Lazy,
+		Members: r.known(), Horizon: r.horizon, Root: r.tree.Root().State, SendsOnly: r.o.Mode == Send, Lazy: r.o.Lazy, Site: r.o.Site,
 	}
 	if m.Shared {
 		h.SharedAt = m.Since.Unix()
@@ -415,14 +416,18 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 	}
 	r.log.Info("connected", "peer", p.id.Short(), "name", h.Name, "address", p.link.Addr())
 	p.tells(h.Root, h.Members)
+	p.site = h.Site
+	r.placePeer(p)
 	r.admit(p)
 	r.tellMembers(p)
+	r.tellSite(p)
+	r.lookAtSites()
 	if p.cut || p.first != r.tree.Root().State { // of what was agreed since the hello nobody told this peer, and it may be long until all is quiet here
 		r.send(p, r.rootNow())
 	}
 	r.membersChanged()
 	r.learn(h.Members, h.Horizon, p)
-	if p.root != r.tree.Root().State {
+	if p.root != r.tree.Root().State && !r.leavesToOthers(p) {
 		r.startDiff(p)
 	}
 	r.retryAll()
@@ -475,6 +480,7 @@ func whyParted(l Link, err error) string {
 func (r *Replica) parted(p *peer) {
 	delete(r.peers, p.id)
 	r.heard = r.stamps.last
+	r.lookAtSites()
 	r.forsake(p)
 	for path, queue := range r.incoming {
 		for _, in := range queue {

@@ -215,6 +215,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		}
 		if plan := reconcile.Merge(c.path, e, in.theirs); plan.Copy != nil || plan.Entry != nil && r.redressed(c.path, in.theirs) {
 			b := &rebase{c: c, in: in, plan: plan, since: now}
+			in.hurry()
 			r.judgeRebase(b)
 			return b
 		}

@@ -16,12 +16,14 @@ import (
 // maxReceiving is how many contents of scripts are received at a time: each takes a buffer of some MiB.
 const maxReceiving = 16
 
+// ofPut ends the name of a temporary file of a script, before partial: intents tell by it whose content they are of.
+const ofPut = ".put"
+
 // A Received is content of a script that is to be put at some path: a temporary file of the folder's file system, with its blocks. It is one
 // goroutine's at a time.
 type Received struct {
 	r      *Replica
 	temp   string // until it is in place
-	file   *os.File
 	blocks merkle.BlockList
 	data   []byte // of a small one
 
@@ -32,7 +34,8 @@ type Received struct {
 	told    map[*peer]bool      // who was told of it then
 }
 
-// Receive reads content to its end. The caller discards it in any case.
+// Receive reads content to its end, into a file that is not kept open: it may wait for long, and there may be many. The
+// caller discards it in any case.
 func (r *Replica) Receive(ctx context.Context, content io.Reader) (*Received, error) {
 	select {
 	case r.receiving <- struct{}{}:
@@ -40,39 +43,52 @@ func (r *Replica) Receive(ctx context.Context, content io.Reader) (*Received, er
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	w := &Received{r: r, temp: r.tempName() + partial}
-	var err error
-	if w.file, err = r.root.Create("put.create", w.temp, 0o600); err != nil {
+	w := &Received{r: r, temp: r.tempName() + ofPut + partial}
+	f, err := r.root.Create("put.create", w.temp, 0o600)
+	if err != nil {
 		return nil, ofScript(err)
 	}
-	out := &sparseWriter{f: w.file}
-	w.blocks, _, err = merkle.Split(io.TeeReader(content, out), nil)
-	if w.blocks == nil {
-		w.blocks = merkle.BlockList{}
-	}
-	if err == nil {
-		_, err = endSparse(w.file, w.blocks.Size())
-	}
-	if err == nil && w.blocks.Size() <= inlineData {
-		w.data = make([]byte, w.blocks.Size())
-		_, err = w.file.ReadAt(w.data, 0)
-	}
-	if err != nil {
+	if err := errors.Join(w.readInto(f, content), f.Close()); err != nil {
 		w.Discard()
 		return nil, fmt.Errorf("receive the content: %w", ofScript(err))
 	}
 	return w, nil
 }
 
-// Discard removes what was received, unless it is in place.
-func (w *Received) Discard() {
-	if err := w.file.Close(); err != nil {
-		w.r.log.Debug("a file of a script cannot be closed", "cause", err)
+func (w *Received) readInto(f *os.File, content io.Reader) (err error) {
+	w.blocks, _, err = merkle.Split(io.TeeReader(content, &sparseWriter{f: f}), nil)
+	if w.blocks == nil {
+		w.blocks = merkle.BlockList{}
 	}
+	if err == nil {
+		_, err = endSparse(f, w.blocks.Size())
+	}
+	if err == nil && w.blocks.Size() <= inlineData {
+		w.data = make([]byte, w.blocks.Size())
+		_, err = f.ReadAt(w.data, 0)
+	}
+	return err
+}
+
+// open opens the file again.
+func (w *Received) open() (*os.File, error) {
 	if w.temp == "" {
-		return
+		return nil, errors.New("the content was in place for a moment, and was changed there: put it again")
 	}
+	_ = w.r.root.Chmod("put.open", w.temp, 0o600) // it may be dressed already as one that cannot be opened
+	return w.r.root.Reopen("put.open", w.temp)
+}
+
+// Discard removes what was received. If it is in place, that is written down: from then on somebody may be told that it
+// is, and after a kill it stays.
+func (w *Received) Discard() {
 	gone := func() {
+		if w.temp == "" {
+			if w.r.place.marker.folder.Shared {
+				_ = w.r.writeDown()
+			}
+			return
+		}
 		if _, left := w.r.leftovers[w.temp]; !left { // else it is by now what was displaced
 			w.r.removeOrLeave("put.remove", w.temp)
 		}

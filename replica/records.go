@@ -88,7 +88,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.openAudit()
-	if err := r.recover(left); err != nil {
+	if err := r.recover(r.undoPuts(left)); err != nil {
 		return err
 	}
 	r.dropTombstones(r.horizon)

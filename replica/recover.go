@@ -16,6 +16,7 @@ import (
 // recover takes over what an earlier run had begun and not written to the index: swaps that happened become what they
 // were meant to be, and every temporary file is looked at before it goes.
 func (r *Replica) recover(intents []index.Intent) error {
+	intents = r.withoutVoid(intents)
 	told := r.takeUp(intents)
 	r.resumeParcel(intents)
 	for n, i := range intents {
@@ -28,6 +29,22 @@ func (r *Replica) recover(intents []index.Intent) error {
 		}
 	}
 	return r.clearTemporary()
+}
+
+// withoutVoid leaves out what belongs to changes of scripts that were taken back (scriptmany.go).
+func (r *Replica) withoutVoid(intents []index.Intent) []index.Intent {
+	void := make(map[merkle.Stamp]bool)
+	for _, i := range intents {
+		if i.Batch && i.Entry == nil {
+			void[merkle.Stamp(i.Hint)] = true
+		}
+	}
+	if len(void) == 0 {
+		return intents
+	}
+	return slices.DeleteFunc(intents, func(i index.Intent) bool {
+		return i.Entry != nil && i.Known == nil && i.Entry.Version.Author == r.self && void[i.Entry.Version.Stamp]
+	})
 }
 
 // whereNow returns where that is by now which stood at path before the moves among later.

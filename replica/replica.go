@@ -17,7 +17,8 @@
 //	what is ignored                ignore rules ours nested
 //	changes made here              publish letout together held move removeall
 //	under the cluster's locks      gate newest rebase bases aside away batch mounted locknote
-//	sessions with peers            peer exchange members announce serveblocks oldlists offer
+//	undoing what a command did     undo before
+//	sessions with peers            peer exchange members announce serveblocks oldlists offer sites
 //	what peers have told           take fetch fetchqueue fetchlong small prefetch parts silence
 //	blocks that need no fetching   ownblocks ownhistory twins sparse
 //	putting it in place            apply putfile putdir build land parcel apart settle own history restore
@@ -27,7 +28,7 @@
 //	files locked by others         marklocked markfile
 //	what users ask for             control why inspect conflicts resolve
 //	proofs and records             check checkindex checkmend checkalone audit auditread
-//	what scripts ask for           scriptput scriptget received
+//	what scripts ask for           scriptput scriptmany scriptget received
 package replica
 
 import (
@@ -61,6 +62,7 @@ type Options struct {
 	Witness        bool   // Dir is nobody's: this node takes part without files, and Mode is Send
 	Policy         Policy // what is done about conflicts
 	Lazy           bool   // what peers have is fetched when somebody reads it, not before
+	Site           string // what is new goes through one node of each; "": to everybody
 	CacheSize      int64  // then: how many bytes stay here of what peers have; 0: any
 	KeepOwner      bool   // keep owner and group, setuid and setgid bits, and capabilities; needs root
 	Fresh          bool   // begin anew: what was agreed before is forgotten, nothing is deleted
@@ -157,6 +159,7 @@ type state struct {
 	shelving
 	refitting
 	peering
+	siting siting
 	membership
 	auditing
 	ownContent
@@ -388,6 +391,7 @@ func (r *Replica) turn(now time.Time) {
 	r.closeBuilds(now)
 	r.refit(now)
 	r.tendDemands(now)
+	r.tendSites(now)
 	r.tendCache(now)
 	r.forgetRenames()
 	r.goOn(now)

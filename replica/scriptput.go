@@ -200,6 +200,8 @@ func (r *Replica) mostHave(path string, told map[*peer]bool) bool {
 			n++
 		case p != nil && !p.deaf && !told[p] && r.has(p, &waiter{path: path}, below(path)): // of a later session
 			n++
+		case p != nil:
+			r.urge(p)
 		}
 	}
 	return isMost(n, all)
@@ -324,10 +326,14 @@ func (w *Received) dress(mine *merkle.Entry) (err error) {
 			}
 		}
 	}
-	if w.disk, err = w.r.dress(w.file, &merkle.Entry{Attributes: w.attrs}); err == nil {
-		err = w.file.Sync()
+	f, err := w.open()
+	if err != nil {
+		return ofScript(err)
 	}
-	return ofScript(err)
+	if w.disk, err = w.r.dress(f, &merkle.Entry{Attributes: w.attrs}); err == nil {
+		err = f.Sync()
+	}
+	return ofScript(errors.Join(err, f.Close()))
 }
 
 // putNow replaces mine, and makes that known: in one turn, so that nobody comes in between.
@@ -363,22 +369,35 @@ func (r *Replica) putNow(w *Received, q control.FilePut, mine *merkle.Entry, tok
 		return false, r.putFailed(in, err)
 	}
 	r.stamped(by)
-	if rec := r.record(q.Path); rec.before() != nil { // a script's content is put over one version as a whole, and never merged with another
+	r.agreePut(q.Path, e, w)
+	w.version, w.told = *r.versionOf(e), r.toldNow()
+	return !mine.Live(), nil
+}
+
+// agreePut makes known what a script has put in place; without w, it has deleted what stood there.
+func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
+	if rec := r.record(path); rec.before() != nil { // it is put over one version as a whole, and never merged with another
 		rec.setBefore(nil)
 	}
-	r.agree(q.Path, e, nil)
-	r.notePublished(q.Path, e)
-	r.inline.put(q.Path, w.data)
-	if dir, name := merkle.SplitPath(q.Path); name == ignore.Name {
+	r.agree(path, e, nil)
+	r.notePublished(path, e)
+	if w != nil {
+		r.inline.put(path, w.data)
+	}
+	if dir, name := merkle.SplitPath(path); name == ignore.Name {
 		r.refreshRules(dir)
 	}
-	r.resume(q.Path)
-	r.log.Debug("published", "path", q.Path, "kind", e.Kind.String(), "by", "a script")
-	w.version, w.told = *r.versionOf(e), make(map[*peer]bool)
+	r.resume(path)
+	r.log.Debug("published", "path", path, "kind", e.Kind.String(), "by", "a script")
+}
+
+// toldNow returns the peers that are told of what was just agreed.
+func (r *Replica) toldNow() map[*peer]bool {
+	told := make(map[*peer]bool)
 	for _, p := range r.peers {
-		w.told[p] = !p.deaf
+		told[p] = !p.deaf
 	}
-	return !mine.Live(), nil
+	return told
 }
 
 // putFailed tells whether what stands in the way of in goes away by itself.

@@ -65,17 +65,23 @@ func (r *Replica) notTaken(p *peer, found syncproto.Found) {
 	}
 }
 
-// untakenList returns what peers have otherwise, for the user, and how many more of it there are.
+// untakenList returns what peers have otherwise, for the user, and how many more of it there are at least: several peers
+// have the same, and a path is listed once.
 func (r *Replica) untakenList() (out []control.Untaken, more int) {
+	all, listed := 0, make(map[string]bool)
 	for _, id := range sortedNodes(r.peers) {
 		p := r.peers[id]
-		more += p.untaken.count
+		all = max(all, p.untaken.count)
 		for _, path := range p.untaken.paths {
-			out = append(out, control.Untaken{Path: path, Peer: p.name})
+			if !listed[path] {
+				listed[path] = true
+				out = append(out, control.Untaken{Path: path, Peer: p.name})
+			}
 		}
 	}
+	all = max(all, len(out))
 	out, _ = cutTo(out, maxListed)
-	return out, more - len(out)
+	return out, all - len(out)
 }
 
 // toAsk returns which paths a peer is to be asked for. One that only sends is asked for nothing that it has told already: the trees stay

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/control"
+	"resonate/merkle"
 )
 
 // newSender makes a node that only sends.
@@ -37,6 +40,21 @@ func (n *node) wantUntaken(want ...string) {
 		}
 		return ""
 	})
+}
+
+// TestUntakenIsListedOnce has two peers tell of the same file, and of more than is listed.
+func TestUntakenIsListedOnce(t *testing.T) {
+	r := new(Replica)
+	r.peers = make(map[merkle.NodeID]*peer)
+	for id, of := range map[byte]untaken{1: {[]string{"a", "b"}, 2}, 2: {[]string{"b", "c"}, 7}} {
+		p := &peer{name: fmt.Sprint("peer ", id)}
+		p.untaken = of
+		r.peers[merkle.NodeID{id}] = p
+	}
+	want := []control.Untaken{{Path: "a", Peer: "peer 1"}, {Path: "b", Peer: "peer 1"}, {Path: "c", Peer: "peer 2"}}
+	if got, more := r.untakenList(); !slices.Equal(got, want) || more != 4 {
+		t.Errorf("got %v and %d more, want %v and 4", got, more, want)
+	}
 }
 
 // messages returns how many messages a node has sent.

@@ -142,8 +142,8 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 		return false
 	}
 	moved := r.inodeMoved(rec, info) || r.vouching.told == nil && !r.once[path].IsZero()
-	disk.CTime = info.CTime                              // and no later time of reading: the event of a write may still be on its way
-	if c := r.changes[path]; c != nil && !c.keepBlocks { // what was read is not recorded yet
+	disk.CTime = info.CTime                                                        // and no later time of reading: the event of a write may still be on its way
+	if c := r.changes[path]; r.hashing[path] != nil || c != nil && !c.keepBlocks { // what is or was read is not recorded yet
 		return false
 	}
 	switch r.vouching.mostAt(path) {

@@ -62,6 +62,33 @@ func (n *node) dated(way, p, content string) {
 	}
 }
 
+// TestDateIsPutBackWhileRead has the event of a write come, and that of a date that is put back while the file is being read: it has changed
+// all the same.
+func TestDateIsPutBackWhileRead(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "n", tree{"f": "old"})
+	if err := os.Chtimes(n.path("f"), oldDate, oldDate); err != nil {
+		t.Fatal(err)
+	}
+	n.start()
+	n.flushed()
+	told := func(r *Replica, c watcher.Change) {
+		defer r.vouch(func(string) watcher.Change { return c })()
+		r.look("f", false)
+	}
+	n.inLoop(func(r *Replica) {
+		writeFile(t, n.path("f"), "new")
+		told(r, watcher.Content)
+		if err := os.Chtimes(n.path("f"), oldDate, oldDate); err != nil {
+			t.Fatal(err)
+		}
+		told(r, watcher.Attributes)
+		if h := r.hashing["f"]; h == nil || !h.again {
+			t.Error("the file is taken for what it was before")
+		}
+	})
+}
+
 // TestSameSizeAndDate changes files so that neither their size nor their date tells: while the daemon runs, while it
 // does not, and after a version of it that has recorded no ctime.
 func TestSameSizeAndDate(t *testing.T) {

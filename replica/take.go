@@ -38,6 +38,7 @@ type incoming struct {
 
 	aside func(temp string, err error) // it is in no queue: called by the loop when it was fetched, or not; nil: it is
 
+	detouring
 	fetching bool      // or gathered, to be put in place with its directory
 	parcel   *parcel   // what it is to go in with; nil: nothing
 	comes    bool      // what it needs for that is on its way already
@@ -511,6 +512,7 @@ const waitAgain = time.Second
 func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	var wait waitError
 	switch {
+	case errors.Is(err, errDetour):
 	case errors.As(err, &wait):
 		if awaited := r.incoming[wait.for_]; len(awaited) > 0 && awaited[0].tries > 0 {
 			in.tries = max(in.tries, 1) // as stuck as that
@@ -565,6 +567,7 @@ func (r *Replica) dealtWith(in *incoming) {
 	if in.temp != "" && !r.handOver(in) {
 		r.unneeded(in)
 	}
+	r.brought(in)
 	for _, a := range in.acks {
 		if a.left != nil {
 			if *a.left--; *a.left > 0 {

@@ -91,14 +91,15 @@ func (r *Replica) readAgainNow(covers func(path string) bool) {
 }
 
 // leftNow notes in disk, which is that of a file of ours before it was put in place, that this is done: info tells what
-// stands there now.
+// stands there now. Somebody may have written to it before it was looked at, and have put its date back: the event of that has it read.
+// Nobody does so to a long file in such a moment, and to read one for nothing takes long.
 func (r *Replica) leftNow(disk *index.Disk, info beneath.Info) {
 	if info.Inode != disk.Inode || info.Size != disk.Size || info.MTime != disk.MTime {
 		disk.CTime = written // somebody did since: his event is on its way
 		return
 	}
 	disk.CTime = info.CTime
-	if disk.Checked = info.CTime - 1; r.tick < coarse { // who writes to it in the same tick cannot put the date back, too
+	if disk.Checked = info.CTime - 1; r.tick < coarse && info.Size >= longFile {
 		disk.Checked = info.CTime + int64(r.tick)
 	}
 }

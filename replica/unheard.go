@@ -39,8 +39,10 @@ func (r *Replica) lookFor(w *waiter) {
 // lookAtClosed compares files that somebody had open for writing with what is known of them. Most were read already, as
 // other events told of them.
 func (r *Replica) lookAtClosed() {
+	survey := r.root.Survey()
+	defer survey.Close()
 	for _, path := range r.watcher.Closed() {
-		info, err := r.root.Lstat(path)
+		info, err := survey.Lstat(path)
 		switch {
 		case err != nil || info.Kind != beneath.File: // of which events tell
 		case r.asFound(path, info):

@@ -30,6 +30,7 @@ const (
 	KindMembers       Kind = 15
 	KindBarrier       Kind = 16
 	KindBatch         Kind = 17
+	KindSite          Kind = 18
 
 	KindListRequest  Kind = 32
 	KindListReply    Kind = 33
@@ -41,7 +42,7 @@ var kindNames = map[Kind]string{
 	KindHello: "hello", KindAccept: "accept", KindAnnouncements: "announcements", KindMove: "move",
 	KindRemoveAll: "remove all", KindExpand: "expand", KindAck: "ack", KindRoot: "root", KindAskLevels: "ask levels",
 	KindLevels: "levels", KindAskEntries: "ask entries", KindAskSubtrees: "ask subtrees", KindBye: "bye", KindOffer: "offer",
-	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch",
+	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch", KindSite: "site",
 	KindListRequest: "list request", KindListReply: "list reply",
 	KindBlockRequest: "block request", KindBlockReply: "block reply",
 }
@@ -106,6 +107,8 @@ func newControl(k Kind) Message {
 		return new(Barrier)
 	case KindBatch:
 		return new(Batch)
+	case KindSite:
+		return new(Site)
 	}
 	return &Unknown{k}
 }

@@ -71,6 +71,7 @@ func controlSamples() []sample {
 		}},
 		{"hello-sends-only", &Hello{Node: node(1), SendsOnly: true}},
 		{"hello-lazy", &Hello{Node: node(1), Lazy: true}},
+		{"hello-site", &Hello{Node: node(1), Site: "berlin"}},
 		{"accept-least", &Accept{}},
 		{"accept", &Accept{FolderID(node(3))}},
 		{"announcements-least", &Announcements{}},
@@ -124,6 +125,8 @@ func controlSamples() []sample {
 		{"barrier-asked", &Barrier{ID: 1, Asked: []merkle.NodeID{node(1), node(2)}}},
 		{"batch-least", &Batch{Stamp: 1}},
 		{"batch", &Batch{Author: node(1), Stamp: math.MaxUint64, End: true}},
+		{"site-least", &Site{}},
+		{"site", &Site{Speaks: true, Relays: true, Sites: 2, Nodes: math.MaxUint32, Away: 6}},
 	}
 }
 

@@ -28,6 +28,8 @@ type Hello struct {
 
 	SendsOnly bool // the sender takes nothing: it need not be told of changes
 	Lazy      bool // the sender has the content of a file when somebody there has read it, and perhaps no more later
+
+	Site string // where the sender is, at most MaxText bytes; "": it exchanges with everybody
 }
 
 // A Known is what a member is known to have seen.
@@ -96,6 +98,7 @@ const (
 
 	helloSendsOnly = 13
 	helloLazy      = 14
+	helloSite      = 15
 
 	knownNode = 1
 	knownSeen = 2 // repeated component
@@ -128,7 +131,8 @@ func (m *Hello) append(b []byte) []byte {
 	b = merkle.AppendVector(b, helloHorizon, m.Horizon)
 	b = appendArray(b, helloRoot, m.Root[:])
 	b = appendBool(b, helloSendsOnly, m.SendsOnly)
-	return appendBool(b, helloLazy, m.Lazy)
+	b = appendBool(b, helloLazy, m.Lazy)
+	return merkle.AppendBytes(b, helloSite, m.Site)
 }
 
 func (m *Hello) field(f merkle.Field) error {
@@ -161,6 +165,8 @@ func (m *Hello) field(f merkle.Field) error {
 		return takeBool(f, &m.SendsOnly)
 	case helloLazy:
 		return takeBool(f, &m.Lazy)
+	case helloSite:
+		return takeString(f, &m.Site)
 	}
 	return nil
 }
@@ -169,8 +175,8 @@ func (m *Hello) check() error {
 	switch {
 	case m.Node.IsZero():
 		return malformed("hello of no node")
-	case len(m.Name) > MaxText || len(m.Software) > MaxText:
-		return malformed("name or software of more than %d bytes", MaxText)
+	case max(len(m.Name), len(m.Software), len(m.Site)) > MaxText:
+		return malformed("name, software or site of more than %d bytes", MaxText)
 	}
 	return checkKnown(m.Members)
 }

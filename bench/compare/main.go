@@ -50,7 +50,7 @@ type options struct {
 	work, resonate   string
 	tools, workloads []string
 	runs             int
-	files            []int
+	files, nodes     []int
 	quick            bool
 }
 
@@ -65,6 +65,7 @@ func parse(args []string, errors io.Writer) (options, error) {
 	tools := flags.String("tools", strings.Join(titles(toolbox), ","), "the `TOOLS`, with commas between")
 	cases := flags.String("cases", strings.Join(titles(workloads), ","), "the `WORKLOADS`, with commas between")
 	files := flags.String("files", "100000", "the `NUMBERS` of files of the workloads small and flat, with commas between")
+	nodes := flags.String("nodes", "3,10", "the `NUMBERS` of nodes of the workload nodes, with commas between")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -72,14 +73,24 @@ func parse(args []string, errors io.Writer) (options, error) {
 		return o, fmt.Errorf("unknown operand %q: there are only flags", flags.Arg(0))
 	}
 	o.tools, o.workloads = strings.Split(*tools, ","), strings.Split(*cases, ",")
-	for f := range strings.SplitSeq(*files, ",") {
-		n, err := strconv.Atoi(f)
-		if err != nil || n < filesPerDirectory {
-			return o, fmt.Errorf("-files %q: want numbers of at least %d", f, filesPerDirectory)
-		}
-		o.files = append(o.files, n)
+	var err error
+	if o.files, err = numbers("-files", *files, filesPerDirectory); err != nil {
+		return o, err
 	}
-	return o, nil
+	o.nodes, err = numbers("-nodes", *nodes, 2)
+	return o, err
+}
+
+func numbers(name, text string, least int) ([]int, error) {
+	var all []int
+	for f := range strings.SplitSeq(text, ",") {
+		n, err := strconv.Atoi(f)
+		if err != nil || n < least {
+			return nil, fmt.Errorf("%s %q: want numbers of at least %d", name, text, least)
+		}
+		all = append(all, n)
+	}
+	return all, nil
 }
 
 func run(ctx context.Context, args []string, out, notes io.Writer) error {

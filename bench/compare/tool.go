@@ -12,9 +12,10 @@ import (
 type ability int
 
 const (
-	copies   ability = iota + 1 // copies a folder, once
-	updates                     // brings the second folder up to the first, each time it is told to
-	keepsTwo                    // keeps running, and carries changes both ways
+	copies    ability = iota + 1 // copies a folder, once
+	updates                      // brings the second folder up to the first, each time it is told to
+	keepsTwo                     // keeps running, and carries changes both ways
+	keepsMany                    // and is set up here for any number of folders
 )
 
 // A tool is one program that is compared. What prepare does (keys, configuration) is done once by a user and is in no time.
@@ -31,7 +32,7 @@ func (t tool) title() string { return t.name }
 
 // toolbox holds all tools, in the order of the table's columns.
 var toolbox = []tool{
-	{name: "resonate", ability: keepsTwo, prepare: prepareResonate, start: startResonate},
+	{name: "resonate", ability: keepsMany, prepare: prepareResonate, start: startResonate},
 	{name: "cp", program: "cp", ability: copies, push: pushCp},
 	{
 		name: "rsync", program: "rsync", ability: updates,

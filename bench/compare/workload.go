@@ -31,6 +31,7 @@ var workloads = []workload{
 	{flat, updates, oneDirectory},
 	{"both", keepsTwo, bothSides},
 	{"conflicts", keepsTwo, conflicts},
+	{"nodes", keepsMany, manyNodes},
 }
 
 // small and flat are the workloads that are run once for each number of -files.

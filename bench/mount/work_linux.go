@@ -77,8 +77,18 @@ func fill(path string, size int) error {
 	return f.Close()
 }
 
+// warm has the machine have twice so many MiB at hand. The host of a virtual one takes back what is free, and to be given
+// that again takes longer than to write to it: who keeps what was written before would pay for that, and others not.
+func warm(size int) error {
+	memory, err := unix.Mmap(-1, 0, 2*size<<20, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE|unix.MAP_POPULATE)
+	if err != nil {
+		return fmt.Errorf("touch %d MiB of memory: %w", 2*size, err)
+	}
+	return unix.Munmap(memory)
+}
+
 func read(ctx context.Context, w work) (out []found, err error) {
-	if err := errors.Join(fill(filepath.Join(w.store, "f"), w.o.size), w.rest(ctx)); err != nil {
+	if err := errors.Join(fill(filepath.Join(w.store, "f"), w.o.size), w.rest(ctx), warm(w.o.size)); err != nil {
 		return nil, err
 	}
 	piece := make([]byte, 1<<20)
@@ -100,6 +110,9 @@ func read(ctx context.Context, w work) (out []found, err error) {
 }
 
 func write(ctx context.Context, w work) ([]found, error) {
+	if err := warm(w.o.size); err != nil {
+		return nil, err
+	}
 	begun := time.Now()
 	err := fill(filepath.Join(w.dir, "f"), w.o.size)
 	out := []found{{"write it, GB/s", float64(w.o.size) / 1024 / time.Since(begun).Seconds()}}

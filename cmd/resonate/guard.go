@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type holding struct {
 	control.Lock
 	ttl   time.Duration
 	asked time.Time // it is ours until ttl after this, whatever became of the answer
+	stays bool      // with -rollback: the command has ended well, and is not undone
 }
 
 // newGuard finds the program, before anything is locked for it, and takes the signals that are meant for it from now on.
@@ -76,11 +78,15 @@ func (g *guard) letGo(h holding) error {
 			cancel()
 		}
 	}()
+	var settled error
+	if h.Undo {
+		settled = g.locker.Settle(ctx, h.ID, h.stays)
+	}
 	err := g.locker.Unlock(ctx, h.ID)
 	cancel()
 	<-over
-	if errors.Is(err, control.ErrTimeout) {
-		return err
+	if settled != nil || errors.Is(err, control.ErrTimeout) {
+		return cmp.Or(settled, err)
 	}
 	return g.finished(h, err)
 }

@@ -20,7 +20,7 @@ const commandTTL = 30 * time.Second
 func lockCommand() command {
 	return command{
 		name:     "lock",
-		operands: "PATH|-name NAME [-ttl T] [-wait T] [-shared] [-permits N] [-offline T] [-why TEXT] [-json] [-- CMD...]",
+		operands: "PATH|-name NAME [-ttl T] [-wait T] [-shared] [-permits N] [-offline T] [-why TEXT] [-json] [-rollback] [-- CMD...]",
 		short:    "lock a path or a name everywhere, for a time or for a command",
 		example: `resonate lock report.txt -ttl 1h -why "final edits"
 resonate lock -name deploy -wait 5m -- ./deploy.sh`,
@@ -29,9 +29,10 @@ they change there all the same is not let out. A directory is locked with all th
 to do with files: scripts agree on it. Who holds it already is told, with exit code 4.
 
 With CMD the lock is held while CMD runs, and renewed; what is changed there meanwhile is let out when CMD has ended, all
-of it as one operation. CMD finds the lock's number in RESONATE_LOCK_TOKEN. When the lock is lost, CMD is sent SIGTERM, and
-10 seconds later SIGKILL. Exit codes are then CMD's, 124 (the lock was not had), 125 (the lock was lost, or we failed), 126
-(CMD cannot be run) and 127 (there is no CMD).`,
+of it as one operation. With -rollback it is undone instead, unless CMD ends with exit code 0: PATH is as before, nobody
+else has seen any of it, and what CMD wrote is in the history. CMD finds the lock's number in RESONATE_LOCK_TOKEN. When
+the lock is lost, CMD is sent SIGTERM, and 10 seconds later SIGKILL. Exit codes are then CMD's, 124 (the lock was not
+had), 125 (the lock was lost, or we failed), 126 (CMD cannot be run) and 127 (there is no CMD).`,
 		runs: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
@@ -40,6 +41,7 @@ of it as one operation. CMD finds the lock's number in RESONATE_LOCK_TOKEN. When
 			set.Var(&l.ttl, "ttl", "hold it for this `time`; with CMD: renew it by so much at a time, 30s at most")
 			set.Var(&l.wait, "wait", "wait for it for this `time`; 0: not at all")
 			set.Var(&l.offline, "offline", "check it out for this `time`, in which this machine may be off or away; 0: no")
+			set.BoolVar(&l.undo, "rollback", false, "undo all that CMD did in PATH, unless it ends with exit code 0")
 			return func(ctx context.Context, operands []string) error {
 				operands, argv, err := splitRun("lock", operands)
 				if err != nil {
@@ -86,6 +88,7 @@ type lockCall struct {
 	ttl     duration
 	wait    duration
 	offline duration
+	undo    bool // -rollback
 	shared  bool
 	permits int
 	why     string
@@ -108,6 +111,8 @@ func (l *lockCall) check(operands, argv []string) error {
 	switch {
 	case argv != nil && l.offline != 0:
 		return usageError{command: "lock", cause: "-offline is for a lock that is held while no command runs"}
+	case l.undo && (argv == nil || l.name != "" || l.shared || l.permits > 0):
+		return usageError{command: "lock", cause: "-rollback is for a command, and a path that it has alone"}
 	case l.offline != 0 && time.Duration(l.offline) < time.Minute:
 		return usageError{command: "lock", cause: "-offline wants a minute or more"}
 	}
@@ -165,7 +170,7 @@ func (l *lockCall) request(on control.Resource) control.LockRequest {
 // command is what the flags ask for a command to run under.
 func (l *lockCall) command(on control.Resource) control.LockRequest {
 	q := l.request(on)
-	q.Batch = on.Name == "" && !q.Shared && q.Permits == 0
+	q.Batch, q.Undo = on.Name == "" && !q.Shared && q.Permits == 0, l.undo
 	return q
 }
 
@@ -218,9 +223,15 @@ func (l *lockCall) run(ctx context.Context, locker control.Locker, on control.Re
 		return lockFailed(on, err, time.Now())
 	}
 	l.warn(on, held.Lock)
+	if l.undo && !held.Undo {
+		return errors.Join(errors.New("the daemon is older than this program, and cannot undo what a command did: start it anew"), g.letGo(held))
+	}
 	end, err := g.run(ctx, held)
 	if err != nil {
 		return errors.Join(err, g.letGo(held))
+	}
+	if l.undo {
+		return g.settle(held, end, on)
 	}
 	if end.lost == nil {
 		end.lost = g.letGo(held)

@@ -79,8 +79,11 @@ func lockRun(t *testing.T, seed uint64, size int) {
 			t.Logf("again: go test ./cmd/resonate -run 'TestLockHistories$' -lock-seed %d -runs 1", seed)
 		}
 	})
-	for _, d := range c.daemons {
+	for i, d := range c.daemons {
 		d.args = append(d.args, "-session", lockSession.String())
+		if seed%4 == 0 { // they are in two places
+			d.args = append(d.args, "-site", string(rune('x'+i%2)))
+		}
 		d.start(envLocks + "=" + clusterLocks)
 	}
 	p.until(time.Minute, p.together)

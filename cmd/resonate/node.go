@@ -16,6 +16,7 @@ func openNode(s *settings, h homes, version string, log *slog.Logger) (*node.Nod
 	o := node.Options{
 		Folder: replica.Options{
 			Dir: s.dir, Mode: s.mode, Partition: s.partition, Policy: s.conflict, KeepOwner: s.keepOwner, Lazy: s.mount.lazy, CacheSize: int64(s.mount.cache), Fresh: s.fresh, Witness: s.witness, Version: version,
+			Site:       string(s.site),
 			Burst:      reconcile.Burst{Files: s.hold.files, Share: s.hold.share},
 			HistoryAge: time.Duration(s.historyAge), HistorySize: int64(s.historySize),
 			StateHome: h.state, RuntimeDir: h.runtime, Log: log,

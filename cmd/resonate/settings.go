@@ -38,6 +38,7 @@ type settings struct {
 	maxRecv     size
 	discover    bool
 	session     sessionLength
+	site        siteName
 	mode        replica.Mode
 	partition   replica.Partition
 	conflict    replica.Policy
@@ -70,6 +71,7 @@ func defineSettings(set *flag.FlagSet) *settings {
 	set.Var(&s.maxRecv, "max-recv", "receive at most this `size` a second from all peers together; 0: any")
 	set.BoolVar(&s.discover, "discover", false, "look for members on the local network by multicast DNS, and let them find this node")
 	set.Var(&s.session, "session", "lose the cluster's locks when the others have not heard of this node for this `time`, 5s to 10m")
+	set.Var(&s.site, "site", "where this node is, as a `name` such as berlin: what is new crosses the line to another site once, whatever the number of nodes there")
 	set.TextVar(&s.mode, "mode", replica.Both, "which `way` changes go: both, send (nothing of the peers' is taken) or receive (what is changed here is held)")
 	set.TextVar(&s.partition, "partition", replica.Writable, "`what` to do with changes made while no majority can be reached: writable (they go out, and are reconciled later) or readonly (they wait)")
 	set.TextVar(&s.conflict, "conflict", replica.Merge, "what is done about changes of one file that have not seen each other: merge (texts; others as copy), copy (both are kept) or latest (what is let out last has the name): a `policy`")

@@ -71,6 +71,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.Progress != nil {
 		line("", "%s", progressLine(*s.Progress, 81-len("content    ")))
 	}
+	for i, site := range siteLines(s) {
+		line([]string{"sites", ""}[min(i, 1)], "%s", site)
+	}
 	line("content", "%s, %s, %s, %s", formatCount(s.Files, "file", "files"), formatCount(s.Directories, "directory", "directories"),
 		formatCount(s.Symlinks, "symlink", "symlinks"), formatBytes(s.Bytes))
 	if s.OnDemand != nil {

@@ -271,6 +271,17 @@ func (t *Table) Renew(_ context.Context, id string, ttl time.Duration) (control.
 	return c.Lock, nil
 }
 
+// Settle implements control.Locker. There are no files: all stays as it is.
+func (t *Table) Settle(_ context.Context, id string, _ bool) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.settle()
+	if t.find(id) == nil {
+		return t.over(id)
+	}
+	return nil
+}
+
 // Unlock implements control.Locker.
 func (t *Table) Unlock(_ context.Context, id string) error {
 	t.mu.Lock()

@@ -39,6 +39,9 @@ type Config struct {
 	HandBack func(ctx context.Context, id locking.RequestID)
 	// Note is told what becomes of this node's locks and delegations, each in its order; nil: nobody. It is called without any lock, and must not block.
 	Note func(Note)
+	// Hear is told the news of all nodes' locks while somebody listens (see Listen), in their order; it may be nil if
+	// nobody ever does. It is called without any lock, and must not block.
+	Hear func(Heard)
 	Log  *slog.Logger
 }
 
@@ -89,6 +92,9 @@ type Desk struct {
 	closed    bool      // nothing more is asked for
 	settled   *settling // nil: nobody waits for it
 	retell    int       // reviews in which all members are told again how this node stands
+	past      locking.Past
+	hearing   hearing
+	hearers   map[locking.NodeID]*hearer // who wants to be told news, where this node leads
 }
 
 // Open reads what is on disk.
@@ -103,6 +109,7 @@ func Open(c Config) (*Desk, error) {
 		lines: make(map[locking.NodeID]*line), early: make(map[locking.NodeID]standing), carries: make(map[locking.NodeID]*line),
 		gone: make(map[locking.NodeID]bool), missed: make(map[locking.NodeID]quorum.TableID),
 		silent: make(map[locking.NodeID]*silent), processes: make(map[locking.NodeID]string), hasEnded: processEnded,
+		hearers: make(map[locking.NodeID]*hearer),
 		// by lock
 		waiters: make(map[locking.RequestID]*waiter), ends: make(map[locking.RequestID][]chan locking.Reason),
 		back: make(map[locking.RequestID]time.Time), handing: make(map[locking.RequestID]bool),
@@ -210,6 +217,7 @@ func (d *Desk) turn() time.Duration {
 	now := d.now()
 	d.mu.Lock()
 	look := d.bury(now)
+	heard, listen := d.hear(now) // before who has a lock is told so: else what happens under it would be told first
 	var proposals []locking.Proposal
 	var events []locking.Event
 	for again := true; again; {
@@ -223,7 +231,7 @@ func (d *Desk) turn() time.Duration {
 		again = d.post(now, letters)
 		again = d.toLeader(now, messages) || again
 	}
-	next := min(d.holder.Next()-now, look)
+	next := min(d.holder.Next()-now, look, listen)
 	keeper := d.keeper
 	if keeper != nil {
 		next = min(next, keeper.Next()-now)
@@ -236,6 +244,9 @@ func (d *Desk) turn() time.Duration {
 	}
 	for _, p := range proposals {
 		d.wg.Go(func() { d.propose(keeper, p) })
+	}
+	for _, h := range heard {
+		d.c.Hear(h)
 	}
 	for _, e := range events {
 		d.happened(e)
@@ -358,6 +369,9 @@ func (d *Desk) watch(c locking.Change) {
 	if d.keeper != nil {
 		d.keeper.Changed(c)
 	}
+	if !c.Claim.Delegation {
+		d.past.Changed(d.table, c, d.now())
+	}
 }
 
 // machine is the Desk as the log drives it.
@@ -394,7 +408,7 @@ func (m *machine) Restore(snapshot []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if snapshot == nil {
-		m.table, m.keeper = locking.NewTable((*Desk)(m).watch), nil
+		m.table, m.keeper, m.past = locking.NewTable((*Desk)(m).watch), nil, locking.Past{}
 		return nil
 	}
 	return m.table.Restore(snapshot)

@@ -108,7 +108,7 @@ func (d *Desk) pass(from locking.NodeID, content []byte) error {
 }
 
 // passed takes in what a member has passed on.
-func (d *Desk) passed(content []byte) error {
+func (d *Desk) passed(by locking.NodeID, content []byte) error {
 	from, frame, err := addressed(content)
 	switch {
 	case err != nil:
@@ -117,6 +117,10 @@ func (d *Desk) passed(content []byte) error {
 		return d.toHandBack(from, frame[1:])
 	case len(frame) > 0 && frame[0] == frameHanding:
 		return d.handedBack(frame[1:])
+	case len(frame) > 0 && frame[0] == frameHear:
+		return d.wantsNews(from, by, frame[1:])
+	case len(frame) > 0 && frame[0] == frameNews:
+		return d.newsCame(by, frame[1:])
 	}
 	return nil
 }

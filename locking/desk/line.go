@@ -53,10 +53,13 @@ const (
 	frameHandBack byte = 8 // ID of a request: who holds that is to let it go
 	frameHanding  byte = 9 // the same: its holder sees to that
 
-	framePass   byte = 10 // the node that it is for (16 bytes), kind (1 byte), content of one of the last two: to who may have a line there
+	framePass   byte = 10 // the node that it is for (16 bytes), kind (1 byte), content of one of the last two, or of frameNews: to who may have a line there
 	framePassed byte = 11 // the node that it is of (16 bytes), the same
 
 	frameProcess byte = 12 // which process the node is: text, see ownProcess
+
+	frameHear byte = 13 // number (8 bytes), what is to be told first (1 byte), a place: news are wanted
+	frameNews byte = 14 // number (8 bytes), a report
 
 	flagLeads   = 1
 	flagMobile  = 2
@@ -226,9 +229,13 @@ func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 	case framePass:
 		return d.pass(id, content)
 	case framePassed:
-		return d.passed(content)
+		return d.passed(id, content)
 	case frameProcess:
 		d.isProcess(id, content)
+	case frameHear:
+		return d.wantsNews(id, id, content)
+	case frameNews:
+		return d.newsCame(id, content)
 	}
 	return nil
 }

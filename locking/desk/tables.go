@@ -144,7 +144,8 @@ const (
 func (d *Desk) conduct() {
 	timer := time.NewTimer(reviewInterval)
 	defer timer.Stop()
-	d.review()
+	away := make(absences)
+	d.review(away)
 	for {
 		select {
 		case <-d.ctx.Done():
@@ -152,7 +153,7 @@ func (d *Desk) conduct() {
 		case m := <-d.meetings:
 			d.meets(m)
 		case <-timer.C:
-			d.review()
+			d.review(away)
 			timer.Reset(d.untilReview())
 		}
 	}
@@ -214,7 +215,7 @@ func (d *Desk) raise(generation uint64) error {
 
 // review goes on with meetings that have not made one table of two, founds one where there is none, and, where this node leads, sees to
 // the voters.
-func (d *Desk) review() {
+func (d *Desk) review(away absences) {
 	d.mu.Lock()
 	again := d.retell > 0
 	d.retell = max(d.retell-1, 0)
@@ -235,25 +236,14 @@ func (d *Desk) review() {
 		return
 	}
 	if !s.Leading {
+		clear(away)
 		return
 	}
 	if err := d.raiseAbove(); err != nil {
 		d.log.Debug("the lock table cannot be raised yet", "cause", err)
 		return
 	}
-	want := quorum.Voters(nameOf(d.c.Node), s.Voters, d.members(), 0)
-	if slices.Equal(want, s.Voters) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
-	defer cancel()
-	if err := d.quorum.SetVoters(ctx, want); err != nil {
-		if d.ctx.Err() == nil {
-			d.log.Info("the voters of the lock table cannot be changed yet", "cause", err)
-		}
-		return
-	}
-	d.log.Info("the voters of the lock table", "voters", want)
+	d.seeToVoters(s.Voters, away)
 }
 
 // apart returns the members that were met and have another table. The mutex is held.
@@ -269,25 +259,6 @@ func (d *Desk) apart() (others []meeting) {
 // yieldsTo tells whether this node's table is given up for that of a member. The mutex is held.
 func (d *Desk) yieldsTo(m meeting) bool {
 	return quorum.Meet(d.own, m.theirs.Standing).Do == quorum.Follow
-}
-
-// members returns who may vote.
-func (d *Desk) members() []quorum.Member {
-	s := d.quorum.Status()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	out := []quorum.Member{{ID: nameOf(d.c.Node), AlwaysOn: !d.c.Mobile, Witness: d.c.Witness, Up: true}}
-	for id, l := range d.lines {
-		if l.place.Table == s.Table {
-			out = append(out, quorum.Member{ID: nameOf(id), AlwaysOn: !l.place.mobile, Witness: l.place.witness, Up: true})
-		}
-	}
-	for _, v := range s.Voters {
-		if !slices.ContainsFunc(out, func(m quorum.Member) bool { return m.ID == v }) {
-			out = append(out, quorum.Member{ID: v, AlwaysOn: true, Gone: d.gone[nodeOf(v)]})
-		}
-	}
-	return out
 }
 
 // Forget has a node vote no more: it is no member any longer.

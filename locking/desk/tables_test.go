@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -113,4 +115,45 @@ func TestTheFirstLetterCounts(t *testing.T) {
 			t.Fatal("no answer")
 		}
 	}
+}
+
+// TestAVoterThatIsAwayForLongIsReplaced has a fourth node take the place of a voter that ended long ago, as the leader
+// remembers. When that one is back, it has locks without a vote.
+func TestAVoterThatIsAwayForLongIsReplaced(t *testing.T) {
+	t.Parallel()
+	var nodes []*node
+	for i := range 4 {
+		nodes = append(nodes, start(t, byte(i+1), t.TempDir()))
+	}
+	for i, n := range nodes {
+		for _, other := range nodes[:i] {
+			connect(n, other)
+		}
+	}
+	var leader *node
+	until(t, "three of the four vote", func() bool {
+		leader = oneTable(t, nodes...)
+		return len(leader.d.Status().Voters) == 3
+	})
+	votes := func(n *node) bool { return slices.Contains(leader.d.Status().Voters, nameOf(n.id)) }
+	away := nodes[slices.IndexFunc(nodes, func(n *node) bool { return n != leader && votes(n) })]
+	client := nodes[slices.IndexFunc(nodes, func(n *node) bool { return !votes(n) })]
+	away.kill()
+	rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == away })
+	long := absences{nameOf(away.id): time.Now().Add(-24 * time.Hour)}
+	until(t, "the fourth votes in its place", func() bool {
+		leader = oneTable(t, rest...)
+		leader.d.seeToVoters(leader.d.Status().Voters, maps.Clone(long))
+		return votes(client) && !votes(away) && len(leader.d.Status().Voters) == 3
+	})
+	table := leader.d.Status().Table
+	away.run()
+	for _, other := range rest {
+		connect(away, other)
+	}
+	until(t, "who is back has locks, without a vote", func() bool { s := away.d.Status(); return s.Role == quorum.Client && s.Sure })
+	if got := away.d.Status().Table; got != table {
+		t.Errorf("the table is %s, want %s as before", got, table)
+	}
+	away.unlock(away.mustLock(name("x"), time.Minute), name("x"))
 }

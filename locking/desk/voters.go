@@ -1,6 +1,14 @@
 package desk
 
-import "resonate/locking"
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/quorum"
+)
 
 // Voters returns those who keep the table and can be reached from here, this node included where it is one, and how many keep it; 0: that is
 // not known.
@@ -23,3 +31,47 @@ func (d *Desk) Voters() (reached []locking.NodeID, all int) {
 
 // maxVoters is more than there ever are, whatever a member says.
 const maxVoters = 1 << 10
+
+// absences tells since when voters are missed, by the node that leads.
+type absences map[quorum.NodeID]time.Time
+
+// seeToVoters has the right nodes vote, where this one leads.
+func (d *Desk) seeToVoters(now []quorum.NodeID, away absences) {
+	want := quorum.Voters(nameOf(d.c.Node), now, d.members(now, away), 0)
+	if slices.Equal(want, now) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
+	defer cancel()
+	if err := d.quorum.SetVoters(ctx, want); err != nil {
+		if d.ctx.Err() == nil {
+			d.log.Info("the voters of the lock table cannot be changed yet", "cause", err)
+		}
+		return
+	}
+	d.log.Info("the voters of the lock table", "voters", want)
+}
+
+// members returns who may vote, and takes note of which voters are away.
+func (d *Desk) members(voters []quorum.NodeID, away absences) []quorum.Member {
+	table := d.quorum.Status().Table
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	out := []quorum.Member{{ID: nameOf(d.c.Node), AlwaysOn: !d.c.Mobile, Witness: d.c.Witness, Up: true}}
+	for id, l := range d.lines {
+		if l.place.Table == table {
+			out = append(out, quorum.Member{ID: nameOf(id), AlwaysOn: !l.place.mobile, Witness: l.place.witness, Up: true})
+		}
+	}
+	missed := slices.DeleteFunc(slices.Clone(voters), func(v quorum.NodeID) bool {
+		return slices.ContainsFunc(out, func(m quorum.Member) bool { return m.ID == v })
+	})
+	maps.DeleteFunc(away, func(v quorum.NodeID, _ time.Time) bool { return !slices.Contains(missed, v) })
+	for _, v := range missed {
+		if away[v].IsZero() {
+			away[v] = time.Now()
+		}
+		out = append(out, quorum.Member{ID: v, AlwaysOn: true, Gone: d.gone[nodeOf(v)], Away: time.Since(away[v])})
+	}
+	return out
+}

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hashicorp/raft"
 )
 
 // copyTree copies files over those that are there, which therefore stay the same files; it is what a restored backup may do.
@@ -372,6 +374,60 @@ func TestVotersComeAndGo(t *testing.T) {
 
 	n.vote(d, "a", "c", "d")
 	n.agree([]string{"1:one", "1:two", "1:three"}, "a", "c", "d")
+}
+
+// A voter that is away is replaced: it goes first, so that no majority of more than three is ever needed. It comes back as a
+// client, and may vote again.
+func TestAVoterIsReplacedWhileAway(t *testing.T) {
+	t.Parallel()
+	n := newNet(t, "a", "b", "c", "d")
+	a := n.cluster("a", "b", "c")
+	propose(t, a, "one")
+	if err := n.nodes["d"].Follow(a.Status().Table, 1); err != nil {
+		t.Fatal(err)
+	}
+	n.agree([]string{"1:one"}, "a", "b", "c")
+	n.kill("c")
+	n.vote(a, "a", "b", "d")
+	a = n.leader("a", "b", "d")
+	n.settled(a, "a", "b", "d")
+	propose(t, a, "two")
+	n.agree([]string{"1:one", "1:two"}, "a", "b", "d")
+	for _, voters := range n.nodes["d"].configurations(t) {
+		if len(voters) > 3 {
+			t.Errorf("%v voted at one time", voters)
+		}
+	}
+
+	n.open("c")
+	n.role("c", Client)
+	if got, want := n.nodes["c"].Status().Table, a.Status().Table; got != want {
+		t.Errorf("who comes back is a client of table %s, want %s", got, want)
+	}
+	n.vote(a, "a", "c", "d")
+	propose(t, a, "three")
+	n.agree([]string{"1:one", "1:two", "1:three"}, "a", "c", "d")
+}
+
+// configurations returns who voted one after the other, as the log of a node has it.
+func (n *testNode) configurations(t *testing.T) (all [][]NodeID) {
+	t.Helper()
+	store := n.current.Load().store
+	first, err := store.FirstIndex()
+	last, err2 := store.LastIndex()
+	if err := errors.Join(err, err2); err != nil {
+		t.Fatal(err)
+	}
+	for i := first; i <= last; i++ {
+		var entry raft.Log
+		if err := store.GetLog(i, &entry); err != nil {
+			t.Fatal(err)
+		}
+		if entry.Type == raft.LogConfiguration {
+			all = append(all, votersOf(raft.DecodeConfiguration(entry.Data)))
+		}
+	}
+	return all
 }
 
 // A log is begun for whoever opens a stream. Where that is none who leads, the node is a client again.

@@ -154,7 +154,7 @@ func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
 		return fmt.Errorf("set %d voters: want 1 to %d", len(want), maxServers)
 	}
 	for _, id := range want {
-		if err := i.enfranchise(ctx, id); err != nil {
+		if err := i.enfranchise(ctx, id, want); err != nil {
 			return fmt.Errorf("make node %s a voter of the lock table: %w", id, err)
 		}
 	}
@@ -183,8 +183,8 @@ func boolInt(b bool) int {
 	return 0
 }
 
-// enfranchise makes a node a voter, with the log that it has now.
-func (i *instance) enfranchise(ctx context.Context, id NodeID) error {
+// enfranchise makes a node one of the voters that are wanted, with the log that it has now.
+func (i *instance) enfranchise(ctx context.Context, id NodeID, want []NodeID) error {
 	if id == i.transport.node {
 		return nil
 	}
@@ -219,7 +219,24 @@ func (i *instance) enfranchise(ctx context.Context, id NodeID) error {
 			return i.deposed()
 		}
 	}
+	if err := i.makeRoom(ctx, want); err != nil {
+		return err
+	}
 	return i.await(ctx, func() raft.Future { return i.raft.AddVoter(sid, address, 0, 0) })
+}
+
+// makeRoom takes the vote from one that is not to have it and cannot be reached, before another gets one: with both, a
+// majority would need one more of those who are there.
+func (i *instance) makeRoom(ctx context.Context, want []NodeID) error {
+	for _, s := range i.configuration().Servers {
+		if s.Suffrage != raft.Voter || s.ID == raft.ServerID(i.transport.node) || slices.Contains(want, NodeID(s.ID)) {
+			continue
+		}
+		if _, err := i.reach(ctx, NodeID(s.ID)); err != nil {
+			return i.await(ctx, func() raft.Future { return i.raft.RemoveServer(s.ID, 0, 0) })
+		}
+	}
+	return nil
 }
 
 // reach learns which log a node has, by a stream to it.

@@ -3,22 +3,30 @@ package quorum
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // A Member is a node that may be a voter.
 type Member struct {
 	ID       NodeID
-	AlwaysOn bool // it is not a laptop
-	Witness  bool // it has no folder, and is there to vote; always on by that
-	Up       bool // it is connected now
-	Gone     bool // it was forgotten, or has left
+	AlwaysOn bool          // it is not a laptop
+	Witness  bool          // it has no folder, and is there to vote; always on by that
+	Up       bool          // it is connected now
+	Gone     bool          // it was forgotten, or has left
+	Away     time.Duration // for how long the leader has missed it
 }
+
+// longAway is how long a voter may be missed until another node takes its place. Restarts and updates are over by then.
+// A machine that sleeps at night is replaced in the evening, by one that does not: else a table whose voters all sleep
+// would have no majority until the morning. Nothing is lost by that: it has locks as a client when it is back.
+const longAway = time.Hour
 
 // Voters says who shall vote: one of one or two nodes, three from three on that are always on, five when that many are wanted
 // (want: 5) and there; never two or four, which would survive no more than one or three. self leads now.
 //
-// Who votes already goes on doing so, also while away, until it is gone; else a witness comes before others, and who is up is
-// needed to begin. When there are not enough for three, self alone remains, or who is always on takes over from it.
+// Who votes already goes on doing so, also while away, until it is gone, or has been away for long and another is there.
+// Else a witness comes before others, and who is up is needed to begin. When there are not enough for three, self alone
+// remains, or who is always on takes over from it.
 func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID {
 	votes := func(m Member) bool { return slices.Contains(current, m.ID) }
 	var fit []Member // who may be one of several
@@ -29,6 +37,8 @@ func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID 
 	}
 	rank := func(m Member) int { // the lower the better
 		switch {
+		case votes(m) && m.Away >= longAway:
+			return 3
 		case votes(m):
 			return 0
 		case m.Witness:

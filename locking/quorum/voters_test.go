@@ -4,15 +4,24 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
-// parseMembers reads members such as "a b! w+ d- g*": always on by default; "!" is a laptop, "+" a witness, "-" down, "*" gone.
+// parseMembers reads members such as "a b! w+ d- g*": always on by default; "!" is a laptop, "+" a witness, "-" down, "~" for
+// long, "*" gone.
 func parseMembers(s string) (out []Member) {
 	for word := range strings.FieldsSeq(s) {
-		id := strings.TrimRight(word, "!+-*")
+		id := strings.TrimRight(word, "!+-~*")
+		var away time.Duration
+		switch {
+		case strings.Contains(word, "~"):
+			away = longAway
+		case strings.Contains(word, "-"):
+			away = longAway - 1
+		}
 		out = append(out, Member{
 			ID: NodeID(id), AlwaysOn: !strings.ContainsAny(word, "!"), Witness: strings.Contains(word, "+"),
-			Up: !strings.Contains(word, "-"), Gone: strings.Contains(word, "*"),
+			Up: !strings.ContainsAny(word, "-~"), Gone: strings.Contains(word, "*"), Away: away,
 		})
 	}
 	return out
@@ -45,6 +54,14 @@ func TestVoters(t *testing.T) {
 		{"three need all to be up to begin", "a", "a b c-", 0, "a"},
 		{"three stay while one is down", "a b c", "a b c-", 0, "a b c"},
 		{"also while another is there", "a b c", "a b c- d", 0, "a b c"},
+		{"one that is away for long is replaced", "a b c", "a b c~ d", 0, "a b d"},
+		{"and is no voter when it comes back", "a b d", "a b c d", 0, "a b d"},
+		{"but may be one again", "a b d", "a b c d~", 0, "a b c"},
+		{"also one that comes first by its name", "b a c", "a~ b c d", 0, "b c d"},
+		{"also a witness", "a b w", "a b w~+ d", 0, "a b d"},
+		{"not by one that is away, too", "a b c", "a b c~ d-", 0, "a b c"},
+		{"nor by a laptop", "a b c", "a b c~ d!", 0, "a b c"},
+		{"nor by nobody", "a b c", "a b c~", 0, "a b c"},
 		{"one that is gone is replaced", "a b c", "a b c* d", 0, "a b d"},
 		{"without replacement, one is left", "b a c", "a b c*", 0, "b"},
 		{"a laptop is no third", "a", "a b c!", 0, "a"},
@@ -71,7 +88,7 @@ func TestVoters(t *testing.T) {
 
 // What is decided once stays, whoever leads of those who then vote, unless members change.
 func TestVotersSettle(t *testing.T) {
-	for _, members := range []string{"a", "a b", "a! b", "a! b! w+", "a b c", "a b c d e", "a b- c", "a! b! c", "a! b! c!", "a b c d w+ v+"} {
+	for _, members := range []string{"a", "a b", "a! b", "a! b! w+", "a b c", "a b c d e", "a b- c", "a! b! c", "a! b! c!", "a b c d w+ v+", "a b c~ d", "a b~ c~ d e"} {
 		for _, want := range []int{0, 3, 5} {
 			all := parseMembers(members)
 			voters := Voters("a", []NodeID{"a"}, all, want)

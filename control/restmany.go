@@ -1,0 +1,182 @@
+package control
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// maxFilesAtOnce is how many requests for several files are in memory at a time, each as a whole.
+const maxFilesAtOnce = 16
+
+// filesBody asks for several changes that are made together.
+type filesBody struct {
+	Files fileBodies `json:"files"`
+	Wait  *seconds   `json:"wait"`
+}
+
+// fileBodies is a list that is read up to the first that is too many: in a body of some MiB there is room for millions
+// that say nothing, and take many times as much memory.
+type fileBodies []fileBody
+
+func (l *fileBodies) UnmarshalJSON(data []byte) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.DisallowUnknownFields() // as decodeBody does, which does not reach down to here
+	if begin, err := d.Token(); err != nil || begin != json.Delim('[') {
+		return errors.New("files: want a list")
+	}
+	*l = nil
+	for len(*l) <= MaxChanges && d.More() {
+		var b fileBody
+		if err := d.Decode(&b); err != nil {
+			return err
+		}
+		*l = append(*l, b)
+	}
+	return nil
+}
+
+// fileBody is one of them. Its conditions are what the headers of the same name are to PUT.
+type fileBody struct {
+	Path    string  `json:"path"`
+	Match   *string `json:"if_match"`
+	None    *string `json:"if_none_match"`
+	Content *string `json:"content"`
+	Base64  *[]byte `json:"content_base64"`
+	Delete  bool    `json:"delete"`
+}
+
+// change is what it means.
+func (b fileBody) change() (c FileChange, err error) {
+	c.Path, c.Delete = b.Path, b.Delete
+	said := 0
+	for _, is := range []bool{b.Content != nil, b.Base64 != nil, b.Delete} {
+		if is {
+			said++
+		}
+	}
+	switch {
+	case said != 1:
+		return c, fmt.Errorf("file %.200q: want one of content, content_base64 and delete: %w", b.Path, ErrBadArgument)
+	case b.Content != nil:
+		c.Content = []byte(*b.Content)
+	case b.Base64 != nil:
+		c.Content = *b.Base64
+	}
+	if err := checkFilePath(b.Path); err != nil {
+		return c, err
+	}
+	h := http.Header{}
+	if b.Match != nil {
+		h.Set("If-Match", *b.Match)
+	}
+	if b.None != nil {
+		h.Set("If-None-Match", *b.None)
+	}
+	if err := readConditions(h, &c.FilePut); err != nil {
+		return c, fmt.Errorf("file %.200q: %w", b.Path, err)
+	}
+	return c, nil
+}
+
+// changes is what a body asks for, and for how long it waits.
+func (b filesBody) changes() (list []FileChange, wait time.Duration, err error) {
+	wait = restFileWait
+	if b.Wait != nil {
+		wait = time.Duration(*b.Wait)
+	}
+	switch {
+	case len(b.Files) == 0:
+		return nil, 0, fmt.Errorf("no files: %w", ErrBadArgument)
+	case len(b.Files) > MaxChanges:
+		return nil, 0, fmt.Errorf("too many files: %w", ErrTooMany)
+	case wait < MinFileWait || wait > restMaxWait:
+		return nil, 0, fmt.Errorf("wait of %v: want %v to %v: %w", wait, MinFileWait, restMaxWait, ErrBadArgument)
+	}
+	var paths []string // each with a slash behind it: what lies below another follows that
+	for _, f := range b.Files {
+		c, err := f.change()
+		if err != nil {
+			return nil, 0, err
+		}
+		list, paths = append(list, c), append(paths, c.Path+"/")
+	}
+	slices.Sort(paths)
+	for i := 1; i < len(paths); i++ {
+		if strings.HasPrefix(paths[i], paths[i-1]) {
+			return nil, 0, fmt.Errorf("%.200q is there twice, or lies below %.200q: %w", strings.TrimSuffix(paths[i], "/"), strings.TrimSuffix(paths[i-1], "/"), ErrBadArgument)
+		}
+	}
+	return list, wait, nil
+}
+
+// restFile is one of several files that a script has changed.
+type restFile struct {
+	Path string `json:"path"`
+	FileVersion
+}
+
+// putFiles changes several files, or none. Only so many requests are in memory at a time as turns takes.
+func (s *rest) putFiles(turns chan struct{}) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		files, err := s.putInTurn(w, r, turns)
+		if err != nil {
+			f, status := restFailureOf(err)
+			if changed := (*ChangedError)(nil); errors.As(err, &changed) {
+				f.Path = changed.Path
+			}
+			s.write(w, r, status, f)
+			return
+		}
+		s.write(w, r, http.StatusOK, map[string][]restFile{"files": files})
+	}
+}
+
+func (s *rest) putInTurn(w http.ResponseWriter, r *http.Request, turns chan struct{}) ([]restFile, error) {
+	select {
+	case turns <- struct{}{}:
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+	read := sync.OnceFunc(func() { <-turns })
+	defer read()
+	list, wait, err := readFiles(w, r)
+	if err != nil {
+		return nil, err
+	}
+	versions, err := s.f.PutAll(r.Context(), list, wait, read)
+	if err != nil {
+		return nil, err
+	}
+	files := make([]restFile, len(versions))
+	for i, v := range versions {
+		files[i] = restFile{list[i].Path, v}
+	}
+	return files, nil
+}
+
+// readFiles reads a body.
+func readFiles(w http.ResponseWriter, r *http.Request) (list []FileChange, wait time.Duration, err error) {
+	if r.ContentLength > MaxTogether {
+		return nil, 0, fmt.Errorf("%d bytes: %w", r.ContentLength, ErrTooMany)
+	}
+	body, err := io.ReadAll(&patientBody{http.MaxBytesReader(w, r.Body, MaxTogether), http.NewResponseController(w)})
+	if errors.Is(err, ErrTooLarge) {
+		err = ErrTooMany
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	var b filesBody
+	if err := decodeBody(body, &b); err != nil {
+		return nil, 0, err
+	}
+	return b.changes()
+}

@@ -1,0 +1,242 @@
+package locking
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// A Place is where a piece of news stands in the order that is the same for all: in the table's log.
+type Place struct {
+	Generation, Index uint64
+	Nth               uint64 // of what happened at that index
+}
+
+// Compare orders places.
+func (p Place) Compare(q Place) int {
+	return cmp.Or(cmp.Compare(p.Generation, q.Generation), cmp.Compare(p.Index, q.Index), cmp.Compare(p.Nth, q.Nth))
+}
+
+// News tell what became of a lock that somebody has asked for. What nodes keep after use goes to and fro with their
+// edits, and is none.
+type News struct {
+	At    Place
+	Ago   time.Duration // how long ago it was, when it is told
+	Over  bool          // it is not held any more; else it was granted
+	Claim Claim         // as it was then
+	Cause Cause         // of what is over
+	By    string        // who forced it, and why
+}
+
+// A Report is what is told to who listens.
+type Report struct {
+	After, Upto Place // it tells all that was between these
+	Gap         bool  // what was before Upto is not known any more: News are the locks that are held, as of then
+	News        []News
+}
+
+// Past remembers the latest news of a table, in the order of its log. Its zero value is that of a new table. It is not
+// safe for concurrent use.
+type Past struct {
+	news  []pastNews
+	after Place // the news are all that there were after it
+}
+
+type pastNews struct {
+	News
+	when time.Duration
+}
+
+const (
+	maxPast   = 4096 // news that are remembered
+	maxReport = 256  // told at a time
+	maxGap    = 1024 // locks that are told after a gap
+)
+
+// Changed takes in a change of t.
+func (p *Past) Changed(t *Table, c Change, now time.Duration) {
+	if c.What == TableRestored {
+		p.news, p.after = nil, t.place()
+		return
+	}
+	if c.Claim.Delegation || !c.Claim.Held || c.What != ClaimGranted && c.What != ClaimEnded {
+		return
+	}
+	at := Place{Generation: t.generation, Index: t.index}
+	if n := len(p.news); n > 0 && p.news[n-1].At.Generation == at.Generation && p.news[n-1].At.Index == at.Index {
+		at.Nth = p.news[n-1].At.Nth + 1
+	}
+	if len(p.news) == maxPast {
+		gone := maxPast / 4
+		p.after = p.news[gone-1].At
+		p.news = slices.Delete(p.news, 0, gone)
+	}
+	// By is a copy, so that it does not keep the whole command in memory that it came in.
+	n := News{At: at, Over: c.What == ClaimEnded, Claim: c.Claim, Cause: c.Cause, By: strings.Clone(c.By)}
+	p.news = append(p.news, pastNews{n, now})
+}
+
+// place returns where the table stands: after all that has happened to it.
+func (t *Table) place() Place { return Place{t.generation, t.index, ^uint64(0)} }
+
+// Begin is the report to who wants to know what happens from now on.
+func (p *Past) Begin(t *Table) Report { return Report{After: t.place(), Upto: t.place()} }
+
+// Report tells what was after a place, or begins to, where that is much.
+func (p *Past) Report(t *Table, after Place, now time.Duration) Report {
+	if after.Compare(p.after) < 0 {
+		return p.Held(t)
+	}
+	r := Report{After: after, Upto: t.place()}
+	if r.Upto.Compare(after) < 0 { // another voter was ahead of this one
+		r.Upto = after
+	}
+	from, _ := slices.BinarySearchFunc(p.news, after, func(n pastNews, after Place) int {
+		return cmp.Or(n.At.Compare(after), -1)
+	})
+	for i, n := range p.news[from:] {
+		if i == maxReport {
+			r.Upto = r.News[i-1].At
+			break
+		}
+		n.Ago = max(now-n.when, 0)
+		r.News = append(r.News, n.News)
+	}
+	return r
+}
+
+// Held is the report to who has missed more than is remembered.
+func (p *Past) Held(t *Table) Report {
+	r := Report{Upto: t.place(), Gap: true}
+	for _, s := range []Scope{{Kind: Tree}, {Kind: Name}} {
+		for _, c := range t.Claims(s) {
+			if c.Held && !c.Delegation && len(r.News) < maxGap {
+				r.News = append(r.News, News{At: r.Upto, Claim: c})
+			}
+		}
+	}
+	return r
+}
+
+// Field numbers; part of the format.
+const (
+	reportAfter = 1 // message: place
+	reportUpto  = 2 // message: place
+	reportGap   = 3 // varint, 0 or 1
+	reportNews  = 4 // repeated message
+
+	placeGeneration = 1 // varint
+	placeIndex      = 2 // varint
+	placeNth        = 3 // varint
+
+	newsAt    = 1 // message: place
+	newsAgo   = 2 // varint, ms
+	newsOver  = 3 // varint, 0 or 1
+	newsClaim = 4 // message: claim
+	newsCause = 5 // varint
+	newsBy    = 6 // bytes
+)
+
+func appendPlace(b []byte, num protowire.Number, p Place) []byte {
+	if p == (Place{}) {
+		return b
+	}
+	return appendMessage(b, num, p.append)
+}
+
+func (p Place) append(b []byte) []byte {
+	b = appendUint(b, placeGeneration, p.Generation)
+	return appendUint(appendUint(b, placeIndex, p.Index), placeNth, p.Nth)
+}
+
+func (p *Place) field(f field) error {
+	switch f.number {
+	case placeGeneration:
+		return takeUint(f, &p.Generation)
+	case placeIndex:
+		return takeUint(f, &p.Index)
+	case placeNth:
+		return takeUint(f, &p.Nth)
+	}
+	return nil
+}
+
+// EncodePlace returns the bytes of a place.
+func EncodePlace(p Place) []byte { return p.append(nil) }
+
+// DecodePlace reads what EncodePlace wrote.
+func DecodePlace(b []byte) (p Place, err error) {
+	err = fields(string(b), p.field)
+	return p, err
+}
+
+// EncodeReport returns the bytes of a report. What has no room in it is taken out, to be told with the next; after a
+// gap it is never told.
+func EncodeReport(r *Report) []byte {
+	news := []byte(nil)
+	for i, n := range r.News {
+		b := appendMessage(news, reportNews, n.append)
+		if len(b) > MaxMessage/2 {
+			if !r.Gap {
+				r.Upto = r.News[i-1].At // one has room
+			}
+			r.News = r.News[:i]
+			break
+		}
+		news = b
+	}
+	b := appendPlace(appendPlace(nil, reportAfter, r.After), reportUpto, r.Upto)
+	return append(appendBool(b, reportGap, r.Gap), news...)
+}
+
+func (n *News) append(b []byte) []byte {
+	b = appendDuration(appendPlace(b, newsAt, n.At), newsAgo, n.Ago)
+	b = appendMessage(appendBool(b, newsOver, n.Over), newsClaim, n.Claim.append)
+	return appendText(appendUint(b, newsCause, uint64(n.Cause)), newsBy, n.By)
+}
+
+// DecodeReport reads what EncodeReport wrote.
+func DecodeReport(b []byte) (r Report, err error) {
+	if len(b) > MaxMessage {
+		return r, malformed("news of %d bytes", len(b))
+	}
+	err = fields(string(b), func(f field) error {
+		switch f.number {
+		case reportAfter:
+			return takeMessage(f, r.After.field)
+		case reportUpto:
+			return takeMessage(f, r.Upto.field)
+		case reportGap:
+			return takeBool(f, &r.Gap)
+		case reportNews:
+			if len(r.News) == max(maxReport, maxGap) {
+				return malformed("more than %d pieces of news", len(r.News))
+			}
+			r.News = append(r.News, News{})
+			return takeMessage(f, r.News[len(r.News)-1].field)
+		}
+		return nil
+	})
+	return r, err
+}
+
+func (n *News) field(f field) error {
+	switch f.number {
+	case newsAt:
+		return takeMessage(f, n.At.field)
+	case newsAgo:
+		return takeDuration(f, &n.Ago)
+	case newsOver:
+		return takeBool(f, &n.Over)
+	case newsClaim:
+		return takeMessage(f, n.Claim.field)
+	case newsCause:
+		return takeUint(f, &n.Cause)
+	case newsBy:
+		return takeText(f, &n.By)
+	}
+	return nil
+}

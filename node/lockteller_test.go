@@ -1,0 +1,70 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"resonate/audit"
+	"resonate/locking"
+	"resonate/locking/desk"
+	"resonate/merkle"
+	"resonate/replica"
+)
+
+// TestLockIsToldOnce has what becomes of a node's lock come by the node's own notes and by the news of all: listeners
+// are told once, whichever comes first, and also where no news come.
+func TestLockIsToldOnce(t *testing.T) {
+	self, id := merkle.NodeID{1}, locking.RequestID{7}
+	begun := time.Unix(0, 0)
+	note := func(over bool) lockNote {
+		rec := audit.Record{Kind: audit.Granted, Name: "n"}
+		if over {
+			rec.Kind = audit.Released
+		}
+		return lockNote{LockNote: replica.LockNote{Record: rec}, lockEvent: lockEvent{id, over}}
+	}
+	news := func(over bool) desk.Heard {
+		c := locking.Claim{Request: id, Session: locking.Session{Node: locking.NodeID(self)}, Scopes: []locking.Scope{{Kind: locking.Name, Path: "n"}}}
+		return desk.Heard{Report: locking.Report{News: []locking.News{{Over: over, Claim: c}}}}
+	}
+	for _, row := range []struct {
+		name  string
+		steps string // n: a note, h: news, each of the grant and then of the end; w: a long wait
+		want  string // what is told in each step
+	}{
+		{"news first", "hnhnw", "[lock-granted] [] [lock-released] [] []"},
+		{"notes first", "nhnhw", "[] [lock-granted] [] [lock-released] []"},
+		{"late news", "nwhnwh", "[] [lock-granted] [] [] [lock-released] []"},
+		{"no news", "nnw", "[] [] [lock-granted lock-released]"},
+	} {
+		tell := lockTeller{self: self}
+		now, got := begun, []string{}
+		notes, heard := 0, 0
+		for _, step := range row.steps {
+			var out []replica.LockNote
+			switch step {
+			case 'n':
+				if kept := tell.noted(note(notes > 0), true, now); kept.Only != replica.ToAudit {
+					t.Errorf("%s: a note that is not for the audit alone", row.name)
+				}
+				notes++
+			case 'h':
+				out = tell.heard(news(heard > 0), now)
+				heard++
+			case 'w':
+				now = now.Add(newsPatience)
+			}
+			late, _ := tell.overdue(now, false)
+			kinds := []string{}
+			for _, n := range slices.Concat(out, late) {
+				kinds = append(kinds, n.Kind.String())
+			}
+			got = append(got, fmt.Sprint(kinds))
+		}
+		if all := fmt.Sprint(got); all != "["+row.want+"]" {
+			t.Errorf("%s: got %s, want %s", row.name, all, row.want)
+		}
+	}
+}

@@ -1,0 +1,321 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strconv"
+	"time"
+
+	"resonate/beneath"
+	"resonate/locking"
+	"resonate/merkle"
+)
+
+// Before a command begins that may have to be undone (undo.go), all that stands in its scope is copied: what a command
+// writes into a file as it is would else be nowhere any more. File systems that can share the content do so.
+
+const (
+	beforeDir  = StateDir + "/before" // a directory for each command that runs: the copies, by number, and
+	beforeList = "list"               // what stood where: as long as this is there, the command may be undone
+	beforeOver = "over"               // the same, when that was done, or will not be
+)
+
+// copyTries is how often a file is copied that changes meanwhile.
+const copyTries = 3
+
+// spareSpace is what copies leave free on the disk, in bytes.
+const spareSpace = 64 << 20
+
+// A savedPath is what stood at a path before a command began.
+type savedPath struct {
+	Path   []byte          `json:"path"`
+	Info   beneath.Info    `json:"info"`
+	Xattrs []beneath.Xattr `json:"xattrs,omitempty"` // of a directory
+	Copy   int             `json:"copy,omitempty"`   // number of its copy, the same for all names; 0: a directory
+	Inode  uint64          `json:"inode,omitempty"`  // of the copy
+}
+
+// A savedScope begins the list: where the command may change something.
+type savedScope struct {
+	Kind locking.ScopeKind `json:"kind"`
+	Path []byte            `json:"path"`
+}
+
+// A saving is the copying of all that stands in a scope.
+type saving struct {
+	r      *Replica
+	ctx    context.Context
+	dir    string
+	list   []savedPath
+	first  map[uint64]int    // by inode: the first of its names in list
+	names  map[uint64]uint64 // by inode: how many of its names are in list
+	latest int64             // when any of it was last changed
+}
+
+// saveBefore copies all that stands in s to dir, and writes down what that was. It fails, with the path, where
+// something could not be put back.
+func (r *Replica) saveBefore(ctx context.Context, s locking.Scope, dir string) error {
+	v := &saving{r: r, ctx: ctx, dir: dir, first: make(map[uint64]int), names: make(map[uint64]uint64)}
+	if err := r.root.MkdirAll("before.mkdir", dir, 0o700); err != nil {
+		return err
+	}
+	if err := v.at(s.Path); err != nil {
+		return err
+	}
+	if err := v.noneBeyond(); err != nil {
+		return err
+	}
+	if wait := time.Until(time.Unix(0, v.latest).Add(r.tick)); wait > 0 { // else a change in this tick would not show
+		select {
+		case <-time.After(min(wait, r.tick)):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	if err := v.write(s); err != nil {
+		return err
+	}
+	return r.root.SyncFS()
+}
+
+// noneBeyond fails if a file has names elsewhere, too, through which others would see what is written to it. What is
+// ignored nobody sees.
+func (v *saving) noneBeyond() (err error) {
+	doErr := v.r.do(v.ctx, func() {
+		for _, one := range v.list {
+			if one.Info.Kind == beneath.File && one.Info.Links > v.names[one.Info.Inode] && !v.r.ignores(string(one.Path), false) {
+				err = fmt.Errorf("%s has another name outside of what is locked, by which it would be changed, too: "+
+					"lock a directory with both", one.Path)
+				return
+			}
+		}
+	})
+	return errors.Join(doErr, err)
+}
+
+// at saves what stands at a path, and all below it.
+func (v *saving) at(p string) error {
+	if v.ctx.Err() != nil {
+		return context.Cause(v.ctx)
+	}
+	if p != "" {
+		info, err := v.r.root.Lstat(p)
+		if absent(err) {
+			return nil
+		}
+		if err == nil {
+			err = v.add(p, info)
+		}
+		if err != nil {
+			return err
+		}
+		if info.Kind != beneath.Dir {
+			return nil
+		}
+	}
+	entries, err := v.r.root.ReadDir(dirPath(p))
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		below := merkle.Join(p, e.Name)
+		switch {
+		case isOurs(below) || isBeside(below):
+			continue
+		case e.Name == StateDir:
+			return fmt.Errorf("%s is a synced folder of its own, in which nothing can be undone: lock what is beside it", p)
+		}
+		if err := v.at(below); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dirPath is the path of a directory, or of the root.
+func dirPath(p string) string {
+	if p == "" {
+		return "."
+	}
+	return p
+}
+
+// add saves what stands at a path, of which info tells. A file with several names is copied once.
+func (v *saving) add(p string, info beneath.Info) (err error) {
+	one := savedPath{Path: []byte(p), Info: info}
+	switch first, known := v.first[info.Inode]; {
+	case info.Kind == beneath.Other: // a socket, a pipe or a device is left alone
+		return nil
+	case info.Kind == beneath.Dir:
+		one.Xattrs, _, err = v.r.root.Xattrs(p)
+	case known:
+		one.Copy, one.Inode = v.list[first].Copy, v.list[first].Inode
+	default:
+		v.first[info.Inode] = len(v.list)
+		one.Copy = len(v.list) + 1
+		one.Info, one.Inode, err = v.copy(p, v.dir+"/"+strconv.Itoa(one.Copy))
+	}
+	if err != nil {
+		return fmt.Errorf("%s could not be put back: %w", p, err)
+	}
+	v.names[info.Inode]++
+	v.latest = max(v.latest, one.Info.CTime)
+	v.list = append(v.list, one)
+	return nil
+}
+
+// copy copies a file or link with all that it has. It returns what stood there, and the inode of the copy.
+func (v *saving) copy(p, to string) (info beneath.Info, inode uint64, err error) {
+	for range copyTries {
+		var after beneath.Info
+		if info, err = v.r.root.Lstat(p); err == nil {
+			err = v.r.saveAs(p, to, info)
+		}
+		if err == nil {
+			after, err = v.r.root.Lstat(p)
+		}
+		if err != nil {
+			return info, 0, err
+		}
+		if after == info {
+			now, err := v.r.root.Lstat(to)
+			return info, now.Inode, err
+		}
+		if err := v.r.root.Remove("before.remove", to); err != nil {
+			return info, 0, err
+		}
+	}
+	return info, 0, errors.New("somebody writes to it")
+}
+
+// saveAs copies what stands at p, of which info tells.
+func (r *Replica) saveAs(p, to string, info beneath.Info) error {
+	if info.Kind == beneath.Symlink {
+		target, err := r.root.Readlink(p)
+		if err == nil {
+			err = r.root.Symlink("before.symlink", target, to)
+		}
+		if err == nil {
+			r.ownAs(to, info)
+			err = r.root.SetMTime("before.mtime", to, info.MTime)
+		}
+		return err
+	}
+	from, err := r.root.OpenFile(p)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	f, err := r.root.Create("before.create", to, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(r.fillAs(f, from, info), f.Close())
+}
+
+// fillAs gives a new file all that another has.
+func (r *Replica) fillAs(to, from *os.File, info beneath.Info) error {
+	if !beneath.Clone(to, from) {
+		if free, err := r.root.Free(); err == nil && free < uint64(info.Size)+spareSpace {
+			return fmt.Errorf("the disk has no room for a copy of its %d bytes", info.Size)
+		}
+		if err := copySparse(to, from); err != nil {
+			return err
+		}
+	}
+	_ = beneath.Fchown(to, info.UID, info.GID) // who may not do that has made no file of others, mostly
+	xattrs, _, err := beneath.FXattrs(from)
+	if err != nil {
+		return err
+	}
+	refused, err := r.root.FSetXattrs("before.xattrs", to, xattrs)
+	if err == nil && len(refused) > 0 {
+		err = fmt.Errorf("its attribute %s: %w", refused[0].Name, refused[0].Err)
+	}
+	return errors.Join(err, beneath.FchmodMTime(to, info.Mode, info.MTime))
+}
+
+// ownAs gives what stands at a path the owner that info tells, if that may be done.
+func (r *Replica) ownAs(p string, info beneath.Info) {
+	if now, err := r.root.Lstat(p); err == nil && (now.UID != info.UID || now.GID != info.GID) {
+		_ = r.root.Chown("before.owner", p, info.UID, info.GID)
+	}
+}
+
+// write writes the list down: from then on, the command can be undone.
+func (v *saving) write(s locking.Scope) error {
+	temp := v.dir + "/" + beforeList + partial
+	f, err := v.r.root.Create("before.create", temp, 0o600)
+	if err != nil {
+		return err
+	}
+	enc := json.NewEncoder(f)
+	err = enc.Encode(savedScope{s.Kind, []byte(s.Path)})
+	for i := range v.list {
+		err = errors.Join(err, enc.Encode(&v.list[i]))
+	}
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return v.r.root.Move("before.list", temp, v.dir+"/"+beforeList)
+}
+
+// savedIn reads the list of what stood where.
+func (r *Replica) savedIn(file string) (s locking.Scope, list []savedPath, err error) {
+	f, err := r.root.OpenFile(file)
+	if err != nil {
+		return s, nil, err
+	}
+	defer f.Close()
+	dec := json.NewDecoder(f)
+	var in savedScope
+	if err = dec.Decode(&in); err == nil {
+		s = locking.Scope{Kind: in.Kind, Path: string(in.Path)}
+	}
+	for err == nil {
+		var one savedPath
+		if err = dec.Decode(&one); err == nil {
+			err = pathAllowed(string(one.Path))
+			list = append(list, one)
+		}
+	}
+	if err != io.EOF || len(in.Path) == 0 && in.Kind != locking.Tree {
+		return s, nil, fmt.Errorf("read %s: %w", file, err)
+	}
+	return s, list, nil
+}
+
+// discardCopies removes the copies that lie in dir, when its command can not be undone any more. What came out of the
+// folder in their place goes to the history, if it did not get there.
+func (r *Replica) discardCopies(dir string) error {
+	_, list, err := r.savedIn(path.Join(dir, beforeOver))
+	if err != nil && !absent(err) {
+		return err
+	}
+	seen := make(map[int]bool)
+	for _, one := range list {
+		if one.Copy == 0 || seen[one.Copy] {
+			continue
+		}
+		seen[one.Copy] = true
+		name := path.Join(dir, strconv.Itoa(one.Copy))
+		info, err := r.root.Lstat(name)
+		switch {
+		case absent(err):
+			continue
+		case err == nil && info.Inode == one.Inode:
+			err = r.root.Remove("before.remove", name)
+		case err == nil:
+			err = r.keep(name, string(one.Path))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return r.removeTree(dir) // of a command that never began, all are copies
+}

@@ -1,0 +1,287 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"resonate/control"
+	"resonate/index"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// A script changes several files as one: under the locks of all their paths, each is what it wants, and all are
+// replaced in one turn of the loop, or none is. What is to be done is written down before, as that of a parcel
+// (parcel.go): a node that is killed half-way goes on with it at its next start. Where something comes in between, as a
+// user who writes there in that instant, what was done already is taken back. The peers are told of it as one batch.
+
+// ErrWithheld tells that a command runs that may be undone, with all that is changed there meanwhile.
+var ErrWithheld = fmt.Errorf("a command runs there with -rollback: %w", control.ErrNotSynced)
+
+// A ScriptChange is one of several that a script makes together.
+type ScriptChange struct {
+	control.FilePut
+	File  *Received     // nil: what stands there is deleted
+	Token locking.Token // of the lock of its path
+
+	mine  *merkle.Entry // what it replaces
+	entry *merkle.Entry // what is to be agreed; nil: that is so already
+	in    incoming
+	was   index.Disk // what stood there
+}
+
+// PutTogether makes all changes, or none: see control.Files. After ErrLockLost nothing was done.
+func (r *Replica) PutTogether(ctx context.Context, changes []*ScriptChange) ([]control.FileVersion, error) {
+	ctx, cancel := context.WithTimeout(ctx, putTime)
+	defer cancel()
+	if err := r.askMost(ctx); err != nil {
+		return nil, err
+	}
+	versions, told, err := r.putAllWhenFree(ctx, changes)
+	if err != nil {
+		var changed *control.ChangedError
+		if errors.As(err, &changed) {
+			for _, c := range changes {
+				if c.Path == changed.Path {
+					return nil, r.tooLate(ctx, c.Path, c.Token, err)
+				}
+			}
+		}
+		return nil, err
+	}
+	lost := false
+	err = r.await(ctx, func() bool {
+		all := true
+		for _, c := range changes {
+			lost = lost || !r.locks.Check(onePath(c.Path), c.Token)
+			all = all && r.mostHave(c.Path, told)
+		}
+		return lost || all
+	})
+	if err == nil && lost {
+		err = ErrLockLost
+	}
+	if err != nil {
+		return nil, fmt.Errorf("all stands on this node, but not yet on more than half of those that keep the locks, so it may lose: %w: %w",
+			control.ErrTimeout, err)
+	}
+	return versions, nil
+}
+
+// putAllWhenFree makes all changes as soon as nothing stands against any of them. told are the peers that were told.
+func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange) (versions []control.FileVersion, told map[*peer]bool, err error) {
+	for {
+		doErr := r.do(ctx, func() { err = r.mayPutAll(changes) })
+		for _, c := range changes {
+			if err == nil && doErr == nil && c.File != nil {
+				err = c.File.dress(c.mine)
+			}
+		}
+		if err == nil && doErr == nil {
+			doErr = r.do(ctx, func() { versions, told, err = r.putAllNow(changes) })
+		}
+		var later laterError
+		if doErr != nil || !errors.As(err, &later) {
+			return versions, told, errors.Join(doErr, err)
+		}
+		select {
+		case <-time.After(awaitStep):
+		case <-ctx.Done():
+			return nil, nil, fmt.Errorf("nothing was put: %w: %w: %w", later, control.ErrTimeout, context.Cause(ctx))
+		}
+	}
+}
+
+// mayPutAll tells why some change cannot be made now, or at all; and otherwise notes what each replaces.
+func (r *Replica) mayPutAll(changes []*ScriptChange) error {
+	var later error
+	for _, c := range changes {
+		if r.mayBeUndone(c.Path) {
+			return fmt.Errorf("%s: %w", c.Path, ErrWithheld)
+		}
+		mine, err := r.mayPut(c.FilePut)
+		if wait := (laterError{}); errors.As(err, &wait) { // another one may stand against it for good
+			later = aboutPath(c.Path, err)
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		c.mine = mine
+	}
+	return later
+}
+
+// aboutPath has a laterError say which of several paths it is about.
+func aboutPath(path string, err error) error {
+	if wait := (laterError{}); errors.As(err, &wait) {
+		return laterError{path + ": " + wait.why}
+	}
+	return err
+}
+
+// putAllNow replaces what each change is about, and makes that known as one.
+func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVersion, told map[*peer]bool, err error) {
+	by, err := r.author()
+	if err != nil {
+		return nil, nil, ofScript(err)
+	}
+	var work []*ScriptChange
+	for _, c := range changes {
+		if err := r.planPut(c, by); err != nil {
+			return nil, nil, aboutPath(c.Path, err)
+		}
+		if c.entry != nil {
+			work = append(work, c)
+		}
+	}
+	if err := r.putParts(work, by); err != nil {
+		return nil, nil, err
+	}
+	r.stamped(by)
+	r.tellBatch(by, len(work), func() {
+		for _, c := range work {
+			r.agreePut(c.Path, c.entry, c.File)
+		}
+	})
+	told = r.toldNow()
+	for _, c := range changes {
+		v := r.versionOf(r.tree.Get(c.Path))
+		if v == nil { // a deletion of what never was
+			v = &control.FileVersion{Kind: merkle.Tombstone.String()}
+		}
+		versions = append(versions, *v)
+	}
+	return versions, told, nil
+}
+
+// planPut finds out what is to be agreed of one change, and that its place is ready for it.
+func (r *Replica) planPut(c *ScriptChange, by reconcile.Author) error {
+	switch now, err := r.mayPut(c.FilePut); {
+	case err != nil:
+		return err
+	case !merkle.SameEntry(now, c.mine):
+		return laterError{"it has just changed"}
+	case !r.locks.Check(onePath(c.Path), c.Token):
+		return ErrLockLost
+	}
+	by.Token = merkle.Token(c.Token)
+	var attrs *merkle.Attributes
+	c.in = incoming{path: c.Path, busy: c.in.busy}
+	if c.File != nil {
+		attrs = &c.File.attrs
+		c.in.temp, c.in.disk, c.in.fetched = c.File.temp, c.File.disk, c.File.blocks
+	}
+	if c.entry = reconcile.Publish(c.mine, attrs, by); c.entry == nil {
+		return nil
+	}
+	c.in.theirs, c.was = c.entry, r.leftAt(c.Path)
+	err := r.makeWay(&c.in)
+	if err == nil {
+		err = r.asRecorded(&c.in)
+	}
+	if err == nil && c.was.Kind == merkle.File {
+		err = r.notBusy(&c.in, c.Path)
+	}
+	if err != nil {
+		return r.putFailed(&c.in, err)
+	}
+	return nil
+}
+
+// putParts puts all in place, or nothing: then an intent without an entry says so (withoutVoid).
+func (r *Replica) putParts(work []*ScriptChange, by reconcile.Author) error {
+	if len(work) == 0 {
+		return nil
+	}
+	parts := make([]*incoming, len(work))
+	for n, c := range work {
+		parts[n] = &c.in
+	}
+	if err := r.intendParcel(parts); err != nil {
+		return ofScript(err)
+	}
+	for n, c := range work {
+		err := r.put(&putting{in: &c.in, entry: c.entry})
+		if c.File != nil {
+			c.File.temp = c.in.temp
+		}
+		if err == nil {
+			continue
+		}
+		err = aboutPath(c.Path, r.putFailed(&c.in, err))
+		for _, done := range work[:n] {
+			if back := r.takeAway(done); back != nil {
+				return r.putRest(work, errors.Join(err, back))
+			}
+		}
+		return errors.Join(err, r.appendIntent(index.Intent{Path: c.Path, Batch: true, Hint: int64(by.Stamp)}))
+	}
+	return nil
+}
+
+// putRest goes on with what could neither be put in place as one nor taken back: that all of it comes is what is left
+// to be had.
+func (r *Replica) putRest(work []*ScriptChange, cause error) error {
+	for _, c := range work {
+		now, err := r.root.Lstat(c.Path)
+		if c.File == nil && absent(err) || c.File != nil && err == nil && now.Inode == c.File.disk.Inode {
+			r.agreePut(c.Path, c.entry, c.File)
+			continue
+		}
+		in := &incoming{path: c.Path, theirs: c.entry, alone: true}
+		if c.File != nil {
+			in.temp, in.disk, in.fetched, c.File.temp = c.File.temp, c.File.disk, c.File.blocks, ""
+		}
+		r.take(in)
+	}
+	// The cause is not wrapped: it may say that something is to be tried again, and that would begin anew with what is
+	// half in place.
+	return fmt.Errorf("not all is in place yet, and the node goes on with it: %w: %v", control.ErrTimeout, cause)
+}
+
+// takeAway has what stood at a path stand there again.
+func (r *Replica) takeAway(c *ScriptChange) error {
+	defer r.look(c.Path, false)
+	now, err := r.root.Lstat(c.Path)
+	if err == nil && now.Inode == c.was.Inode { // it has the same content, and got another time
+		return r.root.SetMTime("put.back", c.Path, c.was.MTime)
+	}
+	kept := ""
+	if c.was.Kind != 0 {
+		if kept, err = r.keptWithInode(c.Path, c.was.Inode); err != nil {
+			return err
+		}
+	}
+	return r.inWritable(c.Path, func() error {
+		from := c.Path
+		switch {
+		case c.File == nil:
+			return r.root.Move("put.back", kept, c.Path)
+		case kept != "":
+			if err := r.root.Exchange("put.back", kept, c.Path); err != nil {
+				return err
+			}
+			from = kept
+		}
+		c.File.temp = r.tempName() + partial
+		return r.root.Move("put.again", from, c.File.temp)
+	})
+}
+
+// keptWithInode returns where the history has a file that was displaced from a path.
+func (r *Replica) keptWithInode(path string, inode uint64) (file string, err error) {
+	err = r.kept(path, func(k control.Kept) error {
+		if info, err := r.root.Lstat(k.File); err == nil && k.Path == path && info.Inode == inode {
+			file = k.File
+		}
+		return nil
+	})
+	if err == nil && file == "" {
+		err = fmt.Errorf("%s: what stood there is not in the history", path)
+	}
+	return file, err
+}

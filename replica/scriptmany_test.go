@@ -1,0 +1,137 @@
+package replica
+
+import (
+	"errors"
+	"strings"
+	"syscall"
+	"testing"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/locking"
+	"resonate/locking/desk"
+)
+
+// many is a change of several files: by path, what is put there; "" has it deleted.
+type many map[string]string
+
+// putMany makes several changes of n as one, each over what if says, by hash.
+func (n *node) putMany(m many, match map[string]string) error {
+	n.t.Helper()
+	d, tree := n.replica().locks, locking.Scope{Kind: locking.Tree}
+	until(n.t, "there are locks", d.Sure)
+	told := make(chan desk.Asked, 8)
+	if _, err := d.Ask([]locking.Scope{tree}, 0, func(a desk.Asked) { told <- a }); err != nil {
+		n.t.Fatal(err)
+	}
+	a := <-told
+	if a.Grant == nil {
+		n.t.Fatalf("no lock: %+v", a)
+	}
+	defer d.EndUse(tree)
+	var changes []*ScriptChange
+	for path, content := range m {
+		c := &ScriptChange{FilePut: control.FilePut{Path: path}, Token: a.Grant.Token}
+		if hash, ok := match[path]; ok {
+			c.Match = []string{hash}
+		}
+		if content != "" {
+			w, err := n.replica().Receive(n.t.Context(), strings.NewReader(content))
+			if err != nil {
+				n.t.Fatal(err)
+			}
+			defer w.Discard()
+			c.File = w
+		}
+		changes = append(changes, c)
+	}
+	_, err := n.replica().PutTogether(n.t.Context(), changes)
+	return err
+}
+
+var (
+	ledger = tree{"from": "100", "to": "0", "draft": "pay 40", "else": "untouched"}
+	paid   = tree{"from": "60", "to": "40", "log/1": "paid 40", "else": "untouched"}
+	pay    = many{"from": "60", "to": "40", "log/1": "paid 40", "draft": ""}
+)
+
+// TestPutTogether changes several files as one: if one is not as is wanted, none; and a peer has all in one moment.
+func TestPutTogether(t *testing.T) {
+	a, b := newNode(t, "a", ledger), startNode(t, "b", nil)
+	withLocks(a)
+	a.start()
+	connect(a, b)
+	holds(t, ledger, a, b)
+	var changed *control.ChangedError
+	if err := a.putMany(pay, map[string]string{"to": "another"}); !errors.As(err, &changed) || changed.Path != "to" {
+		t.Fatalf("got %v, want that to is another", err)
+	}
+	holds(t, ledger, a, b)
+	held := make(chan struct{})
+	b.on("apply.intent", func() error { // the last moment before any of it is in place
+		if d := b.tree().diff(ledger); d != "" {
+			t.Errorf("a part of it is in place: %s", d)
+		}
+		<-held
+		return nil
+	})
+	done := make(chan error, 1)
+	go func() { done <- a.putMany(pay, map[string]string{"to": a.entryHash("to")}) }()
+	until(t, "it is in place where it was put", func() bool { return a.tree().diff(paid) == "" })
+	b.on("apply.intent", nil)
+	close(held)
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	holds(t, paid, a, b)
+}
+
+func (n *node) entryHash(p string) string { return n.entry(p).Content.String() }
+
+// TestPutTogetherOrNot fails each step once: all that was done until then is taken back, also for a later start.
+func TestPutTogetherOrNot(t *testing.T) {
+	for _, label := range []beneath.Label{"apply.swap", "apply.new", "apply.away"} {
+		t.Run(string(label), func(t *testing.T) {
+			t.Parallel()
+			a := newNode(t, "a", ledger)
+			withLocks(a)
+			a.start()
+			a.flushed()
+			a.on(label, func() error { return syscall.EIO })
+			if err := a.putMany(pay, nil); !errors.Is(err, syscall.EIO) {
+				t.Fatalf("got %v", err)
+			}
+			a.on(label, nil)
+			a.remove("log") // a directory that was made for it may stay
+			holds(t, ledger, a)
+			a.kill()
+			a.start()
+			a.flushed()
+			holds(t, ledger, a)
+		})
+	}
+}
+
+// TestPutTogetherSurvivesAKill kills the node at each step: its next run has all or nothing.
+func TestPutTogetherSurvivesAKill(t *testing.T) {
+	for _, label := range []beneath.Label{"apply.intent", "apply.swap", "apply.new", "apply.away", "history.move"} {
+		t.Run(string(label), func(t *testing.T) {
+			t.Parallel()
+			a := newNode(t, "a", ledger)
+			withLocks(a)
+			a.start()
+			a.flushed()
+			a.committed()
+			a.once(label, func() { a.dead.Store(true) })
+			err := a.putMany(pay, nil)
+			a.kill()
+			a.on(label, nil)
+			a.start()
+			a.flushed()
+			got := converged(t, a)
+			if got.diff(paid) != "" && (err == nil || got.diff(ledger) != "") {
+				t.Errorf("after %v, neither all nor nothing: %v", err, got)
+			}
+		})
+	}
+}

@@ -1,0 +1,161 @@
+package replica
+
+import (
+	"fmt"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"resonate/locking"
+)
+
+// between are two sites of two nodes each, all of which are connected.
+type between struct {
+	nodes []*node
+	lines []*wire // from site to site
+	wires []*wire // all
+}
+
+// twoSites starts two sites of two nodes each.
+func twoSites(t *testing.T) *between {
+	b := &between{}
+	for i := range 4 {
+		n := newNode(t, fmt.Sprintf("%c%d", 'a'+i/2, i%2), nil)
+		n.o.Site = string(rune('a' + i/2))
+		n.tune = func(r *Replica) { r.siting.patience = time.Hour } // however busy this machine is
+		n.start()
+		b.nodes = append(b.nodes, n)
+	}
+	for i, x := range b.nodes {
+		for j, y := range b.nodes[:i] {
+			w := newWire(x, y)
+			if i/2 != j/2 {
+				w.rtt = 40 * time.Millisecond
+				b.lines = append(b.lines, w)
+			}
+			b.wires = append(b.wires, w)
+			w.restore()
+		}
+	}
+	until(t, "one node speaks for each site, and all know", func() bool { return b.spoken() == "1 1" })
+	return b
+}
+
+// spoken tells how many nodes speak for each site, as all see it; "" where they do not agree.
+func (b *between) spoken() (seen string) {
+	for _, n := range b.nodes {
+		var at [2]int
+		n.inLoop(func(r *Replica) {
+			count := func(site string, speaks bool) {
+				if speaks {
+					at[site[0]-'a']++
+				}
+			}
+			count(r.o.Site, r.siting.standing.Speaks)
+			for _, p := range r.peers {
+				count(p.site, p.standing.Speaks)
+			}
+		})
+		here := fmt.Sprint(at[0], at[1])
+		if seen != "" && seen != here {
+			return ""
+		}
+		seen = here
+	}
+	return seen
+}
+
+// crossed returns how many bytes of blocks went from site to site.
+func (b *between) crossed() (sum int64) {
+	for _, w := range b.lines {
+		sum += w.blocks.Load()
+	}
+	return sum
+}
+
+// TestContentCrossesOnce has a long file and small ones reach four nodes in two sites.
+func TestContentCrossesOnce(t *testing.T) {
+	t.Parallel()
+	b := twoSites(t)
+	const size = 1 << 20
+	want := tree{"long": noise(1, size)}
+	for i := range 5 {
+		want[fmt.Sprintf("d/%d", i)] = noise(byte(i+2), 40<<10)
+	}
+	for i, n := range b.nodes { // whoever speaks
+		part := tree{}
+		for p, c := range want {
+			part[fmt.Sprintf("%d/%s", i, p)] = c[i:]
+		}
+		before := b.crossed()
+		part.write(t, n.dir)
+		until(t, "all have it", func() bool {
+			for _, m := range b.nodes {
+				if m.status().State != "in sync" || m.status().Roots != b.nodes[0].status().Roots || m.status().Files != (i+1)*len(want) {
+					return false
+				}
+			}
+			return true
+		})
+		if got, most := b.crossed()-before, int64(size+5*40<<10)*21/20; got > most {
+			t.Errorf("%d bytes of blocks from site to site after a change at %s, want at most %d", got, n.name, most)
+		}
+	}
+}
+
+// of returns the node that speaks for a site, and the other one.
+func (b *between) of(site string) (speaker, other *node) {
+	for _, n := range b.nodes {
+		if n.o.Site != site {
+			continue
+		}
+		var speaks bool
+		n.inLoop(func(r *Replica) { speaks = r.siting.standing.Speaks })
+		if speaks {
+			speaker = n
+		} else {
+			other = n
+		}
+	}
+	return speaker, other
+}
+
+// holds tells whether the file at a path has a content.
+func (n *node) holds(p, content string) bool {
+	got, err := os.ReadFile(n.path(p))
+	return err == nil && string(got) == content
+}
+
+// TestNextSpeaks ends the node that speaks for a site: the other one does from then on.
+func TestNextSpeaks(t *testing.T) {
+	t.Parallel()
+	b := twoSites(t)
+	speaker, other := b.of("a")
+	speaker.kill()
+	tree{"f": "f"}.write(t, other.dir)
+	x, y := b.of("b")
+	for _, n := range []*node{x, y} {
+		until(t, n.name+" has it", func() bool { return n.holds("f", "f") })
+	}
+	tree{"g": "g"}.write(t, y.dir)
+	until(t, other.name+" has it", func() bool { return other.holds("g", "g") })
+}
+
+// TestNewestPastWhoSpeaks has the node fetch nothing that speaks for a site: who has a lock there gets the newest version all the same.
+func TestNewestPastWhoSpeaks(t *testing.T) {
+	t.Parallel()
+	b := twoSites(t)
+	_, author := b.of("a")
+	full, locker := b.of("b")
+	full.on("fetch.complete", func() error { return syscall.ENOSPC })
+	long := noise(1, 1<<20)
+	author.move("f", long)
+	scope := locking.Scope{Kind: locking.OnePath, Path: "f"}
+	until(t, "the newest version is here under the lock", func() bool { // a peer that is too busy to answer is not waited for
+		if err := locker.replica().AwaitNewest(t.Context(), scope, &locking.Grant{Unknown: true}); err != nil {
+			t.Fatal(err)
+		}
+		return locker.holds("f", long)
+	})
+}
