@@ -55,6 +55,7 @@ var imports = map[string][]string{
 	"merkle":            nil,
 	"selftest":          {"control"},
 	"service":           nil,
+	"sim":               nil, // tests alone
 	"textmerge":         nil,
 	"watcher":           nil,
 	"web":               {"control", "textmerge"},

@@ -80,6 +80,7 @@ type Options struct {
 	Log            *slog.Logger
 	Fault          func(beneath.Label) error // for tests: fails a file operation, or ends the process at it
 	BootID         string                    // for tests: "" is the kernel's
+	Events         watcher.StandIn           // for the simulator; nil: fsnotify's
 }
 
 // ErrStopped is wrapped by the error with which Run ends when the folder must not be touched any more.
@@ -269,7 +270,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 	w, err := watcher.New(watcher.Options{
 		Root: r.root.Name(), Skip: isOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.own.has, Sentinel: watchDir, Log: r.log,
-		Exact: r.exactNames(), Rest: r.restFromScans,
+		Exact: r.exactNames(), Rest: r.restFromScans, StandIn: r.o.Events,
 	})
 	if err != nil {
 		return err
@@ -349,7 +350,10 @@ func (r *Replica) takeReady() {
 		select {
 		case f := <-r.calls:
 			f()
-		case b := <-r.watcher.Batches():
+		case b, open := <-r.watcher.Batches():
+			if !open {
+				return
+			}
 			r.observe(b)
 		default:
 			return

@@ -22,8 +22,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"github.com/fsnotify/fsnotify"
 )
 
 // ErrRootGone is returned (wrapped) by Run when the root was removed, moved, unmounted or replaced.
@@ -44,6 +42,7 @@ type Options struct {
 	Rest     func() time.Duration                                 // how long to leave between two comparisons of what raises no events, if that is more than usual; nil: as usual
 	Sentinel string                                               // an existing directory, under a skipped path, for the files that Flush makes; "": no Flush
 	Log      *slog.Logger                                         // nil: silent
+	StandIn  StandIn                                              // for the simulator; nil: fsnotify
 }
 
 // timing is the defaults that tests shorten.
@@ -166,7 +165,7 @@ func New(o Options) (*Watcher, error) {
 		told:      make(map[string]bool),
 	}
 	w.add = w.watch
-	if w.feed, err = openFeed(w.overflow, o.Log); err != nil {
+	if w.feed, err = openFeed(w.overflow, o); err != nil {
 		return nil, fmt.Errorf("watch %s: %w", o.Root, err)
 	}
 	if o.Sentinel != "" {
@@ -363,85 +362,4 @@ func (w *Watcher) ask() {
 	case w.asked <- struct{}{}:
 	default:
 	}
-}
-
-// A feed is one fsnotify instance with its errors read at all times. fsnotify sends some errors with its mutex held, so a
-// goroutine that calls Add or Remove and also reads errors would wait for itself.
-type feed struct {
-	fsw  instance
-	none error         // why there is no instance: the user has as many as the kernel allows; fsw then tells nothing
-	idle chan struct{} // received from when all errors so far are dealt with
-	done chan struct{}
-}
-
-// An instance of fsnotify, with what that does not tell.
-type instance struct {
-	*fsnotify.Watcher
-	closes *closes
-}
-
-// Remove ends the watch of a directory.
-func (i instance) Remove(name string) error {
-	i.closes.remove(name)
-	return i.Watcher.Remove(name)
-}
-
-func openFeed(overflow chan<- struct{}, log *slog.Logger) (*feed, error) {
-	f := &feed{idle: make(chan struct{}), done: make(chan struct{})}
-	fsw, err := fsnotify.NewBufferedWatcher(eventBuffer)
-	switch {
-	case limited(err):
-		f.fsw, f.none = instance{new(fsnotify.Watcher), new(closes)}, errInstances{err}
-		close(f.done)
-		return f, nil
-	case err != nil:
-		return nil, err
-	}
-	f.fsw = instance{fsw, openCloses()}
-	go f.errors(overflow, log)
-	return f, nil
-}
-
-func (f *feed) errors(overflow chan<- struct{}, log *slog.Logger) {
-	defer close(f.done)
-	for {
-		select {
-		case f.idle <- struct{}{}:
-		case err, ok := <-f.fsw.Errors:
-			if !ok {
-				return
-			}
-			if !errors.Is(err, fsnotify.ErrEventOverflow) {
-				log.Debug("fsnotify", "err", err)
-				continue
-			}
-			select {
-			case overflow <- struct{}{}:
-			default:
-			}
-		}
-	}
-}
-
-// sync returns when the overflow is told that came before the events received so far, if there was one.
-func (f *feed) sync() {
-	select {
-	case <-f.idle:
-	case <-f.done:
-	}
-}
-
-func (f *feed) add(name string) error {
-	if f.none != nil {
-		return f.none
-	}
-	return f.fsw.Add(name)
-}
-
-func (f *feed) close() {
-	if f.none == nil {
-		f.fsw.Close()
-		f.fsw.closes.close()
-	}
-	<-f.done
 }

@@ -43,6 +43,8 @@ type Config struct {
 	// nobody ever does. It is called without any lock, and must not block.
 	Hear func(Heard)
 	Log  *slog.Logger
+	// Clock is for the simulator: it returns the time since the machine was started. nil: the kernel's.
+	Clock func() (time.Duration, error)
 }
 
 // usualSession is how long a node may be silent.
@@ -61,8 +63,7 @@ type Desk struct {
 	meetings chan meeting
 	verified chan []verifying
 	asking   chan struct{} // one for each question that is carried
-
-	taking sync.Mutex // of takeStatus
+	taking   chan struct{} // held by takeStatus, which may wait for a log to end
 
 	mu        sync.Mutex // of all below; nothing of quorum is called under it, for that calls the machine
 	table     *locking.Table
@@ -102,9 +103,12 @@ func Open(c Config) (*Desk, error) {
 	if c.Session == 0 {
 		c.Session = usualSession
 	}
+	if c.Clock == nil {
+		c.Clock = bootTime
+	}
 	d := &Desk{
 		c: c, log: c.Log, turns: make(chan struct{}, 1), meetings: make(chan meeting, 64), verified: make(chan []verifying, 1),
-		asking: make(chan struct{}, maxCarriedAsks), queries: make(map[uint64]chan answer),
+		taking: make(chan struct{}, 1), asking: make(chan struct{}, maxCarriedAsks), queries: make(map[uint64]chan answer),
 		// by node
 		lines: make(map[locking.NodeID]*line), early: make(map[locking.NodeID]standing), carries: make(map[locking.NodeID]*line),
 		gone: make(map[locking.NodeID]bool), missed: make(map[locking.NodeID]quorum.TableID),
@@ -116,7 +120,7 @@ func Open(c Config) (*Desk, error) {
 	}
 	d.ctx, d.end = context.WithCancel(context.Background())
 	d.table = locking.NewTable(d.watch)
-	now, err := bootTime()
+	now, err := c.Clock()
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +152,7 @@ func newRequest() (id locking.RequestID) {
 
 // now returns the time since the machine was started, sleep included.
 func (d *Desk) now() time.Duration {
-	now, err := bootTime()
+	now, err := d.c.Clock()
 	if err != nil { // it worked in Open
 		d.log.Error("the clock cannot be read: no lock is held any more", "cause", err)
 		d.end()
@@ -158,7 +162,7 @@ func (d *Desk) now() time.Duration {
 
 // useTime is now for uses under what is held: there are many, and a lease has room for a millisecond.
 func (d *Desk) useTime() time.Duration {
-	now, err := d.quick.now()
+	now, err := d.quick.now(d.c.Clock)
 	if err != nil {
 		return d.now()
 	}

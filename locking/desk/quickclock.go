@@ -23,7 +23,7 @@ type reading struct {
 	at, wall time.Time
 }
 
-func (c *quickClock) now() (time.Duration, error) {
+func (c *quickClock) now(clock func() (time.Duration, error)) (time.Duration, error) {
 	t := time.Now()
 	if r := c.last.Load(); r != nil {
 		since, wall := t.Sub(r.at), t.Round(0).Sub(r.wall)
@@ -31,7 +31,7 @@ func (c *quickClock) now() (time.Duration, error) {
 			return r.boot + since, nil
 		}
 	}
-	boot, err := bootTime()
+	boot, err := clock()
 	if err != nil {
 		return 0, err
 	}

@@ -13,7 +13,7 @@ func TestQuickClock(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := c.now()
+		got, err := c.now(bootTime)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -29,13 +29,13 @@ func TestQuickClock(t *testing.T) {
 		// A reading whose time of day is earlier by what was slept, and whose boot time no clock will tell again.
 		now := time.Now()
 		c.last.Store(&reading{boot: -2 * time.Hour, at: now, wall: now.Add(-slept).Round(0)})
-		if got, err := c.now(); err != nil || got < 0 {
+		if got, err := c.now(bootTime); err != nil || got < 0 {
 			t.Errorf("after %v: got %v, %v, from before the sleep", slept, got, err)
 		}
 	}
 	now := time.Now()
 	c.last.Store(&reading{boot: -2 * time.Hour, at: now, wall: now.Round(0)})
-	if got, err := c.now(); err != nil || got > 0 {
+	if got, err := c.now(bootTime); err != nil || got > 0 {
 		t.Errorf("a moment after a reading: got %v, %v, want what follows from that", got, err)
 	}
 }

@@ -29,8 +29,8 @@ func (d *Desk) standsOtherwise() {
 
 // takeStatus takes in how the table stands on this node.
 func (d *Desk) takeStatus() {
-	d.taking.Lock() // what was read first is taken in first: else this node would not know that it leads
-	defer d.taking.Unlock()
+	d.taking <- struct{}{} // what was read first is taken in first: else this node would not know that it leads
+	defer func() { <-d.taking }()
 	s, own := d.quorum.Status(), d.quorum.Standing()
 	now := d.now()
 	d.mu.Lock()

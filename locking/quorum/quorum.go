@@ -78,7 +78,7 @@ type Quorum struct {
 	current  atomic.Pointer[instance]
 	raisedTo atomic.Uint64 // record.generation
 
-	mu      sync.Mutex
+	mu      longMutex // held while a log ends, too
 	record  *record
 	problem error
 	again   time.Time // when a log that failed is to be tried next
@@ -86,6 +86,12 @@ type Quorum struct {
 	last    Status
 	closed  bool
 }
+
+// A longMutex may be held while time passes. Simulated time stands still while a goroutine waits for a sync.Mutex.
+type longMutex chan struct{}
+
+func (m longMutex) Lock()   { m <- struct{}{} }
+func (m longMutex) Unlock() { <-m }
 
 // Open reads what is on disk, and takes part in the table as before. A log that cannot be read or written is no error: Status
 // tells it, and it is tried again.
@@ -107,7 +113,7 @@ func open(c Config, p pace, fault func(string) error) (*Quorum, error) {
 	}
 	q := &Quorum{
 		config: c, pace: p, fault: fault, log: c.Log, hclog: logger(c.Log), record: r,
-		changes: make(chan struct{}, 1), look: make(chan struct{}, 1), pause: p.retry,
+		changes: make(chan struct{}, 1), look: make(chan struct{}, 1), pause: p.retry, mu: make(longMutex, 1),
 	}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q.raisedTo.Store(r.generation)

@@ -1,0 +1,106 @@
+package watcher
+
+import (
+	"errors"
+	"log/slog"
+
+	"github.com/fsnotify/fsnotify"
+)
+
+// A feed is one fsnotify instance with its errors read at all times. fsnotify sends some errors with its mutex held, so a
+// goroutine that calls Add or Remove and also reads errors would wait for itself.
+type feed struct {
+	fsw  instance
+	none error         // why there is no instance: the user has as many as the kernel allows; fsw then tells nothing
+	idle chan struct{} // received from when all errors so far are dealt with
+	done chan struct{}
+}
+
+// A Source watches directories, by absolute paths, as fsnotify does.
+type Source interface {
+	Add(name string) error
+	Remove(name string) error
+	Close() error
+}
+
+// A StandIn opens a source in place of fsnotify, whose reader would keep simulated time from passing.
+type StandIn func() (Source, <-chan fsnotify.Event)
+
+// An instance of fsnotify, with what that does not tell.
+type instance struct {
+	Source
+	Events <-chan fsnotify.Event
+	closes *closes
+}
+
+// Remove ends the watch of a directory.
+func (i instance) Remove(name string) error {
+	i.closes.remove(name)
+	return i.Source.Remove(name)
+}
+
+func openFeed(overflow chan<- struct{}, o Options) (*feed, error) {
+	f := &feed{idle: make(chan struct{}), done: make(chan struct{})}
+	if o.StandIn != nil {
+		source, events := o.StandIn()
+		f.fsw = instance{source, events, new(closes)}
+		close(f.done)
+		return f, nil
+	}
+	fsw, err := fsnotify.NewBufferedWatcher(eventBuffer)
+	switch {
+	case limited(err):
+		f.fsw, f.none = instance{closes: new(closes)}, errInstances{err}
+		close(f.done)
+		return f, nil
+	case err != nil:
+		return nil, err
+	}
+	f.fsw = instance{fsw, fsw.Events, openCloses()}
+	go f.errors(fsw.Errors, overflow, o.Log)
+	return f, nil
+}
+
+func (f *feed) errors(errs <-chan error, overflow chan<- struct{}, log *slog.Logger) {
+	defer close(f.done)
+	for {
+		select {
+		case f.idle <- struct{}{}:
+		case err, ok := <-errs:
+			if !ok {
+				return
+			}
+			if !errors.Is(err, fsnotify.ErrEventOverflow) {
+				log.Debug("fsnotify", "err", err)
+				continue
+			}
+			select {
+			case overflow <- struct{}{}:
+			default:
+			}
+		}
+	}
+}
+
+// sync returns when the overflow is told that came before the events received so far, if there was one.
+func (f *feed) sync() {
+	select {
+	case <-f.idle:
+	case <-f.done:
+	}
+}
+
+func (f *feed) add(name string) error {
+	if f.none != nil {
+		return f.none
+	}
+	return f.fsw.Add(name)
+}
+
+func (f *feed) close() {
+	if f.none == nil {
+		f.fsw.Close()
+		f.fsw.closes.close()
+	}
+	<-f.done
+}
