@@ -296,7 +296,13 @@ func (r *Replica) endFile(j *fetchJob, err error) (disk index.Disk, _ error) {
 }
 
 // triesToTell is how often a content is asked for in vain, in some five seconds, before the user is told.
-const triesToTell = 7
+const triesToTell = 9
+
+// askAgainAfter returns when a content is asked for again that has been missed for so long. A file that a peer's user
+// has moved away and back is announced by nobody, so the pause stays a small part of the time that has passed.
+func askAgainAfter(tries int, missed time.Duration) time.Duration {
+	return min(20*time.Millisecond<<min(tries, 12), max(time.Second, missed/8), time.Minute)
+}
 
 // fetched goes on with a version whose content was fetched, or not.
 func (r *Replica) fetched(j *fetchJob, disk index.Disk, err error) {
@@ -318,7 +324,7 @@ func (r *Replica) fetched(j *fetchJob, disk index.Disk, err error) {
 		r.keepFresh(j.entry.Content, j.data)
 	case errors.Is(err, syncproto.ErrGone) || errors.Is(err, context.Canceled):
 		in.tries++
-		in.after = time.Now().Add(min(20*time.Millisecond<<min(in.tries, 12), time.Minute)) // it has another version by now, and will tell
+		in.after = time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))) // it has another version by now, and will tell
 		if in.tries > triesToTell && r.ctx.Err() == nil {
 			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: one that ignores it, as perhaps the one between, does not pass it on")
 		}

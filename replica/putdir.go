@@ -192,3 +192,51 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 	r.setDisk(path, have, nil)
 	return nil
 }
+
+// makeWay sees to it that the directory of a live version is there. Where something else was agreed in its place, that
+// moves aside: a live entry implies its parents.
+func (r *Replica) makeWay(in *incoming) error {
+	dir, _ := merkle.SplitPath(in.path)
+	if dir == "" || !in.theirs.Live() {
+		return nil
+	}
+	if r.undoInWay(dir) {
+		return waitError{dir}
+	}
+	if rec := r.records[dir]; rec != nil && rec.disk().Kind == merkle.Dir {
+		return nil
+	}
+	if len(r.incoming[dir]) > 0 || r.unpublished(dir) {
+		return waitError{dir}
+	}
+	parent := r.tree.Get(dir)
+	if !parent.Live() { // not announced, or deleted meanwhile: it is implied
+		above := &incoming{path: dir, theirs: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}, Version: in.theirs.Version}, came: in.came}
+		if err := r.makeWay(above); err != nil {
+			return err
+		}
+		return r.implyDir(dir)
+	}
+	if parent.IsDir() { // agreed, but not there: gone from disk, unseen yet, or never made
+		if r.look(dir, false); r.unpublished(dir) {
+			return waitError{dir}
+		}
+		return r.implyDir(dir)
+	}
+	if r.moreToCome(in, time.Now()) { // mostly a directory, which is on its way
+		return waitError{dir}
+	}
+	by, err := r.author()
+	if err != nil {
+		return err
+	}
+	plan := reconcile.MakeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode, Owner: r.ownOwner()}, by)
+	if err := r.apply(&incoming{path: dir, theirs: plan.Entry}, plan); err != nil {
+		return err
+	}
+	r.stamped(by)
+	return nil
+}
+
+// defaultDirMode is that of a directory of which only what lies in it is known.
+const defaultDirMode = 0o755

@@ -56,6 +56,9 @@ type incoming struct {
 	busy  time.Time // since when somebody has the file here open for writing
 }
 
+// missed tells whether peers have announced the version, and were asked for its content in vain.
+func (in *incoming) missed() bool { return len(in.from) > 0 && in.tries > 0 && in.temp == "" }
+
 // An ack answers an announcement, or an operation once all that follows from it is dealt with.
 type ack struct {
 	to   *peer
@@ -311,7 +314,12 @@ func (r *Replica) advance(path string, now time.Time) {
 // who announced it is left, or nothing is to come in for now. A peer that has it will announce it again; one that went down before it had written it down may have lost it.
 func (r *Replica) outdated(in *incoming) bool {
 	for _, next := range r.incoming[in.path][1:] {
-		if next.theirs.Version.Vector.Compare(in.theirs.Version.Vector) == merkle.After {
+		switch order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector); {
+		case order == merkle.After:
+			return true
+		case order == merkle.Same && in.missed():
+			// Nodes that join versions in different orders may come to one vector with two contents, and then keep one.
+			r.tellAgain(in.path)
 			return true
 		}
 	}
@@ -441,51 +449,6 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 	return !here && !r.holdsContent(path, e)
 }
 
-// makeWay sees to it that the directory of a live version is there. Where something else was agreed in its place, that
-// moves aside: a live entry implies its parents.
-func (r *Replica) makeWay(in *incoming) error {
-	dir, _ := merkle.SplitPath(in.path)
-	if dir == "" || !in.theirs.Live() {
-		return nil
-	}
-	if r.undoInWay(dir) {
-		return waitError{dir}
-	}
-	if rec := r.records[dir]; rec != nil && rec.disk().Kind == merkle.Dir {
-		return nil
-	}
-	if len(r.incoming[dir]) > 0 || r.unpublished(dir) {
-		return waitError{dir}
-	}
-	parent := r.tree.Get(dir)
-	if !parent.Live() { // not announced, or deleted meanwhile: it is implied
-		above := &incoming{path: dir, theirs: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}, Version: in.theirs.Version}, came: in.came}
-		if err := r.makeWay(above); err != nil {
-			return err
-		}
-		return r.implyDir(dir)
-	}
-	if parent.IsDir() { // agreed, but not there: gone from disk, unseen yet, or never made
-		if r.look(dir, false); r.unpublished(dir) {
-			return waitError{dir}
-		}
-		return r.implyDir(dir)
-	}
-	if r.moreToCome(in, time.Now()) { // mostly a directory, which is on its way
-		return waitError{dir}
-	}
-	by, err := r.author()
-	if err != nil {
-		return err
-	}
-	plan := reconcile.MakeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode, Owner: r.ownOwner()}, by)
-	if err := r.apply(&incoming{path: dir, theirs: plan.Entry}, plan); err != nil {
-		return err
-	}
-	r.stamped(by)
-	return nil
-}
-
 // forget takes in a deletion whose tombstone was dropped everywhere else: it becomes one of this node's.
 func (r *Replica) forget(in *incoming, mine *merkle.Entry) error {
 	if !mine.Live() || mine.Hash() != in.theirs.Hash() {
@@ -501,9 +464,6 @@ func (r *Replica) forget(in *incoming, mine *merkle.Entry) error {
 	r.stamped(by)
 	return nil
 }
-
-// defaultDirMode is that of a directory of which only what lies in it is known.
-const defaultDirMode = 0o755
 
 // waitAgain is after what time a version looks again for what it waits for.
 const waitAgain = time.Second
