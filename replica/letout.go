@@ -131,11 +131,13 @@ func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 		}
 		l.begun = true
 	}
+	unlogged := l.unlogged
 	for n, i := range intents {
 		if last, ok := told[i.Path]; ok && last == n {
 			r.know(i)
 		}
 	}
+	l.unlogged = unlogged // written once more, what the log has would hide the later intents from the next start
 	if seen == nil {
 		return told
 	}
