@@ -47,6 +47,9 @@ type Holder struct {
 	heard    uint64 // the highest index of the log that was heard of
 	recalled int    // holdings of which something is asked back
 
+	loans        []*Loan       // the oldest first
+	unknownUntil time.Duration // since a loan has lapsed: until then this node may lack the newest versions
+
 	out    []Message
 	events []Event
 }
@@ -184,7 +187,7 @@ func (h *Holder) usable(now time.Duration, s Scope) *holding {
 }
 
 func (h *Holder) lets(now time.Duration, k *holding, s Scope) bool {
-	if !h.valid(k, now) || k.Mode != Exclusive {
+	if !h.valid(k, now) || k.Mode != Exclusive || h.lent(s) {
 		return false
 	}
 	for _, e := range k.except {
@@ -295,7 +298,7 @@ func (h *Holder) Heard() uint64 { return h.heard }
 // returned before left was looked up. Without left, nothing was changed under the claim.
 func (h *Holder) Unlock(now time.Duration, id RequestID, left []Left, seen uint64) error {
 	h.now = now
-	e := &End{Endings: []Ending{{Request: id, Left: left}}, Seen: seen}
+	e := &End{Endings: []Ending{{Request: id, Left: h.vouched(left)}}, Seen: seen}
 	if _, err := Encode(e); err != nil {
 		return err
 	}
@@ -445,8 +448,11 @@ func (h *Holder) request(c Command) uint64 {
 }
 
 // late tells whether an earlier request that tells what was left in the same scope is not answered yet: should that come into the log
-// after r, it would take an older version for the newest.
+// after r, it would take an older version for the newest. A request for what is lent is late, too.
 func (h *Holder) late(r *outgoing) bool {
+	if c, ok := r.command.(*Acquire); ok {
+		return slices.ContainsFunc(c.Scopes, h.lent)
+	}
 	if len(r.left) == 0 {
 		return false
 	}
@@ -489,6 +495,7 @@ func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 		h.until = 0 // this machine has slept, or this process was stopped
 	}
 	h.ticked = now
+	h.lapseLoans()
 	if h.session.Epoch == 0 && h.opening == 0 && !h.closed {
 		h.opening = h.request(&Open{Request: h.newID(), Node: h.node, Host: h.host, Length: h.length})
 	}
@@ -549,6 +556,9 @@ func (h *Holder) Next() time.Duration {
 	}
 	for _, r := range h.requests {
 		next = min(next, r.last+again)
+	}
+	if len(h.loans) > 0 {
+		next = min(next, h.loans[0].until)
 	}
 	return max(next, h.now)
 }

@@ -116,6 +116,7 @@ func (h *Holder) abandon(id RequestID, token Token) {
 
 func (h *Holder) granted(k *holding, res *Result, deadline time.Duration) {
 	g := res.Grant
+	g.Unknown = g.Unknown || h.now < h.unknownUntil
 	k.token, k.except = g.Token, g.Except
 	if g.Scopes != nil {
 		k.scopes = g.Scopes

@@ -417,6 +417,17 @@ func (k *Keeper) Died(now time.Duration, node NodeID) {
 	}
 }
 
+// Crashed ends the delegations of a node whose process has ended, by all that the network tells. Its explicit locks
+// last as long as its session: programs rely on them for more than files, where no token may fence them.
+func (k *Keeper) Crashed(now time.Duration, node NodeID) {
+	k.now = now
+	for _, id := range slices.SortedFunc(maps.Keys(k.table.claims), compareIDs) {
+		if c := k.table.claims[id]; c.Delegation && c.Session.Node == node {
+			k.propose(&End{Endings: []Ending{{Request: id}}, Cause: Expired}, asked{})
+		}
+	}
+}
+
 func (k *Keeper) endSessions() {
 	for _, node := range slices.SortedFunc(maps.Keys(k.sessions), func(a, b NodeID) int { return bytes.Compare(a[:], b[:]) }) {
 		s := k.sessions[node]

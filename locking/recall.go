@@ -91,6 +91,7 @@ func (h *Holder) Give(now time.Duration, id RequestID, left []Left, seen uint64)
 	if k == nil || k.give == nil {
 		return nil // it was lost meanwhile
 	}
+	left = h.vouched(left)
 	var c Command = &Narrow{Request: id, Session: k.Session, Except: k.give, Left: left, Seen: seen}
 	if k.whole {
 		c = &End{Endings: []Ending{{Request: id, Token: k.token, Left: left}}, Seen: seen}

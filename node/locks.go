@@ -18,7 +18,7 @@ func (n *Node) openDesk() (err error) {
 	n.desk, err = desk.Open(desk.Config{
 		Dir: filepath.Join(n.replica.State(), "locks"), Node: locking.NodeID(n.replica.Node()), Host: members.FitName(n.replica.Name()),
 		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, Leave: n.replica.Left, HandBack: n.handBack,
-		Note: n.noteLock, Hear: n.hearLocks, Log: n.o.Folder.Log,
+		Lends: n.o.Folder.Site != "", Note: n.noteLock, Hear: n.hearLocks, Log: n.o.Folder.Log,
 	})
 	if err == nil {
 		n.replica.UseLocks(n.desk)
@@ -53,6 +53,9 @@ func (n *Node) met(ctx context.Context, l replica.Link) {
 	n.desk.Meet(ctx, id, func(ctx context.Context, kind desk.Kind) (io.ReadWriteCloser, error) {
 		return s.Open(ctx, wire[kind])
 	})
+	if m, _ := n.replica.Members().Member(members.ID(id)); s.Crashed(context.WithoutCancel(ctx), m.Addresses) {
+		n.desk.Crashed(id)
+	}
 }
 
 // Locks returns what this node offers of the cluster's locks.

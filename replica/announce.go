@@ -45,17 +45,20 @@ type announcing struct {
 	packed  int                           // how many in unacked are of batches
 }
 
-// outgoing is something to be told to a peer: what is agreed of a path, an operation as a whole, that all before it has been told, or where a
-// batch begins or ends.
+// outgoing is something to be told to a peer: what is agreed of a path, an operation as a whole, that all before it has been told, where a
+// batch begins or ends, or a step of a loan.
 type outgoing struct {
 	path   string
 	op     *operation
 	passed *syncproto.Barrier
 	batch  *syncproto.Batch
+	loan   *syncproto.Loan
 }
 
 // single tells whether o is a message of its own.
-func (o outgoing) single() bool { return o.op != nil || o.passed != nil || o.batch != nil }
+func (o outgoing) single() bool {
+	return o.op != nil || o.passed != nil || o.batch != nil || o.loan != nil
+}
 
 // covers tells whether it is about a path that covers is true of.
 func (o outgoing) covers(covers func(string) bool) bool {
@@ -111,6 +114,9 @@ func (a *announcing) tellPassed(id uint64) {
 		a.out = append(a.out, outgoing{passed: &syncproto.Barrier{ID: id, Passed: true}})
 	}
 }
+
+// tellLoan has a step of a loan sent when all that is to be told by now has been.
+func (a *announcing) tellLoan(m *syncproto.Loan) { a.out = append(a.out, outgoing{loan: m}) }
 
 // stuckTime is for how long a peer may deal with nothing that it was told, before that is taken for something it cannot deal with now, as when
 // its disk is full. What else there is to tell goes on then: among it may be the deletion that makes room.
@@ -196,6 +202,8 @@ func (r *Replica) pump(p *peer) {
 		case o.batch != nil:
 			p.batch = !o.batch.End
 			r.send(p, o.batch)
+		case o.loan != nil:
+			r.send(p, o.loan)
 		default:
 			p.asks--
 			r.send(p, o.passed)

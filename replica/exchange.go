@@ -106,6 +106,8 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 		err = r.handleBatch(p, m)
 	case *syncproto.Site:
 		r.handleSite(p, m)
+	case *syncproto.Loan:
+		r.handleLoan(p, m)
 	case *syncproto.Bye:
 		return &ByeError{m.Reason}
 	case *syncproto.Unknown:

@@ -58,6 +58,7 @@ type permit struct {
 	to     string
 
 	grant  *locking.Grant // nil: not yet
+	loan   *borrowing     // nil: the table was asked
 	newest *barrier       // nil: all is here
 }
 
@@ -142,7 +143,7 @@ func (r *Replica) sharesLocks() bool {
 // awaitsLock tells whether the change of a path is not to be let out yet. What has come to lie in what was granted for others is let out with them, when
 // the newest version is here.
 func (r *Replica) awaitsLock(path string) bool {
-	if r.mayBeUndone(path) {
+	if r.mayBeUndone(path) || r.isLent(path) {
 		return true
 	}
 	if h := r.holdOn(path); h != nil {
@@ -239,6 +240,8 @@ func (r *Replica) lockOf(s locking.Scope, path string) (token merkle.Token, used
 	}
 	for _, p := range r.permits {
 		switch {
+		case p.ready() && p.covers(path) && p.loan != nil:
+			return merkle.Token(p.grant.Token), false, slices.Contains(p.scopes, s) && p.loan.valid()
 		case p.ready() && p.covers(path):
 			return merkle.Token(p.grant.Token), false, r.locks.Check(s, p.grant.Token)
 		case p.grant != nil && !p.ready() && p.granted(s):
@@ -300,7 +303,9 @@ func (r *Replica) askLocks(need []*change, now time.Time) {
 	if r.streak++; now.Sub(r.asked) > streakEnds {
 		r.streak = 0
 	}
-	r.askSorted(p, r.streak >= maxStreak, now)
+	if !r.borrow(p, now) {
+		r.askSorted(p, r.streak >= maxStreak, now)
+	}
 }
 
 // askMove asks for the locks of a move, for which all that lies below waits. Where that cannot be, the move is let out in parts, each of which asks for
@@ -408,6 +413,8 @@ func (r *Replica) lockTold(p *permit, a desk.Asked) {
 func (r *Replica) tendPermits(now time.Time) {
 	for _, p := range slices.Clone(r.permits) {
 		switch waited := now.Sub(p.since); {
+		case p.loan != nil && p.grant == nil:
+			r.awaitLoan(p, now)
 		case p.moves() && p.grant == nil && p.block != nil && p.block.Held && !p.block.Delegation:
 			r.undoMove(p) // else some of its parts may go out all the same
 			r.cancelPermit(p)
@@ -428,10 +435,15 @@ func (r *Replica) tendPermits(now time.Time) {
 // endPermits lets go of what was had for changes that have been let out by now.
 func (r *Replica) endPermits() {
 	for _, p := range slices.Clone(r.permits) {
-		if p.ready() && !r.rebasingUnder(p) {
-			r.endUses(p.scopes)
-			r.dropPermit(p)
+		if !p.ready() || r.rebasingUnder(p) {
+			continue
 		}
+		if p.loan != nil {
+			r.returnLoan(p.loan)
+		} else {
+			r.endUses(p.scopes)
+		}
+		r.dropPermit(p)
 	}
 }
 

@@ -16,7 +16,7 @@
 //	beside a file's content        attributes owner links refit
 //	what is ignored                ignore rules ours nested
 //	changes made here              publish letout together held move removeall
-//	under the cluster's locks      gate newest rebase bases aside away batch mounted locknote
+//	under the cluster's locks      gate loans newest rebase bases aside away batch mounted locknote
 //	undoing what a command did     undo before
 //	sessions with peers            peer exchange members announce serveblocks oldlists offer sites
 //	what peers have told           take fetch fetchqueue fetchlong small prefetch parts silence
@@ -150,6 +150,7 @@ type state struct {
 
 	publishing
 	gating
+	lending
 	holding
 	rebasing
 	keeping
@@ -399,6 +400,7 @@ func (r *Replica) turn(now time.Time) {
 	r.tendCache(now)
 	r.forgetRenames()
 	r.goOn(now)
+	r.tendLoans()
 	r.settle(now)
 	r.noteUnfit(now)
 	r.clearLeftovers(now)

@@ -71,7 +71,7 @@ func (n *node) start() error {
 func (n *node) openDesk(r *replica.Replica) (*desk.Desk, error) {
 	return desk.Open(desk.Config{
 		Dir: filepath.Join(r.State(), "locks"), Node: locking.NodeID(r.Node()), Host: n.name, Leave: r.Left, Log: n.log(),
-		Clock: func() (time.Duration, error) { return time.Hour + time.Since(n.c.begun), nil },
+		Lends: n.site != "", Clock: func() (time.Duration, error) { return time.Hour + time.Since(n.c.begun), nil },
 	})
 }
 

@@ -31,6 +31,7 @@ const (
 	KindBarrier       Kind = 16
 	KindBatch         Kind = 17
 	KindSite          Kind = 18
+	KindLoan          Kind = 19
 
 	KindListRequest  Kind = 32
 	KindListReply    Kind = 33
@@ -42,7 +43,7 @@ var kindNames = map[Kind]string{
 	KindHello: "hello", KindAccept: "accept", KindAnnouncements: "announcements", KindMove: "move",
 	KindRemoveAll: "remove all", KindExpand: "expand", KindAck: "ack", KindRoot: "root", KindAskLevels: "ask levels",
 	KindLevels: "levels", KindAskEntries: "ask entries", KindAskSubtrees: "ask subtrees", KindBye: "bye", KindOffer: "offer",
-	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch", KindSite: "site",
+	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch", KindSite: "site", KindLoan: "loan",
 	KindListRequest: "list request", KindListReply: "list reply",
 	KindBlockRequest: "block request", KindBlockReply: "block reply",
 }
@@ -109,6 +110,8 @@ func newControl(k Kind) Message {
 		return new(Batch)
 	case KindSite:
 		return new(Site)
+	case KindLoan:
+		return new(Loan)
 	}
 	return &Unknown{k}
 }

@@ -127,6 +127,9 @@ func controlSamples() []sample {
 		{"batch", &Batch{Author: node(1), Stamp: math.MaxUint64, End: true}},
 		{"site-least", &Site{}},
 		{"site", &Site{Speaks: true, Relays: true, Sites: 2, Nodes: math.MaxUint32, Away: 6}},
+		{"loan-asked", &Loan{ID: 1, Paths: []string{"a", "d/b"}}},
+		{"loan-granted", &Loan{ID: 1, Step: LoanGranted, Token: merkle.Token{Generation: 2, Index: 300}}},
+		{"loan-returned", &Loan{ID: 1, Step: LoanReturned, Stamp: 7}},
 	}
 }
 

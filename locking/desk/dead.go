@@ -8,18 +8,20 @@ import (
 
 // A node of which nothing is heard any more keeps what it has until its session is over, because it may be alive beyond
 // a cut line. Of a process on this very machine the kernel knows more: when the line to it has ended, and the process
-// has, too, the leader ends its session at once.
+// has, too, the leader ends its session. Of a process elsewhere the network may tell: see Crashed.
 
 const (
 	deathTime = 2 * time.Second       // how long after its line a process is seen to end
+	crashTime = 5 * time.Second       // how long a crash is remembered: the others may have to elect a leader
 	deathStep = 20 * time.Millisecond // how often it is looked whether it has
 )
 
 // A silent node is one to which the line has ended.
 type silent struct {
 	process string        // as it has told: ownProcess
-	since   time.Duration // the line's end
-	dead    bool
+	since   time.Duration // the line's end; then when it was found dead or crashed
+	dead    bool          // the kernel says so
+	crashed bool          // the network says so
 }
 
 // tellProcess is the frame that a stream begins with: which process this node is.
@@ -40,8 +42,17 @@ func (d *Desk) isProcess(id locking.NodeID, content []byte) {
 
 // fallsSilent notes that the line to a node has ended. The caller holds the mutex.
 func (d *Desk) fallsSilent(id locking.NodeID) {
-	if p := d.processes[id]; p != "" {
-		d.silent[id] = &silent{process: p, since: d.now()}
+	d.silent[id] = &silent{process: d.processes[id], since: d.now()}
+}
+
+// Crashed tells that a member's machine has closed the session without a farewell, and refuses another. Unless the
+// member is back by then, the leader ends its delegations.
+func (d *Desk) Crashed(id locking.NodeID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s := d.silent[id]; s != nil && !s.dead {
+		s.crashed, s.since = true, d.now()
+		d.wake()
 	}
 }
 
@@ -50,13 +61,22 @@ func (d *Desk) fallsSilent(id locking.NodeID) {
 func (d *Desk) bury(now time.Duration) (next time.Duration) {
 	next = mostIdle
 	for id, s := range d.silent {
-		switch s.dead = s.dead || d.hasEnded(s.process); {
-		case !s.dead && now > s.since+deathTime: // the line was cut
-			delete(d.silent, id)
-		case !s.dead:
+		if !s.dead && d.hasEnded(s.process) {
+			s.dead, s.since = true, now
+		}
+		switch past := now - s.since; {
+		case past < locking.LoanLength: // what it has lent may be in use
 			next = deathStep
-		case d.keeper != nil:
+		case s.dead && d.keeper != nil:
 			d.keeper.Died(now, id)
+		case s.dead:
+		case s.crashed && d.keeper != nil:
+			d.keeper.Crashed(now, id)
+			delete(d.silent, id)
+		case past > crashTime, past > deathTime && !s.crashed: // the line was cut, or another node leads
+			delete(d.silent, id)
+		default:
+			next = deathStep
 		}
 	}
 	return next

@@ -64,6 +64,27 @@ func TestDeadProcess(t *testing.T) {
 	}
 }
 
+// TestCrashedElsewhere has a node with a delegation end, of which the network alone tells.
+func TestCrashedElsewhere(t *testing.T) {
+	t.Parallel()
+	a := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: locking.MaxLength}
+	b := &node{t: t, id: locking.NodeID{2}, dir: t.TempDir(), long: locking.MaxLength}
+	a.run()
+	b.run()
+	connect(a, b)
+	if oneTable(t, a, b) == b {
+		a, b = b, a
+	}
+	f := locking.Scope{Kind: locking.OnePath, Path: "f"}
+	if _, err := b.d.Ask([]locking.Scope{f}, time.Minute, func(Asked) {}); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the delegation is had", func() bool { _, ok := b.d.Use(f); return ok })
+	b.kill()
+	a.d.Crashed(b.id)
+	a.mustLock(f, time.Minute)
+}
+
 // TestProcessEnded asks the kernel for processes.
 func TestProcessEnded(t *testing.T) {
 	if runtime.GOOS != "linux" {

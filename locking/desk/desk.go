@@ -31,6 +31,7 @@ type Config struct {
 	Session time.Duration // how long the node may be silent until it loses what it holds; 0: 30 s
 	Mobile  bool          // it goes away, as a laptop does: others vote
 	Witness bool          // it is there to vote, and has no folder
+	Lends   bool          // it has a site, to whose nodes it may lend its delegations
 	// Leave returns what is left behind in scopes that are given up, for the next holder to have; nil: nothing ever. It is called
 	// without any lock, and must end soon.
 	Leave func(scopes []locking.Scope) []locking.Left
@@ -174,6 +175,7 @@ func (d *Desk) Run(ctx context.Context) error {
 	defer d.end()
 	stop := context.AfterFunc(ctx, d.end)
 	defer stop()
+	d.outwaitLoans()
 	d.wg.Go(d.conduct)
 	d.wg.Go(d.verify)
 	d.wake()

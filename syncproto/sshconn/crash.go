@@ -1,0 +1,38 @@
+package sshconn
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/netip"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// crashProbe bounds the wait for a refusal from the port of a peer that may have crashed.
+const crashProbe = 400 * time.Millisecond
+
+// Crashed waits for the end of the session, and tells whether the peer's machine says that its process has ended: it
+// has closed the connection without a farewell, and refuses another. listens are the addresses of the peer's own
+// interfaces. If the session came from none of them, a tunnel or a router has spoken, and that proves nothing.
+func (s *Session) Crashed(ctx context.Context, listens []string) bool {
+	from, _ := netip.ParseAddrPort(s.Addr())
+	i := slices.IndexFunc(listens, func(addr string) bool {
+		at, err := netip.ParseAddrPort(addr)
+		return err == nil && at.Addr() == from.Addr().Unmap()
+	})
+	if i < 0 {
+		return false
+	}
+	<-s.Done()
+	if err := s.Err(); !errors.Is(err, errLinkLost) || !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+		return false
+	}
+	time.Sleep(lossNoticeTime) // the kernel closes the sockets of a process one by one
+	conn, err := dialTCP(ctx, listens[i], crashProbe)
+	if err == nil {
+		conn.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
+}
