@@ -175,6 +175,11 @@ func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadRes
 	}
 	h.mu.RLock()
 	defer h.mu.RUnlock()
+	if h.coming == nil {
+		if answer := splice(h.fd, off, len(dest)); answer != nil {
+			return answer, 0
+		}
+	}
 	done := 0
 	for done < len(dest) {
 		n, err := unix.Pread(h.fd, dest[done:], off+int64(done))
@@ -192,7 +197,7 @@ func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadRes
 	if h.coming != nil {
 		done = addHole(h.coming, dest, off, done)
 	}
-	return fuse.ReadResultData(dest[:done]), 0
+	return fuse.ReadResultVector([][]byte{dest[:done]}), 0 // for other bytes in memory go-fuse prepares a pipe first
 }
 
 func (h *handle) Write(ctx context.Context, data []byte, off int64) (written uint32, errno syscall.Errno) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,7 +53,7 @@ func New(o Options) (_ *Mount, err error) {
 		EntryTimeout: &zero, AttrTimeout: &zero, NegativeTimeout: &long, RootStableAttr: &fs.StableAttr{Ino: 1}, // see ears
 		MountOptions: fuse.MountOptions{
 			FsName: "resonate", Name: "resonate", AllowOther: o.AllowOther, Options: []string{"default_permissions"}, EnableLocks: true,
-			MaxWrite: 1 << 20, DisableSplice: true, DirectMount: os.Geteuid() == 0, // what is read is in memory, and never in a pipe
+			MaxWrite: maxRequest, DirectMount: os.Geteuid() == 0,
 			ExtraCapabilities: fuse.CAP_ATOMIC_O_TRUNC | fuse.CAP_HANDLE_KILLPRIV_V2, // see losePrivileges
 		},
 	}
@@ -70,6 +71,7 @@ func New(o Options) (_ *Mount, err error) {
 		m.root.Close()
 		return nil, cannotMount(o.Dir, err)
 	}
+	roomForReaders()
 	m.ears.work.Go(m.hear)
 	o.Folder.Shown(m)
 	go func() {
@@ -87,6 +89,14 @@ func New(o Options) (_ *Mount, err error) {
 	}
 	return m, nil
 }
+
+// roomForReaders lets Go run more goroutines at once. go-fuse has one reader more than there are processors, up to 17.
+// Each waits for the kernel in read(2), and counts as running until Go's monitor finds out. Without more room, the
+// readers keep all other goroutines waiting for that.
+var roomForReaders = sync.OnceFunc(func() {
+	n := runtime.GOMAXPROCS(0)
+	runtime.GOMAXPROCS(n + min(max(n, 2), 16) + 1)
+})
 
 // prepare makes the mountpoint, or checks it.
 func prepare(dir string) error {

@@ -21,7 +21,7 @@ const restTime = 100 * time.Millisecond
 // Who locks and unlocks a file again and again has the cluster's lock meanwhile, but not for longer than a turn if another node may want it.
 const (
 	lockRest = time.Millisecond
-	lockTurn = 5 * time.Millisecond
+	lockTurn = 20 * time.Millisecond // some transactions of a database: each hand-over costs half of one
 )
 
 // hastyWait is what it takes a node to give back what it does not use.

@@ -289,10 +289,11 @@ func (r *Replica) tellRoot(p *peer, now time.Time) {
 		return
 	}
 	rests := now.Sub(r.lastChange)
-	if rests < rootDelay { // more may come, and a root costs the hashes of all directories on the way
-		r.wakeIn(rootDelay - rests)
+	if wait := r.rootRest() - rests; wait > 0 { // more may come, and a root costs the hashes of all directories on the way
+		r.wakeIn(wait)
 		return
 	}
+	r.unrooted = 0
 	key := rootKey{r.tree.Root().State, merkle.Hash{1}} // an empty folder is told, too
 	if !p.indirect {                                    // who has seen what goes the way of what is new
 		key.knowledge = r.knowledge()
@@ -312,6 +313,15 @@ func (r *Replica) tellRoot(p *peer, now time.Time) {
 	}
 	r.send(p, root)
 	r.compareLate(p, now)
+}
+
+// rootRest returns how long nothing must have changed before the root is told. After many changes it is longer than a
+// mount gathers files, unless somebody waits.
+func (r *Replica) rootRest() time.Duration {
+	if r.unrooted > rushFiles && len(r.waiters) == 0 {
+		return rushRest * 3 / 2
+	}
+	return rootDelay
 }
 
 // rootNow tells what the tree has come to, and who has seen what.

@@ -538,6 +538,7 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 	r.meetStamps(e.Version.Vector)
 	r.touch(path)
 	r.lastChange = time.Now()
+	r.unrooted++
 	r.inline.drop(path)
 	r.noteContent(path, e)
 	r.keepLater(path, e)

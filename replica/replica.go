@@ -180,6 +180,7 @@ type state struct {
 	timer      *time.Timer
 	due        time.Time // when timer fires; zero: never
 	lastChange time.Time // of anything agreed
+	unrooted   int       // how much was agreed since the root was last told
 	nextMarker time.Time // when the marker is looked at next
 }
 
