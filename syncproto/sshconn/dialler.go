@@ -307,7 +307,7 @@ func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 		addr = TCP(c.control.conn.RemoteAddr().String())
 	}
 	var more *further
-	if addr.Dial == nil && time.Since(began) >= m.endpoint.timing.far {
+	if far := m.endpoint.timing.far; addr.Dial == nil && time.Since(began) >= far && c.control.isFar(soon, far) {
 		more = m.dialFurther(soon, c.id, addr)
 	}
 	err = m.pairBlocks(soon, c, addr)

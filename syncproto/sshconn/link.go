@@ -107,7 +107,7 @@ func (l *link) serveRequests(p *pairing) {
 		switch {
 		case r.Type == keepaliveRequest:
 			l.heard.Add(1)
-			r.Reply(true, nil)
+			r.Reply(true, []byte(l.conn.RemoteAddr().String())) // see roundTrip
 		case r.Type == byeRequest:
 			l.dismissed(r.Payload)
 		case r.Type == blocksRequest && p != nil:

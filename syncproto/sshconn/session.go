@@ -98,7 +98,7 @@ func (s *Session) Addr() string { return s.control.conn.RemoteAddr().String() }
 // Control gives the one message stream.
 func (s *Session) Control() Stream { return s.stream }
 
-// RTT gives the round trip of the last keep-alive on the control connection, 0 before the first.
+// RTT gives the round trip of the control connection as of the last keep-alive, 0 before the first.
 func (s *Session) RTT() time.Duration { return time.Duration(s.rtt.Load()) }
 
 // Room gives the number of bytes that can be sent now without going beyond
@@ -217,11 +217,12 @@ func (s *Session) ping(l *link) {
 		began := time.Now()
 		s.sent.Add(1)
 		l.wire.ask()
-		if _, _, err := l.conn.SendRequest(keepaliveRequest, true, nil); err != nil {
+		rtt, err := l.roundTrip()
+		if err != nil {
 			return
 		}
 		if l == s.control {
-			s.rtt.Store(int64(time.Since(began)))
+			s.rtt.Store(int64(rtt))
 		}
 		for asked := false; !asked; {
 			timer.Reset(chores.Next(every) + turn)

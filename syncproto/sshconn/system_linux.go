@@ -1,6 +1,7 @@
 package sshconn
 
 import (
+	"math"
 	"net"
 	"time"
 
@@ -14,17 +15,28 @@ const unackedLimit = 10 * time.Second
 // limitUnacked bounds how long a TCP connection waits for acknowledgements
 // (RFC 5482). Beware: the kernel counts a window that the peer keeps shut, too.
 func limitUnacked(conn net.Conn) {
-	tcp, ok := conn.(*net.TCPConn)
-	if !ok {
-		return
-	}
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return // it is closed already
-	}
-	raw.Control(func(fd uintptr) {
-		unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedLimit.Milliseconds()))
+	onSocket(conn, func(fd int) {
+		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedLimit.Milliseconds()))
 	})
+}
+
+// leastRTT returns the shortest round trip that the kernel has seen lately on a TCP connection; 0: it is not known.
+func leastRTT(conn net.Conn) (rtt time.Duration) {
+	onSocket(conn, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && info.Min_rtt != math.MaxUint32 {
+			rtt = time.Duration(info.Min_rtt) * time.Microsecond
+		}
+	})
+	return rtt
+}
+
+// onSocket calls f with the descriptor of a connection, if that is one of TCP and open.
+func onSocket(conn net.Conn, f func(fd int)) {
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			raw.Control(func(fd uintptr) { f(int(fd)) })
+		}
+	}
 }
 
 // uptime tells how long the machine has been up, with and without the time that

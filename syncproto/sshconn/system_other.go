@@ -20,3 +20,6 @@ func uptime() (up, awake time.Duration) {
 	now := time.Now()
 	return now.Round(0).Sub(started.Round(0)), now.Sub(started)
 }
+
+// leastRTT returns 0: the kernel is asked on Linux alone.
+func leastRTT(net.Conn) time.Duration { return 0 }
