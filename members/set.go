@@ -69,7 +69,18 @@ func (s *Set) Key() Key { return s.current.Load().self }
 func (s *Set) Digest() [sha256.Size]byte { return s.current.Load().digest }
 
 // Encode returns all statements as Decode reads them: at most MaxMessage bytes, the same for all nodes of one Digest.
-func (s *Set) Encode() []byte { return s.current.Load().kept.encode() }
+func (s *Set) Encode() []byte { return slices.Clone(s.current.Load().encoded()) }
+
+// A Mark stands for the statements that a set had at one time. The zero Mark stands for none.
+type Mark struct{ kept kept }
+
+// EncodeSince is Encode for the statements that are new since a mark. It also returns the mark of the set as it is.
+func (s *Set) EncodeSince(m Mark) ([]byte, Mark) {
+	all := s.current.Load().kept
+	news := maps.Clone(all)
+	maps.DeleteFunc(news, func(at slot, st *Statement) bool { return m.kept[at] == st })
+	return news.encode(), Mark{all}
+}
 
 // Is tells whether the node whose key that is is a member. The own node is, until it is forgotten.
 func (s *Set) Is(key Key) bool { return s.current.Load().isMember(key.ID()) }

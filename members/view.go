@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -12,6 +13,7 @@ import (
 type view struct {
 	self      Key
 	kept      kept
+	encoded   func() []byte // of kept
 	digest    [sha256.Size]byte
 	last      uint64              // the highest number of the own statements: what replaces one has a higher
 	known     map[ID]Key          // reached through any admissions
@@ -27,7 +29,7 @@ type view struct {
 // derive tells what follows from k for the node whose key self is.
 func derive(self Key, k kept) *view {
 	v := &view{
-		self: self, kept: k,
+		self: self, kept: k, encoded: sync.OnceValue(k.encode),
 		forgotten: make(map[ID]*Statement), admitted: make(map[ID]*Statement), profiles: make(map[ID]*Statement),
 		names: make(map[ID]*Statement), brought: make(map[ID]map[ID]bool), admits: make(map[ID][]*Statement),
 	}

@@ -52,12 +52,12 @@ func (n *Node) tellNeighbours(addresses []string) error {
 }
 
 // neighbourAt returns where a member is reached on this machine: nowhere, unless it is a daemon of the same user here.
-func (n *Node) neighbourAt(id members.ID) []string {
+func (n *Node) neighbourAt(id members.ID, machine string) []string {
 	text, err := os.ReadFile(filepath.Join(filepath.Dir(n.replica.State()), id.String(), neighbourFile))
 	if err != nil {
 		return nil
 	}
-	return neighbourAddresses(string(text), thisMachine())
+	return neighbourAddresses(string(text), machine)
 }
 
 // neighbourAddresses reads such a file on a machine: what was written on another one counts for nothing there.

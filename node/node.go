@@ -302,7 +302,7 @@ func (n *Node) tellProfile(ctx context.Context, addresses []string) error {
 // dialMembers has the network dial the members, and nobody who is forgotten.
 func (n *Node) dialMembers() {
 	set, mesh := n.replica.Members(), n.mesh.Load()
-	own := set.Key().ID()
+	own, machine := set.Key().ID(), thisMachine()
 	var here []string // where only this node answers: networks for containers have the same addresses on many machines
 	for _, a := range n.listensAt() {
 		here = append(here, a.String())
@@ -316,7 +316,7 @@ func (n *Node) dialMembers() {
 			n.desk.Forget(locking.NodeID(m.ID))
 		default:
 			// What was heard a moment ago goes before what was told once.
-			near := slices.Concat(n.neighbourAt(m.ID), n.foundAt(discover.Key(m.Key)))
+			near := slices.Concat(n.neighbourAt(m.ID, machine), n.foundAt(discover.Key(m.Key)))
 			there := slices.DeleteFunc(slices.Concat(near, m.Addresses), func(addr string) bool { return slices.Contains(here, addr) })
 			targets = append(targets, sshconn.Target{ID: meshID(m.Key), Addresses: there})
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"resonate/members"
@@ -247,6 +248,8 @@ func (r *Replica) anyDiff() bool {
 // talk ends a turn of the loop towards the peers: acknowledgements, announcements, and the root when all is quiet.
 func (r *Replica) talk(now time.Time) {
 	r.passBarriers()
+	r.spreadMembers(now)
+	knowledge := sync.OnceValue(r.knowledge) // it grows with the members, and is the same for all peers
 	for _, p := range r.peers {
 		r.pump(p)
 		for len(p.acks) > 0 {
@@ -255,7 +258,7 @@ func (r *Replica) talk(now time.Time) {
 			p.acks = p.acks[n:]
 		}
 		r.catchUp(p)
-		r.tellRoot(p, now)
+		r.tellRoot(p, now, knowledge)
 	}
 }
 
@@ -284,7 +287,7 @@ func (r *Replica) working() bool {
 }
 
 // tellRoot tells a peer what the tree has come to, once it has dealt with all that was announced, if that is news.
-func (r *Replica) tellRoot(p *peer, now time.Time) {
+func (r *Replica) tellRoot(p *peer, now time.Time, knowledge func() merkle.Hash) {
 	if !r.quiet() || p.owes() || p.diff != nil {
 		return
 	}
@@ -296,7 +299,7 @@ func (r *Replica) tellRoot(p *peer, now time.Time) {
 	r.unrooted = 0
 	key := rootKey{r.tree.Root().State, merkle.Hash{1}} // an empty folder is told, too
 	if !p.indirect {                                    // who has seen what goes the way of what is new
-		key.knowledge = r.knowledge()
+		key.knowledge = knowledge()
 	}
 	switch {
 	case key == p.told:

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,10 @@ type membership struct {
 	file    members.File
 	settled [32]byte // digest of the set of which all that follows was done
 	unsaved bool     // it could not be written down
+
+	spread     [32]byte     // digest of the set that all peers were told
+	spreadMark members.Mark // of that set
+	spreadNext time.Time    // not before then are they told another
 }
 
 // A ForgottenError tells that a node is no member any more.
@@ -45,6 +50,7 @@ func (r *Replica) loadMembers() (err error) {
 	r.file.Path = r.place.membersPath()
 	if r.cluster, err = r.file.Load(r.place.identity.Private()); err == nil {
 		r.settled = r.cluster.Digest()
+		r.spread = r.settled
 	}
 	return err
 }
@@ -71,13 +77,41 @@ func (r *Replica) membersChanged() {
 	r.settled = digest
 	r.tellForgotten()
 	r.saveMembers()
-	for _, p := range r.peers {
-		r.tellMembers(p)
-		r.learn(p.known, nil, p) // of who has just become a member
+	if anyKey(r.peers, func(id merkle.NodeID) bool { return r.forgotten(id) != nil }) {
+		r.spreadNext = time.Time{} // a session is about to end, and the peer is to know why
 	}
+	r.spreadMembers(time.Now())
 	r.endForgotten()
 	if r.o.MembersChanged != nil {
 		r.o.MembersChanged()
+	}
+}
+
+// When many nodes meet, the set changes with each of them, and each node would tell all of it to all others each time.
+// So a node with more than fewPeers tells only what is new, and then rests by spreadRest for each further peer.
+const (
+	fewPeers   = 8
+	spreadRest = 50 * time.Millisecond
+)
+
+// spreadMembers tells the set to all peers, if it has changed and that is due.
+func (r *Replica) spreadMembers(now time.Time) {
+	if r.spread == r.settled {
+		return
+	}
+	if now.Before(r.spreadNext) {
+		r.wakeIn(r.spreadNext.Sub(now))
+		return
+	}
+	r.spread, r.spreadNext = r.settled, now.Add(time.Duration(len(r.peers)-fewPeers)*spreadRest)
+	if len(r.peers) <= fewPeers {
+		r.spreadMark = members.Mark{}
+	}
+	news := new(syncproto.Members)
+	news.Set, r.spreadMark = r.cluster.EncodeSince(r.spreadMark)
+	for _, p := range r.peers {
+		r.send(p, news)
+		r.learn(p.known, nil, p) // of who has just become a member
 	}
 }
 
@@ -162,6 +196,9 @@ func (r *Replica) tellMembers(p *peer) {
 
 // handleMembers takes in who belongs, as a peer knows it.
 func (r *Replica) handleMembers(p *peer, m *syncproto.Members) error {
+	if bytes.Equal(m.Set, r.cluster.Encode()) {
+		return nil
+	}
 	list, err := members.Decode(m.Set)
 	if err != nil {
 		return err

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	nodeEdits  = 5                // one after the other, each of which all nodes get
-	talkAfter  = 2 * time.Second  // what an edit has nodes say to each other is said by then
-	settleTime = 30 * time.Second // what nodes tell of themselves after a start is told by then
+	nodesAtOnce = 5                // are started
+	nodeEdits   = 3                // one after the other, each of which all nodes get
+	talkAfter   = 2 * time.Second  // a node that sends nothing for so long has said all about an edit
+	settleTime  = 30 * time.Second // what nodes tell of themselves after a start is told by then
 )
 
 // manyNodes looks at what a node costs, and an edit, as the nodes grow in number. All but the first are told the first
@@ -35,31 +36,10 @@ func someNodes(ctx context.Context, s *series, p *pair, n int) error {
 	add := func(what string, figure float64) {
 		s.report.add(fmt.Sprintf("%d nodes, %s", n, what), p.tool.name, figure)
 	}
-	var dirs []string
-	for i := range n {
-		dirs = append(dirs, filepath.Join(p.root, fmt.Sprintf("%d-of-%d", i+1, n)))
-		if err := os.Mkdir(dirs[i], 0o700); err != nil {
-			return err
-		}
-		first, place := fmt.Sprint(p.ports[0]), []string{"-port", "0"}
-		if i == 0 {
-			place[1] = first
-		} else {
-			place = append(place, "-peer", "127.0.0.1:"+first)
-		}
-		if err := p.crew.spawn(p.resonate, append(place, "-dir", dirs[i], "-listen", "127.0.0.1")...); err != nil {
-			return err
-		}
-	}
-	begin := time.Now()
-	meshed := func() bool {
-		_, all, err := say(ctx, p, dirs)
-		return err == nil && all
-	}
-	if err := p.await(ctx, s.size.patience, time.Second, meshed); err != nil {
+	dirs, err := startNodes(ctx, s, p, n)
+	if err != nil {
 		return err
 	}
-	add("until each is connected to each, s", time.Since(begin).Seconds())
 	if err := pauseFor(ctx, min(settleTime, 10*s.size.idle)); err != nil {
 		return err
 	}
@@ -67,6 +47,35 @@ func someNodes(ctx context.Context, s *series, p *pair, n int) error {
 		return err
 	}
 	return editsForAll(ctx, p, dirs, add)
+}
+
+// startNodes starts n daemons, a few at a time: one machine has to do the handshakes of all. It returns their folders
+// when each is connected to each.
+func startNodes(ctx context.Context, s *series, p *pair, n int) (dirs []string, err error) {
+	for i := range n {
+		dirs = append(dirs, filepath.Join(p.root, fmt.Sprintf("%d-of-%d", i+1, n)))
+		if err := os.Mkdir(dirs[i], 0o700); err != nil {
+			return nil, err
+		}
+		place := []string{"-port", fmt.Sprint(p.ports[0])}
+		if i > 0 {
+			place = []string{"-port", "0", "-peer", fmt.Sprint("127.0.0.1:", p.ports[0])}
+		}
+		if err := p.crew.spawn(p.resonate, append(place, "-dir", dirs[i], "-listen", "127.0.0.1")...); err != nil {
+			return nil, err
+		}
+		if len(dirs)%nodesAtOnce != 0 && len(dirs) < n {
+			continue
+		}
+		meshed := func() bool {
+			_, all, err := say(ctx, p, dirs[i-i%nodesAtOnce:], i)
+			return err == nil && all
+		}
+		if err := p.await(ctx, s.size.patience, time.Second/2, meshed); err != nil {
+			return nil, err
+		}
+	}
+	return dirs, nil
 }
 
 // atRest adds what each of n nodes uses while nothing happens.
@@ -89,7 +98,7 @@ func atRest(ctx context.Context, s *series, p *pair, n int, add func(string, flo
 
 // editsForAll writes a small file at one node, again and again, and waits until the last of the others has it.
 func editsForAll(ctx context.Context, p *pair, dirs []string, add func(string, float64)) error {
-	before, meshed, err := say(ctx, p, dirs)
+	before, meshed, err := say(ctx, p, dirs, len(dirs)-1)
 	if err != nil {
 		return err
 	}
@@ -108,12 +117,12 @@ func editsForAll(ctx context.Context, p *pair, dirs []string, add func(string, f
 			return err
 		}
 		took = append(took, time.Since(begin).Seconds()*1000)
-		if err := pauseFor(ctx, talkAfter); err != nil {
+		if err := awaitSilence(ctx, p, dirs[0]); err != nil {
 			return err
 		}
 	}
 	add("edit until the last has it, p50, ms", percentile(took, 50))
-	after, still, err := say(ctx, p, dirs)
+	after, still, err := say(ctx, p, dirs, len(dirs)-1)
 	if err != nil {
 		return err
 	}
@@ -124,9 +133,23 @@ func editsForAll(ctx context.Context, p *pair, dirs []string, add func(string, f
 	return nil
 }
 
-// say returns how many messages the daemons of the folders have sent, all in all; 0 if not each is connected to all
-// others.
-func say(ctx context.Context, p *pair, dirs []string) (messages int, meshed bool, err error) {
+// awaitSilence returns when the daemon of a folder has ceased to send messages.
+func awaitSilence(ctx context.Context, p *pair, dir string) error {
+	for before := -1; ; {
+		sent, _, err := say(ctx, p, []string{dir}, 0)
+		if err != nil || sent == before {
+			return err
+		}
+		before = sent
+		if err := pauseFor(ctx, talkAfter); err != nil {
+			return err
+		}
+	}
+}
+
+// say returns how many messages the daemons of the folders have sent, all in all; 0 if not each is connected to so
+// many peers.
+func say(ctx context.Context, p *pair, dirs []string, peers int) (messages int, meshed bool, err error) {
 	for _, dir := range dirs {
 		ask := exec.CommandContext(ctx, p.resonate, "status", "-json", "-dir", dir)
 		ask.Env = p.crew.env
@@ -148,7 +171,7 @@ func say(ctx context.Context, p *pair, dirs []string) (messages int, meshed bool
 				connected++
 			}
 		}
-		if connected < len(dirs)-1 {
+		if connected < peers {
 			return 0, false, nil
 		}
 	}
