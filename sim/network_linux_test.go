@@ -115,13 +115,14 @@ func (l *link) openLocks(_ context.Context, kind desk.Kind) (io.ReadWriteCloser,
 	return near, nil
 }
 
-// A stream is one end of a pipe with a delay. Closing either end closes both.
+// A stream is one end of a pipe with a delay. The other end learns of a close after all that was sent before it.
 type stream struct {
-	link    *link
-	in, out chan packet
-	unread  []byte
-	closed  <-chan struct{}
-	close   context.CancelFunc
+	link   *link
+	in     chan packet
+	unread []byte
+	closed <-chan struct{}
+	close  context.CancelFunc
+	other  *stream
 }
 
 type packet struct {
@@ -133,10 +134,14 @@ type packet struct {
 const window = 64
 
 func (l *link) streams() (near, far *stream) {
+	near, far = l.newStream(), l.other.newStream()
+	near.other, far.other = far, near
+	return near, far
+}
+
+func (l *link) newStream() *stream {
 	ctx, cancel := context.WithCancel(l.ctx)
-	there, back := make(chan packet, window), make(chan packet, window)
-	return &stream{link: l, in: back, out: there, closed: ctx.Done(), close: cancel},
-		&stream{link: l.other, in: there, out: back, closed: ctx.Done(), close: cancel}
+	return &stream{link: l, in: make(chan packet, window), closed: ctx.Done(), close: cancel}
 }
 
 func (s *stream) Read(p []byte) (int, error) {
@@ -158,7 +163,7 @@ func (s *stream) Read(p []byte) (int, error) {
 
 func (s *stream) Write(p []byte) (int, error) {
 	select {
-	case s.out <- packet{time.Now().Add(s.link.delay), slices.Clone(p)}:
+	case s.other.in <- packet{time.Now().Add(s.link.delay), slices.Clone(p)}:
 		return len(p), nil
 	case <-s.closed:
 		return 0, io.ErrClosedPipe
@@ -167,5 +172,6 @@ func (s *stream) Write(p []byte) (int, error) {
 
 func (s *stream) Close() error {
 	s.close()
+	time.AfterFunc(s.link.delay+1, s.other.close)
 	return nil
 }

@@ -127,15 +127,13 @@ func oneTable(t *testing.T, nodes ...*node) (leader *node) {
 				return false
 			}
 		}
-		return true
-	})
-	for _, n := range nodes {
-		if n.id == nodes[0].d.Status().Leads {
-			return n
+		at := slices.IndexFunc(nodes, func(n *node) bool { return n.id == first.Leads })
+		if at >= 0 {
+			leader = nodes[at]
 		}
-	}
-	t.Fatal("none of the nodes leads")
-	return nil
+		return at >= 0
+	})
+	return leader
 }
 
 func name(s string) locking.Scope { return locking.Scope{Kind: locking.Name, Path: s} }

@@ -237,6 +237,7 @@ func (d *Desk) review(away absences) {
 	}
 	if !s.Leading {
 		clear(away)
+		d.greetNewLeader(s)
 		return
 	}
 	if err := d.raiseAbove(); err != nil {

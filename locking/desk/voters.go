@@ -52,6 +52,22 @@ func (d *Desk) seeToVoters(now []quorum.NodeID, away absences) {
 	d.log.Info("the voters of the lock table", "voters", want)
 }
 
+// greetNewLeader has a voter ask a leader that its log does not name. The voters have changed while this node was away,
+// and Raft speaks only to those that it knows.
+func (d *Desk) greetNewLeader(s quorum.Status) {
+	var leader quorum.NodeID
+	d.mu.Lock()
+	for id, l := range d.lines {
+		if l.place.leads && l.place.Table == s.Table && len(s.Voters) > 0 && !slices.Contains(s.Voters, nameOf(id)) {
+			leader = nameOf(id)
+		}
+	}
+	d.mu.Unlock()
+	if leader != "" {
+		d.quorum.Greet(d.ctx, leader)
+	}
+}
+
 // members returns who may vote, and takes note of which voters are away.
 func (d *Desk) members(voters []quorum.NodeID, away absences) []quorum.Member {
 	table := d.quorum.Status().Table

@@ -239,6 +239,14 @@ func (i *instance) makeRoom(ctx context.Context, want []NodeID) error {
 	return nil
 }
 
+// Greet opens a stream of the log to a node that says that it leads. If this node has lost its vote, it learns so from
+// the answer, and becomes a client.
+func (q *Quorum) Greet(ctx context.Context, leader NodeID) {
+	if i := q.current.Load(); i != nil {
+		_, _ = i.reach(ctx, leader) // a refusal has had its effect by then
+	}
+}
+
 // reach learns which log a node has, by a stream to it.
 func (i *instance) reach(ctx context.Context, id NodeID) (raft.ServerAddress, error) {
 	ctx, cancel := context.WithTimeout(ctx, i.transport.pace.short)

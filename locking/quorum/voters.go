@@ -16,10 +16,11 @@ type Member struct {
 	Away     time.Duration // for how long the leader has missed it
 }
 
-// longAway is how long a voter may be missed until another node takes its place. Restarts and updates are over by then.
+// longAway is how long a voter may be missed until another node takes its place. Most restarts are over by then,
+// and until then one more failure ends all locks.
 // A machine that sleeps at night is replaced in the evening, by one that does not: else a table whose voters all sleep
 // would have no majority until the morning. Nothing is lost by that: it has locks as a client when it is back.
-const longAway = time.Hour
+const longAway = 90 * time.Second
 
 // Voters says who shall vote: one of one or two nodes, three from three on that are always on, five when that many are wanted
 // (want: 5) and there; never two or four, which would survive no more than one or three. self leads now.
