@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"time"
 
 	"resonate/control"
 )
@@ -13,7 +14,7 @@ import (
 func eventsCommand() command {
 	return command{
 		name:     "events",
-		operands: "",
+		operands: "[-since T]",
 		short:    "print what happens, as it happens, a line of JSON each",
 		example:  "resonate events | grep conflict",
 		long: `Prints a line for each change that is published here or applied from a peer, for conflicts, for peers that
@@ -22,25 +23,41 @@ come and go, for the locks of all nodes, for what is held, and when the node is 
 how many. docs/events.md lists the kinds and their fields.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
+			since := set.String("since", "", "first tell what was missed since this `time`: that of the last event that was read, or 2h for two hours ago")
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("events", operands); err != nil {
 					return err
 				}
-				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
-					out := json.NewEncoder(c.Out)
-					out.SetEscapeHTML(false)
-					err := client.Events(ctx, func(e control.Event) error {
-						if err := out.Encode(e); err != nil {
-							return fmt.Errorf("print events: %w", err)
-						}
-						return nil
-					})
-					if ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
-						return nil
-					}
-					return err
-				})
+				from, err := parseTime(*since, time.Now())
+				if err != nil {
+					return usageError{command: "events", cause: fmt.Sprintf("invalid value %q for -since: %v", *since, err)}
+				}
+				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error { return printEvents(ctx, c, client, from) })
 			}
 		},
 	}
+}
+
+// printEvents prints events until ctx ends; first what was missed since a time, unless that is zero.
+func printEvents(ctx context.Context, c console, client *control.Client, since time.Time) error {
+	out := json.NewEncoder(c.Out)
+	out.SetEscapeHTML(false)
+	report := func(e control.Event) error {
+		if err := out.Encode(e); err != nil {
+			return fmt.Errorf("print events: %w", err)
+		}
+		return nil
+	}
+	err := client.Events(ctx, func(e control.Event) error {
+		if e.Kind == control.EventListening && !since.IsZero() {
+			if err := tellMissed(ctx, client, since, e.Time, report); err != nil {
+				return err
+			}
+		}
+		return report(e)
+	})
+	if ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
+		return nil
+	}
+	return err
 }
