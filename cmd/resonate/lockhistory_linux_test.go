@@ -22,8 +22,9 @@ import (
 )
 
 var (
-	lockRuns = flag.Int("runs", 3, "runs of locks through daemons with faults; with 2, 3 and 5 of them in turn")
-	lockSeed = flag.Uint64("lock-seed", 1, "seed of the first run")
+	lockRuns  = flag.Int("runs", 3, "runs of locks through daemons with faults; with 2, 3 and 5 of them in turn")
+	lockSites = flag.Bool("lock-sites", false, "all runs have sites, not each fourth")
+	lockSeed  = flag.Uint64("lock-seed", 1, "seed of the first run")
 )
 
 // Times of a run. What is held is over lockTTL after it was asked for, unless it is renewed.
@@ -81,7 +82,7 @@ func lockRun(t *testing.T, seed uint64, size int) {
 	})
 	for i, d := range c.daemons {
 		d.args = append(d.args, "-session", lockSession.String())
-		if seed%4 == 0 { // they are in two places
+		if *lockSites || seed%4 == 0 { // they are in two places
 			d.args = append(d.args, "-site", string(rune('x'+i%2)))
 		}
 		d.start(envLocks + "=" + clusterLocks)

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/control"
 )
 
 var (
@@ -20,6 +22,9 @@ var (
 	siteFile = flag.Int("site-file", 100, "how many MiB cross the lines between sites")
 	siteCut  = flag.Duration("site-cut", time.Minute, "for how long a site is cut off")
 )
+
+// siteRTT is the round trip between two sites.
+const siteRTT = 40 * time.Millisecond
 
 // A siteMap is nine machines in three sites.
 type siteMap struct {
@@ -32,6 +37,7 @@ func siteOf(i int) string { return string(rune('x' + i/3)) }
 // newSites starts the daemons, and returns when each site is represented by one.
 func newSites(t *testing.T) *siteMap {
 	c, w := newMachines(t, 9)
+	w.spread([][]int{{0, 1, 2}, {3, 4, 5}, {6, 7, 8}}, siteRTT)
 	s := &siteMap{c, w}
 	for i, d := range c.daemons {
 		var rules strings.Builder
@@ -46,7 +52,18 @@ func newSites(t *testing.T) *siteMap {
 	}
 	s.until(2*time.Minute, s.represented)
 	c.mustAgree()
+	s.until(time.Minute, s.apart)
 	return s
+}
+
+// apart returns nil when the first node has found the six nodes of other sites far.
+func (s *siteMap) apart() error {
+	st, err := s.daemons[0].status()
+	far := slices.DeleteFunc(st.Peers, func(p control.Peer) bool { return p.RTTMillis < float64(siteRTT.Milliseconds()) })
+	if err != nil || len(far) != 6 {
+		return fmt.Errorf("%d peers are far, want 6: %v", len(far), err)
+	}
+	return nil
 }
 
 // represented returns nil when all nodes that run see one that represents each site, and the same.
