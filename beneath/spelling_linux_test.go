@@ -110,7 +110,7 @@ func testExactNames(t *testing.T, o foldtest.Options) {
 // What is remembered of a directory is not believed once it has changed; and nothing is that might change again without its times
 // telling.
 func TestExactNamesAreFresh(t *testing.T) {
-	for _, rest := range []time.Duration{0, coarse} {
+	for _, rest := range []time.Duration{0, time.Hour} {
 		t.Run(rest.String(), func(t *testing.T) { testFresh(t, rest) })
 	}
 }

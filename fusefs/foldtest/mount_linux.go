@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -85,13 +86,31 @@ func serve(dir string, v *volume) (code int) {
 		return 1
 	}
 	fmt.Println(mounted)
-	_, _ = io.Copy(io.Discard, os.Stdin)
+	awaitEnd(os.Stdin)
 	// The end of this process ends the mount for whoever has it, too: a container does, or a browser. Nobody waits for
 	// these.
 	if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
 		fmt.Fprintf(os.Stderr, "unmount %s: %v\n", dir, err)
 	}
 	return 0
+}
+
+// awaitEnd returns at the end of an input, and keeps a timer running meanwhile. Go 1.26 can miss a goroutine that
+// enters read(2) while the garbage collector stops the world. The process then stands still until its next timer is
+// due, or for a minute if it has none.
+func awaitEnd(input io.Reader) {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_, _ = io.Copy(io.Discard, input)
+	}()
+	for {
+		select {
+		case <-ended:
+			return
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
 }
 
 // A volume is what all nodes of one mount share.
