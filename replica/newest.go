@@ -144,6 +144,7 @@ type passing struct {
 
 // answerBarrier answers p when all is told that it asks for: at once, or when that is in place here which others have told.
 func (r *Replica) answerBarrier(p *peer, m *syncproto.Barrier) {
+	r.tellPuts() // the peer counts on having heard of all
 	a := &passing{to: p, asks: m}
 	if len(m.Asked) > 0 && len(r.passing) < maxBarriers {
 		about := locking.Scope{Kind: locking.OnePath, Path: m.Path}

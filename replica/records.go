@@ -91,6 +91,7 @@ func (r *Replica) load() error {
 	if err := r.recover(r.undoPuts(left)); err != nil {
 		return err
 	}
+	r.loadPuts()
 	r.dropTombstones(r.horizon)
 	r.findLeft()
 	r.compareAgreed(maps.Keys(r.records), time.Now())

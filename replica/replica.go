@@ -28,7 +28,7 @@
 //	files locked by others         marklocked markfile
 //	what users ask for             control why inspect conflicts resolve
 //	proofs and records             check checkindex checkmend checkalone audit auditread
-//	what scripts ask for           scriptput scriptmany scriptget received
+//	what scripts ask for           scriptput scriptmany scriptget received unanswered
 package replica
 
 import (
@@ -162,6 +162,7 @@ type state struct {
 	refitting
 	peering
 	siting siting
+	puts   openPuts
 	membership
 	auditing
 	ownContent
@@ -402,6 +403,7 @@ func (r *Replica) turn(now time.Time) {
 	r.forgetRenames()
 	r.goOn(now)
 	r.tendLoans()
+	r.tendPuts()
 	r.settle(now)
 	r.noteUnfit(now)
 	r.clearLeftovers(now)

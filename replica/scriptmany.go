@@ -40,6 +40,7 @@ func (r *Replica) PutTogether(ctx context.Context, changes []*ScriptChange) ([]c
 	if err := r.askMost(ctx); err != nil {
 		return nil, err
 	}
+	defer r.notePuts(changes...)()
 	versions, told, err := r.putAllWhenFree(ctx, changes)
 	if err != nil {
 		var changed *control.ChangedError

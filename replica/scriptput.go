@@ -48,6 +48,7 @@ func (r *Replica) PutReceived(ctx context.Context, w *Received, q control.FilePu
 	if err := r.askMost(ctx); err != nil {
 		return v, false, err
 	}
+	defer r.notePuts(&ScriptChange{FilePut: q, File: w})()
 	if created, err = r.putWhenFree(ctx, w, q, token); err != nil {
 		return v, false, r.tooLate(ctx, q.Path, token, err)
 	}

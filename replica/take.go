@@ -364,7 +364,7 @@ func (r *Replica) step(in *incoming) error {
 	if in.forgotten {
 		return r.forget(in, mine)
 	}
-	plan := reconcile.Merge(in.path, mine, in.theirs)
+	plan := r.puts.withoutCopy(in.path, reconcile.Merge(in.path, mine, in.theirs))
 	h := r.held[in.path]
 	undone := h != nil && !h.rests()
 	if in.absent && (mine.Hash() != in.theirs.Hash() || r.diskAt(in.path).Kind != 0 || !r.wanted(in.path)) {

@@ -79,8 +79,8 @@ func (p putDeath) play(t *testing.T) {
 			t.Errorf("once more through %s: got %+v, %v", d.name, got, err)
 		}
 	}
-	if copies, err := filepath.Glob(filepath.Join(dies.dir, "f.conflict-*")); err != nil || len(copies) > 0 && p.fault != "" {
-		t.Errorf("nobody knew of what was put first, and it is beside what counts: %q, %v", copies, err)
+	if copies, err := filepath.Glob(filepath.Join(dies.dir, "f.conflict-*")); err != nil || len(copies) > 0 {
+		t.Errorf("no peer had what was put first, and it is beside what counts: %q, %v", copies, err)
 	}
 	j := newJudge()
 	if j.wrote(dies.name, contentOf(content), "put it"); p.stands {

@@ -1,0 +1,114 @@
+package replica
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// A node may be killed when it has told peers of a script's put, and has not answered the script. It cannot undo that
+// put, because a peer may have it. But if none has, another put may have taken the path, and the first is not to come
+// back as a conflict copy. So the node announces it only when the peers have told all that they have. If one of them
+// has a version of a later lock that has not seen it, the put goes to the history.
+
+// putsDir has a file for each request under way, in the node's state: a line HASH PATH for each content.
+const putsDir = "puts"
+
+// openPuts is the loop's state of the puts that an earlier run has left unanswered.
+type openPuts struct {
+	entries map[string]*merkle.Entry // by path
+	notes   []string                 // their files in putsDir
+	asked   *barrier                 // nil: no peer was asked yet
+}
+
+// notePuts writes down that scripts are about to put contents. The function that it returns is called before they get
+// their answer.
+func (r *Replica) notePuts(changes ...*ScriptChange) (answered func()) {
+	var text []byte
+	for _, c := range changes {
+		if c.File != nil {
+			text = fmt.Appendf(text, "%s %q\n", c.File.blocks.Root(), c.Path)
+		}
+	}
+	note := filepath.Join(r.place.state, putsDir, rand.Text())
+	if err := errors.Join(os.MkdirAll(filepath.Dir(note), 0o700), os.WriteFile(note, text, 0o600)); err != nil {
+		r.log.Debug("if this node is killed now, a put may come back as a conflict copy", "cause", err)
+	}
+	return func() {
+		if r.ctx.Err() == nil { // else the end of this node has cut the request short
+			_ = os.Remove(note)
+		}
+	}
+}
+
+// loadPuts finds the unanswered puts that stand in the folder.
+func (r *Replica) loadPuts() {
+	r.puts.entries = make(map[string]*merkle.Entry)
+	dir := filepath.Join(r.place.state, putsDir)
+	notes, _ := os.ReadDir(dir) // without its note, a put meets other versions as any change does
+	for _, n := range notes {
+		note := filepath.Join(dir, n.Name())
+		r.puts.notes = append(r.puts.notes, note)
+		text, _ := os.ReadFile(note)
+		for line := range bytes.Lines(text) {
+			var content, path string
+			if _, err := fmt.Sscanf(string(line), "%s %q", &content, &path); err != nil || pathAllowed(path) != nil {
+				continue
+			}
+			if e := r.tree.Get(path); e.Live() && e.Version.Author == r.self && e.Content.String() == content {
+				r.puts.entries[path] = e
+			}
+		}
+	}
+}
+
+// has tells whether e is an unanswered put at a path.
+func (o *openPuts) has(path string, e *merkle.Entry) bool {
+	return o.entries[path] != nil && merkle.SameEntry(o.entries[path], e)
+}
+
+// withoutCopy returns a plan that keeps no unanswered put beside a version of a later lock.
+func (o *openPuts) withoutCopy(path string, plan reconcile.Plan) reconcile.Plan {
+	if o.has(path, plan.Copy) && plan.Entry != nil && plan.Entry.Version.Token.Compare(plan.Copy.Version.Token) > 0 {
+		return reconcile.Plan{Entry: plan.Entry}
+	}
+	return plan
+}
+
+// tendPuts asks the peers for all that they have, and then announces the unanswered puts.
+func (r *Replica) tendPuts() {
+	switch {
+	case len(r.puts.entries) == 0:
+		for _, note := range r.puts.notes {
+			_ = os.Remove(note)
+		}
+		r.puts.notes = nil
+	case len(r.peers) == 0 || r.puts.asked == nil:
+		r.puts.asked = r.askAll(locking.Scope{})
+	case r.puts.asked.passed():
+		r.tellPuts()
+	}
+}
+
+// tellPuts announces the unanswered puts, but for those that a version of a later lock is about to replace.
+func (r *Replica) tellPuts() {
+	for _, path := range slices.Sorted(maps.Keys(r.puts.entries)) {
+		token := r.puts.entries[path].Version.Token
+		if slices.ContainsFunc(r.incoming[path], func(in *incoming) bool { return in.theirs.Version.Token.Compare(token) > 0 }) {
+			continue
+		}
+		delete(r.puts.entries, path)
+		for _, p := range r.peers {
+			p.tell(path, true)
+		}
+	}
+}
