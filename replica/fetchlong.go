@@ -47,7 +47,7 @@ type longFetch struct {
 func (r *Replica) fetchLong(j *fetchJob, peers []*peer, twin string) {
 	l := &longFetch{demanded: r.demands[j.path] != nil, own: ownPlaces{twin: twin, kept: r.takePart(j.path, j.entry.Content)}}
 	if rec := r.records[j.path]; rec != nil {
-		l.own.base = rec.blocks()
+		l.own.base, l.own.old = rec.blocks(), r.knownAt(j.path)
 	}
 	slices.SortStableFunc(peers, func(a, b *peer) int { // the nearest prepares
 		return cmp.Or(int(a.mute.Load()-b.mute.Load()), int(a.link.RTT()-b.link.RTT()))

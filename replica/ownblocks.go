@@ -10,10 +10,11 @@ import (
 )
 
 // ownPlaces is where blocks of a file may be on the own disk. Each block is checked as it is copied, for what lies there
-// may be changing.
+// may be changing. For blocks that are cloned, see ownclone.go.
 type ownPlaces struct {
 	twin string           // path of a file with the very same content; "": none
 	base merkle.BlockList // of what stands at the path itself
+	old  *knownFile       // that file; nil: its blocks cannot be taken unread
 	kept *keptPart        // what an earlier try has left; nil: nothing
 
 	files []*os.File // open

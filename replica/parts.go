@@ -173,7 +173,7 @@ func (p *keptPart) begins(list merkle.BlockList) bool {
 }
 
 // openPart opens the temporary file of a long job: the one that was kept, where that is of the same content, and marks
-// in have what is in it; otherwise a new one.
+// in have what is in it; otherwise a new one, which may begin as a clone.
 func (r *Replica) openPart(j *fetchJob, have []bool) error {
 	own := &j.long.own
 	if p := own.kept; p != nil && p.begins(j.blocks) {
@@ -189,8 +189,11 @@ func (r *Replica) openPart(j *fetchJob, have []bool) error {
 		}
 	}
 	file, err := r.root.Create("fetch.create", j.temp+partial, 0o600)
+	if err != nil {
+		return err
+	}
 	j.file = file
-	return err
+	return r.cloneOld(j, have)
 }
 
 // adoptPart finds out which blocks of a job are in a kept file where they belong. If there are none in a file of which

@@ -20,7 +20,7 @@
 //	undoing what a command did     undo before
 //	sessions with peers            peer exchange members announce serveblocks oldlists offer sites
 //	what peers have told           take fetch fetchqueue fetchlong small prefetch parts silence
-//	blocks that need no fetching   ownblocks ownhistory twins sparse
+//	blocks that need no fetching   ownblocks ownclone ownhistory twins sparse
 //	putting it in place            apply putfile putdir build land parcel apart settle own history restore
 //	what this disk cannot have     refused shelf respell
 //	files on demand                ondemand coming evict pins renames

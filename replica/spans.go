@@ -202,18 +202,15 @@ func (s *spanned) asks(info beneath.Info) (from beneath.Info, ok bool) {
 // recordedFor returns the blocks that a file had before the mount wrote to it, where the record is sure to be of that.
 func (r *Replica) recordedFor(path string, info beneath.Info) *recordedBlocks {
 	from, ok := r.spanned.asks(info)
-	rec, e := r.records[path], r.tree.Get(path)
-	if !ok || rec == nil || rec.suspect || rec.ignored || rec.behind || !e.Live() || e.Kind != merkle.File {
+	if !ok {
 		return nil
 	}
-	if r.vouching.open[path] || r.commit.doubted[path] || r.tick >= coarse {
+	known := r.knownAt(path)
+	if known == nil || !known.is(from) {
 		return nil
-	}
-	if d := rec.disk(); !sameDisk(d, from) || d.CTime != from.CTime || r.sameTick(d) {
-		return nil // it may have been written to since it was read
 	}
 	list, err := r.blockList(path)
-	if err != nil || list.Size() != from.Size || list.Root() != e.Content {
+	if err != nil || list.Size() != from.Size || list.Root() != known.content {
 		return nil
 	}
 	return &recordedBlocks{from, list}

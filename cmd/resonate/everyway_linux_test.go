@@ -41,20 +41,23 @@ func TestEveryWayToChange(t *testing.T) {
 }
 
 // mountWholeSeconds puts the daemon's folder on a file system whose inodes have no room for more than whole seconds.
-func mountWholeSeconds(d *daemon) {
+func mountWholeSeconds(d *daemon) { mountImage(d, 32<<20, "mke2fs", "-q", "-t", "ext4", "-I", "128") }
+
+// mountImage puts the daemon's folder on a new, empty file system of so many bytes, which a command makes.
+func mountImage(d *daemon, size int64, mkfs string, args ...string) {
 	t := d.c.t.(*testing.T)
 	image := d.dir + ".image"
-	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, 32<<20)); err != nil {
+	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size)); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("mke2fs", "-q", "-t", "ext4", "-I", "128", image).CombinedOutput(); err != nil {
-		skip(t, fmt.Sprintf("mke2fs: %v %s", err, out))
+	if out, err := exec.Command(mkfs, append(args, image)...).CombinedOutput(); err != nil {
+		skip(t, fmt.Sprintf("%s: %v %s", mkfs, err, out))
 	}
 	if out, err := exec.Command("mount", "-o", "loop", image, d.dir).CombinedOutput(); err != nil {
 		skip(t, fmt.Sprintf("cannot mount an image: %v %s", err, out))
 	}
 	d.unmountAtEnd(t)
-	if err := os.Remove(filepath.Join(d.dir, "lost+found")); err != nil {
+	if err := os.RemoveAll(filepath.Join(d.dir, "lost+found")); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -1,0 +1,58 @@
+package replica
+
+import (
+	"resonate/beneath"
+	"resonate/merkle"
+)
+
+// On btrfs and XFS two files can share blocks. There the new version of a long file shares with the old one what has
+// stayed in its place. So a small edit costs the receiver and its history little time and room. Nobody reads the shared
+// bytes: the record has to vouch for them, and the old file has to be as recorded after the clone.
+
+const (
+	minCloned = 1 << 20  // bytes; a shorter file is copied
+	cloneUnit = 64 << 10 // the largest block size of those file systems
+)
+
+// cloneOld has the new temporary file of a job share blocks with the version that it is to replace, and marks them in
+// have. The blocks at the edges of what is shared are copied, as all others.
+func (r *Replica) cloneOld(j *fetchJob, have []bool) error {
+	own := &j.long.own
+	if own.old == nil || j.entry.Size < minCloned || own.base.Root() != own.old.content {
+		return nil
+	}
+	old, err := r.root.OpenFile(j.path)
+	if err != nil {
+		return nil // its blocks are fetched
+	}
+	defer old.Close()
+	var shared []merkle.Span
+	for _, s := range j.blocks.Unmoved(own.base) {
+		s.Start, s.End = (s.Start+cloneUnit-1)/cloneUnit*cloneUnit, s.End/cloneUnit*cloneUnit
+		if s.Start >= s.End {
+			continue
+		}
+		if !beneath.CloneRange(j.file, old, s.Start, s.End-s.Start) {
+			break // what it has shared by then is right, too
+		}
+		shared = append(shared, s)
+	}
+	if info, err := r.fstat(old); err != nil || !own.old.is(info) {
+		return j.file.Truncate(0)
+	}
+	markWithin(shared, j.blocks, have)
+	return nil
+}
+
+// markWithin marks the blocks of a list that lie wholly in one of spans, which are in order.
+func markWithin(spans []merkle.Span, list merkle.BlockList, have []bool) {
+	var at int64
+	for i, b := range list {
+		end := at + int64(b.Size)
+		for len(spans) > 0 && spans[0].End < end {
+			spans = spans[1:]
+		}
+		have[i] = len(spans) > 0 && spans[0].Start <= at
+		at = end
+	}
+}
