@@ -286,6 +286,27 @@ func TestFileWaitsForItsDirectory(t *testing.T) {
 	})
 }
 
+// TestDirectoryInAFilesPlaceForAMoment has the node find something in a directory that stands where a file was. The
+// file is back before that is published. Peers that heard of it would make a conflict copy of the file.
+func TestDirectoryInAFilesPlaceForAMoment(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n", tree{"f": "text"})
+	until(t, "the file is agreed", func() bool { return n.entry("f").Live() })
+	aside := n.path(historyDir + "-aside")
+	n.inLoop(func(r *Replica) {
+		err := errors.Join(os.Rename(n.path("f"), aside), os.MkdirAll(n.path("f/below"), 0o755))
+		r.look("f/below", false)
+		if err := errors.Join(err, os.RemoveAll(n.path("f")), os.Rename(aside, n.path("f"))); err != nil {
+			t.Error(err)
+		}
+		r.flush(time.Now())
+		if e := r.tree.Get("f/below"); e != nil {
+			t.Errorf("f is a file, and f/below is published: %+v", e)
+		}
+	})
+	holds(t, tree{"f": "text"}, n)
+}
+
 // TestWhatWaitedJoinsItsDirectories has a new directory come while the one that it is in is being written. When that is in place, all of it is put
 // together at once, and not when what waits is looked at again.
 func TestWhatWaitedJoinsItsDirectories(t *testing.T) {

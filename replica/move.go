@@ -84,7 +84,7 @@ func (r *Replica) hasMoved(from, to string) bool {
 
 // publishMove lets out a move as one operation. It returns false if the locks for that are not had yet, or those of the directory to which it went.
 func (r *Replica) publishMove(from, to string) bool {
-	if r.precedingDir(to) != "" {
+	if r.precedingDir(to) != "" || r.belowFile(to) {
 		return false
 	}
 	token, uses, ok := r.admitMove(from, to, time.Now())

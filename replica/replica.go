@@ -15,7 +15,7 @@
 //	what is found on disk          look spans scan stands tick gone unheard unsteady diskturn
 //	beside a file's content        attributes owner links refit
 //	what is ignored                ignore rules ours nested
-//	changes made here              publish letout together held move removeall
+//	changes made here              publish order letout together held move removeall
 //	under the cluster's locks      gate loans newest rebase bases aside away batch mounted locknote
 //	undoing what a command did     undo before
 //	sessions with peers            peer exchange members announce serveblocks oldlists offer sites
