@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -22,6 +23,19 @@ import (
 
 	"resonate/control"
 )
+
+var mountFull = flag.Bool("mount-full", false, "the tests of the mount make thousands of changes, not hundreds")
+
+// mountTimes returns how often a test of the mount does something: with -short, as a rule, or with -mount-full.
+func mountTimes(short, usual, full int) int {
+	switch {
+	case *mountFull:
+		return full
+	case testing.Short():
+		return short
+	}
+	return usual
+}
 
 // mounted starts daemons that know each other, each with a mount beside its folder. It returns once all are in sync.
 func mounted(t *testing.T, names ...string) *cluster { return mountedWith(t, nil, names...) }
@@ -117,10 +131,7 @@ func TestMountEqualities(t *testing.T) {
 	c.mustLookAlike(tree)
 
 	random := rand.New(rand.NewPCG(7, 7))
-	views, changes := c.views(), 400
-	if testing.Short() {
-		changes = 50
-	}
+	views, changes := c.views(), mountTimes(50, 400, 2000)
 	for i := range changes {
 		view := views[random.IntN(len(views))]
 		if err := changeAtRandom(random, view, i); err != nil {
@@ -178,10 +189,7 @@ func changeAtRandom(random *rand.Rand, dir string, number int) error {
 func TestMountCounter(t *testing.T) {
 	t.Parallel()
 	c := mounted(t, "a", "b")
-	times := 300
-	if testing.Short() {
-		times = 50
-	}
+	times := mountTimes(50, 300, 1000)
 	for name, lock := range map[string]func(fd int, on bool) error{
 		"flock": func(fd int, on bool) error {
 			if on {
@@ -247,8 +255,8 @@ func raise(path string, times int, lock func(fd int, on bool) error) error {
 func TestMountHasOneCreator(t *testing.T) {
 	t.Parallel()
 	c := mountedWith(t, []string{"-partition", "readonly"}, "a", "b", "c")
-	const names = 100
-	var made [names]atomic.Int32
+	names := mountTimes(100, 100, 1000)
+	made := make([]atomic.Int32, names)
 	var users errgroup.Group
 	for _, d := range c.daemons {
 		users.Go(func() error {
