@@ -19,6 +19,15 @@ type Tree struct {
 	top      node
 	versions versions
 	spare    []node // made ahead
+
+	// Callers ask for one path several times in a row, and then for its neighbours. So reading a Tree writes to it.
+	lastPath, lastDir lookup
+}
+
+// A lookup is a node and the path that led to it. The zero lookup is of none.
+type lookup struct {
+	path string
+	node *node
 }
 
 // bucketSize is the most children that one list holds. Part of the format, since hashes depend on it.
@@ -332,7 +341,30 @@ func step(path string) (name, rest string) {
 	return name, rest
 }
 
+// at returns the node at a path, nil if there is none.
 func (t *Tree) at(path string) *node {
+	dir, name := SplitPath(path)
+	switch {
+	case dir == "" || name == "":
+		return t.descend(path)
+	case path == t.lastPath.path:
+		return t.lastPath.node
+	case dir != t.lastDir.path:
+		n := t.descend(dir)
+		if n == nil {
+			return nil
+		}
+		t.lastDir = lookup{dir, n}
+	}
+	n := t.lastDir.node.children().find(name)
+	if n != nil {
+		t.lastPath = lookup{path, n}
+	}
+	return n
+}
+
+// descend is at, from the top and name by name.
+func (t *Tree) descend(path string) *node {
 	n := &t.top
 	for path != "" && n != nil {
 		var name string
@@ -365,6 +397,7 @@ func (t *Tree) Put(path string, e *Entry) {
 func (t *Tree) Remove(path string) {
 	if path != "" && t.at(path) != nil {
 		t.top.below.drop(path)
+		t.lastPath, t.lastDir = lookup{}, lookup{} // their nodes may have gone
 	}
 }
 
@@ -430,6 +463,13 @@ func (t *Tree) All(path string) iter.Seq2[string, *Entry] {
 		if n := t.at(path); n != nil {
 			n.walk(path, yield)
 		}
+	}
+}
+
+// Paths yields the paths of All for the whole tree.
+func (t *Tree) Paths() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		t.top.walk("", func(path string, _ *Entry) bool { return yield(path) })
 	}
 }
 

@@ -414,3 +414,18 @@ func TestTreesGolden(t *testing.T) {
 	}
 	golden(t, "trees.golden", out.String())
 }
+
+// TestLookupAfterRemoval asks for a path whose directory has gone, and was made anew, since it was last asked for.
+func TestLookupAfterRemoval(t *testing.T) {
+	var tree Tree
+	for size := range int64(3) {
+		tree.Put("d/f", &Entry{Attributes: Attributes{Kind: File, Size: size}})
+		if e := tree.Get("d/f"); e == nil || e.Size != size {
+			t.Fatalf("got %+v, want a file of %d bytes", e, size)
+		}
+		tree.Remove("d/f")
+		if e := tree.Get("d/f"); e != nil {
+			t.Fatalf("got %+v after the removal", e)
+		}
+	}
+}

@@ -85,7 +85,11 @@ func (l *linking) noteInode(inode uint64, path string, e *merkle.Entry) {
 
 // strangers returns the names that share an inode with path here and are agreed to be another file.
 func (r *Replica) strangers(path string) (out []string) {
-	mine, inode := r.tree.Get(path), r.diskAt(path).Inode
+	inode := r.diskAt(path).Inode
+	if r.inodes[inode] == nil {
+		return nil
+	}
+	mine := r.tree.Get(path)
 	if !mine.Live() {
 		return nil
 	}
@@ -106,9 +110,8 @@ func (r *Replica) strangers(path string) (out []string) {
 
 // leaves tells whether path is to become a file of its own for the sake of a stranger: that with the smaller ID keeps the inode.
 func (r *Replica) leaves(path string) bool {
-	mine := r.tree.Get(path)
 	return slices.ContainsFunc(r.strangers(path), func(q string) bool {
-		other := r.tree.Get(q)
+		mine, other := r.tree.Get(path), r.tree.Get(q)
 		return bytes.Compare(other.Link[:], mine.Link[:]) < 0
 	})
 }

@@ -94,7 +94,7 @@ func (r *Replica) load() error {
 	r.loadPuts()
 	r.dropTombstones(r.horizon)
 	r.findLeft()
-	r.compareAgreed(maps.Keys(r.records), time.Now())
+	r.compareAgreed(r.tree.Paths(), time.Now())
 	for path := range r.left {
 		r.linger[path] = true
 	}
