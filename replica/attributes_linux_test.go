@@ -472,6 +472,37 @@ func TestDirectoryThatMadeWay(t *testing.T) {
 	holds(t, tree{"f": "text", "d": "a file now"}, a, b)
 }
 
+// TestDirectoryThatWasHalfMade kills a node that has taken a file away for a directory, and has made that but not set
+// its mode. The mode is no user's change.
+func TestDirectoryThatWasHalfMade(t *testing.T) {
+	t.Parallel()
+	a, b := startNode(t, "a", tree{"d": "a file"}), startNode(t, "b", nil)
+	w := connect(a, b)
+	holds(t, tree{"d": "a file"}, a, b)
+	b.committed()
+	var happened atomic.Bool
+	b.on("apply.mkdir", func() error {
+		b.dead.Store(true)
+		_ = os.Mkdir(b.path("d"), 0o700) // as far as beneath has come by then; it may be tried twice
+		happened.Store(true)
+		return errKilled
+	})
+	dir := t.TempDir() + "/d"
+	err := errors.Join(os.Mkdir(dir, 0o700), os.Chmod(dir, 0o755))
+	if err := errors.Join(err, unix.Renameat2(unix.AT_FDCWD, dir, unix.AT_FDCWD, a.path("d"), unix.RENAME_EXCHANGE)); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "b has begun the directory", happened.Load)
+	w.cut()
+	b.kill()
+	b.on("apply.mkdir", nil)
+	b.start()
+	b.flushed()
+	if e := b.entry("d"); e.Version.Author != a.replica().self || e.Mode != 0o755 {
+		t.Errorf("what the crash left was published: mode %o", e.Mode)
+	}
+}
+
 // TestXattrsAsTheyWereLeft has what is agreed for one name of a file differ from what was last set, through another
 // name: that is no user's change.
 func TestXattrsAsTheyWereLeft(t *testing.T) {

@@ -252,12 +252,14 @@ func (r *Replica) finishMetadata(i index.Intent, info beneath.Info, before index
 	switch {
 	case mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) == merkle.Before: // done long ago
 		return info
-	case i.Entry.Kind != kindOf(info.Kind) || i.Temp != "" || i.Disk.Kind == 0: // that one made way for what came next
+	case i.Entry.Kind != kindOf(info.Kind):
 		return info
-	case i.Entry.Kind == merkle.Dir:
+	case i.Entry.Kind == merkle.Dir: // it is made in its place and gets its mode there, whatever has made way for it
 		if info.Mode&applied == mode || (before.Kind == merkle.Dir && info.Mode != before.Mode) {
 			return info
 		}
+	case i.Temp != "" || i.Disk.Kind == 0: // it came in with all its metadata, or made way for what came next
+		return info
 	case info.Inode != before.Inode || info.Size != before.Size || (info.Mode != before.Mode && info.Mode|unlocked != i.Disk.Mode|unlocked) ||
 		(info.MTime != before.MTime && info.MTime != i.Disk.MTime):
 		return info
