@@ -24,7 +24,7 @@ func smallFiles(ctx context.Context, s *series, p *pair) error {
 		return err
 	}
 	title := fmt.Sprintf("%d small files", files)
-	err = s.step(ctx, p, title+", first sync", false, func() error { return p.begin(ctx) }, want...)
+	err = s.step(ctx, p, title+firstSync, false, func() error { return p.begin(ctx) }, want...)
 	if err != nil || p.tool.ability < keepsTwo {
 		return err
 	}
@@ -87,7 +87,7 @@ func oneDirectory(ctx context.Context, s *series, p *pair) error {
 		return err
 	}
 	title := fmt.Sprintf("%d files in one directory", s.size.files)
-	if err := s.step(ctx, p, title+", first sync", false, func() error { return p.begin(ctx) }, want...); err != nil {
+	if err := s.step(ctx, p, title+firstSync, false, func() error { return p.begin(ctx) }, want...); err != nil {
 		return err
 	}
 	return editAmong(ctx, s, p, title)

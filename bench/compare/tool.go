@@ -43,6 +43,10 @@ var toolbox = []tool{
 		prepare: prepareUnison, start: startUnison,
 	},
 	{
+		name: "mutagen", program: "mutagen", ability: keepsTwo,
+		prepare: prepareMutagen, start: startMutagen,
+	},
+	{
 		name: "syncthing", program: "syncthing", ability: keepsTwo,
 		prepare: prepareSyncthing, start: startSyncthing,
 	},

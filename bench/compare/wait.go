@@ -106,6 +106,7 @@ func reads(path string, offset int64, want []byte) condition {
 // A result is how long something took, and what it sent.
 type result struct {
 	took  time.Duration
+	cpu   time.Duration // of all the tool's processes, until all was seen; 0: not known
 	sent  int64
 	wired bool // sent is known
 }
@@ -114,6 +115,7 @@ type result struct {
 // while they differ it has not been all, and the time goes on.
 func (s *series) timed(ctx context.Context, p *pair, limit time.Duration, act func() error, want ...condition) (result, error) {
 	before, wired := s.traffic()
+	cpu := p.crew.past + p.crew.cpu()
 	begin := time.Now()
 	if err := act(); err != nil {
 		return result{}, err
@@ -126,6 +128,7 @@ func (s *series) timed(ctx context.Context, p *pair, limit time.Duration, act fu
 		return result{}, err
 	}
 	seen := time.Now()
+	cpu = p.crew.past + p.crew.cpu() - cpu
 	for late := false; ; late = true {
 		looked := time.Now()
 		difference, err := compare(p.a, p.b)
@@ -146,5 +149,5 @@ func (s *series) timed(ctx context.Context, p *pair, limit time.Duration, act fu
 		}
 	}
 	after, _ := s.traffic()
-	return result{seen.Sub(begin), after - before, wired}, nil
+	return result{seen.Sub(begin), cpu, after - before, wired}, nil
 }

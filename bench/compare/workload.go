@@ -123,7 +123,10 @@ func (s *series) run(ctx context.Context, w workload, t tool) error {
 	return ended
 }
 
-// step is timed, with its time and, if asked for, its bytes in the report.
+// firstSync ends the rows of steps that begin with one folder empty.
+const firstSync = ", first sync"
+
+// step is timed, with its time and, if asked for, its bytes in the report. A first sync has its CPU time there, too.
 func (s *series) step(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) error {
 	if err := warm(); err != nil {
 		return err
@@ -133,6 +136,9 @@ func (s *series) step(ctx context.Context, p *pair, row string, bytes bool, act 
 		return fmt.Errorf("%s: %w", row, err)
 	}
 	s.report.add(row+", s", p.tool.name, r.took.Seconds())
+	if strings.HasSuffix(row, firstSync) && r.cpu > 0 {
+		s.report.add(row+", CPU s", p.tool.name, r.cpu.Seconds())
+	}
 	if bytes && r.wired && p.tool.ability > copies {
 		s.report.add(row+", MiB sent", p.tool.name, float64(r.sent)/(1<<20))
 	}
@@ -167,7 +173,7 @@ func sourceTree(ctx context.Context, s *series, p *pair) error {
 	if err != nil {
 		return err
 	}
-	err = s.step(ctx, p, "Sources of Go, first sync", true, func() error { return p.begin(ctx) }, want...)
+	err = s.step(ctx, p, "Sources of Go"+firstSync, true, func() error { return p.begin(ctx) }, want...)
 	if err != nil || p.tool.ability < updates {
 		return err
 	}
@@ -182,7 +188,7 @@ func largeFile(ctx context.Context, s *series, p *pair) error {
 	}
 	begin := func() error { return p.begin(ctx) }
 	title := "File of " + formatSize(s.size.large)
-	err := s.step(ctx, p, title+", first sync", false, begin, exists(there, s.size.large))
+	err := s.step(ctx, p, title+firstSync, false, begin, exists(there, s.size.large))
 	if err != nil || p.tool.ability < updates {
 		return err
 	}
