@@ -41,8 +41,8 @@ func (r *Replica) afterDirs(found []*change, now time.Time) []*change {
 	})
 }
 
-// afterContent returns those changes that may be let out now: a directory does not go before what was deleted in it, which may wait for a lock. Who was told
-// of it alone would take what lives there for what somebody keeps.
+// afterContent returns those changes that may be let out now. A directory does not go before what was deleted in it,
+// which may wait for a lock. A peer that was told of the directory alone would keep it for what lives there.
 func (r *Replica) afterContent(found []*change) []*change {
 	var above map[string]bool
 	return slices.DeleteFunc(found, func(c *change) bool {
