@@ -20,6 +20,9 @@ import (
 // module is the name of this module; the packages in the tables below are named from its root.
 const module = "resonate"
 
+// simulator is the folder of packages that are no part of the product. They may import anything, and the product none of them.
+const simulator = "sim"
+
 // imports says which of our packages may import which. Arrows point down: a package stands below all that import it.
 var imports = map[string][]string{
 	"audit":         {"merkle"},
@@ -55,7 +58,6 @@ var imports = map[string][]string{
 	"merkle":            nil,
 	"selftest":          {"control"},
 	"service":           nil,
-	"sim":               nil, // tests alone
 	"textmerge":         nil,
 	"watcher":           nil,
 	"web":               {"control", "textmerge"},
@@ -169,6 +171,9 @@ func within(p, above string) bool { return p == above || strings.HasPrefix(p, ab
 func TestImportsPointDown(t *testing.T) {
 	used := make(map[[2]string]bool)
 	for _, s := range sources(t) {
+		if within(s.pkg, simulator) {
+			continue
+		}
 		allowed, known := imports[s.pkg]
 		if !known {
 			t.Errorf("%s: package %s is not in the table of imports", s.path, s.pkg)
@@ -201,7 +206,7 @@ func TestLibrariesStayInTheirPackages(t *testing.T) {
 	used := make(map[[2]string]bool)
 	for _, s := range sources(t) {
 		for _, p := range s.imported(t) {
-			if first, _, _ := strings.Cut(p, "/"); !strings.Contains(first, ".") {
+			if first, _, _ := strings.Cut(p, "/"); !strings.Contains(first, ".") || within(s.pkg, simulator) {
 				continue // ours, or the standard library's
 			}
 			library := ""
