@@ -1,0 +1,65 @@
+// Package lockstep makes a run of concurrent Go code a function of a seed.
+//
+// Package testing/synctest gives a run its own clock. The order of goroutines, of maps and of the cases of a select is
+// still chance, and no library can change that. So Main builds the tests with a few substitutions in Go's runtime
+// (overlay.go). In that binary one goroutine runs at a time, and the seed picks the next whenever it blocks or yields.
+// A simulated kernel can answer the system calls of a goroutine.
+//
+// Two things still differ between runs: addresses, and what the real kernel answers. A map of more than eight
+// pointers is walked in the order of their addresses.
+package lockstep
+
+import (
+	"runtime"
+	"syscall"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+)
+
+// patched has the functions that the substitutions add to the runtime. It is nil in an ordinary build.
+var patched *additions
+
+type additions struct {
+	seed    func(seed uint64, yieldEach uint32)
+	enter   func(rawKernel)
+	current func() rawKernel
+}
+
+type rawKernel = func(trap uintptr, args [6]uintptr) (r1, errno uintptr, handled bool)
+
+// Run runs f in a bubble of synctest, in the order that the seed gives. The test must not be parallel.
+func Run(t *testing.T, seed uint64, f func(*testing.T)) {
+	if patched == nil || runtime.GOMAXPROCS(0) != 1 {
+		t.Fatal("the TestMain of this package has to call lockstep.Main")
+	}
+	defer runtime.GC() // there is none during a run
+	cryptotest.SetGlobalRandom(t, seed)
+	yieldEach := [...]uint32{0, 2, 10, 100} // of so many system calls, one lets another goroutine run first
+	patched.seed(seed, yieldEach[seed%uint64(len(yieldEach))])
+	synctest.Test(t, f)
+}
+
+// A Kernel answers a Linux system call, or leaves it to the real kernel. It may block.
+//
+// Arguments may point into the caller's stack, which must not move meanwhile. So a Kernel has 12 KiB of stack, and
+// makes no system call itself. Calls that cannot fail, such as getpid and umask, never reach it.
+type Kernel func(trap uintptr, args [6]uintptr) (r1 uintptr, errno syscall.Errno, handled bool)
+
+// Go's poller asks a Kernel by three calls of its own. The first argument of each is a descriptor.
+const (
+	PollOpen  = 1<<16 + iota // succeeds if a read of the descriptor can give EAGAIN
+	PollWait                 // blocks until the descriptor can be read, or is evicted
+	PollEvict                // says that the descriptor is about to be closed
+)
+
+// On runs f with a kernel. The goroutines that f starts keep that kernel, and so do the functions that f gives to
+// time.AfterFunc and context.AfterFunc. Only a goroutine of Run may call On.
+func On(k Kernel, f func()) {
+	defer patched.enter(patched.current())
+	patched.enter(func(trap uintptr, args [6]uintptr) (uintptr, uintptr, bool) {
+		r1, errno, handled := k(trap, args)
+		return r1, uintptr(errno), handled
+	})
+	f()
+}

@@ -1,0 +1,131 @@
+package lockstep
+
+import (
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// A Substitution changes a source file for one build. The file on disk stays as it is.
+type Substitution struct {
+	File     string
+	Old, New string // Old has to be in the file exactly once. Without Old, the file is new.
+}
+
+var (
+	//go:embed runtime.go.txt
+	runtimeSource string
+	//go:embed syscall.go.txt
+	syscallSource string
+	//go:embed poll.go.txt
+	pollSource string
+)
+
+// after adds code behind an anchor. It adds no line, so tracebacks still fit the installed source.
+func after(file, anchor, code string) Substitution { return Substitution{file, anchor, anchor + code} }
+
+const (
+	results3 = "(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err Errno) {"
+	results6 = "(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {"
+	offer3   = "if runtime.LockstepInside() { return lockstepSyscall(trap, [6]uintptr{a1, a2, a3}) };"
+	offer6   = "if runtime.LockstepInside() { return lockstepSyscall(trap, [6]uintptr{a1, a2, a3, a4, a5, a6}) };"
+	bindF    = "k, given := runtime.LockstepCurrent(), f; f = func() { runtime.LockstepEnter(k); given() };"
+	poller   = "internal/poll/fd_poll_runtime.go"
+	notInRun = "if LockstepInside() { return };"
+)
+
+// changesToGo are all that a build in lockstep changes below GOROOT/src.
+var changesToGo = []Substitution{
+	{File: "runtime/lockstep.go", New: runtimeSource},
+	{File: "syscall/lockstep_linux.go", New: syscallSource},
+	{File: "internal/poll/lockstep_linux.go", New: pollSource},
+
+	// The seed says which goroutine runs next.
+	after("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {",
+		"if gp.bubble != nil { lockstepReady(gp); return };"),
+	{"runtime/proc.go", "\t// Poll network.\n",
+		"if lockstep.count > 0 { return lockstepPick(), false, false }\n"},
+	after("runtime/sema.go", "func internal_sync_nanotime() int64 {", "if LockstepInside() { return 1 };"),
+
+	// Time passes while a goroutine waits for a mutex, so its holder may wait for a slow disk.
+	after("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
+		"waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,"),
+
+	// All chance comes from the seed: hashes, the order of maps, select, timers that are due at once, math/rand.
+	after("runtime/rand.go", "func bootstrapRand() uint64 {", "if !mainStarted { return 0x9e3779b97f4a7c15 };"),
+	after("runtime/rand.go", "func rand() uint64 {", "if mainStarted { return lockstepMapRand() };"),
+	{"runtime/select.go", "cheaprandn(", "lockstepBelow("},
+	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(lockstepNext())"},
+	{"math/rand/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"},
+	{"math/rand/v2/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"},
+	{"os/tempfile.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"},
+
+	// A run has two processors on every machine, no threads of its own, and no collection.
+	after("runtime/debug.go", "func NumCPU() int {", "if LockstepInside() { return 2 };"),
+	after("runtime/proc.go", "func LockOSThread() {", notInRun),
+	after("runtime/mheap.go", "func runtime_debug_freeOSMemory() {", notInRun),
+
+	// Each goroutine has a kernel, which those that it starts inherit.
+	after("runtime/runtime2.go", "\tvalgrindStackID uintptr\n", "kernel LockstepKernel;"),
+	after("runtime/proc.go", "newg.parentGoid = callergp.goid", "; newg.kernel = callergp.kernel"),
+	after("time/sleep.go", "func AfterFunc(d Duration, f func()) *Timer {", bindF),
+	after("time/sleep.go", "import (", `"runtime";`),
+	after("context/context.go", "func AfterFunc(ctx Context, f func()) (stop func() bool) {", bindF),
+	after("context/context.go", "import (", `"runtime";`),
+	after("syscall/syscall_linux.go", "func Syscall"+results3, offer3),
+	after("syscall/syscall_linux.go", "func Syscall6"+results6, offer6),
+	after("syscall/syscall_linux.go", "func RawSyscall6"+results6, offer6),
+
+	// A simulated kernel stands in for the poller, too.
+	after(poller, "type pollDesc struct {", "simulated *FD;"),
+	after(poller, "func (pd *pollDesc) init(fd *FD) error {", "if hasKernel() { return pd.simulate(fd) };"),
+	after(poller, "func (pd *pollDesc) pollable() bool {", "if pd.simulated != nil { return true };"),
+	after(poller, "func (pd *pollDesc) evict() {", "if pd.simulated != nil { _ = pd.ask(askEvict) };"),
+	after(poller, "func (pd *pollDesc) wait(mode int, isFile bool) error {",
+		"if pd.simulated != nil { return pd.await(isFile) };"),
+}
+
+// Apply returns the changed sources by their paths. The files of the substitutions are relative to root.
+func Apply(root string, substitutions []Substitution) (map[string]string, error) {
+	sources := make(map[string]string)
+	for _, s := range substitutions {
+		path := filepath.Join(root, s.File)
+		if s.Old == "" {
+			sources[path] = s.New
+			continue
+		}
+		if _, read := sources[path]; !read {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				return nil, err
+			}
+			sources[path] = string(text)
+		}
+		if n := strings.Count(sources[path], s.Old); n != 1 {
+			return nil, fmt.Errorf("%s has %q %d times, want once: fit the substitution to the file", path, s.Old, n)
+		}
+		sources[path] = strings.Replace(sources[path], s.Old, s.New, 1)
+	}
+	return sources, nil
+}
+
+// writeOverlay writes the sources into dir, and returns the file that the flag -overlay of the go command takes.
+func writeOverlay(dir string, sources map[string]string) (string, error) {
+	replace := make(map[string]string)
+	for path, text := range sources {
+		replace[path] = filepath.Join(dir, strconv.Itoa(len(replace))+"-"+filepath.Base(path))
+		if err := os.WriteFile(replace[path], []byte(text), 0o600); err != nil {
+			return "", err
+		}
+	}
+	text, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		return "", err
+	}
+	overlay := filepath.Join(dir, "overlay.json")
+	return overlay, os.WriteFile(overlay, text, 0o600)
+}

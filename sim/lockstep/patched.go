@@ -1,0 +1,9 @@
+//go:build lockstep
+
+package lockstep
+
+import "runtime"
+
+func init() {
+	patched = &additions{seed: runtime.LockstepSeed, enter: runtime.LockstepEnter, current: runtime.LockstepCurrent}
+}
