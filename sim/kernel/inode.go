@@ -1,0 +1,196 @@
+//go:build linux && (amd64 || arm64)
+
+package kernel
+
+import (
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// An inode is a file of any type.
+type inode struct {
+	attributes
+	disk    *Disk
+	number  uint64
+	born    int64
+	evicted bool
+
+	target  string  // of a symbolic link
+	entries []*link // of a directory, sorted by key
+	self    *link   // the one name of a directory
+	pages   []page  // of a regular file; those behind the last are holes
+	blocks  int64   // how many pages of the disk it takes
+
+	logged uint64 // the last call that has changed its attributes
+	dirty  bool   // it is in the disk's list
+	failed bool   // a write has failed, and fsync has not told of it
+
+	opens    []*file // without those of O_PATH
+	handles  int     // all open files
+	watches  []*watch
+	mappings []*mapping
+}
+
+// attributes are what the journal keeps of an inode.
+type attributes struct {
+	mode, uid, gid, links uint32
+	size                  int64
+	storedSize            int64 // as of the last sync or truncation: ext4 may write the rest much later
+	reserved              int64 // so many pages from the start are allocated, written or not
+	atime, mtime, ctime   int64
+	xattrs                []xattr // never changed in place
+}
+
+func (n *inode) is(kind uint32) bool { return n.mode&unix.S_IFMT == kind }
+func (n *inode) isDir() bool         { return n.is(unix.S_IFDIR) }
+
+// permit checks the permission bits for R_OK, W_OK and X_OK.
+func (n *inode) permit(want uint32) errno {
+	k, bits := n.disk.kernel, n.mode
+	switch {
+	case want&unix.W_OK != 0 && n.disk == k.top:
+		return unix.EROFS
+	case k.options.UID == 0:
+		return 0
+	case k.options.UID == n.uid:
+		bits >>= 6
+	case k.options.GID == n.gid:
+		bits >>= 3
+	}
+	if bits&want != want {
+		return unix.EACCES
+	}
+	return 0
+}
+
+// change is called before an attribute is changed. It notes the old ones in the journal, and sets the ctime.
+func (n *inode) change() {
+	if calls := n.disk.kernel.calls; n.logged != calls {
+		n.logged = calls
+		n.disk.log(record{kind: changed, node: n, before: n.attributes})
+		n.ctime = n.disk.now()
+	}
+}
+
+// modify is change for the content.
+func (n *inode) modify() {
+	n.change()
+	n.mtime = n.ctime
+}
+
+// A link is a name of an inode. It moves with a rename, as a dentry of Linux does. So an open file knows under which
+// name to raise its events.
+type link struct {
+	dir       *inode // nil for "/"
+	name, key string // the key is the name as the disk compares it
+	node      *inode
+	removed   bool
+	holds     int // open files, and links in this directory that are held
+}
+
+func (l *link) path() string {
+	if l.dir == nil {
+		return ""
+	}
+	return l.dir.self.path() + "/" + l.name
+}
+
+// hold keeps a link, and the directories above it, from being dropped when they are removed.
+func (l *link) hold() {
+	if l.holds++; l.holds == 1 && l.dir != nil {
+		l.dir.self.hold()
+	}
+}
+
+func (l *link) release() {
+	if l.holds--; l.holds > 0 {
+		return
+	}
+	l.dropIfUnused()
+	if l.dir != nil {
+		l.dir.self.release()
+	}
+}
+
+// dropIfUnused ends an inode whose last name is removed and no longer held.
+func (l *link) dropIfUnused() {
+	n := l.node
+	if !l.removed || l.holds > 0 || n.links > 0 {
+		return
+	}
+	n.notify(unix.IN_DELETE_SELF, 0, "")
+	for len(n.watches) > 0 {
+		n.watches[0].end()
+	}
+	if n.handles == 0 && !n.evicted {
+		n.disk.evict(n)
+	}
+}
+
+func (d *Disk) key(name string) string {
+	if d.options.FoldsNames {
+		return strings.ToLower(name)
+	}
+	return name
+}
+
+func (n *inode) search(key string) (int, bool) {
+	return slices.BinarySearchFunc(n.entries, key, func(l *link, key string) int { return strings.Compare(l.key, key) })
+}
+
+func (n *inode) lookup(name string) *link {
+	if i, found := n.search(n.disk.key(name)); found {
+		return n.entries[i]
+	}
+	return nil
+}
+
+// insert lists a link in a directory, past the journal.
+func (n *inode) insert(l *link, name string) {
+	l.dir, l.name, l.key, l.removed = n, name, n.disk.key(name), false
+	i, _ := n.search(l.key)
+	n.entries = slices.Insert(n.entries, i, l)
+}
+
+// delist takes a link out of its directory, past the journal.
+func (l *link) delist() {
+	i, _ := l.dir.search(l.key)
+	l.dir.entries = slices.Delete(l.dir.entries, i, i+1)
+	l.removed = true
+}
+
+// attach gives a link a name in a directory.
+func (n *inode) attach(l *link, name string) {
+	n.modify()
+	if l.node.isDir() {
+		n.links++
+	}
+	old := l.dir
+	n.insert(l, strings.Clone(name))
+	n.disk.log(record{kind: attached, link: l})
+	if l.holds > 0 {
+		n.self.hold()
+		old.self.release()
+	}
+}
+
+// detach takes its name from a link.
+func (l *link) detach() {
+	l.dir.modify()
+	if l.node.isDir() {
+		l.dir.links--
+	}
+	l.node.change()
+	l.dir.disk.log(record{kind: detached, link: l, node: l.dir, name: l.name})
+	l.delist()
+}
+
+// isAbove tells whether a directory is dir, or has it somewhere below.
+func (n *inode) isAbove(dir *inode) bool {
+	for dir != nil && dir != n {
+		dir = dir.self.dir
+	}
+	return dir == n
+}

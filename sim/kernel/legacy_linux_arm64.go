@@ -1,0 +1,4 @@
+package kernel
+
+// legacyServices are the calls that only older architectures have.
+func legacyServices() map[uintptr]service { return nil }
