@@ -142,7 +142,7 @@ func (d *Disk) newInode(mode uint32) *inode {
 // since a loss of power may bring it back.
 func (d *Disk) evict(n *inode) {
 	d.used -= n.blocks
-	n.blocks, n.evicted = 0, true
+	n.blocks = 0
 	if d.options.ReusesInodes {
 		i, _ := slices.BinarySearch(d.free, n.number)
 		d.free = slices.Insert(d.free, i, n.number)

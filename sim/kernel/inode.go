@@ -12,10 +12,9 @@ import (
 // An inode is a file of any type.
 type inode struct {
 	attributes
-	disk    *Disk
-	number  uint64
-	born    int64
-	evicted bool
+	disk   *Disk
+	number uint64
+	born   int64
 
 	target  string  // of a symbolic link
 	entries []*link // of a directory, sorted by key
@@ -114,19 +113,17 @@ func (l *link) release() {
 	}
 }
 
-// dropIfUnused ends an inode whose last name is removed and no longer held.
+// dropIfUnused ends an inode that has no name left, once nothing holds it open.
 func (l *link) dropIfUnused() {
 	n := l.node
-	if !l.removed || l.holds > 0 || n.links > 0 {
+	if !l.removed || l.holds > 0 || n.links > 0 || n.handles > 0 {
 		return
 	}
 	n.notify(unix.IN_DELETE_SELF, 0, "")
 	for len(n.watches) > 0 {
 		n.watches[0].end()
 	}
-	if n.handles == 0 && !n.evicted {
-		n.disk.evict(n)
-	}
+	n.disk.evict(n)
 }
 
 func (d *Disk) key(name string) string {

@@ -179,7 +179,7 @@ func (d *Disk) recover(n *inode, seen map[*inode]bool) {
 	if n.is(unix.S_IFREG) {
 		n.loseCache()
 	}
-	n.blocks, n.evicted, n.failed = 0, false, false
+	n.blocks, n.failed = 0, false
 	n.recount()
 	for _, l := range n.entries {
 		d.recover(l.node, seen)

@@ -37,7 +37,7 @@ func (k *Kernel) uname(a args) (int, errno) {
 	u := pointer[unix.Utsname](a[0])
 	*u = unix.Utsname{}
 	copy(u.Sysname[:], "Linux")
-	copy(u.Release[:], "6.12.0")
+	copy(u.Release[:], "7.3.0")
 	copy(u.Nodename[:len(u.Nodename)-1], cmp.Or(k.machine().root.self.name, "sim"))
 	return 0, 0
 }

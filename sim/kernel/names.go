@@ -260,12 +260,12 @@ func checkRenamePaths(from, to place, flags int) errno {
 		return unix.ENOENT
 	case flags == unix.RENAME_NOREPLACE && to.link != nil:
 		return unix.EEXIST
-	case exchange && to.slash && !to.link.node.isDir(), !from.link.node.isDir() && (from.slash || !exchange && to.slash):
-		return unix.ENOTDIR
 	case from.link.node.isAbove(to.dir), exchange && to.link.node.isAbove(from.dir):
 		return unix.EINVAL
 	case to.link != nil && to.link.node.isAbove(from.dir):
 		return unix.ENOTEMPTY
+	case exchange && to.slash && !to.link.node.isDir(), !from.link.node.isDir() && (from.slash || !exchange && to.slash):
+		return unix.ENOTDIR
 	}
 	return 0
 }

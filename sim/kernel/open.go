@@ -119,8 +119,10 @@ func (k *Kernel) open(dirfd int, path string, flags int, mode uint32, resolve ui
 		return 0, unix.EOPNOTSUPP
 	case creates && flags&unix.O_DIRECTORY != 0:
 		return 0, unix.EINVAL
-	case creates && (flags&(unix.O_EXCL|unix.O_NOFOLLOW) != 0 || path != "" && path[len(path)-1] == '/'):
+	case creates && flags&(unix.O_EXCL|unix.O_NOFOLLOW) != 0:
 		end = stop
+	case creates:
+		end = followBare
 	case flags&unix.O_NOFOLLOW != 0:
 		end = followSlash
 	}

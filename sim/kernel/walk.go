@@ -37,8 +37,13 @@ type ending uint8
 const (
 	stop        ending = iota // as calls do that make or remove a name
 	followSlash               // it follows the link only if a slash comes after it
+	followBare                // it follows the link only if no slash comes after it, as O_CREAT does
 	follow
 )
+
+func (e ending) follows(slash bool) bool {
+	return e == follow || e == followSlash && slash || e == followBare && !slash
+}
 
 // cutDescriptor takes apart a path that goes through the link in /proc of a simulated descriptor.
 func cutDescriptor(path string) (fd int, rest string, ok bool) {
@@ -69,7 +74,7 @@ func (k *Kernel) locate(dirfd int, path string, end ending, resolve uint64) (pla
 		switch {
 		case err != 0 || f.link == nil:
 			return place{}, unix.ENOENT
-		case resolve != 0 || rest == "" && end != follow:
+		case resolve != 0 || rest == "" && !end.follows(false):
 			return place{}, unix.ELOOP
 		case rest == "":
 			return place{dir: f.link.dir, name: ".", link: f.link}, 0
@@ -134,7 +139,7 @@ func (w *walk) along(path string, end ending) (place, errno) {
 		switch l, err := w.step(dir, name); {
 		case err != 0:
 			return place{}, err
-		case l != nil && l.node.is(unix.S_IFLNK) && (rest != "" || end == follow || end == followSlash && slash):
+		case l != nil && l.node.is(unix.S_IFLNK) && (rest != "" || end.follows(slash)):
 			if symlinks++; symlinks > maxSymlinks || w.resolve&unix.RESOLVE_NO_SYMLINKS != 0 {
 				return place{}, unix.ELOOP
 			}

@@ -32,9 +32,10 @@ func (n *inode) findXattr(name string, want uint32) (int, errno) {
 
 // handOut copies a value to the caller. A caller without a buffer asks for the length alone.
 func handOut(value string, out []byte) (int, errno) {
-	if len(out) > 0 && copy(out, value) < len(value) {
+	if len(out) > 0 && len(out) < len(value) {
 		return 0, unix.ERANGE
 	}
+	copy(out, value)
 	return len(value), 0
 }
 
