@@ -37,8 +37,8 @@ var imports = map[string][]string{
 		"syncproto/sshconn", "textmerge", "watcher",
 	},
 	"reconcile":         {"merkle"},
-	"index":             {"durable", "merkle"},
-	"syncproto":         {"merkle"},
+	"index":             {"durable", "merkle", "wire"},
+	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable"},
 	"beneath":           nil,
 	"fusefs":            {"beneath"},
@@ -51,16 +51,17 @@ var imports = map[string][]string{
 	"durable":           nil,
 	"control/locktest":  {"control"}, // for tests alone, as foldtest
 	"examples/payment":  nil,
-	"locking":           nil,
+	"locking":           {"wire"},
 	"locking/desk":      {"chores", "locking", "locking/quorum"},
-	"locking/quorum":    {"chores", "durable"},
-	"members":           {"durable"},
-	"merkle":            nil,
+	"locking/quorum":    {"chores", "durable", "wire"},
+	"members":           {"durable", "wire"},
+	"merkle":            {"wire"},
 	"selftest":          {"control"},
 	"service":           nil,
 	"textmerge":         nil,
 	"watcher":           nil,
 	"web":               {"control", "textmerge"},
+	"wire":              nil,
 }
 
 // libraries says which of our packages may import which library of somebody else, or what lies below it.
@@ -87,12 +88,12 @@ var libraries = map[string][]string{
 	"golang.org/x/term":                             {"cmd/resonate"},
 	"golang.org/x/text":                             {"fusefs/foldtest"},
 	"golang.org/x/time/rate":                        {"syncproto/sshconn"},
-	"google.golang.org/protobuf/encoding/protowire": {"index", "locking", "locking/quorum", "members", "merkle", "syncproto"},
+	"google.golang.org/protobuf/encoding/protowire": {"merkle", "wire"},
 }
 
 // pure are the packages that decide and do not act; impure is what they therefore cannot need.
 var (
-	pure   = []string{"ignore", "locking", "merkle", "reconcile", "textmerge"}
+	pure   = []string{"ignore", "locking", "merkle", "reconcile", "textmerge", "wire"}
 	impure = []string{"context", "io/fs", "log", "log/slog", "math/rand", "math/rand/v2", "net", "os", "path/filepath", "syscall"}
 )
 

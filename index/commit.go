@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 // A Change is what a path is to have in the index from now on.
@@ -183,7 +184,7 @@ func (t *table) makeDir(path string) (uint64, error) {
 	}
 	t.last++
 	value := append(unsealed(len(stored)+16), stored...)
-	value = merkle.AppendUint(value, recordDir, t.last) // it has none yet
+	value = wire.AppendUint(value, recordDir, t.last) // it has none yet
 	t.dirs[path] = t.last
 	return t.last, t.records.Put(key, seal(key, value))
 }

@@ -7,9 +7,8 @@ import (
 	"hash/crc32"
 	"io"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 // An Intent is what a swap is about to do; or, with Known or Meta, what is known by now and peers are about to be told.
@@ -42,96 +41,38 @@ const (
 // intentHead is the length of what stands before a message: its length and its CRC32C, 4 bytes each, little-endian.
 const intentHead = 8
 
-// Field numbers; part of the format.
-const (
-	intentPath   = 1  // bytes
-	intentEntry  = 2  // bytes: the canonical bytes of the entry
-	intentOld    = 3  // bytes
-	intentDisk   = 4  // message, as in a record
-	intentHint   = 5  // fixed64
-	intentBlocks = 6  // bytes
-	intentTemp   = 7  // bytes
-	intentKept   = 8  // bytes
-	intentFrom   = 9  // bytes
-	intentBatch  = 10 // varint, 1
-	intentLetOut = 11 // varint, 1
-	intentKnown  = 12 // message: a record
-	intentKeep   = 13 // varint, 1
-	intentMore   = 14 // varint, 1
-	intentMeta   = 15 // message
-)
-
-var intentShape = shape{types: []protowire.Type{
-	length, length, length, length, fixed, length, length, length, length, varint, varint, length, varint, varint, length,
-}}
-
-func appendIntent(b []byte, i Intent) []byte {
-	var scratch [512]byte
-	b = merkle.AppendBytes(b, intentPath, i.Path)
-	if i.Entry != nil {
-		b = merkle.AppendBytes(b, intentEntry, i.Entry.Append(scratch[:0]))
-	}
-	b = appendHash(b, intentOld, i.Old)
-	b = merkle.AppendBytes(b, intentDisk, appendDisk(scratch[:0], i.Disk))
-	b = appendFixed(b, intentHint, i.Hint)
-	b = merkle.AppendBytes(b, intentBlocks, i.Blocks.Append(scratch[:0]))
-	b = merkle.AppendBytes(b, intentTemp, i.Temp)
-	b = merkle.AppendBytes(b, intentKept, i.Kept)
-	b = merkle.AppendBytes(b, intentFrom, i.From)
-	b = appendBool(b, intentBatch, i.Batch)
-	b = appendBool(b, intentLetOut, i.LetOut)
-	if i.Known != nil {
-		b = protowire.AppendBytes(protowire.AppendTag(b, intentKnown, length), appendRecord(scratch[:0], *i.Known, place{}))
-	}
-	b = appendBool(b, intentKeep, i.KeepBlocks)
-	b = appendBool(b, intentMore, i.More)
-	if i.Meta != nil {
+// fields names the fields of an intent. Their numbers are part of the format.
+func (i *Intent) fields(c *wire.Codec) {
+	wire.String(c, 1, &i.Path)
+	merkle.EntryField(c, 2, &i.Entry)
+	wire.Array(c, 3, i.Old[:])
+	wire.Message(c, 4, i.Disk.fields)
+	wire.Fixed(c, 5, &i.Hint)
+	merkle.BlocksField(c, 6, &i.Blocks)
+	wire.String(c, 7, &i.Temp)
+	wire.String(c, 8, &i.Kept)
+	wire.String(c, 9, &i.From)
+	wire.Bool(c, 10, &i.Batch)
+	wire.Bool(c, 11, &i.LetOut)
+	wire.Optional(c, 12, &i.Known, (*Record).fieldsAlone)
+	wire.Bool(c, 13, &i.KeepBlocks)
+	wire.Bool(c, 14, &i.More)
+	if c.Writing() && i.Meta != nil {
 		m := *i.Meta
 		m.Format = format
-		b = merkle.AppendBytes(b, intentMeta, appendMeta(nil, m))
+		wire.Message(c, 15, m.fields)
+	} else if b, read := c.Read(15); read {
+		m, err := decodeMeta(b) // which asks for the format first
+		i.Meta = &m
+		c.Fail(err)
 	}
-	return b
 }
+
+func appendIntent(b []byte, i Intent) []byte { return wire.Append(b, i.fields) }
 
 // decodeIntent reads what appendIntent wrote. It keeps no reference to b, and drops unknown fields.
 func decodeIntent(b []byte) (i Intent, err error) {
-	err = intentShape.fields(b, func(f merkle.Field) (err error) {
-		switch f.Number {
-		case intentPath:
-			i.Path = string(f.Bytes)
-		case intentEntry:
-			i.Entry, err = merkle.DecodeEntry(f.Bytes)
-		case intentOld:
-			err = setHash(&i.Old, f.Bytes)
-		case intentDisk:
-			i.Disk, err = decodeDisk(f.Bytes)
-		case intentHint:
-			i.Hint = int64(f.Uint)
-		case intentBlocks:
-			i.Blocks, err = merkle.DecodeBlockList(f.Bytes)
-		case intentTemp:
-			i.Temp = string(f.Bytes)
-		case intentKept:
-			i.Kept = string(f.Bytes)
-		case intentFrom:
-			i.From = string(f.Bytes)
-		case intentBatch:
-			i.Batch = f.Uint != 0
-		case intentLetOut:
-			i.LetOut = f.Uint != 0
-		case intentKnown:
-			i.Known = new(Record)
-			*i.Known, err = decodeRecord(f.Bytes)
-		case intentKeep:
-			i.KeepBlocks = f.Uint != 0
-		case intentMore:
-			i.More = f.Uint != 0
-		case intentMeta:
-			i.Meta = new(Meta)
-			*i.Meta, err = decodeMeta(f.Bytes)
-		}
-		return err
-	})
+	err = strict.Decode(b, i.fields)
 	if err == nil && i.Path == "" && i.Meta == nil {
 		err = fmt.Errorf("intent without path: %w", merkle.ErrFormat)
 	}

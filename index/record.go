@@ -1,12 +1,11 @@
 package index
 
 import (
+	"cmp"
 	"fmt"
-	"math"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 // Disk is what a path looked like on disk when resonate last left or read it. It is never hashed and never exchanged.
@@ -36,7 +35,6 @@ type Record struct {
 	Entry   *merkle.Entry // what is agreed; nil: nothing
 	Disk    Disk          // zero: nothing on disk
 	Hint    int64         // a directory's mtime, nanoseconds since 1970, beside its entry
-	Pending *merkle.Entry // announced by a peer, not yet applied; nil: nothing
 	Suspect bool          // seen differing after an unclean boot, or being undone: not to be published
 	Ignored bool          // ignored when last looked at: that Disk is not so any more is no change
 	Behind  bool          // Disk is of an earlier version than Entry, which came in while the path was ignored
@@ -48,7 +46,8 @@ type Record struct {
 
 // zero tells whether nothing is known.
 func (r *Record) zero() bool {
-	return r.Entry == nil && r.Disk == (Disk{}) && r.Hint == 0 && r.Pending == nil && !r.Suspect && !r.Ignored && !r.Behind && !r.Held && len(r.Before) == 0
+	return r.Entry == nil && r.Disk == (Disk{}) && r.Hint == 0 && !r.Suspect && !r.Ignored && !r.Behind && !r.Held &&
+		len(r.Before) == 0
 }
 
 // MaxBefore is how many earlier versions a record has at most.
@@ -62,129 +61,91 @@ type place struct {
 	record bool             // a Record is there; else the path is known only for what lies below it
 }
 
-// Field numbers; part of the format.
+// The fields of a record that hold its place.
+const recordDir, recordBlock, recordApart = 6, 7, 8
+
+// A part says which fields of a stored record a decoder needs. To find a path costs no decoding of entries.
+type part int
+
 const (
-	recordEntry   = 1  // bytes: the canonical bytes of the entry
-	recordDisk    = 2  // message
-	recordHint    = 3  // fixed64
-	recordPending = 4  // bytes, as recordEntry
-	recordSuspect = 5  // varint, 1
-	recordDir     = 6  // varint
-	recordBlock   = 7  // bytes, a block list of one
-	recordApart   = 8  // varint
-	recordIgnored = 9  // varint, 1
-	recordBehind  = 10 // varint, 1
-	recordBefore  = 11 // bytes, as recordEntry; repeated
-	recordHeld    = 12 // varint, 1
-
-	diskKind    = 1
-	diskMode    = 2
-	diskInode   = 3
-	diskSize    = 4
-	diskMTime   = 5 // fixed64
-	diskChecked = 6 // fixed64
-	diskXattrs  = 7 // bytes
-	diskLooked  = 8 // fixed64
-	diskRefused = 9 // bytes
-	diskOwner   = 10
-	diskCTime   = 11 // fixed64
+	bothParts part = iota
+	recordAlone
+	placeAlone
 )
 
-var (
-	recordShape = shape{types: []protowire.Type{length, length, fixed, length, varint, varint, length, varint, varint, varint, length, varint}, repeated: 1 << recordBefore}
-	diskShape   = shape{types: []protowire.Type{varint, varint, varint, varint, fixed, fixed, length, fixed, length, length, fixed}}
-)
+// fields names the fields of a stored record, with its place. Their numbers are part of the format.
+func (r *Record) fields(c *wire.Codec, p *place, needed part) {
+	var retired *merkle.Entry // the format has a field for a pending entry, which resonate does not write
+	c.Skim(needed == placeAlone)
+	merkle.EntryField(c, 1, &r.Entry)
+	wire.Message(c, 2, r.Disk.fields)
+	wire.Fixed(c, 3, &r.Hint)
+	merkle.EntryField(c, 4, &retired)
+	flagField(c, 5, &r.Suspect)
+	c.Skim(needed == recordAlone)
+	wire.Uint(c, recordDir, &p.dir)
+	merkle.BlocksField(c, recordBlock, &p.block)
+	wire.Uint(c, recordApart, &p.apart)
+	c.Skim(needed == placeAlone)
+	flagField(c, 9, &r.Ignored)
+	flagField(c, 10, &r.Behind)
+	r.beforeField(c, 11)
+	flagField(c, 12, &r.Held)
+	p.record = c.Seen()&^(1<<recordDir|1<<recordBlock|1<<recordApart) != 0
+}
+
+// beforeField names the repeated field of the earlier versions.
+func (r *Record) beforeField(c *wire.Codec, n wire.Number) {
+	for _, e := range r.Before {
+		c.Write(n, e.Append)
+	}
+	if b, read := c.ReadItem(n); read && len(r.Before) == MaxBefore {
+		c.Fail(fmt.Errorf("more than %d earlier versions: %w", MaxBefore, merkle.ErrFormat))
+	} else if read {
+		e, err := merkle.DecodeEntry(b)
+		r.Before = append(r.Before, e)
+		c.Fail(err)
+	}
+}
+
+func (d *Disk) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &d.Kind)
+	wire.Uint(c, 2, &d.Mode)
+	wire.Uint(c, 3, &d.Inode)
+	wire.Uint(c, 4, &d.Size)
+	wire.Fixed(c, 5, &d.MTime)
+	wire.Fixed(c, 6, &d.Checked)
+	wire.Array(c, 7, d.XattrHash[:])
+	wire.Fixed(c, 8, &d.Looked)
+	wire.String(c, 9, &d.Refused)
+	wire.String(c, 10, &d.Owner)
+	wire.Fixed(c, 11, &d.CTime)
+}
 
 func appendRecord(b []byte, r Record, p place) []byte {
-	var scratch [512]byte
-	if r.Entry != nil {
-		b = merkle.AppendBytes(b, recordEntry, r.Entry.Append(scratch[:0]))
-	}
-	b = merkle.AppendBytes(b, recordDisk, appendDisk(scratch[:0], r.Disk))
-	b = appendFixed(b, recordHint, r.Hint)
-	if r.Pending != nil {
-		b = merkle.AppendBytes(b, recordPending, r.Pending.Append(scratch[:0]))
-	}
-	b = appendBool(b, recordSuspect, r.Suspect)
-	b = merkle.AppendUint(b, recordDir, p.dir)
-	b = merkle.AppendBytes(b, recordBlock, p.block.Append(scratch[:0]))
-	b = merkle.AppendUint(b, recordApart, p.apart)
-	b = appendBool(b, recordIgnored, r.Ignored)
-	b = appendBool(b, recordBehind, r.Behind)
-	for _, e := range r.Before {
-		b = merkle.AppendBytes(b, recordBefore, e.Append(scratch[:0]))
-	}
-	return appendBool(b, recordHeld, r.Held)
+	return wire.Append(b, func(c *wire.Codec) { r.fields(c, &p, bothParts) })
 }
 
 // decodeRecord reads the Record part of what appendRecord wrote. It keeps no reference to b.
 func decodeRecord(b []byte) (r Record, err error) {
-	err = recordShape.fields(b, r.set)
+	err = strict.Decode(b, r.fieldsAlone)
 	return r, err
 }
 
+// fieldsAlone names the fields of a record without its place.
+func (r *Record) fieldsAlone(c *wire.Codec) { r.fields(c, new(place), recordAlone) }
+
 // decodePlace reads the other part.
 func decodePlace(b []byte) (p place, err error) {
-	if err = recordShape.fields(b, p.set); err == nil {
-		err = p.check()
-	}
-	return p, err
+	var skimmed Record
+	err = strict.Decode(b, func(c *wire.Codec) { skimmed.fields(c, &p, placeAlone) })
+	return p, cmp.Or(err, p.check())
 }
 
 // decodeStored reads both parts.
 func decodeStored(b []byte) (r Record, p place, err error) {
-	err = recordShape.fields(b, func(f merkle.Field) error {
-		if err := p.set(f); err != nil {
-			return err
-		}
-		return r.set(f)
-	})
-	if err == nil {
-		err = p.check()
-	}
-	return r, p, err
-}
-
-func (r *Record) set(f merkle.Field) (err error) {
-	switch f.Number {
-	case recordEntry:
-		r.Entry, err = merkle.DecodeEntry(f.Bytes)
-	case recordDisk:
-		r.Disk, err = decodeDisk(f.Bytes)
-	case recordHint:
-		r.Hint = int64(f.Uint)
-	case recordPending:
-		r.Pending, err = merkle.DecodeEntry(f.Bytes)
-	case recordSuspect:
-		err = setBool(&r.Suspect, f.Uint)
-	case recordIgnored:
-		err = setBool(&r.Ignored, f.Uint)
-	case recordBehind:
-		err = setBool(&r.Behind, f.Uint)
-	case recordHeld:
-		err = setBool(&r.Held, f.Uint)
-	case recordBefore:
-		var e *merkle.Entry
-		if e, err = merkle.DecodeEntry(f.Bytes); err == nil && len(r.Before) == MaxBefore {
-			err = fmt.Errorf("more than %d earlier versions: %w", MaxBefore, merkle.ErrFormat)
-		}
-		r.Before = append(r.Before, e)
-	}
-	return err
-}
-
-func (p *place) set(f merkle.Field) (err error) {
-	switch f.Number {
-	case recordDir:
-		p.dir = f.Uint
-	case recordBlock:
-		p.block, err = merkle.DecodeBlockList(f.Bytes)
-	case recordApart:
-		p.apart = f.Uint
-	default:
-		p.record = true
-	}
-	return err
+	err = strict.Decode(b, func(c *wire.Codec) { r.fields(c, &p, bothParts) })
+	return r, p, cmp.Or(err, p.check())
 }
 
 // check tells whether the block list is in one place, and in the right one.
@@ -193,55 +154,4 @@ func (p *place) check() error {
 		return fmt.Errorf("record with a block list in two places, or in the wrong one: %w", merkle.ErrFormat)
 	}
 	return nil
-}
-
-func appendDisk(b []byte, d Disk) []byte {
-	b = merkle.AppendUint(b, diskKind, uint64(d.Kind))
-	b = merkle.AppendUint(b, diskMode, uint64(d.Mode))
-	b = merkle.AppendUint(b, diskInode, d.Inode)
-	b = merkle.AppendUint(b, diskSize, uint64(d.Size))
-	b = appendFixed(b, diskMTime, d.MTime)
-	b = appendFixed(b, diskChecked, d.Checked)
-	b = appendHash(b, diskXattrs, d.XattrHash)
-	b = appendFixed(b, diskLooked, d.Looked)
-	b = merkle.AppendBytes(b, diskRefused, d.Refused)
-	b = merkle.AppendBytes(b, diskOwner, d.Owner)
-	return appendFixed(b, diskCTime, d.CTime)
-}
-
-func decodeDisk(b []byte) (d Disk, err error) {
-	err = diskShape.fields(b, func(f merkle.Field) error {
-		switch f.Number {
-		case diskKind:
-			if f.Uint > math.MaxUint8 {
-				return fmt.Errorf("kind %d: %w", f.Uint, merkle.ErrFormat)
-			}
-			d.Kind = merkle.Kind(f.Uint)
-		case diskMode:
-			if f.Uint > math.MaxUint32 {
-				return fmt.Errorf("mode %#o: %w", f.Uint, merkle.ErrFormat)
-			}
-			d.Mode = uint32(f.Uint)
-		case diskInode:
-			d.Inode = f.Uint
-		case diskSize:
-			d.Size = int64(f.Uint)
-		case diskMTime:
-			d.MTime = int64(f.Uint)
-		case diskChecked:
-			d.Checked = int64(f.Uint)
-		case diskXattrs:
-			return setHash(&d.XattrHash, f.Bytes)
-		case diskLooked:
-			d.Looked = int64(f.Uint)
-		case diskRefused:
-			d.Refused = string(f.Bytes)
-		case diskOwner:
-			d.Owner = string(f.Bytes)
-		case diskCTime:
-			d.CTime = int64(f.Uint)
-		}
-		return nil
-	})
-	return d, err
 }

@@ -11,9 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -59,7 +58,7 @@ func dressedDisk() Disk {
 }
 
 func fullRecord() Record {
-	return Record{Entry: entry(merkle.File, 7), Disk: fullDisk, Hint: -12, Pending: entry(merkle.Tombstone, 8), Suspect: true}
+	return Record{Entry: entry(merkle.File, 7), Disk: fullDisk, Hint: -12, Suspect: true}
 }
 
 func fullMeta() Meta {
@@ -91,7 +90,6 @@ func TestRecordRoundTrip(t *testing.T) {
 		{"place alone", Record{}, place{dir: 7}},
 		{"everything", fullRecord(), place{dir: 1 << 60, block: blocks(1), record: true}},
 		{"block list apart", Record{Entry: entry(merkle.File, 1)}, place{apart: 3, record: true}},
-		{"pending alone", Record{Pending: entry(merkle.Symlink, 1)}, place{record: true}},
 		{"suspect alone", Record{Suspect: true}, place{record: true}},
 		{"ignored alone", Record{Ignored: true}, place{record: true}},
 		{"with earlier versions", Record{Before: []*merkle.Entry{entry(merkle.File, 3), entry(merkle.File, 5)}}, place{record: true}},
@@ -132,10 +130,41 @@ func TestMetaAndIntentRoundTrip(t *testing.T) {
 	}
 }
 
+// The numbers of the fields that the tests write by hand, as docs/formats.md has them.
+const (
+	recordEntry, recordDisk, recordHint, recordPending, recordSuspect, recordBefore = 1, 2, 3, 4, 5, 11
+	diskKind, diskMode, diskXattrs                                                  = 1, 2, 7
+	metaNode, metaClean                                                             = 2, 4
+	intentPath, intentOld                                                           = 1, 3
+)
+
+// withPending returns the bytes of fullRecord with a pending entry, as the format allows and the golden file has them.
+func withPending(t *testing.T) (b []byte) {
+	t.Helper()
+	err := strict.Fields(appendRecord(nil, fullRecord(), place{dir: 300, block: blocks(1)}), func(f wire.Field) error {
+		if b = append(b, f.Raw...); f.Number == recordHint {
+			b = wire.AppendBytes(b, recordPending, entry(merkle.Tombstone, 8).Append(nil))
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func TestPendingEntryIsDropped(t *testing.T) {
+	r, p, err := decodeStored(withPending(t))
+	want := place{dir: 300, block: blocks(1), record: true}
+	if err != nil || !reflect.DeepEqual(r, fullRecord()) || !reflect.DeepEqual(p, want) {
+		t.Errorf("decodeStored = %+v, %+v, %v, want %+v, %+v", r, p, err, fullRecord(), want)
+	}
+}
+
 // TestMalformed holds that what is known must be well formed, and what is unknown is skipped.
 func TestMalformed(t *testing.T) {
-	uintField := func(num protowire.Number, u uint64) []byte { return merkle.AppendUint(nil, num, u) }
-	bytesField := func(num protowire.Number, s string) []byte { return merkle.AppendBytes(nil, num, s) }
+	uintField := func(num wire.Number, u uint64) []byte { return wire.AppendUint(nil, num, u) }
+	bytesField := func(num wire.Number, s string) []byte { return wire.AppendBytes(nil, num, s) }
 	record := func(b []byte) error {
 		_, err := decodeRecord(b)
 		_, placeErr := decodePlace(b)
@@ -155,12 +184,12 @@ func TestMalformed(t *testing.T) {
 		{"record with a hint of the wrong type", record, uintField(recordHint, 1), merkle.ErrFormat},
 		{"record with a repeated field", record, append(uintField(recordDir, 1), uintField(recordDir, 1)...), merkle.ErrFormat},
 		{"record with a truth value of 2", record, uintField(recordSuspect, 2), merkle.ErrFormat},
-		{"record with two blocks inline", record, merkle.AppendBytes(nil, recordBlock, blocks(2).Append(nil)), merkle.ErrFormat},
+		{"record with two blocks inline", record, wire.AppendBytes(nil, recordBlock, blocks(2).Append(nil)), merkle.ErrFormat},
 		{"record with one block apart", record, uintField(recordApart, 1), merkle.ErrFormat},
-		{"record with a large kind", record, merkle.AppendBytes(nil, recordDisk, uintField(diskKind, 256)), merkle.ErrFormat},
-		{"record with a large mode", record, merkle.AppendBytes(nil, recordDisk, uintField(diskMode, 1<<32)), merkle.ErrFormat},
-		{"record with a short hash", record, merkle.AppendBytes(nil, recordDisk, bytesField(diskXattrs, "x")), merkle.ErrFormat},
-		{"record with too many earlier versions", record, bytes.Repeat(merkle.AppendBytes(nil, recordBefore, entry(merkle.File, 1).Append(nil)), MaxBefore+1), merkle.ErrFormat},
+		{"record with a large kind", record, wire.AppendBytes(nil, recordDisk, uintField(diskKind, 256)), merkle.ErrFormat},
+		{"record with a large mode", record, wire.AppendBytes(nil, recordDisk, uintField(diskMode, 1<<32)), merkle.ErrFormat},
+		{"record with a short hash", record, wire.AppendBytes(nil, recordDisk, bytesField(diskXattrs, "x")), merkle.ErrFormat},
+		{"record with too many earlier versions", record, bytes.Repeat(wire.AppendBytes(nil, recordBefore, entry(merkle.File, 1).Append(nil)), MaxBefore+1), merkle.ErrFormat},
 		{"record with an unknown field", record, bytesField(99, "x"), nil},
 		{"meta without format", meta, nil, merkle.ErrFormat},
 		{"meta of a newer format", meta, uintField(metaFormat, format+1), ErrNewer},
@@ -185,13 +214,13 @@ func TestGolden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := makeKey(258, "name")
+	key, disk := makeKey(258, "name"), dressedDisk()
 	rows := []struct {
 		name string
 		got  []byte
 	}{
-		{"record", seal(key, appendRecord(unsealed(0), fullRecord(), place{dir: 300, block: blocks(1)}))},
-		{"disk", appendDisk(nil, dressedDisk())},
+		{"record", seal(key, append(unsealed(0), withPending(t)...))},
+		{"disk", wire.Append(nil, disk.fields)},
 		{"meta", seal(metaKey, appendMeta(unsealed(0), fullMeta()))},
 		{"intent", framed},
 		{"key", key},

@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"go.etcd.io/bbolt"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 // rootID is the directory ID of the folder itself.
@@ -31,13 +31,10 @@ type counters struct {
 	count uint64 // of records, those with an ID alone included
 }
 
-// Field numbers of counters; part of the format.
-const (
-	countersLast  = 1 // varint
-	countersCount = 2 // varint
-)
-
-var countersShape = shape{types: []protowire.Type{varint, varint}}
+func (n *counters) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &n.last)
+	wire.Uint(c, 2, &n.count)
+}
 
 // A table is the records as one transaction sees them.
 type table struct {
@@ -65,24 +62,14 @@ func begin(tx *bbolt.Tx) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = countersShape.fields(message, func(f merkle.Field) error {
-		switch f.Number {
-		case countersLast:
-			t.last = f.Uint
-		case countersCount:
-			t.count = f.Uint
-		}
-		return nil
-	})
-	if err != nil {
+	if err := strict.Decode(message, t.counters.fields); err != nil {
 		return nil, fmt.Errorf("%w: counters: %w", ErrDamaged, err)
 	}
 	return t, nil
 }
 
 func (t *table) writeCounters() error {
-	value := merkle.AppendUint(unsealed(16), countersLast, t.last)
-	value = merkle.AppendUint(value, countersCount, t.count)
+	value := wire.Append(unsealed(16), t.counters.fields)
 	return t.state.Put(countersKey, seal(countersKey, value))
 }
 

@@ -3,6 +3,8 @@ package locking
 import (
 	"fmt"
 	"time"
+
+	"resonate/wire"
 )
 
 // A Claim is what somebody holds or waits for. Its slices are not to be changed.
@@ -75,78 +77,21 @@ func (c *claim) spares(s Scope) bool {
 	return false
 }
 
-// Field numbers of a claim, in results and snapshots; part of the format.
-const (
-	claimRequest    = 1  // bytes, 16
-	claimSession    = 2  // message: session
-	claimHost       = 3  // bytes
-	claimMode       = 4  // varint
-	claimPermits    = 5  // varint
-	claimDelegation = 6  // varint, 0 or 1
-	claimHeld       = 7  // varint, 0 or 1
-	claimToken      = 8  // message: token
-	claimTTL        = 9  // varint, ms
-	claimWait       = 10 // varint, ms
-	claimWhy        = 11 // bytes
-	claimOwner      = 12 // bytes
-	claimRemaining  = 24 // varint, ms
-	claimSeq        = 13 // varint; in snapshots
-	claimDesired    = 14 // bytes; 15 is a tree, the others serve none; in snapshots
-	claimChanged    = 23 // varint, 0 or 1; in snapshots
-	claimScope      = 17 // repeated bytes: one path; 18: a tree; 19: a name
-	claimExcept     = 20 // repeated bytes: one path; 21: a tree; 22: a name
-)
-
-func (c *Claim) append(b []byte) []byte {
-	b = appendID(b, claimRequest, c.Request)
-	b = appendSession(b, claimSession, c.Session)
-	b = appendText(b, claimHost, c.Host)
-	b = appendUint(b, claimMode, uint64(c.Mode))
-	b = appendUint(b, claimPermits, uint64(c.Permits))
-	b = appendBool(b, claimDelegation, c.Delegation)
-	b = appendBool(b, claimHeld, c.Held)
-	b = appendToken(b, claimToken, c.Token)
-	b = appendDuration(b, claimTTL, c.TTL)
-	b = appendDuration(b, claimRemaining, c.Remaining)
-	b = appendDuration(b, claimWait, c.Wait)
-	b = appendText(b, claimWhy, c.Why)
-	b = appendText(b, claimOwner, c.Owner)
-	b = appendScopes(b, claimScope, c.Scopes...)
-	return appendScopes(b, claimExcept, c.Except...)
-}
-
-func (c *Claim) field(f field) error {
-	switch f.number {
-	case claimRequest:
-		return takeID(f, &c.Request)
-	case claimSession:
-		return takeSession(f, &c.Session)
-	case claimHost:
-		return takeText(f, &c.Host)
-	case claimMode:
-		return takeUint(f, &c.Mode)
-	case claimPermits:
-		return takeUint(f, &c.Permits)
-	case claimDelegation:
-		return takeBool(f, &c.Delegation)
-	case claimHeld:
-		return takeBool(f, &c.Held)
-	case claimToken:
-		return takeToken(f, &c.Token)
-	case claimTTL:
-		return takeDuration(f, &c.TTL)
-	case claimRemaining:
-		return takeDuration(f, &c.Remaining)
-	case claimWait:
-		return takeDuration(f, &c.Wait)
-	case claimWhy:
-		return takeText(f, &c.Why)
-	case claimOwner:
-		return takeText(f, &c.Owner)
-	case claimScope, claimScope + 1, claimScope + 2:
-		return takeScope(f, claimScope, &c.Scopes, MaxScopes)
-	case claimExcept, claimExcept + 1, claimExcept + 2:
-		return takeScope(f, claimExcept, &c.Except, MaxExcept)
-	}
-	return nil
+// fields names the fields of a claim as it is told. The numbers 13 to 16 and 23 are those of claims in snapshots.
+func (c *Claim) fields(w *wire.Codec) {
+	wire.Array(w, 1, c.Request[:])
+	wire.Always(w, 2, c.Session.fields)
+	wire.String(w, 3, &c.Host)
+	wire.Uint(w, 4, &c.Mode)
+	wire.Uint(w, 5, &c.Permits)
+	wire.Bool(w, 6, &c.Delegation)
+	wire.Bool(w, 7, &c.Held)
+	wire.Message(w, 8, c.Token.fields)
+	durationField(w, 9, &c.TTL)
+	durationField(w, 24, &c.Remaining)
+	durationField(w, 10, &c.Wait)
+	wire.String(w, 11, &c.Why)
+	wire.String(w, 12, &c.Owner)
+	scopesField(w, 17, &c.Scopes, MaxScopes)
+	scopesField(w, 20, &c.Except, MaxExcept)
 }

@@ -4,19 +4,18 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"resonate/wire"
 )
 
 // A Command is one entry of the log: one of the structs below, as a pointer. It is the field of its kind's number in a
 // protobuf message that has no other.
 type Command interface {
 	kind() commandKind
-	append(b []byte) []byte
-	field(f field) error // takes over one field; unknown numbers are none of its business
-	check() error        // asked before encoding and after decoding
+	fields(w *wire.Codec)
+	check() error // asked before encoding and after decoding
 }
 
-type commandKind protowire.Number
+type commandKind wire.Number
 
 // The kinds of commands. Their numbers are part of the format.
 const (
@@ -154,7 +153,7 @@ func Encode(c Command) ([]byte, error) {
 	if err := c.check(); err != nil {
 		return nil, fmt.Errorf("encode lock command: %w", err)
 	}
-	b := appendMessage(nil, protowire.Number(c.kind()), c.append)
+	b := wire.AppendEnvelope(nil, wire.Number(c.kind()), c.fields)
 	if len(b) > MaxCommand {
 		return nil, fmt.Errorf("encode lock command: %w", malformed("%d bytes", len(b)))
 	}
@@ -163,21 +162,12 @@ func Encode(c Command) ([]byte, error) {
 
 // DecodeCommand reads what Encode wrote.
 func DecodeCommand(b []byte) (Command, error) {
-	if len(b) > MaxCommand {
-		return nil, fmt.Errorf("decode lock command: %w", malformed("%d bytes", len(b)))
-	}
-	var c Command
-	err := fields(string(b), func(f field) error {
-		if c != nil {
-			return malformed("two commands in one")
-		}
-		if c = newCommand(commandKind(f.number)); c == nil {
-			return malformed("command of kind %d", f.number)
-		}
-		return takeMessage(f, c.field)
-	})
-	if err == nil && c == nil {
-		err = malformed("no command")
+	f, err := openEnvelope(b, MaxCommand)
+	c := newCommand(commandKind(f.Number))
+	if c != nil {
+		err = decodeContent(f, c.fields)
+	} else if err == nil {
+		err = malformed("command of kind %d", f.Number)
 	}
 	if err == nil {
 		err = c.check()

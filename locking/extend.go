@@ -1,6 +1,10 @@
 package locking
 
-import "time"
+import (
+	"time"
+
+	"resonate/wire"
+)
 
 // An Extend gives a claim another TTL, all of which is left.
 type Extend struct {
@@ -8,25 +12,11 @@ type Extend struct {
 	TTL     time.Duration
 }
 
-const (
-	extendRequest = 1 // bytes, 16
-	extendTTL     = 2 // varint, ms
-)
-
 func (c *Extend) kind() commandKind { return kindExtend }
 
-func (c *Extend) append(b []byte) []byte {
-	return appendDuration(appendID(b, extendRequest, c.Request), extendTTL, c.TTL)
-}
-
-func (c *Extend) field(f field) error {
-	switch f.number {
-	case extendRequest:
-		return takeID(f, &c.Request)
-	case extendTTL:
-		return takeDuration(f, &c.TTL)
-	}
-	return nil
+func (c *Extend) fields(w *wire.Codec) {
+	wire.Array(w, 1, c.Request[:])
+	durationField(w, 2, &c.TTL)
 }
 
 func (c *Extend) check() error {
@@ -51,11 +41,17 @@ func (t *Table) extend(c *Extend) Result {
 // in the log's order.
 func (t *Table) Raise(generation uint64) { t.raise(&Raise{generation}) }
 
+// A claimList is a message that holds claims alone.
+type claimList []Claim
+
+func (l *claimList) fields(c *wire.Codec) { wire.List(c, 1, (*[]Claim)(l), maxClaims, (*Claim).fields) }
+
 // EncodeClaims returns the bytes of as many of claims as have room in a message.
 func EncodeClaims(claims []Claim) []byte {
 	var out []byte
 	for i := range claims {
-		b := appendMessage(out, 1, claims[i].append)
+		one := claimList(claims[i : i+1])
+		b := wire.Append(out, one.fields)
 		if len(b) > MaxMessage-64 {
 			break
 		}
@@ -66,19 +62,7 @@ func EncodeClaims(claims []Claim) []byte {
 
 // DecodeClaims reads what EncodeClaims wrote.
 func DecodeClaims(b []byte) ([]Claim, error) {
-	if len(b) > MaxMessage {
-		return nil, malformed("claims of %d bytes", len(b))
-	}
-	var out []Claim
-	err := fields(string(b), func(f field) error {
-		if f.number != 1 {
-			return nil
-		}
-		if len(out) == maxClaims {
-			return malformed("more than %d claims", maxClaims)
-		}
-		out = append(out, Claim{})
-		return takeMessage(f, out[len(out)-1].field)
-	})
-	return out, err
+	var list claimList
+	err := decode(b, MaxMessage, list.fields)
+	return list, err
 }

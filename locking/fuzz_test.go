@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/wire"
 )
 
 // commands are commands of every kind, with next to nothing in them, and with everything.
@@ -48,7 +50,7 @@ func TestCommandsAreWhatTheyWere(t *testing.T) {
 }
 
 func TestUnknownFieldsAreSkipped(t *testing.T) {
-	b := appendMessage(nil, 7, func(b []byte) []byte { return appendText(appendUint(b, raiseGeneration, 5), 99, "news") })
+	b := wire.AppendBytes(nil, wire.Number(kindRaise), wire.AppendBytes(wire.AppendUint(nil, 1, 5), 99, "news"))
 	if c, err := DecodeCommand(b); err != nil || c.(*Raise).Generation != 5 {
 		t.Errorf("got %+v, %v", c, err)
 	}

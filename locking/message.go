@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"resonate/wire"
 )
 
 // A Message goes between a node's Holder and the leader's Keeper: one of the structs below, as a pointer. It is the field of its
@@ -12,11 +12,10 @@ import (
 // again until it is answered.
 type Message interface {
 	messageKind() messageKind
-	append(b []byte) []byte
-	field(f field) error
+	fields(c *wire.Codec)
 }
 
-type messageKind protowire.Number
+type messageKind wire.Number
 
 // The kinds of messages. Their numbers are part of the format.
 const (
@@ -121,48 +120,6 @@ const (
 	maxStateBytes = 256 << 10 // of the scopes of free claims
 )
 
-// Field numbers; part of the format.
-const (
-	numberField = 1 // varint, in all that have it
-
-	requestCommand = 2 // bytes
-
-	answerIndex  = 2 // varint
-	answerResult = 3 // bytes
-
-	keepAliveSession = 2 // message: session
-	keepAliveDigest  = 3 // varint
-
-	aliveSession = 2 // message: session
-	aliveOver    = 3 // varint, 0 or 1
-
-	renewRequest = 2 // bytes, 16
-	renewedTTL   = 3 // varint, ms; of both
-
-	toldRequest   = 2 // bytes, 16
-	toldIndex     = 3 // varint
-	toldRemaining = 4 // varint, ms
-	toldResult    = 5 // bytes
-
-	goneRequest = 2 // bytes, 16
-	goneToken   = 3 // message: token
-	goneCause   = 4 // varint
-	goneBy      = 5 // bytes
-
-	recallRequest = 2 // bytes, 16
-	recallToken   = 3 // message: token
-	recallNeeded  = 4 // repeated bytes: one path; 5: a tree; 6: a name
-
-	stateSession = 2 // message: session
-	stateIndex   = 3 // varint
-	stateClaim   = 4 // repeated message
-
-	stateRequest = 1 // bytes, 16
-	stateToken   = 2 // message: token
-	stateFree    = 3 // repeated bytes: one path; 4: a tree; 5: a name
-	stateMode    = 6 // varint
-)
-
 func newMessage(k messageKind) Message {
 	switch k {
 	case kindRequest:
@@ -191,27 +148,15 @@ func newMessage(k messageKind) Message {
 
 // EncodeMessage returns the bytes of m, without a length in front.
 func EncodeMessage(m Message) []byte {
-	return appendMessage(nil, protowire.Number(m.messageKind()), m.append)
+	return wire.AppendEnvelope(nil, wire.Number(m.messageKind()), m.fields)
 }
 
 // DecodeMessage reads what EncodeMessage wrote. A kind that is not known gives nil and no error: it is skipped.
 func DecodeMessage(b []byte) (Message, error) {
-	var m Message
-	n := 0
-	err := malformed("%d bytes", len(b))
-	if len(b) <= MaxMessage {
-		err = fields(string(b), func(f field) error {
-			if n++; n > 1 {
-				return malformed("two messages in one")
-			}
-			if m = newMessage(messageKind(f.number)); m == nil {
-				return nil
-			}
-			return takeMessage(f, m.field)
-		})
-	}
-	if err == nil && n == 0 {
-		err = malformed("no message")
+	f, err := openEnvelope(b, MaxMessage)
+	m := newMessage(messageKind(f.Number))
+	if m != nil {
+		err = decodeContent(f, m.fields)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("decode lock message: %w", err)
@@ -230,211 +175,77 @@ func (m *Gone) messageKind() messageKind      { return kindGone }
 func (m *Recall) messageKind() messageKind    { return kindRecall }
 func (m *State) messageKind() messageKind     { return kindState }
 
-func (m *Request) append(b []byte) []byte {
-	return appendText(appendUint(b, numberField, m.Number), requestCommand, m.Command)
+func (m *Request) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Number)
+	wire.Bytes(c, 2, &m.Command)
 }
 
-func (m *Request) field(f field) error {
-	switch f.number {
-	case numberField:
-		return takeUint(f, &m.Number)
-	case requestCommand:
-		return takeBytes(f, &m.Command)
+func (m *Answer) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Number)
+	wire.Uint(c, 2, &m.Index)
+	wire.Bytes(c, 3, &m.Result)
+}
+
+func (m *KeepAlive) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Number)
+	wire.Always(c, 2, m.Session.fields)
+	wire.Uint(c, 3, &m.Digest)
+}
+
+func (m *Alive) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Number)
+	wire.Always(c, 2, m.Session.fields)
+	wire.Bool(c, 3, &m.Over)
+}
+
+func (m *Renew) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Number)
+	wire.Array(c, 2, m.Request[:])
+	durationField(c, 3, &m.TTL)
+}
+
+func (m *Renewed) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Number)
+	wire.Array(c, 2, m.Request[:])
+	durationField(c, 3, &m.TTL)
+}
+
+func (m *Told) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Number)
+	wire.Array(c, 2, m.Request[:])
+	wire.Uint(c, 3, &m.Index)
+	durationField(c, 4, &m.Remaining)
+	wire.Bytes(c, 5, &m.Result)
+}
+
+func (m *Gone) fields(c *wire.Codec) {
+	wire.Array(c, 2, m.Request[:])
+	wire.Message(c, 3, m.Token.fields)
+	wire.Uint(c, 4, &m.Cause)
+	wire.String(c, 5, &m.By)
+}
+
+func (m *Recall) fields(c *wire.Codec) {
+	wire.Array(c, 2, m.Request[:])
+	wire.Message(c, 3, m.Token.fields)
+	checked := len(m.Needed)
+	scopesField(c, 4, &m.Needed, maxNeeded)
+	for _, s := range m.Needed[checked:] {
+		c.Fail(s.check())
 	}
-	return nil
 }
 
-func (m *Answer) append(b []byte) []byte {
-	b = appendUint(appendUint(b, numberField, m.Number), answerIndex, m.Index)
-	return appendText(b, answerResult, m.Result)
+func (m *State) fields(c *wire.Codec) {
+	wire.Always(c, 2, m.Session.fields)
+	wire.Uint(c, 3, &m.Index)
+	wire.List(c, 4, &m.Claims, maxNodeClaims, (*ClaimState).fields)
 }
 
-func (m *Answer) field(f field) error {
-	switch f.number {
-	case numberField:
-		return takeUint(f, &m.Number)
-	case answerIndex:
-		return takeUint(f, &m.Index)
-	case answerResult:
-		return takeBytes(f, &m.Result)
-	}
-	return nil
-}
-
-func (m *KeepAlive) append(b []byte) []byte {
-	b = appendSession(appendUint(b, numberField, m.Number), keepAliveSession, m.Session)
-	return appendUint(b, keepAliveDigest, m.Digest)
-}
-
-func (m *KeepAlive) field(f field) error {
-	switch f.number {
-	case numberField:
-		return takeUint(f, &m.Number)
-	case keepAliveSession:
-		return takeSession(f, &m.Session)
-	case keepAliveDigest:
-		return takeUint(f, &m.Digest)
-	}
-	return nil
-}
-
-func (m *Alive) append(b []byte) []byte {
-	b = appendSession(appendUint(b, numberField, m.Number), aliveSession, m.Session)
-	return appendBool(b, aliveOver, m.Over)
-}
-
-func (m *Alive) field(f field) error {
-	switch f.number {
-	case numberField:
-		return takeUint(f, &m.Number)
-	case aliveSession:
-		return takeSession(f, &m.Session)
-	case aliveOver:
-		return takeBool(f, &m.Over)
-	}
-	return nil
-}
-
-func (m *Renew) append(b []byte) []byte {
-	b = appendID(appendUint(b, numberField, m.Number), renewRequest, m.Request)
-	return appendDuration(b, renewedTTL, m.TTL)
-}
-
-func (m *Renew) field(f field) error {
-	switch f.number {
-	case numberField:
-		return takeUint(f, &m.Number)
-	case renewRequest:
-		return takeID(f, &m.Request)
-	case renewedTTL:
-		return takeDuration(f, &m.TTL)
-	}
-	return nil
-}
-
-func (m *Renewed) append(b []byte) []byte {
-	b = appendID(appendUint(b, numberField, m.Number), renewRequest, m.Request)
-	return appendDuration(b, renewedTTL, m.TTL)
-}
-
-func (m *Renewed) field(f field) error {
-	switch f.number {
-	case numberField:
-		return takeUint(f, &m.Number)
-	case renewRequest:
-		return takeID(f, &m.Request)
-	case renewedTTL:
-		return takeDuration(f, &m.TTL)
-	}
-	return nil
-}
-
-func (m *Told) append(b []byte) []byte {
-	b = appendID(appendUint(b, numberField, m.Number), toldRequest, m.Request)
-	b = appendUint(b, toldIndex, m.Index)
-	b = appendDuration(b, toldRemaining, m.Remaining)
-	return appendText(b, toldResult, m.Result)
-}
-
-func (m *Told) field(f field) error {
-	switch f.number {
-	case numberField:
-		return takeUint(f, &m.Number)
-	case toldRequest:
-		return takeID(f, &m.Request)
-	case toldIndex:
-		return takeUint(f, &m.Index)
-	case toldRemaining:
-		return takeDuration(f, &m.Remaining)
-	case toldResult:
-		return takeBytes(f, &m.Result)
-	}
-	return nil
-}
-
-func (m *Gone) append(b []byte) []byte {
-	b = appendToken(appendID(b, goneRequest, m.Request), goneToken, m.Token)
-	return appendText(appendUint(b, goneCause, uint64(m.Cause)), goneBy, m.By)
-}
-
-func (m *Gone) field(f field) error {
-	switch f.number {
-	case goneRequest:
-		return takeID(f, &m.Request)
-	case goneToken:
-		return takeToken(f, &m.Token)
-	case goneCause:
-		return takeUint(f, &m.Cause)
-	case goneBy:
-		return takeText(f, &m.By)
-	}
-	return nil
-}
-
-func (m *Recall) append(b []byte) []byte {
-	b = appendToken(appendID(b, recallRequest, m.Request), recallToken, m.Token)
-	return appendScopes(b, recallNeeded, m.Needed...)
-}
-
-func (m *Recall) field(f field) error {
-	switch f.number {
-	case recallRequest:
-		return takeID(f, &m.Request)
-	case recallToken:
-		return takeToken(f, &m.Token)
-	case recallNeeded, recallNeeded + 1, recallNeeded + 2:
-		if err := takeScope(f, recallNeeded, &m.Needed, maxNeeded); err != nil {
-			return err
-		}
-		return m.Needed[len(m.Needed)-1].check()
-	}
-	return nil
-}
-
-func (m *State) append(b []byte) []byte {
-	b = appendUint(appendSession(b, stateSession, m.Session), stateIndex, m.Index)
-	for _, c := range m.Claims {
-		b = appendMessage(b, stateClaim, func(b []byte) []byte {
-			b = appendToken(appendID(b, stateRequest, c.Request), stateToken, c.Token)
-			return appendUint(appendScopes(b, stateFree, c.Free...), stateMode, uint64(c.Mode))
-		})
-	}
-	return b
-}
-
-func (m *State) field(f field) error {
-	switch f.number {
-	case stateSession:
-		return takeSession(f, &m.Session)
-	case stateIndex:
-		return takeUint(f, &m.Index)
-	case stateClaim:
-		if len(m.Claims) == maxNodeClaims {
-			return malformed("more than %d claims", maxNodeClaims)
-		}
-		var c ClaimState
-		err := takeMessage(f, func(f field) error {
-			switch f.number {
-			case stateRequest:
-				return takeID(f, &c.Request)
-			case stateToken:
-				return takeToken(f, &c.Token)
-			case stateFree, stateFree + 1, stateFree + 2:
-				return takeScope(f, stateFree, &c.Free, MaxScopes)
-			case stateMode:
-				return takeUint(f, &c.Mode)
-			}
-			return nil
-		})
-		m.Claims = append(m.Claims, c)
-		return err
-	}
-	return nil
-}
-
-func takeBytes(f field, to *[]byte) error {
-	*to = append([]byte(nil), f.text...) // nil also where the field is there and empty: one form for one meaning
-	return f.expect(protowire.BytesType)
+func (s *ClaimState) fields(c *wire.Codec) {
+	wire.Array(c, 1, s.Request[:])
+	wire.Message(c, 2, s.Token.fields)
+	scopesField(c, 3, &s.Free, MaxScopes)
+	wire.Uint(c, 6, &s.Mode)
 }
 
 // digest is one claim's part of the digest over a node's claims: these parts are joined by exclusive or.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"resonate/wire"
 )
 
 // A Place is where a piece of news stands in the order that is the same for all: in the table's log.
@@ -121,55 +121,34 @@ func (p *Past) Held(t *Table) Report {
 	return r
 }
 
-// Field numbers; part of the format.
-const (
-	reportAfter = 1 // message: place
-	reportUpto  = 2 // message: place
-	reportGap   = 3 // varint, 0 or 1
-	reportNews  = 4 // repeated message
-
-	placeGeneration = 1 // varint
-	placeIndex      = 2 // varint
-	placeNth        = 3 // varint
-
-	newsAt    = 1 // message: place
-	newsAgo   = 2 // varint, ms
-	newsOver  = 3 // varint, 0 or 1
-	newsClaim = 4 // message: claim
-	newsCause = 5 // varint
-	newsBy    = 6 // bytes
-)
-
-func appendPlace(b []byte, num protowire.Number, p Place) []byte {
-	if p == (Place{}) {
-		return b
-	}
-	return appendMessage(b, num, p.append)
+func (p *Place) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &p.Generation)
+	wire.Uint(c, 2, &p.Index)
+	wire.Uint(c, 3, &p.Nth)
 }
 
-func (p Place) append(b []byte) []byte {
-	b = appendUint(b, placeGeneration, p.Generation)
-	return appendUint(appendUint(b, placeIndex, p.Index), placeNth, p.Nth)
+func (r *Report) fields(c *wire.Codec) {
+	wire.Message(c, 1, r.After.fields)
+	wire.Message(c, 2, r.Upto.fields)
+	wire.Bool(c, 3, &r.Gap)
+	wire.List(c, 4, &r.News, max(maxReport, maxGap), (*News).fields)
 }
 
-func (p *Place) field(f field) error {
-	switch f.number {
-	case placeGeneration:
-		return takeUint(f, &p.Generation)
-	case placeIndex:
-		return takeUint(f, &p.Index)
-	case placeNth:
-		return takeUint(f, &p.Nth)
-	}
-	return nil
+func (n *News) fields(c *wire.Codec) {
+	wire.Message(c, 1, n.At.fields)
+	durationField(c, 2, &n.Ago)
+	wire.Bool(c, 3, &n.Over)
+	wire.Always(c, 4, n.Claim.fields)
+	wire.Uint(c, 5, &n.Cause)
+	wire.String(c, 6, &n.By)
 }
 
 // EncodePlace returns the bytes of a place.
-func EncodePlace(p Place) []byte { return p.append(nil) }
+func EncodePlace(p Place) []byte { return wire.Append(nil, p.fields) }
 
 // DecodePlace reads what EncodePlace wrote.
 func DecodePlace(b []byte) (p Place, err error) {
-	err = fields(string(b), p.field)
+	err = format.Decode(b, p.fields)
 	return p, err
 }
 
@@ -177,8 +156,8 @@ func DecodePlace(b []byte) (p Place, err error) {
 // gap it is never told.
 func EncodeReport(r *Report) []byte {
 	news := []byte(nil)
-	for i, n := range r.News {
-		b := appendMessage(news, reportNews, n.append)
+	for i := range r.News {
+		b := wire.Append(news, (&Report{News: r.News[i : i+1]}).fields)
 		if len(b) > MaxMessage/2 {
 			if !r.Gap {
 				r.Upto = r.News[i-1].At // one has room
@@ -188,55 +167,12 @@ func EncodeReport(r *Report) []byte {
 		}
 		news = b
 	}
-	b := appendPlace(appendPlace(nil, reportAfter, r.After), reportUpto, r.Upto)
-	return append(appendBool(b, reportGap, r.Gap), news...)
-}
-
-func (n *News) append(b []byte) []byte {
-	b = appendDuration(appendPlace(b, newsAt, n.At), newsAgo, n.Ago)
-	b = appendMessage(appendBool(b, newsOver, n.Over), newsClaim, n.Claim.append)
-	return appendText(appendUint(b, newsCause, uint64(n.Cause)), newsBy, n.By)
+	head := Report{After: r.After, Upto: r.Upto, Gap: r.Gap}
+	return append(wire.Append(nil, head.fields), news...)
 }
 
 // DecodeReport reads what EncodeReport wrote.
 func DecodeReport(b []byte) (r Report, err error) {
-	if len(b) > MaxMessage {
-		return r, malformed("news of %d bytes", len(b))
-	}
-	err = fields(string(b), func(f field) error {
-		switch f.number {
-		case reportAfter:
-			return takeMessage(f, r.After.field)
-		case reportUpto:
-			return takeMessage(f, r.Upto.field)
-		case reportGap:
-			return takeBool(f, &r.Gap)
-		case reportNews:
-			if len(r.News) == max(maxReport, maxGap) {
-				return malformed("more than %d pieces of news", len(r.News))
-			}
-			r.News = append(r.News, News{})
-			return takeMessage(f, r.News[len(r.News)-1].field)
-		}
-		return nil
-	})
+	err = decode(b, MaxMessage, r.fields)
 	return r, err
-}
-
-func (n *News) field(f field) error {
-	switch f.number {
-	case newsAt:
-		return takeMessage(f, n.At.field)
-	case newsAgo:
-		return takeDuration(f, &n.Ago)
-	case newsOver:
-		return takeBool(f, &n.Over)
-	case newsClaim:
-		return takeMessage(f, n.Claim.field)
-	case newsCause:
-		return takeUint(f, &n.Cause)
-	case newsBy:
-		return takeText(f, &n.By)
-	}
-	return nil
 }

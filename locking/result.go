@@ -1,6 +1,11 @@
 package locking
 
-import "fmt"
+import (
+	"fmt"
+	"math"
+
+	"resonate/wire"
+)
 
 // A Result is the table's answer to a command.
 type Result struct {
@@ -67,49 +72,28 @@ type Grant struct {
 	Again   bool // it was granted before this was asked: its TTL has begun then
 }
 
-// Field numbers; part of the format.
-const (
-	resultStatus   = 1 // varint
-	resultReason   = 2 // varint
-	resultEpoch    = 3 // varint
-	resultGrant    = 4 // message
-	resultPosition = 5 // varint
-	resultBlocker  = 6 // message: claim
-
-	grantToken   = 1  // message: token
-	grantUnknown = 2  // varint, 0 or 1
-	grantLeft    = 3  // repeated message: left
-	grantScope   = 4  // repeated bytes: one path; 5: a tree; 6: a name
-	grantExcept  = 7  // repeated bytes: one path; 8: a tree; 9: a name
-	grantAgain   = 10 // varint, 0 or 1
-)
-
 // MaxResult is the longest result in bytes.
 const MaxResult = 1 << 20
 
-func (r *Result) encode() []byte { return r.append(nil) }
+func (r *Result) encode() []byte { return wire.Append(nil, r.fields) }
 
-func (r *Result) append(b []byte) []byte {
-	b = appendUint(b, resultStatus, uint64(r.Status))
-	b = appendUint(b, resultReason, uint64(r.Reason))
-	b = appendUint(b, resultEpoch, r.Epoch)
-	if r.Grant != nil {
-		b = appendMessage(b, resultGrant, r.Grant.append)
+func (r *Result) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &r.Status)
+	wire.Uint(c, 2, &r.Reason)
+	wire.Uint(c, 3, &r.Epoch)
+	wire.Optional(c, 4, &r.Grant, (*Grant).fields)
+	if u, read := c.Varint(5, uint64(r.Position)); u > math.MaxUint32 {
+		c.Fail(malformed("position %d", u))
+	} else if read {
+		r.Position = int(u)
 	}
-	b = appendUint(b, resultPosition, uint64(r.Position))
-	if r.Blocker != nil {
-		b = appendMessage(b, resultBlocker, r.Blocker.append)
-	}
-	return b
+	wire.Optional(c, 6, &r.Blocker, (*Claim).fields)
 }
 
 // DecodeResult reads what Table.Apply returned.
 func DecodeResult(b []byte) (*Result, error) {
 	r := new(Result)
-	err := malformed("%d bytes", len(b))
-	if len(b) <= MaxResult {
-		err = fields(string(b), r.field)
-	}
+	err := decode(b, MaxResult, r.fields)
 	if err == nil && (r.Status < Done || r.Status > Denied || (r.Grant != nil) != (r.Status == Granted)) {
 		err = malformed("status %d", r.Status)
 	}
@@ -119,54 +103,11 @@ func DecodeResult(b []byte) (*Result, error) {
 	return r, nil
 }
 
-func (r *Result) field(f field) error {
-	switch f.number {
-	case resultStatus:
-		return takeUint(f, &r.Status)
-	case resultReason:
-		return takeUint(f, &r.Reason)
-	case resultEpoch:
-		return takeUint(f, &r.Epoch)
-	case resultGrant:
-		r.Grant = new(Grant)
-		return takeMessage(f, r.Grant.field)
-	case resultPosition:
-		var n uint32
-		err := takeUint(f, &n)
-		r.Position = int(n)
-		return err
-	case resultBlocker:
-		r.Blocker = new(Claim)
-		return takeMessage(f, r.Blocker.field)
-	}
-	return nil
-}
-
-func (g *Grant) append(b []byte) []byte {
-	b = appendToken(b, grantToken, g.Token)
-	b = appendBool(b, grantUnknown, g.Unknown)
-	for _, l := range g.Left {
-		b = appendLeft(b, grantLeft, l)
-	}
-	b = appendScopes(b, grantScope, g.Scopes...)
-	b = appendScopes(b, grantExcept, g.Except...)
-	return appendBool(b, grantAgain, g.Again)
-}
-
-func (g *Grant) field(f field) error {
-	switch f.number {
-	case grantToken:
-		return takeToken(f, &g.Token)
-	case grantUnknown:
-		return takeBool(f, &g.Unknown)
-	case grantLeft:
-		return takeLeft(f, &g.Left, MaxScopes)
-	case grantScope, grantScope + 1, grantScope + 2:
-		return takeScope(f, grantScope, &g.Scopes, MaxScopes)
-	case grantExcept, grantExcept + 1, grantExcept + 2:
-		return takeScope(f, grantExcept, &g.Except, MaxExcept)
-	case grantAgain:
-		return takeBool(f, &g.Again)
-	}
-	return nil
+func (g *Grant) fields(c *wire.Codec) {
+	wire.Message(c, 1, g.Token.fields)
+	wire.Bool(c, 2, &g.Unknown)
+	wire.List(c, 3, &g.Left, MaxScopes, (*Left).fields)
+	scopesField(c, 4, &g.Scopes, MaxScopes)
+	scopesField(c, 7, &g.Except, MaxExcept)
+	wire.Bool(c, 10, &g.Again)
 }

@@ -11,9 +11,8 @@ import (
 	"os"
 	"sync"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"resonate/durable"
+	"resonate/wire"
 )
 
 // A File keeps a Set in the node's state directory. It is safe for concurrent use within one process; a folder has one.
@@ -26,13 +25,19 @@ type File struct {
 const (
 	fileMagic = "resonate members 1\n"
 
-	fileKey = 1 // bytes: the own key, 32
-	fileSet = 2 // message
-
 	maxFile = len(fileMagic) + sha256.Size + MaxMessage + 100
 )
 
-var fileShape = shape{types: []protowire.Type{length, length}}
+// stored is the message in the file.
+type stored struct {
+	key Key // the own
+	set []byte
+}
+
+func (s *stored) fields(c *wire.Codec) {
+	wire.FullArray(c, 1, s.key[:])
+	wire.Alias(c, 2, &s.set)
+}
 
 // Load reads the set of the node whose key private is. Without a file, that is one that knows nobody else. A file that is
 // damaged, of another node, or that others can write is an error with the remedy, never an empty set: who was forgotten
@@ -87,8 +92,7 @@ func (f *File) Save(s *Set) error {
 // store returns what a file of s holds.
 func (s *Set) store() []byte {
 	v := s.current.Load()
-	message := appendBytes(nil, fileKey, v.self[:])
-	return sealed(appendBytes(message, fileSet, v.kept.encode()))
+	return sealed(wire.Append(nil, (&stored{v.self, v.kept.encode()}).fields))
 }
 
 func sealed(message []byte) []byte {
@@ -106,24 +110,14 @@ func (s *Set) restore(b []byte) error {
 	if sha256.Sum256(message) != [sha256.Size]byte(rest) {
 		return fmt.Errorf("wrong checksum: %w", ErrFormat)
 	}
-	var key Key
-	var set []byte
-	_, err := fileShape.fields(message, func(f field) error {
-		switch f.number {
-		case fileKey:
-			return setKey(&key, f.bytes)
-		case fileSet:
-			set = f.bytes
-		}
-		return nil
-	})
-	switch {
+	var file stored
+	switch err := format.Decode(message, file.fields); {
 	case err != nil:
 		return err
-	case key != s.Key():
-		return fmt.Errorf("it is of node %s, and this is node %s: %w", key.ID(), s.Key().ID(), ErrFormat)
+	case file.key != s.Key():
+		return fmt.Errorf("it is of node %s, and this is node %s: %w", file.key.ID(), s.Key().ID(), ErrFormat)
 	}
-	statements, err := Decode(set)
+	statements, err := Decode(file.set)
 	if err != nil {
 		return err
 	}

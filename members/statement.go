@@ -2,6 +2,7 @@ package members
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
@@ -11,7 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"resonate/wire"
 )
 
 // A kind is what a statement does; part of the format. Those above kindRename are kept and relayed, and mean nothing yet.
@@ -24,40 +25,25 @@ const (
 	kindRename  kind = 4 // what the cluster calls a member
 )
 
-// Field numbers; part of the format.
+// format is that of statements, sets and the file. The numbers in all methods named fields are part of it.
+var format = wire.Format{Err: ErrFormat, Once: true}
+
+// The numbers of the fields that are needed beside the methods that name them.
 const (
-	signedBody      = 1 // message
-	signedSignature = 2 // bytes, 64
+	setStatement = 1
 
-	bodyKind   = 1 // varint
-	bodySigner = 2 // bytes, 32
-	bodySeq    = 3 // varint
-	bodyTime   = 4 // varint, microseconds since 1970
-	bodyAbout  = 5 // message; what it has depends on the kind
+	signedBody, signedSignature = 1, 2
 
-	aboutWhom    = 1 // bytes: the key that is admitted, 32; the ID that is forgotten or named, 16
-	aboutName    = 2 // bytes
-	aboutAddress = 3 // repeated bytes
-	aboutBrought = 4 // bytes: IDs, 16 each
-	aboutWitness = 5 // varint: 1
-
-	setStatement = 1 // repeated message
+	aboutWhom, aboutName, aboutAddress, aboutBrought, aboutWitness = 1, 2, 3, 4, 5
 )
 
-var (
-	signedShape = shape{types: []protowire.Type{length, length}}
-	bodyShape   = shape{types: []protowire.Type{varint, length, varint, varint, length}}
-	aboutShape  = shape{types: []protowire.Type{length, length, length, length, varint}, repeated: 1 << aboutAddress}
-	setShape    = shape{types: []protowire.Type{length}, repeated: 1 << setStatement}
-
-	// aboutFields are those that a kind may have.
-	aboutFields = map[kind]uint64{
-		kindAdmit:   1<<aboutWhom | 1<<aboutName,
-		kindForget:  1<<aboutWhom | 1<<aboutBrought,
-		kindProfile: 1<<aboutName | 1<<aboutAddress | 1<<aboutWitness,
-		kindRename:  1<<aboutWhom | 1<<aboutName,
-	}
-)
+// aboutFields are those that a kind may have.
+var aboutFields = map[kind]uint64{
+	kindAdmit:   1<<aboutWhom | 1<<aboutName,
+	kindForget:  1<<aboutWhom | 1<<aboutBrought,
+	kindProfile: 1<<aboutName | 1<<aboutAddress | 1<<aboutWitness,
+	kindRename:  1<<aboutWhom | 1<<aboutName,
+}
 
 const (
 	statementDomain = "resonate 2026 member statement\x00"
@@ -97,19 +83,51 @@ type about struct {
 }
 
 // size is the length in bytes of what append appends.
-func (s *Statement) size() int {
-	return 1 + protowire.SizeBytes(s.signedSize())
-}
+func (s *Statement) size() int { return wire.Size(setStatement, s.signedSize()) }
 
 func (s *Statement) signedSize() int {
-	return 2 + protowire.SizeBytes(len(s.body)) + protowire.SizeBytes(len(s.signature))
+	return wire.Size(signedBody, len(s.body)) + wire.Size(signedSignature, len(s.signature))
 }
 
 // append appends s as one field of a set.
 func (s *Statement) append(b []byte) []byte {
-	b = protowire.AppendVarint(protowire.AppendTag(b, setStatement, length), uint64(s.signedSize()))
-	b = appendBytes(b, signedBody, s.body)
-	return appendBytes(b, signedSignature, s.signature[:])
+	return wire.AppendEnvelope(b, setStatement, (&signed{s.body, s.signature[:]}).fields)
+}
+
+// A signed is a statement as it is relayed.
+type signed struct{ body, signature []byte }
+
+func (s *signed) fields(c *wire.Codec) {
+	wire.Bytes(c, signedBody, &s.body)
+	wire.Alias(c, signedSignature, &s.signature)
+}
+
+// bodyFields names the fields of the body. What is inside the last one depends on the kind.
+func (s *Statement) bodyFields(c *wire.Codec, inside *[]byte) {
+	wire.Uint(c, 1, &s.kind)
+	wire.FullArray(c, 2, s.signer[:])
+	wire.Uint(c, 3, &s.seq)
+	wire.Uint(c, 4, &s.time)
+	wire.Alias(c, 5, inside)
+}
+
+// fields names the fields of what a statement of kind k is about.
+func (a *about) fields(c *wire.Codec, k kind) {
+	if k == kindAdmit {
+		wire.FullArray(c, aboutWhom, a.key[:])
+	} else if k == kindForget || k == kindRename || !c.Writing() {
+		wire.FullArray(c, aboutWhom, a.whom[:])
+	}
+	wire.String(c, aboutName, &a.name)
+	wire.Strings(c, aboutAddress, &a.addresses, MaxAddresses)
+	idsField(c, aboutBrought, &a.brought)
+	var witness uint64
+	if a.witness {
+		witness = 1
+	}
+	if u, read := c.Varint(aboutWitness, witness); read {
+		a.witness = u == 1
+	}
 }
 
 // verify tells whether the signer signed s.
@@ -122,35 +140,15 @@ func (s *Statement) verify() error {
 
 // newStatement makes the statement that private signs. What a is about is checked as if it came from elsewhere.
 func newStatement(private ed25519.PrivateKey, k kind, seq, time uint64, a about) (*Statement, error) {
-	body := appendUint(nil, bodyKind, uint64(k))
-	body = appendBytes(body, bodySigner, []byte(private.Public().(ed25519.PublicKey)))
-	body = appendUint(body, bodySeq, seq)
-	body = appendUint(body, bodyTime, time)
-	body = appendBytes(body, bodyAbout, appendAbout(nil, k, a))
+	s := Statement{kind: k, signer: Key(private.Public().(ed25519.PublicKey)), seq: seq, time: time}
+	inside := appendAbout(nil, k, a)
+	body := wire.Append(nil, func(c *wire.Codec) { s.bodyFields(c, &inside) })
 	h := hashOf(body)
 	return parseStatement(body, ed25519.Sign(private, h[:]))
 }
 
 func appendAbout(b []byte, k kind, a about) []byte {
-	switch k {
-	case kindAdmit:
-		b = appendBytes(b, aboutWhom, a.key[:])
-	case kindForget, kindRename:
-		b = appendBytes(b, aboutWhom, a.whom[:])
-	}
-	b = appendBytes(b, aboutName, a.name)
-	for _, address := range a.addresses {
-		b = appendBytes(b, aboutAddress, address)
-	}
-	var brought []byte
-	for _, id := range a.brought {
-		brought = append(brought, id[:]...)
-	}
-	b = appendBytes(b, aboutBrought, brought)
-	if a.witness {
-		b = appendUint(b, aboutWitness, 1)
-	}
-	return b
+	return wire.Append(b, func(c *wire.Codec) { a.fields(c, k) })
 }
 
 func hashOf(body []byte) hash {
@@ -167,16 +165,16 @@ func Decode(b []byte) ([]*Statement, error) {
 		return nil, fmt.Errorf("set of members of %d bytes, want at most %d: %w", len(b), MaxMessage, ErrFormat)
 	}
 	var out []*Statement
-	_, err := setShape.fields(b, func(f field) error {
-		if len(out) == maxStatements {
-			return fmt.Errorf("set of more than %d statements: %w", maxStatements, ErrFormat)
+	err := format.Decode(b, func(c *wire.Codec) {
+		if b, read := c.ReadItem(setStatement); read && len(out) == maxStatements {
+			c.Fail(fmt.Errorf("set of more than %d statements: %w", maxStatements, ErrFormat))
+		} else if read {
+			s, err := decodeStatement(b)
+			if err != nil {
+				c.Fail(fmt.Errorf("statement %d of a set: %w", len(out), err))
+			}
+			out = append(out, s)
 		}
-		s, err := decodeStatement(f.bytes)
-		if err != nil {
-			return fmt.Errorf("statement %d of a set: %w", len(out), err)
-		}
-		out = append(out, s)
-		return nil
 	})
 	if err != nil {
 		return nil, err
@@ -188,20 +186,11 @@ func decodeStatement(b []byte) (*Statement, error) {
 	if len(b) > maxStatement {
 		return nil, fmt.Errorf("%d bytes, want at most %d: %w", len(b), maxStatement, ErrFormat)
 	}
-	var body, signature []byte
-	_, err := signedShape.fields(b, func(f field) error {
-		switch f.number {
-		case signedBody:
-			body = bytes.Clone(f.bytes)
-		case signedSignature:
-			signature = f.bytes
-		}
-		return nil
-	})
-	if err != nil {
+	var s signed
+	if err := format.Decode(b, s.fields); err != nil {
 		return nil, err
 	}
-	return parseStatement(body, signature)
+	return parseStatement(s.body, s.signature)
 }
 
 func parseStatement(body, signature []byte) (*Statement, error) {
@@ -211,21 +200,7 @@ func parseStatement(body, signature []byte) (*Statement, error) {
 	}
 	s.signature = [ed25519.SignatureSize]byte(signature)
 	var inside []byte
-	_, err := bodyShape.fields(body, func(f field) error {
-		switch f.number {
-		case bodyKind:
-			s.kind = kind(f.uint)
-		case bodySigner:
-			return setKey(&s.signer, f.bytes)
-		case bodySeq:
-			s.seq = f.uint
-		case bodyTime:
-			s.time = f.uint
-		case bodyAbout:
-			inside = f.bytes
-		}
-		return nil
-	})
+	err := format.Decode(body, func(c *wire.Codec) { s.bodyFields(c, &inside) })
 	switch {
 	case err != nil:
 		return nil, err
@@ -244,60 +219,42 @@ func parseStatement(body, signature []byte) (*Statement, error) {
 }
 
 func parseAbout(k kind, may uint64, b []byte) (a about, err error) {
-	met, err := aboutShape.fields(b, func(f field) error {
-		switch {
-		case f.number == aboutWhom && k == kindAdmit:
-			err := setKey(&a.key, f.bytes)
-			a.whom = a.key.ID()
-			return err
-		case f.number == aboutWhom:
-			return setID(&a.whom, f.bytes)
-		case f.number == aboutName:
-			a.name = string(f.bytes)
-			return checkName(a.name)
-		case f.number == aboutAddress && len(a.addresses) == MaxAddresses:
-			return fmt.Errorf("more than %d addresses: %w", MaxAddresses, ErrFormat)
-		case f.number == aboutAddress:
-			a.addresses = append(a.addresses, string(f.bytes))
-			return checkAddress(string(f.bytes))
-		case f.number == aboutWitness:
-			a.witness = f.uint == 1
-			return nil
-		default:
-			a.brought, err = idsOf(f.bytes)
-			return err
-		}
+	var seen uint64
+	err = format.Decode(b, func(c *wire.Codec) {
+		a.fields(c, k)
+		seen = c.Seen()
 	})
-	if err == nil && (met&^may != 0 || may&(1<<aboutWhom)&^met != 0) {
+	if err == nil && (seen&^may != 0 || may&(1<<aboutWhom)&^seen != 0) {
 		err = fmt.Errorf("statement of kind %d has fields that it must not have, or lacks one: %w", k, ErrFormat)
+	}
+	err = cmp.Or(err, checkName(a.name))
+	for _, address := range a.addresses {
+		err = cmp.Or(err, checkAddress(address))
+	}
+	if k == kindAdmit {
+		a.whom = a.key.ID()
 	}
 	return a, err
 }
 
-func setKey(k *Key, b []byte) error {
-	if len(b) != len(k) {
-		return fmt.Errorf("key of %d bytes: %w", len(b), ErrFormat)
+// idsField names a field of node IDs in a row.
+func idsField(c *wire.Codec, n wire.Number, ids *[]ID) {
+	if len(*ids) > 0 {
+		c.Write(n, func(b []byte) []byte {
+			for _, id := range *ids {
+				b = append(b, id[:]...)
+			}
+			return b
+		})
 	}
-	*k = Key(b)
-	return nil
-}
-
-func setID(id *ID, b []byte) error {
-	if len(b) != len(id) {
-		return fmt.Errorf("node ID of %d bytes: %w", len(b), ErrFormat)
-	}
-	*id = ID(b)
-	return nil
-}
-
-func idsOf(b []byte) (ids []ID, err error) {
+	b, _ := c.Read(n)
 	if len(b)%IDSize != 0 || len(b)/IDSize > maxAdmits {
-		return nil, fmt.Errorf("node IDs of %d bytes: %w", len(b), ErrFormat)
+		c.Fail(fmt.Errorf("node IDs of %d bytes: %w", len(b), ErrFormat))
+		return
 	}
 	for ; len(b) > 0; b = b[IDSize:] {
-		ids = append(ids, ID(b))
+		*ids = append(*ids, ID(b))
 	}
-	return ids, nil
 }
 
 // checkName tells what is wrong with a name.

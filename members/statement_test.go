@@ -11,9 +11,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"resonate/wire"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files: a change of a format that is fixed for good")
+
+// The numbers of the fields of a body, as docs/formats.md has them.
+const bodyKind, bodySigner, bodySeq, bodyTime, bodyAbout = 1, 2, 3, 4, 5
 
 // mustSay makes a statement of a node that a test calls by a letter.
 func mustSay(t testing.TB, by byte, k kind, seq uint64, a about) *Statement {
@@ -55,18 +60,18 @@ func sampleSet(t testing.TB) *Set {
 func hostile(t testing.TB, body []byte) []byte {
 	t.Helper()
 	h := hashOf(body)
-	signed := appendBytes(nil, signedBody, body)
-	return appendBytes(nil, setStatement, appendBytes(signed, signedSignature, ed25519.Sign(keyOf('A'), h[:])))
+	signed := wire.AppendBytes(nil, signedBody, body)
+	return wire.AppendBytes(nil, setStatement, wire.AppendBytes(signed, signedSignature, ed25519.Sign(keyOf('A'), h[:])))
 }
 
 // body makes one of A's.
 func body(k kind, inside []byte) []byte {
-	b := appendUint(nil, bodyKind, uint64(k))
+	b := wire.AppendUint(nil, bodyKind, uint64(k))
 	key := public('A')
-	b = appendBytes(b, bodySigner, key[:])
-	b = appendUint(b, bodySeq, 1)
-	b = appendUint(b, bodyTime, 1)
-	return appendBytes(b, bodyAbout, inside)
+	b = wire.AppendBytes(b, bodySigner, key[:])
+	b = wire.AppendUint(b, bodySeq, 1)
+	b = wire.AppendUint(b, bodyTime, 1)
+	return wire.AppendBytes(b, bodyAbout, inside)
 }
 
 func TestGolden(t *testing.T) {
@@ -165,13 +170,13 @@ func TestStrangersGetNoMemory(t *testing.T) {
 func TestMalformedStatements(t *testing.T) {
 	whom, key := idOf('B'), public('B')
 	rename := func(name string) []byte {
-		return body(kindRename, appendBytes(appendBytes(nil, aboutWhom, whom[:]), aboutName, name))
+		return body(kindRename, wire.AppendBytes(wire.AppendBytes(nil, aboutWhom, whom[:]), aboutName, name))
 	}
 	profile := func(addresses ...string) []byte {
 		return body(kindProfile, appendAbout(nil, kindProfile, about{addresses: addresses}))
 	}
 	forget := func(n int) []byte {
-		return body(kindForget, appendBytes(appendBytes(nil, aboutWhom, whom[:]), aboutBrought, make([]byte, n)))
+		return body(kindForget, wire.AppendBytes(wire.AppendBytes(nil, aboutWhom, whom[:]), aboutBrought, make([]byte, n)))
 	}
 	const some = 1900 // a statement of about the most, with all lengths of two bytes
 	most := some + maxStatement - (len(hostile(t, body(99, make([]byte, some)))) - 3)
@@ -204,21 +209,21 @@ func TestMalformedStatements(t *testing.T) {
 		{"101 brought in", forget(1616), false},
 		{"half an ID", forget(24), false},
 		{"forget nobody", body(kindForget, nil), false},
-		{"forget with a key", body(kindForget, appendBytes(nil, aboutWhom, key[:])), false},
-		{"admit an ID", body(kindAdmit, appendBytes(nil, aboutWhom, whom[:])), false},
-		{"profile of another", body(kindProfile, appendBytes(nil, aboutWhom, whom[:])), false},
-		{"name twice", body(kindProfile, appendBytes(appendBytes(nil, aboutName, "a"), aboutName, "b")), false},
-		{"name as a number", body(kindProfile, appendUint(nil, aboutName, 1)), false},
-		{"unknown field", body(kindProfile, appendBytes(nil, 9, "later")), true},
+		{"forget with a key", body(kindForget, wire.AppendBytes(nil, aboutWhom, key[:])), false},
+		{"admit an ID", body(kindAdmit, wire.AppendBytes(nil, aboutWhom, whom[:])), false},
+		{"profile of another", body(kindProfile, wire.AppendBytes(nil, aboutWhom, whom[:])), false},
+		{"name twice", body(kindProfile, wire.AppendBytes(wire.AppendBytes(nil, aboutName, "a"), aboutName, "b")), false},
+		{"name as a number", body(kindProfile, wire.AppendUint(nil, aboutName, 1)), false},
+		{"unknown field", body(kindProfile, wire.AppendBytes(nil, 9, "later")), true},
 		{"unknown kind", body(99, []byte{0xff}), true},
 		{"2 KiB", body(99, make([]byte, most)), true},
 		{"more than 2 KiB", body(99, make([]byte, most+1)), false},
 		{"no kind", body(0, nil), false},
 		{"no number", bytes.Replace(body(99, nil), []byte{bodySeq << 3, 1}, nil, 1), false},
 		{"no time", bytes.Replace(body(99, nil), []byte{bodyTime << 3, 1}, nil, 1), false},
-		{"no signer", appendUint(appendUint(appendUint(nil, bodyKind, 99), bodySeq, 1), bodyTime, 1), false},
-		{"number too high", appendUint(bytes.Replace(body(99, nil), []byte{bodySeq << 3, 1}, nil, 1), bodySeq, maxNumber+1), false},
-		{"time too high", appendUint(bytes.Replace(body(99, nil), []byte{bodyTime << 3, 1}, nil, 1), bodyTime, maxNumber+1), false},
+		{"no signer", wire.AppendUint(wire.AppendUint(wire.AppendUint(nil, bodyKind, 99), bodySeq, 1), bodyTime, 1), false},
+		{"number too high", wire.AppendUint(bytes.Replace(body(99, nil), []byte{bodySeq << 3, 1}, nil, 1), bodySeq, maxNumber+1), false},
+		{"time too high", wire.AppendUint(bytes.Replace(body(99, nil), []byte{bodyTime << 3, 1}, nil, 1), bodyTime, maxNumber+1), false},
 		{"cut short", body(99, []byte("abc"))[:44], false},
 	}
 	for _, row := range rows {
@@ -230,14 +235,14 @@ func TestMalformedStatements(t *testing.T) {
 		})
 	}
 	for name, b := range map[string][]byte{
-		"no signature":         appendBytes(nil, setStatement, appendBytes(nil, signedBody, body(99, nil))),
+		"no signature":         wire.AppendBytes(nil, setStatement, wire.AppendBytes(nil, signedBody, body(99, nil))),
 		"too many bytes":       make([]byte, MaxMessage+1),
 		"too many statements":  bytes.Repeat(hostile(t, body(99, nil)), maxStatements+1),
-		"statement as number":  appendUint(nil, setStatement, 1),
+		"statement as number":  wire.AppendUint(nil, setStatement, 1),
 		"group":                {setStatement<<3 | 3},
 		"empty":                {setStatement<<3 | 2, 0},
 		"cut short":            hostile(t, body(99, nil))[:90],
-		"signature of 63 byte": appendBytes(nil, setStatement, appendBytes(appendBytes(nil, signedBody, body(99, nil)), signedSignature, make([]byte, 63))),
+		"signature of 63 byte": wire.AppendBytes(nil, setStatement, wire.AppendBytes(wire.AppendBytes(nil, signedBody, body(99, nil)), signedSignature, make([]byte, 63))),
 	} {
 		if _, err := Decode(b); !errors.Is(err, ErrFormat) {
 			t.Errorf("%s: got %v, want ErrFormat", name, err)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"resonate/wire"
 )
 
 // A Kind is what stands at a path.
@@ -91,24 +91,21 @@ func (e *Entry) Live() bool { return e != nil && e.Kind != Tombstone }
 func (e *Entry) IsDir() bool { return e != nil && e.Kind == Dir }
 
 func appendAttributes(b []byte, a Attributes) []byte {
-	b = AppendUint(b, attrKind, uint64(a.Kind))
-	b = AppendUint(b, attrMode, uint64(a.Mode))
-	b = AppendUint(b, attrSize, uint64(a.Size))
-	if a.MTime != 0 {
-		b = protowire.AppendTag(b, attrMTime, protowire.Fixed64Type)
-		b = protowire.AppendFixed64(b, uint64(a.MTime))
-	}
-	b = AppendBytes(b, attrTarget, a.Target)
+	b = wire.AppendUint(b, attrKind, uint64(a.Kind))
+	b = wire.AppendUint(b, attrMode, uint64(a.Mode))
+	b = wire.AppendUint(b, attrSize, uint64(a.Size))
+	b = wire.AppendFixed(b, attrMTime, a.MTime)
+	b = wire.AppendBytes(b, attrTarget, a.Target)
 	if !a.Content.IsZero() {
-		b = AppendBytes(b, attrContent, a.Content[:])
+		b = wire.AppendBytes(b, attrContent, a.Content[:])
 	}
 	for _, x := range a.Xattrs {
-		m := AppendBytes(AppendBytes(nil, 1, x.Name), 2, x.Value)
-		b = AppendBytes(b, attrXattr, m)
+		m := wire.AppendBytes(wire.AppendBytes(nil, 1, x.Name), 2, x.Value)
+		b = wire.AppendBytes(b, attrXattr, m)
 	}
-	b = AppendBytes(b, attrOwner, a.Owner)
+	b = wire.AppendBytes(b, attrOwner, a.Owner)
 	if !a.Link.IsZero() {
-		b = AppendBytes(b, attrLink, a.Link[:])
+		b = wire.AppendBytes(b, attrLink, a.Link[:])
 	}
 	return b
 }
@@ -119,8 +116,8 @@ func (e *Entry) Append(b []byte) []byte {
 		return append(b, e.raw...)
 	}
 	var scratch [256]byte
-	b = AppendBytes(b, entryAttributes, appendAttributes(scratch[:0], e.Attributes))
-	return AppendBytes(b, entryVersion, appendVersion(scratch[:0], e.Version))
+	b = wire.AppendBytes(b, entryAttributes, appendAttributes(scratch[:0], e.Attributes))
+	return wire.AppendBytes(b, entryVersion, appendVersion(scratch[:0], e.Version))
 }
 
 // DecodeEntry reads an entry. It keeps no reference to b. Entries of a kind it does not know are no error.
@@ -287,7 +284,7 @@ func (e *Entry) WithVersion(v Version) *Entry {
 	}
 	_ = Fields(e.raw, func(f Field) error { // raw was decoded once already
 		if f.Number == entryVersion {
-			out.raw = AppendBytes(out.raw, entryVersion, appendVersion(nil, v))
+			out.raw = wire.AppendBytes(out.raw, entryVersion, appendVersion(nil, v))
 		} else {
 			out.raw = append(out.raw, f.Raw...)
 		}

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"resonate/wire"
 )
 
 // A Stamp is one tick of a node's counter: max(last + 1, microseconds since 1970). A node never gives the same stamp
@@ -161,18 +163,21 @@ const (
 )
 
 // AppendVector appends v as repeated components of field num.
-func AppendVector(b []byte, num protowire.Number, v Vector) []byte {
-	for _, c := range v {
-		size := protowire.SizeTag(componentNode) + protowire.SizeBytes(NodeIDSize) +
-			protowire.SizeTag(componentStamp) + protowire.SizeVarint(uint64(c.Stamp))
+func AppendVector(b []byte, num wire.Number, v Vector) []byte {
+	for i := range v {
 		b = protowire.AppendTag(b, num, protowire.BytesType)
-		b = protowire.AppendVarint(b, uint64(size))
-		b = protowire.AppendTag(b, componentNode, protowire.BytesType)
-		b = protowire.AppendBytes(b, c.Node[:])
-		b = protowire.AppendTag(b, componentStamp, protowire.VarintType)
-		b = protowire.AppendVarint(b, uint64(c.Stamp))
+		start := len(b)
+		b = v[i].append(append(b, 0))
+		b[start] = byte(len(b) - start - 1) // a component has at most 29 bytes, so its length takes one
 	}
 	return b
+}
+
+// append writes both fields, even if they are 0.
+func (c *Component) append(b []byte) []byte {
+	b = wire.AppendBytes(b, componentNode, c.Node[:])
+	b = protowire.AppendTag(b, componentStamp, protowire.VarintType)
+	return protowire.AppendVarint(b, uint64(c.Stamp))
 }
 
 // vectorField is the field of a vector that stands alone.
@@ -222,12 +227,11 @@ func AddComponent(v Vector, b []byte) (Vector, error) {
 
 func appendVersion(b []byte, v Version) []byte {
 	b = AppendVector(b, versionVector, v.Vector)
-	b = protowire.AppendTag(b, versionAuthor, protowire.BytesType)
-	b = protowire.AppendBytes(b, v.Author[:])
+	b = wire.AppendBytes(b, versionAuthor, v.Author[:])
 	b = protowire.AppendTag(b, versionStamp, protowire.VarintType)
 	b = protowire.AppendVarint(b, uint64(v.Stamp))
-	b = AppendUint(b, versionGeneration, v.Token.Generation)
-	b = AppendUint(b, versionIndex, v.Token.Index)
+	b = wire.AppendUint(b, versionGeneration, v.Token.Generation)
+	b = wire.AppendUint(b, versionIndex, v.Token.Index)
 	if v.Content.Stamp != 0 {
 		b = AppendVector(b, versionContent, Vector{v.Content})
 	}

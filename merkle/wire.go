@@ -1,78 +1,59 @@
 package merkle
 
-import (
-	"fmt"
+import "resonate/wire"
 
-	"google.golang.org/protobuf/encoding/protowire"
-)
+// Entries and versions have a codec that is written by hand. Their bytes are hashed, and those of a newer resonate are
+// kept as they came. They are encoded for every hash, into buffers on the stack that a wire.Codec would move to the
+// heap.
 
-// A Field is one field of a protobuf message: Uint holds a varint or fixed value, Bytes whatever has a length.
-type Field struct {
-	Number protowire.Number
-	Type   protowire.Type
-	Uint   uint64
-	Bytes  []byte // aliases the message
-	Raw    []byte // the whole field, tag and all; aliases the message
+var format = wire.Format{Err: ErrFormat}
+
+// A Field is one field of a protobuf message.
+type Field = wire.Field
+
+// Fields calls each with every field of the protobuf message b, in order. Its own errors wrap ErrFormat.
+func Fields(b []byte, each func(Field) error) error { return format.Fields(b, each) }
+
+// AppendUint is wire.AppendUint.
+func AppendUint(b []byte, n wire.Number, u uint64) []byte { return wire.AppendUint(b, n, u) }
+
+// AppendBytes is wire.AppendBytes.
+func AppendBytes[T ~string | ~[]byte](b []byte, n wire.Number, v T) []byte {
+	return wire.AppendBytes(b, n, v)
 }
 
-// Fields calls each with every field of the protobuf message b, in order. Fields of number 0 or of the group types,
-// and truncated ones, are errors; which numbers are known is left to each. (https://protobuf.dev/programming-guides/encoding)
-func Fields(b []byte, each func(Field) error) error {
-	for len(b) > 0 {
-		f, n := nextField(b)
-		if n < 0 {
-			return fmt.Errorf("protobuf field: %w: %w", protowire.ParseError(n), ErrFormat)
-		}
-		if err := each(f); err != nil {
-			return err
-		}
-		b = b[n:]
+// EntryField names a field of another message that holds the canonical bytes of an entry, unless that is nil.
+func EntryField(c *wire.Codec, n wire.Number, e **Entry) {
+	if c.Writing() && *e != nil {
+		c.Write(n, (*e).Append)
+	} else if b, read := c.Read(n); read {
+		var err error
+		*e, err = DecodeEntry(b)
+		c.Fail(err)
 	}
-	return nil
 }
 
-func nextField(b []byte) (f Field, n int) {
-	number, typ, n := protowire.ConsumeTag(b)
-	if n < 0 {
-		return f, n
+// BlocksField names a field of another message that holds an encoded block list, unless that is empty.
+func BlocksField(c *wire.Codec, n wire.Number, list *BlockList) {
+	if c.Writing() && len(*list) > 0 {
+		c.Write(n, list.Append)
+	} else if b, read := c.Read(n); read && len(b) == 0 {
+		*list = nil
+	} else if read {
+		var err error
+		*list, err = DecodeBlockList(b)
+		c.Fail(err)
 	}
-	f.Number, f.Type = number, typ
-	var m int
-	switch typ {
-	case protowire.VarintType:
-		f.Uint, m = protowire.ConsumeVarint(b[n:])
-	case protowire.Fixed64Type:
-		f.Uint, m = protowire.ConsumeFixed64(b[n:])
-	case protowire.Fixed32Type:
-		var u uint32
-		u, m = protowire.ConsumeFixed32(b[n:])
-		f.Uint = uint64(u)
-	case protowire.BytesType:
-		f.Bytes, m = protowire.ConsumeBytes(b[n:])
-	default:
-		return f, -1
-	}
-	if m < 0 {
-		return f, m
-	}
-	f.Raw = b[:n+m]
-	return f, n + m
 }
 
-// AppendUint appends a varint field, or nothing where u is 0, as proto3 does.
-func AppendUint(b []byte, num protowire.Number, u uint64) []byte {
-	if u == 0 {
-		return b
+// VectorField names a repeated field of another message that holds the components of a vector.
+func VectorField(c *wire.Codec, n wire.Number, v *Vector) {
+	for i := 0; c.Writing() && i < len(*v); i++ {
+		c.Write(n, (*v)[i].append)
 	}
-	b = protowire.AppendTag(b, num, protowire.VarintType)
-	return protowire.AppendVarint(b, u)
-}
-
-// AppendBytes appends a field of bytes, or nothing where v is empty, as proto3 does.
-func AppendBytes[T ~string | ~[]byte](b []byte, num protowire.Number, v T) []byte {
-	if len(v) == 0 {
-		return b
+	for b, read := c.ReadItem(n); read; b, read = c.ReadItem(n) {
+		var err error
+		*v, err = AddComponent(*v, b)
+		c.Fail(err)
 	}
-	b = protowire.AppendTag(b, num, protowire.BytesType)
-	return append(protowire.AppendVarint(b, uint64(len(v))), v...)
 }

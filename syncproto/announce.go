@@ -1,11 +1,11 @@
 package syncproto
 
 import (
+	"encoding/binary"
 	"iter"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 // Announcements tell entries to a peer.
@@ -78,57 +78,10 @@ type Expand struct{ Seq uint64 }
 // An Ack says that everything announced under these numbers has been dealt with. At most MaxAcks of them.
 type Ack struct{ Seqs []uint64 }
 
-// Field numbers; part of the format.
-const (
-	announcementsItem = 1 // repeated message
-
-	announceSeq        = 1
-	announcePath       = 2
-	announceEntry      = 3 // the entry's canonical bytes
-	announceHint       = 4 // fixed64, two's complement
-	announceBlocks     = 5 // 36 bytes a block, as hashed
-	announceBlockCount = 6
-	announceData       = 7
-	announceBelow      = 8
-	announceDifference = 9
-
-	differenceBase = 1
-	differenceEdit = 2 // repeated message
-
-	moveSeq        = 1
-	moveFrom       = 2 // the path of RemoveAll
-	moveTo         = 3 // Move only
-	moveState      = 4
-	moveAuthor     = 5
-	moveStamp      = 6
-	moveGeneration = 7
-	moveIndex      = 8
-	moveStood      = 9 // Move only
-
-	expandSeq = 1
-	ackSeqs   = 1 // packed
-)
-
 func (m *Announcements) kind() Kind { return KindAnnouncements }
 
-func (m *Announcements) append(b []byte) []byte {
-	for i := range m.List {
-		b = appendMessage(b, announcementsItem, m.List[i].append)
-	}
-	return b
-}
-
-func (m *Announcements) field(f merkle.Field) error {
-	if f.Number != announcementsItem {
-		return nil
-	}
-	var a Announcement
-	err := takeMessage(f, a.field)
-	if err == nil {
-		err = a.check() // at once, so that short and empty messages do not grow the list
-	}
-	m.List = append(m.List, a)
-	return err
+func (m *Announcements) fields(c *wire.Codec) {
+	wire.CheckedList(c, 1, &m.List, (*Announcement).fields, (*Announcement).check)
 }
 
 func (m *Announcements) check() error {
@@ -140,48 +93,16 @@ func (m *Announcements) check() error {
 	return nil
 }
 
-func (a *Announcement) append(b []byte) []byte {
-	b = merkle.AppendUint(b, announceSeq, a.Seq)
-	b = merkle.AppendBytes(b, announcePath, a.Path)
-	b = appendMessage(b, announceEntry, a.Entry.Append)
-	b = appendFixed(b, announceHint, a.Hint)
-	if len(a.Blocks) > 0 {
-		b = appendMessage(b, announceBlocks, a.Blocks.Append)
-	}
-	b = merkle.AppendUint(b, announceBlockCount, a.BlockCount)
-	b = merkle.AppendBytes(b, announceData, a.Data)
-	b = merkle.AppendUint(b, announceBelow, a.Below)
-	if a.Difference == nil {
-		return b
-	}
-	return appendMessage(b, announceDifference, a.Difference.append)
-}
-
-func (a *Announcement) field(f merkle.Field) (err error) {
-	switch f.Number {
-	case announceSeq:
-		return takeUint(f, &a.Seq)
-	case announcePath:
-		return takeString(f, &a.Path)
-	case announceEntry:
-		a.Entry, err = merkle.DecodeEntry(f.Bytes)
-		return err
-	case announceHint:
-		return takeFixed(f, &a.Hint)
-	case announceBlocks:
-		a.Blocks, err = takeBlocks(f)
-		return err
-	case announceBlockCount:
-		return takeUint(f, &a.BlockCount)
-	case announceData:
-		return takeBytes(f, &a.Data)
-	case announceBelow:
-		return takeUint(f, &a.Below)
-	case announceDifference:
-		a.Difference = new(Difference)
-		return takeMessage(f, a.Difference.field)
-	}
-	return nil
+func (a *Announcement) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &a.Seq)
+	wire.String(c, 2, &a.Path)
+	merkle.EntryField(c, 3, &a.Entry)
+	wire.Fixed(c, 4, &a.Hint)
+	merkle.BlocksField(c, 5, &a.Blocks)
+	wire.Uint(c, 6, &a.BlockCount)
+	wire.Bytes(c, 7, &a.Data)
+	wire.Uint(c, 8, &a.Below)
+	wire.Optional(c, 9, &a.Difference, (*Difference).fields)
 }
 
 func (a *Announcement) check() error {
@@ -213,7 +134,7 @@ func SplitAnnouncements(list []Announcement, maxBytes int) iter.Seq[*Announcemen
 		var scratch []byte
 		start, size := 0, envelope
 		for i := range list {
-			scratch = list[i].append(scratch[:0])
+			scratch = wire.Append(scratch[:0], list[i].fields)
 			n := len(scratch) + envelope
 			if i > start && size+n > maxBytes {
 				if !yield(&Announcements{list[start:i:i]}) {
@@ -231,40 +152,16 @@ func SplitAnnouncements(list []Announcement, maxBytes int) iter.Seq[*Announcemen
 
 func (m *Move) kind() Kind { return KindMove }
 
-func (m *Move) append(b []byte) []byte {
-	b = merkle.AppendUint(b, moveSeq, m.Seq)
-	b = merkle.AppendBytes(b, moveFrom, m.From)
-	b = merkle.AppendBytes(b, moveTo, m.To)
-	b = appendArray(b, moveState, m.State[:])
-	b = appendArray(b, moveAuthor, m.Author[:])
-	b = merkle.AppendUint(b, moveStamp, uint64(m.Stamp))
-	b = merkle.AppendUint(b, moveGeneration, m.Token.Generation)
-	b = merkle.AppendUint(b, moveIndex, m.Token.Index)
-	return appendArray(b, moveStood, m.Stood[:])
-}
-
-func (m *Move) field(f merkle.Field) error {
-	switch f.Number {
-	case moveSeq:
-		return takeUint(f, &m.Seq)
-	case moveFrom:
-		return takeString(f, &m.From)
-	case moveTo:
-		return takeString(f, &m.To)
-	case moveState:
-		return takeArray(f, m.State[:])
-	case moveAuthor:
-		return takeArray(f, m.Author[:])
-	case moveStamp:
-		return takeUint(f, &m.Stamp)
-	case moveGeneration:
-		return takeUint(f, &m.Token.Generation)
-	case moveIndex:
-		return takeUint(f, &m.Token.Index)
-	case moveStood:
-		return takeArray(f, m.Stood[:])
-	}
-	return nil
+func (m *Move) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Seq)
+	wire.String(c, 2, &m.From)
+	wire.String(c, 3, &m.To)
+	wire.Array(c, 4, m.State[:])
+	wire.Array(c, 5, m.Author[:])
+	wire.Uint(c, 6, &m.Stamp)
+	wire.Uint(c, 7, &m.Token.Generation)
+	wire.Uint(c, 8, &m.Token.Index)
+	wire.Array(c, 9, m.Stood[:])
 }
 
 func (m *Move) check() error {
@@ -279,19 +176,14 @@ func (m *Move) check() error {
 
 func (m *RemoveAll) kind() Kind { return KindRemoveAll }
 
-func (m *RemoveAll) append(b []byte) []byte {
-	move := Move{Seq: m.Seq, From: m.Path, State: m.State, Author: m.Author, Stamp: m.Stamp, Token: m.Token}
-	return move.append(b)
-}
-
-func (m *RemoveAll) field(f merkle.Field) error {
-	if f.Number == moveTo || f.Number == moveStood {
-		return nil
-	}
-	move := Move{Seq: m.Seq, From: m.Path, State: m.State, Author: m.Author, Stamp: m.Stamp, Token: m.Token}
-	err := move.field(f)
-	*m = RemoveAll{move.Seq, move.From, move.State, move.Author, move.Stamp, move.Token}
-	return err
+func (m *RemoveAll) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Seq)
+	wire.String(c, 2, &m.Path)
+	wire.Array(c, 4, m.State[:])
+	wire.Array(c, 5, m.Author[:])
+	wire.Uint(c, 6, &m.Stamp)
+	wire.Uint(c, 7, &m.Token.Generation)
+	wire.Uint(c, 8, &m.Token.Index)
 }
 
 func (m *RemoveAll) check() error {
@@ -303,43 +195,30 @@ func (m *RemoveAll) check() error {
 
 func (m *Expand) kind() Kind { return KindExpand }
 
-func (m *Expand) append(b []byte) []byte { return merkle.AppendUint(b, expandSeq, m.Seq) }
-
-func (m *Expand) field(f merkle.Field) error {
-	if f.Number == expandSeq {
-		return takeUint(f, &m.Seq)
-	}
-	return nil
-}
+func (m *Expand) fields(c *wire.Codec) { wire.Uint(c, 1, &m.Seq) }
 
 func (m *Expand) check() error { return nil }
 
 func (m *Ack) kind() Kind { return KindAck }
 
-func (m *Ack) append(b []byte) []byte {
-	if len(m.Seqs) == 0 {
-		return b
+// fields names one field, in which the numbers are packed: varints in a row.
+func (m *Ack) fields(c *wire.Codec) {
+	if len(m.Seqs) > 0 {
+		c.Write(1, func(b []byte) []byte {
+			for _, seq := range m.Seqs {
+				b = binary.AppendUvarint(b, seq)
+			}
+			return b
+		})
 	}
-	return appendMessage(b, ackSeqs, func(b []byte) []byte {
-		for _, seq := range m.Seqs {
-			b = protowire.AppendVarint(b, seq)
-		}
-		return b
-	})
-}
-
-func (m *Ack) field(f merkle.Field) error {
-	if f.Number != ackSeqs {
-		return nil
-	}
-	for b := f.Bytes; len(b) > 0; {
-		seq, n := protowire.ConsumeVarint(b)
-		if n < 0 || len(m.Seqs) == MaxAcks {
-			return malformed("number cut short, or more than %d of them", MaxAcks)
+	for b, _ := c.ReadItem(1); len(b) > 0; {
+		seq, n := binary.Uvarint(b)
+		if n <= 0 || len(m.Seqs) == MaxAcks {
+			c.Fail(malformed("number cut short, or more than %d of them", MaxAcks))
+			return
 		}
 		m.Seqs, b = append(m.Seqs, seq), b[n:]
 	}
-	return expect(f, protowire.BytesType)
 }
 
 func (m *Ack) check() error {

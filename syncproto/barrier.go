@@ -1,6 +1,9 @@
 package syncproto
 
-import "resonate/merkle"
+import (
+	"resonate/merkle"
+	"resonate/wire"
+)
 
 // Barrier asks the peer to say when all that it has agreed by now has been announced on this stream: the answer is the
 // same message, as Passed. Who was granted a lock asks so, to have the newest version of what it changes. Where it
@@ -19,51 +22,23 @@ type Barrier struct {
 // MaxAsked is how many nodes a barrier names.
 const MaxAsked = 256
 
-const (
-	barrierID     = 1 // varint
-	barrierPassed = 2 // varint, absent when 0
-	barrierPath   = 3
-	barrierBelow  = 4 // varint, absent when 0
-	barrierComes  = 5 // varint, absent when 0
-	barrierAsked  = 6 // repeated
-)
-
 func (m *Barrier) kind() Kind { return KindBarrier }
 
-func (m *Barrier) append(b []byte) []byte {
-	b = merkle.AppendUint(b, barrierID, m.ID)
-	b = appendBool(b, barrierPassed, m.Passed)
-	b = merkle.AppendBytes(b, barrierPath, m.Path)
-	b = appendBool(b, barrierBelow, m.Below)
-	b = appendBool(b, barrierComes, m.Comes)
-	for _, id := range m.Asked {
-		b = merkle.AppendBytes(b, barrierAsked, id[:])
+func (m *Barrier) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.ID)
+	wire.Bool(c, 2, &m.Passed)
+	wire.String(c, 3, &m.Path)
+	wire.Bool(c, 4, &m.Below)
+	wire.Bool(c, 5, &m.Comes)
+	if c.Next() == 6 && len(m.Asked) == MaxAsked {
+		c.Fail(malformed("more than %d nodes that are asked", MaxAsked))
+	} else if c.Next() == 6 {
+		m.Asked = append(m.Asked, merkle.NodeID{})
+		wire.FullArray(c, 6, m.Asked[len(m.Asked)-1][:])
 	}
-	return b
-}
-
-func (m *Barrier) field(f merkle.Field) error {
-	switch f.Number {
-	case barrierID:
-		return takeUint(f, &m.ID)
-	case barrierPassed:
-		return takeBool(f, &m.Passed)
-	case barrierPath:
-		return takeString(f, &m.Path)
-	case barrierBelow:
-		return takeBool(f, &m.Below)
-	case barrierComes:
-		return takeBool(f, &m.Comes)
-	case barrierAsked:
-		var id merkle.NodeID
-		if len(m.Asked) == MaxAsked {
-			return malformed("more than %d nodes that are asked", MaxAsked)
-		}
-		err := takeArray(f, id[:])
-		m.Asked = append(m.Asked, id)
-		return err
+	for i := 0; c.Writing() && i < len(m.Asked); i++ {
+		wire.FullArray(c, 6, m.Asked[i][:])
 	}
-	return nil
 }
 
 func (m *Barrier) check() error {

@@ -1,9 +1,8 @@
 package syncproto
 
 import (
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 // A Status is how a request fared.
@@ -71,93 +70,24 @@ type BlockReply struct {
 	Codec  uint32 // of Data; 0: as it is, 1: zstd
 }
 
-// Field numbers; part of the format.
-const (
-	listPath    = 1
-	listContent = 2
-	listBase    = 3
-
-	listStatus = 1
-	listTotal  = 2
-	listFrom   = 3
-	listEdit   = 4 // repeated message
-	listLast   = 5
-
-	editIndex = 1
-	editCount = 2
-	editNew   = 3 // 36 bytes a block, as hashed
-
-	requestWant  = 1 // repeated message
-	requestCodec = 2
-	wantPath     = 1
-	wantContent  = 2
-	wantOffset   = 3
-	wantBlock    = 4 // 36 bytes
-
-	replyStatus = 1
-	replyData   = 2
-	replyCodec  = 3
-)
-
-// takeBlocks decodes a block list.
-func takeBlocks(f merkle.Field) (merkle.BlockList, error) {
-	if err := expect(f, protowire.BytesType); err != nil {
-		return nil, err
-	}
-	if len(f.Bytes) == 0 {
-		return nil, nil
-	}
-	return merkle.DecodeBlockList(f.Bytes)
-}
-
 func (m *ListRequest) kind() Kind { return KindListRequest }
 
-func (m *ListRequest) append(b []byte) []byte {
-	b = merkle.AppendBytes(b, listPath, m.Path)
-	b = appendArray(b, listContent, m.Content[:])
-	return appendArray(b, listBase, m.Base[:])
-}
-
-func (m *ListRequest) field(f merkle.Field) error {
-	switch f.Number {
-	case listPath:
-		return takeString(f, &m.Path)
-	case listContent:
-		return takeArray(f, m.Content[:])
-	case listBase:
-		return takeArray(f, m.Base[:])
-	}
-	return nil
+func (m *ListRequest) fields(c *wire.Codec) {
+	wire.String(c, 1, &m.Path)
+	wire.Array(c, 2, m.Content[:])
+	wire.Array(c, 3, m.Base[:])
 }
 
 func (m *ListRequest) check() error { return checkPath(m.Path) }
 
 func (m *ListReply) kind() Kind { return KindListReply }
 
-func (m *ListReply) append(b []byte) []byte {
-	b = merkle.AppendUint(b, listStatus, uint64(m.Status))
-	b = merkle.AppendUint(b, listTotal, m.Total)
-	b = merkle.AppendUint(b, listFrom, m.From)
-	for i := range m.Edits {
-		b = appendMessage(b, listEdit, m.Edits[i].append)
-	}
-	return appendBool(b, listLast, m.Last)
-}
-
-func (m *ListReply) field(f merkle.Field) error {
-	switch f.Number {
-	case listStatus:
-		return takeUint(f, &m.Status)
-	case listTotal:
-		return takeUint(f, &m.Total)
-	case listFrom:
-		return takeUint(f, &m.From)
-	case listEdit:
-		return takeEdit(f, &m.Edits)
-	case listLast:
-		return takeBool(f, &m.Last)
-	}
-	return nil
+func (m *ListReply) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Status)
+	wire.Uint(c, 2, &m.Total)
+	wire.Uint(c, 3, &m.From)
+	wire.List(c, 4, &m.Edits, maxEdits, (*Edit).fields)
+	wire.Bool(c, 5, &m.Last)
 }
 
 func (m *ListReply) check() error {
@@ -175,51 +105,17 @@ func (m *ListReply) check() error {
 	return nil
 }
 
-func (e *Edit) append(b []byte) []byte {
-	b = merkle.AppendUint(b, editIndex, e.Index)
-	b = merkle.AppendUint(b, editCount, e.Count)
-	if len(e.New) == 0 {
-		return b
-	}
-	return appendMessage(b, editNew, e.New.Append)
-}
-
-func (e *Edit) field(f merkle.Field) (err error) {
-	switch f.Number {
-	case editIndex:
-		return takeUint(f, &e.Index)
-	case editCount:
-		return takeUint(f, &e.Count)
-	case editNew:
-		e.New, err = takeBlocks(f)
-	}
-	return err
+func (e *Edit) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &e.Index)
+	wire.Uint(c, 2, &e.Count)
+	merkle.BlocksField(c, 3, &e.New)
 }
 
 func (m *BlockRequest) kind() Kind { return KindBlockRequest }
 
-func (m *BlockRequest) append(b []byte) []byte {
-	for i := range m.Wants {
-		b = appendMessage(b, requestWant, m.Wants[i].append)
-	}
-	return merkle.AppendUint(b, requestCodec, uint64(m.Codec))
-}
-
-func (m *BlockRequest) field(f merkle.Field) error {
-	switch f.Number {
-	case requestWant:
-	case requestCodec:
-		return takeUint(f, &m.Codec)
-	default:
-		return nil
-	}
-	if len(m.Wants) == MaxWants {
-		return malformed("more than %d wants", MaxWants)
-	}
-	var w Want
-	err := takeMessage(f, w.field)
-	m.Wants = append(m.Wants, w)
-	return err
+func (m *BlockRequest) fields(c *wire.Codec) {
+	wire.List(c, 1, &m.Wants, MaxWants, (*Want).fields)
+	wire.Uint(c, 2, &m.Codec)
 }
 
 func (m *BlockRequest) check() error {
@@ -234,29 +130,19 @@ func (m *BlockRequest) check() error {
 	return nil
 }
 
-func (w *Want) append(b []byte) []byte {
-	b = merkle.AppendBytes(b, wantPath, w.Path)
-	b = appendArray(b, wantContent, w.Content[:])
-	b = merkle.AppendUint(b, wantOffset, uint64(w.Offset))
-	return appendMessage(b, wantBlock, merkle.BlockList{w.Block}.Append)
-}
-
-func (w *Want) field(f merkle.Field) error {
-	switch f.Number {
-	case wantPath:
-		return takeString(f, &w.Path)
-	case wantContent:
-		return takeArray(f, w.Content[:])
-	case wantOffset:
-		return takeUint(f, &w.Offset)
-	case wantBlock:
-		list, err := takeBlocks(f)
+func (w *Want) fields(c *wire.Codec) {
+	wire.String(c, 1, &w.Path)
+	wire.Array(c, 2, w.Content[:])
+	wire.Uint(c, 3, &w.Offset)
+	c.Write(4, merkle.BlockList{w.Block}.Append)
+	if b, read := c.Read(4); read {
+		list, err := merkle.DecodeBlockList(b)
 		if err != nil || len(list) != 1 {
-			return malformed("want of %d bytes for a block", len(f.Bytes))
+			c.Fail(malformed("want of %d bytes for a block", len(b)))
+			return
 		}
 		w.Block = list[0]
 	}
-	return nil
 }
 
 func (w *Want) check() error {
@@ -271,25 +157,10 @@ func (w *Want) check() error {
 
 func (m *BlockReply) kind() Kind { return KindBlockReply }
 
-func (m *BlockReply) append(b []byte) []byte {
-	b = merkle.AppendUint(b, replyStatus, uint64(m.Status))
-	b = merkle.AppendBytes(b, replyData, m.Data)
-	return merkle.AppendUint(b, replyCodec, uint64(m.Codec))
-}
-
-func (m *BlockReply) field(f merkle.Field) error {
-	switch f.Number {
-	case replyStatus:
-		return takeUint(f, &m.Status)
-	case replyData:
-		if m.Data = nil; len(f.Bytes) > 0 {
-			m.Data = f.Bytes
-		}
-		return expect(f, protowire.BytesType)
-	case replyCodec:
-		return takeUint(f, &m.Codec)
-	}
-	return nil
+func (m *BlockReply) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Status)
+	wire.Alias(c, 2, &m.Data)
+	wire.Uint(c, 3, &m.Codec)
 }
 
 func (m *BlockReply) check() error {

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 // A Difference is a block list as it is told to who may have that of another content.
@@ -22,22 +23,9 @@ func (d *Difference) List(base merkle.BlockList, count uint64, size int64) (merk
 // mostBlocks is how many blocks a file of size bytes has at most: all but the last are longer than MinBlock.
 func mostBlocks(size int64) uint64 { return uint64(max(size, 0))/merkle.MinBlock + 1 }
 
-func (d *Difference) append(b []byte) []byte {
-	b = appendArray(b, differenceBase, d.Base[:])
-	for i := range d.Edits {
-		b = appendMessage(b, differenceEdit, d.Edits[i].append)
-	}
-	return b
-}
-
-func (d *Difference) field(f merkle.Field) error {
-	switch f.Number {
-	case differenceBase:
-		return takeArray(f, d.Base[:])
-	case differenceEdit:
-		return takeEdit(f, &d.Edits)
-	}
-	return nil
+func (d *Difference) fields(c *wire.Codec) {
+	wire.Array(c, 1, d.Base[:])
+	wire.List(c, 2, &d.Edits, maxEdits, (*Edit).fields)
 }
 
 func (d *Difference) check() error {
@@ -45,17 +33,6 @@ func (d *Difference) check() error {
 		return malformed("difference to nothing, or of nothing")
 	}
 	return checkEdits(d.Edits)
-}
-
-// takeEdit decodes one edit more.
-func takeEdit(f merkle.Field, to *[]Edit) error {
-	if len(*to) == maxEdits {
-		return malformed("more than %d edits", maxEdits)
-	}
-	var e Edit
-	err := takeMessage(f, e.field)
-	*to = append(*to, e)
-	return err
 }
 
 func checkEdits(list []Edit) error {

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"resonate/wire"
 )
 
 // streamBuffer is the size of read and write buffers, in bytes: two of SSH's packets.
@@ -82,9 +82,5 @@ func (r *frameReader) fill(size int) error {
 // peekKind tells the kind of the frame that begins here, 0 where it has not come yet.
 func (r *frameReader) peekKind() Kind {
 	b, _ := r.r.Peek(min(r.r.Buffered(), binary.MaxVarintLen32))
-	number, _, n := protowire.ConsumeTag(b)
-	if n < 0 {
-		return 0
-	}
-	return Kind(number)
+	return Kind(wire.FirstNumber(b))
 }

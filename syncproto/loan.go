@@ -1,6 +1,9 @@
 package syncproto
 
-import "resonate/merkle"
+import (
+	"resonate/merkle"
+	"resonate/wire"
+)
 
 // A Loan is one step of lending the lock of some paths, between two nodes of a site.
 type Loan struct {
@@ -24,40 +27,15 @@ const (
 // MaxLoanPaths is how many paths a loan is about at most.
 const MaxLoanPaths = 64
 
-// Field 1 has the paths, as in AskEntries. All others are varints, absent when 0.
-const (
-	loanID         = 2
-	loanStep       = 3
-	loanGeneration = 4
-	loanIndex      = 5
-	loanStamp      = 6
-)
-
 func (m *Loan) kind() Kind { return KindLoan }
 
-func (m *Loan) append(b []byte) []byte {
-	b = appendPaths(b, m.Paths)
-	b = merkle.AppendUint(b, loanID, m.ID)
-	b = merkle.AppendUint(b, loanStep, uint64(m.Step))
-	b = merkle.AppendUint(b, loanGeneration, m.Token.Generation)
-	b = merkle.AppendUint(b, loanIndex, m.Token.Index)
-	return merkle.AppendUint(b, loanStamp, uint64(m.Stamp))
-}
-
-func (m *Loan) field(f merkle.Field) error {
-	switch f.Number {
-	case loanID:
-		return takeUint(f, &m.ID)
-	case loanStep:
-		return takeUint(f, &m.Step)
-	case loanGeneration:
-		return takeUint(f, &m.Token.Generation)
-	case loanIndex:
-		return takeUint(f, &m.Token.Index)
-	case loanStamp:
-		return takeUint(f, &m.Stamp)
-	}
-	return pathField(f, &m.Paths)
+func (m *Loan) fields(c *wire.Codec) {
+	wire.Strings(c, 1, &m.Paths, MaxLoanPaths)
+	wire.Uint(c, 2, &m.ID)
+	wire.Uint(c, 3, &m.Step)
+	wire.Uint(c, 4, &m.Token.Generation)
+	wire.Uint(c, 5, &m.Token.Index)
+	wire.Uint(c, 6, &m.Stamp)
 }
 
 func (m *Loan) check() error {

@@ -3,13 +3,11 @@ package syncproto
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
-	"resonate/merkle"
+	"resonate/wire"
 )
 
 // A Kind says which message a frame holds: the number of the one field of its envelope.
-type Kind protowire.Number
+type Kind wire.Number
 
 // The kinds of messages. Their numbers are part of the format; those from 32 on belong to block streams.
 const (
@@ -59,18 +57,16 @@ func (k Kind) String() string {
 // A Message is one of the structs of this package, as a pointer. It is not to be changed once sent.
 type Message interface {
 	kind() Kind
-	append(b []byte) []byte     // the fields, encoded
-	field(f merkle.Field) error // takes over one field; unknown numbers are none of its business
-	check() error               // whether a peer may say so: asked before sending and after decoding
+	fields(c *wire.Codec) // names the fields; their numbers are part of the format
+	check() error         // whether a peer may say so: asked before sending and after decoding
 }
 
 // An Unknown is a message of a kind that is not known here, or not on this sort of stream. It can be told and skipped.
 type Unknown struct{ Kind Kind }
 
-func (m *Unknown) kind() Kind               { return m.Kind }
-func (m *Unknown) append(b []byte) []byte   { return b }
-func (m *Unknown) field(merkle.Field) error { return nil }
-func (m *Unknown) check() error             { return nil }
+func (m *Unknown) kind() Kind         { return m.Kind }
+func (m *Unknown) fields(*wire.Codec) {}
+func (m *Unknown) check() error       { return nil }
 
 func newControl(k Kind) Message {
 	switch k {
@@ -136,7 +132,7 @@ func appendFrame(b []byte, m Message, limit int) ([]byte, error) {
 		return b, fmt.Errorf("encode %v: %w", m.kind(), err)
 	}
 	start := len(b)
-	b = appendMessage(b, protowire.Number(m.kind()), m.append)
+	b = wire.AppendEnvelope(b, wire.Number(m.kind()), m.fields)
 	if size := len(b) - start; size > limit {
 		return b[:start], &TooLong{m.kind(), uint64(size), uint64(limit)}
 	}
@@ -145,25 +141,18 @@ func appendFrame(b []byte, m Message, limit int) ([]byte, error) {
 
 // decode reads the envelope of a frame and the message in it, which fresh makes for a kind.
 func decode(frame []byte, fresh func(Kind) Message) (Message, error) {
-	var m Message
-	var body []byte
-	err := merkle.Fields(frame, func(f merkle.Field) error {
-		if m != nil {
-			return malformed("envelope of two fields")
-		}
-		m, body = fresh(Kind(f.Number)), f.Bytes
-		return expect(f, protowire.BytesType)
-	})
-	if err == nil && m == nil {
-		err = malformed("empty envelope")
+	f, err := format.Envelope(frame)
+	if err == nil && !f.HasBytes() {
+		err = malformed("envelope of wire type %d", f.Type)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("decode frame: %w", err)
 	}
+	m := fresh(Kind(f.Number))
 	if _, unknown := m.(*Unknown); unknown {
 		return m, nil
 	}
-	if err := merkle.Fields(body, m.field); err != nil {
+	if err := format.Decode(f.Bytes, m.fields); err != nil {
 		return nil, fmt.Errorf("decode %v: %w", m.kind(), err)
 	}
 	if err := m.check(); err != nil {

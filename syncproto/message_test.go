@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -84,14 +85,19 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// The numbers of the fields that the tests write by hand, as docs/formats.md has them.
+const (
+	announcementsItem, askPath, askPlace, levelsLevel, requestWant = 1, 1, 1, 1, 1
+	helloProtocol, listStatus, replyStatus, byeReason              = 1, 1, 1, 1
+	listEdit                                                       = 4
+)
+
 func TestUnknownFieldsAreSkipped(t *testing.T) {
 	for _, s := range samples() {
-		body := s.m.append(nil)
-		body = merkle.AppendUint(body, 1000, 7)
-		body = merkle.AppendBytes(body, 1001, "from a newer resonate")
-		got, err := decode(appendMessage(nil, protowire.Number(s.m.kind()), func(b []byte) []byte {
-			return append(b, body...)
-		}), fresh(s.m))
+		body := wire.Append(nil, s.m.fields)
+		body = wire.AppendUint(body, 1000, 7)
+		body = wire.AppendBytes(body, 1001, "from a newer resonate")
+		got, err := decode(wire.AppendBytes(nil, wire.Number(s.m.kind()), body), fresh(s.m))
 		if err != nil || !reflect.DeepEqual(got, s.m) {
 			t.Errorf("%s: got %.300v, %v; want %.300v", s.name, got, err, s.m)
 		}
@@ -112,11 +118,11 @@ func TestTruncatedIsMalformed(t *testing.T) {
 // Every known field refuses what is of another wire type. No message has a field of the type fixed32.
 func TestWireTypes(t *testing.T) {
 	for _, s := range samples() {
-		err := merkle.Fields(s.m.append(nil), func(f merkle.Field) error {
+		err := merkle.Fields(wire.Append(nil, s.m.fields), func(f merkle.Field) error {
 			bad := protowire.AppendTag(nil, f.Number, protowire.Fixed32Type)
 			bad = protowire.AppendFixed32(bad, 1)
 			m := fresh(s.m)(s.m.kind())
-			if err := merkle.Fields(bad, m.field); !errors.Is(err, merkle.ErrFormat) {
+			if err := format.Decode(bad, m.fields); !errors.Is(err, merkle.ErrFormat) {
 				t.Errorf("%s field %d: got %v, want ErrFormat", s.name, f.Number, err)
 			}
 			return nil
@@ -206,7 +212,7 @@ func TestRefused(t *testing.T) {
 		if _, err := appendFrame(nil, row.m, MaxFrame); !errors.Is(err, merkle.ErrFormat) {
 			t.Errorf("%s, sent: got %v, want ErrFormat", row.name, err)
 		}
-		raw := appendMessage(nil, protowire.Number(row.m.kind()), row.m.append)
+		raw := wire.AppendEnvelope(nil, wire.Number(row.m.kind()), row.m.fields)
 		m, err := decode(raw, fresh(row.m))
 		if !errors.Is(err, merkle.ErrFormat) {
 			t.Errorf("%s, received: got %.300v, %v; want ErrFormat", row.name, m, err)
@@ -226,9 +232,7 @@ func TestListsAreBoundedWhileDecoding(t *testing.T) {
 		KindBlockRequest:  {requestWant<<3 | 2, 0},
 	}
 	for kind, element := range rows {
-		raw := appendMessage(nil, protowire.Number(kind), func(b []byte) []byte {
-			return append(b, bytes.Repeat(element, 1<<20/len(element))...)
-		})
+		raw := wire.AppendBytes(nil, wire.Number(kind), bytes.Repeat(element, 1<<20/len(element)))
 		var err error
 		allocated := allocatedBy(func() { _, err = decode(raw, fresh(&Unknown{kind})) })
 		if !errors.Is(err, merkle.ErrFormat) || allocated > 16<<20 {
@@ -246,7 +250,7 @@ func TestNumbersOutOfRange(t *testing.T) {
 		{&Hello{}, helloProtocol, 1 << 32}, {&ListReply{}, listStatus, 256}, {&BlockReply{}, replyStatus, 257},
 	}
 	for _, row := range rows {
-		err := merkle.Fields(merkle.AppendUint(nil, row.num, row.u), row.m.field)
+		err := format.Decode(wire.AppendUint(nil, row.num, row.u), row.m.fields)
 		if !errors.Is(err, merkle.ErrFormat) {
 			t.Errorf("%v: got %v for %d, want ErrFormat", row.m.kind(), err, row.u)
 		}
@@ -265,9 +269,9 @@ func TestEnvelope(t *testing.T) {
 		{"varint", []byte{byte(KindAccept) << 3, 1}, nil},
 		{"group", []byte{byte(KindAccept)<<3 | 3}, nil},
 		{"field 0", []byte{2, 0}, nil},
-		{"unknown kind", merkle.AppendBytes(nil, 99, "whatever"), &Unknown{99}},
+		{"unknown kind", wire.AppendBytes(nil, 99, "whatever"), &Unknown{99}},
 		{"block message", envelope(t, &ListRequest{Path: "a"}), &Unknown{KindListRequest}},
-		{"highest kind", merkle.AppendBytes(nil, protowire.MaxValidNumber, "x"), &Unknown{Kind(protowire.MaxValidNumber)}},
+		{"highest kind", wire.AppendBytes(nil, protowire.MaxValidNumber, "x"), &Unknown{Kind(protowire.MaxValidNumber)}},
 	}
 	for _, row := range rows {
 		got, err := decode(row.frame, newControl)
@@ -290,8 +294,8 @@ func TestByeIsCut(t *testing.T) {
 	if want := "x" + strings.Repeat("ä", MaxReason/2-1); err != nil || m.(*Bye).Reason != want {
 		t.Errorf("got %q, %v; want no half character", m.(*Bye).Reason[MaxReason-4:], err)
 	}
-	long := merkle.AppendBytes(nil, byeReason, strings.Repeat("r", MaxReason+1))
-	if m, err := decode(merkle.AppendBytes(nil, protowire.Number(KindBye), long), newControl); !errors.Is(err, merkle.ErrFormat) {
+	long := wire.AppendBytes(nil, byeReason, strings.Repeat("r", MaxReason+1))
+	if m, err := decode(wire.AppendBytes(nil, protowire.Number(KindBye), long), newControl); !errors.Is(err, merkle.ErrFormat) {
 		t.Errorf("got %v, %v; want ErrFormat", m, err)
 	}
 }

@@ -1,6 +1,9 @@
 package syncproto
 
-import "resonate/merkle"
+import (
+	"resonate/merkle"
+	"resonate/wire"
+)
 
 // An Offer tells the blocks of a long file while it is still being read, so that they can be fetched before the file is
 // announced. It may be passed over, and nothing follows from it: the file may change before it is announced, or never be.
@@ -15,42 +18,14 @@ type Offer struct {
 // MaxOffered is how many blocks one Offer has at most.
 const MaxOffered = 1024
 
-// Field numbers; part of the format.
-const (
-	offerPath   = 1
-	offerName   = 2
-	offerSize   = 3
-	offerFrom   = 4
-	offerBlocks = 5 // 36 bytes a block, as hashed
-)
-
 func (m *Offer) kind() Kind { return KindOffer }
 
-func (m *Offer) append(b []byte) []byte {
-	b = merkle.AppendBytes(b, offerPath, m.Path)
-	b = appendArray(b, offerName, m.Name[:])
-	b = merkle.AppendUint(b, offerSize, uint64(m.Size))
-	b = merkle.AppendUint(b, offerFrom, m.From)
-	if len(m.Blocks) == 0 {
-		return b
-	}
-	return appendMessage(b, offerBlocks, m.Blocks.Append)
-}
-
-func (m *Offer) field(f merkle.Field) (err error) {
-	switch f.Number {
-	case offerPath:
-		return takeString(f, &m.Path)
-	case offerName:
-		return takeArray(f, m.Name[:])
-	case offerSize:
-		return takeUint(f, &m.Size)
-	case offerFrom:
-		return takeUint(f, &m.From)
-	case offerBlocks:
-		m.Blocks, err = takeBlocks(f)
-	}
-	return err
+func (m *Offer) fields(c *wire.Codec) {
+	wire.String(c, 1, &m.Path)
+	wire.Array(c, 2, m.Name[:])
+	wire.Uint(c, 3, &m.Size)
+	wire.Uint(c, 4, &m.From)
+	merkle.BlocksField(c, 5, &m.Blocks)
 }
 
 func (m *Offer) check() error {

@@ -3,9 +3,8 @@ package syncproto
 import (
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"resonate/merkle"
+	"resonate/wire"
 )
 
 // A FolderID names a folder.
@@ -57,7 +56,7 @@ const frameAround = 16
 // Fit leaves out what the last members have seen, as far as the hello would be too long with it. Where what the sender alone has seen is too much, that and
 // the horizon are left out, and Fit returns false: a Root, which has room for all, is to follow at once.
 func (m *Hello) Fit() bool {
-	members, size := fitting(m.Members, helloMember, len(m.append(nil)), MaxHello)
+	members, size := fitting(m.Members, helloMember, len(wire.Append(nil, m.fields)), MaxHello)
 	if m.Members = members; size <= MaxHello {
 		return true
 	}
@@ -67,108 +66,41 @@ func (m *Hello) Fit() bool {
 
 // Fit leaves out what the last members have seen, as far as the message would be too long with it. They tell it themselves, the sender's own comes first.
 func (m *Root) Fit() {
-	m.Members, _ = fitting(m.Members, rootMember, len(m.append(nil)), MaxFrame)
+	m.Members, _ = fitting(m.Members, rootMember, len(wire.Append(nil, m.fields)), MaxFrame)
 }
 
 // fitting returns as many members, but at least one, as leave a message that has size bytes with all of them within the limit, and the size of its frame then.
-func fitting(members []Known, number protowire.Number, size, limit int) ([]Known, int) {
+func fitting(members []Known, number wire.Number, size, limit int) ([]Known, int) {
 	size += frameAround
 	for size > limit && len(members) > 1 {
 		last := len(members) - 1
-		size -= len(appendMessage(nil, number, members[last].append))
+		size -= len(wire.AppendEnvelope(nil, number, members[last].fields))
 		members = members[:last]
 	}
 	return members, size
 }
 
-// Field numbers; part of the format.
-const (
-	helloProtocol = 1
-	helloNode     = 2
-	helloInstance = 3
-	helloName     = 4
-	helloSoftware = 5
-	helloFolder   = 6
-	helloShared   = 7
-	helloSharedAt = 8
-	helloHighest  = 9
-	helloMember   = 10 // repeated message
-	helloHorizon  = 11 // repeated component
-	helloRoot     = 12
-
-	helloSendsOnly = 13
-	helloLazy      = 14
-	helloSite      = 15
-
-	knownNode = 1
-	knownSeen = 2 // repeated component
-
-	acceptFolder = 1
-
-	rootState   = 1
-	rootContent = 2
-	rootMember  = 3 // repeated message
-	rootHorizon = 4 // repeated component
-
-	byeReason = 1
-)
+// The fields in which a hello and a root tell what the members have seen.
+const helloMember, rootMember = 10, 3
 
 func (m *Hello) kind() Kind { return KindHello }
 
-func (m *Hello) append(b []byte) []byte {
-	b = merkle.AppendUint(b, helloProtocol, uint64(m.Protocol))
-	b = appendArray(b, helloNode, m.Node[:])
-	b = appendArray(b, helloInstance, m.Instance[:])
-	b = merkle.AppendBytes(b, helloName, m.Name)
-	b = merkle.AppendBytes(b, helloSoftware, m.Software)
-	b = appendArray(b, helloFolder, m.Folder[:])
-	b = appendBool(b, helloShared, m.Shared)
-	b = merkle.AppendUint(b, helloSharedAt, uint64(m.SharedAt))
-	b = merkle.AppendUint(b, helloHighest, uint64(m.Highest))
-	for i := range m.Members {
-		b = appendMessage(b, helloMember, m.Members[i].append)
-	}
-	b = merkle.AppendVector(b, helloHorizon, m.Horizon)
-	b = appendArray(b, helloRoot, m.Root[:])
-	b = appendBool(b, helloSendsOnly, m.SendsOnly)
-	b = appendBool(b, helloLazy, m.Lazy)
-	return merkle.AppendBytes(b, helloSite, m.Site)
-}
-
-func (m *Hello) field(f merkle.Field) error {
-	switch f.Number {
-	case helloProtocol:
-		return takeUint(f, &m.Protocol)
-	case helloNode:
-		return takeArray(f, m.Node[:])
-	case helloInstance:
-		return takeArray(f, m.Instance[:])
-	case helloName:
-		return takeString(f, &m.Name)
-	case helloSoftware:
-		return takeString(f, &m.Software)
-	case helloFolder:
-		return takeArray(f, m.Folder[:])
-	case helloShared:
-		return takeBool(f, &m.Shared)
-	case helloSharedAt:
-		return takeUint(f, &m.SharedAt)
-	case helloHighest:
-		return takeUint(f, &m.Highest)
-	case helloMember:
-		return takeKnown(f, &m.Members)
-	case helloHorizon:
-		return takeVector(f, &m.Horizon)
-	case helloRoot:
-		return takeArray(f, m.Root[:])
-	case helloSendsOnly:
-		return takeBool(f, &m.SendsOnly)
-	case helloLazy:
-		return takeBool(f, &m.Lazy)
-	case helloSite:
-		return takeString(f, &m.Site)
-	}
-	return nil
+func (m *Hello) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.Protocol)
+	wire.Array(c, 2, m.Node[:])
+	wire.Array(c, 3, m.Instance[:])
+	wire.String(c, 4, &m.Name)
+	wire.String(c, 5, &m.Software)
+	wire.Array(c, 6, m.Folder[:])
+	wire.Bool(c, 7, &m.Shared)
+	wire.Uint(c, 8, &m.SharedAt)
+	wire.Uint(c, 9, &m.Highest)
+	wire.CheckedList(c, helloMember, &m.Members, (*Known).fields, (*Known).check)
+	merkle.VectorField(c, 11, &m.Horizon)
+	wire.Array(c, 12, m.Root[:])
+	wire.Bool(c, 13, &m.SendsOnly)
+	wire.Bool(c, 14, &m.Lazy)
+	wire.String(c, 15, &m.Site)
 }
 
 func (m *Hello) check() error {
@@ -181,33 +113,22 @@ func (m *Hello) check() error {
 	return checkKnown(m.Members)
 }
 
-func (k *Known) append(b []byte) []byte {
-	b = appendArray(b, knownNode, k.Node[:])
-	return merkle.AppendVector(b, knownSeen, k.Seen)
+func (k *Known) fields(c *wire.Codec) {
+	wire.Array(c, 1, k.Node[:])
+	merkle.VectorField(c, 2, &k.Seen)
 }
 
-func takeKnown(f merkle.Field, to *[]Known) error {
-	var k Known
-	err := takeMessage(f, func(f merkle.Field) error {
-		switch f.Number {
-		case knownNode:
-			return takeArray(f, k.Node[:])
-		case knownSeen:
-			return takeVector(f, &k.Seen)
-		}
-		return nil
-	})
-	if err == nil && k.Node.IsZero() {
-		err = malformed("member without ID")
+func (k *Known) check() error {
+	if k.Node.IsZero() {
+		return malformed("member without ID")
 	}
-	*to = append(*to, k)
-	return err
+	return nil
 }
 
 func checkKnown(members []Known) error {
-	for _, k := range members {
-		if k.Node.IsZero() {
-			return malformed("member without ID")
+	for i := range members {
+		if err := members[i].check(); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -215,62 +136,35 @@ func checkKnown(members []Known) error {
 
 func (m *Accept) kind() Kind { return KindAccept }
 
-func (m *Accept) append(b []byte) []byte { return appendArray(b, acceptFolder, m.Folder[:]) }
-
-func (m *Accept) field(f merkle.Field) error {
-	if f.Number == acceptFolder {
-		return takeArray(f, m.Folder[:])
-	}
-	return nil
-}
+func (m *Accept) fields(c *wire.Codec) { wire.Array(c, 1, m.Folder[:]) }
 
 func (m *Accept) check() error { return nil }
 
 func (m *Root) kind() Kind { return KindRoot }
 
-func (m *Root) append(b []byte) []byte {
-	b = appendArray(b, rootState, m.State[:])
-	b = appendArray(b, rootContent, m.Content[:])
-	for i := range m.Members {
-		b = appendMessage(b, rootMember, m.Members[i].append)
-	}
-	return merkle.AppendVector(b, rootHorizon, m.Horizon)
-}
-
-func (m *Root) field(f merkle.Field) error {
-	switch f.Number {
-	case rootState:
-		return takeArray(f, m.State[:])
-	case rootContent:
-		return takeArray(f, m.Content[:])
-	case rootMember:
-		return takeKnown(f, &m.Members)
-	case rootHorizon:
-		return takeVector(f, &m.Horizon)
-	}
-	return nil
+func (m *Root) fields(c *wire.Codec) {
+	wire.Array(c, 1, m.State[:])
+	wire.Array(c, 2, m.Content[:])
+	wire.CheckedList(c, rootMember, &m.Members, (*Known).fields, (*Known).check)
+	merkle.VectorField(c, 4, &m.Horizon)
 }
 
 func (m *Root) check() error { return checkKnown(m.Members) }
 
 func (m *Bye) kind() Kind { return KindBye }
 
-func (m *Bye) append(b []byte) []byte {
-	reason := m.Reason
-	if len(reason) > MaxReason {
-		reason = strings.ToValidUTF8(reason[:MaxReason], "")
+func (m *Bye) fields(c *wire.Codec) {
+	if b, read := c.Read(1); len(b) > MaxReason {
+		c.Fail(malformed("reason of %d bytes", len(b)))
+	} else if read {
+		m.Reason = string(b)
+	} else if c.Writing() {
+		reason := m.Reason
+		if len(reason) > MaxReason {
+			reason = strings.ToValidUTF8(reason[:MaxReason], "")
+		}
+		wire.String(c, 1, &reason)
 	}
-	return merkle.AppendBytes(b, byeReason, reason)
-}
-
-func (m *Bye) field(f merkle.Field) error {
-	if f.Number != byeReason {
-		return nil
-	}
-	if len(f.Bytes) > MaxReason {
-		return malformed("reason of %d bytes", len(f.Bytes))
-	}
-	return takeString(f, &m.Reason)
 }
 
 func (m *Bye) check() error { return nil }

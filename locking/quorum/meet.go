@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+
+	"resonate/wire"
 )
 
 // A Standing is what a node tells another of its table when they meet.
@@ -93,26 +95,24 @@ func above(generation, seen uint64) uint64 {
 	return 0
 }
 
-const (
-	stNode, stTable, stGeneration, stSeen, stIndex, stShared, stVoter, stAlone, stLed, stLapsed, stVoters = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11
+const maxStanding = 1 << 10
 
-	maxStanding = 1 << 10
-)
+func (s *Standing) fields(c *wire.Codec) {
+	wire.String(c, 1, &s.Node)
+	wire.FullArray(c, 2, s.Table[:])
+	wire.Uint(c, 3, &s.Generation)
+	wire.Uint(c, 4, &s.Seen)
+	wire.Uint(c, 5, &s.Index)
+	wire.Bool(c, 6, &s.Shared)
+	wire.Bool(c, 7, &s.Voter)
+	wire.Bool(c, 8, &s.Alone)
+	wire.Bool(c, 9, &s.Led)
+	wire.FullArray(c, 10, s.Lapsed[:])
+	wire.Uint(c, 11, &s.Voters)
+}
 
 // Encode returns the message that DecodeStanding reads.
-func (s *Standing) Encode() []byte {
-	b := appendBytes(nil, stNode, s.Node)
-	b = appendBytes(b, stTable, s.Table[:])
-	b = appendNumber(b, stGeneration, s.Generation)
-	b = appendNumber(b, stSeen, s.Seen)
-	b = appendNumber(b, stIndex, s.Index)
-	b = appendFlag(b, stShared, s.Shared)
-	b = appendFlag(b, stVoter, s.Voter)
-	b = appendFlag(b, stAlone, s.Alone)
-	b = appendFlag(b, stLed, s.Led)
-	b = appendBytes(b, stLapsed, s.Lapsed[:])
-	return appendNumber(b, stVoters, s.Voters)
-}
+func (s *Standing) Encode() []byte { return wire.Append(nil, s.fields) }
 
 // DecodeStanding reads a message from a peer. Whose it is, the caller checks.
 func DecodeStanding(b []byte) (Standing, error) {
@@ -120,33 +120,7 @@ func DecodeStanding(b []byte) (Standing, error) {
 	if len(b) > maxStanding {
 		return s, fmt.Errorf("read standing: %w", malformed("%d bytes", len(b)))
 	}
-	err := fields(b, func(f field) error {
-		switch f.tag {
-		case stNode:
-			s.Node = NodeID(f.bytes)
-		case stTable:
-			return setID(&s.Table, f)
-		case stGeneration:
-			s.Generation = f.number
-		case stSeen:
-			s.Seen = f.number
-		case stIndex:
-			s.Index = f.number
-		case stShared:
-			s.Shared = f.number != 0
-		case stVoter:
-			s.Voter = f.number != 0
-		case stAlone:
-			s.Alone = f.number != 0
-		case stLed:
-			s.Led = f.number != 0
-		case stLapsed:
-			return setID(&s.Lapsed, f)
-		case stVoters:
-			s.Voters = f.number
-		}
-		return nil
-	})
+	err := format.Decode(b, s.fields)
 	if err == nil && (len(s.Node) > maxNodeID || max(s.Generation, s.Seen) >= maxGeneration) {
 		err = malformed("a node ID or generation")
 	}

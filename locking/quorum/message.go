@@ -2,9 +2,12 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"resonate/wire"
 )
 
 // MaxCommand bounds a command, in bytes.
@@ -65,78 +68,51 @@ type answer struct {
 	reason    string // why nothing was done
 }
 
-const (
-	reqKind, reqTerm, reqIndex, reqLogTerm, reqCommit, reqEntry, reqFlag, reqNext, reqConfig, reqConfigIndex, reqSize = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11
-
-	entryIndex, entryTerm, entryType, entryData, entryTime = 1, 2, 3, 4, 5
-
-	ansTerm, ansLast, ansGranted, ansNoBackoff, ansReason = 1, 2, 3, 4, 15
-)
-
-func (q *request) encode() []byte {
-	b := appendNumber(nil, reqKind, uint64(q.kind))
-	b = appendNumber(b, reqTerm, q.term)
-	b = appendNumber(b, reqIndex, q.index)
-	b = appendNumber(b, reqLogTerm, q.logTerm)
-	b = appendNumber(b, reqCommit, q.commit)
-	for _, e := range q.entries {
-		b = appendBytes(b, reqEntry, encodeEntry(e))
-	}
-	b = appendFlag(b, reqFlag, q.flag)
-	b = appendNumber(b, reqNext, q.next)
-	b = appendBytes(b, reqConfig, q.config)
-	b = appendNumber(b, reqConfigIndex, q.configIndex)
-	return appendNumber(b, reqSize, q.size)
+func (q *request) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &q.kind)
+	wire.Uint(c, 2, &q.term)
+	wire.Uint(c, 3, &q.index)
+	wire.Uint(c, 4, &q.logTerm)
+	wire.Uint(c, 5, &q.commit)
+	wire.Each(c, 6, slices.Values(q.entries), entryFields, q.takeEntry)
+	wire.Bool(c, 7, &q.flag)
+	wire.Uint(c, 8, &q.next)
+	wire.Alias(c, 9, &q.config)
+	wire.Uint(c, 10, &q.configIndex)
+	wire.Uint(c, 11, &q.size)
 }
 
-func encodeEntry(e *raft.Log) []byte {
-	b := make([]byte, 0, len(e.Data)+40)
-	b = appendNumber(b, entryIndex, e.Index)
-	b = appendNumber(b, entryTerm, e.Term)
-	b = appendNumber(b, entryType, uint64(e.Type))
-	b = appendBytes(b, entryData, e.Data)
-	if !e.AppendedAt.IsZero() {
-		b = appendNumber(b, entryTime, uint64(e.AppendedAt.UnixNano()))
+func (q *request) takeEntry(e *raft.Log) error {
+	if len(q.entries) == maxEntries {
+		return malformed("more than %d entries", maxEntries)
 	}
-	return b
+	q.entries = append(q.entries, e)
+	return checkEntry(e)
+}
+
+func (q *request) encode() []byte { return wire.Append(nil, q.fields) }
+
+func entryFields(e *raft.Log, c *wire.Codec) {
+	wire.Uint(c, 1, &e.Index)
+	wire.Uint(c, 2, &e.Term)
+	if wire.Uint(c, 3, &e.Type); e.Type > raft.LogConfiguration && !c.Writing() {
+		c.Fail(malformed("an entry of type %d", e.Type))
+	}
+	wire.Alias(c, 4, &e.Data)
+	var appended uint64
+	if !e.AppendedAt.IsZero() {
+		appended = uint64(e.AppendedAt.UnixNano())
+	}
+	if u, read := c.Varint(5, appended); read {
+		e.AppendedAt = time.Unix(0, int64(u))
+	}
 }
 
 // decodeRequest reads a request. What Raft would end the program for (an unknown type of entry, a configuration that cannot
 // be read) is an error here.
 func decodeRequest(b []byte) (*request, error) {
 	q := new(request)
-	err := fields(b, func(f field) error {
-		switch f.tag {
-		case reqKind:
-			q.kind = kind(f.number)
-		case reqTerm:
-			q.term = f.number
-		case reqIndex:
-			q.index = f.number
-		case reqLogTerm:
-			q.logTerm = f.number
-		case reqCommit:
-			q.commit = f.number
-		case reqEntry:
-			if len(q.entries) == maxEntries {
-				return malformed("more than %d entries", maxEntries)
-			}
-			e, err := decodeEntry(f.bytes)
-			q.entries = append(q.entries, e)
-			return err
-		case reqFlag:
-			q.flag = f.number != 0
-		case reqNext:
-			q.next = f.number
-		case reqConfig:
-			q.config = f.bytes
-		case reqConfigIndex:
-			q.configIndex = f.number
-		case reqSize:
-			q.size = f.number
-		}
-		return nil
-	})
+	err := format.Decode(b, q.fields)
 	if err == nil {
 		err = q.check()
 	}
@@ -165,32 +141,6 @@ func (q *request) check() error {
 		return checkConfiguration(q.config)
 	}
 	return nil
-}
-
-func decodeEntry(b []byte) (*raft.Log, error) {
-	e := new(raft.Log)
-	err := fields(b, func(f field) error {
-		switch f.tag {
-		case entryIndex:
-			e.Index = f.number
-		case entryTerm:
-			e.Term = f.number
-		case entryType:
-			if f.number > uint64(raft.LogConfiguration) {
-				return malformed("an entry of type %d", f.number)
-			}
-			e.Type = raft.LogType(f.number)
-		case entryData:
-			e.Data = f.bytes
-		case entryTime:
-			e.AppendedAt = time.Unix(0, int64(f.number))
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	return e, checkEntry(e)
 }
 
 // checkEntry tells what of an entry, of a peer or of the disk, Raft must not be shown, as it would end the program.
@@ -225,32 +175,19 @@ func checkConfiguration(b []byte) (err error) {
 	return nil
 }
 
-func (a *answer) encode() []byte {
-	b := appendNumber(nil, ansTerm, a.term)
-	b = appendNumber(b, ansLast, a.lastIndex)
-	b = appendFlag(b, ansGranted, a.granted)
-	b = appendFlag(b, ansNoBackoff, a.noBackoff)
-	return appendBytes(b, ansReason, clip(a.reason, maxReason))
+func (a *answer) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &a.term)
+	wire.Uint(c, 2, &a.lastIndex)
+	wire.Bool(c, 3, &a.granted)
+	wire.Bool(c, 4, &a.noBackoff)
+	reasonField(c, 15, &a.reason)
 }
+
+func (a *answer) encode() []byte { return wire.Append(nil, a.fields) }
 
 func decodeAnswer(b []byte) (answer, error) {
 	var a answer
-	err := fields(b, func(f field) error {
-		switch f.tag {
-		case ansTerm:
-			a.term = f.number
-		case ansLast:
-			a.lastIndex = f.number
-		case ansGranted:
-			a.granted = f.number != 0
-		case ansNoBackoff:
-			a.noBackoff = f.number != 0
-		case ansReason:
-			a.reason = clip(string(f.bytes), maxReason)
-		}
-		return nil
-	})
-	if err != nil {
+	if err := format.Decode(b, a.fields); err != nil {
 		return answer{}, fmt.Errorf("read answer: %w", err)
 	}
 	return a, nil
@@ -291,63 +228,37 @@ type greeting struct {
 	removed bool   // the refusal is the leader's: the other is no voter any more
 }
 
-const greetTable, greetLog, greetSeenLog, greetSeen, greetRemoved, greetRefusal = 1, 2, 3, 4, 14, 15
-
-func (g *greeting) encode() []byte {
-	b := appendBytes(nil, greetTable, g.table[:])
-	b = appendBytes(b, greetLog, g.log[:])
-	if g.seenLog != (LogID{}) {
-		b = appendBytes(b, greetSeenLog, g.seenLog[:])
-		b = appendBytes(b, greetSeen, g.seen.encode())
+func (g *greeting) fields(c *wire.Codec) {
+	wire.FullArray(c, 1, g.table[:])
+	wire.FullArray(c, 2, g.log[:])
+	wire.Array(c, 3, g.seenLog[:])
+	if !c.Writing() || g.seenLog != (LogID{}) {
+		markField(c, 4, &g.seen)
 	}
-	b = appendFlag(b, greetRemoved, g.removed)
-	return appendBytes(b, greetRefusal, clip(g.refusal, maxReason))
+	wire.Bool(c, 14, &g.removed)
+	reasonField(c, 15, &g.refusal)
 }
+
+func (g *greeting) encode() []byte { return wire.Append(nil, g.fields) }
 
 func decodeGreeting(b []byte) (greeting, error) {
 	var g greeting
-	err := fields(b, func(f field) (err error) {
-		switch f.tag {
-		case greetTable:
-			return setID(&g.table, f)
-		case greetLog:
-			return setID(&g.log, f)
-		case greetSeenLog:
-			return setID(&g.seenLog, f)
-		case greetSeen:
-			g.seen, err = decodeMark(f.bytes)
-		case greetRemoved:
-			g.removed = f.number != 0
-		case greetRefusal:
-			g.refusal = clip(string(f.bytes), maxReason)
-		}
-		return err
-	})
-	if err != nil {
+	if err := format.Decode(b, g.fields); err != nil {
 		return greeting{}, fmt.Errorf("read greeting: %w", err)
 	}
 	return g, nil
 }
 
-const markTerm, markLogTerm, markIndex = 1, 2, 3
-
-func (m mark) encode() []byte {
-	b := appendNumber(nil, markTerm, m.term)
-	b = appendNumber(b, markLogTerm, m.logTerm)
-	return appendNumber(b, markIndex, m.index)
+func (m *mark) fields(c *wire.Codec) {
+	wire.Uint(c, 1, &m.term)
+	wire.Uint(c, 2, &m.logTerm)
+	wire.Uint(c, 3, &m.index)
 }
 
-func decodeMark(b []byte) (m mark, err error) {
-	err = fields(b, func(f field) error {
-		switch f.tag {
-		case markTerm:
-			m.term = f.number
-		case markLogTerm:
-			m.logTerm = f.number
-		case markIndex:
-			m.index = f.number
-		}
-		return nil
-	})
-	return m, err
+// markField names a field that holds a mark. If it comes twice, the second one replaces all of the first.
+func markField(c *wire.Codec, n wire.Number, m *mark) {
+	if c.Next() == n {
+		*m = mark{}
+	}
+	wire.Message(c, n, m.fields)
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"resonate/wire"
 )
 
 var sampleConfig = raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{
@@ -102,7 +104,8 @@ func TestWhatPeersSendIsBounded(t *testing.T) {
 	}); got > 4*growth {
 		t.Errorf("%d bytes were taken for a frame of which 3 have come", got)
 	}
-	tiny := appendNumber(nil, reqKind, uint64(kindAppend))
+	const reqKind, reqEntry = 1, 6
+	tiny := wire.AppendUint(nil, reqKind, uint64(kindAppend))
 	for len(tiny) < maxRequest-2 {
 		tiny = append(tiny, reqEntry<<3|2, 0) // an empty entry
 	}

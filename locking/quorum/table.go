@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 
 	"resonate/durable"
+	"resonate/wire"
 )
 
 const idSize = 16
@@ -71,31 +72,56 @@ const (
 	recordMagic = "resonate table 1\n"
 	recordName  = "table"
 
-	recNode, recTable, recGeneration, recSeen, recLog, recFounded, recAlone, recShared, recLapsed, recDevice, recInode, recMark = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12
-
-	markNode, markLog, markAt = 1, 2, 3
-
 	maxMarks  = 256
 	maxRecord = 1 << 16
 )
 
-func (r *record) encode(node NodeID) []byte {
-	b := appendBytes(nil, recNode, node)
-	b = appendBytes(b, recTable, r.table[:])
-	b = appendNumber(b, recGeneration, r.generation)
-	b = appendNumber(b, recSeen, r.seen)
-	b = appendBytes(b, recLog, r.log[:])
-	b = appendFlag(b, recFounded, r.founded)
-	b = appendFlag(b, recAlone, r.alone)
-	b = appendFlag(b, recShared, r.shared)
-	b = appendBytes(b, recLapsed, r.lapsed[:])
-	b = appendNumber(b, recDevice, r.place.device)
-	b = appendNumber(b, recInode, r.place.inode)
-	for id, k := range r.marks {
-		m := appendBytes(nil, markNode, id)
-		m = appendBytes(m, markLog, k.log[:])
-		b = appendBytes(b, recMark, appendBytes(m, markAt, k.mark.encode()))
+// fields names the fields of the record of a node.
+func (r *record) fields(c *wire.Codec, node *NodeID) {
+	wire.String(c, 1, node)
+	wire.FullArray(c, 2, r.table[:])
+	wire.Uint(c, 3, &r.generation)
+	wire.Uint(c, 4, &r.seen)
+	wire.FullArray(c, 5, r.log[:])
+	wire.Bool(c, 6, &r.founded)
+	wire.Bool(c, 7, &r.alone)
+	wire.Bool(c, 8, &r.shared)
+	wire.FullArray(c, 9, r.lapsed[:])
+	wire.Uint(c, 10, &r.place.device)
+	wire.Uint(c, 11, &r.place.inode)
+	wire.Each(c, 12, r.allMarks, (*storedMark).fields, r.takeMark)
+}
+
+// A storedMark is one entry of record.marks.
+type storedMark struct {
+	node NodeID
+	known
+}
+
+func (m *storedMark) fields(c *wire.Codec) {
+	wire.String(c, 1, &m.node)
+	wire.FullArray(c, 2, m.log[:])
+	markField(c, 3, &m.mark)
+}
+
+func (r *record) allMarks(yield func(*storedMark) bool) {
+	for node, k := range r.marks {
+		if !yield(&storedMark{node, k}) {
+			return
+		}
 	}
+}
+
+func (r *record) takeMark(m *storedMark) error {
+	if len(r.marks) == maxMarks || len(m.node) > maxNodeID {
+		return malformed("marks")
+	}
+	r.marks[m.node] = m.known
+	return nil
+}
+
+func (r *record) encode(node NodeID) []byte {
+	b := wire.Append(nil, func(c *wire.Codec) { r.fields(c, &node) })
 	sum := sha256.Sum256(b)
 	return append(append([]byte(recordMagic), sum[:]...), b...)
 }
@@ -112,35 +138,7 @@ func decodeRecord(b []byte, node NodeID) (*record, error) {
 	}
 	r := &record{marks: make(map[NodeID]known)}
 	var of NodeID
-	err := fields(message, func(f field) error {
-		switch f.tag {
-		case recNode:
-			of = NodeID(f.bytes)
-		case recTable:
-			return setID(&r.table, f)
-		case recGeneration:
-			r.generation = f.number
-		case recSeen:
-			r.seen = f.number
-		case recLog:
-			return setID(&r.log, f)
-		case recFounded:
-			r.founded = f.number != 0
-		case recAlone:
-			r.alone = f.number != 0
-		case recShared:
-			r.shared = f.number != 0
-		case recLapsed:
-			return setID(&r.lapsed, f)
-		case recDevice:
-			r.place.device = f.number
-		case recInode:
-			r.place.inode = f.number
-		case recMark:
-			return r.decodeMark(f.bytes)
-		}
-		return nil
-	})
+	err := format.Decode(message, func(c *wire.Codec) { r.fields(c, &of) })
 	switch {
 	case err != nil:
 		return nil, err
@@ -150,29 +148,6 @@ func decodeRecord(b []byte, node NodeID) (*record, error) {
 		return nil, malformed("generation %d", r.highest())
 	}
 	return r, nil
-}
-
-func (r *record) decodeMark(b []byte) error {
-	var id NodeID
-	var k known
-	err := fields(b, func(f field) (err error) {
-		switch f.tag {
-		case markNode:
-			id = NodeID(f.bytes)
-		case markLog:
-			return setID(&k.log, f)
-		case markAt:
-			k.mark, err = decodeMark(f.bytes)
-		}
-		return err
-	})
-	if err == nil && (len(r.marks) == maxMarks || len(id) > maxNodeID) {
-		err = malformed("marks")
-	}
-	if err == nil {
-		r.marks[id] = k
-	}
-	return err
 }
 
 // loadRecord reads the record in dir; without one, it is that of a node that knows of no table. A damaged one is an error with

@@ -2,12 +2,13 @@ package quorum
 
 import (
 	"bufio"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"resonate/wire"
 )
 
 // ErrFormat is what errors.Is finds where bytes of a peer or of the disk are not what they should be.
@@ -17,77 +18,22 @@ func malformed(what string, args ...any) error {
 	return fmt.Errorf("%w: "+what, append([]any{ErrFormat}, args...)...)
 }
 
-// A field is one field of a message; of number and bytes, the one that its type has.
-type field struct {
-	tag    protowire.Number
-	number uint64
-	bytes  []byte // of the message's own memory
-}
+// format is that of all messages of this package. The numbers in all methods named fields are part of it.
+var format = wire.Format{Err: ErrFormat, Lenient: true}
 
-// fields calls f for each field of a message. Fields of other types than varint and bytes are skipped, as are those that f
-// does not know: they are of a later version.
-func fields(b []byte, f func(field) error) error {
-	for len(b) > 0 {
-		tag, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return malformed("a field's tag")
-		}
-		b = b[n:]
-		it := field{tag: tag}
-		switch kind {
-		case protowire.VarintType:
-			it.number, n = protowire.ConsumeVarint(b)
-		case protowire.BytesType:
-			it.bytes, n = protowire.ConsumeBytes(b)
-		default:
-			n = protowire.ConsumeFieldValue(tag, kind, b)
-		}
-		if n < 0 {
-			return malformed("field %d", tag)
-		}
-		b = b[n:]
-		if kind != protowire.VarintType && kind != protowire.BytesType {
-			continue
-		}
-		if err := f(it); err != nil {
-			return err
-		}
+// reasonField names a text for people, which both sides cut to maxReason bytes.
+func reasonField(c *wire.Codec, n wire.Number, reason *string) {
+	if b, read := c.Read(n); read {
+		*reason = string(b[:min(len(b), maxReason)])
+	} else if c.Writing() {
+		cut := clip(*reason, maxReason)
+		wire.String(c, n, &cut)
 	}
-	return nil
-}
-
-// appendNumber appends a field, unless it is 0.
-func appendNumber(b []byte, tag protowire.Number, v uint64) []byte {
-	if v == 0 {
-		return b
-	}
-	return protowire.AppendVarint(protowire.AppendTag(b, tag, protowire.VarintType), v)
-}
-
-func appendFlag(b []byte, tag protowire.Number, v bool) []byte {
-	return appendNumber(b, tag, protowire.EncodeBool(v))
-}
-
-// appendBytes appends a field, unless it is empty.
-func appendBytes[B ~[]byte | ~string](b []byte, tag protowire.Number, v B) []byte {
-	if len(v) == 0 {
-		return b
-	}
-	return append(protowire.AppendVarint(protowire.AppendTag(b, tag, protowire.BytesType), uint64(len(v))), v...)
-}
-
-// setID sets an ID of 16 bytes from a field.
-func setID[T ~[idSize]byte](id *T, f field) error {
-	if len(f.bytes) != idSize {
-		return malformed("field %d: an ID of %d bytes", f.tag, len(f.bytes))
-	}
-	*id = T(f.bytes)
-	return nil
 }
 
 // writeFrame writes a message with its length before it, in one call.
 func writeFrame(w io.Writer, message []byte) error {
-	frame := protowire.AppendVarint(make([]byte, 0, len(message)+5), uint64(len(message)))
+	frame := binary.AppendUvarint(make([]byte, 0, len(message)+5), uint64(len(message)))
 	_, err := w.Write(append(frame, message...))
 	return err
 }
