@@ -31,7 +31,8 @@ var imports = map[string][]string{
 	"bench/far":     nil,
 	"bench/mount":   nil,
 	"cmd/resonate":  {"control", "desktop", "durable", "fusefs", "members", "node", "reconcile", "replica", "selftest", "service", "web"},
-	"node":          {"audit", "chores", "control", "discover", "durable", "fusefs", "locking", "locking/desk", "members", "merkle", "replica", "syncproto/sshconn"},
+	"node":          {"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle", "replica", "syncproto/sshconn"},
+	"locker":        {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "ignore", "index", "locking", "locking/desk", "members", "merkle", "reconcile", "syncproto",
 		"syncproto/sshconn", "textmerge", "watcher",

@@ -13,6 +13,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/locker"
 )
 
 // TestUnlockWaitsForALongRead has a long file changed under a lock for which another machine waits. Reading it takes longer than letting it out may:
@@ -104,7 +105,7 @@ func slowOnce(slow *atomic.Bool) func(*Options) {
 	return func(o *Options) {
 		o.Folder.Fault = func(l beneath.Label) error {
 			if l == "offer.read" && slow.CompareAndSwap(true, false) {
-				time.Sleep(publishTime + 2*time.Second)
+				time.Sleep(locker.PublishTime + 2*time.Second)
 			}
 			return nil
 		}

@@ -38,7 +38,7 @@ func TestAskedAgainAfterARestart(t *testing.T) {
 			})
 			a.peers = []string{b.address()}
 			a.start()
-			for known && !a.desk.Check(scopeOf(q.Resource), locking.Token(first.Token)) {
+			for known && !a.desk.Check(locking.Scope{Kind: locking.OnePath, Path: "f"}, locking.Token(first.Token)) {
 				time.Sleep(time.Millisecond)
 			}
 			again, err := a.Locks().Lock(t.Context(), q)

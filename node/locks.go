@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 
+	"resonate/locker"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/members"
@@ -15,15 +16,19 @@ import (
 
 // openDesk opens this node's access to the cluster's locks.
 func (n *Node) openDesk() (err error) {
+	n.notes = locker.NewNotes(n.replica)
 	n.desk, err = desk.Open(desk.Config{
 		Dir: filepath.Join(n.replica.State(), "locks"), Node: locking.NodeID(n.replica.Node()), Host: members.FitName(n.replica.Name()),
 		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, Leave: n.replica.Left, HandBack: n.handBack,
-		Lends: n.o.Folder.Site != "", Note: n.noteLock, Hear: n.hearLocks, Log: n.o.Folder.Log,
+		Lends: n.o.Folder.Site != "", Note: n.notes.Note, Hear: n.notes.Hear, Log: n.o.Folder.Log,
 	})
 	if err == nil {
 		n.replica.UseLocks(n.desk)
 	}
-	n.locks = newLocker(n)
+	n.locks = locker.New(locker.Config{
+		Desk: n.desk, Replica: n.replica, Notes: n.notes, Log: n.o.Folder.Log,
+		ReadOnly: n.o.Folder.Partition == replica.ReadOnly,
+	})
 	return err
 }
 
@@ -59,7 +64,10 @@ func (n *Node) met(ctx context.Context, l replica.Link) {
 }
 
 // Locks returns what this node offers of the cluster's locks.
-func (n *Node) Locks() *Locker { return n.locks }
+func (n *Node) Locks() *locker.Locker { return n.locks }
+
+// Files returns what this node offers of the folder's files to scripts.
+func (n *Node) Files() *locker.Files { return n.locks.Files() }
 
 // hasBattery tells whether this machine is one that goes away.
 func hasBattery() bool {

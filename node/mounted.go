@@ -5,10 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"resonate/control"
 	"resonate/fusefs"
 	"resonate/locking"
-	"resonate/merkle"
 	"resonate/replica"
 )
 
@@ -70,32 +68,8 @@ func (f *MountedFolder) Sync(ctx context.Context, path string) error {
 func (f *MountedFolder) Shown(in fusefs.View) {
 	f.n.replica.ShowIn(in.Settle)
 	if f.n.locks != nil {
-		f.n.locks.mount.Store(&in)
+		f.n.locks.UseMount(in)
 	}
-}
-
-// inMount lists what programs have locked in the mount of this node, as far as it overlaps r; zero: all. The cluster knows of the files alone, which this
-// node has for them.
-func (l *Locker) inMount(r control.Resource) (out []control.Lock) {
-	view := l.mount.Load()
-	if view == nil {
-		return nil
-	}
-	for _, p := range (*view).Locks() {
-		s := locking.Scope{Kind: locking.OnePath, Path: p.Path}
-		if r != (control.Resource{}) && !s.Overlaps(scopeOf(r)) {
-			continue
-		}
-		mode := "shared"
-		if p.Exclusive {
-			mode = "exclusive"
-		}
-		out = append(out, control.Lock{
-			Resource: resourceOf(s), Mode: mode, Node: merkle.NodeID(l.self).String(), Host: l.host, Mine: true, Owner: p.Program, Why: "in the mount", Since: p.Since,
-			State: "held",
-		})
-	}
-	return out
 }
 
 type mountHold struct{ *replica.Hold }

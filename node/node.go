@@ -22,6 +22,7 @@ import (
 	"resonate/chores"
 	"resonate/control"
 	"resonate/discover"
+	"resonate/locker"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/members"
@@ -55,9 +56,8 @@ type Node struct {
 	seen       *seen
 	tickets    tickets
 	desk       *desk.Desk
-	locks      *Locker
-	notes      lockNotes     // of this node's locks, with the news
-	news       lockNotes     // of the locks of all, which wait for what was changed under them
+	locks      *locker.Locker
+	notes      *locker.Notes
 	changed    chan struct{} // the set of members has changed, or this node's addresses may have
 
 	mu    sync.Mutex
@@ -72,7 +72,6 @@ var _ control.Cluster = (*Node)(nil)
 func Open(o Options) (_ *Node, err error) {
 	o.Folder.ConfigHome = o.ConfigHome
 	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1)}
-	n.notes.more, n.news.more = make(chan struct{}, 1), make(chan struct{}, 1)
 	n.trust.Path = filepath.Join(o.ConfigHome, "resonate", sshconn.TrustedKeys)
 	n.o.Folder.Network, n.o.Folder.MembersChanged, n.o.Folder.Resumed, n.o.Folder.Met = n.network, n.wake, n.resumed, n.met
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
@@ -136,14 +135,14 @@ func (n *Node) Run(ctx context.Context) error {
 		select {
 		case <-asked.Done():
 			n.desk.LetGo()
-			n.replica.NoteLocks(n.notes.take())
+			n.notes.Flush()
 		case <-ctx.Done():
 		}
 		return nil
 	})
-	runs := []func(context.Context) error{n.replica.Run, n.mesh.Load().Run, n.keep, n.keepLockNotes, n.handNewsOn, n.locks.resumeBatches, n.desk.Run}
+	runs := []func(context.Context) error{n.replica.Run, n.mesh.Load().Run, n.keep, n.notes.Run, n.locks.ResumeBatches, n.desk.Run}
 	if n.o.MarkLocked && !n.o.Folder.Witness {
-		runs = append(runs, n.markLocked)
+		runs = append(runs, n.locks.MarkLocked)
 	}
 	if n.o.Discover {
 		runs = append(runs, n.discover)

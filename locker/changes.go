@@ -1,4 +1,4 @@
-package node
+package locker
 
 import (
 	"context"
@@ -11,8 +11,9 @@ import (
 	"resonate/locking/desk"
 )
 
-// bringNewest has the newest version of what was locked come in. What cannot come is met later, as versions meet. That may take longer than the lock lasts,
-// so it is renewed meanwhile. Its TTL counts from granted on, and then from what is returned.
+// bringNewest has the newest version of what was locked come in. What cannot come is met later, as versions meet. That
+// may take longer than the lock lasts, so it is renewed meanwhile. Its TTL counts from granted on, and then from what
+// is returned.
 func (l *Locker) bringNewest(ctx context.Context, held *desk.Lock, s locking.Scope, ttl time.Duration, granted time.Time) time.Time {
 	if l.files == nil || s.Kind == locking.Name {
 		return granted
@@ -24,8 +25,8 @@ func (l *Locker) bringNewest(ctx context.Context, held *desk.Lock, s locking.Sco
 	return granted
 }
 
-// awaitRead waits until what was changed under a lock is read, before that is let go: who has it next would otherwise not have it, and it would be set
-// aside. The error is for who lets it go.
+// awaitRead waits until what was changed under a lock is read, before that is let go: who has it next would otherwise
+// not have it, and it would be set aside. The error is for who lets it go.
 func (l *Locker) awaitRead(ctx context.Context, s locking.Scope) error {
 	if l.files == nil || s.Kind == locking.Name {
 		return nil
@@ -36,15 +37,15 @@ func (l *Locker) awaitRead(ctx context.Context, s locking.Scope) error {
 	return nil
 }
 
-// publishTime bounds how long letting a lock go waits for what was changed under it, and is read, to be let out.
-const publishTime = 5 * time.Second
+// PublishTime bounds how long letting a lock go waits for what was changed under it, and is read, to be let out.
+const PublishTime = 5 * time.Second
 
 // letOut has what was changed under a lock let out before it is let go.
 func (l *Locker) letOut(ctx context.Context, id locking.RequestID, s locking.Scope) {
 	if l.files == nil || s.Kind == locking.Name {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, publishTime)
+	ctx, cancel := context.WithTimeout(ctx, PublishTime)
 	defer cancel()
 	if err := l.files.EndBatch(ctx, id); err != nil {
 		l.log.Debug("not all that was changed under a lock is let out as one", "scope", s.String(), "cause", err)
@@ -55,10 +56,11 @@ func (l *Locker) letOut(ctx context.Context, id locking.RequestID, s locking.Sco
 }
 
 // lastMoments is how long before the end of a lock what gathers under it is let out.
-const lastMoments = publishTime + 2*time.Second
+const lastMoments = PublishTime + 2*time.Second
 
-// letOutInTime has what gathers under a lock let out while that is still held, where nobody renews it any more: its command was killed. When it
-// is over another node may have the lock at once, and what was changed here would be set aside. It ends then, or with the lock.
+// letOutInTime has what gathers under a lock let out while that is still held, where nobody renews it any more: its
+// command was killed. When it is over another node may have the lock at once, and what was changed here would be set
+// aside. It ends then, or with the lock.
 func (l *Locker) letOutInTime(id locking.RequestID, o *ownLock) {
 	for {
 		l.mu.Lock()

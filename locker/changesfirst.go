@@ -1,4 +1,4 @@
-package node
+package locker
 
 import (
 	"context"
@@ -15,21 +15,21 @@ import (
 // changesPatience is how long news wait for changes at most: long files come later.
 const changesPatience = 10 * time.Second
 
-// hearLocks takes in news of the locks of all nodes.
-func (n *Node) hearLocks(h desk.Heard) {
+// Hear takes in news of the locks of all nodes.
+func (n *Notes) Hear(h desk.Heard) {
 	note := lockNote{news: &h}
 	note.Time = time.Now()
 	n.news.add(note)
 }
 
 // handNewsOn has news of locks join the notes, until ctx ends.
-func (n *Node) handNewsOn(ctx context.Context) error {
+func (n *Notes) handNewsOn(ctx context.Context) {
 	for {
 		list := n.news.next()
 		if len(list) == 0 {
 			select {
 			case <-ctx.Done():
-				return nil
+				return
 			case <-n.news.more:
 			}
 			continue
@@ -43,7 +43,7 @@ func (n *Node) handNewsOn(ctx context.Context) error {
 			if note.news == nil { // that some were lost, which the audit does not miss
 				note.Only = replica.ToListeners
 			}
-			n.notes.add(note)
+			n.own.add(note)
 		}
 	}
 }

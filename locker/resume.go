@@ -1,4 +1,4 @@
-package node
+package locker
 
 import (
 	"context"
@@ -8,12 +8,13 @@ import (
 	"resonate/locking"
 )
 
-// resumePatience is how long it is waited for somebody who knows of a lock from before this node was started: a command under it has been ended by then.
+// resumePatience is how long it is waited for somebody who knows of a lock from before this node was started: a command
+// under it has been ended by then.
 const resumePatience = 30 * time.Second
 
-// resumeBatches takes up the locks under which commands were running when this node ended, for as long as ctx lasts: they may run still, and what they change
-// is to go out as one.
-func (l *Locker) resumeBatches(ctx context.Context) error {
+// ResumeBatches takes up the locks under which commands were running when this node ended, for as long as ctx lasts:
+// they may run still, and what they change is to go out as one.
+func (l *Locker) ResumeBatches(ctx context.Context) error {
 	held, _ := l.files.Batches(ctx) // else the node ends
 	for id, s := range held {
 		if l.files.Undoable(ctx, id) {

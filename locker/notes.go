@@ -1,4 +1,4 @@
-package node
+package locker
 
 import (
 	"context"
@@ -14,8 +14,34 @@ import (
 	"resonate/replica"
 )
 
-// lockNotes are what became of locks, on the way to the replica's audit and events: who tells one does not wait for those.
-type lockNotes struct {
+// Notes hands what became of locks to the replica's audit and events. It is safe for concurrent use.
+type Notes struct {
+	replica *replica.Replica
+	own     noteQueue // notes of this node's locks, and the news that are ready to be told
+	news    noteQueue // news of all locks, which wait for what was changed under them
+}
+
+// NewNotes returns the notes of one node. They wait until Run is called.
+func NewNotes(r *replica.Replica) *Notes {
+	n := &Notes{replica: r}
+	n.own.more, n.news.more = make(chan struct{}, 1), make(chan struct{}, 1)
+	return n
+}
+
+// Run hands notes and news on until ctx ends.
+func (n *Notes) Run(ctx context.Context) error {
+	var relay sync.WaitGroup
+	relay.Go(func() { n.handNewsOn(ctx) })
+	n.handNotesOn(ctx)
+	relay.Wait()
+	return nil
+}
+
+// Flush hands on the notes that still wait when the node ends.
+func (n *Notes) Flush() { n.replica.NoteLocks(n.own.take()) }
+
+// A noteQueue holds notes, so that the desk does not wait for the replica.
+type noteQueue struct {
 	mu   sync.Mutex
 	list []lockNote
 	lost uint64
@@ -34,7 +60,7 @@ type lockNote struct {
 // maxLockNotes bounds how many wait.
 const maxLockNotes = 1 << 14
 
-func (q *lockNotes) add(n lockNote) {
+func (q *noteQueue) add(n lockNote) {
 	q.mu.Lock()
 	if len(q.list) < maxLockNotes {
 		q.list = append(q.list, n)
@@ -49,7 +75,7 @@ func (q *lockNotes) add(n lockNote) {
 }
 
 // take returns what waits as the node ends, when no news are listened to any more.
-func (q *lockNotes) take() (list []replica.LockNote) {
+func (q *noteQueue) take() (list []replica.LockNote) {
 	for _, n := range q.next() {
 		if n.news == nil {
 			list = append(list, n.LockNote)
@@ -59,14 +85,14 @@ func (q *lockNotes) take() (list []replica.LockNote) {
 }
 
 // waits tells whether there is something that is not dealt with yet.
-func (q *lockNotes) waits() bool {
+func (q *noteQueue) waits() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.busy || len(q.list) > 0
 }
 
 // next returns what waits, and how much was lost after it. Who calls it has dealt with what it returned before.
-func (q *lockNotes) next() []lockNote {
+func (q *noteQueue) next() []lockNote {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	list := q.list
@@ -78,21 +104,21 @@ func (q *lockNotes) next() []lockNote {
 	return list
 }
 
-// keepLockNotes hands on what became of locks until ctx ends.
-func (n *Node) keepLockNotes(ctx context.Context) error {
+// handNotesOn hands on what became of locks until ctx ends.
+func (n *Notes) handNotesOn(ctx context.Context) {
 	t := lockTeller{self: n.replica.Node(), name: n.replica.Name()}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			return nil
-		case <-n.notes.more:
+			return
+		case <-n.own.more:
 		case <-timer.C:
 		}
 		now := time.Now()
 		var out []replica.LockNote
-		for _, note := range n.notes.next() {
+		for _, note := range n.own.next() {
 			switch {
 			case note.news != nil:
 				out = append(out, t.heard(*note.news, note.Time)...)
@@ -110,8 +136,8 @@ func (n *Node) keepLockNotes(ctx context.Context) error {
 	}
 }
 
-// noteLock notes what became of a lock of this node.
-func (n *Node) noteLock(what desk.Note) {
+// Note takes in what became of a lock of this node.
+func (n *Notes) Note(what desk.Note) {
 	rec := lockRecord(what.Scopes, what.Mode, what.Token)
 	switch {
 	case what.What == desk.NoteGranted:
@@ -128,21 +154,22 @@ func (n *Node) noteLock(what desk.Note) {
 	default:
 		rec.Kind = audit.Released
 	}
-	n.notes.add(lockNote{
+	n.own.add(lockNote{
 		LockNote: replica.LockNote{Record: rec, Delegated: what.Delegation}, lockEvent: lockEvent{what.Request, what.What == desk.NoteEnded},
 		last: what.What == desk.NoteEnded && what.Cause == locking.Closed,
 	})
 }
 
 // noteForced notes that this node has ended a lock of another one.
-func (n *Node) noteForced(c *locking.Claim, why string) {
+func (n *Notes) noteForced(c *locking.Claim, why string) {
 	rec := lockRecord(c.Scopes, c.Mode, c.Token)
 	rec.Kind, rec.Cause = audit.Forced, why
 	rec.Author, rec.Peer = merkle.NodeID(c.Session.Node), n.replica.Node()
-	n.notes.add(lockNote{LockNote: replica.LockNote{Record: rec}, lockEvent: lockEvent{c.Request, true}})
+	n.own.add(lockNote{LockNote: replica.LockNote{Record: rec}, lockEvent: lockEvent{c.Request, true}})
 }
 
-// lockRecord returns a record of a lock on scopes: of several, it names the directory around all, and how many they are.
+// lockRecord returns a record of a lock on scopes: of several, it names the directory around all, and how many they
+// are.
 func lockRecord(scopes []locking.Scope, mode locking.Mode, token locking.Token) audit.Record {
 	rec := audit.Record{Mode: uint8(mode), Token: merkle.Token(token)}
 	if len(scopes) == 0 {

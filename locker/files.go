@@ -1,4 +1,4 @@
-package node
+package locker
 
 import (
 	"context"
@@ -22,11 +22,11 @@ type Files struct {
 
 var _ control.Files = (*Files)(nil)
 
-// Files returns what this node offers of the folder's files to scripts.
-func (n *Node) Files() *Files { return &Files{n.locks, n.replica} }
+// Files returns the folder's files, which scripts change under these locks.
+func (l *Locker) Files() *Files { return &Files{l, l.files} }
 
-// Put makes a content the newest version at a path: see control.Files. The content is received before anything is locked, so that who sends slowly, or
-// goes away half-way, is in nobody's way.
+// Put makes a content the newest version at a path: see control.Files. The content is received before anything is
+// locked, so that who sends slowly, or goes away half-way, is in nobody's way.
 func (f *Files) Put(ctx context.Context, q control.FilePut, content io.Reader) (v control.FileVersion, created bool, err error) {
 	if err := replica.ScriptPath(q.Path); err != nil {
 		return v, false, err
@@ -47,7 +47,8 @@ func (f *Files) Put(ctx context.Context, q control.FilePut, content io.Reader) (
 	return v, created, err
 }
 
-// under makes a change under the locks of some paths, which are sorted: again, if they are lost before anything is done.
+// under makes a change under the locks of some paths, which are sorted: again, if they are lost before anything is
+// done.
 func (f *Files) under(ctx context.Context, scopes []locking.Scope, wait time.Duration, change func(tokens map[string]locking.Token) error) error {
 	for end := time.Now().Add(wait); ; {
 		tokens, done, err := f.hold(ctx, scopes, time.Until(end))
@@ -85,9 +86,9 @@ const (
 	sureStep     = 100 * time.Millisecond
 )
 
-// hold has the locks of some paths, which are sorted, until done is called: under delegations that this node has, or one
-// that is asked for. So a put is like what somebody changes in the folder: another node's explicit lock keeps it off, and
-// this node's does not. It returns the token of each path.
+// hold has the locks of some paths, which are sorted, until done is called: under delegations that this node has, or
+// one that is asked for. So a put is like what somebody changes in the folder: another node's explicit lock keeps it
+// off, and this node's does not. It returns the token of each path.
 func (f *Files) hold(ctx context.Context, scopes []locking.Scope, wait time.Duration) (tokens map[string]locking.Token, done func(), err error) {
 	d := f.locks.desk
 	tokens = make(map[string]locking.Token, len(scopes))
@@ -140,8 +141,8 @@ func blockedOf(scopes []locking.Scope, refused *desk.RefusedError) control.Resou
 	return control.Resource{Path: scopes[0].Path}
 }
 
-// endedEarly tells whether a request was not refused, but is over before its time: the table has changed hands, or its turn came and went while nothing was
-// heard of this node, or somebody has ended it.
+// endedEarly tells whether a request was not refused, but is over before its time: the table has changed hands, or its
+// turn came and went while nothing was heard of this node, or somebody has ended it.
 func endedEarly(r *desk.RefusedError) bool {
 	return r.Reason == locking.NoSession || r.Cause != locking.TimedOut && (r.Reason == locking.Over || r.Reason == locking.Freed)
 }

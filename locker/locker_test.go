@@ -1,4 +1,4 @@
-package node
+package locker
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"resonate/control"
 	"resonate/control/locktest"
 	"resonate/locking"
@@ -20,6 +22,8 @@ import (
 	"resonate/members"
 	"resonate/merkle"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // newTestLocker runs a desk, and returns its locks.
 func newTestLocker(t *testing.T, number byte) *Locker {
@@ -80,7 +84,8 @@ func TestLockOfOurs(t *testing.T) {
 	}
 }
 
-// TestTimeOfALockThatWasWaitedFor has a lock be waited for longer than it then lasts. It ends when it was said to end, or a little later.
+// TestTimeOfALockThatWasWaitedFor has a lock be waited for longer than it then lasts. It ends when it was said to end,
+// or a little later.
 func TestTimeOfALockThatWasWaitedFor(t *testing.T) {
 	t.Parallel()
 	leader, client := leaderAndClient(t)
@@ -106,7 +111,8 @@ func TestTimeOfALockThatWasWaitedFor(t *testing.T) {
 	}
 }
 
-// TestLockOfManyDays has a lock that ends with its node be asked for longer than the table grants one at once: it is held as long as it is said to be.
+// TestLockOfManyDays has a lock that ends with its node be asked for longer than the table grants one at once: it is
+// held as long as it is said to be.
 func TestLockOfManyDays(t *testing.T) {
 	t.Parallel()
 	leader, client := leaderAndClient(t)
@@ -123,7 +129,8 @@ func TestLockOfManyDays(t *testing.T) {
 	}
 }
 
-// TestDelegationHasNoTimes has a delegation be listed, held and waited for: the table does not know since when, and so not until when.
+// TestDelegationHasNoTimes has a delegation be listed, held and waited for: the table does not know since when, and so
+// not until when.
 func TestDelegationHasNoTimes(t *testing.T) {
 	t.Parallel()
 	for state, held := range map[string]bool{"held": true, "waiting": false} {
@@ -246,18 +253,6 @@ func leaderAndClient(t *testing.T) (leader, client *Locker) {
 		}
 		if time.Now().After(end) {
 			t.Fatalf("no table in common within a minute: %+v, %+v", x, y)
-		}
-	}
-}
-
-// TestLockOfANameThatIsAPath has somebody lock names: one that stands in the folder may have been meant as a path.
-func TestLockOfANameThatIsAPath(t *testing.T) {
-	t.Parallel()
-	a := newMachine(t, "a", map[string]string{"f": "1"})
-	for name, want := range map[string]bool{"f": true, "g": false, "../a": false, ".resonate": false} {
-		lock, err := a.Locks().Lock(t.Context(), control.LockRequest{Resource: control.Resource{Name: name}, TTL: time.Minute, Wait: time.Minute})
-		if err != nil || (lock.Warning != "") != want {
-			t.Errorf("%s: got the warning %q, %v; want one: %v", name, lock.Warning, err, want)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package locker
 
 import (
 	"fmt"
@@ -45,7 +45,7 @@ func TestLockReason(t *testing.T) {
 
 // What cannot be handed on in time is counted, and told in its place.
 func TestLockNotesAreBounded(t *testing.T) {
-	q := lockNotes{more: make(chan struct{}, 1)}
+	q := noteQueue{more: make(chan struct{}, 1)}
 	for i := range maxLockNotes + 3 {
 		q.add(lockNote{LockNote: replica.LockNote{Record: audit.Record{Kind: audit.Granted, Name: fmt.Sprint(i)}}})
 	}

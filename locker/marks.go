@@ -1,4 +1,4 @@
-package node
+package locker
 
 import (
 	"context"
@@ -14,14 +14,14 @@ const (
 	markPatience = 30 * time.Second // without an answer, after which nothing counts as held
 )
 
-// markLocked has the folder show what others hold, until ctx ends.
-func (n *Node) markLocked(ctx context.Context) error {
+// MarkLocked has the folder show what others hold, until ctx ends.
+func (l *Locker) MarkLocked(ctx context.Context) error {
 	tick := time.NewTicker(markInterval)
 	defer tick.Stop()
 	var told []locking.Scope
 	var heard time.Time
 	for {
-		held, err := n.heldElsewhere(ctx)
+		held, err := l.heldElsewhere(ctx)
 		switch {
 		case err == nil:
 			heard = time.Now()
@@ -29,7 +29,7 @@ func (n *Node) markLocked(ctx context.Context) error {
 			held = told
 		}
 		if !slices.Equal(held, told) {
-			n.replica.MarkLocked(held)
+			l.files.MarkLocked(held)
 			told = held
 		}
 		select {
@@ -41,14 +41,14 @@ func (n *Node) markLocked(ctx context.Context) error {
 }
 
 // heldElsewhere returns what other nodes hold of the folder by a lock of somebody's, in order.
-func (n *Node) heldElsewhere(ctx context.Context) ([]locking.Scope, error) {
-	claims, err := n.desk.Claims(ctx, locking.Scope{Kind: locking.Tree})
+func (l *Locker) heldElsewhere(ctx context.Context) ([]locking.Scope, error) {
+	claims, err := l.desk.Claims(ctx, locking.Scope{Kind: locking.Tree})
 	if err != nil {
 		return nil, err
 	}
 	var out []locking.Scope
 	for _, c := range claims {
-		if c.Held && !c.Delegation && c.Session.Node != locking.NodeID(n.replica.Node()) {
+		if c.Held && !c.Delegation && c.Session.Node != l.self {
 			out = append(out, c.Scopes...)
 		}
 	}

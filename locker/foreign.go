@@ -1,4 +1,4 @@
-package node
+package locker
 
 import (
 	"cmp"
@@ -12,11 +12,12 @@ import (
 	"resonate/locking/desk"
 )
 
-// elsewherePause is how long is waited at most until it is looked again what became of a request that was made through another node.
+// elsewherePause is how long is waited at most until it is looked again what became of a request that was made through
+// another node.
 const elsewherePause = 100 * time.Millisecond
 
-// elsewhere is the answer to a request that was made through another node before: it waits for what becomes of it there. over is true when
-// that is over, and so whoever asks again learns how.
+// elsewhere is the answer to a request that was made through another node before: it waits for what becomes of it
+// there. over is true when that is over, and so whoever asks again learns how.
 func (l *Locker) elsewhere(ctx context.Context, id locking.RequestID, q control.LockRequest, asked time.Time) (lock control.Lock, over bool, err error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, elsewherePause) {
 		c, _, err := l.desk.Claim(ctx, id)
@@ -39,8 +40,8 @@ func (l *Locker) elsewhere(ctx context.Context, id locking.RequestID, q control.
 	}
 }
 
-// stillHeld returns a lock of this node that was held when it was last heard of: it may have been let go through another node, or be over while
-// this one was cut off.
+// stillHeld returns a lock of this node that was held when it was last heard of: it may have been let go through
+// another node, or be over while this one was cut off.
 func (l *Locker) stillHeld(ctx context.Context, id locking.RequestID) (control.Lock, error) {
 	switch c, fate, err := l.desk.Claim(ctx, id); {
 	case err != nil:
@@ -52,8 +53,8 @@ func (l *Locker) stillHeld(ctx context.Context, id locking.RequestID) (control.L
 	}
 }
 
-// foreign returns a lock that this node does not remember, and that is bound to none. ErrNotHeld: it is over. notFound is the error where
-// nothing is known of it.
+// foreign returns a lock that this node does not remember, and that is bound to none. ErrNotHeld: it is over. notFound
+// is the error where nothing is known of it.
 func (l *Locker) foreign(ctx context.Context, key locking.RequestID, notFound error) (c *locking.Claim, freed bool, err error) {
 	c, fate, err := l.desk.Claim(ctx, key)
 	switch {
@@ -67,8 +68,8 @@ func (l *Locker) foreign(ctx context.Context, key locking.RequestID, notFound er
 	return c, false, nil
 }
 
-// unlockForeign is Unlock, for a lock that this node does not remember: another one's, or one of its own from before it was started anew, under
-// which it may have changed something.
+// unlockForeign is Unlock, for a lock that this node does not remember: another one's, or one of its own from before it
+// was started anew, under which it may have changed something.
 func (l *Locker) unlockForeign(ctx context.Context, key locking.RequestID, notFound error) error {
 	c, freed, err := l.foreign(ctx, key, notFound)
 	switch {
