@@ -46,7 +46,7 @@ var imports = map[string][]string{
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
 	"ignore":            nil,
 	"chores":            nil,
-	"control":           {"chores"},
+	"control":           {"chores", "durable"},
 	"desktop":           {"chores", "control"},
 	"discover":          nil,
 	"durable":           nil,
@@ -58,7 +58,7 @@ var imports = map[string][]string{
 	"members":           {"durable", "wire"},
 	"merkle":            {"wire"},
 	"selftest":          {"control"},
-	"service":           nil,
+	"service":           {"durable"},
 	"textmerge":         nil,
 	"watcher":           nil,
 	"web":               {"control", "textmerge"},

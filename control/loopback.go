@@ -9,9 +9,10 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
+
+	"resonate/durable"
 )
 
 // maxConnections is how many scripts are connected at a time over a loopback address, waiting ones included.
@@ -89,22 +90,12 @@ func RESTToken(file string) (string, error) {
 	return token, nil
 }
 
-// makeToken writes a new secret beside its place and renames it there: whoever sees the file sees all of it.
+// makeToken writes a new secret. Whoever sees the file sees all of it.
 func makeToken(file string) (string, error) {
 	secret := make([]byte, tokenBytes)
 	rand.Read(secret) // never fails (crypto/rand)
 	token := base64.RawURLEncoding.EncodeToString(secret)
-	f, err := os.CreateTemp(filepath.Dir(file), filepath.Base(file)+".*") // mode 0600
-	if err != nil {
-		return "", fmt.Errorf("make the token for scripts: %w", err)
-	}
-	_, err = f.WriteString(token + "\n")
-	if err := errors.Join(err, f.Chmod(tokenMode), f.Close()); err != nil {
-		os.Remove(f.Name())
-		return "", fmt.Errorf("make the token for scripts: %w", err)
-	}
-	if err := os.Rename(f.Name(), file); err != nil {
-		os.Remove(f.Name())
+	if err := durable.ReplaceFile(file, []byte(token+"\n")); err != nil {
 		return "", fmt.Errorf("make the token for scripts: %w", err)
 	}
 	return token, nil

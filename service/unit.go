@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"resonate/durable"
 )
 
 // A Template is a unit of systemd for any number of folders, each with a name. Its text is what packages install, with
@@ -108,9 +110,11 @@ func (t Template) write(dir, text string) (path string, changed bool, err error)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return path, false, fmt.Errorf("make the folder of units: %w", err)
 	}
-	temp := path + ".new"
-	if err := errors.Join(os.WriteFile(temp, []byte(text), 0o644), os.Rename(temp, path)); err != nil {
-		return path, false, fmt.Errorf("write unit: %w", errors.Join(err, os.Remove(temp)))
+	if err = durable.ReplaceFile(path, []byte(text)); err == nil {
+		err = os.Chmod(path, 0o644) // a unit holds no secret
+	}
+	if err != nil {
+		return path, false, fmt.Errorf("write unit: %w", err)
 	}
 	return path, true, nil
 }
