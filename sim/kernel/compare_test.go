@@ -75,7 +75,8 @@ func runTrial(s *shell, seed uint64, calls int) []string {
 		r.slots[i] = slot{i, r.must(unix.SYS_DUP, r.dirfd)}
 	}
 	for range calls {
-		choose(r, r.opens, r.opens, r.makes, r.moves, r.writes, r.writes, r.reads, r.sets, r.looks, r.locks, r.watches)()
+		choose(r, r.opens, r.opens, r.makes, r.moves, r.writes, r.writes,
+			r.reads, r.sets, r.looks, r.locks, r.watches)()
 		if seed%4 != 0 || r.dice.IntN(8) == 0 { // else events gather, and repeated ones become one
 			r.noteEvents()
 		}

@@ -157,7 +157,6 @@ func TestSnapshotAndRestore(t *testing.T) {
 
 	other := d.kernel.Mount("other", DiskOptions{})
 	expect(t, "copy", d.kernel.Restore(tree, other.Path()+"/copy"), nil)
-	other.PowerLoss()
 	o := user(t, other)
 	o.must(unix.SYS_WRITE, o.open("copy/twin", unix.O_WRONLY|unix.O_APPEND), "+2", 2)
 	expect(t, "the copy", o.read("copy/f", 0), "then+2")
@@ -165,6 +164,8 @@ func TestSnapshotAndRestore(t *testing.T) {
 	expect(t, "the original, by the copy's link", o.read("copy/link", 0), "then+1")
 
 	expect(t, "restore", d.kernel.Restore(tree, d.Path()+"/d"), nil)
+	d.PowerLoss()
+	s = user(t, d)
 	expect(t, "content", s.read("d/f", 0)+" "+s.read("d/later", 0), "then ENOENT")
 	expect(t, "the directory's inode", s.stat("d").Ino, dir.Ino)
 	restored := s.stat("d/f")

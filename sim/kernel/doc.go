@@ -4,7 +4,7 @@
 // unchanged, and a run touches no real disk.
 //
 // The kernel answers for all below /sim, for the descriptors and memory maps that it has given out, for inotify, for
-// uname, and for a few files of /proc. It panics at a call on one of these that it does not know.
+// uname, and for /proc and /sys, in which few files exist. It panics at a call on one of these that it does not know.
 //
 // A disk behaves as ext4 does when it is mounted with noatime. It can also lose power, fill up, fail, have a coarse
 // clock and fold names. A process can be killed between any two calls. All chance comes from one seed, and all times

@@ -106,6 +106,7 @@ func TestNothingCrossesADisk(t *testing.T) {
 	s.fails(unix.EXDEV, unix.SYS_LINKAT, s.dirfd, "f", s.dirfd, "../other/f", 0)
 	s.fails(unix.EXDEV, unix.SYS_RENAMEAT, unix.AT_FDCWD, t.TempDir(), s.dirfd, "real")
 	s.fails(unix.EROFS, unix.SYS_MKDIRAT, unix.AT_FDCWD, Top+"/third", 0o755)
+	expect(t, "a real process", s.read("/proc/1/stat", 0), "ENOENT")
 	for _, path := range []string{t.TempDir(), Top + "ilar", "relative"} {
 		cwd, name := unix.AT_FDCWD, append([]byte(path), 0)
 		s.kept[0] = name

@@ -174,15 +174,14 @@ func (s *service) concerns(k *Kernel, a args) bool {
 	})
 }
 
-// isOurFD tells whether an argument is a descriptor of a kernel. Go's heap lies above that range, and its program below.
+// isOurFD tells whether an argument is a descriptor of a kernel. No address of Go lies in that range.
 func isOurFD(arg uintptr) bool { return FirstFD <= arg && arg < 2*FirstFD }
 
+// isOurPath tells whether the kernel answers for an absolute path. It hides the real /proc and /sys, since they tell
+// of the real machine and its processes.
 func isOurPath(path string) bool {
-	if rest, ok := strings.CutPrefix(path, Top); ok {
-		return rest == "" || rest[0] == '/'
-	}
-	_, _, ok := cutDescriptor(path)
-	return ok || procFiles[path] != nil
+	first, _, _ := strings.Cut(path[1:], "/")
+	return first == Top[1:] || first == "proc" || first == "sys"
 }
 
 func (s *service) describe(k *Kernel, trap uintptr, a args) Call {
