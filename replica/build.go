@@ -109,7 +109,7 @@ func (r *Replica) fits(in *incoming, plan reconcile.Plan) bool {
 		return false
 	case r.folds || r.isShelved(in.path): // two names in it may be one here
 		return false
-	case r.linger[in.path] || r.left[in.path] || r.problems[in.path] != nil:
+	case r.linger[in.path] || r.left[in.path] || r.at(in.path).problem != nil:
 		return false
 	case e.Kind == merkle.File:
 		return e.Size <= maxBuilt && e.Link.IsZero()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -51,12 +50,12 @@ func (r *Replica) status(s *control.Status, network []control.Peer) {
 	}
 	s.Held, s.HeldMore = cutTo(r.heldList(), maxListed)
 	s.Untaken, s.UntakenMore = r.untakenList()
-	problems := make([]control.Problem, 0, len(r.problems)+len(r.refused))
-	for _, path := range slices.Sorted(maps.Keys(r.problems)) {
-		problems = append(problems, *r.problems[path])
+	problems := make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
+	for _, path := range r.paths.sorted(troubled) {
+		problems = append(problems, *r.at(path).problem)
 	}
-	for _, path := range slices.Sorted(maps.Keys(r.refused)) {
-		problems = append(problems, *r.refused[path])
+	for _, path := range r.paths.sorted(partlyRefused) {
+		problems = append(problems, *r.at(path).refusal)
 	}
 	s.Problems, s.ProblemsMore = cutTo(problems, maxListed)
 	s.Watch = r.watchStatus()
@@ -116,7 +115,7 @@ func (r *Replica) stuck() bool {
 		return false
 	}
 	for path := range r.incoming {
-		if r.problems[path] == nil {
+		if r.at(path).problem == nil {
 			return false
 		}
 	}
@@ -452,7 +451,7 @@ func (r *Replica) lacking(w *waiter, covers func(string) bool) error {
 
 // keptHere tells why changes that covers is true of are not let out yet. Of those that cannot be now, one is named; all others take a moment.
 func (r *Replica) keptHere(covers func(string) bool) error {
-	for path, p := range r.problems {
+	for path, p := range r.paths.problems() {
 		if (r.changes[path] != nil || r.hashing[path] != nil) && covers(path) {
 			return fmt.Errorf("%s: %s", path, p.Cause)
 		}

@@ -238,10 +238,10 @@ func (r *Replica) refreshRules(dir string) {
 	case errors.Is(err, errBeingWritten): // it is read again when that has ended
 	case err != nil:
 		cause, remedy := rulesProblem(err)
-		r.badRules[path] = true
+		r.paths.mark(path, badRules)
 		r.problem(path, cause, remedy)
-	case r.badRules[path]:
-		delete(r.badRules, path)
+	case r.at(path).is(badRules):
+		r.paths.unmark(path, badRules)
 		r.problem(path, "", "")
 	}
 	if dir == "" {

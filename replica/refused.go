@@ -46,7 +46,7 @@ func (r *Replica) tellRefused(path string, d index.Disk) {
 		r.tellPartly(path, "its date is before 1678, or after 2261: other machines have it cut to that", "give it another date, with touch, or leave it: the date here stays")
 		return
 	case d.Refused == "":
-		delete(r.refused, path)
+		r.paths.setRefusal(path, nil)
 		return
 	}
 	var names []string
@@ -74,10 +74,10 @@ func (r *Replica) tellOver(path string, over []string) {
 
 // tellPartly notes what of a path is not as it should be, though the rest is.
 func (r *Replica) tellPartly(path, cause, remedy string) {
-	if old := r.refused[path]; old != nil && old.Cause == cause {
+	if old := r.at(path).refusal; old != nil && old.Cause == cause {
 		return
 	}
-	r.refused[path] = &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()}
+	r.paths.setRefusal(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
 	r.log.Warn("cannot be synchronised in all", "path", path, "cause", cause, "remedy", remedy)
 }
 

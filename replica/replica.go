@@ -10,7 +10,7 @@
 //
 // The files by subject, in each line the one to begin with first:
 //
-//	the loop and its state         replica record records stamps recover doubt rest
+//	the loop and its state         replica pathstate pathtable record records stamps recover doubt rest
 //	the folder as a place          place paths temp forget
 //	what is found on disk          look spans scan stands tick gone unheard unsteady diskturn
 //	beside a file's content        attributes owner links refit
@@ -139,6 +139,7 @@ type Replica struct {
 type state struct {
 	tree    merkle.Tree
 	records map[string]*record
+	paths   pathTable       // at which something is under way
 	spare   []record        // made ahead
 	dirty   map[string]bool // records to be committed
 	worked  int             // as muchWork counts, since the last rest
@@ -175,8 +176,6 @@ type state struct {
 	paused     *pause              // nil: it is not
 	leftovers  map[string]leftover // by temporary file
 	commit     committing
-	problems   map[string]*control.Problem
-	refused    map[string]*control.Problem // what of a path cannot be had here, though the rest is
 	waiters    []*waiter
 	timer      *time.Timer
 	due        time.Time // when timer fires; zero: never
@@ -212,8 +211,6 @@ func Open(o Options) (*Replica, error) {
 	r.members = make(map[merkle.NodeID]merkle.Vector)
 	r.highest = make(map[merkle.NodeID]merkle.Stamp)
 	r.leftovers = make(map[string]leftover)
-	r.problems = make(map[string]*control.Problem)
-	r.refused = make(map[string]*control.Problem)
 	r.publishing.init(o.Burst)
 	r.rebasing.init()
 	r.keeping.init(p.state)
@@ -524,15 +521,15 @@ func (r *Replica) giveBack() {
 // problem notes what cannot be synchronised, for the user; a cause of "" clears it.
 func (r *Replica) problem(path, cause, remedy string) {
 	if cause == "" {
-		if !r.badRules[path] {
-			delete(r.problems, path)
+		if !r.at(path).is(badRules) {
+			r.paths.setProblem(path, nil)
 		}
 		return
 	}
-	if old := r.problems[path]; old != nil && old.Cause == cause {
+	if old := r.at(path).problem; old != nil && old.Cause == cause {
 		return
 	}
-	r.problems[path] = &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()}
+	r.paths.setProblem(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
 	r.log.Warn("cannot be synchronised", "path", path, "cause", cause, "remedy", remedy)
 }
 

@@ -24,6 +24,7 @@ func (r *Replica) rest(now time.Time) {
 		return
 	}
 	r.worked = 0
+	r.paths.shrink()
 	for _, rec := range r.records {
 		if rec.rare != nil {
 			rec.setBlocks(nil)

@@ -146,7 +146,7 @@ const makeReadable = "make it readable for this user"
 
 // unreadable tells whether a directory could not be listed when last tried.
 func (r *Replica) unreadable(dir string) bool {
-	p := r.problems[dir]
+	p := r.at(dir).problem
 	return p != nil && p.Remedy == makeReadable
 }
 

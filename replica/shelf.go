@@ -271,7 +271,7 @@ const shelvedRemedy = "rename it, or leave it: it is kept, and sent on"
 // tellShelved tells the user, of the topmost path that cannot be here.
 func (r *Replica) tellShelved(at string, o *obstacle) {
 	if at != o.path {
-		delete(r.refused, at)
+		r.paths.setRefusal(at, nil)
 	}
 	cause := fmt.Sprintf("not here: %s and %s are one name on this disk", o.path, o.twin)
 	if o.twin == "" {

@@ -75,7 +75,6 @@ type applying struct {
 	linger   map[string]bool          // directories that were deleted by a peer but hold something live
 	left     map[string]bool          // directories that were deleted by a peer and stay, for what else they hold
 	parcels  map[parcelID]*parcel     // on their way in
-	badRules map[string]bool          // rule files that cannot be used
 	hints    map[string]bool          // directories whose mtime is to be set when all is in
 	timed    map[string]beneath.Info  // how directories were left whose mtime was set
 	apart    map[string]bool          // directories that nothing can be renamed into from elsewhere
@@ -99,7 +98,6 @@ func (a *applying) init() {
 	a.linger = make(map[string]bool)
 	a.left = make(map[string]bool)
 	a.parcels = make(map[parcelID]*parcel)
-	a.badRules = make(map[string]bool)
 	a.hints = make(map[string]bool)
 	a.timed = make(map[string]beneath.Info)
 	a.apart = make(map[string]bool)

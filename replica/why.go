@@ -38,7 +38,7 @@ func (r *Replica) Why(ctx context.Context, path string) (w control.Why, err erro
 
 // why gathers what is known of path.
 func (r *Replica) why(path string, now time.Time) control.Why {
-	w := control.Why{Path: path, Ignored: r.ignoreRule(path), Problem: r.problems[path]}
+	w := control.Why{Path: path, Ignored: r.ignoreRule(path), Problem: r.at(path).problem}
 	e, rec := r.tree.Get(path), r.records[path]
 	w.Agreed = r.agreed(path, e)
 	if rec != nil && rec.disk().Kind != 0 {
@@ -261,8 +261,8 @@ func (r *Replica) waitsFor(in *incoming, now time.Time) string {
 		return "somebody here has the file open for writing"
 	case in.temp == "" && len(r.sources(in)) == 0:
 		return "no peer that has it is connected"
-	case in.after.After(now) && r.problems[in.path] != nil:
-		return "it failed, and is tried again: " + r.problems[in.path].Cause
+	case in.after.After(now) && r.at(in.path).problem != nil:
+		return "it failed, and is tried again: " + r.at(in.path).problem.Cause
 	case in.after.After(now):
 		return fmt.Sprintf("it is tried again in %v", in.after.Sub(now).Round(time.Millisecond))
 	}

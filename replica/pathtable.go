@@ -1,0 +1,180 @@
+package replica
+
+import (
+	"iter"
+	"math/bits"
+	"slices"
+)
+
+// A pathTable has the state of each path at which something is under way, and finds paths by their facts. A path of
+// which no fact is left leaves the table. The zero value is empty.
+type pathTable struct {
+	states  map[string]*pathState
+	indexes [factCount]factIndex
+
+	// These take the zero values that are stored for a path without the fact.
+	spare       pathState
+	spareSeldom seldom
+}
+
+// A factIndex lists the paths that have one fact. It also lists some that have lost it, until these are many.
+type factIndex struct {
+	list    []*pathState
+	count   int // of paths that have the fact
+	readers int // loops over list, which must not change under them
+}
+
+// atRest is the state of all paths that are not in the table. Nobody writes to it.
+var atRest = pathState{seldom: new(seldom)}
+
+// at returns the state of a path, for reading. It is valid until the table is changed.
+func (s *state) at(path string) *pathState {
+	if p := s.paths.states[path]; p != nil {
+		return p
+	}
+	return &atRest
+}
+
+// is tells whether the path has one of some facts.
+func (p *pathState) is(f fact) bool { return p.facts&f != 0 }
+
+func (t *pathTable) index(f fact) *factIndex { return &t.indexes[bits.TrailingZeros64(uint64(f))] }
+
+// note notes whether a path has a fact, and returns the state in which the caller stores the value of that fact.
+func (t *pathTable) note(path string, f fact, has bool) *pathState {
+	p := t.states[path]
+	switch {
+	case p == nil && !has:
+		return &t.spare
+	case p == nil:
+		if t.states == nil {
+			t.states = make(map[string]*pathState)
+		}
+		p = &pathState{path: path, seldom: atRest.seldom}
+		t.states[path] = p
+	case p.is(f) == has:
+		return p
+	}
+	p.facts ^= f
+	if has {
+		t.index(f).add(p, f)
+		return p
+	}
+	t.index(f).count--
+	t.index(f).tidy(f)
+	if p.facts == 0 {
+		delete(t.states, path)
+	}
+	return p
+}
+
+// noteSeldom is note for a fact that few paths have.
+func (t *pathTable) noteSeldom(path string, f fact, has bool) *seldom {
+	p := t.note(path, f, has)
+	switch {
+	case p != &t.spare && p.seldom != atRest.seldom:
+	case has:
+		p.seldom = new(seldom)
+	default:
+		return &t.spareSeldom
+	}
+	return p.seldom
+}
+
+// mark gives a path a fact that has no value.
+func (t *pathTable) mark(path string, f fact) { t.note(path, f, true) }
+
+// unmark takes such a fact from a path.
+func (t *pathTable) unmark(path string, f fact) { t.note(path, f, false) }
+
+// unmarkAll takes such a fact from all paths.
+func (t *pathTable) unmarkAll(f fact) {
+	for path := range t.with(f) {
+		t.unmark(path, f)
+	}
+}
+
+// count returns how many paths have a fact.
+func (t *pathTable) count(f fact) int { return t.index(f).count }
+
+// with yields the paths that have a fact, the latest first: the earliest ones are the likeliest to have lost it. As with
+// a map, the caller may change the table meanwhile, and need not see the paths that it adds.
+func (t *pathTable) with(f fact) iter.Seq2[string, *pathState] {
+	return func(yield func(string, *pathState) bool) {
+		x := t.index(f)
+		x.readers++
+		for i := len(x.list) - 1; i >= 0; i-- {
+			if p := x.list[i]; p.is(f) && !yield(p.path, p) {
+				break
+			}
+		}
+		x.readers--
+		x.tidy(f)
+	}
+}
+
+// values yields the paths that have a fact, each with the value of that fact.
+func values[T any](t *pathTable, f fact, value func(*pathState) T) iter.Seq2[string, T] {
+	return func(yield func(string, T) bool) {
+		for path, p := range t.with(f) {
+			if !yield(path, value(p)) {
+				return
+			}
+		}
+	}
+}
+
+// any tells whether covers is true of a path that has a fact.
+func (t *pathTable) any(f fact, covers func(string) bool) bool {
+	for path := range t.with(f) {
+		if covers(path) {
+			return true
+		}
+	}
+	return false
+}
+
+// sorted returns the paths that have a fact, in order.
+func (t *pathTable) sorted(f fact) []string {
+	paths := make([]string, 0, t.count(f))
+	for path := range t.with(f) {
+		paths = append(paths, path)
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+// shrink gives back the memory of paths that have left: a map never does so by itself.
+func (t *pathTable) shrink() {
+	states := make(map[string]*pathState, len(t.states))
+	for path, p := range t.states {
+		states[path] = p
+	}
+	t.states = states
+}
+
+func (x *factIndex) add(p *pathState, f fact) {
+	if x.count++; p.listed&f == 0 {
+		p.listed |= f
+		x.list = append(x.list, p)
+	}
+}
+
+// fewListed is up to what length a list keeps its memory when it is empty.
+const fewListed = 64
+
+// tidy drops the paths that have lost the fact, when they are more than half of the list.
+func (x *factIndex) tidy(f fact) {
+	if x.readers > 0 || len(x.list) <= 2*x.count {
+		return
+	}
+	x.list = slices.DeleteFunc(x.list, func(p *pathState) bool {
+		if !p.is(f) {
+			p.listed &^= f
+		}
+		return !p.is(f)
+	})
+	if x.count == 0 && cap(x.list) > fewListed {
+		x.list = nil
+	}
+}
