@@ -171,7 +171,7 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 // may yet be undone runs there.
 func (r *Replica) readsUndone(path string) bool {
 	h := r.held[path]
-	return h != nil && h.reinstated && r.hashing[path] != nil || r.mayBeUndone(path)
+	return h != nil && h.reinstated && r.at(path).hashing != nil || r.mayBeUndone(path)
 }
 
 // asUndone checks that at a path where a change is undone there stands nothing that was written since.

@@ -102,7 +102,7 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 	}
 	most := leastToRead
 	if err := r.do(ctx, func() {
-		for path, h := range r.hashing {
+		for path, h := range r.paths.hashings() {
 			if s.Covers(onePath(path)) {
 				most += slowestFile + time.Duration(h.info.Size)*slowestByte
 			}
@@ -118,7 +118,7 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 // readsIn tells whether a file in s is being read, or is about to be. One that rests is not: somebody else writes to it all the time.
 func (r *Replica) readsIn(s locking.Scope) bool {
 	now := time.Now()
-	return anyKey(r.hashing, func(path string) bool { return !r.unsteady[path].After(now) && s.Covers(onePath(path)) })
+	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && s.Covers(onePath(path)) })
 }
 
 // DropBatch has changes gather no more.

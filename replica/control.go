@@ -100,7 +100,7 @@ func (r *Replica) stateOf(s *control.Status) string {
 		return "no peer connected"
 	case r.stuck():
 		return "waiting"
-	case !inSync || r.commit.uncertain() || !r.quiet() || len(r.hashing) > 0:
+	case !inSync || r.commit.uncertain() || !r.quiet() || r.paths.count(beingRead) > 0:
 		return "syncing"
 	case len(r.changes) > 0:
 		return "waiting"
@@ -234,10 +234,10 @@ func events() string {
 
 // progress tells of long work, nil where there is none.
 func (r *Replica) progress() *control.Progress {
-	if !r.scanned || len(r.hashing) >= longFiles {
+	if !r.scanned || r.paths.count(beingRead) >= longFiles {
 		root := r.tree.Root()
 		return &control.Progress{
-			What: "scan", Files: root.Files, FilesTotal: root.Files + len(r.hashing), Bytes: root.Bytes,
+			What: "scan", Files: root.Files, FilesTotal: root.Files + r.paths.count(beingRead), Bytes: root.Bytes,
 			SecondsLeft: -1,
 		}
 	}
@@ -397,7 +397,7 @@ func (r *Replica) missingFor(w *waiter) error {
 	case !w.since.IsZero():
 	case !w.looked && (r.scans > 0 || len(r.rescan) > 0):
 		return errors.New("the folder is still being compared with what is known of it")
-	case anyKey(r.hashing, covers) || anyKey(r.changes, covers) || anyKey(r.linger, covers):
+	case r.paths.any(beingRead, covers) || anyKey(r.changes, covers) || anyKey(r.linger, covers):
 		return r.keptHere(covers)
 	case r.commit.uncertain():
 		return errors.New("the disk has failed to write: what was written since is being read again")
@@ -452,7 +452,7 @@ func (r *Replica) lacking(w *waiter, covers func(string) bool) error {
 // keptHere tells why changes that covers is true of are not let out yet. Of those that cannot be now, one is named; all others take a moment.
 func (r *Replica) keptHere(covers func(string) bool) error {
 	for path, p := range r.paths.problems() {
-		if (r.changes[path] != nil || r.hashing[path] != nil) && covers(path) {
+		if (r.changes[path] != nil || r.at(path).hashing != nil) && covers(path) {
 			return fmt.Errorf("%s: %s", path, p.Cause)
 		}
 	}
@@ -466,7 +466,7 @@ func (r *Replica) keptHere(covers func(string) bool) error {
 			return fmt.Errorf("%s was deleted by a peer, which is still to tell of something in it", path)
 		}
 	}
-	for path := range r.hashing {
+	for path := range r.paths.with(beingRead) {
 		if covers(path) {
 			return fmt.Errorf("changes here are still being read: %s", path)
 		}

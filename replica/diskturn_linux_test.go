@@ -105,7 +105,7 @@ func TestScansReadAtIdlePriority(t *testing.T) { // not in parallel: it looks at
 func idleThreadsOfScan(t *testing.T, n *node, files int) (most int) {
 	t.Helper()
 	until(t, "a scan has listed the folder", func() (found bool) {
-		n.inLoop(func(r *Replica) { found = len(r.hashing) > 0 || r.tree.Root().Files > 0 })
+		n.inLoop(func(r *Replica) { found = r.paths.count(beingRead) > 0 || r.tree.Root().Files > 0 })
 		return found
 	})
 	for end := time.Now().Add(2 * time.Minute); n.status().Files < files; time.Sleep(time.Millisecond) {

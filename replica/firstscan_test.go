@@ -59,7 +59,7 @@ func TestPeersBeforeTheFirstScan(t *testing.T) {
 			a.start()
 			w.restore()
 			until(t, "a has heard of "+row.told, func() (has bool) {
-				a.inLoop(func(r *Replica) { has = len(r.incoming[row.told]) > 0 && len(r.hashing) == 0 })
+				a.inLoop(func(r *Replica) { has = len(r.incoming[row.told]) > 0 && r.paths.count(beingRead) == 0 })
 				return has
 			})
 			scan()
@@ -117,7 +117,7 @@ func TestUserBeforeTheFirstScan(t *testing.T) {
 			})
 			a.inLoop(func(r *Replica) { r.look(row.scan, true) })
 			until(t, "what the scan has found is read", func() (read bool) {
-				a.inLoop(func(r *Replica) { read = len(r.hashing) == 0 })
+				a.inLoop(func(r *Replica) { read = r.paths.count(beingRead) == 0 })
 				return read
 			})
 			scan()

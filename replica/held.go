@@ -178,7 +178,7 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 			there[file{c.disk.Inode, c.disk.Size, c.disk.MTime}] = true
 		}
 	}
-	for _, h := range r.hashing {
+	for _, h := range r.paths.hashings() {
 		there[file{h.info.Inode, h.info.Size, h.info.MTime}] = true
 	}
 	for _, c := range guarded {

@@ -189,7 +189,7 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 			own.attrs.Link = id
 		case own != nil && own.attrs != nil && own.disk.Inode == c.disk.Inode:
 			r.changedAlike(path, c, id)
-		case own == nil && r.hashing[path] == nil && r.held[path] == nil:
+		case own == nil && r.at(path).hashing == nil && r.held[path] == nil:
 			r.changedAlike(path, c, id)
 		}
 	}

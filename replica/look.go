@@ -183,7 +183,7 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 			r.unchanged(path)
 			return
 		}
-		if e.Live() && e.Kind == merkle.File && r.hashing[path] == nil {
+		if e.Live() && e.Kind == merkle.File && r.at(path).hashing == nil {
 			if r.modeChanged(path, info) {
 				r.look(path, scan)
 				return
@@ -286,14 +286,14 @@ func (r *Replica) unchanged(path string) {
 
 // hash has the file at path read. One that is being read already is read again afterwards.
 func (r *Replica) hash(path string, info beneath.Info, scan bool) {
-	if h := r.hashing[path]; h != nil {
+	if h := r.at(path).hashing; h != nil {
 		h.again, h.info = true, info
-		if _, rests := r.unsteady[path]; rests && !r.busyWriting(path) {
+		if h.resting() && !r.busyWriting(path) {
 			r.endRest(path)
 		}
 		return
 	}
-	r.hashing[path] = &hashState{info: info, waiting: r.waitsForReading(path, info.Size)}
+	r.paths.setHashing(path, &hashState{info: info, waiting: r.waitsForReading(path, info.Size)})
 	if job := (hashJob{path, info.Size, scan, r.reports, r.recordedFor(path, info)}); scan {
 		r.scanQueue = append(r.scanQueue, job)
 	} else {
@@ -468,7 +468,7 @@ func (c cancelReader) ReadAt(p []byte, at int64) (int, error) {
 
 // hashed goes on with a file that was read.
 func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
-	h := r.hashing[job.path]
+	h := r.at(job.path).hashing
 	r.dropHashing(job.path)
 	if h != nil {
 		wasRead(h.waiting)

@@ -19,7 +19,7 @@ func TestReadAndGone(t *testing.T) {
 			t.Fatal(err)
 		}
 		job := hashJob{path: "gone", size: info.Size, scan: true, seen: r.reports}
-		r.hashing["gone"] = &hashState{info: info}
+		r.paths.setHashing("gone", &hashState{info: info})
 		if err := os.Remove(n.path("was")); err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +42,8 @@ func TestReadThoughItRests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.hashing["f"], r.unsteady["f"] = &hashState{info: info}, time.Now().Add(time.Minute)
+		r.paths.setHashing("f", &hashState{info: info, until: time.Now().Add(time.Minute)})
+		r.paths.mark("f", unsteady)
 		r.hashed(hashJob{path: "f", size: info.Size}, hashResult{info: info, stable: true, blocks: merkle.BlockList{}}, r.root.Survey())
 		r.readUnsteady(time.Now().Add(2 * time.Minute))
 	})

@@ -128,7 +128,7 @@ func (r *Replica) publishLateMove(from, to string) {
 		return
 	}
 	covers := below(to)
-	for path, h := range r.hashing {
+	for path, h := range r.paths.hashings() {
 		if covers(path) && sameDisk(r.diskAt(path), h.info) {
 			r.dropHashing(path)
 			wasRead(h.waiting)
@@ -353,7 +353,7 @@ func (r *Replica) lookAgain(op *operation) {
 			delete(r.changes, path)
 		}
 	}
-	for path := range r.hashing {
+	for path := range r.paths.with(beingRead) {
 		if covers(path) {
 			again = append(again, path)
 		}

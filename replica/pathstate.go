@@ -2,6 +2,7 @@ package replica
 
 import (
 	"iter"
+	"time"
 
 	"resonate/control"
 )
@@ -9,16 +10,18 @@ import (
 // A pathState is all that is known of a path at which something is under way, beside its entry in the tree and its
 // record. Only the methods of pathTable change it: they keep the indexes in step.
 type pathState struct {
-	path   string
-	facts  fact // that it has
-	listed fact // in whose indexes it stands
+	path    string
+	facts   fact       // that it has
+	listed  fact       // in whose indexes it stands
+	hashing *hashState // beingRead
 	*seldom
 }
 
 // seldom has the values of facts that few paths have. Paths without any of them share an empty one.
 type seldom struct {
-	problem *control.Problem // troubled
-	refusal *control.Problem // partlyRefused
+	problem  *control.Problem // troubled
+	refusal  *control.Problem // partlyRefused
+	rereadAt time.Time        // rereadDue
 }
 
 // A fact is something that is known of a path, or a set of such.
@@ -29,6 +32,12 @@ const (
 	troubled      fact = 1 << iota // it cannot be synchronised
 	partlyRefused                  // some of it cannot be had on this disk
 	badRules                       // it is a rule file that cannot be used
+
+	// What readers do.
+	beingRead      // the file is being read, or rests until it is read again
+	unsteady       // it rests: it changes whenever it is read
+	openForWriting // a program had it open for writing when it was read
+	rereadDue      // it was read in the tick of the clock in which it had changed
 
 	factCount = iota
 )
@@ -43,8 +52,20 @@ func (t *pathTable) setRefusal(path string, v *control.Problem) {
 	t.noteSeldom(path, partlyRefused, v != nil).refusal = v
 }
 
+func (t *pathTable) setHashing(path string, v *hashState) {
+	t.note(path, beingRead, v != nil).hashing = v
+}
+
+func (t *pathTable) setRereadAt(path string, v time.Time) {
+	t.noteSeldom(path, rereadDue, !v.IsZero()).rereadAt = v
+}
+
 // Each of these yields the paths that have a fact, with its value.
 
 func (t *pathTable) problems() iter.Seq2[string, *control.Problem] {
 	return values(t, troubled, func(p *pathState) *control.Problem { return p.problem })
+}
+
+func (t *pathTable) hashings() iter.Seq2[string, *hashState] {
+	return values(t, beingRead, func(p *pathState) *hashState { return p.hashing })
 }

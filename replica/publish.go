@@ -43,18 +43,17 @@ type hashState struct {
 	again   bool         // it changed meanwhile
 	info    beneath.Info // as it was found
 	waiting []*change    // of new directories above it
+	until   time.Time    // it is left alone until then; zero: it is being read
 	rests   int          // how often it was left alone for a time, as it changed while it was read
 }
 
 // publishing is the loop's state of what changed here and is not let out yet.
 type publishing struct {
-	ticking
+	tick        time.Duration // of the clock of the folder's file system
 	vouching    vouching
 	changes     map[string]*change // to be let out at the end of the turn
-	hashing     map[string]*hashState
-	reports     int                  // how often the watcher has reported something
-	unsteady    map[string]time.Time // those in hashing that are left alone until then
-	hashQueue   []hashJob            // of events
+	reports     int                // how often the watcher has reported something
+	hashQueue   []hashJob          // of events
 	scanQueue   []hashJob
 	held        map[string]*heldChange
 	heldBefore  map[string]bool // paths that bursts were held of when the last run ended, until they are looked at
@@ -76,8 +75,6 @@ type publishing struct {
 
 func (p *publishing) init(b reconcile.Burst) {
 	p.changes = make(map[string]*change)
-	p.hashing = make(map[string]*hashState)
-	p.unsteady = make(map[string]time.Time)
 	p.held = make(map[string]*heldChange)
 	p.heldBefore = make(map[string]bool)
 	p.meant = make(map[string]bool)
@@ -88,7 +85,7 @@ func (p *publishing) init(b reconcile.Burst) {
 
 // unpublished tells whether something was found at path that is not let out yet.
 func (r *Replica) unpublished(path string) bool {
-	return r.changes[path] != nil || r.hashing[path] != nil || r.held[path] != nil
+	return r.changes[path] != nil || r.at(path).hashing != nil || r.held[path] != nil
 }
 
 // changed notes a change, to be let out at the end of the turn.

@@ -412,7 +412,7 @@ func TestHeldIsNotReadAgain(t *testing.T) {
 	n.start()
 	n.wantLocals("new")
 	n.inLoop(func(r *Replica) {
-		if r.look("new", true); r.hashing["new"] != nil {
+		if r.look("new", true); r.at("new").hashing != nil {
 			t.Error("a scan has what is held read again, though it did not change")
 		}
 	})

@@ -85,7 +85,7 @@ func (r *Replica) lookAtMeant(path string) {
 	if c := r.changes[path]; c != nil {
 		c.judged = true
 	}
-	if r.hashing[path] != nil {
+	if r.at(path).hashing != nil {
 		r.meant[path] = true
 	}
 }

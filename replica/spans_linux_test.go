@@ -84,7 +84,7 @@ func TestMountedWriteIsReadAlone(t *testing.T) {
 	until(t, "it was read when nobody wrote to it any more", func() (done bool) {
 		a.inLoop(func(r *Replica) {
 			r.tick = 0 // as if it had been written long before it was read
-			done = !r.vouching.open["f"] && len(r.hashing) == 0
+			done = !r.at("f").is(openForWriting) && r.paths.count(beingRead) == 0
 		})
 		return done
 	})

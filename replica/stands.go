@@ -22,7 +22,6 @@ type vouching struct {
 	doubtful func(path string) bool           // what the scan that is under way compares of them
 	fleeting time.Time                        // when a file may last have been written to by a name that is not known; zero: never
 	compared time.Time                        // that, when the scan of the whole folder that is under way began
-	open     map[string]bool                  // files that somebody had open for writing when they were read
 	read     int                              // how many files were read, the same ones again included: a test looks at it
 }
 
@@ -92,7 +91,7 @@ func (r *Replica) mayBeFleeting(path string, info beneath.Info, gone bool) {
 	if rec := r.records[path]; rec != nil && rec.kind != 0 && rec.inode == info.Inode {
 		return
 	}
-	h, c := r.hashing[path], r.changes[path]
+	h, c := r.at(path).hashing, r.changes[path]
 	if r.vouching.mostAt(path) == watcher.Shared || gone && (h != nil && h.info.Links > 1 || c != nil && c.links > 1) {
 		r.vouching.fleeting = time.Now()
 	}
@@ -141,9 +140,9 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 	if rec == nil || rec.kind != merkle.File || rec.inode != info.Inode || rec.size != info.Size || rec.mtime != info.MTime {
 		return false
 	}
-	moved := r.inodeMoved(rec, info) || r.vouching.told == nil && !r.once[path].IsZero()
-	disk.CTime = info.CTime                                                        // and no later time of reading: the event of a write may still be on its way
-	if c := r.changes[path]; r.hashing[path] != nil || c != nil && !c.keepBlocks { // what is or was read is not recorded yet
+	moved := r.inodeMoved(rec, info) || r.vouching.told == nil && !r.at(path).rereadAt.IsZero()
+	disk.CTime = info.CTime                                                           // and no later time of reading: the event of a write may still be on its way
+	if c := r.changes[path]; r.at(path).hashing != nil || c != nil && !c.keepBlocks { // what is or was read is not recorded yet
 		return false
 	}
 	switch r.vouching.mostAt(path) {
@@ -172,7 +171,7 @@ func (r *Replica) knownAt(path string) *knownFile {
 	if rec == nil || rec.suspect || rec.ignored || rec.behind || !e.Live() || e.Kind != merkle.File {
 		return nil
 	}
-	if r.vouching.open[path] || r.commit.doubted[path] || r.tick >= coarse || r.sameTick(rec.disk()) {
+	if r.at(path).is(openForWriting) || r.commit.doubted[path] || r.tick >= coarse || r.sameTick(rec.disk()) {
 		return nil // it may have been written to since it was read
 	}
 	return &knownFile{rec.disk(), e.Content}

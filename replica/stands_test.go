@@ -24,7 +24,7 @@ func (n *node) comparedAll() {
 	n.flushed()
 	n.inLoop(func(r *Replica) { r.startScan("", false) })
 	until(n.t, n.name+" has compared its folder", func() (done bool) {
-		n.inLoop(func(r *Replica) { done = r.scans == 0 && len(r.rescan) == 0 && len(r.hashing) == 0 })
+		n.inLoop(func(r *Replica) { done = r.scans == 0 && len(r.rescan) == 0 && r.paths.count(beingRead) == 0 })
 		return done
 	})
 	n.committed()
@@ -83,7 +83,7 @@ func TestDateIsPutBackWhileRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		told(r, watcher.Attributes)
-		if h := r.hashing["f"]; h == nil || !h.again {
+		if h := r.at("f").hashing; h == nil || !h.again {
 			t.Error("the file is taken for what it was before")
 		}
 	})

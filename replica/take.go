@@ -344,7 +344,7 @@ func (r *Replica) tellAgain(path string) {
 // being undone, or what was changed where nothing is published.
 func (r *Replica) yields(path string) bool {
 	h := r.held[path]
-	return h != nil && (h.kind == heldSuspect || h.local() || h.reinstated) && r.changes[path] == nil && r.hashing[path] == nil
+	return h != nil && (h.kind == heldSuspect || h.local() || h.reinstated) && r.changes[path] == nil && r.at(path).hashing == nil
 }
 
 // step does the next thing with an incoming version. When it returns nil and is not fetching, it is dealt with.

@@ -19,12 +19,6 @@ const (
 	probing     = 40 * time.Millisecond  // for so long a tick is waited for; kernels have ticks of 10 ms at most
 )
 
-// A ticking is what is known of the clock of the folder's file system.
-type ticking struct {
-	tick time.Duration
-	once map[string]time.Time // files that are to be read once more, and when
-}
-
 // learnTick finds out how long a tick is, and adds by how much the clock, which may be that of a server, is behind: by
 // a file of ours of which something is changed until its ctime is another.
 func (r *Replica) learnTick() {
@@ -56,16 +50,13 @@ func (r *Replica) readOnceMore(path string, d index.Disk) {
 	if r.tick < coarse || !r.sameTick(d) {
 		return
 	}
-	if r.once == nil {
-		r.once = make(map[string]time.Time)
-	}
-	r.once[path] = time.Unix(0, max(d.CTime, d.Checked)).Add(r.tick)
+	r.paths.setRereadAt(path, time.Unix(0, max(d.CTime, d.Checked)).Add(r.tick))
 }
 
 // readAgain reads what readOnceMore has noted, when nothing else is to be done.
 func (r *Replica) readAgain(now time.Time) {
-	for path, due := range r.once {
-		if wait := due.Sub(now); wait > 0 {
+	for path, p := range r.paths.with(rereadDue) {
+		if wait := p.rereadAt.Sub(now); wait > 0 {
 			r.wakeIn(wait)
 			continue
 		}
@@ -73,7 +64,7 @@ func (r *Replica) readAgain(now time.Time) {
 			r.wakeIn(settleDelay)
 			return
 		}
-		delete(r.once, path)
+		r.paths.setRereadAt(path, time.Time{})
 		if info, err := r.root.Lstat(path); err == nil && r.diskAt(path).Kind == merkle.File && sameDisk(r.diskAt(path), info) {
 			r.hash(path, info, true)
 		}
@@ -83,7 +74,7 @@ func (r *Replica) readAgain(now time.Time) {
 // readAgainNow reads at once what readOnceMore has noted at some paths: somebody asks whether all that was done so far
 // is known.
 func (r *Replica) readAgainNow(covers func(path string) bool) {
-	for path := range r.once {
+	for path := range r.paths.with(rereadDue) {
 		if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && covers(path) {
 			r.hash(path, info, false)
 		}

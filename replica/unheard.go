@@ -19,7 +19,7 @@ import (
 // lookFor has the disk looked at for a waiter: a path by itself, a directory by a scan.
 func (r *Replica) lookFor(w *waiter) {
 	covers := below(w.path)
-	for path := range r.vouching.open {
+	for path := range r.paths.with(openForWriting) {
 		if covers(path) {
 			r.readIfClosed(path)
 		}
@@ -68,7 +68,7 @@ func (r *Replica) lookAtWritten(path string) {
 // beingRead tells whether a file is about to be read, or is read, since it was found as it is: a scan has nothing to
 // add to that. Where times are coarse, they do not tell.
 func (r *Replica) beingRead(path string, info beneath.Info) bool {
-	h := r.hashing[path]
+	h := r.at(path).hashing
 	return h != nil && h.info == info && r.tick < coarse
 }
 
@@ -77,7 +77,7 @@ func (r *Replica) asFound(path string, info beneath.Info) bool {
 	c, rec := r.changes[path], r.records[path]
 	var d index.Disk
 	switch {
-	case r.hashing[path] != nil:
+	case r.at(path).hashing != nil:
 		return r.beingRead(path, info)
 	case c != nil && c.attrs != nil:
 		d = c.disk
@@ -89,25 +89,18 @@ func (r *Replica) asFound(path string, info beneath.Info) bool {
 
 // noteOpen notes whether somebody had a file open for writing when it was read.
 func (r *Replica) noteOpen(path string, open bool) {
-	switch {
-	case !open:
-		delete(r.vouching.open, path)
-		if dir, name := merkle.SplitPath(path); name == ignore.Name { // while it was written, the rules of before did count
-			r.refreshRules(dir)
-		}
-	case r.vouching.open == nil:
-		r.vouching.open = map[string]bool{path: true}
-	default:
-		r.vouching.open[path] = true
+	r.paths.note(path, openForWriting, open)
+	if dir, name := merkle.SplitPath(path); !open && name == ignore.Name { // while it was written, the earlier rules counted
+		r.refreshRules(dir)
 	}
 }
 
 // readIfClosed reads a file again that was read while it was open for writing, and is not any more.
 func (r *Replica) readIfClosed(path string) {
-	if !r.vouching.open[path] || r.hashing[path] != nil || r.busyWriting(path) {
+	if !r.at(path).is(openForWriting) || r.at(path).hashing != nil || r.busyWriting(path) {
 		return // one that is being read is seen to when that is done
 	}
-	delete(r.vouching.open, path)
+	r.paths.unmark(path, openForWriting)
 	if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && !r.ignores(path, false) {
 		r.hash(path, info, false)
 	}

@@ -17,9 +17,9 @@ func (r *Replica) rests(job hashJob, h *hashState, took time.Duration) bool {
 	if took < shortRead || !r.busyWriting(job.path) {
 		return false
 	}
-	r.hashing[job.path] = &hashState{info: h.info, rests: h.rests + 1}
 	wait := min(restFor*took, longestRest)
-	r.unsteady[job.path] = time.Now().Add(wait)
+	r.paths.setHashing(job.path, &hashState{info: h.info, rests: h.rests + 1, until: time.Now().Add(wait)})
+	r.paths.mark(job.path, unsteady)
 	r.wakeIn(wait)
 	if h.rests+1 >= restsToTell {
 		r.problem(job.path, "it is written to all the time, and changes while it is read", "nothing is to be done: it is sent when it was read whole")
@@ -29,8 +29,8 @@ func (r *Replica) rests(job hashJob, h *hashState, took time.Duration) bool {
 
 // endRest has a file that rests read in this turn.
 func (r *Replica) endRest(path string) {
-	if _, rests := r.unsteady[path]; rests {
-		r.unsteady[path] = time.Time{}
+	if h := r.at(path).hashing; h.resting() {
+		h.until = time.Now()
 		r.wakeIn(0)
 	}
 }
@@ -38,23 +38,26 @@ func (r *Replica) endRest(path string) {
 // readUnsteady has those files read again that have rested.
 func (r *Replica) readUnsteady(now time.Time) {
 	r.readAgain(now)
-	for path, at := range r.unsteady {
-		if at.After(now) {
-			r.wakeIn(at.Sub(now))
+	for path, p := range r.paths.with(unsteady) {
+		h := p.hashing
+		if h.until.After(now) {
+			r.wakeIn(h.until.Sub(now))
 			continue
 		}
-		h := r.hashing[path]
 		r.dropHashing(path)
 		r.hash(path, h.info, false)
-		r.hashing[path].rests = h.rests
+		r.at(path).hashing.rests = h.rests
 	}
 }
 
 // dropHashing forgets that a file is read, or rests.
 func (r *Replica) dropHashing(path string) {
-	delete(r.hashing, path)
-	delete(r.unsteady, path)
+	r.paths.setHashing(path, nil)
+	r.paths.unmark(path, unsteady)
 }
 
+// resting tells whether a file is left alone for a time.
+func (h *hashState) resting() bool { return h != nil && !h.until.IsZero() }
+
 // readsAny tells whether any file is being read, or is about to be.
-func (r *Replica) readsAny() bool { return len(r.hashing) > len(r.unsteady) }
+func (r *Replica) readsAny() bool { return r.paths.count(beingRead) > r.paths.count(unsteady) }

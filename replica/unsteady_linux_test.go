@@ -36,7 +36,7 @@ func TestWhatIsAlwaysWrittenHoldsUpNothing(t *testing.T) {
 		}
 	}()
 	until(t, "the file rests", func() (rests bool) {
-		a.inLoop(func(r *Replica) { _, rests = r.unsteady["disk"] })
+		a.inLoop(func(r *Replica) { rests = r.at("disk").is(unsteady) })
 		return rests
 	})
 	if err := a.replica().AwaitRead(t.Context(), locking.Scope{Kind: locking.Tree}); err != nil {
@@ -44,7 +44,7 @@ func TestWhatIsAlwaysWrittenHoldsUpNothing(t *testing.T) {
 	}
 	a.write("g", "G")
 	until(t, "the other file at b, and all at rest", func() (rests bool) {
-		a.inLoop(func(r *Replica) { rests = r.restful() && r.hashing["disk"] != nil })
+		a.inLoop(func(r *Replica) { rests = r.restful() && r.at("disk").hashing != nil })
 		return rests && b.tree()["g"] == "G"
 	})
 	close(stop)
