@@ -27,7 +27,7 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
 		return r.applyCopyOfTheirs(in, plan)
 	}
 	put := putting{in: in, entry: plan.Entry, copyPath: plan.CopyPath, copy: plan.Copy}
-	if plan.Copy != nil && r.held[in.path] != nil { // what is to be kept beside it is not here: who has it joins the two
+	if plan.Copy != nil && r.at(in.path).held != nil { // what is to be kept beside it is not here: who has it joins the two
 		put = putting{in: in, entry: in.theirs}
 	}
 	if err := r.put(&put); err != nil {
@@ -39,9 +39,9 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
 
 // finish makes what was put in place the agreed version.
 func (r *Replica) finish(in *incoming, e *merkle.Entry) {
-	if in.reinstate || r.held[in.path] != nil {
+	if in.reinstate || r.at(in.path).held != nil {
 		r.endHeld(in.path)
-		delete(r.changes, in.path)
+		r.paths.setChange(in.path, nil)
 		r.touch(in.path)
 	}
 	if !in.reinstate && !in.absent && !in.refit {
@@ -106,7 +106,7 @@ func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 
 // asRecorded checks that a path is on disk as the record says.
 func (r *Replica) asRecorded(in *incoming) error {
-	if in.reinstate || r.held[in.path] != nil {
+	if in.reinstate || r.at(in.path).held != nil {
 		return r.asUndone(in.path) // what differs here is known, and to be displaced
 	}
 	have := r.leftAt(in.path)
@@ -183,7 +183,7 @@ func (r *Replica) put(p *putting) error {
 func (r *Replica) replace(p *putting) error {
 	path, e := p.in.path, p.entry
 	have := r.leftAt(path)
-	if p.in.reinstate || r.held[path] != nil {
+	if p.in.reinstate || r.at(path).held != nil {
 		have = r.diskNow(path)
 	}
 	if p.over != nil {
@@ -199,7 +199,7 @@ func (r *Replica) replace(p *putting) error {
 		}
 		return nil
 	case e.Kind == merkle.Tombstone && have.Kind == merkle.Dir:
-		if r.held[path].local() && !r.tree.Get(path).IsDir() {
+		if r.at(path).held.local() && !r.tree.Get(path).IsDir() {
 			r.dismissBelow(path)
 		}
 		return r.putNoDir(p)
@@ -242,7 +242,7 @@ func (r *Replica) replace(p *putting) error {
 // sameOnDisk tells whether the path holds the entry's content already.
 func (r *Replica) sameOnDisk(p *putting) bool {
 	mine := r.tree.Get(p.in.path)
-	if h := r.held[p.in.path]; h != nil {
+	if h := r.at(p.in.path).held; h != nil {
 		return r.holdsContent(p.in.path, p.entry)
 	}
 	if p.over != nil {

@@ -33,7 +33,7 @@ func (r *Replica) refusesUnder(p *permit, now time.Time) bool {
 		if !b.Scopes[0].Overlaps(onePath(path)) {
 			continue
 		}
-		if c := r.changes[path]; c == nil {
+		if c := r.at(path).change; c == nil {
 			touched = true
 		} else if c.meeting {
 			r.unmet(c)
@@ -157,7 +157,7 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 		r.resume(c.path)
 		return true
 	}
-	delete(r.held, c.path)
+	r.paths.setHeld(c.path, nil)
 	r.withdraw(c.path)
 	r.record(c.path).suspect = false
 	r.touch(c.path)
@@ -170,13 +170,13 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 // readsUndone tells whether somebody has written to what is being undone, and that is being read; or a command that
 // may yet be undone runs there.
 func (r *Replica) readsUndone(path string) bool {
-	h := r.held[path]
+	h := r.at(path).held
 	return h != nil && h.reinstated && r.at(path).hashing != nil || r.mayBeUndone(path)
 }
 
 // asUndone checks that at a path where a change is undone there stands nothing that was written since.
 func (r *Replica) asUndone(path string) error {
-	h := r.held[path]
+	h := r.at(path).held
 	if h == nil || !h.reinstated {
 		return nil
 	}
@@ -206,7 +206,7 @@ func (r *Replica) undoMove(p *permit) {
 	}
 	if err != nil {
 		r.log.Debug("a new name is not undone", "path", p.from, "name", p.to, "cause", err)
-		maps.Copy(r.changes, found)
+		r.giveChanges(found)
 		return
 	}
 	r.log.Warn("renamed here while somebody else holds a lock on it: undone", "path", p.from, "name", p.to, "cause", lockedBy(b), "remedy", locksMine)
@@ -244,7 +244,7 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 		}
 		c = &change{path: c.path}
 	}
-	delete(r.changes, c.path)
+	r.paths.setChange(c.path, nil)
 	r.keepBack(c, heldLocked, now).cause = lockedBy(b)
 	r.log.Warn("changed here while somebody else holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", lockedBy(b), "remedy", locksMine)
 	r.note(rec)

@@ -545,7 +545,7 @@ func TestModeAndAttributesOfOneMoment(t *testing.T) {
 				t.Fatal(err)
 			}
 			r.found(path, info, false)
-			c := r.changes[path]
+			c := r.at(path).change
 			if c == nil && r.at(path).hashing == nil || c != nil && (c.attrs.Mode != 0o700 || len(c.attrs.Xattrs) != 1) {
 				t.Errorf("%s: found %+v, want mode 700 and one attribute, or that it is being read", path, c)
 			}

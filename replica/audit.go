@@ -211,7 +211,7 @@ func (r *Replica) noteBehind(p *peer, stamp merkle.Stamp) {
 
 // tellHeld tells that what was found at a path is held by itself, and not as part of a burst.
 func (r *Replica) tellHeld(path string) {
-	r.tellEvent(control.Event{Kind: control.EventHeld, Path: path, Cause: r.held[path].item(path).Cause})
+	r.tellEvent(control.Event{Kind: control.EventHeld, Path: path, Cause: r.at(path).held.item(path).Cause})
 }
 
 // writeAuditWhenDue has what was noted written, where no group has done so.

@@ -50,7 +50,7 @@ func (r *Replica) awaitsAway(p *permit, now time.Time) bool {
 // letOutUnlocked has the changes that wait for p go out without a lock. Nothing that somebody has locked by name is among them: that would be what p waits
 // for. A move goes out in parts.
 func (r *Replica) letOutUnlocked(p *permit) {
-	for path, c := range r.changes {
+	for path, c := range r.paths.changes() {
 		if p.covers(path) {
 			c.unlocked = true
 		}

@@ -73,7 +73,7 @@ func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 		err = r.await(ctx, func() bool { return !r.readsIn(s) })
 	}
 	r.post(func() {
-		for path, c := range r.changes {
+		for path, c := range r.paths.changes() {
 			if s.Covers(onePath(path)) {
 				c.together, c.judged = true, true // what a command did under a lock was asked for: it is no burst
 			}

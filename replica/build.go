@@ -103,7 +103,7 @@ func (r *Replica) gathers(in *incoming, mine *merkle.Entry, plan reconcile.Plan)
 func (r *Replica) fits(in *incoming, plan reconcile.Plan) bool {
 	e, rec := plan.Entry, r.records[in.path]
 	switch {
-	case e == nil || plan.Copy != nil || in.alone || in.reinstate || in.absent || r.held[in.path] != nil:
+	case e == nil || plan.Copy != nil || in.alone || in.reinstate || in.absent || r.at(in.path).held != nil:
 		return false
 	case rec != nil && (rec.disk().Kind != 0 || rec.ignored || rec.behind):
 		return false

@@ -256,7 +256,9 @@ func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 	n.inLoop(func(r *Replica) { r.permits = append(r.permits, lock) })
 	n.write("d/f", "x")
 	until(t, "both wait", func() (wait bool) {
-		n.inLoop(func(r *Replica) { wait = r.changes["d"] != nil && r.changes["d"].waited && r.changes["d/f"] != nil })
+		n.inLoop(func(r *Replica) {
+			wait = r.at("d").change != nil && r.at("d").change.waited && r.at("d/f").change != nil
+		})
 		return wait
 	})
 	n.inLoop(func(*Replica) {
@@ -277,12 +279,12 @@ func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 func TestFileWaitsForItsDirectory(t *testing.T) {
 	t.Parallel()
 	startNode(t, "n", nil).inLoop(func(r *Replica) {
-		r.changes["d"] = &change{path: "d", attrs: &merkle.Attributes{Kind: merkle.Dir}, reading: 1, read: 1}
+		r.paths.setChange("d", &change{path: "d", attrs: &merkle.Attributes{Kind: merkle.Dir}, reading: 1, read: 1})
 		f := &change{path: "d/f", attrs: &merkle.Attributes{Kind: merkle.File}, since: time.Now().Add(-time.Hour)}
 		if out := r.afterDirs([]*change{f}, time.Now()); len(out) > 0 {
 			t.Error("d/f is let out before d")
 		}
-		clear(r.changes)
+		r.takeChanges("")
 	})
 }
 

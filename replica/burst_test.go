@@ -49,7 +49,7 @@ func (n *node) wantHeld(kind string, least int) {
 		return ""
 	})
 	n.inLoop(func(r *Replica) {
-		for path, h := range r.held {
+		for path, h := range r.paths.holds() {
 			if h.data != nil {
 				n.t.Errorf("%s: its bytes are kept in memory while it is held", path)
 			}
@@ -382,7 +382,7 @@ func TestBurstBesideABatch(t *testing.T) {
 	a.remove("batch/old")
 	a.write("batch/new", "new")
 	until(t, "both gather", func() (both bool) {
-		a.inLoop(func(r *Replica) { both = r.changes["batch/old"] != nil && r.changes["batch/new"] != nil })
+		a.inLoop(func(r *Replica) { both = r.at("batch/old").change != nil && r.at("batch/new").change != nil })
 		return both
 	})
 	a.atOnce(func() {

@@ -102,7 +102,7 @@ func (r *Replica) stateOf(s *control.Status) string {
 		return "waiting"
 	case !inSync || r.commit.uncertain() || !r.quiet() || r.paths.count(beingRead) > 0:
 		return "syncing"
-	case len(r.changes) > 0:
+	case r.paths.count(changedHere) > 0:
 		return "waiting"
 	}
 	return "in sync"
@@ -397,7 +397,7 @@ func (r *Replica) missingFor(w *waiter) error {
 	case !w.since.IsZero():
 	case !w.looked && (r.scans > 0 || len(r.rescan) > 0):
 		return errors.New("the folder is still being compared with what is known of it")
-	case r.paths.any(beingRead, covers) || anyKey(r.changes, covers) || anyKey(r.linger, covers):
+	case r.paths.any(beingRead, covers) || r.paths.any(changedHere, covers) || anyKey(r.linger, covers):
 		return r.keptHere(covers)
 	case r.commit.uncertain():
 		return errors.New("the disk has failed to write: what was written since is being read again")
@@ -452,11 +452,11 @@ func (r *Replica) lacking(w *waiter, covers func(string) bool) error {
 // keptHere tells why changes that covers is true of are not let out yet. Of those that cannot be now, one is named; all others take a moment.
 func (r *Replica) keptHere(covers func(string) bool) error {
 	for path, p := range r.paths.problems() {
-		if (r.changes[path] != nil || r.at(path).hashing != nil) && covers(path) {
+		if (r.at(path).change != nil || r.at(path).hashing != nil) && covers(path) {
 			return fmt.Errorf("%s: %s", path, p.Cause)
 		}
 	}
-	for path := range r.changes {
+	for path := range r.paths.with(changedHere) {
 		if covers(path) && r.inBatch(path) {
 			return fmt.Errorf("%s was changed by a command that runs under a lock: all it changes is sent when it has ended", path)
 		}
@@ -476,7 +476,7 @@ func (r *Replica) keptHere(covers func(string) bool) error {
 
 // awaitsWord tells whether something is held that covers is true of, and waits for the user's word, or for a peer to undo it.
 func (r *Replica) awaitsWord(covers func(string) bool) bool {
-	for path, h := range r.held {
+	for path, h := range r.paths.holds() {
 		if !h.rests() && covers(path) {
 			return true
 		}

@@ -92,7 +92,7 @@ func (r *Replica) readDoubted() {
 	list := make([]*doubt, 0, len(d.doubted))
 	for path := range d.doubted {
 		it := &doubt{checked: r.recorded(path)}
-		if it.ignored || r.held[path] != nil || !it.entry.Live() || it.entry.Kind != merkle.File || it.disk.Kind != merkle.File {
+		if it.ignored || r.at(path).held != nil || !it.entry.Live() || it.entry.Kind != merkle.File || it.disk.Kind != merkle.File {
 			r.trust(path)
 			continue
 		}

@@ -384,10 +384,10 @@ func (r *Replica) hasSeen(p *peer) {
 
 // releaseSuspects lets out files that nobody else has ever heard of: with a peer whose tree is equal, that is sure.
 func (r *Replica) releaseSuspects() {
-	for path, h := range r.held {
+	for path, h := range r.paths.holds() {
 		if h.kind == heldSuspect && !h.reinstated && r.tree.Get(path) == nil {
-			delete(r.held, path)
-			r.changes[path] = h.change
+			r.paths.setHeld(path, nil)
+			r.paths.setChange(path, h.change)
 			r.wakeIn(0)
 		}
 	}

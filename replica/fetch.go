@@ -75,7 +75,7 @@ func (r *Replica) fetch(in *incoming) error {
 		}
 	}
 	if len(job.blocks) != 1 || twin != "" {
-		if path, ok := r.sameUnderway(in); ok && in.parcel == nil && r.rebases[in.path] == nil { // which may wait for this one there, or for a lock
+		if path, ok := r.sameUnderway(in); ok && in.parcel == nil && r.at(in.path).rebase == nil { // which may wait for this one there, or for a lock
 			return waitError{path}
 		}
 		r.fetchLong(job, peers, twin)

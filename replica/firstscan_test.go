@@ -86,7 +86,7 @@ func TestUserBeforeTheFirstScan(t *testing.T) {
 	}{
 		{
 			name: "edits a file", disk: func(*node) {}, user: func(a *node) { a.write("f", "edited") },
-			seen: func(r *Replica) bool { return r.changes["f"] != nil }, scan: "f",
+			seen: func(r *Replica) bool { return r.at("f").change != nil }, scan: "f",
 			want: tree{"f": "edited", "d/x": "x", "d/y": "y"},
 		},
 		{

@@ -162,7 +162,7 @@ func (r *Replica) awaitsNewest(path string) bool {
 	if h := r.holdOn(path); h != nil {
 		return !h.ready()
 	}
-	return r.rebases[path] != nil || slices.ContainsFunc(r.permits, func(p *permit) bool {
+	return r.at(path).rebase != nil || slices.ContainsFunc(r.permits, func(p *permit) bool {
 		return p.grant != nil && !p.ready() && (p.covers(path) || p.granted(onePath(path)))
 	})
 }
@@ -189,7 +189,7 @@ func (r *Replica) cleared(found []*change, now time.Time) (out, unlocked []*chan
 			t, used, ok = r.lockFor(c.path)
 		}
 		if ok && r.rebaseFirst(c, t, used, now) {
-			r.changes[c.path] = c
+			r.paths.setChange(c.path, c)
 			continue
 		}
 		if ok {
@@ -204,7 +204,7 @@ func (r *Replica) cleared(found []*change, now time.Time) (out, unlocked []*chan
 			unlocked = append(unlocked, c)
 			continue
 		}
-		r.changes[c.path] = c
+		r.paths.setChange(c.path, c)
 		if state == lockable && !r.awaitsLock(c.path) {
 			need = append(need, c)
 		}
@@ -473,7 +473,7 @@ func (r *Replica) anyChange() bool {
 	if r.cutOff {
 		return false
 	}
-	for path := range r.changes {
+	for path := range r.paths.with(changedHere) {
 		if !r.awaitsLock(path) {
 			return true
 		}

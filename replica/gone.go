@@ -103,6 +103,6 @@ func (l lostDirs) looked(path string) bool {
 
 // foundGone tells whether it was found that nothing stands at a path any more, and that is not let out yet.
 func (r *Replica) foundGone(path string) bool {
-	c := r.changes[path]
+	c := r.at(path).change
 	return c != nil && c.attrs == nil
 }

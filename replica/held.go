@@ -35,7 +35,7 @@ type heldChange struct {
 func (r *Replica) keepBack(c *change, kind string, now time.Time) *heldChange {
 	h := &heldChange{kind: kind, since: now, file: r.guards(c)}
 	h.note(c)
-	r.held[c.path] = h
+	r.paths.setHeld(c.path, h)
 	return h
 }
 
@@ -69,10 +69,10 @@ func (r *Replica) isBack(h *heldChange, c *change) bool {
 
 // holdsOn holds what was held when the last run ended: by now it may be too little for a burst.
 func (r *Replica) holdsOn(c *change) bool {
-	if !r.heldBefore[c.path] {
+	if !r.at(c.path).is(onHoldBefore) {
 		return false
 	}
-	delete(r.heldBefore, c.path)
+	r.paths.unmark(c.path, onHoldBefore)
 	if r.o.Mode == Receive || r.guard.Burst == (reconcile.Burst{}) || c.attrs != nil && !r.guards(c) {
 		return false
 	}
@@ -83,13 +83,13 @@ func (r *Replica) holdsOn(c *change) bool {
 // hold keeps changes back until the user has decided. Directories that went with the files are kept back with them; what a command does under its
 // lock is not part of it.
 func (r *Replica) hold(guarded []*change, now time.Time) {
-	for _, c := range r.changes {
+	for _, c := range r.paths.changes() {
 		if c.judged || r.inBatch(c.path) || c.attrs != nil && !slices.Contains(guarded, c) {
 			continue
 		}
 		r.keepBack(c, burstKind(c), now)
 		r.touch(c.path) // over a restart, too
-		delete(r.changes, c.path)
+		r.paths.setChange(c.path, nil)
 	}
 	r.tellEvent(control.Event{Kind: control.EventHeld, Count: uint64(len(guarded)), Cause: heldAsBurst})
 	r.log.Warn("many files were deleted or rewritten at once: held, not sent to any peer",
@@ -100,7 +100,7 @@ func (r *Replica) hold(guarded []*change, now time.Time) {
 // that is being undone, if some of what was brought back by that has changed again.
 func (r *Replica) heldWith(guarded []*change, now time.Time) (n int) {
 	undoing := 0
-	for _, h := range r.held {
+	for _, h := range r.paths.holds() {
 		switch {
 		case !h.file:
 		case h.ofBurst() && r.guard.Lately(h.since, now):
@@ -109,7 +109,7 @@ func (r *Replica) heldWith(guarded []*change, now time.Time) (n int) {
 			undoing++
 		}
 	}
-	if slices.ContainsFunc(guarded, func(c *change) bool { return r.undone[c.path] }) {
+	if slices.ContainsFunc(guarded, func(c *change) bool { return r.at(c.path).is(reverted) }) {
 		n += undoing
 	}
 	return n
@@ -124,15 +124,12 @@ func (h *heldChange) undoing() bool {
 // endHeld ends what is held at a path, as what was agreed stands there again; that is kept in mind while others are
 // still being undone.
 func (r *Replica) endHeld(path string) {
-	undone := r.held[path].undoing()
-	delete(r.held, path)
-	switch {
-	case len(r.held) == 0:
-		r.undone = nil
-	case undone && r.undone == nil:
-		r.undone = map[string]bool{path: true}
-	case undone:
-		r.undone[path] = true
+	undone := r.at(path).held.undoing()
+	r.paths.setHeld(path, nil)
+	if r.paths.count(onHold) == 0 {
+		r.paths.unmarkAll(reverted)
+	} else if undone {
+		r.paths.mark(path, reverted)
 	}
 }
 
@@ -169,11 +166,11 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 	}
 	there := make(map[file]bool)
 	for path, rec := range r.records {
-		if c := r.changes[path]; rec.disk().Kind != merkle.Dir && (c == nil || c.attrs != nil) {
+		if c := r.at(path).change; rec.disk().Kind != merkle.Dir && (c == nil || c.attrs != nil) {
 			there[file{rec.disk().Inode, rec.disk().Size, rec.disk().MTime}] = true
 		}
 	}
-	for _, c := range r.changes {
+	for _, c := range r.paths.changes() {
 		if c.attrs != nil {
 			there[file{c.disk.Inode, c.disk.Size, c.disk.MTime}] = true
 		}
@@ -214,8 +211,8 @@ const heldAsBurst = "many files were deleted or rewritten at once"
 
 // heldList returns what is held, for the user.
 func (r *Replica) heldList() []control.Held {
-	out := make([]control.Held, 0, len(r.held))
-	for path, h := range r.held {
+	out := make([]control.Held, 0, r.paths.count(onHold))
+	for path, h := range r.paths.holds() {
 		out = append(out, h.item(path))
 	}
 	slices.SortFunc(out, func(a, b control.Held) int { return strings.Compare(a.Path, b.Path) })
@@ -253,13 +250,13 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 		return 0, errOnlyReceives
 	}
 	approved := make(map[*change]bool)
-	for path, h := range r.held {
+	for path, h := range r.paths.holds() {
 		reverting := h.reinstated && h.kind != heldSuspect && len(paths) == 0
 		if selects(paths, path) && !reverting {
-			delete(r.held, path)
+			r.paths.setHeld(path, nil)
 			r.withdraw(path)
 			r.touch(path)
-			r.changes[path] = h.change
+			r.paths.setChange(path, h.change)
 			h.judged, h.reinstated, approved[h.change] = true, false, true
 		}
 	}
@@ -273,7 +270,7 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 // revert undoes held changes: what was agreed goes in again, what stands there now goes to the history.
 func (r *Replica) revert(paths []string) (n int) {
 	var which, anew []string
-	for path, h := range r.held {
+	for path, h := range r.paths.holds() {
 		switch {
 		case !selects(paths, path):
 		case r.tree.Get(path).Live():

@@ -91,10 +91,10 @@ func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 
 // cover marks a path as ignored: what was found there and not let out yet is not, and what is found from now on is no change.
 func (r *Replica) cover(path string) {
-	delete(r.changes, path)
-	delete(r.heldBefore, path)
-	if h := r.held[path]; h != nil {
-		delete(r.held, path)
+	r.paths.setChange(path, nil)
+	r.paths.unmark(path, onHoldBefore)
+	if h := r.at(path).held; h != nil {
+		r.paths.setHeld(path, nil)
 		if h.reinstated {
 			r.withdraw(path)
 		}
@@ -192,7 +192,7 @@ func (r *Replica) unseenHere(c *change) bool {
 // lacks tells whether a plan needs the content that is agreed of a path, to keep the name or as a conflict copy, and that is not here: it was ignored
 // until a moment ago.
 func (r *Replica) lacks(in *incoming, mine *merkle.Entry, plan reconcile.Plan) bool {
-	if in.absent || in.reinstate || in.refit || !mine.Live() || mine.IsDir() || r.diskAt(in.path).Kind != 0 || r.held[in.path] != nil || !r.wanted(in.path) {
+	if in.absent || in.reinstate || in.refit || !mine.Live() || mine.IsDir() || r.diskAt(in.path).Kind != 0 || r.at(in.path).held != nil || !r.wanted(in.path) {
 		return false
 	}
 	stays := plan.Entry != nil && merkle.SameContent(plan.Entry, mine) && !merkle.SameContent(in.theirs, mine)
@@ -278,12 +278,12 @@ func (r *Replica) watchesNot(dir string) bool {
 // is there when it has been compared anew.
 func (r *Replica) rulesChanged(dir string) {
 	covers := below(dir)
-	for path, c := range r.changes {
+	for path, c := range r.paths.changes() {
 		if covers(path) && r.ignoresChange(c) {
 			r.cover(path)
 		}
 	}
-	for path, h := range r.held {
+	for path, h := range r.paths.holds() {
 		if covers(path) && r.ignoresChange(h.change) {
 			r.cover(path)
 		}

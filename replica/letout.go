@@ -161,7 +161,7 @@ func (r *Replica) know(i index.Intent) {
 	before, now := r.tree.Get(i.Path), i.Known.Entry
 	dropLink(r.linked, i.Path, before)
 	delete(r.branched, i.Path)
-	delete(r.heldBefore, i.Path)
+	r.paths.unmark(i.Path, onHoldBefore)
 	switch {
 	case now == nil:
 		r.tree.Remove(i.Path)

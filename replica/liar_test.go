@@ -511,7 +511,9 @@ func TestLinkThatLeadsOutside(t *testing.T) {
 			l.tells(syncproto.Announcement{Path: "last", Entry: l.entry(file("last")), Data: []byte("last")})
 			until(t, "all is taken in", func() bool {
 				var idle bool
-				n.inLoop(func(r *Replica) { idle = len(r.incoming) == 0 && r.paths.count(beingRead) == 0 && len(r.changes) == 0 })
+				n.inLoop(func(r *Replica) {
+					idle = len(r.incoming) == 0 && r.paths.count(beingRead) == 0 && r.paths.count(changedHere) == 0
+				})
 				return idle && n.tree()["last"] == "last"
 			})
 			if d := readTree(t, outside).diff(inside); d != "" {

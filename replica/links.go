@@ -126,7 +126,7 @@ func (r *Replica) joinLinks() {
 	found := make(map[uint64]*change)
 	fresh := make(map[*change]bool) // the others have waited, and may be of how the file was before
 	unknown := false
-	for _, c := range r.changes {
+	for _, c := range r.paths.changes() {
 		if c.links < 2 || c.attrs == nil || c.joined {
 			continue
 		}
@@ -150,7 +150,7 @@ func (r *Replica) joinLinks() {
 			}
 		}
 	}
-	for path, c := range r.changes { // names that it has got and that wait, of which no record tells yet
+	for path, c := range r.paths.changes() { // names that it has got and that wait, of which no record tells yet
 		if !fresh[c] && c.attrs != nil && found[c.disk.Inode] != nil {
 			names[c.disk.Inode] = append(names[c.disk.Inode], path)
 		}
@@ -184,12 +184,12 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 		rand.Read(id[:])
 	}
 	for _, path := range paths {
-		switch own := r.changes[path]; {
+		switch own := r.at(path).change; {
 		case own != nil && own.attrs != nil && own.disk.Inode == c.disk.Inode && fresh[own]:
 			own.attrs.Link = id
 		case own != nil && own.attrs != nil && own.disk.Inode == c.disk.Inode:
 			r.changedAlike(path, c, id)
-		case own == nil && r.at(path).hashing == nil && r.held[path] == nil:
+		case own == nil && r.at(path).hashing == nil && r.at(path).held == nil:
 			r.changedAlike(path, c, id)
 		}
 	}
@@ -253,7 +253,7 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 			continue
 		}
 		mine := r.tree.Get(path)
-		here := mine.Live() && mine.Content == e.Content && r.diskAt(path).Kind == merkle.File && r.held[path] == nil
+		here := mine.Live() && mine.Content == e.Content && r.diskAt(path).Kind == merkle.File && r.at(path).held == nil
 		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.fetching || first.temp != "" || here) {
 			return false, waitError{path}
 		}
@@ -287,7 +287,7 @@ var errNoLink = errors.New("no hard link")
 func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, error) {
 	other, disk := r.tree.Get(path), r.diskAt(path)
 	if path == in.path || !other.Live() || !sameFile(other, e) || disk.Kind != merkle.File || !r.asAgreed(disk, other) ||
-		disk.Inode == r.diskAt(in.path).Inode || r.held[path] != nil || r.leaves(path) {
+		disk.Inode == r.diskAt(in.path).Inode || r.at(path).held != nil || r.leaves(path) {
 		return false, nil
 	}
 	if r.unpublished(path) {

@@ -111,7 +111,7 @@ func TestAttributeSetInTheSameTick(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.records["f"].looked, r.records["f"].ctime = info.CTime+int64(time.Millisecond), info.CTime
-		if r.lookSince("f"); r.changes["f"] == nil {
+		if r.lookSince("f"); r.at("f").change == nil {
 			t.Error("it is not found when all is at rest")
 		}
 	})

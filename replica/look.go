@@ -271,13 +271,13 @@ func diskOf(info beneath.Info) index.Disk {
 
 // unchanged notes that path is as recorded: an earlier change that waits has been taken back.
 func (r *Replica) unchanged(path string) {
-	delete(r.changes, path)
-	if rec := r.records[path]; rec != nil && (rec.suspect || r.held[path] != nil || r.heldBefore[path]) {
+	r.paths.setChange(path, nil)
+	if rec := r.records[path]; rec != nil && (rec.suspect || r.at(path).held != nil || r.at(path).is(onHoldBefore)) {
 		rec.suspect = false
 		r.touch(path)
 	}
-	delete(r.held, path)
-	delete(r.heldBefore, path)
+	r.paths.setHeld(path, nil)
+	r.paths.unmark(path, onHoldBefore)
 	if !r.left[path] {
 		r.problem(path, "", "")
 	}

@@ -25,7 +25,7 @@ func TestReadAndGone(t *testing.T) {
 		}
 		r.reports++ // the watcher's report was dealt with before the result
 		r.hashed(job, hashResult{info: info, stable: true, blocks: merkle.BlockList{}}, r.root.Survey())
-		if c := r.changes["gone"]; c != nil && c.attrs != nil {
+		if c := r.at("gone").change; c != nil && c.attrs != nil {
 			t.Errorf("%+v is to be published", c.attrs)
 		}
 	})

@@ -421,11 +421,11 @@ const fewChanges = 100
 // endPublished ends those holds of which all is let out. What is held back delays nobody for long.
 func (r *Replica) endPublished(now time.Time) {
 	r.settles(false)
-	if len(r.ending) == 0 || len(r.changes)+r.paths.count(beingRead) > fewChanges && now.Sub(r.endedLast) < awaitStep {
+	if len(r.ending) == 0 || r.paths.count(changedHere)+r.paths.count(beingRead) > fewChanges && now.Sub(r.endedLast) < awaitStep {
 		return
 	}
 	r.endedLast = now
-	under := slices.AppendSeq(r.paths.sorted(beingRead), maps.Keys(r.changes))
+	under := append(r.paths.sorted(beingRead), r.paths.sorted(changedHere)...)
 	slices.Sort(under)
 	r.ending = slices.DeleteFunc(r.ending, func(h *Hold) bool {
 		waits := slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {

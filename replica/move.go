@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -124,7 +123,7 @@ func (r *Replica) publishMove(from, to string) bool {
 func (r *Replica) publishLateMove(from, to string) {
 	found := r.takeChanges(to)
 	if !r.hasMoved(from, to) || !r.publishMove(from, to) {
-		maps.Copy(r.changes, found)
+		r.giveChanges(found)
 		return
 	}
 	covers := below(to)
@@ -142,18 +141,25 @@ func (r *Replica) publishLateMove(from, to string) {
 // takeChanges takes what was found at and below a path out of what is to be let out, and returns it.
 func (r *Replica) takeChanges(path string) map[string]*change {
 	covers, taken := below(path), make(map[string]*change)
-	for at, c := range r.changes {
+	for at, c := range r.paths.changes() {
 		if covers(at) {
 			taken[at] = c
-			delete(r.changes, at)
+			r.paths.setChange(at, nil)
 		}
 	}
 	return taken
 }
 
+// giveChanges undoes takeChanges.
+func (r *Replica) giveChanges(taken map[string]*change) {
+	for path, c := range taken {
+		r.paths.setChange(path, c)
+	}
+}
+
 // movable tells whether info, found at to, is what was agreed and on disk at from, and gone from there.
 func (r *Replica) movable(from, to string, info beneath.Info) bool {
-	c, e, d := r.changes[from], r.tree.Get(from), r.diskAt(from)
+	c, e, d := r.at(from).change, r.tree.Get(from), r.diskAt(from)
 	switch {
 	case r.unclean || c == nil || c.attrs != nil || !e.Live() || below(from)(to) || below(to)(from):
 		return false
@@ -170,7 +176,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	}
 	covers := below(from, to)
-	return !anyKey(r.incoming, covers) && !anyKey(r.held, covers) && r.changes[to] == nil && r.hasChildOf(from, to, d.Kind) &&
+	return !anyKey(r.incoming, covers) && !r.paths.any(onHold, covers) && r.at(to).change == nil && r.hasChildOf(from, to, d.Kind) &&
 		r.checkMarker()
 }
 
@@ -286,7 +292,7 @@ func (r *Replica) derivable(op *operation) bool {
 	if op.to != "" {
 		covers = below(op.from, op.to)
 	}
-	return !anyKey(r.incoming, covers) && !anyKey(r.held, covers) && !r.ignoresPart(op.from, op.to) && !r.mayBeUndoneBelow(op.from, op.to)
+	return !anyKey(r.incoming, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.mayBeUndoneBelow(op.from, op.to)
 }
 
 // move renames what stands at the one path to the other, if nothing stands there. What was changed below it here and is not
@@ -347,10 +353,10 @@ func (r *Replica) takenApart(op *operation, cause error) bool {
 func (r *Replica) lookAgain(op *operation) {
 	covers := below(op.from)
 	var again []string
-	for path := range r.changes {
+	for path := range r.paths.with(changedHere) {
 		if covers(path) {
 			again = append(again, path)
-			delete(r.changes, path)
+			r.paths.setChange(path, nil)
 		}
 	}
 	for path := range r.paths.with(beingRead) {

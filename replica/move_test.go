@@ -67,7 +67,7 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	a.rename("d", "e")
 	until(t, "the move is published", func() bool { return strings.Contains(a.log.String(), `msg="published a move" from=d to=e`) })
 	until(t, "the change is found", func() (found bool) {
-		a.inLoop(func(r *Replica) { found = r.changes["new"] != nil })
+		a.inLoop(func(r *Replica) { found = r.at("new").change != nil })
 		return found
 	})
 	if a.entry("new") != nil {

@@ -270,7 +270,7 @@ func (r *Replica) AwaitPublished(ctx context.Context, scopes []locking.Scope) er
 		return err
 	}
 	inside := func(path string) bool { return inScopes(scopes, path) }
-	return r.await(ctx, func() bool { return !anyKey(r.changes, inside) && !r.paths.any(beingRead, inside) })
+	return r.await(ctx, func() bool { return !r.paths.any(changedHere, inside) && !r.paths.any(beingRead, inside) })
 }
 
 // inScopes tells whether path lies in one of scopes.

@@ -473,7 +473,7 @@ func (n *node) flushed() {
 		n.t.Fatalf("flush %s: %v", n.name, err)
 	}
 	until(n.t, n.name+" has read all", func() (idle bool) {
-		n.inLoop(func(r *Replica) { idle = r.scanned && r.paths.count(beingRead) == 0 && len(r.changes) == 0 })
+		n.inLoop(func(r *Replica) { idle = r.scanned && r.paths.count(beingRead) == 0 && r.paths.count(changedHere) == 0 })
 		return idle
 	})
 }

@@ -319,7 +319,7 @@ func (r *Replica) Rename(ctx context.Context, from, to string) error {
 
 // renameNow is Rename, unless something is to be let out before: a directory to which it goes, perhaps.
 func (r *Replica) renameNow(from, to string) (bool, error) {
-	if r.precedingDir(to) != "" || anyKey(r.changes, below(from)) || r.paths.any(beingRead, below(from)) {
+	if r.precedingDir(to) != "" || r.paths.any(changedHere, below(from)) || r.paths.any(beingRead, below(from)) {
 		return false, nil
 	}
 	here := !r.isElsewhere(from)

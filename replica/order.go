@@ -34,7 +34,7 @@ func (r *Replica) afterDirs(found []*change, now time.Time) []*change {
 		}
 		wait := dirPatience - now.Sub(c.since)
 		if wait > 0 {
-			r.changes[c.path] = c
+			r.paths.setChange(c.path, c)
 			r.wakeIn(wait)
 		}
 		return wait > 0
@@ -53,7 +53,7 @@ func (r *Replica) afterContent(found []*change) []*change {
 			above = r.aboveDeletions()
 		}
 		if above[c.path] {
-			r.changes[c.path] = c
+			r.paths.setChange(c.path, c)
 		}
 		return above[c.path]
 	})
@@ -62,7 +62,7 @@ func (r *Replica) afterContent(found []*change) []*change {
 // aboveDeletions returns the directories above all deletions that wait.
 func (r *Replica) aboveDeletions() map[string]bool {
 	above := make(map[string]bool)
-	for path, c := range r.changes {
+	for path, c := range r.paths.changes() {
 		if c.attrs != nil || !r.tree.Get(path).Live() {
 			continue
 		}
@@ -77,10 +77,10 @@ func (r *Replica) aboveDeletions() map[string]bool {
 // peer that was told of what is in it would have to make one, and to make way for it.
 func (r *Replica) precedingDir(path string) string {
 	for dir, _ := merkle.SplitPath(path); dir != "" && !r.tree.Get(dir).IsDir(); dir, _ = merkle.SplitPath(dir) {
-		if r.changes[dir] == nil && r.tree.Get(dir).Live() { // something else was agreed there, which has made way unseen yet
+		if r.at(dir).change == nil && r.tree.Get(dir).Live() { // something else was agreed there, which has made way unseen yet
 			r.look(dir, false)
 		}
-		if u := r.changes[dir]; u != nil && u.attrs != nil {
+		if u := r.at(dir).change; u != nil && u.attrs != nil {
 			return dir
 		}
 	}
@@ -91,7 +91,7 @@ func (r *Replica) precedingDir(path string) string {
 // the path then lay in a directory that stood there for a moment. No event need tell that it has gone.
 func (r *Replica) belowFile(path string) bool {
 	for dir, _ := merkle.SplitPath(path); dir != "" && !r.tree.Get(dir).IsDir(); dir, _ = merkle.SplitPath(dir) {
-		if kind := r.diskAt(dir).Kind; kind != 0 && kind != merkle.Dir && r.held[dir] == nil {
+		if kind := r.diskAt(dir).Kind; kind != 0 && kind != merkle.Dir && r.at(dir).held == nil {
 			return true
 		}
 	}

@@ -241,7 +241,7 @@ func TestOwnerOfWhatIsGone(t *testing.T) {
 		}
 		a.rename("d", "e")
 		r.found("d", info, false)
-		if c := r.changes["d"]; c == nil || c.attrs.Owner != r.owners.name(1, 2) {
+		if c := r.at("d").change; c == nil || c.attrs.Owner != r.owners.name(1, 2) {
 			t.Errorf("found %+v, want a directory of 1:2", c)
 		}
 		disk := diskOf(info)

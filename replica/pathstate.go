@@ -11,9 +11,11 @@ import (
 // record. Only the methods of pathTable change it: they keep the indexes in step.
 type pathState struct {
 	path    string
-	facts   fact       // that it has
-	listed  fact       // in whose indexes it stands
-	hashing *hashState // beingRead
+	facts   fact        // that it has
+	listed  fact        // in whose indexes it stands
+	change  *change     // changedHere
+	hashing *hashState  // beingRead
+	held    *heldChange // onHold
 	*seldom
 }
 
@@ -22,6 +24,7 @@ type seldom struct {
 	problem  *control.Problem // troubled
 	refusal  *control.Problem // partlyRefused
 	rereadAt time.Time        // rereadDue
+	rebase   *rebase          // beingRebased
 }
 
 // A fact is something that is known of a path, or a set of such.
@@ -39,8 +42,19 @@ const (
 	openForWriting // a program had it open for writing when it was read
 	rereadDue      // it was read in the tick of the clock in which it had changed
 
+	// What was changed here.
+	changedHere  // it is not as recorded, and no peer knows
+	beingRebased // that change is being made one with a peer's version
+	approved     // the user has decided about the file while it was being read
+	onHold       // a change waits for the user's word, or is being undone
+	onHoldBefore // the last run held a burst here, and this one has not looked yet
+	reverted     // it was held and is as agreed again, while others are still being undone
+
 	factCount = iota
 )
+
+// unpublished is true of a path at which something was found that no peer knows yet.
+const unpublished = changedHere | beingRead | onHold
 
 // Each of these notes the value of a fact. The zero value takes the fact away.
 
@@ -60,6 +74,18 @@ func (t *pathTable) setRereadAt(path string, v time.Time) {
 	t.noteSeldom(path, rereadDue, !v.IsZero()).rereadAt = v
 }
 
+func (t *pathTable) setChange(path string, v *change) {
+	t.note(path, changedHere, v != nil).change = v
+}
+
+func (t *pathTable) setHeld(path string, v *heldChange) {
+	t.note(path, onHold, v != nil).held = v
+}
+
+func (t *pathTable) setRebase(path string, v *rebase) {
+	t.noteSeldom(path, beingRebased, v != nil).rebase = v
+}
+
 // Each of these yields the paths that have a fact, with its value.
 
 func (t *pathTable) problems() iter.Seq2[string, *control.Problem] {
@@ -68,4 +94,12 @@ func (t *pathTable) problems() iter.Seq2[string, *control.Problem] {
 
 func (t *pathTable) hashings() iter.Seq2[string, *hashState] {
 	return values(t, beingRead, func(p *pathState) *hashState { return p.hashing })
+}
+
+func (t *pathTable) changes() iter.Seq2[string, *change] {
+	return values(t, changedHere, func(p *pathState) *change { return p.change })
+}
+
+func (t *pathTable) holds() iter.Seq2[string, *heldChange] {
+	return values(t, onHold, func(p *pathState) *heldChange { return p.held })
 }

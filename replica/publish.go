@@ -51,14 +51,9 @@ type hashState struct {
 type publishing struct {
 	tick        time.Duration // of the clock of the folder's file system
 	vouching    vouching
-	changes     map[string]*change // to be let out at the end of the turn
-	reports     int                // how often the watcher has reported something
-	hashQueue   []hashJob          // of events
+	reports     int       // how often the watcher has reported something
+	hashQueue   []hashJob // of events
 	scanQueue   []hashJob
-	held        map[string]*heldChange
-	heldBefore  map[string]bool // paths that bursts were held of when the last run ended, until they are looked at
-	undone      map[string]bool // paths that were held, and are as agreed again, while others are still being undone
-	meant       map[string]bool // files that are being read and that the user has just decided about
 	guard       reconcile.Guard
 	guarded     time.Time // when the last deletion or rewrite was found
 	draining    bool      // all events up to now are being waited for
@@ -74,10 +69,6 @@ type publishing struct {
 }
 
 func (p *publishing) init(b reconcile.Burst) {
-	p.changes = make(map[string]*change)
-	p.held = make(map[string]*heldChange)
-	p.heldBefore = make(map[string]bool)
-	p.meant = make(map[string]bool)
 	p.rescan = make(map[string]bool)
 	p.gone = make(map[uint64]string)
 	p.guard.Burst = b
@@ -85,7 +76,7 @@ func (p *publishing) init(b reconcile.Burst) {
 
 // unpublished tells whether something was found at path that is not let out yet.
 func (r *Replica) unpublished(path string) bool {
-	return r.changes[path] != nil || r.at(path).hashing != nil || r.held[path] != nil
+	return r.at(path).is(unpublished)
 }
 
 // changed notes a change, to be let out at the end of the turn.
@@ -95,23 +86,23 @@ func (r *Replica) changed(c *change) {
 		r.resume(c.path)
 		return
 	}
-	switch h := r.held[c.path]; {
+	switch h := r.at(c.path).held; {
 	case h == nil, h.rests():
 	case h.reinstated:
 		if r.undoesToo(h, c) {
 			return
 		}
 	case r.isBack(h, c):
-		delete(r.held, c.path)
+		r.paths.setHeld(c.path, nil)
 	default:
 		h.note(c)
 		return
 	}
-	if r.meant[c.path] {
-		delete(r.meant, c.path)
+	if r.at(c.path).is(approved) {
+		r.paths.unmark(c.path, approved)
 		c.judged = true
 	}
-	if before := r.changes[c.path]; before != nil {
+	if before := r.at(c.path).change; before != nil {
 		c.scan = c.scan && before.scan // else an event has told of it: somebody did that
 		c.judged = c.judged || before.judged && before.doesAs(c)
 	}
@@ -128,8 +119,8 @@ func (r *Replica) changed(c *change) {
 		r.guarded = time.Now()
 	}
 	dir, _ := merkle.SplitPath(c.path)
-	c.under = r.changes[dir]
-	r.changes[c.path] = c
+	c.under = r.at(dir).change
+	r.paths.setChange(c.path, c)
 }
 
 // guards tells whether c is one of the changes of which too many at once are held: it deletes or rewrites content.
@@ -160,14 +151,14 @@ func (r *Replica) unjudged(c *change) bool {
 
 // flush lets out what has gathered, unless it is a burst of deletions or rewrites.
 func (r *Replica) flush(now time.Time) {
-	if len(r.changes) == 0 {
+	if r.paths.count(changedHere) == 0 {
 		clear(r.gone)
 		return
 	}
 	defer r.waitOn()
 	r.joinLinks()
 	var guarded []*change
-	for _, c := range r.changes {
+	for _, c := range r.paths.changes() {
 		if !c.judged && !c.waits() && !r.awaitsLock(c.path) && r.guards(c) {
 			guarded = append(guarded, c)
 		}
@@ -198,7 +189,7 @@ func (r *Replica) flush(now time.Time) {
 		return
 	case reconcile.Hold:
 		r.hold(guarded, now)
-		counted = slices.DeleteFunc(slices.Clone(counted), func(c *change) bool { return r.held[c.path] != nil })
+		counted = slices.DeleteFunc(slices.Clone(counted), func(c *change) bool { return r.at(c.path).held != nil })
 	}
 	for _, c := range guarded {
 		c.judged = true
@@ -237,7 +228,7 @@ func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 // waitOn notes that what is not let out yet was found in an earlier turn. Of small files that wait, only so many bytes are kept.
 func (r *Replica) waitOn() {
 	size := 0
-	for _, c := range r.changes {
+	for _, c := range r.paths.changes() {
 		c.waited = true
 		if size += len(c.data); size > maxCarried {
 			c.data = nil
@@ -250,21 +241,21 @@ func (r *Replica) letOut(which func(*change) bool) {
 	r.joinLinks()
 	var out, otherwise []*change
 	lost, survey := r.lostDirs(), r.root.Survey()
-	for path, c := range r.changes {
+	for path, c := range r.paths.changes() {
 		switch {
 		case !which(c) || r.awaitsLock(path):
 		case c.waited && !r.stillSo(c, lost, survey): // it stays until the others are out: what is in a new directory is to wait for it
 			otherwise = append(otherwise, c)
 		default:
 			out = append(out, c)
-			delete(r.changes, path)
+			r.paths.setChange(path, nil)
 		}
 	}
 	survey.Close()
 	defer func() {
 		for _, c := range otherwise {
-			if r.changes[c.path] == c {
-				delete(r.changes, c.path)
+			if r.at(c.path).change == c {
+				r.paths.setChange(c.path, nil)
 			}
 			r.lookAfter(c)
 			r.wakeIn(0)
@@ -300,7 +291,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	by.Token = token
 	if err != nil {
 		for _, c := range out {
-			r.changes[c.path] = c
+			r.paths.setChange(c.path, c)
 		}
 		r.problem(StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+r.place.state)
 		r.wakeIn(time.Second)
@@ -364,7 +355,7 @@ func (r *Replica) author() (reconcile.Author, error) {
 func (r *Replica) publish(c *change, by reconcile.Author) {
 	if err := r.root.At("publish"); err != nil {
 		r.problem(c.path, "cannot be published: "+err.Error(), "it is tried again")
-		r.changes[c.path] = c
+		r.paths.setChange(c.path, c)
 		r.wakeIn(time.Second)
 		return
 	}

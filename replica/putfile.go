@@ -273,7 +273,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	if e.Kind == merkle.File {
 		goal.Mode = have.Mode&^r.appliedMode() | e.Mode&r.appliedMode()
 	}
-	attributes, h := r.differsIn(have, e), r.held[path]
+	attributes, h := r.differsIn(have, e), r.at(path).held
 	if h != nil && !h.keepBlocks {
 		p.in.fetched = h.blocks
 	}

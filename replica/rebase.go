@@ -60,19 +60,11 @@ type rebase struct {
 	made  *incoming         // the merged file, in a temporary one
 }
 
-// rebasing is the loop's state of rebases.
-type rebasing struct {
-	rebases map[string]*rebase // by path
-	mergers int                // goroutines that merge
-}
-
-func (s *rebasing) init() { s.rebases = make(map[string]*rebase) }
-
 // meets tells whether a conflict of what is agreed here with a peer's version waits: for the lock under which this node sees to it, or
 // for another node that can merge the two where this one cannot.
 func (r *Replica) meets(in *incoming, mine *merkle.Entry, plan reconcile.Plan, now time.Time) bool {
 	disk := r.diskAt(in.path)
-	if plan.Copy == nil || in.unmerged || in.reinstate || r.o.Policy == Copy || r.o.Mode != Both || r.held[in.path] != nil || disk.Kind != mine.Kind {
+	if plan.Copy == nil || in.unmerged || in.reinstate || r.o.Policy == Copy || r.o.Mode != Both || r.at(in.path).held != nil || disk.Kind != mine.Kind {
 		return false
 	}
 	if mine.IsDir() || in.theirs.IsDir() || r.locks == nil || !r.sharesLocks() {
@@ -89,7 +81,7 @@ func (r *Replica) meets(in *incoming, mine *merkle.Entry, plan reconcile.Plan, n
 			return again > 0 && r.patient(in, again, now)
 		}
 	}
-	r.changes[in.path] = &change{path: in.path, attrs: &mine.Attributes, disk: disk, keepBlocks: true, meeting: true, judged: true, joined: true}
+	r.paths.setChange(in.path, &change{path: in.path, attrs: &mine.Attributes, disk: disk, keepBlocks: true, meeting: true, judged: true, joined: true})
 	r.wakeIn(0)
 	return true
 }
@@ -152,8 +144,8 @@ func (r *Replica) looksBinary(path string) bool {
 
 // unmet gives up seeing to a conflict under a lock.
 func (r *Replica) unmet(c *change) {
-	if r.changes[c.path] == c {
-		delete(r.changes, c.path)
+	if r.at(c.path).change == c {
+		r.paths.setChange(c.path, nil)
 	}
 	for _, in := range r.incoming[c.path] {
 		in.unmerged = true
@@ -164,7 +156,7 @@ func (r *Replica) unmet(c *change) {
 // rebaseFirst tells whether a change that has its lock waits for a rebase. When that is over, the change knows its outcome. used tells that a
 // delegation is in use for the change; where it returns true it takes care of that.
 func (r *Replica) rebaseFirst(c *change, token merkle.Token, used bool, now time.Time) bool {
-	b := r.rebases[c.path]
+	b := r.at(c.path).rebase
 	if b != nil && (b.c != c || !slices.Contains(r.incoming[c.path], b.in)) {
 		r.endRebase(c.path)
 		b = nil
@@ -173,7 +165,7 @@ func (r *Replica) rebaseFirst(c *change, token merkle.Token, used bool, now time
 		if b = r.beginRebase(c, token, now); b == nil {
 			return false
 		}
-		r.rebases[c.path] = b
+		r.paths.setRebase(c.path, b)
 	}
 	if r.advanceRebase(b, now); b.outcome != undecided {
 		c.rebase = b
@@ -198,7 +190,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 	mine := r.tree.Get(c.path)
 	queue := r.incoming[c.path]
 	if len(queue) == 0 || r.o.Mode != Both || c.attrs == nil || c.told || c.links > 1 || !mine.Live() || mine.IsDir() ||
-		r.held[c.path] != nil || r.unseenHere(c) || token == (merkle.Token{}) {
+		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) {
 		return nil
 	}
 	r.completed(c)
@@ -367,7 +359,7 @@ func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
 	r.mergers--
 	b.merging = false
 	r.wakeIn(0)
-	switch over := r.rebases[b.c.path] != b; {
+	switch over := r.at(b.c.path).rebase != b; {
 	case over:
 		if m.temp != "" && err == nil {
 			r.removeOrLeave("rebase.remove", m.temp)
@@ -395,11 +387,11 @@ func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
 
 // endRebase forgets the rebase of a path, if there is one.
 func (r *Replica) endRebase(path string) {
-	b := r.rebases[path]
+	b := r.at(path).rebase
 	if b == nil {
 		return
 	}
-	delete(r.rebases, path)
+	r.paths.setRebase(path, nil)
 	b.c.rebase = nil
 	if b.used {
 		r.endUses([]locking.Scope{onePath(path)})
@@ -411,8 +403,8 @@ func (r *Replica) endRebase(path string) {
 
 // tendRebases ends those of changes that are not there any more.
 func (r *Replica) tendRebases() {
-	for path, b := range r.rebases {
-		if r.changes[path] != b.c {
+	for path, p := range r.paths.with(beingRebased) {
+		if p.change != p.rebase.c {
 			r.endRebase(path)
 		}
 	}
@@ -420,8 +412,8 @@ func (r *Replica) tendRebases() {
 
 // rebasingUnder tells whether a rebase still needs what p has.
 func (r *Replica) rebasingUnder(p *permit) bool {
-	for path, b := range r.rebases {
-		if p.covers(path) && r.changes[path] == b.c {
+	for path, s := range r.paths.with(beingRebased) {
+		if p.covers(path) && s.change == s.rebase.c {
 			return true
 		}
 	}
@@ -452,7 +444,7 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 		if b.made != nil {
 			b.made.busy = b.in.busy
 		}
-		r.changes[c.path] = c
+		r.paths.setChange(c.path, c)
 		r.wakeIn(rebaseAgain)
 	case errors.Is(err, errChangedHere): // what was found there comes as a change of its own
 		r.endRebase(c.path)

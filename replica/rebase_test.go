@@ -114,13 +114,13 @@ func TestContentUnderALockDoesNotWaitForAnotherPath(t *testing.T) {
 			}
 			r.underway = map[merkle.Hash]string{in.theirs.Content: "other"}
 			if rebased {
-				r.rebases["f"] = &rebase{c: &change{path: "f"}, in: in}
+				r.paths.setRebase("f", &rebase{c: &change{path: "f"}, in: in})
 			}
 			if err := r.fetch(in); errors.As(err, new(waitError)) == rebased {
 				t.Errorf("under a lock: %v: got error %v", rebased, err)
 			}
 		}
-		delete(r.rebases, "f")
+		r.paths.setRebase("f", nil)
 		clear(r.underway)
 	})
 }

@@ -36,10 +36,10 @@ func (r *Replica) holdLocal(c *change) bool {
 		agreed = nil
 	}
 	if reconcile.Publish(agreed, c.attrs, reconcile.Author{}) == nil {
-		delete(r.held, c.path)
+		r.paths.setHeld(c.path, nil)
 		return false
 	}
-	h := r.held[c.path]
+	h := r.at(c.path).held
 	if h == nil {
 		h = r.keepBack(c, heldLocal, time.Now())
 		r.tellHeld(c.path)
@@ -52,14 +52,14 @@ func (r *Replica) holdLocal(c *change) bool {
 
 // holdsAsFound tells whether a file is as it was when what it holds was held: it need not be read again.
 func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
-	h := r.held[path]
+	h := r.at(path).held
 	return h.rests() && h.attrs != nil && sameDisk(h.disk, info) && !r.unread(h.disk, info, !scan) && !touchedSince(h.disk, info) &&
 		(scan || !r.sameTick(h.disk))
 }
 
 // holdsContent tells whether what is held at path is a file with just the content that an entry says: then that need not be fetched.
 func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
-	h := r.held[path]
+	h := r.at(path).held
 	if !h.local() || h.attrs == nil || h.attrs.Kind != merkle.File || e.Kind != merkle.File || h.attrs.Content != e.Content {
 		return false
 	}
@@ -69,13 +69,13 @@ func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 
 // staysHeld tells whether a plan leaves what is held at a path as it is: it is about versions alone.
 func (r *Replica) staysHeld(path string, mine *merkle.Entry, plan reconcile.Plan) bool {
-	return r.held[path] != nil && mine != nil && plan.Entry != nil && plan.Entry.ContentHash() == mine.ContentHash()
+	return r.at(path).held != nil && mine != nil && plan.Entry != nil && plan.Entry.ContentHash() == mine.ContentHash()
 }
 
 // undoInWay undoes what was done here at a path that a peer's version needs as a directory. It returns true if that is to be waited
 // for.
 func (r *Replica) undoInWay(dir string) bool {
-	h := r.held[dir]
+	h := r.at(dir).held
 	if !h.local() {
 		return false
 	}
@@ -89,7 +89,7 @@ func (r *Replica) undoInWay(dir string) bool {
 	case len(r.incoming[dir]) > 0:
 		return true
 	case isDir:
-		delete(r.held, dir)
+		r.paths.setHeld(dir, nil)
 		return false
 	}
 	return !r.dismiss(dir)
@@ -102,7 +102,7 @@ func (r *Replica) dismissBelow(path string) {
 	}
 	covers := below(path)
 	var which []string
-	for p, h := range r.held {
+	for p, h := range r.paths.holds() {
 		if h.local() && p != path && covers(p) && !r.tree.Get(p).Live() {
 			which = append(which, p)
 		}
@@ -134,7 +134,7 @@ func (r *Replica) dismiss(path string) bool {
 		r.log.Warn("what is held here stays", "path", path, "cause", err)
 		return false
 	}
-	delete(r.held, path)
+	r.paths.setHeld(path, nil)
 	r.problem(path, "", "")
 	r.leftLess(path)
 	r.resume(path)
@@ -144,7 +144,7 @@ func (r *Replica) dismiss(path string) bool {
 // lookAtHeld looks at what is held and gone, after a scan: nothing that a scan compares with tells of it.
 func (r *Replica) lookAtHeld(dir string) {
 	covers := below(dir)
-	for path, h := range r.held {
+	for path, h := range r.paths.holds() {
 		if h.rests() && h.attrs != nil && covers(path) {
 			if _, err := r.root.Lstat(path); absent(err) {
 				r.look(path, true)

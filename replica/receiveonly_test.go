@@ -418,7 +418,7 @@ func TestHeldIsNotReadAgain(t *testing.T) {
 	})
 	n.write("new", "other")
 	until(t, "what is held is as it is now", func() (now bool) {
-		n.inLoop(func(r *Replica) { now = r.held["new"] != nil && r.held["new"].attrs.Size == 5 })
+		n.inLoop(func(r *Replica) { now = r.at("new").held != nil && r.at("new").held.attrs.Size == 5 })
 		return now
 	})
 }
@@ -443,8 +443,8 @@ func TestHeldDirectoryIsLookedThroughOnce(t *testing.T) {
 	n.inLoop(func(r *Replica) {
 		lost := r.lostDirs()
 		lost.looked("d/1")
-		found := r.held["d/3"].change
-		if lost.looked("d/2"); r.held["d/3"].change != found {
+		found := r.at("d/3").held.change
+		if lost.looked("d/2"); r.at("d/3").held.change != found {
 			t.Error("all that is held below a directory was looked through again for one file")
 		}
 	})

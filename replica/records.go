@@ -182,7 +182,7 @@ func (r *Replica) loadRecord(path string, rec index.Record) {
 		r.branched[path] = true
 	}
 	if rec.Held {
-		r.heldBefore[path] = true
+		r.paths.mark(path, onHoldBefore)
 	}
 	if rec.Suspect && rec.Disk.Kind == merkle.File && rec.Disk.Inode != 0 {
 		r.commit.doubts(path)
@@ -356,9 +356,9 @@ func (r *Replica) toIndex(path string) index.Change {
 			rec = &record{}
 		}
 		c.Record = &index.Record{Entry: e, Disk: rec.disk(), Hint: rec.hint(), Ignored: rec.ignored, Behind: rec.behind, Before: rec.before()}
-		h := r.held[path]
+		h := r.at(path).held
 		c.Record.Suspect = rec.suspect || h != nil && h.reinstated || r.commit.doubted[path]
-		c.Record.Held = h.ofBurst() || r.heldBefore[path]
+		c.Record.Held = h.ofBurst() || r.at(path).is(onHoldBefore)
 		c.Blocks = rec.blocks()
 		c.KeepBlocks = rec.blocks() == nil && e.Live() && e.Kind == merkle.File && e.Size > 0
 	}

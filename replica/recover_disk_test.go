@@ -72,7 +72,7 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 			a.on("commit.reread", func() error { return nil })
 			holds(t, want, a, b)
 			until(t, "nothing is held, or in doubt", func() (done bool) {
-				a.inLoop(func(r *Replica) { done = len(r.commit.doubted)+len(r.held) == 0 })
+				a.inLoop(func(r *Replica) { done = len(r.commit.doubted)+r.paths.count(onHold) == 0 })
 				return done
 			})
 			if inodeOf(t, a.path("kept")) != inodes["kept"] {

@@ -64,7 +64,7 @@ func (r *Replica) asAgreed(d index.Disk, e *merkle.Entry) bool {
 // agreedFit returns what is agreed and recorded of path, if these are to be one.
 func (r *Replica) agreedFit(path string) (*merkle.Entry, index.Disk, bool) {
 	e, rec := r.tree.Get(path), r.records[path]
-	if !e.Live() || rec == nil || rec.behind || rec.ignored || rec.suspect || rec.kind != e.Kind || r.held[path] != nil {
+	if !e.Live() || rec == nil || rec.behind || rec.ignored || rec.suspect || rec.kind != e.Kind || r.at(path).held != nil {
 		return nil, index.Disk{}, false
 	}
 	return e, rec.disk(), true
@@ -174,7 +174,7 @@ func (r *Replica) refit(now time.Time) {
 			r.wakeIn(wait)
 			continue
 		}
-		if r.held[path].rests() { // looked at again when it is undone
+		if r.at(path).held.rests() { // looked at again when it is undone
 			delete(r.unfit, path)
 			continue
 		}
@@ -235,7 +235,7 @@ func (r *Replica) underWay(path string) bool {
 		return false
 	}
 	for q := range r.linked[e.Link] {
-		if other := r.tree.Get(q); other.Live() && other.Link == e.Link && (r.unpublished(q) || len(r.incoming[q]) > 0) && r.held[q] == nil {
+		if other := r.tree.Get(q); other.Live() && other.Link == e.Link && (r.unpublished(q) || len(r.incoming[q]) > 0) && r.at(q).held == nil {
 			return true
 		}
 	}

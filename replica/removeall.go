@@ -100,7 +100,7 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 func (r *Replica) removeWhole(op *operation) bool {
 	dir := op.from
 	covers := below(dir)
-	if r.diskAt(dir).Kind != merkle.Dir || anyKey(r.changes, covers) || r.paths.any(beingRead, covers) || !r.wholeAt(dir, dir) {
+	if r.diskAt(dir).Kind != merkle.Dir || r.paths.any(changedHere, covers) || r.paths.any(beingRead, covers) || !r.wholeAt(dir, dir) {
 		return false
 	}
 	r.unmarkBelow(dir)

@@ -153,7 +153,7 @@ type state struct {
 	gating
 	lending
 	holding
-	rebasing
+	mergers int // goroutines that merge texts
 	keeping
 	knowing
 	applying
@@ -212,7 +212,6 @@ func Open(o Options) (*Replica, error) {
 	r.highest = make(map[merkle.NodeID]merkle.Stamp)
 	r.leftovers = make(map[string]leftover)
 	r.publishing.init(o.Burst)
-	r.rebasing.init()
 	r.keeping.init(p.state)
 	r.applying.init()
 	r.gathering.init()

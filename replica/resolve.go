@@ -82,11 +82,11 @@ func (r *Replica) resolve(path string, v control.ConflictVersion, keep control.K
 // lookAtMeant looks at what the user has just decided about: that is no part of a burst.
 func (r *Replica) lookAtMeant(path string) {
 	r.look(path, false)
-	if c := r.changes[path]; c != nil {
+	if c := r.at(path).change; c != nil {
 		c.judged = true
 	}
 	if r.at(path).hashing != nil {
-		r.meant[path] = true
+		r.paths.mark(path, approved)
 	}
 }
 

@@ -34,7 +34,7 @@ func (r *Replica) rest(now time.Time) {
 		p.queued, p.unacked = shrunk(p.queued), shrunk(p.unacked)
 		p.theirs = shrunk(p.theirs)
 	}
-	r.dirty, r.changes = shrunk(r.dirty), shrunk(r.changes)
+	r.dirty = shrunk(r.dirty)
 	r.incoming, r.hints = shrunk(r.incoming), shrunk(r.hints)
 	r.timed = make(map[string]beneath.Info)
 	r.arriving = shrunk(r.arriving)

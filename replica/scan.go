@@ -219,7 +219,7 @@ func (r *Replica) lookLater(dir string) bool {
 
 // unknown tells whether nothing is known of a path, not even that it has changed.
 func (r *Replica) unknown(path string) bool {
-	return path != "" && r.records[path] == nil && r.changes[path] == nil
+	return path != "" && r.records[path] == nil && r.at(path).change == nil
 }
 
 // compareMissing looks at what was known in a directory and is not listed.

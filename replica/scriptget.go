@@ -78,7 +78,7 @@ func (r *Replica) tryOpen(ctx context.Context, path string) (e *merkle.Entry, f 
 
 // agreedFile returns the file that is agreed at path.
 func (r *Replica) agreedFile(path string) (*merkle.Entry, error) {
-	if h := r.held[path]; h == nil {
+	if h := r.at(path).held; h == nil {
 		if err := r.unsettled(path); err != nil {
 			return nil, err
 		}
@@ -103,7 +103,7 @@ func (r *Replica) openHere(path string, e *merkle.Entry) (*os.File, error) {
 		return r.root.OpenFile(onShelf(e.Content))
 	}
 	disk := r.diskAt(path)
-	if disk.Kind != merkle.File || r.held[path] != nil {
+	if disk.Kind != merkle.File || r.at(path).held != nil {
 		return nil, errNowhere
 	}
 	f, err := r.root.OpenFile(path)

@@ -266,7 +266,7 @@ func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
 
 // takesPart tells why what is agreed at path is not known for sure, or cannot be changed, on this node.
 func (r *Replica) takesPart(path string) error {
-	h := r.held[path]
+	h := r.at(path).held
 	switch {
 	case r.o.Mode != Both:
 		return fmt.Errorf("this node runs with -mode %s: %w", r.o.Mode, control.ErrNotSynced)

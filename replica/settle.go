@@ -25,7 +25,7 @@ func (r *Replica) settle(now time.Time) {
 		return
 	}
 	for _, dir := range slices.SortedFunc(maps.Keys(r.linger), func(a, b string) int { return len(b) - len(a) }) {
-		if !anyKey(r.changes, below(dir)) { // it may wait for a lock, and is what lives there
+		if !r.paths.any(changedHere, below(dir)) { // it may wait for a lock, and is what lives there
 			r.endLinger(dir)
 		}
 	}
@@ -140,7 +140,7 @@ func (r *Replica) endLinger(dir string) {
 		attrs := r.dirAttributes(dir, &disk)
 		c := &change{path: dir, attrs: attrs, disk: disk, implied: true}
 		r.changed(c)
-		if r.changes[dir] == c { // until it is agreed: an event that finds the directory as it was takes the change back
+		if r.at(dir).change == c { // until it is agreed: an event that finds the directory as it was takes the change back
 			r.linger[dir] = true
 		}
 		r.wakeIn(0)

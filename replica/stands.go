@@ -91,7 +91,7 @@ func (r *Replica) mayBeFleeting(path string, info beneath.Info, gone bool) {
 	if rec := r.records[path]; rec != nil && rec.kind != 0 && rec.inode == info.Inode {
 		return
 	}
-	h, c := r.at(path).hashing, r.changes[path]
+	h, c := r.at(path).hashing, r.at(path).change
 	if r.vouching.mostAt(path) == watcher.Shared || gone && (h != nil && h.info.Links > 1 || c != nil && c.links > 1) {
 		r.vouching.fleeting = time.Now()
 	}
@@ -141,8 +141,8 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 		return false
 	}
 	moved := r.inodeMoved(rec, info) || r.vouching.told == nil && !r.at(path).rereadAt.IsZero()
-	disk.CTime = info.CTime                                                           // and no later time of reading: the event of a write may still be on its way
-	if c := r.changes[path]; r.at(path).hashing != nil || c != nil && !c.keepBlocks { // what is or was read is not recorded yet
+	disk.CTime = info.CTime                                                             // and no later time of reading: the event of a write may still be on its way
+	if c := r.at(path).change; r.at(path).hashing != nil || c != nil && !c.keepBlocks { // what is or was read is not recorded yet
 		return false
 	}
 	switch r.vouching.mostAt(path) {

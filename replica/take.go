@@ -139,8 +139,8 @@ const maxBusy = 10 * time.Second
 // take begins with a version that a peer has announced.
 func (r *Replica) take(in *incoming) {
 	in.came = time.Now()
-	if c := r.changes[in.path]; c != nil && c.implied { // it waits for its lock, and need not be made known any more, perhaps
-		delete(r.changes, in.path)
+	if c := r.at(in.path).change; c != nil && c.implied { // it waits for its lock, and need not be made known any more, perhaps
+		r.paths.setChange(in.path, nil)
 		r.linger[in.path] = true
 	}
 	noteLink(r.coming, in.path, in.theirs)
@@ -180,7 +180,7 @@ func (r *Replica) take(in *incoming) {
 
 // reinstate has what is agreed at path put in again; what stands there goes to the history.
 func (r *Replica) reinstate(path string) {
-	h := r.held[path]
+	h := r.at(path).held
 	if h == nil || h.reinstated {
 		return
 	}
@@ -343,8 +343,8 @@ func (r *Replica) tellAgain(path string) {
 // yields tells whether what is held at path lets a peer's version replace it: a suspect file that nobody else has ever seen, what is
 // being undone, or what was changed where nothing is published.
 func (r *Replica) yields(path string) bool {
-	h := r.held[path]
-	return h != nil && (h.kind == heldSuspect || h.local() || h.reinstated) && r.changes[path] == nil && r.at(path).hashing == nil
+	h := r.at(path).held
+	return h != nil && (h.kind == heldSuspect || h.local() || h.reinstated) && r.at(path).change == nil && r.at(path).hashing == nil
 }
 
 // step does the next thing with an incoming version. When it returns nil and is not fetching, it is dealt with.
@@ -363,7 +363,7 @@ func (r *Replica) step(in *incoming) error {
 		return r.forget(in, mine)
 	}
 	plan := r.puts.withoutCopy(in.path, reconcile.Merge(in.path, mine, in.theirs))
-	h := r.held[in.path]
+	h := r.at(in.path).held
 	undone := h != nil && !h.rests()
 	if in.absent && (mine.Hash() != in.theirs.Hash() || r.diskAt(in.path).Kind != 0 || !r.wanted(in.path)) {
 		return nil // it came another way, or is not to come any more
@@ -442,7 +442,7 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 	if e == nil || e.Kind != merkle.File {
 		return false
 	}
-	here := mine != nil && !in.reinstate && !in.absent && !in.apart && r.held[path] == nil && merkle.SameContent(e, mine) &&
+	here := mine != nil && !in.reinstate && !in.absent && !in.apart && r.at(path).held == nil && merkle.SameContent(e, mine) &&
 		r.diskAt(path).Kind == merkle.File && !r.partsFrom(path, e)
 	return !here && !r.holdsContent(path, e)
 }

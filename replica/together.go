@@ -12,7 +12,7 @@ func (r *Replica) waitsForReading(path string, size int64) (waiting []*change) {
 		return nil
 	}
 	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		c := r.changes[dir]
+		c := r.at(dir).change
 		if c == nil || c.attrs == nil || c.attrs.Kind != merkle.Dir || r.tree.Get(dir).Live() {
 			break
 		}

@@ -139,7 +139,7 @@ func TestImpliedDirectoryThatIsTold(t *testing.T) {
 		e := r.tree.Get("d")
 		attrs := e.Attributes
 		attrs.Mode = defaultDirMode
-		r.changes["d"] = &change{path: "d", attrs: &attrs, disk: r.diskAt("d"), implied: true}
+		r.paths.setChange("d", &change{path: "d", attrs: &attrs, disk: r.diskAt("d"), implied: true})
 		r.take(&incoming{path: "d", theirs: e})
 	})
 	converged(t, a, b)
@@ -216,7 +216,7 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 			has = true
 			clear(r.members) // nobody has more to tell
 			r.endLinger("d") // at once, before the loop does
-			if r.changes["d"] == nil {
+			if r.at("d").change == nil {
 				t.Error("the directory is not to be made known again")
 			}
 			r.look("d", false)
@@ -235,14 +235,14 @@ func TestDirectoryGoesAfterItsContent(t *testing.T) {
 	a.flushed()
 	a.inLoop(func(r *Replica) {
 		waits := &change{path: "d/e/x"}
-		r.changes[waits.path] = waits
+		r.paths.setChange(waits.path, waits)
 		var out []string
 		for _, c := range r.afterContent([]*change{{path: "d/y"}, {path: "d/e"}, {path: "d"}}) {
 			out = append(out, c.path)
 		}
-		if len(out) != 1 || out[0] != "d/y" || r.changes["d"] == nil || r.changes["d/e"] == nil {
-			t.Errorf("%q go, and %d wait; want d/y alone to go", out, len(r.changes))
+		if len(out) != 1 || out[0] != "d/y" || r.at("d").change == nil || r.at("d/e").change == nil {
+			t.Errorf("%q go, and %d wait; want d/y alone to go", out, r.paths.count(changedHere))
 		}
-		clear(r.changes)
+		r.takeChanges("")
 	})
 }

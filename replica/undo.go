@@ -252,9 +252,9 @@ func (r *Replica) seenUndone(s locking.Scope) error {
 			return err
 		}
 		if err := r.do(r.ctx, func() {
-			for path := range r.changes {
+			for path := range r.paths.with(changedHere) {
 				if s.Covers(onePath(path)) {
-					delete(r.changes, path)
+					r.paths.setChange(path, nil)
 					r.look(path, false)
 				}
 			}

@@ -74,7 +74,7 @@ func (r *Replica) beingRead(path string, info beneath.Info) bool {
 
 // asFound tells whether a file is as it was when it was found, though it may still be read, or wait to be let out.
 func (r *Replica) asFound(path string, info beneath.Info) bool {
-	c, rec := r.changes[path], r.records[path]
+	c, rec := r.at(path).change, r.records[path]
 	var d index.Disk
 	switch {
 	case r.at(path).hashing != nil:

@@ -61,7 +61,7 @@ func TestMappedWritesAreReadAtOnce(t *testing.T) {
 	done()
 	until(t, "f is held as it is now", func() bool { return a.holdsFile("f", "1") })
 	a.inLoop(func(r *Replica) {
-		if r.held["f"].scan {
+		if r.at("f").held.scan {
 			t.Error("it was read as what a scan has found")
 		}
 	})
@@ -70,7 +70,7 @@ func TestMappedWritesAreReadAtOnce(t *testing.T) {
 // holdsFile tells whether a file with this content is held.
 func (n *node) holdsFile(path, content string) (held bool) {
 	n.inLoop(func(r *Replica) {
-		h := r.held[path]
+		h := r.at(path).held
 		held = h != nil && h.attrs != nil && h.attrs.Content == file(content).Content
 	})
 	return held

@@ -49,7 +49,7 @@ func (r *Replica) why(path string, now time.Time) control.Why {
 	for _, in := range r.incoming[path] {
 		w.Incoming = append(w.Incoming, r.pendingOf(in, now))
 	}
-	if h := r.held[path]; h != nil {
+	if h := r.at(path).held; h != nil {
 		item := h.item(path)
 		w.Held = &item
 	}
@@ -272,7 +272,7 @@ func (r *Replica) waitsFor(in *incoming, now time.Time) string {
 // heldAbove tells whether the deletion of a directory above path waits for the user's word.
 func (r *Replica) heldAbove(path string) bool {
 	for above, _ := merkle.SplitPath(path); above != ""; above, _ = merkle.SplitPath(above) {
-		if h := r.held[above]; h.ofBurst() && h.attrs == nil {
+		if h := r.at(above).held; h.ofBurst() && h.attrs == nil {
 			return true
 		}
 	}
