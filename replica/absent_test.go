@@ -44,7 +44,7 @@ func TestVersionsMeetBeforeTheContentIsHere(t *testing.T) {
 			connect(b, c)
 			until(t, "b has met c's change", func() (met bool) {
 				b.inLoop(func(r *Replica) {
-					met = r.tree.Get("x").Version.Vector.Of(c.replica().Node()) > 0 || len(r.incoming["x"]) > 0 && r.incoming["x"][0].tries > 0
+					met = r.tree.Get("x").Version.Vector.Of(c.replica().Node()) > 0 || len(r.at("x").incoming) > 0 && r.at("x").incoming[0].tries > 0
 				})
 				return met
 			})
@@ -92,7 +92,7 @@ func TestPeersChangeWhatIsNotIgnoredAnyMore(t *testing.T) {
 			until(t, "b has all of it", fetched)
 			row.atA(a)
 			until(t, "b has heard of the next change", func() (has bool) {
-				b.inLoop(func(r *Replica) { has = len(r.incoming["x"]) == 2 && r.incoming["x"][0].fetching })
+				b.inLoop(func(r *Replica) { has = len(r.at("x").incoming) == 2 && r.at("x").incoming[0].fetching })
 				return has
 			})
 			close(goOn)
@@ -144,13 +144,15 @@ func TestConflictByWayOfWhoLacksIt(t *testing.T) {
 			until(t, "b has told what it made of the two", func() (told bool) {
 				b.inLoop(func(r *Replica) {
 					p := r.peers[c.replica().Node()]
-					told = len(r.peers) == 2 && len(r.incoming) == 0 && r.tree.Get(name).Content == file("of c").Content &&
+					told = len(r.peers) == 2 && r.paths.count(inbound) == 0 && r.tree.Get(name).Content == file("of c").Content &&
 						p != nil && p.diff == nil && len(p.out) == 0
 				})
 				return told
 			})
 			until(t, "a has heard of it", func() (has bool) {
-				a.inLoop(func(r *Replica) { has = len(r.incoming[name]) > 0 || r.tree.Get(name).Content == file("of c").Content })
+				a.inLoop(func(r *Replica) {
+					has = len(r.at(name).incoming) > 0 || r.tree.Get(name).Content == file("of c").Content
+				})
 				return has
 			})
 			w.restore()

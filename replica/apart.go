@@ -54,7 +54,7 @@ func (r *Replica) putApart(p *putting, cause error) error {
 	}
 	r.apart[dir] = true
 	if r.elsewhere(p.in) {
-		if p.in.disk.Size > r.atOnce && p.over == nil && slices.Contains(r.incoming[p.in.path], p.in) {
+		if p.in.disk.Size > r.atOnce && p.over == nil && slices.Contains(r.at(p.in.path).incoming, p.in) {
 			return cause // which has bringBeside called
 		}
 		temp := r.tempAt(p.in.path) + partial

@@ -328,7 +328,7 @@ func TestWhatWaitedJoinsItsDirectories(t *testing.T) {
 	l.tells(syncproto.Announcement{Path: "top/d/sub", Entry: l.entry(dir), Below: 1})
 	l.tells(syncproto.Announcement{Path: "top/d/sub/f", Entry: l.entry(file("x")), Data: []byte("x")})
 	until(t, "top/d/sub/f waits", func() (waits bool) {
-		n.inLoop(func(r *Replica) { waits = len(r.waiting["top/d/sub"]) == 1 })
+		n.inLoop(func(r *Replica) { waits = len(r.at("top/d/sub").awaitedBy) == 1 })
 		return waits
 	})
 	close(written)

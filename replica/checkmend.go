@@ -103,7 +103,7 @@ func (r *Replica) fromPeers(done string) (string, bool) {
 
 // mendRecord makes the record of a path anew from what is there; what was agreed and is not there is fetched again.
 func (r *Replica) mendRecord(it checked) (done string, mended bool) {
-	if r.unpublished(it.path) || len(r.incoming[it.path]) > 0 {
+	if r.unpublished(it.path) || len(r.at(it.path).incoming) > 0 {
 		return "it changed meanwhile: check again", false
 	}
 	r.dropDisk(it.path)

@@ -82,7 +82,7 @@ func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) 
 func (c *Coming) begin(path string, content merkle.Hash) error {
 	var job *fetchJob
 	err := c.r.do(c.r.ctx, func() {
-		if queue := c.r.incoming[path]; len(queue) > 0 && queue[0].fetching && queue[0].theirs.Content == content {
+		if queue := c.r.at(path).incoming; len(queue) > 0 && queue[0].fetching && queue[0].theirs.Content == content {
 			job = queue[0].job
 		}
 	})

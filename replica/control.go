@@ -114,12 +114,12 @@ func (r *Replica) stuck() bool {
 	if r.anyChange() || r.readsAny() || len(r.linger) > 0 || r.anyDiff() {
 		return false
 	}
-	for path := range r.incoming {
+	for path := range r.paths.with(inbound) {
 		if r.at(path).problem == nil {
 			return false
 		}
 	}
-	left := len(r.incoming)
+	left := r.paths.count(inbound)
 	for _, p := range r.peers {
 		for _, u := range p.unacked {
 			if u.op != nil || !r.ignoresKnown(u.path) {
@@ -179,7 +179,7 @@ func (r *Replica) workFor(p *peer) (send, receive control.Work) {
 	for _, u := range p.unacked {
 		count(u.path)
 	}
-	for _, queue := range r.incoming {
+	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			if slices.Contains(in.from, p) {
 				receive.Files++
@@ -260,7 +260,7 @@ func (r *Replica) comingIn(now time.Time) *control.Progress {
 		p.Bytes += there
 		came += fetched
 	}
-	for _, queue := range r.incoming {
+	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			switch {
 			case in.temp != "":
@@ -272,7 +272,7 @@ func (r *Replica) comingIn(now time.Time) *control.Progress {
 		}
 	}
 	for path, j := range r.prefetches {
-		if len(r.incoming[path]) == 0 { // it is not announced yet
+		if len(r.at(path).incoming) == 0 { // it is not announced yet
 			p.FilesTotal++
 			p.BytesTotal += j.entry.Size
 			part(j)

@@ -272,12 +272,12 @@ func (r *Replica) idle() bool { return len(r.links) == 0 && r.restful() }
 
 // restful is idle, but for names of files that are to be compared when all is at rest.
 func (r *Replica) restful() bool {
-	return r.scanned && !r.anyChange() && !r.readsAny() && len(r.ready) == 0 && len(r.unfit) == 0 && !r.working()
+	return r.scanned && !r.anyChange() && !r.readsAny() && r.paths.count(runnable) == 0 && len(r.unfit) == 0 && !r.working()
 }
 
 // working tells whether something comes in that is not stuck.
 func (r *Replica) working() bool {
-	for _, queue := range r.incoming {
+	for _, queue := range r.paths.queues() {
 		in := queue[0]
 		if in.fetching || (in.tries == 0 && !in.reinstate) {
 			return true
@@ -366,7 +366,7 @@ func (r *Replica) compareRoots(p *peer) {
 	p.untaken = untaken{}
 	clear(p.theirs)
 	p.dropHeld()
-	if len(r.incoming) == 0 {
+	if r.paths.count(inbound) == 0 {
 		r.dropSettled(time.Now())
 	}
 	r.hasSeen(p)

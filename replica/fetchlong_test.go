@@ -242,7 +242,7 @@ func (n *node) bothTold(path string) {
 	n.t.Helper()
 	until(n.t, "both have announced it", func() (both bool) {
 		n.inLoop(func(r *Replica) {
-			queue := r.incoming[path]
+			queue := r.at(path).incoming
 			both = len(queue) == 1 && len(r.sources(queue[0])) == 2
 		})
 		return both

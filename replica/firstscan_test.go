@@ -59,7 +59,7 @@ func TestPeersBeforeTheFirstScan(t *testing.T) {
 			a.start()
 			w.restore()
 			until(t, "a has heard of "+row.told, func() (has bool) {
-				a.inLoop(func(r *Replica) { has = len(r.incoming[row.told]) > 0 && r.paths.count(beingRead) == 0 })
+				a.inLoop(func(r *Replica) { has = len(r.at(row.told).incoming) > 0 && r.paths.count(beingRead) == 0 })
 				return has
 			})
 			scan()

@@ -73,7 +73,7 @@ func (r *Replica) ignoresIncoming(in *incoming) bool {
 func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 	if r.rules.mounted(path) {
 		r.tellApart(path)
-	} else if len(r.incoming[path]) == 0 {
+	} else if len(r.at(path).incoming) == 0 {
 		r.problem(path, "", "")
 	}
 	if have := r.diskAt(path).Kind; have != 0 && (have == merkle.Dir) != (info.Kind == beneath.Dir) && !r.ignoresKnown(path) {
@@ -159,7 +159,7 @@ func (r *Replica) uncover(path string, info beneath.Info) bool {
 // fetchAbsent has what is agreed of a path put here, where it is not here because it was ignored.
 func (r *Replica) fetchAbsent(path string) {
 	e := r.tree.Get(path)
-	if !e.Live() || len(r.incoming[path]) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.leftAt(path).Kind == 0 {
+	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.leftAt(path).Kind == 0 {
 		return
 	}
 	blocks, _ := r.blockList(path)
@@ -289,7 +289,7 @@ func (r *Replica) rulesChanged(dir string) {
 		}
 	}
 	r.spoilBuilds(dir)
-	for path := range r.incoming {
+	for path := range r.paths.with(inbound) {
 		if covers(path) {
 			r.resume(path)
 		}

@@ -512,7 +512,7 @@ func TestLinkThatLeadsOutside(t *testing.T) {
 			until(t, "all is taken in", func() bool {
 				var idle bool
 				n.inLoop(func(r *Replica) {
-					idle = len(r.incoming) == 0 && r.paths.count(beingRead) == 0 && r.paths.count(changedHere) == 0
+					idle = r.paths.count(inbound) == 0 && r.paths.count(beingRead) == 0 && r.paths.count(changedHere) == 0
 				})
 				return idle && n.tree()["last"] == "last"
 			})

@@ -247,7 +247,7 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 		return linked, err
 	}
 	for path := range r.coming[e.Link] {
-		queue := r.incoming[path]
+		queue := r.at(path).incoming
 		if len(queue) == 0 || queue[0].theirs.Link != e.Link {
 			delete(r.coming[e.Link], path)
 			continue

@@ -39,8 +39,8 @@ func TestLinkThatWaitsIsMadeAnew(t *testing.T) {
 			a.rename("new", "g")
 			until(t, "the link waits for the writer", func() (waits bool) {
 				b.inLoop(func(r *Replica) {
-					queue := r.incoming["g"]
-					waits = len(queue) > 0 && queue[0].linked && !queue[0].busy.IsZero() && len(r.incoming["f"]) == 0
+					queue := r.at("g").incoming
+					waits = len(queue) > 0 && queue[0].linked && !queue[0].busy.IsZero() && len(r.at("f").incoming) == 0
 				})
 				return waits
 			})

@@ -170,7 +170,7 @@ func (h *Hold) useNow() bool {
 func (r *Replica) settles(had bool) {
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
-	r.atRest = (had || r.atRest) && r.locksAsked+len(r.permits)+len(r.barriers)+len(r.incoming) == 0
+	r.atRest = (had || r.atRest) && r.locksAsked+len(r.permits)+len(r.barriers)+r.paths.count(inbound) == 0
 }
 
 // asks notes that n more requests wait for an answer, or fewer. By 0 it has the next hold ask the loop: what a lock is
@@ -345,7 +345,7 @@ func (h *Hold) covers(path string) bool {
 // here tells whether the newest version is in the folder.
 func (h *Hold) here() bool {
 	h.r.hurry(h.covers)
-	return h.ready() && !anyKey(h.r.incoming, func(path string) bool { return h.covers(path) && h.r.comesNow(path) })
+	return h.ready() && !h.r.paths.any(inbound, func(path string) bool { return h.covers(path) && h.r.comesNow(path) })
 }
 
 // arrived returns when the newest version is here. What cannot come is met later, as versions meet.

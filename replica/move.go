@@ -176,7 +176,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	}
 	covers := below(from, to)
-	return !anyKey(r.incoming, covers) && !r.paths.any(onHold, covers) && r.at(to).change == nil && r.hasChildOf(from, to, d.Kind) &&
+	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && r.at(to).change == nil && r.hasChildOf(from, to, d.Kind) &&
 		r.checkMarker()
 }
 
@@ -292,7 +292,7 @@ func (r *Replica) derivable(op *operation) bool {
 	if op.to != "" {
 		covers = below(op.from, op.to)
 	}
-	return !anyKey(r.incoming, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.mayBeUndoneBelow(op.from, op.to)
+	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.mayBeUndoneBelow(op.from, op.to)
 }
 
 // move renames what stands at the one path to the other, if nothing stands there. What was changed below it here and is not

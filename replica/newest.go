@@ -174,7 +174,7 @@ func (r *Replica) comingTo(a *passing) (paths []string) {
 		return paths
 	}
 	covers := below(a.asks.Path)
-	for path := range r.incoming {
+	for path := range r.paths.with(inbound) {
 		if covers(path) && r.toldByOthers(a.to, path) {
 			paths = append(paths, path)
 		}
@@ -184,12 +184,12 @@ func (r *Replica) comingTo(a *passing) (paths []string) {
 
 // toldByOthers tells whether a version of path is on its way in of which others than p have told.
 func (r *Replica) toldByOthers(p *peer, path string) bool {
-	return slices.ContainsFunc(r.incoming[path], func(in *incoming) bool { return len(in.from) > 0 && !slices.Contains(in.from, p) })
+	return slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return len(in.from) > 0 && !slices.Contains(in.from, p) })
 }
 
 // comesNow tells whether what is on its way in at path comes by itself. What waits for anything else may wait for the very lock that the asker has.
 func (r *Replica) comesNow(path string) bool {
-	queue := r.incoming[path]
+	queue := r.at(path).incoming
 	return len(queue) > 0 && (queue[0].fetching || queue[0].ready() || queue[0].detour) && !r.unpublished(path)
 }
 
@@ -260,7 +260,7 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	inside := func(path string) bool { return s.Covers(onePath(path)) }
 	return r.await(ctx, func() bool {
 		r.hurry(inside)
-		return b.passed() && !anyKey(r.incoming, inside)
+		return b.passed() && !r.paths.any(inbound, inside)
 	})
 }
 

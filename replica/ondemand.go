@@ -115,7 +115,7 @@ func (r *Replica) Fetch(ctx context.Context, path string) error {
 // tendDemands goes on with the files that programs wait for.
 func (r *Replica) tendDemands(now time.Time) {
 	for path, d := range r.demands {
-		queue := r.incoming[path]
+		queue := r.at(path).incoming
 		switch {
 		case !r.isElsewhere(path):
 			r.endDemand(path, nil)
@@ -140,7 +140,7 @@ func (r *Replica) endDemand(path string, err error) {
 	if err == nil {
 		return
 	}
-	for _, in := range slices.Clone(r.incoming[path]) {
+	for _, in := range slices.Clone(r.at(path).incoming) {
 		if in.absent {
 			r.unfetch(in)
 			r.drop(in)
@@ -271,7 +271,7 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 // returns false where there is none, or it is on its way.
 func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
 	doErr := r.do(r.ctx, func() {
-		if was = r.isElsewhere(path) && len(r.incoming[path]) == 0 && r.demands[path] == nil; was {
+		if was = r.isElsewhere(path) && len(r.at(path).incoming) == 0 && r.demands[path] == nil; was {
 			err = r.putEmpty(path, r.tree.Get(path))
 		}
 	})

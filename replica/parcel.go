@@ -66,7 +66,7 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 // come in by themselves.
 func (r *Replica) packs(p *peer, in *incoming) {
 	b := p.parcel
-	if b == nil || b.landed || len(b.parts) >= maxParcel || isRuleFile(in.path) || !slices.Contains(r.incoming[in.path], in) {
+	if b == nil || b.landed || len(b.parts) >= maxParcel || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
 		return
 	}
 	in.parcel = b
@@ -83,7 +83,7 @@ func (r *Replica) awaitsParcel(in *incoming, mine *merkle.Entry, plan reconcile.
 		linked, err := r.linkFor(in, plan)
 		var wait waitError
 		switch {
-		case errors.As(err, &wait) && len(r.incoming[wait.for_]) > 0 && r.incoming[wait.for_][0].parcel == in.parcel: // the link is made when both go in
+		case errors.As(err, &wait) && len(r.at(wait.for_).incoming) > 0 && r.at(wait.for_).incoming[0].parcel == in.parcel: // the link is made when both go in
 		case err != nil:
 			return false, err
 		case !linked:
@@ -99,7 +99,7 @@ func (r *Replica) awaitsParcel(in *incoming, mine *merkle.Entry, plan reconcile.
 // holdsUp tells whether the rest of a parcel waits for one of its parts. What cannot go in for the time being, as somebody has changed it here, is
 // not waited for.
 func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
-	queue := r.incoming[in.path]
+	queue := r.at(in.path).incoming
 	switch {
 	case !slices.Contains(queue, in) || in.ready():
 		return false
@@ -135,7 +135,7 @@ func (r *Replica) unpack(b *parcel, now time.Time) {
 	b.landed = true
 	parts := make([]*incoming, 0, len(b.parts))
 	for in, ready := range b.parts {
-		if ready && slices.Contains(r.incoming[in.path], in) {
+		if ready && slices.Contains(r.at(in.path).incoming, in) {
 			parts = append(parts, in)
 		}
 		in.parcel = nil
@@ -177,7 +177,7 @@ func (r *Replica) forsake(p *peer) {
 		b.landed = true
 		for in := range b.parts {
 			in.parcel, in.acks = nil, dropAcks(in.acks, p)
-			if slices.Contains(r.incoming[in.path], in) && len(in.acks) == 0 { // else others wait for what becomes of it
+			if slices.Contains(r.at(in.path).incoming, in) && len(in.acks) == 0 { // else others wait for what becomes of it
 				r.giveUp(in)
 			}
 		}

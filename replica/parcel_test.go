@@ -94,7 +94,7 @@ func TestBatchesGoInInOrder(t *testing.T) {
 	a.together("", func() { tree{"news": "there is a program", "script": "runs it"}.write(t, a.dir) })
 	until(t, "all of the second is there", func() (so bool) {
 		b.inLoop(func(r *Replica) {
-			in := r.incoming["news"]
+			in := r.at("news").incoming
 			so = len(in) == 0 && r.tree.Get("news").Live() || len(in) > 0 && in[0].ready()
 		})
 		return so
@@ -248,8 +248,8 @@ func TestTellerOfABatchDies(t *testing.T) {
 	eventually(t, "nothing is under way", func() string {
 		s := ""
 		b.inLoop(func(r *Replica) {
-			if len(r.incoming) > 0 || len(r.parcels) > 0 {
-				s = fmt.Sprintf("%d incoming, %d parcels", len(r.incoming), len(r.parcels))
+			if r.paths.count(inbound) > 0 || len(r.parcels) > 0 {
+				s = fmt.Sprintf("%d incoming, %d parcels", r.paths.count(inbound), len(r.parcels))
 			}
 		})
 		return s
@@ -294,7 +294,7 @@ func TestUserChangesAPartOfABatch(t *testing.T) {
 	b.on("fetch.whole", func() error { <-held; return nil })
 	a.together("", a.upgrade)
 	until(t, "the new version waits", func() (so bool) {
-		b.inLoop(func(r *Replica) { so = len(r.incoming["bin/tool"]) > 0 && r.incoming["bin/tool"][0].ready() })
+		b.inLoop(func(r *Replica) { so = len(r.at("bin/tool").incoming) > 0 && r.at("bin/tool").incoming[0].ready() })
 		return so
 	})
 	b.write("bin/tool", "the user's")

@@ -10,21 +10,24 @@ import (
 // A pathState is all that is known of a path at which something is under way, beside its entry in the tree and its
 // record. Only the methods of pathTable change it: they keep the indexes in step.
 type pathState struct {
-	path    string
-	facts   fact        // that it has
-	listed  fact        // in whose indexes it stands
-	change  *change     // changedHere
-	hashing *hashState  // beingRead
-	held    *heldChange // onHold
+	path     string
+	facts    fact        // that it has
+	listed   fact        // in whose indexes it stands
+	change   *change     // changedHere
+	hashing  *hashState  // beingRead
+	held     *heldChange // onHold
+	incoming []*incoming // inbound: the first one is being worked on
 	*seldom
 }
 
 // seldom has the values of facts that few paths have. Paths without any of them share an empty one.
 type seldom struct {
-	problem  *control.Problem // troubled
-	refusal  *control.Problem // partlyRefused
-	rereadAt time.Time        // rereadDue
-	rebase   *rebase          // beingRebased
+	problem   *control.Problem // troubled
+	refusal   *control.Problem // partlyRefused
+	rereadAt  time.Time        // rereadDue
+	rebase    *rebase          // beingRebased
+	retryAt   time.Time        // retrying
+	awaitedBy []string         // blocking
 }
 
 // A fact is something that is known of a path, or a set of such.
@@ -49,6 +52,12 @@ const (
 	onHold       // a change waits for the user's word, or is being undone
 	onHoldBefore // the last run held a burst here, and this one has not looked yet
 	reverted     // it was held and is as agreed again, while others are still being undone
+
+	// What peers have told.
+	inbound  // versions are on their way in
+	runnable // something has happened that they may have waited for
+	retrying // they are looked at again at a time
+	blocking // versions of other paths wait for a change here
 
 	factCount = iota
 )
@@ -86,6 +95,18 @@ func (t *pathTable) setRebase(path string, v *rebase) {
 	t.noteSeldom(path, beingRebased, v != nil).rebase = v
 }
 
+func (t *pathTable) setIncoming(path string, v []*incoming) {
+	t.note(path, inbound, len(v) > 0).incoming = v
+}
+
+func (t *pathTable) setRetryAt(path string, v time.Time) {
+	t.noteSeldom(path, retrying, !v.IsZero()).retryAt = v
+}
+
+func (t *pathTable) setAwaitedBy(path string, v []string) {
+	t.noteSeldom(path, blocking, len(v) > 0).awaitedBy = v
+}
+
 // Each of these yields the paths that have a fact, with its value.
 
 func (t *pathTable) problems() iter.Seq2[string, *control.Problem] {
@@ -102,4 +123,8 @@ func (t *pathTable) changes() iter.Seq2[string, *change] {
 
 func (t *pathTable) holds() iter.Seq2[string, *heldChange] {
 	return values(t, onHold, func(p *pathState) *heldChange { return p.held })
+}
+
+func (t *pathTable) queues() iter.Seq2[string, []*incoming] {
+	return values(t, inbound, func(p *pathState) []*incoming { return p.incoming })
 }

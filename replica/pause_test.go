@@ -96,7 +96,7 @@ func TestPauseStopsWhatIsOnItsWay(t *testing.T) {
 	b.pause(0)
 	close(paused)
 	until(t, "nothing is on its way", func() (idle bool) {
-		b.inLoop(func(r *Replica) { idle = len(r.incoming) == 0 })
+		b.inLoop(func(r *Replica) { idle = r.paths.count(inbound) == 0 })
 		return idle
 	})
 	if tr := b.tree(); len(tr) > 0 {

@@ -482,7 +482,7 @@ func (r *Replica) parted(p *peer) {
 	r.heard = r.stamps.last
 	r.lookAtSites()
 	r.forsake(p)
-	for path, queue := range r.incoming {
+	for path, queue := range r.paths.queues() {
 		for _, in := range queue {
 			in.acks = dropAcks(in.acks, p)
 		}
@@ -502,7 +502,7 @@ func dropAcks(acks []ack, p *peer) []ack {
 
 // retryAll has everything tried again that waits for its time: somebody may have what is missing now.
 func (r *Replica) retryAll() {
-	for path, queue := range r.incoming {
+	for path, queue := range r.paths.queues() {
 		for _, in := range queue {
 			in.after = time.Time{}
 		}

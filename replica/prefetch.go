@@ -48,14 +48,14 @@ func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
 // wantsOffer tells whether what is offered is to be prefetched: it is new here, nothing was kept of it, it is not ignored, and there is room for
 // twice as much.
 func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
-	if r.o.Lazy || r.prefetches[m.Path] != nil || r.parts[partTag(m.Path)] != nil || len(r.incoming[m.Path]) > 0 ||
+	if r.o.Lazy || r.prefetches[m.Path] != nil || r.parts[partTag(m.Path)] != nil || len(r.at(m.Path).incoming) > 0 ||
 		r.tree.Get(m.Path).Live() || r.rules.ignored(m.Path, false) {
 		return false
 	}
 	if _, err := r.root.Lstat(m.Path); !absent(err) || len(r.keptVersions(m.Path)) > 0 { // that may be made again
 		return false
 	}
-	for _, queue := range r.incoming {
+	for _, queue := range r.paths.queues() {
 		if slices.ContainsFunc(queue, func(in *incoming) bool { return in.theirs.Size == m.Size }) {
 			return false // it may be the same under another name
 		}

@@ -366,7 +366,7 @@ func (r *Replica) publish(c *change, by reconcile.Author) {
 	agreed := r.tree.Get(c.path)
 	unseen := r.unseenHere(c)
 	if unseen {
-		for _, in := range r.incoming[c.path] {
+		for _, in := range r.at(c.path).incoming {
 			in.absent = false
 		}
 		r.take(&incoming{path: c.path, theirs: agreed})

@@ -20,13 +20,13 @@ const besideDelay = 5 * settleDelay
 // not when all else is in, the directory stays, and what should have replaced it is kept beside it.
 func (r *Replica) besideDir(p *putting) error {
 	for below, e := range r.tree.All(p.in.path) {
-		if e.Live() && (len(r.incoming[below]) > 0 || r.unpublished(below)) {
+		if e.Live() && (len(r.at(below).incoming) > 0 || r.unpublished(below)) {
 			return waitError{below}
 		}
 	}
 	now := time.Now()
 	if now.Sub(r.lastChange) < settleDelay || now.Sub(p.in.came) < besideDelay || r.moreToCome(p.in, now) {
-		r.later[p.in.path] = now.Add(settleDelay)
+		r.paths.setRetryAt(p.in.path, now.Add(settleDelay))
 		r.wakeIn(settleDelay)
 		return waitError{p.in.path}
 	}
@@ -135,7 +135,7 @@ func (r *Replica) lastToGo(dir string) (last string) {
 		if !e.Live() || r.ignores(path, e.IsDir()) {
 			continue
 		}
-		queue := r.incoming[path]
+		queue := r.at(path).incoming
 		if len(queue) == 0 || queue[0].tries == 0 || queue[len(queue)-1].theirs.Live() {
 			return ""
 		}
@@ -206,7 +206,7 @@ func (r *Replica) makeWay(in *incoming) error {
 	if rec := r.records[dir]; rec != nil && rec.disk().Kind == merkle.Dir {
 		return nil
 	}
-	if len(r.incoming[dir]) > 0 || r.unpublished(dir) {
+	if len(r.at(dir).incoming) > 0 || r.unpublished(dir) {
 		return waitError{dir}
 	}
 	parent := r.tree.Get(dir)

@@ -91,7 +91,7 @@ func (r *Replica) patient(in *incoming, again time.Duration, now time.Time) bool
 	wait := min(again, mergePatience-now.Sub(in.came))
 	if wait > 0 {
 		in.after = now.Add(wait)
-		r.later[in.path] = in.after
+		r.paths.setRetryAt(in.path, in.after)
 		r.wakeIn(wait)
 	}
 	return wait > 0
@@ -147,7 +147,7 @@ func (r *Replica) unmet(c *change) {
 	if r.at(c.path).change == c {
 		r.paths.setChange(c.path, nil)
 	}
-	for _, in := range r.incoming[c.path] {
+	for _, in := range r.at(c.path).incoming {
 		in.unmerged = true
 	}
 	r.resume(c.path)
@@ -157,7 +157,7 @@ func (r *Replica) unmet(c *change) {
 // delegation is in use for the change; where it returns true it takes care of that.
 func (r *Replica) rebaseFirst(c *change, token merkle.Token, used bool, now time.Time) bool {
 	b := r.at(c.path).rebase
-	if b != nil && (b.c != c || !slices.Contains(r.incoming[c.path], b.in)) {
+	if b != nil && (b.c != c || !slices.Contains(r.at(c.path).incoming, b.in)) {
 		r.endRebase(c.path)
 		b = nil
 	}
@@ -188,7 +188,7 @@ func (r *Replica) rebaseFirst(c *change, token merkle.Token, used bool, now time
 // beginRebase returns the rebase that a change needs; nil: none.
 func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *rebase {
 	mine := r.tree.Get(c.path)
-	queue := r.incoming[c.path]
+	queue := r.at(c.path).incoming
 	if len(queue) == 0 || r.o.Mode != Both || c.attrs == nil || c.told || c.links > 1 || !mine.Live() || mine.IsDir() ||
 		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) {
 		return nil

@@ -86,7 +86,7 @@ func (r *Replica) undoInWay(dir string) bool {
 	case e.Live(): // a file that makes way is kept beside it, and so it must be here
 		r.reinstate(dir)
 		return true
-	case len(r.incoming[dir]) > 0:
+	case len(r.at(dir).incoming) > 0:
 		return true
 	case isDir:
 		r.paths.setHeld(dir, nil)

@@ -65,10 +65,10 @@ func agreed(t testing.TB, nodes ...*node) {
 		roots := map[string]string{}
 		for _, n := range nodes {
 			n.inLoop(func(r *Replica) {
-				if !r.quiet() || len(r.incoming) > 0 {
+				if !r.quiet() || r.paths.count(inbound) > 0 {
 					roots["busy"] = n.name
 				}
-				for path, queue := range r.incoming {
+				for path, queue := range r.paths.queues() {
 					roots[n.name+" "+path] = r.waitsFor(queue[0], time.Now())
 				}
 				roots[r.tree.Root().State.String()] += n.name

@@ -371,7 +371,7 @@ func (r *Replica) clearTemporary() error {
 		return err
 	}
 	incoming := make(map[string]bool) // what resumeParcel has claimed
-	for _, queue := range r.incoming {
+	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			incoming[in.temp] = true
 		}

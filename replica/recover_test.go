@@ -320,7 +320,7 @@ func TestKilledWhileAFetchedFileWaits(t *testing.T) {
 	a.age("f", time.Now().Add(-48*time.Hour))
 	until(t, "all of it is there, and waits", func() (waits bool) {
 		b.inLoop(func(r *Replica) {
-			queue := r.incoming["f"]
+			queue := r.at("f").incoming
 			waits = len(queue) == 1 && queue[0].temp != "" && !queue[0].busy.IsZero() && queue[0].theirs.Mode == 0o444
 		})
 		return waits

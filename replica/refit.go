@@ -227,7 +227,7 @@ func (r *Replica) lookSince(path string) {
 
 // underWay tells whether something changes at path, or at another name of its file.
 func (r *Replica) underWay(path string) bool {
-	if r.unpublished(path) || len(r.incoming[path]) > 0 {
+	if r.unpublished(path) || len(r.at(path).incoming) > 0 {
 		return true
 	}
 	e := r.tree.Get(path)
@@ -235,7 +235,7 @@ func (r *Replica) underWay(path string) bool {
 		return false
 	}
 	for q := range r.linked[e.Link] {
-		if other := r.tree.Get(q); other.Live() && other.Link == e.Link && (r.unpublished(q) || len(r.incoming[q]) > 0) && r.at(q).held == nil {
+		if other := r.tree.Get(q); other.Live() && other.Link == e.Link && (r.unpublished(q) || len(r.at(q).incoming) > 0) && r.at(q).held == nil {
 			return true
 		}
 	}
@@ -271,7 +271,7 @@ func (r *Replica) refitAt(path string) {
 		blocks = nil
 	}
 	in := &incoming{path: path, theirs: e, blocks: blocks, refit: true, apart: info.Kind == beneath.File && info.Links > 1, came: time.Now()}
-	r.incoming[path] = []*incoming{in}
+	r.paths.setIncoming(path, []*incoming{in})
 	r.arrives(in, true)
 	r.resume(path)
 }

@@ -101,7 +101,7 @@ func (r *Replica) doomedTwin(e *merkle.Entry) string {
 	}
 	if now := time.Now(); now.Sub(r.doomedAt) > doomedRest {
 		r.doomed, r.doomedAt = make(map[merkle.Hash]string), now
-		for path, queue := range r.incoming {
+		for path, queue := range r.paths.queues() {
 			if mine := r.tree.Get(path); !queue[0].theirs.Live() && mine.Live() && mine.Kind == merkle.File {
 				r.doomed[mine.Content] = path
 			}

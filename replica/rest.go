@@ -35,7 +35,7 @@ func (r *Replica) rest(now time.Time) {
 		p.theirs = shrunk(p.theirs)
 	}
 	r.dirty = shrunk(r.dirty)
-	r.incoming, r.hints = shrunk(r.incoming), shrunk(r.hints)
+	r.hints = shrunk(r.hints)
 	r.timed = make(map[string]beneath.Info)
 	r.arriving = shrunk(r.arriving)
 	if len(r.hashQueue)+len(r.scanQueue) == 0 {

@@ -287,7 +287,7 @@ func (r *Replica) unsettled(path string) error {
 		return laterError{"the folder is still being scanned"}
 	case r.unpublished(path):
 		return laterError{"it was changed here, and that is not let out yet"}
-	case len(r.incoming[path]) > 0:
+	case len(r.at(path).incoming) > 0:
 		return laterError{"a peer's version is on its way in"}
 	}
 	return nil

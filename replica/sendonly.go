@@ -112,7 +112,7 @@ func (r *Replica) catchUp(p *peer) {
 	case !p.deaf || p.caught == p.root || p.diff != nil || p.diffed[1] != p.root || p.more || len(p.lacking) > 0 || !r.idle():
 		return
 	}
-	for _, queue := range r.incoming {
+	for _, queue := range r.paths.queues() {
 		if slices.ContainsFunc(queue, func(in *incoming) bool { return slices.Contains(in.from, p) }) {
 			return
 		}

@@ -362,7 +362,7 @@ func (r *Replica) retryShelved() {
 		clear(r.freed)
 	}
 	for _, path := range slices.Sorted(maps.Keys(r.again)) {
-		if len(r.incoming[path]) == 0 { // else it is tried when that is done, which may come to nothing
+		if len(r.at(path).incoming) == 0 { // else it is tried when that is done, which may come to nothing
 			delete(r.again, path)
 			r.fetchAbsent(path)
 		}
@@ -371,7 +371,7 @@ func (r *Replica) retryShelved() {
 
 // clearShelf removes from the shelf what nobody here needs any more. Whoever wrote it has it, or what displaced it there.
 func (r *Replica) clearShelf() {
-	if !r.cluttered || !r.scanned || len(r.incoming) > 0 {
+	if !r.cluttered || !r.scanned || r.paths.count(inbound) > 0 {
 		return
 	}
 	r.cluttered = false

@@ -285,7 +285,7 @@ func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {
 		return false
 	}
 	in.detour = true
-	in.after = now.Add(detourLook + time.Duration(len(r.incoming))*time.Millisecond/2)
+	in.after = now.Add(detourLook + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
 	return true
 }
 
@@ -301,7 +301,7 @@ func (r *Replica) hurry(covers func(string) bool) {
 	if r.o.Site == "" {
 		return
 	}
-	for path, queue := range r.incoming {
+	for path, queue := range r.paths.queues() {
 		if !covers(path) {
 			continue
 		}

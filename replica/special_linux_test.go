@@ -84,7 +84,7 @@ func TestSpecialFiles(t *testing.T) {
 			b.write("d/y", "the peer's") // what comes in does not replace it
 			until(t, "the version is known", func() bool {
 				var waits bool
-				a.inLoop(func(r *Replica) { waits = len(r.incoming["d/y"]) > 0 && r.incoming["d/y"][0].local > 2 })
+				a.inLoop(func(r *Replica) { waits = len(r.at("d/y").incoming) > 0 && r.at("d/y").incoming[0].local > 2 })
 				return waits
 			})
 			until(t, "it is told", told("d/y"))

@@ -95,7 +95,7 @@ func TestWriterDelaysTheSwap(t *testing.T) {
 	var in *incoming
 	until(t, "the version waits for the writer", func() (waits bool) {
 		b.inLoop(func(r *Replica) {
-			if queue := r.incoming["f"]; len(queue) > 0 && !queue[0].busy.IsZero() {
+			if queue := r.at("f").incoming; len(queue) > 0 && !queue[0].busy.IsZero() {
 				in, waits = queue[0], true
 			}
 		})
@@ -131,7 +131,7 @@ func TestWriterThatEndsLetsTheSwapGo(t *testing.T) {
 	a.age("f", time.Now().Add(-time.Hour))
 	until(t, "the version waits for the writer", func() (waits bool) {
 		b.inLoop(func(r *Replica) {
-			waits = len(r.incoming["f"]) > 0 && !r.incoming["f"][0].busy.IsZero()
+			waits = len(r.at("f").incoming) > 0 && !r.at("f").incoming[0].busy.IsZero()
 		})
 		return waits
 	})

@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -68,10 +67,6 @@ type ack struct {
 
 // applying is the loop's state of what comes in.
 type applying struct {
-	incoming map[string][]*incoming   // by path, the first one being worked on
-	ready    map[string]bool          // paths to go on with in this turn
-	waiting  map[string][]string      // directory -> paths that wait for something to change there
-	later    map[string]time.Time     // paths to be tried again at a time
 	linger   map[string]bool          // directories that were deleted by a peer but hold something live
 	left     map[string]bool          // directories that were deleted by a peer and stay, for what else they hold
 	parcels  map[parcelID]*parcel     // on their way in
@@ -91,10 +86,6 @@ type reception struct {
 }
 
 func (a *applying) init() {
-	a.incoming = make(map[string][]*incoming)
-	a.ready = make(map[string]bool)
-	a.waiting = make(map[string][]string)
-	a.later = make(map[string]time.Time)
 	a.linger = make(map[string]bool)
 	a.left = make(map[string]bool)
 	a.parcels = make(map[parcelID]*parcel)
@@ -145,7 +136,7 @@ func (r *Replica) take(in *incoming) {
 	}
 	noteLink(r.coming, in.path, in.theirs)
 	r.meetStamps(in.theirs.Version.Vector)
-	queue := r.incoming[in.path]
+	queue := r.at(in.path).incoming
 	if n := len(queue); n > 0 {
 		last := queue[n-1]
 		switch order := in.theirs.Version.Vector.Compare(last.theirs.Version.Vector); {
@@ -168,7 +159,7 @@ func (r *Replica) take(in *incoming) {
 			return
 		}
 	}
-	r.incoming[in.path] = append(queue, in)
+	r.paths.setIncoming(in.path, append(queue, in))
 	r.arrives(in, true)
 	if r.received.total == 0 {
 		r.received.since = time.Now()
@@ -200,14 +191,14 @@ func (r *Replica) fetchFirst(in *incoming) {
 		blocks = nil
 	}
 	in.theirs, in.blocks, in.came = e, blocks, time.Now()
-	r.incoming[in.path] = append([]*incoming{in}, r.incoming[in.path]...)
+	r.paths.setIncoming(in.path, append([]*incoming{in}, r.at(in.path).incoming...))
 	r.arrives(in, true)
 	r.resume(in.path)
 }
 
 // withdraw gives up reinstating path.
 func (r *Replica) withdraw(path string) {
-	for _, in := range slices.Clone(r.incoming[path]) {
+	for _, in := range slices.Clone(r.at(path).incoming) {
 		if in.reinstate {
 			r.unfetch(in)
 			r.drop(in)
@@ -218,13 +209,13 @@ func (r *Replica) withdraw(path string) {
 
 // resume has the loop go on, in this turn, with what waits at path, and with what waits elsewhere for path to change.
 func (r *Replica) resume(path string) {
-	if len(r.incoming[path]) > 0 {
-		r.ready[path] = true
+	if len(r.at(path).incoming) > 0 {
+		r.paths.mark(path, runnable)
 	}
-	waiting := r.waiting[path]
-	delete(r.waiting, path)
+	waiting := r.at(path).awaitedBy
+	r.paths.setAwaitedBy(path, nil)
 	for _, w := range waiting {
-		r.ready[w] = true
+		r.paths.mark(w, runnable)
 	}
 }
 
@@ -232,10 +223,10 @@ func (r *Replica) resume(path string) {
 // need not wait for each other.
 func (r *Replica) goOn(now time.Time) {
 	var next time.Time
-	for path, at := range r.later {
-		switch {
+	for path, p := range r.paths.with(retrying) {
+		switch at := p.retryAt; {
 		case !at.After(now):
-			delete(r.later, path)
+			r.paths.setRetryAt(path, time.Time{})
 			r.resume(path)
 		case next.IsZero() || at.Before(next):
 			next = at
@@ -248,19 +239,19 @@ func (r *Replica) goOn(now time.Time) {
 	for r.landParcel(now) {
 		r.advanceReady(now)
 	}
-	if len(r.incoming) == 0 && r.received.total > 0 {
+	if r.paths.count(inbound) == 0 && r.received.total > 0 {
 		r.received = reception{}
 	}
 }
 
 // advanceReady works on what is ready, and on what becomes so by that.
 func (r *Replica) advanceReady(now time.Time) {
-	for len(r.ready) > 0 {
-		paths := slices.Sorted(maps.Keys(r.ready))
-		clear(r.ready)
+	for r.paths.count(runnable) > 0 {
+		paths := r.paths.sorted(runnable)
+		r.paths.unmarkAll(runnable)
 		var deleted []string
 		for _, path := range paths {
-			if queue := r.incoming[path]; len(queue) > 0 && !queue[0].theirs.Live() {
+			if queue := r.at(path).incoming; len(queue) > 0 && !queue[0].theirs.Live() {
 				deleted = append(deleted, path)
 			} else {
 				r.advance(path, now)
@@ -274,8 +265,8 @@ func (r *Replica) advanceReady(now time.Time) {
 
 // advance works on the versions that wait for a path, until one of them has to wait.
 func (r *Replica) advance(path string, now time.Time) {
-	for len(r.incoming[path]) > 0 {
-		in := r.incoming[path][0]
+	for len(r.at(path).incoming) > 0 {
+		in := r.at(path).incoming[0]
 		if in.fetching {
 			return
 		}
@@ -293,7 +284,7 @@ func (r *Replica) advance(path string, now time.Time) {
 			in.after = now.Add(wait)
 		}
 		if in.after.After(now) {
-			r.later[path] = in.after
+			r.paths.setRetryAt(path, in.after)
 			r.wakeIn(in.after.Sub(now))
 			return
 		}
@@ -311,7 +302,7 @@ func (r *Replica) advance(path string, now time.Time) {
 // outdated tells whether an incoming version need not be waited for any more: the next in the queue has seen it, or nobody
 // who announced it is left, or nothing is to come in for now. A peer that has it will announce it again; one that went down before it had written it down may have lost it.
 func (r *Replica) outdated(in *incoming) bool {
-	for _, next := range r.incoming[in.path][1:] {
+	for _, next := range r.at(in.path).incoming[1:] {
 		switch order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector); {
 		case order == merkle.After:
 			return true
@@ -472,14 +463,14 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	switch {
 	case errors.Is(err, errDetour):
 	case errors.As(err, &wait):
-		if awaited := r.incoming[wait.for_]; len(awaited) > 0 && awaited[0].tries > 0 {
+		if awaited := r.at(wait.for_).incoming; len(awaited) > 0 && awaited[0].tries > 0 {
 			in.tries = max(in.tries, 1) // as stuck as that
 		}
-		if !slices.Contains(r.waiting[wait.for_], in.path) {
-			r.waiting[wait.for_] = append(r.waiting[wait.for_], in.path)
+		if !slices.Contains(r.at(wait.for_).awaitedBy, in.path) {
+			r.paths.setAwaitedBy(wait.for_, append(r.at(wait.for_).awaitedBy, in.path))
 		}
-		if r.later[in.path].IsZero() { // what it waits for may have been over before it began to wait
-			r.later[in.path] = now.Add(waitAgain)
+		if r.at(in.path).retryAt.IsZero() { // what it waits for may have been over before it began to wait
+			r.paths.setRetryAt(in.path, now.Add(waitAgain))
 			r.wakeIn(waitAgain)
 		}
 		return
@@ -513,7 +504,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		in.after = now.Add(delay)
 		r.problem(in.path, "the peers' version cannot be put in place: "+err.Error(), remedyFor(err))
 	}
-	r.later[in.path] = in.after
+	r.paths.setRetryAt(in.path, in.after)
 	r.wakeIn(in.after.Sub(now))
 }
 
@@ -546,13 +537,9 @@ func (r *Replica) dealtWith(in *incoming) {
 func (r *Replica) drop(in *incoming) {
 	r.arrives(in, false)
 	r.landed(in)
-	queue := slices.DeleteFunc(r.incoming[in.path], func(o *incoming) bool { return o == in })
+	queue := slices.DeleteFunc(r.at(in.path).incoming, func(o *incoming) bool { return o == in })
 	if !slices.ContainsFunc(queue, func(o *incoming) bool { return o.theirs.Link == in.theirs.Link }) {
 		dropLink(r.coming, in.path, in.theirs)
 	}
-	if len(queue) == 0 {
-		delete(r.incoming, in.path)
-	} else {
-		r.incoming[in.path] = queue
-	}
+	r.paths.setIncoming(in.path, queue)
 }

@@ -59,7 +59,7 @@ func (r *Replica) unneeded(in *incoming) {
 
 // dropFetched removes, at the end, what was fetched and waits for other things. The next run is told of it again, and takes over long files alone.
 func (r *Replica) dropFetched() {
-	for _, queue := range r.incoming {
+	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			if in.temp != "" && tagOf(in.temp) == "" {
 				r.unneeded(in)

@@ -91,7 +91,7 @@ func (r *Replica) awaits(in *incoming, mine *merkle.Entry) (string, bool) {
 // directory is.
 func (r *Replica) isAwaitedAbove(path string) bool {
 	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		queue := r.incoming[dir]
+		queue := r.at(dir).incoming
 		if len(queue) > 0 && queue[0].theirs.Live() && !queue[0].theirs.IsDir() && (queue[0].theirs.Kind != merkle.File || queue[0].temp != "") {
 			return true
 		}
@@ -130,7 +130,7 @@ func (r *Replica) handOver(in *incoming) bool {
 		return false
 	}
 	for _, path := range r.arriving[in.theirs.Content] {
-		queue := r.incoming[path]
+		queue := r.at(path).incoming
 		heir := queue[len(queue)-1]
 		if heir == in || heir.fetching || heir.temp != "" || !sameFile(heir.theirs, in.theirs) {
 			continue

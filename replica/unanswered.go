@@ -103,7 +103,7 @@ func (r *Replica) tendPuts() {
 func (r *Replica) tellPuts() {
 	for _, path := range slices.Sorted(maps.Keys(r.puts.entries)) {
 		token := r.puts.entries[path].Version.Token
-		if slices.ContainsFunc(r.incoming[path], func(in *incoming) bool { return in.theirs.Version.Token.Compare(token) > 0 }) {
+		if slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return in.theirs.Version.Token.Compare(token) > 0 }) {
 			continue
 		}
 		delete(r.puts.entries, path)

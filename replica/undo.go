@@ -86,7 +86,7 @@ func (r *Replica) mayBegin(s locking.Scope) bool {
 			return false
 		}
 	}
-	return r.scanned && !anyKey(r.incoming, func(p string) bool { return r.incoming[p][0].fetching && s.Covers(onePath(p)) })
+	return r.scanned && !r.paths.any(inbound, func(p string) bool { return r.at(p).incoming[0].fetching && s.Covers(onePath(p)) })
 }
 
 // mayBeUndone tells whether a command runs that may change path, and may be undone: until it is known, nothing there
@@ -171,7 +171,7 @@ func (r *Replica) endUndoable(id locking.RequestID, u *undoable) {
 		return
 	}
 	delete(r.undoables, id)
-	for path := range r.incoming {
+	for path := range r.paths.with(inbound) {
 		if u.scope.Covers(onePath(path)) {
 			r.resume(path)
 		}

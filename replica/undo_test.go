@@ -96,7 +96,7 @@ func TestUndoAwaitsPeers(t *testing.T) {
 	}
 	b.flushed()
 	until(t, "the peer's change waits", func() (waits bool) {
-		a.inLoop(func(r *Replica) { waits = len(r.incoming["edited"]) > 0 })
+		a.inLoop(func(r *Replica) { waits = len(r.at("edited").incoming) > 0 })
 		return waits
 	})
 	if d := a.tree().diff(tree{"edited": "by the command", "moved/here": "2", "deleted/f": "3", "else": "too"}); d != "" {

@@ -54,7 +54,7 @@ func TestFileTakesThePlaceOfItsDirectory(t *testing.T) {
 			w.restore()
 			eventually(t, "b is as a", func() string {
 				b.inLoop(func(r *Replica) {
-					for _, queue := range r.incoming {
+					for _, queue := range r.paths.queues() {
 						if in := queue[0]; !in.theirs.Live() { // it would give up waiting after a time
 							in.came = time.Now()
 						}
@@ -82,7 +82,7 @@ func TestDirectoryStaysDeleted(t *testing.T) {
 			a.remove("d")
 			until(t, "b has tried more than once", func() (tried bool) {
 				b.inLoop(func(r *Replica) {
-					queue := r.incoming["d/e/f"]
+					queue := r.at("d/e/f").incoming
 					tried = len(queue) > 0 && queue[0].tries > 2
 				})
 				return tried
@@ -90,7 +90,7 @@ func TestDirectoryStaysDeleted(t *testing.T) {
 			if first == "the directories" {
 				b.inLoop(func(r *Replica) { // as if they had been told when nothing was known of the file's deletion
 					for _, dir := range []string{"d/e", "d"} {
-						in := r.incoming[dir][0]
+						in := r.at(dir).incoming[0]
 						r.linger[dir] = true
 						r.agree(dir, in.theirs, nil)
 						r.dealtWith(in)
@@ -119,15 +119,15 @@ func TestDirectoryAwaitsItsDeleter(t *testing.T) {
 	b.on("apply.away", func() error { return errors.New("it cannot go") })
 	a.remove("d")
 	until(t, "b has heard of it", func() (heard bool) {
-		b.inLoop(func(r *Replica) { heard = len(r.incoming["d"]) > 0 && len(r.incoming["d/f"]) > 0 })
+		b.inLoop(func(r *Replica) { heard = len(r.at("d").incoming) > 0 && len(r.at("d/f").incoming) > 0 })
 		return heard
 	})
 	b.inLoop(func(r *Replica) { // as if the file's deletion had not been told
-		in := r.incoming["d"][0]
+		in := r.at("d").incoming[0]
 		r.linger["d"] = true
 		r.agree("d", in.theirs, nil)
 		r.dealtWith(in)
-		r.dealtWith(r.incoming["d/f"][0])
+		r.dealtWith(r.at("d/f").incoming[0])
 	})
 	wire.cut()
 	until(t, "b has settled", func() (settled bool) {

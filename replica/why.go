@@ -46,7 +46,7 @@ func (r *Replica) why(path string, now time.Time) control.Why {
 		w.Recorded.Suspect = rec.suspect
 	}
 	found := r.findNow(path, &w)
-	for _, in := range r.incoming[path] {
+	for _, in := range r.at(path).incoming {
 		w.Incoming = append(w.Incoming, r.pendingOf(in, now))
 	}
 	if h := r.at(path).held; h != nil {
@@ -240,7 +240,7 @@ func (r *Replica) pendingOf(in *incoming, now time.Time) control.Pending {
 // waitsFor tells why a version on its way in is not in place yet.
 func (r *Replica) waitsFor(in *incoming, now time.Time) string {
 	switch {
-	case r.incoming[in.path][0] != in:
+	case r.at(in.path).incoming[0] != in:
 		return "an earlier version of the same path goes first"
 	case in.fetching:
 		return "its content is being fetched"
@@ -249,8 +249,8 @@ func (r *Replica) waitsFor(in *incoming, now time.Time) string {
 	case r.unpublished(in.path) && !in.reinstate && !r.yields(in.path):
 		return "a change made here is published first"
 	}
-	for for_, waiting := range r.waiting {
-		if slices.Contains(waiting, in.path) {
+	for for_, p := range r.paths.with(blocking) {
+		if slices.Contains(p.awaitedBy, in.path) {
 			return "it waits for " + for_ + " to change first"
 		}
 	}
@@ -302,7 +302,7 @@ func (r *Replica) whoHas(path string, e *merkle.Entry) []control.PeerHas {
 
 // peerHas tells whether a connected peer has the version e of path, and by what that is known.
 func (r *Replica) peerHas(p *peer, path string, e *merkle.Entry) (has, cause string) {
-	announced := slices.ContainsFunc(r.incoming[path], func(in *incoming) bool { return slices.Contains(in.from, p) })
+	announced := slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return slices.Contains(in.from, p) })
 	about := func(o outgoing) bool { return o.path == path || o.op != nil && below(o.op.from, o.op.to)(path) }
 	told := false
 	for _, u := range p.unacked {
