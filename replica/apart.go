@@ -39,7 +39,7 @@ var besideName = regexp.MustCompile(`^[0-9a-f]{8}-[0-9]+(\.part)*$`)
 // tempAt returns the name of a temporary file that what stands at path can be renamed to.
 func (r *Replica) tempAt(path string) string {
 	temp := r.tempName()
-	if dir, _ := merkle.SplitPath(path); r.apart[dir] {
+	if dir, _ := merkle.SplitPath(path); r.at(dir).is(noRenames) {
 		return merkle.Join(dir, besidePrefix+temp[len(tmpDir)+1:])
 	}
 	return temp
@@ -49,10 +49,10 @@ func (r *Replica) tempAt(path string) string {
 // it.
 func (r *Replica) putApart(p *putting, cause error) error {
 	dir, _ := merkle.SplitPath(p.in.path)
-	if r.apart[dir] && !r.elsewhere(p.in) {
+	if r.at(dir).is(noRenames) && !r.elsewhere(p.in) {
 		return cause
 	}
-	r.apart[dir] = true
+	r.paths.mark(dir, noRenames)
 	if r.elsewhere(p.in) {
 		if p.in.disk.Size > r.atOnce && p.over == nil && slices.Contains(r.at(p.in.path).incoming, p.in) {
 			return cause // which has bringBeside called

@@ -95,7 +95,7 @@ func TestNothingLeavesDirectoryThatStaysApart(t *testing.T) {
 		}
 		return err
 	})
-	b.inLoop(func(r *Replica) { r.apart["enc"] = true })
+	b.inLoop(func(r *Replica) { r.paths.mark("enc", noRenames) })
 	a.remove("enc/gone")
 	holds(t, tree{"enc/stays": "1"}, a, b)
 	until(t, "the history has it", func() bool { return b.keeps("deleted") })

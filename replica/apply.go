@@ -67,7 +67,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	}
 	r.log.Debug("applied", "path", in.path, "kind", e.Kind.String())
 	if dir, _ := merkle.SplitPath(in.path); r.records[dir] != nil && r.records[dir].hint() != 0 {
-		r.hints[dir] = true
+		r.paths.mark(dir, mtimeDue)
 	}
 }
 
@@ -192,7 +192,7 @@ func (r *Replica) replace(p *putting) error {
 	switch {
 	case e.Kind == merkle.Tombstone && have.Kind == 0:
 		if r.hasLive(path) { // a directory that this disk has no name for
-			r.linger[path] = true
+			r.paths.mark(path, lingering)
 		}
 		if r.isShelved(path) || r.diskAt(path).Kind != 0 { // it had gone already
 			r.dropDisk(path)

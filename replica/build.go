@@ -23,19 +23,6 @@ const (
 	buildersMost = 2                // directories that are written at a time
 )
 
-// gathering is the loop's state of the directories that are being built.
-type gathering struct {
-	builds   map[string]*build // by path
-	within   map[string]*build // by path of every directory in them
-	builders chan struct{}     // holds as many tokens as directories are being written; not the loop's alone
-}
-
-func (g *gathering) init() {
-	g.builds = make(map[string]*build)
-	g.within = make(map[string]*build)
-	g.builders = make(chan struct{}, buildersMost)
-}
-
 // A build is a new directory with what is known to lie in it and below.
 type build struct {
 	top   string
@@ -70,7 +57,7 @@ type built struct {
 // comes in by itself.
 func (r *Replica) gathers(in *incoming, mine *merkle.Entry, plan reconcile.Plan) (bool, error) {
 	dir, _ := merkle.SplitPath(in.path)
-	b := r.within[dir]
+	b := r.at(dir).build
 	if b == nil || b.closed || !in.theirs.Live() {
 		return false, nil
 	}
@@ -109,7 +96,7 @@ func (r *Replica) fits(in *incoming, plan reconcile.Plan) bool {
 		return false
 	case r.folds || r.isShelved(in.path): // two names in it may be one here
 		return false
-	case r.linger[in.path] || r.left[in.path] || r.at(in.path).problem != nil:
+	case r.at(in.path).is(lingering) || r.at(in.path).is(leftBehind) || r.at(in.path).problem != nil:
 		return false
 	case e.Kind == merkle.File:
 		return e.Size <= maxBuilt && e.Link.IsZero()
@@ -125,7 +112,6 @@ func (r *Replica) beginBuild(in *incoming, mine *merkle.Entry, plan reconcile.Pl
 	b := &build{
 		top: in.path, most: int(in.below) + 1, begun: time.Now(), fresh: time.Now(), met: make(map[string]bool), fetch: make(map[string]bool),
 	}
-	r.builds[b.top] = b
 	r.joinBuild(b, in, mine, plan)
 	r.wakeIn(gatherPause)
 	return true
@@ -138,18 +124,18 @@ func (r *Replica) joinBuild(b *build, in *incoming, mine *merkle.Entry, plan rec
 	b.bytes += plan.Entry.Size
 	b.built = append(b.built, &built{in: in, mine: mine, entry: plan.Entry})
 	if plan.Entry.IsDir() {
-		r.within[in.path] = b
+		r.paths.setBuild(in.path, b)
 		r.resume(in.path) // for those that waited for a directory to come
 	}
 }
 
 // passedBy notes that a version was dealt with by itself: below a directory of a build, perhaps in one that is ignored.
 func (r *Replica) passedBy(in *incoming) {
-	if len(r.builds) == 0 || !in.theirs.Live() {
+	if r.paths.count(inBuild) == 0 || !in.theirs.Live() {
 		return
 	}
 	for dir, _ := merkle.SplitPath(in.path); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		if b := r.within[dir]; b != nil && !b.closed {
+		if b := r.at(dir).build; b != nil && !b.closed {
 			b.met[in.path] = true
 			r.came(b)
 			return
@@ -165,9 +151,19 @@ func (r *Replica) came(b *build) {
 	}
 }
 
+// builds returns the builds that are under way.
+func (r *Replica) builds() (all []*build) {
+	for dir, p := range r.paths.with(inBuild) {
+		if p.build.top == dir {
+			all = append(all, p.build)
+		}
+	}
+	return all
+}
+
 // closeBuilds has those builds written that have waited long enough.
 func (r *Replica) closeBuilds(now time.Time) {
-	for _, b := range r.builds {
+	for _, b := range r.builds() {
 		switch wait := min(gatherPause-now.Sub(b.fresh), gatherTime-now.Sub(b.begun)); {
 		case b.closed:
 		case wait > 0:
@@ -200,8 +196,8 @@ func (r *Replica) closeBuild(b *build) {
 
 // spoilBuilds has nothing put in place whole to which rules of dir apply that have changed.
 func (r *Replica) spoilBuilds(dir string) {
-	for top, b := range r.builds {
-		if below(dir)(top) || below(top)(dir) {
+	for _, b := range r.builds() {
+		if below(dir)(b.top) || below(b.top)(dir) {
 			b.spoiled = true
 		}
 	}

@@ -239,7 +239,7 @@ func TestBuildDoesNotWaitForever(t *testing.T) {
 	l.tells(syncproto.Announcement{Path: "d/f", Entry: l.entry(file("x")), Data: []byte("x")})
 	there := func() bool { return n.tree()["d/f"] == "x" }
 	until(t, "d/f waits, or has waited", func() (waits bool) {
-		n.inLoop(func(r *Replica) { waits = r.within["d"] != nil && len(r.within["d"].built) == 2 })
+		n.inLoop(func(r *Replica) { waits = r.at("d").build != nil && len(r.at("d").build.built) == 2 })
 		return waits || there()
 	})
 	until(t, "d is there", there)
@@ -334,7 +334,7 @@ func TestWhatWaitedJoinsItsDirectories(t *testing.T) {
 	close(written)
 	until(t, "top/d/sub is part of top/d", func() (is bool) {
 		n.inLoop(func(r *Replica) {
-			b := r.within["top/d/sub"]
+			b := r.at("top/d/sub").build
 			if is = b != nil; is && !b.met["top/d/sub/f"] {
 				t.Error("top/d/sub/f still waits for its directory")
 			}

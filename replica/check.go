@@ -230,7 +230,7 @@ func (r *Replica) recorded(path string) checked {
 	if rec := r.records[path]; rec != nil {
 		it.disk, it.suspect = rec.disk(), rec.suspect
 	}
-	it.ignored, it.left = r.ignoresKnown(path) || r.isShelved(path), r.left[path]
+	it.ignored, it.left = r.ignoresKnown(path) || r.isShelved(path), r.at(path).is(leftBehind)
 	it.holds = it.entry.IsDir() || it.disk.Kind == merkle.Dir || r.tree.HasLive(path)
 	return it
 }
@@ -357,7 +357,7 @@ func (c *checker) lookAgain(path string) (it checked, settled bool, err error) {
 		it = c.r.recorded(path)
 		it.look(c.r.root)
 		it.ignored = it.ignored || c.r.ignores(path, it.info.Kind == beneath.Dir)
-		settled = !busy && !c.r.unpublished(path) && len(c.r.at(path).incoming) == 0 && !c.r.linger[path]
+		settled = !busy && !c.r.unpublished(path) && len(c.r.at(path).incoming) == 0 && !c.r.at(path).is(lingering)
 	})
 	return it, settled, err
 }

@@ -25,7 +25,6 @@ func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report
 	defer p.release()
 	r := &Replica{o: o, log: o.Log, place: p, root: p.root, self: p.marker.node}
 	r.records, r.highest = make(map[string]*record), make(map[merkle.NodeID]merkle.Stamp)
-	r.left = make(map[string]bool)
 	if err := r.loadMarks(); err != nil {
 		return err
 	}

@@ -111,7 +111,7 @@ func (r *Replica) stateOf(s *control.Status) string {
 // stuck tells whether all that is left to do between this node and its peers cannot be done now: what is to come in here, for causes that the user is told, or
 // what peers are to have from others, as it is ignored here.
 func (r *Replica) stuck() bool {
-	if r.anyChange() || r.readsAny() || len(r.linger) > 0 || r.anyDiff() {
+	if r.anyChange() || r.readsAny() || r.paths.count(lingering) > 0 || r.anyDiff() {
 		return false
 	}
 	for path := range r.paths.with(inbound) {
@@ -397,7 +397,7 @@ func (r *Replica) missingFor(w *waiter) error {
 	case !w.since.IsZero():
 	case !w.looked && (r.scans > 0 || len(r.rescan) > 0):
 		return errors.New("the folder is still being compared with what is known of it")
-	case r.paths.any(beingRead, covers) || r.paths.any(changedHere, covers) || anyKey(r.linger, covers):
+	case r.paths.any(beingRead, covers) || r.paths.any(changedHere, covers) || r.paths.any(lingering, covers):
 		return r.keptHere(covers)
 	case r.commit.uncertain():
 		return errors.New("the disk has failed to write: what was written since is being read again")
@@ -461,7 +461,7 @@ func (r *Replica) keptHere(covers func(string) bool) error {
 			return fmt.Errorf("%s was changed by a command that runs under a lock: all it changes is sent when it has ended", path)
 		}
 	}
-	for path := range r.linger {
+	for path := range r.paths.with(lingering) {
 		if covers(path) {
 			return fmt.Errorf("%s was deleted by a peer, which is still to tell of something in it", path)
 		}

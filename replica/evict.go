@@ -265,7 +265,7 @@ func (r *Replica) evict(path string) error {
 	}
 	r.removeOrLeave("evict.remove", temp)
 	if dir, _ := merkle.SplitPath(path); r.records[dir] != nil && r.records[dir].hint() != 0 {
-		r.hints[dir] = true
+		r.paths.mark(dir, mtimeDue)
 	}
 	r.uses.mu.Lock()
 	delete(r.uses.at, path)

@@ -264,7 +264,7 @@ func (r *Replica) talk(now time.Time) {
 
 // quiet tells whether nothing is being published or applied that will change the tree by itself.
 func (r *Replica) quiet() bool {
-	return len(r.linger) == 0 && r.idle()
+	return r.paths.count(lingering) == 0 && r.idle()
 }
 
 // idle is quiet, but for directories that stand on disk and are not agreed: peers may know more of them.

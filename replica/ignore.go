@@ -46,7 +46,7 @@ func (r *Replica) staysBehind(path string) bool {
 		return false
 	}
 	e := r.tree.Get(dir)
-	return !e.Live() && (e != nil || r.left[dir])
+	return !e.Live() && (e != nil || r.at(dir).is(leftBehind))
 }
 
 // ignoresKnown tells whether what is recorded at a path, or else agreed, is ignored here.
@@ -115,7 +115,7 @@ func (r *Replica) missingIgnored(path string) bool {
 		r.resume(path)
 		return true
 	}
-	delete(r.left, path)
+	r.paths.unmark(path, leftBehind)
 	if rec != nil && rec.ignored {
 		r.dropDisk(path)
 	}
@@ -129,8 +129,8 @@ func (r *Replica) missingIgnored(path string) bool {
 
 // leftLess notes that something has gone from a directory that stayed although it was deleted elsewhere: it can go, perhaps.
 func (r *Replica) leftLess(path string) {
-	if dir, _ := merkle.SplitPath(path); r.left[dir] {
-		r.linger[dir] = true
+	if dir, _ := merkle.SplitPath(path); r.at(dir).is(leftBehind) {
+		r.paths.mark(dir, lingering)
 		r.wakeIn(0)
 	}
 }
@@ -379,7 +379,7 @@ const toldLeft = "deleted elsewhere, but it holds what is ignored, held, or cann
 
 // leaveDir notes that a directory stays that was deleted elsewhere.
 func (r *Replica) leaveDir(dir string) {
-	r.left[dir] = true
+	r.paths.mark(dir, leftBehind)
 	r.problem(dir, toldLeft, "remove it when you do not need what is in it; or keep it")
 }
 
@@ -387,28 +387,28 @@ func (r *Replica) leaveDir(dir string) {
 func (r *Replica) findLeft() {
 	for path, rec := range r.records {
 		if rec.disk().Kind == merkle.Dir && !r.tree.Get(path).Live() {
-			r.left[path] = true
+			r.paths.mark(path, leftBehind)
 		}
 	}
 }
 
 // lingerLeft has the directories that stayed looked at again: what was in them may be gone.
 func (r *Replica) lingerLeft() {
-	for dir := range r.left {
+	for dir := range r.paths.with(leftBehind) {
 		if r.records[dir] == nil || r.diskAt(dir).Kind != merkle.Dir || r.tree.Get(dir).Live() {
 			r.endLeft(dir)
 			continue
 		}
-		r.linger[dir] = true
+		r.paths.mark(dir, lingering)
 	}
 }
 
 // endLeft notes that a directory is gone, or agreed again. A rule file that stayed behind in it is one like any other now.
 func (r *Replica) endLeft(dir string) {
-	if !r.left[dir] {
+	if !r.at(dir).is(leftBehind) {
 		return
 	}
-	delete(r.left, dir)
+	r.paths.unmark(dir, leftBehind)
 	r.problem(dir, "", "")
 	r.look(merkle.Join(dir, ignore.Name), true)
 }

@@ -119,10 +119,9 @@ func (r *Replica) letGo(b *build) {
 
 // leaveBuild forgets a build.
 func (r *Replica) leaveBuild(b *build) {
-	delete(r.builds, b.top)
 	for _, w := range b.built {
-		if r.within[w.in.path] == b {
-			delete(r.within, w.in.path)
+		if r.at(w.in.path).build == b {
+			r.paths.setBuild(w.in.path, nil)
 		}
 	}
 }

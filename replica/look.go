@@ -278,7 +278,7 @@ func (r *Replica) unchanged(path string) {
 	}
 	r.paths.setHeld(path, nil)
 	r.paths.unmark(path, onHoldBefore)
-	if !r.left[path] {
+	if !r.at(path).is(leftBehind) {
 		r.problem(path, "", "")
 	}
 	r.resume(path)

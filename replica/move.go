@@ -240,17 +240,17 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 func (r *Replica) relocateMarks(path, there string) {
 	r.problem(path, "", "")
 	r.relocateShelved(path, there)
-	if r.linger[path] {
-		delete(r.linger, path)
-		r.linger[there] = true
+	if r.at(path).is(lingering) {
+		r.paths.unmark(path, lingering)
+		r.paths.mark(there, lingering)
 	}
-	if r.hints[path] {
-		delete(r.hints, path)
-		r.hints[there] = true
+	if r.at(path).is(mtimeDue) {
+		r.paths.unmark(path, mtimeDue)
+		r.paths.mark(there, mtimeDue)
 	}
-	if r.left[path] {
-		delete(r.left, path)
-		r.left[there] = true
+	if r.at(path).is(leftBehind) {
+		r.paths.unmark(path, leftBehind)
+		r.paths.mark(there, leftBehind)
 	}
 	if r.branched[path] {
 		delete(r.branched, path)
@@ -334,7 +334,7 @@ func (r *Replica) move(op *operation) bool {
 	r.meetStamps(e.Version.Vector)
 	for _, d := range []string{op.from, op.to} {
 		if dir, _ := merkle.SplitPath(d); r.records[dir] != nil && r.records[dir].hint() != 0 {
-			r.hints[dir] = true
+			r.paths.mark(dir, mtimeDue)
 		}
 	}
 	r.lookAgain(op)

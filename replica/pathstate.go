@@ -4,6 +4,7 @@ import (
 	"iter"
 	"time"
 
+	"resonate/beneath"
 	"resonate/control"
 )
 
@@ -28,6 +29,8 @@ type seldom struct {
 	rebase    *rebase          // beingRebased
 	retryAt   time.Time        // retrying
 	awaitedBy []string         // blocking
+	timed     *beneath.Info    // mtimeSet: how the directory was left
+	build     *build           // inBuild
 }
 
 // A fact is something that is known of a path, or a set of such.
@@ -58,6 +61,15 @@ const (
 	runnable // something has happened that they may have waited for
 	retrying // they are looked at again at a time
 	blocking // versions of other paths wait for a change here
+
+	// Directories.
+	lingering   // a peer has deleted it, and something lives in it
+	deleterAway // the same, and the node that can tell more is not connected
+	leftBehind  // a peer has deleted it, and it stays for what else it holds
+	mtimeDue    // its mtime is to be set when all is in
+	mtimeSet    // this node has set its mtime
+	noRenames   // nothing can be renamed into it from elsewhere
+	inBuild     // it is new, and is gathered to go in whole
 
 	factCount = iota
 )
@@ -105,6 +117,14 @@ func (t *pathTable) setRetryAt(path string, v time.Time) {
 
 func (t *pathTable) setAwaitedBy(path string, v []string) {
 	t.noteSeldom(path, blocking, len(v) > 0).awaitedBy = v
+}
+
+func (t *pathTable) setTimed(path string, v *beneath.Info) {
+	t.noteSeldom(path, mtimeSet, v != nil).timed = v
+}
+
+func (t *pathTable) setBuild(path string, v *build) {
+	t.noteSeldom(path, inBuild, v != nil).build = v
 }
 
 // Each of these yields the paths that have a fact, with its value.

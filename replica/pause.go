@@ -132,7 +132,7 @@ func (r *Replica) pause(length time.Duration, now time.Time) error {
 	}
 	r.paused = &p
 	r.tellEvent(control.Event{Kind: control.EventPaused, Until: p.forUser().Until})
-	for _, b := range r.builds {
+	for _, b := range r.builds() {
 		b.spoiled = true
 	}
 	for _, other := range r.peers {

@@ -430,7 +430,7 @@ func (r *Replica) longGone(in *incoming) bool {
 // that is gone, too (see endLinger): they might take it for what somebody keeps.
 func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
 	r.agreeUntold(path, e)
-	if !e.Live() && r.linger[path] && r.hasLive(path) {
+	if !e.Live() && r.at(path).is(lingering) && r.hasLive(path) {
 		return
 	}
 	for _, p := range r.peers {

@@ -98,7 +98,7 @@ func (r *Replica) implyDir(dir string) error {
 	}
 	r.setDisk(dir, disk, nil)
 	r.passGroup(dir, nil)
-	r.linger[dir] = true
+	r.paths.mark(dir, lingering)
 	_ = r.writeDown() // after a kill it would pass for one that a user has made
 	return nil
 }
@@ -124,7 +124,7 @@ func (r *Replica) putNoDir(p *putting) error {
 		}
 		r.lookInside(path)
 	}
-	r.linger[path] = true
+	r.paths.mark(path, lingering)
 	return nil
 }
 
@@ -166,7 +166,7 @@ func (r *Replica) lookInside(dir string) {
 // putMode sets a directory's mode and attributes.
 func (r *Replica) putMode(p *putting, have index.Disk) error {
 	path, applied := p.in.path, r.appliedMode()
-	delete(r.linger, path)
+	r.paths.unmark(path, lingering)
 	mode, attributes := p.entry.Mode&applied, r.differsIn(have, p.entry)
 	if mode == have.Mode&applied && !attributes {
 		r.setDisk(path, have, nil)

@@ -95,8 +95,8 @@ func (r *Replica) load() error {
 	r.dropTombstones(r.horizon)
 	r.findLeft()
 	r.compareAgreed(r.tree.Paths(), time.Now())
-	for path := range r.left {
-		r.linger[path] = true
+	for path := range r.paths.with(leftBehind) {
+		r.paths.mark(path, lingering)
 	}
 	return nil
 }

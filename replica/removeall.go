@@ -126,7 +126,7 @@ func (r *Replica) removeWhole(op *operation) bool {
 	op.entries = r.removed(dir, op.by)
 	parent, _ := merkle.SplitPath(dir)
 	if r.records[parent] != nil && r.records[parent].hint() != 0 {
-		r.hints[parent] = true
+		r.paths.mark(parent, mtimeDue)
 	}
 	r.resume(dir)
 	r.resume(parent)
@@ -148,7 +148,7 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 			n++
 		}
 		r.dropDisk(path)
-		delete(r.linger, path)
+		r.paths.unmark(path, lingering)
 		r.problem(path, "", "")
 	}
 	r.rules.forget(dir)

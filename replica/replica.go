@@ -124,6 +124,7 @@ type Replica struct {
 	spanned   spanned
 	temporary tempNames
 	shown     shownModes    // of files that are marked as locked
+	builders  chan struct{} // holds as many tokens as new directories are being written
 	receiving chan struct{} // contents of scripts
 	questions chan struct{} // scripts for which peers are asked
 	released  released      // by the mount
@@ -157,7 +158,6 @@ type state struct {
 	keeping
 	knowing
 	applying
-	gathering
 	linking
 	shelving
 	refitting
@@ -201,7 +201,7 @@ func Open(o Options) (*Replica, error) {
 		o: o, log: o.Log, place: p, root: p.root, self: p.marker.node, started: time.Now(),
 		calls: make(chan func(), 256), ended: make(chan struct{}),
 		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()), disk: usualTurn(),
-		released:  released{more: make(chan struct{}, 1)},
+		released: released{more: make(chan struct{}, 1)}, builders: make(chan struct{}, buildersMost),
 		receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking),
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
@@ -214,7 +214,6 @@ func Open(o Options) (*Replica, error) {
 	r.publishing.init(o.Burst)
 	r.keeping.init(p.state)
 	r.applying.init()
-	r.gathering.init()
 	r.linking.init()
 	r.shelving.init()
 	r.refitting.init()

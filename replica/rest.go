@@ -3,8 +3,6 @@ package replica
 import (
 	"runtime/debug"
 	"time"
-
-	"resonate/beneath"
 )
 
 // Much work leaves behind what is needed no more: garbage in heaps that grew with it, tables that are empty but large, block
@@ -24,6 +22,9 @@ func (r *Replica) rest(now time.Time) {
 		return
 	}
 	r.worked = 0
+	for dir := range r.paths.with(mtimeSet) {
+		r.paths.setTimed(dir, nil)
+	}
 	r.paths.shrink()
 	for _, rec := range r.records {
 		if rec.rare != nil {
@@ -35,8 +36,6 @@ func (r *Replica) rest(now time.Time) {
 		p.theirs = shrunk(p.theirs)
 	}
 	r.dirty = shrunk(r.dirty)
-	r.hints = shrunk(r.hints)
-	r.timed = make(map[string]beneath.Info)
 	r.arriving = shrunk(r.arriving)
 	if len(r.hashQueue)+len(r.scanQueue) == 0 {
 		r.hashQueue, r.scanQueue = nil, nil

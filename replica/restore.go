@@ -234,7 +234,7 @@ func (r *Replica) putBack(temp, p string) error {
 	err := r.swapBack(temp, p)
 	if errors.Is(err, syscall.EXDEV) {
 		dir, _ := merkle.SplitPath(p)
-		r.apart[dir] = true
+		r.paths.mark(dir, noRenames)
 		beside := r.tempAt(p)
 		if _, err = r.copyFile(temp, beside); err == nil {
 			r.removeOrLeave("restore.remove", temp)

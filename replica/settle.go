@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,22 +16,22 @@ func (r *Replica) settle(now time.Time) {
 	if r.working() || r.anyChange() || r.readsAny() {
 		return
 	}
-	if wait := settleDelay - now.Sub(r.lastChange); (len(r.linger) > 0 || len(r.hints) > 0) && wait > 0 {
+	if wait := settleDelay - now.Sub(r.lastChange); (r.paths.count(lingering) > 0 || r.paths.count(mtimeDue) > 0) && wait > 0 {
 		r.wakeIn(wait)
 		return
 	}
-	if len(r.linger) > 0 && (r.asking() || !r.allTold(now)) {
+	if r.paths.count(lingering) > 0 && (r.asking() || !r.allTold(now)) {
 		return
 	}
-	for _, dir := range slices.SortedFunc(maps.Keys(r.linger), func(a, b string) int { return len(b) - len(a) }) {
+	for _, dir := range slices.Backward(r.paths.sorted(lingering)) { // a directory after those in it
 		if !r.paths.any(changedHere, below(dir)) { // it may wait for a lock, and is what lives there
 			r.endLinger(dir)
 		}
 	}
-	for dir := range r.hints {
+	for dir := range r.paths.with(mtimeDue) {
 		r.setHint(dir)
 	}
-	clear(r.hints)
+	r.paths.unmarkAll(mtimeDue)
 	if !r.telling() {
 		r.inline = carried{}
 	}
@@ -53,9 +52,8 @@ func (r *Replica) asking() bool {
 
 // settling is the loop's state of directories that a peer deleted although something lives in them.
 type settling struct {
-	asked  time.Time
-	told   *barrier        // what peers had to tell then
-	absent map[string]bool // directories that somebody has to tell more of who is away
+	asked time.Time
+	told  *barrier // what peers had to tell then
 }
 
 // allTold tells whether the peers have told all that they knew since something was last agreed. A busy one that deletes
@@ -106,8 +104,10 @@ func (r *Replica) isAway(n merkle.NodeID) bool {
 
 // lingerAgain has another look at what awaits its deleter, as a peer has come.
 func (r *Replica) lingerAgain() {
-	maps.Copy(r.linger, r.lingered.absent)
-	clear(r.lingered.absent)
+	for dir := range r.paths.with(deleterAway) {
+		r.paths.mark(dir, lingering)
+		r.paths.unmark(dir, deleterAway)
+	}
 }
 
 // settleDelay is how long nothing must have changed before settle acts.
@@ -116,7 +116,7 @@ const settleDelay = 100 * time.Millisecond
 // endLinger makes a directory known again that a peer deleted, because something lives in it; or removes it, because
 // nothing does any more.
 func (r *Replica) endLinger(dir string) {
-	delete(r.linger, dir)
+	r.paths.unmark(dir, lingering)
 	rec := r.records[dir]
 	if rec == nil || rec.disk().Kind != merkle.Dir || r.tree.Get(dir).Live() {
 		r.endLeft(dir)
@@ -129,10 +129,7 @@ func (r *Replica) endLinger(dir string) {
 	}
 	if r.hasLive(dir) {
 		if r.tellerAway(dir) {
-			if r.lingered.absent == nil {
-				r.lingered.absent = make(map[string]bool)
-			}
-			r.lingered.absent[dir] = true
+			r.paths.mark(dir, deleterAway)
 			r.tellGone(dir) // others wait for the same
 			return
 		}
@@ -141,7 +138,7 @@ func (r *Replica) endLinger(dir string) {
 		c := &change{path: dir, attrs: attrs, disk: disk, implied: true}
 		r.changed(c)
 		if r.at(dir).change == c { // until it is agreed: an event that finds the directory as it was takes the change back
-			r.linger[dir] = true
+			r.paths.mark(dir, lingering)
 		}
 		r.wakeIn(0)
 		return
@@ -173,7 +170,7 @@ func (r *Replica) tellGone(dir string) {
 // endEmptied removes directories that a peer has deleted as soon as the last that lived in them is gone, and before the peer is told so: who
 // waits for the deletion looks then, and where much comes in, all settles late.
 func (r *Replica) endEmptied(dir string) {
-	for (r.linger[dir] || r.lingered.absent[dir]) && !r.tree.Get(dir).Live() && !r.unpublished(dir) && !r.hasLive(dir) {
+	for (r.at(dir).is(lingering) || r.at(dir).is(deleterAway)) && !r.tree.Get(dir).Live() && !r.unpublished(dir) && !r.hasLive(dir) {
 		switch {
 		case r.diskAt(dir).Kind == merkle.Dir:
 			if r.removeDir(dir) != nil {
@@ -185,8 +182,8 @@ func (r *Replica) endEmptied(dir string) {
 		case r.leftAt(dir).Kind != 0:
 			return
 		}
-		delete(r.linger, dir)
-		delete(r.lingered.absent, dir)
+		r.paths.unmark(dir, lingering)
+		r.paths.unmark(dir, deleterAway)
 		r.tellGone(dir)
 		r.resume(dir)
 		dir, _ = merkle.SplitPath(dir)
@@ -196,7 +193,7 @@ func (r *Replica) endEmptied(dir string) {
 // endLingerBelow removes what lingers below a directory in which nothing lives, so that it can go itself.
 func (r *Replica) endLingerBelow(dir string) {
 	var below []string
-	for path := range r.linger {
+	for path := range r.paths.with(lingering) {
 		if strings.HasPrefix(path, dir+"/") {
 			below = append(below, path)
 		}
@@ -213,7 +210,7 @@ func (r *Replica) hint(dir string, mtime int64) {
 		rec.setHint(mtime)
 		r.touch(dir)
 	}
-	r.hints[dir] = true
+	r.paths.mark(dir, mtimeDue)
 }
 
 func (r *Replica) setHint(dir string) {
@@ -228,13 +225,13 @@ func (r *Replica) setHint(dir string) {
 	if err := r.root.SetMTime("apply.hint", dir, rec.hint()); err != nil { // a hint: nothing depends on it
 		r.log.Debug("mtime of a directory cannot be set", "path", dir, "cause", err)
 	} else if after, err := r.root.Lstat(dir); err == nil && after.Inode == rec.inode {
-		r.timed[dir] = after
+		r.paths.setTimed(dir, &after)
 	}
 }
 
 // timedHere tells whether an event of the directory that info is of is that of its mtime being set here, and nothing has happened in
 // it since: its ctime would tell.
 func (r *Replica) timedHere(dir string, info beneath.Info) bool {
-	after, ok := r.timed[dir]
-	return ok && info.Inode == after.Inode && info.CTime == after.CTime && info.MTime == after.MTime && info.Mode == after.Mode
+	after := r.at(dir).timed
+	return after != nil && info.Inode == after.Inode && info.CTime == after.CTime && info.MTime == after.MTime && info.Mode == after.Mode
 }

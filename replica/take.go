@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"resonate/beneath"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -67,12 +66,7 @@ type ack struct {
 
 // applying is the loop's state of what comes in.
 type applying struct {
-	linger   map[string]bool          // directories that were deleted by a peer but hold something live
-	left     map[string]bool          // directories that were deleted by a peer and stay, for what else they hold
 	parcels  map[parcelID]*parcel     // on their way in
-	hints    map[string]bool          // directories whose mtime is to be set when all is in
-	timed    map[string]beneath.Info  // how directories were left whose mtime was set
-	apart    map[string]bool          // directories that nothing can be renamed into from elsewhere
 	atOnce   int64                    // up to what size files are copied there by the loop
 	arriving map[merkle.Hash][]string // by content: the paths of files on their way in
 	received reception                // since nothing was last under way
@@ -86,12 +80,7 @@ type reception struct {
 }
 
 func (a *applying) init() {
-	a.linger = make(map[string]bool)
-	a.left = make(map[string]bool)
 	a.parcels = make(map[parcelID]*parcel)
-	a.hints = make(map[string]bool)
-	a.timed = make(map[string]beneath.Info)
-	a.apart = make(map[string]bool)
 	a.atOnce = copiedAtOnce
 	a.arriving = make(map[merkle.Hash][]string)
 }
@@ -132,7 +121,7 @@ func (r *Replica) take(in *incoming) {
 	in.came = time.Now()
 	if c := r.at(in.path).change; c != nil && c.implied { // it waits for its lock, and need not be made known any more, perhaps
 		r.paths.setChange(in.path, nil)
-		r.linger[in.path] = true
+		r.paths.mark(in.path, lingering)
 	}
 	noteLink(r.coming, in.path, in.theirs)
 	r.meetStamps(in.theirs.Version.Vector)

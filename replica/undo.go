@@ -408,7 +408,7 @@ func (b *puttingBack) swap(temp, p string) error {
 	err := r.inWritable(p, func() error { return r.swapBack(temp, p) })
 	if errors.Is(err, syscall.EXDEV) {
 		dir, _ := merkle.SplitPath(p)
-		r.apart[dir] = true
+		r.paths.mark(dir, noRenames)
 		beside := r.tempAt(p)
 		if _, err = r.copyFile(temp, beside); err == nil {
 			err = r.swapBack(beside, p)

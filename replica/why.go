@@ -126,7 +126,7 @@ func (r *Replica) judgeNothing(w *control.Why, e *merkle.Entry, found beneath.In
 		say("not synced", "sockets, pipes and devices are not synced", "")
 	case found.Kind != 0 && !r.scanned:
 		say("unknown", "it is there, and was not reached yet: the folder is being scanned", "ask again in a while")
-	case found.Kind != 0 && r.linger[w.Path]:
+	case found.Kind != 0 && r.at(w.Path).is(lingering):
 		say("incoming", "deleted by a peer; it goes when nothing is left in it", "")
 	case found.Kind != 0:
 		say("unknown", "it is there, and was not noticed yet", "ask again in a moment; if that does not help: resonate check -repair")
