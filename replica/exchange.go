@@ -272,7 +272,7 @@ func (r *Replica) idle() bool { return len(r.links) == 0 && r.restful() }
 
 // restful is idle, but for names of files that are to be compared when all is at rest.
 func (r *Replica) restful() bool {
-	return r.scanned && !r.anyChange() && !r.readsAny() && r.paths.count(runnable) == 0 && len(r.unfit) == 0 && !r.working()
+	return r.scanned && !r.anyChange() && !r.readsAny() && r.paths.count(runnable) == 0 && r.paths.count(misfit) == 0 && !r.working()
 }
 
 // working tells whether something comes in that is not stuck.

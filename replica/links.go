@@ -22,11 +22,13 @@ type linking struct {
 	linked map[merkle.Hash]map[string]bool // by ID, the paths agreed to be names of one file
 	coming map[merkle.Hash]map[string]bool // by ID, the paths of versions that were announced
 	inodes map[uint64]map[string]bool      // by inode, the paths recorded there that had an ID
+	links  map[merkle.Hash]bool            // IDs of which a name was recorded anew since all was at rest
 }
 
 func (l *linking) init() {
 	l.linked = make(map[merkle.Hash]map[string]bool)
 	l.coming = make(map[merkle.Hash]map[string]bool)
+	l.links = make(map[merkle.Hash]bool)
 	l.inodes = make(map[uint64]map[string]bool)
 }
 

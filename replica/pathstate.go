@@ -31,6 +31,8 @@ type seldom struct {
 	awaitedBy []string         // blocking
 	timed     *beneath.Info    // mtimeSet: how the directory was left
 	build     *build           // inBuild
+	refitAt   time.Time        // misfit
+	attempts  attempts         // refitted
 }
 
 // A fact is something that is known of a path, or a set of such.
@@ -70,6 +72,11 @@ const (
 	mtimeSet    // this node has set its mtime
 	noRenames   // nothing can be renamed into it from elsewhere
 	inBuild     // it is new, and is gathered to go in whole
+
+	// What is recorded and may not be what is agreed.
+	recordedAnew // in this turn
+	misfit       // it is not
+	refitted     // this node has tried to mend that
 
 	factCount = iota
 )
@@ -125,6 +132,14 @@ func (t *pathTable) setTimed(path string, v *beneath.Info) {
 
 func (t *pathTable) setBuild(path string, v *build) {
 	t.noteSeldom(path, inBuild, v != nil).build = v
+}
+
+func (t *pathTable) setRefitAt(path string, v time.Time) {
+	t.noteSeldom(path, misfit, !v.IsZero()).refitAt = v
+}
+
+func (t *pathTable) setAttempts(path string, v attempts) {
+	t.noteSeldom(path, refitted, v != attempts{}).attempts = v
 }
 
 // Each of these yields the paths that have a fact, with its value.

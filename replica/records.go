@@ -266,7 +266,8 @@ func (r *Replica) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 
 // touch has the record of path written down with the next group.
 func (r *Replica) touch(path string) {
-	r.dirty[path], r.anew[path] = true, true
+	r.dirty[path] = true
+	r.paths.mark(path, recordedAnew)
 	r.commit.log.isNews(path)
 	r.noteForMark(path)
 	r.worked++

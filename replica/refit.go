@@ -19,14 +19,6 @@ import (
 // again: metadata where they are, a file of its own where others share the inode and say otherwise, another name of a file where all
 // names are agreed to be one.
 
-// refitting is the loop's state of what is recorded and may not be what is agreed.
-type refitting struct {
-	anew  map[string]bool      // paths that were recorded anew in this turn
-	unfit map[string]time.Time // paths at which another thing is recorded than is agreed -> when to see to it
-	tried map[string]attempts  // for which entries that was done: what they say cannot be had here
-	links map[merkle.Hash]bool // files with several names, of which one was recorded anew since all was at rest
-}
-
 // attempts are those to have what an entry says.
 type attempts struct {
 	entry merkle.Hash
@@ -36,13 +28,6 @@ type attempts struct {
 
 // maxAttempts is how often that is tried while somebody is at work there.
 const maxAttempts = 20
-
-func (f *refitting) init() {
-	f.anew = make(map[string]bool)
-	f.unfit = make(map[string]time.Time)
-	f.tried = make(map[string]attempts)
-	f.links = make(map[merkle.Hash]bool)
-}
 
 // asAgreed tells whether what is recorded of a path has the metadata that an entry says, as far as they could be set here.
 func (r *Replica) asAgreed(d index.Disk, e *merkle.Entry) bool {
@@ -72,18 +57,14 @@ func (r *Replica) agreedFit(path string) (*merkle.Entry, index.Disk, bool) {
 
 // noteUnfit notes which of what was recorded anew is not what is agreed.
 func (r *Replica) noteUnfit(now time.Time) {
-	if len(r.anew) == 0 {
+	if r.paths.count(recordedAnew) == 0 {
 		return
 	}
-	r.compareAgreed(maps.Keys(r.anew), now)
-	if len(r.unfit) > 0 {
+	r.compareAgreed(slices.Values(r.paths.sorted(recordedAnew)), now)
+	if r.paths.count(misfit) > 0 {
 		r.wakeIn(settleDelay)
 	}
-	if len(r.anew) > 1000 { // a map stays as large as it ever was
-		r.anew = make(map[string]bool)
-		return
-	}
-	clear(r.anew)
+	r.paths.unmarkAll(recordedAnew)
 }
 
 // compareAgreed notes at which of the paths another thing is recorded than is agreed.
@@ -93,12 +74,12 @@ func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 		e, disk, ok := r.agreedFit(path)
 		switch {
 		case !ok:
-			delete(r.tried, path)
+			r.paths.setAttempts(path, attempts{})
 			continue
 		case !r.asAgreed(disk, e), r.leaves(path):
 			r.noteUnfitAt(path, e, now)
 		case e.Link.IsZero():
-			delete(r.tried, path)
+			r.paths.setAttempts(path, attempts{})
 		}
 		if e.Kind == merkle.File {
 			r.noteInode(disk.Inode, path, e)
@@ -123,8 +104,8 @@ func (r *Replica) compareNames(links map[merkle.Hash]bool, now time.Time) {
 			switch {
 			case r.diskAt(path).Inode != r.diskAt(first).Inode:
 				r.noteUnfitAt(path, r.tree.Get(path), now)
-			case r.unfit[path].IsZero():
-				delete(r.tried, path)
+			case r.at(path).refitAt.IsZero():
+				r.paths.setAttempts(path, attempts{})
 			}
 		}
 	}
@@ -132,13 +113,13 @@ func (r *Replica) compareNames(links map[merkle.Hash]bool, now time.Time) {
 
 func (r *Replica) noteUnfitAt(path string, e *merkle.Entry, now time.Time) {
 	if r.attemptsAt(path, e).n < maxAttempts {
-		r.unfit[path] = now.Add(settleDelay)
+		r.paths.setRefitAt(path, now.Add(settleDelay))
 	}
 }
 
 // attemptsAt returns those that there were to have what e says at path.
 func (r *Replica) attemptsAt(path string, e *merkle.Entry) attempts {
-	t, entry := r.tried[path], e.Hash()
+	t, entry := r.at(path).attempts, e.Hash()
 	if t.entry != entry {
 		return attempts{entry: entry}
 	}
@@ -169,21 +150,21 @@ func (r *Replica) refit(now time.Time) {
 	if !r.scanned {
 		return
 	}
-	for path, at := range r.unfit {
-		if wait := at.Sub(now); wait > 0 {
+	for path, p := range r.paths.with(misfit) {
+		if wait := p.refitAt.Sub(now); wait > 0 {
 			r.wakeIn(wait)
 			continue
 		}
 		if r.at(path).held.rests() { // looked at again when it is undone
-			delete(r.unfit, path)
+			r.paths.setRefitAt(path, time.Time{})
 			continue
 		}
 		if r.underWay(path) {
-			r.unfit[path] = now.Add(settleDelay)
+			r.paths.setRefitAt(path, now.Add(settleDelay))
 			r.wakeIn(settleDelay)
 			continue
 		}
-		delete(r.unfit, path)
+		r.paths.setRefitAt(path, time.Time{})
 		r.refitAt(path)
 	}
 	r.compareAtRest(now)
@@ -264,7 +245,7 @@ func (r *Replica) refitAt(path string) {
 		return
 	}
 	tried.put = true
-	r.tried[path] = tried
+	r.paths.setAttempts(path, tried)
 	r.log.Debug("put in again: not all was as agreed", "path", path)
 	blocks, err := r.blockList(path)
 	if err != nil || blocks.Root() != e.Content {
@@ -304,7 +285,8 @@ func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
 func (r *Replica) tryAgain(path string, e *merkle.Entry, n int) {
 	tried := r.attemptsAt(path, e)
 	tried.n += n
-	if r.tried[path] = tried; tried.n < maxAttempts {
-		r.unfit[path] = time.Now().Add(waitAgain)
+	r.paths.setAttempts(path, tried)
+	if tried.n < maxAttempts {
+		r.paths.setRefitAt(path, time.Now().Add(waitAgain))
 	}
 }

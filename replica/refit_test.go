@@ -120,7 +120,7 @@ func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
 			n.write("h", "linked")
 			n.age("h", time.Unix(0, mtime))
 			recordAt(n, r, "h")
-			r.tried["h"] = attempts{entry: r.tree.Get("h").Hash(), put: true}
+			r.paths.setAttempts("h", attempts{entry: r.tree.Get("h").Hash(), put: true})
 		}},
 	} {
 		for _, restart := range []bool{false, true} {
@@ -136,7 +136,7 @@ func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
 				b.inLoop(func(r *Replica) {
 					row.leave(b, r)
 					if restart {
-						clear(r.anew)
+						r.paths.unmarkAll(recordedAnew)
 					}
 				})
 				if restart {

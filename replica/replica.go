@@ -160,7 +160,6 @@ type state struct {
 	applying
 	linking
 	shelving
-	refitting
 	peering
 	siting siting
 	puts   openPuts
@@ -216,7 +215,6 @@ func Open(o Options) (*Replica, error) {
 	r.applying.init()
 	r.linking.init()
 	r.shelving.init()
-	r.refitting.init()
 	r.peering.init()
 	r.demanding.init()
 	r.parts = make(map[string]*keptPart)
