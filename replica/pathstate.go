@@ -33,6 +33,7 @@ type seldom struct {
 	build     *build           // inBuild
 	refitAt   time.Time        // misfit
 	attempts  attempts         // refitted
+	twin      string           // shelvedName: what stands in its way; "": the name is refused
 }
 
 // A fact is something that is known of a path, or a set of such.
@@ -77,6 +78,11 @@ const (
 	recordedAnew // in this turn
 	misfit       // it is not
 	refitted     // this node has tried to mend that
+
+	// Names that this disk cannot have.
+	shelvedName // it is agreed, and not on disk
+	vacated     // something has gone from here that may have been in the way of such a name
+	unshelving  // nothing stands against it any more, perhaps
 
 	factCount = iota
 )
@@ -141,6 +147,9 @@ func (t *pathTable) setRefitAt(path string, v time.Time) {
 func (t *pathTable) setAttempts(path string, v attempts) {
 	t.noteSeldom(path, refitted, v != attempts{}).attempts = v
 }
+
+// shelve notes that a name cannot be on this disk; unmark takes that back.
+func (t *pathTable) shelve(path, twin string) { t.noteSeldom(path, shelvedName, true).twin = twin }
 
 // Each of these yields the paths that have a fact, with its value.
 

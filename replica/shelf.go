@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -35,18 +34,12 @@ type shelving struct {
 	folds     bool                 // the file system takes different names for one
 	refuses   bool                 // it refuses some names
 	doubted   map[string]bool      // names that it may refuse although they look plain
-	shelved   map[string]string    // path -> what stands in its way, "" if it is refused; of an earlier run, once it was scanned
-	freed     map[string]bool      // paths at which something has gone
-	again     map[string]bool      // shelved paths to be tried again
 	onShelf   map[merkle.Hash]bool // contents
 	cluttered bool                 // perhaps some of them are not needed any more
 }
 
 func (s *shelving) init() {
-	s.shelved = make(map[string]string)
 	s.doubted = make(map[string]bool)
-	s.freed = make(map[string]bool)
-	s.again = make(map[string]bool)
 	s.onShelf = make(map[merkle.Hash]bool)
 }
 
@@ -236,7 +229,7 @@ func (r *Replica) shelves(in *incoming, plan reconcile.Plan) (bool, error) {
 	rec.setDisk(index.Disk{Refused: refusedName + "\x00"})
 	rec.suspect, rec.ignored, rec.behind = false, false, false
 	r.touch(in.path)
-	r.shelved[in.path] = o.twin
+	r.paths.shelve(in.path, o.twin)
 	r.cluttered = true
 	r.tellShelved(in.path, o)
 	in.hint = 0
@@ -290,8 +283,8 @@ func (r *Replica) whyShelved(path string) string {
 
 // unshelve notes that a path is not shelved any more: it is on disk now, or deleted.
 func (r *Replica) unshelve(path string) {
-	if _, ok := r.shelved[path]; ok {
-		delete(r.shelved, path)
+	if r.at(path).is(shelvedName) {
+		r.paths.unmark(path, shelvedName)
 		r.cluttered = true
 	}
 }
@@ -299,8 +292,8 @@ func (r *Replica) unshelve(path string) {
 // free notes that what stood at a path has gone, or that a directory has come to be agreed: what it was in the way of, or what is shelved in it, may be
 // put in place.
 func (r *Replica) free(path string) {
-	if len(r.shelved) > 0 {
-		r.freed[path] = true
+	if r.paths.count(shelvedName) > 0 {
+		r.paths.mark(path, vacated)
 		r.wakeIn(0)
 	}
 }
@@ -346,24 +339,24 @@ func (r *Replica) relocateShelved(path, there string) {
 	r.free(path)
 	if r.isShelved(path) {
 		r.dropDisk(path)
-		r.again[there] = true
+		r.paths.mark(there, unshelving)
 		r.wakeIn(0)
 	}
 }
 
 // retryShelved has put in place what nothing stands against any more.
 func (r *Replica) retryShelved() {
-	if len(r.freed) > 0 {
-		for path, twin := range r.shelved {
-			if dir, _ := merkle.SplitPath(path); r.freed[twin] || dir != "" && r.freed[dir] {
-				r.again[path] = true
+	if r.paths.count(vacated) > 0 {
+		for path, p := range r.paths.with(shelvedName) {
+			if dir, _ := merkle.SplitPath(path); r.at(p.twin).is(vacated) || dir != "" && r.at(dir).is(vacated) {
+				r.paths.mark(path, unshelving)
 			}
 		}
-		clear(r.freed)
+		r.paths.unmarkAll(vacated)
 	}
-	for _, path := range slices.Sorted(maps.Keys(r.again)) {
+	for _, path := range r.paths.sorted(unshelving) {
 		if len(r.at(path).incoming) == 0 { // else it is tried when that is done, which may come to nothing
-			delete(r.again, path)
+			r.paths.unmark(path, unshelving)
 			r.fetchAbsent(path)
 		}
 	}
