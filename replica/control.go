@@ -271,8 +271,9 @@ func (r *Replica) comingIn(now time.Time) *control.Progress {
 			}
 		}
 	}
-	for path, j := range r.prefetches {
-		if len(r.at(path).incoming) == 0 { // it is not announced yet
+	for _, s := range r.paths.with(beingPrefetched) {
+		j := s.prefetch
+		if !s.is(inbound) { // it is not announced yet
 			p.FilesTotal++
 			p.BytesTotal += j.entry.Size
 			part(j)

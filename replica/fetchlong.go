@@ -45,7 +45,7 @@ type longFetch struct {
 
 // fetchLong makes a job one of a long file, to be fetched from peers.
 func (r *Replica) fetchLong(j *fetchJob, peers []*peer, twin string) {
-	l := &longFetch{demanded: r.demands[j.path] != nil, own: ownPlaces{twin: twin, kept: r.takePart(j.path, j.entry.Content)}}
+	l := &longFetch{demanded: r.at(j.path).demand != nil, own: ownPlaces{twin: twin, kept: r.takePart(j.path, j.entry.Content)}}
 	if rec := r.records[j.path]; rec != nil {
 		l.own.base, l.own.old = rec.blocks(), r.knownAt(j.path)
 	}

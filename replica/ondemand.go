@@ -22,10 +22,8 @@ import (
 
 // demanding is the loop's state of files that programs wait for.
 type demanding struct {
-	demands map[string]*demand
-	pins    map[string]bool        // what the user wants here always
-	lazy    map[merkle.NodeID]bool // members that do not keep everything either, as they have told
-	vainly  map[string]int         // how often peers have asked for what is elsewhere
+	pins map[string]bool        // what the user wants here always
+	lazy map[merkle.NodeID]bool // members that do not keep everything either, as they have told
 }
 
 // A demand is a file whose content programs wait for.
@@ -37,9 +35,7 @@ type demand struct {
 }
 
 func (d *demanding) init() {
-	d.demands = make(map[string]*demand)
 	d.lazy = make(map[merkle.NodeID]bool)
-	d.vainly = make(map[string]int)
 }
 
 // ErrElsewhere is what Fetch ends with where nobody who has a file can be reached.
@@ -51,7 +47,7 @@ const peerPatience = 2 * time.Second
 // mayLack tells whether what is agreed of a path need not be here until somebody reads it. Rules are needed at once,
 // names of one file share what is on disk, and what is empty takes no room.
 func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
-	if !r.o.Lazy || !e.Live() || e.Kind != merkle.File || e.Size == 0 || !e.Link.IsZero() || r.demands[path] != nil {
+	if !r.o.Lazy || !e.Live() || e.Kind != merkle.File || e.Size == 0 || !e.Link.IsZero() || r.at(path).demand != nil {
 		return false
 	}
 	_, name := merkle.SplitPath(path)
@@ -85,12 +81,12 @@ func (r *Replica) comesLater(in *incoming, mine *merkle.Entry, plan reconcile.Pl
 func (r *Replica) Fetch(ctx context.Context, path string) error {
 	var d *demand
 	err := r.do(ctx, func() {
-		if !r.isElsewhere(path) && r.demands[path] == nil {
+		if !r.isElsewhere(path) && r.at(path).demand == nil {
 			return
 		}
-		if d = r.demands[path]; d == nil {
+		if d = r.at(path).demand; d == nil {
 			d = &demand{since: time.Now(), over: make(chan struct{})}
-			r.demands[path] = d
+			r.paths.setDemand(path, d)
 		}
 		d.users++
 	})
@@ -104,7 +100,7 @@ func (r *Replica) Fetch(ctx context.Context, path string) error {
 		return ErrStopped
 	case <-ctx.Done():
 		r.post(func() {
-			if d.users--; d.users == 0 && r.demands[path] == d {
+			if d.users--; d.users == 0 && r.at(path).demand == d {
 				r.endDemand(path, context.Canceled)
 			}
 		})
@@ -114,8 +110,8 @@ func (r *Replica) Fetch(ctx context.Context, path string) error {
 
 // tendDemands goes on with the files that programs wait for.
 func (r *Replica) tendDemands(now time.Time) {
-	for path, d := range r.demands {
-		queue := r.at(path).incoming
+	for path, p := range r.paths.with(demanded) {
+		d, queue := p.demand, p.incoming
 		switch {
 		case !r.isElsewhere(path):
 			r.endDemand(path, nil)
@@ -133,8 +129,8 @@ func (r *Replica) tendDemands(now time.Time) {
 
 // endDemand tells who waits for a file that it is here, or why not. What is still on its way then is not waited for.
 func (r *Replica) endDemand(path string, err error) {
-	d := r.demands[path]
-	delete(r.demands, path)
+	d := r.at(path).demand
+	r.paths.setDemand(path, nil)
 	d.err = err
 	close(d.over)
 	if err == nil {
@@ -167,17 +163,20 @@ const vainTries = 3
 
 // askedInVain has what is elsewhere fetched for a peer that cannot have it but from here.
 func (r *Replica) askedInVain(path string) {
-	if !r.isElsewhere(path) || r.demands[path] != nil {
+	if !r.isElsewhere(path) || r.at(path).demand != nil {
 		return
 	}
-	if len(r.vainly) > 1000 {
-		clear(r.vainly)
+	if r.paths.count(missed) > 1000 {
+		for other := range r.paths.with(missed) {
+			r.paths.setMisses(other, 0)
+		}
 	}
-	if r.vainly[path]++; r.vainly[path] < vainTries {
+	r.paths.setMisses(path, r.at(path).misses+1)
+	if r.at(path).misses < vainTries {
 		return
 	}
-	delete(r.vainly, path)
-	r.demands[path] = &demand{since: time.Now(), over: make(chan struct{})}
+	r.paths.setMisses(path, 0)
+	r.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
 	r.wakeIn(0)
 }
 
@@ -271,7 +270,7 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 // returns false where there is none, or it is on its way.
 func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
 	doErr := r.do(r.ctx, func() {
-		if was = r.isElsewhere(path) && len(r.at(path).incoming) == 0 && r.demands[path] == nil; was {
+		if was = r.isElsewhere(path) && len(r.at(path).incoming) == 0 && r.at(path).demand == nil; was {
 			err = r.putEmpty(path, r.tree.Get(path))
 		}
 	})

@@ -34,6 +34,9 @@ type seldom struct {
 	refitAt   time.Time        // misfit
 	attempts  attempts         // refitted
 	twin      string           // shelvedName: what stands in its way; "": the name is refused
+	demand    *demand          // demanded
+	misses    int              // missed: how often
+	prefetch  *fetchJob        // beingPrefetched
 }
 
 // A fact is something that is known of a path, or a set of such.
@@ -83,6 +86,11 @@ const (
 	shelvedName // it is agreed, and not on disk
 	vacated     // something has gone from here that may have been in the way of such a name
 	unshelving  // nothing stands against it any more, perhaps
+
+	// Contents that somebody wants.
+	demanded        // programs wait for it
+	missed          // peers have asked for it, and it is elsewhere
+	beingPrefetched // a peer has offered it
 
 	factCount = iota
 )
@@ -146,6 +154,18 @@ func (t *pathTable) setRefitAt(path string, v time.Time) {
 
 func (t *pathTable) setAttempts(path string, v attempts) {
 	t.noteSeldom(path, refitted, v != attempts{}).attempts = v
+}
+
+func (t *pathTable) setDemand(path string, v *demand) {
+	t.noteSeldom(path, demanded, v != nil).demand = v
+}
+
+func (t *pathTable) setMisses(path string, v int) {
+	t.noteSeldom(path, missed, v > 0).misses = v
+}
+
+func (t *pathTable) setPrefetch(path string, v *fetchJob) {
+	t.noteSeldom(path, beingPrefetched, v != nil).prefetch = v
 }
 
 // shelve notes that a name cannot be on this disk; unmark takes that back.

@@ -15,11 +15,6 @@ import (
 // believed for nothing else: each block is checked by its hash, and what is fetched of a file that is never announced is
 // dropped as any part is.
 
-// prefetching is the loop's state of what is being prefetched.
-type prefetching struct {
-	prefetches map[string]*fetchJob // by path, until the last block has come; at most one of a peer goes on
-}
-
 // handleOffer takes in what a peer tells of a file that it is reading.
 func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
 	if err := pathAllowed(m.Path); err != nil {
@@ -48,7 +43,7 @@ func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
 // wantsOffer tells whether what is offered is to be prefetched: it is new here, nothing was kept of it, it is not ignored, and there is room for
 // twice as much.
 func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
-	if r.o.Lazy || r.prefetches[m.Path] != nil || r.parts[partTag(m.Path)] != nil || len(r.at(m.Path).incoming) > 0 ||
+	if r.o.Lazy || r.at(m.Path).prefetch != nil || r.parts[partTag(m.Path)] != nil || len(r.at(m.Path).incoming) > 0 ||
 		r.tree.Get(m.Path).Live() || r.rules.ignored(m.Path, false) {
 		return false
 	}
@@ -76,7 +71,8 @@ func (r *Replica) startPrefetch(p *peer, m *syncproto.Offer) {
 		r.log.Debug("an offer is not prefetched", "path", m.Path, "cause", err)
 		return
 	}
-	r.prefetches[j.path], p.prefetch = j, j
+	r.paths.setPrefetch(j.path, j)
+	p.prefetch = j
 }
 
 // extend adds blocks to what is being prefetched; false if no file of its size has them. A block that occurs again is
@@ -121,10 +117,10 @@ func (r *Replica) endPrefetch(j *fetchJob) {
 // awaitPrefetch ends a prefetch of the file at path with the given content, which may have been offered under another name. What
 // is still to be waited for it returns as a waitError.
 func (r *Replica) awaitPrefetch(path string, content merkle.Hash) error {
-	j := r.prefetches[path]
-	for _, other := range r.prefetches {
-		if j == nil && !content.IsZero() && other.long.content == content {
-			j = other
+	j := r.at(path).prefetch
+	for _, other := range r.paths.with(beingPrefetched) {
+		if j == nil && !content.IsZero() && other.prefetch.long.content == content {
+			j = other.prefetch
 		}
 	}
 	if j == nil {
@@ -145,7 +141,7 @@ func (r *Replica) closePrefetch(j *fetchJob, err error) {
 
 // prefetched keeps what a prefetch has brought for the fetch.
 func (r *Replica) prefetched(j *fetchJob, err error) {
-	delete(r.prefetches, j.path)
+	r.paths.setPrefetch(j.path, nil)
 	if j.from.prefetch == j {
 		j.from.prefetch = nil
 	}

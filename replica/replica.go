@@ -166,7 +166,6 @@ type state struct {
 	membership
 	auditing
 	ownContent
-	prefetching
 	marking
 	demanding
 	caching
@@ -219,7 +218,6 @@ func Open(o Options) (*Replica, error) {
 	r.demanding.init()
 	r.parts = make(map[string]*keptPart)
 	r.underway = make(map[merkle.Hash]string)
-	r.prefetches = make(map[string]*fetchJob)
 	r.offers.pause = offerPause
 	rand.Read(r.boot[:])
 	if r.rules, err = newRules(p.root, p.state, o); err != nil {
