@@ -232,7 +232,7 @@ func (r *Replica) pumpPaths(p *peer) {
 		along := p.queued[o.path]
 		delete(p.queued, o.path)
 		e := r.tree.Get(o.path)
-		if e == nil || p.theirs[o.path] == e.Hash() || r.puts.has(o.path, e) {
+		if e == nil || p.theirs[o.path] == e.Hash() || r.at(o.path).isPut(e) {
 			continue
 		}
 		p.seq++

@@ -109,7 +109,7 @@ func (r *Replica) lookedAt(path string, disk index.Disk, scan bool) {
 	write := scan || rec.ctime != disk.CTime && rec.kind != merkle.Dir
 	rec.looked, rec.ctime = disk.Looked, disk.CTime
 	if write {
-		r.dirty[path] = true
+		r.paths.mark(path, dirty)
 		r.commit.later()
 	}
 }

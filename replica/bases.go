@@ -38,7 +38,6 @@ type keeping struct {
 	fresh      map[merkle.Hash][]byte // not in the store yet
 	freshBytes int
 	noTexts    map[merkle.Hash]bool // contents that were found to be none: nobody keeps them
-	unkept     map[string]bool      // paths whose content is perhaps not kept
 	listed     []string             // the same, found when this run began; the last one is kept last
 	listing    bool                 // that is found out, or was
 	reading    bool
@@ -50,7 +49,6 @@ func (k *keeping) init(state string) {
 	k.bases = &bases.Store{Dir: filepath.Join(state, "bases")}
 	k.fresh = make(map[merkle.Hash][]byte)
 	k.noTexts = make(map[merkle.Hash]bool)
-	k.unkept = make(map[string]bool)
 	k.branched = make(map[string]bool)
 }
 
@@ -88,11 +86,11 @@ func (r *Replica) keepLater(path string, e *merkle.Entry) {
 	if !r.listing || !mayBeBase(e) { // before that it is found with all others
 		return
 	}
-	if len(r.unkept) >= keptListing {
-		clear(r.unkept)
+	if r.paths.count(baseUnkept) >= keptListing {
+		r.paths.unmarkAll(baseUnkept)
 		r.listing, r.listed = false, nil // all are looked through again
 	}
-	r.unkept[path] = true
+	r.paths.mark(path, baseUnkept)
 }
 
 // noteBefore remembers that what is agreed at path is about to give way to what was changed here. What nobody else has ever had, others have not
@@ -123,7 +121,7 @@ func (r *Replica) dropBefore(horizon merkle.Vector) {
 		}
 		if rec != nil && rec.before() != nil {
 			rec.setBefore(nil)
-			r.dirty[path] = true // if a kill brings them back, they are dropped again
+			r.paths.mark(path, dirty) // if a kill brings them back, they are dropped again
 			r.commit.later()
 		}
 	}
@@ -193,7 +191,7 @@ func (r *Replica) keepBases(now time.Time) {
 		r.workers.Go(r.openBases)
 		return
 	}
-	if len(r.fresh)+len(r.unkept)+len(r.listed) == 0 && r.listing || !r.idle() || !r.bases.Opened() {
+	if len(r.fresh)+r.paths.count(baseUnkept)+len(r.listed) == 0 && r.listing || !r.idle() || !r.bases.Opened() {
 		return
 	}
 	if wait := keepDelay - now.Sub(r.lastChange); wait > 0 {
@@ -275,13 +273,13 @@ func (r *Replica) nextUnkept() (files []unkept) {
 	}
 	for len(r.listed) > 0 {
 		path := r.listed[0]
-		if r.listed = r.listed[1:]; !r.unkept[path] && !take(path) {
+		if r.listed = r.listed[1:]; !r.at(path).is(baseUnkept) && !take(path) {
 			return files
 		}
 	}
 	r.listed = nil
-	for path := range r.unkept {
-		delete(r.unkept, path)
+	for path := range r.paths.with(baseUnkept) {
+		r.paths.unmark(path, baseUnkept)
 		if !take(path) {
 			break
 		}

@@ -69,7 +69,9 @@ func TestTextsAreKeptWhenIdle(t *testing.T) {
 	}
 	until(t, "there is nothing more to do", func() bool {
 		done := false
-		b.inLoop(func(r *Replica) { done = r.listing && !r.reading && len(r.fresh)+len(r.unkept)+len(r.listed) == 0 })
+		b.inLoop(func(r *Replica) {
+			done = r.listing && !r.reading && len(r.fresh)+r.paths.count(baseUnkept)+len(r.listed) == 0
+		})
 		return done
 	})
 }

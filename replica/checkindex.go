@@ -54,7 +54,7 @@ func (c *checker) checkIndex() error {
 // rootAtRest returns the state root while all of it is written down; zero where something just is not.
 func (c *checker) rootAtRest() (root merkle.Hash, err error) {
 	err = c.loop(func() {
-		if len(c.r.dirty) == 0 && !c.r.commit.running {
+		if c.r.paths.count(dirty) == 0 && !c.r.commit.running {
 			root = c.r.tree.Root().State
 		}
 	})
@@ -202,7 +202,7 @@ func describeVersion(e *merkle.Entry) string {
 // already, and is as if it were not there.
 func (c *checker) written(path string, also func()) (rec *index.Record, list merkle.BlockList, ok bool, err error) {
 	err = c.until(func() bool {
-		if ok = !c.r.dirty[path]; !ok {
+		if ok = !c.r.at(path).is(dirty); !ok {
 			return true
 		}
 		if c.r.commit.running {

@@ -100,7 +100,7 @@ func (r *Replica) stateOf(s *control.Status) string {
 		return "no peer connected"
 	case r.stuck():
 		return "waiting"
-	case !inSync || r.commit.uncertain() || !r.quiet() || r.paths.count(beingRead) > 0:
+	case !inSync || r.uncertain() || !r.quiet() || r.paths.count(beingRead) > 0:
 		return "syncing"
 	case r.paths.count(changedHere) > 0:
 		return "waiting"
@@ -400,7 +400,7 @@ func (r *Replica) missingFor(w *waiter) error {
 		return errors.New("the folder is still being compared with what is known of it")
 	case r.paths.any(beingRead, covers) || r.paths.any(changedHere, covers) || r.paths.any(lingering, covers):
 		return r.keptHere(covers)
-	case r.commit.uncertain():
+	case r.uncertain():
 		return errors.New("the disk has failed to write: what was written since is being read again")
 	case r.awaitsWord(covers):
 		return errors.New("changes are held: resonate held approve, or resonate held revert")

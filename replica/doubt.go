@@ -17,8 +17,7 @@ import (
 
 // doubting is the loop's state of that.
 type doubting struct {
-	unsynced bool            // the last sync has failed
-	doubted  map[string]bool // files; in the index they are suspect, so that a kill changes nothing
+	unsynced bool // the last sync has failed
 	reading  bool
 }
 
@@ -44,15 +43,7 @@ func (r *Replica) syncFolder() error {
 }
 
 // uncertain tells whether it is not known yet that the disk has all that was written.
-func (d *doubting) uncertain() bool { return d.unsynced || len(d.doubted) > 0 }
-
-// doubts has the file at path read again, when a sync has gone well.
-func (d *doubting) doubts(path string) {
-	if d.doubted == nil {
-		d.doubted = make(map[string]bool)
-	}
-	d.doubted[path] = true
-}
+func (r *Replica) uncertain() bool { return r.commit.unsynced || r.paths.count(inDoubt) > 0 }
 
 // synced takes in how the sync of a group has ended.
 func (r *Replica) synced(err error, changes []index.Change) {
@@ -63,8 +54,8 @@ func (r *Replica) synced(err error, changes []index.Change) {
 	}
 	if d.unsynced { // those of the first group after it, too: they may have been written before
 		for _, c := range changes {
-			if r.diskAt(c.Path).Kind == merkle.File && !d.doubted[c.Path] {
-				d.doubts(c.Path)
+			if r.diskAt(c.Path).Kind == merkle.File && !r.at(c.Path).is(inDoubt) {
+				r.paths.mark(c.Path, inDoubt) // the index has it as suspect, so that a kill changes nothing
 				r.touch(c.Path)
 			}
 		}
@@ -86,11 +77,11 @@ type doubt struct {
 // readDoubted reads, beside the loop, what is in doubt.
 func (r *Replica) readDoubted() {
 	d := &r.commit.doubting
-	if d.reading || len(d.doubted) == 0 {
+	if d.reading || r.paths.count(inDoubt) == 0 {
 		return
 	}
-	list := make([]*doubt, 0, len(d.doubted))
-	for path := range d.doubted {
+	list := make([]*doubt, 0, r.paths.count(inDoubt))
+	for path := range r.paths.with(inDoubt) {
 		it := &doubt{checked: r.recorded(path)}
 		if it.ignored || r.at(path).held != nil || !it.entry.Live() || it.entry.Kind != merkle.File || it.disk.Kind != merkle.File {
 			r.trust(path)
@@ -121,7 +112,7 @@ func (r *Replica) readDoubted() {
 
 // trust ends a doubt.
 func (r *Replica) trust(path string) {
-	delete(r.commit.doubted, path)
+	r.paths.unmark(path, inDoubt)
 	r.touch(path)
 }
 

@@ -61,7 +61,7 @@ type cached struct {
 
 // tendCache lets files go when there are more than there is room for.
 func (r *Replica) tendCache(now time.Time) {
-	r.still = r.still && len(r.dirty) == 0
+	r.still = r.still && r.paths.count(dirty) == 0
 	if !r.o.Lazy || r.o.CacheSize == 0 || r.still || r.proving || !r.scanned {
 		return
 	}
@@ -136,7 +136,7 @@ func (r *Replica) mayGo() (list []cached, here int64) {
 func (r *Replica) mayGoFrom(path string, e *merkle.Entry) bool {
 	rec := r.records[path]
 	return rec != nil && rec.kind == merkle.File && !rec.ignored && !rec.behind && !rec.suspect && rec.more().refused == "" && r.mayLack(path, e) &&
-		!r.unpublished(path) && len(r.at(path).incoming) == 0 && !r.commit.doubted[path]
+		!r.unpublished(path) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt)
 }
 
 // oldest returns those that were not used for the longest time, as many as have so many bytes, and proveMost at most.

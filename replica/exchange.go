@@ -473,7 +473,7 @@ func (r *Replica) dropTombstones(horizon merkle.Vector) {
 		if rec := r.records[path]; rec != nil && rec.disk().Kind == 0 {
 			delete(r.records, path)
 		}
-		r.dirty[path] = true
+		r.paths.mark(path, dirty)
 		r.commit.later()
 	}
 }

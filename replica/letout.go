@@ -2,7 +2,6 @@ package replica
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -44,7 +43,7 @@ func (r *Replica) writeDown(last ...index.Intent) error {
 	l := &r.commit.log
 	if !l.begun {
 		l.begun = true
-		l.unlogged = slices.AppendSeq(l.unlogged, maps.Keys(r.dirty))
+		l.unlogged = append(l.unlogged, r.paths.sorted(dirty)...)
 		for _, c := range r.commit.writing {
 			l.unlogged = append(l.unlogged, c.Path)
 		}

@@ -31,7 +31,6 @@ const (
 type marking struct {
 	locked  map[locking.Scope]*markedScope // what others hold
 	marks   map[uint64]*lockMark           // by inode
-	todo    map[string]bool                // paths to be marked, perhaps
 	undo    map[uint64]time.Time           // inodes of marks to be undone, and when
 	most    int                            // maxMarked; less in tests
 	noting  bool                           // marks to be made are being written down: markFile is not the loop's
@@ -92,7 +91,7 @@ func (r *Replica) markAllIn(s *markedScope) {
 		}
 	}
 	for _, path := range paths {
-		r.todo[path] = true
+		r.paths.mark(path, markDue)
 	}
 }
 
@@ -148,7 +147,7 @@ func (r *Replica) noteForMark(path string) {
 		}
 	}
 	if r.covering(path) != nil {
-		r.todo[path] = true
+		r.paths.mark(path, markDue)
 	}
 }
 
@@ -174,13 +173,13 @@ func (r *Replica) movedMark(m *lockMark, path string) {
 func (r *Replica) tendMarks(now time.Time) {
 	r.undoMarks(now)
 	r.noteUndone()
-	if len(r.todo) == 0 || r.noting || !r.scanned {
+	if r.paths.count(markDue) == 0 || r.noting || !r.scanned {
 		return
 	}
 	var list []*lockMark
 	n := 0
-	for path := range r.todo {
-		delete(r.todo, path)
+	for path := range r.paths.with(markDue) {
+		r.paths.unmark(path, markDue)
 		if m := r.markable(path); m != nil {
 			list = append(list, m)
 		}
@@ -389,7 +388,7 @@ func (r *Replica) noteUndone() {
 
 // loadMarks takes over the marks that an earlier run has left. They are to be undone; until then, the files count as what they were.
 func (r *Replica) loadMarks() error {
-	r.marks, r.todo, r.undo = make(map[uint64]*lockMark), make(map[string]bool), make(map[uint64]time.Time)
+	r.marks, r.undo = make(map[uint64]*lockMark), make(map[uint64]time.Time)
 	r.most, r.root.Seen = maxMarked, r.shown.of
 	list, err := r.markFile.read(r.root)
 	for _, m := range list {

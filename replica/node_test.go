@@ -482,7 +482,7 @@ func (n *node) flushed() {
 func (n *node) committed() {
 	n.t.Helper()
 	until(n.t, n.name+" has written all down", func() (done bool) {
-		n.inLoop(func(r *Replica) { done = r.commit.due.IsZero() && !r.commit.running && len(r.dirty) == 0 })
+		n.inLoop(func(r *Replica) { done = r.commit.due.IsZero() && !r.commit.running && r.paths.count(dirty) == 0 })
 		return done
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/merkle"
 )
 
 // A pathState is all that is known of a path at which something is under way, beside its entry in the tree and its
@@ -37,6 +38,7 @@ type seldom struct {
 	demand    *demand          // demanded
 	misses    int              // missed: how often
 	prefetch  *fetchJob        // beingPrefetched
+	put       *merkle.Entry    // unansweredPut
 }
 
 // A fact is something that is known of a path, or a set of such.
@@ -91,6 +93,13 @@ const (
 	demanded        // programs wait for it
 	missed          // peers have asked for it, and it is elsewhere
 	beingPrefetched // a peer has offered it
+
+	// What is to be written down.
+	dirty         // the index has an older record
+	inDoubt       // it was written before a sync that failed
+	unansweredPut // an earlier run has put it for a script that got no answer
+	baseUnkept    // its content may not be kept for merges yet
+	markDue       // it may have to be shown as read-only
 
 	factCount = iota
 )
@@ -166,6 +175,10 @@ func (t *pathTable) setMisses(path string, v int) {
 
 func (t *pathTable) setPrefetch(path string, v *fetchJob) {
 	t.noteSeldom(path, beingPrefetched, v != nil).prefetch = v
+}
+
+func (t *pathTable) setPut(path string, v *merkle.Entry) {
+	t.noteSeldom(path, unansweredPut, v != nil).put = v
 }
 
 // shelve notes that a name cannot be on this disk; unmark takes that back.

@@ -26,7 +26,9 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 			w := connect(a, b)
 			holds(t, a.tree(), a, b)
 			until(t, "what is in the folder was looked through", func() (done bool) {
-				a.inLoop(func(r *Replica) { done = r.listing && !r.reading && len(r.listed)+len(r.unkept)+len(r.fresh) == 0 })
+				a.inLoop(func(r *Replica) {
+					done = r.listing && !r.reading && len(r.listed)+r.paths.count(baseUnkept)+len(r.fresh) == 0
+				})
 				return done
 			})
 			w.cut()

@@ -185,7 +185,7 @@ func (r *Replica) loadRecord(path string, rec index.Record) {
 		r.paths.mark(path, onHoldBefore)
 	}
 	if rec.Suspect && rec.Disk.Kind == merkle.File && rec.Disk.Inode != 0 {
-		r.commit.doubts(path)
+		r.paths.mark(path, inDoubt)
 	}
 	if rec.Entry != nil {
 		r.tree.Put(path, rec.Entry)
@@ -266,7 +266,7 @@ func (r *Replica) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 
 // touch has the record of path written down with the next group.
 func (r *Replica) touch(path string) {
-	r.dirty[path] = true
+	r.paths.mark(path, dirty)
 	r.paths.mark(path, recordedAnew)
 	r.commit.log.isNews(path)
 	r.noteForMark(path)
@@ -339,11 +339,11 @@ func (r *Replica) writeGroup(changes []index.Change, meta *index.Meta, done func
 
 // gather takes all dirty records for a group.
 func (r *Replica) gather() []index.Change {
-	changes := make([]index.Change, 0, len(r.dirty))
-	for path := range r.dirty {
+	changes := make([]index.Change, 0, r.paths.count(dirty))
+	for path := range r.paths.with(dirty) {
 		changes = append(changes, r.toIndex(path))
 	}
-	clear(r.dirty)
+	r.paths.unmarkAll(dirty)
 	r.commit.due = time.Time{}
 	return changes
 }
@@ -358,7 +358,7 @@ func (r *Replica) toIndex(path string) index.Change {
 		}
 		c.Record = &index.Record{Entry: e, Disk: rec.disk(), Hint: rec.hint(), Ignored: rec.ignored, Behind: rec.behind, Before: rec.before()}
 		h := r.at(path).held
-		c.Record.Suspect = rec.suspect || h != nil && h.reinstated || r.commit.doubted[path]
+		c.Record.Suspect = rec.suspect || h != nil && h.reinstated || r.at(path).is(inDoubt)
 		c.Record.Held = h.ofBurst() || r.at(path).is(onHoldBefore)
 		c.Blocks = rec.blocks()
 		c.KeepBlocks = rec.blocks() == nil && e.Live() && e.Kind == merkle.File && e.Size > 0
@@ -376,11 +376,11 @@ func (r *Replica) commitEnded(err error, changes []index.Change) {
 		}
 		r.commit.failed = nil
 		for _, c := range changes { // long lists lie in the index from now on
-			if rec := r.records[c.Path]; rec != nil && len(rec.blocks()) > maxListInMemory && !r.dirty[c.Path] {
+			if rec := r.records[c.Path]; rec != nil && len(rec.blocks()) > maxListInMemory && !r.at(c.Path).is(dirty) {
 				rec.setBlocks(nil)
 			}
 		}
-		if len(r.dirty) > 0 {
+		if r.paths.count(dirty) > 0 {
 			r.commit.gathers()
 		}
 		return
@@ -388,7 +388,7 @@ func (r *Replica) commitEnded(err error, changes []index.Change) {
 	r.commit.failed = err
 	r.problem(StateDir, "state cannot be written: "+err.Error(), "free space, or make the state directory "+r.place.state+" writable")
 	for _, c := range changes {
-		r.dirty[c.Path] = true
+		r.paths.mark(c.Path, dirty)
 		if rec := r.records[c.Path]; rec != nil && rec.blocks() == nil {
 			rec.setBlocks(c.Blocks)
 		}
@@ -402,7 +402,7 @@ func (r *Replica) finalCommit(clean bool) error {
 		r.note(audit.Record{Kind: audit.Ended})
 	}
 	for _, c := range r.commit.writing { // nobody has heard whether that was written
-		r.dirty[c.Path] = true
+		r.paths.mark(c.Path, dirty)
 	}
 	changes := r.gather()
 	done, err := r.rotate()

@@ -49,7 +49,7 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 			converged(t, a, b)
 			until(t, "the sync has failed, and what was written is in doubt", func() (all bool) {
 				a.inLoop(func(r *Replica) {
-					all = failed.Load() && r.commit.doubted["lost"] && r.commit.doubted["long"] && r.commit.doubted["own"]
+					all = failed.Load() && r.at("lost").is(inDoubt) && r.at("long").is(inDoubt) && r.at("own").is(inDoubt)
 				})
 				return all
 			})
@@ -72,7 +72,7 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 			a.on("commit.reread", func() error { return nil })
 			holds(t, want, a, b)
 			until(t, "nothing is held, or in doubt", func() (done bool) {
-				a.inLoop(func(r *Replica) { done = len(r.commit.doubted)+r.paths.count(onHold) == 0 })
+				a.inLoop(func(r *Replica) { done = r.paths.count(inDoubt)+r.paths.count(onHold) == 0 })
 				return done
 			})
 			if inodeOf(t, a.path("kept")) != inodes["kept"] {
@@ -108,7 +108,7 @@ func TestDiskThatKeptAll(t *testing.T) {
 	a.write("touch", "")
 	before := inodeOf(t, a.path("long"))
 	until(t, "all was read again", func() (done bool) {
-		a.inLoop(func(r *Replica) { done = failed.Load() && len(r.commit.doubted) == 0 && !r.commit.unsynced })
+		a.inLoop(func(r *Replica) { done = failed.Load() && r.paths.count(inDoubt) == 0 && !r.commit.unsynced })
 		return done
 	})
 	if inodeOf(t, a.path("long")) != before || strings.Contains(a.log.String(), "has lost") {

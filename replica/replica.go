@@ -140,10 +140,9 @@ type Replica struct {
 type state struct {
 	tree    merkle.Tree
 	records map[string]*record
-	paths   pathTable       // at which something is under way
-	spare   []record        // made ahead
-	dirty   map[string]bool // records to be committed
-	worked  int             // as muchWork counts, since the last rest
+	paths   pathTable // at which something is under way
+	spare   []record  // made ahead
+	worked  int       // as muchWork counts, since the last rest
 	stamps  stamps
 	seen    merkle.Vector // all changes up to here are in the tree
 	horizon merkle.Vector
@@ -205,7 +204,6 @@ func Open(o Options) (*Replica, error) {
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.timer = time.NewTimer(time.Hour) // what is left undone from here on is due in the loop
 	r.records = make(map[string]*record)
-	r.dirty = make(map[string]bool)
 	r.members = make(map[merkle.NodeID]merkle.Vector)
 	r.highest = make(map[merkle.NodeID]merkle.Stamp)
 	r.leftovers = make(map[string]leftover)

@@ -14,7 +14,7 @@ const (
 
 // rest gives memory back, once, when all is done after much work.
 func (r *Replica) rest(now time.Time) {
-	if r.worked < max(muchWork, len(r.records)/4) || !r.idle() || len(r.dirty) > 0 || r.commit.running || r.telling() {
+	if r.worked < max(muchWork, len(r.records)/4) || !r.idle() || r.paths.count(dirty) > 0 || r.commit.running || r.telling() {
 		return
 	}
 	if wait := restDelay - now.Sub(r.lastChange); wait > 0 {
@@ -35,7 +35,6 @@ func (r *Replica) rest(now time.Time) {
 		p.queued, p.unacked = shrunk(p.queued), shrunk(p.unacked)
 		p.theirs = shrunk(p.theirs)
 	}
-	r.dirty = shrunk(r.dirty)
 	r.arriving = shrunk(r.arriving)
 	if len(r.hashQueue)+len(r.scanQueue) == 0 {
 		r.hashQueue, r.scanQueue = nil, nil

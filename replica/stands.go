@@ -171,7 +171,7 @@ func (r *Replica) knownAt(path string) *knownFile {
 	if rec == nil || rec.suspect || rec.ignored || rec.behind || !e.Live() || e.Kind != merkle.File {
 		return nil
 	}
-	if r.at(path).is(openForWriting) || r.commit.doubted[path] || r.tick >= coarse || r.sameTick(rec.disk()) {
+	if r.at(path).is(openForWriting) || r.at(path).is(inDoubt) || r.tick >= coarse || r.sameTick(rec.disk()) {
 		return nil // it may have been written to since it was read
 	}
 	return &knownFile{rec.disk(), e.Content}
@@ -262,7 +262,7 @@ func (r *Replica) touchedHere(path string, had beneath.Info) {
 	}
 	if info, err := r.root.Lstat(path); err == nil && info.Inode == had.Inode && info.Size == had.Size && info.MTime == had.MTime {
 		rec.ctime = info.CTime
-		r.dirty[path] = true
+		r.paths.mark(path, dirty)
 		r.commit.later()
 	}
 }

@@ -342,7 +342,7 @@ func (r *Replica) step(in *incoming) error {
 	if in.forgotten {
 		return r.forget(in, mine)
 	}
-	plan := r.puts.withoutCopy(in.path, reconcile.Merge(in.path, mine, in.theirs))
+	plan := r.at(in.path).withoutCopy(reconcile.Merge(in.path, mine, in.theirs))
 	h := r.at(in.path).held
 	undone := h != nil && !h.rests()
 	if in.absent && (mine.Hash() != in.theirs.Hash() || r.diskAt(in.path).Kind != 0 || !r.wanted(in.path)) {

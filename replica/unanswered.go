@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,9 +24,8 @@ const putsDir = "puts"
 
 // openPuts is the loop's state of the puts that an earlier run has left unanswered.
 type openPuts struct {
-	entries map[string]*merkle.Entry // by path
-	notes   []string                 // their files in putsDir
-	asked   *barrier                 // nil: no peer was asked yet
+	notes []string // their files in putsDir
+	asked *barrier // nil: no peer was asked yet
 }
 
 // notePuts writes down that scripts are about to put contents. The function that it returns is called before they get
@@ -52,7 +50,6 @@ func (r *Replica) notePuts(changes ...*ScriptChange) (answered func()) {
 
 // loadPuts finds the unanswered puts that stand in the folder.
 func (r *Replica) loadPuts() {
-	r.puts.entries = make(map[string]*merkle.Entry)
 	dir := filepath.Join(r.place.state, putsDir)
 	notes, _ := os.ReadDir(dir) // without its note, a put meets other versions as any change does
 	for _, n := range notes {
@@ -65,20 +62,20 @@ func (r *Replica) loadPuts() {
 				continue
 			}
 			if e := r.tree.Get(path); e.Live() && e.Version.Author == r.self && e.Content.String() == content {
-				r.puts.entries[path] = e
+				r.paths.setPut(path, e)
 			}
 		}
 	}
 }
 
-// has tells whether e is an unanswered put at a path.
-func (o *openPuts) has(path string, e *merkle.Entry) bool {
-	return o.entries[path] != nil && merkle.SameEntry(o.entries[path], e)
+// isPut tells whether e is the unanswered put at a path.
+func (p *pathState) isPut(e *merkle.Entry) bool {
+	return p.put != nil && merkle.SameEntry(p.put, e)
 }
 
 // withoutCopy returns a plan that keeps no unanswered put beside a version of a later lock.
-func (o *openPuts) withoutCopy(path string, plan reconcile.Plan) reconcile.Plan {
-	if o.has(path, plan.Copy) && plan.Entry != nil && plan.Entry.Version.Token.Compare(plan.Copy.Version.Token) > 0 {
+func (p *pathState) withoutCopy(plan reconcile.Plan) reconcile.Plan {
+	if p.isPut(plan.Copy) && plan.Entry != nil && plan.Entry.Version.Token.Compare(plan.Copy.Version.Token) > 0 {
 		return reconcile.Plan{Entry: plan.Entry}
 	}
 	return plan
@@ -87,7 +84,7 @@ func (o *openPuts) withoutCopy(path string, plan reconcile.Plan) reconcile.Plan 
 // tendPuts asks the peers for all that they have, and then announces the unanswered puts.
 func (r *Replica) tendPuts() {
 	switch {
-	case len(r.puts.entries) == 0:
+	case r.paths.count(unansweredPut) == 0:
 		for _, note := range r.puts.notes {
 			_ = os.Remove(note)
 		}
@@ -101,12 +98,12 @@ func (r *Replica) tendPuts() {
 
 // tellPuts announces the unanswered puts, but for those that a version of a later lock is about to replace.
 func (r *Replica) tellPuts() {
-	for _, path := range slices.Sorted(maps.Keys(r.puts.entries)) {
-		token := r.puts.entries[path].Version.Token
+	for _, path := range r.paths.sorted(unansweredPut) {
+		token := r.at(path).put.Version.Token
 		if slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return in.theirs.Version.Token.Compare(token) > 0 }) {
 			continue
 		}
-		delete(r.puts.entries, path)
+		r.paths.setPut(path, nil)
 		for _, p := range r.peers {
 			p.tell(path, true)
 		}
