@@ -37,7 +37,7 @@ var imports = map[string][]string{
 		"audit", "bases", "beneath", "chores", "control", "durable", "ignore", "index", "locking", "locking/desk", "members", "merkle", "reconcile", "syncproto",
 		"syncproto/sshconn", "textmerge", "watcher",
 	},
-	"reconcile":         {"merkle"},
+	"reconcile":         {"merkle", "textmerge"},
 	"index":             {"durable", "merkle", "wire"},
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable"},

@@ -30,9 +30,10 @@ type Verdict int
 
 // The verdicts.
 const (
-	Go   Verdict = iota // let them out
-	Wait                // more are coming: ask again
-	Hold                // too many: only with the user's word
+	Unjudged Verdict = iota // no Guard was asked yet
+	Go                      // send them
+	Wait                    // more are coming: ask again
+	Hold                    // too many: only with the user's word
 )
 
 // A Guard judges a stream of deletions and rewrites. It reads no clock: the time is handed in. Not safe for concurrent

@@ -19,6 +19,7 @@ import (
 //	b!     the same with another mode
 //	b+     the same, written again later
 //	->b    a symlink to b
+//	new    a kind that only a later version knows
 //	dir    a directory; dir! one with another mode
 //
 // and its version after it: "b A2 O1 @7 #3" was made by node A as its operation 2, has seen operation 1 of node O, has
@@ -47,6 +48,8 @@ func attributes(t *testing.T, word string) *merkle.Attributes {
 	switch {
 	case word == "-", word == "gone":
 		return nil
+	case name == "new":
+		return &merkle.Attributes{Kind: merkle.Tombstone + 1}
 	case name == "dir":
 		return &merkle.Attributes{Kind: merkle.Dir, Mode: mode | mode>>2&0o111}
 	case link:

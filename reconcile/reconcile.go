@@ -1,6 +1,9 @@
 // Package reconcile decides what follows when what is here, what was agreed and what a peer has differ. It is pure:
 // its functions turn values into a plan, and nothing else; who calls it acts.
 //
+// Next is the door: from the Facts of a path it returns the one Step that is to be done there now. A replica asks it
+// before it publishes, fetches or puts anything, and to tell its user what a path waits for.
+//
 // A local change first becomes a version of its own (Publish), on top of what was agreed. Then two versions of a path
 // meet (Merge): the version vectors decide, and where neither has seen the other, the same one wins everywhere and the
 // other is kept beside it as a conflict copy. No decision depends on which node takes it, or in which order versions
@@ -24,15 +27,11 @@ type Author struct {
 // Publish returns the entry that follows from finding have (nil: nothing) where agreed (nil: nothing ever) was agreed,
 // or nil where that is no change. A directory that is implied by what lies below it is handed in as found.
 func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.Entry {
-	e := &merkle.Entry{}
-	switch {
-	case have == nil && !agreed.Live():
+	if !differs(agreed, have) {
 		return nil
-	case have == nil:
-		e.Kind = merkle.Tombstone
-	case agreed.Live() && same(&agreed.Attributes, have):
-		return nil
-	default:
+	}
+	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}
+	if have != nil {
 		e.Attributes = *have
 	}
 	var seen merkle.Vector
@@ -57,6 +56,14 @@ func Moved(e, stood *merkle.Entry, by Author) *merkle.Entry {
 	return e.WithVersion(merkle.Version{
 		Vector: seen.With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token, Content: e.Version.Origin(),
 	})
+}
+
+// differs tells whether finding have (nil: nothing) where agreed is agreed is a change.
+func differs(agreed *merkle.Entry, have *merkle.Attributes) bool {
+	if have == nil || !agreed.Live() {
+		return have != nil || agreed.Live()
+	}
+	return !same(&agreed.Attributes, have)
 }
 
 // same tells whether a person would see no difference. What a node cannot read or set, it hands in as it was agreed.

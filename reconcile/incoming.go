@@ -1,0 +1,247 @@
+package reconcile
+
+import (
+	"time"
+
+	"resonate/merkle"
+)
+
+const (
+	// The deletion of a rule file waits for that of its directory: until nothing has changed for rulesLinger, since a
+	// large directory takes its time to go, and no longer than rulesWait.
+	rulesLinger = 2 * time.Second
+	rulesWait   = 30 * time.Second
+
+	// mergePatience is how long a node that cannot merge two versions waits for one that can, or for a lock. When a
+	// network is back, some peers are heard up to 4 seconds before others: TCP tries again 6 seconds after it was gone,
+	// and a session that was tried in vain ends after 10.
+	mergePatience = 5 * time.Second
+	mergeAgain    = 20 * time.Millisecond // between looks at what is about to be there
+)
+
+// receive is Next for a path at which a version is on its way in, and nothing is to be published first.
+func (f *Facts) receive() Step {
+	t := &f.Told
+	switch {
+	case t.Fetching:
+		return wait(ForContent)
+	case t.Batch == BatchPacked:
+		return wait(ForBatch)
+	case f.Node.Recovering && !f.undoes(): // what the crash has left would pass for somebody's change
+		return wait(ForScan)
+	case f.Undoable:
+		return wait(ForCommand)
+	case t.Awaits != "":
+		return waitAt(t.Awaits)
+	case t.Pause > 0:
+		return waitUpTo(t.Hinders, t.Pause)
+	case !f.Examined:
+		return do(DoExamine)
+	}
+	mine := f.Place.Agreed
+	switch {
+	case f.rulesLast() > 0: // what the file has ignored would pass for something new, and bring the directory back
+		return waitUpTo(ForRules, f.rulesLast())
+	case t.Entry.Kind > merkle.Tombstone:
+		return do(DoRefuse)
+	case mine == nil && f.Place.Bygone:
+		return do(DoDrop)
+	case (t.Forgotten || t.Own) && !merkle.SameEntry(mine, t.Entry): // another version was agreed since
+		return do(DoDrop)
+	case t.Forgotten:
+		return do(DoDelete)
+	case t.Own && !f.lacksAgreed():
+		return do(DoDrop)
+	}
+	plan := f.Plan()
+	s := f.follow(plan)
+	if s.Plan == (Plan{}) {
+		s.Plan = plan
+	}
+	return s
+}
+
+// rulesLast returns for how long the deletion of a rule file still waits.
+func (f *Facts) rulesLast() time.Duration {
+	t := &f.Told
+	if t.Entry.Live() || !t.RuleFile || f.Place.OnDisk == 0 {
+		return 0
+	}
+	return min(rulesLinger-min(t.Age, f.Node.Quiet), rulesWait-t.Age)
+}
+
+// lacksAgreed tells whether the disk lacks the agreed version, or some of it, and is to have it.
+func (f *Facts) lacksAgreed() bool {
+	switch p := &f.Place; {
+	case f.Held == Undoing:
+		return true
+	case p.OnDisk == 0:
+		return !p.Unwanted
+	default:
+		return !p.Fits
+	}
+}
+
+// restores tells whether the version that is told is the agreed one, and has to be put on disk again.
+func (f *Facts) restores() bool {
+	displaces := f.Held == Undoing || f.Held == HeldSuspect
+	return f.Told.Own || displaces && merkle.SameEntry(f.Place.Agreed, f.Told.Entry)
+}
+
+// Plan returns what follows from the agreed version and the one that is told. It needs Place.Agreed and Place.Put.
+func (f *Facts) Plan() Plan {
+	if f.restores() {
+		return Plan{Entry: f.Place.Agreed}
+	}
+	plan := Merge(f.Path, f.Place.Agreed, f.Told.Entry)
+	put := f.Place.Put != nil && merkle.SameEntry(f.Place.Put, plan.Copy)
+	if put && plan.Entry != nil && plan.Entry.Version.Token.Compare(plan.Copy.Version.Token) > 0 {
+		return Plan{Entry: plan.Entry} // the script got no answer, and a later lock has put something else
+	}
+	return plan
+}
+
+// follow is receive for a version that is wanted, and is to come to a plan.
+func (f *Facts) follow(plan Plan) Step {
+	p := &f.Place
+	needed := f.Told.Own && f.Told.Followed // by the conflict behind it
+	lazy := p.MayLack && !needed && p.Left == 0 && f.Held == NotHeld && !p.Shelved
+	switch {
+	case plan == Plan{}:
+		return do(DoAgree)
+	case !f.restores() && plan.Copy == nil && f.Held != NotHeld && plan.KeepsContent(p.Agreed):
+		return do(DoAgree) // it says nothing new of what is held
+	// From here on, the disk would have to change. It may be that it must not, need not, or cannot.
+	case p.Ignored:
+		return do(DoSkip)
+	case lazy && !p.DirReady:
+		return do(DoMakeWay)
+	case lazy:
+		return do(DoSkip)
+	case p.StaleLink:
+		return do(DoUnlink)
+	case plan.Entry.Live() && p.OnDisk == 0 && p.Refused:
+		return f.shelve(plan)
+	// From here on, the disk changes. A conflict needs both contents, and may need a lock.
+	case f.needsAgreed(plan):
+		return do(DoRestore)
+	}
+	if s, waits := f.meet(plan); waits {
+		return s
+	}
+	return f.put(plan)
+}
+
+// shelve is follow for a name that the disk cannot have. The content is kept all the same, for other nodes.
+func (f *Facts) shelve(plan Plan) Step {
+	t := &f.Told
+	plan = plan.LeftToOthers(t.Entry)
+	e := plan.Entry
+	switch {
+	case e == nil:
+		return do(DoDrop)
+	case e.Kind != merkle.File || e.Size == 0 || e.Content != t.Entry.Content || f.Place.OnShelf || t.Fetched:
+	case !t.Own || f.Held == Undoing || f.Node.Connected:
+		return Step{Do: DoFetch, For: ForShelf}
+	}
+	return Step{Do: DoShelve, Plan: plan}
+}
+
+// needsAgreed tells whether a plan needs the agreed content, to keep the name or as a conflict copy, and the disk lacks
+// it: it was ignored until a moment ago.
+func (f *Facts) needsAgreed(plan Plan) bool {
+	p, mine := &f.Place, f.Place.Agreed
+	if f.Told.Own || !mine.Live() || mine.IsDir() || p.OnDisk != 0 || f.Held != NotHeld || p.Unwanted {
+		return false
+	}
+	stays := plan.Entry != nil && merkle.SameContent(plan.Entry, mine) && !merkle.SameContent(f.Told.Entry, mine)
+	return stays || plan.Copy == mine && !p.CopyKnown
+}
+
+// MayMerge tells whether a plan is a conflict that a node may end under a lock. Only then does Next need Place.Conflict,
+// and Node.Locks as it is now.
+func (f *Facts) MayMerge(plan Plan) bool {
+	mine, theirs := f.Place.Agreed, f.Told.Entry
+	switch {
+	case plan.Copy == nil || f.Told.Unmerged || f.Node.Policy == KeepCopy || !f.Place.Merges || f.Held != NotHeld:
+		return false
+	case f.Place.OnDisk != mine.Kind || mine.IsDir() || theirs.IsDir():
+		return false
+	}
+	return f.Node.Policy == KeepLatest || mergeable(&mine.Attributes, theirs) && Related(mine, theirs)
+}
+
+// meet is follow for a conflict. That waits for the lock under which this node ends it, or for a node that can merge
+// the two where this one cannot. waits is false where the two meet as versions, now.
+func (f *Facts) meet(plan Plan) (s Step, waits bool) {
+	c, t := &f.Place.Conflict, &f.Told
+	patiently := func(r Reason, again time.Duration) (Step, bool) {
+		delay := min(again, mergePatience-t.Age)
+		return waitUpTo(r, delay), delay > 0
+	}
+	switch {
+	case !f.MayMerge(plan):
+		return s, false
+	case f.Node.Locks != LocksGranted: // a node that was alone until now has none yet
+		return patiently(ForMajority, mergeAgain)
+	case f.Node.Policy == KeepLatest:
+	case c.Base != nil && (c.Base.Content == f.Place.Agreed.Content || c.Base.Content == t.Entry.Content):
+	case c.Binary: // no node has kept a base
+		return s, false
+	case c.Base != nil && (c.BaseKept || t.Age > mergePatience): // else in the history, perhaps
+	case !c.StoreOpen:
+		return patiently(ForMerge, mergeAgain)
+	default:
+		return patiently(ForMerge, mergePatience)
+	}
+	return do(DoMeet), true
+}
+
+// put is follow for a plan that is to be carried out on disk: with its batch, with its directory, or alone.
+func (f *Facts) put(plan Plan) Step {
+	p, t := &f.Place, &f.Told
+	lacks := !p.Content && !t.Fetched
+	joins := p.Vacant && plan.Entry.Live() && plan.Copy == nil && !t.Alone && !t.Own && f.Held == NotHeld
+	switch {
+	case t.Batch == BatchOpen && lacks:
+		return Step{Do: DoFetch, For: ForBatch}
+	case t.Batch == BatchOpen:
+		return do(DoPack)
+	case p.Twin != "": // so there is no moment at which a moved file has neither name
+		return waitAt(p.Twin)
+	case !p.InBuild || !t.Entry.Live():
+	case !joins || t.RuleFile: // rules are about what comes with them
+		return do(DoBypass)
+	case plan.Entry.Kind == merkle.File && !t.Along && !t.Fetched:
+		return Step{Do: DoFetch, For: ForDirectory}
+	default:
+		return do(DoGather)
+	}
+	switch {
+	case !p.DirReady:
+		return do(DoMakeWay)
+	case p.Gathers && joins && plan.Entry.IsDir():
+		return do(DoBuild)
+	case lacks:
+		return do(DoFetch)
+	}
+	return do(DoPut)
+}
+
+// KeepsContent tells whether the plan changes nothing of what is agreed but its version.
+func (p Plan) KeepsContent(agreed *merkle.Entry) bool {
+	return agreed != nil && p.Entry != nil && p.Entry.ContentHash() == agreed.ContentHash()
+}
+
+// LeftToOthers returns what is left of a plan where nothing of it comes to this disk. Only a node that has both
+// contents makes the copy of a conflict. So this one does not join the two versions: beside one that has seen the
+// other, no node would make a copy any more.
+func (p Plan) LeftToOthers(theirs *merkle.Entry) Plan {
+	switch p.Copy {
+	case nil:
+		return p
+	case theirs:
+		return Plan{}
+	}
+	return Plan{Entry: theirs}
+}

@@ -1,0 +1,185 @@
+package reconcile
+
+import (
+	"time"
+
+	"resonate/merkle"
+	"resonate/textmerge"
+)
+
+// dirPatience is how long a change waits for a new directory above it that waits for peers' versions. Those may in turn
+// wait for what is in the directory.
+const dirPatience = 500 * time.Millisecond
+
+// publish is Next for a path with a change: judge, lock, rebase, and then publish in the order of the tree.
+func (f *Facts) publish() Step {
+	c, burst := &f.Change, f.Node.Burst
+	open := !c.Judged && !c.InCommand
+	switch {
+	case burst == Hold && open && c.Attrs == nil: // directories are held with their files, whatever they wait for
+		return do(DoHold)
+	case c.Gathers:
+		return wait(ForDirectory)
+	case c.Awaits != 0:
+		return wait(c.Awaits)
+	case !f.Examined:
+		return do(DoExamine)
+	}
+	destroys := !c.Judged && Destroys(f.Place.Agreed, c.Attrs)
+	switch {
+	case destroys && burst == Unjudged:
+		return do(DoJudge)
+	case destroys && burst == Hold && open:
+		return do(DoHold)
+	case burst == Wait && (destroys || !c.Judged && c.Attrs == nil):
+		return wait(ForBurst)
+	case burst == Wait && f.Place.BelowUnjudged: // a peer would remove the file for what lies in the directory
+		return wait(ForBurst)
+	case burst == Wait && c.Together: // some of its batch may be among those that wait
+		return wait(ForBurst)
+	case c.Old:
+		return do(DoVerify)
+	}
+	// From here on, the change is what stands on disk, and the user has no say in it.
+	s := f.lock()
+	if s.Do == DoPublish {
+		s = f.inOrder(s)
+	}
+	return s
+}
+
+// lock is publish for a change that needs nothing but its lock.
+func (f *Facts) lock() Step {
+	c, locks := &f.Change, f.Node.Locks
+	switch {
+	case locks == NoLocks:
+		return Step{Do: DoPublish, Unlocked: true}
+	case !f.needsLock():
+		return do(DoPublish)
+	case locks == LocksGranted && c.Lock == LockUntried:
+		return do(DoTakeLock)
+	case c.Lock == LockHad && f.Rival.Entry != nil:
+		return f.rebase()
+	case c.Lock == LockHad:
+		return do(DoPublish)
+	case c.Waived:
+		return Step{Do: DoPublish, Unlocked: true}
+	case locks == LocksGranted:
+		return do(DoAskLock)
+	}
+	return wait(ForMajority)
+}
+
+// needsLock tells whether a change is one at all, and not one that peers have made necessary.
+func (f *Facts) needsLock() bool {
+	c, p := &f.Change, &f.Place
+	return c.Cause == Meeting || c.Cause == Edited && (Unseen(p.Agreed, p.OnDisk, c.Attrs) || differs(p.Agreed, c.Attrs))
+}
+
+// inOrder returns s, unless another change has to be published first.
+func (f *Facts) inOrder(s Step) Step {
+	c := &f.Change
+	switch o := c.Order; {
+	case o.Dir != "" && o.DirStuck < dirPatience:
+		return Step{Do: DoWait, For: ForPath, Path: o.Dir, Delay: dirPatience - o.DirStuck}
+	case o.Dir == "" && o.BelowFile && c.Cause != Meeting: // it lay in a directory that stood there for a moment
+		return do(DoLook)
+	case o.DeletionsBelow:
+		return wait(ForDeletions)
+	}
+	return s
+}
+
+// An Outcome is what a change becomes together with its rival. All but AsFound have seen both.
+type Outcome uint8
+
+// The outcomes.
+const (
+	AsFound      Outcome = iota // the change alone: the two meet as versions
+	OnTop                       // the change, with the metadata of both if the texts were merged
+	Redressed                   // the change, with the metadata that the rival has changed
+	Beside                      // the change, and the rival is kept beside it
+	Merged                      // a text merged of both
+	Theirs                      // the rival
+	TheirContent                // the content of the rival, with the metadata that were changed here
+)
+
+const (
+	// RebaseTime is how long a change waits under its lock for the content of a rival that it would merge with.
+	RebaseTime = 10 * time.Second
+	// rebaseTries is how often a content is asked for in vain, in half a second. By then its author has changed it again,
+	// and waits for the lock that the rebase has.
+	rebaseTries = 5
+)
+
+// rebase is publish for a change that has its lock, and a rival.
+func (f *Facts) rebase() Step {
+	v, goal := &f.Rival, f.goal()
+	publish := func(o Outcome) Step { return Step{Do: DoPublish, Outcome: o} }
+	switch {
+	case goal != Merged && goal != TheirContent && (goal != Theirs || v.Entry.Kind != merkle.File):
+		return publish(goal)
+	// From here on, the goal takes the content of the rival.
+	case v.Text == TextMerged:
+		return publish(Merged)
+	case v.Text == TextAsFound:
+		return publish(OnTop)
+	case v.Text == TextClashes && v.Loses:
+		return publish(Beside)
+	case v.Text == TextClashes, v.Text == TextFailed:
+		return publish(AsFound)
+	case v.Text == TextMerging:
+		return wait(ForMerge)
+	case v.Fetching:
+		return wait(ForContent)
+	case v.Fetched && goal == Merged:
+		return do(DoMerge)
+	case v.Fetched:
+		return publish(goal)
+	case v.Tries >= rebaseTries, goal == Merged && v.Age > RebaseTime:
+		return publish(AsFound)
+	case v.Pause > 0:
+		return waitUpTo(ForRetry, v.Pause)
+	}
+	return do(DoFetch)
+}
+
+// goal returns what a rebase comes to if all goes well. Where one side has changed metadata alone, the two are joined
+// whatever the file holds. Else the policy decides.
+func (f *Facts) goal() Outcome {
+	mine, v, base := f.Change.Attrs, f.Rival.Entry, f.Rival.Base
+	files := base != nil && mine.Kind == merkle.File && v.Kind == merkle.File && mine.Link.IsZero() && v.Link.IsZero()
+	switch {
+	case files && v.Content == base.Content:
+		return Redressed
+	case files && mine.Content == base.Content:
+		return TheirContent
+	case f.Node.Policy == KeepLatest:
+		return f.latest()
+	case f.Node.Policy == KeepCopy || base == nil || !mergeable(mine, v):
+		return AsFound
+	}
+	return Merged
+}
+
+// latest is goal for two contents of which the one that was changed last stays, whichever had a lock first.
+func (f *Facts) latest() Outcome {
+	mine, v := f.Change.Attrs, f.Rival.Entry
+	last := f.Change.Cause != Meeting || f.Rival.Loses
+	if v.Kind == merkle.File && mine.Kind == merkle.File && v.MTime != mine.MTime {
+		last = mine.MTime > v.MTime
+	}
+	switch {
+	case v.IsDir() || mine.Kind == merkle.Dir:
+		return AsFound
+	case last:
+		return OnTop
+	}
+	return Theirs
+}
+
+// mergeable tells whether two files may be texts that can be merged, as far as that can be told without their contents.
+func mergeable(mine *merkle.Attributes, theirs *merkle.Entry) bool {
+	return mine.Kind == merkle.File && theirs.Kind == merkle.File &&
+		max(mine.Size, theirs.Size) <= textmerge.MaxBytes && mine.Link.IsZero() && theirs.Link.IsZero()
+}

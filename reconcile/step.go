@@ -1,0 +1,181 @@
+package reconcile
+
+import (
+	"fmt"
+	"time"
+)
+
+// A Step is the one thing that is to be done for a path now.
+type Step struct {
+	Do    Action
+	For   Reason        // what DoWait waits for, or what DoFetch fetches for
+	Path  string        // of ForPath
+	Delay time.Duration // after which DoWait asks again; zero: when something has happened
+
+	Plan     Plan    // of the actions that make a version agreed
+	Outcome  Outcome // of DoPublish
+	Unlocked bool    // DoPublish: without a token
+
+	Left Work // all that is left to do at the path; zero for DoRest, and only then
+}
+
+// An Action is what a step does.
+type Action uint8
+
+// The actions.
+const (
+	DoRest    Action = iota
+	DoWait           // see Step.For
+	DoExamine        // fill in Facts.Place, and ask again
+
+	// For what was changed here.
+	DoRead     // the file is being read
+	DoJudge    // have a Guard judge it with all others, and ask again
+	DoHold     // keep it for the user's word
+	DoVerify   // look whether the disk is still so, and ask again
+	DoLook     // forget it, and look at the path anew
+	DoTakeLock // use a lock that the node has, and ask again
+	DoAskLock  // ask the cluster for one
+	DoMerge    // merge it with the text of its rival
+	DoPublish  // make it agreed, and tell the peers
+
+	// For what peers have told.
+	DoFetch    // get the content of the version, or of the rival
+	DoDrop     // there is nothing to do about it
+	DoAskAgain // drop it, and have the peers asked for the path anew
+	DoRefuse   // this node does not know its kind
+	DoDelete   // delete what is agreed, in this node's name
+	DoAgree    // the plan changes the tree alone
+	DoSkip     // the same, and the disk then lacks the version
+	DoShelve   // the same, and the content is kept apart
+	DoUnlink   // remove the link that was made for it, and ask again
+	DoRestore  // queue the agreed version, ahead of all others
+	DoMeet     // note a change that changes nothing, to have a lock for the conflict
+	DoPack     // have it wait for the rest of its batch
+	DoGather   // have it go in with its new directory
+	DoBypass   // tell that directory not to wait for it, and ask again
+	DoMakeWay  // see to it that its directory stands, and ask again
+	DoBuild    // begin to gather what lies in it
+	DoPut      // bring the disk to what the plan says
+)
+
+// A Reason is what a step waits or fetches for.
+type Reason uint8
+
+// The reasons.
+const (
+	ForPath      Reason = iota + 1 // something has to happen at Step.Path
+	ForWriter                      // a program has the file open for writing
+	ForWord                        // the user decides
+	ForWordAbove                   // about a directory above it
+	ForDirectory                   // the other files of a new directory
+	ForCommand                     // a command runs under a lock
+	ForLock                        // another node has the lock
+	ForNewest                      // the versions that a lock brings
+	ForMajority                    // locks can be had again
+	ForBurst                       // more deletions and rewrites
+	ForDeletions                   // those below the path
+	ForContent                     // it is being fetched
+	ForSource                      // a peer that has it
+	ForNearer                      // a nearer peer that has it
+	ForMerge                       // a merge, here or on another node
+	ForBatch                       // the rest of its batch
+	ForScan                        // the first scan after a crash
+	ForRules                       // the deletion of the rule file's directory
+	ForRetry                       // the next try
+	ForShelf                       // a name that the disk cannot have
+	ForSettling                    // all else that is on its way
+)
+
+// Work is a set of kinds of what is left to do at a path.
+type Work uint32
+
+// The kinds of work.
+const (
+	Hashing    Work = 1 << iota // a file is being read
+	Resting                     // a file is left alone until it is read again
+	Publishing                  // a change is about to be sent
+	Withheld                    // a change waits for a lock
+	Holding                     // a change waits for the user's word, or for a peer to undo it
+	Receiving                   // a version comes in by itself
+	Stalled                     // a version cannot come in now
+	Expected                    // either of these two, and the user is told of no problem with it
+	Settling                    // a deleted directory waits for what lives in it
+	Refitting                   // the agreed metadata are to be set again
+
+	AnyWork = 1<<iota - 1
+)
+
+var actionTexts = [...]string{
+	DoRest:     "nothing is to be done",
+	DoExamine:  "it is about to be looked at",
+	DoRead:     "it is being read, and then told to the peers",
+	DoJudge:    "it is judged together with other deletions and rewrites, and then told to the peers",
+	DoHold:     "it is about to be held",
+	DoVerify:   "it is about to be told to the peers",
+	DoLook:     "it is about to be looked at again",
+	DoTakeLock: "it takes its lock, and is then told to the peers",
+	DoAskLock:  "its lock is about to be asked for",
+	DoMerge:    "it is about to be merged with a peer's change",
+	DoPublish:  "it is about to be told to the peers",
+	DoFetch:    "its content is about to be fetched",
+	DoDrop:     "it brings nothing new, and is about to be dropped",
+	DoAskAgain: "the peers are about to be asked for it again",
+	DoRefuse:   "it cannot be put in place: a newer resonate made it",
+	DoDelete:   "a peer has deleted it long ago, and it is about to be deleted here",
+	DoAgree:    "it is about to be agreed, and the disk stays as it is",
+	DoSkip:     "it is about to be agreed, and does not come to this disk",
+	DoShelve:   "it is about to be agreed, and this disk cannot have its name",
+	DoUnlink:   "it is about to be put in place",
+	DoRestore:  "the agreed version is about to be fetched",
+	DoMeet:     "it is about to be merged with the version here, under a lock",
+	DoPack:     "it is about to go in with the rest of its batch",
+	DoGather:   "it is about to go in with its new directory",
+	DoBypass:   "it is about to be put in place",
+	DoMakeWay:  "its directory is about to be made",
+	DoBuild:    "what lies in it is about to be gathered",
+	DoPut:      "it is about to be put in place",
+}
+
+var reasonTexts = [...]string{
+	ForWriter:    "somebody here has the file open for writing",
+	ForWord:      "it waits for the user's word: resonate held",
+	ForWordAbove: "the directory that it lies in was deleted here, and that is held: resonate held",
+	ForDirectory: "it is sent with its new directory, in which files are still being read",
+	ForCommand:   "a command runs there under a lock: all it changes is sent when it has ended",
+	ForLock:      "it waits for its lock",
+	ForNewest:    "it has its lock, and waits for the peers to tell their newest version",
+	ForMajority:  "it waits until locks can be had: no majority of the nodes that vote on them answers",
+	ForBurst:     "it waits for the end of a burst of deletions and rewrites",
+	ForDeletions: "the deletions below it are sent first",
+	ForContent:   "its content is being fetched",
+	ForSource:    "no peer that has it is connected",
+	ForNearer:    "a nearer peer is to have its content first",
+	ForMerge:     "it waits for a merge with another version",
+	ForBatch:     "it goes in with the rest of its batch, which is being fetched",
+	ForScan:      "the machine went down without warning, and the folder is scanned first",
+	ForRules:     "its directory may be deleted, too: until then its rules count",
+	ForSettling:  "it waits until the peers have told all, and that is in place",
+}
+
+// String tells a user what happens next.
+func (s Step) String() string {
+	switch {
+	case s.Do != DoWait:
+		return actionTexts[s.Do]
+	case s.For == ForPath:
+		return "it waits for " + s.Path + " to change first"
+	case s.For == ForRetry:
+		return fmt.Sprintf("it is tried again in %v", s.Delay.Round(time.Millisecond))
+	}
+	return reasonTexts[s.For]
+}
+
+func do(a Action) Step { return Step{Do: a} }
+
+func wait(r Reason) Step { return Step{Do: DoWait, For: r} }
+
+// waitUpTo waits for a reason, and no longer than delay.
+func waitUpTo(r Reason, delay time.Duration) Step { return Step{Do: DoWait, For: r, Delay: delay} }
+
+func waitAt(path string) Step { return Step{Do: DoWait, For: ForPath, Path: path} }
