@@ -51,6 +51,7 @@ type Why struct {
 	State   string `json:"state"`
 	Cause   string `json:"cause"` // in a sentence
 	Remedy  string `json:"remedy,omitempty"`
+	Next    string `json:"next"`              // what the node does next for the path, or waits for
 	Ignored string `json:"ignored,omitempty"` // the rule by which the path is ignored, and where it stands
 
 	Agreed    *Agreed   `json:"agreed,omitempty"`

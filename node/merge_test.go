@@ -15,7 +15,7 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/locking"
-	"resonate/replica"
+	"resonate/reconcile"
 )
 
 // lines returns a text of ten lines, of which some are other ones.
@@ -185,7 +185,7 @@ func (m *machine) beside() string {
 }
 
 // follows has tune set the policy.
-func follows(p replica.Policy) func(*Options) { return func(o *Options) { o.Folder.Policy = p } }
+func follows(p reconcile.Policy) func(*Options) { return func(o *Options) { o.Folder.Policy = p } }
 
 // TestConflictsThatAreNotMerged has two machines change one file at once in ways that cannot be merged, or are not to be: what was let out
 // last keeps the name, the other is kept beside it, once, or in the history.
@@ -194,19 +194,19 @@ func TestConflictsThatAreNotMerged(t *testing.T) {
 	text := lines(nil)
 	for _, row := range []struct {
 		name         string
-		policy       replica.Policy
+		policy       reconcile.Policy
 		base, as, bs string
 		beside       bool
 	}{
-		{"the same line", replica.Merge, text, lines(map[int]string{4: "a's"}), lines(map[int]string{4: "b's"}), true},
-		{"no text", replica.Merge, "base\x00" + text, "a's\x00" + text, "base\x00" + text + "b's\n", true},
-		{"copies are wanted", replica.Copy, text, lines(map[int]string{1: "a's"}), lines(map[int]string{8: "b's"}), true},
-		{"the latest is wanted", replica.Latest, text, lines(map[int]string{1: "a's"}), lines(map[int]string{8: "b's"}), false},
+		{"the same line", reconcile.KeepMerged, text, lines(map[int]string{4: "a's"}), lines(map[int]string{4: "b's"}), true},
+		{"no text", reconcile.KeepMerged, "base\x00" + text, "a's\x00" + text, "base\x00" + text + "b's\n", true},
+		{"copies are wanted", reconcile.KeepCopy, text, lines(map[int]string{1: "a's"}), lines(map[int]string{8: "b's"}), true},
+		{"the latest is wanted", reconcile.KeepLatest, text, lines(map[int]string{1: "a's"}), lines(map[int]string{8: "b's"}), false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			a, b := pairOf(t, map[string]string{"f": row.base, "text": text}, follows(row.policy))
-			if row.policy == replica.Merge {
+			if row.policy == reconcile.KeepMerged {
 				keepBases(t, a, b)
 			}
 			b.whileOpen("f", row.bs, func() { a.letsOut("f", row.as) })
@@ -216,7 +216,7 @@ func TestConflictsThatAreNotMerged(t *testing.T) {
 			settled(t, a, b)
 			for _, m := range []*machine{a, b} {
 				if row.beside {
-					if row.policy == replica.Merge && row.base == text {
+					if row.policy == reconcile.KeepMerged && row.base == text {
 						var base strings.Builder
 						if err := m.Replica().ConflictBase(t.Context(), m.beside(), &base); err != nil || base.String() != text {
 							t.Errorf("%s: what both were made of is %q, %v", m.name, base.String(), err)
@@ -246,7 +246,7 @@ func TestLatestOfTwoThatWereApart(t *testing.T) {
 	for _, last := range []string{"a's", "b's"} {
 		t.Run(last, func(t *testing.T) {
 			t.Parallel()
-			a, b := pairOf(t, map[string]string{"f": "base"}, follows(replica.Latest))
+			a, b := pairOf(t, map[string]string{"f": "base"}, follows(reconcile.KeepLatest))
 			b.end()
 			b.write("f", "b's")
 			later := time.Now().Add(map[string]time.Duration{"a's": -time.Hour, "b's": time.Hour}[last])
@@ -309,7 +309,7 @@ func TestMetadataAndContentAtOnce(t *testing.T) {
 func TestMetadataOverNewerContent(t *testing.T) {
 	t.Parallel()
 	large := strings.Repeat(lines(nil), 5<<20/len(lines(nil)))
-	for _, policy := range []replica.Policy{replica.Merge, replica.Copy, replica.Latest} {
+	for _, policy := range []reconcile.Policy{reconcile.KeepMerged, reconcile.KeepCopy, reconcile.KeepLatest} {
 		for _, base := range []string{lines(nil), large} {
 			t.Run(fmt.Sprintf("%v, %d bytes", policy, len(base)), func(t *testing.T) {
 				t.Parallel()

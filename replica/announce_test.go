@@ -116,7 +116,7 @@ func TestBytesStayUntilTold(t *testing.T) {
 	connect(a, b)
 	until(t, "f at b", func() bool { return b.tree()["f"] == "x" })
 	until(t, "a rests", func() (rests bool) {
-		a.inLoop(func(r *Replica) { rests = r.idle() && !r.telling() })
+		a.inLoop(func(r *Replica) { rests = !r.busy(changing | telling) })
 		return rests
 	})
 	a.inLoop(func(r *Replica) {

@@ -16,10 +16,6 @@ import (
 // apply puts a plan into effect: on disk, in the records, in the tree. It changes nothing at a path that is not as
 // recorded: what a person did there is published first (errChangedHere).
 func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
-	if !in.ourCopy && r.ignoresIncoming(in) {
-		r.agreeUnseen(in, plan)
-		return nil
-	}
 	if err := r.asRecorded(in); err != nil {
 		return err
 	}
@@ -37,14 +33,25 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
 	return nil
 }
 
+// applyOwn is apply for a plan that this node has made under a stamp of its own, perhaps of what it ignores.
+func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, by reconcile.Author) error {
+	if r.ignoresIncoming(in) {
+		r.agreeUnseen(in, plan)
+	} else if err := r.apply(in, plan); err != nil {
+		return err
+	}
+	r.stamped(by)
+	return nil
+}
+
 // finish makes what was put in place the agreed version.
 func (r *Replica) finish(in *incoming, e *merkle.Entry) {
-	if in.reinstate || r.at(in.path).held != nil {
+	if r.at(in.path).held != nil {
 		r.endHeld(in.path)
 		r.paths.setChange(in.path, nil)
 		r.touch(in.path)
 	}
-	if !in.reinstate && !in.absent && !in.refit {
+	if !in.own {
 		var from *peer
 		if len(in.from) > 0 && e == in.theirs {
 			from = in.from[len(in.from)-1]
@@ -74,11 +81,11 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 // applyCopyOfTheirs handles the conflict that this node's version wins: theirs goes beside it.
 func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 	beside := &incoming{
-		path: plan.CopyPath, theirs: plan.Copy, from: in.from, temp: in.temp, disk: in.disk, fetched: in.fetched, ourCopy: true,
+		path: plan.CopyPath, theirs: plan.Copy, from: in.from, temp: in.temp, disk: in.disk, fetched: in.fetched,
 	}
 	copyPlan := reconcile.Merge(beside.path, r.tree.Get(beside.path), beside.theirs)
 	if copyPlan.Entry != nil {
-		if r.unpublished(beside.path) && !r.yields(beside.path) {
+		if r.publishesFirst(beside.path) {
 			return waitError{beside.path}
 		}
 		err := r.apply(beside, copyPlan)
@@ -92,9 +99,8 @@ func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 		return nil
 	}
 	mine := r.tree.Get(in.path)
-	if r.staysHeld(in.path, mine, plan) {
-		r.noteTaken(in, plan.Entry)
-		r.agree(in.path, plan.Entry, nil)
+	if r.at(in.path).is(onHold) && plan.KeepsContent(mine) {
+		r.agreeInTree(in, plan.Entry)
 		return nil
 	}
 	if err := r.put(&putting{in: in, entry: plan.Entry, metadata: mine != nil && merkle.SameContent(mine, plan.Entry)}); err != nil {
@@ -104,9 +110,15 @@ func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 	return nil
 }
 
+// publishesFirst tells whether something was found at a path that no peer's version may displace.
+func (r *Replica) publishesFirst(path string) bool {
+	p := r.at(path)
+	return p.is(changedHere|beingRead) || p.held.fact() == reconcile.HeldForWord
+}
+
 // asRecorded checks that a path is on disk as the record says.
 func (r *Replica) asRecorded(in *incoming) error {
-	if in.reinstate || r.at(in.path).held != nil {
+	if r.at(in.path).held != nil {
 		return r.asUndone(in.path) // what differs here is known, and to be displaced
 	}
 	have := r.leftAt(in.path)
@@ -183,7 +195,7 @@ func (r *Replica) put(p *putting) error {
 func (r *Replica) replace(p *putting) error {
 	path, e := p.in.path, p.entry
 	have := r.leftAt(path)
-	if p.in.reinstate || r.at(path).held != nil {
+	if r.at(path).held != nil {
 		have = r.diskNow(path)
 	}
 	if p.over != nil {
@@ -249,7 +261,7 @@ func (r *Replica) sameOnDisk(p *putting) bool {
 		return p.over.attrs.Content == p.entry.Content
 	}
 	here := r.diskAt(p.in.path).Kind == p.entry.Kind
-	return !p.in.reinstate && !p.in.apart && mine != nil && here && merkle.SameContent(mine, p.entry)
+	return mine != nil && here && merkle.SameContent(mine, p.entry) && !r.needsOwnInode(p.in)
 }
 
 func (r *Replica) diskNow(path string) index.Disk {

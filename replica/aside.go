@@ -35,8 +35,8 @@ func (r *Replica) refusesUnder(p *permit, now time.Time) bool {
 		}
 		if c := r.at(path).change; c == nil {
 			touched = true
-		} else if c.meeting {
-			r.unmet(c)
+		} else if c.cause == reconcile.Meeting {
+			r.endMeeting(c)
 			touched = true
 		} else if r.tree.Get(path).Live() && r.setAside(c, b) {
 			touched = true
@@ -152,7 +152,6 @@ func lockedBy(b *locking.Claim) string {
 // change of its own; where nothing stood, one that was made without having seen what is agreed.
 func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 	if c.attrs == nil || !r.guards(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
-		c.reinstated = true
 		h.note(c)
 		r.resume(c.path)
 		return true
@@ -165,13 +164,6 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 		r.dropDisk(c.path)
 	}
 	return false
-}
-
-// readsUndone tells whether somebody has written to what is being undone, and that is being read; or a command that
-// may yet be undone runs there.
-func (r *Replica) readsUndone(path string) bool {
-	h := r.at(path).held
-	return h != nil && h.reinstated && r.at(path).hashing != nil || r.mayBeUndone(path)
 }
 
 // asUndone checks that at a path where a change is undone there stands nothing that was written since.

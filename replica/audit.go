@@ -128,7 +128,7 @@ func recordOf(path string, e *merkle.Entry) audit.Record {
 // teller returns the peer that was the first to hand on an incoming version, nil where none did.
 func (in *incoming) teller() *peer {
 	if len(in.from) == 0 {
-		return in.word
+		return in.forgottenBy
 	}
 	return in.from[0]
 }

@@ -52,7 +52,7 @@ func (r *Replica) awaitsAway(p *permit, now time.Time) bool {
 func (r *Replica) letOutUnlocked(p *permit) {
 	for path, c := range r.paths.changes() {
 		if p.covers(path) {
-			c.unlocked = true
+			c.waived = true
 		}
 	}
 	r.cancelPermit(p)

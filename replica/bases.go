@@ -53,7 +53,9 @@ func (k *keeping) init(state string) {
 }
 
 // merges tells whether this node ever needs bases.
-func (r *Replica) merges() bool { return r.o.Policy == Merge && r.o.Mode == Both && len(r.members) > 0 }
+func (r *Replica) merges() bool {
+	return r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both && len(r.members) > 0
+}
 
 // mayBeBase tells whether the content of an entry is one to be kept, as far as that can be told without it.
 func mayBeBase(e *merkle.Entry) bool {
@@ -191,7 +193,7 @@ func (r *Replica) keepBases(now time.Time) {
 		r.workers.Go(r.openBases)
 		return
 	}
-	if len(r.fresh)+r.paths.count(baseUnkept)+len(r.listed) == 0 && r.listing || !r.idle() || !r.bases.Opened() {
+	if len(r.fresh)+r.paths.count(baseUnkept)+len(r.listed) == 0 && r.listing || r.busy(changing) || !r.bases.Opened() {
 		return
 	}
 	if wait := keepDelay - now.Sub(r.lastChange); wait > 0 {
@@ -265,7 +267,7 @@ type unkept struct {
 func (r *Replica) nextUnkept() (files []unkept) {
 	size := int64(0)
 	take := func(path string) bool {
-		if e := r.tree.Get(path); mayBeBase(e) && r.diskAt(path).Kind == merkle.File && !r.unpublished(path) {
+		if e := r.tree.Get(path); mayBeBase(e) && r.diskAt(path).Kind == merkle.File && !r.at(path).is(unpublished) {
 			files = append(files, unkept{path, e.Content, e.Size})
 			size += e.Size
 		}

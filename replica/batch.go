@@ -156,7 +156,7 @@ func (r *Replica) publishBatch(out []*change, by reconcile.Author) {
 			}
 		}
 		for _, c := range out {
-			r.publish(c, by)
+			r.publish(c, by, false)
 		}
 	})
 }

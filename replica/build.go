@@ -53,76 +53,84 @@ type built struct {
 	err    error
 }
 
-// gathers has a version wait for its new directory to be put in place with it, or has it fetched for that. It returns false if in
-// comes in by itself.
-func (r *Replica) gathers(in *incoming, mine *merkle.Entry, plan reconcile.Plan) (bool, error) {
+// openBuild returns the build that gathers what lies in a directory; nil: there is none, or nothing joins it any more.
+func (r *Replica) openBuild(dir string) *build {
+	if b := r.at(dir).build; b != nil && !b.closed {
+		return b
+	}
+	return nil
+}
+
+// buildOf returns the build of the directory that in lies in.
+func (r *Replica) buildOf(in *incoming) *build {
 	dir, _ := merkle.SplitPath(in.path)
-	b := r.at(dir).build
-	if b == nil || b.closed || !in.theirs.Live() {
-		return false, nil
-	}
-	if isRuleFile(in.path) { // it is about what comes with it
+	return r.at(dir).build
+}
+
+// bypassBuild tells a build that a version in it comes in by itself. After a rule file, all others do.
+func (r *Replica) bypassBuild(in *incoming) {
+	b := r.buildOf(in)
+	if isRuleFile(in.path) {
 		r.letGo(b)
-		return false, nil
+		return
 	}
-	if !r.fits(in, plan) {
-		b.met[in.path] = true
-		r.came(b)
-		return false, nil
-	}
-	if e := plan.Entry; e.Kind == merkle.File && e.Size != int64(len(in.data)) && in.temp == "" {
-		err := r.fetch(in)
-		if errors.As(err, new(waitError)) { // the same content is on its way to another path, which may wait for this build
-			b.met[in.path] = true
-			r.came(b)
-			return false, nil
-		}
-		b.fetch[in.path] = true
-		return true, err
-	}
-	delete(b.fetch, in.path)
-	r.joinBuild(b, in, mine, plan)
+	b.met[in.path] = true
 	r.came(b)
-	return true, nil
 }
 
-// fits tells whether what a plan puts at a path can be part of a build: nothing is or was there.
-func (r *Replica) fits(in *incoming, plan reconcile.Plan) bool {
-	e, rec := plan.Entry, r.records[in.path]
+// fetchForBuild has a file fetched that is to go in with its directory. It returns false if the file has to come in by
+// itself: the same content is on its way to another path, which may wait for this build.
+func (r *Replica) fetchForBuild(in *incoming) (joins bool, err error) {
+	if err = r.fetch(in); errors.As(err, new(waitError)) {
+		r.bypassBuild(in)
+		return false, nil
+	}
+	r.buildOf(in).fetch[in.path] = true
+	return true, err
+}
+
+// gatherInBuild has a version go in with its directory.
+func (r *Replica) gatherInBuild(in *incoming, plan reconcile.Plan) {
+	b := r.buildOf(in)
+	delete(b.fetch, in.path)
+	r.joinBuild(b, in, plan)
+	r.came(b)
+}
+
+// vacant tells whether e can be part of a build at a path: nothing is or was there, and e is small.
+func (r *Replica) vacant(path string, e *merkle.Entry) bool {
+	rec := r.records[path]
 	switch {
-	case e == nil || plan.Copy != nil || in.alone || in.reinstate || in.absent || r.at(in.path).held != nil:
+	case e == nil || rec != nil && (rec.kind != 0 || rec.ignored || rec.behind):
 		return false
-	case rec != nil && (rec.disk().Kind != 0 || rec.ignored || rec.behind):
+	case r.folds || r.isShelved(path): // two names in it may be one here
 		return false
-	case r.folds || r.isShelved(in.path): // two names in it may be one here
+	case r.at(path).is(lingering | leftBehind | troubled):
 		return false
-	case r.at(in.path).is(lingering) || r.at(in.path).is(leftBehind) || r.at(in.path).problem != nil:
-		return false
-	case e.Kind == merkle.File:
-		return e.Size <= maxBuilt && e.Link.IsZero()
 	}
-	return e.Kind == merkle.Dir || e.Kind == merkle.Symlink
+	return e.Kind != merkle.File || e.Size <= maxBuilt && e.Link.IsZero()
 }
 
-// beginBuild begins to gather what lies in a new directory, if the peer has told that there is something.
-func (r *Replica) beginBuild(in *incoming, mine *merkle.Entry, plan reconcile.Plan) bool {
-	if r.o.Lazy || !in.theirs.IsDir() || in.below == 0 || in.below >= maxBuild || !r.fits(in, plan) || !plan.Entry.IsDir() || r.tree.HasLive(in.path) {
-		return false
-	}
+// mayGather tells whether in is a directory of which the peer has told that something lies in it, and not too much.
+func (r *Replica) mayGather(in *incoming) bool {
+	return !r.o.Lazy && in.theirs.IsDir() && in.below > 0 && in.below < maxBuild && !r.tree.HasLive(in.path)
+}
+
+// beginBuild begins to gather what lies in a new directory.
+func (r *Replica) beginBuild(in *incoming, plan reconcile.Plan) {
 	b := &build{
 		top: in.path, most: int(in.below) + 1, begun: time.Now(), fresh: time.Now(), met: make(map[string]bool), fetch: make(map[string]bool),
 	}
-	r.joinBuild(b, in, mine, plan)
+	r.joinBuild(b, in, plan)
 	r.wakeIn(gatherPause)
-	return true
 }
 
 // joinBuild makes a version part of a build.
-func (r *Replica) joinBuild(b *build, in *incoming, mine *merkle.Entry, plan reconcile.Plan) {
+func (r *Replica) joinBuild(b *build, in *incoming, plan reconcile.Plan) {
 	in.fetching, in.job = true, nil // who tells of it from now on is not asked for it
 	b.met[in.path] = true
 	b.bytes += plan.Entry.Size
-	b.built = append(b.built, &built{in: in, mine: mine, entry: plan.Entry})
+	b.built = append(b.built, &built{in: in, mine: r.tree.Get(in.path), entry: plan.Entry})
 	if plan.Entry.IsDir() {
 		r.paths.setBuild(in.path, b)
 		r.resume(in.path) // for those that waited for a directory to come
@@ -135,7 +143,7 @@ func (r *Replica) passedBy(in *incoming) {
 		return
 	}
 	for dir, _ := merkle.SplitPath(in.path); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		if b := r.at(dir).build; b != nil && !b.closed {
+		if b := r.openBuild(dir); b != nil {
 			b.met[in.path] = true
 			r.came(b)
 			return

@@ -257,7 +257,7 @@ func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 	n.write("d/f", "x")
 	until(t, "both wait", func() (wait bool) {
 		n.inLoop(func(r *Replica) {
-			wait = r.at("d").change != nil && r.at("d").change.waited && r.at("d/f").change != nil
+			wait = r.at("d").change != nil && r.at("d").change.old && r.at("d/f").change != nil
 		})
 		return wait
 	})
@@ -281,7 +281,7 @@ func TestFileWaitsForItsDirectory(t *testing.T) {
 	startNode(t, "n", nil).inLoop(func(r *Replica) {
 		r.paths.setChange("d", &change{path: "d", attrs: &merkle.Attributes{Kind: merkle.Dir}, reading: 1, read: 1})
 		f := &change{path: "d/f", attrs: &merkle.Attributes{Kind: merkle.File}, since: time.Now().Add(-time.Hour)}
-		if out := r.afterDirs([]*change{f}, time.Now()); len(out) > 0 {
+		if out := r.ordered(f); len(out) > 0 {
 			t.Error("d/f is let out before d")
 		}
 		r.takeChanges("")

@@ -68,7 +68,7 @@ func settledApart(t testing.TB, nodes ...*node) {
 	}
 	for _, n := range nodes {
 		until(t, n.name+" is quiet", func() (quiet bool) {
-			n.inLoop(func(r *Replica) { quiet = r.quiet() && r.paths.count(inbound) == 0 })
+			n.inLoop(func(r *Replica) { quiet = !r.busy(unsettled) && r.paths.count(inbound) == 0 })
 			return quiet
 		})
 	}

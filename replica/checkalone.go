@@ -116,7 +116,7 @@ func (c *checker) openAlone() (readable bool, err error) {
 func (c *checker) loadAlone() error {
 	r := c.r
 	flaws, err := r.index.Verify(func(path string, rec index.Record, _ merkle.BlockList) error {
-		r.loadRecord(path, rec)
+		r.loadPath(path, rec)
 		return context.Cause(c.ctx)
 	})
 	if err != nil {

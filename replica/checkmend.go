@@ -36,7 +36,7 @@ func (c *checker) mend(it checked, d *control.Difference) error {
 			d.Repair, d.Mended = c.r.mendRecord(it)
 		default:
 			c.r.look(it.path, false)
-			d.Repair, d.Mended = "published as a change", c.r.unpublished(it.path)
+			d.Repair, d.Mended = "published as a change", c.r.at(it.path).is(unpublished)
 			if c.r.at(it.path).held.local() {
 				d.Repair = "held: it was made here, and this node only receives"
 			}
@@ -60,7 +60,7 @@ func (c *checker) mendList(it checked, d *control.Difference) error {
 		if c.live {
 			c.r.touch(it.path)
 		} else {
-			c.fixes = append(c.fixes, c.r.toIndex(it.path))
+			c.fixes = append(c.fixes, c.r.savePath(it.path))
 		}
 		d.Repair, d.Mended = "made anew from the file", true
 	})
@@ -70,7 +70,7 @@ func (c *checker) mendList(it checked, d *control.Difference) error {
 // holds goes to the history then; it is never published, unless the user approves it.
 func (r *Replica) mendContent(it checked) (done string, mended bool) {
 	rec := r.records[it.path]
-	if rec == nil || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.unpublished(it.path) {
+	if rec == nil || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.at(it.path).is(unpublished) {
 		return "it changed meanwhile: check again", false
 	}
 	if it.content.Root() == it.entry.Content {
@@ -103,12 +103,12 @@ func (r *Replica) fromPeers(done string) (string, bool) {
 
 // mendRecord makes the record of a path anew from what is there; what was agreed and is not there is fetched again.
 func (r *Replica) mendRecord(it checked) (done string, mended bool) {
-	if r.unpublished(it.path) || len(r.at(it.path).incoming) > 0 {
+	if r.at(it.path).is(unpublished) || len(r.at(it.path).incoming) > 0 {
 		return "it changed meanwhile: check again", false
 	}
 	r.dropDisk(it.path)
 	if it.entry.Live() && it.info.Kind == 0 {
-		r.fetchAgain(it.path)
+		r.fetchFirst(it.path, nil)
 		return r.fromPeers("fetched again from a peer")
 	}
 	r.look(it.path, false)
@@ -136,6 +136,6 @@ func (c *checker) mendAlone(it checked, d *control.Difference) {
 		d.Repair, d.Mended = "published as a change when the daemon starts", true
 		return
 	}
-	c.fixes = append(c.fixes, r.toIndex(it.path))
+	c.fixes = append(c.fixes, r.savePath(it.path))
 	d.Mended = true
 }

@@ -13,6 +13,7 @@ import (
 	"resonate/control"
 	"resonate/members"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/watcher"
 )
 
@@ -92,7 +93,7 @@ func (r *Replica) stateOf(s *control.Status) string {
 		return "scanning"
 	case r.cluster.Forgotten(members.ID(r.self)):
 		return "forgotten"
-	case r.awaitsWord(below("")):
+	case r.busy(reconcile.Holding):
 		return "held"
 	case connected == 0 && away == 0:
 		return "alone"
@@ -100,24 +101,19 @@ func (r *Replica) stateOf(s *control.Status) string {
 		return "no peer connected"
 	case r.stuck():
 		return "waiting"
-	case !inSync || r.uncertain() || !r.quiet() || r.paths.count(beingRead) > 0:
+	case !inSync || r.uncertain() || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld):
 		return "syncing"
-	case r.paths.count(changedHere) > 0:
+	case r.busy(reconcile.Withheld):
 		return "waiting"
 	}
 	return "in sync"
 }
 
-// stuck tells whether all that is left to do between this node and its peers cannot be done now: what is to come in here, for causes that the user is told, or
-// what peers are to have from others, as it is ignored here.
+// stuck tells whether all that is left between this node and its peers cannot be done now. What is to come in here has
+// a problem that the user is told of. What peers are to have is ignored here, and has to come from others.
 func (r *Replica) stuck() bool {
-	if r.anyChange() || r.readsAny() || r.paths.count(lingering) > 0 || r.anyDiff() {
+	if r.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Settling | reconcile.Expected | comparing) {
 		return false
-	}
-	for path := range r.paths.with(inbound) {
-		if r.at(path).problem == nil {
-			return false
-		}
 	}
 	left := r.paths.count(inbound)
 	for _, p := range r.peers {
@@ -260,8 +256,8 @@ func (r *Replica) comingIn(now time.Time) *control.Progress {
 		p.Bytes += there
 		came += fetched
 	}
-	for _, queue := range r.paths.queues() {
-		for _, in := range queue {
+	for s := range r.unrest(arriving, nil) {
+		for _, in := range s.incoming {
 			switch {
 			case in.temp != "":
 				p.Bytes += in.theirs.Size
@@ -398,11 +394,11 @@ func (r *Replica) missingFor(w *waiter) error {
 	case !w.since.IsZero():
 	case !w.looked && (r.scans > 0 || len(r.rescan) > 0):
 		return errors.New("the folder is still being compared with what is known of it")
-	case r.paths.any(beingRead, covers) || r.paths.any(changedHere, covers) || r.paths.any(lingering, covers):
+	case r.busyAt(unsent|reconcile.Settling, covers):
 		return r.keptHere(covers)
 	case r.uncertain():
 		return errors.New("the disk has failed to write: what was written since is being read again")
-	case r.awaitsWord(covers):
+	case r.busyAt(reconcile.Holding, covers):
 		return errors.New("changes are held: resonate held approve, or resonate held revert")
 	default:
 		w.since = time.Now()
@@ -450,39 +446,17 @@ func (r *Replica) lacking(w *waiter, covers func(string) bool) error {
 	return fmt.Errorf("peers %s do not have everything yet", strings.Join(lack, ", "))
 }
 
-// keptHere tells why changes that covers is true of are not let out yet. Of those that cannot be now, one is named; all others take a moment.
+// keptHere tells why changes that covers is true of are not sent yet. It names one, and one with a problem first.
 func (r *Replica) keptHere(covers func(string) bool) error {
-	for path, p := range r.paths.problems() {
-		if (r.at(path).change != nil || r.at(path).hashing != nil) && covers(path) {
-			return fmt.Errorf("%s: %s", path, p.Cause)
+	for path, p := range r.paths.with(troubled) {
+		if p.is(changedHere|beingRead) && covers(path) {
+			return fmt.Errorf("%s: %s", path, p.problem.Cause)
 		}
 	}
-	for path := range r.paths.with(changedHere) {
-		if covers(path) && r.inBatch(path) {
-			return fmt.Errorf("%s was changed by a command that runs under a lock: all it changes is sent when it has ended", path)
-		}
+	for p := range r.unrest(unsent|reconcile.Settling, covers) {
+		return fmt.Errorf("%s: %v", p.path, r.next(p.path, time.Now()))
 	}
-	for path := range r.paths.with(lingering) {
-		if covers(path) {
-			return fmt.Errorf("%s was deleted by a peer, which is still to tell of something in it", path)
-		}
-	}
-	for path := range r.paths.with(beingRead) {
-		if covers(path) {
-			return fmt.Errorf("changes here are still being read: %s", path)
-		}
-	}
-	return errors.New("changes here are about to be sent")
-}
-
-// awaitsWord tells whether something is held that covers is true of, and waits for the user's word, or for a peer to undo it.
-func (r *Replica) awaitsWord(covers func(string) bool) bool {
-	for path, h := range r.paths.holds() {
-		if !h.rests() && covers(path) {
-			return true
-		}
-	}
-	return false
+	return nil
 }
 
 // has tells whether a peer has what a waiter waits for.

@@ -154,7 +154,7 @@ func (r *Replica) judgeDoubt(it *doubt) {
 	case it.good || it.err != nil && !errors.Is(it.err, errChangedHere): // what cannot be looked at is told when it changes
 		r.trust(it.path)
 		return
-	case it.err != nil || rec == nil || rec.disk() != it.disk || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.unpublished(it.path):
+	case it.err != nil || rec == nil || rec.disk() != it.disk || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.at(it.path).is(unpublished):
 		r.commit.later()
 		return
 	}
@@ -166,5 +166,5 @@ func (r *Replica) judgeDoubt(it *doubt) {
 	r.suspected(rec)
 	r.trust(it.path)
 	r.tellHeld(it.path)
-	r.fetchFirst(&incoming{path: it.path, reinstate: true, data: it.data})
+	r.fetchFirst(it.path, it.data)
 }

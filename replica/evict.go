@@ -136,7 +136,7 @@ func (r *Replica) mayGo() (list []cached, here int64) {
 func (r *Replica) mayGoFrom(path string, e *merkle.Entry) bool {
 	rec := r.records[path]
 	return rec != nil && rec.kind == merkle.File && !rec.ignored && !rec.behind && !rec.suspect && rec.more().refused == "" && r.mayLack(path, e) &&
-		!r.unpublished(path) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt)
+		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt)
 }
 
 // oldest returns those that were not used for the longest time, as many as have so many bytes, and proveMost at most.

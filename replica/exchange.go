@@ -221,7 +221,7 @@ func (r *Replica) askFor(p *peer, found syncproto.Found) {
 	}
 	for _, path := range found.Absent {
 		if e := r.tree.Get(path); e.Live() && reconcile.Forgotten(path, e, p.before, p.seen, r.horizon) {
-			r.take(&incoming{path: path, theirs: e, forgotten: true, word: p})
+			r.take(&incoming{path: path, theirs: e, forgottenBy: p})
 		}
 	}
 }
@@ -233,16 +233,6 @@ func withoutTops(entries, subtrees []string) []string {
 		tops[path] = true
 	}
 	return slices.DeleteFunc(entries, func(path string) bool { return tops[path] })
-}
-
-// anyDiff tells whether differences are being looked for.
-func (r *Replica) anyDiff() bool {
-	for _, p := range r.peers {
-		if p.diff != nil {
-			return true
-		}
-	}
-	return false
 }
 
 // talk ends a turn of the loop towards the peers: acknowledgements, announcements, and the root when all is quiet.
@@ -262,33 +252,9 @@ func (r *Replica) talk(now time.Time) {
 	}
 }
 
-// quiet tells whether nothing is being published or applied that will change the tree by itself.
-func (r *Replica) quiet() bool {
-	return r.paths.count(lingering) == 0 && r.idle()
-}
-
-// idle is quiet, but for directories that stand on disk and are not agreed: peers may know more of them.
-func (r *Replica) idle() bool { return len(r.links) == 0 && r.restful() }
-
-// restful is idle, but for names of files that are to be compared when all is at rest.
-func (r *Replica) restful() bool {
-	return r.scanned && !r.anyChange() && !r.readsAny() && r.paths.count(runnable) == 0 && r.paths.count(misfit) == 0 && !r.working()
-}
-
-// working tells whether something comes in that is not stuck.
-func (r *Replica) working() bool {
-	for _, queue := range r.paths.queues() {
-		in := queue[0]
-		if in.fetching || (in.tries == 0 && !in.reinstate) {
-			return true
-		}
-	}
-	return false
-}
-
 // tellRoot tells a peer what the tree has come to, once it has dealt with all that was announced, if that is news.
 func (r *Replica) tellRoot(p *peer, now time.Time, knowledge func() merkle.Hash) {
-	if !r.quiet() || p.owes() || p.diff != nil {
+	if r.busy(unsettled) || p.owes() || p.diff != nil {
 		return
 	}
 	rests := now.Sub(r.lastChange)
@@ -357,7 +323,7 @@ func (r *Replica) compareRoots(p *peer) {
 	}
 	if root != p.root {
 		// A peer that cannot take what it is told may have had something before the session, all the same.
-		if !p.met || r.idle() && !p.owes() {
+		if !p.met || !r.busy(changing) && !p.owes() {
 			r.startDiff(p)
 		}
 		return

@@ -11,6 +11,7 @@ import (
 
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/syncproto"
 )
 
@@ -316,21 +317,21 @@ func (r *Replica) fetched(j *fetchJob, disk index.Disk, err error) {
 		}
 	}
 	switch {
-	case in.aside != nil:
-		in.aside(j.temp, err)
+	case in.onFetch != nil:
+		in.onFetch(j.temp, err)
 		return
 	case err == nil:
 		in.temp, in.disk, in.fetched = j.temp, disk, j.blocks
 		r.keepFresh(j.entry.Content, j.data)
 	case errors.Is(err, syncproto.ErrGone) || errors.Is(err, context.Canceled):
 		in.tries++
-		in.after = time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))) // it has another version by now, and will tell
+		in.pause(reconcile.ForRetry, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came)))) // it has another version by now, and will tell
 		if in.tries > triesToTell && r.ctx.Err() == nil {
 			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: one that ignores it, as perhaps the one between, does not pass it on")
 		}
 	case errors.Is(err, errOtherBytes): // it changed there while it was announced: it is asked for, or announced anew
 	case errors.Is(err, syncproto.ErrClosed):
-		in.after = time.Now().Add(50 * time.Millisecond)
+		in.pause(reconcile.ForRetry, time.Now().Add(50*time.Millisecond))
 	default:
 		if r.ctx.Err() == nil {
 			r.blocked(in, err, time.Now())

@@ -33,6 +33,7 @@ const (
 type gating struct {
 	locks     *desk.Desk // nil: no change needs one
 	permits   []*permit
+	granting  reconcile.Locks                     // as lockState has last found
 	unsure    time.Time                           // since when no lock is to be had; zero: they are
 	lockFree  time.Time                           // until then changes go out without locks: nobody has answered
 	batches   map[locking.RequestID]locking.Scope // in which changes gather until their lock is let go
@@ -40,7 +41,6 @@ type gating struct {
 	asked     time.Time                           // when a lock was last asked for
 	denied    bool                                // and was not had
 	streak    int                                 // how many requests followed each other until then
-	cutOff    bool                                // changes wait until locks are to be had, however long that takes
 	away      map[locking.NodeID]*absentee        // whose delegations are in the way
 }
 
@@ -88,24 +88,15 @@ func grantedScopes(g *locking.Grant, asked []locking.Scope) []locking.Scope {
 // UseLocks has changes wait for the locks of their paths. It is to be called before Run.
 func (r *Replica) UseLocks(d *desk.Desk) { r.locks = d }
 
-// A lockState says whether locks are to be had.
-type lockState int
-
-const (
-	lockable  lockState = iota
-	lockLater           // soon, it is hoped
-	lockless            // changes go out without
-)
-
-// lockState finds out whether changes need locks now.
-func (r *Replica) lockState(now time.Time) lockState {
-	r.cutOff = false
+// lockState finds out whether changes need locks now, and whether these can be had.
+func (r *Replica) lockState(now time.Time) (state reconcile.Locks) {
+	defer func() { r.granting = state }()
 	switch {
 	case r.locks == nil, !r.sharesLocks():
-		return lockless
+		return reconcile.NoLocks
 	case r.locks.Sure() && !r.lockFree.After(now):
 		r.unsure = time.Time{}
-		return lockable
+		return reconcile.LocksGranted
 	case r.unsure.IsZero():
 		r.unsure = now
 	}
@@ -113,14 +104,13 @@ func (r *Replica) lockState(now time.Time) lockState {
 	over := alone || now.Sub(r.unsure) >= lockPatience || r.lockFree.After(now) // nobody hears of it now, or nobody grants any
 	switch {
 	case over && r.o.Partition == ReadOnly:
-		r.cutOff = true
 		r.wakeIn(time.Second)
-		return lockLater
+		return reconcile.LocksCutOff
 	case over:
-		return lockless
+		return reconcile.NoLocks
 	}
 	r.wakeIn(50 * time.Millisecond)
-	return lockLater
+	return reconcile.LocksSoon
 }
 
 // lockWords tells the user where no lock is to be had, and what follows; "" where they are.
@@ -140,16 +130,30 @@ func (r *Replica) sharesLocks() bool {
 	return slices.ContainsFunc(r.cluster.List(), func(m members.Member) bool { return m.ID != members.ID(r.self) && !m.Forgotten })
 }
 
-// awaitsLock tells whether the change of a path is not to be let out yet. What has come to lie in what was granted for others is let out with them, when
-// the newest version is here.
-func (r *Replica) awaitsLock(path string) bool {
-	if r.mayBeUndone(path) || r.isLent(path) {
-		return true
+// lockAwaited returns what the change of a path waits for because of locks; zero: nothing. What has come to lie in a
+// scope that was granted for other changes waits with them for the newest version.
+func (r *Replica) lockAwaited(path string) reconcile.Reason {
+	h := r.holdOn(path)
+	switch {
+	case r.mayBeUndone(path), h == nil && r.inBatch(path):
+		return reconcile.ForCommand
+	case r.isLent(path):
+		return reconcile.ForLock
+	case h != nil && h.ready():
+		return 0
+	case h != nil:
+		return reconcile.ForNewest
 	}
-	if h := r.holdOn(path); h != nil {
-		return !h.ready()
+	for _, p := range r.permits {
+		switch {
+		case p.ready():
+		case p.grant == nil && p.covers(path):
+			return reconcile.ForLock
+		case p.covers(path), p.granted(onePath(path)):
+			return reconcile.ForNewest
+		}
 	}
-	return r.awaitsOwnLock(path) || slices.ContainsFunc(r.permits, func(p *permit) bool { return !p.ready() && p.granted(onePath(path)) })
+	return 0
 }
 
 // awaitsOwnLock tells whether a lock was asked for with the change of a path, and is not had yet.
@@ -167,52 +171,6 @@ func (r *Replica) awaitsNewest(path string) bool {
 	})
 }
 
-// cleared returns those changes that may be let out now, under which token, and what is in use until they are: endUses is to be called for that; and
-// those that may be let out without a lock. The others are changes of this node as before.
-func (r *Replica) cleared(found []*change, now time.Time) (out, unlocked []*change, token merkle.Token, uses []locking.Scope) {
-	state := r.lockState(now)
-	if state == lockless {
-		for _, c := range found {
-			r.endRebase(c.path)
-		}
-		return nil, found, token, nil
-	}
-	var need []*change
-	for _, c := range found {
-		if !r.needsLock(c) {
-			out = append(out, c)
-			continue
-		}
-		var t merkle.Token
-		var used, ok bool
-		if state == lockable {
-			t, used, ok = r.lockFor(c.path)
-		}
-		if ok && r.rebaseFirst(c, t, used, now) {
-			r.paths.setChange(c.path, c)
-			continue
-		}
-		if ok {
-			out, token = append(out, c), higher(token, t)
-			if used {
-				uses = append(uses, onePath(c.path))
-			}
-			continue
-		}
-		r.endRebase(c.path) // a version that comes before the lock is to be looked at, too
-		if c.unlocked {
-			unlocked = append(unlocked, c)
-			continue
-		}
-		r.paths.setChange(c.path, c)
-		if state == lockable && !r.awaitsLock(c.path) {
-			need = append(need, c)
-		}
-	}
-	r.askLocks(need, now)
-	return out, unlocked, token, uses
-}
-
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
 
 // higher returns the higher of two tokens.
@@ -221,11 +179,6 @@ func higher(t, u merkle.Token) merkle.Token {
 		return u
 	}
 	return t
-}
-
-// needsLock tells whether a change is one at all, and made by somebody here.
-func (r *Replica) needsLock(c *change) bool {
-	return !c.implied && (c.meeting || r.unseenHere(c) || reconcile.Publish(r.tree.Get(c.path), c.attrs, reconcile.Author{Node: r.self, Stamp: 1}) != nil)
 }
 
 // lockFor returns the token under which path may be changed; used tells that it is in use from now on.
@@ -267,10 +220,10 @@ func (r *Replica) movedScopes(from, to string) []locking.Scope {
 	return []locking.Scope{{Kind: locking.Tree, Path: from}, {Kind: locking.Tree, Path: to}}
 }
 
-// admitMove is cleared, for the move of all that is agreed at a path.
+// admitMove returns the token for the move of all that is agreed at a path, and what is in use for it from now on.
 func (r *Replica) admitMove(from, to string, now time.Time) (token merkle.Token, uses []locking.Scope, ok bool) {
-	if state := r.lockState(now); state != lockable {
-		return token, nil, state == lockless
+	if state := r.lockState(now); state != reconcile.LocksGranted {
+		return token, nil, state == reconcile.NoLocks
 	}
 	for _, s := range r.movedScopes(from, to) {
 		t, used, ok := r.lockOf(s, from)
@@ -311,7 +264,7 @@ func (r *Replica) askLocks(need []*change, now time.Time) {
 // askMove asks for the locks of a move, for which all that lies below waits. Where that cannot be, the move is let out in parts, each of which asks for
 // its own.
 func (r *Replica) askMove(from, to string, now time.Time) {
-	if r.lockState(now) != lockable || r.crowded() || r.awaitsOwnLock(from) || r.awaitsOwnLock(to) {
+	if r.lockState(now) != reconcile.LocksGranted || r.crowded() || r.awaitsOwnLock(from) || r.awaitsOwnLock(to) {
 		return
 	}
 	p := &permit{paths: map[string]bool{from: true, to: true}, scopes: r.movedScopes(from, to), from: from, to: to}
@@ -466,17 +419,4 @@ func (r *Replica) dropPermit(p *permit) {
 		r.resume(path)
 	}
 	r.wakeIn(0)
-}
-
-// anyChange tells whether a change is to be let out that does not wait for a lock.
-func (r *Replica) anyChange() bool {
-	if r.cutOff {
-		return false
-	}
-	for path := range r.paths.with(changedHere) {
-		if !r.awaitsLock(path) {
-			return true
-		}
-	}
-	return false
 }

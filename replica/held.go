@@ -25,10 +25,11 @@ const (
 // A heldChange waits for the user's word.
 type heldChange struct {
 	*change
-	kind  string
-	since time.Time
-	cause string // of heldLocked
-	file  bool   // a file was deleted or rewritten: directories that went with it do not count
+	kind       string
+	since      time.Time
+	reinstated bool   // it is being undone
+	cause      string // of heldLocked
+	file       bool   // a file was deleted or rewritten: directories that went with it do not count
 }
 
 // keepBack has a change wait for the user's word.
@@ -61,6 +62,21 @@ func (h *heldChange) ofBurst() bool {
 	return h != nil && (h.kind == heldDeleted || h.kind == heldRewritten) && !h.reinstated
 }
 
+// fact returns what reconcile has to know of a held change.
+func (h *heldChange) fact() reconcile.Held {
+	switch {
+	case h == nil:
+		return reconcile.NotHeld
+	case h.reinstated:
+		return reconcile.Undoing
+	case h.kind == heldSuspect:
+		return reconcile.HeldSuspect
+	case h.kind == heldLocal:
+		return reconcile.HeldLocal
+	}
+	return reconcile.HeldForWord
+}
+
 // isBack tells whether what a burst has deleted or rewritten is there again, as it was agreed: a user has seen to that himself.
 func (r *Replica) isBack(h *heldChange, c *change) bool {
 	mine := r.tree.Get(c.path)
@@ -80,20 +96,16 @@ func (r *Replica) holdsOn(c *change) bool {
 	return true
 }
 
-// hold keeps changes back until the user has decided. Directories that went with the files are kept back with them; what a command does under its
-// lock is not part of it.
-func (r *Replica) hold(guarded []*change, now time.Time) {
-	for _, c := range r.paths.changes() {
-		if c.judged || r.inBatch(c.path) || c.attrs != nil && !slices.Contains(guarded, c) {
-			continue
-		}
+// holdBurst keeps changes back until the user has decided: so many files, and the directories that went with them.
+func (r *Replica) holdBurst(burst []*change, files int, now time.Time) {
+	for _, c := range burst {
 		r.keepBack(c, burstKind(c), now)
 		r.touch(c.path) // over a restart, too
 		r.paths.setChange(c.path, nil)
 	}
-	r.tellEvent(control.Event{Kind: control.EventHeld, Count: uint64(len(guarded)), Cause: heldAsBurst})
+	r.tellEvent(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: heldAsBurst})
 	r.log.Warn("many files were deleted or rewritten at once: held, not sent to any peer",
-		"files", len(guarded), "remedy", "look with resonate held, then resonate held approve or resonate held revert")
+		"files", files, "remedy", "look with resonate held, then resonate held approve or resonate held revert")
 }
 
 // heldWith returns how many files were held that belong with changes that wait: of a burst that goes on; and of one
@@ -257,13 +269,13 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 			r.withdraw(path)
 			r.touch(path)
 			r.paths.setChange(path, h.change)
-			h.judged, h.reinstated, approved[h.change] = true, false, true
+			h.judged, approved[h.change] = true, true
 		}
 	}
 	if len(approved) > 0 {
 		r.guard.Decided()
 	}
-	r.letOut(func(c *change) bool { return approved[c] })
+	r.publishChanges(reconcile.Go, func(c *change) bool { return approved[c] })
 	return len(approved), nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"resonate/beneath"
 	"resonate/control"
@@ -162,11 +161,7 @@ func (r *Replica) fetchAbsent(path string) {
 	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.leftAt(path).Kind == 0 {
 		return
 	}
-	blocks, _ := r.blockList(path)
-	if blocks.Root() != e.Content { // of an earlier version
-		blocks = nil
-	}
-	r.take(&incoming{path: path, theirs: e, blocks: blocks, absent: true})
+	r.take(r.agreedVersion(path))
 }
 
 // wanted tells whether what is agreed of a path belongs here: not if its directory was deleted, which is said to be so only of
@@ -176,44 +171,14 @@ func (r *Replica) wanted(path string) bool {
 	return dir == "" || r.tree.Get(dir).Live()
 }
 
-// unseenHere tells whether a change was made without knowledge of what is agreed at its path: that was not here, because it was
-// ignored. The two then meet like versions of two nodes.
+// unseenHere tells whether a change was made without knowledge of what is agreed at its path.
 func (r *Replica) unseenHere(c *change) bool {
-	mine := r.tree.Get(c.path)
-	switch {
-	case c.attrs == nil || !mine.Live() || r.diskAt(c.path).Kind != 0:
-		return false
-	case c.attrs.Kind != mine.Kind:
-		return true
-	}
-	return mine.Kind != merkle.Dir && (c.attrs.Content != mine.Content || c.attrs.Target != mine.Target)
-}
-
-// lacks tells whether a plan needs the content that is agreed of a path, to keep the name or as a conflict copy, and that is not here: it was ignored
-// until a moment ago.
-func (r *Replica) lacks(in *incoming, mine *merkle.Entry, plan reconcile.Plan) bool {
-	if in.absent || in.reinstate || in.refit || !mine.Live() || mine.IsDir() || r.diskAt(in.path).Kind != 0 || r.at(in.path).held != nil || !r.wanted(in.path) {
-		return false
-	}
-	stays := plan.Entry != nil && merkle.SameContent(plan.Entry, mine) && !merkle.SameContent(in.theirs, mine)
-	return stays || plan.Copy == mine && r.tree.Get(plan.CopyPath) == nil
-}
-
-// leftToOthers returns what is left of a plan where nothing of it comes to this disk. The copy of a conflict is made by who has both contents. So the two
-// versions are not joined here: next to one that has seen the other, nobody would make a copy any more.
-func leftToOthers(in *incoming, plan reconcile.Plan) reconcile.Plan {
-	switch plan.Copy {
-	case nil:
-		return plan
-	case in.theirs:
-		return reconcile.Plan{}
-	}
-	return reconcile.Plan{Entry: in.theirs}
+	return reconcile.Unseen(r.tree.Get(c.path), r.diskAt(c.path).Kind, c.attrs)
 }
 
 // agreeUnseen makes a plan for what is ignored here agreed, and leaves the disk alone.
 func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
-	if plan = leftToOthers(in, plan); plan.Entry == nil {
+	if plan = plan.LeftToOthers(in.theirs); plan.Entry == nil {
 		return
 	}
 	mine, rec := r.tree.Get(in.path), r.records[in.path]
@@ -338,23 +303,6 @@ func (r *Replica) hasLive(dir string) bool {
 		}
 	}
 	return false
-}
-
-// The deletion of a rule file by a peer waits for that of its directory: until nothing has changed for rulesLinger, since removing a large
-// directory takes its time, but no longer than rulesWait.
-const (
-	rulesLinger = 2 * time.Second
-	rulesWait   = 30 * time.Second
-)
-
-// awaitRules returns how long the deletion of a rule file still waits. Were it applied before that of the directory, what it
-// has ignored would pass for something new, be sent, and bring the directory back.
-func (r *Replica) awaitRules(in *incoming, now time.Time) time.Duration {
-	if in.theirs.Live() || !isRuleFile(in.path) || r.diskAt(in.path).Kind == 0 {
-		return 0
-	}
-	waited := now.Sub(in.came)
-	return min(rulesLinger-min(waited, now.Sub(r.lastChange)), rulesWait-waited)
 }
 
 // rulesAlone tells whether a directory holds nothing but a rule file.

@@ -13,6 +13,7 @@ import (
 	"resonate/control"
 	"resonate/ignore"
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 // agreed returns the paths that a node takes for agreed and live.
@@ -38,7 +39,7 @@ func settledAs(t testing.TB, live []string, want map[*node]tree) {
 		for i, n := range nodes {
 			var quiet bool
 			var state merkle.Hash
-			n.inLoop(func(r *Replica) { quiet, state = r.quiet(), r.tree.Root().State })
+			n.inLoop(func(r *Replica) { quiet, state = !r.busy(unsettled), r.tree.Root().State })
 			switch {
 			case !quiet:
 				return n.name + " is busy"
@@ -313,7 +314,9 @@ func TestRulesGoLast(t *testing.T) {
 		n.inLoop(func(r *Replica) {
 			r.lastChange = now.Add(-row.changed)
 			in := &incoming{path: "d/" + rule, theirs: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}, came: now.Add(-row.told)}
-			if got := r.awaitRules(in, now) > 0; got != row.waits {
+			r.paths.setIncoming(in.path, []*incoming{in})
+			defer r.paths.setIncoming(in.path, nil)
+			if got := r.next(in.path, now).For == reconcile.ForRules; got != row.waits {
 				t.Errorf("told %v ago, last change %v ago: waits %t, want %t", row.told, row.changed, got, row.waits)
 			}
 		})

@@ -91,7 +91,7 @@ func (r *Replica) logKnown(last []index.Intent) error {
 
 // logged returns what the log is to have of path. A long list of blocks is left out: reading the file tells.
 func (r *Replica) logged(path string) index.Intent {
-	c := r.toIndex(path)
+	c := r.savePath(path)
 	i := index.Intent{Path: path, Known: c.Record, KeepBlocks: c.KeepBlocks, More: true}
 	if i.Known == nil {
 		i.Known = new(index.Record)
@@ -160,14 +160,13 @@ func (r *Replica) know(i index.Intent) {
 	before, now := r.tree.Get(i.Path), i.Known.Entry
 	dropLink(r.linked, i.Path, before)
 	delete(r.branched, i.Path)
-	r.paths.unmark(i.Path, onHoldBefore)
 	switch {
 	case now == nil:
 		r.tree.Remove(i.Path)
 	case before == nil || before.Hash() != now.Hash():
 		r.noteRecovered(i.Path, "", now)
 	}
-	r.loadRecord(i.Path, *i.Known)
+	r.loadPath(i.Path, *i.Known)
 	switch {
 	case i.KeepBlocks:
 	case i.Blocks == nil && now.Live() && now.Kind == merkle.File:

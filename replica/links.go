@@ -242,7 +242,7 @@ func (r *Replica) changedAlike(path string, c *change, id merkle.Hash) {
 // temporary file. A waitError tells that such a name is on its way.
 func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	e := plan.Entry
-	if in.reinstate || plan.Copy == in.theirs || e.Link.IsZero() {
+	if r.undoes(in) || plan.Copy == in.theirs || e.Link.IsZero() {
 		return false, nil
 	}
 	if linked, err := r.linkTo(in, e); linked || err != nil {
@@ -292,7 +292,7 @@ func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, er
 		disk.Inode == r.diskAt(in.path).Inode || r.at(path).held != nil || r.leaves(path) {
 		return false, nil
 	}
-	if r.unpublished(path) {
+	if r.at(path).is(unpublished) {
 		return false, waitError{path}
 	}
 	blocks, known := r.blocksFor(in.path, path, e)
@@ -313,20 +313,18 @@ func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, er
 	return true, nil
 }
 
-// dropStaleLink takes away a link that in has from an earlier try, where the file has been changed through its other names since, or is to be a
-// conflict copy, which shares its inode with nothing.
-func (r *Replica) dropStaleLink(in *incoming, plan reconcile.Plan) {
+// linkIsStale tells whether in has a link from an earlier try that is of no use any more. The file was changed through
+// its other names since; or it is to be a conflict copy, which shares its inode with nothing.
+func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
 	if !in.linked || in.temp == "" {
-		return
+		return false
 	}
 	info, err := r.root.Lstat(in.temp)
-	if err == nil && plan.Copy != in.theirs && sameDisk(in.disk, info) {
-		if a, err := r.attributesAt(in.temp); err == nil && merkle.XattrHash(a.xattrs) == in.disk.XattrHash && a.owner == in.disk.Owner {
-			return
-		}
+	if err != nil || plan.Copy == in.theirs || !sameDisk(in.disk, info) {
+		return true
 	}
-	r.unneeded(in)
-	in.temp, in.linked = "", false
+	a, err := r.attributesAt(in.temp)
+	return err != nil || merkle.XattrHash(a.xattrs) != in.disk.XattrHash || a.owner != in.disk.Owner
 }
 
 // blocksFor returns the blocks of what e says, which is to become a link to the file at from. A conflict copy may have no list (nil)
@@ -349,7 +347,7 @@ func sameFile(a, b *merkle.Entry) bool {
 
 // joins tells whether a path that holds the right content is to become another name of a file here, and makes that link.
 func (r *Replica) joins(p *putting) (bool, error) {
-	if p.entry.Kind != merkle.File || p.entry.Link.IsZero() || p.metadata || p.in.temp != "" || p.in.reinstate {
+	if p.entry.Kind != merkle.File || p.entry.Link.IsZero() || p.metadata || p.in.temp != "" || r.undoes(p.in) {
 		return false, nil
 	}
 	return r.linkTo(p.in, p.entry)

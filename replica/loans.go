@@ -7,6 +7,7 @@ import (
 
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/syncproto"
 )
 
@@ -165,7 +166,7 @@ func (r *Replica) hasNewest(paths []string) bool {
 	r.holdsMu.Lock()
 	awaited := r.locksAsked + len(r.permits) + len(r.barriers)
 	r.holdsMu.Unlock()
-	return awaited == 0 && r.lockState(time.Now()) == lockable && !slices.ContainsFunc(paths, r.underWay)
+	return awaited == 0 && r.lockState(time.Now()) == reconcile.LocksGranted && !slices.ContainsFunc(paths, r.anyNameChanges)
 }
 
 // isLent tells whether another node has borrowed the lock of a path from this one.

@@ -204,7 +204,7 @@ func (r *Replica) tendMarks(now time.Time) {
 // markable returns the mark that the file at path could get; nil for none.
 func (r *Replica) markable(path string) *lockMark {
 	e, s := r.tree.Get(path), r.covering(path)
-	if s == nil || s.over || !e.Live() || e.Kind != merkle.File || r.unpublished(path) || r.isShelved(path) {
+	if s == nil || s.over || !e.Live() || e.Kind != merkle.File || r.at(path).is(unpublished) || r.isShelved(path) {
 		return nil
 	}
 	info, err := r.root.Lstat(path)

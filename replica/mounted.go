@@ -13,6 +13,7 @@ import (
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/watcher"
 )
 
@@ -121,13 +122,13 @@ func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (
 		return h, nil
 	}
 	for {
-		var state lockState
+		var state reconcile.Locks
 		var cutOff, had, here bool
 		err := r.do(ctx, func() {
 			state = r.lockState(time.Now())
 			h.alone = r.locks == nil || !r.sharesLocks()
-			cutOff = r.cutOff || sure && state == lockless && !h.alone
-			had = state == lockable && h.use()
+			cutOff = state == reconcile.LocksCutOff || sure && state == reconcile.NoLocks && !h.alone
+			had = state == reconcile.LocksGranted && h.use()
 			here = had && h.here()
 			r.settles(here)
 		})
@@ -140,9 +141,9 @@ func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (
 			return h, h.arrived(ctx)
 		case cutOff:
 			return nil, ErrCutOff
-		case state == lockless:
+		case state == reconcile.NoLocks:
 			return h, nil
-		case state == lockable:
+		case state == reconcile.LocksGranted:
 			if had, err := h.ask(ctx); had {
 				return h, h.arrived(ctx)
 			} else if err != nil {
@@ -476,7 +477,7 @@ func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) erro
 	}
 	return r.await(ctx, func() bool {
 		switch {
-		case r.unpublished(path):
+		case r.at(path).is(unpublished):
 			return false
 		case reach == ReachMost:
 			return r.sharesLocks() && r.mostHave(path, nil)

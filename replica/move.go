@@ -69,7 +69,7 @@ func (r *Replica) movedTo(path string, info beneath.Info) {
 	if !r.hasMoved(from, path) { // info may be late, and what has happened since may have been seen already
 		return
 	}
-	r.letOut(func(c *change) bool { return c.attrs != nil && !c.together && !r.guards(c) }) // the directory to which it went may be among them
+	r.publishChanges(reconcile.Go, func(c *change) bool { return c.attrs != nil && !c.together && !r.guards(c) }) // the directory to which it went may be among them
 	if !r.publishMove(from, path) {
 		r.askMove(from, path, time.Now())
 	}
@@ -303,7 +303,7 @@ func (r *Replica) move(op *operation) bool {
 	switch {
 	case below(op.from)(op.to), below(op.to)(op.from), r.tree.State(op.to) != op.stood:
 		return false
-	case r.tree.Get(op.to).Live(), r.tree.HasLive(op.to), r.diskAt(op.to).Kind != 0, r.unpublished(op.to):
+	case r.tree.Get(op.to).Live(), r.tree.HasLive(op.to), r.diskAt(op.to).Kind != 0, r.at(op.to).is(unpublished):
 		return false
 	case rec == nil || rec.disk().Kind != r.tree.Get(op.from).Kind || (dir != "" && r.diskAt(dir).Kind != merkle.Dir):
 		return false

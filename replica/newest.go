@@ -190,7 +190,7 @@ func (r *Replica) toldByOthers(p *peer, path string) bool {
 // comesNow tells whether what is on its way in at path comes by itself. What waits for anything else may wait for the very lock that the asker has.
 func (r *Replica) comesNow(path string) bool {
 	queue := r.at(path).incoming
-	return len(queue) > 0 && (queue[0].fetching || queue[0].ready() || queue[0].detour) && !r.unpublished(path)
+	return len(queue) > 0 && (queue[0].fetching || queue[0].packed() || queue[0].detour) && !r.at(path).is(unpublished)
 }
 
 // passBarriers answers those for which nothing is waited for any more, when all that could go on in this turn has.
@@ -260,7 +260,7 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	inside := func(path string) bool { return s.Covers(onePath(path)) }
 	return r.await(ctx, func() bool {
 		r.hurry(inside)
-		return b.passed() && !r.paths.any(inbound, inside)
+		return b.passed() && !r.busyAt(arriving, inside)
 	})
 }
 
@@ -270,7 +270,7 @@ func (r *Replica) AwaitPublished(ctx context.Context, scopes []locking.Scope) er
 		return err
 	}
 	inside := func(path string) bool { return inScopes(scopes, path) }
-	return r.await(ctx, func() bool { return !r.paths.any(changedHere, inside) && !r.paths.any(beingRead, inside) })
+	return r.await(ctx, func() bool { return !r.busyAt(unsent, inside) })
 }
 
 // inScopes tells whether path lies in one of scopes.

@@ -423,7 +423,7 @@ func converged(t testing.TB, nodes ...*node) tree {
 		for i, n := range nodes {
 			var quiet bool
 			var state merkle.Hash
-			n.inLoop(func(r *Replica) { quiet, state = r.quiet(), r.tree.Root().State })
+			n.inLoop(func(r *Replica) { quiet, state = !r.busy(unsettled), r.tree.Root().State })
 			if !quiet {
 				return n.name + " is busy"
 			}

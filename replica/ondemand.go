@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -57,24 +56,7 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 // isElsewhere tells whether the content of a path is on other machines alone, and may stay there.
 func (r *Replica) isElsewhere(path string) bool {
 	e := r.tree.Get(path)
-	return r.o.Lazy && e.Live() && e.Kind == merkle.File && r.leftAt(path).Kind == 0 && !r.unpublished(path) && !r.isShelved(path) && !r.ignores(path, false)
-}
-
-// comesLater makes a plan agreed whose outcome is fetched when somebody reads it. It returns false if that is to come
-// now.
-func (r *Replica) comesLater(in *incoming, mine *merkle.Entry, plan reconcile.Plan) (bool, error) {
-	e := plan.Entry
-	if e == nil {
-		e = mine
-	}
-	if in.reinstate || in.refit || !r.mayLack(in.path, e) || r.leftAt(in.path).Kind != 0 || r.unpublished(in.path) || r.isShelved(in.path) {
-		return false, nil
-	}
-	if err := r.makeWay(in); err != nil {
-		return true, err
-	}
-	r.agreeUnseen(in, plan)
-	return true, nil
+	return r.o.Lazy && e.Live() && e.Kind == merkle.File && r.leftAt(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path) && !r.ignores(path, false)
 }
 
 // Fetch returns when the content that is agreed of a path is here, or nothing of it is to be had any more.
@@ -136,14 +118,10 @@ func (r *Replica) endDemand(path string, err error) {
 	if err == nil {
 		return
 	}
-	for _, in := range slices.Clone(r.at(path).incoming) {
-		if in.absent {
-			r.unfetch(in)
-			r.drop(in)
-		}
+	if !r.at(path).is(onHold) {
+		r.withdraw(path)
 	}
 	r.problem(path, "", "")
-	r.resume(path)
 }
 
 // lazyLast orders nodes by whether they keep everything: who does not may have announced what it does not have.
@@ -318,7 +296,7 @@ func (r *Replica) Rename(ctx context.Context, from, to string) error {
 
 // renameNow is Rename, unless something is to be let out before: a directory to which it goes, perhaps.
 func (r *Replica) renameNow(from, to string) (bool, error) {
-	if r.precedingDir(to) != "" || r.paths.any(changedHere, below(from)) || r.paths.any(beingRead, below(from)) {
+	if r.precedingDir(to) != "" || r.busyAt(unsent, below(from)) {
 		return false, nil
 	}
 	here := !r.isElsewhere(from)

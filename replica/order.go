@@ -1,62 +1,54 @@
 package replica
 
 import (
-	"slices"
+	"sync"
 	"time"
 
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 // A peer makes a directory for whatever it is told lives there, and moves a file out of the way for that. So changes
 // are published in the order of the tree: a new directory before what lies in it, a deleted one after.
 
-// dirPatience is how long what is in a new directory waits for one that waits for peers' versions: those may wait for
-// what is in it.
-const dirPatience = 500 * time.Millisecond
-
-// afterDirs returns those changes that may be let out now; others wait for new directories above them.
-func (r *Replica) afterDirs(found []*change, now time.Time) []*change {
-	return slices.DeleteFunc(found, func(c *change) bool {
-		if c.attrs == nil {
-			return false
-		}
-		dir := r.precedingDir(c.path)
-		if dir == "" && !c.meeting && r.belowFile(c.path) {
+// inOrder returns those changes that may be published now. The others wait, or are looked at anew.
+func (r *Replica) inOrder(list []cleared, now time.Time) []*change {
+	out := make([]*change, 0, len(list))
+	above := sync.OnceValue(r.aboveDeletions)
+	for i := range list {
+		c, f := list[i].change, &list[i].facts
+		f.Change.Order = r.orderOf(c, above, now)
+		switch s := reconcile.Next(*f); s.Do {
+		case reconcile.DoPublish:
+			out = append(out, c)
+		case reconcile.DoLook:
 			r.lookAfter(c)
 			r.wakeIn(awaitStep)
-			return true
-		}
-		if dir == "" {
-			return false
-		}
-		if c.since.IsZero() || !r.awaitsNewest(dir) {
-			c.since = now
-		}
-		wait := dirPatience - now.Sub(c.since)
-		if wait > 0 {
+		default:
 			r.paths.setChange(c.path, c)
-			r.wakeIn(wait)
+			if s.Delay > 0 {
+				r.wakeIn(s.Delay)
+			}
 		}
-		return wait > 0
-	})
+	}
+	return out
 }
 
-// afterContent returns those changes that may be let out now. A directory does not go before what was deleted in it,
-// which may wait for a lock. A peer that was told of the directory alone would keep it for what lives there.
-func (r *Replica) afterContent(found []*change) []*change {
-	var above map[string]bool
-	return slices.DeleteFunc(found, func(c *change) bool {
-		if c.attrs != nil && c.attrs.Kind == merkle.Dir || !r.tree.Get(c.path).IsDir() {
-			return false
+// orderOf finds out what has to be published before a change.
+func (r *Replica) orderOf(c *change, aboveDeletions func() map[string]bool, now time.Time) (o reconcile.Order) {
+	if c.attrs != nil {
+		o.Dir = r.precedingDir(c.path)
+		o.BelowFile = r.belowFile(c.path)
+	}
+	if o.Dir != "" {
+		if c.since.IsZero() || !r.awaitsNewest(o.Dir) {
+			c.since = now
 		}
-		if above == nil {
-			above = r.aboveDeletions()
-		}
-		if above[c.path] {
-			r.paths.setChange(c.path, c)
-		}
-		return above[c.path]
-	})
+		o.DirStuck = now.Sub(c.since)
+	}
+	endsDir := (c.attrs == nil || c.attrs.Kind != merkle.Dir) && r.tree.Get(c.path).IsDir()
+	o.DeletionsBelow = endsDir && aboveDeletions()[c.path]
+	return o
 }
 
 // aboveDeletions returns the directories above all deletions that wait.

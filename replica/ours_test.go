@@ -87,7 +87,7 @@ func TestPeerSpeaksOfOurs(t *testing.T) {
 	b.write("p/g", "g")
 	root := func(n *node) (h merkle.Hash) {
 		n.inLoop(func(r *Replica) {
-			if r.quiet() {
+			if !r.busy(unsettled) {
 				h = r.tree.Root().State
 			}
 		})

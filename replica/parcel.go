@@ -31,14 +31,26 @@ type parcelID struct {
 // A parcel is a batch of a peer's on its way in.
 type parcel struct {
 	id      parcelID
-	tellers map[*peer]bool     // who is telling it, or has told it
-	told    bool               // all of it, by somebody
-	parts   map[*incoming]bool // true: it has all that it needs, and waits for the others
-	landed  bool               // or given up
+	tellers map[*peer]bool // who is telling it, or has told it
+	told    bool           // all of it, by somebody
+	parts   map[*incoming]part
+	landed  bool // or given up
 }
 
-// ready tells whether in waits for the rest of its parcel.
-func (in *incoming) ready() bool { return in.parcel != nil && in.parcel.parts[in] }
+// A part says how far a version of a parcel is.
+type part int
+
+const (
+	partOpen   part = iota
+	partComing      // what it needs is on its way to another path
+	partPacked      // it has all that it needs, and waits for the others
+)
+
+// packed tells whether in waits for the rest of its parcel.
+func (in *incoming) packed() bool { return in.parcel != nil && in.parcel.parts[in] == partPacked }
+
+// pack has in wait for the rest of its parcel.
+func (in *incoming) pack() { in.parcel.parts[in] = partPacked }
 
 // handleBatch begins or ends a parcel.
 func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
@@ -54,7 +66,7 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 	id := parcelID{by.Node, by.Stamp}
 	b := r.parcels[id]
 	if b == nil {
-		b = &parcel{id: id, tellers: make(map[*peer]bool), parts: make(map[*incoming]bool)}
+		b = &parcel{id: id, tellers: make(map[*peer]bool), parts: make(map[*incoming]part)}
 		r.parcels[id] = b
 	}
 	b.tellers[p] = true
@@ -70,30 +82,27 @@ func (r *Replica) packs(p *peer, in *incoming) {
 		return
 	}
 	in.parcel = b
-	b.parts[in] = false
+	b.parts[in] = partOpen
 }
 
-// awaitsParcel has a version wait until all of its parcel is here, or has it fetched for that. It returns false if in goes in now.
-func (r *Replica) awaitsParcel(in *incoming, mine *merkle.Entry, plan reconcile.Plan) (bool, error) {
-	if in.parcel == nil {
-		return false, nil
+// fetchForParcel sees to it that a part of a parcel gets its content.
+func (r *Replica) fetchForParcel(in *incoming, plan reconcile.Plan) error {
+	in.parcel.parts[in] = partOpen
+	linked, err := r.linkFor(in, plan)
+	var wait waitError
+	if errors.As(err, &wait) && r.at(wait.path).is(inbound) && r.at(wait.path).first().parcel == in.parcel {
+		linked, err = true, nil // the link is made when both go in
 	}
-	in.comes = false
-	if in.temp == "" && r.needsContent(in, mine, plan) {
-		linked, err := r.linkFor(in, plan)
-		var wait waitError
-		switch {
-		case errors.As(err, &wait) && len(r.at(wait.for_).incoming) > 0 && r.at(wait.for_).incoming[0].parcel == in.parcel: // the link is made when both go in
-		case err != nil:
-			return false, err
-		case !linked:
-			err := r.fetch(in)
-			in.comes = errors.As(err, &wait)
-			return true, err
+	switch {
+	case err != nil:
+	case linked:
+		in.pack()
+	default:
+		if err = r.fetch(in); errors.As(err, &wait) {
+			in.parcel.parts[in] = partComing
 		}
 	}
-	in.parcel.parts[in] = true
-	return true, nil
+	return err
 }
 
 // holdsUp tells whether the rest of a parcel waits for one of its parts. What cannot go in for the time being, as somebody has changed it here, is
@@ -101,9 +110,9 @@ func (r *Replica) awaitsParcel(in *incoming, mine *merkle.Entry, plan reconcile.
 func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	queue := r.at(in.path).incoming
 	switch {
-	case !slices.Contains(queue, in) || in.ready():
+	case !slices.Contains(queue, in) || in.packed():
 		return false
-	case queue[0].fetching || in.comes || r.mayBeUndone(in.path):
+	case queue[0].fetching || in.parcel.parts[in] == partComing || r.mayBeUndone(in.path):
 		return true
 	case queue[0] != in:
 		return false
@@ -134,8 +143,8 @@ func (r *Replica) unpack(b *parcel, now time.Time) {
 	delete(r.parcels, b.id)
 	b.landed = true
 	parts := make([]*incoming, 0, len(b.parts))
-	for in, ready := range b.parts {
-		if ready && slices.Contains(r.at(in.path).incoming, in) {
+	for in := range b.parts {
+		if in.packed() && slices.Contains(r.at(in.path).incoming, in) {
 			parts = append(parts, in)
 		}
 		in.parcel = nil
@@ -151,7 +160,7 @@ func (r *Replica) unpack(b *parcel, now time.Time) {
 		in.alone = true // not gathered for its directory, which goes in now
 		r.resume(in.path)
 	}
-	r.tellBatch(reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}, len(parts), func() { r.advanceReady(now) })
+	r.tellBatch(reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}, len(parts), func() { r.advanceRunnable(now) })
 }
 
 // intendParcel writes down what is about to go in together.
@@ -188,14 +197,14 @@ func (r *Replica) forsake(p *peer) {
 func (r *Replica) giveUp(in *incoming) {
 	r.unfetch(in)
 	r.drop(in)
-	r.tellAgain(in.path)
+	r.askPeersAgain(in.path)
 }
 
 // unfetch removes what was fetched of a version that nobody waits for any more, at once or when the fetch under way has ended.
 func (r *Replica) unfetch(in *incoming) {
 	switch {
 	case in.fetching:
-		in.aside = func(temp string, err error) {
+		in.onFetch = func(temp string, err error) {
 			if err == nil {
 				r.removeOrLeave("apply.unneeded", temp)
 			}

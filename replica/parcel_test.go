@@ -95,7 +95,7 @@ func TestBatchesGoInInOrder(t *testing.T) {
 	until(t, "all of the second is there", func() (so bool) {
 		b.inLoop(func(r *Replica) {
 			in := r.at("news").incoming
-			so = len(in) == 0 && r.tree.Get("news").Live() || len(in) > 0 && in[0].ready()
+			so = len(in) == 0 && r.tree.Get("news").Live() || len(in) > 0 && in[0].packed()
 		})
 		return so
 	})
@@ -113,8 +113,8 @@ func (n *node) awaitsOne() (so bool) {
 	n.inLoop(func(r *Replica) {
 		for _, p := range r.parcels {
 			waiting := 0
-			for _, ready := range p.parts {
-				if !ready {
+			for in := range p.parts {
+				if !in.packed() {
 					waiting++
 				}
 			}
@@ -294,7 +294,7 @@ func TestUserChangesAPartOfABatch(t *testing.T) {
 	b.on("fetch.whole", func() error { <-held; return nil })
 	a.together("", a.upgrade)
 	until(t, "the new version waits", func() (so bool) {
-		b.inLoop(func(r *Replica) { so = len(r.at("bin/tool").incoming) > 0 && r.at("bin/tool").incoming[0].ready() })
+		b.inLoop(func(r *Replica) { so = len(r.at("bin/tool").incoming) > 0 && r.at("bin/tool").incoming[0].packed() })
 		return so
 	})
 	b.write("bin/tool", "the user's")

@@ -436,7 +436,7 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 // takeBack has files fetched anew, from whoever is to be asked now, that nobody has begun to fetch.
 func (r *Replica) takeBack(jobs []*fetchJob) {
 	for _, j := range jobs {
-		if j.in.aside != nil { // it is in no queue, to be tried again from there
+		if j.in.onFetch != nil { // it is in no queue, to be tried again from there
 			r.fetched(j, index.Disk{}, errNoSource)
 			continue
 		}

@@ -63,7 +63,7 @@ func (r *Replica) Pinned(ctx context.Context) (paths []string, err error) {
 // Pin implements control.Pinner.
 func (r *Replica) Pin(ctx context.Context, paths []string) (int, error) {
 	return r.changePins(ctx, paths, func(pins map[string]bool, path string) error {
-		if path != "" && !r.tree.Get(path).Live() && !r.tree.HasLive(path) && !r.unpublished(path) {
+		if path != "" && !r.tree.Get(path).Live() && !r.tree.HasLive(path) && !r.at(path).is(unpublished) {
 			return fmt.Errorf("%s: %w", path, control.ErrNotFound)
 		}
 		pins[path] = true

@@ -14,28 +14,26 @@ import (
 // A change is what was found at a path and is not as recorded.
 type change struct {
 	path       string
+	cause      reconcile.Cause
 	attrs      *merkle.Attributes // nil: nothing stands there any more
 	disk       index.Disk
-	ctime      int64 // of a file, as it was found; 0: not known
+	ctime      int64  // of a file, as it was found; 0: not known
+	links      uint64 // of a file: how many names it has
 	blocks     merkle.BlockList
 	keepBlocks bool // the content is as before
 	data       []byte
-	scan       bool
-	reinstated bool      // held changes: being undone
-	judged     bool      // it was found to be no part of a burst, or the user wants it
-	told       bool      // the peers are told of it as part of a larger operation
-	implied    bool      // of a directory: not made here, but needed by what lives in it
-	links      uint64    // of a file: how many names it has
-	joined     bool      // the other names are seen to
-	reading    int       // of a new directory: how many files in it are being read, for which it waits
-	read       int       // how many ever were
-	under      *change   // of the directory that it is in, where that has changed, too
-	together   bool      // it was made while a command ran under its lock, and goes out with the others
-	meeting    bool      // nothing has changed: what is agreed here meets a peer's version, and that is seen to under a lock
-	unlocked   bool      // who has its lock has gone away: it goes out without
-	waited     bool      // it was found in an earlier turn, and may be of how things were then
-	since      time.Time // when it waited for a directory above it to be let out, at first
-	rebase     *rebase   // what it is about to become, with a peer's version; nil: what it is
+	scan       bool // a scan has found it, and no event has told of it
+
+	old      bool // it was found in an earlier turn, and may be of how things were then
+	judged   bool // it was found to be no part of a burst, or the user wants it
+	joined   bool // the other names of its file are seen to
+	together bool // a command has made it under its lock, and it is sent with the others
+	waived   bool // the holder of its lock has gone away: it is sent without
+
+	under   *change   // of the directory that it is in, where that has changed, too
+	reading int       // of a new directory: how many files in it are being read, for which it waits
+	read    int       // how many ever were
+	since   time.Time // since when it waits for a directory above it that waits for peers' versions
 }
 
 // hashState is that of a file being read.
@@ -72,11 +70,6 @@ func (p *publishing) init(b reconcile.Burst) {
 	p.rescan = make(map[string]bool)
 	p.gone = make(map[uint64]string)
 	p.guard.Burst = b
-}
-
-// unpublished tells whether something was found at path that is not let out yet.
-func (r *Replica) unpublished(path string) bool {
-	return r.at(path).is(unpublished)
 }
 
 // changed notes a change, to be let out at the end of the turn.
@@ -123,14 +116,8 @@ func (r *Replica) changed(c *change) {
 	r.paths.setChange(c.path, c)
 }
 
-// guards tells whether c is one of the changes of which too many at once are held: it deletes or rewrites content.
-func (r *Replica) guards(c *change) bool {
-	mine := r.tree.Get(c.path)
-	if !mine.Live() || mine.Kind == merkle.Dir {
-		return false
-	}
-	return c.attrs == nil || c.attrs.Kind != mine.Kind || c.attrs.Content != mine.Content || c.attrs.Target != mine.Target
-}
+// guards tells whether c is one of the changes of which too many at once are held.
+func (r *Replica) guards(c *change) bool { return reconcile.Destroys(r.tree.Get(c.path), c.attrs) }
 
 // doesAs tells whether two changes of a path do the same to its content.
 func (c *change) doesAs(d *change) bool {
@@ -147,139 +134,6 @@ func (r *Replica) unjudged(c *change) bool {
 		}
 	}
 	return false
-}
-
-// flush lets out what has gathered, unless it is a burst of deletions or rewrites.
-func (r *Replica) flush(now time.Time) {
-	if r.paths.count(changedHere) == 0 {
-		clear(r.gone)
-		return
-	}
-	defer r.waitOn()
-	r.joinLinks()
-	var guarded []*change
-	for _, c := range r.paths.changes() {
-		if !c.judged && !c.waits() && !r.awaitsLock(c.path) && r.guards(c) {
-			guarded = append(guarded, c)
-		}
-	}
-	counted := guarded
-	waiting := r.toJudge(counted, now)
-	verdict, again := r.guard.Judge(waiting, now)
-	if verdict == reconcile.Hold { // unless the files are only elsewhere now
-		counted = r.notMoved(guarded)
-		waiting = r.toJudge(counted, now)
-		verdict, again = r.guard.Judge(waiting, now)
-	}
-	if len(guarded) > 0 && !r.scanned && r.guard.Burst != (reconcile.Burst{}) {
-		verdict, again = reconcile.Wait, time.Second // judged as a whole, when the folder has been seen as a whole
-	}
-	if verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && r.guard.Burst != (reconcile.Burst{}) && !r.drained() {
-		verdict, again = reconcile.Wait, maxDrain
-	}
-	if len(guarded) > 0 && !r.checkMarker() {
-		return
-	}
-	switch verdict {
-	case reconcile.Wait:
-		r.wakeIn(again)
-		r.letOut(func(c *change) bool {
-			return !c.waits() && !c.together && !r.unjudged(c) && (c.judged || c.attrs != nil)
-		})
-		return
-	case reconcile.Hold:
-		r.hold(guarded, now)
-		counted = slices.DeleteFunc(slices.Clone(counted), func(c *change) bool { return r.at(c.path).held != nil })
-	}
-	for _, c := range guarded {
-		c.judged = true
-	}
-	passed := make([]string, len(counted))
-	for i, c := range counted {
-		passed[i] = c.path
-	}
-	r.guard.Passed(passed, now)
-	r.letOut(func(c *change) bool { return !c.waits() })
-}
-
-// toJudge sums up changes for the guard.
-func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
-	if len(guarded) == 0 {
-		return reconcile.Waiting{} // not worth counting the folder's files
-	}
-	root := r.tree.Root()
-	w := reconcile.Waiting{Last: r.guarded, Total: root.Files + root.Symlinks, Held: r.heldWith(guarded, now)}
-	for _, c := range guarded {
-		if c.attrs == nil {
-			w.Deletions++
-			if r.guard.Fleeting(c.path) {
-				w.Fleeting++
-			}
-		} else {
-			w.Rewrites++
-		}
-		if r.guard.Counted(c.path, now) {
-			w.Again++
-		}
-	}
-	return w
-}
-
-// waitOn notes that what is not let out yet was found in an earlier turn. Of small files that wait, only so many bytes are kept.
-func (r *Replica) waitOn() {
-	size := 0
-	for _, c := range r.paths.changes() {
-		c.waited = true
-		if size += len(c.data); size > maxCarried {
-			c.data = nil
-		}
-	}
-}
-
-// letOut publishes the gathered changes that which selects.
-func (r *Replica) letOut(which func(*change) bool) {
-	r.joinLinks()
-	var out, otherwise []*change
-	lost, survey := r.lostDirs(), r.root.Survey()
-	for path, c := range r.paths.changes() {
-		switch {
-		case !which(c) || r.awaitsLock(path):
-		case c.waited && !r.stillSo(c, lost, survey): // it stays until the others are out: what is in a new directory is to wait for it
-			otherwise = append(otherwise, c)
-		default:
-			out = append(out, c)
-			r.paths.setChange(path, nil)
-		}
-	}
-	survey.Close()
-	defer func() {
-		for _, c := range otherwise {
-			if r.at(c.path).change == c {
-				r.paths.setChange(c.path, nil)
-			}
-			r.lookAfter(c)
-			r.wakeIn(0)
-		}
-	}()
-	out, unlocked, token, uses := r.cleared(out, time.Now())
-	defer r.endUses(uses)
-	r.publishSorted(unlocked, merkle.Token{})
-	r.publishSorted(out, token)
-}
-
-// publishSorted publishes changes, what was made while a command ran under its lock as one.
-func (r *Replica) publishSorted(out []*change, token merkle.Token) {
-	out = r.afterContent(r.afterDirs(out, time.Now()))
-	var batch, others []*change
-	for _, c := range out {
-		if c.together {
-			batch = append(batch, c)
-		} else {
-			others = append(others, c)
-		}
-	}
-	r.publishAll(batch, token)
-	r.publishAll(others, token)
 }
 
 // publishAll publishes changes as one operation: one stamp.
@@ -301,9 +155,9 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	if out[0].together && len(out) > 1 && len(out) <= maxParcel {
 		r.publishBatch(out, by)
 	} else {
-		removals := r.removals(out, by)
+		removals, parts := r.removals(out, by)
 		for _, c := range out {
-			r.publish(c, by)
+			r.publish(c, by, parts[c])
 		}
 		for _, op := range removals {
 			r.tellAll(op, nil)
@@ -323,7 +177,7 @@ func (r *Replica) stillSo(c *change, lost lostDirs, survey *beneath.Survey) bool
 	}
 	info, err := survey.Lstat(c.path)
 	switch {
-	case c.meeting, c.implied, r.folds: // of the first, a rebase looks itself; with the last, what stands there may be what another name is of
+	case c.cause == reconcile.Meeting, c.cause == reconcile.Implied, r.folds: // of the first, a rebase looks itself; with the last, what stands there may be what another name is of
 		return true
 	case c.attrs == nil:
 		return absent(err) || err == nil && (kindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir)) // which are not synchronised
@@ -351,8 +205,9 @@ func (r *Replica) author() (reconcile.Author, error) {
 	return reconcile.Author{Node: r.self, Stamp: stamp}, err
 }
 
-// publish makes a change known: first to the tree, then to the peers; on disk it is already.
-func (r *Replica) publish(c *change, by reconcile.Author) {
+// publish makes a change known: first to the tree, then to the peers; on disk it is already. Of one that is part of
+// an operation, the peers are told with that.
+func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if err := r.root.At("publish"); err != nil {
 		r.problem(c.path, "cannot be published: "+err.Error(), "it is tried again")
 		r.paths.setChange(c.path, c)
@@ -367,7 +222,7 @@ func (r *Replica) publish(c *change, by reconcile.Author) {
 	unseen := r.unseenHere(c)
 	if unseen {
 		for _, in := range r.at(c.path).incoming {
-			in.absent = false
+			in.own = false
 		}
 		r.take(&incoming{path: c.path, theirs: agreed})
 		agreed = nil
@@ -388,7 +243,7 @@ func (r *Replica) publish(c *change, by reconcile.Author) {
 	r.stamped(by)
 	r.noteBefore(c.path, agreed, e)
 	r.keepFresh(e.Content, c.data)
-	if c.told {
+	if isPart {
 		r.agreeUntold(c.path, e)
 	} else {
 		r.agree(c.path, e, nil)

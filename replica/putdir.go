@@ -20,7 +20,7 @@ const besideDelay = 5 * settleDelay
 // not when all else is in, the directory stays, and what should have replaced it is kept beside it.
 func (r *Replica) besideDir(p *putting) error {
 	for below, e := range r.tree.All(p.in.path) {
-		if e.Live() && (len(r.at(below).incoming) > 0 || r.unpublished(below)) {
+		if e.Live() && (len(r.at(below).incoming) > 0 || r.at(below).is(unpublished)) {
 			return waitError{below}
 		}
 	}
@@ -36,7 +36,7 @@ func (r *Replica) besideDir(p *putting) error {
 	}
 	disk := r.diskAt(p.in.path)
 	plan := reconcile.MakeWay(p.in.path, p.entry, r.dirAttributes(p.in.path, &disk), by)
-	beside := &incoming{path: plan.CopyPath, theirs: plan.Copy, from: p.in.from, temp: p.in.temp, disk: p.in.disk, fetched: p.in.fetched, ourCopy: true}
+	beside := &incoming{path: plan.CopyPath, theirs: plan.Copy, from: p.in.from, temp: p.in.temp, disk: p.in.disk, fetched: p.in.fetched}
 	err = r.apply(beside, reconcile.Plan{Entry: plan.Copy})
 	p.in.temp, p.in.disk = beside.temp, beside.disk // a symlink may have been made for it, which the next try takes
 	if err != nil {
@@ -206,7 +206,7 @@ func (r *Replica) makeWay(in *incoming) error {
 	if rec := r.records[dir]; rec != nil && rec.disk().Kind == merkle.Dir {
 		return nil
 	}
-	if len(r.at(dir).incoming) > 0 || r.unpublished(dir) {
+	if len(r.at(dir).incoming) > 0 || r.at(dir).is(unpublished) {
 		return waitError{dir}
 	}
 	parent := r.tree.Get(dir)
@@ -218,7 +218,7 @@ func (r *Replica) makeWay(in *incoming) error {
 		return r.implyDir(dir)
 	}
 	if parent.IsDir() { // agreed, but not there: gone from disk, unseen yet, or never made
-		if r.look(dir, false); r.unpublished(dir) {
+		if r.look(dir, false); r.at(dir).is(unpublished) {
 			return waitError{dir}
 		}
 		return r.implyDir(dir)
@@ -231,11 +231,7 @@ func (r *Replica) makeWay(in *incoming) error {
 		return err
 	}
 	plan := reconcile.MakeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode, Owner: r.ownOwner()}, by)
-	if err := r.apply(&incoming{path: dir, theirs: plan.Entry}, plan); err != nil {
-		return err
-	}
-	r.stamped(by)
-	return nil
+	return r.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, by)
 }
 
 // defaultDirMode is that of a directory of which only what lies in it is known.

@@ -19,110 +19,44 @@ import (
 // it has seen both. What is agreed here and meets such a version, because both were made while no lock was to be had, goes the same way, as a
 // change that changes nothing (meeting).
 
-// Times of a rebase.
 const (
-	rebaseTime  = 10 * time.Second // how long a change waits under its lock for what it needs
-	rebaseAgain = 20 * time.Millisecond
-	// rebaseTries is how often a content is asked for in vain, in half a second: by then its author has changed it again, and waits for
-	// the lock that the rebase has.
-	rebaseTries = 5
-	// mergePatience is how long a node that cannot merge two versions waits for one that can, or for a lock. When a network is back, some peers are
-	// heard up to 4 seconds before others: TCP tries again 6 seconds after it was gone, and a session that was tried in vain ends after 10.
-	mergePatience = 5 * time.Second
-	maxMerges     = 2 // texts that are merged at a time
+	rebaseAgain = 20 * time.Millisecond // between looks at what a rebase waits for
+	maxMerges   = 2                     // texts that are merged at a time
 )
 
-// An outcome is what a rebase has come to.
-type outcome int
-
-const (
-	undecided outcome = iota
-	plain             // the change goes out as it is: versions meet
-	onTop             // the change, with metadata of the peer's version, on top of that
-	beside            // the same, and the peer's version is kept beside it
-	merged            // a merged text
-	theirs            // the peer's content, with metadata of the change
-)
-
-// A rebase is a change on its way to be made one with a peer's version, under a lock.
+// A rebase is a change on its way to be made one with a peer's version, its rival, under a lock.
 type rebase struct {
-	c       *change
-	in      *incoming
-	base    *merkle.Entry // what both were made of; nil: not known, or not needed
-	plan    reconcile.Plan
-	since   time.Time
-	used    bool // a delegation is in use until it is over
-	comes   bool // the peer's content is to go in, and is waited for however long it takes to come
-	outcome outcome
-	merging bool
+	c     *change
+	in    *incoming
+	base  *merkle.Entry // what both were made of; nil: not known
+	plan  reconcile.Plan
+	since time.Time
+	used  bool // a delegation is in use until it is over
 
-	attrs merkle.Attributes // of what is merged
-	made  *incoming         // the merged file, in a temporary one
+	text    reconcile.Text
+	outcome reconcile.Outcome
+	attrs   merkle.Attributes // of the outcome, unless the rival's content goes in
+	made    *incoming         // the merged file, in a temporary one
 }
 
-// meets tells whether a conflict of what is agreed here with a peer's version waits: for the lock under which this node sees to it, or
-// for another node that can merge the two where this one cannot.
-func (r *Replica) meets(in *incoming, mine *merkle.Entry, plan reconcile.Plan, now time.Time) bool {
-	disk := r.diskAt(in.path)
-	if plan.Copy == nil || in.unmerged || in.reinstate || r.o.Policy == Copy || r.o.Mode != Both || r.at(in.path).held != nil || disk.Kind != mine.Kind {
-		return false
-	}
-	if mine.IsDir() || in.theirs.IsDir() || r.locks == nil || !r.sharesLocks() {
-		return false
-	}
-	if r.o.Policy == Merge && (!mergeable(&mine.Attributes, in.theirs) || !reconcile.Related(mine, in.theirs)) {
-		return false
-	}
-	if r.lockState(now) != lockable { // who was alone until now has none, or gives up asking for some
-		return r.patient(in, lockGather, now)
-	}
-	if r.o.Policy == Merge {
-		if merges, again := r.mergesMet(in, mine); !merges {
-			return again > 0 && r.patient(in, again, now)
-		}
-	}
-	r.paths.setChange(in.path, &change{path: in.path, attrs: &mine.Attributes, disk: disk, keepBlocks: true, meeting: true, judged: true, joined: true})
+// beginMeeting has the conflict between what is agreed at a path and a peer's version seen to under a lock.
+func (r *Replica) beginMeeting(path string) {
+	r.paths.setChange(path, &change{
+		path: path, cause: reconcile.Meeting, attrs: &r.tree.Get(path).Attributes, disk: r.diskAt(path),
+		keepBlocks: true, judged: true, joined: true,
+	})
 	r.wakeIn(0)
-	return true
 }
 
-// patient has a version that waits for locks, or for another node, looked at again after a while; false: it has waited long enough.
-func (r *Replica) patient(in *incoming, again time.Duration, now time.Time) bool {
-	wait := min(again, mergePatience-now.Sub(in.came))
-	if wait > 0 {
-		in.after = now.Add(wait)
-		r.paths.setRetryAt(in.path, in.after)
-		r.wakeIn(wait)
+// conflictFacts finds out whether this node could merge a peer's version with what is agreed here.
+func (r *Replica) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Conflict {
+	c := reconcile.Conflict{StoreOpen: r.bases.Opened()}
+	if mine.Version.Author == r.self || in.theirs.Version.Author == r.self { // else it cannot know whether it may
+		c.Base = r.baseOf(in.path, in.theirs)
 	}
-	return wait > 0
-}
-
-// mergesMet tells whether this node tries to merge a peer's version with what is agreed here; if not, after what time that may be
-// otherwise, or another may have done it; 0: nobody will.
-func (r *Replica) mergesMet(in *incoming, mine *merkle.Entry) (merges bool, again time.Duration) {
-	base := r.baseOf(in.path, in.theirs)
-	if mine.Version.Author != r.self && in.theirs.Version.Author != r.self {
-		base = nil // who made one of the two knows whether it may be merged
-	}
-	switch {
-	case base != nil && (base.Content == mine.Content || base.Content == in.theirs.Content):
-		return true, 0
-	case r.looksBinary(in.path), base != nil && r.noTexts[base.Content]:
-		return false, 0
-	case r.baseThere(base):
-		return true, 0
-	case base != nil && time.Since(in.came) > mergePatience: // in the history, perhaps
-		return true, 0
-	case !r.bases.Opened():
-		return false, rebaseAgain
-	}
-	return false, mergePatience
-}
-
-// mergeable tells whether two files may be texts that can be merged, as far as that can be told without their contents.
-func mergeable(mine *merkle.Attributes, theirs *merkle.Entry) bool {
-	return mine.Kind == merkle.File && theirs.Kind == merkle.File && mine.Size <= textmerge.MaxBytes && theirs.Size <= textmerge.MaxBytes &&
-		mine.Link.IsZero() && theirs.Link.IsZero()
+	c.Binary = c.Base != nil && r.noTexts[c.Base.Content] || r.looksBinary(in.path)
+	c.BaseKept = r.baseThere(c.Base)
+	return c
 }
 
 // baseThere tells whether the content of a base is at hand. In the history it may be, too.
@@ -142,8 +76,8 @@ func (r *Replica) looksBinary(path string) bool {
 	return slices.Contains(begin[:n], 0)
 }
 
-// unmet gives up seeing to a conflict under a lock.
-func (r *Replica) unmet(c *change) {
+// endMeeting gives up seeing to a conflict under a lock.
+func (r *Replica) endMeeting(c *change) {
 	if r.at(c.path).change == c {
 		r.paths.setChange(c.path, nil)
 	}
@@ -153,63 +87,54 @@ func (r *Replica) unmet(c *change) {
 	r.resume(c.path)
 }
 
-// rebaseFirst tells whether a change that has its lock waits for a rebase. When that is over, the change knows its outcome. used tells that a
-// delegation is in use for the change; where it returns true it takes care of that.
-func (r *Replica) rebaseFirst(c *change, token merkle.Token, used bool, now time.Time) bool {
-	b := r.at(c.path).rebase
-	if b != nil && (b.c != c || !slices.Contains(r.at(c.path).incoming, b.in)) {
-		r.endRebase(c.path)
-		b = nil
+// rebaseOf returns the rebase that a change needs now that it has its lock; nil: none.
+func (r *Replica) rebaseOf(c *change, token merkle.Token, now time.Time) *rebase {
+	p := r.at(c.path)
+	if b := p.rebase; b != nil && b.c == c && slices.Contains(p.incoming, b.in) {
+		return b
 	}
-	if b == nil {
-		if b = r.beginRebase(c, token, now); b == nil {
-			return false
-		}
-		r.paths.setRebase(c.path, b)
+	r.endRebase(c.path)
+	b := r.beginRebase(c, token, now)
+	r.paths.setRebase(c.path, b)
+	return b
+}
+
+// keepLockFor has a rebase that is not over keep the delegation that was just taken for it, if used.
+func (r *Replica) keepLockFor(b *rebase, used bool, now time.Time) {
+	if used && b.used {
+		r.endUses([]locking.Scope{onePath(b.c.path)}) // one is enough
 	}
-	if r.advanceRebase(b, now); b.outcome != undecided {
-		c.rebase = b
-		return false
-	}
-	switch {
-	case used && b.used:
-		r.endUses([]locking.Scope{onePath(c.path)}) // one is enough
-	case used:
-		b.used = true
-	}
+	b.used = b.used || used
 	wait := time.Second
-	if left := rebaseTime - now.Sub(b.since); left > 0 {
+	if left := reconcile.RebaseTime - now.Sub(b.since); left > 0 {
 		wait = min(left, wait)
 	}
 	r.wakeIn(wait)
-	return true
 }
 
 // beginRebase returns the rebase that a change needs; nil: none.
 func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *rebase {
 	mine := r.tree.Get(c.path)
 	queue := r.at(c.path).incoming
-	if len(queue) == 0 || r.o.Mode != Both || c.attrs == nil || c.told || c.links > 1 || !mine.Live() || mine.IsDir() ||
+	if len(queue) == 0 || r.o.Mode != Both || c.attrs == nil || c.links > 1 || !mine.Live() || mine.IsDir() ||
 		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) {
 		return nil
 	}
 	r.completed(c)
 	e := mine
-	if !c.meeting {
+	if c.cause != reconcile.Meeting {
 		e = reconcile.Publish(mine, c.attrs, reconcile.Author{Node: r.self, Stamp: math.MaxInt64, Token: token})
 	}
 	for i, in := range slices.Backward(queue) {
 		seen := func(next *incoming) bool {
 			return next.theirs.Version.Vector.Compare(in.theirs.Version.Vector) == merkle.After
 		}
-		if e == nil || in.reinstate || in.absent || in.refit || in.forgotten || slices.ContainsFunc(queue[i+1:], seen) {
+		if e == nil || in.own || in.forgottenBy != nil || slices.ContainsFunc(queue[i+1:], seen) {
 			continue
 		}
 		if plan := reconcile.Merge(c.path, e, in.theirs); plan.Copy != nil || plan.Entry != nil && r.redressed(c.path, in.theirs) {
-			b := &rebase{c: c, in: in, plan: plan, since: now}
 			in.hurry()
-			r.judgeRebase(b)
-			return b
+			return &rebase{c: c, in: in, base: r.baseOf(c.path, in.theirs), plan: plan, since: now, attrs: *c.attrs}
 		}
 	}
 	return nil
@@ -225,76 +150,54 @@ func (r *Replica) redressed(path string, theirs *merkle.Entry) bool {
 	return base != nil && base.Content == theirs.Content && !reconcile.SameMetadata(&base.Attributes, &theirs.Attributes)
 }
 
-// judgeRebase finds out what a rebase is to come to, as far as that is known at once: where one of the two has changed metadata alone, they are
-// joined, whatever the file holds; else by the policy.
-func (r *Replica) judgeRebase(b *rebase) {
-	c, v := b.c, b.in.theirs
-	b.attrs, b.base = *c.attrs, r.baseOf(c.path, v)
-	joined := b.base != nil && c.attrs.Kind == merkle.File && v.Kind == merkle.File && c.attrs.Link.IsZero() && v.Link.IsZero()
-	switch {
-	case joined && v.Content == b.base.Content:
-		b.attrs, b.outcome = reconcile.MergeMetadata(&b.base.Attributes, c.attrs, &v.Attributes), onTop
-	case joined && c.attrs.Content == b.base.Content:
-		b.comes = true
-	case r.o.Policy == Latest:
-		b.base = nil
-		b.judgeLatest()
-	case r.o.Policy == Copy || b.base == nil || !mergeable(c.attrs, v):
-		b.outcome = plain
+// rival returns the facts of a rebase.
+func (b *rebase) rival(now time.Time) reconcile.Rival {
+	in := b.in
+	return reconcile.Rival{
+		Entry: in.theirs, Base: b.base, Loses: b.plan.Copy == in.theirs, Age: now.Sub(b.since),
+		Fetching: in.fetching, Fetched: in.temp != "", Tries: in.tries, Pause: in.after.Sub(now), Text: b.text,
 	}
 }
 
-// judgeLatest is judgeRebase for two contents of which the one that was changed last is to stay, whoever had a lock
-// first.
-func (b *rebase) judgeLatest() {
-	v, mine := b.in.theirs, b.c.attrs
-	last := !b.c.meeting || b.plan.Copy == v
-	if v.Kind == merkle.File && mine.Kind == merkle.File && v.MTime != mine.MTime {
-		last = mine.MTime > v.MTime
-	}
-	switch {
-	case v.IsDir() || mine.Kind == merkle.Dir:
-		b.outcome = plain
-	case last:
-		b.outcome = onTop
-	case v.Kind != merkle.File:
-		b.outcome = theirs
-	default:
-		b.comes = true
-	}
-}
-
-// advanceRebase goes on with a rebase: fetch, then merge.
-func (r *Replica) advanceRebase(b *rebase, now time.Time) {
-	switch in := b.in; {
-	case b.outcome != undecided || b.merging || in.fetching:
-	case in.temp == "" && (in.tries >= rebaseTries || !b.comes && now.Sub(b.since) > rebaseTime):
-		r.log.Debug("not merged in time", "path", b.c.path)
-		b.outcome = plain
-	case in.temp == "":
-		if in.after.After(now) {
-			r.wakeIn(in.after.Sub(now))
-			return
+// advanceRebase takes the next step of a rebase, and returns it.
+func (r *Replica) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) reconcile.Step {
+	f.Rival = b.rival(now)
+	s := reconcile.Next(*f)
+	switch s.Do {
+	case reconcile.DoPublish:
+		if b.outcome = s.Outcome; s.Outcome == reconcile.Redressed {
+			b.attrs = reconcile.MergeMetadata(&b.base.Attributes, b.c.attrs, &b.in.theirs.Attributes)
 		}
-		var wait waitError
-		if err := r.fetch(in); errors.As(err, &wait) {
+	case reconcile.DoFetch:
+		if err := r.fetch(b.in); errors.As(err, new(waitError)) {
 			r.wakeIn(rebaseAgain)
 		} else if err != nil {
 			r.log.Debug("not merged", "path", b.c.path, "cause", err)
-			b.outcome = plain
+			b.text = reconcile.TextFailed
+			return r.advanceRebase(b, f, now)
 		}
-	case b.comes:
-		b.outcome = theirs
-	case r.mergers < maxMerges:
-		r.mergers++
-		b.merging = true
-		fresh, temp := r.fresh[b.base.Content], in.temp // which may be handed on meanwhile: then it is not found, or is not what it was
-		attrs := *b.c.attrs                             // another rebase of the change may begin before this is over
-		r.workers.Go(func() {
-			m, err := r.mergeTexts(b, &attrs, fresh, temp)
-			r.post(func() { r.textsMerged(b, m, err) })
-		})
+	case reconcile.DoMerge:
+		r.startMerge(b)
 	}
+	if s.Delay > 0 {
+		r.wakeIn(s.Delay)
+	}
+	return s
+}
+
+// startMerge has the texts of a rebase merged beside the loop, unless too many are.
+func (r *Replica) startMerge(b *rebase) {
+	if r.mergers >= maxMerges {
+		return
+	}
+	r.mergers++
+	b.text = reconcile.TextMerging
+	fresh, temp := r.fresh[b.base.Content], b.in.temp // which may be handed on meanwhile: then it is not found, or is not what it was
+	attrs := *b.c.attrs                               // another rebase of the change may begin before this is over
+	r.workers.Go(func() {
+		m, err := r.mergeTexts(b, &attrs, fresh, temp)
+		r.post(func() { r.textsMerged(b, m, err) })
+	})
 }
 
 // A mergedText is what came of a merge: a temporary file, or nothing where it is what stands there already.
@@ -357,7 +260,6 @@ func (r *Replica) removeMerged(temp string) {
 // textsMerged goes on with a rebase whose texts were merged, or not.
 func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
 	r.mergers--
-	b.merging = false
 	r.wakeIn(0)
 	switch over := r.at(b.c.path).rebase != b; {
 	case over:
@@ -366,21 +268,19 @@ func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
 		}
 	case errors.Is(err, textmerge.ErrConflict), errors.Is(err, textmerge.ErrBinary), errors.Is(err, textmerge.ErrTooLarge):
 		r.log.Debug("not merged", "path", b.c.path, "cause", err)
-		if b.outcome = beside; b.plan.Copy != b.in.theirs {
-			b.outcome = plain
-		}
+		b.text = reconcile.TextClashes
 	case errors.Is(err, errChangedHere):
 		r.endRebase(b.c.path)
 		r.look(b.c.path, false)
 	case err != nil:
 		r.log.Debug("not merged", "path", b.c.path, "cause", err)
-		b.outcome = plain
+		b.text = reconcile.TextFailed
 	case m.temp == "":
-		b.attrs, b.outcome = m.attrs, onTop
+		b.attrs, b.text = m.attrs, reconcile.TextAsFound
 	default:
 		r.keepFresh(b.in.theirs.Content, m.theirs)
 		r.keepFresh(m.attrs.Content, m.text)
-		b.attrs, b.outcome = m.attrs, merged
+		b.attrs, b.text = m.attrs, reconcile.TextMerged
 		b.made = &incoming{path: b.c.path, temp: m.temp, disk: m.disk, fetched: m.blocks, from: b.in.from, busy: b.in.busy}
 	}
 }
@@ -392,7 +292,6 @@ func (r *Replica) endRebase(path string) {
 		return
 	}
 	r.paths.setRebase(path, nil)
-	b.c.rebase = nil
 	if b.used {
 		r.endUses([]locking.Scope{onePath(path)})
 	}
@@ -422,16 +321,19 @@ func (r *Replica) rebasingUnder(p *permit) bool {
 
 // publishRebased lets out what a change has become. It returns false if it goes out as it is.
 func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
-	b := c.rebase
-	if b == nil && !c.meeting {
+	b := r.at(c.path).rebase
+	if b != nil && b.c != c {
+		b = nil
+	}
+	if b == nil && c.cause != reconcile.Meeting {
 		return false
 	}
-	if b == nil || b.outcome == plain || by.Token == (merkle.Token{}) {
+	if b == nil || b.outcome == reconcile.AsFound || by.Token == (merkle.Token{}) {
 		r.endRebase(c.path)
-		if c.meeting {
-			r.unmet(c)
+		if c.cause == reconcile.Meeting {
+			r.endMeeting(c)
 		}
-		return c.meeting
+		return c.cause == reconcile.Meeting
 	}
 	err := r.putRebased(b, by)
 	switch {
@@ -451,10 +353,10 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 	default:
 		r.log.Warn("what was merged cannot be put in place: both versions are kept", "path", c.path, "cause", err)
 		r.endRebase(c.path)
-		if c.meeting {
-			r.unmet(c)
+		if c.cause == reconcile.Meeting {
+			r.endMeeting(c)
 		}
-		return c.meeting
+		return c.cause == reconcile.Meeting
 	}
 	return true
 }
@@ -472,22 +374,22 @@ func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 	attrs := b.attrs
 	e := reconcile.Rebase(mine, in.theirs, &attrs, by)
 	switch b.outcome {
-	case beside:
+	case reconcile.Beside:
 		plan := reconcile.Plan{Copy: in.theirs, CopyPath: b.plan.CopyPath}
 		if err := r.applyCopyOfTheirs(in, plan); err != nil {
 			return err
 		}
 		r.recordAsFound(c)
-	case onTop:
+	case reconcile.OnTop, reconcile.Redressed:
 		if err := r.putMetadataOver(b, e); err != nil {
 			return err
 		}
-	case merged:
+	case reconcile.Merged:
 		b.made.theirs = e
 		if err := r.put(&putting{in: b.made, entry: e, over: c}); err != nil {
 			return err
 		}
-	case theirs:
+	case reconcile.Theirs, reconcile.TheirContent:
 		var err error
 		if e, err = r.putTheirs(b, mine, by); err != nil {
 			return err
@@ -525,7 +427,7 @@ func (r *Replica) putMetadataOver(b *rebase, e *merkle.Entry) error {
 func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) (*merkle.Entry, error) {
 	v := b.in.theirs
 	e := reconcile.Rebase(mine, v, &v.Attributes, by)
-	if err := r.put(&putting{in: b.in, entry: e, over: b.c}); err != nil || b.base == nil {
+	if err := r.put(&putting{in: b.in, entry: e, over: b.c}); err != nil || b.outcome == reconcile.Theirs {
 		return e, err
 	}
 	attrs := reconcile.MergeMetadata(&b.base.Attributes, b.c.attrs, &v.Attributes)
@@ -546,15 +448,15 @@ func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Au
 	path := b.c.path
 	r.stamped(by)
 	r.noteBefore(path, mine, e)
-	if b.outcome == merged {
+	if b.outcome == reconcile.Merged {
 		r.noteBefore(path, b.in.theirs, e)
 	}
 	r.agree(path, e, nil)
 	r.notePublished(path, e)
 	switch b.outcome {
-	case merged:
+	case reconcile.Merged:
 		r.log.Info("merged with a peer's change", "path", path)
-	case beside: // noteConflict has told
+	case reconcile.Beside: // noteConflict has told
 	default:
 		r.log.Info("a peer's change was seen to", "path", path, "policy", r.o.Policy.String())
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 // TestNobodyWaitsForABaseThatIsNoText has two changes meet of a file that was no text before: no node has kept what both were made of, so none
@@ -38,9 +39,9 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 			b.flushed()
 			theirs := b.entry("f")
 			a.inLoop(func(r *Replica) {
-				merges, again := r.mergesMet(&incoming{path: "f", theirs: theirs, came: time.Now()}, r.tree.Get("f"))
-				if merges != row.merges || again != 0 {
-					t.Errorf("got merges %v, again in %v, want %v and no waiting", merges, again, row.merges)
+				got := r.conflictFacts(&incoming{path: "f", theirs: theirs}, r.tree.Get("f"))
+				if got.BaseKept != row.merges || got.Binary == row.merges {
+					t.Errorf("got %+v; want a base that is kept: %v, and else one that is known to be no text", got, row.merges)
 				}
 			})
 		})
@@ -86,17 +87,24 @@ func TestBaseOfWhatWasSavedOften(t *testing.T) {
 func TestContentThatIsGoneIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f"})
+	a.flushed()
 	a.inLoop(func(r *Replica) {
 		now := time.Now()
-		for _, row := range []struct {
-			tries int
-			want  outcome
-		}{{0, undecided}, {rebaseTries - 1, undecided}, {rebaseTries, plain}} {
-			b := &rebase{c: &change{path: "f"}, in: &incoming{path: "f", tries: row.tries, after: now.Add(time.Minute)}, since: now.Add(-time.Hour), comes: true}
-			if r.advanceRebase(b, now); b.outcome != row.want {
-				t.Errorf("asked for in vain %d times: got outcome %d, want %d", row.tries, b.outcome, row.want)
+		base, theirs := r.tree.Get("f"), &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1}}
+		mode := base.Attributes
+		mode.Mode ^= 0o100
+		for tries, want := range map[int]reconcile.Action{0: reconcile.DoWait, 4: reconcile.DoWait, 5: reconcile.DoPublish} {
+			c := &change{path: "f", attrs: &mode}
+			b := &rebase{c: c, base: base, in: &incoming{path: "f", theirs: theirs, tries: tries, after: now.Add(time.Minute)}, since: now.Add(-time.Hour)}
+			r.paths.setChange("f", c)
+			f := r.localFacts("f", r.at("f"), now)
+			f.Node.Locks, f.Change.Lock = reconcile.LocksGranted, reconcile.LockHad
+			r.examine(&f, now)
+			if s := r.advanceRebase(b, &f, now); s.Do != want || s.Outcome != reconcile.AsFound {
+				t.Errorf("asked for in vain %d times: got %q, outcome %d", tries, s, s.Outcome)
 			}
 		}
+		r.paths.setChange("f", nil)
 	})
 }
 

@@ -27,7 +27,7 @@ func (h *heldChange) local() bool { return h != nil && h.kind == heldLocal }
 
 // holdLocal holds what was changed here, where that is not to be published. It returns false if c is no such change, or none at all.
 func (r *Replica) holdLocal(c *change) bool {
-	if r.o.Mode != Receive || c.implied {
+	if r.o.Mode != Receive || c.cause == reconcile.Implied {
 		return false
 	}
 	r.completed(c)
@@ -65,11 +65,6 @@ func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 	}
 	info, err := r.root.Lstat(path)
 	return err == nil && sameDisk(h.disk, info) && !touchedSince(h.disk, info) && (h.keepBlocks || !r.sameTick(h.disk))
-}
-
-// staysHeld tells whether a plan leaves what is held at a path as it is: it is about versions alone.
-func (r *Replica) staysHeld(path string, mine *merkle.Entry, plan reconcile.Plan) bool {
-	return r.at(path).held != nil && mine != nil && plan.Entry != nil && plan.Entry.ContentHash() == mine.ContentHash()
 }
 
 // undoInWay undoes what was done here at a path that a peer's version needs as a directory. It returns true if that is to be waited

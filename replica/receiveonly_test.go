@@ -65,11 +65,11 @@ func agreed(t testing.TB, nodes ...*node) {
 		roots := map[string]string{}
 		for _, n := range nodes {
 			n.inLoop(func(r *Replica) {
-				if !r.quiet() || r.paths.count(inbound) > 0 {
+				if r.busy(unsettled) || r.paths.count(inbound) > 0 {
 					roots["busy"] = n.name
 				}
-				for path, queue := range r.paths.queues() {
-					roots[n.name+" "+path] = r.waitsFor(queue[0], time.Now())
+				for path := range r.paths.queues() {
+					roots[n.name+" "+path] = r.next(path, time.Now()).String()
 				}
 				roots[r.tree.Root().State.String()] += n.name
 			})
@@ -524,7 +524,7 @@ func TestUnfitAndHeldIsNoWork(t *testing.T) {
 	n.wantLocals("f")
 	n.inLoop(func(r *Replica) { r.paths.setRefitAt("f", time.Now()) }) // as where the start has found it otherwise than agreed
 	until(t, "nothing is under way", func() (quiet bool) {
-		n.inLoop(func(r *Replica) { quiet = r.quiet() })
+		n.inLoop(func(r *Replica) { quiet = !r.busy(unsettled) })
 		return quiet
 	})
 }

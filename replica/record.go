@@ -43,14 +43,6 @@ func (s *state) newRecord() *record {
 	return rec
 }
 
-// load takes over what the index has.
-func (rec *record) load(from index.Record) {
-	rec.suspect, rec.ignored, rec.behind = from.Suspect, from.Ignored, from.Behind
-	rec.setDisk(from.Disk)
-	rec.setHint(from.Hint)
-	rec.setBefore(from.Before)
-}
-
 // disk returns what the path looks like on disk.
 func (rec *record) disk() index.Disk {
 	d := index.Disk{

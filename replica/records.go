@@ -154,7 +154,7 @@ func (r *Replica) readIndex() error {
 		defer close(done)
 		for list := range read {
 			for _, it := range list {
-				r.loadRecord(it.path, it.Record)
+				r.loadPath(it.path, it.Record)
 			}
 		}
 	}()
@@ -170,28 +170,6 @@ func (r *Replica) readIndex() error {
 	close(read)
 	<-done
 	return err
-}
-
-func (r *Replica) loadRecord(path string, rec index.Record) {
-	known := r.newRecord()
-	known.load(rec)
-	r.records[path] = known
-	r.worked++
-	r.tellRefused(path, rec.Disk)
-	if len(rec.Before) > 0 {
-		r.branched[path] = true
-	}
-	if rec.Held {
-		r.paths.mark(path, onHoldBefore)
-	}
-	if rec.Suspect && rec.Disk.Kind == merkle.File && rec.Disk.Inode != 0 {
-		r.paths.mark(path, inDoubt)
-	}
-	if rec.Entry != nil {
-		r.tree.Put(path, rec.Entry)
-		noteLink(r.linked, path, rec.Entry)
-		r.meetStamps(rec.Entry.Version.Vector)
-	}
 }
 
 // setAside moves a damaged index away.
@@ -341,29 +319,11 @@ func (r *Replica) writeGroup(changes []index.Change, meta *index.Meta, done func
 func (r *Replica) gather() []index.Change {
 	changes := make([]index.Change, 0, r.paths.count(dirty))
 	for path := range r.paths.with(dirty) {
-		changes = append(changes, r.toIndex(path))
+		changes = append(changes, r.savePath(path))
 	}
 	r.paths.unmarkAll(dirty)
 	r.commit.due = time.Time{}
 	return changes
-}
-
-// toIndex returns what the index is to hold of path.
-func (r *Replica) toIndex(path string) index.Change {
-	c := index.Change{Path: path}
-	e := r.tree.Get(path)
-	if rec := r.records[path]; rec != nil || e != nil {
-		if rec == nil {
-			rec = &record{}
-		}
-		c.Record = &index.Record{Entry: e, Disk: rec.disk(), Hint: rec.hint(), Ignored: rec.ignored, Behind: rec.behind, Before: rec.before()}
-		h := r.at(path).held
-		c.Record.Suspect = rec.suspect || h != nil && h.reinstated || r.at(path).is(inDoubt)
-		c.Record.Held = h.ofBurst() || r.at(path).is(onHoldBefore)
-		c.Blocks = rec.blocks()
-		c.KeepBlocks = rec.blocks() == nil && e.Live() && e.Kind == merkle.File && e.Size > 0
-	}
-	return c
 }
 
 // commitEnded goes on after a group. One that failed stays to be written, and is told.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"resonate/beneath"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -159,7 +158,7 @@ func (r *Replica) refit(now time.Time) {
 			r.paths.setRefitAt(path, time.Time{})
 			continue
 		}
-		if r.underWay(path) {
+		if r.anyNameChanges(path) {
 			r.paths.setRefitAt(path, now.Add(settleDelay))
 			r.wakeIn(settleDelay)
 			continue
@@ -173,7 +172,7 @@ func (r *Replica) refit(now time.Time) {
 // compareAtRest looks once more at the names of files, when nothing is under way any more: what they were compared with may have been
 // on its way itself.
 func (r *Replica) compareAtRest(now time.Time) {
-	if len(r.links) == 0 || !r.restful() {
+	if len(r.links) == 0 || r.busy(changing&^relinking) {
 		return
 	}
 	if wait := settleDelay - now.Sub(r.lastChange); wait > 0 {
@@ -206,9 +205,9 @@ func (r *Replica) lookSince(path string) {
 	}
 }
 
-// underWay tells whether something changes at path, or at another name of its file.
-func (r *Replica) underWay(path string) bool {
-	if r.unpublished(path) || len(r.at(path).incoming) > 0 {
+// anyNameChanges tells whether something changes at path, or at another name of its file.
+func (r *Replica) anyNameChanges(path string) bool {
+	if r.at(path).is(unpublished) || len(r.at(path).incoming) > 0 {
 		return true
 	}
 	e := r.tree.Get(path)
@@ -216,7 +215,7 @@ func (r *Replica) underWay(path string) bool {
 		return false
 	}
 	for q := range r.linked[e.Link] {
-		if other := r.tree.Get(q); other.Live() && other.Link == e.Link && (r.unpublished(q) || len(r.at(q).incoming) > 0) && r.at(q).held == nil {
+		if other := r.tree.Get(q); other.Live() && other.Link == e.Link && (r.at(q).is(unpublished) || len(r.at(q).incoming) > 0) && r.at(q).held == nil {
 			return true
 		}
 	}
@@ -247,14 +246,7 @@ func (r *Replica) refitAt(path string) {
 	tried.put = true
 	r.paths.setAttempts(path, tried)
 	r.log.Debug("put in again: not all was as agreed", "path", path)
-	blocks, err := r.blockList(path)
-	if err != nil || blocks.Root() != e.Content {
-		blocks = nil
-	}
-	in := &incoming{path: path, theirs: e, blocks: blocks, refit: true, apart: info.Kind == beneath.File && info.Links > 1, came: time.Now()}
-	r.paths.setIncoming(path, []*incoming{in})
-	r.arrives(in, true)
-	r.resume(path)
+	r.fetchFirst(path, nil)
 }
 
 // rejoin makes path another name of the file first.

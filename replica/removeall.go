@@ -17,7 +17,7 @@ const minRemoval = 4
 
 // removals finds directories among changes, which are about to be published, of which all that lives in them is deleted: each
 // of these is told as one operation. It must be called before the tree changes.
-func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*operation) {
+func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*operation, inOps map[*change]bool) {
 	gone := make(map[string]*change)
 	var dirs []string
 	for _, c := range out {
@@ -29,21 +29,22 @@ func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*operation
 		}
 	}
 	if len(gone) < minRemoval {
-		return nil
+		return nil, nil
 	}
+	inOps = make(map[*change]bool)
 	slices.Sort(dirs)
 	for _, dir := range dirs {
-		if gone[dir].told {
+		if inOps[gone[dir]] {
 			continue // as part of one above it
 		}
 		if parts := r.wholly(dir, gone); len(parts) >= minRemoval {
 			for _, c := range parts {
-				c.told = true
+				inOps[c] = true
 			}
 			ops = append(ops, &operation{from: dir, state: r.tree.State(dir), by: by, entries: len(parts)})
 		}
 	}
-	return ops
+	return ops, inOps
 }
 
 // wholly returns the deletions at and below dir, if they are of all that lives there; else nil.
@@ -100,7 +101,7 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 func (r *Replica) removeWhole(op *operation) bool {
 	dir := op.from
 	covers := below(dir)
-	if r.diskAt(dir).Kind != merkle.Dir || r.paths.any(changedHere, covers) || r.paths.any(beingRead, covers) || !r.wholeAt(dir, dir) {
+	if r.diskAt(dir).Kind != merkle.Dir || r.busyAt(unsent, covers) || !r.wholeAt(dir, dir) {
 		return false
 	}
 	r.unmarkBelow(dir)

@@ -10,21 +10,21 @@
 //
 // The files by subject, in each line the one to begin with first:
 //
-//	the loop and its state         replica pathstate pathtable record records stamps recover doubt rest
+//	the loop and its state         replica pathstate pathtable record records stored facts stamps recover doubt rest
 //	the folder as a place          place paths temp forget
 //	what is found on disk          look spans scan stands tick gone unheard unsteady diskturn
 //	beside a file's content        attributes owner links refit
 //	what is ignored                ignore rules ours nested
-//	changes made here              publish order letout together held move removeall
+//	changes made here              flush publish order letout together held move removeall
 //	under the cluster's locks      gate loans newest rebase bases aside away batch mounted locknote
 //	undoing what a command did     undo before
 //	sessions with peers            peer exchange members announce serveblocks oldlists offer sites
-//	what peers have told           take fetch fetchqueue fetchlong small prefetch parts silence
+//	what peers have told           take advance fetch fetchqueue fetchlong small prefetch parts silence
 //	blocks that need no fetching   ownblocks ownclone ownhistory twins sparse
 //	putting it in place            apply putfile putdir build land parcel apart settle own history restore
 //	what this disk cannot have     refused shelf respell
 //	files on demand                ondemand coming evict pins renames
-//	nodes that differ              mode policy sendonly receiveonly witness pause
+//	nodes that differ              mode sendonly receiveonly witness pause
 //	files locked by others         marklocked markfile
 //	what users ask for             control why inspect conflicts resolve
 //	proofs and records             check checkindex checkmend checkalone audit auditread
@@ -59,13 +59,13 @@ type Options struct {
 	Dir            string
 	Mode           Mode
 	Partition      Partition
-	Witness        bool   // Dir is nobody's: this node takes part without files, and Mode is Send
-	Policy         Policy // what is done about conflicts
-	Lazy           bool   // what peers have is fetched when somebody reads it, not before
-	Site           string // what is new goes through one node of each; "": to everybody
-	CacheSize      int64  // then: how many bytes stay here of what peers have; 0: any
-	KeepOwner      bool   // keep owner and group, setuid and setgid bits, and capabilities; needs root
-	Fresh          bool   // begin anew: what was agreed before is forgotten, nothing is deleted
+	Witness        bool             // Dir is nobody's: this node takes part without files, and Mode is Send
+	Policy         reconcile.Policy // what is done about conflicts
+	Lazy           bool             // what peers have is fetched when somebody reads it, not before
+	Site           string           // what is new goes through one node of each; "": to everybody
+	CacheSize      int64            // then: how many bytes stay here of what peers have; 0: any
+	KeepOwner      bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
+	Fresh          bool             // begin anew: what was agreed before is forgotten, nothing is deleted
 	Version        string
 	Burst          reconcile.Burst
 	HistoryAge     time.Duration                                // how long displaced files are kept; 0: for ever
@@ -358,7 +358,7 @@ func (r *Replica) turn(now time.Time) {
 	if !now.Before(r.nextMarker) {
 		r.nextMarker = now.Add(chores.Next(markerInterval))
 		r.checkMarker()
-		if r.idle() {
+		if !r.busy(changing) {
 			r.own.forget()
 		}
 		if len(r.members) == 0 { // nobody is to hear of deletions any more
@@ -372,7 +372,7 @@ func (r *Replica) turn(now time.Time) {
 	if r.scanned && now.Sub(r.lastScan) >= rescanInterval && r.scans == 0 {
 		r.startScan("", false)
 	}
-	if r.scanned && r.unclean && !r.readsAny() {
+	if r.scanned && r.unclean && !r.busy(reconcile.Hashing) {
 		r.unclean = false // what changes from now on, somebody changed
 	}
 	r.readUnsteady(now)
@@ -390,7 +390,7 @@ func (r *Replica) turn(now time.Time) {
 	r.tendSites(now)
 	r.tendCache(now)
 	r.forgetRenames()
-	r.goOn(now)
+	r.advanceAll(now)
 	r.tendLoans()
 	r.tendPuts()
 	r.settle(now)

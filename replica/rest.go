@@ -14,7 +14,7 @@ const (
 
 // rest gives memory back, once, when all is done after much work.
 func (r *Replica) rest(now time.Time) {
-	if r.worked < max(muchWork, len(r.records)/4) || !r.idle() || r.paths.count(dirty) > 0 || r.commit.running || r.telling() {
+	if r.worked < max(muchWork, len(r.records)/4) || r.paths.count(dirty) > 0 || r.commit.running || r.busy(changing|telling) {
 		return
 	}
 	if wait := restDelay - now.Sub(r.lastChange); wait > 0 {
@@ -43,16 +43,6 @@ func (r *Replica) rest(now time.Time) {
 		debug.FreeOSMemory()
 		debug.FreeOSMemory() // what pools hold goes the second time
 	})
-}
-
-// telling tells whether a peer has not dealt with all that it is to be told.
-func (r *Replica) telling() bool {
-	for _, p := range r.peers {
-		if len(p.out) > 0 || len(p.unacked) > 0 || p.diff != nil {
-			return true
-		}
-	}
-	return false
 }
 
 // shrunk returns m, or, where it is empty, a small one: a map never shrinks by itself.

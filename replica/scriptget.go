@@ -79,7 +79,7 @@ func (r *Replica) tryOpen(ctx context.Context, path string) (e *merkle.Entry, f 
 // agreedFile returns the file that is agreed at path.
 func (r *Replica) agreedFile(path string) (*merkle.Entry, error) {
 	if h := r.at(path).held; h == nil {
-		if err := r.unsettled(path); err != nil {
+		if err := r.awaitRest(path); err != nil {
 			return nil, err
 		}
 	}
@@ -138,7 +138,7 @@ func (r *Replica) fetchAside(ctx context.Context, path string, e *merkle.Entry) 
 	}
 	got := make(chan result, 1)
 	in := &incoming{path: path, theirs: e, came: time.Now(), tries: rand.IntN(math.MaxInt16)} // whichever peer
-	in.aside = func(temp string, err error) {
+	in.onFetch = func(temp string, err error) {
 		r.landed(in)
 		var f *os.File
 		if err == nil {
@@ -153,7 +153,7 @@ func (r *Replica) fetchAside(ctx context.Context, path string, e *merkle.Entry) 
 	var wait waitError
 	switch {
 	case errors.As(err, &wait):
-		return nil, laterError{"it is being fetched for " + wait.for_}
+		return nil, laterError{"it is being fetched for " + wait.path}
 	case errors.Is(err, errNoSource):
 		return nil, fmt.Errorf("%s is not on this disk: %w: %w", path, err, control.ErrNotSynced)
 	case err != nil:
@@ -173,7 +173,7 @@ func (r *Replica) fetchAside(ctx context.Context, path string, e *merkle.Entry) 
 	case <-r.ended:
 	}
 	_ = r.do(context.WithoutCancel(ctx), func() { // when the loop has ended, nothing more comes
-		in.aside = func(temp string, err error) {
+		in.onFetch = func(temp string, err error) {
 			r.landed(in)
 			if err == nil {
 				r.removeOrLeave("get.remove", temp)

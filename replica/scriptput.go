@@ -277,18 +277,16 @@ func (r *Replica) takesPart(path string) error {
 	case h != nil:
 		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, h.item(path).Cause, control.ErrNotSynced)
 	}
-	return r.unsettled(path)
+	return r.awaitRest(path)
 }
 
-// unsettled tells what is to be waited for before it is known what stands at path.
-func (r *Replica) unsettled(path string) error {
-	switch {
-	case !r.scanned:
+// awaitRest tells what has to happen before it is known what stands at path; nil: nothing.
+func (r *Replica) awaitRest(path string) error {
+	if !r.scanned {
 		return laterError{"the folder is still being scanned"}
-	case r.unpublished(path):
-		return laterError{"it was changed here, and that is not let out yet"}
-	case len(r.at(path).incoming) > 0:
-		return laterError{"a peer's version is on its way in"}
+	}
+	if s := r.next(path, time.Now()); s.Left&(unsent|arriving) != 0 {
+		return laterError{s.String()}
 	}
 	return nil
 }
@@ -406,7 +404,7 @@ func (r *Replica) putFailed(in *incoming, err error) error {
 	var wait waitError
 	switch {
 	case errors.As(err, &wait):
-		return laterError{"something else happens at " + wait.for_}
+		return laterError{"something else happens at " + wait.path}
 	case errors.Is(err, errChangedHere):
 		return laterError{"it was changed here just now"}
 	case errors.Is(err, errBusy):

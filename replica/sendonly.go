@@ -109,7 +109,7 @@ func (p *peer) askAgain(path string) {
 // catchUp notes that all that a peer has, which only sends, is here.
 func (r *Replica) catchUp(p *peer) {
 	switch {
-	case !p.deaf || p.caught == p.root || p.diff != nil || p.diffed[1] != p.root || p.more || len(p.lacking) > 0 || !r.idle():
+	case !p.deaf || p.caught == p.root || p.diff != nil || p.diffed[1] != p.root || p.more || len(p.lacking) > 0 || r.busy(changing):
 		return
 	}
 	for _, queue := range r.paths.queues() {

@@ -159,5 +159,5 @@ func (r *Replica) awaited(path string) bool {
 			}
 		}
 	}
-	return r.unpublished(path)
+	return r.at(path).is(unpublished)
 }

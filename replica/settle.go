@@ -8,12 +8,13 @@ import (
 	"resonate/beneath"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 // settle does what has to wait until all is in: directories that a peer deleted although something lives in them are
 // made known again, and mtimes of directories are set.
 func (r *Replica) settle(now time.Time) {
-	if r.working() || r.anyChange() || r.readsAny() {
+	if r.busy(flowing) {
 		return
 	}
 	if wait := settleDelay - now.Sub(r.lastChange); (r.paths.count(lingering) > 0 || r.paths.count(mtimeDue) > 0) && wait > 0 {
@@ -32,7 +33,7 @@ func (r *Replica) settle(now time.Time) {
 		r.setHint(dir)
 	}
 	r.paths.unmarkAll(mtimeDue)
-	if !r.telling() {
+	if !r.busy(telling) {
 		r.inline = carried{}
 	}
 }
@@ -47,7 +48,7 @@ func (r *Replica) asking() bool {
 			r.compareRoots(p) // who is equal by what changed here has been met, too, and can be asked
 		}
 	}
-	return r.anyDiff()
+	return r.busy(comparing)
 }
 
 // settling is the loop's state of directories that a peer deleted although something lives in them.
@@ -79,7 +80,7 @@ func (r *Replica) allHeard(b *barrier) bool {
 // moreToCome tells whether peers may still tell what makes it needless to put something out of the way of a version:
 // nobody else is to make a conflict of what one of them has done in order.
 func (r *Replica) moreToCome(in *incoming, now time.Time) bool {
-	return now.Sub(in.came) < maxArrival && (r.anyDiff() || !r.allTold(now) || r.isAway(in.theirs.Version.Author))
+	return now.Sub(in.came) < maxArrival && (r.busy(comparing) || !r.allTold(now) || r.isAway(in.theirs.Version.Author))
 }
 
 // tellerAway tells whether who deleted a directory is away, or who made what is in one that nobody has told yet.
@@ -135,7 +136,7 @@ func (r *Replica) endLinger(dir string) {
 		}
 		disk := rec.disk()
 		attrs := r.dirAttributes(dir, &disk)
-		c := &change{path: dir, attrs: attrs, disk: disk, implied: true}
+		c := &change{path: dir, attrs: attrs, disk: disk, cause: reconcile.Implied}
 		r.changed(c)
 		if r.at(dir).change == c { // until it is agreed: an event that finds the directory as it was takes the change back
 			r.paths.mark(dir, lingering)
@@ -170,7 +171,7 @@ func (r *Replica) tellGone(dir string) {
 // endEmptied removes directories that a peer has deleted as soon as the last that lived in them is gone, and before the peer is told so: who
 // waits for the deletion looks then, and where much comes in, all settles late.
 func (r *Replica) endEmptied(dir string) {
-	for (r.at(dir).is(lingering) || r.at(dir).is(deleterAway)) && !r.tree.Get(dir).Live() && !r.unpublished(dir) && !r.hasLive(dir) {
+	for (r.at(dir).is(lingering) || r.at(dir).is(deleterAway)) && !r.tree.Get(dir).Live() && !r.at(dir).is(unpublished) && !r.hasLive(dir) {
 		switch {
 		case r.diskAt(dir).Kind == merkle.Dir:
 			if r.removeDir(dir) != nil {

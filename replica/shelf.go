@@ -14,7 +14,6 @@ import (
 	"resonate/beneath"
 	"resonate/index"
 	"resonate/merkle"
-	"resonate/reconcile"
 )
 
 // A name that is agreed may be one that this disk cannot have: the file system takes it for another that stands there (FOO and foo,
@@ -196,29 +195,18 @@ func (r *Replica) obstacle(path string) *obstacle {
 	return nil
 }
 
-// shelves makes a plan agreed whose outcome cannot be on this disk. It returns false where nothing stands against that.
-func (r *Replica) shelves(in *incoming, plan reconcile.Plan) (bool, error) {
-	e := plan.Entry
-	if !e.Live() || r.diskAt(in.path).Kind != 0 {
-		return false, nil
-	}
+// shelve makes e agreed, which cannot be on this disk.
+func (r *Replica) shelve(in *incoming, e *merkle.Entry) error {
 	o := r.obstacle(in.path)
-	if o == nil {
-		return false, nil
+	if o == nil { // it has just gone
+		return errChangedHere
 	}
-	if e = leftToOthers(in, plan).Entry; e == nil {
-		return true, nil
+	if e.Kind == merkle.File && e.Size > 0 && e.Content == in.theirs.Content && !r.onShelf[e.Content] && in.temp != "" {
+		if err := r.putOnShelf(in, e.Content); err != nil {
+			return err
+		}
 	}
 	mine := r.tree.Get(in.path)
-	if e.Kind == merkle.File && e.Size > 0 && e.Content == in.theirs.Content && !r.onShelf[e.Content] &&
-		(!in.absent || len(r.peers) > 0) {
-		if in.temp == "" {
-			return true, r.fetch(in)
-		}
-		if err := r.putOnShelf(in, e.Content); err != nil {
-			return true, err
-		}
-	}
 	rec := r.record(in.path)
 	switch {
 	case in.fetched != nil && in.fetched.Root() == e.Content:
@@ -234,7 +222,7 @@ func (r *Replica) shelves(in *incoming, plan reconcile.Plan) (bool, error) {
 	r.tellShelved(in.path, o)
 	in.hint = 0
 	r.finish(in, e)
-	return true, nil
+	return nil
 }
 
 // putOnShelf takes the content of in, which was fetched, to the shelf.

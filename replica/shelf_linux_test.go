@@ -53,7 +53,7 @@ func (n *node) compared() {
 	before := n.status().Roots
 	n.inLoop(func(r *Replica) { r.startScan("", false) })
 	until(n.t, "the folder was compared", func() (done bool) {
-		n.inLoop(func(r *Replica) { done = r.scans == 0 && r.idle() })
+		n.inLoop(func(r *Replica) { done = r.scans == 0 && !r.busy(changing) })
 		return done
 	})
 	if after := n.status().Roots; after != before {

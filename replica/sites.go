@@ -273,7 +273,7 @@ func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {
 	if slices.ContainsFunc(from, func(p *peer) bool { return !p.indirect }) {
 		return false
 	}
-	if in.hurried || in.aside != nil || in.tries > 0 || len(in.from) == 0 || r.unpublished(in.path) {
+	if in.hurried || in.onFetch != nil || in.tries > 0 || len(in.from) == 0 || r.at(in.path).is(unpublished) {
 		return false
 	}
 	last := in.came

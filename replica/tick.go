@@ -6,6 +6,7 @@ import (
 	"resonate/beneath"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 // What was read within a tick of the file system's clock after it had changed may have been written again within the
@@ -60,7 +61,7 @@ func (r *Replica) readAgain(now time.Time) {
 			r.wakeIn(wait)
 			continue
 		}
-		if r.readsAny() || r.working() {
+		if r.busy(reconcile.Hashing | reconcile.Receiving) {
 			r.wakeIn(settleDelay)
 			return
 		}

@@ -30,8 +30,8 @@ func wasRead(waiting []*change) {
 	}
 }
 
-// waits tells whether a change waits for files to be read, or is below one that does.
-func (c *change) waits() bool {
+// gathers tells whether a change waits for files to be read, or is below one that does.
+func (c *change) gathers() bool {
 	for ; c != nil; c = c.under {
 		if c.reading > 0 && c.read <= maxBuild {
 			return true

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 // TestToldIsKnown kills a node that has told a peer of a change, or acknowledged one of the peer's, and has written no
@@ -139,7 +140,7 @@ func TestImpliedDirectoryThatIsTold(t *testing.T) {
 		e := r.tree.Get("d")
 		attrs := e.Attributes
 		attrs.Mode = defaultDirMode
-		r.paths.setChange("d", &change{path: "d", attrs: &attrs, disk: r.diskAt("d"), implied: true})
+		r.paths.setChange("d", &change{path: "d", attrs: &attrs, disk: r.diskAt("d"), cause: reconcile.Implied})
 		r.take(&incoming{path: "d", theirs: e})
 	})
 	converged(t, a, b)
@@ -237,7 +238,7 @@ func TestDirectoryGoesAfterItsContent(t *testing.T) {
 		waits := &change{path: "d/e/x"}
 		r.paths.setChange(waits.path, waits)
 		var out []string
-		for _, c := range r.afterContent([]*change{{path: "d/y"}, {path: "d/e"}, {path: "d"}}) {
+		for _, c := range r.ordered(&change{path: "d/y"}, &change{path: "d/e"}, &change{path: "d"}) {
 			out = append(out, c.path)
 		}
 		if len(out) != 1 || out[0] != "d/y" || r.at("d").change == nil || r.at("d/e").change == nil {
@@ -245,4 +246,13 @@ func TestDirectoryGoesAfterItsContent(t *testing.T) {
 		}
 		r.takeChanges("")
 	})
+}
+
+// ordered returns those of some changes that the order of the tree lets go now.
+func (r *Replica) ordered(changes ...*change) []*change {
+	var list []cleared
+	for _, c := range changes {
+		list = append(list, cleared{c, reconcile.Facts{Change: reconcile.Change{Found: true, Attrs: c.attrs}, Examined: true}})
+	}
+	return r.inOrder(list, time.Now())
 }

@@ -77,13 +77,14 @@ func (r *Replica) noteContent(path string, e *merkle.Entry) {
 // maxArrival is how long a deletion waits for the same content to have come under another name.
 const maxArrival = 30 * time.Second
 
-// awaits returns the path that a deletion waits for: the content to be deleted is on its way in under that name, too.
-// So there is no moment at which what was moved elsewhere has neither name here; and it need not be fetched.
-func (r *Replica) awaits(in *incoming, mine *merkle.Entry) (string, bool) {
+// awaitedTwin returns the path that a deletion waits for; "": none. The content to be deleted is on its way in under
+// that name, too, and need not be fetched.
+func (r *Replica) awaitedTwin(in *incoming, mine *merkle.Entry) string {
 	if in.theirs.Live() || !mine.Live() || mine.Kind != merkle.File || time.Since(in.came) > maxArrival || r.isAwaitedAbove(in.path) {
-		return "", false
+		return ""
 	}
-	return r.arrivesElsewhere(in.path, mine.Content)
+	path, _ := r.arrivesElsewhere(in.path, mine.Content)
+	return path
 }
 
 // isAwaitedAbove tells whether what replaces a directory above path has all that it needs, and waits for that directory

@@ -11,7 +11,6 @@ import (
 
 	"resonate/locking"
 	"resonate/merkle"
-	"resonate/reconcile"
 )
 
 // A node may be killed when it has told peers of a script's put, and has not answered the script. It cannot undo that
@@ -71,14 +70,6 @@ func (r *Replica) loadPuts() {
 // isPut tells whether e is the unanswered put at a path.
 func (p *pathState) isPut(e *merkle.Entry) bool {
 	return p.put != nil && merkle.SameEntry(p.put, e)
-}
-
-// withoutCopy returns a plan that keeps no unanswered put beside a version of a later lock.
-func (p *pathState) withoutCopy(plan reconcile.Plan) reconcile.Plan {
-	if p.isPut(plan.Copy) && plan.Entry != nil && plan.Entry.Version.Token.Compare(plan.Copy.Version.Token) > 0 {
-		return reconcile.Plan{Entry: plan.Entry}
-	}
-	return plan
 }
 
 // tendPuts asks the peers for all that they have, and then announces the unanswered puts.

@@ -58,6 +58,3 @@ func (r *Replica) dropHashing(path string) {
 
 // resting tells whether a file is left alone for a time.
 func (h *hashState) resting() bool { return h != nil && !h.until.IsZero() }
-
-// readsAny tells whether any file is being read, or is about to be.
-func (r *Replica) readsAny() bool { return r.paths.count(beingRead) > r.paths.count(unsteady) }

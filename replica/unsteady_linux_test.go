@@ -44,7 +44,7 @@ func TestWhatIsAlwaysWrittenHoldsUpNothing(t *testing.T) {
 	}
 	a.write("g", "G")
 	until(t, "the other file at b, and all at rest", func() (rests bool) {
-		a.inLoop(func(r *Replica) { rests = r.restful() && r.at("disk").hashing != nil })
+		a.inLoop(func(r *Replica) { rests = !r.busy(changing&^relinking) && r.at("disk").hashing != nil })
 		return rests && b.tree()["g"] == "G"
 	})
 	close(stop)

@@ -13,6 +13,7 @@ import (
 	"resonate/control"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 // Why implements control.Daemon.
@@ -46,8 +47,17 @@ func (r *Replica) why(path string, now time.Time) control.Why {
 		w.Recorded.Suspect = rec.suspect
 	}
 	found := r.findNow(path, &w)
-	for _, in := range r.at(path).incoming {
-		w.Incoming = append(w.Incoming, r.pendingOf(in, now))
+	next := r.next(path, now)
+	w.Next = next.String()
+	for i, in := range r.at(path).incoming {
+		waits := w.Next
+		switch {
+		case i > 0:
+			waits = "an earlier version of the same path goes first"
+		case next.Left&unsent != 0:
+			waits = "a change made here is published first"
+		}
+		w.Incoming = append(w.Incoming, r.pendingOf(in, waits))
 	}
 	if h := r.at(path).held; h != nil {
 		item := h.item(path)
@@ -56,8 +66,8 @@ func (r *Replica) why(path string, now time.Time) control.Why {
 	if e != nil {
 		w.Peers = r.whoHas(path, e)
 	}
-	w.Known = e != nil || len(w.Incoming) > 0 || r.unpublished(path)
-	r.judge(&w, e, found)
+	w.Known = e != nil || len(w.Incoming) > 0 || r.at(path).is(unpublished)
+	r.judge(&w, e, found, next.Left)
 	return w
 }
 
@@ -84,7 +94,7 @@ func seenOf(d index.Disk) *control.Seen {
 }
 
 // judge says in a word and a sentence how things stand.
-func (r *Replica) judge(w *control.Why, e *merkle.Entry, found beneath.Info) {
+func (r *Replica) judge(w *control.Why, e *merkle.Entry, found beneath.Info, left reconcile.Work) {
 	say := func(state, cause, remedy string) { w.State, w.Cause, w.Remedy = state, cause, remedy }
 	switch {
 	case isOurs(w.Path) && strings.HasPrefix(w.Path, tmpDir+"/"):
@@ -103,10 +113,10 @@ func (r *Replica) judge(w *control.Why, e *merkle.Entry, found beneath.Info) {
 		say("not here", r.whyShelved(w.Path), shelvedRemedy)
 	case w.Problem != nil:
 		say("not synced", w.Problem.Cause, w.Problem.Remedy)
-	case r.unpublished(w.Path):
-		say("changed", "changed here; being read, and then told to the peers", "")
-	case len(w.Incoming) > 0:
-		say("incoming", "a peer has another version: "+w.Incoming[0].Waits, "")
+	case left&unsent != 0:
+		say("changed", "changed here: "+w.Next, "")
+	case left&arriving != 0:
+		say("incoming", "a peer has another version: "+w.Next, "")
 	case r.isElsewhere(w.Path):
 		say("elsewhere", "its content is on other machines, and comes when it is read in the mount", "resonate pin has it here always")
 	case !e.Live():
@@ -220,11 +230,11 @@ func (r *Replica) Name() string {
 }
 
 // pendingOf describes a version on its way in.
-func (r *Replica) pendingOf(in *incoming, now time.Time) control.Pending {
+func (r *Replica) pendingOf(in *incoming, waits string) control.Pending {
 	e := in.theirs
 	p := control.Pending{
 		Kind: e.Kind.String(), Size: e.Size, Author: r.stampOf(e.Version.Author, e.Version.Stamp), From: []string{}, Since: in.came,
-		Waits: r.waitsFor(in, now),
+		Waits: waits,
 	}
 	if e.Kind == merkle.File {
 		p.Hash = e.Content.String()
@@ -235,48 +245,6 @@ func (r *Replica) pendingOf(in *incoming, now time.Time) control.Pending {
 		}
 	}
 	return p
-}
-
-// waitsFor tells why a version on its way in is not in place yet.
-func (r *Replica) waitsFor(in *incoming, now time.Time) string {
-	switch {
-	case r.at(in.path).incoming[0] != in:
-		return "an earlier version of the same path goes first"
-	case in.fetching:
-		return "its content is being fetched"
-	case in.ready():
-		return "it goes in with the rest of its batch, which is being fetched"
-	case r.unpublished(in.path) && !in.reinstate && !r.yields(in.path):
-		return "a change made here is published first"
-	}
-	for for_, p := range r.paths.with(blocking) {
-		if slices.Contains(p.awaitedBy, in.path) {
-			return "it waits for " + for_ + " to change first"
-		}
-	}
-	switch {
-	case r.heldAbove(in.path):
-		return "the directory that it lies in was deleted here, and that is held: resonate held"
-	case !in.busy.IsZero():
-		return "somebody here has the file open for writing"
-	case in.temp == "" && len(r.sources(in)) == 0:
-		return "no peer that has it is connected"
-	case in.after.After(now) && r.at(in.path).problem != nil:
-		return "it failed, and is tried again: " + r.at(in.path).problem.Cause
-	case in.after.After(now):
-		return fmt.Sprintf("it is tried again in %v", in.after.Sub(now).Round(time.Millisecond))
-	}
-	return "it is about to be put in place"
-}
-
-// heldAbove tells whether the deletion of a directory above path waits for the user's word.
-func (r *Replica) heldAbove(path string) bool {
-	for above, _ := merkle.SplitPath(path); above != ""; above, _ = merkle.SplitPath(above) {
-		if h := r.at(above).held; h.ofBurst() && h.attrs == nil {
-			return true
-		}
-	}
-	return false
 }
 
 // whoHas tells of each peer, and of each node that ever was one, whether it has exactly the version e of path.

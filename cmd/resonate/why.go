@@ -73,6 +73,9 @@ func renderWhy(w control.Why, zone *time.Location) string {
 	if w.Remedy != "" {
 		line("", "%s", w.Remedy)
 	}
+	if w.Next != "" { // a daemon of an earlier version does not tell
+		line("next", "%s", w.Next)
+	}
 	if w.Agreed != nil {
 		renderAgreed(line, *w.Agreed, zone)
 	}

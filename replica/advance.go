@@ -1,0 +1,325 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// This file takes the steps that reconcile.Next names for versions on their way in.
+
+// errChangedHere tells that a path is not as recorded: what was found there is published first.
+var errChangedHere = errors.New("changed here meanwhile")
+
+// errBusy tells that somebody has the file open for writing.
+var errBusy = errors.New("open for writing")
+
+// A waitError tells that something at another path must happen first.
+type waitError struct{ path string }
+
+func (w waitError) Error() string { return "waits for " + w.path }
+
+const (
+	maxBusy   = 10 * time.Second // how long a peer's version waits for a writer here to close the file
+	waitAgain = time.Second      // after which a version looks again for what it waits for
+)
+
+// resume has the loop go on, in this turn, with what waits at path, and with what waits elsewhere for path to change.
+func (r *Replica) resume(path string) {
+	p := r.at(path)
+	waiting := p.awaitedBy
+	if p.is(inbound) {
+		r.paths.mark(path, runnable)
+	}
+	if waiting != nil {
+		r.paths.setAwaitedBy(path, nil)
+	}
+	for _, w := range waiting {
+		r.paths.mark(w, runnable)
+	}
+}
+
+// retryAt has the loop go on with a path at a time.
+func (r *Replica) retryAt(path string, at, now time.Time) {
+	r.paths.setRetryAt(path, at)
+	r.wakeIn(at.Sub(now))
+}
+
+// advanceAll works on all versions that can go on.
+func (r *Replica) advanceAll(now time.Time) {
+	var next time.Time
+	for path, p := range r.paths.with(retrying) {
+		switch at := p.retryAt; {
+		case !at.After(now):
+			r.paths.setRetryAt(path, time.Time{})
+			r.resume(path)
+		case next.IsZero() || at.Before(next):
+			next = at
+		}
+	}
+	if !next.IsZero() {
+		r.wakeIn(next.Sub(now))
+	}
+	r.advanceRunnable(now)
+	for r.landParcel(now) {
+		r.advanceRunnable(now)
+	}
+	if r.paths.count(inbound) == 0 && r.received.total > 0 {
+		r.received = reception{}
+	}
+}
+
+// advanceRunnable works on the paths that were resumed, and on those that this resumes. Parents go before children, and
+// deletions the other way round, so that they need not wait for each other.
+func (r *Replica) advanceRunnable(now time.Time) {
+	for r.paths.count(runnable) > 0 {
+		paths := r.paths.sorted(runnable)
+		r.paths.unmarkAll(runnable)
+		var deleted []string
+		for _, path := range paths {
+			if in := r.at(path).first(); in != nil && !in.theirs.Live() {
+				deleted = append(deleted, path)
+			} else {
+				r.advance(path, now)
+			}
+		}
+		for _, path := range slices.Backward(deleted) {
+			r.advance(path, now)
+		}
+	}
+}
+
+// advance works on the versions in the queue of a path, until one of them has to wait.
+func (r *Replica) advance(path string, now time.Time) {
+	for r.at(path).is(inbound|onHold) && r.advanceFirst(path, now) {
+	}
+}
+
+// advanceFirst works on the first version in the queue of a path. It returns true if another one is the first by now.
+func (r *Replica) advanceFirst(path string, now time.Time) bool {
+	in := r.at(path).first()
+	if in != nil {
+		in.awaits = "" // that may be over: if not, the step that needs it finds out
+	}
+	f := r.facts(path, r.at(path), now)
+	for {
+		s := r.decide(&f, now)
+		switch {
+		case s.Do == reconcile.DoAskAgain:
+			r.askPeersAgain(path)
+			fallthrough
+		case s.Do == reconcile.DoDrop:
+			r.dealtWith(in)
+			return true
+		case s.Do == reconcile.DoRestore:
+			r.fetchFirst(path, nil)
+			return true
+		case in == nil || f.Change.Found || s.Do == reconcile.DoRead: // the step is about what was changed here
+			return false
+		case s.Do == reconcile.DoWait:
+			r.pauseVersion(in, s, now)
+			return false
+		}
+		again, err := r.prepare(in, s, &f)
+		if err == nil && again {
+			continue
+		}
+		if err == nil {
+			err = r.carryOut(in, s)
+		}
+		if err != nil {
+			r.blocked(in, err, now)
+		}
+		if err != nil || in.fetching || in.packed() || s.Do == reconcile.DoMeet {
+			return false
+		}
+		r.dealtWith(in)
+		return true
+	}
+}
+
+// pauseVersion sees to it that a version which has to wait is looked at again.
+func (r *Replica) pauseVersion(in *incoming, s reconcile.Step, now time.Time) {
+	switch {
+	case s.For == reconcile.ForPath:
+		r.blocked(in, waitError{s.Path}, now)
+	case s.Delay > 0:
+		r.retryAt(in.path, now.Add(s.Delay), now)
+	}
+}
+
+// prepare takes a step that may only clear the way for another. Then it notes the outcome in f, and returns true.
+func (r *Replica) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) (again bool, err error) {
+	switch s.Do {
+	case reconcile.DoUnlink:
+		r.unneeded(in)
+		in.temp, in.linked = "", false
+		f.Place.StaleLink, f.Told.Fetched = false, false
+	case reconcile.DoBypass:
+		r.bypassBuild(in)
+		f.Place.InBuild = false
+	case reconcile.DoMakeWay:
+		err = r.makeWay(in)
+		f.Place.DirReady = true
+	case reconcile.DoFetch:
+		return r.getContent(in, s, f)
+	default:
+		return false, nil
+	}
+	return true, err
+}
+
+// getContent is prepare for DoFetch. The content may be had at once, as another name of a file that is here.
+func (r *Replica) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts) (again bool, err error) {
+	switch s.For {
+	case reconcile.ForShelf:
+		return false, r.fetch(in)
+	case reconcile.ForBatch:
+		return false, r.fetchForParcel(in, s.Plan)
+	case reconcile.ForDirectory:
+		if f.Place.InBuild, err = r.fetchForBuild(in); !f.Place.InBuild {
+			return true, nil
+		}
+		return false, err
+	}
+	if err := r.asRecorded(in); err != nil {
+		return false, err
+	}
+	if f.Told.Fetched, err = r.linkFor(in, s.Plan); f.Told.Fetched || err != nil {
+		return true, err
+	}
+	return false, r.fetch(in)
+}
+
+// carryOut takes a step after which a version is dealt with, or is in the hands of others.
+func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
+	switch s.Do {
+	case reconcile.DoRefuse:
+		return fmt.Errorf("%s: a newer resonate made it", in.theirs.Kind)
+	case reconcile.DoDelete:
+		return r.deleteForgotten(in)
+	case reconcile.DoAgree:
+		r.agreeInTree(in, s.Plan.Entry)
+	case reconcile.DoSkip:
+		r.agreeUnseen(in, s.Plan)
+	case reconcile.DoShelve:
+		return r.shelve(in, s.Plan.Entry)
+	case reconcile.DoMeet:
+		r.beginMeeting(in.path)
+	case reconcile.DoPack:
+		in.pack()
+	case reconcile.DoGather:
+		r.gatherInBuild(in, s.Plan)
+	case reconcile.DoBuild:
+		r.beginBuild(in, s.Plan)
+	case reconcile.DoPut:
+		return r.apply(in, s.Plan)
+	}
+	return nil
+}
+
+// agreeInTree makes e agreed, which changes nothing on disk; nil: what is agreed stays.
+func (r *Replica) agreeInTree(in *incoming, e *merkle.Entry) {
+	switch {
+	case e != nil:
+		r.noteTaken(in, e)
+		r.agree(in.path, e, nil)
+	case in.hint != 0 && r.tree.Get(in.path).IsDir():
+		r.hint(in.path, in.hint)
+	}
+}
+
+// deleteForgotten takes in a deletion whose tombstone was dropped everywhere else: it becomes one of this node's.
+func (r *Replica) deleteForgotten(in *incoming) error {
+	by, err := r.author()
+	if err != nil {
+		return err
+	}
+	return r.applyOwn(in, reconcile.Plan{Entry: reconcile.Publish(in.theirs, nil, by)}, by)
+}
+
+// askPeersAgain has peers that told an older version of a path asked again, if need be.
+func (r *Replica) askPeersAgain(path string) {
+	for _, p := range r.peers {
+		p.diffed = [2]merkle.Hash{}
+		p.askAgain(path)
+	}
+}
+
+// blocked notes why a version cannot go on, and when it is tried again.
+func (r *Replica) blocked(in *incoming, err error, now time.Time) {
+	var wait waitError
+	switch {
+	case errors.Is(err, errDetour):
+		in.hinders = reconcile.ForNearer
+	case errors.As(err, &wait):
+		r.awaitPath(in, wait.path, now)
+		return
+	case absent(err): // a directory went from under it, or somebody removed the temporary file
+		dir, _ := merkle.SplitPath(in.path)
+		r.look(dir, false)
+		r.look(in.path, false)
+		if _, gone := r.root.Lstat(in.temp); in.temp != "" && absent(gone) {
+			in.temp, in.linked = "", false
+		}
+		r.yieldToUser(in, now)
+	case r.bringBeside(in, err):
+		return
+	case errors.Is(err, errChangedHere):
+		r.yieldToUser(in, now)
+	case errors.Is(err, errNoSource): // a new session has it tried again
+		in.tries++
+		in.pause(reconcile.ForSource, now.Add(30*time.Second))
+	case nameRefused(err) && r.doubt(in.path): // perhaps the name cannot be had here
+		in.pause(reconcile.ForRetry, now)
+	case errors.Is(err, errBusy):
+		if in.busy.IsZero() {
+			in.busy = now
+		}
+		in.pause(reconcile.ForWriter, now.Add(20*time.Millisecond))
+	default:
+		in.tries++
+		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
+		r.problem(in.path, "the peers' version cannot be put in place: "+err.Error(), remedyFor(err))
+	}
+	r.retryAt(in.path, in.after, now)
+}
+
+// awaitPath has a version go on when something has happened at another path.
+func (r *Replica) awaitPath(in *incoming, path string, now time.Time) {
+	in.awaits = path
+	other := r.at(path)
+	if first := other.first(); first != nil && first.tries > 0 {
+		in.tries = max(in.tries, 1) // as stuck as that
+	}
+	if !slices.Contains(other.awaitedBy, in.path) {
+		r.paths.setAwaitedBy(path, append(other.awaitedBy, in.path))
+	}
+	if !r.at(in.path).is(retrying) { // what it waits for may have been over before it began to wait
+		r.retryAt(in.path, now.Add(waitAgain), now)
+	}
+}
+
+// yieldToUser pauses a version that has met a change made here, the longer the more often: that is published first.
+func (r *Replica) yieldToUser(in *incoming, now time.Time) {
+	reason := reconcile.ForRetry
+	if r.heldAbove(in.path) {
+		reason = reconcile.ForWordAbove
+	}
+	in.local++
+	in.pause(reason, now.Add(min(time.Millisecond<<min(in.local, 12), 2*time.Second)))
+}
+
+// heldAbove tells whether the deletion of a directory above path waits for the user's word.
+func (r *Replica) heldAbove(path string) bool {
+	for above, _ := merkle.SplitPath(path); above != ""; above, _ = merkle.SplitPath(above) {
+		if h := r.at(above).held; h.ofBurst() && h.attrs == nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,232 @@
+package replica
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"resonate/beneath"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// What is to be done for a path, reconcile.Next decides. This file gathers the facts for it, and changes nothing.
+
+// facts returns what the state of a path tells.
+func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Facts {
+	f := r.localFacts(path, p, now)
+	if in := p.first(); in != nil {
+		f.Told = r.toldFacts(p, in, now)
+	}
+	return f
+}
+
+// localFacts is facts without what peers have told.
+func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
+	f := reconcile.Facts{
+		Path: path, Held: p.held.fact(), Undoable: r.mayBeUndone(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
+		Node: reconcile.Node{
+			Policy: r.o.Policy, Locks: r.granting, Paused: r.paused != nil, Recovering: r.unclean && !r.scanned,
+			Connected: len(r.peers) > 0, Quiet: now.Sub(r.lastChange),
+		},
+	}
+	switch {
+	case p.is(unsteady):
+		f.Reading = reconcile.Unsteady
+	case p.is(beingRead):
+		f.Reading = reconcile.BeingRead
+	}
+	if c := p.change; c != nil {
+		f.Change = reconcile.Change{
+			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.inBatch(path), Together: c.together,
+			Gathers: c.gathers(), Awaits: r.lockAwaited(path), Old: c.old, Waived: c.waived,
+		}
+	}
+	return f
+}
+
+// toldFacts returns the facts of in, the first version in the queue of a path.
+func (r *Replica) toldFacts(p *pathState, in *incoming, now time.Time) reconcile.Told {
+	connected := func(from *peer) bool { return r.peers[from.id] == from }
+	t := reconcile.Told{
+		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: isRuleFile(in.path), Age: now.Sub(in.came),
+		Followed: len(p.incoming) > 1, Orphaned: in.temp == "" && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
+		Fetching: in.fetching, Fetched: in.temp != "", Along: int64(len(in.data)) == in.theirs.Size,
+		Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
+		Pause: in.after.Sub(now), Hinders: cmp.Or(in.hinders, reconcile.ForRetry), Failed: in.tries > 0, Known: p.is(troubled),
+	}
+	for _, next := range p.incoming[1:] {
+		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)
+		t.Overtaken = t.Overtaken || order == merkle.After
+		t.Doubled = t.Doubled || order == merkle.Same && in.missed()
+	}
+	switch {
+	case in.packed():
+		t.Batch = reconcile.BatchPacked
+	case in.parcel != nil:
+		t.Batch = reconcile.BatchOpen
+	}
+	return t
+}
+
+// examine fills in what tree, disk and rules say of a path.
+func (r *Replica) examine(f *reconcile.Facts, now time.Time) {
+	p := r.at(f.Path)
+	f.Examined = true
+	f.Place = reconcile.Place{Agreed: r.tree.Get(f.Path), OnDisk: r.diskAt(f.Path).Kind, Left: r.leftAt(f.Path).Kind}
+	switch {
+	case f.Change.Found:
+		f.Place.BelowUnjudged = f.Node.Burst == reconcile.Wait && r.unjudged(p.change.under)
+	case f.Told.Entry != nil:
+		f.Place.Put = p.put
+		r.examineFor(f, p.first(), now)
+	}
+}
+
+// examineFor is examine for a version that is told.
+func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
+	p, mine, path := &f.Place, f.Place.Agreed, f.Path
+	p.Bygone = mine == nil && (r.bygone(in.theirs) || r.longGone(in))
+	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.ignored(path, mine.IsDir()))
+	p.Fits = in.own && mine != nil && r.asAgreed(r.diskAt(path), mine) && !r.leaves(path)
+	plan := f.Plan()
+	if plan == (reconcile.Plan{}) {
+		return
+	}
+	if p.Ignored = r.ignoresIncoming(in); p.Ignored {
+		return
+	}
+	dir, _ := merkle.SplitPath(path)
+	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
+	p.Refused, p.OnShelf = plan.Entry.Live() && p.OnDisk == 0 && r.obstacle(path) != nil, r.onShelf[in.theirs.Content]
+	p.StaleLink, p.Content = r.linkIsStale(in, plan), !r.needsContent(in, mine, plan)
+	p.Twin = r.awaitedTwin(in, mine)
+	p.DirReady = dir == "" || !in.theirs.Live() || !r.at(dir).held.local() && r.leftAt(dir).Kind == merkle.Dir
+	p.InBuild, p.Vacant, p.Gathers = r.openBuild(dir) != nil, r.vacant(path, plan.Entry), r.mayGather(in)
+	if plan.Copy == nil {
+		return
+	}
+	p.CopyKnown = r.tree.Get(plan.CopyPath) != nil
+	p.Merges = r.o.Mode == Both && r.locks != nil && r.sharesLocks()
+	if f.MayMerge(plan) {
+		f.Node.Locks, p.Conflict = r.lockState(now), r.conflictFacts(in, mine)
+	}
+}
+
+// needsContent tells whether the plan wants bytes that are not at the path already.
+func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.Plan) bool {
+	e, path := plan.Entry, in.path
+	if plan.Copy == in.theirs {
+		path = plan.CopyPath
+		mine = r.tree.Get(path)
+		e = reconcile.Merge(plan.CopyPath, mine, plan.Copy).Entry
+	}
+	if e == nil || e.Kind != merkle.File {
+		return false
+	}
+	here := mine != nil && r.at(path).held == nil && merkle.SameContent(e, mine) && r.diskAt(path).Kind == merkle.File &&
+		!r.partsFrom(path, e) && !r.needsOwnInode(in)
+	return !here && !r.holdsContent(path, e)
+}
+
+// needsOwnInode tells whether the agreed metadata are to be set again on a file that has other names, which keep theirs.
+func (r *Replica) needsOwnInode(in *incoming) bool {
+	if !in.own {
+		return false
+	}
+	info, err := r.root.Lstat(in.path)
+	return err == nil && info.Kind == beneath.File && info.Links > 1
+}
+
+// next returns what is to be done for a path now.
+func (r *Replica) next(path string, now time.Time) reconcile.Step {
+	f := r.facts(path, r.at(path), now)
+	return r.decide(&f, now)
+}
+
+// decide returns the step that follows from facts. It examines the path if that is needed.
+func (r *Replica) decide(f *reconcile.Facts, now time.Time) reconcile.Step {
+	s := reconcile.Next(*f)
+	if s.Do == reconcile.DoExamine {
+		r.examine(f, now)
+		s = reconcile.Next(*f)
+	}
+	return s
+}
+
+// Kinds of work that belong to no one path.
+const (
+	scanning  reconcile.Work = (reconcile.AnyWork + 1) << iota // the first scan has not seen the whole folder
+	relinking                                                  // names of one file are to be compared when all else is done
+	comparing                                                  // the tree is being compared with a peer's
+	telling                                                    // a peer has not dealt with all that it is told
+)
+
+// Sets of kinds of work.
+const (
+	// unsent is what was changed here, and no peer knows.
+	unsent = reconcile.Hashing | reconcile.Resting | reconcile.Publishing | reconcile.Withheld
+	// arriving is all that is on its way in.
+	arriving = reconcile.Receiving | reconcile.Stalled
+	// flowing goes on by itself, and ends soon.
+	flowing = reconcile.Hashing | reconcile.Publishing | reconcile.Receiving
+	// changing changes the tree or the disk without a word from anybody.
+	changing = scanning | flowing | reconcile.Refitting | relinking
+	// unsettled is that, and directories that stand on disk and are not agreed: peers may know more of them.
+	unsettled = changing | reconcile.Settling
+)
+
+// workIndexes says by which fact the paths are found that may have some kinds of work.
+var workIndexes = [...]struct {
+	work reconcile.Work
+	fact fact
+}{
+	{reconcile.Hashing, beingRead}, {reconcile.Resting, unsteady}, {arriving | reconcile.Expected, inbound},
+	{reconcile.Publishing | reconcile.Withheld, changedHere}, {reconcile.Holding, onHold},
+	{reconcile.Settling, lingering}, {reconcile.Refitting, misfit},
+}
+
+// unrest yields the paths that have some kinds of work left, each with its next step, unexamined. It may yield a path
+// once for each kind. With covers, it yields only those that covers is true of.
+func (r *Replica) unrest(kinds reconcile.Work, covers func(string) bool) iter.Seq2[*pathState, reconcile.Step] {
+	return func(yield func(*pathState, reconcile.Step) bool) {
+		now := time.Now()
+		for _, x := range workIndexes {
+			if kinds&x.work == 0 || r.paths.count(x.fact) == 0 {
+				continue
+			}
+			for path, p := range r.paths.with(x.fact) {
+				if covers != nil && !covers(path) {
+					continue
+				}
+				if s := reconcile.Next(r.facts(path, p, now)); s.Left&kinds&x.work != 0 && !yield(p, s) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// busy tells whether any of some kinds of work is left.
+func (r *Replica) busy(kinds reconcile.Work) bool {
+	if kinds&scanning != 0 && !r.scanned || kinds&relinking != 0 && len(r.links) > 0 {
+		return true
+	}
+	if kinds&(comparing|telling) != 0 {
+		for _, p := range r.peers {
+			if p.diff != nil || kinds&telling != 0 && len(p.out)+len(p.unacked) > 0 {
+				return true
+			}
+		}
+	}
+	return r.busyAt(kinds, nil)
+}
+
+// busyAt is busy for the paths that covers is true of.
+func (r *Replica) busyAt(kinds reconcile.Work, covers func(string) bool) bool {
+	for range r.unrest(kinds, covers) {
+		return true
+	}
+	return false
+}

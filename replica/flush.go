@@ -1,0 +1,238 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"resonate/beneath"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// This file takes the steps that reconcile.Next names for what was changed here. All changes of a turn go together: one
+// verdict is about all of them, one request asks for their locks, and one stamp is on them.
+
+// flush publishes the changes that have gathered, as far as they need not wait.
+func (r *Replica) flush(now time.Time) {
+	if r.paths.count(changedHere) == 0 {
+		clear(r.gone)
+		return
+	}
+	defer r.ageChanges()
+	r.joinLinks()
+	guarded := r.changesToDo(reconcile.DoJudge, reconcile.Unjudged, now)
+	verdict, counted := r.judgeBurst(guarded, now)
+	if len(guarded) > 0 && !r.checkMarker() {
+		return
+	}
+	if verdict == reconcile.Hold {
+		r.holdBurst(r.changesToDo(reconcile.DoHold, verdict, now), len(guarded), now)
+		counted = slices.DeleteFunc(slices.Clone(counted), func(c *change) bool { return r.at(c.path).is(onHold) })
+		verdict = reconcile.Go
+	}
+	if verdict == reconcile.Go {
+		for _, c := range guarded {
+			c.judged = true
+		}
+		passed := make([]string, len(counted))
+		for i, c := range counted {
+			passed[i] = c.path
+		}
+		r.guard.Passed(passed, now)
+	}
+	r.publishChanges(verdict, nil)
+}
+
+// changesToDo returns the changes whose next step is an action, given a verdict.
+func (r *Replica) changesToDo(do reconcile.Action, verdict reconcile.Verdict, now time.Time) (found []*change) {
+	for path, p := range r.paths.with(changedHere) {
+		f := r.localFacts(path, p, now)
+		if f.Node.Burst = verdict; r.decide(&f, now).Do == do {
+			found = append(found, p.change)
+		}
+	}
+	return found
+}
+
+// judgeBurst returns the verdict on deletions and rewrites, and those of them that count towards a burst.
+func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
+	counted = guarded
+	waiting := r.toJudge(counted, now)
+	verdict, again := r.guard.Judge(waiting, now)
+	if verdict == reconcile.Hold { // unless the files are only elsewhere now
+		counted = r.notMoved(guarded)
+		waiting = r.toJudge(counted, now)
+		verdict, again = r.guard.Judge(waiting, now)
+	}
+	switch {
+	case r.guard.Burst == reconcile.Burst{}:
+	case len(guarded) > 0 && !r.scanned: // judged as a whole, when the folder has been seen as a whole
+		verdict, again = reconcile.Wait, time.Second
+	case verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && !r.drained():
+		verdict, again = reconcile.Wait, maxDrain
+	}
+	if verdict == reconcile.Wait {
+		r.wakeIn(again)
+	}
+	return verdict, counted
+}
+
+// toJudge sums up changes for the guard.
+func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
+	if len(guarded) == 0 {
+		return reconcile.Waiting{} // not worth counting the folder's files
+	}
+	root := r.tree.Root()
+	w := reconcile.Waiting{Last: r.guarded, Total: root.Files + root.Symlinks, Held: r.heldWith(guarded, now)}
+	for _, c := range guarded {
+		if c.attrs == nil {
+			w.Deletions++
+			if r.guard.Fleeting(c.path) {
+				w.Fleeting++
+			}
+		} else {
+			w.Rewrites++
+		}
+		if r.guard.Counted(c.path, now) {
+			w.Again++
+		}
+	}
+	return w
+}
+
+// ageChanges notes that the changes which are left were found in an earlier turn. Of small files that wait, only so many
+// bytes are kept.
+func (r *Replica) ageChanges() {
+	size := 0
+	for _, c := range r.paths.changes() {
+		c.old = true
+		if size += len(c.data); size > maxCarried {
+			c.data = nil
+		}
+	}
+}
+
+// A round is one pass over the changes.
+type round struct {
+	r      *Replica
+	now    time.Time
+	lost   lostDirs
+	survey *beneath.Survey
+
+	locked, unlocked []cleared
+	token            merkle.Token    // the highest of the locks
+	uses             []locking.Scope // delegations that are in use until the round ends
+	need             []*change       // locks are to be asked for
+	stale            []*change       // the disk is not so any more
+}
+
+// A cleared change waits for nothing but others, perhaps.
+type cleared struct {
+	*change
+	facts reconcile.Facts
+}
+
+// publishChanges publishes all changes that need not wait. With only, it publishes those that only selects, and these
+// do not wait for the rest of their directories.
+func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) bool) {
+	r.joinLinks()
+	o := &round{r: r, now: time.Now(), lost: r.lostDirs(), survey: r.root.Survey()}
+	r.lockState(o.now)
+	for path, p := range r.paths.with(changedHere) {
+		if only != nil && !only(p.change) {
+			continue
+		}
+		f := r.localFacts(path, p, o.now)
+		f.Node.Burst, f.Change.Gathers = verdict, f.Change.Gathers && only == nil
+		o.advance(p.change, &f)
+	}
+	o.survey.Close()
+	r.askLocks(o.need, o.now)
+	r.publishOrdered(o.unlocked, merkle.Token{})
+	r.publishOrdered(o.locked, o.token)
+	r.endUses(o.uses)
+	for _, c := range o.stale { // they stayed until now: what is in a new directory had to wait for it
+		if r.at(c.path).change == c {
+			r.paths.setChange(c.path, nil)
+		}
+		r.lookAfter(c)
+		r.wakeIn(0)
+	}
+}
+
+// advance takes the steps of one change, until it has to wait or is cleared.
+func (o *round) advance(c *change, f *reconcile.Facts) {
+	r := o.r
+	s := r.decide(f, o.now)
+	if s.Do == reconcile.DoVerify {
+		if !r.stillSo(c, o.lost, o.survey) {
+			o.stale = append(o.stale, c)
+			return
+		}
+		f.Change.Old = false
+		s = reconcile.Next(*f)
+	}
+	if s.Do == reconcile.DoTakeLock {
+		s = o.takeLock(c, f)
+	}
+	if s.Unlocked || s.Do == reconcile.DoAskLock || s.For == reconcile.ForMajority {
+		r.endRebase(c.path) // a version that comes before the lock is to be looked at, too
+	}
+	switch {
+	case s.Do == reconcile.DoAskLock:
+		o.need = append(o.need, c)
+		return
+	case s.Do != reconcile.DoPublish:
+		return
+	case s.Unlocked:
+		o.unlocked = append(o.unlocked, cleared{c, *f})
+	default:
+		o.locked = append(o.locked, cleared{c, *f})
+	}
+	r.paths.setChange(c.path, nil)
+}
+
+// takeLock uses the lock of a change if this node has it, goes on with its rebase, and returns the step after that.
+func (o *round) takeLock(c *change, f *reconcile.Facts) reconcile.Step {
+	r := o.r
+	token, used, ok := r.lockFor(c.path)
+	if !ok {
+		f.Change.Lock = reconcile.LockMissing
+		return reconcile.Next(*f)
+	}
+	f.Change.Lock = reconcile.LockHad
+	b := r.rebaseOf(c, token, o.now)
+	if b == nil {
+		o.use(c, token, used)
+		return reconcile.Next(*f)
+	}
+	s := r.advanceRebase(b, f, o.now)
+	if s.Do == reconcile.DoPublish {
+		o.use(c, token, used)
+	} else {
+		r.keepLockFor(b, used, o.now)
+	}
+	return s
+}
+
+// use notes under which lock a change is published.
+func (o *round) use(c *change, token merkle.Token, used bool) {
+	if o.token = higher(o.token, token); used {
+		o.uses = append(o.uses, onePath(c.path))
+	}
+}
+
+// publishOrdered publishes those changes that wait for no other. What a command has made under its lock goes as one.
+func (r *Replica) publishOrdered(list []cleared, token merkle.Token) {
+	var batch, others []*change
+	for _, c := range r.inOrder(list, time.Now()) {
+		if c.together {
+			batch = append(batch, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	r.publishAll(batch, token)
+	r.publishAll(others, token)
+}

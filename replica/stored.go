@@ -1,0 +1,55 @@
+package replica
+
+import (
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// These two functions are all that turns what is known of a path into bytes and back, for the index and for the log of
+// intents. What they leave out, a start finds again: the scan on disk, and the peers tell theirs anew.
+
+// loadPath takes over what an earlier run has saved of a path.
+func (r *Replica) loadPath(path string, from index.Record) {
+	rec := r.newRecord()
+	rec.suspect, rec.ignored, rec.behind = from.Suspect, from.Ignored, from.Behind
+	rec.setDisk(from.Disk)
+	rec.setHint(from.Hint)
+	rec.setBefore(from.Before)
+	r.records[path] = rec
+	r.worked++
+	r.tellRefused(path, from.Disk)
+	if len(from.Before) > 0 {
+		r.branched[path] = true
+	}
+	r.paths.note(path, onHoldBefore, from.Held)
+	if from.Suspect && from.Disk.Kind == merkle.File && from.Disk.Inode != 0 {
+		r.paths.mark(path, inDoubt)
+	}
+	if from.Entry != nil {
+		r.tree.Put(path, from.Entry)
+		noteLink(r.linked, path, from.Entry)
+		r.meetStamps(from.Entry.Version.Vector)
+	}
+}
+
+// savePath returns what the index is to hold of a path.
+func (r *Replica) savePath(path string) index.Change {
+	e, rec, p := r.tree.Get(path), r.records[path], r.at(path)
+	if rec == nil && e == nil {
+		return index.Change{Path: path}
+	}
+	if rec == nil {
+		rec = &record{}
+	}
+	return index.Change{
+		Path: path,
+		Record: &index.Record{
+			Entry: e, Disk: rec.disk(), Hint: rec.hint(), Ignored: rec.ignored, Behind: rec.behind, Before: rec.before(),
+			Suspect: rec.suspect || p.held.fact() == reconcile.Undoing || p.is(inDoubt),
+			Held:    p.held.ofBurst() || p.is(onHoldBefore),
+		},
+		Blocks:     rec.blocks(),
+		KeepBlocks: rec.blocks() == nil && e.Live() && e.Kind == merkle.File && e.Size > 0,
+	}
+}

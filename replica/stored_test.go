@@ -1,0 +1,107 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"testing"
+
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// TestLoadUndoesSave loads records with all combinations of what the index keeps of a path, and saves them again.
+func TestLoadUndoesSave(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n", tree{"f": "f"})
+	n.flushed()
+	n.inLoop(func(r *Replica) {
+		e, disk := r.tree.Get("f"), r.diskAt("f")
+		for bits := range 1 << 8 {
+			has := func(bit int) bool { return bits>>bit&1 == 1 }
+			want := index.Record{Suspect: has(0), Ignored: has(1), Behind: has(2), Held: has(3)}
+			if has(4) {
+				want.Entry = e
+			}
+			if has(5) {
+				want.Disk = disk
+			}
+			if has(6) {
+				want.Before = []*merkle.Entry{e}
+			}
+			if has(7) {
+				want.Hint = 7
+			}
+			path := fmt.Sprint(bits)
+			r.loadPath(path, want)
+			if got := *r.savePath(path).Record; !reflect.DeepEqual(got, want) {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		}
+	})
+}
+
+// TestRestartChangesNoAnswer brings a path into each state that lasts. A node that is killed then, or ends, says the
+// same of it at its next start: how it stands, and what comes next.
+func TestRestartChangesNoAnswer(t *testing.T) {
+	t.Parallel()
+	const path = "d1/f001"
+	burst := func(_, b *node) {
+		b.atOnce(func() {
+			for i := range 5 {
+				b.remove(fmt.Sprint("d", i))
+			}
+		})
+		b.wantHeld(heldDeleted, 200)
+	}
+	for _, row := range []struct {
+		name, ask, state string
+		options          func(*Options)
+		do               func(a, b *node) // to b, when a is cut off
+	}{
+		{name: "agreed", state: "agreed", do: func(_, b *node) { b.write(path, "new") }},
+		{name: "deleted", state: "deleted", do: func(_, b *node) { b.remove(path) }},
+		{name: "ignored", state: "ignored", do: func(_, b *node) { b.write(rule, "f001\n") }},
+		{name: "elsewhere", state: "elsewhere", options: func(o *Options) { o.Lazy = true }, do: func(_, _ *node) {}},
+		{name: "only received", state: "held", options: func(o *Options) { o.Mode = Receive }, do: func(_, b *node) { b.write(path, "new") }},
+		{name: "burst", state: "held", do: burst},
+		{name: "reverted", state: "held", do: func(a, b *node) {
+			burst(a, b)
+			if _, err := b.replica().Revert(context.Background(), nil); err != nil {
+				b.t.Fatal(err)
+			}
+		}},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			t.Parallel()
+			a, b := startNode(t, "a", files(200, "content")), newNode(t, "b", nil)
+			if row.options != nil {
+				row.options(&b.o)
+			}
+			b.start()
+			w := connect(a, b)
+			until(t, "b knows all files", func() bool { return b.status().Files == 200 && b.status().State == "in sync" })
+			w.cut()
+			row.do(a, b)
+			b.flushed()
+			var want string
+			answer := func() string { why := b.why(path); return why.State + ": " + why.Next }
+			until(t, "the state is "+row.state, func() bool {
+				before := want
+				want = answer()
+				return b.why(path).State == row.state && want == before
+			})
+			for _, stop := range []func(){func() { b.committed(); b.kill() }, func() { _ = b.end() }} {
+				stop()
+				b.start()
+				b.flushed()
+				eventually(t, "the same answer", func() string {
+					if got := answer(); got != want {
+						return fmt.Sprintf("got %q, want %q", got, want)
+					}
+					return ""
+				})
+			}
+		})
+	}
+}
