@@ -5,23 +5,17 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"resonate/beneath"
+	"resonate/sim/kernel"
+	"resonate/sim/lockstep"
 )
 
-// A shape says which nodes a cluster has, and how they are joined.
-type shape struct {
-	sites []string // of each node; "": none
-	chain bool     // each node is joined to the one before it, and not to all
-	locks bool
-	lag   time.Duration // what a cable adds to its delay at most, as between busy machines
-}
+func TestMain(m *testing.M) { lockstep.Main(m) }
 
 // The delays of cables, one way, at least.
 const (
@@ -29,108 +23,168 @@ const (
 	farDelay  = 20 * time.Millisecond // between sites
 )
 
-// A cluster is nodes and their cables. It lives in a bubble of synctest, and ends with its test.
+// A cluster is nodes, their disks and their cables. It lives in one run of package lockstep. There one goroutine runs
+// at a time, until it blocks, so the simulator has no mutexes. Its chance is that of math/rand, which the seed gives.
 type cluster struct {
-	shape
-	t       *testing.T
-	ctx     context.Context
-	root    string
+	settings
+	outcome
+	ctx     context.Context // ends with the run
 	begun   time.Time
-	dice    *dice
+	kernel  *kernel.Kernel
 	nodes   []*node
 	cables  []*cable
-	atLabel atomic.Pointer[func(*node, beneath.Label)]
-	script  script
+	ledger  *ledger
+	grants  []*grant       // the explicit locks that users hold
+	running sync.WaitGroup // nodes and cables
+	clients sync.WaitGroup // steps that are taken beside the script
+	log     *strings.Builder
 }
 
-// startCluster returns a cluster of empty folders that are in sync.
-func startCluster(t *testing.T, d *dice, s shape) *cluster {
-	root, err := os.MkdirTemp("/dev/shm", "resonate-sim-")
-	if err != nil {
-		root = t.TempDir()
+// settings are what the step "cluster" says.
+type settings struct {
+	locks     bool
+	chain     bool          // each node is joined to the one before it alone
+	star      bool          // each node is joined to the first alone
+	lag       time.Duration // what a cable adds to its delay at most, as between busy machines
+	lateness  time.Duration // of the events of inotify, at most
+	yieldEach int           // of so many system calls, one lets other goroutines run first; 0: none
+}
+
+func (c *cluster) configure(s step) {
+	c.settings = settings{
+		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"),
+		lag: duration(s.option("lag")), lateness: duration(s.option("events")), yieldEach: number(s.option("yield")),
 	}
-	c := &cluster{shape: s, t: t, ctx: t.Context(), root: root, begun: time.Now(), dice: d}
-	var running sync.WaitGroup
-	t.Cleanup(func() {
-		running.Wait()
-		time.Sleep(time.Minute) // the timers of Raft's goroutines run out
-		os.RemoveAll(root)
-		if t.Failed() {
-			t.Logf("what happened in %+v:\n%s", s, &c.script.text)
-		}
+}
+
+// An outcome is what came of a run.
+type outcome struct {
+	Faults []fault
+	Log    string // of the steps and of all nodes, if it was asked for
+}
+
+// A fault is a broken promise.
+type fault struct {
+	Kind string // one word
+	Text string
+}
+
+func (f fault) String() string { return f.Kind + ": " + f.Text }
+
+// warmUp has the product and its libraries do what they do once in a process. In the first run that counts, those
+// system calls would shift all that follows.
+var warmUp sync.Once
+
+// simulate runs f on a new cluster without nodes.
+func simulate(t *testing.T, seed uint64, logs bool, f func(*cluster)) outcome {
+	warmUp.Do(func() {
+		inLockstep(t, 0, false, func(c *cluster) {
+			c.play("cluster locks", "node A", "node B", "A: create a w long", "agree", "B locked: edit a v 0", "agree")
+		})
 	})
-	for _, site := range s.sites {
-		running.Go(c.addNode(site).keepUp)
-	}
-	for _, w := range c.cables {
-		running.Go(func() { w.run(c.ctx, d) })
-	}
-	c.mustAgree()
-	return c
+	return inLockstep(t, seed, logs, f)
 }
 
-// addNode starts one more node, and lays its cables.
-func (c *cluster) addNode(site string) *node {
-	n := &node{c: c, name: string(rune('A' + len(c.nodes))), site: site}
-	n.dir = filepath.Join(c.root, n.name)
-	c.must(os.Mkdir(n.dir, 0o755))
-	c.must(n.start())
-	for i, other := range c.nodes {
-		delay := nearDelay + c.dice.upTo(nearDelay+c.lag)
-		if other.site != site {
-			delay += farDelay
-		}
-		if !c.chain || i == len(c.nodes)-1 {
-			c.cables = append(c.cables, &cable{a: other, b: n, delay: delay})
-		}
+func inLockstep(t *testing.T, seed uint64, logs bool, f func(*cluster)) outcome {
+	c := new(cluster)
+	if logs {
+		c.log = new(strings.Builder)
 	}
-	c.nodes = append(c.nodes, n)
-	return n
+	lockstep.Run(t, seed, func(*testing.T) {
+		ctx, end := context.WithCancel(context.Background())
+		c.ctx, c.begun = ctx, time.Now()
+		c.kernel = kernel.New(kernel.Options{Seed: seed, UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())})
+		c.asUser(func() {
+			c.ledger = newLedger(c)
+			f(c)
+			end()
+			for _, n := range c.nodes {
+				n.kill(0)
+			}
+			c.clients.Wait()
+			c.running.Wait()
+			time.Sleep(time.Minute) // the timers of Raft's goroutines run out
+		})
+	})
+	if logs {
+		c.Log = c.log.String()
+	}
+	return c.outcome
 }
 
-func (c *cluster) must(err error) {
-	c.t.Helper()
+// scenario runs a test that needs more than a script can say. The lines come first.
+func scenario(t *testing.T, lines string, f func(*cluster)) {
+	t.Helper()
+	s, err := parseScript(lines)
 	if err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
+	}
+	report(t, simulate(t, s.Seed, *simLogs, func(c *cluster) {
+		if c.play(s.Lines...); len(c.Faults) == 0 {
+			f(c)
+		}
+	}))
+}
+
+func report(t *testing.T, o outcome) {
+	t.Helper()
+	if o.Log != "" {
+		fmt.Fprint(t.Output(), o.Log)
+	}
+	for _, f := range o.Faults {
+		t.Error(f)
 	}
 }
 
-// note adds a line to the script.
+// asUser runs f as a user of the machines, whom nothing kills or interrupts.
+func (c *cluster) asUser(f func()) { lockstep.On(withPoller(c, c.kernel.Syscall), f) }
+
+func (c *cluster) node(name string) *node {
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == name })
+	if i < 0 {
+		panic(misspelling("no such node"))
+	}
+	return c.nodes[i]
+}
+
+// connect lays the cables of a new node.
+func (c *cluster) connect(n *node) {
+	for i, other := range c.nodes {
+		if c.chain && i < len(c.nodes)-1 || c.star && i > 0 {
+			continue
+		}
+		w := &cable{a: other, b: n, delay: nearDelay + upTo(nearDelay+c.lag)}
+		if other.site != n.site {
+			w.delay += farDelay
+		}
+		c.cables = append(c.cables, w)
+		c.running.Go(func() { w.run(c.ctx) })
+	}
+}
+
+func (c *cluster) fail(kind, format string, args ...any) {
+	if c.ctx.Err() == nil {
+		c.Faults = append(c.Faults, fault{kind, fmt.Sprintf(format, args...)})
+	}
+}
+
+// must is for what only a fault of the simulator makes fail.
+func (c *cluster) must(err error) {
+	if err != nil {
+		c.fail("simulator", "%v", err)
+	}
+}
+
+// note adds a line to the log.
 func (c *cluster) note(format string, args ...any) {
-	fmt.Fprintf(&c.script, "%9.4f %s\n", time.Since(c.begun).Seconds(), fmt.Sprintf(format, args...))
+	if c.log != nil {
+		fmt.Fprintf(c.log, "%11.6f %s\n", time.Since(c.begun).Seconds(), fmt.Sprintf(format, args...))
+	}
 }
 
-// A script tells what has happened in a run. It is safe for concurrent use.
-type script struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
+func oneIn(n int) bool { return n > 0 && rand.N(n) == 0 }
 
-func (s *script) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(p)
-}
-
-// dice are the chance of a run. They are safe for concurrent use.
-type dice struct {
-	mu sync.Mutex
-	r  *rand.Rand
-}
-
-func newDice(seed uint64) *dice { return &dice{r: rand.New(rand.NewPCG(seed, 1))} }
-
-func (d *dice) below(n int) int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.r.IntN(n)
-}
-
-func (d *dice) oneIn(n int) bool { return d.below(n) == 0 }
-
-func (d *dice) upTo(most time.Duration) time.Duration { return time.Duration(1 + d.below(int(most))) }
-
-func pick[T any](d *dice, of ...T) T { return of[d.below(len(of))] }
+func upTo(most time.Duration) time.Duration { return rand.N(most + 1) }
 
 // sleep lets simulated time pass. It returns false if done is closed first.
 func sleep(done <-chan struct{}, length time.Duration) bool {

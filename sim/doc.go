@@ -1,9 +1,8 @@
-// Package sim has tests alone: whole clusters in one process and in simulated time (testing/synctest).
+// Package sim has tests alone: whole clusters in one process and in simulated time.
 //
-// Each node is the product's replica, watcher and lock desk on a real directory. The network is pipes with a delay.
-// Users act between operations of the nodes, and at the labels of file operations, in the very instant. Nodes are
-// killed and cut off. At the end the folders have to be equal and at rest, and no content may be lost.
+// Each node is the product's replica, watcher and lock desk. Package kernel gives it a disk in memory, and cables with
+// a delay are its network. A script says what users do and what goes wrong. A judge holds the product to its promises
+// whenever the nodes have come to rest. Package lockstep makes all else a function of the script's seed.
 //
-// A seed fixes the shape of the cluster and the mix of what happens. It does not fix the order in which Go runs
-// goroutines and walks maps, so a seed that fails may need several runs to fail again.
+// docs/simulator.md tells how to run it, and how to read and write scripts.
 package sim

@@ -1,57 +1,100 @@
 package sim
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
-	"resonate/replica"
+	"resonate/control"
 )
 
-// agreeWithin bounds the simulated time that nodes may take to agree: a few lock sessions.
-const agreeWithin = 2 * time.Minute
+const (
+	agreeWithin  = 2 * time.Minute  // a few lock sessions
+	restTime     = time.Second      // for how long nodes that agree must send nothing
+	approveAfter = 40 * time.Second // then users approve what a loss of power has left in doubt
+)
 
-// restTime is for how long nodes that agree must send nothing.
-const restTime = time.Second
-
-// mustAgree fails the test unless all nodes come to be in sync and silent, with equal folders.
-func (c *cluster) mustAgree() {
-	c.t.Helper()
-	err := c.awaitRest()
-	first := list(c.nodes[0].dir)
-	for _, n := range c.nodes[1:] {
-		c.mustHold(n, first)
+// agree waits until all mishaps are over and all nodes are at rest. Then it holds the product to its promises.
+func (c *cluster) agree() {
+	if len(c.nodes) == 0 {
+		panic(misspelling("there is no node"))
 	}
-	c.must(err)
+	c.awaitCalm()
+	err := c.awaitRest()
+	first := c.nodes[0]
+	folder := list(first.dir)
+	if err != nil {
+		c.fail("restless", "%v", err)
+	}
+	for _, n := range c.nodes[1:] {
+		c.checkEqual(n, first, folder)
+	}
+	c.checkMirror(first, folder, c.ledger.contested())
+	c.checkWhole(folder)
+	c.checkOwed(folder)
+	c.ledger.endRound(first, folder)
+	for _, n := range c.nodes {
+		n.disk.Sync() // as the kernel does by itself, sooner or later
+	}
+}
+
+// awaitCalm gives the traps their last chance, and waits for the end of all that the script has begun.
+func (c *cluster) awaitCalm() {
+	if slices.ContainsFunc(c.nodes, func(n *node) bool { return len(n.traps) > 0 }) {
+		time.Sleep(restTime)
+	}
+	for _, n := range c.nodes {
+		n.traps = nil
+	}
+	c.clients.Wait()
+	for _, g := range slices.Clone(c.grants) {
+		g.node.unlock(g.scope.Path)
+	}
+	for _, w := range c.cables {
+		time.Sleep(w.downTime())
+	}
 }
 
 func (c *cluster) awaitRest() error {
 	var before uint64
-	for end := time.Now().Add(agreeWithin); ; time.Sleep(restTime) {
-		sent, err := c.inSync()
-		if err == nil && sent == before {
+	var since time.Time // all are in sync, and have sent nothing
+	for begun := time.Now(); ; {
+		sent, err := c.inSync(time.Since(begun) > approveAfter)
+		switch {
+		case err != nil:
+			since = time.Time{}
+		case since.IsZero() || sent != before:
+			since = time.Now()
+		default:
 			return nil
 		}
-		if time.Now().After(end) {
-			return errors.Join(fmt.Errorf("no rest in %v: %d messages in the last second", agreeWithin, sent-before), err)
+		if time.Since(begun) > agreeWithin || len(c.Faults) > 0 {
+			return errors.Join(err, fmt.Errorf("%d messages since the last look", sent-before))
 		}
-		before = sent
+		if before = sent; err == nil {
+			time.Sleep(restTime)
+		} else {
+			time.Sleep(restTime/4 + time.Since(begun)/4)
+		}
 	}
 }
 
 // inSync returns how many messages the nodes have sent, and what keeps them from being in sync.
-func (c *cluster) inSync() (sent uint64, err error) {
+func (c *cluster) inSync(approve bool) (sent uint64, err error) {
 	roots, sessions := make(map[string]bool), 0
 	for _, n := range c.nodes {
-		s, failed := n.daemon.Load().replica.Status(c.ctx)
-		if s.State != "in sync" {
-			err = errors.Join(err, failed, fmt.Errorf("%s is %q, problems: %v", n.name, s.State, s.Problems))
+		s := n.status()
+		if s.State != "in sync" && (s.State != "alone" || len(c.nodes) > 1) {
+			err = errors.Join(err, fmt.Errorf("%s is %q%s", n.name, s.State, troubles(s)))
+		}
+		if approve && len(s.Held) > 0 && slices.Contains(c.ledger.distrusted, n) {
+			c.note("%s: the user approves what is held", n.name)
+			n.daemon.on(func() { _, _ = n.daemon.replica.Approve(c.ctx, nil) }) // else it stays held, which is a fault
 		}
 		roots[s.Roots.State] = true
 		sessions += len(s.Peers)
@@ -63,72 +106,133 @@ func (c *cluster) inSync() (sent uint64, err error) {
 	return sent, err
 }
 
-// mustHold fails the test unless a node's folder is as wanted, and has all nodes explain the first difference.
-func (c *cluster) mustHold(n *node, want listing) {
-	c.t.Helper()
+func (n *node) status() (s control.Status) {
+	if d := n.daemon; d.serving {
+		d.on(func() { s, _ = d.replica.Status(d.ctx) }) // without an answer it is in no state
+	}
+	return s
+}
+
+func troubles(s control.Status) (text string) {
+	for _, h := range s.Held {
+		text += fmt.Sprintf("; %s is held as %s", h.Path, h.Kind)
+	}
+	for _, p := range s.Problems {
+		text += fmt.Sprintf("; %s: %s", p.Path, p.Cause)
+	}
+	return text
+}
+
+// checkEqual compares a node's folder with that of the first node.
+func (c *cluster) checkEqual(n, first *node, want listing) {
 	got := list(n.dir)
-	all := maps.Clone(got)
-	maps.Copy(all, want)
-	for _, path := range slices.Sorted(maps.Keys(all)) {
-		if got[path] == want[path] {
-			continue
+	for _, path := range got.differences(want) {
+		if !n.shelves(path, want) {
+			c.failAt("unequal", path, "%s has %v at %s, and %s has %v", n.name, got[path], path, first.name, want[path])
+			return
 		}
-		c.t.Errorf("%s has %v at %s, want %v", n.name, got[path], path, want[path])
-		for _, n := range c.nodes {
-			why, err := n.daemon.Load().replica.Why(c.ctx, path)
-			text, _ := json.Marshal(why)
-			c.t.Logf("%s says: %s %v", n.name, text, err)
+	}
+}
+
+// shelves tells whether a node's disk may have no place for a path, because the folder has its twin.
+func (n *node) shelves(path string, folder listing) bool {
+	_, lower := folder[twinName]
+	_, upper := folder[strings.ToUpper(twinName)]
+	return n.folds && lower && upper && within(strings.ToLower(path), twinName)
+}
+
+// checkMirror wants a folder to be exactly what users have left, but for some paths. So nothing that was deleted has
+// come back, and there is no conflict copy without a conflict.
+func (c *cluster) checkMirror(n *node, got listing, excused func(path string) bool) {
+	want := list(c.ledger.mirror)
+	for _, path := range got.differences(want) {
+		if !excused(path) && !n.shelves(path, want) {
+			c.failAt("wrong", path, "%s has %v at %s, where users have left %v", n.name, got[path], path, want[path])
+			return
+		}
+	}
+}
+
+// checkWhole wants no file to be torn or merged out of shape.
+func (c *cluster) checkWhole(folder listing) {
+	for _, path := range slices.Sorted(maps.Keys(folder)) {
+		f := folder[path]
+		if _, whole := parseText(f.content); f.mode.IsRegular() && !whole && !c.ledger.debris[f.content] {
+			c.failAt("torn", path, "%s has %d bytes that nobody wrote: %v", path, len(f.content), f)
+		}
+	}
+}
+
+// checkOwed wants each line in the folder that no user has done away with. After a disk has lost something, what was
+// in doubt may have gone to a history instead.
+func (c *cluster) checkOwed(folder listing) {
+	lines := folder.lines()
+	for _, line := range slices.Sorted(maps.Keys(c.ledger.owed)) {
+		switch {
+		case lines[line]:
+			continue
+		case !c.ledger.keptLines()[line]:
+			c.fail("lost", "the line %q is in no folder and in no history", line)
+		case len(c.ledger.distrusted) == 0:
+			c.fail("displaced", "the line %q is only in a history, and no user has done away with it", line)
+		default:
+			continue
 		}
 		return
 	}
 }
 
-// mustKeep fails the test unless each content is in a folder or in a history.
-func (c *cluster) mustKeep(contents map[string]bool) {
-	c.t.Helper()
-	lost := maps.Clone(contents)
+// failAt notes a fault, and has all nodes explain its path in the log.
+func (c *cluster) failAt(kind, path, format string, args ...any) {
+	c.fail(kind, format, args...)
 	for _, n := range c.nodes {
-		for _, dir := range []string{n.dir, filepath.Join(n.dir, replica.StateDir, "history")} {
-			for _, f := range list(dir) {
-				delete(lost, f.content)
-			}
+		if d := n.daemon; c.log != nil && d.serving {
+			d.on(func() {
+				why, err := d.replica.Why(d.ctx, path)
+				text, _ := json.Marshal(why)
+				c.note("%s says: %s %v", n.name, text, err)
+			})
 		}
-	}
-	for content := range lost {
-		c.t.Errorf("%.12q is lost", content)
 	}
 }
 
-// A listing is what a user sees at and below a path, by relative paths.
-type listing map[string]file
-
-type file struct {
-	mode    fs.FileMode
-	content string // or the target of a symbolic link
+// expect wants the nodes to agree on a folder of exactly these entries, each PATH=SUMMARY.
+func (c *cluster) expect(want []string) {
+	c.agree()
+	var got []string
+	for path, f := range list(c.nodes[0].dir) {
+		if path != "" {
+			got = append(got, conflictTag.ReplaceAllString(path, ".conflict")+"="+f.summary())
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+		c.fail("unexpected", "the folder has %q, want %q", got, want)
+	}
 }
 
-func (f file) String() string { return fmt.Sprintf("%v %.12q", f.mode, f.content) }
+// waitTime is how long a user lets "resonate wait" take.
+const waitTime = 2 * time.Second
 
-// list leaves out what vanishes while it reads.
-func list(top string) listing {
-	found := make(listing)
-	_ = filepath.Walk(top, func(path string, info fs.FileInfo, err error) error {
-		if err != nil {
-			return nil
+// wait is "resonate wait". If it succeeds in an undisturbed round, the node's peers have all that its user did alone.
+func (n *node) wait() {
+	c, d, l := n.c, n.daemon, n.c.ledger
+	if !d.serving {
+		return
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, waitTime)
+	defer cancel()
+	known := len(l.deeds)
+	var err error
+	if d.on(func() { err = d.replica.Wait(ctx, "") }); err != nil || l.disturbed || len(l.deeds) > known {
+		return
+	}
+	if slices.ContainsFunc(l.current(), func(e *deed) bool { return e.node != n }) {
+		return
+	}
+	for _, w := range c.cables {
+		if w.a == n || w.b == n {
+			c.checkMirror(w.a, list(w.a.dir), l.contested())
+			c.checkMirror(w.b, list(w.b.dir), l.contested())
 		}
-		if info.Name() == replica.StateDir {
-			return fs.SkipDir
-		}
-		f := file{mode: info.Mode()}
-		if f.mode.IsRegular() {
-			text, _ := os.ReadFile(path)
-			f.content = string(text)
-		} else {
-			f.content, _ = os.Readlink(path)
-		}
-		rel, _ := filepath.Rel(top, path)
-		found[rel] = f
-		return nil
-	})
-	return found
+	}
 }

@@ -17,61 +17,93 @@ import (
 
 // A cable joins two nodes. It carries one session after the other, while both run and it is not cut.
 type cable struct {
-	a, b  *node
-	delay time.Duration // one way
-
-	mu       sync.Mutex
-	cutUntil time.Time
-	end      context.CancelFunc // of the last session; nil: there was none
+	a, b         *node
+	delay        time.Duration // one way
+	cutUntil     time.Time
+	stalledUntil time.Time
+	end          context.CancelFunc // of the last session; nil: there was none
 }
 
 // cut ends the session, and allows no other for a time. What is on its way is lost.
 func (w *cable) cut(length time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	w.cutUntil = time.Now().Add(length)
 	if w.end != nil {
 		w.end()
 	}
 }
 
-func (w *cable) run(ctx context.Context, d *dice) {
-	for sleep(ctx.Done(), d.upTo(200*time.Millisecond)) {
-		session, end := context.WithCancel(ctx)
-		w.mu.Lock()
-		whole := time.Now().After(w.cutUntil)
-		w.end = end
-		w.mu.Unlock()
-		if a, b := w.a.daemon.Load(), w.b.daemon.Load(); whole && a.ctx.Err() == nil && b.ctx.Err() == nil {
-			w.serve(session, end, a, b)
+// stall lets nothing arrive for a time. The session lasts, and neither node is told.
+func (w *cable) stall(length time.Duration) { w.stalledUntil = time.Now().Add(length) }
+
+// carry waits until what was sent at some time arrives. It returns false if done is closed first.
+func (w *cable) carry(done <-chan struct{}, sent time.Time) bool {
+	for {
+		left := max(time.Until(sent.Add(w.delay)), time.Until(w.stalledUntil))
+		if left <= 0 {
+			return true
 		}
-		end()
+		if !sleep(done, left) {
+			return false
+		}
 	}
 }
 
+// redialTime is how long nodes take at most to meet, once they can.
+const redialTime = 200 * time.Millisecond
+
+func (w *cable) run(ctx context.Context) {
+	for sleep(ctx.Done(), upTo(redialTime)+min(w.downTime(), 10*time.Second)) {
+		if a, b := w.a.daemon, w.b.daemon; w.downTime() == 0 && a.serving && b.serving {
+			var session context.Context
+			session, w.end = context.WithCancel(ctx)
+			w.serve(session, a, b)
+			w.end()
+		}
+	}
+}
+
+// downTime tells for how long no session can begin, as far as that is known now.
+func (w *cable) downTime() time.Duration {
+	return max(0, time.Until(w.cutUntil), time.Until(w.stalledUntil), time.Until(w.a.downUntil), time.Until(w.b.downUntil))
+}
+
 // serve returns when the session has ended at both nodes.
-func (w *cable) serve(ctx context.Context, end context.CancelFunc, a, b *daemon) {
-	atA := &link{ctx: ctx, own: a, delay: w.delay, blocks: make(chan *stream)}
-	atB := &link{ctx: ctx, own: b, delay: w.delay, blocks: make(chan *stream), other: atA}
-	atA.other = atB
+func (w *cable) serve(ctx context.Context, a, b *daemon) {
+	atA, atB := w.newLink(ctx, a), w.newLink(ctx, b)
+	atA.other, atB.other = atB, atA
 	atA.control, atB.control = atA.streams()
 	var both sync.WaitGroup
 	for _, l := range []*link{atA, atB} {
-		both.Go(func() {
-			defer end()
-			defer context.AfterFunc(l.own.ctx, end)()
-			_ = l.own.replica.Serve(ctx, l) // a session that is refused is tried again
-		})
+		both.Go(func() { l.own.on(l.serve) })
 	}
 	both.Wait()
 }
 
+func (w *cable) newLink(ctx context.Context, own *daemon) *link {
+	l := &link{cable: w, own: own, blocks: make(chan *stream)}
+	l.ctx, l.end = context.WithCancel(ctx)
+	return l
+}
+
+// serve runs one end of the session. The other end learns that it is over after all that was sent before.
+func (l *link) serve() {
+	defer context.AfterFunc(l.own.ctx, l.end)()
+	_ = l.own.replica.Serve(l.ctx, l) // a session that is refused is tried again
+	l.end()
+	if peer := l.other.own; l.own.desk != nil && peer.killed && oneIn(2) { // else it has not found out
+		l.own.desk.Crashed(locking.NodeID(l.Peer()))
+	}
+	l.cable.carry(l.other.ctx.Done(), time.Now().Add(1))
+	l.other.end()
+}
+
 // A link is one end of a session.
 type link struct {
-	ctx     context.Context // ends with the session
+	ctx     context.Context // ends with the session, at this end
+	end     context.CancelFunc
 	own     *daemon
 	other   *link
-	delay   time.Duration
+	cable   *cable
 	control *stream
 	blocks  chan *stream // that the other end has opened
 }
@@ -82,7 +114,7 @@ func (l *link) Peer() merkle.NodeID                 { return l.other.own.replica
 func (l *link) Key() members.Key                    { return l.other.own.replica.Members().Key() }
 func (l *link) Addr() string                        { return "cable" }
 func (l *link) Control() io.ReadWriteCloser         { return l.control }
-func (l *link) RTT() time.Duration                  { return 2 * l.delay }
+func (l *link) RTT() time.Duration                  { return 2 * l.cable.delay }
 func (l *link) Room() int                           { return math.MaxInt }
 func (l *link) Keepalives() (sent, received uint64) { return 0, 0 }
 
@@ -111,7 +143,9 @@ func (l *link) openLocks(_ context.Context, kind desk.Kind) (io.ReadWriteCloser,
 		return nil, err
 	}
 	near, far := l.streams()
-	go l.other.own.desk.Accept(l.ctx, locking.NodeID(l.other.Peer()), kind, far) // synctest waits for it
+	l.other.own.on(func() {
+		go l.other.own.desk.Accept(l.other.ctx, locking.NodeID(l.other.Peer()), kind, far) // synctest waits for it
+	})
 	return near, nil
 }
 
@@ -126,7 +160,7 @@ type stream struct {
 }
 
 type packet struct {
-	due  time.Time
+	sent time.Time
 	data []byte
 }
 
@@ -148,7 +182,7 @@ func (s *stream) Read(p []byte) (int, error) {
 	if len(s.unread) == 0 {
 		select {
 		case next := <-s.in:
-			if !sleep(s.closed, time.Until(next.due)) {
+			if !s.link.cable.carry(s.closed, next.sent) {
 				return 0, io.EOF
 			}
 			s.unread = next.data
@@ -162,8 +196,11 @@ func (s *stream) Read(p []byte) (int, error) {
 }
 
 func (s *stream) Write(p []byte) (int, error) {
+	if s.link.own.killed {
+		return 0, io.ErrClosedPipe
+	}
 	select {
-	case s.other.in <- packet{time.Now().Add(s.link.delay), slices.Clone(p)}:
+	case s.other.in <- packet{time.Now(), slices.Clone(p)}:
 		return len(p), nil
 	case <-s.closed:
 		return 0, io.ErrClosedPipe
@@ -172,6 +209,9 @@ func (s *stream) Write(p []byte) (int, error) {
 
 func (s *stream) Close() error {
 	s.close()
-	time.AfterFunc(s.link.delay+1, s.other.close)
+	go func() { // synctest waits for it
+		s.link.cable.carry(s.other.closed, time.Now().Add(1))
+		s.other.close()
+	}()
 	return nil
 }

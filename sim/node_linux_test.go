@@ -2,75 +2,196 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
-	"sync/atomic"
+	"syscall"
 	"time"
 
 	"resonate/beneath"
 	"resonate/locking"
 	"resonate/locking/desk"
+	"resonate/reconcile"
 	"resonate/replica"
+	"resonate/sim/kernel"
+	"resonate/sim/lockstep"
 )
 
-// A node is a folder with its state, and the daemon that ran on it last.
+// A node is a machine with one disk. The disk has the folder and the daemon's state.
 type node struct {
-	c      *cluster
-	name   string
-	site   string
-	dir    string
-	daemon atomic.Pointer[daemon]
+	c     *cluster
+	name  string
+	site  string
+	folds bool          // its disk takes FOO and foo for one name
+	tick  time.Duration // of its disk's clock
+	slow  time.Duration // how long a sync takes at most
+	disk  *kernel.Disk
+	dir   string // the folder
+	traps []*trap
+	calls int // of its daemons
+
+	daemon      *daemon // the last one that was started
+	downUntil   time.Time
+	ailingUntil time.Time // its disk is full or fails, so its daemon may give up
+	full        bool
+	failing     kernel.Faults
+	backup      *backup
 }
 
-// A daemon is one run of a node, until it is killed.
+// A daemon is one run of the product on a node.
 type daemon struct {
-	replica *replica.Replica
-	desk    *desk.Desk // nil: the cluster has no locks
-	ctx     context.Context
-	kill    context.CancelFunc // from then on nothing of it reaches the folder or the index
-	parts   sync.WaitGroup
+	replica *replica.Replica // nil: it has not opened the folder
+	desk    *desk.Desk       // nil: the cluster has no locks
+	process *kernel.Process
+	kernel  lockstep.Kernel
+	ctx     context.Context // ends when it is told to stop, or is killed
+	stop    context.CancelFunc
+	serving bool
+	killed  bool
 }
 
-var errKilled = errors.New("killed")
-
-// start runs a daemon until it is killed, or the cluster ends.
-func (n *node) start() error {
-	d := new(daemon)
-	d.ctx, d.kill = context.WithCancel(n.c.ctx)
-	o := replica.Options{
-		Dir: n.dir, StateHome: n.dir + ".state", Site: n.site, Log: n.log(), Events: n.c.openKernel,
-		Fault: func(l beneath.Label) error { return n.atLabel(d, l) }, Met: d.met,
+// addNode starts one more node, and lays its cables.
+func (c *cluster) addNode(s step) {
+	n := &node{c: c, name: s.arg(0), site: s.option("site"), folds: s.has("folds")}
+	n.tick, n.slow = duration(s.option("tick")), duration(s.option("slow"))
+	n.disk = c.kernel.Mount(n.name, kernel.DiskOptions{
+		Tick: n.tick, FoldsNames: n.folds, ReusesInodes: s.has("reuses"), MaxEvents: number(s.option("queue")),
+	})
+	n.dir = filepath.Join(n.disk.Path(), "folder")
+	if from := s.option("copy"); from != "" {
+		c.copyTree(c.node(from).dir, n.dir)
+		c.ledger.doubtRound()
+	} else {
+		c.must(os.Mkdir(n.dir, 0o755))
 	}
-	var err error
-	if d.replica, err = replica.Open(o); err != nil {
+	n.disk.Sync()
+	n.daemon = n.newDaemon()
+	c.ledger.disturbed = true
+	c.connect(n)
+	c.nodes = append(c.nodes, n)
+	c.running.Go(n.keepUp)
+}
+
+func (c *cluster) copyTree(from, to string) {
+	tree, err := c.kernel.Snapshot(from)
+	if c.must(err); err == nil {
+		c.must(c.kernel.Restore(tree, to))
+	}
+}
+
+// keepUp starts the daemon again after each end, as a service manager does.
+func (n *node) keepUp() {
+	for {
+		d := n.daemon
+		var err error
+		d.on(func() { err = n.run(d) })
+		if d.ctx.Err() == nil {
+			n.c.note("%s has ended by itself: %v", n.name, err)
+			if time.Now().After(n.ailingUntil.Add(time.Second)) {
+				n.c.fail("ended", "%s has ended by itself: %v", n.name, err)
+				return
+			}
+			n.downUntil = time.Now().Add(time.Second)
+		}
+		d.kill()
+		for time.Now().Before(n.downUntil) && sleep(n.c.ctx.Done(), time.Until(n.downUntil)) {
+		}
+		if n.c.ctx.Err() != nil {
+			return
+		}
+		n.c.note("%s starts", n.name)
+		n.daemon = n.newDaemon()
+	}
+}
+
+func (n *node) newDaemon() *daemon {
+	d := new(daemon)
+	d.ctx, d.stop = context.WithCancel(n.c.ctx)
+	d.process = n.disk.Start(n.beforeCall)
+	d.kernel = withPoller(n.c, d.process.Syscall)
+	return d
+}
+
+// Time stands still while goroutines work. So the daemon pauses after some system calls, for as long as they would take.
+const (
+	callsInRow = 100
+	callTime   = 2 * time.Microsecond
+)
+
+// beforeCall is called before each system call of the daemon.
+func (n *node) beforeCall(call kernel.Call) syscall.Errno {
+	n.atCall()
+	switch n.calls++; {
+	case call.Kind == kernel.Syncs && n.slow > 0:
+		time.Sleep(upTo(n.slow))
+	case n.calls%callsInRow == 0:
+		time.Sleep(callsInRow * callTime)
+	case oneIn(n.c.yieldEach):
+		runtime.Gosched()
+	}
+	return 0
+}
+
+// beforeLabel is called before each labelled file operation of the daemon.
+func (n *node) beforeLabel(l beneath.Label) {
+	if l == "tick.probe" && n.tick > 0 { // the daemon spins until the disk's clock has ticked
+		time.Sleep(min(n.tick/4, 10*time.Millisecond))
+	}
+	n.atLabel(l)
+}
+
+// on runs f as a part of the daemon's process.
+func (d *daemon) on(f func()) { lockstep.On(d.kernel, f) }
+
+// kill ends the process. Its goroutines still wind up, but nothing of them reaches a disk or a cable.
+func (d *daemon) kill() {
+	d.killed, d.serving = true, false
+	d.process.Kill()
+	d.stop()
+}
+
+// run is the daemon's main function. It puts together what package node does, without SSH.
+func (n *node) run(d *daemon) (err error) {
+	log := n.log(d)
+	d.replica, err = replica.Open(replica.Options{
+		Dir: n.dir, StateHome: filepath.Join(n.disk.Path(), "state"), Site: n.site, Burst: reconcile.DefaultBurst,
+		Log: log, Met: d.met,
+		Fault: func(l beneath.Label) error {
+			if !d.killed {
+				n.beforeLabel(l)
+			}
+			return nil
+		},
+	})
+	if err != nil {
 		return err
 	}
 	runs := []func(context.Context) error{d.replica.Run}
 	if n.c.locks {
-		if d.desk, err = n.openDesk(d.replica); err != nil {
+		if d.desk, err = n.openDesk(d.replica, log); err != nil {
 			d.replica.Close()
 			return err
 		}
 		d.replica.UseLocks(d.desk)
 		runs = append(runs, d.desk.Run)
+		n.c.running.Go(d.dropBatches)
 	}
-	n.daemon.Store(d)
+	d.serving = !d.killed
+	ctx, end := context.WithCancelCause(d.ctx)
+	defer end(nil)
+	var parts sync.WaitGroup
 	for _, run := range runs {
-		d.parts.Go(func() {
-			if err := run(d.ctx); d.ctx.Err() == nil {
-				n.c.t.Errorf("%s has ended by itself: %v", n.name, err)
-			}
-		})
+		parts.Go(func() { end(run(ctx)) })
 	}
-	return nil
+	parts.Wait()
+	return context.Cause(ctx)
 }
 
-func (n *node) openDesk(r *replica.Replica) (*desk.Desk, error) {
+func (n *node) openDesk(r *replica.Replica, log *slog.Logger) (*desk.Desk, error) {
 	return desk.Open(desk.Config{
-		Dir: filepath.Join(r.State(), "locks"), Node: locking.NodeID(r.Node()), Host: n.name, Leave: r.Left, Log: n.log(),
+		Dir: filepath.Join(r.State(), "locks"), Node: locking.NodeID(r.Node()), Host: n.name, Leave: r.Left, Log: log,
 		Lends: n.site != "", Clock: func() (time.Duration, error) { return time.Hour + time.Since(n.c.begun), nil },
 	})
 }
@@ -81,37 +202,32 @@ func (d *daemon) met(ctx context.Context, l replica.Link) {
 	}
 }
 
-// atLabel is called before each file operation of a daemon.
-func (n *node) atLabel(d *daemon, l beneath.Label) error {
-	if hook := n.c.atLabel.Load(); hook != nil && n.daemon.Load() == d && d.ctx.Err() == nil {
-		(*hook)(n, l)
-	}
-	if d.ctx.Err() != nil {
-		return errKilled
-	}
-	return nil
-}
-
-// keepUp starts the daemon again a while after each kill, until the cluster ends.
-func (n *node) keepUp() {
-	for {
-		n.daemon.Load().parts.Wait()
-		if !sleep(n.c.ctx.Done(), n.c.dice.upTo(2*time.Second)) {
-			return
-		}
-		n.c.note("%s starts", n.name)
-		if err := n.start(); err != nil {
-			n.c.t.Errorf("start %s: %v", n.name, err)
-			return
-		}
-	}
-}
-
-func (n *node) log() *slog.Logger {
-	if !*simLogs {
+// log returns the daemon's logger. It writes into the log of the run, until the daemon is killed.
+func (n *node) log(d *daemon) *slog.Logger {
+	if n.c.log == nil {
 		return slog.New(slog.DiscardHandler)
 	}
-	return slog.New(slog.NewTextHandler(&n.c.script, &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", n.name)
+	return slog.New(slog.NewTextHandler(daemonLog{n, d}, &slog.HandlerOptions{
+		Level: slog.LevelDebug,
+		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+			if a.Key == slog.TimeKey || a.Key == slog.LevelKey {
+				return slog.Attr{}
+			}
+			return a
+		},
+	}))
+}
+
+type daemonLog struct {
+	n *node
+	d *daemon
+}
+
+func (l daemonLog) Write(line []byte) (int, error) {
+	if !l.d.killed {
+		l.n.c.note("    %s %s", l.n.name, line[:len(line)-1])
+	}
+	return len(line), nil
 }
 
 // read returns what a file of the folder holds; "" if there is none.

@@ -3,24 +3,28 @@ package sim
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"resonate/control"
 	"resonate/locking"
 )
 
-// put creates the file "f" as a script does.
-func (n *node) put(text string) error {
-	d := n.daemon.Load()
-	scopes := []locking.Scope{{Kind: locking.OnePath, Path: "f"}}
-	lock, err := d.desk.Lock(d.ctx, &locking.Acquire{Scopes: scopes, Wait: time.Minute})
-	n.c.must(err)
-	defer d.desk.Unlock(lock.ID, scopes)
-	file, err := d.replica.Receive(d.ctx, strings.NewReader(text))
-	n.c.must(err)
-	defer file.Discard()
-	_, _, err = d.replica.PutReceived(n.c.ctx, file, control.FilePut{Path: "f"}, lock.Grant.Token)
+// put creates the file "f" as a script of the HTTP API does. For the judge, the node's user has written it.
+func (n *node) put(word string) (err error) {
+	d := n.daemon
+	n.c.ledger.distrust(n)
+	n.c.ledger.deeds = append(n.c.ledger.deeds, n.c.ledger.newDeed(n, []string{"f"}))
+	n.c.ledger.owed["0 "+word] = true
+	d.on(func() {
+		scopes := []locking.Scope{{Kind: locking.OnePath, Path: "f"}}
+		lock, lockErr := d.desk.Lock(d.ctx, &locking.Acquire{Scopes: scopes, Wait: time.Minute})
+		file, fileErr := d.replica.Receive(d.ctx, strings.NewReader(text{words: [3]string{word, word, word}}.String()))
+		n.c.must(lockErr)
+		n.c.must(fileErr)
+		defer d.desk.Unlock(lock.ID, scopes)
+		defer file.Discard()
+		_, _, err = d.replica.PutReceived(n.c.ctx, file, control.FilePut{Path: "f"}, lock.Grant.Token)
+	})
 	return err
 }
 
@@ -28,28 +32,20 @@ func (n *node) put(text string) error {
 // taken the path meanwhile: then it is in the history, and nowhere else.
 func TestUnansweredPut(t *testing.T) {
 	for _, want := range []string{"first", "second"} {
-		synctest.Test(t, func(t *testing.T) {
-			c := startCluster(t, newDice(1), shape{sites: []string{"x", "y", "z"}, locks: true})
-			time.Sleep(30 * time.Second)
+		scenario(t, "cluster locks\nnode A site=x\nnode B site=y\nnode C site=z\nsleep 30s\nagree", func(c *cluster) {
 			a, b := c.nodes[0], c.nodes[1]
 			go func() {
 				for a.read("f") == "" && sleep(c.ctx.Done(), time.Millisecond) {
 				}
-				time.Sleep(time.Millisecond)
-				a.cutOff(time.Minute)
-				a.daemon.Load().kill()
+				c.play("sleep 1ms", "A: cut 1m", "A: kill 1s")
 			}()
 			if a.put("first") == nil {
-				t.Fatal("the node has answered before it was killed")
+				t.Error("the node has answered before it was killed")
 			}
 			if want == "second" {
 				c.must(b.put(want))
 			}
-			c.mustAgree()
-			c.mustKeep(map[string]bool{"first": true})
-			if got := list(b.dir); len(got) != 2 || got["f"].content != want {
-				t.Errorf("got %v, want the %s put alone", got, want)
-			}
+			c.play("expect f=" + want)
 		})
 	}
 }

@@ -3,95 +3,113 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"os"
 	"strings"
+	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"resonate/beneath"
 )
 
 var (
-	simRuns       = flag.Uint64("sim-runs", 20, "simulate so many clusters")
-	simSeed       = flag.Uint64("sim-seed", 1, "the seed of the first cluster")
-	simOperations = flag.Int("sim-operations", 40, "users do so many things in each of the four rounds of a cluster")
-	simLogs       = flag.Bool("sim-logs", false, "add the logs of the nodes to the script of a run that fails")
+	simRuns    = flag.Uint64("sim-runs", 30, "simulate so many clusters")
+	simTime    = flag.Duration("sim-time", 0, "simulate clusters for so long, however many they are")
+	simSeed    = flag.Uint64("sim-seed", 1, "the seed of the first cluster")
+	simWorkers = flag.Int("sim-workers", 1, "simulate in so many processes at once; 0: in this one, for a profile")
+	simWithout = flag.String("sim-without", "", "draw no scripts with these words, such as power,link,locks")
+	simShrink  = flag.Duration("sim-shrink", 5*time.Second, "look so long for a shorter script of each seed that fails")
+	simFaults  = flag.Int("sim-faults", 3, "stop when so many seeds have failed")
+	simScript  = flag.String("sim-script", "", "have TestScripts run this file alone, with its own seed alone")
+	simLogs    = flag.Bool("sim-logs", false, "print the steps of a run and the logs of its nodes")
 )
 
-// TestRandomClusters has users work on clusters of 2 to 7 nodes, while nodes are killed and cut off.
-func TestRandomClusters(t *testing.T) {
-	for seed := *simSeed; seed < *simSeed+*simRuns; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { randomRun(t, newDice(seed)) })
-		})
-	}
+// A search runs the scripts of seed after seed.
+type search struct {
+	mu     sync.Mutex
+	next   uint64
+	runs   uint64
+	faults int
+	more   func(*search) bool // whether to go on; called with mu held
 }
 
-func randomRun(t *testing.T, d *dice) {
-	c := startCluster(t, newDice(uint64(d.below(1<<30))), drawShape(d))
-	u := newUsers(c, d)
-	for range 4 { // later work often mends what has gone wrong, so it pays to look in between
-		u.work(d)
-		c.mustAgree()
-		c.mustKeep(u.owed)
-		if u.only != nil {
-			c.mustHold(u.only, list(u.mirror))
+// run has a worker take seeds until the search is over, and calls found for each seed that fails.
+func (s *search) run(w *worker, found func(script, fault)) {
+	defer w.stop()
+	for {
+		s.mu.Lock()
+		seed, more := s.next, s.more(s)
+		if more {
+			s.next++
+			s.runs++
 		}
-		if t.Failed() {
+		s.mu.Unlock()
+		if !more {
 			return
 		}
-		c.note("all agree")
+		drawn := draw(seed, strings.Split(*simWithout, ","))
+		out := w.run(order{drawn, *simLogs})
+		if *simLogs {
+			fmt.Printf("%s\n%s", drawn, out.Log)
+		}
+		if faults := out.Faults; len(faults) > 0 {
+			s.mu.Lock()
+			s.faults++
+			s.mu.Unlock()
+			found(drawn, faults[0])
+		}
 	}
 }
 
-// work is one round of operations, kills and cuts.
-func (u *users) work(d *dice) {
-	c := u.c
-	u.begin(*simOperations)
-	pace := pick(d, 5*time.Millisecond, 50*time.Millisecond, 500*time.Millisecond)
-	actsEach, killsEach, cutsEach := pick(d, 3, 12, 100), pick(d, 100, 1000, never), pick(d, 20, 100, never)
-	atLabel := func(n *node, l beneath.Label) {
-		risky := strings.HasPrefix(string(l), "apply.") || strings.HasPrefix(string(l), "publish")
-		if risky && c.dice.oneIn(actsEach) {
-			u.act(n, "at "+string(l))
-		}
-		if c.dice.oneIn(killsEach) {
-			c.note("%s is killed at %s", n.name, l)
-			n.daemon.Load().kill()
-		}
+// TestRandomClusters draws a script for each seed and runs it. It prints each that fails, as short as it gets.
+func TestRandomClusters(t *testing.T) {
+	if os.Getenv(workerVariable) != "" {
+		serveOrders(t)
 	}
-	c.atLabel.Store(&atLabel)
-	for u.act(pick(c.dice, c.nodes...), "") {
-		if c.dice.oneIn(cutsEach) {
-			c.cutSome(c.dice.upTo(20 * pace))
+	begun := time.Now()
+	s := &search{next: *simSeed, more: func(s *search) bool {
+		return s.faults < *simFaults && (*simTime == 0 && s.runs < *simRuns || time.Since(begun) < *simTime)
+	}}
+	var workers sync.WaitGroup
+	for range max(*simWorkers, 1) {
+		w := new(worker)
+		if *simWorkers == 0 {
+			w.here = t
 		}
-		if c.dice.oneIn(5) {
-			time.Sleep(c.dice.upTo(pace))
-		}
+		workers.Go(func() {
+			s.run(w, func(drawn script, f fault) {
+				short := shrinker{w, time.Now().Add(*simShrink), drawn, f}
+				short.shrink()
+				t.Fail()
+				fmt.Printf("# Seed %d fails.\n# %s\n%s\n", drawn.Seed, strings.ReplaceAll(short.fault.String(), "\n", "\n# "), short.script)
+			})
+		})
 	}
-	c.atLabel.Store(nil)
+	workers.Wait()
+	t.Logf("%d runs from seed %d in %.1f s: %d failed", s.runs, *simSeed, time.Since(begun).Seconds(), s.faults)
 }
 
-const never = 1 << 30
-
-func drawShape(d *dice) shape {
-	s := shape{sites: make([]string, pick(d, 2, 2, 3, 3, 3, 3, 4, 4, 5, 7)), chain: d.oneIn(5), locks: d.oneIn(2)}
-	s.lag = pick(d, 0, 10*time.Millisecond, 100*time.Millisecond)
-	if d.oneIn(4) {
-		for i := range s.sites {
-			s.sites[i] = pick(d, "x", "y")
-		}
+// TestOneSeedOneRun runs 100 seeds in two processes, in opposite orders. So each seed follows other runs in each, and
+// the first and the last follow none in one of them.
+func TestOneSeedOneRun(t *testing.T) {
+	const seeds = 100
+	var forth, back worker
+	defer forth.stop()
+	defer back.stop()
+	logs := make([]string, seeds)
+	for i := range logs {
+		logs[i] = forth.run(order{draw(*simSeed+uint64(i), nil), true}).Log
 	}
-	return s
-}
-
-// cutSome cuts each cable or not, which makes partitions of every shape.
-func (c *cluster) cutSome(length time.Duration) {
-	for _, w := range c.cables {
-		if c.dice.oneIn(2) {
-			c.note("%s-%s is cut for %.3f s", w.a.name, w.b.name, length.Seconds())
-			w.cut(length)
+	for i := seeds - 1; i >= 0; i-- {
+		seed := *simSeed + uint64(i)
+		again := back.run(order{draw(seed, nil), true}).Log
+		if !strings.Contains(again, "msg=") {
+			t.Errorf("seed %d: the log has no line of a node:\n%s", seed, firstLines(again, 10))
+		} else if again != logs[i] {
+			at := 0
+			for at < min(len(again), len(logs[i])) && again[at] == logs[i][at] {
+				at++
+			}
+			at = strings.LastIndex(again[:at], "\n") + 1
+			t.Errorf("seed %d: the logs part at\n%s\nand\n%s", seed, firstLines(logs[i][at:], 2), firstLines(again[at:], 2))
 		}
 	}
 }

@@ -2,50 +2,48 @@ package sim
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
+	"strconv"
 	"strings"
-	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// A verb is something that users do at a path.
+// A verb is something that users do in a folder, in one instant. Its first operand is a path.
 type verb struct {
-	name     string
-	often    int
-	second   bool // it takes a second path
-	writes   bool // it leaves a new content at the path
-	replaces bool // it does away with what stood at the path
-	do       func(o operands) error
+	do       func(path string, s step) error
+	twoPaths bool // the second operand is a path, too
+	writes   bool // it leaves a text at the path that was never there before
+	replaces bool // it does away with what stood at its last path
 }
 
-type operands struct {
-	path, second, content string
-	mode                  fs.FileMode
+var verbs = map[string]verb{
+	"create":    {do: create, writes: true},
+	"overwrite": {do: overwrite, writes: true, replaces: true},
+	"save":      {do: save, writes: true, replaces: true},
+	"edit":      {do: edit, writes: true, replaces: true},
+	"remove":    {do: func(path string, _ step) error { return os.Remove(path) }, replaces: true},
+	"rm-r":      {do: removeAll, replaces: true},
+	"mkdir":     {do: func(path string, _ step) error { return os.Mkdir(path, 0o755) }},
+	"symlink":   {do: func(path string, s step) error { return os.Symlink(s.arg(1), path) }},
+	"chmod":     {do: chmod},
+	"touch":     {do: touch},
+	"tag":       {do: func(path string, s step) error { return unix.Lsetxattr(path, tagName, []byte(s.arg(1)), 0) }},
+	"move":      {do: func(path string, s step) error { return unix.Rename(path, s.arg(1)) }, twoPaths: true, replaces: true},
+	"link":      {do: func(path string, s step) error { return os.Link(path, s.arg(1)) }, twoPaths: true},
+	"swap":      {do: swap, twoPaths: true},
 }
 
-var verbs = []verb{
-	{name: "create", often: 4, writes: true, do: func(o operands) error { return write(o.path, os.O_CREATE|os.O_EXCL, o.content) }},
-	{name: "rm -r", often: 1, replaces: true, do: removeAll},
-	{name: "remove", often: 2, replaces: true, do: func(o operands) error { return os.Remove(o.path) }},
-	{name: "mkdir", often: 3, do: func(o operands) error { return os.Mkdir(o.path, 0o755) }},
-	{name: "overwrite", often: 3, writes: true, replaces: true, do: func(o operands) error { return write(o.path, os.O_TRUNC, o.content) }},
-	{name: "save", often: 3, writes: true, replaces: true, do: save},
-	{name: "move", often: 3, second: true, replaces: true, do: func(o operands) error { return unix.Rename(o.second, o.path) }},
-	{name: "swap", often: 1, second: true, do: swap},
-	{name: "link", often: 1, second: true, do: func(o operands) error { return os.Link(o.second, o.path) }},
-	{name: "chmod", often: 1, do: func(o operands) error { return os.Chmod(o.path, o.mode) }},
-	{name: "symlink", often: 1, do: func(o operands) error { return os.Symlink(strings.Fields(o.content)[0], o.path) }},
-}
+// tagName is the extended attribute that users set.
+const tagName = "user.tag"
 
-// basicVerbs is how many of the first verbs each run has, so that there is always something to do.
-const basicVerbs = 4
+func create(path string, s step) error    { return write(path, os.O_CREATE|os.O_EXCL, newText(s)) }
+func overwrite(path string, s step) error { return write(path, os.O_TRUNC, newText(s)) }
 
 func write(path string, flags int, content string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o644)
+	f, err := os.OpenFile(path, os.O_WRONLY|unix.O_NOFOLLOW|flags, 0o644)
 	if err != nil {
 		return err
 	}
@@ -53,112 +51,104 @@ func write(path string, flags int, content string) error {
 	return errors.Join(err, f.Close())
 }
 
+const saveSuffix = ".save"
+
 // save writes beside the path and renames, as editors do.
-func save(o operands) error {
-	temp := o.path + ".save"
-	if err := write(temp, os.O_CREATE|os.O_EXCL, o.content); err != nil {
+func save(path string, s step) error {
+	if info, err := os.Lstat(path); err == nil && info.IsDir() {
+		return unix.EISDIR
+	}
+	temp := path + saveSuffix
+	if err := create(temp, s); err != nil {
 		return err
 	}
-	if err := unix.Rename(temp, o.path); err != nil {
-		return errors.Join(err, os.Remove(temp))
-	}
-	return nil
+	return unix.Rename(temp, path)
 }
 
-func removeAll(o operands) error {
-	if _, err := os.Lstat(o.path); err != nil {
+// edit changes one part of a text, so that two edits can be merged.
+func edit(path string, s step) error {
+	old, err := os.ReadFile(path)
+	if err != nil {
 		return err
 	}
-	return os.RemoveAll(o.path)
+	t, ok := parseText(string(old))
+	if !ok {
+		return unix.EINVAL
+	}
+	t.words[number(s.arg(2))%len(t.words)] = s.arg(1)
+	return write(path, os.O_TRUNC, t.String())
 }
 
-func swap(o operands) error {
-	return unix.Renameat2(unix.AT_FDCWD, o.path, unix.AT_FDCWD, o.second, unix.RENAME_EXCHANGE)
+func removeAll(path string, _ step) error {
+	if _, err := os.Lstat(path); err != nil {
+		return err
+	}
+	return os.RemoveAll(path)
 }
 
-// allPaths are few, so that users meet. Each may be a file or a directory.
-var allPaths = []string{"a", "b", "a/a", "b/a", "c", "a/b", "b/b", "a/a/a", "c/a", "b/a/a", "a/a/b", "d"}
-
-// users work on the nodes of a cluster, one operation at a time. They are safe for concurrent use.
-type users struct {
-	c      *cluster
-	mix    []verb // each as many times as it is likely
-	paths  []string
-	only   *node  // the one node that has a user; nil: all have
-	mirror string // with one user: a directory without a daemon, in which all is done once more
-
-	mu   sync.Mutex
-	done int
-	goal int             // of done, in this round
-	owed map[string]bool // contents that a user has written, and that no user has done away with
+func chmod(path string, s step) error {
+	mode, err := strconv.ParseUint(s.arg(1), 8, 9)
+	if err != nil {
+		panic(misspelling(err.Error()))
+	}
+	return os.Chmod(path, fs.FileMode(mode))
 }
 
-// newUsers draws what users do in a run: some things often and others never, so that rare pairs meet.
-func newUsers(c *cluster, d *dice) *users {
-	u := &users{c: c, paths: allPaths[:2+d.below(len(allPaths)-1)], owed: make(map[string]bool)}
-	for i, v := range verbs {
-		factor := pick(d, 0, 1, 1, 4)
-		if i < basicVerbs {
-			factor = max(factor, 1)
-		}
-		for range factor * v.often {
-			u.mix = append(u.mix, v)
-		}
-	}
-	if d.oneIn(4) {
-		u.only, u.mirror = pick(d, c.nodes...), filepath.Join(c.root, "mirror")
-		c.must(os.Mkdir(u.mirror, 0o755))
-	}
-	return u
+// touch sets the time of a file back, as tar and rsync do.
+func touch(path string, s step) error {
+	then := time.Now().Add(-duration(s.arg(1)))
+	return os.Chtimes(path, then, then)
 }
 
-// begin has users do so many more things.
-func (u *users) begin(operations int) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.goal += operations
+func swap(path string, s step) error {
+	return unix.Renameat2(unix.AT_FDCWD, path, unix.AT_FDCWD, s.arg(1), unix.RENAME_EXCHANGE)
 }
 
-// act tries one operation on a node, and tells whether more are to come.
-func (u *users) act(n *node, when string) (more bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.done < u.goal && (u.only == nil || u.only == n) {
-		u.try(n, pick(u.c.dice, u.mix...), when)
-	}
-	return u.done < u.goal
+// A text is what users write. Each of its three parts has the word of the step that wrote it. No two steps have the
+// same word, so the judge can follow each part through moves, conflicts and merges.
+type text struct {
+	words   [3]string
+	padding string
 }
 
-func (u *users) try(n *node, v verb, when string) {
-	d := u.c.dice
-	path, second := pick(d, u.paths...), pick(d, u.paths...)
-	content := fmt.Sprintf("%s%d\n%*s", n.name, u.done, pick(d, 0, 33<<10), "") // a long one has to be fetched
-	mode := pick[fs.FileMode](d, 0o700, 0o750, 0o755)
-	in := func(dir string) operands {
-		return operands{filepath.Join(dir, path), filepath.Join(dir, second), content, mode}
+// paddings make a text "long", which has to be fetched, or "huge", which has several blocks.
+var paddings = map[string]string{"": "", "long": countUpTo(33 << 10), "huge": countUpTo(520 << 10)}
+
+func countUpTo(size int) string {
+	var b []byte
+	for i := 0; len(b) < size; i++ {
+		b = append(strconv.AppendInt(b, int64(i), 10), ' ')
 	}
-	before := list(in(n.dir).path)
-	if v.second && path == second || v.do(in(n.dir)) != nil {
-		return
+	return string(b)
+}
+
+func newText(s step) string {
+	t := text{words: [3]string{s.arg(1), s.arg(1), s.arg(1)}}
+	if len(s.args) > 2 {
+		t.padding = paddings[s.arg(2)]
 	}
-	u.done++
-	if v.replaces {
-		for _, f := range before {
-			delete(u.owed, f.content)
-		}
-	}
-	told := path
-	if v.second {
-		told = second + " " + path
-	}
-	if v.writes {
-		u.owed[content] = true
-		told = fmt.Sprintf("%s (%s, %d bytes)", path, strings.Fields(content)[0], len(content))
-	}
-	u.c.note("%s: %s %s %s", n.name, v.name, told, when)
-	if u.only != nil {
-		if err := v.do(in(u.mirror)); err != nil {
-			u.c.t.Errorf("the folder of %s was not as its user had left it: %v", n.name, err)
+	return t.String()
+}
+
+// lines returns the line of each part.
+func (t text) lines() []string {
+	return []string{"0 " + t.words[0], "1 " + t.words[1], "2 " + t.words[2]}
+}
+
+// partEnd keeps the parts so far apart that their edits do not touch.
+const partEnd = "\n-\n"
+
+func (t text) String() string { return strings.Join(t.lines(), partEnd) + partEnd + t.padding }
+
+// parseText tells whether a content is whole: one that users can have written, or a merge of such.
+func parseText(content string) (t text, ok bool) {
+	for i := range t.words {
+		var line string
+		line, content, _ = strings.Cut(content, partEnd)
+		if t.words[i], ok = strings.CutPrefix(line, strconv.Itoa(i)+" "); !ok {
+			return t, false
 		}
 	}
+	t.padding = content
+	return t, content == "" || content == paddings["long"] || content == paddings["huge"]
 }

@@ -77,9 +77,10 @@ func Build(dir string, sources map[string]string) (binary string, err error) {
 	return binary, nil
 }
 
-// Command returns the command that runs a binary of Build.
+// Command returns the command that runs a binary of Build. Only a run that takes a GiB of memory is collected
+// before its end, and may then take another course each time.
 func Command(binary string, args ...string) *exec.Cmd {
 	cmd := exec.Command(binary, args...)
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=off")
+	cmd.Env = append(os.Environ(), "TZ=UTC", "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=1GiB", "GODEBUG=gcshrinkstackoff=1")
 	return cmd
 }

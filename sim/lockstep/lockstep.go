@@ -2,11 +2,10 @@
 //
 // Package testing/synctest gives a run its own clock. The order of goroutines, of maps and of the cases of a select is
 // still chance, and no library can change that. So Main builds the tests with a few substitutions in Go's runtime
-// (overlay.go). In that binary one goroutine runs at a time, and the seed picks the next whenever it blocks or yields.
-// A simulated kernel can answer the system calls of a goroutine.
+// (overlay.go). In that binary one goroutine runs at a time, and the seed picks the next whenever it blocks or calls
+// runtime.Gosched. A simulated kernel can answer the system calls of a goroutine.
 //
-// Two things still differ between runs: addresses, and what the real kernel answers. A map of more than eight
-// pointers is walked in the order of their addresses.
+// Two things still differ between runs: addresses, and what the real kernel answers.
 package lockstep
 
 import (
@@ -21,7 +20,7 @@ import (
 var patched *additions
 
 type additions struct {
-	seed    func(seed uint64, yieldEach uint32)
+	seed    func(seed uint64)
 	enter   func(rawKernel)
 	current func() rawKernel
 }
@@ -35,15 +34,14 @@ func Run(t *testing.T, seed uint64, f func(*testing.T)) {
 	}
 	defer runtime.GC() // there is none during a run
 	cryptotest.SetGlobalRandom(t, seed)
-	yieldEach := [...]uint32{0, 2, 10, 100} // of so many system calls, one lets another goroutine run first
-	patched.seed(seed, yieldEach[seed%uint64(len(yieldEach))])
+	patched.seed(seed)
 	synctest.Test(t, f)
 }
 
 // A Kernel answers a Linux system call, or leaves it to the real kernel. It may block.
 //
 // Arguments may point into the caller's stack, which must not move meanwhile. So a Kernel has 12 KiB of stack, and
-// makes no system call itself. Calls that cannot fail, such as getpid and umask, never reach it.
+// makes no system call itself. Calls that cannot fail, such as umask, never reach it.
 type Kernel func(trap uintptr, args [6]uintptr) (r1 uintptr, errno syscall.Errno, handled bool)
 
 // Go's poller asks a Kernel by three calls of its own. The first argument of each is a descriptor.

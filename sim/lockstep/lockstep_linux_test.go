@@ -19,14 +19,14 @@ func TestMain(m *testing.M) { Main(m) }
 func race(t *testing.T, seed uint64) string {
 	var log strings.Builder
 	Run(t, seed, func(*testing.T) {
-		numbers := make(map[string]int)
+		numbers := make(map[*int]string)
 		for i := range 20 {
-			numbers[fmt.Sprint(i)] = i
+			numbers[new(i)] = fmt.Sprint(i)
 		}
 		closed := make(chan int)
 		close(closed)
 		var all sync.WaitGroup
-		for name := range numbers {
+		for _, name := range numbers {
 			all.Go(func() {
 				time.Sleep(time.Second)
 				select {

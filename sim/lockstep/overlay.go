@@ -12,8 +12,9 @@ import (
 
 // A Substitution changes a source file for one build. The file on disk stays as it is.
 type Substitution struct {
-	File     string
-	Old, New string // Old has to be in the file exactly once. Without Old, the file is new.
+	File       string
+	Old, New   string // Old has to be in the file exactly once. Without Old, the file is new.
+	Everywhere bool   // Old may be there more often
 }
 
 var (
@@ -23,18 +24,29 @@ var (
 	syscallSource string
 	//go:embed poll.go.txt
 	pollSource string
+	//go:embed maps.go.txt
+	mapsSource string
 )
 
+func replace(file, old, new string) Substitution { return Substitution{File: file, Old: old, New: new} }
+
 // after adds code behind an anchor. It adds no line, so tracebacks still fit the installed source.
-func after(file, anchor, code string) Substitution { return Substitution{file, anchor, anchor + code} }
+func after(file, anchor, code string) Substitution { return replace(file, anchor, anchor+code) }
+
+// rehash has a file of Go's maps hash no address.
+func rehash(file string) Substitution {
+	return Substitution{File: mapsDir + file, Old: "typ.Hasher(", New: "lockstepHash(typ, ", Everywhere: true}
+}
 
 const (
+	mapsDir  = "internal/runtime/maps/"
 	results3 = "(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err Errno) {"
 	results6 = "(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {"
 	offer3   = "if runtime.LockstepInside() { return lockstepSyscall(trap, [6]uintptr{a1, a2, a3}) };"
 	offer6   = "if runtime.LockstepInside() { return lockstepSyscall(trap, [6]uintptr{a1, a2, a3, a4, a5, a6}) };"
 	bindF    = "k, given := runtime.LockstepCurrent(), f; f = func() { runtime.LockstepEnter(k); given() };"
 	poller   = "internal/poll/fd_poll_runtime.go"
+	sameID   = "if runtime.LockstepInside() { return 1000 };"
 	notInRun = "if LockstepInside() { return };"
 )
 
@@ -43,31 +55,43 @@ var changesToGo = []Substitution{
 	{File: "runtime/lockstep.go", New: runtimeSource},
 	{File: "syscall/lockstep_linux.go", New: syscallSource},
 	{File: "internal/poll/lockstep_linux.go", New: pollSource},
+	{File: mapsDir + "lockstep.go", New: mapsSource},
 
 	// The seed says which goroutine runs next.
 	after("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {",
 		"if gp.bubble != nil { lockstepReady(gp); return };"),
-	{"runtime/proc.go", "\t// Poll network.\n",
-		"if lockstep.count > 0 { return lockstepPick(), false, false }\n"},
+	replace("runtime/proc.go", "\t// Poll network.\n",
+		"if lockstep.count > 0 { return lockstepPick(), false, false }\n"),
+	after("runtime/proc.go", "func Gosched() {", "if LockstepInside() { goyield(); return };"),
 	after("runtime/sema.go", "func internal_sync_nanotime() int64 {", "if LockstepInside() { return 1 };"),
 
 	// Time passes while a goroutine waits for a mutex, so its holder may wait for a slow disk.
 	after("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
-		"waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,"),
+		"waitReasonSyncMutexLock: true, waitReasonSemacquire: true,"+
+			"waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,"),
 
 	// All chance comes from the seed: hashes, the order of maps, select, timers that are due at once, math/rand.
 	after("runtime/rand.go", "func bootstrapRand() uint64 {", "if !mainStarted { return 0x9e3779b97f4a7c15 };"),
 	after("runtime/rand.go", "func rand() uint64 {", "if mainStarted { return lockstepMapRand() };"),
-	{"runtime/select.go", "cheaprandn(", "lockstepBelow("},
-	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(lockstepNext())"},
-	{"math/rand/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"},
-	{"math/rand/v2/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"},
-	{"os/tempfile.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"},
+	replace("runtime/select.go", "cheaprandn(", "lockstepBelow("),
+	replace("runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(lockstepNext())"),
+	replace("math/rand/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"),
+	replace("math/rand/v2/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"),
+	replace("os/tempfile.go", "runtime_rand runtime.rand", "runtime_rand runtime.lockstepRand"),
+
+	// The order of a map does not depend on addresses.
+	rehash("map.go"), rehash("table.go"), rehash("runtime.go"), rehash("runtime_fast64.go"),
+	replace(mapsDir+"table.go", "const maxTableCapacity = 1024", "const maxTableCapacity = 1 << 15"),
 
 	// A run has two processors on every machine, no threads of its own, and no collection.
 	after("runtime/debug.go", "func NumCPU() int {", "if LockstepInside() { return 2 };"),
 	after("runtime/proc.go", "func LockOSThread() {", notInRun),
 	after("runtime/mheap.go", "func runtime_debug_freeOSMemory() {", notInRun),
+
+	// Whoever runs the tests, a run has the same user and process.
+	after("os/proc.go", "func Geteuid() int {", sameID),
+	after("os/proc.go", "func Getegid() int {", sameID),
+	after("os/exec.go", "func Getpid() int {", sameID),
 
 	// Each goroutine has a kernel, which those that it starts inherit.
 	after("runtime/runtime2.go", "\tvalgrindStackID uintptr\n", "kernel LockstepKernel;"),
@@ -79,6 +103,8 @@ var changesToGo = []Substitution{
 	after("syscall/syscall_linux.go", "func Syscall"+results3, offer3),
 	after("syscall/syscall_linux.go", "func Syscall6"+results6, offer6),
 	after("syscall/syscall_linux.go", "func RawSyscall6"+results6, offer6),
+	replace("internal/syscall/unix/fcntl_unix.go", "val, errno := fcntl(int32(fd), int32(cmd), int32(arg))",
+		"r, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(fd), uintptr(cmd), uintptr(arg)); val := int32(r)"),
 
 	// A simulated kernel stands in for the poller, too.
 	after(poller, "type pollDesc struct {", "simulated *FD;"),
@@ -105,10 +131,10 @@ func Apply(root string, substitutions []Substitution) (map[string]string, error)
 			}
 			sources[path] = string(text)
 		}
-		if n := strings.Count(sources[path], s.Old); n != 1 {
+		if n := strings.Count(sources[path], s.Old); n == 0 || n > 1 && !s.Everywhere {
 			return nil, fmt.Errorf("%s has %q %d times, want once: fit the substitution to the file", path, s.Old, n)
 		}
-		sources[path] = strings.Replace(sources[path], s.Old, s.New, 1)
+		sources[path] = strings.ReplaceAll(sources[path], s.Old, s.New)
 	}
 	return sources, nil
 }

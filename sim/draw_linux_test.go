@@ -1,0 +1,267 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// An author draws the script of one seed. Each script has a mix of its own, with some things often and others never,
+// so that rare pairs meet (Groce and others, "Swarm testing").
+type author struct {
+	*rand.Rand
+	without []string // words that no line may have
+	lines   []string
+	nodes   []string
+	locks   bool
+	paths   []string
+	verbs   []string // each as many times as it is likely
+	mishaps []string
+	sizes   []string
+	words   int
+	isDir   map[string]bool // a guess at what stands in the folder, so that most steps succeed
+}
+
+var (
+	// allPaths are few, so that users meet. Each may be a file or a directory.
+	allPaths = []string{"a", "b", "a/a", "b/a", "c", "a/b", "b/b", "a/a/a", "c/a", "b/a/a", "a/a/b", "d"}
+
+	basicVerbs = []string{"create", "create", "mkdir", "remove", "save"}
+	otherVerbs = []string{
+		"create", "mkdir", "remove", "rm-r", "overwrite", "save", "edit", "edit", "move", "move", "swap", "link", "chmod",
+		"symlink", "touch", "tag",
+	}
+	allMishaps = []string{"kill", "kill", "stop", "power", "cut", "cut", "stall", "full", "fail", "restore", "copy"}
+
+	// labels are where traps lie. A word stands for all labels that begin with it.
+	labels = []string{
+		"apply.", "apply.", "apply.", "apply.swap", "apply.swap", "apply.intent", "apply.back", "apply.r", "history.move",
+		"publish.", "fetch.", "build.", "aside.", "commit.", "commit.index", "recover.",
+	}
+)
+
+// draw returns the script of a seed. No line has one of the given words.
+func draw(seed uint64, without []string) script {
+	a := &author{Rand: rand.New(rand.NewPCG(seed, 1)), without: without, isDir: make(map[string]bool)}
+	a.paths = slices.Clone(allPaths[:pick(a, 1, 2, 2, 3, 4, 4, 6, 8, len(allPaths))])
+	a.verbs = append(a.some(otherVerbs, 2), basicVerbs...)
+	a.mishaps = a.some(allMishaps, pick(a, 2, 4, 8))
+	a.sizes = append(a.some([]string{"long"}, 3), "")
+	if a.oneIn(25) && a.allows("huge") {
+		a.sizes = append(a.sizes, "huge")
+	}
+	a.cluster()
+	if !a.oneIn(8) { // else users begin before the nodes have met
+		a.say("agree")
+	}
+	for range 2 + a.IntN(3) { // later work often mends what has gone wrong, so it pays to look in between
+		a.round()
+	}
+	return script{seed, a.lines}
+}
+
+func pick[T any](a *author, of ...T) T { return of[a.IntN(len(of))] }
+
+func (a *author) oneIn(n int) bool        { return n > 0 && a.IntN(n) == 0 }
+func (a *author) allows(word string) bool { return !slices.Contains(a.without, word) }
+
+// some returns one in n of the words, a few of them several times.
+func (a *author) some(words []string, n int) (chosen []string) {
+	for _, word := range words {
+		if times := pick(a, 1, 1, 4); a.oneIn(n) && a.allows(word) {
+			chosen = append(chosen, slices.Repeat([]string{word}, times)...)
+		}
+	}
+	return chosen
+}
+
+// maybe returns a word or an option once in n times.
+func (a *author) maybe(n int, words ...string) string {
+	word := pick(a, words...)
+	if name, _, _ := strings.Cut(word, "="); a.oneIn(n) && a.allows(name) {
+		return word
+	}
+	return ""
+}
+
+func (a *author) say(words ...string) {
+	a.lines = append(a.lines, strings.Join(strings.Fields(strings.Join(words, " ")), " "))
+}
+
+// upTo returns a round time, for a script that is easy to read.
+func (a *author) upTo(most time.Duration) string {
+	unit := most / 20
+	return (unit * time.Duration(1+a.IntN(20))).String()
+}
+
+func (a *author) cluster() {
+	locks := a.maybe(2, "locks")
+	a.locks = locks != ""
+	a.say("cluster", locks, a.maybe(4, "chain", "star"), a.maybe(2, "lag=10ms", "lag=100ms"),
+		a.maybe(2, "events=1ms", "events=20ms"), a.maybe(2, "yield=2", "yield=20"))
+	sites, folds := a.maybe(5, "site") != "", a.maybe(8, "folds")
+	if folds != "" {
+		a.paths = append(a.paths, "c", "C", "C/a")
+	}
+	for i := range pick(a, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 6, 7) {
+		var options []string
+		if sites {
+			options = append(options, pick(a, "site=x", "site=y"))
+		}
+		if i > 0 && a.oneIn(2) { // the judge reads the whole folder at the first node
+			options = append(options, folds)
+		}
+		a.node(options...)
+	}
+}
+
+func (a *author) node(options ...string) {
+	name := string(rune('A' + len(a.nodes)))
+	a.nodes = append(a.nodes, name)
+	a.say("node", name, strings.Join(options, " "), a.maybe(3, "tick=4ms", "tick=1s", "tick=2s"), a.maybe(3, "reuses"),
+		a.maybe(4, "slow=5ms", "slow=200ms"), a.maybe(20, "queue=4"))
+}
+
+// round is some steps of users, with mishaps between them and in the middle of the daemons' work.
+func (a *author) round() {
+	users := a.nodes
+	if a.oneIn(3) { // of a lone user's work the judge knows the one right outcome
+		users = []string{pick(a, a.nodes...)}
+	}
+	pace := pick(a, 2*time.Millisecond, 40*time.Millisecond, 400*time.Millisecond)
+	trapEach, mishapEach, sleepEach := pick(a, 0, 2, 5), pick(a, 0, 3, 8, 8), pick(a, 1, 2, 5)
+	lockEach := pick(a, 0, 0, 0, 1, 4)
+	if slices.Contains(a.mishaps, "restore") {
+		a.say(pick(a, a.nodes...)+":", "backup")
+	}
+	for range pick(a, 3, 6, 12, 24) {
+		if len(a.mishaps) > 0 && a.oneIn(mishapEach) {
+			a.mishap(pace)
+		}
+		switch user := pick(a, users...); {
+		case a.locks && a.oneIn(lockEach) && a.allows("lock"):
+			a.underLock(user, users)
+		case a.oneIn(trapEach) && a.allows("at"):
+			a.say(user, a.point()+":", a.deed())
+		default:
+			a.say(user+":", a.deed())
+		}
+		if a.oneIn(sleepEach) {
+			a.say("sleep", a.upTo(pace))
+		}
+	}
+	if len(users) == 1 && a.oneIn(2) && a.allows("wait") {
+		a.say(users[0]+":", "wait")
+	}
+	a.say("agree")
+}
+
+// point returns where a trap lies: at a label, a few system calls after one, or anywhere.
+func (a *author) point() string {
+	label := pick(a, labels...)
+	return "at " + pick(a, label, label, fmt.Sprintf("%s +%d", label, 1+a.IntN(12)), fmt.Sprintf("+%d", 1+a.IntN(60)))
+}
+
+func (a *author) underLock(user string, users []string) {
+	if a.oneIn(2) {
+		a.say(user, "locked:", a.deed())
+		return
+	}
+	path := pick(a, "a", "b")
+	a.say(user+":", "lock", path, a.maybe(2, "batch"))
+	for range 1 + a.IntN(4) {
+		a.say(pick(a, user, user, pick(a, users...))+":", a.deed())
+	}
+	a.say(user+":", "unlock", path)
+}
+
+func (a *author) mishap(pace time.Duration) {
+	node, verb, length := pick(a, a.nodes...), pick(a, a.mishaps...), a.upTo(pick(a, pace, 10*pace, 2*time.Second))
+	if a.oneIn(25) && a.allows("absence") && verb != "stall" {
+		length = pick(a, "40s", "100s") // longer than a lock session, and than the place of a voter is kept
+		if !a.locks && (verb == "stop" || verb == "cut") {
+			length = pick(a, "100s", "2h")
+		}
+	}
+	var peers []string
+	if (verb == "cut" || verb == "stall") && a.oneIn(2) {
+		peers = slices.DeleteFunc(a.some(a.nodes, 2), func(peer string) bool { return peer == node })
+	}
+	switch {
+	case verb == "copy" && len(a.nodes) < 5:
+		a.node("copy=" + node)
+	case verb == "copy":
+	case a.oneIn(2) && a.allows("at"):
+		a.say(node, a.point()+":", verb, length, strings.Join(slices.Compact(peers), " "))
+	default:
+		a.say(node+":", verb, length, strings.Join(slices.Compact(peers), " "))
+	}
+}
+
+// deed returns a step of a user. It tries a few times for one that would succeed if all were in sync.
+func (a *author) deed() string {
+	var verb, first, second string
+	for range 8 {
+		verb, first, second = pick(a, a.verbs...), pick(a, a.paths...), pick(a, a.paths...)
+		if a.guess(verb, first, second) {
+			break
+		}
+	}
+	a.words++
+	word := fmt.Sprint("w", a.words)
+	switch verb {
+	case "create", "overwrite", "save":
+		second = word + " " + pick(a, a.sizes...)
+	case "edit":
+		second = fmt.Sprint(word, " ", a.IntN(3))
+	case "symlink", "tag":
+		second = word
+	case "chmod":
+		second = pick(a, "700", "750", "755")
+	case "touch":
+		second = pick(a, "1s", "1h")
+	case "mkdir", "remove", "rm-r":
+		second = ""
+	}
+	return verb + " " + first + " " + second
+}
+
+// guess tells whether a step would succeed, and notes roughly what it leaves.
+func (a *author) guess(verb, first, second string) bool {
+	isDir, exists := a.isDir[first]
+	_, taken := a.isDir[second]
+	hasPlace := func(p string) bool { return path.Dir(p) == "." || a.isDir[path.Dir(p)] }
+	apart := !within(first, second) && !within(second, first)
+	remove := func() { maps.DeleteFunc(a.isDir, func(p string, _ bool) bool { return within(p, first) }) }
+	switch verb {
+	case "create", "mkdir", "symlink", "save":
+		if !hasPlace(first) || isDir || exists && verb != "save" {
+			return false
+		}
+		a.isDir[first] = verb == "mkdir"
+	case "overwrite", "edit":
+		return exists && !isDir
+	case "remove", "rm-r":
+		remove()
+		return exists
+	case "move", "link":
+		if !exists || !apart || !hasPlace(second) || taken && (isDir || a.isDir[second]) {
+			return false
+		}
+		if a.isDir[second] = isDir; verb == "move" {
+			remove()
+		}
+	case "swap":
+		if !exists || !taken || !apart {
+			return false
+		}
+		a.isDir[first], a.isDir[second] = a.isDir[second], isDir
+	default:
+		return exists
+	}
+	return true
+}

@@ -1,0 +1,261 @@
+package sim
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"resonate/replica"
+	"resonate/sim/kernel"
+)
+
+// A ledger is what the judge knows of the users' work. It knows nothing of how the product decides.
+//
+// A round lasts from one agreement of all nodes to the next. Each deed of a user is done once more in the mirror, a
+// directory without a daemon. Where no two users have met in a round, all folders have to end up like the mirror.
+type ledger struct {
+	c      *cluster
+	mirror string
+	round  int
+	deeds  []*deed // of all rounds
+	linked bool    // there may be hard links, so a deed can change any path
+
+	owed   map[string]bool // lines that a user has written, and no user has done away with
+	debris map[string]bool // contents that a loss of power or a failing disk has left
+
+	// These hold for the round.
+	disturbed  bool    // there was a mishap
+	copied     bool    // a node has begun with a copy, so it tells of each path as if its user had just made it
+	claims     []*deed // the explicit locks
+	distrusted []*node // their disks may have lost what was written, or be out of date
+}
+
+// A deed is one step of a user that has succeeded.
+type deed struct {
+	node     *node
+	by       *node // node, or who has gone on from this deed in full knowledge of it
+	round    int
+	paths    []string // in lower case, as some disks fold names
+	writes   bool
+	locked   bool // under an explicit lock
+	doubtful bool // it may be undone, or meet an older deed
+}
+
+func newLedger(c *cluster) *ledger {
+	l := &ledger{c: c, owed: make(map[string]bool), debris: make(map[string]bool)}
+	l.mirror = filepath.Join(c.kernel.Mount("mirror", kernel.DiskOptions{}).Path(), "folder")
+	c.must(os.Mkdir(l.mirror, 0o755))
+	return l
+}
+
+// act has the user of a node take a step, and notes what follows from it. A step that fails has changed nothing.
+func (l *ledger) act(n *node, v verb, s step) {
+	paths := []string{s.arg(0)}
+	if v.twoPaths {
+		paths = append(paths, s.arg(1))
+	}
+	last := paths[len(paths)-1]
+	before := list(filepath.Join(n.dir, last))
+	informed := maps.Equal(before, list(filepath.Join(l.mirror, last)))
+	var err error
+	if n.withSoundDisk(func() { err = v.doIn(n.dir, s) }); err != nil {
+		l.c.note("%s: %s (fails)", n.name, s)
+		return
+	}
+	l.c.note("%s: %s", n.name, s)
+	if v.replaces {
+		l.settleDebts(s, before.lines(), list(filepath.Join(n.dir, last)).lines())
+	} else if v.writes {
+		l.settleDebts(s, nil, list(filepath.Join(n.dir, last)).lines())
+	}
+	l.linked = l.linked || s.verb == "link"
+	d := l.newDeed(n, paths)
+	d.writes, d.locked = v.writes, n.holds(last)
+	d.doubtful = d.doubtful || n.folds && l.hasTwin(paths)
+	if len(paths) == 1 {
+		l.takeOver(d, informed)
+	}
+	l.deeds = append(l.deeds, d)
+	if err := v.doIn(l.mirror, s); err != nil && !l.contested()(last) {
+		l.c.fail("wrong", "the folder of %s was not as its user had left it: %v", n.name, err)
+	}
+}
+
+func (v verb) doIn(dir string, s step) error {
+	if v.twoPaths {
+		s.args = []string{s.arg(0), filepath.Join(dir, s.arg(1))}
+	}
+	return v.do(filepath.Join(dir, s.arg(0)), s)
+}
+
+func (l *ledger) newDeed(n *node, paths []string) *deed {
+	d := &deed{node: n, by: n, round: l.round, doubtful: l.copied || slices.Contains(l.distrusted, n)}
+	for _, path := range paths {
+		d.paths = append(d.paths, strings.ToLower(path))
+	}
+	return d
+}
+
+// settleDebts takes in the lines at a path before a step and after it.
+func (l *ledger) settleDebts(s step, before, after map[string]bool) {
+	for line := range before {
+		if !after[line] {
+			delete(l.owed, line)
+		}
+	}
+	for line := range after {
+		if verbs[s.verb].writes && line[2:] == s.arg(1) {
+			l.owed[line] = true
+		}
+	}
+}
+
+// takeOver lets a deed go on from those of another user at the same path, without a conflict. That is promised if the
+// user saw the very text that the other wrote last, or if each had the lock in an undisturbed round.
+func (l *ledger) takeOver(d *deed, informed bool) {
+	earlier := slices.DeleteFunc(l.current(), func(e *deed) bool { return !l.meet(d, e) })
+	if len(earlier) == 0 || l.linked {
+		return
+	}
+	last := earlier[len(earlier)-1]
+	seen, locked := informed && last.writes, d.locked && !l.disturbed
+	for _, e := range earlier {
+		if e.by != last.by || !slices.Equal(e.paths, d.paths) {
+			return
+		}
+		locked = locked && e.locked
+	}
+	if seen && !l.disturbed || locked {
+		for _, e := range earlier {
+			e.by = d.by
+		}
+	}
+}
+
+// current returns the deeds of this round.
+func (l *ledger) current() []*deed {
+	return slices.DeleteFunc(slices.Clone(l.deeds), func(d *deed) bool { return d.round != l.round })
+}
+
+// reach returns the paths at and below which a deed may change something.
+func (l *ledger) reach(d *deed) []string {
+	if l.linked {
+		return []string{""}
+	}
+	if !d.doubtful {
+		return d.paths
+	}
+	var tops []string // the directories above it may come back with it
+	for _, path := range d.paths {
+		top, _, _ := strings.Cut(path, "/")
+		tops = append(tops, top)
+	}
+	return tops
+}
+
+func (l *ledger) meet(a, b *deed) bool {
+	return slices.ContainsFunc(l.reach(a), func(p string) bool {
+		return slices.ContainsFunc(l.reach(b), func(q string) bool { return within(p, q) || within(q, p) })
+	})
+}
+
+func within(path, dir string) bool {
+	return dir == "" || path == dir || strings.HasPrefix(path, dir+"/")
+}
+
+// conflictTag is what the name of a conflict copy has beyond that of its file.
+var conflictTag = regexp.MustCompile(`\.conflict-[^/]*`)
+
+// contested returns a function that tells whether more than one outcome is right at a path.
+func (l *ledger) contested() func(path string) bool {
+	var open []*deed
+	all := l.current()
+	for _, d := range all {
+		rival := func(e *deed) bool { return e.by != d.by && l.meet(d, e) }
+		if d.doubtful || l.trespasses(d) || slices.ContainsFunc(all, rival) {
+			open = append(open, d)
+		}
+	}
+	for i := 0; i < len(open); i++ {
+		for _, d := range all {
+			if l.meet(d, open[i]) && !slices.Contains(open, d) {
+				open = append(open, d)
+			}
+		}
+	}
+	return func(path string) bool {
+		path = strings.ToLower(conflictTag.ReplaceAllString(path, ""))
+		path = strings.TrimSuffix(path, saveSuffix) // a loss of power may cut a save short
+		return slices.ContainsFunc(open, func(d *deed) bool {
+			return slices.ContainsFunc(l.reach(d), func(dir string) bool { return within(path, dir) })
+		})
+	}
+}
+
+// claim notes an explicit lock. What other users do below it without a lock of their own may be set aside or undone.
+func (l *ledger) claim(n *node, path string) {
+	l.claims = append(l.claims, l.newDeed(n, []string{path}))
+}
+
+// trespasses tells whether a deed may have met another user's lock.
+func (l *ledger) trespasses(d *deed) bool {
+	return (!d.locked || l.disturbed || len(d.paths) > 1) &&
+		slices.ContainsFunc(l.claims, func(claim *deed) bool { return claim.node != d.node && l.meet(d, claim) })
+}
+
+// twinName is the one name that users spell in two ways.
+const twinName = "c"
+
+func (l *ledger) hasTwin(paths []string) bool {
+	return slices.ContainsFunc(paths, func(path string) bool { return within(strings.ToLower(path), twinName) })
+}
+
+// doubtRound is for a node that begins with a copy of a folder. Whatever was under way may come back with it.
+func (l *ledger) doubtRound() {
+	for _, d := range l.current() {
+		d.doubtful = true
+	}
+	l.copied = true
+}
+
+// distrust is for a disk that has lost what was written to it in this round, or may have.
+func (l *ledger) distrust(n *node) { l.distrustSince(n, l.round) }
+
+// distrustSince is for a disk that has gone back to some moment of a round. Its user's deeds of that round and later
+// may be undone, or be done again. Lines that no disk has any more are owed no longer.
+func (l *ledger) distrustSince(n *node, round int) {
+	l.distrusted = append(l.distrusted, n)
+	for _, d := range l.deeds {
+		if d.node == n && (d.round == round || d.round == l.round) {
+			l.deeds = append(l.deeds, l.newDeed(n, d.paths))
+		}
+	}
+	for _, f := range list(n.dir) {
+		l.debris[f.content] = true
+	}
+	kept := l.keptLines()
+	maps.DeleteFunc(l.owed, func(line string, _ bool) bool { return !kept[line] })
+}
+
+// keptLines returns the lines that are in a folder or in a history.
+func (l *ledger) keptLines() map[string]bool {
+	kept := make(map[string]bool)
+	for _, n := range l.c.nodes {
+		maps.Copy(kept, list(n.dir).lines())
+		maps.Copy(kept, list(filepath.Join(n.dir, replica.StateDir, "history")).lines())
+	}
+	return kept
+}
+
+// endRound has the next round begin from what all nodes have agreed on.
+func (l *ledger) endRound(agreed *node, folder listing) {
+	l.c.must(os.RemoveAll(l.mirror))
+	l.c.copyTree(agreed.dir, l.mirror)
+	lines := folder.lines()
+	maps.DeleteFunc(l.owed, func(line string, _ bool) bool { return !lines[line] })
+	l.round++
+	l.disturbed, l.copied, l.distrusted, l.claims = false, false, nil, nil
+}

@@ -1,0 +1,126 @@
+package sim
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"resonate/sim/kernel"
+)
+
+// mishaps are the steps that go wrong with a node. The first operand of each says for how long.
+var mishaps = map[string]func(*node, step){
+	"kill":    func(n *node, s step) { n.kill(duration(s.arg(0))) },
+	"stop":    func(n *node, s step) { n.stop(duration(s.arg(0))) },
+	"power":   func(n *node, s step) { n.losePower(duration(s.arg(0))) },
+	"restore": func(n *node, s step) { n.restore(duration(s.arg(0))) },
+	"full":    func(n *node, s step) { n.fill(duration(s.arg(0))) },
+	"fail":    func(n *node, s step) { n.failDisk(duration(s.arg(0))) },
+	"cut":     func(n *node, s step) { n.atCables(s, (*cable).cut) },
+	"stall":   func(n *node, s step) { n.atCables(s, (*cable).stall) },
+}
+
+func (n *node) kill(down time.Duration) {
+	n.downUntil = time.Now().Add(down)
+	n.daemon.kill()
+}
+
+// stop ends the daemon as SIGTERM does.
+func (n *node) stop(down time.Duration) {
+	n.downUntil = time.Now().Add(down)
+	d := n.daemon
+	n.c.clients.Go(func() {
+		if d.serving && d.desk != nil {
+			d.on(d.desk.LetGo)
+		}
+		d.serving = false
+		d.stop()
+	})
+}
+
+// losePower takes from the disk what was not synced. The peers hear nothing until the machine is back.
+func (n *node) losePower(down time.Duration) {
+	n.atCables(step{args: []string{min(down, silenceNoticed).String()}}, (*cable).stall)
+	n.kill(down)
+	n.disk.PowerLoss()
+	n.c.ledger.distrust(n)
+}
+
+// silenceNoticed is how long a session outlasts a peer that says nothing.
+const silenceNoticed = 15 * time.Second
+
+// atCables does something to the node's cables: to those to the peers that the step names, or else to all.
+func (n *node) atCables(s step, f func(*cable, time.Duration)) {
+	length, peers := duration(s.arg(0)), s.args[1:]
+	for _, w := range n.c.cables {
+		named := len(peers) == 0 || slices.Contains(peers, w.a.name) || slices.Contains(peers, w.b.name)
+		if (w.a == n || w.b == n) && named {
+			f(w, length)
+		}
+	}
+}
+
+// A backup is a snapshot of a whole disk: the folder and the state of one moment.
+type backup struct {
+	tree  *kernel.Tree
+	round int
+}
+
+func (n *node) backUp() {
+	tree, err := n.c.kernel.Snapshot(n.disk.Path())
+	n.c.must(err)
+	n.backup = &backup{tree, n.c.ledger.round}
+}
+
+// restore puts the last backup in place, on a machine that is started anew.
+func (n *node) restore(down time.Duration) {
+	if n.backup == nil {
+		return
+	}
+	n.kill(down)
+	n.disk.PowerLoss()
+	n.withSoundDisk(func() { n.c.must(n.c.kernel.Restore(n.backup.tree, n.disk.Path())) })
+	n.disk.Sync()
+	n.c.ledger.distrustSince(n, n.backup.round)
+}
+
+// fill leaves the daemon next to no room on the disk.
+func (n *node) fill(length time.Duration) {
+	n.ail(length)
+	n.full = true
+	n.disk.SetFree(littleRoom())
+}
+
+// littleRoom is enough for nothing, for small files, or for a long one.
+func littleRoom() int64 { return int64(upTo(3)) * 16 << 10 }
+
+// failDisk has some writes and syncs fail.
+func (n *node) failDisk(length time.Duration) {
+	n.ail(length)
+	n.failing = kernel.Faults{Writes: 10, Syncs: 3}
+	n.disk.Fail(n.failing)
+	n.c.ledger.distrust(n)
+}
+
+// ail has the disk be sound again after a time.
+func (n *node) ail(length time.Duration) {
+	n.ailingUntil = time.Now().Add(length)
+	n.c.clients.Go(func() {
+		if sleep(n.c.ctx.Done(), length) && !time.Now().Before(n.ailingUntil) {
+			n.full, n.failing = false, kernel.Faults{}
+			n.disk.SetFree(math.MaxInt64 / 2)
+			n.disk.Fail(n.failing)
+		}
+	})
+}
+
+// withSoundDisk spares a user the troubles of the disk, so that the judge need not follow steps that fail half-way.
+func (n *node) withSoundDisk(f func()) {
+	n.disk.Fail(kernel.Faults{})
+	defer n.disk.Fail(n.failing)
+	if n.full {
+		n.disk.SetFree(math.MaxInt64 / 2)
+		defer n.disk.SetFree(littleRoom())
+	}
+	f()
+}
