@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -259,11 +260,11 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	case errors.As(err, &wait):
 		r.awaitPath(in, wait.path, now)
 		return
-	case absent(err): // a directory went from under it, or somebody removed the temporary file
+	case folder.Absent(err): // a directory went from under it, or somebody removed the temporary file
 		dir, _ := merkle.SplitPath(in.path)
 		r.look(dir, false)
 		r.look(in.path, false)
-		if _, gone := r.root.Lstat(in.temp); in.temp != "" && absent(gone) {
+		if _, gone := r.root.Lstat(in.temp); in.temp != "" && folder.Absent(gone) {
 			in.temp, in.linked = "", false
 		}
 		r.yieldToUser(in, now)

@@ -331,7 +331,7 @@ func (r *Replica) announceFrom(ctx context.Context, p *peer) {
 // readAlong reads a small file; nil if it is not what it was any more: the peer then asks for it. Whether it is at all what was
 // announced, the peer sees by the hash.
 func (r *Replica) readAlong(path string, size int64) []byte {
-	if r.rules.isPrivate(path) {
+	if r.rules.IsPrivate(path) {
 		return nil
 	}
 	f, err := r.root.Open(path)

@@ -1,17 +1,12 @@
 package replica
 
 import (
-	"encoding/hex"
 	"errors"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 
-	"resonate/beneath"
-	"resonate/control"
-	"resonate/index"
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -19,30 +14,15 @@ import (
 // from elsewhere, and gives nothing away (EXDEV). What is to stand there is copied to a temporary file beside its path
 // first, and what is displaced there to the history afterwards. Which directories are such is found out by trying.
 
-// besidePrefix begins the names of these temporary files, which are resonate's own (ours.go). They end as others do
-// (partial).
-const besidePrefix = StateDir + "-tmp-"
-
 // copiedAtOnce is up to what size in bytes files are copied by the loop; longer ones are beside it.
 const copiedAtOnce = 32 << 20
 
-// isBeside tells whether a path has the name of one.
-func isBeside(path string) bool {
-	i := strings.LastIndexByte(path, '/') + 1
-	rest, is := strings.CutPrefix(path[i:], besidePrefix)
-	return is && besideName.MatchString(rest)
-}
-
-// besideName is what follows besidePrefix: see tempName.
-var besideName = regexp.MustCompile(`^[0-9a-f]{8}-[0-9]+(\.part)*$`)
-
 // tempAt returns the name of a temporary file that what stands at path can be renamed to.
 func (r *Replica) tempAt(path string) string {
-	temp := r.tempName()
 	if dir, _ := merkle.SplitPath(path); r.at(dir).is(noRenames) {
-		return merkle.Join(dir, besidePrefix+temp[len(tmpDir)+1:])
+		return r.folder.TempIn(dir)
 	}
-	return temp
+	return r.folder.TempName()
 }
 
 // putApart puts what could not be renamed to or from its path, for which cause is, by way of a temporary file beside
@@ -57,8 +37,8 @@ func (r *Replica) putApart(p *putting, cause error) error {
 		if p.in.disk.Size > r.atOnce && p.over == nil && slices.Contains(r.at(p.in.path).incoming, p.in) {
 			return cause // which has bringBeside called
 		}
-		temp := r.tempAt(p.in.path) + partial
-		disk, err := r.copyTemp(p.in.temp, temp, p.in.disk)
+		temp := r.tempAt(p.in.path) + folder.Partial
+		disk, err := r.folder.CopyTemp(p.in.temp, temp, p.in.disk)
 		if err != nil {
 			return err
 		}
@@ -82,10 +62,10 @@ func (r *Replica) bringBeside(in *incoming, cause error) bool {
 		return false
 	}
 	old := *in
-	job := &fetchJob{in: in, path: in.path, entry: in.theirs, blocks: in.fetched, temp: r.tempAt(in.path) + partial}
+	job := &fetchJob{in: in, path: in.path, entry: in.theirs, blocks: in.fetched, temp: r.tempAt(in.path) + folder.Partial}
 	in.fetching, in.temp, in.linked = true, "", false
 	r.workers.Go(func() {
-		disk, err := r.copyTemp(old.temp, job.temp, old.disk)
+		disk, err := r.folder.CopyTemp(old.temp, job.temp, old.disk)
 		r.post(func() {
 			r.unneeded(&old)
 			r.fetched(job, disk, err)
@@ -94,35 +74,13 @@ func (r *Replica) bringBeside(in *incoming, cause error) bool {
 	return true
 }
 
-// copyTemp copies the temporary file from, of which have tells, with all that it has, and returns what is recorded of
-// the copy.
-func (r *Replica) copyTemp(from, to string, have index.Disk) (index.Disk, error) {
-	info, err := r.copyFile(from, to)
-	if err != nil {
-		return index.Disk{}, err
+// keep takes what lies at from, displaced from the path p, to the history.
+func (r *Replica) keep(from, p string) error {
+	err := r.folder.Keep(from, p)
+	if errors.Is(err, syscall.EXDEV) && !strings.HasPrefix(from, folder.TmpDir+"/") {
+		return r.keepCopy(from, p)
 	}
-	return withAttributes(diskOf(info), have), nil
-}
-
-// copyFile copies a file or a symbolic link, with its attributes and its date.
-func (r *Replica) copyFile(from, to string) (beneath.Info, error) {
-	info, err := r.root.Lstat(from)
-	if err != nil {
-		return info, err
-	}
-	if info.Kind != beneath.File && info.Kind != beneath.Symlink {
-		return info, &os.LinkError{Op: "copy", Old: from, New: to, Err: syscall.EXDEV}
-	}
-	if err = r.copyKept(control.Kept{Kind: kindOf(info.Kind).String(), File: from}, to); err == nil && info.Kind == beneath.Symlink {
-		err = r.root.SetMTime("apart.mtime", to, info.MTime)
-		if err == nil && r.o.KeepOwner {
-			err = r.root.Chown("apart.owner", to, info.UID, info.GID)
-		}
-	}
-	if err != nil {
-		return info, err
-	}
-	return r.root.Lstat(to)
+	return err
 }
 
 // keepCopy takes what was displaced from the path p to the history, where it cannot be renamed to that.
@@ -147,14 +105,14 @@ func (r *Replica) keepCopied(from, p string) error {
 	if err != nil {
 		return err
 	}
-	temp := r.tempName()
-	if _, err = r.copyFile(from, temp+partial); err != nil {
+	temp := r.folder.TempName()
+	if _, err = r.folder.CopyFile(from, temp+folder.Partial); err != nil {
 		return err
 	}
 	if after, err := r.root.Lstat(from); err != nil || after != before { // somebody goes on writing to it
-		return errors.Join(err, errChangedHere, r.root.Remove("apart.remove", temp+partial))
+		return errors.Join(err, errChangedHere, r.root.Remove("apart.remove", temp+folder.Partial))
 	}
-	if err := r.keep(temp+partial, p); err != nil {
+	if err := r.keep(temp+folder.Partial, p); err != nil {
 		return err
 	}
 	return r.root.Remove("apart.remove", from)
@@ -165,8 +123,8 @@ func (r *Replica) keepCopied(from, p string) error {
 func (r *Replica) tidyBeside(path string) {
 	_, name := merkle.SplitPath(path)
 	switch {
-	case strings.HasPrefix(name, besidePrefix+hex.EncodeToString(r.boot[:4])): // of this run, which needs it
-	case strings.HasSuffix(name, partial):
+	case r.folder.OfThisRun(name): // which needs it
+	case strings.HasSuffix(name, folder.Partial):
 		r.removeOrLeave("recover.remove", path)
 	default:
 		r.keepOrLeave(path, "lost+found/"+name)

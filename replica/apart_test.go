@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"resonate/beneath"
+	"resonate/folder"
 )
 
 // keepsApart has nothing renamed into the directory dir of the node from elsewhere, nor out of it: as if it had an
@@ -16,7 +17,7 @@ func (n *node) keepsApart(dir string) {
 	beside := func() error {
 		entries, err := os.ReadDir(n.path(dir))
 		for _, e := range entries {
-			if isBeside(e.Name()) {
+			if folder.IsBeside(e.Name()) {
 				return nil
 			}
 		}
@@ -89,7 +90,7 @@ func TestNothingLeavesDirectoryThatStaysApart(t *testing.T) {
 	b.on("history.move", func() error {
 		entries, err := os.ReadDir(b.path("enc"))
 		for _, e := range entries {
-			if isBeside(e.Name()) {
+			if folder.IsBeside(e.Name()) {
 				beside.Store(true)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/ignore"
 	"resonate/index"
 	"resonate/merkle"
@@ -127,13 +128,13 @@ func (r *Replica) asRecorded(in *incoming) error {
 	}
 	info, err := r.root.Lstat(in.path)
 	switch {
-	case absent(err):
+	case folder.Absent(err):
 		if have.Kind == 0 {
 			return nil
 		}
 	case err != nil:
 		return err
-	case (sameDisk(have, info) || have.Kind == merkle.Dir && info.Kind == beneath.Dir && have.Mode == info.Mode) &&
+	case (folder.SameDisk(have, info) || have.Kind == merkle.Dir && info.Kind == beneath.Dir && have.Mode == info.Mode) &&
 		r.attributesAsRecorded(in.path, info):
 		return nil
 	}
@@ -269,9 +270,9 @@ func (r *Replica) diskNow(path string) index.Disk {
 	if err != nil {
 		return index.Disk{}
 	}
-	disk := diskOf(info)
-	if a, err := r.attributesAt(path); err == nil && disk.Kind != 0 {
-		a.on(&disk)
+	disk := folder.DiskOf(info)
+	if a, err := r.folder.AttributesAt(path); err == nil && disk.Kind != 0 {
+		a.On(&disk)
 	}
 	return disk
 }
@@ -302,29 +303,15 @@ func (r *Replica) appendIntent(intents ...index.Intent) error {
 // maxIntentBlocks is the longest block list that an intent carries; a longer file is read again after a crash.
 const maxIntentBlocks = 1024
 
-// inWritable runs an operation in the directory of path. Where that directory's own mode forbids it, because a user
-// made it read-only, it is made writable for the moment.
+// inWritable runs an operation in the directory of path, which is made writable for the moment if need be. An intent
+// tells the next run to make it read-only again.
 func (r *Replica) inWritable(path string, op func() error) error {
-	err := op()
-	dir, _ := merkle.SplitPath(path)
-	if dir == "" || !errors.Is(err, fs.ErrPermission) {
-		return err
-	}
-	info, statErr := r.root.Lstat(dir)
-	if statErr != nil || info.Kind != beneath.Dir || info.Mode&0o300 == 0o300 {
-		return err
-	}
-	if e := r.tree.Get(dir); e.IsDir() && r.appendIntent(index.Intent{Path: dir, Entry: e, Disk: diskOf(info)}) != nil {
-		return err
-	}
-	if r.root.Chmod("apply.unlock", dir, info.Mode|0o300) != nil {
-		return err
-	}
-	err = op()
-	if back := r.root.Chmod("apply.relock", dir, info.Mode); back != nil {
-		err = errors.Join(err, back)
-	}
-	return err
+	return r.folder.InWritable(path, func(dir string, info beneath.Info) error {
+		if e := r.tree.Get(dir); e.IsDir() {
+			return r.appendIntent(index.Intent{Path: dir, Entry: e, Disk: folder.DiskOf(info)})
+		}
+		return nil
+	}, op)
 }
 
 // remedyFor tells what a user can do about an error of the file system.
@@ -332,7 +319,7 @@ func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, errIgnoredInTheWay):
 		return "move what stands there away; it is tried again by itself"
-	case errors.Is(err, errNoSymlinks):
+	case errors.Is(err, folder.ErrNoSymlinks):
 		return "put a copy of what it leads to in its place, or leave it: everything else is synchronised all the same"
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return "free some space; it is tried again by itself"

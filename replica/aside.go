@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/audit"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
@@ -172,7 +173,7 @@ func (r *Replica) asUndone(path string) error {
 	if h == nil || !h.reinstated {
 		return nil
 	}
-	if info, err := r.root.Lstat(path); err != nil || sameDisk(h.disk, info) {
+	if info, err := r.root.Lstat(path); err != nil || folder.SameDisk(h.disk, info) {
 		return nil
 	}
 	r.look(path, false)

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -514,7 +515,7 @@ func TestXattrsAsTheyWereLeft(t *testing.T) {
 		agreed.Xattrs = []merkle.Xattr{{Name: "user.a", Value: []byte("agreed")}}
 		r.tree.Put("f", &agreed)
 		rec := r.record("f")
-		rec.setDisk(withAttributes(rec.disk(), index.Disk{XattrHash: merkle.XattrHash(left), Looked: 1}))
+		rec.setDisk(folder.WithAttributes(rec.disk(), index.Disk{XattrHash: merkle.XattrHash(left), Looked: 1}))
 		found := func(list []merkle.Xattr) []merkle.Xattr {
 			c := &change{path: "f", attrs: &merkle.Attributes{Kind: merkle.File, Content: agreed.Content, Xattrs: list}, disk: rec.disk()}
 			c.disk.XattrHash = merkle.XattrHash(list)

@@ -7,6 +7,7 @@ import (
 
 	"resonate/audit"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -34,14 +35,14 @@ const (
 )
 
 // auditPath is by what name the user is told of problems with it.
-const auditPath = StateDir + "/audit"
+const auditPath = folder.StateDir + "/audit"
 
 // auditDir is where it lies in a node's state directory.
 func auditDir(state string) string { return filepath.Join(state, "audit") }
 
 // openAudit begins to keep it. What is wrong with its files shows when it is written, and stops nothing else.
 func (r *Replica) openAudit() {
-	r.audit = &audit.Log{Dir: auditDir(r.place.state)}
+	r.audit = &audit.Log{Dir: auditDir(r.folder.State)}
 	r.note(audit.Record{Kind: audit.Started, Cause: r.o.Version})
 }
 
@@ -246,7 +247,7 @@ func (r *Replica) auditWritten(err error) {
 		r.problem(auditPath, "", "")
 		return
 	}
-	r.problem(auditPath, "the audit has gaps if this goes on: "+err.Error(), "free space, or make the state directory "+r.place.state+" writable; all else goes on meanwhile")
+	r.problem(auditPath, "the audit has gaps if this goes on: "+err.Error(), "free space, or make the state directory "+r.folder.State+" writable; all else goes on meanwhile")
 	r.auditing.due = time.Now().Add(auditRetry)
 }
 
@@ -277,7 +278,7 @@ func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) {
 	if err := r.do(ctx, func() {}); err != nil { // what was done up to now is noted
 		return control.AuditPlace{}, err
 	}
-	p := control.AuditPlace{State: r.place.state}
+	p := control.AuditPlace{State: r.folder.State}
 	if err := r.writeAudit(); err != nil {
 		p.Unwritten, p.Cause = r.audit.Waiting(), err.Error()
 	}

@@ -10,23 +10,11 @@ import (
 
 	"resonate/audit"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
 )
-
-// StateOf returns the state directory of the node that has the folder dir, whether it runs or not.
-func StateOf(dir, stateHome string) (string, error) {
-	text, err := os.ReadFile(filepath.Join(dir, markerPath))
-	if err != nil {
-		return "", fmt.Errorf("read whose folder it is: %w", err)
-	}
-	m, err := parseMarker(string(text))
-	if err != nil {
-		return "", fmt.Errorf("%s/%s: %w", dir, markerPath, err)
-	}
-	return filepath.Join(stateHome, "resonate", m.node.String()), nil
-}
 
 // An AuditQuery says what is to be read of an audit.
 type AuditQuery struct {
@@ -68,7 +56,7 @@ func namesIn(state string) func(merkle.NodeID) string {
 	if err != nil {
 		return none
 	}
-	file := members.File{Path: filepath.Join(state, membersFile)}
+	file := members.File{Path: folder.MembersPath(state)}
 	set, err := file.Load(id.Private())
 	if err != nil {
 		return none

@@ -28,6 +28,7 @@ const (
 	keepFiles   = 64                     // that are read at a time
 	keepBytes   = 1 << 20                // the same
 	maxFresh    = 1 << 20                // bytes that wait in memory to be kept
+	keptBases   = 2                      // versions in the history among which a base is looked for, the newest
 	keptListing = 2 * bases.DefaultMaxTexts
 )
 
@@ -291,7 +292,7 @@ func (r *Replica) nextUnkept() (files []unkept) {
 
 // keepTexts reads files and keeps those that are texts, and what came along in memory.
 func (r *Replica) keepTexts(fresh map[merkle.Hash][]byte, files []unkept) error {
-	defer r.disk.last()()
+	defer r.folder.Turn.Last()()
 	var texts []bases.Text
 	for _, f := range files {
 		if fresh[f.content] != nil || r.bases.Has(f.content) {
@@ -397,7 +398,7 @@ func (r *Replica) baseText(path string, base *merkle.Entry, fresh []byte) ([]byt
 		return text, nil
 	}
 	err := fmt.Errorf("what both were made of is not known any more: %w", bases.ErrAbsent)
-	for _, k := range r.keptVersions(path) {
+	for _, k := range r.folder.KeptVersions(path, keptBases) {
 		if text, readErr := r.readText(k.File, base.Content, base.Size); readErr == nil {
 			return text, nil
 		}

@@ -35,7 +35,7 @@ func (r *Replica) noteBatches() {
 	for id, s := range r.batches {
 		text = fmt.Appendf(text, "%x %d %q\n", id, s.Kind, s.Path)
 	}
-	if err := os.WriteFile(filepath.Join(r.place.state, batchesFile), text, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(r.folder.State, batchesFile), text, 0o600); err != nil {
 		r.log.Debug("it cannot be written down what gathers under locks", "cause", err)
 	}
 }
@@ -43,7 +43,7 @@ func (r *Replica) noteBatches() {
 // loadBatches has gather what gathered when this node ended.
 func (r *Replica) loadBatches() {
 	r.batches = make(map[locking.RequestID]locking.Scope)
-	text, _ := os.ReadFile(filepath.Join(r.place.state, batchesFile)) // mostly there is none
+	text, _ := os.ReadFile(filepath.Join(r.folder.State, batchesFile)) // mostly there is none
 	for line := range strings.Lines(string(text)) {
 		var id []byte
 		var s locking.Scope

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -20,9 +21,9 @@ import (
 // writes into a file as it is would else be nowhere any more. File systems that can share the content do so.
 
 const (
-	beforeDir  = StateDir + "/before" // a directory for each command that runs: the copies, by number, and
-	beforeList = "list"               // what stood where: as long as this is there, the command may be undone
-	beforeOver = "over"               // the same, when that was done, or will not be
+	beforeDir  = folder.StateDir + "/before" // a directory for each command that runs: the copies, by number, and
+	beforeList = "list"                      // what stood where: as long as this is there, the command may be undone
+	beforeOver = "over"                      // the same, when that was done, or will not be
 )
 
 // copyTries is how often a file is copied that changes meanwhile.
@@ -105,7 +106,7 @@ func (v *saving) at(p string) error {
 	}
 	if p != "" {
 		info, err := v.r.root.Lstat(p)
-		if absent(err) {
+		if folder.Absent(err) {
 			return nil
 		}
 		if err == nil {
@@ -125,9 +126,9 @@ func (v *saving) at(p string) error {
 	for _, e := range entries {
 		below := merkle.Join(p, e.Name)
 		switch {
-		case isOurs(below) || isBeside(below):
+		case folder.IsOurs(below) || folder.IsBeside(below):
 			continue
-		case e.Name == StateDir:
+		case e.Name == folder.StateDir:
 			return fmt.Errorf("%s is a synced folder of its own, in which nothing can be undone: lock what is beside it", p)
 		}
 		if err := v.at(below); err != nil {
@@ -224,7 +225,7 @@ func (r *Replica) fillAs(to, from *os.File, info beneath.Info) error {
 		if free, err := r.root.Free(); err == nil && free < uint64(info.Size)+spareSpace {
 			return fmt.Errorf("the disk has no room for a copy of its %d bytes", info.Size)
 		}
-		if err := copySparse(to, from); err != nil {
+		if err := folder.CopySparse(to, from); err != nil {
 			return err
 		}
 	}
@@ -249,7 +250,7 @@ func (r *Replica) ownAs(p string, info beneath.Info) {
 
 // write writes the list down: from then on, the command can be undone.
 func (v *saving) write(s locking.Scope) error {
-	temp := v.dir + "/" + beforeList + partial
+	temp := v.dir + "/" + beforeList + folder.Partial
 	f, err := v.r.root.Create("before.create", temp, 0o600)
 	if err != nil {
 		return err
@@ -280,7 +281,7 @@ func (r *Replica) savedIn(file string) (s locking.Scope, list []savedPath, err e
 	for err == nil {
 		var one savedPath
 		if err = dec.Decode(&one); err == nil {
-			err = pathAllowed(string(one.Path))
+			err = folder.Allowed(string(one.Path))
 			list = append(list, one)
 		}
 	}
@@ -294,7 +295,7 @@ func (r *Replica) savedIn(file string) (s locking.Scope, list []savedPath, err e
 // folder in their place goes to the history, if it did not get there.
 func (r *Replica) discardCopies(dir string) error {
 	_, list, err := r.savedIn(path.Join(dir, beforeOver))
-	if err != nil && !absent(err) {
+	if err != nil && !folder.Absent(err) {
 		return err
 	}
 	seen := make(map[int]bool)
@@ -306,7 +307,7 @@ func (r *Replica) discardCopies(dir string) error {
 		name := path.Join(dir, strconv.Itoa(one.Copy))
 		info, err := r.root.Lstat(name)
 		switch {
-		case absent(err):
+		case folder.Absent(err):
 			continue
 		case err == nil && info.Inode == one.Inode:
 			err = r.root.Remove("before.remove", name)
@@ -317,5 +318,5 @@ func (r *Replica) discardCopies(dir string) error {
 			return err
 		}
 	}
-	return r.removeTree(dir) // of a command that never began, all are copies
+	return r.folder.RemoveTree(dir) // of a command that never began, all are copies
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -189,7 +190,7 @@ func (r *Replica) closeBuild(b *build) {
 		r.letGo(b)
 		return
 	}
-	b.temp = r.tempName() + partial
+	b.temp = r.folder.TempName() + folder.Partial
 	r.workers.Go(func() {
 		select {
 		case r.builders <- struct{}{}:
@@ -205,7 +206,7 @@ func (r *Replica) closeBuild(b *build) {
 // spoilBuilds has nothing put in place whole to which rules of dir apply that have changed.
 func (r *Replica) spoilBuilds(dir string) {
 	for _, b := range r.builds() {
-		if below(dir)(b.top) || below(b.top)(dir) {
+		if folder.Below(dir)(b.top) || folder.Below(b.top)(dir) {
 			b.spoiled = true
 		}
 	}
@@ -222,7 +223,7 @@ func (r *Replica) writeBuild(b *build) {
 		if w.err = r.writeBuilt(w); w.err == nil || w.entry.IsDir() {
 			continue
 		}
-		if err := r.root.Remove("build.remove", w.temp); err != nil && !absent(err) {
+		if err := r.root.Remove("build.remove", w.temp); err != nil && !folder.Absent(err) {
 			b.err = err // it must not come in by way of this
 			return
 		}
@@ -244,7 +245,7 @@ func (r *Replica) writeBuilt(w *built) (err error) {
 	case e.IsDir():
 		return r.root.Mkdir("build.mkdir", w.temp, 0o700)
 	case e.Kind == merkle.Symlink:
-		w.disk, err = r.writeLink(w.temp, e)
+		w.disk, err = r.folder.WriteLink(w.temp, e)
 		return err
 	case in.temp != "":
 		w.disk, w.blocks = in.disk, in.fetched
@@ -255,19 +256,19 @@ func (r *Replica) writeBuilt(w *built) (err error) {
 	if w.blocks, err = listOfSmall(in.path, e, in.data); err != nil {
 		return err
 	}
-	w.disk, _, err = r.writeWhole(w.temp, e, in.data)
+	w.disk, _, err = r.folder.WriteWhole(w.temp, e, in.data)
 	return err
 }
 
 // buildLabels are those of the attributes of directories in a build.
-var buildLabels = labels{"build.owner", "build.xattrs", "build.chmod"}
+var buildLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", Chmod: "build.chmod"}
 
 // dressDir gives a directory of a build what its entry says, and its mtime. The top one must stay writable for its owner until it is
 // in place: to rename it into another directory changes it (rename(2): EACCES).
 func (r *Replica) dressDir(w *built, top bool) error {
 	const writable = 0o700
 	if w.late = top && w.entry.Mode&writable != writable; !w.late {
-		if err := r.putAttributes(buildLabels, w.temp, w.entry, &w.disk); err != nil {
+		if err := r.folder.PutAttributes(buildLabels, w.temp, w.entry, &w.disk); err != nil {
 			return err
 		}
 	}
@@ -283,6 +284,6 @@ func (r *Replica) dressDir(w *built, top bool) error {
 	if info.Kind != beneath.Dir {
 		return errChangedHere
 	}
-	w.disk = withAttributes(diskOf(info), w.disk)
+	w.disk = folder.WithAttributes(folder.DiskOf(info), w.disk)
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -60,7 +61,7 @@ func (n *node) wantNoEcho() {
 // wantNothingTemporary fails the test if something is left in the directory for temporary files.
 func (n *node) wantNothingTemporary() {
 	n.t.Helper()
-	left, err := os.ReadDir(n.path(tmpDir))
+	left, err := os.ReadDir(n.path(folder.TmpDir))
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -294,7 +295,7 @@ func TestDirectoryInAFilesPlaceForAMoment(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "text"})
 	until(t, "the file is agreed", func() bool { return n.entry("f").Live() })
-	aside := n.path(historyDir + "-aside")
+	aside := n.path(folder.HistoryDir + "-aside")
 	n.inLoop(func(r *Replica) {
 		err := errors.Join(os.Rename(n.path("f"), aside), os.MkdirAll(n.path("f/below"), 0o755))
 		r.look("f/below", false)

@@ -10,6 +10,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -152,12 +153,12 @@ func (c *checker) list(dir string) ([]string, error) {
 		at = "."
 	}
 	entries, err := c.r.root.ReadDir(at)
-	if absent(err) && dir != "" {
+	if folder.Absent(err) && dir != "" {
 		return nil, nil
 	}
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
-		if !isOurs(merkle.Join(dir, e.Name)) {
+		if !folder.IsOurs(merkle.Join(dir, e.Name)) {
 			names = append(names, e.Name)
 		}
 	}
@@ -195,7 +196,7 @@ func (c *checker) page(dir string, names []string) (dirs []string, err error) {
 		for i := range items {
 			it := &items[i]
 			it.look(c.r.root)
-			if !it.ignored && c.r.rules.ignored(it.path, it.info.Kind == beneath.Dir) {
+			if !it.ignored && c.r.rules.Ignored(it.path, it.info.Kind == beneath.Dir) {
 				it.ignored = true
 			}
 			if it.ignored {
@@ -238,7 +239,7 @@ func (r *Replica) recorded(path string) checked {
 // look adds what stands at the path.
 func (it *checked) look(root *beneath.Root) {
 	it.info, it.err = root.Lstat(it.path)
-	if absent(it.err) {
+	if folder.Absent(it.err) {
 		it.info, it.err = beneath.Info{}, nil
 	}
 	if it.info.Kind == beneath.Symlink {
@@ -282,7 +283,7 @@ func (c *checker) differs(it checked) *finding {
 		return &finding{"missing", describeDisk(d), "nothing"}
 	case d.Kind == merkle.Dir && it.info.Kind == beneath.Dir && d.Mode == it.info.Mode:
 		return nil // the directory itself may be another: what lies in it speaks for itself
-	case !sameDisk(d, it.info):
+	case !folder.SameDisk(d, it.info):
 		return &finding{"changed", describeDisk(d), describeInfo(it.info)}
 	case e.Kind == merkle.Symlink && it.target != e.Target:
 		return &finding{"changed", "symlink to " + e.Target, "symlink to " + it.target}
@@ -292,7 +293,7 @@ func (c *checker) differs(it checked) *finding {
 
 // explained tells whether a path is as a swap left it that is not in the index yet: the next start takes that in.
 func (c *checker) explained(it checked) bool {
-	if below(c.moved...)(it.path) {
+	if folder.Below(c.moved...)(it.path) {
 		return true
 	}
 	return slices.ContainsFunc(c.left[it.path], func(i index.Intent) bool {
@@ -418,7 +419,7 @@ func (c *checker) contentDiffers(it *checked) (bool, error) {
 		return false, c.broken
 	case c.ctx.Err() != nil:
 		return false, context.Cause(c.ctx)
-	case absent(err), err == nil && !sameDisk(it.disk, info):
+	case folder.Absent(err), err == nil && !folder.SameDisk(it.disk, info):
 		return false, nil // it changed since
 	}
 	it.err, it.content = err, list
@@ -434,7 +435,7 @@ func (c *checker) read(path string) (info beneath.Info, list merkle.BlockList, e
 	defer f.Close()
 	list, c.buf, err = merkle.Split(checkReader{c, f}, c.buf)
 	if err == nil {
-		info, err = c.r.fstat(f)
+		info, err = c.r.folder.Fstat(f)
 	}
 	return info, list, err
 }
@@ -501,7 +502,7 @@ func describeDisk(d index.Disk) string {
 }
 
 func describeInfo(info beneath.Info) string {
-	return describe(info.Kind.String(), kindOf(info.Kind), info.Mode, info.Size, info.MTime, info.Inode)
+	return describe(info.Kind.String(), folder.KindOf(info.Kind), info.Mode, info.Size, info.MTime, info.Inode)
 }
 
 func describe(name string, k merkle.Kind, mode uint32, size, mtime int64, inode uint64) string {

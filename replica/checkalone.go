@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -18,20 +18,17 @@ import (
 // CheckAlone is Check for a folder on which no daemon runs. It claims the folder as a daemon does, for as long as it
 // takes. Without Repair nothing changes, neither in the folder nor in the state. Of o it needs Dir, StateHome and Log.
 func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report func(control.CheckReport) error) (err error) {
-	p, err := visit(o.Dir, o.StateHome)
+	p, err := folder.Visit(o.folder())
 	if err != nil {
 		return err
 	}
-	defer p.release()
-	r := &Replica{o: o, log: o.Log, place: p, root: p.root, self: p.marker.node}
+	defer p.Close()
+	r := &Replica{o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node}
 	r.records, r.highest = make(map[string]*record), make(map[merkle.NodeID]merkle.Stamp)
 	if err := r.loadMarks(); err != nil {
 		return err
 	}
 	defer r.closeMarks()
-	if r.rules, err = newRules(p.root, p.state, o); err != nil {
-		return err
-	}
 	c := &checker{
 		r: r, ctx: ctx, o: how, report: report, begun: time.Now(), left: make(map[string][]index.Intent),
 		loop: func(f func()) error { f(); return context.Cause(ctx) },
@@ -52,46 +49,9 @@ func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report
 	return r.index.Commit(c.fixes, nil)
 }
 
-// visit opens a folder that belongs to a node already, and changes nothing.
-func visit(dir, stateHome string) (_ *place, err error) {
-	if dir, err = filepath.Abs(dir); err != nil {
-		return nil, err
-	}
-	p := &place{}
-	if p.root, err = beneath.Open(dir); err != nil {
-		return nil, err
-	}
-	defer func() {
-		if err != nil {
-			p.release()
-		}
-	}()
-	known, err := p.readMarker()
-	if err != nil {
-		return nil, err
-	}
-	info, err := p.root.Info()
-	if err != nil {
-		return nil, err
-	}
-	p.state = filepath.Join(stateHome, "resonate", p.marker.node.String())
-	if !known || !p.isOf(p.state, info, beneath.Birth(p.root.Name())) {
-		return nil, fmt.Errorf("folder %s is not one that was kept in step here: nothing is recorded to check it against; "+
-			"start the daemon on it first", dir)
-	}
-	p.lock, err = p.root.Lock("place.flock", lockPath)
-	if errors.Is(err, beneath.ErrLocked) {
-		return nil, fmt.Errorf("folder %s is in use by another resonate, which does not answer: end that one first, or try again", dir)
-	}
-	if err = cannotLock(dir, err); err != nil {
-		return nil, err
-	}
-	return p, nil
-}
-
 // openAlone reads the index and the log of swaps. readable tells whether there is anything to compare the folder with.
 func (c *checker) openAlone() (readable bool, err error) {
-	r, name := c.r, filepath.Join(c.r.place.state, "index.db")
+	r, name := c.r, filepath.Join(c.r.folder.State, "index.db")
 	open := index.OpenReadOnly
 	if _, err := os.Stat(name); err == nil && c.o.Repair {
 		open = index.Open
@@ -123,7 +83,7 @@ func (c *checker) loadAlone() error {
 		return err
 	}
 	r.findLeft()
-	intents, err := index.ReadIntents(filepath.Join(r.place.state, "intents"))
+	intents, err := index.ReadIntents(filepath.Join(r.folder.State, "intents"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

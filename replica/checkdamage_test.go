@@ -15,6 +15,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -89,7 +90,7 @@ func (n *node) stopNode() {
 	}
 	n.cancel = nil
 	eventually(n.t, "the folder is given back", func() string { // a node that ends may not have waited for the disk
-		lock, err := os.Open(n.path(lockPath))
+		lock, err := os.Open(n.path(folder.StateDir + "/lock"))
 		if err != nil {
 			n.t.Fatal(err)
 		}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -47,7 +48,7 @@ func (c *checker) mend(it checked, d *control.Difference) error {
 // mendList makes a new block list from the file, where that holds what was agreed.
 func (c *checker) mendList(it checked, d *control.Difference) error {
 	info, list, err := c.read(it.path)
-	if err != nil || !sameDisk(it.disk, info) || list.Root() != it.entry.Content {
+	if err != nil || !folder.SameDisk(it.disk, info) || list.Root() != it.entry.Content {
 		d.Repair = "the file itself is not as it was agreed: check it with -read"
 		return c.broken
 	}
@@ -79,7 +80,7 @@ func (r *Replica) mendContent(it checked) (done string, mended bool) {
 	}
 	attrs := it.entry.Attributes
 	attrs.Content = it.content.Root()
-	r.keepBack(&change{path: it.path, attrs: &attrs, disk: diskOf(it.info), blocks: it.content, scan: true}, heldSuspect, time.Now())
+	r.keepBack(&change{path: it.path, attrs: &attrs, disk: folder.DiskOf(it.info), blocks: it.content, scan: true}, heldSuspect, time.Now())
 	r.suspected(rec)
 	r.touch(it.path)
 	r.reinstate(it.path)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -89,7 +90,7 @@ func (c *Coming) begin(path string, content merkle.Hash) error {
 	if err != nil || job == nil || job.long == nil || !job.long.enter() {
 		return err
 	}
-	file, err := c.r.root.OpenFile(job.temp + partial)
+	file, err := c.r.root.OpenFile(job.temp + folder.Partial)
 	if err == nil {
 		c.file, c.job = file, job
 	}

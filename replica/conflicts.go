@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/textmerge"
@@ -37,7 +38,7 @@ func (r *Replica) Conflicts(ctx context.Context, path string) ([]control.Conflic
 	if err := r.findCopies(ctx, merkle.Listing{Path: path}, copies); err != nil {
 		return nil, err
 	}
-	covers := below(path)
+	covers := folder.Below(path)
 	var list []control.Conflict
 	err := r.do(ctx, func() {
 		for of, paths := range copies {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -34,9 +35,9 @@ func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
 
 func (r *Replica) status(s *control.Status, network []control.Peer) {
 	root := r.tree.Root()
-	folder := r.place.marker.folder
+	id := r.folder.Marker.Folder
 	s.Version, s.Node, s.NodeID, s.Started, s.PID = r.o.Version, r.self.Short(), r.self.String(), r.started, os.Getpid()
-	s.Folder = control.Folder{Path: r.root.Name(), ID: fmt.Sprintf("%x", folder.ID), Shared: folder.Shared}
+	s.Folder = control.Folder{Path: r.root.Name(), ID: fmt.Sprintf("%x", id.ID), Shared: id.Shared}
 	s.Roots = control.Roots{State: root.State.String(), Content: root.Content.String()}
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
 	s.Peers = r.peerList(network, root.State)
@@ -387,7 +388,7 @@ func (r *Replica) answerWaiters() {
 
 // missingFor tells what a waiter still waits for; nil: nothing.
 func (r *Replica) missingFor(w *waiter) error {
-	covers := below(w.path)
+	covers := folder.Below(w.path)
 	switch {
 	case !r.scanned:
 		return errors.New("the folder is still being scanned")

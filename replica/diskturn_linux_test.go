@@ -8,6 +8,14 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/folder"
+)
+
+// From linux/ioprio.h.
+const (
+	ioprioWhoProcess = 1
+	ioprioIdle       = 3 << 13
 )
 
 // idleThreads counts the threads of this process that come last at the disk.
@@ -31,14 +39,14 @@ func idleThreads(t testing.TB) (n int) {
 }
 
 func TestLastAtTheDisk(t *testing.T) {
-	turn := usualTurn()
-	if turn.fixed {
+	turn := folder.UsualTurn()
+	if turn.Fixed {
 		skip(t, "this thread's priority at the disk cannot be lowered: %+v", turn)
 	}
 	if n := idleThreads(t); n != 0 {
 		t.Fatalf("before: got %d idle threads, want none", n)
 	}
-	end := turn.last()
+	end := turn.Last()
 	if n := idleThreads(t); n != 1 {
 		t.Errorf("meanwhile: got %d idle threads, want 1", n)
 	}
@@ -59,7 +67,7 @@ func (n *node) sparse(p string, size int64) {
 
 // What a scan reads comes last at the disk; what an event tells of does not.
 func TestScansReadAtIdlePriority(t *testing.T) { // not in parallel: it looks at all threads of the process
-	if usualTurn().fixed {
+	if folder.UsualTurn().Fixed {
 		skip(t, "this process's priority at the disk cannot be lowered")
 	}
 	for _, row := range []struct {
@@ -117,7 +125,7 @@ func idleThreadsOfScan(t *testing.T, n *node, files int) (most int) {
 }
 
 func TestScansListAtIdlePriority(t *testing.T) { // not in parallel, either
-	if usualTurn().fixed {
+	if folder.UsualTurn().Fixed {
 		skip(t, "this process's priority at the disk cannot be lowered")
 	}
 	dirs := tree{}

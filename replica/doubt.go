@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -124,16 +125,16 @@ func (r *Replica) readPast(it *doubt) {
 		return
 	}
 	defer f.Close()
-	if it.info, it.err = r.fstat(f); it.err != nil {
+	if it.info, it.err = r.folder.Fstat(f); it.err != nil {
 		return
 	}
-	if !sameDisk(it.disk, it.info) {
+	if !folder.SameDisk(it.disk, it.info) {
 		it.err = errChangedHere
 		return
 	}
 	err = r.root.At("commit.reread")
 	if err == nil {
-		it.content, _, err = merkle.Split(pastCache(f), nil)
+		it.content, _, err = merkle.Split(folder.PastCache(f), nil)
 	}
 	if it.good = err == nil && it.content.Root() == it.entry.Content; it.good || it.entry.Size > merkle.MinBlock {
 		return
@@ -161,7 +162,7 @@ func (r *Replica) judgeDoubt(it *doubt) {
 	r.log.Error("the disk has lost what was written to a file: what was agreed goes in again", "path", it.path)
 	attrs := it.entry.Attributes
 	attrs.Content = it.content.Root()
-	h := r.keepBack(&change{path: it.path, attrs: &attrs, disk: diskOf(it.info), blocks: it.content, scan: true}, heldSuspect, time.Now())
+	h := r.keepBack(&change{path: it.path, attrs: &attrs, disk: folder.DiskOf(it.info), blocks: it.content, scan: true}, heldSuspect, time.Now())
 	h.reinstated = true
 	r.suspected(rec)
 	r.trust(it.path)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -247,14 +248,14 @@ func (r *Replica) evict(path string) error {
 		back()
 		return err
 	}
-	temp := r.tempName()
+	temp := r.folder.TempName()
 	if err := r.inWritable(path, func() error { return r.root.Move("evict.move", path, temp) }); err != nil {
 		back()
 		r.look(path, false)
 		return err
 	}
 	info, err := r.root.Lstat(temp)
-	if err != nil || !sameDisk(before.disk(), info) || r.root.InUse(temp) { // somebody has written to it, or opened it, in this moment
+	if err != nil || !folder.SameDisk(before.disk(), info) || r.root.InUse(temp) { // somebody has written to it, or opened it, in this moment
 		if err := r.root.Move("evict.back", temp, path); err != nil {
 			r.keepOrLeave(temp, path)
 			return err

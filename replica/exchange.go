@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"resonate/folder"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -82,7 +83,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	case *syncproto.AskEntries:
 		err = r.handleAskEntries(p, m.Paths)
 	case *syncproto.AskSubtrees:
-		err = r.eachAllowed(outermost(m.Paths), func(dir string) { // so that one message costs no more than one walk through the tree
+		err = r.eachAllowed(folder.Outermost(m.Paths), func(dir string) { // so that one message costs no more than one walk through the tree
 			if r.tree.Get(dir) != nil {
 				r.askedFor(p, dir, true)
 			}
@@ -124,7 +125,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 
 func (r *Replica) eachAllowed(paths []string, do func(string)) error {
 	for _, path := range paths {
-		if err := pathAllowed(path); err != nil {
+		if err := folder.Allowed(path); err != nil {
 			return err
 		}
 		do(path)
@@ -158,7 +159,7 @@ func (r *Replica) askedFor(p *peer, path string, bare bool) {
 func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error {
 	for i := range m.List {
 		a := &m.List[i]
-		if err := pathAllowed(a.Path); err != nil {
+		if err := folder.Allowed(a.Path); err != nil {
 			return err
 		}
 		p.theirs[a.Path] = a.Entry.Hash()

@@ -88,7 +88,7 @@ func (r *Replica) examine(f *reconcile.Facts, now time.Time) {
 func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p, mine, path := &f.Place, f.Place.Agreed, f.Path
 	p.Bygone = mine == nil && (r.bygone(in.theirs) || r.longGone(in))
-	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.ignored(path, mine.IsDir()))
+	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
 	p.Fits = in.own && mine != nil && r.asAgreed(r.diskAt(path), mine) && !r.leaves(path)
 	plan := f.Plan()
 	if plan == (reconcile.Plan{}) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"resonate/beneath"
+	"resonate/folder"
 )
 
 // TestStartsWhateverFails has each of the operations on files that a start does fail once. It refuses to start then,
@@ -33,7 +34,7 @@ func TestStartsWhateverFails(t *testing.T) {
 		return fault(l)
 	}
 	for n := int64(1); ; n++ {
-		tree{tmpDir + "/some.part": "", tmpDir + "/alone": fmt.Sprint("of a user ", n), shelfDir + "/" + fmt.Sprintf("%064x", n): "needed no more"}.write(t, a.dir)
+		tree{folder.TmpDir + "/some.part": "", folder.TmpDir + "/alone": fmt.Sprint("of a user ", n), folder.ShelfDir + "/" + fmt.Sprintf("%064x", n): "needed no more"}.write(t, a.dir)
 		failing.Store(n)
 		var err error
 		until(t, "the folder is given back", func() bool { // as start has it

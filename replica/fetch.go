@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -48,7 +49,7 @@ var errNoSource = errors.New("no peer that has it is connected")
 func (r *Replica) fetch(in *incoming) error {
 	e := in.theirs
 	names := r.formerNames(in.path)
-	job := &fetchJob{in: in, path: in.path, named: names[in.tries%len(names)], entry: e, blocks: in.blocks, data: in.data, temp: r.tempName()}
+	job := &fetchJob{in: in, path: in.path, named: names[in.tries%len(names)], entry: e, blocks: in.blocks, data: in.data, temp: r.folder.TempName()}
 	if e.Size == 0 || int64(len(in.data)) == e.Size {
 		if !r.fetchLocal.put(job) {
 			return ErrStopped
@@ -204,7 +205,7 @@ func (r *Replica) fetchBatch(f *syncproto.Fetcher, batch []*fetchJob) error {
 		}
 		offset := int64(0)
 		for _, b := range j.blocks {
-			if !isHole(b) {
+			if !folder.IsHole(b) {
 				wants = append(wants, syncproto.Want{Path: j.named, Content: j.entry.Content, Offset: offset, Block: b})
 				whose = append(whose, j)
 			}
@@ -242,7 +243,7 @@ func (r *Replica) beginFile(j *fetchJob) (err error) {
 	if err := j.checkList(); err != nil {
 		return err
 	}
-	j.file, err = r.root.Create("fetch.create", j.temp+partial, 0o600)
+	j.file, err = r.root.Create("fetch.create", j.temp+folder.Partial, 0o600)
 	return err
 }
 
@@ -260,15 +261,7 @@ func (j *fetchJob) write(data []byte, offset int64) error {
 		_, err := j.file.WriteAt(data, offset)
 		return err
 	}
-	return writeSparse(j.file, data, offset)
-}
-
-// dress gives a temporary file that has all its bytes the metadata of its entry.
-func (r *Replica) dress(f *os.File, e *merkle.Entry) (index.Disk, error) {
-	if err := r.root.At("fetch.complete"); err != nil {
-		return index.Disk{}, err
-	}
-	return r.finishFile(f, e)
+	return folder.WriteSparse(j.file, data, offset)
 }
 
 // endFile gives a complete temporary file its metadata. It keeps the name of a partial one until it displaces something, as nobody has written to it. Of
@@ -278,19 +271,19 @@ func (r *Replica) endFile(j *fetchJob, err error) (disk index.Disk, _ error) {
 		return disk, err
 	}
 	if err == nil {
-		disk, err = r.dress(j.file, j.entry)
+		disk, err = r.folder.Dress(j.file, j.entry)
 	}
 	err = errors.Join(err, j.file.Close())
 	if err == nil {
 		err = cmp.Or(r.root.At("fetch.whole"), r.ctx.Err()) // after the end nobody takes it any more
 	}
 	if err == nil {
-		j.temp += partial
+		j.temp += folder.Partial
 		return disk, nil
 	}
 	if !j.hasSome() {
-		if gone := r.root.Remove("fetch.remove", j.temp+partial); gone != nil && !absent(gone) {
-			r.post(func() { r.leave(j.temp+partial, "", gone) })
+		if gone := r.root.Remove("fetch.remove", j.temp+folder.Partial); gone != nil && !folder.Absent(gone) {
+			r.post(func() { r.leave(j.temp+folder.Partial, "", gone) })
 		}
 	}
 	return disk, err

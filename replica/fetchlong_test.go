@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -107,7 +108,7 @@ func TestOnlyWhatIsNewIsSent(t *testing.T) {
 			if got := w.blocks.Load() - before; got > most {
 				t.Errorf("%d bytes over block streams, want at most %d", got, most)
 			}
-			if left, _ := os.ReadDir(b.path(tmpDir)); len(left) > 0 {
+			if left, _ := os.ReadDir(b.path(folder.TmpDir)); len(left) > 0 {
 				t.Errorf("left in tmp: %v", left)
 			}
 		})
@@ -180,7 +181,7 @@ func TestResume(t *testing.T) {
 			if got, most := w.blocks.Load(), int64(len(content)*(100+row.extra)/100); got > most {
 				t.Errorf("%d bytes over block streams in all, want at most %d", got, most)
 			}
-			if left, _ := os.ReadDir(b.path(tmpDir)); len(left) > 0 {
+			if left, _ := os.ReadDir(b.path(folder.TmpDir)); len(left) > 0 {
 				t.Errorf("left in tmp: %v", left)
 			}
 		})
@@ -339,7 +340,7 @@ func TestFullDiskDropsParts(t *testing.T) {
 	n, b := startNode(t, "n", nil), newNode(t, "b", nil)
 	b.start()
 	b.end()
-	other := tmpDir + "/0000-1-" + partTag("other") + partial
+	other := folder.TmpDir + "/0000-1-" + partTag("other") + folder.Partial
 	writeFile(t, b.path(other), "some")
 	b.on("fetch.create", func() error {
 		if _, err := os.Stat(b.path(other)); err == nil {
@@ -360,19 +361,19 @@ func TestKeptPartsAreBounded(t *testing.T) {
 	n.start()
 	n.end()
 	for i := range maxParts + 5 {
-		name := fmt.Sprintf("%s/0000-%d-%s%s", tmpDir, i, partTag(fmt.Sprint("f", i)), partial)
+		name := fmt.Sprintf("%s/0000-%d-%s%s", folder.TmpDir, i, partTag(fmt.Sprint("f", i)), folder.Partial)
 		writeFile(t, n.path(name), "some")
 	}
-	writeFile(t, n.path(tmpDir+"/0000-x-"+partTag("f3")+partial), "another of one path")
-	writeFile(t, n.path(tmpDir+"/0000-y"+partial), "of a small file")
-	old := n.path(tmpDir + "/0000-z-" + partTag("old") + partial)
+	writeFile(t, n.path(folder.TmpDir+"/0000-x-"+partTag("f3")+folder.Partial), "another of one path")
+	writeFile(t, n.path(folder.TmpDir+"/0000-y"+folder.Partial), "of a small file")
+	old := n.path(folder.TmpDir + "/0000-z-" + partTag("old") + folder.Partial)
 	writeFile(t, old, "old")
 	if err := errors.Join(os.Chmod(old, 0o600), os.Chtimes(old, longAgo, longAgo)); err != nil { // as one that is not whole
 		t.Fatal(err)
 	}
 	n.start()
 	n.flushed()
-	left, err := os.ReadDir(n.path(tmpDir))
+	left, err := os.ReadDir(n.path(folder.TmpDir))
 	if err != nil || len(left) != maxParts {
 		t.Errorf("%d files left, %v; want %d", len(left), err, maxParts)
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
+	"resonate/folder"
 )
 
 // TestRsyncFindsNothingToDo has a tree as a system has it, with every oddity that is kept, travel; and asks rsync, which judges by rules of
@@ -37,7 +38,7 @@ func TestRsyncFindsNothingToDo(t *testing.T) {
 	b.start()
 	connect(a, b)
 	differ := func() string {
-		cmd := exec.Command(rsync, "-aHAXnci", "--delete", "--exclude=/"+StateDir, a.path("top")+"/../", b.path("top")+"/../")
+		cmd := exec.Command(rsync, "-aHAXnci", "--delete", "--exclude=/"+folder.StateDir, a.path("top")+"/../", b.path("top")+"/../")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			return err.Error() + ": " + string(out)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/members"
@@ -67,7 +68,7 @@ func (p *permit) ready() bool { return p.grant != nil && p.newest.passed() }
 
 // covers tells whether a change of path waits for p.
 func (p *permit) covers(path string) bool {
-	return p.paths[path] || p.moves() && below(p.from, p.to)(path)
+	return p.paths[path] || p.moves() && folder.Below(p.from, p.to)(path)
 }
 
 func (p *permit) moves() bool { return p.from != "" }

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -14,7 +15,7 @@ import (
 func (r *Replica) foundMissing(path string, scan bool) {
 	r.foundMissingBelow(path, scan)
 	r.missing(path, scan)
-	r.rules.forget(path)
+	r.rules.Forget(path)
 }
 
 func (r *Replica) foundMissingBelow(path string, scan bool) {
@@ -26,7 +27,7 @@ func (r *Replica) foundMissingBelow(path string, scan bool) {
 func (r *Replica) missing(path string, scan bool) {
 	r.endRest(path)
 	r.problem(path, "", "")
-	if r.own.drop(path) {
+	if r.own.Drop(path) {
 		if info, err := r.root.Lstat(path); err == nil && info.Kind != beneath.Dir {
 			r.found(path, info, scan) // it came back before the watcher was told to mind
 			return
@@ -91,7 +92,7 @@ func (l lostDirs) above(path string) string {
 // looked has all that has gone with a directory found at once, when the first of it is told, and tells whether path is of that.
 func (l lostDirs) looked(path string) bool {
 	top := l.above(path)
-	if top == "" || isOurs(path) {
+	if top == "" || folder.IsOurs(path) {
 		return false
 	}
 	if !l.seen[top] && !l.r.foundGone(top) { // once: what this node removed itself, or holds, is no change afterwards either

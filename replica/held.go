@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -204,7 +205,7 @@ func (r *Replica) suspect(c *change) bool {
 	mine := r.tree.Get(c.path)
 	same := mine != nil && c.attrs != nil && c.attrs.Kind == mine.Kind && c.attrs.Content == mine.Content && c.attrs.Target == mine.Target
 	known := r.records[c.path] != nil && r.records[c.path].suspect // what a check found damaged stays so
-	alone := len(r.members) == 0 && !r.place.marker.folder.Shared && !known
+	alone := len(r.members) == 0 && !r.folder.Marker.Folder.Shared && !known
 	if same || alone || (mine == nil && c.attrs == nil) || (!mine.Live() && r.o.Mode == Receive) {
 		return false
 	}
@@ -300,4 +301,9 @@ func (r *Replica) revert(paths []string) (n int) {
 		r.guard.Decided()
 	}
 	return n + len(which)
+}
+
+// selects tells whether a user who named paths, or none for all, means path.
+func selects(paths []string, path string) bool {
+	return len(paths) == 0 || folder.Below(paths...)(path)
 }

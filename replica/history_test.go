@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 )
 
 func TestHistoryKeepsWhatPeersDisplace(t *testing.T) {
@@ -141,7 +142,7 @@ func TestRestoreDirectory(t *testing.T) {
 	holds(t, base, a, b)
 
 	// What went some time before the rest was deleted is another matter.
-	earlier := keptPath(lock[0].Path, lock[0].Time.Add(-time.Minute))
+	earlier := folder.KeptPath(lock[0].Path, lock[0].Time.Add(-time.Minute))
 	if err := os.Rename(b.path(lock[0].File), b.path(earlier)); err != nil {
 		t.Fatal(err)
 	}
@@ -177,10 +178,10 @@ func TestTrimHistory(t *testing.T) {
 			}
 			defer r.Close()
 			for p, at := range map[string]time.Time{"d/old": hour(3), "mid": hour(2), "d/new": hour(1)} {
-				writeFile(t, n.path(keptPath(p, at)), "ten bytes.")
+				writeFile(t, n.path(folder.KeptPath(p, at)), "ten bytes.")
 			}
 			r.o.HistoryAge, r.o.HistorySize = row.age, row.size
-			if err := r.trimHistory(now); err != nil {
+			if err := r.folder.TrimHistory(now, r.o.HistoryAge, r.o.HistorySize); err != nil {
 				t.Fatal(err)
 			}
 			var got []string
@@ -191,7 +192,7 @@ func TestTrimHistory(t *testing.T) {
 			if err != nil || !slices.Equal(got, row.want) {
 				t.Errorf("kept: got %q, %v, want %q", got, err, row.want)
 			}
-			if _, err := os.Stat(n.path(historyDir + "/d")); (err == nil) != slices.Contains(row.want, "d/new") {
+			if _, err := os.Stat(n.path(folder.HistoryDir + "/d")); (err == nil) != slices.Contains(row.want, "d/new") {
 				t.Errorf("directory of what is gone: got %v", err)
 			}
 		})
@@ -210,7 +211,7 @@ func TestTrimWhatStoodBriefly(t *testing.T) {
 	}
 	defer r.Close()
 	put := func(p string, written, displaced time.Duration) {
-		name := n.path(keptPath(p, now.Add(-displaced)))
+		name := n.path(folder.KeptPath(p, now.Add(-displaced)))
 		writeFile(t, name, "ten bytes.")
 		if err := os.Chtimes(name, now, now.Add(-written)); err != nil {
 			t.Fatal(err)
@@ -222,7 +223,7 @@ func TestTrimWhatStoodBriefly(t *testing.T) {
 		put("log", 3*time.Hour-i*time.Minute, 3*time.Hour-i*time.Minute-time.Second)
 	}
 	r.o.HistorySize = 40
-	if err := r.trimHistory(now); err != nil {
+	if err := r.folder.TrimHistory(now, r.o.HistoryAge, r.o.HistorySize); err != nil {
 		t.Fatal(err)
 	}
 	var got []string
@@ -246,17 +247,17 @@ func TestTrimEmptyDirectories(t *testing.T) {
 	}
 	defer r.Close()
 	for p, at := range map[string]time.Time{"repo": now.Add(-3 * time.Hour), "none": now.Add(-2 * time.Hour), "new": now} {
-		tree{"refs/tags/": "", "refs/heads/": ""}.write(t, n.path(keptPath(p, at)))
+		tree{"refs/tags/": "", "refs/heads/": ""}.write(t, n.path(folder.KeptPath(p, at)))
 	}
-	writeFile(t, n.path(keptPath("repo", now.Add(-3*time.Hour))+"/config"), "config")
+	writeFile(t, n.path(folder.KeptPath("repo", now.Add(-3*time.Hour))+"/config"), "config")
 	if list, err := r.History(t.Context(), ""); err != nil || len(list) != 1 || list[0].Path != "repo/config" {
 		t.Errorf("history: got %+v, %v, want the file alone", list, err)
 	}
 	r.o.HistoryAge = time.Hour
-	if err := r.trimHistory(now); err != nil {
+	if err := r.folder.TrimHistory(now, r.o.HistoryAge, r.o.HistorySize); err != nil {
 		t.Fatal(err)
 	}
-	left, err := os.ReadDir(n.path(historyDir))
+	left, err := os.ReadDir(n.path(folder.HistoryDir))
 	if err != nil || len(left) != 1 || !strings.HasPrefix(left[0].Name(), "new~") {
 		t.Errorf("left: got %v, %v, want what is new alone", left, err)
 	}
@@ -274,7 +275,7 @@ func TestTrimHistoryPastWhatStays(t *testing.T) {
 	}
 	defer r.Close()
 	for p, hours := range map[string]time.Duration{"stays": 4, "old": 3, "mid": 2, "new": 1} {
-		writeFile(t, n.path(keptPath(p, now.Add(-hours*time.Hour))), "ten bytes.")
+		writeFile(t, n.path(folder.KeptPath(p, now.Add(-hours*time.Hour))), "ten bytes.")
 	}
 	first := true
 	n.on("history.trim", func() error {
@@ -285,7 +286,7 @@ func TestTrimHistoryPastWhatStays(t *testing.T) {
 		return nil
 	})
 	r.o.HistorySize = 20
-	if err := r.trimHistory(now); !errors.Is(err, fs.ErrPermission) {
+	if err := r.folder.TrimHistory(now, r.o.HistoryAge, r.o.HistorySize); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("trim: got %v, want that something cannot be removed", err)
 	}
 	var got []string
@@ -295,38 +296,6 @@ func TestTrimHistoryPastWhatStays(t *testing.T) {
 	}
 	if want := []string{"mid", "new", "stays"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("kept: got %q, %v, want %q", got, err, want)
-	}
-}
-
-func TestKeptNames(t *testing.T) {
-	at := time.Date(2026, 3, 4, 5, 6, 7, 89000, time.UTC)
-	for _, row := range []struct{ path, want string }{
-		{"f", historyDir + "/f~20260304T050607.000089Z"},
-		{"d/e~x", historyDir + "/d/e~x~20260304T050607.000089Z"},
-	} {
-		if got := keptPath(row.path, at); got != row.want {
-			t.Errorf("%s: got %s, want %s", row.path, got, row.want)
-		}
-	}
-	names := make(map[string]bool)
-	for _, tail := range []string{"a", "b"} {
-		name := strings.TrimPrefix(keptPath(strings.Repeat("é", 127)+tail, at), historyDir+"/")
-		if len(name) > 255 {
-			t.Errorf("kept name: got %d bytes, want at most 255", len(name))
-		}
-		names[name] = true
-		base, back, ok := parseKept(name)
-		if !ok || !back.Equal(at) || keptName(base) != base {
-			t.Errorf("parse %s: got %s, %v, %t", name, base, back, ok)
-		}
-	}
-	if len(names) != 2 {
-		t.Error("two long names that differ at the end are kept under one")
-	}
-	for _, bad := range []string{"", "f", "f~", "f~2026", "~20260304T050607Z"} {
-		if _, _, ok := parseKept(bad); ok {
-			t.Errorf("parse %q: got a time, want none", bad)
-		}
 	}
 }
 

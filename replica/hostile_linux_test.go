@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -62,9 +63,9 @@ func (h *hostile) path() string {
 		"up", "up/canary/secret", "up/canary/new", "planted", "planted/secret", "planted/new", "victim/below", "d/f/below",
 		"..", "../canary", "../canary/secret", "../canary/new", "d/../../canary/secret", "d/..", ".", "./d", "d/.", "d//f", "d/", "/", "//", "/etc/passwd",
 		h.outside.canary, h.outside.canary+"/secret", h.outside.canary+"/new", strings.TrimPrefix(h.outside.canary, "/")+"/secret",
-		StateDir, StateDir+"/", StateDir+"/marker", StateDir+"/lock", StateDir+"/new", StateDir+"/tmp/new", StateDir+"/history/new", StateDir+"/shelf/new", "./"+StateDir+"/marker",
-		"d/../"+StateDir+"/marker", "d/"+StateDir, "d/"+StateDir+"/marker", ".RESONATE/marker", StateDir+"x", ".resonateignore", "d/.resonateignore",
-		"d\x00", "\x00", StateDir+"\x00", "d/\x00/f", "../canary/secret\x00.txt",
+		folder.StateDir, folder.StateDir+"/", folder.StateDir+"/marker", folder.StateDir+"/lock", folder.StateDir+"/new", folder.StateDir+"/tmp/new", folder.StateDir+"/history/new", folder.StateDir+"/shelf/new", "./"+folder.StateDir+"/marker",
+		"d/../"+folder.StateDir+"/marker", "d/"+folder.StateDir, "d/"+folder.StateDir+"/marker", ".RESONATE/marker", folder.StateDir+"x", ".resonateignore", "d/.resonateignore",
+		"d\x00", "\x00", folder.StateDir+"\x00", "d/\x00/f", "../canary/secret\x00.txt",
 		strings.Repeat("n", 255), strings.Repeat("n", 256), strings.Repeat("d/", 60)+"f", strings.Repeat("../", 1000)+"etc",
 		strings.Repeat("p", syncproto.MaxPath), "\xff\xfe", "new\nline", "-rf", "~", "$HOME", "d\\..\\..", "‥/canary",
 	)
@@ -84,7 +85,7 @@ func (h *hostile) attributes() merkle.Attributes {
 		a.Content, a.Size = f.Content, f.Size
 		a.Size = one(c, a.Size, a.Size, a.Size, a.Size, 0, 1<<20, 1<<45, math.MaxInt64)
 	case merkle.Symlink:
-		a.Target = one(c, h.outside.canary, h.outside.canary+"/secret", "../canary", "..", "/", ".", StateDir, StateDir+"/marker", "way", "planted", "/dev/zero", strings.Repeat("t", 4095), strings.Repeat("t", merkle.MaxTarget))
+		a.Target = one(c, h.outside.canary, h.outside.canary+"/secret", "../canary", "..", "/", ".", folder.StateDir, folder.StateDir+"/marker", "way", "planted", "/dev/zero", strings.Repeat("t", 4095), strings.Repeat("t", merkle.MaxTarget))
 	}
 	a.MTime = one[int64](c, 1, 0, -1, math.MaxInt64, math.MinInt64)
 	if c.below(3) == 0 {
@@ -161,7 +162,7 @@ func (h *hostile) message() syncproto.Message {
 		known := []syncproto.Known{{Node: h.l.id, Seen: merkle.Vector{{Node: h.l.id, Stamp: math.MaxUint64}}}}
 		return one[syncproto.Message](c, &syncproto.Batch{Stamp: merkle.Stamp(1 + c.below(3)), End: c.below(2) == 0}, &syncproto.Root{State: merkle.Hash{byte(c.below(3))}, Members: known}, &syncproto.Ack{Seqs: []uint64{0, 1, math.MaxUint64}},
 			&syncproto.Expand{Seq: uint64(c.below(5))}, &syncproto.Members{Set: []byte("no set")}, &syncproto.Unknown{Kind: 9999},
-			&syncproto.Levels{List: []merkle.Level{{Place: merkle.Place{Dir: h.path()}, Items: []merkle.Item{{Name: one(c, "..", ".", "a/b", StateDir, "x"), Entry: merkle.Hash{1}}}}}},
+			&syncproto.Levels{List: []merkle.Level{{Place: merkle.Place{Dir: h.path()}, Items: []merkle.Item{{Name: one(c, "..", ".", "a/b", folder.StateDir, "x"), Entry: merkle.Hash{1}}}}}},
 			&syncproto.Hello{Node: h.l.id}, &syncproto.Accept{}, &syncproto.Bye{Reason: strings.Repeat("r", 1000)})
 	}
 }
@@ -210,7 +211,7 @@ func (h *hostile) sayRaw() {
 	var raw []byte
 	switch h.c.below(4) {
 	case 0: // a NUL in a path
-		marked := one(h.c, "d\x01", "../canary/secret\x01", StateDir+"/marker\x01", "way/secret\x01x")
+		marked := one(h.c, "d\x01", "../canary/secret\x01", folder.StateDir+"/marker\x01", "way/secret\x01x")
 		f, err := h.frame(&syncproto.Announcements{List: []syncproto.Announcement{{Seq: 1, Path: marked, Entry: h.entry("new"), Data: []byte("x")}}})
 		if err != nil {
 			return

@@ -8,6 +8,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -25,13 +26,13 @@ var errIgnoredInTheWay = errors.New("what stands here is ignored, and is never r
 // ignoredBy returns the rule that is about a path, and whether it has it ignored; the zero Rule if none is. A file is named by
 // its path in the folder, the machine's own by the absolute path of the file that holds them.
 func (r *Replica) ignoredBy(path string, isDir bool) (ignore.Rule, bool) {
-	return r.rules.match(path, isDir)
+	return r.rules.Match(path, isDir)
 }
 
 // ignores tells whether a path is ignored here: by a rule; or as the rule file that stayed behind, with what it has ignored,
 // in a directory that was deleted elsewhere.
 func (r *Replica) ignores(path string, isDir bool) bool {
-	return r.rules.ignored(path, isDir) || (isRuleFile(path) && r.staysBehind(path))
+	return r.rules.Ignored(path, isDir) || (isRuleFile(path) && r.staysBehind(path))
 }
 
 func isRuleFile(path string) bool {
@@ -63,14 +64,14 @@ func (r *Replica) ignoresKnown(path string) bool {
 // ignoresIncoming tells whether a peer's version of a path is about what is ignored here.
 func (r *Replica) ignoresIncoming(in *incoming) bool {
 	if in.theirs.Live() {
-		return r.rules.ignored(in.path, in.theirs.IsDir())
+		return r.rules.Ignored(in.path, in.theirs.IsDir())
 	}
 	return r.ignoresKnown(in.path)
 }
 
 // foundIgnored handles a path at which something ignored stands.
 func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
-	if r.rules.mounted(path) {
+	if r.rules.Mounted(path) {
 		r.tellApart(path)
 	} else if len(r.at(path).incoming) == 0 {
 		r.problem(path, "", "")
@@ -146,7 +147,7 @@ func (r *Replica) uncover(path string, info beneath.Info) bool {
 	if !rec.behind {
 		return false
 	}
-	if !sameDisk(rec.disk(), info) || !r.tree.Get(path).Live() {
+	if !folder.SameDisk(rec.disk(), info) || !r.tree.Get(path).Live() {
 		r.dropDisk(path)
 		return false
 	}
@@ -197,12 +198,12 @@ func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 
 // refreshRules has a directory's rule file read again, and what follows from it done.
 func (r *Replica) refreshRules(dir string) {
-	changed, err := r.rules.refresh(dir)
+	changed, err := r.rules.Refresh(dir)
 	path := merkle.Join(dir, ignore.Name)
 	switch {
-	case errors.Is(err, errBeingWritten): // it is read again when that has ended
+	case errors.Is(err, folder.ErrBeingWritten): // it is read again when that has ended
 	case err != nil:
-		cause, remedy := rulesProblem(err)
+		cause, remedy := folder.RulesProblem(err)
 		r.paths.mark(path, badRules)
 		r.problem(path, cause, remedy)
 	case r.at(path).is(badRules):
@@ -219,7 +220,7 @@ func (r *Replica) refreshRules(dir string) {
 
 // noteMount follows a change of what is mounted in the folder. What another file system hides was not deleted, and what it shows goes with it.
 func (r *Replica) noteMount(dir string, device uint64) {
-	if r.rules.noteMount(dir, device) {
+	if r.rules.NoteMount(dir, device) {
 		r.mountChanged(dir)
 	}
 }
@@ -232,17 +233,17 @@ func (r *Replica) mountChanged(dir string) {
 
 // watchesNot tells whether what lies in a directory is not to be watched. It may be called by any goroutine.
 func (r *Replica) watchesNot(dir string) bool {
-	if r.rules.ignored(dir, true) {
+	if r.rules.Ignored(dir, true) {
 		return true
 	}
 	info, err := r.root.Lstat(dir)
-	return err == nil && info.Device != r.rules.device
+	return err == nil && !r.rules.Holds(info.Device)
 }
 
 // rulesChanged follows a change of the rules for what lies below a directory: what waits is judged again at once, and all that
 // is there when it has been compared anew.
 func (r *Replica) rulesChanged(dir string) {
-	covers := below(dir)
+	covers := folder.Below(dir)
 	for path, c := range r.paths.changes() {
 		if covers(path) && r.ignoresChange(c) {
 			r.cover(path)
@@ -277,7 +278,7 @@ func (r *Replica) ignoresChange(c *change) bool {
 // what a peer did to all of it at once is done path by path, and what was done here is told so.
 func (r *Replica) ignoresPart(from, to string) bool {
 	is := func(path string, isDir bool) bool {
-		return r.ignoresKnown(path) || (to != "" && r.rules.ignored(to+path[len(from):], isDir))
+		return r.ignoresKnown(path) || (to != "" && r.rules.Ignored(to+path[len(from):], isDir))
 	}
 	found := is(from, r.tree.Get(from).IsDir())
 	for path, e := range r.tree.All(from) {
@@ -287,7 +288,7 @@ func (r *Replica) ignoresPart(from, to string) bool {
 		found = e.Live() && is(path, e.IsDir())
 	}
 	if to != "" {
-		r.rules.forget(to) // rules come along with what is moved there
+		r.rules.Forget(to) // rules come along with what is moved there
 	}
 	return found
 }
@@ -364,7 +365,7 @@ func (r *Replica) endLeft(dir string) {
 // Ignored implements control.Daemon.
 func (r *Replica) Ignored(context.Context) ([]control.Pattern, error) {
 	var out []control.Pattern
-	for _, p := range r.rules.ownPatterns() {
+	for _, p := range r.rules.OwnPatterns() {
 		out = append(out, control.Pattern{Pattern: p})
 	}
 	return out, nil
@@ -377,12 +378,12 @@ func (r *Replica) Ignore(ctx context.Context, patterns []string) (int, error) {
 			return 0, fmt.Errorf("%q is no pattern: it can match nothing: %w", p, control.ErrBadArgument)
 		}
 	}
-	return r.changeOwn(ctx, func() (int, error) { return r.rules.addOwn(patterns) })
+	return r.changeOwn(ctx, func() (int, error) { return r.rules.AddOwn(patterns) })
 }
 
 // Unignore implements control.Daemon.
 func (r *Replica) Unignore(ctx context.Context, patterns []string) (int, error) {
-	return r.changeOwn(ctx, func() (int, error) { return r.rules.removeOwn(patterns) })
+	return r.changeOwn(ctx, func() (int, error) { return r.rules.RemoveOwn(patterns) })
 }
 
 func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n int, err error) {
@@ -394,3 +395,6 @@ func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n 
 	})
 	return n, errors.Join(doErr, err)
 }
+
+// tellOwnRules tells the user where it is not sure what this machine's own patterns mean.
+func (r *Replica) tellOwnRules() { r.problem(r.rules.OwnProblem()) }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -390,7 +391,7 @@ func TestIgnoredByNamesTheRule(t *testing.T) {
 		{"d/x.log", ignore.Rule{Source: "d/" + rule, Line: 2, Pattern: "*.log"}, true},
 		{"d/keep.log", ignore.Rule{Source: "d/" + rule, Line: 3, Pattern: "!keep.log", Negated: true}, false},
 		{"x.log", ignore.Rule{}, false},
-		{"d/x.tmp", ignore.Rule{Source: a.replica().rules.path, Line: 1, Pattern: "*.tmp"}, true},
+		{"d/x.tmp", ignore.Rule{Source: filepath.Join(a.replica().State(), "ignore"), Line: 1, Pattern: "*.tmp"}, true},
 	} {
 		a.inLoop(func(r *Replica) {
 			if by, ignored := r.ignoredBy(row.path, false); by != row.by || ignored != row.ignored {

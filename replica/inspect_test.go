@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/syncproto"
 )
 
@@ -127,8 +128,8 @@ func TestWhyOfWhatIsNotSynced(t *testing.T) {
 	a.wantWhy("l/g", "not synced", "l on the way to it is no directory", false)
 	a.wantWhy("f/g", "not synced", "f on the way to it is no directory", false)
 	a.wantWhy("pipe", "not synced", "sockets, pipes and devices", false)
-	a.wantWhy(markerPath, "own", "resonate's own", false)
-	a.wantWhy(tmpDir+"/x", "own", "temporary", false)
+	a.wantWhy(folder.MarkerPath, "own", "resonate's own", false)
+	a.wantWhy(folder.TmpDir+"/x", "own", "temporary", false)
 	a.wantWhy("d/g", "deleted", "deleted by "+a.replica().Node().Short(), true)
 	for _, p := range []string{"", "../x", "/etc"} {
 		if _, err := a.replica().Why(t.Context(), p); !errors.Is(err, control.ErrBadArgument) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -61,7 +61,7 @@ func (r *Replica) putBuild(b *build) error {
 			i.Disk = index.Disk{Kind: merkle.Dir}
 		} else {
 			i.Temp = w.temp
-			r.own.add(w.in.path, w.disk)
+			r.own.Add(w.in.path, w.disk)
 		}
 		intents = append(intents, i)
 	}
@@ -132,7 +132,7 @@ func (r *Replica) takeApart(b *build) {
 		if w.entry.Kind != merkle.File || w.err != nil || w.disk.Kind == 0 {
 			continue
 		}
-		temp := r.tempName() + partial
+		temp := r.folder.TempName() + folder.Partial
 		err := r.inWritable(w.temp, func() error { return r.root.Move("build.apart", w.temp, temp) })
 		if err == nil {
 			w.in.temp, w.in.disk, w.in.fetched = temp, w.disk, w.blocks
@@ -140,39 +140,7 @@ func (r *Replica) takeApart(b *build) {
 			w.in.temp = "" // it went there; it is fetched again
 		}
 	}
-	if err := r.removeTree(b.temp); err != nil && !absent(err) {
+	if err := r.folder.RemoveTree(b.temp); err != nil && !folder.Absent(err) {
 		r.log.Warn("a temporary directory cannot be removed: it goes at the next start", "path", b.temp, "cause", err)
 	}
-}
-
-// removeTree removes a directory of ours with all that is in it, none of which was ever in place.
-func (r *Replica) removeTree(dir string) error {
-	info, err := r.root.Lstat(dir)
-	if err != nil {
-		return err
-	}
-	if info.Mode&0o700 != 0o700 {
-		if err := r.root.Chmod("build.chmod", dir, 0o700); err != nil {
-			return err
-		}
-	}
-	stats, err := r.root.StatDir(dir)
-	if err != nil {
-		return err
-	}
-	for _, s := range stats {
-		path := merkle.Join(dir, s.Name)
-		switch {
-		case s.Err != nil:
-			err = s.Err
-		case s.Info.Kind == beneath.Dir:
-			err = r.removeTree(path)
-		default:
-			err = r.root.Remove("build.remove", path)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return r.root.RemoveDir("build.remove", dir)
 }

@@ -8,6 +8,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
@@ -121,7 +122,7 @@ func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 		switch {
 		case i.Meta != nil:
 			seen = i.Meta
-		case i.Known == nil || pathAllowed(i.Path) != nil:
+		case i.Known == nil || folder.Allowed(i.Path) != nil:
 			continue
 		case r.unclean:
 			l.unlogged = append(l.unlogged, i.Path) // it is not to be believed at the start after this one, either
@@ -182,7 +183,7 @@ func (r *Replica) know(i index.Intent) {
 // loss of power, the peers tell what they have of it.
 func (r *Replica) recoverLetOut(i index.Intent, info beneath.Info) {
 	mine := r.tree.Get(i.Path)
-	if r.unclean || !sameDisk(i.Disk, info) || mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) != merkle.After {
+	if r.unclean || !folder.SameDisk(i.Disk, info) || mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) != merkle.After {
 		return
 	}
 	r.setDisk(i.Path, i.Disk, i.Blocks)
@@ -195,7 +196,7 @@ func (r *Replica) recoverLetOut(i index.Intent, info beneath.Info) {
 // recoverLeft deals with the temporary file of a swap that was over, whatever became of it, when the node was killed:
 // it holds what was to come in, or was not to be had in the history.
 func (r *Replica) recoverLeft(i index.Intent) error {
-	if !strings.HasPrefix(i.Temp, tmpDir+"/") {
+	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") {
 		return nil
 	}
 	info, err := r.root.Lstat(i.Temp)
@@ -204,7 +205,7 @@ func (r *Replica) recoverLeft(i index.Intent) error {
 	} else if err == nil {
 		err = r.keep(i.Temp, i.Path)
 	}
-	return ignoreMissing(err)
+	return folder.IgnoreMissing(err)
 }
 
 // undoPuts takes back what a script was putting when this node was killed, if nobody can know of it: neither the
@@ -212,7 +213,7 @@ func (r *Replica) recoverLeft(i index.Intent) error {
 // conflict. What stood there stands there again, and what was put is in the history. The intents that are left count.
 func (r *Replica) undoPuts(intents []index.Intent) []index.Intent {
 	moved := slices.ContainsFunc(intents, func(i index.Intent) bool { return i.From != "" })
-	if r.unclean || moved || !r.place.marker.folder.Shared {
+	if r.unclean || moved || !r.folder.Marker.Folder.Shared {
 		return intents
 	}
 	var left []index.Intent
@@ -233,8 +234,8 @@ func (r *Replica) undoPuts(intents []index.Intent) []index.Intent {
 // isUntoldPut tells whether an intent is of a script's content alone, over a file or nothing, and the last thing known of
 // its path: what peers or the script were told was written down after it.
 func (r *Replica) isUntoldPut(i index.Intent, before, after []index.Intent) bool {
-	if i.Entry == nil || i.Batch || pathAllowed(i.Path) != nil || !strings.HasPrefix(i.Temp, tmpDir+"/") ||
-		!strings.HasSuffix(strings.TrimSuffix(i.Temp, partial), ofPut) {
+	if i.Entry == nil || i.Batch || folder.Allowed(i.Path) != nil || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") ||
+		!strings.HasSuffix(strings.TrimSuffix(i.Temp, folder.Partial), ofPut) {
 		return false
 	}
 	mine, together := r.tree.Get(i.Path), false
@@ -271,7 +272,7 @@ func (r *Replica) undoPut(i index.Intent) error {
 		return r.keep(i.Path, i.Path)
 	}
 	displaced := i.Temp
-	if _, err := r.root.Lstat(displaced); absent(err) {
+	if _, err := r.root.Lstat(displaced); folder.Absent(err) {
 		if displaced, err = r.lastKept(i.Path); err != nil {
 			return err
 		}
@@ -289,7 +290,7 @@ func (r *Replica) undoPut(i index.Intent) error {
 // lastKept returns where the history has what was displaced from path last.
 func (r *Replica) lastKept(path string) (string, error) {
 	var last control.Kept
-	err := r.kept(path, func(k control.Kept) error {
+	err := r.folder.Kept(path, func(k control.Kept) error {
 		if k.Path == path && k.Time.After(last.Time) {
 			last = k
 		}

@@ -17,6 +17,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"resonate/folder"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -292,7 +293,7 @@ func TestHandshakeRefusals(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			n := newNode(t, "n", tree{"f": "f"})
-			n.tune = func(r *Replica) { r.place.marker.folder.Shared, r.place.marker.folder.Since = true, time.Unix(1, 0) }
+			n.tune = func(r *Replica) { r.folder.Marker.Folder.Shared, r.folder.Marker.Folder.Since = true, time.Unix(1, 0) }
 			n.start()
 			l := newLiar(n, 0x11)
 			row.say(l)
@@ -439,10 +440,10 @@ func TestLiesAboutContent(t *testing.T) {
 
 func TestOutermost(t *testing.T) {
 	paths := []string{"d/e/f", "d-e", "d/e", "x", "d", "d/e", "x", "y/z", "y/zz", "d.e/f"}
-	if got, want := outermost(paths), []string{"d", "d-e", "d.e/f", "x", "y/z", "y/zz"}; !slices.Equal(got, want) {
+	if got, want := folder.Outermost(paths), []string{"d", "d-e", "d.e/f", "x", "y/z", "y/zz"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := outermost(nil); len(got) > 0 {
+	if got := folder.Outermost(nil); len(got) > 0 {
 		t.Errorf("of none: got %q", got)
 	}
 }

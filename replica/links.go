@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -299,12 +300,12 @@ func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, er
 	if !known {
 		return false, nil
 	}
-	temp := r.tempName()
+	temp := r.folder.TempName()
 	if err := r.root.Link("apply.link", path, temp); err != nil {
 		return false, fmt.Errorf("%w: %w", errNoLink, err)
 	}
 	in.temp, in.linked = temp, true
-	if info, err := r.root.Lstat(temp); err != nil || !sameDisk(disk, info) {
+	if info, err := r.root.Lstat(temp); err != nil || !folder.SameDisk(disk, info) {
 		r.unneeded(in)
 		in.temp, in.linked = "", false
 		return false, nil
@@ -320,11 +321,11 @@ func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
 		return false
 	}
 	info, err := r.root.Lstat(in.temp)
-	if err != nil || plan.Copy == in.theirs || !sameDisk(in.disk, info) {
+	if err != nil || plan.Copy == in.theirs || !folder.SameDisk(in.disk, info) {
 		return true
 	}
-	a, err := r.attributesAt(in.temp)
-	return err != nil || merkle.XattrHash(a.xattrs) != in.disk.XattrHash || a.owner != in.disk.Owner
+	a, err := r.folder.AttributesAt(in.temp)
+	return err != nil || merkle.XattrHash(a.Xattrs) != in.disk.XattrHash || a.Owner != in.disk.Owner
 }
 
 // blocksFor returns the blocks of what e says, which is to become a link to the file at from. A conflict copy may have no list (nil)

@@ -4,13 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"runtime"
 	"syscall"
 	"time"
 
 	"resonate/beneath"
-	"resonate/index"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/watcher"
 )
@@ -41,7 +40,7 @@ type hashResult struct {
 	open   bool   // somebody had it open for writing
 	begun  int64  // when reading began, nanoseconds since 1970
 	err    error
-	attributes
+	folder.Attributes
 }
 
 // observe takes in what the watcher reports.
@@ -49,7 +48,7 @@ func (r *Replica) observe(b watcher.Batch) {
 	r.reports++
 	r.lookAtClosed()               // before events tell that nothing but the date has changed
 	for _, path := range b.Paths { // rules first: they count for whatever else has changed
-		if dir, name := merkle.SplitPath(path); rulesDependOn(name) && (dir == "" || r.diskNow(dir).Kind == merkle.Dir) {
+		if dir, name := merkle.SplitPath(path); folder.RulesDependOn(name) && (dir == "" || r.diskNow(dir).Kind == merkle.Dir) {
 			r.refreshRules(dir)
 		}
 	}
@@ -66,8 +65,8 @@ func (r *Replica) observe(b watcher.Batch) {
 			continue
 		}
 		info, err := survey.Lstat(path)
-		r.mayBeFleeting(path, info, absent(err))
-		if err != nil || path == "." || isOurs(path) {
+		r.mayBeFleeting(path, info, folder.Absent(err))
+		if err != nil || path == "." || folder.IsOurs(path) {
 			r.look(path, false)
 		} else {
 			there = append(there, standing{path, info})
@@ -91,18 +90,18 @@ func (r *Replica) observe(b watcher.Batch) {
 
 // look finds out what stands at path now, and sets going what follows if that is not what the record says.
 func (r *Replica) look(path string, scan bool) {
-	if path == "" || path == "." || isOurs(path) {
-		if isOurs(path) {
+	if path == "" || path == "." || folder.IsOurs(path) {
+		if folder.IsOurs(path) {
 			r.nextMarker = time.Time{} // look at the marker now
 		}
 		return
 	}
-	if dir, name := merkle.SplitPath(path); rulesDependOn(name) {
+	if dir, name := merkle.SplitPath(path); folder.RulesDependOn(name) {
 		r.refreshRules(dir)
 	}
 	info, err := r.root.Lstat(path)
 	switch {
-	case absent(err):
+	case folder.Absent(err):
 		r.foundMissing(path, scan)
 		r.foundOtherwise(path, err, scan)
 	case err != nil:
@@ -112,14 +111,9 @@ func (r *Replica) look(path string, scan bool) {
 	}
 }
 
-// absent tells whether an error means that nothing stands at a path: a file or a link may stand in the way to it.
-func absent(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, beneath.ErrOutside)
-}
-
 // found compares what stands at path with the record.
 func (r *Replica) found(path string, info beneath.Info, scan bool) {
-	r.own.drop(path)
+	r.own.Drop(path)
 	r.metMark(path, info)
 	if info.Kind == beneath.Dir {
 		r.noteMount(path, info.Device)
@@ -150,7 +144,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.foundSimple(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, scan)
 	case beneath.Symlink:
 		target, err := r.root.Readlink(path)
-		if absent(err) || errors.Is(err, syscall.EINVAL) { // something else stands there by now, of which the watcher tells
+		if folder.Absent(err) || errors.Is(err, syscall.EINVAL) { // something else stands there by now, of which the watcher tells
 			return
 		}
 		if err != nil {
@@ -199,8 +193,8 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 // foundSimple handles what has no content to be read: directories and symlinks.
 func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath.Info, scan bool) {
 	rec := r.records[path]
-	disk := diskOf(info)
-	same := rec != nil && sameDisk(rec.disk(), info)
+	disk := folder.DiskOf(info)
+	same := rec != nil && folder.SameDisk(rec.disk(), info)
 	if e := r.tree.Get(path); same && attrs.Kind == merkle.Symlink && e.Live() {
 		same = e.Target == attrs.Target
 	}
@@ -233,40 +227,6 @@ func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath
 func (r *Replica) modeChanged(path string, info beneath.Info) bool {
 	now, err := r.root.Lstat(path)
 	return err == nil && now.Mode != info.Mode
-}
-
-// sameDisk tells whether something other than a file's content is as recorded. A directory's size and mtime change
-// with what lies in it.
-func sameDisk(d index.Disk, info beneath.Info) bool {
-	if d.Kind != kindOf(info.Kind) || d.Inode != info.Inode {
-		return false
-	}
-	switch d.Kind {
-	case merkle.Dir:
-		return d.Mode == info.Mode
-	case merkle.Symlink:
-		return d.MTime == info.MTime && d.Size == info.Size
-	}
-	return d.Mode == info.Mode && d.MTime == info.MTime && d.Size == info.Size
-}
-
-func kindOf(k beneath.Kind) merkle.Kind {
-	switch k {
-	case beneath.File:
-		return merkle.File
-	case beneath.Dir:
-		return merkle.Dir
-	case beneath.Symlink:
-		return merkle.Symlink
-	}
-	return 0
-}
-
-func diskOf(info beneath.Info) index.Disk {
-	return index.Disk{
-		Kind: kindOf(info.Kind), Mode: info.Mode, Inode: info.Inode, Size: info.Size, MTime: info.MTime,
-		Checked: time.Now().UnixNano(), CTime: info.CTime,
-	}
 }
 
 // unchanged notes that path is as recorded: an earlier change that waits has been taken back.
@@ -365,7 +325,7 @@ func (r *Replica) hashFrom(jobs <-chan []hashJob) {
 // readAll reads files that were all found by a scan, or none of them.
 func (r *Replica) readAll(batch []hashJob, buf []byte) ([]hashResult, []byte) {
 	if batch[0].scan {
-		defer r.disk.last()()
+		defer r.folder.Turn.Last()()
 	}
 	results := make([]hashResult, len(batch))
 	for i, job := range batch {
@@ -383,9 +343,9 @@ func (r *Replica) read(job hashJob, buf []byte) (res hashResult, _ []byte) {
 	}
 	defer f.Close()
 	res.begun, res.open = time.Now().UnixNano(), r.root.BusyWritingTo(f)
-	before := r.shown.of(f.Opened()) // if a mark is taken away now, it is not as it was afterwards
+	before := r.folder.Shown.Of(f.Opened()) // if a mark is taken away now, it is not as it was afterwards
 	spans := r.spanned.reads(f, job.recorded)
-	switch source := (cancelReader{f, r, job.scan}); {
+	switch source := r.folder.Reader(r.ctx, f, job.scan); {
 	case before.Size <= inlineData:
 		res.data, err = readShort(f, before.Size)
 		res.blocks = blocksIn(res.data)
@@ -399,10 +359,10 @@ func (r *Replica) read(job hashJob, buf []byte) (res hashResult, _ []byte) {
 	if err != nil {
 		return hashResult{err: fmt.Errorf("read %s: %w", path, err)}, buf
 	}
-	if res.attributes, err = r.attributesOf(before, f.Xattrs); err != nil {
+	if res.Attributes, err = r.folder.AttributesOf(before, f.Xattrs); err != nil {
 		return hashResult{err: err}, buf
 	}
-	res.info, res.err = r.unmarked(f.Stat)
+	res.info, res.err = r.folder.Unmarked(f.Stat)
 	res.stable = res.err == nil && before == res.info && res.blocks.Size() == res.info.Size
 	r.spanned.wasRead(spans, &res)
 	return res, buf
@@ -421,51 +381,6 @@ func readShort(f io.Reader, size int64) ([]byte, error) {
 // longFile is the size in bytes from which on several goroutines read a file.
 const longFile = 8 << 20
 
-// splitLong reads a long file on all processors, where no other file is being read so: then on one. One that is shorter
-// than it was is as if it had no blocks: it is read again. grown is as merkle.SplitAt has it.
-func (r *Replica) splitLong(source io.ReaderAt, size int64, grown func(merkle.BlockList)) (merkle.BlockList, error) {
-	workers := 1
-	if r.splitting.TryLock() {
-		defer r.splitting.Unlock()
-		workers = runtime.NumCPU()
-	}
-	list, err := merkle.SplitAt(source, size, workers, grown)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil, nil
-	}
-	return list, err
-}
-
-// openFile is a file open for reading: an os.File, or a beneath.Reader.
-type openFile interface {
-	io.Reader
-	io.ReaderAt
-}
-
-// cancelReader ends reading a long file when the replica stops.
-type cancelReader struct {
-	f    openFile
-	r    *Replica
-	last bool // several goroutines may read it, each of which is to come last at the disk
-}
-
-func (c cancelReader) Read(p []byte) (int, error) {
-	if err := c.r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.f.Read(p)
-}
-
-func (c cancelReader) ReadAt(p []byte, at int64) (int, error) {
-	if err := c.r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	if c.last {
-		defer c.r.disk.last()()
-	}
-	return c.f.ReadAt(p, at)
-}
-
 // hashed goes on with a file that was read.
 func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	h := r.at(job.path).hashing
@@ -481,7 +396,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	}
 	switch {
 	case h == nil:
-	case absent(res.err), errors.Is(res.err, beneath.ErrNotRegular):
+	case folder.Absent(res.err), errors.Is(res.err, beneath.ErrNotRegular):
 		r.look(job.path, job.scan)
 	case res.err != nil:
 		if r.ctx.Err() == nil {
@@ -509,16 +424,16 @@ func (r *Replica) foundContent(job hashJob, res hashResult, info beneath.Info) {
 	}
 	attrs := &merkle.Attributes{
 		Kind: merkle.File, Mode: info.Mode, Size: info.Size, MTime: info.MTime, Content: res.blocks.Root(),
-		Xattrs: res.xattrs, Owner: r.ownerName(info),
+		Xattrs: res.Xattrs, Owner: r.folder.OwnerName(info),
 	}
-	r.tellOver(job.path, res.over)
+	r.tellOver(job.path, res.Over)
 	blocks := res.blocks
 	if blocks == nil {
 		blocks = merkle.BlockList{}
 	}
-	c := &change{path: job.path, attrs: attrs, disk: diskOf(info), ctime: info.CTime, blocks: blocks, data: res.data, scan: job.scan, links: info.Links}
+	c := &change{path: job.path, attrs: attrs, disk: folder.DiskOf(info), ctime: info.CTime, blocks: blocks, data: res.data, scan: job.scan, links: info.Links}
 	c.disk.Checked = res.begun
-	res.on(&c.disk)
+	res.On(&c.disk)
 	r.readOnceMore(job.path, c.disk)
 	if res.open && r.tick < coarse { // who has it mapped may write to it again, and its times do not tell
 		c.disk.Checked = min(res.begun, info.CTime)

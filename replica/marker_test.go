@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -38,21 +39,21 @@ func TestFolderIsTakenAway(t *testing.T) {
 		base tree
 		do   func(n *node) error
 	}{
-		{"marker removed", few, func(n *node) error { return os.Remove(n.path(markerPath)) }},
-		{"state directory removed", few, func(n *node) error { return os.RemoveAll(n.path(StateDir)) }},
+		{"marker removed", few, func(n *node) error { return os.Remove(n.path(folder.MarkerPath)) }},
+		{"state directory removed", few, func(n *node) error { return os.RemoveAll(n.path(folder.StateDir)) }},
 		{"root replaced", few, func(n *node) error { return errors.Join(os.Rename(n.dir, n.dir+".away"), os.Mkdir(n.dir, 0o755)) }},
 		{"root replaced by a link", few, func(n *node) error {
 			return errors.Join(os.Rename(n.dir, n.dir+".away"), os.Symlink(n.t.TempDir(), n.dir))
 		}},
 		{"root removed", few, func(n *node) error { return os.RemoveAll(n.dir) }},
 		{"begun anew by another node", few, func(n *node) error {
-			text, err := os.ReadFile(n.path(markerPath))
+			text, err := os.ReadFile(n.path(folder.MarkerPath))
 			other := strings.Replace(string(text), n.replica().Node().String(), merkle.NodeID{1}.String(), 1)
-			return errors.Join(err, os.WriteFile(n.dir+".new", []byte(other), 0o600), os.Rename(n.dir+".new", n.path(markerPath)))
+			return errors.Join(err, os.WriteFile(n.dir+".new", []byte(other), 0o600), os.Rename(n.dir+".new", n.path(folder.MarkerPath)))
 		}},
 		{"emptied, few files", few, emptied},
 		{"emptied, many files", many, emptied},
-		{"emptied, marker first", many, func(n *node) error { return errors.Join(os.RemoveAll(n.path(StateDir)), emptied(n)) }},
+		{"emptied, marker first", many, func(n *node) error { return errors.Join(os.RemoveAll(n.path(folder.StateDir)), emptied(n)) }},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -77,7 +78,7 @@ func emptied(n *node) error {
 	if err != nil {
 		return err
 	}
-	return exec.Command("rm", append([]string{"-rf"}, append(names, n.path(StateDir))...)...).Run()
+	return exec.Command("rm", append([]string{"-rf"}, append(names, n.path(folder.StateDir))...)...).Run()
 }
 
 func TestStartWithoutMarker(t *testing.T) {
@@ -98,8 +99,8 @@ func TestStartWithoutMarker(t *testing.T) {
 	if got := a.tree(); len(got) != 0 {
 		t.Errorf("the refusal left %v", got)
 	}
-	if _, err := os.Lstat(a.path(StateDir)); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the refusal left %s: %v", StateDir, err)
+	if _, err := os.Lstat(a.path(folder.StateDir)); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the refusal left %s: %v", folder.StateDir, err)
 	}
 	a.o.Fresh = true
 	a.write("new", "made meanwhile")
@@ -171,7 +172,7 @@ func TestRefusedFolders(t *testing.T) {
 	}{
 		{"in use", a.dir, []string{a.dir, "in use by another resonate", "end that one first"}},
 		{"inside a synced folder", a.path("sub/deep"), []string{a.path("sub/deep"), "inside the synced folder " + a.dir, "move it out"}},
-		{"the state of a synced folder", a.path(StateDir), []string{"belongs to resonate itself"}},
+		{"the state of a synced folder", a.path(folder.StateDir), []string{"belongs to resonate itself"}},
 		{"the state of a node", filepath.Join(a.o.StateHome, "resonate", a.replica().Node().String()), []string{"belongs to resonate itself"}},
 	} {
 		o := a.o
@@ -192,7 +193,7 @@ func TestRefusedFolders(t *testing.T) {
 			t.Errorf("%s: the refusal made a state directory", row.name)
 		}
 	}
-	if _, err := os.Lstat(a.path("sub/deep/" + StateDir)); err == nil {
+	if _, err := os.Lstat(a.path("sub/deep/" + folder.StateDir)); err == nil {
 		t.Error("the refused folder got a marker")
 	}
 	if d := a.tree().diff(tree{"sub/deep/x": "x"}); d != "" {
@@ -200,46 +201,12 @@ func TestRefusedFolders(t *testing.T) {
 	}
 }
 
-func TestParseMarkerRefuses(t *testing.T) {
-	good := marker{device: 1, inode: 2}
-	good.folder.ID[0], good.node[0] = 1, 1
-	if m, err := parseMarker(good.String()); err != nil || m.String() != good.String() {
-		t.Fatalf("round trip: got %v, %v, want %v", m, err, good)
-	}
-	for _, row := range []struct{ name, text string }{
-		{"empty", ""},
-		{"of another format", strings.Replace(good.String(), "resonate 1", "resonate 2", 1)},
-		{"no node", "resonate 1\nfolder 01000000000000000000000000000000\n"},
-		{"short folder", "folder 0100\n"},
-		{"odd root", "root 1\n"},
-		{"a line of one word", "resonate\n"},
-		{"binary", "\x00\xff\n"},
-	} {
-		if m, err := parseMarker(row.text); err == nil {
-			t.Errorf("%s: got %v, want an error", row.name, m)
-		}
-	}
-}
-
-func FuzzParseMarker(f *testing.F) {
-	f.Add("resonate 1\nfolder 01000000000000000000000000000000\nshared 1\nnode aeaaaaaaaaaaaaaaaaaaaaaaaa\nroot 1 2\n")
-	f.Fuzz(func(t *testing.T, text string) {
-		m, err := parseMarker(text)
-		if err != nil {
-			return
-		}
-		if again, err := parseMarker(m.String()); err != nil || again.String() != m.String() {
-			t.Errorf("%q: got %v, %v after a round trip", text, again, err)
-		}
-	})
-}
-
 // TestPlaceIsWrittenOnce: what a node is known by after a change of device numbers is never truncated, and so never lost.
 func TestPlaceIsWrittenOnce(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
 	n.flushed()
-	file := filepath.Join(n.replica().place.state, "place")
+	file := filepath.Join(n.replica().folder.State, "place")
 	was, err := os.Stat(file)
 	if err != nil {
 		t.Fatal(err)

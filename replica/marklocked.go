@@ -1,13 +1,13 @@
 package replica
 
 import (
-	"fmt"
-	"os"
-	"sync"
-	"sync/atomic"
+	"iter"
+	"maps"
+	"slices"
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -24,18 +24,17 @@ const (
 	markPortion = 256                    // files in one turn of the loop
 	markAgain   = 10 * time.Second       // after which it is tried again to undo a mark
 	markEndTime = 200 * time.Millisecond // for undoing marks when Run ends; what is left, the next start undoes
-	writeBits   = 0o222
 )
 
 // marking is the loop's state of what is marked.
 type marking struct {
-	locked  map[locking.Scope]*markedScope // what others hold
-	marks   map[uint64]*lockMark           // by inode
-	undo    map[uint64]time.Time           // inodes of marks to be undone, and when
-	most    int                            // maxMarked; less in tests
-	noting  bool                           // marks to be made are being written down: markFile is not the loop's
-	unnoted []byte                         // what is to be written down about marks that are undone
-	markFile
+	locked   map[locking.Scope]*markedScope // what others hold
+	marks    map[uint64]*lockMark           // by inode
+	undo     map[uint64]time.Time           // inodes of marks to be undone, and when
+	most     int                            // maxMarked; less in tests
+	noting   bool                           // marks to be made are being written down: markFile is not the loop's
+	unnoted  []uint64                       // inodes of marks that are undone, which is to be written down
+	markFile folder.MarkFile
 }
 
 // A markedScope is what another node has locked.
@@ -47,11 +46,17 @@ type markedScope struct {
 
 // A lockMark is a file that has lost its write bits.
 type lockMark struct {
-	path  string // where it was last seen
-	inode uint64
-	bits  uint32       // which it has lost
+	folder.Mark
 	scope *markedScope // nil: of an earlier run
 	lost  bool         // it was not at its path when last tried
+}
+
+// marksOf returns what is written down of marks.
+func marksOf(list iter.Seq[*lockMark]) (marks []folder.Mark) {
+	for m := range list {
+		marks = append(marks, m.Mark)
+	}
+	return marks
 }
 
 // MarkLocked has the files in scopes, which others hold, shown as read-only, and no others. It must not be called by the loop.
@@ -124,14 +129,14 @@ func (r *Replica) covering(path string) *markedScope {
 
 // adopt has a mark belong to what covers its path by now; where nothing does, it is to be undone.
 func (r *Replica) adopt(m *lockMark) {
-	s := r.covering(m.path)
+	s := r.covering(m.Path)
 	if s == nil {
-		if _, known := r.undo[m.inode]; !known {
-			r.undo[m.inode] = time.Time{}
+		if _, known := r.undo[m.Inode]; !known {
+			r.undo[m.Inode] = time.Time{}
 		}
 		return
 	}
-	delete(r.undo, m.inode)
+	delete(r.undo, m.Inode)
 	if m.scope != nil {
 		m.scope.count--
 	}
@@ -159,12 +164,12 @@ func (r *Replica) metMark(path string, info beneath.Info) {
 }
 
 func (r *Replica) movedMark(m *lockMark, path string) {
-	if m.path == path && !m.lost {
+	if m.Path == path && !m.lost {
 		return
 	}
-	if info, err := r.root.Lstat(path); err == nil && info.Inode == m.inode {
-		m.path, m.lost = path, false
-		delete(r.undo, m.inode)
+	if info, err := r.root.Lstat(path); err == nil && info.Inode == m.Inode {
+		m.Path, m.lost = path, false
+		delete(r.undo, m.Inode)
 		r.adopt(m)
 	}
 }
@@ -192,11 +197,11 @@ func (r *Replica) tendMarks(now time.Time) {
 		return
 	}
 	r.noting = true
-	if err := r.markFile.shorten(r.place, r.marks); err != nil {
+	if err := r.markFile.Shorten(r.folder, func() []folder.Mark { return marksOf(maps.Values(r.marks)) }); err != nil {
 		r.log.Debug("it cannot be written anew which files are marked", "cause", err)
 	}
 	r.workers.Go(func() {
-		err := r.markFile.add(r.root, list)
+		err := r.markFile.Add(r.root, marksOf(slices.Values(list)))
 		r.post(func() { r.markNow(list, err) })
 	})
 }
@@ -208,10 +213,10 @@ func (r *Replica) markable(path string) *lockMark {
 		return nil
 	}
 	info, err := r.root.Lstat(path)
-	if err != nil || !sameDisk(r.diskAt(path), info) || info.Links > 1 || info.Mode&writeBits == 0 || r.stillMarked(path, info.Inode) {
+	if err != nil || !folder.SameDisk(r.diskAt(path), info) || info.Links > 1 || info.Mode&folder.WriteBits == 0 || r.stillMarked(path, info.Inode) {
 		return nil // of several names, only some may lie in the scope
 	}
-	return &lockMark{path: path, inode: info.Inode, bits: info.Mode & writeBits, scope: s}
+	return &lockMark{Mark: folder.Mark{Path: path, Inode: info.Inode, Bits: info.Mode & folder.WriteBits}, scope: s}
 }
 
 // stillMarked tells whether the file at path has a mark. One that somebody has made writable, or a new one with the inode of one that is gone, has
@@ -227,7 +232,7 @@ func (r *Replica) stillMarked(path string, inode uint64) bool {
 	}
 	defer f.Close()
 	info, err := beneath.Fstat(f)
-	if err != nil || info.Inode != inode || info.Mode&writeBits == 0 {
+	if err != nil || info.Inode != inode || info.Mode&folder.WriteBits == 0 {
 		return true
 	}
 	r.forgetMark(m)
@@ -242,10 +247,10 @@ func (r *Replica) markNow(list []*lockMark, err error) {
 		return
 	}
 	for _, m := range list {
-		now := r.markable(m.path)
-		if now == nil || now.inode != m.inode || now.bits != m.bits {
+		now := r.markable(m.Path)
+		if now == nil || now.Inode != m.Inode || now.Bits != m.Bits {
 			r.forgetMark(m)
-			r.noteForMark(m.path)
+			r.noteForMark(m.Path)
 			continue
 		}
 		if now.scope.count >= r.most {
@@ -257,10 +262,10 @@ func (r *Replica) markNow(list []*lockMark, err error) {
 		}
 		m.scope = now.scope
 		m.scope.count++
-		r.marks[m.inode] = m
-		r.shown.put(m.inode, m.bits) // first: whoever looks in between finds no change
+		r.marks[m.Inode] = m
+		r.folder.Shown.Put(m.Inode, m.Bits) // first: whoever looks in between finds no change
 		if err := r.chmodMarked("mark.chmod", m, false); err != nil {
-			r.log.Debug("a file under another node's lock cannot be made read-only", "path", m.path, "cause", err)
+			r.log.Debug("a file under another node's lock cannot be made read-only", "path", m.Path, "cause", err)
 			r.forgetMark(m)
 		}
 	}
@@ -268,19 +273,19 @@ func (r *Replica) markNow(list []*lockMark, err error) {
 
 // chmodMarked takes the write bits of a marked file away, or gives them back.
 func (r *Replica) chmodMarked(l beneath.Label, m *lockMark, back bool) error {
-	info, err := r.root.Lstat(m.path)
+	info, err := r.root.Lstat(m.Path)
 	switch {
 	case err != nil:
 		return err
-	case info.Inode != m.inode || info.Kind != beneath.File:
+	case info.Inode != m.Inode || info.Kind != beneath.File:
 		return errChangedHere
 	case !back:
-		info.Mode &^= writeBits
+		info.Mode &^= folder.WriteBits
 	}
-	if err := r.root.Chmod(l, m.path, info.Mode); err != nil {
+	if err := r.root.Chmod(l, m.Path, info.Mode); err != nil {
 		return err
 	}
-	r.touchedHere(m.path, info)
+	r.touchedHere(m.Path, info)
 	return nil
 }
 
@@ -308,16 +313,16 @@ func (r *Replica) undoMarks(now time.Time) {
 // unmark undoes a mark. A file that is not where it was may have been renamed: a scan, or an event, tells where it is.
 func (r *Replica) unmark(m *lockMark, now time.Time) {
 	err := r.chmodMarked("mark.undo", m, true)
-	gone := absent(err) || err == errChangedHere
+	gone := folder.Absent(err) || err == errChangedHere
 	if err == nil || gone && m.lost && r.scanned {
 		r.forgetMark(m)
 		return
 	}
 	m.lost = gone
-	r.undo[m.inode] = now.Add(markAgain)
+	r.undo[m.Inode] = now.Add(markAgain)
 	r.wakeIn(markAgain)
 	if !gone {
-		r.log.Warn("a file stays read-only: it cannot get its mode back", "path", m.path, "cause", err, "remedy", "make it writable by hand: chmod u+w")
+		r.log.Warn("a file stays read-only: it cannot get its mode back", "path", m.Path, "cause", err, "remedy", "make it writable by hand: chmod u+w")
 	}
 }
 
@@ -331,16 +336,16 @@ func (r *Replica) unmarkAt(path string) {
 		return
 	}
 	if m := r.marks[info.Inode]; m != nil && info.Kind == beneath.File {
-		m.path = path
+		m.Path = path
 		r.unmark(m, time.Now())
 	}
 }
 
 // unmarkBelow is unmarkAt for all that lies in a directory.
 func (r *Replica) unmarkBelow(dir string) {
-	covers := below(dir)
+	covers := folder.Below(dir)
 	for _, m := range r.marks {
-		if covers(m.path) {
+		if covers(m.Path) {
 			r.unmark(m, time.Now())
 		}
 	}
@@ -363,15 +368,15 @@ func (r *Replica) unmarkAtEnd() {
 
 // forgetMark forgets a mark that is undone, or was not made.
 func (r *Replica) forgetMark(m *lockMark) {
-	if r.marks[m.inode] == m {
-		delete(r.marks, m.inode)
-		delete(r.undo, m.inode)
-		r.shown.drop(m.inode)
+	if r.marks[m.Inode] == m {
+		delete(r.marks, m.Inode)
+		delete(r.undo, m.Inode)
+		r.folder.Shown.Drop(m.Inode)
 		if m.scope != nil {
 			m.scope.count--
 		}
 	}
-	r.unnoted = fmt.Appendf(r.unnoted, "- %d\n", m.inode)
+	r.unnoted = append(r.unnoted, m.Inode)
 }
 
 // noteUndone writes down which files are not marked any more. That need not be durable: to undo a mark twice changes nothing, but for a file that
@@ -380,7 +385,7 @@ func (r *Replica) noteUndone() {
 	if len(r.unnoted) == 0 || r.noting {
 		return
 	}
-	if err := r.markFile.drop(r.root, r.unnoted, len(r.marks) == 0); err != nil {
+	if err := r.markFile.Drop(r.root, r.unnoted, len(r.marks) == 0); err != nil {
 		r.log.Debug("it cannot be written down that files are not marked any more", "cause", err)
 	}
 	r.unnoted = nil
@@ -389,66 +394,14 @@ func (r *Replica) noteUndone() {
 // loadMarks takes over the marks that an earlier run has left. They are to be undone; until then, the files count as what they were.
 func (r *Replica) loadMarks() error {
 	r.marks, r.undo = make(map[uint64]*lockMark), make(map[uint64]time.Time)
-	r.most, r.root.Seen = maxMarked, r.shown.of
-	list, err := r.markFile.read(r.root)
+	r.most = maxMarked
+	list, err := r.markFile.Read(r.root)
 	for _, m := range list {
-		r.marks[m.inode] = m
-		r.undo[m.inode] = time.Time{}
-		r.shown.put(m.inode, m.bits)
+		r.marks[m.Inode] = &lockMark{Mark: *m}
+		r.undo[m.Inode] = time.Time{}
+		r.folder.Shown.Put(m.Inode, m.Bits)
 	}
 	return err
 }
 
-func (r *Replica) closeMarks() { r.markFile.close() }
-
-// fstat is beneath.Fstat for an open file of the folder, with the mode it has but for a mark. Anybody may call it.
-func (r *Replica) fstat(f *os.File) (beneath.Info, error) {
-	return r.unmarked(func() (beneath.Info, error) { return beneath.Fstat(f) })
-}
-
-// unmarked returns what stat tells of an open file of the folder, with the mode it has but for a mark. Anybody may call it.
-func (r *Replica) unmarked(stat func() (beneath.Info, error)) (beneath.Info, error) {
-	for {
-		undone := r.shown.undone.Load()
-		info, err := stat()
-		if shown := r.shown.of(info); err != nil || undone == r.shown.undone.Load() {
-			return shown, err
-		}
-	}
-}
-
-// shownModes are the write bits of marked files, for all who look at files, at the same time.
-type shownModes struct {
-	undone atomic.Uint64 // counts the marks taken away
-	count  atomic.Int64
-	mu     sync.RWMutex
-	bits   map[uint64]uint32 // by inode
-}
-
-// of returns info with the mode that the file has but for a mark. One that has any write bit was made writable by somebody since.
-func (s *shownModes) of(info beneath.Info) beneath.Info {
-	if info.Kind == beneath.File && info.Mode&writeBits == 0 && s.count.Load() > 0 {
-		s.mu.RLock()
-		info.Mode |= s.bits[info.Inode]
-		s.mu.RUnlock()
-	}
-	return info
-}
-
-func (s *shownModes) put(inode uint64, bits uint32) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.bits == nil {
-		s.bits = make(map[uint64]uint32)
-	}
-	s.bits[inode] = bits
-	s.count.Store(int64(len(s.bits)))
-}
-
-func (s *shownModes) drop(inode uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.bits, inode)
-	s.count.Store(int64(len(s.bits)))
-	s.undone.Add(1)
-}
+func (r *Replica) closeMarks() { r.markFile.Close() }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/folder"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -161,7 +162,7 @@ func TestCutInTheMiddleOfATransfer(t *testing.T) {
 // leftovers names temporary files that lie about.
 func leftovers(nodes ...*node) string {
 	for _, n := range nodes {
-		for p := range readTree(n.t, n.path(tmpDir)) {
+		for p := range readTree(n.t, n.path(folder.TmpDir)) {
 			return n.name + ": " + p
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"resonate/folder"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -47,8 +48,8 @@ func (e *ForgottenError) Is(target error) bool { return target == sshconn.ErrFor
 
 // loadMembers reads who belongs.
 func (r *Replica) loadMembers() (err error) {
-	r.file.Path = r.place.membersPath()
-	if r.cluster, err = r.file.Load(r.place.identity.Private()); err == nil {
+	r.file.Path = folder.MembersPath(r.folder.State)
+	if r.cluster, err = r.file.Load(r.folder.Identity.Private()); err == nil {
 		r.settled = r.cluster.Digest()
 		r.spread = r.settled
 	}
@@ -120,9 +121,9 @@ func (r *Replica) saveMembers() {
 	err := r.file.Save(r.cluster)
 	switch {
 	case err != nil:
-		r.problem(StateDir, "the members cannot be written down: "+err.Error(), "free space on the disk of "+r.place.state)
+		r.problem(folder.StateDir, "the members cannot be written down: "+err.Error(), "free space on the disk of "+r.folder.State)
 	case r.unsaved:
-		r.problem(StateDir, "", "")
+		r.problem(folder.StateDir, "", "")
 		r.tellForgotten()
 	}
 	r.unsaved = err != nil
@@ -132,7 +133,7 @@ func (r *Replica) saveMembers() {
 func (r *Replica) tellForgotten() {
 	var e *ForgottenError
 	if errors.As(forgottenIn(r.cluster, members.ID(r.self)), &e) {
-		r.problem(StateDir, "this node was forgotten by "+e.By+": what changes here stays here", "to take part again, end the daemon, start it with -fresh, and join anew")
+		r.problem(folder.StateDir, "this node was forgotten by "+e.By+": what changes here stays here", "to take part again, end the daemon, start it with -fresh, and join anew")
 	}
 }
 
@@ -207,7 +208,7 @@ func (r *Replica) handleMembers(p *peer, m *syncproto.Members) error {
 		return err
 	}
 	if err != nil { // there are too many: the peers can do nothing about that
-		r.problem(StateDir, fmt.Sprintf("not all that peer %s tells of members could be taken: %v", p.id.Short(), err),
+		r.problem(folder.StateDir, fmt.Sprintf("not all that peer %s tells of members could be taken: %v", p.id.Short(), err),
 			"forget members that are gone (resonate peers forget), or begin anew with fewer")
 	}
 	r.membersChanged()

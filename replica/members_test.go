@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/folder"
 	"resonate/members"
 )
 
@@ -54,11 +55,11 @@ func TestForgottenOnAFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if told := a.problemAt(StateDir); !strings.Contains(told, "members cannot be written") {
+	if told := a.problemAt(folder.StateDir); !strings.Contains(told, "members cannot be written") {
 		t.Errorf("the user is told %q", told)
 	}
 	a.inLoop(func(r *Replica) { r.file.Path = path })
-	until(t, "it is no problem any more", func() bool { return a.problemAt(StateDir) == "" })
+	until(t, "it is no problem any more", func() bool { return a.problemAt(folder.StateDir) == "" })
 	a.kill()
 	a.start()
 	if err := a.replica().Refuses(members.ID(b.replica().Node())); !errors.As(err, new(*ForgottenError)) {

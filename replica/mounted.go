@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/merkle"
@@ -484,7 +485,7 @@ func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) erro
 		}
 		takers := slices.DeleteFunc(slices.Collect(maps.Values(r.peers)), func(p *peer) bool { return r.lazy[p.id] }) // others may know the name alone
 		return len(takers) == 0 || slices.ContainsFunc(takers, func(p *peer) bool {
-			return !p.deaf && r.has(p, &waiter{path: path}, below(path))
+			return !p.deaf && r.has(p, &waiter{path: path}, folder.Below(path))
 		})
 	})
 }

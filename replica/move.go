@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -126,9 +127,9 @@ func (r *Replica) publishLateMove(from, to string) {
 		r.giveChanges(found)
 		return
 	}
-	covers := below(to)
+	covers := folder.Below(to)
 	for path, h := range r.paths.hashings() {
-		if covers(path) && sameDisk(r.diskAt(path), h.info) {
+		if covers(path) && folder.SameDisk(r.diskAt(path), h.info) {
 			r.dropHashing(path)
 			wasRead(h.waiting)
 		}
@@ -140,7 +141,7 @@ func (r *Replica) publishLateMove(from, to string) {
 
 // takeChanges takes what was found at and below a path out of what is to be let out, and returns it.
 func (r *Replica) takeChanges(path string) map[string]*change {
-	covers, taken := below(path), make(map[string]*change)
+	covers, taken := folder.Below(path), make(map[string]*change)
 	for at, c := range r.paths.changes() {
 		if covers(at) {
 			taken[at] = c
@@ -161,11 +162,11 @@ func (r *Replica) giveChanges(taken map[string]*change) {
 func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	c, e, d := r.at(from).change, r.tree.Get(from), r.diskAt(from)
 	switch {
-	case r.unclean || c == nil || c.attrs != nil || !e.Live() || below(from)(to) || below(to)(from):
+	case r.unclean || c == nil || c.attrs != nil || !e.Live() || folder.Below(from)(to) || folder.Below(to)(from):
 		return false
 	case r.inBatch(from) || r.inBatch(to): // that would be an operation of its own
 		return false
-	case d.Kind != kindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:
+	case d.Kind != folder.KindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:
 		return false
 	case d.Kind != merkle.Dir && (d.Size != info.Size || d.MTime != info.MTime):
 		return false
@@ -175,7 +176,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	if r.ignoresPart(from, to) {
 		return false
 	}
-	covers := below(from, to)
+	covers := folder.Below(from, to)
 	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && r.at(to).change == nil && r.hasChildOf(from, to, d.Kind) &&
 		r.checkMarker()
 }
@@ -225,14 +226,14 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		if rec != nil && rec.disk().Kind != 0 {
 			r.records[there] = rec
 			r.records[path] = &record{}
-			r.own.drop(path)
+			r.own.Drop(path)
 			r.touch(there)
 			r.touch(path)
 		}
 		r.relocateMarks(path, there)
 	}
-	r.rules.forget(from)
-	r.rules.forget(to)
+	r.rules.Forget(from)
+	r.rules.Forget(to)
 	return n
 }
 
@@ -260,7 +261,7 @@ func (r *Replica) relocateMarks(path, there string) {
 
 // handleMove does what a peer did: one rename(2) for all of it.
 func (r *Replica) handleMove(p *peer, m *syncproto.Move) error {
-	if err := errors.Join(pathAllowed(m.From), pathAllowed(m.To)); err != nil {
+	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {
 		return err
 	}
 	op := &operation{from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
@@ -288,9 +289,9 @@ func (r *Replica) derivable(op *operation) bool {
 	if r.unclean || !r.scanned || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
 		return false
 	}
-	covers := below(op.from)
+	covers := folder.Below(op.from)
 	if op.to != "" {
-		covers = below(op.from, op.to)
+		covers = folder.Below(op.from, op.to)
 	}
 	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.mayBeUndoneBelow(op.from, op.to)
 }
@@ -301,7 +302,7 @@ func (r *Replica) move(op *operation) bool {
 	rec := r.records[op.from]
 	dir, _ := merkle.SplitPath(op.to)
 	switch {
-	case below(op.from)(op.to), below(op.to)(op.from), r.tree.State(op.to) != op.stood:
+	case folder.Below(op.from)(op.to), folder.Below(op.to)(op.from), r.tree.State(op.to) != op.stood:
 		return false
 	case r.tree.Get(op.to).Live(), r.tree.HasLive(op.to), r.diskAt(op.to).Kind != 0, r.at(op.to).is(unpublished):
 		return false
@@ -309,19 +310,19 @@ func (r *Replica) move(op *operation) bool {
 		return false
 	}
 	info, err := r.root.Lstat(op.from)
-	if err != nil || kindOf(info.Kind) != rec.disk().Kind || info.Inode != rec.disk().Inode {
+	if err != nil || folder.KindOf(info.Kind) != rec.disk().Kind || info.Inode != rec.disk().Inode {
 		return false
 	}
 	e := reconcile.Moved(r.tree.Get(op.from), r.tree.Get(op.to), op.by)
 	intent := index.Intent{Path: op.to, Entry: e, Disk: rec.disk(), From: op.from}
 	if r.respells(op) {
-		intent.Temp = r.tempName()
+		intent.Temp = r.folder.TempName()
 	}
 	if err := r.appendIntent(intent); err != nil {
 		return r.takenApart(op, err)
 	}
 	if rec.disk().Kind != merkle.Dir {
-		r.own.add(op.to, rec.disk())
+		r.own.Add(op.to, rec.disk())
 	}
 	err = r.inWritable(op.from, func() error {
 		return r.inWritable(op.to, func() error { return r.rename(op, intent.Temp) })
@@ -351,7 +352,7 @@ func (r *Replica) takenApart(op *operation, cause error) bool {
 
 // lookAgain looks under its new name at what was changed here before it was moved.
 func (r *Replica) lookAgain(op *operation) {
-	covers := below(op.from)
+	covers := folder.Below(op.from)
 	var again []string
 	for path := range r.paths.with(changedHere) {
 		if covers(path) {

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"resonate/folder"
 )
 
 // around makes a node whose folder is the one in which that of n lies.
@@ -36,8 +38,8 @@ func TestFolderAroundASyncedOne(t *testing.T) {
 				t.Errorf("%s: got %q, want %q in it", n.name, err, w)
 			}
 		}
-		if _, err := os.Lstat(n.path(StateDir)); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("the refusal left %s: %v", n.path(StateDir), err)
+		if _, err := os.Lstat(n.path(folder.StateDir)); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the refusal left %s: %v", n.path(folder.StateDir), err)
 		}
 	}
 	refused(out, "holds the synced folder in:", "/in/ in "+out.path(rule), "resonate forget-folder "+in.dir)
@@ -96,7 +98,7 @@ func TestSyncedFolderIsLeftOut(t *testing.T) {
 			if err := in.end(); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.RemoveAll(in.path(StateDir)); err != nil {
+			if err := os.RemoveAll(in.path(folder.StateDir)); err != nil {
 				t.Fatal(err)
 			}
 			holds(t, tree{"f": "f", "g": "g", "in/d/x": "x", "in/y": "y"}, peer) // it is no synced folder any more

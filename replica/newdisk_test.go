@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"resonate/beneath"
+	"resonate/folder"
 )
 
 // onNewDisk copies the folder of a node that has ended, as an administrator does, and has the copy take its place. The
@@ -25,18 +26,18 @@ func (n *node) onNewDisk() (original string) {
 }
 
 // editMarker has the marker tell something else of the root.
-func (n *node) editMarker(edit func(m *marker)) {
+func (n *node) editMarker(edit func(m *folder.Marker)) {
 	n.t.Helper()
-	text, err := os.ReadFile(n.path(markerPath))
+	text, err := os.ReadFile(n.path(folder.MarkerPath))
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	m, err := parseMarker(string(text))
+	m, err := folder.ParseMarker(string(text))
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	edit(&m)
-	if err := os.WriteFile(n.path(markerPath), []byte(m.String()), 0o600); err != nil {
+	if err := os.WriteFile(n.path(folder.MarkerPath), []byte(m.String()), 0o600); err != nil {
 		n.t.Fatal(err)
 	}
 }
@@ -123,14 +124,14 @@ func TestNumbersThatDoNotLast(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name  string
-		edit  func(m *marker)
+		edit  func(m *folder.Marker)
 		moved bool
 	}{
-		{"device", func(m *marker) { m.device++ }, false},
-		{"inode", func(m *marker) { m.inode++ }, false},
-		{"all", func(m *marker) { m.device++; m.inode++; m.birth++ }, false},
-		{"earlier version", func(m *marker) { m.device++; m.birth = 0 }, false},
-		{"device of a folder that was renamed", func(m *marker) { m.device++ }, true},
+		{"device", func(m *folder.Marker) { m.Device++ }, false},
+		{"inode", func(m *folder.Marker) { m.Inode++ }, false},
+		{"all", func(m *folder.Marker) { m.Device++; m.Inode++; m.Birth++ }, false},
+		{"earlier version", func(m *folder.Marker) { m.Device++; m.Birth = 0 }, false},
+		{"device of a folder that was renamed", func(m *folder.Marker) { m.Device++ }, true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()

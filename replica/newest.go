@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -173,7 +174,7 @@ func (r *Replica) comingTo(a *passing) (paths []string) {
 		}
 		return paths
 	}
-	covers := below(a.asks.Path)
+	covers := folder.Below(a.asks.Path)
 	for path := range r.paths.with(inbound) {
 		if covers(path) && r.toldByOthers(a.to, path) {
 			paths = append(paths, path)

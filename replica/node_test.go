@@ -22,6 +22,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/watcher"
@@ -309,7 +310,7 @@ func readTree(t testing.TB, dir string) tree {
 		}
 		rel, _ := filepath.Rel(dir, full)
 		switch {
-		case rel == StateDir:
+		case rel == folder.StateDir:
 			return fs.SkipDir
 		case rel == ".":
 		case d.IsDir():

@@ -85,14 +85,14 @@ func (o *offers) has(path string, name merkle.Hash) bool {
 // readLong reads a long file into blocks, and offers it meanwhile.
 func (r *Replica) readLong(path string, source io.ReaderAt, info beneath.Info) (merkle.BlockList, error) {
 	if info.Links > 1 {
-		return r.splitLong(source, info.Size, nil)
+		return r.folder.SplitLong(source, info.Size, nil)
 	}
 	o := r.offers.begin(path, info)
 	if o == nil {
-		return r.splitLong(source, info.Size, nil)
+		return r.folder.SplitLong(source, info.Size, nil)
 	}
 	defer r.offers.end()
-	list, err := r.splitLong(source, info.Size, func(l merkle.BlockList) { r.grown(o, l) })
+	list, err := r.folder.SplitLong(source, info.Size, func(l merkle.BlockList) { r.grown(o, l) })
 	if o.made {
 		r.post(func() { r.tellOffer(o) })
 		if err == nil {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -51,7 +52,7 @@ func (n *node) prefetchedBytes(path string) (bytes int64) {
 
 // temporary returns the temporary files of a node.
 func (n *node) temporary() []os.DirEntry {
-	left, _ := os.ReadDir(n.path(tmpDir))
+	left, _ := os.ReadDir(n.path(folder.TmpDir))
 	return left
 }
 

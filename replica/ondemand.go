@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -50,7 +51,7 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 		return false
 	}
 	_, name := merkle.SplitPath(path)
-	return !rulesDependOn(name) && !r.isPinned(path)
+	return !folder.RulesDependOn(name) && !r.isPinned(path)
 }
 
 // isElsewhere tells whether the content of a path is on other machines alone, and may stay there.
@@ -189,10 +190,10 @@ func (r *Replica) Elsewhere(path string) (out *Elsewhere) {
 	if err != nil || out == nil {
 		return nil
 	}
-	out.Mode &= r.appliedMode()
+	out.Mode &= r.folder.AppliedMode()
 	out.UID, out.GID = uint32(os.Geteuid()), uint32(os.Getegid())
 	if r.o.KeepOwner && out.Owner != "" {
-		if uid, gid, err := r.owners.ids(out.Owner); err == nil {
+		if uid, gid, err := r.folder.Owners.IDs(out.Owner); err == nil {
 			out.UID, out.GID = uid, gid
 		}
 	}
@@ -234,7 +235,7 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 			return
 		}
 		e := r.tree.Get(path)
-		r.setDisk(path, index.Disk{Kind: merkle.File, Mode: e.Mode & r.appliedMode(), Size: e.Size, MTime: e.MTime}, nil)
+		r.setDisk(path, index.Disk{Kind: merkle.File, Mode: e.Mode & r.folder.AppliedMode(), Size: e.Size, MTime: e.MTime}, nil)
 		if err = r.writeDown(); err != nil {
 			r.dropDisk(path)
 			return
@@ -261,8 +262,8 @@ func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
 func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 	empty := *e
 	empty.Size, empty.MTime = 0, time.Now().UnixNano()
-	temp := r.tempName() + partial
-	disk, _, err := r.writeWhole(temp, &empty, nil)
+	temp := r.folder.TempName() + folder.Partial
+	disk, _, err := r.folder.WriteWhole(temp, &empty, nil)
 	if err != nil {
 		return err
 	}
@@ -296,7 +297,7 @@ func (r *Replica) Rename(ctx context.Context, from, to string) error {
 
 // renameNow is Rename, unless something is to be let out before: a directory to which it goes, perhaps.
 func (r *Replica) renameNow(from, to string) (bool, error) {
-	if r.precedingDir(to) != "" || r.busyAt(unsent, below(from)) {
+	if r.precedingDir(to) != "" || r.busyAt(unsent, folder.Below(from)) {
 		return false, nil
 	}
 	here := !r.isElsewhere(from)

@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/ignore"
 	"resonate/merkle"
 )
 
 // sendsAll makes a node one of an earlier version, which sends what is resonate's own.
 func (n *node) sendsAll() {
-	n.tune = func(r *Replica) { r.rules.matcher.Reserve(func(string, string) *ignore.Rule { return nil }) }
+	n.tune = func(r *Replica) { r.rules.Reserve(func(string, string) *ignore.Rule { return nil }) }
 }
 
 // ours returns what a status tells of what is not synchronised for being resonate's own.
@@ -178,7 +179,7 @@ func TestGitLeavesOursAlone(t *testing.T) {
 	}
 	a := startNode(t, "a", tree{"f": "f"})
 	a.flushed()
-	if err := errors.Join(a.end(), os.Remove(a.path(gitIgnorePath))); err != nil {
+	if err := errors.Join(a.end(), os.Remove(a.path(folder.StateDir+"/.gitignore"))); err != nil {
 		t.Fatal(err)
 	}
 	a.start()
@@ -198,7 +199,7 @@ func TestGitLeavesOursAlone(t *testing.T) {
 	}
 	git("add", "f")
 	git("clean", "-fdq")
-	for _, path := range []string{markerPath, lockPath, historyDir, gitIgnorePath} {
+	for _, path := range []string{folder.MarkerPath, folder.StateDir + "/lock", folder.HistoryDir, folder.StateDir + "/.gitignore"} {
 		if _, err := os.Lstat(a.path(path)); err != nil {
 			t.Errorf("after git clean -fd: %v", err)
 		}

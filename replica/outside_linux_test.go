@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/folder"
 )
 
 // An outside is all that a peer has no right to, with what it was at the beginning: a directory beside the folder, what is fixed in
@@ -56,7 +58,7 @@ func (o *outside) look() map[string]string {
 		o.n.t.Fatal(err)
 	}
 	for _, fixed := range []string{"marker", "lock"} {
-		describe(filepath.Join(o.n.dir, StateDir, fixed))
+		describe(filepath.Join(o.n.dir, folder.StateDir, fixed))
 	}
 	describe(filepath.Join(o.n.replica().State(), "key"))
 	for _, dir := range []string{filepath.Dir(o.n.dir), filepath.Dir(o.n.replica().State())} {
@@ -94,9 +96,9 @@ func (o *outside) check(t testing.TB) {
 		}
 	}
 	own := []string{".gitignore", "control", "history", "lock", "marker", "shelf", "tmp", "watch"}
-	for _, name := range o.names(filepath.Join(o.n.dir, StateDir)) {
+	for _, name := range o.names(filepath.Join(o.n.dir, folder.StateDir)) {
 		if !slices.Contains(own, name) {
-			t.Errorf("%s/%s was made", StateDir, name)
+			t.Errorf("%s/%s was made", folder.StateDir, name)
 		}
 	}
 	o.checkInside(t)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -44,7 +45,7 @@ func (r *Replica) matchOwn(j *fetchJob) (copies, repeats []blockCopy, todo []int
 		return nil, nil, nil, err
 	}
 	for i, b := range j.blocks {
-		have[i] = have[i] || (!j.dense && isHole(b))
+		have[i] = have[i] || (!j.dense && folder.IsHole(b))
 	}
 	j.begin(have)
 	places := j.ownBlocks(r)
@@ -85,7 +86,7 @@ func (j *fetchJob) ownBlocks(r *Replica) map[merkle.Hash]blockCopy {
 	add(own.twin, j.blocks, all)
 	add(j.path, own.base, all)
 	if p := own.kept; p != nil {
-		add(p.temp+partial, p.list, func(i int) bool { return p.have[i] })
+		add(p.temp+folder.Partial, p.list, func(i int) bool { return p.have[i] })
 	}
 	return places
 }

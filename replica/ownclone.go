@@ -37,7 +37,7 @@ func (r *Replica) cloneOld(j *fetchJob, have []bool) error {
 		}
 		shared = append(shared, s)
 	}
-	if info, err := r.fstat(old); err != nil || !own.old.is(info) {
+	if info, err := r.folder.Fstat(old); err != nil || !own.old.is(info) {
 		return j.file.Truncate(0)
 	}
 	markWithin(shared, j.blocks, have)

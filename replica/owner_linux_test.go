@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -109,7 +110,7 @@ func TestOwnersThatCannotBeSet(t *testing.T) {
 			a.chown("file", 54321, 54321, 0o4755)
 			a.setXattr("file", beneath.XattrCapability, "\x01\x00\x00\x02\x00\x04"+strings.Repeat("\x00", 14))
 			a.o.KeepOwner, b.o.KeepOwner = true, keep
-			a.tune = func(r *Replica) { r.owners.byID = map[[2]uint32]string{{54321, 54321}: "nobody-here:nor-there"} }
+			a.tune = func(r *Replica) { r.folder.Owners.Assume(54321, 54321, "nobody-here:nor-there") }
 			a.start()
 			b.start()
 			connect(a, b)
@@ -151,25 +152,6 @@ func TestOwnersThatCannotBeSet(t *testing.T) {
 	}
 }
 
-func TestOwnerNames(t *testing.T) {
-	var o owners
-	for name, want := range map[string]string{
-		"0:0": "0:0", "54321:54322": "54321:54322", o.name(0, 0): "0:0", o.name(54321, 54322): "54321:54322",
-		"": "", "root": "", "nobody-here:0": "", "0:nobody-here": "", "4294967295:0": "", "0:-1": "", "1:2:3": "",
-	} {
-		uid, gid, err := o.ids(name)
-		if want == "" {
-			if err == nil {
-				t.Errorf("ids(%q) = %d, %d, want an error", name, uid, gid)
-			}
-			continue
-		}
-		if got := fmt.Sprintf("%d:%d", uid, gid); err != nil || got != want {
-			t.Errorf("ids(%q) = %s, %v, want %s", name, got, err, want)
-		}
-	}
-}
-
 // TestOwnerIsReadWithAttributes has the owner change between the first look at a file and that at its attributes.
 func TestOwnerIsReadWithAttributes(t *testing.T) {
 	needsRoot(t)
@@ -186,7 +168,7 @@ func TestOwnerIsReadWithAttributes(t *testing.T) {
 		a.chown("f", 1, 1, 0o644)
 		var attrs merkle.Attributes
 		disk := r.diskAt("f")
-		if !r.attributesDiffer("f", before, true, &attrs, &disk) || disk.Owner != "1:1" || attrs.Owner != r.owners.name(1, 1) {
+		if !r.attributesDiffer("f", before, true, &attrs, &disk) || disk.Owner != "1:1" || attrs.Owner != r.folder.Owners.Name(1, 1) {
 			t.Errorf("the owner is read as %q, %q; want 1:1", disk.Owner, attrs.Owner)
 		}
 	})
@@ -241,10 +223,10 @@ func TestOwnerOfWhatIsGone(t *testing.T) {
 		}
 		a.rename("d", "e")
 		r.found("d", info, false)
-		if c := r.at("d").change; c == nil || c.attrs.Owner != r.owners.name(1, 2) {
+		if c := r.at("d").change; c == nil || c.attrs.Owner != r.folder.Owners.Name(1, 2) {
 			t.Errorf("found %+v, want a directory of 1:2", c)
 		}
-		disk := diskOf(info)
+		disk := folder.DiskOf(info)
 		if attrs := r.dirAttributes("d", &disk); attrs.Owner == "" {
 			t.Error("a directory that is implied has no owner")
 		}

@@ -1,11 +1,6 @@
 package replica
 
-import (
-	"slices"
-
-	"resonate/control"
-	"resonate/merkle"
-)
+import "resonate/merkle"
 
 // What a peer sends may have stood at the path before: it was restored, or an edit taken back. Its blocks are then taken from
 // the history, where much is missing otherwise. Which blocks a kept file has is found by cutting it anew, which is faster
@@ -21,7 +16,7 @@ func (r *Replica) addKept(j *fetchJob, places map[merkle.Hash]blockCopy, have []
 	if j.missing(places, have) < minFromKept {
 		return
 	}
-	for _, k := range r.keptVersions(j.path) {
+	for _, k := range r.folder.KeptVersions(j.path, keptTried) {
 		if missing := j.missing(places, have); missing < minFromKept || k.Size > maxFromKept*missing {
 			continue
 		}
@@ -29,7 +24,7 @@ func (r *Replica) addKept(j *fetchJob, places map[merkle.Hash]blockCopy, have []
 		if err != nil {
 			continue // it was trimmed
 		}
-		list, err := r.splitLong(cancelReader{f, r, false}, k.Size, nil)
+		list, err := r.folder.SplitLong(r.folder.Reader(r.ctx, f, false), k.Size, nil)
 		if err != nil {
 			_ = f.Close() // was only read
 			continue
@@ -46,19 +41,4 @@ func (j *fetchJob) missing(places map[merkle.Hash]blockCopy, have []bool) (n int
 		}
 	}
 	return n
-}
-
-// keptVersions returns the newest files that the history keeps of a path.
-func (r *Replica) keptVersions(path string) (kept []control.Kept) {
-	err := r.kept(path, func(k control.Kept) error {
-		if k.Path == path && k.Kind == merkle.File.String() {
-			kept = append(kept, k)
-		}
-		return nil
-	})
-	if err != nil {
-		r.log.Debug("history cannot be read", "path", path, "cause", err)
-	}
-	slices.SortFunc(kept, func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
-	return kept[:min(len(kept), keptTried)]
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -218,7 +219,7 @@ func (r *Replica) unfetch(in *incoming) {
 // is asked.
 func (r *Replica) resumeParcel(intents []index.Intent) {
 	for _, i := range intents {
-		if !i.Batch || pathAllowed(i.Path) != nil || i.Entry == nil || i.Entry.Kind > merkle.Tombstone {
+		if !i.Batch || folder.Allowed(i.Path) != nil || i.Entry == nil || i.Entry.Kind > merkle.Tombstone {
 			continue
 		}
 		in := &incoming{path: i.Path, theirs: i.Entry, hint: i.Hint, alone: true, linked: !i.Entry.Link.IsZero()}
@@ -235,15 +236,15 @@ func (r *Replica) resumeParcel(intents []index.Intent) {
 // claimTemp gives the temporary file of an intent a name of this run; "" if it is not there any more, or not what it was: its bytes may never have
 // come to the disk.
 func (r *Replica) claimTemp(i index.Intent) string {
-	for _, temp := range []string{i.Temp, strings.TrimSuffix(i.Temp, partial)} {
+	for _, temp := range []string{i.Temp, strings.TrimSuffix(i.Temp, folder.Partial)} {
 		info, err := r.root.Lstat(temp)
-		if !strings.HasPrefix(temp, tmpDir+"/") || err != nil || !sameDisk(i.Disk, info) {
+		if !strings.HasPrefix(temp, folder.TmpDir+"/") || err != nil || !folder.SameDisk(i.Disk, info) {
 			continue
 		}
 		if hash, _, err := r.contentOf(temp, nil); i.Entry.Kind == merkle.File && (err != nil || hash != i.Entry.Content) {
 			continue
 		}
-		if own := r.tempName(); r.root.Move("recover.claim", temp, own) == nil {
+		if own := r.folder.TempName(); r.root.Move("recover.claim", temp, own) == nil {
 			return own
 		}
 	}

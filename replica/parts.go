@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -42,7 +43,7 @@ func partTag(path string) string {
 
 // tagOf returns the tag in the name of a temporary file; "" if there is none.
 func tagOf(name string) string {
-	name, ok := strings.CutSuffix(name, partial)
+	name, ok := strings.CutSuffix(name, folder.Partial)
 	i := strings.LastIndexByte(name, '-')
 	if tag := name[i+1:]; ok && len(tag) == 32 {
 		return tag
@@ -77,7 +78,7 @@ func (r *Replica) keepParts(j *fetchJob, err error) {
 	case j.long.have == nil:
 		r.addPart(tag, kept)
 	default:
-		r.removeOrLeave("fetch.remove", kept.temp+partial)
+		r.removeOrLeave("fetch.remove", kept.temp+folder.Partial)
 	}
 	if err != nil && j.hasSome() {
 		r.addPart(tag, &keptPart{
@@ -89,7 +90,7 @@ func (r *Replica) keepParts(j *fetchJob, err error) {
 // addPart keeps p for the path of tag, and drops what it takes the place of.
 func (r *Replica) addPart(tag string, p *keptPart) {
 	if old := r.parts[tag]; old != nil {
-		r.removeOrLeave("fetch.remove", old.temp+partial)
+		r.removeOrLeave("fetch.remove", old.temp+folder.Partial)
 	}
 	r.parts[tag] = p
 	if len(r.parts) <= maxParts {
@@ -105,7 +106,7 @@ func (r *Replica) addPart(tag string, p *keptPart) {
 }
 
 func (r *Replica) dropPart(tag string) {
-	r.removeOrLeave("fetch.remove", r.parts[tag].temp+partial)
+	r.removeOrLeave("fetch.remove", r.parts[tag].temp+folder.Partial)
 	delete(r.parts, tag)
 }
 
@@ -163,7 +164,7 @@ func (r *Replica) recoverPart(name string) bool {
 	if dressed && r.root.Chmod("recover.chmod", name, 0o600) != nil {
 		return false
 	}
-	r.addPart(tag, &keptPart{temp: strings.TrimSuffix(name, partial), since: since})
+	r.addPart(tag, &keptPart{temp: strings.TrimSuffix(name, folder.Partial), since: since})
 	return true
 }
 
@@ -177,7 +178,7 @@ func (p *keptPart) begins(list merkle.BlockList) bool {
 func (r *Replica) openPart(j *fetchJob, have []bool) error {
 	own := &j.long.own
 	if p := own.kept; p != nil && p.begins(j.blocks) {
-		file, err := r.root.Reopen("fetch.reopen", p.temp+partial)
+		file, err := r.root.Reopen("fetch.reopen", p.temp+folder.Partial)
 		switch {
 		case err != nil:
 			own.kept = nil
@@ -188,7 +189,7 @@ func (r *Replica) openPart(j *fetchJob, have []bool) error {
 			_ = file.Close() // was only read
 		}
 	}
-	file, err := r.root.Create("fetch.create", j.temp+partial, 0o600)
+	file, err := r.root.Create("fetch.create", j.temp+folder.Partial, 0o600)
 	if err != nil {
 		return err
 	}
@@ -209,7 +210,7 @@ func (r *Replica) adoptPart(j *fetchJob, p *keptPart, file *os.File, have []bool
 	}
 	info, err := beneath.Fstat(file)
 	if err == nil {
-		p.list, err = r.splitLong(cancelReader{file, r, false}, info.Size, nil)
+		p.list, err = r.folder.SplitLong(r.folder.Reader(r.ctx, file, false), info.Size, nil)
 	}
 	if err != nil {
 		p.list = nil

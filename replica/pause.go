@@ -80,7 +80,7 @@ func untilText(until time.Time) string {
 
 func (r *Replica) whyPaused() error { return &pausedError{r.Name(), r.paused.until} }
 
-func (r *Replica) pauseName() string { return filepath.Join(r.place.state, pauseFile) }
+func (r *Replica) pauseName() string { return filepath.Join(r.folder.State, pauseFile) }
 
 // loadPause takes over the pause of an earlier run.
 func (r *Replica) loadPause() error {

@@ -153,7 +153,7 @@ func TestPauseOutlivesTheProcess(t *testing.T) {
 	if err := n.end(); err != nil {
 		t.Fatal(err)
 	}
-	name := filepath.Join(n.replica().place.state, pauseFile)
+	name := filepath.Join(n.replica().folder.State, pauseFile)
 	if err := os.WriteFile(name, []byte("since when\x00?\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
@@ -287,7 +288,7 @@ func sayBye(m syncproto.Message, wanted string) error {
 func (r *Replica) hello(p *peer) *syncproto.Hello {
 	r.writeDownSeen()
 	name := r.Name()
-	m := r.place.marker.folder
+	m := r.folder.Marker.Folder
 	h := &syncproto.Hello{
 		Protocol: syncproto.Protocol, Node: r.self, Instance: r.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + r.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: r.highest[p.id],
@@ -349,7 +350,7 @@ func (r *Replica) agreeOnFolder(ctx context.Context, p *peer, mine, theirs *sync
 
 func (r *Replica) proposeFolder(p *peer, mine, theirs *syncproto.Hello) (reconcile.FolderID, error) {
 	now := time.Now()
-	f := r.place.marker.folder
+	f := r.folder.Marker.Folder
 	other := reconcile.Folder{ID: reconcile.FolderID(theirs.Folder), Shared: theirs.Shared, Since: time.Unix(theirs.SharedAt, 0)}
 	id, ok := reconcile.JoinFolders(f, other, now)
 	switch {
@@ -369,7 +370,7 @@ func (r *Replica) proposeFolder(p *peer, mine, theirs *syncproto.Hello) (reconci
 
 // adoptFolder makes an ID final. Peers that know this folder by another ID are met anew.
 func (r *Replica) adoptFolder(id reconcile.FolderID) error {
-	f := &r.place.marker.folder
+	f := &r.folder.Marker.Folder
 	if f.Shared && f.ID == id {
 		return nil
 	}
@@ -378,12 +379,12 @@ func (r *Replica) adoptFolder(id reconcile.FolderID) error {
 		r.log.Warn("this folder was shared under another ID only just now: it becomes one with the peer's", "before", fmt.Sprintf("%x", f.ID), "now", fmt.Sprintf("%x", id))
 	}
 	f.ID, f.Shared, f.Since = id, true, time.Now()
-	if err := r.place.writeMarker(); err != nil {
+	if err := r.folder.WriteMarker(); err != nil {
 		*f = before
-		r.problem(markerPath, "cannot be written: "+err.Error(), remedyFor(err))
+		r.problem(folder.MarkerPath, "cannot be written: "+err.Error(), remedyFor(err))
 		return fmt.Errorf("write marker: %w", err)
 	}
-	r.problem(markerPath, "", "")
+	r.problem(folder.MarkerPath, "", "")
 	if changed {
 		for _, other := range r.peers {
 			other.cancel(errRetry)

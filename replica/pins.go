@@ -26,7 +26,7 @@ const pinsFile = "pinned"
 // loadPins takes over what an earlier run was told.
 func (r *Replica) loadPins() error {
 	r.pins = make(map[string]bool)
-	text, err := os.ReadFile(filepath.Join(r.place.state, pinsFile))
+	text, err := os.ReadFile(filepath.Join(r.folder.State, pinsFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (r *Replica) changePins(ctx context.Context, paths []string, change func(pi
 		for _, path := range slices.Sorted(maps.Keys(pins)) {
 			text.WriteString(strconv.Quote(path) + "\n")
 		}
-		if err = durable.ReplaceFile(filepath.Join(r.place.state, pinsFile), []byte(text.String())); err != nil {
+		if err = durable.ReplaceFile(filepath.Join(r.folder.State, pinsFile), []byte(text.String())); err != nil {
 			err = fmt.Errorf("write down what is pinned: %w", err)
 			return
 		}

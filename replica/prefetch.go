@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -17,7 +18,7 @@ import (
 
 // handleOffer takes in what a peer tells of a file that it is reading.
 func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
-	if err := pathAllowed(m.Path); err != nil {
+	if err := folder.Allowed(m.Path); err != nil {
 		return err
 	}
 	if j := p.prefetch; j != nil && (j.path != m.Path || j.entry.Content != m.Name) {
@@ -44,10 +45,10 @@ func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
 // twice as much.
 func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
 	if r.o.Lazy || r.at(m.Path).prefetch != nil || r.parts[partTag(m.Path)] != nil || len(r.at(m.Path).incoming) > 0 ||
-		r.tree.Get(m.Path).Live() || r.rules.ignored(m.Path, false) {
+		r.tree.Get(m.Path).Live() || r.rules.Ignored(m.Path, false) {
 		return false
 	}
-	if _, err := r.root.Lstat(m.Path); !absent(err) || len(r.keptVersions(m.Path)) > 0 { // that may be made again
+	if _, err := r.root.Lstat(m.Path); !folder.Absent(err) || len(r.folder.KeptVersions(m.Path, 1)) > 0 { // that may be made again
 		return false
 	}
 	for _, queue := range r.paths.queues() {
@@ -62,12 +63,12 @@ func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
 // startPrefetch begins with what a peer offers. The name of the offer stands for the hash of the file.
 func (r *Replica) startPrefetch(p *peer, m *syncproto.Offer) {
 	j := &fetchJob{
-		path: m.Path, named: m.Path, temp: r.tempName() + "-" + partTag(m.Path), from: p, since: time.Now(),
+		path: m.Path, named: m.Path, temp: r.folder.TempName() + "-" + partTag(m.Path), from: p, since: time.Now(),
 		entry: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: m.Size, Content: m.Name}},
 		long:  &longFetch{sources: []*jobQueue{p.jobs}, begun: true, open: true, have: []bool{}, seen: make(map[merkle.Hash]bool)},
 	}
 	var err error
-	if j.file, err = r.root.Create("offer.create", j.temp+partial, 0o600); err != nil {
+	if j.file, err = r.root.Create("offer.create", j.temp+folder.Partial, 0o600); err != nil {
 		r.log.Debug("an offer is not prefetched", "path", m.Path, "cause", err)
 		return
 	}
@@ -93,7 +94,7 @@ func (j *fetchJob) extend(list merkle.BlockList) bool {
 		if at+int64(b.Size) > j.entry.Size || n > 0 && j.blocks[n-1].Size <= merkle.MinBlock { // only the last is so short
 			return false
 		}
-		j.blocks, l.offsets, l.have = append(j.blocks, b), append(l.offsets, at), append(l.have, isHole(b))
+		j.blocks, l.offsets, l.have = append(j.blocks, b), append(l.offsets, at), append(l.have, folder.IsHole(b))
 		if !l.have[n] && !l.seen[b.Hash] {
 			l.seen[b.Hash] = true
 			l.todo = append(l.todo, n)
@@ -152,7 +153,7 @@ func (r *Replica) prefetched(j *fetchJob, err error) {
 			offered: true, sparse: !j.long.ruined,
 		})
 	} else {
-		r.removeOrLeave("offer.remove", j.temp+partial)
+		r.removeOrLeave("offer.remove", j.temp+folder.Partial)
 	}
 	r.resume(j.path)
 }

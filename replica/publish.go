@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -147,7 +148,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 		for _, c := range out {
 			r.paths.setChange(c.path, c)
 		}
-		r.problem(StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+r.place.state)
+		r.problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+r.folder.State)
 		r.wakeIn(time.Second)
 		return
 	}
@@ -180,10 +181,10 @@ func (r *Replica) stillSo(c *change, lost lostDirs, survey *beneath.Survey) bool
 	case c.cause == reconcile.Meeting, c.cause == reconcile.Implied, r.folds: // of the first, a rebase looks itself; with the last, what stands there may be what another name is of
 		return true
 	case c.attrs == nil:
-		return absent(err) || err == nil && (kindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir)) // which are not synchronised
+		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir)) // which are not synchronised
 	}
 	// A peer's version of another name of the file may have changed its attributes.
-	return err == nil && sameDisk(c.disk, info) && (c.ctime == 0 || c.ctime == info.CTime)
+	return err == nil && folder.SameDisk(c.disk, info) && (c.ctime == 0 || c.ctime == info.CTime)
 }
 
 // publishOrder puts creations first, a directory before what lies in it; then deletions, the other way round.
@@ -261,7 +262,7 @@ func (r *Replica) stamped(by reconcile.Author) { r.seen = r.seen.With(by.Node, b
 func (r *Replica) dropDisk(path string) {
 	if rec := r.records[path]; rec != nil {
 		*rec = record{}
-		r.own.drop(path)
+		r.own.Drop(path)
 		r.tellRefused(path, rec.disk())
 		r.touch(path)
 		r.free(path)

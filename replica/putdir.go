@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"syscall"
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -58,7 +60,7 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 	if err := r.intend(p, "", index.Disk{Kind: merkle.Dir}); err != nil {
 		return err
 	}
-	err := r.inWritable(path, func() error { return r.root.Mkdir("apply.mkdir", path, p.entry.Mode&r.appliedMode()) })
+	err := r.inWritable(path, func() error { return r.root.Mkdir("apply.mkdir", path, p.entry.Mode&r.folder.AppliedMode()) })
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -69,9 +71,9 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 	if info.Kind != beneath.Dir {
 		return r.otherHere(path)
 	}
-	disk := diskOf(info)
+	disk := folder.DiskOf(info)
 	r.setDisk(path, disk, nil) // should the rest fail, this was no user
-	if err := r.putAttributes(applyLabels, path, p.entry, &disk); err != nil {
+	if err := r.folder.PutAttributes(folder.ApplyLabels, path, p.entry, &disk); err != nil {
 		return err
 	}
 	r.setDisk(path, disk, nil)
@@ -91,9 +93,9 @@ func (r *Replica) implyDir(dir string) error {
 	if info.Kind != beneath.Dir {
 		return r.otherHere(dir)
 	}
-	disk := diskOf(info)
+	disk := folder.DiskOf(info)
 	implied := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode}}
-	if err := r.putAttributes(applyLabels, dir, implied, &disk); err != nil { // it may have inherited an ACL
+	if err := r.folder.PutAttributes(folder.ApplyLabels, dir, implied, &disk); err != nil { // it may have inherited an ACL
 		return err
 	}
 	r.setDisk(dir, disk, nil)
@@ -165,7 +167,7 @@ func (r *Replica) lookInside(dir string) {
 
 // putMode sets a directory's mode and attributes.
 func (r *Replica) putMode(p *putting, have index.Disk) error {
-	path, applied := p.in.path, r.appliedMode()
+	path, applied := p.in.path, r.folder.AppliedMode()
 	r.paths.unmark(path, lingering)
 	mode, attributes := p.entry.Mode&applied, r.differsIn(have, p.entry)
 	if mode == have.Mode&applied && !attributes {
@@ -176,7 +178,7 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 		return err
 	}
 	if mode != have.Mode&applied {
-		mode |= have.Mode &^ applied & setGroup // it is this machine's
+		mode |= have.Mode &^ applied & folder.SetGroup // it is this machine's
 		if err := r.root.Chmod("apply.chmod", path, mode); err != nil {
 			return err
 		}
@@ -184,7 +186,7 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 		r.setDisk(path, have, nil) // should the rest fail, this was no user
 	}
 	if attributes {
-		if err := r.putAttributes(applyLabels, path, p.entry, &have); err != nil {
+		if err := r.folder.PutAttributes(folder.ApplyLabels, path, p.entry, &have); err != nil {
 			r.leftHalfway(path)
 			return err
 		}
@@ -230,9 +232,41 @@ func (r *Replica) makeWay(in *incoming) error {
 	if err != nil {
 		return err
 	}
-	plan := reconcile.MakeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode, Owner: r.ownOwner()}, by)
+	plan := reconcile.MakeWay(dir, parent, &merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode, Owner: r.folder.OwnOwner()}, by)
 	return r.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, by)
 }
 
 // defaultDirMode is that of a directory of which only what lies in it is known.
 const defaultDirMode = 0o755
+
+// passGroup gives what has been put at path what the kernel gives to what is made there: what was made elsewhere and
+// renamed has it not, and a new mode takes it away. Where ownership is kept, that counts which e, what was put there,
+// says, if it is not nil.
+func (r *Replica) passGroup(path string, e *merkle.Entry) {
+	dir, _ := merkle.SplitPath(path)
+	if r.o.KeepOwner && (e == nil || e.Owner != "") || dir != "" && r.records[dir] != nil && r.records[dir].mode&folder.SetGroup == 0 {
+		return
+	}
+	above, err := r.root.Lstat(cmp.Or(dir, "."))
+	if err != nil || above.Mode&folder.SetGroup == 0 {
+		return
+	}
+	info, err := r.root.Lstat(path)
+	if err != nil || info.Kind == beneath.File && info.Links > 1 { // it is a file of other directories, too
+		return
+	}
+	if info.GID != above.GID {
+		err = r.root.Chown("apply.group", path, info.UID, above.GID)
+	}
+	if err == nil && info.Kind == beneath.Dir && info.Mode&folder.SetGroup == 0 {
+		err = r.root.Chmod("apply.group", path, info.Mode|folder.SetGroup)
+	}
+	if err != nil {
+		r.tellPartly(cmp.Or(dir, "."), "what is put here is not of its group: "+err.Error(), "make this user a member of the group")
+		return
+	}
+	if rec := r.records[path]; rec != nil && rec.inode == info.Inode && info.Kind == beneath.Dir {
+		rec.mode |= folder.SetGroup
+		r.touch(path)
+	}
+}

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
-	"syscall"
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -24,8 +24,8 @@ func (r *Replica) tempFor(p *putting) (string, index.Disk, error) {
 	if p.in.temp != "" { // made at an earlier try
 		return p.in.temp, p.in.disk, nil
 	}
-	temp := r.tempName()
-	disk, err := r.writeLink(temp, p.entry)
+	temp := r.folder.TempName()
+	disk, err := r.folder.WriteLink(temp, p.entry)
 	if err != nil {
 		r.removeOrLeave("apply.unneeded", temp)
 		return "", index.Disk{}, err
@@ -34,31 +34,9 @@ func (r *Replica) tempFor(p *putting) (string, index.Disk, error) {
 	return temp, disk, nil
 }
 
-// errNoSymlinks tells of a file system as FAT.
-var errNoSymlinks = errors.New("the file system here has no symbolic links")
-
-// writeLink makes the symlink temp, with all that an entry says. After an error it may be there.
-func (r *Replica) writeLink(temp string, e *merkle.Entry) (index.Disk, error) {
-	if err := r.root.Symlink("apply.symlink", e.Target, temp); err != nil {
-		if errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EOPNOTSUPP) {
-			err = errNoSymlinks
-		}
-		return index.Disk{}, err
-	}
-	if err := r.root.SetMTime("apply.mtime", temp, e.MTime); err != nil {
-		return index.Disk{}, err
-	}
-	info, err := r.root.Lstat(temp)
-	disk := diskOf(info)
-	if err == nil && r.o.KeepOwner {
-		err = r.putAttributes(applyLabels, temp, e, &disk)
-	}
-	return disk, err
-}
-
 // makeWhole takes the ending of a partial file from the temporary file of in, which is about to displace something.
 func (r *Replica) makeWhole(in *incoming) error {
-	whole, was := strings.CutSuffix(in.temp, partial)
+	whole, was := strings.CutSuffix(in.temp, folder.Partial)
 	if !was {
 		return nil
 	}
@@ -79,7 +57,7 @@ func (r *Replica) putNew(p *putting) error {
 		return err
 	}
 	before := time.Now()
-	r.own.add(p.in.path, disk)
+	r.own.Add(p.in.path, disk)
 	var now beneath.Info
 	err = r.inWritable(p.in.path, func() (err error) {
 		now, err = r.root.MoveTold("apply.new", temp, p.in.path)
@@ -121,7 +99,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 		return err
 	}
 	before := time.Now()
-	r.own.add(path, disk)
+	r.own.Add(path, disk)
 	if err := r.inWritable(path, swap); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			r.look(path, false)
@@ -174,7 +152,7 @@ func (r *Replica) cameOut(in *incoming, temp string, have index.Disk) error {
 	if err != nil {
 		return err
 	}
-	if !sameDisk(have, info) {
+	if !folder.SameDisk(have, info) {
 		return errChangedHere
 	}
 	return r.notBusy(in, temp)
@@ -271,7 +249,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	goal := have
 	goal.MTime = e.MTime
 	if e.Kind == merkle.File {
-		goal.Mode = have.Mode&^r.appliedMode() | e.Mode&r.appliedMode()
+		goal.Mode = have.Mode&^r.folder.AppliedMode() | e.Mode&r.folder.AppliedMode()
 	}
 	attributes, h := r.differsIn(have, e), r.at(path).held
 	if h != nil && !h.keepBlocks {
@@ -284,16 +262,16 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 		return err
 	}
 	if attributes {
-		if err := r.putAttributes(applyLabels, path, e, &have); err != nil {
+		if err := r.folder.PutAttributes(folder.ApplyLabels, path, e, &have); err != nil {
 			r.leftHalfway(path)
 			return err
 		}
 		rec := r.record(path)
-		rec.setDisk(withAttributes(rec.disk(), have)) // should the rest fail, this was no user
+		rec.setDisk(folder.WithAttributes(rec.disk(), have)) // should the rest fail, this was no user
 		rec.mode = have.Mode
 	}
 	if goal.Mode != have.Mode {
-		if err := r.root.Chmod("apply.chmod", path, goal.Mode&r.appliedMode()); err != nil {
+		if err := r.root.Chmod("apply.chmod", path, goal.Mode&r.folder.AppliedMode()); err != nil {
 			return err
 		}
 		r.record(path).mode = goal.Mode
@@ -312,10 +290,10 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 		r.look(path, false)
 		return errChangedHere
 	}
-	disk := diskOf(info)
+	disk := folder.DiskOf(info)
 	disk.Checked = disk.CTime - 1 // a write in this very instant would not show: the event of one has it read again
 	rec := r.record(path)
-	disk = withAttributes(disk, have)
+	disk = folder.WithAttributes(disk, have)
 	rec.setDisk(disk)
 	if h != nil && !h.keepBlocks {
 		rec.setBlocks(h.blocks)

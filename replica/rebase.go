@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
@@ -242,8 +243,8 @@ func (r *Replica) mergeTexts(b *rebase, attrs *merkle.Attributes, fresh []byte, 
 		m.blocks = merkle.BlockList{}
 	}
 	m.attrs.MTime = max(time.Now().UnixNano(), v.MTime, attrs.MTime)
-	m.temp = r.tempName() + partial
-	disk, made, err := r.writeWhole(m.temp, &merkle.Entry{Attributes: m.attrs}, text)
+	m.temp = r.folder.TempName() + folder.Partial
+	disk, made, err := r.folder.WriteWhole(m.temp, &merkle.Entry{Attributes: m.attrs}, text)
 	if m.disk = disk; err != nil && made {
 		r.removeMerged(m.temp)
 	}
@@ -252,7 +253,7 @@ func (r *Replica) mergeTexts(b *rebase, attrs *merkle.Attributes, fresh []byte, 
 
 // removeMerged removes a merged file that is not to go in. It may be called from any goroutine but the loop.
 func (r *Replica) removeMerged(temp string) {
-	if err := r.root.Remove("rebase.remove", temp); err != nil && !absent(err) {
+	if err := r.root.Remove("rebase.remove", temp); err != nil && !folder.Absent(err) {
 		r.post(func() { r.leave(temp, "", err) })
 	}
 }
@@ -364,7 +365,7 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 // putRebased brings the disk to what a rebase has come to, and makes that agreed.
 func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 	c, in, mine := b.c, b.in, r.tree.Get(b.c.path)
-	if info, err := r.root.Lstat(c.path); err != nil || !sameDisk(c.disk, info) {
+	if info, err := r.root.Lstat(c.path); err != nil || !folder.SameDisk(c.disk, info) {
 		r.look(c.path, false)
 		return errChangedHere
 	}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -43,7 +44,7 @@ func (r *Replica) Receive(ctx context.Context, content io.Reader) (*Received, er
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	w := &Received{r: r, temp: r.tempName() + ofPut + partial}
+	w := &Received{r: r, temp: r.folder.TempName() + ofPut + folder.Partial}
 	f, err := r.root.Create("put.create", w.temp, 0o600)
 	if err != nil {
 		return nil, ofScript(err)
@@ -56,12 +57,12 @@ func (r *Replica) Receive(ctx context.Context, content io.Reader) (*Received, er
 }
 
 func (w *Received) readInto(f *os.File, content io.Reader) (err error) {
-	w.blocks, _, err = merkle.Split(io.TeeReader(content, &sparseWriter{f: f}), nil)
+	w.blocks, _, err = merkle.Split(io.TeeReader(content, folder.SparseWriter(f)), nil)
 	if w.blocks == nil {
 		w.blocks = merkle.BlockList{}
 	}
 	if err == nil {
-		_, err = endSparse(f, w.blocks.Size())
+		_, err = folder.EndSparse(f, w.blocks.Size())
 	}
 	if err == nil && w.blocks.Size() <= inlineData {
 		w.data = make([]byte, w.blocks.Size())
@@ -84,7 +85,7 @@ func (w *Received) open() (*os.File, error) {
 func (w *Received) Discard() {
 	gone := func() {
 		if w.temp == "" {
-			if w.r.place.marker.folder.Shared {
+			if w.r.folder.Marker.Folder.Shared {
 				_ = w.r.writeDown()
 			}
 			return
@@ -96,20 +97,6 @@ func (w *Received) Discard() {
 	if w.r.do(context.Background(), gone) != nil {
 		return // it is removed at the next start
 	}
-}
-
-// sparseWriter writes a new file from its beginning on.
-type sparseWriter struct {
-	f  *os.File
-	at int64
-}
-
-func (s *sparseWriter) Write(p []byte) (int, error) {
-	if err := writeSparse(s.f, p, s.at); err != nil {
-		return 0, err
-	}
-	s.at += int64(len(p))
-	return len(p), nil
 }
 
 // ofScript is an error of the file system as scripts can tell it from others.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -53,7 +54,7 @@ func (r *Replica) holdLocal(c *change) bool {
 // holdsAsFound tells whether a file is as it was when what it holds was held: it need not be read again.
 func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
 	h := r.at(path).held
-	return h.rests() && h.attrs != nil && sameDisk(h.disk, info) && !r.unread(h.disk, info, !scan) && !touchedSince(h.disk, info) &&
+	return h.rests() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.unread(h.disk, info, !scan) && !touchedSince(h.disk, info) &&
 		(scan || !r.sameTick(h.disk))
 }
 
@@ -64,7 +65,7 @@ func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 		return false
 	}
 	info, err := r.root.Lstat(path)
-	return err == nil && sameDisk(h.disk, info) && !touchedSince(h.disk, info) && (h.keepBlocks || !r.sameTick(h.disk))
+	return err == nil && folder.SameDisk(h.disk, info) && !touchedSince(h.disk, info) && (h.keepBlocks || !r.sameTick(h.disk))
 }
 
 // undoInWay undoes what was done here at a path that a peer's version needs as a directory. It returns true if that is to be waited
@@ -95,7 +96,7 @@ func (r *Replica) dismissBelow(path string) {
 	if r.o.Mode != Receive {
 		return
 	}
-	covers := below(path)
+	covers := folder.Below(path)
 	var which []string
 	for p, h := range r.paths.holds() {
 		if h.local() && p != path && covers(p) && !r.tree.Get(p).Live() {
@@ -125,7 +126,7 @@ func (r *Replica) dismiss(path string) bool {
 		}
 		return r.keep(path, path)
 	})
-	if ignoreMissing(err) != nil {
+	if folder.IgnoreMissing(err) != nil {
 		r.log.Warn("what is held here stays", "path", path, "cause", err)
 		return false
 	}
@@ -138,10 +139,10 @@ func (r *Replica) dismiss(path string) bool {
 
 // lookAtHeld looks at what is held and gone, after a scan: nothing that a scan compares with tells of it.
 func (r *Replica) lookAtHeld(dir string) {
-	covers := below(dir)
+	covers := folder.Below(dir)
 	for path, h := range r.paths.holds() {
 		if h.rests() && h.attrs != nil && covers(path) {
-			if _, err := r.root.Lstat(path); absent(err) {
+			if _, err := r.root.Lstat(path); folder.Absent(err) {
 				r.look(path, true)
 			}
 		}

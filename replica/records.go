@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/audit"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
@@ -56,7 +57,7 @@ func (r *Replica) load() error {
 	}
 	meta := r.index.Meta()
 	r.stamps = stamps{last: meta.Reserved, reserved: meta.Reserved, reserve: r.reserve, clock: time.Now}
-	given := filepath.Join(r.place.state, "stamp")
+	given := filepath.Join(r.folder.State, "stamp")
 	r.stamps.note = func(reserved, last merkle.Stamp) { noteStamp(given, reserved, last) }
 	if meta.Boot == r.bootID() { // else the disk may have lost the last ones
 		r.stamps.last = lastStamp(given, meta.Reserved)
@@ -75,7 +76,7 @@ func (r *Replica) load() error {
 	r.unclean = !meta.Clean && meta.Boot != "" && meta.Boot != r.bootID()
 	r.before = meta.Boot
 	r.commit.due = time.Now() // from now on the end is unclean, until it comes
-	dir := filepath.Join(r.place.state, "intents")
+	dir := filepath.Join(r.folder.State, "intents")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -104,7 +105,7 @@ func (r *Replica) load() error {
 // openIndex opens the index and loads the records. A damaged one is mended: what cannot be read is found again by the scan,
 // and what peers have is joined. One of which nothing can be read is set aside.
 func (r *Replica) openIndex() (err error) {
-	path := filepath.Join(r.place.state, "index.db")
+	path := filepath.Join(r.folder.State, "index.db")
 	for range 2 {
 		if r.index, err = index.Open(path); err == nil {
 			err = r.loadRecords()
@@ -332,7 +333,7 @@ func (r *Replica) commitEnded(err error, changes []index.Change) {
 	r.synced(err, changes)
 	if err == nil {
 		if r.commit.failed != nil {
-			r.problem(StateDir, "", "")
+			r.problem(folder.StateDir, "", "")
 		}
 		r.commit.failed = nil
 		for _, c := range changes { // long lists lie in the index from now on
@@ -346,7 +347,7 @@ func (r *Replica) commitEnded(err error, changes []index.Change) {
 		return
 	}
 	r.commit.failed = err
-	r.problem(StateDir, "state cannot be written: "+err.Error(), "free space, or make the state directory "+r.place.state+" writable")
+	r.problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space, or make the state directory "+r.folder.State+" writable")
 	for _, c := range changes {
 		r.paths.mark(c.Path, dirty)
 		if rec := r.records[c.Path]; rec != nil && rec.blocks() == nil {

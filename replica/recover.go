@@ -8,6 +8,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -50,11 +51,11 @@ func (r *Replica) withoutVoid(intents []index.Intent) []index.Intent {
 // whereNow returns where that is by now which stood at path before the moves among later.
 func (r *Replica) whereNow(path string, later []index.Intent) string {
 	for n, i := range later {
-		if i.From == "" || pathAllowed(i.Path) != nil || !below(i.From)(path) {
+		if i.From == "" || folder.Allowed(i.Path) != nil || !folder.Below(i.From)(path) {
 			continue
 		}
 		info, err := r.root.Lstat(r.whereNow(i.Path, later[n+1:]))
-		if err == nil && kindOf(info.Kind) == i.Disk.Kind && info.Inode == i.Disk.Inode {
+		if err == nil && folder.KindOf(info.Kind) == i.Disk.Kind && info.Inode == i.Disk.Inode {
 			path = i.Path + path[len(i.From):]
 		}
 	}
@@ -63,7 +64,7 @@ func (r *Replica) whereNow(path string, later []index.Intent) string {
 
 // recoverIntent takes over what one intent tells; later are those that came after it.
 func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
-	if pathAllowed(i.Path) != nil || i.Entry == nil || i.Batch {
+	if folder.Allowed(i.Path) != nil || i.Entry == nil || i.Batch {
 		return nil
 	}
 	now := r.whereNow(i.Path, later)
@@ -71,7 +72,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		return nil // the move is in the index already, and so is what came before
 	}
 	info, err := r.root.Lstat(now)
-	if err = ignoreMissing(err); err != nil {
+	if err = folder.IgnoreMissing(err); err != nil {
 		return err
 	}
 	switch {
@@ -103,7 +104,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		happened = info.Kind != 0 && info.Inode == i.Disk.Inode && (i.Temp != "" && r.hasLeft(i.Temp, info.Inode) ||
 			info.Size == i.Disk.Size && info.MTime == i.Disk.MTime && (i.Temp != "" || info.Mode == i.Disk.Mode))
 	}
-	if r.madeWay(i, info, before) && r.root.Mkdir("recover.mkdir", i.Path, i.Entry.Mode&r.appliedMode()) == nil {
+	if r.madeWay(i, info, before) && r.root.Mkdir("recover.mkdir", i.Path, i.Entry.Mode&r.folder.AppliedMode()) == nil {
 		info, err = r.root.Lstat(i.Path)
 		happened = err == nil
 	}
@@ -118,7 +119,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		return nil
 	case info.Kind == 0 && before.Kind != 0 && i.Entry.Kind == merkle.Dir:
 		away, err := r.root.Lstat(i.Temp)
-		if err == nil && sameDisk(before, away) && r.root.Move("recover.back", i.Temp, i.Path) == nil {
+		if err == nil && folder.SameDisk(before, away) && r.root.Move("recover.back", i.Temp, i.Path) == nil {
 			return nil
 		}
 	}
@@ -135,7 +136,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 // it since.
 func (r *Replica) hasLeft(temp string, inode uint64) bool {
 	info, err := r.root.Lstat(temp)
-	return absent(err) || err == nil && info.Inode != inode
+	return folder.Absent(err) || err == nil && info.Inode != inode
 }
 
 // remakeDir makes a directory again as it was agreed: one with other attributes would pass for a user's.
@@ -147,8 +148,8 @@ func (r *Replica) remakeDir(path string, before index.Disk, mine *merkle.Entry) 
 	if err != nil {
 		return err
 	}
-	disk := diskOf(info)
-	err = r.putAttributes(recoverLabels, path, mine, &disk)
+	disk := folder.DiskOf(info)
+	err = r.folder.PutAttributes(recoverLabels, path, mine, &disk)
 	r.setDisk(path, disk, nil)
 	return err
 }
@@ -163,14 +164,14 @@ func (r *Replica) madeWay(i index.Intent, info beneath.Info, before index.Disk) 
 		return true
 	}
 	found := false
-	err := r.kept(i.Path, func(k control.Kept) error {
+	err := r.folder.Kept(i.Path, func(k control.Kept) error {
 		kept, err := r.root.Lstat(k.File)
-		found = found || (err == nil && k.Path == i.Path && sameDisk(before, kept))
+		found = found || (err == nil && k.Path == i.Path && folder.SameDisk(before, kept))
 		return nil
 	})
-	if pathAllowed(i.Kept) == nil {
+	if folder.Allowed(i.Kept) == nil {
 		kept, err := r.root.Lstat(i.Kept)
-		found = found || (err == nil && sameDisk(before, kept))
+		found = found || (err == nil && folder.SameDisk(before, kept))
 	}
 	return found && err == nil
 }
@@ -182,11 +183,11 @@ func (r *Replica) recoverMove(i index.Intent, info beneath.Info) {
 	}
 	e := r.tree.Get(i.From)
 	told := i.LetOut && !r.unclean
-	done := told || info.Kind != 0 && kindOf(info.Kind) == i.Disk.Kind && info.Inode == i.Disk.Inode
-	if !done || pathAllowed(i.From) != nil || !e.Live() || r.diskAt(i.From).Inode != i.Disk.Inode || r.tree.Get(i.Path).Live() {
+	done := told || info.Kind != 0 && folder.KindOf(info.Kind) == i.Disk.Kind && info.Inode == i.Disk.Inode
+	if !done || folder.Allowed(i.From) != nil || !e.Live() || r.diskAt(i.From).Inode != i.Disk.Inode || r.tree.Get(i.Path).Live() {
 		return
 	}
-	if _, err := r.root.Lstat(i.From); !absent(err) && !told {
+	if _, err := r.root.Lstat(i.From); !folder.Absent(err) && !told {
 		return
 	}
 	r.relocate(i.From, i.Path, madeBy(i.Entry.Version))
@@ -196,7 +197,7 @@ func (r *Replica) recoverMove(i index.Intent, info beneath.Info) {
 // recoverRemoval makes the deletion of a directory and all below it agreed that has happened.
 func (r *Replica) recoverRemoval(i index.Intent, info beneath.Info) {
 	away, err := r.root.Lstat(i.Temp)
-	if err != nil || !strings.HasPrefix(i.Temp, historyDir+"/") || away.Inode != i.Disk.Inode || info.Kind != 0 ||
+	if err != nil || !strings.HasPrefix(i.Temp, folder.HistoryDir+"/") || away.Inode != i.Disk.Inode || info.Kind != 0 ||
 		!r.tree.Get(i.Path).Live() || r.diskAt(i.Path).Inode != i.Disk.Inode {
 		return
 	}
@@ -230,11 +231,11 @@ func madeBy(v merkle.Version) reconcile.Author {
 // recoverCopy makes the conflict copy that a swap has left beside the path agreed: found by a scan, it would pass for a
 // new file of this node's. loser is what was agreed at the path before.
 func (r *Replica) recoverCopy(i index.Intent, loser *merkle.Entry, before index.Disk) {
-	if pathAllowed(i.Kept) != nil || !loser.Live() || reconcile.ConflictPath(i.Path, loser) != i.Kept || r.tree.Get(i.Kept) != nil {
+	if folder.Allowed(i.Kept) != nil || !loser.Live() || reconcile.ConflictPath(i.Path, loser) != i.Kept || r.tree.Get(i.Kept) != nil {
 		return
 	}
 	info, err := r.root.Lstat(i.Kept)
-	if err != nil || !sameDisk(before, info) {
+	if err != nil || !folder.SameDisk(before, info) {
 		return
 	}
 	r.noteRecovered(i.Kept, "", loser)
@@ -246,13 +247,13 @@ func (r *Replica) recoverCopy(i index.Intent, loser *merkle.Entry, before index.
 // finishMetadata sets what an intent was to set of mode and mtime alone, where the crash came in between: it is not to
 // pass for a user's change. What a user has set since stays.
 func (r *Replica) finishMetadata(i index.Intent, info beneath.Info, before index.Disk) beneath.Info {
-	applied := r.appliedMode()
+	applied := r.folder.AppliedMode()
 	mode := i.Entry.Mode & applied
 	mine := r.tree.Get(i.Path)
 	switch {
 	case mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) == merkle.Before: // done long ago
 		return info
-	case i.Entry.Kind != kindOf(info.Kind):
+	case i.Entry.Kind != folder.KindOf(info.Kind):
 		return info
 	case i.Entry.Kind == merkle.Dir: // it is made in its place and gets its mode there, whatever has made way for it
 		if info.Mode&applied == mode || (before.Kind == merkle.Dir && info.Mode != before.Mode) {
@@ -260,7 +261,7 @@ func (r *Replica) finishMetadata(i index.Intent, info beneath.Info, before index
 		}
 	case i.Temp != "" || i.Disk.Kind == 0: // it came in with all its metadata, or made way for what came next
 		return info
-	case info.Inode != before.Inode || info.Size != before.Size || (info.Mode != before.Mode && info.Mode|unlocked != i.Disk.Mode|unlocked) ||
+	case info.Inode != before.Inode || info.Size != before.Size || (info.Mode != before.Mode && info.Mode|folder.Unlocked != i.Disk.Mode|folder.Unlocked) ||
 		(info.MTime != before.MTime && info.MTime != i.Disk.MTime):
 		return info
 	}
@@ -294,8 +295,8 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 	case merkle.Tombstone:
 		r.dropDisk(i.Path)
 	case merkle.Dir:
-		disk := diskOf(info)
-		if mode := i.Entry.Mode & r.appliedMode(); disk.Mode&r.appliedMode() != mode {
+		disk := folder.DiskOf(info)
+		if mode := i.Entry.Mode & r.folder.AppliedMode(); disk.Mode&r.folder.AppliedMode() != mode {
 			disk.Mode = mode // a user has changed it since
 		}
 		r.recoverAttributes(i, mine, &disk)
@@ -325,18 +326,18 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 // kept where it was meant to be. One that is not what was recorded is a person's own, made in that instant: it goes
 // back, or beside.
 func (r *Replica) recoverTemp(i index.Intent, before index.Disk) error {
-	if !strings.HasPrefix(i.Temp, tmpDir+"/") {
+	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") {
 		return nil
 	}
 	info, err := r.root.Lstat(i.Temp)
 	if err != nil {
-		return ignoreMissing(err)
+		return folder.IgnoreMissing(err)
 	}
 	switch {
-	case strings.HasSuffix(i.Temp, partial), // it was never at the path
+	case strings.HasSuffix(i.Temp, folder.Partial), // it was never at the path
 		i.Disk.Inode != 0 && !changedSince(i.Disk, info): // else somebody wrote to it while it was there
 		return r.root.Remove("recover.remove", i.Temp)
-	case before.Kind != 0 && !sameDisk(before, info) && !r.displaces(i):
+	case before.Kind != 0 && !folder.SameDisk(before, info) && !r.displaces(i):
 		if r.root.Move("recover.back", i.Temp, i.Path) == nil {
 			return nil
 		}
@@ -344,7 +345,7 @@ func (r *Replica) recoverTemp(i index.Intent, before index.Disk) error {
 		if r.root.Move("recover.beside", i.Temp, reconcile.ConflictPath(i.Path, own)) == nil {
 			return nil
 		}
-	case i.Kept != "" && pathAllowed(i.Kept) == nil:
+	case i.Kept != "" && folder.Allowed(i.Kept) == nil:
 		if r.root.Move("recover.copy", i.Temp, i.Kept) == nil {
 			return nil
 		}
@@ -366,7 +367,7 @@ func (r *Replica) displaces(i index.Intent) bool {
 // clearTemporary removes what never held anybody's content, or holds what stands in the folder, too; the rest goes to the history
 // as lost+found. What was fetched of a long file stays for the next try. What cannot be dealt with now is tried again when the loop runs.
 func (r *Replica) clearTemporary() error {
-	entries, err := r.root.ReadDir(tmpDir)
+	entries, err := r.root.ReadDir(folder.TmpDir)
 	if err != nil {
 		return err
 	}
@@ -378,16 +379,16 @@ func (r *Replica) clearTemporary() error {
 	}
 	stands := r.standing()
 	for _, e := range entries {
-		name := path.Join(tmpDir, e.Name)
+		name := path.Join(folder.TmpDir, e.Name)
 		if _, left := r.leftovers[name]; left || incoming[name] || r.recoverPart(name) {
 			continue
 		}
-		kept, part := "lost+found/"+e.Name, strings.HasSuffix(e.Name, partial)
+		kept, part := "lost+found/"+e.Name, strings.HasSuffix(e.Name, folder.Partial)
 		info, err := r.root.Lstat(name)
 		switch {
 		case err != nil:
 		case info.Kind == beneath.Dir && part: // a build that was never in place
-			err = r.removeTree(name)
+			err = r.folder.RemoveTree(name)
 		case info.Kind == beneath.Dir, !part && !stands(name):
 			err = r.keep(name, kept)
 		default:
@@ -443,7 +444,7 @@ func (r *Replica) contents() map[merkle.Hash][]string {
 // standsAt tells whether what is recorded of a file is still there.
 func (r *Replica) standsAt(path string) bool {
 	info, err := r.root.Lstat(path)
-	return err == nil && sameDisk(r.diskAt(path), info)
+	return err == nil && folder.SameDisk(r.diskAt(path), info)
 }
 
 func (r *Replica) contentOf(name string, buf []byte) (merkle.Hash, []byte, error) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -151,7 +152,7 @@ func TestLinkThatTheHistoryNeverTook(t *testing.T) {
 	a.on("history.move", nil)
 	a.start()
 	until(t, "the old link is kept", func() (kept bool) {
-		filepath.WalkDir(a.path(historyDir), func(p string, d fs.DirEntry, err error) error {
+		filepath.WalkDir(a.path(folder.HistoryDir), func(p string, d fs.DirEntry, err error) error {
 			target, _ := os.Readlink(p)
 			kept = kept || target == "old"
 			return err
@@ -242,7 +243,7 @@ func TestStartsWhateverIsTemporary(t *testing.T) {
 			a.flushed()
 			a.committed()
 			a.end()
-			tree{"parked/sub/in": "of a user", "alone": "of a user, too", "empty/": "", "build.part/in": "", "some.part": ""}.write(t, a.path(tmpDir))
+			tree{"parked/sub/in": "of a user", "alone": "of a user, too", "empty/": "", "build.part/in": "", "some.part": ""}.write(t, a.path(folder.TmpDir))
 			for _, l := range failing {
 				var failed atomic.Bool
 				a.on(l, func() error {
@@ -280,7 +281,7 @@ func TestKilledAfterSettingAside(t *testing.T) {
 			t.Error(err)
 		}
 		attrs := file("edited")
-		c := &change{path: "f", attrs: &attrs, disk: diskOf(info)}
+		c := &change{path: "f", attrs: &attrs, disk: folder.DiskOf(info)}
 		if !r.setAside(c, &locking.Claim{Host: "b", Scopes: []locking.Scope{onePath("f")}}) {
 			t.Error("the edit was not set aside")
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -41,7 +42,7 @@ func (r *Replica) asAgreed(d index.Disk, e *merkle.Entry) bool {
 	case !r.o.KeepOwner || e.Owner == "" || d.Owner == "":
 		return true
 	}
-	uid, gid, err := r.owners.ids(e.Owner)
+	uid, gid, err := r.folder.Owners.IDs(e.Owner)
 	return err != nil || d.Owner == fmt.Sprintf("%d:%d", uid, gid)
 }
 
@@ -200,7 +201,7 @@ func (r *Replica) lookSince(path string) {
 	info, err := r.root.Lstat(path)
 	ahead := info.CTime > time.Now().UnixNano() // the clock was set back: that would be so at each look
 	// As of an event: it may have changed in the tick of the clock in which it was last looked at.
-	if err != nil || !sameDisk(disk, info) || !ahead && r.unread(disk, info, true) {
+	if err != nil || !folder.SameDisk(disk, info) || !ahead && r.unread(disk, info, true) {
 		r.look(path, false)
 	}
 }
@@ -234,7 +235,7 @@ func (r *Replica) refitAt(path string) {
 		return
 	}
 	info, err := r.root.Lstat(path)
-	if err != nil || !sameDisk(disk, info) || !r.attributesAsRecorded(path, info) {
+	if err != nil || !folder.SameDisk(disk, info) || !r.attributesAsRecorded(path, info) {
 		r.look(path, false) // it is recorded anew, or published; or it was as recorded after all
 		r.tryAgain(path, e, 1)
 		return
@@ -265,7 +266,7 @@ func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
 		return
 	}
 	r.log.Debug("hard link cannot be made", "path", path, "to", first, "cause", err)
-	if errors.Is(err, errNoLink) && !absent(err) {
+	if errors.Is(err, errNoLink) && !folder.Absent(err) {
 		r.tryAgain(path, e, maxAttempts)
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -75,12 +76,12 @@ func recordAt(n *node, r *Replica, paths ...string) {
 		if err != nil {
 			n.t.Fatal(err)
 		}
-		disk := diskOf(info)
-		a, err := r.attributesAt(p)
+		disk := folder.DiskOf(info)
+		a, err := r.folder.AttributesAt(p)
 		if err != nil {
 			n.t.Fatal(err)
 		}
-		a.on(&disk)
+		a.On(&disk)
 		disk.Checked += int64(time.Minute)
 		r.record(p).setDisk(disk)
 		r.touch(p)
@@ -193,9 +194,9 @@ func TestStrangersPart(t *testing.T) {
 					t.Fatal(err)
 				}
 				for p := range strings.FieldsSeq(row.comes) {
-					temp := tmpDir + "/link" // as the node puts names in place, and not a user
+					temp := folder.TmpDir + "/link" // as the node puts names in place, and not a user
 					b.hardLink(row.keeps, temp)
-					r.own.add(p, diskOf(stays))
+					r.own.Add(p, folder.DiskOf(stays))
 					if err := os.Rename(b.path(temp), b.path(p)); err != nil {
 						t.Fatal(err)
 					}
@@ -214,8 +215,8 @@ func TestPartsOfNothing(t *testing.T) {
 	holds(t, tree{"f": "base"}, a, b)
 	until(t, "the part is dropped", func() (dropped bool) {
 		b.inLoop(func(r *Replica) {
-			temp := r.tempName()
-			b.write(temp+partial, "some")
+			temp := r.folder.TempName()
+			b.write(temp+folder.Partial, "some")
 			r.addPart(partTag("g"), &keptPart{temp: temp, since: time.Now()})
 			r.lastChange = time.Time{}
 			r.dropOldParts(time.Now())
@@ -233,7 +234,7 @@ func TestPartSurvivesALostSource(t *testing.T) {
 	connect(a, b)
 	holds(t, tree{"f": "base"}, a, b)
 	b.inLoop(func(r *Replica) {
-		kept := &keptPart{temp: r.tempName(), since: time.Now()}
+		kept := &keptPart{temp: r.folder.TempName(), since: time.Now()}
 		r.addPart(partTag("g"), kept)
 		for _, p := range r.peers {
 			p.jobs.close()

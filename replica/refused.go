@@ -7,25 +7,13 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
 
 // What is agreed of a path and cannot be had here is kept in the entry, and noted beside it in the record: by the names of the
 // extended attributes, and by refusedOwner and refusedName, which are none. The user is told of it for as long as it is so.
-
-// refusedOwner notes that the agreed owner could not be set.
-const refusedOwner = "owner"
-
-// refusals is how the record notes what was refused.
-func (r *Replica) refusals(list []beneath.RefusedXattr) string {
-	var names strings.Builder
-	for _, x := range list {
-		r.log.Debug("extended attribute cannot be set", "name", x.Name, "cause", x.Err)
-		names.WriteString(x.Name + "\x00")
-	}
-	return names.String()
-}
 
 func refusedNames(d index.Disk) []string {
 	if d.Refused == "" {
@@ -53,7 +41,7 @@ func (r *Replica) tellRefused(path string, d index.Disk) {
 	remedy := "move the folder to a file system that has extended attributes and ACLs, or leave it: they are kept, and sent on"
 	for _, name := range refusedNames(d) {
 		switch name {
-		case refusedOwner:
+		case folder.RefusedOwner:
 			name = "its owner"
 			remedy = "make the user and the group known on this machine, or leave it: the owner is kept, and sent on"
 		case beneath.XattrCapability:

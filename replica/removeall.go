@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -66,7 +67,7 @@ func (r *Replica) wholly(dir string, gone map[string]*change) []*change {
 // handleRemoveAll takes in the deletion of a path and all below it: as a whole, or where something here stands against that, as
 // if each had been told by itself.
 func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
-	if err := pathAllowed(m.Path); err != nil {
+	if err := folder.Allowed(m.Path); err != nil {
 		return err
 	}
 	op := &operation{from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
@@ -100,12 +101,12 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 // removeWhole takes a directory to the history with all that is in it, if that is just what is recorded.
 func (r *Replica) removeWhole(op *operation) bool {
 	dir := op.from
-	covers := below(dir)
+	covers := folder.Below(dir)
 	if r.diskAt(dir).Kind != merkle.Dir || r.busyAt(unsent, covers) || !r.wholeAt(dir, dir) {
 		return false
 	}
 	r.unmarkBelow(dir)
-	away := keptPath(dir, time.Now())
+	away := folder.KeptPath(dir, time.Now())
 	intent := index.Intent{
 		Path: dir, Entry: reconcile.Publish(r.tree.Get(dir), nil, op.by), Disk: r.diskAt(dir), Temp: away,
 	}
@@ -152,7 +153,7 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 		r.paths.unmark(path, lingering)
 		r.problem(path, "", "")
 	}
-	r.rules.forget(dir)
+	r.rules.Forget(dir)
 	return n
 }
 
@@ -171,7 +172,7 @@ func (r *Replica) wholeAt(dir, at string) bool {
 	}
 	for _, s := range stats {
 		path := merkle.Join(dir, s.Name)
-		if s.Err != nil || !sameDisk(r.diskAt(path), s.Info) {
+		if s.Err != nil || !folder.SameDisk(r.diskAt(path), s.Info) {
 			return false
 		}
 		if s.Info.Kind == beneath.Dir && !r.wholeAt(path, merkle.Join(at, s.Name)) {

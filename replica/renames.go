@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -26,13 +27,13 @@ type renaming struct {
 // renamesFile has a line for each: both names, quoted as in Go, with a space between.
 const renamesFile = "renamed"
 
-func (r *Replica) renamesName() string { return filepath.Join(r.place.state, renamesFile) }
+func (r *Replica) renamesName() string { return filepath.Join(r.folder.State, renamesFile) }
 
 // loadRenames takes over those of an earlier run.
 func (r *Replica) loadRenames() error {
 	text, err := os.ReadFile(r.renamesName())
 	if err != nil {
-		return ignoreMissing(err)
+		return folder.IgnoreMissing(err)
 	}
 	for line := range strings.Lines(string(text)) {
 		from, err := strconv.QuotedPrefix(line)
@@ -69,7 +70,7 @@ func (r *Replica) noteRename(from, to string) error {
 func (r *Replica) formerNames(path string) (names []string) {
 	names = []string{path}
 	for i := len(r.renames) - 1; i >= 0; i-- {
-		if from, to := r.renames[i][0], r.renames[i][1]; below(to)(path) {
+		if from, to := r.renames[i][0], r.renames[i][1]; folder.Below(to)(path) {
 			path = from + path[len(to):]
 			names = append(names, path)
 		}

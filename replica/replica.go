@@ -11,21 +11,21 @@
 // The files by subject, in each line the one to begin with first:
 //
 //	the loop and its state         replica pathstate pathtable record records stored facts stamps recover doubt rest
-//	the folder as a place          place paths temp forget
-//	what is found on disk          look spans scan stands tick gone unheard unsteady diskturn
-//	beside a file's content        attributes owner links refit
-//	what is ignored                ignore rules ours nested
+//	the folder as a place          temp
+//	what is found on disk          look spans scan stands tick gone unheard unsteady
+//	beside a file's content        attributes links refit
+//	what is ignored                ignore private
 //	changes made here              flush publish order letout together held move removeall
 //	under the cluster's locks      gate loans newest rebase bases aside away batch mounted locknote
 //	undoing what a command did     undo before
 //	sessions with peers            peer exchange members announce serveblocks oldlists offer sites
 //	what peers have told           take advance fetch fetchqueue fetchlong small prefetch parts silence
-//	blocks that need no fetching   ownblocks ownclone ownhistory twins sparse
-//	putting it in place            apply putfile putdir build land parcel apart settle own history restore
+//	blocks that need no fetching   ownblocks ownclone ownhistory twins
+//	putting it in place            apply putfile putdir build land parcel apart settle restore
 //	what this disk cannot have     refused shelf respell
 //	files on demand                ondemand coming evict pins renames
 //	nodes that differ              mode sendonly receiveonly witness pause
-//	files locked by others         marklocked markfile
+//	files locked by others         marklocked
 //	what users ask for             control why inspect conflicts resolve
 //	proofs and records             check checkindex checkmend checkalone audit auditread
 //	what scripts ask for           scriptput scriptmany scriptget received unanswered
@@ -38,7 +38,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -47,6 +46,7 @@ import (
 	"resonate/beneath"
 	"resonate/chores"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -83,6 +83,17 @@ type Options struct {
 	Events         watcher.StandIn           // for the simulator; nil: fsnotify's
 }
 
+// folder returns the options that are about the folder on this disk.
+func (o Options) folder() folder.Options {
+	return folder.Options{
+		Dir: o.Dir, StateHome: o.StateHome, ConfigHome: o.ConfigHome, RuntimeDir: o.RuntimeDir,
+		Fresh: o.Fresh, Witness: o.Witness, KeepOwner: o.KeepOwner, Log: o.Log, Fault: o.Fault,
+	}
+}
+
+// StateDir is what lies in the folder and is resonate's own.
+const StateDir = folder.StateDir
+
 // ErrStopped is wrapped by the error with which Run ends when the folder must not be touched any more.
 var ErrStopped = errors.New("stopped: the folder must not be touched")
 
@@ -99,7 +110,7 @@ func (e *stopError) Unwrap() []error { return []error{ErrStopped, e.cause} }
 type Replica struct {
 	o       Options
 	log     *slog.Logger
-	place   *place
+	folder  *folder.Folder
 	root    *beneath.Root
 	index   *index.Index
 	intents *index.Intents
@@ -114,22 +125,17 @@ type Replica struct {
 	ctx     context.Context // ends with Run
 	stop    context.CancelCauseFunc
 
-	rules     *rules
-	own       ownFiles
+	rules     *folder.Rules
+	own       folder.OwnWrites
 	hashJobs  chan []hashJob // of events
 	scanJobs  chan []hashJob // of scans: no more of them than readers, so that the rest gathers
-	disk      diskTurn
-	splitting sync.Mutex // held by who reads a long file on all processors
 	offers    offers
 	spanned   spanned
-	temporary tempNames
-	shown     shownModes    // of files that are marked as locked
 	builders  chan struct{} // holds as many tokens as new directories are being written
 	receiving chan struct{} // contents of scripts
 	questions chan struct{} // scripts for which peers are asked
 	released  released      // by the mount
-	owners    owners
-	uses      uses // of files on demand
+	uses      uses          // of files on demand
 	scanTook  atomic.Int64
 	abandoned bool // Run ended before all was written down
 
@@ -190,14 +196,14 @@ func Open(o Options) (*Replica, error) {
 	if o.Witness {
 		o.Mode = Send
 	}
-	p, err := claim(o)
+	p, err := folder.Claim(o.folder())
 	if err != nil {
 		return nil, err
 	}
 	r := &Replica{
-		o: o, log: o.Log, place: p, root: p.root, self: p.marker.node, started: time.Now(),
+		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
 		calls: make(chan func(), 256), ended: make(chan struct{}),
-		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()), disk: usualTurn(),
+		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()),
 		released: released{more: make(chan struct{}, 1)}, builders: make(chan struct{}, buildersMost),
 		receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking),
 	}
@@ -208,7 +214,7 @@ func Open(o Options) (*Replica, error) {
 	r.highest = make(map[merkle.NodeID]merkle.Stamp)
 	r.leftovers = make(map[string]leftover)
 	r.publishing.init(o.Burst)
-	r.keeping.init(p.state)
+	r.keeping.init(p.State)
 	r.applying.init()
 	r.linking.init()
 	r.shelving.init()
@@ -218,10 +224,6 @@ func Open(o Options) (*Replica, error) {
 	r.underway = make(map[merkle.Hash]string)
 	r.offers.pause = offerPause
 	rand.Read(r.boot[:])
-	if r.rules, err = newRules(p.root, p.state, o); err != nil {
-		r.closeFiles()
-		return nil, err
-	}
 	r.learnNames()
 	r.learnTick()
 	r.loadBatches()
@@ -233,21 +235,16 @@ func Open(o Options) (*Replica, error) {
 }
 
 // Identity returns the node's key.
-func (r *Replica) Identity() *sshconn.Identity { return r.place.identity }
+func (r *Replica) Identity() *sshconn.Identity { return r.folder.Identity }
 
 // Node returns the node's ID.
 func (r *Replica) Node() merkle.NodeID { return r.self }
 
 // State returns the directory of the node's state.
-func (r *Replica) State() string { return r.place.state }
+func (r *Replica) State() string { return r.folder.State }
 
 // SocketPath returns where this daemon is to listen for commands.
-func (r *Replica) SocketPath() string {
-	if r.o.RuntimeDir != "" {
-		return filepath.Join(r.o.RuntimeDir, programDir, r.self.String()+".sock")
-	}
-	return filepath.Join(r.place.state, controlSocket)
-}
+func (r *Replica) SocketPath() string { return r.folder.SocketPath() }
 
 // Run keeps the folder in step until ctx ends (nil), or until it must not be touched any more (an error that wraps
 // ErrStopped) or the disk fails. It waits for all that it started; sessions handed to Serve end with it.
@@ -257,11 +254,11 @@ func (r *Replica) Run(ctx context.Context) error {
 	defer r.closeFiles()
 	ended := sync.OnceFunc(func() { close(r.ended) })
 	defer ended()
-	if err := r.place.replaceSmall(controlPath, r.SocketPath()+"\n"); err != nil {
+	if err := r.folder.NoteSocket(); err != nil {
 		return err
 	}
 	w, err := watcher.New(watcher.Options{
-		Root: r.root.Name(), Skip: isOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.own.has, Sentinel: watchDir, Log: r.log,
+		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.own.Has, Sentinel: folder.WatchDir, Log: r.log,
 		Exact: r.exactNames(), Rest: r.restFromScans, StandIn: r.o.Events,
 	})
 	if err != nil {
@@ -359,7 +356,7 @@ func (r *Replica) turn(now time.Time) {
 		r.nextMarker = now.Add(chores.Next(markerInterval))
 		r.checkMarker()
 		if !r.busy(changing) {
-			r.own.forget()
+			r.own.Forget()
 		}
 		if len(r.members) == 0 { // nobody is to hear of deletions any more
 			r.advanceHorizon()
@@ -415,14 +412,14 @@ const markerInterval = 4 * time.Second
 func (r *Replica) checkMarker() bool {
 	err := r.root.InPlace()
 	if err == nil {
-		err = r.place.stillOurs()
+		err = r.folder.StillOurs()
 	}
 	switch {
 	case err == nil:
-		_ = r.root.Pin(tmpDir) // where that fails, it is found anew each time, or whoever needs it tells
+		_ = r.root.Pin(folder.TmpDir) // where that fails, it is found anew each time, or whoever needs it tells
 		return true
 	case r.ctx.Err() != nil:
-	case errors.Is(err, errOthersFolder):
+	case errors.Is(err, folder.ErrOthersFolder):
 		r.stop(&stopError{fmt.Sprintf("folder %s was begun anew, with -fresh, while this daemon ran: it is another node's now. Start again", r.root.Name()), err})
 	default:
 		r.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder emptied or replaced? "+
@@ -507,7 +504,7 @@ func (r *Replica) giveBack() {
 	r.closeBases()
 	r.closeMarks()
 	r.spanned.end()
-	r.place.release()
+	r.folder.Close()
 }
 
 // problem notes what cannot be synchronised, for the user; a cause of "" clears it.

@@ -11,6 +11,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -54,7 +55,7 @@ func (r *Replica) Resolve(ctx context.Context, path string, keep control.Keep) (
 func (r *Replica) copyThere(path string) error {
 	info, err := r.root.Lstat(path)
 	switch {
-	case absent(err):
+	case folder.Absent(err):
 		return errors.New("it is not on this disk: resonate why tells the cause")
 	case err == nil && info.Kind == beneath.Dir:
 		return errors.New("it is a directory now: move it away first")
@@ -95,7 +96,7 @@ func (r *Replica) lookAtMeant(path string) {
 func (r *Replica) putCopy(file, path string) error {
 	info, err := r.root.Lstat(path)
 	switch {
-	case absent(err):
+	case folder.Absent(err):
 		return r.root.Move("resolve.move", file, path)
 	case err != nil:
 		return err
@@ -139,7 +140,7 @@ func (r *Replica) ResolveMerged(ctx context.Context, c control.Conflict, merged 
 	if err != nil {
 		return done, err
 	}
-	temp := r.tempName()
+	temp := r.folder.TempName()
 	if err := r.writeMerged(temp, c.Path, merged); err != nil {
 		return done, fmt.Errorf("merge %s: %w", c.Path, err)
 	}
@@ -164,7 +165,7 @@ func (r *Replica) ResolveMerged(ctx context.Context, c control.Conflict, merged 
 func (r *Replica) stillIs(path, hash string) error {
 	e := r.tree.Get(path)
 	info, err := r.root.Lstat(path)
-	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.at(path).is(unpublished) || !sameDisk(r.diskAt(path), info) {
+	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.at(path).is(unpublished) || !folder.SameDisk(r.diskAt(path), info) {
 		return fmt.Errorf("%s has changed meanwhile, and nothing was done: look at it again", path)
 	}
 	return nil
@@ -177,21 +178,21 @@ func (r *Replica) writeMerged(temp, path string, merged io.Reader) error {
 		return err
 	}
 	defer from.Close()
-	info, err := r.fstat(from)
+	info, err := r.folder.Fstat(from)
 	if err != nil {
 		return err
 	}
-	to, err := r.root.Create("resolve.create", temp+partial, 0o600)
+	to, err := r.root.Create("resolve.create", temp+folder.Partial, 0o600)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(to, merged)
-	err = errors.Join(err, r.copyAttributes(to, from, info), beneath.FchmodMTime(to, info.Mode, time.Now().UnixNano()), to.Close())
+	err = errors.Join(err, r.folder.CopyAttributes(to, from, info), beneath.FchmodMTime(to, info.Mode, time.Now().UnixNano()), to.Close())
 	if err == nil {
-		err = r.root.Move("resolve.whole", temp+partial, temp)
+		err = r.root.Move("resolve.whole", temp+folder.Partial, temp)
 	}
 	if err != nil {
-		_ = r.root.Remove("resolve.remove", temp+partial)
+		_ = r.root.Remove("resolve.remove", temp+folder.Partial)
 	}
 	return err
 }

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
 	"resonate/audit"
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -126,7 +128,7 @@ func (r *Replica) withoutLater(chosen []control.Kept, p string, at time.Time) ([
 	if err := r.writeAudit(); err != nil {
 		return nil, err
 	}
-	v, err := audit.Read(auditDir(r.place.state), func(it audit.Item) error {
+	v, err := audit.Read(auditDir(r.folder.State), func(it audit.Item) error {
 		if it.Time.After(at) {
 			return nil
 		}
@@ -167,9 +169,9 @@ func wasThere(there map[string]bool, rec *audit.Record) {
 	default: // all below, too; of what came with a directory it is not known what it was
 		for path := range there {
 			switch {
-			case rec.Other != "" && below(rec.Other)(path):
+			case rec.Other != "" && folder.Below(rec.Other)(path):
 				there[path] = false
-			case below(rec.Path)(path):
+			case folder.Below(rec.Path)(path):
 				there[path] = rec.What != merkle.Tombstone
 			}
 		}
@@ -183,8 +185,8 @@ func (r *Replica) stands(p string, anything bool) bool {
 }
 
 func (r *Replica) restore(ctx context.Context, k control.Kept) error {
-	temp := r.tempName()
-	if err := r.copyKept(k, temp); err != nil {
+	temp := r.folder.TempName()
+	if err := r.folder.CopyKept(k, temp); err != nil {
 		return err
 	}
 	var err error
@@ -196,39 +198,6 @@ func (r *Replica) restore(ctx context.Context, k control.Kept) error {
 	return errors.Join(doErr, err)
 }
 
-// copyKept copies a kept file to temp.
-func (r *Replica) copyKept(k control.Kept, temp string) error {
-	if k.Kind == merkle.Symlink.String() {
-		target, err := r.root.Readlink(k.File)
-		if err != nil {
-			return err
-		}
-		return r.root.Symlink("restore.symlink", target, temp)
-	}
-	from, err := r.root.OpenFile(k.File)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	info, err := r.fstat(from)
-	if err != nil {
-		return err
-	}
-	to, err := r.root.Create("restore.create", temp+partial, 0o600)
-	if err != nil {
-		return err
-	}
-	err = copySparse(to, from)
-	err = errors.Join(err, r.copyAttributes(to, from, info), beneath.FchmodMTime(to, info.Mode, info.MTime), to.Close())
-	if err == nil {
-		err = r.root.Move("restore.whole", temp+partial, temp)
-	}
-	if err != nil {
-		_ = r.root.Remove("restore.remove", temp+partial)
-	}
-	return err
-}
-
 // putBack puts temp at p; what stands there goes to the history. Where that fails, temp is removed.
 func (r *Replica) putBack(temp, p string) error {
 	err := r.swapBack(temp, p)
@@ -236,7 +205,7 @@ func (r *Replica) putBack(temp, p string) error {
 		dir, _ := merkle.SplitPath(p)
 		r.paths.mark(dir, noRenames)
 		beside := r.tempAt(p)
-		if _, err = r.copyFile(temp, beside); err == nil {
+		if _, err = r.folder.CopyFile(temp, beside); err == nil {
 			r.removeOrLeave("restore.remove", temp)
 			temp = beside
 			err = r.swapBack(temp, p)
@@ -283,10 +252,28 @@ func (r *Replica) swapBack(temp, p string) error {
 // missingAbove returns the directories above a path that are not there, the nearest first.
 func (r *Replica) missingAbove(p string) (missing []string) {
 	for dir, _ := merkle.SplitPath(p); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		if _, err := r.root.Lstat(dir); !absent(err) {
+		if _, err := r.root.Lstat(dir); !folder.Absent(err) {
 			break
 		}
 		missing = append(missing, dir)
 	}
 	return missing
+}
+
+// History implements control.Daemon.
+func (r *Replica) History(_ context.Context, p string) ([]control.Kept, error) {
+	var out []control.Kept
+	err := r.folder.Kept(p, func(k control.Kept) error {
+		if k.Kind != merkle.Dir.String() {
+			out = append(out, k)
+		}
+		return nil
+	})
+	slices.SortFunc(out, func(a, b control.Kept) int {
+		if c := strings.Compare(a.Path, b.Path); c != 0 {
+			return c
+		}
+		return b.Time.Compare(a.Time)
+	})
+	return out, err
 }

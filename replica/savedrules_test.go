@@ -88,7 +88,7 @@ func TestOwnRulesAsTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f"})
 	var path string
-	a.inLoop(func(r *Replica) { path = r.rules.path })
+	a.inLoop(func(r *Replica) { path, _, _ = r.rules.OwnProblem() })
 	for text, told := range map[string]string{in16("*.tmp\r\n"): "", "# gr\xfcn\n*.t\xfcp\n*.tmp\n": "line 2 "} {
 		if err := a.end(); err != nil {
 			t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -40,7 +41,7 @@ func (r *Replica) startScan(dir string, first bool) {
 	}
 	r.scans++
 	r.scanDoubts(dir)
-	r.readAgainNow(below(dir))
+	r.readAgainNow(folder.Below(dir))
 	begun := time.Now()
 	ready := r.watcher.Ready()
 	r.workers.Go(func() {
@@ -96,7 +97,7 @@ type scan struct {
 
 // dir lists one directory, and then those in it.
 func (s *scan) dir(dir string) {
-	if s.r.ctx.Err() != nil || (dir != "" && s.r.rules.ignored(dir, true)) {
+	if s.r.ctx.Err() != nil || (dir != "" && s.r.rules.Ignored(dir, true)) {
 		return
 	}
 	at := dir
@@ -115,8 +116,8 @@ func (s *scan) dir(dir string) {
 		if e.Err != nil {
 			s.failed(path, e.Err)
 		}
-		if e.Info.Kind == beneath.Dir && !isOurs(path) {
-			if s.r.rules.noteMount(path, e.Info.Device) {
+		if e.Info.Kind == beneath.Dir && !folder.IsOurs(path) {
+			if s.r.rules.NoteMount(path, e.Info.Device) {
 				s.r.post(func() { s.r.mountChanged(path) })
 			}
 			dirs = append(dirs, path)
@@ -137,7 +138,7 @@ func (s *scan) dir(dir string) {
 
 // statDir lists a directory, behind all others who want something of the disk.
 func (s *scan) statDir(dir string) ([]beneath.Stat, error) {
-	defer s.r.disk.last()()
+	defer s.r.folder.Turn.Last()()
 	return s.r.root.StatDir(dir)
 }
 
@@ -189,7 +190,7 @@ func (r *Replica) compare(l listing) {
 	for _, e := range l.entries {
 		seen[e.Name] = true
 	}
-	if r.rules.mayDiffer(l.dir, seen) {
+	if r.rules.MayDiffer(l.dir, seen) {
 		r.refreshRules(l.dir)
 	}
 	defer r.vouchForScan()()
@@ -197,15 +198,15 @@ func (r *Replica) compare(l listing) {
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)
 		switch rec := r.records[path]; {
-		case isOurs(path):
-		case isBeside(path):
+		case folder.IsOurs(path):
+		case folder.IsBeside(path):
 			r.tidyBeside(path)
 		case r.ignores(path, e.Info.Kind == beneath.Dir):
 			r.foundIgnored(path, e.Info, true)
 		case rec == nil && e.Info.Kind == beneath.File:
 			r.found(path, e.Info, true)
 		case e.Info.Kind == beneath.Dir && r.lookLater(path):
-		case rec == nil || rec.ignored || rec.behind || !sameDisk(rec.disk(), e.Info) || r.inodeMoved(rec, e.Info) || r.unread(rec.disk(), e.Info, false):
+		case rec == nil || rec.ignored || rec.behind || !folder.SameDisk(rec.disk(), e.Info) || r.inodeMoved(rec, e.Info) || r.unread(rec.disk(), e.Info, false):
 			r.look(path, true)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -109,7 +110,7 @@ func (r *Replica) openHere(path string, e *merkle.Entry) (*os.File, error) {
 	f, err := r.root.OpenFile(path)
 	if err == nil {
 		info, statErr := beneath.Fstat(f)
-		if statErr == nil && sameDisk(disk, info) {
+		if statErr == nil && folder.SameDisk(disk, info) {
 			return f, nil
 		}
 		f.Close()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
@@ -229,7 +230,7 @@ func (r *Replica) putParts(work []*ScriptChange, by reconcile.Author) error {
 func (r *Replica) putRest(work []*ScriptChange, cause error) error {
 	for _, c := range work {
 		now, err := r.root.Lstat(c.Path)
-		if c.File == nil && absent(err) || c.File != nil && err == nil && now.Inode == c.File.disk.Inode {
+		if c.File == nil && folder.Absent(err) || c.File != nil && err == nil && now.Inode == c.File.disk.Inode {
 			r.agreePut(c.Path, c.entry, c.File)
 			continue
 		}
@@ -268,14 +269,14 @@ func (r *Replica) takeAway(c *ScriptChange) error {
 			}
 			from = kept
 		}
-		c.File.temp = r.tempName() + partial
+		c.File.temp = r.folder.TempName() + folder.Partial
 		return r.root.Move("put.again", from, c.File.temp)
 	})
 }
 
 // keptWithInode returns where the history has a file that was displaced from a path.
 func (r *Replica) keptWithInode(path string, inode uint64) (file string, err error) {
-	err = r.kept(path, func(k control.Kept) error {
+	err = r.folder.Kept(path, func(k control.Kept) error {
 		if info, err := r.root.Lstat(k.File); err == nil && k.Path == path && info.Inode == inode {
 			file = k.File
 		}

@@ -10,6 +10,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/ignore"
 	"resonate/locking"
 	"resonate/merkle"
@@ -109,7 +110,7 @@ func (r *Replica) tooLate(ctx context.Context, path string, token locking.Token,
 
 // ScriptPath checks a path that a script names, for a file or a lock; PutReceived takes no other.
 func ScriptPath(path string) error {
-	if isOurs(path) {
+	if folder.IsOurs(path) {
 		return fmt.Errorf("%s is resonate's own: %w", path, control.ErrBadArgument)
 	}
 	return cmp.Or(argument(path), noFolder(path))
@@ -197,9 +198,9 @@ func (r *Replica) mostHave(path string, told map[*peer]bool) bool {
 	for _, v := range voters {
 		p := r.peers[merkle.NodeID(v)]
 		switch {
-		case merkle.NodeID(v) == r.self, told[p] && !p.owed(below(path)):
+		case merkle.NodeID(v) == r.self, told[p] && !p.owed(folder.Below(path)):
 			n++
-		case p != nil && !p.deaf && !told[p] && r.has(p, &waiter{path: path}, below(path)): // of a later session
+		case p != nil && !p.deaf && !told[p] && r.has(p, &waiter{path: path}, folder.Below(path)): // of a later session
 			n++
 		case p != nil:
 			r.urge(p)
@@ -315,7 +316,7 @@ func (r *Replica) versionOf(e *merkle.Entry) *control.FileVersion {
 // dress gives the temporary file what it is to have beside its content in the place of mine, and sees that all of it is on disk.
 func (w *Received) dress(mine *merkle.Entry) (err error) {
 	w.attrs = merkle.Attributes{
-		Kind: merkle.File, Mode: newMode, Size: w.blocks.Size(), MTime: time.Now().UnixNano(), Content: w.blocks.Root(), Owner: w.r.ownOwner(),
+		Kind: merkle.File, Mode: newMode, Size: w.blocks.Size(), MTime: time.Now().UnixNano(), Content: w.blocks.Root(), Owner: w.r.folder.OwnOwner(),
 	}
 	if mine.Live() && mine.Kind == merkle.File {
 		w.attrs.Mode, w.attrs.Owner = mine.Mode&keptMode, mine.Owner
@@ -329,7 +330,7 @@ func (w *Received) dress(mine *merkle.Entry) (err error) {
 	if err != nil {
 		return ofScript(err)
 	}
-	if w.disk, err = w.r.dress(f, &merkle.Entry{Attributes: w.attrs}); err == nil {
+	if w.disk, err = w.r.folder.Dress(f, &merkle.Entry{Attributes: w.attrs}); err == nil {
 		err = f.Sync()
 	}
 	return ofScript(errors.Join(err, f.Close()))
@@ -414,7 +415,7 @@ func (r *Replica) putFailed(in *incoming, err error) error {
 		return laterError{"somebody has it open for writing"}
 	case errors.Is(err, errIgnoredInTheWay):
 		return fmt.Errorf("%s: something that is ignored here is in the way: %w", in.path, control.ErrNotSynced)
-	case absent(err): // a directory went from under it
+	case folder.Absent(err): // a directory went from under it
 		dir, _ := merkle.SplitPath(in.path)
 		r.look(dir, false)
 		return laterError{"its directory has just gone"}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -28,7 +29,7 @@ func (s blockSource) OpenContent(path string, content merkle.Hash) (syncproto.Co
 
 // find opens a file that has that content. What is offered is known by the name of the offer.
 func (s blockSource) find(path string, content merkle.Hash) (syncproto.Content, error) {
-	if beneath.Valid(path) != nil || isOurs(path) || s.r.rules.isPrivate(path) {
+	if beneath.Valid(path) != nil || folder.IsOurs(path) || s.r.rules.IsPrivate(path) {
 		return nil, syncproto.ErrGone
 	}
 	if s.r.offers.has(path, content) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -25,7 +26,7 @@ func (r *Replica) settle(now time.Time) {
 		return
 	}
 	for _, dir := range slices.Backward(r.paths.sorted(lingering)) { // a directory after those in it
-		if !r.paths.any(changedHere, below(dir)) { // it may wait for a lock, and is what lives there
+		if !r.paths.any(changedHere, folder.Below(dir)) { // it may wait for a lock, and is what lives there
 			r.endLinger(dir)
 		}
 	}

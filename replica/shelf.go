@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -24,9 +25,6 @@ import (
 
 // refusedName notes that the path itself cannot be had here.
 const refusedName = "name"
-
-// shelfDir holds the contents of what is shelved, each named by its hash.
-const shelfDir = StateDir + "/shelf"
 
 // shelving is the loop's state of what is agreed and cannot be on this disk.
 type shelving struct {
@@ -45,15 +43,15 @@ func (s *shelving) init() {
 // learnNames finds out how the file system takes names, and whether it grants leases. What cannot be found out is taken
 // to be as it should.
 func (r *Replica) learnNames() {
-	if err := r.root.TryLeases("lease.probe", tmpDir); err != nil {
+	if err := r.root.TryLeases("lease.probe", folder.TmpDir); err != nil {
 		r.log.Debug("it cannot be found out whether leases are granted here", "dir", r.root.Name(), "cause", err)
 	}
-	folds, err := r.root.FoldsNames("shelf.probe", tmpDir)
+	folds, err := r.root.FoldsNames("shelf.probe", folder.TmpDir)
 	if err != nil {
 		r.log.Warn("it cannot be found out how names are taken here", "dir", r.root.Name(), "cause", err)
 	}
 	if r.folds = folds; folds {
-		r.root.ExactNames(StateDir)
+		r.root.ExactNames(folder.StateDir)
 		r.log.Info("this file system takes names for one that differ in case or in their form of Unicode", "dir", r.root.Name())
 	}
 	for _, name := range []string{"a:b", "a\x01", "a.", "\u00e9", "\xff", strings.Repeat("n", 255)} {
@@ -75,8 +73,8 @@ func (r *Replica) exactNames() func(path string) bool {
 
 // openShelf finds out what is on the shelf. After an unclean boot, what is there may not be what its name says.
 func (r *Replica) openShelf() error {
-	entries, err := r.root.ReadDir(shelfDir)
-	if absent(err) {
+	entries, err := r.root.ReadDir(folder.ShelfDir)
+	if folder.Absent(err) {
 		return nil
 	}
 	var buf []byte
@@ -113,7 +111,7 @@ func nameRefused(err error) bool {
 
 // refusal tries whether the file system has a name, and returns why not.
 func (r *Replica) refusal(name string) error {
-	at := tmpDir + "/" + name
+	at := folder.TmpDir + "/" + name
 	f, err := r.root.Create("shelf.probe", at, 0o600)
 	if err != nil {
 		if nameRefused(err) {
@@ -123,7 +121,7 @@ func (r *Replica) refusal(name string) error {
 	}
 	_ = f.Close() // nothing was written
 	if r.folds {
-		entries, _ := r.root.ReadDir(tmpDir)
+		entries, _ := r.root.ReadDir(folder.TmpDir)
 		if !slices.ContainsFunc(entries, func(e beneath.Entry) bool { return e.Name == name }) {
 			err = errOtherwise
 		}
@@ -227,7 +225,7 @@ func (r *Replica) shelve(in *incoming, e *merkle.Entry) error {
 
 // putOnShelf takes the content of in, which was fetched, to the shelf.
 func (r *Replica) putOnShelf(in *incoming, content merkle.Hash) error {
-	err := r.root.MkdirAll("shelf.mkdir", shelfDir, 0o700)
+	err := r.root.MkdirAll("shelf.mkdir", folder.ShelfDir, 0o700)
 	if err == nil {
 		err = r.root.Move("shelf.put", in.temp, onShelf(content))
 	}
@@ -244,7 +242,7 @@ func (r *Replica) putOnShelf(in *incoming, content merkle.Hash) error {
 }
 
 // onShelf returns where a content lies on the shelf.
-func onShelf(content merkle.Hash) string { return path.Join(shelfDir, content.String()) }
+func onShelf(content merkle.Hash) string { return path.Join(folder.ShelfDir, content.String()) }
 
 // shelvedRemedy is what a user can do about what is shelved.
 const shelvedRemedy = "rename it, or leave it: it is kept, and sent on"

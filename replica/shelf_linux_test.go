@@ -12,6 +12,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/fusefs/foldtest"
 )
 
@@ -169,7 +170,7 @@ func TestTwinGivesWay(t *testing.T) {
 			holds(t, want, a, b)
 			until(t, "nothing is left to be told", func() bool { return len(b.status().Problems) == 0 })
 			until(t, "nothing is left on the shelf", func() bool {
-				left, err := os.ReadDir(b.path(shelfDir))
+				left, err := os.ReadDir(b.path(folder.ShelfDir))
 				return err != nil || len(left) == 0
 			})
 			if row.name == "deleted elsewhere" {

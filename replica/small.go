@@ -3,9 +3,8 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -43,10 +42,10 @@ func (r *Replica) writeSmall(j *fetchJob) (disk index.Disk, err error) {
 	if j.blocks, err = listOfSmall(j.path, j.entry, j.data); err != nil {
 		return disk, err
 	}
-	j.temp += partial
-	disk, made, err := r.writeWhole(j.temp, j.entry, j.data)
+	j.temp += folder.Partial
+	disk, made, err := r.folder.WriteWhole(j.temp, j.entry, j.data)
 	if err != nil && made {
-		if gone := r.root.Remove("fetch.remove", j.temp); gone != nil && !absent(gone) {
+		if gone := r.root.Remove("fetch.remove", j.temp); gone != nil && !folder.Absent(gone) {
 			r.post(func() { r.leave(j.temp, "", gone) })
 		}
 	}
@@ -71,34 +70,4 @@ func blocksIn(data []byte) merkle.BlockList {
 		data = data[n:]
 	}
 	return list
-}
-
-// writeWhole makes the file temp with all that an entry says, and these bytes. made tells that there is such a file, even after
-// an error.
-func (r *Replica) writeWhole(temp string, e *merkle.Entry, data []byte) (disk index.Disk, made bool, err error) {
-	if n, hole := run(data, 0); n == len(data) && !hole && len(e.Xattrs) == 0 && !r.o.KeepOwner {
-		return r.writePlain(temp, e, data)
-	}
-	f, err := r.root.Create("fetch.create", temp, 0o600)
-	if err != nil {
-		return disk, false, err
-	}
-	if len(data) > 0 {
-		err = writeSparse(f, data, 0)
-	}
-	if err == nil {
-		disk, err = r.dress(f, e)
-	}
-	return disk, true, errors.Join(err, f.Close())
-}
-
-// writePlain is writeWhole for a short file that has nothing but its bytes, a mode and an mtime, as most have.
-func (r *Replica) writePlain(temp string, e *merkle.Entry, data []byte) (disk index.Disk, made bool, err error) {
-	info, err := r.root.WriteFile("fetch.create", temp, data, e.Mode&r.appliedMode(), e.MTime)
-	if err == nil {
-		err = r.root.At("fetch.complete")
-	}
-	disk = diskOf(info)
-	attributes{looked: time.Now().UnixNano()}.on(&disk)
-	return disk, !errors.Is(err, fs.ErrExist), err
 }

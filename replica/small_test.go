@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -61,8 +62,8 @@ func TestOwnFiles(t *testing.T) {
 	l.tells(syncproto.Announcement{Path: "f", Entry: l.entry(file("x")), Data: []byte("x")})
 	next[*syncproto.Ack](l)
 	n.inLoop(func(r *Replica) {
-		if len(r.own.now) != 1 {
-			t.Errorf("own files: got %v, want f", r.own.now)
+		if info, err := os.Lstat(n.path("f")); err != nil || !r.own.Has("f", r.diskAt("f").Inode, info) {
+			t.Errorf("f is not known as a file that this node has put in place: %v", err)
 		}
 	})
 	n.write("f", "mine now")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -34,6 +35,9 @@ func hasHoles(t testing.TB) {
 	}
 }
 
+// page is the unit of holes.
+const page = 4 << 10
+
 func TestWriteSparse(t *testing.T) {
 	hasHoles(t)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -54,11 +58,11 @@ func TestWriteSparse(t *testing.T) {
 				defer f.Close()
 				for _, i := range random.Perm((size + piece - 1) / piece) {
 					part := data[i*piece : min((i+1)*piece, size)]
-					if err := writeSparse(f, part, int64(i*piece)); err != nil {
+					if err := folder.WriteSparse(f, part, int64(i*piece)); err != nil {
 						t.Fatal(err)
 					}
 				}
-				if _, err := endSparse(f, int64(size)); err != nil {
+				if _, err := folder.EndSparse(f, int64(size)); err != nil {
 					t.Fatal(err)
 				}
 				if got, err := os.ReadFile(f.Name()); err != nil || !bytes.Equal(got, data[:size]) {
@@ -78,10 +82,10 @@ func TestHolesAreLeftOut(t *testing.T) {
 	defer f.Close()
 	data := make([]byte, 256*page)
 	data[100*page+3] = 1
-	if err := writeSparse(f, data, 0); err != nil {
+	if err := folder.WriteSparse(f, data, 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := endSparse(f, int64(len(data))); err != nil {
+	if _, err := folder.EndSparse(f, int64(len(data))); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := allocated(t, f.Name()), int64(4*page); got > want {
@@ -95,11 +99,11 @@ func TestIsHole(t *testing.T) {
 		t.Fatalf("Split = %d blocks, %v, want 4", len(list), err)
 	}
 	for i, want := range []bool{true, true, true, false} {
-		if got := isHole(list[i]); got != want {
+		if got := folder.IsHole(list[i]); got != want {
 			t.Errorf("block %d: isHole = %v, want %v", i, got, want)
 		}
 	}
-	if isHole(merkle.Block{Hash: list[0].Hash, Size: 5}) {
+	if folder.IsHole(merkle.Block{Hash: list[0].Hash, Size: 5}) {
 		t.Error("a block of another size passes for a hole")
 	}
 }

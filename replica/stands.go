@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/watcher"
@@ -66,7 +67,7 @@ func (r *Replica) doubtBelow(dir string) {
 
 // scanDoubts has the scan of dir, which begins, read what may have changed without an event.
 func (r *Replica) scanDoubts(dir string) {
-	covers := below(dir)
+	covers := folder.Below(dir)
 	var dirs []string
 	for d := range r.vouching.unseen {
 		if covers(d) {
@@ -80,7 +81,7 @@ func (r *Replica) scanDoubts(dir string) {
 	}
 	r.vouching.doubtful = nil
 	if len(dirs) > 0 {
-		r.vouching.doubtful = below(dirs...)
+		r.vouching.doubtful = folder.Below(dirs...)
 	}
 }
 
@@ -162,7 +163,7 @@ type knownFile struct {
 
 // is tells whether info is of that file, and nobody has touched it since.
 func (k *knownFile) is(info beneath.Info) bool {
-	return sameDisk(k.disk, info) && k.disk.CTime == info.CTime
+	return folder.SameDisk(k.disk, info) && k.disk.CTime == info.CTime
 }
 
 // knownAt returns the file at a path if its record is sure to be of the agreed content; else nil.
@@ -213,7 +214,7 @@ func (r *Replica) goneFrom(path string) {
 // may have got the inode of one that was removed, and its size and date with it.
 func (r *Replica) cameHere(path string, info beneath.Info) {
 	from, ok := r.gone[info.Inode]
-	if !ok || r.diskAt(from).Kind != kindOf(info.Kind) {
+	if !ok || r.diskAt(from).Kind != folder.KindOf(info.Kind) {
 		return
 	}
 	same, read := r.isWhatWent(from, path, info)

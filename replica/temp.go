@@ -1,24 +1,11 @@
 package replica
 
 import (
-	"encoding/hex"
-	"fmt"
-	"sync/atomic"
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 )
-
-// partial ends the name of a temporary file that is still being written, or waits to be put in place. Such a file has never been swapped with
-// anything, so no user ever wrote to it; only a whole one loses this ending, and only then may it displace a file.
-const partial = ".part"
-
-// tempNames gives out names of temporary files, unlike those of any other run.
-type tempNames struct{ count atomic.Uint64 }
-
-func (r *Replica) tempName() string {
-	return fmt.Sprintf("%s/%s-%d", tmpDir, hex.EncodeToString(r.boot[:4]), r.temporary.count.Add(1))
-}
 
 // A leftover is a temporary file that could not be taken where it belongs.
 type leftover struct {
@@ -40,7 +27,7 @@ func (r *Replica) keepOrLeave(temp, path string) {
 
 // removeOrLeave removes a temporary file that was only ever ours.
 func (r *Replica) removeOrLeave(l beneath.Label, temp string) {
-	if err := r.root.Remove(l, temp); err != nil && !absent(err) {
+	if err := r.root.Remove(l, temp); err != nil && !folder.Absent(err) {
 		r.leave(temp, "", err)
 	}
 }
@@ -71,7 +58,7 @@ func (r *Replica) dropFetched() {
 // leave has a temporary file dealt with later, and tells why.
 func (r *Replica) leave(temp, path string, cause error) {
 	r.leftovers[temp] = leftover{path, time.Now().Add(leftoverInterval)}
-	r.problem(StateDir, "the history cannot be written: "+cause.Error(), remedyFor(cause))
+	r.problem(folder.StateDir, "the history cannot be written: "+cause.Error(), remedyFor(cause))
 	r.wakeIn(leftoverInterval)
 }
 
@@ -85,11 +72,30 @@ func (r *Replica) clearLeftovers(now time.Time) {
 		delete(r.leftovers, temp)
 		if l.path == "" {
 			r.removeOrLeave("leftover.remove", temp)
-		} else if _, err := r.root.Lstat(temp); !absent(err) {
+		} else if _, err := r.root.Lstat(temp); !folder.Absent(err) {
 			r.keepOrLeave(temp, l.path)
 		}
 		if len(r.leftovers) == 0 && r.commit.failed == nil {
-			r.problem(StateDir, "", "")
+			r.problem(folder.StateDir, "", "")
+		}
+	}
+}
+
+// trimInterval is how often the history is brought back within its bounds.
+const trimInterval = 10 * time.Minute
+
+// trimHistoryNowAndThen keeps the history within its bounds of age and size.
+func (r *Replica) trimHistoryNowAndThen() {
+	tick := time.NewTicker(trimInterval)
+	defer tick.Stop()
+	for {
+		if err := r.folder.TrimHistory(time.Now(), r.o.HistoryAge, r.o.HistorySize); err != nil {
+			r.log.Warn("history cannot be trimmed", "cause", err)
+		}
+		select {
+		case <-tick.C:
+		case <-r.ctx.Done():
+			return
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -24,7 +25,7 @@ const (
 // a file of ours of which something is changed until its ctime is another.
 func (r *Replica) learnTick() {
 	r.tick = longestTick
-	name := r.tempName() + partial
+	name := r.folder.TempName() + folder.Partial
 	first, err := r.root.WriteFile("tick.probe", name, nil, 0o600, 0)
 	for begun := time.Now(); err == nil && time.Since(begun) < probing; {
 		now, then := beneath.Info{}, time.Now()
@@ -66,7 +67,7 @@ func (r *Replica) readAgain(now time.Time) {
 			return
 		}
 		r.paths.setRereadAt(path, time.Time{})
-		if info, err := r.root.Lstat(path); err == nil && r.diskAt(path).Kind == merkle.File && sameDisk(r.diskAt(path), info) {
+		if info, err := r.root.Lstat(path); err == nil && r.diskAt(path).Kind == merkle.File && folder.SameDisk(r.diskAt(path), info) {
 			r.hash(path, info, true)
 		}
 	}

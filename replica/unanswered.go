@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -36,7 +37,7 @@ func (r *Replica) notePuts(changes ...*ScriptChange) (answered func()) {
 			text = fmt.Appendf(text, "%s %q\n", c.File.blocks.Root(), c.Path)
 		}
 	}
-	note := filepath.Join(r.place.state, putsDir, rand.Text())
+	note := filepath.Join(r.folder.State, putsDir, rand.Text())
 	if err := errors.Join(os.MkdirAll(filepath.Dir(note), 0o700), os.WriteFile(note, text, 0o600)); err != nil {
 		r.log.Debug("if this node is killed now, a put may come back as a conflict copy", "cause", err)
 	}
@@ -49,7 +50,7 @@ func (r *Replica) notePuts(changes ...*ScriptChange) (answered func()) {
 
 // loadPuts finds the unanswered puts that stand in the folder.
 func (r *Replica) loadPuts() {
-	dir := filepath.Join(r.place.state, putsDir)
+	dir := filepath.Join(r.folder.State, putsDir)
 	notes, _ := os.ReadDir(dir) // without its note, a put meets other versions as any change does
 	for _, n := range notes {
 		note := filepath.Join(dir, n.Name())
@@ -57,7 +58,7 @@ func (r *Replica) loadPuts() {
 		text, _ := os.ReadFile(note)
 		for line := range bytes.Lines(text) {
 			var content, path string
-			if _, err := fmt.Sscanf(string(line), "%s %q", &content, &path); err != nil || pathAllowed(path) != nil {
+			if _, err := fmt.Sscanf(string(line), "%s %q", &content, &path); err != nil || folder.Allowed(path) != nil {
 				continue
 			}
 			if e := r.tree.Get(path); e.Live() && e.Version.Author == r.self && e.Content.String() == content {

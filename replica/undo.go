@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -74,7 +75,7 @@ func (r *Replica) saveOrDiscard(ctx context.Context, s locking.Scope, dir string
 	defer context.AfterFunc(r.ctx, func() { cancel(ErrStopped) })()
 	err := r.saveBefore(ctx, s, dir)
 	if err != nil {
-		err = errors.Join(err, ignoreMissing(r.discardCopies(dir)))
+		err = errors.Join(err, folder.IgnoreMissing(r.discardCopies(dir)))
 	}
 	return err
 }
@@ -159,7 +160,7 @@ func (r *Replica) over(u *undoable) error {
 // discardLater removes copies that are not needed any more, while the loop goes on.
 func (r *Replica) discardLater(dir string) {
 	r.workers.Go(func() {
-		if err := r.discardCopies(dir); ignoreMissing(err) != nil {
+		if err := r.discardCopies(dir); folder.IgnoreMissing(err) != nil {
 			r.log.Warn("copies of what a command could change cannot be removed: they go at the next start", "path", dir, "cause", err)
 		}
 	})
@@ -361,7 +362,7 @@ func (b *puttingBack) clear(p string) {
 		b.try(p, func() error { return err })
 	}
 	for _, e := range entries {
-		if below := merkle.Join(p, e.Name); !isOurs(below) && !isBeside(below) {
+		if below := merkle.Join(p, e.Name); !folder.IsOurs(below) && !folder.IsBeside(below) {
 			b.clear(below)
 		}
 	}
@@ -391,11 +392,11 @@ func (b *puttingBack) put(one *savedPath) error {
 		if statErr != nil || err == nil && at.Inode == now.Inode {
 			return statErr
 		}
-		temp = r.tempName()
+		temp = r.folder.TempName()
 		if err := r.root.Link("undo.link", first, temp); err != nil {
 			return err
 		}
-	} else if info, err := r.root.Lstat(temp); absent(err) || err == nil && info.Inode != one.Inode {
+	} else if info, err := r.root.Lstat(temp); folder.Absent(err) || err == nil && info.Inode != one.Inode {
 		return nil // it went there in an earlier run
 	}
 	b.changed++
@@ -410,7 +411,7 @@ func (b *puttingBack) swap(temp, p string) error {
 		dir, _ := merkle.SplitPath(p)
 		r.paths.mark(dir, noRenames)
 		beside := r.tempAt(p)
-		if _, err = r.copyFile(temp, beside); err == nil {
+		if _, err = r.folder.CopyFile(temp, beside); err == nil {
 			err = r.swapBack(beside, p)
 		}
 		if err != nil {
@@ -457,7 +458,7 @@ func (r *Replica) loadUndoables() {
 			r.batches[locking.RequestID(id)] = s
 			continue
 		}
-		if absent(err) {
+		if folder.Absent(err) {
 			err = r.discardCopies(dir)
 		}
 		if err != nil {

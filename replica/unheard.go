@@ -2,6 +2,7 @@ package replica
 
 import (
 	"resonate/beneath"
+	"resonate/folder"
 	"resonate/ignore"
 	"resonate/index"
 	"resonate/merkle"
@@ -18,7 +19,7 @@ import (
 
 // lookFor has the disk looked at for a waiter: a path by itself, a directory by a scan.
 func (r *Replica) lookFor(w *waiter) {
-	covers := below(w.path)
+	covers := folder.Below(w.path)
 	for path := range r.paths.with(openForWriting) {
 		if covers(path) {
 			r.readIfClosed(path)
@@ -26,7 +27,7 @@ func (r *Replica) lookFor(w *waiter) {
 	}
 	if w.path != "" {
 		info, err := r.root.Lstat(w.path)
-		if err == nil || absent(err) { // anything else is told when it stands in the way of a change
+		if err == nil || folder.Absent(err) { // anything else is told when it stands in the way of a change
 			r.look(w.path, true)
 		}
 		if w.looked = err != nil || info.Kind != beneath.Dir; w.looked {
@@ -84,7 +85,7 @@ func (r *Replica) asFound(path string, info beneath.Info) bool {
 	case c == nil && rec != nil && !rec.behind:
 		d = rec.disk()
 	}
-	return sameDisk(d, info) && !touchedSince(d, info) && (r.tick < coarse || !r.sameTick(d))
+	return folder.SameDisk(d, info) && !touchedSince(d, info) && (r.tick < coarse || !r.sameTick(d))
 }
 
 // noteOpen notes whether somebody had a file open for writing when it was read.

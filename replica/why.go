@@ -11,6 +11,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -28,8 +29,8 @@ func (r *Replica) Why(ctx context.Context, path string) (w control.Why, err erro
 		return w, err
 	}
 	dir, name := merkle.SplitPath(path)
-	err = r.keptIn(dir, func(k control.Kept) error {
-		if k.Path == merkle.Join(dir, keptName(name)) && k.Kind != merkle.Dir.String() {
+	err = r.folder.KeptIn(dir, func(k control.Kept) error {
+		if k.Path == merkle.Join(dir, folder.KeptName(name)) && k.Kind != merkle.Dir.String() {
 			w.Kept++
 		}
 		return nil
@@ -75,12 +76,12 @@ func (r *Replica) why(path string, now time.Time) control.Why {
 func (r *Replica) findNow(path string, w *control.Why) beneath.Info {
 	info, err := r.root.Lstat(path)
 	if err != nil {
-		if !absent(err) {
+		if !folder.Absent(err) {
 			w.FoundFail = err.Error()
 		}
 		return beneath.Info{}
 	}
-	w.Found = seenOf(diskOf(info))
+	w.Found = seenOf(folder.DiskOf(info))
 	w.Found.Kind = info.Kind.String()
 	if info.Kind == beneath.Symlink {
 		w.Found.Kind = merkle.Symlink.String()
@@ -97,14 +98,14 @@ func seenOf(d index.Disk) *control.Seen {
 func (r *Replica) judge(w *control.Why, e *merkle.Entry, found beneath.Info, left reconcile.Work) {
 	say := func(state, cause, remedy string) { w.State, w.Cause, w.Remedy = state, cause, remedy }
 	switch {
-	case isOurs(w.Path) && strings.HasPrefix(w.Path, tmpDir+"/"):
+	case folder.IsOurs(w.Path) && strings.HasPrefix(w.Path, folder.TmpDir+"/"):
 		say("own", "a temporary file of resonate's own, which is never synced", "")
-	case isOurs(w.Path):
-		say("own", "resonate's own: nothing below "+StateDir+" is ever synced", "")
-	case r.rules.isPrivate(w.Path):
+	case folder.IsOurs(w.Path):
+		say("own", "resonate's own: nothing below "+folder.StateDir+" is ever synced", "")
+	case r.rules.IsPrivate(w.Path):
 		say("own", "resonate's own keys, state or settings, or another user's: never synced", "")
-	case r.rules.synced(w.Path) != "":
-		say("ignored", r.rules.synced(w.Path)+" is "+ownFolder, ownFolderRemedy+r.rules.synced(w.Path))
+	case r.rules.Synced(w.Path) != "":
+		say("ignored", r.rules.Synced(w.Path)+" is "+ownFolder, ownFolderRemedy+r.rules.Synced(w.Path))
 	case w.Ignored != "":
 		say("ignored", "ignored by the rule "+w.Ignored, "change the rule to have it synced")
 	case w.Held != nil:
@@ -271,7 +272,7 @@ func (r *Replica) whoHas(path string, e *merkle.Entry) []control.PeerHas {
 // peerHas tells whether a connected peer has the version e of path, and by what that is known.
 func (r *Replica) peerHas(p *peer, path string, e *merkle.Entry) (has, cause string) {
 	announced := slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return slices.Contains(in.from, p) })
-	about := func(o outgoing) bool { return o.path == path || o.op != nil && below(o.op.from, o.op.to)(path) }
+	about := func(o outgoing) bool { return o.path == path || o.op != nil && folder.Below(o.op.from, o.op.to)(path) }
 	told := false
 	for _, u := range p.unacked {
 		told = told || about(u.outgoing)
@@ -306,7 +307,7 @@ func (r *Replica) peerHas(p *peer, path string, e *merkle.Entry) (has, cause str
 func (r *Replica) ignoreRule(path string) string {
 	info, err := r.root.Lstat(path)
 	rule, ignored := r.ignoredBy(path, info.Kind == beneath.Dir)
-	if !ignored && absent(err) {
+	if !ignored && folder.Absent(err) {
 		rule, ignored = r.ignoredBy(path, true)
 	}
 	if !ignored {

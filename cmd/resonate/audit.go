@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/replica"
 )
 
@@ -45,14 +46,14 @@ A file that is itself called list or verify is "resonate audit list verify".`,
 				case len(operands) > 1:
 					return usageError{command: "audit", cause: "one path at most"}
 				}
-				folder, err := findFolder(*dir)
+				top, err := findFolder(*dir)
 				if err != nil {
 					return err
 				}
-				if a.query.Path, err = optionalPath(folder, operands); err != nil {
+				if a.query.Path, err = optionalPath(top, operands); err != nil {
 					return err
 				}
-				if a.state, err = a.findState(ctx, folder); err != nil {
+				if a.state, err = a.findState(ctx, top); err != nil {
 					return err
 				}
 				if verb == "verify" {
@@ -74,14 +75,14 @@ type auditCall struct {
 
 // findState returns the state directory of the folder's node: from its daemon, which writes down what it has not yet, or else from where
 // it would be.
-func (a *auditCall) findState(ctx context.Context, folder string) (string, error) {
-	client, err := dialFolder(ctx, folder)
-	if errors.Is(err, control.ErrNoDaemon) && hasMarker(folder) {
+func (a *auditCall) findState(ctx context.Context, top string) (string, error) {
+	client, err := dialFolder(ctx, top)
+	if errors.Is(err, control.ErrNoDaemon) && hasMarker(top) {
 		h, err := findHomes(a.Env)
 		if err != nil {
 			return "", err
 		}
-		return replica.StateOf(folder, h.state)
+		return folder.StateOf(top, h.state)
 	}
 	if err != nil {
 		return "", err

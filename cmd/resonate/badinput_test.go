@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/replica"
+	"resonate/folder"
 )
 
 // refuses runs the daemon with the given arguments and wants it to end at once, with code 1 and a message that holds all
@@ -92,8 +92,8 @@ func (d *daemon) logs(want ...string) {
 // untouched fails the test if a refusal made a folder of a directory.
 func untouched(t *testing.T, dir string) {
 	t.Helper()
-	if _, err := os.Lstat(filepath.Join(dir, replica.StateDir)); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("%s has a %s: %v", dir, replica.StateDir, err)
+	if _, err := os.Lstat(filepath.Join(dir, folder.StateDir)); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("%s has a %s: %v", dir, folder.StateDir, err)
 	}
 }
 
@@ -202,7 +202,7 @@ func TestOtherSharedFolder(t *testing.T) {
 		d.peers = nil
 		d.start()
 		d.stop()
-		marker := filepath.Join(d.dir, replica.StateDir, "marker")
+		marker := filepath.Join(d.dir, folder.StateDir, "marker")
 		text, err := os.ReadFile(marker)
 		if err != nil {
 			t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"resonate/replica"
+	"resonate/folder"
 )
 
 // A configFile is the configuration of one daemon, in TOML: its keys are the daemon's flags.
@@ -133,7 +133,7 @@ func (f configFile) read() (string, []problem) {
 
 // decode returns the text of the file as TOML has to be, where it is sure what it says.
 func (f configFile) decode(saved []byte) (string, []problem) {
-	text, sure := replica.DecodeText(saved)
+	text, sure := folder.DecodeText(saved)
 	if !sure {
 		return "", []problem{{file: f.path, cause: "some of it is in UTF-16 and some is not: save it anew, in UTF-8"}}
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"resonate/control"
-	"resonate/replica"
+	"resonate/folder"
 )
 
 // A fileAnswer is what a node says to a script that puts or gets a file.
@@ -30,7 +30,7 @@ var errNotAsked = errors.New("nobody takes the call")
 // file makes a call of a daemon's REST that is about a file, under a condition, such as If-Match and a hash. Any other error than errNotAsked
 // leaves open what became of it.
 func (d *daemon) file(ctx context.Context, method, path string, body io.Reader, condition ...string) (a fileAnswer, err error) {
-	socket, err := replica.ControlSocket(d.dir)
+	socket, err := folder.ControlSocket(d.dir)
 	if err != nil {
 		return a, fmt.Errorf("%w: %w", errNotAsked, err)
 	}

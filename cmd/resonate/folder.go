@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"resonate/control"
-	"resonate/replica"
+	"resonate/folder"
 )
 
 // markerDir is the directory in the folder that is resonate's own, and makes a directory a folder.
@@ -75,18 +75,18 @@ func checkDirectory(dir string) error {
 }
 
 // dialFolder returns a client of the daemon that runs on the folder.
-func dialFolder(ctx context.Context, folder string) (*control.Client, error) {
-	start := "start it with: resonate -dir " + shellWord(folder)
-	none := stateError{"", fmt.Errorf("%w on %s", control.ErrNoDaemon, shown(folder)), start}
-	if !hasMarker(folder) {
+func dialFolder(ctx context.Context, top string) (*control.Client, error) {
+	start := "start it with: resonate -dir " + shellWord(top)
+	none := stateError{"", fmt.Errorf("%w on %s", control.ErrNoDaemon, shown(top)), start}
+	if !hasMarker(top) {
 		return nil, none
 	}
-	socket, err := replica.ControlSocket(folder)
+	socket, err := folder.ControlSocket(top)
 	if errors.Is(err, fs.ErrNotExist) { // no daemon has ever got as far as that
 		return nil, none
 	}
 	if err != nil {
-		return nil, fmt.Errorf("find the daemon of %s: %w", shown(folder), err)
+		return nil, fmt.Errorf("find the daemon of %s: %w", shown(top), err)
 	}
 	client, err := control.Dial(ctx, socket)
 	if errors.Is(err, control.ErrNoDaemon) {
@@ -96,23 +96,23 @@ func dialFolder(ctx context.Context, folder string) (*control.Client, error) {
 }
 
 // withDaemon finds the folder and its daemon and hands both to do.
-func withDaemon(ctx context.Context, dir string, do func(folder string, client *control.Client) error) error {
-	folder, err := findFolder(dir)
+func withDaemon(ctx context.Context, dir string, do func(top string, client *control.Client) error) error {
+	top, err := findFolder(dir)
 	if err != nil {
 		return err
 	}
-	client, err := dialFolder(ctx, folder)
+	client, err := dialFolder(ctx, top)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return do(folder, client)
+	return do(top, client)
 }
 
 // inFolder turns an operand into a path relative to the folder, with slashes; "" is the folder itself. A
 // relative operand is meant from the working directory if that leads into the folder, else from the folder.
 // The last element is never resolved: it may be a symlink that is itself meant, or be gone.
-func inFolder(folder, operand string) (string, error) {
+func inFolder(top, operand string) (string, error) {
 	if operand == "" {
 		return "", usageError{cause: "an empty path names nothing"}
 	}
@@ -121,37 +121,37 @@ func inFolder(folder, operand string) (string, error) {
 		return "", fmt.Errorf("find %s: %w", shown(operand), err)
 	}
 	for _, candidate := range []struct{ base, path string }{
-		{folder, abs},
-		{resolved(folder), filepath.Join(resolved(filepath.Dir(abs)), filepath.Base(abs))},
-		{resolved(folder), resolved(abs)}, // the folder itself, reached by a symlink
+		{top, abs},
+		{resolved(top), filepath.Join(resolved(filepath.Dir(abs)), filepath.Base(abs))},
+		{resolved(top), resolved(abs)}, // the folder itself, reached by a symlink
 	} {
 		if rel, ok := below(candidate.base, candidate.path); ok {
 			return rel, nil
 		}
 	}
-	if !filepath.IsAbs(operand) && !insideFolder(folder) {
-		if rel, ok := below(folder, filepath.Join(folder, operand)); ok {
+	if !filepath.IsAbs(operand) && !insideFolder(top) {
+		if rel, ok := below(top, filepath.Join(top, operand)); ok {
 			return rel, nil
 		}
 	}
-	return "", usageError{cause: fmt.Sprintf("%s is not in the folder %s", shown(operand), shown(folder)), remedy: "name a path in it"}
+	return "", usageError{cause: fmt.Sprintf("%s is not in the folder %s", shown(operand), shown(top)), remedy: "name a path in it"}
 }
 
 // optionalPath is the one operand, as a path in the folder, or "" for the whole of it.
-func optionalPath(folder string, operands []string) (string, error) {
+func optionalPath(top string, operands []string) (string, error) {
 	if len(operands) == 0 {
 		return "", nil
 	}
-	return inFolder(folder, operands[0])
+	return inFolder(top, operands[0])
 }
 
 // insideFolder tells whether the working directory is in the folder.
-func insideFolder(folder string) bool {
+func insideFolder(top string) bool {
 	here, err := os.Getwd()
 	if err != nil {
 		return false
 	}
-	_, ok := below(resolved(folder), resolved(here))
+	_, ok := below(resolved(top), resolved(here))
 	return ok
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"resonate/control"
-	"resonate/replica"
+	"resonate/folder"
 )
 
 // A folderStatus is a folder of the user, and how it is where a daemon runs on it.
@@ -27,14 +27,14 @@ func showFolders(ctx context.Context, asJSON bool, c console) error {
 	}
 	all := []folderStatus{}
 	width := 0
-	for _, folder := range replica.Folders(h.state) {
-		if !hasMarker(folder) { // it is an ordinary one again, or not there
+	for _, top := range folder.Folders(h.state) {
+		if !hasMarker(top) { // it is an ordinary one again, or not there
 			continue
 		}
-		f := folderStatus{Folder: folder}
-		f.Status, f.cause = statusOf(ctx, folder)
+		f := folderStatus{Folder: top}
+		f.Status, f.cause = statusOf(ctx, top)
 		all = append(all, f)
-		width = max(width, len(shown(folder)))
+		width = max(width, len(shown(top)))
 	}
 	if asJSON {
 		return printJSON(c.Out, all)
@@ -51,8 +51,8 @@ func showFolders(ctx context.Context, asJSON bool, c console) error {
 	return nil
 }
 
-func statusOf(ctx context.Context, folder string) (*control.Status, error) {
-	client, err := dialFolder(ctx, folder)
+func statusOf(ctx context.Context, top string) (*control.Status, error) {
+	client, err := dialFolder(ctx, top)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (f folderStatus) line() string {
 func (s *settings) makeFirst(h homes) error {
 	overSSH := slices.ContainsFunc(s.peers, func(peer string) bool { return strings.HasPrefix(peer, "ssh://") })
 	dir, err := filepath.Abs(s.dir)
-	if s.dir == "" || !overSSH || err != nil || slices.Contains(replica.Folders(h.state), dir) {
+	if s.dir == "" || !overSSH || err != nil || slices.Contains(folder.Folders(h.state), dir) {
 		return nil // what is wrong, check tells
 	}
 	return makeMissing(dir)

@@ -5,7 +5,7 @@ import (
 	"flag"
 	"fmt"
 
-	"resonate/replica"
+	"resonate/folder"
 )
 
 func forgetFolderCommand() command {
@@ -26,7 +26,7 @@ service, which would begin anew: resonate service uninstall.`,
 				if len(operands) == 1 {
 					*dir = operands[0]
 				}
-				folder, err := findFolder(*dir)
+				top, err := findFolder(*dir)
 				if err != nil {
 					return err
 				}
@@ -34,7 +34,7 @@ service, which would begin anew: resonate service uninstall.`,
 				if err != nil {
 					return err
 				}
-				was, err := replica.ForgetFolder(folder, h.state)
+				was, err := folder.ForgetFolder(top, h.state)
 				if err != nil {
 					return err
 				}
@@ -47,7 +47,7 @@ service, which would begin anew: resonate service uninstall.`,
 	}
 }
 
-func tellForgotten(c console, was replica.Forgotten) error {
+func tellForgotten(c console, was folder.Forgotten) error {
 	_, err := fmt.Fprintf(c.Out, "%s is not synced any more; all files stay\n", shown(was.Path))
 	if err == nil && was.Kept != "" {
 		_, err = fmt.Fprintf(c.Out, "what was deleted or replaced is still in %s: remove that when you do not need it\n", shown(was.Kept))

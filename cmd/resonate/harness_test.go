@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"resonate/control"
-	"resonate/replica"
+	"resonate/folder"
 )
 
 // scratch returns a directory that is removed at the end: in memory where there is such a place, because tests make and
@@ -180,7 +180,7 @@ func (d *daemon) answers() bool {
 
 // connect makes the client of a daemon that is up.
 func (d *daemon) connect() error {
-	socket, err := replica.ControlSocket(d.dir)
+	socket, err := folder.ControlSocket(d.dir)
 	if err != nil {
 		return err
 	}

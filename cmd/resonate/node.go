@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"resonate/folder"
 	"resonate/node"
 	"resonate/reconcile"
 	"resonate/replica"
@@ -39,7 +40,7 @@ func openNode(s *settings, h homes, version string, log *slog.Logger) (*node.Nod
 		}
 		return nil, stateError{"", err, remedy}
 	}
-	var nested *replica.NestedError
+	var nested *folder.NestedError
 	if errors.As(err, &nested) {
 		return nil, stateError{"", errors.New(nested.Cause), nested.Remedy}
 	}

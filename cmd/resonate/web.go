@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/folder"
 	"resonate/replica"
 	"resonate/web"
 )
@@ -30,7 +31,7 @@ run here, and goes when this command ends.`,
 					return err
 				}
 				s, err := web.Listen(web.Options{
-					Sockets: func() []string { return replica.ControlSockets(h.state, h.runtime) },
+					Sockets: func() []string { return folder.ControlSockets(h.state, h.runtime) },
 					Past:    pastChanges,
 				})
 				if err != nil {

@@ -1,4 +1,4 @@
-package replica
+package folder
 
 import (
 	"errors"
@@ -26,9 +26,9 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 	if err != nil {
 		return f, err
 	}
-	p := &place{root: root}
-	defer p.release()
-	known, err := p.readMarker()
+	fo := &Folder{Root: root}
+	defer fo.Close()
+	known, err := fo.readMarker()
 	f.Path = root.Name()
 	home := filepath.Join(stateHome, programDir)
 	var states []string
@@ -41,12 +41,12 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 	case !known && len(states) == 0 && err == nil:
 		return f, fmt.Errorf("folder %s is no synced one", root.Name())
 	case known:
-		f.Node, f.Shared = p.marker.node.String(), p.marker.folder.Shared
+		f.Node, f.Shared = fo.Marker.Node.String(), fo.Marker.Folder.Shared
 	}
-	if err := p.lockFolder(root.Name()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := fo.lockFolder(root.Name()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
-	if f.Kept, err = p.removeOurs(); err != nil {
+	if f.Kept, err = fo.removeOurs(); err != nil {
 		return f, err
 	}
 	for _, state := range states {
@@ -61,27 +61,27 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 
 // removeOurs removes what makes the folder a synced one, and StateDir, if nothing is in it that was a user's. It
 // returns where something is left.
-func (p *place) removeOurs() (left string, err error) {
-	err = ignoreMissing(p.root.Remove("forget.remove", markerPath))
+func (fo *Folder) removeOurs() (left string, err error) {
+	err = IgnoreMissing(fo.Root.Remove("forget.remove", MarkerPath))
 	for _, name := range []string{controlPath, lockPath} {
-		err = errors.Join(err, ignoreMissing(p.root.Remove("forget.remove", name)))
+		err = errors.Join(err, IgnoreMissing(fo.Root.Remove("forget.remove", name)))
 	}
-	if info, statErr := p.root.Lstat(marksPath); statErr == nil && info.Size == 0 { // else it tells which files are still shown as read-only
-		err = errors.Join(err, p.root.Remove("forget.remove", marksPath))
+	if info, statErr := fo.Root.Lstat(MarksPath); statErr == nil && info.Size == 0 { // else it tells which files are still shown as read-only
+		err = errors.Join(err, fo.Root.Remove("forget.remove", MarksPath))
 	}
-	for _, name := range []string{watchDir, tmpDir, shelfDir, historyDir} {
-		_ = p.root.RemoveDir("forget.remove", name) // if it is empty
+	for _, name := range []string{WatchDir, TmpDir, ShelfDir, HistoryDir} {
+		_ = fo.Root.RemoveDir("forget.remove", name) // if it is empty
 	}
 	if err != nil {
 		return "", err
 	}
-	entries, err := p.root.ReadDir(StateDir)
+	entries, err := fo.Root.ReadDir(StateDir)
 	if err != nil {
-		return "", ignoreMissing(err)
+		return "", IgnoreMissing(err)
 	}
 	if len(entries) > 1 || len(entries) == 1 && entries[0].Name != filepath.Base(gitIgnorePath) {
-		p.tellOuter()
-		return filepath.Join(p.root.Name(), StateDir), nil
+		fo.tellOuter()
+		return filepath.Join(fo.Root.Name(), StateDir), nil
 	}
-	return "", errors.Join(ignoreMissing(p.root.Remove("forget.remove", gitIgnorePath)), p.root.RemoveDir("forget.remove", StateDir))
+	return "", errors.Join(IgnoreMissing(fo.Root.Remove("forget.remove", gitIgnorePath)), fo.Root.RemoveDir("forget.remove", StateDir))
 }

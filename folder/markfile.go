@@ -1,4 +1,4 @@
-package replica
+package folder
 
 import (
 	"bytes"
@@ -13,9 +13,9 @@ import (
 	"resonate/beneath"
 )
 
-// marksPath is where it is written down which files are marked: in the folder, whose modes it is about. A line "+ INODE BITS PATH" stands
+// MarksPath is where it is written down which files are marked: in the folder, whose modes it is about. A line "+ INODE BITS PATH" stands
 // for a file that has lost these bits of its mode (octal), or is about to; "- INODE" for one that has them back. PATH is quoted as Go does.
-const marksPath = StateDir + "/marked"
+const MarksPath = StateDir + "/marked"
 
 // Bounds of that file, in bytes.
 const (
@@ -23,15 +23,25 @@ const (
 	fullMarksFile = 8 << 20  // from which on it is written anew
 )
 
-// markFile is that file.
-type markFile struct {
+// WriteBits are those of a mode that a mark takes away.
+const WriteBits = 0o222
+
+// A Mark says that a file has lost its write bits, because another node holds its lock.
+type Mark struct {
+	Path  string // where it was last seen
+	Inode uint64
+	Bits  uint32 // which it has lost
+}
+
+// A MarkFile is that file. It is one goroutine's at a time.
+type MarkFile struct {
 	f    *os.File // nil: not opened yet
 	size int64    // of the lines that are whole
 }
 
-// read returns the marks in the file, none where there is no file.
-func (m *markFile) read(root *beneath.Root) ([]*lockMark, error) {
-	f, err := root.OpenFile(marksPath)
+// Read returns the marks in the file, none where there is no file.
+func (m *MarkFile) Read(root *beneath.Root) ([]*Mark, error) {
+	f, err := root.OpenFile(MarksPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -48,9 +58,9 @@ func (m *markFile) read(root *beneath.Root) ([]*lockMark, error) {
 }
 
 // parseMarks returns the marks that stand. A line that is not whole is of marks that were never made: those wait for it.
-func parseMarks(text []byte) []*lockMark {
+func parseMarks(text []byte) []*Mark {
 	var order []uint64
-	marks := make(map[uint64]*lockMark)
+	marks := make(map[uint64]*Mark)
 	for line := range bytes.Lines(text) {
 		what, rest, _ := strings.Cut(string(line), " ")
 		rest, whole := strings.CutSuffix(rest, "\n")
@@ -60,10 +70,10 @@ func parseMarks(text []byte) []*lockMark {
 		switch what {
 		case "+":
 			if mark := parseMark(rest); mark != nil {
-				if marks[mark.inode] == nil {
-					order = append(order, mark.inode)
+				if marks[mark.Inode] == nil {
+					order = append(order, mark.Inode)
 				}
-				marks[mark.inode] = mark
+				marks[mark.Inode] = mark
 			}
 		case "-":
 			if inode, err := strconv.ParseUint(rest, 10, 64); err == nil {
@@ -71,7 +81,7 @@ func parseMarks(text []byte) []*lockMark {
 			}
 		}
 	}
-	var out []*lockMark
+	var out []*Mark
 	for _, inode := range order {
 		if mark := marks[inode]; mark != nil {
 			out = append(out, mark)
@@ -82,7 +92,7 @@ func parseMarks(text []byte) []*lockMark {
 }
 
 // parseMark reads "INODE BITS PATH"; nil: it is none.
-func parseMark(text string) *lockMark {
+func parseMark(text string) *Mark {
 	f := strings.SplitN(text, " ", 3)
 	if len(f) != 3 {
 		return nil
@@ -90,18 +100,18 @@ func parseMark(text string) *lockMark {
 	inode, err1 := strconv.ParseUint(f[0], 10, 64)
 	bits, err2 := strconv.ParseUint(f[1], 8, 32)
 	path, err3 := strconv.Unquote(f[2])
-	if errors.Join(err1, err2, err3) != nil || bits == 0 || bits&^writeBits != 0 || beneath.Valid(path) != nil {
+	if errors.Join(err1, err2, err3) != nil || bits == 0 || bits&^WriteBits != 0 || beneath.Valid(path) != nil {
 		return nil
 	}
-	return &lockMark{path: path, inode: inode, bits: uint32(bits)}
+	return &Mark{Path: path, Inode: inode, Bits: uint32(bits)}
 }
 
-func (m *lockMark) line() string {
-	return fmt.Sprintf("+ %d %o %s\n", m.inode, m.bits, strconv.Quote(m.path))
+func (m *Mark) line() string {
+	return fmt.Sprintf("+ %d %o %s\n", m.Inode, m.Bits, strconv.Quote(m.Path))
 }
 
-// add writes down, durably, that files are about to be marked.
-func (m *markFile) add(root *beneath.Root, marks []*lockMark) error {
+// Add writes down, durably, that files are about to be marked.
+func (m *MarkFile) Add(root *beneath.Root, marks []Mark) error {
 	var text []byte
 	for _, mark := range marks {
 		text = append(text, mark.line()...)
@@ -112,9 +122,13 @@ func (m *markFile) add(root *beneath.Root, marks []*lockMark) error {
 	return m.f.Sync()
 }
 
-// drop writes down lines about marks that are undone; last tells that none is left.
-func (m *markFile) drop(root *beneath.Root, lines []byte, last bool) error {
+// Drop writes down that the marks of some inodes are undone; last tells that none is left.
+func (m *MarkFile) Drop(root *beneath.Root, inodes []uint64, last bool) error {
 	if !last {
+		var lines []byte
+		for _, inode := range inodes {
+			lines = fmt.Appendf(lines, "- %d\n", inode)
+		}
 		return m.append(root, lines)
 	}
 	if err := m.open(root); err != nil {
@@ -124,7 +138,7 @@ func (m *markFile) drop(root *beneath.Root, lines []byte, last bool) error {
 	return m.f.Truncate(0)
 }
 
-func (m *markFile) append(root *beneath.Root, lines []byte) error {
+func (m *MarkFile) append(root *beneath.Root, lines []byte) error {
 	if err := m.open(root); err != nil {
 		return err
 	}
@@ -136,16 +150,16 @@ func (m *markFile) append(root *beneath.Root, lines []byte) error {
 }
 
 // open opens the file for writing, and makes it where there is none.
-func (m *markFile) open(root *beneath.Root) error {
+func (m *MarkFile) open(root *beneath.Root) error {
 	if err := root.At("mark.note"); err != nil {
 		return err
 	}
 	if m.f != nil {
 		return nil
 	}
-	f, err := root.Reopen("mark.open", marksPath)
+	f, err := root.Reopen("mark.open", MarksPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		if f, err = root.Create("mark.create", marksPath, 0o600); err == nil {
+		if f, err = root.Create("mark.create", MarksPath, 0o600); err == nil {
 			err = root.SyncFS() // its name is to be durable, too
 		}
 	}
@@ -156,24 +170,25 @@ func (m *markFile) open(root *beneath.Root) error {
 	return err
 }
 
-// shorten writes a long file anew, with the marks that stand.
-func (m *markFile) shorten(p *place, marks map[uint64]*lockMark) error {
+// Shorten writes a long file anew, with the marks that stand.
+func (m *MarkFile) Shorten(fo *Folder, marks func() []Mark) error {
 	if m.size < fullMarksFile {
 		return nil
 	}
 	var text strings.Builder
-	for _, mark := range marks {
+	for _, mark := range marks() {
 		text.WriteString(mark.line())
 	}
-	if err := p.replaceSmall(marksPath, text.String()); err != nil {
+	if err := fo.replaceSmall(MarksPath, text.String()); err != nil {
 		return err
 	}
-	m.close()
+	m.Close()
 	m.size = int64(text.Len())
-	return m.open(p.root)
+	return m.open(fo.Root)
 }
 
-func (m *markFile) close() {
+// Close closes the file, if it is open.
+func (m *MarkFile) Close() {
 	if m.f != nil {
 		m.f.Close()
 		m.f = nil

@@ -1,4 +1,4 @@
-package replica
+package folder
 
 import (
 	"errors"
@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pastCache returns a reader of what the disk has of f, whatever the page cache has. Where a file system cannot tell,
+// PastCache returns a reader of what the disk has of f, whatever the page cache has. Where a file system cannot tell,
 // what it does not need to have in memory is dropped first.
-func pastCache(f *os.File) io.Reader {
+func PastCache(f *os.File) io.Reader {
 	const size, align = 1 << 20, 4096
 	buf := make([]byte, size+align)
 	skip := -int(uintptr(unsafe.Pointer(&buf[0]))) & (align - 1)

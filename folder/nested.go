@@ -1,4 +1,4 @@
-package replica
+package folder
 
 import (
 	"fmt"
@@ -25,17 +25,17 @@ func refuseNested(o Options, dir string) error {
 	for _, state := range statesIn(home) {
 		other := recordedPlace(state)
 		there := resolved(other)
-		if text, err := os.ReadFile(filepath.Join(there, markerPath)); err != nil || !isMarkerOf(string(text), filepath.Base(state)) {
+		if text, err := os.ReadFile(filepath.Join(there, MarkerPath)); err != nil || !isMarkerOf(string(text), filepath.Base(state)) {
 			continue // it is gone from there
 		}
 		switch {
 		case there == at:
-		case below(there)(at):
+		case Below(there)(at):
 			if !leavesOut(o, there, state, at) {
 				return &NestedError{fmt.Sprintf("folder %s lies inside the synced folder %s", dir, other),
 					"move it out, or have it ignored there; if that one is not synced any more: resonate forget-folder " + other}
 			}
-		case below(at)(there):
+		case Below(at)(there):
 			if !leavesOut(o, at, filepath.Join(home, "none"), there) {
 				rel, _ := filepath.Rel(at, there)
 				return &NestedError{fmt.Sprintf("folder %s holds the synced folder %s", dir, rel), fmt.Sprintf(
@@ -57,8 +57,8 @@ func statesIn(home string) []string {
 }
 
 func isMarkerOf(text, node string) bool {
-	m, err := parseMarker(text)
-	return err == nil && m.node.String() == node
+	m, err := ParseMarker(text)
+	return err == nil && m.Node.String() == node
 }
 
 // leavesOut tells whether the folder at outer, of the node with that state, ignores a directory in it.
@@ -70,12 +70,12 @@ func leavesOut(o Options, outer, state, inner string) bool {
 	defer root.Close()
 	rules, err := newRules(root, state, o)
 	rel, relErr := filepath.Rel(outer, inner)
-	return err == nil && relErr == nil && rules.ignored(filepath.ToSlash(rel), true)
+	return err == nil && relErr == nil && rules.Ignored(filepath.ToSlash(rel), true)
 }
 
 // tellOuter has a daemon that may run on a folder around this one see that this is one.
-func (p *place) tellOuter() {
-	if enclosing(filepath.Dir(p.root.Name())) != "" {
-		_ = p.root.SetMTime("place.mtime", StateDir, time.Now().UnixNano()) // it finds out by its next scan, else
+func (fo *Folder) tellOuter() {
+	if enclosing(filepath.Dir(fo.Root.Name())) != "" {
+		_ = fo.Root.SetMTime("place.mtime", StateDir, time.Now().UnixNano()) // it finds out by its next scan, else
 	}
 }

@@ -1,4 +1,4 @@
-package replica
+package folder
 
 import (
 	"bytes"
@@ -15,9 +15,9 @@ const page = 4 << 10
 
 var zeroPage [page]byte
 
-// writeSparse writes data at an offset of a new file, and leaves out the pages that are zero: where nothing else was ever written, they
-// are holes. endSparse completes the file. Writers of different parts may be at work at once.
-func writeSparse(f *os.File, data []byte, offset int64) error {
+// WriteSparse writes data at an offset of a new file, and leaves out the pages that are zero: where nothing else was ever written, they
+// are holes. EndSparse completes the file. Writers of different parts may be at work at once.
+func WriteSparse(f *os.File, data []byte, offset int64) error {
 	for len(data) > 0 {
 		n, hole := run(data, offset)
 		if !hole {
@@ -43,18 +43,18 @@ func run(data []byte, offset int64) (n int, hole bool) {
 	return n, hole
 }
 
-// copySparse copies a file into a new one.
-func copySparse(to *os.File, from io.Reader) error {
+// CopySparse copies a file into a new one.
+func CopySparse(to *os.File, from io.Reader) error {
 	buf := make([]byte, 32*page)
 	for offset := int64(0); ; {
 		n, err := io.ReadFull(from, buf)
-		if err := writeSparse(to, buf[:n], offset); err != nil {
+		if err := WriteSparse(to, buf[:n], offset); err != nil {
 			return err
 		}
 		offset += int64(n)
 		switch {
 		case err == io.EOF || err == io.ErrUnexpectedEOF:
-			_, err := endSparse(to, offset)
+			_, err := EndSparse(to, offset)
 			return err
 		case err != nil:
 			return err
@@ -62,8 +62,8 @@ func copySparse(to *os.File, from io.Reader) error {
 	}
 }
 
-// endSparse gives a file that writeSparse has written its size, which holes at its end would leave short, and tells what it was before.
-func endSparse(f *os.File, size int64) (beneath.Info, error) {
+// EndSparse gives a file that WriteSparse has written its size, which holes at its end would leave short, and tells what it was before.
+func EndSparse(f *os.File, size int64) (beneath.Info, error) {
 	info, err := beneath.Fstat(f)
 	if err == nil && info.Size < size {
 		err = f.Truncate(size)
@@ -76,5 +76,21 @@ var hole = sync.OnceValue(func() merkle.Block {
 	return merkle.Block{Hash: merkle.HashBlock(make([]byte, merkle.MaxBlock)), Size: merkle.MaxBlock}
 })
 
-// isHole tells whether a block is all zeros, and need not be fetched: one of a long run, that is.
-func isHole(b merkle.Block) bool { return b.Size == merkle.MaxBlock && b == hole() }
+// IsHole tells whether a block is all zeros, and need not be fetched: one of a long run, that is.
+func IsHole(b merkle.Block) bool { return b.Size == merkle.MaxBlock && b == hole() }
+
+// SparseWriter returns what writes a new file from its beginning on, with holes. EndSparse completes the file.
+func SparseWriter(f *os.File) io.Writer { return &sparseWriter{f: f} }
+
+type sparseWriter struct {
+	f  *os.File
+	at int64
+}
+
+func (s *sparseWriter) Write(p []byte) (int, error) {
+	if err := WriteSparse(s.f, p, s.at); err != nil {
+		return 0, err
+	}
+	s.at += int64(len(p))
+	return len(p), nil
+}

@@ -1,4 +1,4 @@
-package replica
+package folder
 
 import (
 	"bytes"
@@ -26,14 +26,14 @@ const ownRules = "ignore"
 // errTooLong tells that a rule file is longer than is read.
 var errTooLong = errors.New("longer than 1 MiB")
 
-// errBeingWritten tells that somebody is saving a rule file: it may be empty for a moment.
-var errBeingWritten = errors.New("it is being written")
+// ErrBeingWritten tells that somebody is saving a rule file: it may be empty for a moment.
+var ErrBeingWritten = errors.New("it is being written")
 
-// rules are the ignore rules in effect. A directory's rule file is read when a path in it is first asked about, so that
+// Rules are the ignore rules in effect. A directory's rule file is read when a path in it is first asked about, so that
 // they are known before anything in it is looked at, whoever asks: the watcher and the scans walk by the same rules as
 // the loop decides. From then on the loop alone has it read again (refresh), and acts upon what changed. Safe for
 // concurrent use.
-type rules struct {
+type Rules struct {
 	root *beneath.Root
 	path string // of the machine's own
 
@@ -50,12 +50,12 @@ type rules struct {
 
 // newRules reads the machine's own patterns. state is the node's directory, o names the others in which resonate keeps
 // what is its own.
-func newRules(root *beneath.Root, state string, o Options) (*rules, error) {
+func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	info, err := root.Info()
 	if err != nil {
 		return nil, err
 	}
-	s := &rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules), files: make(map[string]*ignore.File)}
+	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules), files: make(map[string]*ignore.File)}
 	text, err := os.ReadFile(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
@@ -72,15 +72,15 @@ func newRules(root *beneath.Root, state string, o Options) (*rules, error) {
 	return s, nil
 }
 
-// ignored tells whether a path is ignored.
-func (s *rules) ignored(path string, isDir bool) bool {
+// Ignored tells whether a path is ignored.
+func (s *Rules) Ignored(path string, isDir bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mountAbove(path) || s.matcher.Ignored(path, isDir)
 }
 
 // mountAbove tells whether another file system is known to be mounted at path, or above it. The caller holds the mutex.
-func (s *rules) mountAbove(path string) bool {
+func (s *Rules) mountAbove(path string) bool {
 	for ; len(s.mounts) > 0 && path != ""; path, _ = merkle.SplitPath(path) {
 		if s.mounts[path] {
 			return true
@@ -89,8 +89,8 @@ func (s *rules) mountAbove(path string) bool {
 	return false
 }
 
-// noteMount notes on which device a directory lies, and tells whether something was mounted there, or unmounted.
-func (s *rules) noteMount(dir string, device uint64) (news bool) {
+// NoteMount notes on which device a directory lies, and tells whether something was mounted there, or unmounted.
+func (s *Rules) NoteMount(dir string, device uint64) (news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mounts[dir] == (device != s.device) {
@@ -104,15 +104,15 @@ func (s *rules) noteMount(dir string, device uint64) (news bool) {
 	return true
 }
 
-// mounted tells whether another file system is mounted at dir.
-func (s *rules) mounted(dir string) bool {
+// Mounted tells whether another file system is mounted at dir.
+func (s *Rules) Mounted(dir string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mounts[dir]
 }
 
-// match is ignored with the rule that decides.
-func (s *rules) match(path string, isDir bool) (ignore.Rule, bool) {
+// Match is ignored with the rule that decides.
+func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.matcher.Match(path, isDir)
@@ -120,7 +120,7 @@ func (s *rules) match(path string, isDir bool) (ignore.Rule, bool) {
 
 // load reads the rules of a directory for the matcher. What is wrong with them is told by refresh. Where nobody knows
 // what a file says, as after a restart, nothing beside it is let out.
-func (s *rules) load(dir string) *ignore.File {
+func (s *Rules) load(dir string) *ignore.File {
 	file, err := s.read(dir)
 	if path := merkle.Join(dir, ignore.Name); err != nil && file == nil && s.files[dir] == nil {
 		if info, err := s.root.Lstat(path); err == nil && info.Kind == beneath.File {
@@ -137,8 +137,8 @@ func (s *rules) load(dir string) *ignore.File {
 // that it may mean.
 type unsureError struct{ error }
 
-// rulesProblem returns what the user is told of a rule file, and what to do about it.
-func rulesProblem(err error) (cause, remedy string) {
+// RulesProblem returns what the user is told of a rule file, and what to do about it.
+func RulesProblem(err error) (cause, remedy string) {
 	if errors.As(err, new(unsureError)) {
 		return "not sure what it leaves out: " + err.Error(), "save it in UTF-8; until then it leaves out all that it may mean"
 	}
@@ -148,13 +148,13 @@ func rulesProblem(err error) (cause, remedy string) {
 
 // read parses a directory's rule file; nil if there is none. A symbolic link is none. With an unsureError comes a file
 // all the same. Of a directory that is resonate's own in all, no rule file counts.
-func (s *rules) read(dir string) (*ignore.File, error) {
+func (s *Rules) read(dir string) (*ignore.File, error) {
 	if all := s.ours.whole(s.root, dir); all != nil {
 		return all, nil
 	}
 	path := merkle.Join(dir, ignore.Name)
 	f, err := s.root.Open(path)
-	if absent(err) || errors.Is(err, beneath.ErrNotRegular) {
+	if Absent(err) || errors.Is(err, beneath.ErrNotRegular) {
 		return nil, nil
 	}
 	if err != nil {
@@ -170,7 +170,7 @@ func (s *rules) read(dir string) (*ignore.File, error) {
 		return nil, err
 	}
 	if after, err := f.Stat(); err != nil || s.root.BusyWritingTo(f) || after != before {
-		return nil, errBeingWritten
+		return nil, ErrBeingWritten
 	}
 	if len(text) > ignore.MaxSize {
 		return nil, errTooLong
@@ -182,22 +182,22 @@ func (s *rules) read(dir string) (*ignore.File, error) {
 	return file, nil
 }
 
-// rulesDependOn tells whether a file of that name has a say in which rules count beside it.
-func rulesDependOn(name string) bool {
+// RulesDependOn tells whether a file of that name has a say in which rules count beside it.
+func RulesDependOn(name string) bool {
 	return name == ignore.Name || name == StateDir || name == sshconn.TrustedKeys
 }
 
-// mayDiffer tells whether the rules of a directory, in which there are such names, have to be read again: something has
+// MayDiffer tells whether the rules of a directory, in which there are such names, have to be read again: something has
 // a say in them, or had.
-func (s *rules) mayDiffer(dir string, names map[string]bool) bool {
+func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return dir == "" && s.unsure != nil || names[ignore.Name] || names[sshconn.TrustedKeys] || s.files[dir] != nil || names[StateDir] && dir != ""
 }
 
-// refresh reads a directory's rule file again, and tells whether other rules count from now on. After an error those that
+// Refresh reads a directory's rule file again, and tells whether other rules count from now on. After an error those that
 // were known still count.
-func (s *rules) refresh(dir string) (changed bool, err error) {
+func (s *Rules) Refresh(dir string) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if dir != "" && s.matcher.Ignored(dir, true) {
@@ -217,9 +217,9 @@ func (s *rules) refresh(dir string) (changed bool, err error) {
 	return true, err
 }
 
-// forget drops what is known of a directory that is gone, and of all below.
-func (s *rules) forget(dir string) {
-	covers := below(dir)
+// Forget drops what is known of a directory that is gone, and of all below.
+func (s *Rules) Forget(dir string) {
+	covers := Below(dir)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.files, func(d string, _ *ignore.File) bool { return covers(d) })
@@ -227,8 +227,8 @@ func (s *rules) forget(dir string) {
 	s.matcher.Forget(dir)
 }
 
-// ownPatterns returns the machine's own patterns, less comments and empty lines.
-func (s *rules) ownPatterns() []string {
+// OwnPatterns returns the machine's own patterns, less comments and empty lines.
+func (s *Rules) OwnPatterns() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []string
@@ -240,8 +240,8 @@ func (s *rules) ownPatterns() []string {
 	return out
 }
 
-// addOwn adds patterns to the machine's own that are not among them yet, and tells how many those were.
-func (s *rules) addOwn(patterns []string) (int, error) {
+// AddOwn adds patterns to the machine's own that are not among them yet, and tells how many those were.
+func (s *Rules) AddOwn(patterns []string) (int, error) {
 	return s.changeOwn(func(lines []string) []string {
 		for _, p := range patterns {
 			if !slices.Contains(lines, p) {
@@ -252,8 +252,8 @@ func (s *rules) addOwn(patterns []string) (int, error) {
 	})
 }
 
-// removeOwn takes patterns out of the machine's own, and tells how many were there.
-func (s *rules) removeOwn(patterns []string) (int, error) {
+// RemoveOwn takes patterns out of the machine's own, and tells how many were there.
+func (s *Rules) RemoveOwn(patterns []string) (int, error) {
 	return s.changeOwn(func(lines []string) []string {
 		return slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(patterns, strings.TrimSuffix(line, "\r")) })
 	})
@@ -261,7 +261,7 @@ func (s *rules) removeOwn(patterns []string) (int, error) {
 
 // changeOwn writes the machine's own patterns anew, as a whole, and then has them count. It returns by how many lines they
 // differ.
-func (s *rules) changeOwn(change func(lines []string) []string) (int, error) {
+func (s *Rules) changeOwn(change func(lines []string) []string) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	lines := change(slices.Clone(s.own))
@@ -286,15 +286,19 @@ func (s *rules) changeOwn(change func(lines []string) []string) (int, error) {
 // DecodeText is ignore.Decode, for other files that people write.
 func DecodeText(data []byte) (text []byte, sure bool) { return ignore.Decode(data) }
 
-// tellOwnRules tells the user where it is not sure what this machine's own patterns mean.
-func (r *Replica) tellOwnRules() {
-	r.rules.mu.Lock()
-	unsure := r.rules.unsure
-	r.rules.mu.Unlock()
-	cause, remedy := "", ""
-	if unsure != nil {
-		cause, remedy = rulesProblem(unsureError{unsure})
-		remedy += "; it is read again when the daemon starts"
+// OwnProblem returns the file of this machine's own patterns, and what a user is told where it is not sure what they mean.
+func (s *Rules) OwnProblem() (file, cause, remedy string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.unsure == nil {
+		return s.path, "", ""
 	}
-	r.problem(r.rules.path, cause, remedy)
+	cause, remedy = RulesProblem(unsureError{s.unsure})
+	return s.path, cause, remedy + "; it is read again when the daemon starts"
 }
+
+// Holds tells whether a device is that of the folder.
+func (s *Rules) Holds(device uint64) bool { return device == s.device }
+
+// Reserve replaces what tells resonate's own paths. It is for tests, which play an earlier version.
+func (s *Rules) Reserve(rule func(path, name string) *ignore.Rule) { s.matcher.Reserve(rule) }

@@ -1,4 +1,4 @@
-package replica
+package folder
 
 import (
 	"runtime"
@@ -12,26 +12,27 @@ const (
 	ioprioIdle       = 3 << 13
 )
 
-// A diskTurn is the priority at the disk that this process was started with. Where its scheduler knows no priorities, they change
+// A DiskTurn is the priority at the disk that this process was started with. Where its scheduler knows no priorities, they change
 // nothing.
 //
 // The processor's priority is left alone: a thread that gets none of a busy processor holds up the whole program whenever the garbage
 // collector has to stop it. (Tried, on a busy machine with two processors: a collection took 0.5 s at the 95th percentile instead
 // of 0.05.)
-type diskTurn struct {
+type DiskTurn struct {
 	usual uintptr
-	fixed bool // it is the least already, or cannot be changed
+	Fixed bool // it is the least already, or cannot be changed
 }
 
-func usualTurn() diskTurn {
+// UsualTurn returns the priority that the process has now.
+func UsualTurn() DiskTurn {
 	usual, _, errno := unix.Syscall(unix.SYS_IOPRIO_GET, ioprioWhoProcess, 0, 0)
-	return diskTurn{usual: usual, fixed: errno != 0 || usual == ioprioIdle}
+	return DiskTurn{usual: usual, Fixed: errno != 0 || usual == ioprioIdle}
 }
 
-// last has what the calling goroutine asks of the disk wait for what anybody else does, until it calls end. It must not take a lock
+// Last has what the calling goroutine asks of the disk wait for what anybody else does, until it calls end. It must not take a lock
 // meanwhile that others wait for.
-func (d diskTurn) last() (end func()) {
-	if d.fixed {
+func (d DiskTurn) Last() (end func()) {
+	if d.Fixed {
 		return func() {}
 	}
 	runtime.LockOSThread()

@@ -1,4 +1,4 @@
-package replica
+package folder
 
 import (
 	"fmt"
@@ -9,24 +9,24 @@ import (
 	"resonate/merkle"
 )
 
-// isOurs tells whether a path is resonate's own.
-func isOurs(path string) bool {
+// IsOurs tells whether a path is resonate's own.
+func IsOurs(path string) bool {
 	return path == StateDir || strings.HasPrefix(path, StateDir+"/")
 }
 
-// pathAllowed tells whether a peer may speak of a path: it leads nowhere outside the folder, nor into our own state.
-func pathAllowed(path string) error {
+// Allowed tells whether a peer may speak of a path: it leads nowhere outside the folder, nor into our own state.
+func Allowed(path string) error {
 	if err := beneath.Valid(path); err != nil {
 		return fmt.Errorf("path %.200q: %w", path, err)
 	}
-	if isOurs(path) {
+	if IsOurs(path) {
 		return fmt.Errorf("path %.200q is resonate's own: %w", path, merkle.ErrFormat)
 	}
 	return nil
 }
 
-// below returns what tells whether a path is one of some, or below one of them; "" is the folder, and all is below it.
-func below(paths ...string) func(string) bool {
+// Below returns what tells whether a path is one of some, or below one of them; "" is the folder, and all is below it.
+func Below(paths ...string) func(string) bool {
 	return func(path string) bool {
 		return slices.ContainsFunc(paths, func(p string) bool {
 			return p == "" || (strings.HasPrefix(path, p) && (len(path) == len(p) || path[len(p)] == '/'))
@@ -34,8 +34,8 @@ func below(paths ...string) func(string) bool {
 	}
 }
 
-// outermost returns paths, in order, without repeats and without what lies below another of them.
-func outermost(paths []string) []string {
+// Outermost returns paths, in order, without repeats and without what lies below another of them.
+func Outermost(paths []string) []string {
 	// A NUL, which is in no path and sorts first, behind each name has what lies below a path follow it at once.
 	marked := make([]string, len(paths))
 	for i, p := range paths {
@@ -52,6 +52,3 @@ func outermost(paths []string) []string {
 	}
 	return out
 }
-
-// selects tells whether a user who named paths, or none for all, means path.
-func selects(paths []string, path string) bool { return len(paths) == 0 || below(paths...)(path) }

@@ -1,4 +1,4 @@
-package replica
+package folder
 
 import (
 	"io/fs"
@@ -7,10 +7,10 @@ import (
 	"resonate/index"
 )
 
-// ownFiles are the files and symlinks that were put in place a moment ago, so that the watcher can pass over the events of
+// OwnWrites are the files and symlinks that were put in place a moment ago, so that the watcher can pass over the events of
 // that: they are recorded already. One that is not here, or no longer, is looked at like any other. It is safe for concurrent
 // use.
-type ownFiles struct {
+type OwnWrites struct {
 	mu       sync.Mutex
 	now, old map[string]ownFile
 }
@@ -25,8 +25,8 @@ type ownFile struct {
 // maxOwn is how many files a generation has; there are two.
 const maxOwn = 4096
 
-// add notes that disk is about to be put at path.
-func (o *ownFiles) add(path string, disk index.Disk) {
+// Add notes that disk is about to be put at path.
+func (o *OwnWrites) Add(path string, disk index.Disk) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.now == nil || len(o.now) >= maxOwn {
@@ -35,8 +35,8 @@ func (o *ownFiles) add(path string, disk index.Disk) {
 	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.Mode}
 }
 
-// has tells whether what stands at path is what was put there. It is for the watcher.
-func (o *ownFiles) has(path string, inode uint64, fi fs.FileInfo) bool {
+// Has tells whether what stands at path is what was put there. It is for the watcher.
+func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
 	o.mu.Lock()
 	f, ok := o.now[path]
 	if !ok {
@@ -47,9 +47,9 @@ func (o *ownFiles) has(path string, inode uint64, fi fs.FileInfo) bool {
 		(fi.Mode().Type() == fs.ModeSymlink || fi.Mode().Perm() == fs.FileMode(f.mode)&fs.ModePerm)
 }
 
-// drop notes that path is looked at: from now on, what the record says counts. What was put there may go, and come back when its
+// Drop notes that path is looked at: from now on, what the record says counts. What was put there may go, and come back when its
 // deletion is out already. It tells whether something was put there.
-func (o *ownFiles) drop(path string) bool {
+func (o *OwnWrites) Drop(path string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	_, now := o.now[path]
@@ -59,8 +59,8 @@ func (o *ownFiles) drop(path string) bool {
 	return now || old
 }
 
-// forget gives the memory back when all is quiet.
-func (o *ownFiles) forget() {
+// Forget gives the memory back when all is quiet.
+func (o *OwnWrites) Forget() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.now, o.old = nil, nil

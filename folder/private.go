@@ -1,7 +1,6 @@
-package replica
+package folder
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -9,7 +8,6 @@ import (
 	"strings"
 
 	"resonate/beneath"
-	"resonate/control"
 	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/syncproto/sshconn"
@@ -24,6 +22,9 @@ const (
 	programDir = "resonate" // in each of the user's base directories
 	oursSource = "resonate" // of the rules, as why names it
 )
+
+// maxAsked is how many of its own paths resonate remembers for the status.
+const maxAsked = 1000
 
 // ours knows what belongs to resonate itself in a folder.
 type ours struct {
@@ -57,7 +58,7 @@ func refuseOurs(o Options, dir string) error {
 		if home == "" {
 			continue
 		}
-		if home = resolved(filepath.Join(home, programDir)); below(home)(at) {
+		if home = resolved(filepath.Join(home, programDir)); Below(home)(at) {
 			return fmt.Errorf("folder %s belongs to resonate itself, which keeps its state or settings in %s: name another folder with -dir", dir, home)
 		}
 	}
@@ -79,7 +80,7 @@ func (s *ours) rule(path, name string) *ignore.Rule {
 	dir := path[:max(0, len(path)-len(name)-1)]
 	is := false
 	switch {
-	case isBeside(name):
+	case IsBeside(name):
 		return &ignore.Rule{Source: oursSource, Pattern: besidePrefix + "*"}
 	case name == StateDir, s.homes[path]:
 		is = true
@@ -94,7 +95,7 @@ func (s *ours) rule(path, name string) *ignore.Rule {
 	if !is {
 		return nil
 	}
-	if path != StateDir && len(s.asked) < maxListed {
+	if path != StateDir && len(s.asked) < maxAsked {
 		s.asked[path] = true
 	}
 	return &ignore.Rule{Source: oursSource, Pattern: "/" + path}
@@ -121,85 +122,42 @@ func (s *ours) whole(root *beneath.Root, dir string) *ignore.File {
 	switch {
 	case name == programDir && at(sshconn.TrustedKeys), notNode == nil && at("key"):
 		return ignore.Parse(oursSource, []byte("*\n"))
-	case at(markerPath) && s.synced(root, dir):
-		return ignore.Parse(dir+"/"+markerPath, []byte("*\n"))
+	case at(MarkerPath) && s.synced(root, dir):
+		return ignore.Parse(dir+"/"+MarkerPath, []byte("*\n"))
 	}
 	return nil
 }
 
 // synced tells whether the marker in a directory was made for it. A copy of a synced folder is none.
 func (s *ours) synced(root *beneath.Root, dir string) bool {
-	text, err := readSmall(root, dir+"/"+markerPath)
+	text, err := readSmall(root, dir+"/"+MarkerPath)
 	if err != nil {
 		return false
 	}
-	m, err := parseMarker(text)
+	m, err := ParseMarker(text)
 	if err != nil {
 		return false
 	}
 	info, err := root.Lstat(dir)
-	return err == nil && m.madeFor(info, beneath.Birth(filepath.Join(root.Name(), dir))) || recordedPlace(filepath.Join(s.state, m.node.String())) == filepath.Join(root.Name(), dir)
+	return err == nil && m.madeFor(info, beneath.Birth(filepath.Join(root.Name(), dir))) || recordedPlace(filepath.Join(s.state, m.Node.String())) == filepath.Join(root.Name(), dir)
 }
 
-// isPrivate tells whether a path is resonate's own, or lies in what is: what is there is given to nobody.
-func (s *rules) isPrivate(path string) bool {
-	rule, ignored := s.match(path, false)
+// IsPrivate tells whether a path is resonate's own, or lies in what is: what is there is given to nobody.
+func (s *Rules) IsPrivate(path string) bool {
+	rule, ignored := s.Match(path, false)
 	return ignored && rule.Source == oursSource
 }
 
-// What the user is told of a synced folder in this one.
-const (
-	ownFolder       = "a synced folder of its own: what is in it is not synced with this one"
-	ownFolderRemedy = "have it ignored here; or, to have it synced with this folder alone: resonate forget-folder "
-)
-
-// synced returns the synced folder in this one in which a path lies, "" if there is none.
-func (s *rules) synced(path string) string {
-	if rule, ignored := s.match(path, false); ignored && strings.HasSuffix(rule.Source, "/"+markerPath) {
-		return strings.TrimSuffix(rule.Source, "/"+markerPath)
+// Synced returns the synced folder in this one in which a path lies, "" if there is none.
+func (s *Rules) Synced(path string) string {
+	if rule, ignored := s.Match(path, false); ignored && strings.HasSuffix(rule.Source, "/"+MarkerPath) {
+		return strings.TrimSuffix(rule.Source, "/"+MarkerPath)
 	}
 	return ""
 }
 
-// served is a replica as it answers the user's commands.
-type served struct{ *Replica }
-
-// Served returns what answers the user's commands about the folder.
-func (r *Replica) Served() control.Daemon { return served{r} }
-
-// Status implements control.Daemon: it tells, too, what of the folder is left out for whose it is, and what is
-// elsewhere.
-func (d served) Status(ctx context.Context) (control.Status, error) {
-	s, err := d.Replica.Status(ctx)
-	if err != nil {
-		return s, err
-	}
-	err = d.do(ctx, func() {
-		s.OnDemand = d.onDemand()
-		problems := append(s.Problems, d.tellOurs(&s)...)
-		list, more := cutTo(problems, maxListed)
-		s.Problems, s.ProblemsMore = list, s.ProblemsMore+more
-	})
-	return s, err
-}
-
-// tellOurs adds to a status what lies in the folder and is resonate's own, and returns which directories are synced
-// folders of their own.
-func (r *Replica) tellOurs(s *control.Status) (problems []control.Problem) {
-	own, folders := r.rules.apart()
-	for _, path := range own {
-		if _, err := r.root.Lstat(path); err == nil {
-			s.Own = append(s.Own, path)
-		}
-	}
-	for _, dir := range folders {
-		problems = append(problems, control.Problem{Path: dir, Cause: ownFolder, Remedy: ownFolderRemedy + dir, Since: r.started})
-	}
-	return problems
-}
-
-// apart returns what was found to be resonate's own, and which directories are synced folders.
-func (s *rules) apart() (own, folders []string) {
+// Apart returns what was found to be resonate's own, and which directories are synced folders.
+func (s *Rules) Apart() (own, folders []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own = slices.Collect(maps.Keys(s.ours.asked))
@@ -207,10 +165,10 @@ func (s *rules) apart() (own, folders []string) {
 		switch source := file.Source(); {
 		case source == oursSource:
 			own = append(own, dir)
-		case source == merkle.Join(dir, markerPath):
+		case source == merkle.Join(dir, MarkerPath):
 			folders = append(folders, dir)
 		}
 	}
 	slices.Sort(folders)
-	return outermost(own), outermost(folders)
+	return Outermost(own), Outermost(folders)
 }

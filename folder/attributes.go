@@ -1,0 +1,217 @@
+package folder
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/beneath"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// Attributes are what a file or directory has beside content, mode and times, as it was found on disk.
+type Attributes struct {
+	Xattrs []merkle.Xattr
+	Over   []string // extended attributes that are too large to be synchronised
+	Owner  string   // "uid:gid", where ownership is kept
+	Name   string   // the same for an entry
+	Looked int64    // when reading that began, nanoseconds since 1970
+}
+
+// On notes the attributes in what is recorded of a path.
+func (a Attributes) On(d *index.Disk) {
+	d.XattrHash, d.Owner, d.Looked = merkle.XattrHash(a.Xattrs), a.Owner, a.Looked
+}
+
+// WithAttributes returns d with the attributes that from has.
+func WithAttributes(d, from index.Disk) index.Disk {
+	d.XattrHash, d.Refused, d.Owner, d.Looked = from.XattrHash, from.Refused, from.Owner, from.Looked
+	return d
+}
+
+// AttributesAt reads the attributes of what stands at path. That includes the owner: what the caller knows may be of long before.
+func (fo *Folder) AttributesAt(path string) (a Attributes, err error) {
+	a.Looked = time.Now().UnixNano()
+	info, err := fo.Root.Lstat(path)
+	if err != nil {
+		return a, err
+	}
+	a.Name = fo.OwnerName(info)
+	a.Owner = fo.OwnerOnDisk(info)
+	if info.Kind == beneath.Symlink {
+		return a, nil
+	}
+	list, over, err := fo.Root.Xattrs(path)
+	a.Xattrs, a.Over = EntryXattrs(list), over
+	return a, err
+}
+
+// AttributesOf is AttributesAt for an open file, whose extended attributes xattrs reads.
+func (fo *Folder) AttributesOf(info beneath.Info, xattrs func() ([]beneath.Xattr, []string, error)) (a Attributes, err error) {
+	a.Looked = time.Now().UnixNano()
+	a.Owner = fo.OwnerOnDisk(info)
+	list, over, err := xattrs()
+	a.Xattrs, a.Over = EntryXattrs(list), over
+	return a, err
+}
+
+// finishFile gives a complete temporary file, open for writing, all that an entry says beside its content, and returns what the
+// record is to say. It may run beside the loop.
+func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
+	info, err := EndSparse(f, e.Size)
+	if err != nil {
+		return index.Disk{}, err
+	}
+	refused, err := fo.chownTo(e, info, func(uid, gid uint32) error { return beneath.Fchown(f, uid, gid) })
+	if err != nil {
+		return index.Disk{}, err
+	}
+	xattrs, err := fo.Root.FSetXattrs("fetch.xattrs", f, diskXattrs(e.Xattrs))
+	if err != nil {
+		return index.Disk{}, err
+	}
+	if err := beneath.FchmodMTime(f, e.Mode&fo.AppliedMode(), e.MTime); err != nil {
+		return index.Disk{}, err
+	}
+	if info, err = beneath.Fstat(f); err != nil {
+		return index.Disk{}, err
+	}
+	a := Attributes{Xattrs: e.Xattrs, Owner: fo.OwnerOnDisk(info), Looked: time.Now().UnixNano()}
+	if len(e.Xattrs) > 0 {
+		if a, err = fo.AttributesOf(info, func() ([]beneath.Xattr, []string, error) { return beneath.FXattrs(f) }); err != nil {
+			return index.Disk{}, err
+		}
+	}
+	disk := DiskOf(info)
+	a.On(&disk)
+	disk.Refused = refused + fo.refusals(xattrs)
+	return disk, nil
+}
+
+// CopyAttributes gives a new file the attributes of another, of which info tells: what a kept file has, it could have here.
+func (fo *Folder) CopyAttributes(to, from *os.File, info beneath.Info) error {
+	if fo.o.KeepOwner {
+		if err := beneath.Fchown(to, info.UID, info.GID); err != nil {
+			return err
+		}
+	}
+	list, _, err := beneath.FXattrs(from)
+	if err == nil {
+		_, err = fo.Root.FSetXattrs("restore.xattrs", to, list)
+	}
+	return err
+}
+
+// PutAttributes gives what stands at path the attributes that an entry says, times aside: the owner first, since that takes others away;
+// then the mode, since an ACL goes beyond it. What cannot be set is noted in disk, which gets what was left.
+func (fo *Folder) PutAttributes(l Labels, path string, e *merkle.Entry, disk *index.Disk) error {
+	info, err := fo.Root.Lstat(path)
+	if err != nil {
+		return err
+	}
+	disk.Refused, err = fo.chownTo(e, info, func(uid, gid uint32) error { return fo.Root.Chown(l.Owner, path, uid, gid) })
+	if err != nil {
+		return err
+	}
+	if e.Kind != merkle.Symlink {
+		refused, err := fo.putModeAndXattrs(l, path, e)
+		if err != nil {
+			return err
+		}
+		disk.Refused += fo.refusals(refused)
+	}
+	if info, err = fo.Root.Lstat(path); err != nil {
+		return err
+	}
+	a, err := fo.AttributesAt(path)
+	if err != nil && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	a.On(disk)
+	if info.Kind != beneath.Symlink {
+		disk.Mode = info.Mode
+	}
+	return nil
+}
+
+// Labels are those of the operations that set attributes, in their context.
+type Labels struct{ Owner, Xattrs, Chmod beneath.Label }
+
+func (fo *Folder) putModeAndXattrs(l Labels, path string, e *merkle.Entry) ([]beneath.RefusedXattr, error) {
+	info, err := fo.Root.Lstat(path)
+	if err != nil {
+		return nil, err
+	}
+	if mode := e.Mode & fo.AppliedMode(); info.Mode&fo.AppliedMode() != mode {
+		if err := fo.Root.Chmod(l.Chmod, path, mode); err != nil {
+			return nil, err
+		}
+		info.Mode = mode
+	}
+	return fo.setXattrs(l, path, info, diskXattrs(e.Xattrs))
+}
+
+// setXattrs sets extended attributes. User attributes of what its owner may not write are refused to him: it is made writable for the
+// moment.
+func (fo *Folder) setXattrs(l Labels, path string, info beneath.Info, want []beneath.Xattr) ([]beneath.RefusedXattr, error) {
+	refused, err := fo.Root.SetXattrs(l.Xattrs, path, want)
+	if errors.Is(err, fs.ErrPermission) { // it cannot even be opened
+		refused, err = nil, nil
+		for _, x := range want {
+			refused = append(refused, beneath.RefusedXattr{Name: x.Name, Err: fs.ErrPermission})
+		}
+	}
+	locked := slices.ContainsFunc(refused, func(x beneath.RefusedXattr) bool { return errors.Is(x.Err, fs.ErrPermission) })
+	if err != nil || !locked || info.Mode&Unlocked == Unlocked || fo.Root.Chmod(l.Chmod, path, info.Mode|Unlocked) != nil {
+		return refused, err
+	}
+	refused, err = fo.Root.SetXattrs(l.Xattrs, path, want)
+	return refused, errors.Join(err, fo.Root.Chmod(l.Chmod, path, info.Mode))
+}
+
+// Unlocked are the permission bits with which an owner may set user attributes.
+const Unlocked = 0o600
+
+// AppliedMode is the part of an entry's mode that is set on disk: setuid and setgid only where ownership is kept.
+func (fo *Folder) AppliedMode() uint32 {
+	if fo.o.KeepOwner {
+		return 0o7777
+	}
+	return 0o1777
+}
+
+func EntryXattrs(list []beneath.Xattr) []merkle.Xattr {
+	var out []merkle.Xattr
+	for _, x := range list {
+		out = append(out, merkle.Xattr{Name: x.Name, Value: x.Value})
+	}
+	return out
+}
+
+func diskXattrs(list []merkle.Xattr) []beneath.Xattr {
+	var out []beneath.Xattr
+	for _, x := range list {
+		out = append(out, beneath.Xattr{Name: x.Name, Value: x.Value})
+	}
+	return out
+}
+
+// RefusedOwner notes that the agreed owner could not be set.
+const RefusedOwner = "owner"
+
+// refusals is how the record notes what was refused.
+func (fo *Folder) refusals(list []beneath.RefusedXattr) string {
+	var names strings.Builder
+	for _, x := range list {
+		fo.o.Log.Debug("extended attribute cannot be set", "name", x.Name, "cause", x.Err)
+		names.WriteString(x.Name + "\x00")
+	}
+	return names.String()
+}
+
+// ApplyLabels are those of a version that is put in place.
+var ApplyLabels = Labels{"apply.owner", "apply.xattrs", "apply.chmod"}

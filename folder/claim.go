@@ -1,0 +1,300 @@
+package folder
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"resonate/beneath"
+	"resonate/durable"
+	"resonate/merkle"
+	"resonate/syncproto/sshconn"
+)
+
+// Claim opens the folder at dir and makes it, or finds it to be, this node's.
+func Claim(o Options) (_ *Folder, err error) {
+	fo, err := open(o)
+	if err != nil {
+		return nil, err
+	}
+	dir := fo.Root.Name()
+	defer func() {
+		if err != nil {
+			fo.Close()
+		}
+	}()
+	known, err := fo.readMarker()
+	if err == nil && !known && !o.Fresh {
+		err = missingMarker(o, dir)
+	}
+	if err == nil && !known && !o.Witness {
+		err = errors.Join(refuseOurs(o, dir), refuseNested(o, dir))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := fo.prepare(dir); err != nil {
+		return nil, err
+	}
+	if err := fo.settleIdentity(o, known); err != nil {
+		return nil, err
+	}
+	if err := fo.recordPlace(); err != nil {
+		return nil, err
+	}
+	fo.tellOuter()
+	fo.Rules, err = newRules(fo.Root, fo.State, o)
+	return fo, err
+}
+
+// enclosing returns the nearest synced folder at or above dir, "" if there is none.
+func enclosing(dir string) string {
+	for {
+		if _, err := os.Lstat(filepath.Join(dir, MarkerPath)); err == nil {
+			return dir
+		}
+		up := filepath.Dir(dir)
+		if up == dir {
+			return ""
+		}
+		dir = up
+	}
+}
+
+func readSmall(root *beneath.Root, path string) (string, error) {
+	f, err := root.OpenFile(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, 64<<10))
+	return string(b), err
+}
+
+// missingMarker refuses a folder without marker that has been synchronised at this place before: an unmounted disk and
+// an emptied folder look like that, and neither may be taken for deletions.
+func missingMarker(o Options, dir string) error {
+	for _, state := range statesIn(filepath.Join(o.StateHome, programDir)) {
+		if recordedPlace(state) == dir {
+			return fmt.Errorf("folder %s was synchronised here before, but its marker %s is gone: is a disk not mounted, or was the folder emptied? "+
+				"Put it back; or start with -fresh to begin anew with what is there (nothing is deleted)", dir, MarkerPath)
+		}
+	}
+	return nil
+}
+
+// MembersPath returns where the node with a state directory keeps who belongs to its cluster.
+func MembersPath(state string) string { return filepath.Join(state, membersFile) }
+
+// What they are called there.
+const (
+	membersFile = "members"
+	placeFile   = "place" // where the folder is
+)
+
+// recordPlace remembers where the folder is, for the day that its marker is gone.
+func (fo *Folder) recordPlace() error {
+	if recordedPlace(fo.State) == fo.Root.Name() {
+		return nil
+	}
+	return durable.ReplaceFile(filepath.Join(fo.State, placeFile), []byte(fo.Root.Name()+"\n"))
+}
+
+// recordedPlace returns where the node with that state directory had its folder. A disk may get another device number
+// at each boot: the same inode at the same place is the same folder.
+func recordedPlace(state string) string {
+	text, err := os.ReadFile(filepath.Join(state, placeFile))
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSuffix(string(text), "\n")
+}
+
+// prepare makes what must lie in the folder, and takes the lock on it.
+func (fo *Folder) prepare(dir string) error {
+	for _, d := range []string{TmpDir, HistoryDir, WatchDir} {
+		if err := fo.Root.MkdirAll("place.mkdir", d, 0o700); err != nil {
+			return fmt.Errorf("folder %s cannot be written: %w; make it writable for this user", dir, err)
+		}
+	}
+	if err := fo.hideFromGit(); err != nil {
+		return fmt.Errorf("folder %s cannot be written: %w; make it writable for this user", dir, err)
+	}
+	if f, err := fo.Root.Create("place.lock", lockPath, 0o600); err == nil {
+		f.Close()
+	} else if !errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("folder %s cannot be written: %w; make it writable for this user", dir, err)
+	}
+	return fo.lockFolder(dir)
+}
+
+// lockFolder takes the lock on the folder.
+func (fo *Folder) lockFolder(dir string) (err error) {
+	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
+	if errors.Is(err, beneath.ErrLocked) {
+		return fmt.Errorf("folder %s is in use by another resonate: end that one first (resonate status -dir %s tells its pid)", dir, dir)
+	}
+	return cannotLock(dir, err)
+}
+
+// cannotLock tells that it cannot be known whether another daemon has the folder.
+func cannotLock(dir string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("folder %s cannot be locked against a second resonate: %w; over NFS, mount it with local_lock=flock, or have the server keep locks", dir, err)
+}
+
+// hideFromGit has git, where the folder is a work tree of its, neither add nor clean away what is ours.
+func (fo *Folder) hideFromGit() error {
+	if info, err := fo.Root.Lstat(gitIgnorePath); err == nil && info.Size > 0 { // a user may have written more to it
+		return nil
+	}
+	return fo.replaceSmall(gitIgnorePath, "*\n")
+}
+
+// settleIdentity finds this node's key and state. A folder that was copied, or whose state is gone, becomes a new node.
+func (fo *Folder) settleIdentity(o Options, known bool) error {
+	info, err := fo.Root.Info()
+	if err != nil {
+		return err
+	}
+	birth := beneath.Birth(fo.Root.Name())
+	home := filepath.Join(o.StateHome, programDir)
+	state := filepath.Join(home, fo.Marker.Node.String())
+	if known && !o.Fresh && fo.isOf(state, info, birth) {
+		if _, err := os.Stat(filepath.Join(state, "key")); err == nil {
+			fo.State = state
+			fo.Identity, err = sshconn.LoadOrCreateIdentity(filepath.Join(state, "key"))
+			if err == nil && nodeID(fo.Identity.ID()) != fo.Marker.Node {
+				err = fmt.Errorf("key %s/key is not that of the node its folder is named for; start with -fresh to become a new node", state)
+			}
+			if err != nil || fo.Marker.madeFor(info, birth) && fo.Marker.Birth == birth {
+				return err
+			}
+			fo.Marker.Device, fo.Marker.Inode, fo.Marker.Birth = info.Device, info.Inode, birth
+			return fo.WriteMarker()
+		}
+	}
+	if known && !o.Fresh {
+		o.Log.Warn("this folder was copied, moved to another disk, or lost its state: it becomes a new node; nothing is deleted", "dir", o.Dir)
+	}
+	if !known {
+		rand.Read(fo.Marker.Folder.ID[:])
+	}
+	if err := fo.newIdentity(home); err != nil {
+		return err
+	}
+	fo.Marker.Node = nodeID(fo.Identity.ID())
+	fo.Marker.Device, fo.Marker.Inode, fo.Marker.Birth = info.Device, info.Inode, birth
+	return fo.WriteMarker()
+}
+
+// isOf tells whether the folder is that of the node which its marker names, and which has that state: it is where that
+// node had it, though perhaps on another disk, or was moved. A copy beside the one that is there is none of its.
+func (fo *Folder) isOf(state string, info beneath.Info, birth int64) bool {
+	before := resolved(recordedPlace(state))
+	if before == resolved(fo.Root.Name()) {
+		return true
+	}
+	there, err := os.Stat(before)
+	if text, readErr := os.ReadFile(filepath.Join(before, MarkerPath)); err == nil && readErr == nil && isMarkerOf(string(text), fo.Marker.Node.String()) {
+		here, err := os.Stat(fo.Root.Name())
+		return err == nil && os.SameFile(here, there) // else by another name
+	}
+	return fo.Marker.madeFor(info, birth) && (fo.Marker.Birth == birth && birth != 0 || fo.Marker.Device == info.Device)
+}
+
+// newIdentity makes a key, and the state directory that is named for it.
+func (fo *Folder) newIdentity(home string) error {
+	if err := os.MkdirAll(home, 0o700); err != nil {
+		return fmt.Errorf("make state directory: %w", err)
+	}
+	tmp, err := os.MkdirTemp(home, "new-")
+	if err != nil {
+		return fmt.Errorf("make state directory: %w", err)
+	}
+	if fo.Identity, err = sshconn.LoadOrCreateIdentity(filepath.Join(tmp, "key")); err != nil {
+		return err
+	}
+	fo.State = filepath.Join(home, nodeID(fo.Identity.ID()).String())
+	return os.Rename(tmp, fo.State)
+}
+
+// replaceSmall replaces a small file of ours by one with the given text.
+func (fo *Folder) replaceSmall(path, text string) error {
+	tmp := TmpDir + "/" + filepath.Base(path) + Partial
+	if err := fo.Root.Remove("place.remove", tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	f, err := fo.Root.Create("place.create", tmp, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, bytes.NewReader([]byte(text)))
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = fo.Root.Move("place.move", tmp, path)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		if err = fo.Root.Exchange("place.exchange", tmp, path); err == nil {
+			return fo.Root.Remove("place.remove", tmp)
+		}
+	}
+	if err != nil {
+		_ = fo.Root.Remove("place.remove", tmp) // the next to replace it removes it, too
+	}
+	return err
+}
+
+// Close gives the folder back.
+func (fo *Folder) Close() {
+	if fo.lock != nil {
+		fo.lock.Close()
+	}
+	fo.Root.Close()
+}
+
+// nodeID shortens a key's fingerprint to the node's ID.
+func nodeID(id sshconn.NodeID) merkle.NodeID { return merkle.NodeID(id[:merkle.NodeIDSize]) }
+
+// Visit opens a folder that belongs to a node already, and changes nothing.
+func Visit(o Options) (_ *Folder, err error) {
+	fo, err := open(o)
+	if err != nil {
+		return nil, err
+	}
+	dir := fo.Root.Name()
+	defer func() {
+		if err != nil {
+			fo.Close()
+		}
+	}()
+	known, err := fo.readMarker()
+	if err != nil {
+		return nil, err
+	}
+	info, err := fo.Root.Info()
+	if err != nil {
+		return nil, err
+	}
+	fo.State = filepath.Join(o.StateHome, programDir, fo.Marker.Node.String())
+	if !known || !fo.isOf(fo.State, info, beneath.Birth(fo.Root.Name())) {
+		return nil, fmt.Errorf("folder %s is not one that was kept in step here: nothing is recorded to check it against; "+
+			"start the daemon on it first", dir)
+	}
+	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
+	if errors.Is(err, beneath.ErrLocked) {
+		return nil, fmt.Errorf("folder %s is in use by another resonate, which does not answer: end that one first, or try again", dir)
+	}
+	if err = cannotLock(dir, err); err != nil {
+		return nil, err
+	}
+	fo.Rules, err = newRules(fo.Root, fo.State, o)
+	return fo, err
+}

@@ -1,0 +1,58 @@
+package folder
+
+import (
+	"errors"
+	"io/fs"
+	"syscall"
+	"time"
+
+	"resonate/beneath"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// Absent tells whether an error means that nothing stands at a path: a file or a link may stand in the way to it.
+func Absent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, beneath.ErrOutside)
+}
+
+// SameDisk tells whether something other than a file's content is as recorded. A directory's size and mtime change
+// with what lies in it.
+func SameDisk(d index.Disk, info beneath.Info) bool {
+	if d.Kind != KindOf(info.Kind) || d.Inode != info.Inode {
+		return false
+	}
+	switch d.Kind {
+	case merkle.Dir:
+		return d.Mode == info.Mode
+	case merkle.Symlink:
+		return d.MTime == info.MTime && d.Size == info.Size
+	}
+	return d.Mode == info.Mode && d.MTime == info.MTime && d.Size == info.Size
+}
+
+func KindOf(k beneath.Kind) merkle.Kind {
+	switch k {
+	case beneath.File:
+		return merkle.File
+	case beneath.Dir:
+		return merkle.Dir
+	case beneath.Symlink:
+		return merkle.Symlink
+	}
+	return 0
+}
+
+func DiskOf(info beneath.Info) index.Disk {
+	return index.Disk{
+		Kind: KindOf(info.Kind), Mode: info.Mode, Inode: info.Inode, Size: info.Size, MTime: info.MTime,
+		Checked: time.Now().UnixNano(), CTime: info.CTime,
+	}
+}
+
+func IgnoreMissing(err error) error {
+	if Absent(err) {
+		return nil
+	}
+	return err
+}

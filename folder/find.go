@@ -1,0 +1,73 @@
+package folder
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// controlSocket is the daemon's socket where the system has no place for such: in the node's state.
+const controlSocket = "control.sock"
+
+// ControlSocket returns where the daemon of the folder dir listens for commands, whether it still runs or not.
+func ControlSocket(dir string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(dir, controlPath))
+	if err != nil {
+		return "", err
+	}
+	return strings.TrimSuffix(string(text), "\n"), nil
+}
+
+// ControlSockets returns where the daemons of all folders of a user listen for commands, whether they still run or not;
+// runtimeDir may be "".
+func ControlSockets(stateHome, runtimeDir string) []string {
+	patterns := []string{filepath.Join(stateHome, programDir, "*", controlSocket)}
+	if runtimeDir != "" {
+		patterns = append(patterns, filepath.Join(runtimeDir, programDir, "*.sock"))
+	}
+	var all []string
+	for _, p := range patterns {
+		found, _ := filepath.Glob(p) // fails for a bad pattern alone
+		all = append(all, found...)
+	}
+	return all
+}
+
+// Folders returns where the user's nodes have their folders, whether these are still there or not.
+func Folders(stateHome string) []string {
+	states, _ := filepath.Glob(filepath.Join(stateHome, programDir, "*", placeFile)) // fails for a bad pattern alone
+	var all []string
+	for _, path := range states {
+		if folder := recordedPlace(filepath.Dir(path)); folder != "" {
+			all = append(all, folder)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// StateOf returns the state directory of the node that has the folder dir, whether it runs or not.
+func StateOf(dir, stateHome string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(dir, MarkerPath))
+	if err != nil {
+		return "", fmt.Errorf("read whose folder it is: %w", err)
+	}
+	m, err := ParseMarker(string(text))
+	if err != nil {
+		return "", fmt.Errorf("%s/%s: %w", dir, MarkerPath, err)
+	}
+	return filepath.Join(stateHome, "resonate", m.Node.String()), nil
+}
+
+// SocketPath returns where the daemon of this folder is to listen for commands.
+func (fo *Folder) SocketPath() string {
+	if fo.o.RuntimeDir != "" {
+		return filepath.Join(fo.o.RuntimeDir, programDir, fo.Marker.Node.String()+".sock")
+	}
+	return filepath.Join(fo.State, controlSocket)
+}
+
+// NoteSocket writes SocketPath into the folder, for ControlSocket.
+func (fo *Folder) NoteSocket() error { return fo.replaceSmall(controlPath, fo.SocketPath()+"\n") }

@@ -1,0 +1,63 @@
+package folder
+
+import (
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"resonate/beneath"
+)
+
+// Fstat is beneath.Fstat for an open file of the folder, with the mode it has but for a mark. Anybody may call it.
+func (fo *Folder) Fstat(f *os.File) (beneath.Info, error) {
+	return fo.Unmarked(func() (beneath.Info, error) { return beneath.Fstat(f) })
+}
+
+// Unmarked returns what stat tells of an open file of the folder, with the mode it has but for a mark. Anybody may call it.
+func (fo *Folder) Unmarked(stat func() (beneath.Info, error)) (beneath.Info, error) {
+	for {
+		undone := fo.Shown.undone.Load()
+		info, err := stat()
+		if shown := fo.Shown.Of(info); err != nil || undone == fo.Shown.undone.Load() {
+			return shown, err
+		}
+	}
+}
+
+// ShownModes are the write bits of marked files, for all who look at files, at the same time.
+type ShownModes struct {
+	undone atomic.Uint64 // counts the marks taken away
+	count  atomic.Int64
+	mu     sync.RWMutex
+	bits   map[uint64]uint32 // by inode
+}
+
+// Of returns info with the mode that the file has but for a mark. One that has any write bit was made writable by somebody since.
+func (s *ShownModes) Of(info beneath.Info) beneath.Info {
+	if info.Kind == beneath.File && info.Mode&WriteBits == 0 && s.count.Load() > 0 {
+		s.mu.RLock()
+		info.Mode |= s.bits[info.Inode]
+		s.mu.RUnlock()
+	}
+	return info
+}
+
+// Put notes which bits a file is about to lose.
+func (s *ShownModes) Put(inode uint64, bits uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.bits == nil {
+		s.bits = make(map[uint64]uint32)
+	}
+	s.bits[inode] = bits
+	s.count.Store(int64(len(s.bits)))
+}
+
+// Drop notes that a file has its bits back.
+func (s *ShownModes) Drop(inode uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.bits, inode)
+	s.count.Store(int64(len(s.bits)))
+	s.undone.Add(1)
+}

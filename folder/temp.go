@@ -1,0 +1,73 @@
+package folder
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"resonate/beneath"
+	"resonate/merkle"
+)
+
+// RemoveTree removes a directory of ours with all that is in it, none of which was ever in place.
+func (fo *Folder) RemoveTree(dir string) error {
+	info, err := fo.Root.Lstat(dir)
+	if err != nil {
+		return err
+	}
+	if info.Mode&0o700 != 0o700 {
+		if err := fo.Root.Chmod("build.chmod", dir, 0o700); err != nil {
+			return err
+		}
+	}
+	stats, err := fo.Root.StatDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, s := range stats {
+		path := merkle.Join(dir, s.Name)
+		switch {
+		case s.Err != nil:
+			err = s.Err
+		case s.Info.Kind == beneath.Dir:
+			err = fo.RemoveTree(path)
+		default:
+			err = fo.Root.Remove("build.remove", path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return fo.Root.RemoveDir("build.remove", dir)
+}
+
+// Partial ends the name of a temporary file that is still being written, or waits to be put in place. Such a file has never been swapped with
+// anything, so no user ever wrote to it; only a whole one loses this ending, and only then may it displace a file.
+const Partial = ".part"
+
+// besidePrefix begins the names of temporary files that lie beside their paths. They are resonate's own (private.go),
+// and end as others do (Partial).
+const besidePrefix = StateDir + "-tmp-"
+
+// IsBeside tells whether a path has the name of one.
+func IsBeside(path string) bool {
+	i := strings.LastIndexByte(path, '/') + 1
+	rest, is := strings.CutPrefix(path[i:], besidePrefix)
+	return is && besideName.MatchString(rest)
+}
+
+// besideName is what follows besidePrefix: see TempName.
+var besideName = regexp.MustCompile(`^[0-9a-f]{8}-[0-9]+(\.part)*$`)
+
+// TempName returns the path of a new temporary file.
+func (fo *Folder) TempName() string { return fmt.Sprintf("%s/%x-%d", TmpDir, fo.run, fo.temps.Add(1)) }
+
+// TempIn returns the path of a new temporary file in a directory that takes nothing from elsewhere.
+func (fo *Folder) TempIn(dir string) string {
+	return merkle.Join(dir, besidePrefix+fo.TempName()[len(TmpDir)+1:])
+}
+
+// OfThisRun tells whether TempIn has given out a name.
+func (fo *Folder) OfThisRun(name string) bool {
+	return strings.HasPrefix(name, fmt.Sprintf("%s%x", besidePrefix, fo.run))
+}

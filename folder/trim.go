@@ -1,0 +1,100 @@
+package folder
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/control"
+	"resonate/merkle"
+)
+
+// TrimHistory removes what is older than maxAge, then what can be spared most easily until maxSize is kept. What cannot be removed stands
+// in the way of nothing else, and nothing else goes in its place: it may be another user's, in a directory that was deleted as a whole.
+func (fo *Folder) TrimHistory(now time.Time, maxAge time.Duration, maxSize int64) (failed error) {
+	if maxAge == 0 && maxSize == 0 {
+		return nil
+	}
+	var old, all []control.Kept
+	var size int64
+	if err := fo.Kept("", func(k control.Kept) error {
+		if maxAge > 0 && now.Sub(k.Time) > maxAge {
+			old = append(old, k)
+			return nil
+		}
+		all = append(all, k)
+		size += k.Size
+		return nil
+	}); err != nil {
+		return err
+	}
+	if maxSize > 0 && size > maxSize {
+		for _, k := range spared(all, now) {
+			if size <= maxSize {
+				break
+			}
+			size -= k.Size
+			old = append(old, k)
+		}
+	}
+	for _, k := range old {
+		if err := fo.trim(k); err != nil && failed == nil {
+			failed = err
+		}
+	}
+	return failed
+}
+
+// briefly is what share of the time since then a version must have stood at its path to count for as much as others.
+const briefly = 16
+
+// spared puts what is kept in the order in which it goes where it is too much: the oldest first, but before all others those versions that a later one
+// of the same path soon followed, the shortest-lived first. A file that is written to for hours, as a log or a download, would else drive out all
+// that was deleted or replaced elsewhere in the folder.
+func spared(all []control.Kept, now time.Time) []control.Kept {
+	slices.SortFunc(all, func(a, b control.Kept) int { return cmp.Or(strings.Compare(a.Path, b.Path), a.Time.Compare(b.Time)) })
+	type brief struct {
+		control.Kept
+		stood time.Duration
+	}
+	var first []brief
+	var rest []control.Kept
+	for i, k := range all {
+		since := k.MTime
+		if i > 0 && all[i-1].Path == k.Path && all[i-1].Time.After(since) {
+			since = all[i-1].Time
+		}
+		stood := k.Time.Sub(since)
+		if i+1 < len(all) && all[i+1].Path == k.Path && stood < now.Sub(k.Time)/briefly {
+			first = append(first, brief{k, stood})
+		} else {
+			rest = append(rest, k)
+		}
+	}
+	slices.SortStableFunc(first, func(a, b brief) int { return cmp.Compare(a.stood, b.stood) })
+	slices.SortStableFunc(rest, func(a, b control.Kept) int { return a.Time.Compare(b.Time) })
+	out := make([]control.Kept, 0, len(all))
+	for _, b := range first {
+		out = append(out, b.Kept)
+	}
+	return append(out, rest...)
+}
+
+// trim removes something from the history, and the directories that it leaves empty.
+func (fo *Folder) trim(k control.Kept) error {
+	remove := fo.Root.Remove
+	if k.Kind == merkle.Dir.String() {
+		remove = fo.Root.RemoveDir
+	}
+	if err := fo.InWritable(k.File, nil, func() error { return remove("history.trim", k.File) }); err != nil { // what was kept with its directory may lie in a read-only one
+		return IgnoreMissing(err)
+	}
+	for dir := path.Dir(k.File); dir != HistoryDir; dir = path.Dir(dir) {
+		if fo.InWritable(dir, nil, func() error { return fo.Root.RemoveDir("history.trim", dir) }) != nil {
+			break // not empty
+		}
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package replica
+
+import (
+	"context"
+
+	"resonate/control"
+)
+
+// served is a replica as it answers the user's commands.
+type served struct{ *Replica }
+
+// Served returns what answers the user's commands about the folder.
+func (r *Replica) Served() control.Daemon { return served{r} }
+
+// Status implements control.Daemon: it tells, too, what of the folder is left out for whose it is, and what is
+// elsewhere.
+func (d served) Status(ctx context.Context) (control.Status, error) {
+	s, err := d.Replica.Status(ctx)
+	if err != nil {
+		return s, err
+	}
+	err = d.do(ctx, func() {
+		s.OnDemand = d.onDemand()
+		problems := append(s.Problems, d.tellOurs(&s)...)
+		list, more := cutTo(problems, maxListed)
+		s.Problems, s.ProblemsMore = list, s.ProblemsMore+more
+	})
+	return s, err
+}
+
+// tellOurs adds to a status what lies in the folder and is resonate's own, and returns which directories are synced
+// folders of their own.
+func (r *Replica) tellOurs(s *control.Status) (problems []control.Problem) {
+	own, folders := r.rules.Apart()
+	for _, path := range own {
+		if _, err := r.root.Lstat(path); err == nil {
+			s.Own = append(s.Own, path)
+		}
+	}
+	for _, dir := range folders {
+		problems = append(problems, control.Problem{Path: dir, Cause: ownFolder, Remedy: ownFolderRemedy + dir, Since: r.started})
+	}
+	return problems
+}
+
+// What the user is told of a synced folder in this one.
+const (
+	ownFolder       = "a synced folder of its own: what is in it is not synced with this one"
+	ownFolderRemedy = "have it ignored here; or, to have it synced with this folder alone: resonate forget-folder "
+)
