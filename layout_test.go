@@ -38,9 +38,10 @@ var imports = map[string][]string{
 	"locker": {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking", "locking/desk",
-		"members", "merkle", "reconcile", "syncproto", "syncproto/sshconn", "textmerge", "watcher",
+		"members", "merkle", "reconcile", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
+	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto"},
 	"reconcile":         {"merkle", "textmerge"},
 	"index":             {"durable", "merkle", "wire"},
 	"syncproto":         {"merkle", "wire"},

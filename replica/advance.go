@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/transfer"
 )
 
 // This file takes the steps that reconcile.Next names for versions on their way in.
@@ -272,7 +273,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		return
 	case errors.Is(err, errChangedHere):
 		r.yieldToUser(in, now)
-	case errors.Is(err, errNoSource): // a new session has it tried again
+	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
 	case nameRefused(err) && r.doubt(in.path): // perhaps the name cannot be had here

@@ -363,8 +363,8 @@ func (r *Replica) describe(a *syncproto.Announcement, e *merkle.Entry, rec *reco
 			}
 		}
 		if a.SetBlocks(list); len(a.Blocks) < len(list) {
-			if old := r.oldLists.of(a.Path); old != nil {
-				a.SetDifference(old.content, old.list, list)
+			if content, old := r.oldLists.Of(a.Path); old != nil {
+				a.SetDifference(content, old, list)
 			}
 		}
 	}

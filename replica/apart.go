@@ -62,13 +62,14 @@ func (r *Replica) bringBeside(in *incoming, cause error) bool {
 		return false
 	}
 	old := *in
-	job := &fetchJob{in: in, path: in.path, entry: in.theirs, blocks: in.fetched, temp: r.tempAt(in.path) + folder.Partial}
+	job := r.newJob(in, r.tempAt(in.path)+folder.Partial)
+	job.Blocks = in.fetched
 	in.fetching, in.temp, in.linked = true, "", false
 	r.workers.Go(func() {
-		disk, err := r.folder.CopyTemp(old.temp, job.temp, old.disk)
+		disk, err := r.folder.CopyTemp(old.temp, job.Temp, old.disk)
 		r.post(func() {
 			r.unneeded(&old)
-			r.fetched(job, disk, err)
+			job.Ended(disk, err)
 		})
 	})
 	return true

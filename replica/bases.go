@@ -18,6 +18,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/textmerge"
+	"resonate/transfer"
 )
 
 // A merge needs what both sides were made of. So the contents of small text files are kept as they are agreed: those that pass through memory
@@ -333,7 +334,7 @@ func (r *Replica) readText(path string, content merkle.Hash, size int64) ([]byte
 	if _, err := io.ReadFull(f, data); err != nil {
 		return nil, err
 	}
-	if blocksIn(data).Root() != content {
+	if transfer.BlocksIn(data).Root() != content {
 		return nil, fmt.Errorf("%s: %w", path, errChangedHere)
 	}
 	return data, textmerge.Check(data) // only of that content: it is remembered

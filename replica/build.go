@@ -9,6 +9,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/transfer"
 )
 
 // A new directory of a peer's is gathered: what is announced to lie in it, and below, waits until it is all there. Then it is
@@ -253,7 +254,7 @@ func (r *Replica) writeBuilt(w *built) (err error) {
 		r.leftNow(&w.disk, now)
 		return err
 	}
-	if w.blocks, err = listOfSmall(in.path, e, in.data); err != nil {
+	if w.blocks, err = transfer.ListOfSmall(in.path, e, in.data); err != nil {
 		return err
 	}
 	w.disk, _, err = r.folder.WriteWhole(w.temp, e, in.data)

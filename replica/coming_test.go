@@ -16,7 +16,7 @@ func TestWantedRangesComeFirst(t *testing.T) {
 	long := noise(1, 40<<20)
 	a, b := startNode(t, "a", tree{"f": long, "short": "short"}), newNode(t, "b", nil)
 	b.o.Lazy = true
-	b.tune = func(r *Replica) { r.silence = time.Hour }
+	b.tune = func(r *Replica) { r.receiver.Silence = time.Hour }
 	b.start()
 	var still atomic.Bool
 	goOn := make(chan struct{})

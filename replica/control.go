@@ -15,6 +15,7 @@ import (
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/transfer"
 	"resonate/watcher"
 )
 
@@ -193,7 +194,7 @@ func (r *Replica) traffic(s *control.Status) {
 		t.add(p)
 	}
 	s.MessagesSent, s.MessagesReceived, s.BytesSent, s.BytesReceived = t.MessagesSent, t.MessagesReceived, t.BytesSent, t.BytesReceived
-	s.BytesReceived += uint64(r.receivedBytes.Load())
+	s.BytesReceived += uint64(r.receiver.Received.Load())
 	s.BytesSent += uint64(r.sentBytes.Load())
 	s.KeepalivesSent, s.KeepalivesReceived = t.keepSent, t.keepReceived
 }
@@ -252,8 +253,8 @@ func (r *Replica) comingIn(now time.Time) *control.Progress {
 		Bytes: r.received.bytes, BytesTotal: r.received.sum,
 	}
 	since, came := r.received.since, r.received.bytes
-	part := func(j *fetchJob) {
-		there, fetched := j.there()
+	part := func(j *transfer.Job) {
+		there, fetched := j.There()
 		p.Bytes += there
 		came += fetched
 	}
@@ -263,7 +264,7 @@ func (r *Replica) comingIn(now time.Time) *control.Progress {
 			case in.temp != "":
 				p.Bytes += in.theirs.Size
 				came += in.theirs.Size
-			case in.fetching && in.job != nil && in.job.long != nil:
+			case in.fetching && in.job.IsLong():
 				part(in.job)
 			}
 		}
@@ -272,8 +273,8 @@ func (r *Replica) comingIn(now time.Time) *control.Progress {
 		j := s.prefetch
 		if !s.is(inbound) { // it is not announced yet
 			p.FilesTotal++
-			p.BytesTotal += j.entry.Size
-			part(j)
+			p.BytesTotal += j.Entry.Size
+			part(j.Job)
 		}
 		if since.IsZero() || j.since.Before(since) {
 			since = j.since
@@ -286,13 +287,13 @@ func (r *Replica) comingIn(now time.Time) *control.Progress {
 func (r *Replica) goingOut(now time.Time) *control.Progress {
 	p := &control.Progress{What: "send"}
 	sent, since := int64(0), now
-	for _, f := range r.offers.sending.underway(now, r.awaited) {
+	for _, f := range r.offers.sending.Underway(now, r.awaited) {
 		p.FilesTotal++
-		p.BytesTotal += f.size
-		p.Bytes += f.reached
-		sent += f.sent
-		if f.since.Before(since) {
-			since = f.since
+		p.BytesTotal += f.Size
+		p.Bytes += f.Reached
+		sent += f.Sent
+		if f.Since.Before(since) {
+			since = f.Since
 		}
 	}
 	return paced(p, sent, now.Sub(since))

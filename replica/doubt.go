@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/transfer"
 )
 
 // A disk that fails to write tells so once: the next sync(2) succeeds, though what was to be written is lost, and all
@@ -142,7 +143,7 @@ func (r *Replica) readPast(it *doubt) {
 	data := make([]byte, it.entry.Size)
 	if again, err := r.root.OpenFile(it.path); err == nil {
 		defer again.Close()
-		if _, err := io.ReadFull(again, data); err == nil && blocksIn(data).Root() == it.entry.Content {
+		if _, err := io.ReadFull(again, data); err == nil && transfer.BlocksIn(data).Root() == it.entry.Content {
 			it.data = data
 		}
 	}

@@ -176,7 +176,7 @@ func (r *Replica) prove(p *peer, list []cached) {
 	if len(wants) == 0 {
 		return
 	}
-	stream, err := p.open()
+	stream, err := p.source.Open()
 	if err != nil {
 		return
 	}

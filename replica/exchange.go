@@ -334,7 +334,7 @@ func (r *Replica) compareRoots(p *peer) {
 	clear(p.theirs)
 	p.dropHeld()
 	if r.paths.count(inbound) == 0 {
-		r.dropSettled(time.Now())
+		r.parts.DropSettled(time.Now())
 	}
 	r.hasSeen(p)
 }

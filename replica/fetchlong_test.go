@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -16,6 +17,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/syncproto"
+	"resonate/transfer"
 )
 
 // noise returns n bytes that do not repeat.
@@ -269,72 +271,6 @@ func TestSourceChangesWhileSent(t *testing.T) {
 	}
 }
 
-// TestLongFilesTakeTurns sees a small file served between the parts of a long one.
-func TestLongFilesTakeTurns(t *testing.T) {
-	q := newJobQueue()
-	long := &fetchJob{long: &longFetch{sources: []*jobQueue{q}}}
-	q.put(long)
-	if w := q.take(true); w.long != long || w.blocks != nil {
-		t.Fatalf("got %+v, want the long file to be prepared", w)
-	}
-	for i := range 1000 {
-		long.long.todo = append(long.long.todo, i)
-	}
-	long.long.have = make([]bool, 1000)
-	q.put(long)
-	q.put(long)
-	seen, small := 0, 0
-	for n := 0; seen < 1000 || small < 3; n++ {
-		w := q.take(true)
-		switch {
-		case w.long == long && len(w.blocks) > 0 && len(w.blocks) <= maxPiece:
-			seen += len(w.blocks)
-		case len(w.batch) > 0:
-			small += len(w.batch)
-		default:
-			t.Fatalf("got %+v", w)
-		}
-		if n < 3 {
-			q.put(&fetchJob{entry: &merkle.Entry{}})
-		}
-		if n == 8 && small < 3 {
-			t.Errorf("%d small files among 8 pieces of work, want 3", small)
-		}
-	}
-	short, last := &fetchJob{entry: &merkle.Entry{}}, &fetchJob{long: &longFetch{sources: []*jobQueue{q}}}
-	q.put(short)
-	q.put(last)
-	if left := q.close(); !slices.Equal(left, []*fetchJob{short}) || q.take(true) != nil || q.put(last) {
-		t.Errorf("closed: got %v, want the small file alone, and nothing more", left)
-	}
-	if left := q.drain(); !slices.Equal(left, []*fetchJob{last}) || q.drain() != nil {
-		t.Errorf("drained: got %v, want the long file, once", left)
-	}
-}
-
-// TestFewLongFilesAreOpen has more long files queued than a process may have open: few are begun before others are
-// done.
-func TestFewLongFilesAreOpen(t *testing.T) {
-	t.Parallel()
-	q := newJobQueue()
-	for range 1000 {
-		q.put(&fetchJob{long: &longFetch{sources: []*jobQueue{q}}})
-	}
-	open, done := 0, 0
-	for done < 1000 {
-		w := q.take(true)
-		if w.blocks != nil {
-			open, done = open-1, done+1
-			continue
-		}
-		if open++; open > 2*longTurns {
-			t.Fatalf("%d files are open when %d are done", open, done)
-		}
-		w.long.long.todo, w.long.long.have = []int{0}, []bool{false}
-		q.put(w.long)
-	}
-}
-
 // TestFullDiskDropsParts has no room for a file while parts of others are kept.
 func TestFullDiskDropsParts(t *testing.T) {
 	n, b := startNode(t, "n", nil), newNode(t, "b", nil)
@@ -360,7 +296,7 @@ func TestKeptPartsAreBounded(t *testing.T) {
 	n := newNode(t, "n", nil)
 	n.start()
 	n.end()
-	for i := range maxParts + 5 {
+	for i := range transfer.MaxParts + 5 {
 		name := fmt.Sprintf("%s/0000-%d-%s%s", folder.TmpDir, i, partTag(fmt.Sprint("f", i)), folder.Partial)
 		writeFile(t, n.path(name), "some")
 	}
@@ -374,32 +310,25 @@ func TestKeptPartsAreBounded(t *testing.T) {
 	n.start()
 	n.flushed()
 	left, err := os.ReadDir(n.path(folder.TmpDir))
-	if err != nil || len(left) != maxParts {
-		t.Errorf("%d files left, %v; want %d", len(left), err, maxParts)
+	if err != nil || len(left) != transfer.MaxParts {
+		t.Errorf("%d files left, %v; want %d", len(left), err, transfer.MaxParts)
 	}
 	if _, err := os.Stat(old); err == nil {
 		t.Error("what is older than a day is kept")
 	}
 }
 
-// TestOldLists sees lists remembered for a while, and within their bounds.
-func TestOldLists(t *testing.T) {
-	var o oldLists
-	list := func(n int) merkle.BlockList { return make(merkle.BlockList, n) }
-	now := longAgo
-	o.add("f", merkle.Hash{1}, list(minOldList-1), now)
-	o.add("f", merkle.Hash{2}, list(minOldList), now)
-	if o.get(merkle.Hash{1}) != nil || o.get(merkle.Hash{2}) == nil {
-		t.Error("want the long one alone to be remembered")
-	}
-	o.add("f", merkle.Hash{3}, list(minOldList), now.Add(2*oldListAge))
-	if o.get(merkle.Hash{2}) != nil || o.get(merkle.Hash{3}) == nil {
-		t.Error("want the old one to be forgotten")
-	}
-	for i := range 10 {
-		o.add("f", merkle.Hash{4, byte(i)}, list(100_000), now.Add(2*oldListAge))
-	}
-	if o.bytes > maxOldLists || o.get(merkle.Hash{4, 9}) == nil || o.get(merkle.Hash{4, 0}) != nil {
-		t.Errorf("%d bytes remembered, want at most %d: the newest", o.bytes, maxOldLists)
+// partTag is what the name of the temporary file of a long file ends with.
+func partTag(path string) string {
+	h := merkle.HashBlock([]byte(path))
+	return hex.EncodeToString(h[:16])
+}
+
+// keepPart has a node keep a part of the file at a path, as an earlier run leaves one. It is called in the loop.
+func (n *node) keepPart(r *Replica, path string) {
+	temp := r.folder.TempName() + "-" + partTag(path) + folder.Partial
+	n.write(temp, "some")
+	if !r.parts.Recover(temp) {
+		n.t.Errorf("%s is not kept as a part", temp)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/transfer"
 )
 
 // land renames a build into place, and makes agreed what is in it. Where anything has come in between, it is let go.
@@ -89,7 +90,7 @@ func (r *Replica) landBuilt(b *build) {
 		switch {
 		case w.err != nil:
 			r.log.Debug("not put in place with its directory", "path", in.path, "cause", w.err)
-			if in.alone = true; errors.Is(w.err, errOtherBytes) {
+			if in.alone = true; errors.Is(w.err, transfer.ErrOtherBytes) {
 				in.data = nil
 			}
 			r.resume(in.path)

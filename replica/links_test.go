@@ -159,7 +159,7 @@ func TestLinkedContentIsFetchedOnce(t *testing.T) {
 	a.flushed()
 	connect(a, b)
 	identical(t, "f=g0=g1=g2=g3=g4", a, b)
-	if got, want := b.replica().receivedBytes.Load(), int64(1<<20+1<<17); got > want {
+	if got, want := b.replica().receiver.Received.Load(), int64(1<<20+1<<17); got > want {
 		t.Errorf("%d bytes came in, want at most %d", got, want)
 	}
 }

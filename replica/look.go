@@ -11,6 +11,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/transfer"
 	"resonate/watcher"
 )
 
@@ -348,7 +349,7 @@ func (r *Replica) read(job hashJob, buf []byte) (res hashResult, _ []byte) {
 	switch source := r.folder.Reader(r.ctx, f, job.scan); {
 	case before.Size <= inlineData:
 		res.data, err = readShort(f, before.Size)
-		res.blocks = blocksIn(res.data)
+		res.blocks = transfer.BlocksIn(res.data)
 	case spans.recuts():
 		res.blocks, err = spans.recut(source, before.Size)
 	case before.Size < longFile:

@@ -98,7 +98,7 @@ func TestMoveIsOneRename(t *testing.T) {
 			connect(a, b)
 			holds(t, tr, a, b)
 			was := b.inode(row.from)
-			sent := b.replica().receivedBytes.Load()
+			sent := b.replica().receiver.Received.Load()
 			a.rename(row.from, row.to)
 			eventually(t, "moved at b", func() string {
 				if _, err := os.Lstat(b.path(row.to)); err != nil {
@@ -110,7 +110,7 @@ func TestMoveIsOneRename(t *testing.T) {
 			if got := b.inode(row.to); got != was {
 				t.Errorf("inode of %s at b: got %d, want %d, that of %s before", row.to, got, was, row.from)
 			}
-			if got := b.replica().receivedBytes.Load(); got != sent {
+			if got := b.replica().receiver.Received.Load(); got != sent {
 				t.Errorf("b fetched %d bytes", got-sent)
 			}
 			if got := b.history(); len(got) != 0 {

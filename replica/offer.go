@@ -9,6 +9,7 @@ import (
 	"resonate/beneath"
 	"resonate/merkle"
 	"resonate/syncproto"
+	"resonate/transfer"
 )
 
 // A long new file is offered to the peers while it is being read: they fetch its blocks before it is announced, so that
@@ -18,9 +19,6 @@ import (
 // offerPause is how long a file must have been read before it is offered, and how much later what has come to be known
 // since is told.
 const offerPause = 100 * time.Millisecond
-
-// maxOffer is how many blocks of a file are offered at most, some 38 GB. What is beyond is fetched when it is announced.
-const maxOffer = 1 << 18
 
 // An offer is a long file that is being read.
 type offer struct {
@@ -41,7 +39,7 @@ type offer struct {
 // peers may still be fetching. It is safe for concurrent use.
 type offers struct {
 	pause   time.Duration
-	sending sending // of these, and of what is announced
+	sending transfer.Sending // of these, and of what is announced
 
 	mu            sync.Mutex
 	open, earlier *offer
@@ -122,7 +120,7 @@ func (r *Replica) tellOffer(o *offer) {
 		return
 	}
 	o.mu.Lock()
-	list := o.list[:min(len(o.list), maxOffer)]
+	list := o.list[:min(len(o.list), transfer.MaxOffer)]
 	o.mu.Unlock()
 	for _, p := range r.peers {
 		if p.deaf || p.indirect {

@@ -35,16 +35,8 @@ func (n *node) move(p, content string) {
 func (n *node) prefetchedBytes(path string) (bytes int64) {
 	n.t.Helper()
 	n.inLoop(func(r *Replica) {
-		j := r.at(path).prefetch
-		if j == nil {
-			return
-		}
-		j.long.mu.Lock()
-		defer j.long.mu.Unlock()
-		for i, b := range j.blocks {
-			if j.long.have[i] {
-				bytes += int64(b.Size)
-			}
+		if j := r.at(path).prefetch; j != nil {
+			bytes, _ = j.There()
 		}
 	})
 	return bytes
@@ -159,7 +151,7 @@ func TestSessionEndsWhilePrefetching(t *testing.T) {
 	a.on("offer.read", func() error { <-read; return nil })
 	w.cutAfter(5<<20, func() { a.move("f", content) })
 	until(t, "the prefetch has ended", func() (ended bool) {
-		b.inLoop(func(r *Replica) { ended = r.paths.count(beingPrefetched) == 0 && len(r.parts) == 1 })
+		b.inLoop(func(r *Replica) { ended = r.paths.count(beingPrefetched) == 0 && r.parts.Len() == 1 })
 		return ended
 	})
 	close(read)
@@ -247,7 +239,7 @@ func TestLyingOffers(t *testing.T) {
 			}
 			l.end.Close()
 			until(t, "nothing is left", func() (gone bool) {
-				n.inLoop(func(r *Replica) { gone = r.paths.count(beingPrefetched) == 0 && len(r.parts) == 0 })
+				n.inLoop(func(r *Replica) { gone = r.paths.count(beingPrefetched) == 0 && r.parts.Len() == 0 })
 				return gone && len(n.temporary()) == 0
 			})
 			n.wantServesOthers()

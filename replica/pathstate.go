@@ -37,7 +37,7 @@ type seldom struct {
 	twin      string           // shelvedName: what stands in its way; "": the name is refused
 	demand    *demand          // demanded
 	misses    int              // missed: how often
-	prefetch  *fetchJob        // beingPrefetched
+	prefetch  *prefetch        // beingPrefetched
 	put       *merkle.Entry    // unansweredPut
 }
 
@@ -173,7 +173,7 @@ func (t *pathTable) setMisses(path string, v int) {
 	t.noteSeldom(path, missed, v > 0).misses = v
 }
 
-func (t *pathTable) setPrefetch(path string, v *fetchJob) {
+func (t *pathTable) setPrefetch(path string, v *prefetch) {
 	t.noteSeldom(path, beingPrefetched, v != nil).prefetch = v
 }
 

@@ -11,11 +11,11 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
-	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/syncproto"
+	"resonate/transfer"
 )
 
 // A Link is an open session with another node: one control stream, and as many block streams as either side opens for
@@ -35,13 +35,11 @@ type Link interface {
 // peering is the loop's state of all sessions.
 type peering struct {
 	peers      map[merkle.NodeID]*peer
-	adopting   *peer // the one with which a folder ID is being agreed
-	fetchLocal *jobQueue
-	silence    time.Duration // silentTime; never changed while Run goes on
-	answerWait time.Duration // answerDelay; likewise
+	adopting   *peer         // the one with which a folder ID is being agreed
+	answerWait time.Duration // answerDelay; never changed while Run goes on
 
-	receivedBytes, sentBytes atomic.Int64 // of blocks; not the loop's alone
-	past                     traffic      // of sessions that have ended
+	sentBytes atomic.Int64 // of blocks; not the loop's alone
+	past      traffic      // of sessions that have ended
 }
 
 type traffic struct {
@@ -51,24 +49,21 @@ type traffic struct {
 
 func (p *peering) init() {
 	p.peers = make(map[merkle.NodeID]*peer)
-	p.fetchLocal = newJobQueue()
-	p.silence, p.answerWait = silentTime, answerDelay
+	p.answerWait = answerDelay
 }
 
-// A peer is another node with which a session is open. All but the queues is the loop's.
+// A peer is another node with which a session is open. All but its source is the loop's.
 type peer struct {
 	id     merkle.NodeID
 	name   string
 	link   Link
 	conn   *syncproto.Conn
-	jobs   *jobQueue
+	source *transfer.Source
 	cancel context.CancelCauseFunc
 	since  time.Time
-	open   func() (io.ReadWriteCloser, error) // a block stream
-	far    bool                               // it is asked over many of them
-	cut    bool                               // the hello to it had no room for what this node has seen
-	first  merkle.Hash                        // the root in that hello
-	hearing
+	far    bool        // it is asked over many of them
+	cut    bool        // the hello to it had no room for what this node has seen
+	first  merkle.Hash // the root in that hello
 	sited
 
 	announcing
@@ -83,7 +78,7 @@ type peer struct {
 	met      bool              // all that it had when the session began is here, or was asked for: what it has got since, it tells
 	told     rootKey           // what was last told
 	toldAt   time.Time         // when; zero: the roots were compared since
-	prefetch *fetchJob         // of what the peer offers; nil: nothing
+	prefetch *prefetch         // of what the peer offers; nil: nothing
 	parcel   *parcel           // that it is telling; nil: none
 	diff     *syncproto.Diff
 	diffed   [2]merkle.Hash // the roots between which a diff was last made
@@ -110,9 +105,12 @@ func (r *Replica) Serve(ctx context.Context, link Link) error {
 	stop := context.AfterFunc(ctx, func() { link.Control().Close() })
 	defer stop()
 	p := &peer{
-		id: link.Peer(), link: link, conn: syncproto.NewConn(link.Control()), jobs: newJobQueue(), cancel: cancel,
+		id: link.Peer(), link: link, conn: syncproto.NewConn(link.Control()), cancel: cancel,
 		since: time.Now(), announcing: newAnnouncing(), theirs: make(map[string]merkle.Hash),
 	}
+	p.source = transfer.NewSource(transfer.Link{
+		Open: func() (io.ReadWriteCloser, error) { return link.OpenBlocks(ctx) }, RTT: link.RTT, Plain: p.here, Cancel: cancel,
+	})
 	defer p.conn.Close()
 	hello, err := r.shakeHands(ctx, p)
 	if err != nil {
@@ -124,12 +122,11 @@ func (r *Replica) Serve(ctx context.Context, link Link) error {
 
 // serve runs an accepted session: one reader of messages, some fetchers, some servers of blocks.
 func (r *Replica) serve(ctx context.Context, p *peer, hello *syncproto.Hello) error {
-	p.open = func() (io.ReadWriteCloser, error) { return p.link.OpenBlocks(ctx) }
 	if err := r.do(ctx, func() { r.join(p, hello) }); err != nil {
 		return nil
 	}
 	for range nearStreams {
-		r.workers.Go(func() { r.fetchFrom(p) })
+		r.workers.Go(func() { r.receiver.FetchFrom(p.source) })
 	}
 	r.workers.Go(func() { r.serveBlocks(ctx, p) })
 	if r.o.Met != nil {
@@ -149,7 +146,7 @@ func (r *Replica) serve(ctx context.Context, p *peer, hello *syncproto.Hello) er
 	})
 	err := r.receive(ctx, p)
 	close(stop)
-	left := p.jobs.close()
+	left := p.source.Close()
 	r.post(func() { r.part(p, left, err) })
 	var lied *protocolError
 	if errors.As(err, &lied) {
@@ -434,22 +431,9 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 	r.retryAll()
 }
 
-// takeBack has files fetched anew, from whoever is to be asked now, that nobody has begun to fetch.
-func (r *Replica) takeBack(jobs []*fetchJob) {
-	for _, j := range jobs {
-		if j.in.onFetch != nil { // it is in no queue, to be tried again from there
-			r.fetched(j, index.Disk{}, errNoSource)
-			continue
-		}
-		j.in.fetching = false
-		j.in.after = time.Time{}
-		r.resume(j.in.path)
-	}
-}
-
 // part ends a session in the loop.
-func (r *Replica) part(p *peer, left []*fetchJob, err error) {
-	r.takeBack(left)
+func (r *Replica) part(p *peer, left []*transfer.Job, err error) {
+	transfer.TakeBack(left)
 	if p.prefetch != nil {
 		r.endPrefetch(p.prefetch)
 	}
@@ -519,7 +503,7 @@ func (r *Replica) endPeers() {
 			r.endPrefetch(p.prefetch)
 		}
 	}
-	r.fetchLocal.close()
+	r.receiver.Close()
 }
 
 func (t *traffic) add(p *peer) {

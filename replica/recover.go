@@ -380,7 +380,7 @@ func (r *Replica) clearTemporary() error {
 	stands := r.standing()
 	for _, e := range entries {
 		name := path.Join(folder.TmpDir, e.Name)
-		if _, left := r.leftovers[name]; left || incoming[name] || r.recoverPart(name) {
+		if _, left := r.leftovers[name]; left || incoming[name] || r.parts.Recover(name) {
 			continue
 		}
 		kept, part := "lost+found/"+e.Name, strings.HasSuffix(e.Name, folder.Partial)

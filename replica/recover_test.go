@@ -337,7 +337,7 @@ func TestKilledWhileAFetchedFileWaits(t *testing.T) {
 			t.Errorf("the history has %s", p)
 		}
 	}
-	if got := b.replica().receivedBytes.Load(); got > 1<<20 {
+	if got := b.replica().receiver.Received.Load(); got > 1<<20 {
 		t.Errorf("%d bytes were fetched again", got)
 	}
 }

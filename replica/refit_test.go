@@ -11,6 +11,7 @@ import (
 
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/transfer"
 )
 
 // TestWrittenUnderANameThatGoes has a file written through one of its names, which is removed before that is looked at: the kernel
@@ -215,12 +216,10 @@ func TestPartsOfNothing(t *testing.T) {
 	holds(t, tree{"f": "base"}, a, b)
 	until(t, "the part is dropped", func() (dropped bool) {
 		b.inLoop(func(r *Replica) {
-			temp := r.folder.TempName()
-			b.write(temp+folder.Partial, "some")
-			r.addPart(partTag("g"), &keptPart{temp: temp, since: time.Now()})
+			b.keepPart(r, "g")
 			r.lastChange = time.Time{}
 			r.dropOldParts(time.Now())
-			dropped = len(r.parts) == 0
+			dropped = r.parts.Len() == 0
 		})
 		return dropped
 	})
@@ -234,19 +233,17 @@ func TestPartSurvivesALostSource(t *testing.T) {
 	connect(a, b)
 	holds(t, tree{"f": "base"}, a, b)
 	b.inLoop(func(r *Replica) {
-		kept := &keptPart{temp: r.folder.TempName(), since: time.Now()}
-		r.addPart(partTag("g"), kept)
+		b.keepPart(r, "g")
 		for _, p := range r.peers {
-			p.jobs.close()
+			p.source.Close()
 		}
 		e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1 << 20, Content: merkle.Hash{1}}}
-		if err := r.fetch(&incoming{path: "g", theirs: e}); !errors.Is(err, errNoSource) {
-			t.Errorf("got %v, want %v", err, errNoSource)
+		if err := r.fetch(&incoming{path: "g", theirs: e}); !errors.Is(err, transfer.ErrNoSource) {
+			t.Errorf("got %v, want %v", err, transfer.ErrNoSource)
 		}
-		if r.parts[partTag("g")] != kept || len(r.underway) > 0 {
-			t.Errorf("parts are %v, under way is %v: the part is nobody's", r.parts, r.underway)
+		if !r.parts.Has("g") || len(r.underway) > 0 {
+			t.Errorf("parts are %v, under way is %v: the part is nobody's", r.parts.Len(), r.underway)
 		}
-		delete(r.parts, partTag("g"))
 	})
 }
 

@@ -18,9 +18,9 @@
 //	changes made here              flush publish order letout together held move removeall
 //	under the cluster's locks      gate loans newest rebase bases aside away batch mounted locknote
 //	undoing what a command did     undo before
-//	sessions with peers            peer exchange members announce serveblocks oldlists offer sites
-//	what peers have told           take advance fetch fetchqueue fetchlong small prefetch parts silence
-//	blocks that need no fetching   ownblocks ownclone ownhistory twins
+//	sessions with peers            peer exchange members announce serveblocks offer sites
+//	what peers have told           take advance fetch prefetch
+//	blocks that need no fetching   twins
 //	putting it in place            apply putfile putdir build land parcel apart settle restore
 //	what this disk cannot have     refused shelf respell
 //	files on demand                ondemand coming evict pins renames
@@ -51,6 +51,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/syncproto/sshconn"
+	"resonate/transfer"
 	"resonate/watcher"
 )
 
@@ -108,16 +109,17 @@ func (e *stopError) Unwrap() []error { return []error{ErrStopped, e.cause} }
 
 // A Replica is one folder on one machine. Make it with Open, and Run it once.
 type Replica struct {
-	o       Options
-	log     *slog.Logger
-	folder  *folder.Folder
-	root    *beneath.Root
-	index   *index.Index
-	intents *index.Intents
-	watcher *watcher.Watcher
-	self    merkle.NodeID
-	boot    [16]byte // this process, for hellos
-	started time.Time
+	o        Options
+	log      *slog.Logger
+	folder   *folder.Folder
+	root     *beneath.Root
+	index    *index.Index
+	intents  *index.Intents
+	watcher  *watcher.Watcher
+	receiver *transfer.Receiver
+	self     merkle.NodeID
+	boot     [16]byte // this process, for hellos
+	started  time.Time
 
 	calls   chan func()   // run by the loop, in order
 	ended   chan struct{} // closed when the loop has ended
@@ -220,7 +222,11 @@ func Open(o Options) (*Replica, error) {
 	r.shelving.init()
 	r.peering.init()
 	r.demanding.init()
-	r.parts = make(map[string]*keptPart)
+	r.receiver = transfer.NewReceiver(r.ctx, transfer.Options{
+		Folder: p, Post: r.post, Leave: func(temp string, cause error) { r.leave(temp, "", cause) },
+		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
+	})
+	r.parts = transfer.NewParts(r.root, r.removeOrLeave)
 	r.underway = make(map[merkle.Hash]string)
 	r.offers.pause = offerPause
 	rand.Read(r.boot[:])
@@ -272,7 +278,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	})
 	r.startHashers()
 	for range smallWriters {
-		r.workers.Go(func() { r.writeSmallFrom(r.fetchLocal) })
+		r.workers.Go(r.receiver.WriteSmall)
 	}
 	r.startScan("", true)
 	r.workers.Go(r.trimHistoryNowAndThen)

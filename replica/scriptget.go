@@ -14,6 +14,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/transfer"
 )
 
 // openTime bounds how long a script waits for a content to be here.
@@ -155,7 +156,7 @@ func (r *Replica) fetchAside(ctx context.Context, path string, e *merkle.Entry) 
 	switch {
 	case errors.As(err, &wait):
 		return nil, laterError{"it is being fetched for " + wait.path}
-	case errors.Is(err, errNoSource):
+	case errors.Is(err, transfer.ErrNoSource):
 		return nil, fmt.Errorf("%s is not on this disk: %w: %w", path, err, control.ErrNotSynced)
 	case err != nil:
 		return nil, err

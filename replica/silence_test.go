@@ -1,9 +1,6 @@
 package replica
 
 import (
-	"context"
-	"errors"
-	"io"
 	"testing"
 	"time"
 
@@ -28,25 +25,6 @@ func (h hangs) List(path string, content merkle.Hash) (merkle.BlockList, error) 
 	return nil, err
 }
 
-// endless is a stream whose peer does not answer its end.
-type endless struct {
-	io.ReadWriteCloser
-	over <-chan struct{}
-}
-
-func (endless) Close() error               { return nil }
-func (e endless) Read([]byte) (int, error) { <-e.over; return 0, io.EOF }
-
-// TestPeerThatDoesNotEndAStream has a peer neither answer nor let go of who waits: the session ends.
-func TestPeerThatDoesNotEndAStream(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithCancelCause(t.Context())
-	s := &patientStream{ReadWriteCloser: endless{over: ctx.Done()}, peer: &peer{cancel: cancel}, limit: 10 * time.Millisecond}
-	if _, err := s.Read(make([]byte, 1)); !errors.Is(err, errSilent) || !errors.Is(context.Cause(ctx), errSilent) {
-		t.Errorf("got %v, and the session ended for %v; want %v", err, context.Cause(ctx), errSilent)
-	}
-}
-
 // TestPeerWhoseDiskHangs has a peer announce a file, and then not answer who asks for it: it is had from another.
 func TestPeerWhoseDiskHangs(t *testing.T) {
 	for name, size := range map[string]int{"one block": 20 << 10, "long": 4 << 20, "long, without a list": 12 << 20} {
@@ -55,7 +33,7 @@ func TestPeerWhoseDiskHangs(t *testing.T) {
 			want := tree{"f": noise(6, size)}
 			a, b := startNode(t, "a", want), newNode(t, "b", nil)
 			until(t, "f is agreed", func() bool { return a.entry("f") != nil })
-			b.tune = func(r *Replica) { r.silence = 300 * time.Millisecond }
+			b.tune = func(r *Replica) { r.receiver.Silence = 300 * time.Millisecond }
 			b.start()
 			l := newLiar(b, 0x11)
 			disk := hangs{make(chan struct{}, 1), make(chan struct{})}

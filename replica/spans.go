@@ -206,11 +206,11 @@ func (r *Replica) recordedFor(path string, info beneath.Info) *recordedBlocks {
 		return nil
 	}
 	known := r.knownAt(path)
-	if known == nil || !known.is(from) {
+	if known == nil || !known.Is(from) {
 		return nil
 	}
 	list, err := r.blockList(path)
-	if err != nil || list.Size() != from.Size || list.Root() != known.content {
+	if err != nil || list.Size() != from.Size || list.Root() != known.Content {
 		return nil
 	}
 	return &recordedBlocks{from, list}

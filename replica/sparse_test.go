@@ -131,7 +131,7 @@ func TestSparseFile(t *testing.T) {
 	a.start()
 	connect(a, b)
 	converged(t, a, b)
-	if got, want := b.r.Load().receivedBytes.Load(), int64(2*merkle.MaxBlock+some); got > want {
+	if got, want := b.r.Load().receiver.Received.Load(), int64(2*merkle.MaxBlock+some); got > want {
 		t.Errorf("%d bytes came in, want at most %d", got, want)
 	}
 	b.remove("sparse")

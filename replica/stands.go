@@ -7,6 +7,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/transfer"
 	"resonate/watcher"
 )
 
@@ -155,19 +156,8 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 	return !moved
 }
 
-// A knownFile is what stands at a path, where its record vouches for its content.
-type knownFile struct {
-	disk    index.Disk
-	content merkle.Hash
-}
-
-// is tells whether info is of that file, and nobody has touched it since.
-func (k *knownFile) is(info beneath.Info) bool {
-	return folder.SameDisk(k.disk, info) && k.disk.CTime == info.CTime
-}
-
 // knownAt returns the file at a path if its record is sure to be of the agreed content; else nil.
-func (r *Replica) knownAt(path string) *knownFile {
+func (r *Replica) knownAt(path string) *transfer.KnownFile {
 	rec, e := r.records[path], r.tree.Get(path)
 	if rec == nil || rec.suspect || rec.ignored || rec.behind || !e.Live() || e.Kind != merkle.File {
 		return nil
@@ -175,7 +165,7 @@ func (r *Replica) knownAt(path string) *knownFile {
 	if r.at(path).is(openForWriting) || r.at(path).is(inDoubt) || r.tick >= coarse || r.sameTick(rec.disk()) {
 		return nil // it may have been written to since it was read
 	}
-	return &knownFile{rec.disk(), e.Content}
+	return &transfer.KnownFile{Disk: rec.disk(), Content: e.Content}
 }
 
 // lookAfter looks at a path that is not as a change says any more, which is not let out. Where that left the content as

@@ -8,6 +8,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/syncproto"
+	"resonate/transfer"
 )
 
 // An incoming is a version of a path on its way in.
@@ -32,10 +33,10 @@ type incoming struct {
 
 	// Its content.
 	detouring
-	fetching bool      // or gathered, to be put in place with its directory
-	job      *fetchJob // the last one that fetched it
-	temp     string    // whole and checked, once fetched
-	linked   bool      // temp is another name of a file that is here
+	fetching bool          // or gathered, to be put in place with its directory
+	job      *transfer.Job // the last one that fetched it
+	temp     string        // whole and checked, once fetched
+	linked   bool          // temp is another name of a file that is here
 	disk     index.Disk
 	fetched  merkle.BlockList
 	onFetch  func(temp string, err error) // of one that is in no queue: the loop calls it when the fetch has ended

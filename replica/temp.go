@@ -5,6 +5,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/transfer"
 )
 
 // A leftover is a temporary file that could not be taken where it belongs.
@@ -48,7 +49,7 @@ func (r *Replica) unneeded(in *incoming) {
 func (r *Replica) dropFetched() {
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
-			if in.temp != "" && tagOf(in.temp) == "" {
+			if in.temp != "" && !transfer.IsLong(in.temp) {
 				r.unneeded(in)
 			}
 		}

@@ -5,18 +5,19 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/transfer"
 )
 
 // ownContent is the loop's state of what is on the own disk and may spare fetching.
 type ownContent struct {
-	parts map[string]*keptPart   // by the tag of their path
+	parts *transfer.Parts
 	twins map[merkle.Hash]string // a path of each content from minTwin on; nil: to be built when it is asked for
 	stale int                    // how many of twins may be of no use
 	sizes map[int64]bool         // of long files; as twins
 
 	underway map[merkle.Hash]string // by content: the path for which a long file is being fetched, or waits to be put in
 
-	oldLists oldLists
+	oldLists transfer.OldLists
 
 	copies map[string]bool // the conflict copies that are agreed; nil: to be found when they are asked for
 }

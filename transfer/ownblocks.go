@@ -1,4 +1,4 @@
-package replica
+package transfer
 
 import (
 	"os"
@@ -13,11 +13,7 @@ import (
 // ownPlaces is where blocks of a file may be on the own disk. Each block is checked as it is copied, for what lies there
 // may be changing. For blocks that are cloned, see ownclone.go.
 type ownPlaces struct {
-	twin string           // path of a file with the very same content; "": none
-	base merkle.BlockList // of what stands at the path itself
-	old  *knownFile       // that file; nil: its blocks cannot be taken unread
-	kept *keptPart        // what an earlier try has left; nil: nothing
-
+	Own
 	files []*os.File // open
 }
 
@@ -39,18 +35,18 @@ type blockCopy struct {
 
 // matchOwn opens the temporary file of a long job, where possible the one that an earlier try has left, and finds out
 // which blocks to copy and which to fetch. A block that occurs again is fetched once: repeats are to be copied then.
-func (r *Replica) matchOwn(j *fetchJob) (copies, repeats []blockCopy, todo []int, err error) {
-	have := make([]bool, len(j.blocks))
+func (r *Receiver) matchOwn(j *Job) (copies, repeats []blockCopy, todo []int, err error) {
+	have := make([]bool, len(j.Blocks))
 	if err := r.openPart(j, have); err != nil {
 		return nil, nil, nil, err
 	}
-	for i, b := range j.blocks {
+	for i, b := range j.Blocks {
 		have[i] = have[i] || (!j.dense && folder.IsHole(b))
 	}
 	j.begin(have)
 	places := j.ownBlocks(r)
 	r.addKept(j, places, have)
-	for i, b := range j.blocks {
+	for i, b := range j.Blocks {
 		c, ok := places[b.Hash]
 		c.block = i
 		switch {
@@ -71,21 +67,21 @@ func (r *Replica) matchOwn(j *fetchJob) (copies, repeats []blockCopy, todo []int
 }
 
 // ownBlocks returns where blocks are, by their hash.
-func (j *fetchJob) ownBlocks(r *Replica) map[merkle.Hash]blockCopy {
+func (j *Job) ownBlocks(r *Receiver) map[merkle.Hash]blockCopy {
 	own := &j.long.own
 	places := make(map[merkle.Hash]blockCopy)
 	add := func(path string, list merkle.BlockList, has func(int) bool) {
 		if path == "" || len(list) == 0 {
 			return
 		}
-		if f, err := r.root.OpenFile(path); err == nil { // else it is fetched
+		if f, err := r.o.Folder.Root.OpenFile(path); err == nil { // else it is fetched
 			own.add(f, list, places, has)
 		}
 	}
 	all := func(int) bool { return true }
-	add(own.twin, j.blocks, all)
-	add(j.path, own.base, all)
-	if p := own.kept; p != nil {
+	add(own.Twin, j.Blocks, all)
+	add(j.Path, own.Base, all)
+	if p := own.Kept; p != nil {
 		add(p.temp+folder.Partial, p.list, func(i int) bool { return p.have[i] })
 	}
 	return places
@@ -104,13 +100,13 @@ func (o *ownPlaces) add(f *os.File, list merkle.BlockList, places map[merkle.Has
 }
 
 // copyOwn copies blocks from the own disk. It returns those that are not there any more.
-func (r *Replica) copyOwn(j *fetchJob, copies []blockCopy) (missed []int, err error) {
+func (r *Receiver) copyOwn(j *Job, copies []blockCopy) (missed []int, err error) {
 	var mu sync.Mutex
 	done := make([]bool, len(copies))
 	inParallel(len(copies), func(buf []byte, i int) bool {
 		failed := r.ctx.Err()
 		if failed == nil {
-			done[i], failed = j.copyBlock(copies[i], buf[:j.blocks[copies[i].block].Size])
+			done[i], failed = j.copyBlock(copies[i], buf[:j.Blocks[copies[i].block].Size])
 		}
 		if failed != nil {
 			mu.Lock()
@@ -128,8 +124,8 @@ func (r *Replica) copyOwn(j *fetchJob, copies []blockCopy) (missed []int, err er
 }
 
 // copyBlock copies one block, if it is what it should be. The error is that of writing.
-func (j *fetchJob) copyBlock(c blockCopy, buf []byte) (ok bool, err error) {
-	if _, err := c.from.ReadAt(buf, c.at); err != nil || merkle.HashBlock(buf) != j.blocks[c.block].Hash {
+func (j *Job) copyBlock(c blockCopy, buf []byte) (ok bool, err error) {
+	if _, err := c.from.ReadAt(buf, c.at); err != nil || merkle.HashBlock(buf) != j.Blocks[c.block].Hash {
 		return false, nil
 	}
 	if err := j.write(buf, j.long.offsets[c.block]); err != nil {

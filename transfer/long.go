@@ -1,4 +1,4 @@
-package replica
+package transfer
 
 import (
 	"cmp"
@@ -43,44 +43,48 @@ type longFetch struct {
 	content merkle.Hash          // of what is prefetched, once all of it was offered; the loop's
 }
 
-// fetchLong makes a job one of a long file, to be fetched from peers.
-func (r *Replica) fetchLong(j *fetchJob, peers []*peer, twin string) {
-	l := &longFetch{demanded: r.at(j.path).demand != nil, own: ownPlaces{twin: twin, kept: r.takePart(j.path, j.entry.Content)}}
-	if rec := r.records[j.path]; rec != nil {
-		l.own.base, l.own.old = rec.blocks(), r.knownAt(j.path)
-	}
-	slices.SortStableFunc(peers, func(a, b *peer) int { // the nearest prepares
-		return cmp.Or(int(a.mute.Load()-b.mute.Load()), int(a.link.RTT()-b.link.RTT()))
-	})
-	for _, p := range peers {
-		l.sources = append(l.sources, p.jobs)
-	}
-	j.temp += "-" + partTag(j.path)
-	j.long = l
-	r.underway[j.entry.Content] = j.path
+// Own is where the owner knows blocks of a long file to be on the own disk.
+type Own struct {
+	Twin string           // the path of a file with the very same content; "": none
+	Base merkle.BlockList // of what stands at the path itself; nil: Options.Blocks tells
+	Old  *KnownFile       // that file; nil: its blocks cannot be taken unread
+	Kept *Part            // what an earlier try has left; nil: nothing
 }
 
-// addSources has a long file that is being fetched asked of those, too, that have announced it since.
-func (r *Replica) addSources(in *incoming) {
-	if !in.fetching || in.job == nil || in.job.long == nil {
-		return
+// MakeLong has a job fetched block by block, from some sources. It sorts them: the first one is to be given the job. Of
+// a file that is demanded, little is asked for at a time.
+func (j *Job) MakeLong(sources []*Source, own Own, demanded bool) {
+	j.long = &longFetch{demanded: demanded, own: ownPlaces{Own: own}}
+	slices.SortStableFunc(sources, func(a, b *Source) int { return cmp.Or(SilentLast(a, b), cmp.Compare(a.RTT(), b.RTT())) })
+	for _, p := range sources {
+		j.long.sources = append(j.long.sources, p.jobs)
 	}
-	l := in.job.long
-	for _, p := range r.sources(in) {
-		l.mu.Lock()
-		fresh := !l.ended && !l.ruined && !slices.Contains(l.sources, p.jobs) && !slices.Contains(l.dropped, p.jobs)
-		if fresh {
-			l.sources = append(l.sources, p.jobs)
-		}
-		l.mu.Unlock()
-		if fresh {
-			p.jobs.put(in.job)
-		}
+	j.Temp += "-" + partTag(j.Path)
+}
+
+// AddSource has a long file that is being fetched asked of one more peer, unless that is asked or has failed.
+func (j *Job) AddSource(p *Source) {
+	l := j.long
+	l.mu.Lock()
+	fresh := !l.ended && !l.ruined && !slices.Contains(l.sources, p.jobs) && !slices.Contains(l.dropped, p.jobs)
+	if fresh {
+		l.sources = append(l.sources, p.jobs)
 	}
+	l.mu.Unlock()
+	if fresh {
+		p.jobs.put(j)
+	}
+}
+
+// Asks tells whether a long file is asked of a source.
+func (j *Job) Asks(p *Source) bool {
+	j.long.mu.Lock()
+	defer j.long.mu.Unlock()
+	return slices.Contains(j.long.sources, p.jobs)
 }
 
 // claim gives work on a long file to a stream of q's peer. more tells whether there is more.
-func (j *fetchJob) claim(q *jobQueue) (w *work, more bool) {
+func (j *Job) claim(q *jobQueue) (w *work, more bool) {
 	l := j.long
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,7 +109,7 @@ func (j *fetchJob) claim(q *jobQueue) (w *work, more bool) {
 }
 
 // hasBegun tells whether somebody prepares a long file, or has.
-func (j *fetchJob) hasBegun() bool {
+func (j *Job) hasBegun() bool {
 	j.long.mu.Lock()
 	defer j.long.mu.Unlock()
 	return j.long.begun
@@ -113,7 +117,7 @@ func (j *fetchJob) hasBegun() bool {
 
 // release ends what claim began: left is what was not fetched. err is why: the peer of q is not asked for this file any
 // more. Without any other, or after an error of this node's own, the job ends.
-func (r *Replica) release(q *jobQueue, j *fetchJob, left []int, err error) {
+func (r *Receiver) release(q *jobQueue, j *Job, left []int, err error) {
 	l := j.long
 	l.mu.Lock()
 	l.active--
@@ -144,7 +148,7 @@ func (l *longFetch) drop(q *jobQueue, err error) {
 }
 
 // goOnLong hands what is left of a long file to the streams, or ends it.
-func (r *Replica) goOnLong(j *fetchJob) {
+func (r *Receiver) goOnLong(j *Job) {
 	l := j.long
 	l.mu.Lock()
 	waits := len(l.todo) > 0 || !l.begun
@@ -175,7 +179,7 @@ func (r *Replica) goOnLong(j *fetchJob) {
 	if whole && !l.ruined {
 		err = nil
 	} else if err == nil {
-		err = errNoSource
+		err = ErrNoSource
 	}
 	l.mu.Unlock()
 	switch {
@@ -184,12 +188,12 @@ func (r *Replica) goOnLong(j *fetchJob) {
 	case end:
 		disk, err := r.endFile(j, err)
 		l.own.close()
-		r.post(func() { r.fetched(j, disk, err) })
+		r.o.Post(func() { j.Ended(disk, err) })
 	}
 }
 
 // repeatBlocks copies the blocks that occur again in a file, and goes on.
-func (r *Replica) repeatBlocks(j *fetchJob, repeats []blockCopy) {
+func (r *Receiver) repeatBlocks(j *Job, repeats []blockCopy) {
 	missed, err := r.copyOwn(j, repeats)
 	if err != nil {
 		j.long.drop(nil, err)
@@ -198,7 +202,7 @@ func (r *Replica) repeatBlocks(j *fetchJob, repeats []blockCopy) {
 }
 
 // abandon deals with the long files in the queue of a peer that has left: they are asked of others, if there are.
-func (r *Replica) abandon(q *jobQueue) {
+func (r *Receiver) abandon(q *jobQueue) {
 	for _, j := range q.drain() {
 		j.long.drop(q, syncproto.ErrClosed)
 		r.goOnLong(j)
@@ -207,7 +211,7 @@ func (r *Replica) abandon(q *jobQueue) {
 
 // prepareLong gets the block list of a long file where it did not come along, and sees which blocks are on the own disk.
 // These are copied, while streams fetch the others. The error is that of the stream.
-func (r *Replica) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *fetchJob) error {
+func (r *Receiver) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *Job) error {
 	l := j.long
 	err := r.listLong(f, j)
 	if err != nil {
@@ -246,54 +250,54 @@ func streamError(err error) error {
 }
 
 // listLong sees to the block list.
-func (r *Replica) listLong(f *syncproto.Fetcher, j *fetchJob) (err error) {
+func (r *Receiver) listLong(f *syncproto.Fetcher, j *Job) (err error) {
 	own := &j.long.own
-	if own.base == nil {
-		own.base, _ = r.index.Blocks(j.path) // without it, more is asked for
+	if own.Base == nil {
+		own.Base, _ = r.o.Blocks(j.Path) // without it, more is asked for
 	}
-	if len(j.blocks) == 0 && own.twin != "" {
-		if list, err := r.index.Blocks(own.twin); err == nil && list.Root() == j.entry.Content {
-			j.blocks = list
+	if len(j.Blocks) == 0 && own.Twin != "" {
+		if list, err := r.o.Blocks(own.Twin); err == nil && list.Root() == j.Entry.Content {
+			j.Blocks = list
 		}
 	}
-	if kept := own.kept; len(j.blocks) == 0 && kept != nil && kept.content == j.entry.Content {
-		j.blocks = kept.list
+	if kept := own.Kept; len(j.Blocks) == 0 && kept != nil && kept.content == j.Entry.Content {
+		j.Blocks = kept.list
 	}
-	if len(j.blocks) == 0 {
-		j.blocks = j.listTold()
+	if len(j.Blocks) == 0 {
+		j.Blocks = j.listTold()
 	}
-	if len(j.blocks) == 0 {
-		if j.blocks, err = f.List(j.named, j.entry.Content, j.entry.Size, own.base); err != nil {
+	if len(j.Blocks) == 0 {
+		if j.Blocks, err = f.List(j.Named, j.Entry.Content, j.Entry.Size, own.Base); err != nil {
 			return err
 		}
 	}
 	if err := j.checkList(); err != nil {
-		j.blocks = nil
+		j.Blocks = nil
 		return err
 	}
 	return nil
 }
 
 // listTold returns the block list that was told as the difference to that of what stands here; nil: none was, or something else stands here.
-func (j *fetchJob) listTold() merkle.BlockList {
-	told, base := j.in.differ, j.long.own.base
+func (j *Job) listTold() merkle.BlockList {
+	told, base := j.Difference, j.long.own.Base
 	if told == nil || base.Root() != told.Base {
 		return nil
 	}
-	list, err := told.List(base, j.in.count, j.entry.Size)
-	if err != nil || list.Root() != j.entry.Content || list.Size() != j.entry.Size {
+	list, err := told.List(base, j.Count, j.Entry.Size)
+	if err != nil || list.Root() != j.Entry.Content || list.Size() != j.Entry.Size {
 		return nil // it is asked for
 	}
 	return list
 }
 
 // fetchPart fetches some blocks of a long file. The error is that of the stream.
-func (r *Replica) fetchPart(q *jobQueue, f *syncproto.Fetcher, j *fetchJob, blocks []int) error {
+func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, j *Job, blocks []int) error {
 	l := j.long
 	wants := make([]syncproto.Want, len(blocks))
 	l.mu.Lock()
 	for i, n := range blocks {
-		wants[i] = syncproto.Want{Path: j.named, Content: j.entry.Content, Offset: l.offsets[n], Block: j.blocks[n]}
+		wants[i] = syncproto.Want{Path: j.Named, Content: j.Entry.Content, Offset: l.offsets[n], Block: j.Blocks[n]}
 	}
 	l.mu.Unlock()
 	var left []int
@@ -307,7 +311,7 @@ func (r *Replica) fetchPart(q *jobQueue, f *syncproto.Fetcher, j *fetchJob, bloc
 		case own == nil:
 			if own = j.write(data, wants[i].Offset); own == nil {
 				l.got(blocks[i], len(data))
-				r.receivedBytes.Add(int64(len(data)))
+				r.Received.Add(int64(len(data)))
 				return nil
 			}
 		}
@@ -334,27 +338,27 @@ func (l *longFetch) got(block, sent int) {
 	l.mu.Unlock()
 }
 
-// there tells how many bytes of a long file are in its temporary file, and how many peers have sent for this job.
-func (j *fetchJob) there() (all, fetched int64) {
+// There tells how many bytes of a long file are in its temporary file, and how many peers have sent for this job.
+func (j *Job) There() (all, fetched int64) {
 	l := j.long
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i, have := range l.have {
 		if have {
-			all += int64(j.blocks[i].Size)
+			all += int64(j.Blocks[i].Size)
 		}
 	}
 	return all, l.fetched
 }
 
 // hasSome tells whether there is anything in the temporary file that is worth keeping.
-func (j *fetchJob) hasSome() bool { return j.long != nil && slices.Contains(j.long.have, true) }
+func (j *Job) hasSome() bool { return j.long != nil && slices.Contains(j.long.have, true) }
 
 // begin sets what there is to know of the blocks, before any is fetched.
-func (j *fetchJob) begin(have []bool) {
+func (j *Job) begin(have []bool) {
 	l := j.long
 	offset := int64(0)
-	for _, b := range j.blocks {
+	for _, b := range j.Blocks {
 		l.offsets = append(l.offsets, offset)
 		offset += int64(b.Size)
 	}

@@ -1,4 +1,4 @@
-package replica
+package transfer
 
 import "resonate/merkle"
 
@@ -12,19 +12,19 @@ const (
 )
 
 // addKept adds to places what the kept versions of the path of j have of its blocks.
-func (r *Replica) addKept(j *fetchJob, places map[merkle.Hash]blockCopy, have []bool) {
+func (r *Receiver) addKept(j *Job, places map[merkle.Hash]blockCopy, have []bool) {
 	if j.missing(places, have) < minFromKept {
 		return
 	}
-	for _, k := range r.folder.KeptVersions(j.path, keptTried) {
+	for _, k := range r.o.Folder.KeptVersions(j.Path, keptTried) {
 		if missing := j.missing(places, have); missing < minFromKept || k.Size > maxFromKept*missing {
 			continue
 		}
-		f, err := r.root.OpenFile(k.File)
+		f, err := r.o.Folder.Root.OpenFile(k.File)
 		if err != nil {
 			continue // it was trimmed
 		}
-		list, err := r.folder.SplitLong(r.folder.Reader(r.ctx, f, false), k.Size, nil)
+		list, err := r.o.Folder.SplitLong(r.o.Folder.Reader(r.ctx, f, false), k.Size, nil)
 		if err != nil {
 			_ = f.Close() // was only read
 			continue
@@ -34,8 +34,8 @@ func (r *Replica) addKept(j *fetchJob, places map[merkle.Hash]blockCopy, have []
 }
 
 // missing returns how many bytes of a job are neither in its file nor in places.
-func (j *fetchJob) missing(places map[merkle.Hash]blockCopy, have []bool) (n int64) {
-	for i, b := range j.blocks {
+func (j *Job) missing(places map[merkle.Hash]blockCopy, have []bool) (n int64) {
+	for i, b := range j.Blocks {
 		if _, ok := places[b.Hash]; !ok && !have[i] {
 			n += int64(b.Size)
 		}

@@ -1,4 +1,4 @@
-package replica
+package transfer
 
 import (
 	"slices"
@@ -16,8 +16,8 @@ const longTurns = 64
 
 // A work is what a stream does next: a batch of small files, or something of a long one; or nothing, but to be opened.
 type work struct {
-	batch  []*fetchJob
-	long   *fetchJob
+	batch  []*Job
+	long   *Job
 	blocks []int // to be fetched; nil: the long file is to be prepared
 }
 
@@ -28,10 +28,10 @@ func (w *work) nothing() bool { return w.batch == nil && w.long == nil }
 type jobQueue struct {
 	mu     sync.Mutex
 	cond   sync.Cond
-	jobs   []*fetchJob
-	fresh  []*fetchJob // long files that nobody has begun, and that have no turns yet
-	long   int         // how many of jobs are long files
-	ahead  bool        // streams are opened before there is work for them
+	jobs   []*Job
+	fresh  []*Job // long files that nobody has begun, and that have no turns yet
+	long   int    // how many of jobs are long files
+	ahead  bool   // streams are opened before there is work for them
 	closed bool
 }
 
@@ -42,7 +42,7 @@ func newJobQueue() *jobQueue {
 }
 
 // put adds a job, unless it is a long one and there already; false when the queue is closed.
-func (q *jobQueue) put(j *fetchJob) bool {
+func (q *jobQueue) put(j *Job) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
@@ -62,7 +62,7 @@ func (q *jobQueue) put(j *fetchJob) bool {
 }
 
 // takesTurns adds a long file to those that take turns, unless it is there.
-func (q *jobQueue) takesTurns(j *fetchJob) {
+func (q *jobQueue) takesTurns(j *Job) {
 	if !slices.Contains(q.jobs, j) {
 		q.jobs = append(q.jobs, j)
 		q.long++
@@ -117,10 +117,10 @@ func (q *jobQueue) take(opened bool) *work {
 }
 
 // batch takes the small files at the front.
-func (q *jobQueue) batch() []*fetchJob {
+func (q *jobQueue) batch() []*Job {
 	n, bytes := 0, int64(0)
 	for n < len(q.jobs) && n < batchFiles && q.jobs[n].long == nil && bytes < batchBytes {
-		bytes += q.jobs[n].entry.Size
+		bytes += q.jobs[n].Entry.Size
 		n++
 	}
 	batch := q.jobs[:n:n]
@@ -129,7 +129,7 @@ func (q *jobQueue) batch() []*fetchJob {
 }
 
 // close ends take, and returns the small files that were never taken. Long ones are left for drain.
-func (q *jobQueue) close() (small []*fetchJob) {
+func (q *jobQueue) close() (small []*Job) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
@@ -138,25 +138,25 @@ func (q *jobQueue) close() (small []*fetchJob) {
 }
 
 // takeSmall takes back the small files that nobody is at.
-func (q *jobQueue) takeSmall() []*fetchJob {
+func (q *jobQueue) takeSmall() []*Job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.dropSmall()
 }
 
 // dropSmall is takeSmall for who holds the mutex.
-func (q *jobQueue) dropSmall() (small []*fetchJob) {
+func (q *jobQueue) dropSmall() (small []*Job) {
 	for _, j := range q.jobs {
 		if j.long == nil {
 			small = append(small, j)
 		}
 	}
-	q.jobs = slices.DeleteFunc(q.jobs, func(j *fetchJob) bool { return j.long == nil })
+	q.jobs = slices.DeleteFunc(q.jobs, func(j *Job) bool { return j.long == nil })
 	return small
 }
 
 // drain returns the long files of a queue that is closed, once.
-func (q *jobQueue) drain() []*fetchJob {
+func (q *jobQueue) drain() []*Job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	left := append(q.jobs, q.fresh...)

@@ -1,4 +1,4 @@
-package replica
+package transfer
 
 import (
 	"errors"
@@ -25,7 +25,7 @@ type hearing struct {
 // A patientStream is a block stream whose reads end when the peer is silent for too long. Only who waits for an answer reads.
 type patientStream struct {
 	io.ReadWriteCloser
-	peer   *peer
+	peer   *Source
 	limit  time.Duration
 	ceased atomic.Bool // closed for silence
 }
@@ -44,7 +44,7 @@ func (p *patientStream) Read(b []byte) (int, error) {
 		case rest > 0:
 			time.AfterFunc(rest, look)
 		case p.ceased.Load(): // it does not answer the end of the stream either
-			p.peer.cancel(errSilent)
+			p.peer.Cancel(errSilent)
 		default:
 			p.peer.mute.Store(1)
 			p.ceased.Store(true)

@@ -1,7 +1,9 @@
-package replica
+package transfer
 
 import (
 	"resonate/beneath"
+	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 )
 
@@ -16,18 +18,18 @@ const (
 
 // cloneOld has the new temporary file of a job share blocks with the version that it is to replace, and marks them in
 // have. The blocks at the edges of what is shared are copied, as all others.
-func (r *Replica) cloneOld(j *fetchJob, have []bool) error {
+func (r *Receiver) cloneOld(j *Job, have []bool) error {
 	own := &j.long.own
-	if own.old == nil || j.entry.Size < minCloned || own.base.Root() != own.old.content {
+	if own.Old == nil || j.Entry.Size < minCloned || own.Base.Root() != own.Old.Content {
 		return nil
 	}
-	old, err := r.root.OpenFile(j.path)
+	old, err := r.o.Folder.Root.OpenFile(j.Path)
 	if err != nil {
 		return nil // its blocks are fetched
 	}
 	defer old.Close()
 	var shared []merkle.Span
-	for _, s := range j.blocks.Unmoved(own.base) {
+	for _, s := range j.Blocks.Unmoved(own.Base) {
 		s.Start, s.End = (s.Start+cloneUnit-1)/cloneUnit*cloneUnit, s.End/cloneUnit*cloneUnit
 		if s.Start >= s.End {
 			continue
@@ -37,10 +39,10 @@ func (r *Replica) cloneOld(j *fetchJob, have []bool) error {
 		}
 		shared = append(shared, s)
 	}
-	if info, err := r.folder.Fstat(old); err != nil || !own.old.is(info) {
+	if info, err := r.o.Folder.Fstat(old); err != nil || !own.Old.Is(info) {
 		return j.file.Truncate(0)
 	}
-	markWithin(shared, j.blocks, have)
+	markWithin(shared, j.Blocks, have)
 	return nil
 }
 
@@ -55,4 +57,15 @@ func markWithin(spans []merkle.Span, list merkle.BlockList, have []bool) {
 		have[i] = len(spans) > 0 && spans[0].Start <= at
 		at = end
 	}
+}
+
+// A KnownFile is what stands at a path, where its record vouches for its content.
+type KnownFile struct {
+	Disk    index.Disk
+	Content merkle.Hash
+}
+
+// Is tells whether info is of that file, and nobody has touched it since.
+func (k *KnownFile) Is(info beneath.Info) bool {
+	return folder.SameDisk(k.Disk, info) && k.Disk.CTime == info.CTime
 }

@@ -1,4 +1,4 @@
-package replica
+package transfer
 
 import (
 	"slices"
@@ -11,13 +11,13 @@ import (
 // Block lists of long files that were replaced are remembered for a while, so that peers who have the earlier version
 // need to be told the difference alone.
 const (
-	minOldList  = 64       // blocks; shorter ones are sent whole
+	MinOldList  = 64       // blocks; shorter ones are sent whole
 	maxOldLists = 16 << 20 // bytes of all lists remembered, encoded
 	oldListAge  = 10 * time.Minute
 )
 
-// oldLists remembers block lists by the content that they are of. It is safe for concurrent use.
-type oldLists struct {
+// OldLists remembers block lists by the content that they are of. It is safe for concurrent use.
+type OldLists struct {
 	mu    sync.Mutex
 	lists []oldList // the oldest first
 	bytes int
@@ -30,11 +30,11 @@ type oldList struct {
 	since   time.Time
 }
 
-// add remembers a list of what was replaced at path, and forgets others where there are too many, or too old ones.
-func (o *oldLists) add(path string, content merkle.Hash, list merkle.BlockList, now time.Time) {
+// Add remembers a list of what was replaced at path, and forgets others where there are too many, or too old ones.
+func (o *OldLists) Add(path string, content merkle.Hash, list merkle.BlockList, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(list) < minOldList {
+	if len(list) < MinOldList {
 		return
 	}
 	o.lists = append(o.lists, oldList{path, content, list, now})
@@ -46,8 +46,8 @@ func (o *oldLists) add(path string, content merkle.Hash, list merkle.BlockList, 
 	}
 }
 
-// get returns the list of a content, nil if it is not remembered.
-func (o *oldLists) get(content merkle.Hash) merkle.BlockList {
+// Get returns the list of a content, nil if it is not remembered.
+func (o *OldLists) Get(content merkle.Hash) merkle.BlockList {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, l := range o.lists {
@@ -58,27 +58,16 @@ func (o *oldLists) get(content merkle.Hash) merkle.BlockList {
 	return nil
 }
 
-// of returns what was last replaced at path, nil if it is not remembered.
-func (o *oldLists) of(path string) *oldList {
+// Of returns the content that was last replaced at path, and its list; nil if that is not remembered.
+func (o *OldLists) Of(path string) (merkle.Hash, merkle.BlockList) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, l := range slices.Backward(o.lists) {
 		if l.path == path {
-			return &l
+			return l.content, l.list
 		}
 	}
-	return nil
+	return merkle.Hash{}, nil
 }
 
 func listBytes(l merkle.BlockList) int { return len(l) * (merkle.HashSize + 4) }
-
-// rememberList keeps the block list of what is agreed at path, which is about to be replaced, in mind.
-func (r *Replica) rememberList(path string) {
-	e := r.tree.Get(path)
-	if !e.Live() || e.Kind != merkle.File || e.Size < minOldList*merkle.MinBlock {
-		return
-	}
-	if list, err := r.blockList(path); err == nil && list.Size() == e.Size {
-		r.oldLists.add(path, e.Content, list, time.Now())
-	}
-}

@@ -1,0 +1,76 @@
+package transfer
+
+import (
+	"io"
+	"os"
+	"slices"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+)
+
+// begins tells whether a list begins with what is known of p.
+func (p *Part) begins(list merkle.BlockList) bool {
+	return len(p.list) <= len(list) && slices.Equal(p.list, list[:len(p.list)])
+}
+
+// openPart opens the temporary file of a long job: the one that was kept, where that is of the same content, and marks
+// in have what is in it; otherwise a new one, which may begin as a clone.
+func (r *Receiver) openPart(j *Job, have []bool) error {
+	own := &j.long.own
+	if p := own.Kept; p != nil && p.begins(j.Blocks) {
+		file, err := r.o.Folder.Root.Reopen("fetch.reopen", p.temp+folder.Partial)
+		switch {
+		case err != nil:
+			own.Kept = nil
+		case r.adoptPart(j, p, file, have):
+			j.Temp, j.file, j.dense, own.Kept = p.temp, file, !p.sparse, nil
+			return file.Truncate(j.Entry.Size)
+		default:
+			_ = file.Close() // was only read
+		}
+	}
+	file, err := r.o.Folder.Root.Create("fetch.create", j.Temp+folder.Partial, 0o600)
+	if err != nil {
+		return err
+	}
+	j.file = file
+	return r.cloneOld(j, have)
+}
+
+// adoptPart finds out which blocks of a job are in a kept file where they belong. If there are none in a file of which
+// nothing is known, it is cut into blocks: it may hold an earlier version.
+func (r *Receiver) adoptPart(j *Job, p *Part, file *os.File, have []bool) bool {
+	if p.list != nil {
+		copy(have, p.have)
+		return true
+	}
+	r.checkInPlace(j.Blocks, file, have)
+	if slices.Contains(have, true) {
+		return true
+	}
+	info, err := beneath.Fstat(file)
+	if err == nil {
+		p.list, err = r.o.Folder.SplitLong(r.o.Folder.Reader(r.ctx, file, false), info.Size, nil)
+	}
+	if err != nil {
+		p.list = nil
+	}
+	p.have = slices.Repeat([]bool{true}, len(p.list))
+	return false
+}
+
+// checkInPlace marks the blocks that are in file where a list has them.
+func (r *Receiver) checkInPlace(list merkle.BlockList, file io.ReaderAt, have []bool) {
+	offsets := make([]int64, len(list))
+	for i := range list[:max(len(list)-1, 0)] {
+		offsets[i+1] = offsets[i] + int64(list[i].Size)
+	}
+	inParallel(len(list), func(buf []byte, i int) bool {
+		data := buf[:list[i].Size]
+		_, err := file.ReadAt(data, offsets[i])
+		have[i] = err == nil && merkle.HashBlock(data) == list[i].Hash
+		return r.ctx.Err() == nil
+	})
+}

@@ -1,0 +1,135 @@
+package transfer
+
+import (
+	"os"
+	"slices"
+	"sync"
+
+	"resonate/folder"
+	"resonate/syncproto"
+)
+
+// enter has a long file not be ended until release, if it was prepared and is not complete.
+func (l *longFetch) enter() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.have == nil || l.ended {
+		return false
+	}
+	l.active++
+	return true
+}
+
+// want takes those blocks between two places of a long file that are not here and that nobody is at, for release to end
+// that. lacks tells whether any is not here. Where others are at all of them, came is closed when something has come.
+func (l *longFetch) want(offset, size int64) (taken []int, lacks bool, came <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first, _ := slices.BinarySearch(l.offsets, offset+1)
+	end, _ := slices.BinarySearch(l.offsets, offset+size)
+	wanted := func(i int) bool { return i >= first-1 && i < end && !l.have[i] }
+	for i := max(first-1, 0); i < end; i++ {
+		lacks = lacks || wanted(i)
+	}
+	if !lacks || l.ended {
+		return nil, lacks, nil
+	}
+	for _, i := range l.todo {
+		if wanted(i) {
+			taken = append(taken, i)
+		}
+	}
+	for _, c := range l.repeats { // which would be copied when all others are here
+		if wanted(c.block) {
+			taken = append(taken, c.block)
+		}
+	}
+	if len(taken) > 0 {
+		l.todo = slices.DeleteFunc(slices.Clone(l.todo), wanted)
+		l.repeats = slices.DeleteFunc(slices.Clone(l.repeats), func(c blockCopy) bool { return wanted(c.block) })
+		l.active++
+		return taken, true, nil
+	}
+	if l.came == nil {
+		l.came = make(chan struct{})
+	}
+	return nil, true, l.came
+}
+
+// wake tells who waits that blocks have come, or that nobody is at some. The caller holds the mutex.
+func (l *longFetch) wake() {
+	if l.came != nil {
+		close(l.came)
+		l.came = nil
+	}
+}
+
+// An Ahead reads a long file while that is being fetched. What its reader wants is asked for at once, over a stream of
+// its own.
+type Ahead struct {
+	File *os.File // where it is put together, open for reading
+
+	r   *Receiver
+	job *Job
+
+	mu      sync.Mutex // held while a source is asked
+	source  *Source
+	fetcher *syncproto.Fetcher
+	over    bool
+}
+
+// ReadAhead opens the file of a long job; nil: no stream has begun with it yet, or it has ended.
+func (r *Receiver) ReadAhead(j *Job) *Ahead {
+	if !j.long.enter() {
+		return nil
+	}
+	defer r.release(nil, j, nil, nil)
+	file, err := r.o.Folder.Root.OpenFile(j.Temp + folder.Partial)
+	if err != nil {
+		return nil
+	}
+	return &Ahead{File: file, r: r, job: j}
+}
+
+// Want takes those blocks of some bytes that are not here and that no stream is at. The caller hands them to Ask. lacks
+// tells whether any block is not here. Where streams are at all of them, came is closed when something has come.
+func (a *Ahead) Want(offset, size int64) (taken []int, lacks bool, came <-chan struct{}) {
+	return a.job.long.want(offset, size)
+}
+
+// Ask fetches blocks from a source. Without one, or after HangUp, it gives them back to the other streams.
+func (a *Ahead) Ask(p *Source, blocks []int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.over || p == nil {
+		a.r.release(nil, a.job, blocks, nil)
+		return
+	}
+	if a.fetcher == nil || a.source != p {
+		a.closeStream()
+		var err error
+		if a.fetcher, _, err = a.r.connect(p); err != nil {
+			a.r.release(p.jobs, a.job, blocks, err)
+			return
+		}
+		a.source = p
+	}
+	if a.r.fetchPart(p.jobs, a.fetcher, a.job, blocks) != nil {
+		a.closeStream()
+	}
+}
+
+// HangUp ends the stream, once it is not in use. File stays open.
+func (a *Ahead) HangUp() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.over = true
+	a.closeStream()
+}
+
+func (a *Ahead) closeStream() {
+	if a.fetcher != nil {
+		a.fetcher.Close()
+		a.fetcher = nil
+	}
+}

@@ -1,0 +1,63 @@
+package transfer
+
+import (
+	"cmp"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/syncproto"
+)
+
+// fetchBatch fetches a batch and hands the outcome of each to the loop. The error is that of the stream.
+func (r *Receiver) fetchBatch(f *syncproto.Fetcher, batch []*Job) error {
+	var wants []syncproto.Want
+	var whose []*Job
+	failed := make(map[*Job]error)
+	for _, j := range batch {
+		if err := r.beginFile(j); err != nil {
+			failed[j] = err
+			continue
+		}
+		offset := int64(0)
+		for _, b := range j.Blocks {
+			if !folder.IsHole(b) {
+				wants = append(wants, syncproto.Want{Path: j.Named, Content: j.Entry.Content, Offset: offset, Block: b})
+				whose = append(whose, j)
+			}
+			offset += int64(b.Size)
+		}
+	}
+	var err error
+	if len(wants) > 0 {
+		err = f.Blocks(wants, func(i int, data []byte, err error) error {
+			j := whose[i]
+			if err == nil && failed[j] == nil {
+				err = j.write(data, wants[i].Offset)
+				r.Received.Add(int64(len(data)))
+			}
+			if err != nil && failed[j] == nil {
+				failed[j] = err
+			}
+			return nil
+		})
+	}
+	disks := make([]index.Disk, len(batch))
+	for i, j := range batch {
+		disks[i], failed[j] = r.endFile(j, cmp.Or(failed[j], err))
+	}
+	r.o.Post(func() {
+		for i, j := range batch {
+			j.Ended(disks[i], failed[j])
+		}
+	})
+	return err
+}
+
+// beginFile opens the temporary file of a job of a batch.
+func (r *Receiver) beginFile(j *Job) (err error) {
+	if err := j.checkList(); err != nil {
+		return err
+	}
+	j.file, err = r.o.Folder.Root.Create("fetch.create", j.Temp+folder.Partial, 0o600)
+	return err
+}

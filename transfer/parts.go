@@ -1,0 +1,185 @@
+package transfer
+
+import (
+	"encoding/hex"
+	"errors"
+	"strings"
+	"syscall"
+	"time"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+)
+
+// What was fetched of a long file when a session broke, or the daemon ended, stays in its temporary file: the next try
+// goes on from there, and so does that for a later version of the path. The name of the file tells of which path it is,
+// so that this holds over a restart. At most MaxParts are kept, none of them for longer than partAge.
+const (
+	MaxParts   = 16
+	partAge    = 24 * time.Hour
+	offeredAge = 10 * time.Minute // of what was prefetched, without having been announced, once nothing else is missing
+)
+
+// A Part is a temporary file that holds some blocks of a long file.
+type Part struct {
+	temp    string // without its ending
+	since   time.Time
+	offered bool             // it was prefetched
+	content merkle.Hash      // zero: not known
+	list    merkle.BlockList // of the file, or of its beginning; nil: an earlier run made it, what is in it is not known
+	have    []bool           // which blocks of list are in it
+	sparse  bool             // nothing else was ever written to it
+}
+
+// Parts are the parts that are kept. They are the owner's: one goroutine uses them.
+type Parts struct {
+	root   *beneath.Root
+	remove func(l beneath.Label, temp string)
+	byTag  map[string]*Part
+}
+
+// NewParts returns none. remove takes away a temporary file that is not needed any more.
+func NewParts(root *beneath.Root, remove func(l beneath.Label, temp string)) *Parts {
+	return &Parts{root: root, remove: remove, byTag: make(map[string]*Part)}
+}
+
+// Len returns how many parts are kept.
+func (s *Parts) Len() int { return len(s.byTag) }
+
+// Has tells whether a part of the file at a path is kept.
+func (s *Parts) Has(path string) bool { return s.byTag[partTag(path)] != nil }
+
+// IsLong tells by its name whether a temporary file is that of a long file, which the next run takes over.
+func IsLong(temp string) bool { return tagOf(temp) != "" }
+
+// partTag is what the name of a long file's temporary file ends with: it stands for the path.
+func partTag(path string) string {
+	h := merkle.HashBlock([]byte(path))
+	return hex.EncodeToString(h[:16])
+}
+
+// tagOf returns the tag in the name of a temporary file; "" if there is none.
+func tagOf(name string) string {
+	name, ok := strings.CutSuffix(name, folder.Partial)
+	i := strings.LastIndexByte(name, '-')
+	if tag := name[i+1:]; ok && len(tag) == 32 {
+		return tag
+	}
+	return ""
+}
+
+// Take returns what an earlier try for path has left, or one for the same content under another name, which the caller now
+// owns; nil if there is nothing.
+func (s *Parts) Take(path string, content merkle.Hash) *Part {
+	tag := partTag(path)
+	for t, p := range s.byTag {
+		if s.byTag[tag] == nil && p.list != nil && p.content == content {
+			tag = t
+		}
+	}
+	p := s.byTag[tag]
+	delete(s.byTag, tag)
+	return p
+}
+
+// Keep keeps what a job has fetched of a long file, if it is not whole, for the next try. What an earlier try left is
+// in it; unless this one never came to look. A full disk has no room for any: other files may still fit.
+func (s *Parts) Keep(j *Job, err error) {
+	if noRoom(err) {
+		defer s.dropParts()
+	}
+	tag, kept := partTag(j.Path), j.long.own.Kept
+	switch {
+	case kept == nil:
+	case j.long.have == nil:
+		s.addPart(tag, kept)
+	default:
+		s.remove("fetch.remove", kept.temp+folder.Partial)
+	}
+	if err != nil && j.hasSome() {
+		s.addPart(tag, &Part{
+			temp: j.Temp, since: time.Now(), content: j.Entry.Content, list: j.Blocks, have: j.long.have,
+		})
+	}
+}
+
+// KeepOffered keeps what a prefetch has brought, for the fetch.
+func (s *Parts) KeepOffered(j *Job, err error) {
+	if !j.hasSome() || noRoom(err) {
+		s.remove("offer.remove", j.Temp+folder.Partial)
+		return
+	}
+	s.addPart(partTag(j.Path), &Part{
+		temp: j.Temp, since: time.Now(), content: j.long.content, list: j.Blocks, have: j.long.have,
+		offered: true, sparse: !j.long.ruined,
+	})
+}
+
+func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// addPart keeps p for the path of tag, and drops what it takes the place of.
+func (s *Parts) addPart(tag string, p *Part) {
+	if old := s.byTag[tag]; old != nil {
+		s.remove("fetch.remove", old.temp+folder.Partial)
+	}
+	s.byTag[tag] = p
+	if len(s.byTag) <= MaxParts {
+		return
+	}
+	oldest := tag
+	for t, p := range s.byTag {
+		if p.since.Before(s.byTag[oldest].since) {
+			oldest = t
+		}
+	}
+	s.dropPart(oldest)
+}
+
+func (s *Parts) dropPart(tag string) {
+	s.remove("fetch.remove", s.byTag[tag].temp+folder.Partial)
+	delete(s.byTag, tag)
+}
+
+// DropSettled drops what is of no use when nobody has anything that is not here: what was prefetched may still be announced.
+func (s *Parts) DropSettled(now time.Time) {
+	for tag, p := range s.byTag {
+		if !p.offered || now.Sub(p.since) > offeredAge {
+			s.dropPart(tag)
+		}
+	}
+}
+
+// DropOld drops the parts that nobody has come back for.
+func (s *Parts) DropOld(now time.Time) {
+	for tag, p := range s.byTag {
+		if now.Sub(p.since) > partAge {
+			s.dropPart(tag)
+		}
+	}
+}
+
+// dropParts drops all.
+func (s *Parts) dropParts() {
+	for tag := range s.byTag {
+		s.dropPart(tag)
+	}
+}
+
+// Recover keeps a temporary file of an earlier run, if it is of a long file and not old.
+func (s *Parts) Recover(name string) bool {
+	tag := tagOf(name)
+	info, err := s.root.Lstat(name)
+	since, dressed := time.Unix(0, info.MTime), info.Mode != 0o600
+	if dressed { // it is whole, and has the mode and mtime that it was to have in its place
+		since = time.Unix(0, info.CTime)
+	}
+	if tag == "" || err != nil || info.Kind != beneath.File || time.Since(since) > partAge {
+		return false
+	}
+	if dressed && s.root.Chmod("recover.chmod", name, 0o600) != nil {
+		return false
+	}
+	s.addPart(tag, &Part{temp: strings.TrimSuffix(name, folder.Partial), since: since})
+	return true
+}

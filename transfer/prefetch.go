@@ -1,0 +1,74 @@
+package transfer
+
+import (
+	"errors"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// MaxOffer is how many blocks of a file are offered at most, some 38 GB. What is beyond is fetched when it is announced.
+const MaxOffer = 1 << 18
+
+// Prefetch returns a job for a file that a source offers, of which Extend tells the blocks. The name of the offer stands
+// for the hash of the file. The job ends after EndPrefetch, or with its source; Parts.KeepOffered takes what has come.
+func (r *Receiver) Prefetch(p *Source, m *syncproto.Offer) (j *Job, err error) {
+	j = &Job{
+		Path: m.Path, Named: m.Path, Temp: r.o.Folder.TempName() + "-" + partTag(m.Path),
+		Entry: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: m.Size, Content: m.Name}},
+		long:  &longFetch{sources: []*jobQueue{p.jobs}, begun: true, open: true, have: []bool{}, seen: make(map[merkle.Hash]bool)},
+	}
+	j.file, err = r.o.Folder.Root.Create("offer.create", j.Temp+folder.Partial, 0o600)
+	return j, err
+}
+
+// Offered returns the hash of a file that is prefetched, once all of it was offered. It is for the owner's goroutine.
+func (j *Job) Offered() merkle.Hash { return j.long.content }
+
+// EndPrefetch has no more blocks asked for. It returns what ends the job once those have come that were: that may wait
+// for the owner's goroutine, and has to run on another.
+func (r *Receiver) EndPrefetch(j *Job) (finish func()) {
+	j.long.mu.Lock()
+	defer j.long.mu.Unlock()
+	j.long.open, j.long.todo = false, nil
+	return func() { r.goOnLong(j) }
+}
+
+// Extend adds blocks to what is being prefetched; false if no file of its size has them. A block that occurs again is
+// fetched once.
+func (j *Job) Extend(list merkle.BlockList) bool {
+	l := j.long
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(j.Blocks)+len(list) > MaxOffer {
+		return false
+	}
+	at := int64(0)
+	if n := len(j.Blocks) - 1; n >= 0 {
+		at = l.offsets[n] + int64(j.Blocks[n].Size)
+	}
+	for _, b := range list {
+		n := len(j.Blocks)
+		if at+int64(b.Size) > j.Entry.Size || n > 0 && j.Blocks[n-1].Size <= merkle.MinBlock { // only the last is so short
+			return false
+		}
+		j.Blocks, l.offsets, l.have = append(j.Blocks, b), append(l.offsets, at), append(l.have, folder.IsHole(b))
+		if !l.have[n] && !l.seen[b.Hash] {
+			l.seen[b.Hash] = true
+			l.todo = append(l.todo, n)
+		}
+		at += int64(b.Size)
+	}
+	if at == j.Entry.Size {
+		l.content = j.Blocks.Root()
+	}
+	return true
+}
+
+// closePrefetch ends a prefetch.
+func (r *Receiver) closePrefetch(j *Job, err error) {
+	err = errors.Join(err, j.file.Close())
+	r.o.Post(func() { j.Ended(index.Disk{}, err) })
+}

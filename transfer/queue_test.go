@@ -1,0 +1,74 @@
+package transfer
+
+import (
+	"slices"
+	"testing"
+
+	"resonate/merkle"
+)
+
+// TestLongFilesTakeTurns sees a small file served between the parts of a long one.
+func TestLongFilesTakeTurns(t *testing.T) {
+	q := newJobQueue()
+	long := &Job{long: &longFetch{sources: []*jobQueue{q}}}
+	q.put(long)
+	if w := q.take(true); w.long != long || w.blocks != nil {
+		t.Fatalf("got %+v, want the long file to be prepared", w)
+	}
+	for i := range 1000 {
+		long.long.todo = append(long.long.todo, i)
+	}
+	long.long.have = make([]bool, 1000)
+	q.put(long)
+	q.put(long)
+	seen, small := 0, 0
+	for n := 0; seen < 1000 || small < 3; n++ {
+		w := q.take(true)
+		switch {
+		case w.long == long && len(w.blocks) > 0 && len(w.blocks) <= maxPiece:
+			seen += len(w.blocks)
+		case len(w.batch) > 0:
+			small += len(w.batch)
+		default:
+			t.Fatalf("got %+v", w)
+		}
+		if n < 3 {
+			q.put(&Job{Entry: &merkle.Entry{}})
+		}
+		if n == 8 && small < 3 {
+			t.Errorf("%d small files among 8 pieces of work, want 3", small)
+		}
+	}
+	short, last := &Job{Entry: &merkle.Entry{}}, &Job{long: &longFetch{sources: []*jobQueue{q}}}
+	q.put(short)
+	q.put(last)
+	if left := q.close(); !slices.Equal(left, []*Job{short}) || q.take(true) != nil || q.put(last) {
+		t.Errorf("closed: got %v, want the small file alone, and nothing more", left)
+	}
+	if left := q.drain(); !slices.Equal(left, []*Job{last}) || q.drain() != nil {
+		t.Errorf("drained: got %v, want the long file, once", left)
+	}
+}
+
+// TestFewLongFilesAreOpen has more long files queued than a process may have open: few are begun before others are
+// done.
+func TestFewLongFilesAreOpen(t *testing.T) {
+	t.Parallel()
+	q := newJobQueue()
+	for range 1000 {
+		q.put(&Job{long: &longFetch{sources: []*jobQueue{q}}})
+	}
+	open, done := 0, 0
+	for done < 1000 {
+		w := q.take(true)
+		if w.blocks != nil {
+			open, done = open-1, done+1
+			continue
+		}
+		if open++; open > 2*longTurns {
+			t.Fatalf("%d files are open when %d are done", open, done)
+		}
+		w.long.long.todo, w.long.long.have = []int{0}, []bool{false}
+		q.put(w.long)
+	}
+}

@@ -1,0 +1,84 @@
+package transfer
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"resonate/beneath"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// Sending is what is known of the long files that peers are fetching from here. Of several peers it is the first that
+// counts.
+type Sending struct {
+	mu    sync.Mutex
+	files map[string]*SentFile // by path
+}
+
+// A SentFile is a long file that a peer is fetching.
+type SentFile struct {
+	content merkle.Hash // as the peer asks for it
+	Size    int64
+	Reached int64 // up to where it was asked for: what the peer had, or has from others, it passes over
+	Sent    int64
+	Since   time.Time
+	last    time.Time
+}
+
+// Track returns a file that a peer asks for, and notes how far the peer is with it.
+func (s *Sending) Track(f *beneath.Reader, path string, content merkle.Hash) syncproto.Content {
+	return sentContent{f, s, s.begin(path, content, f.Opened().Size)}
+}
+
+// begin notes that a peer asks for a long file. What was offered has another content's name when it is announced: it
+// goes on where that was.
+func (s *Sending) begin(path string, content merkle.Hash, size int64) *SentFile {
+	now := time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := s.files[path]
+	if f == nil || f.Size != size || f.content != content && f.Reached == size || now.Sub(f.last) > silentTime {
+		f = &SentFile{Size: size, Since: now}
+		if s.files == nil {
+			s.files = make(map[string]*SentFile)
+		}
+		maps.DeleteFunc(s.files, func(_ string, f *SentFile) bool { return now.Sub(f.last) > silentTime })
+		s.files[path] = f
+	}
+	f.content, f.last = content, now
+	return f
+}
+
+// Underway returns what the peer is fetching now, and forgets the rest: what it fetches from others, and what it does
+// not want any more.
+func (s *Sending) Underway(now time.Time, wanted func(path string) bool) (out []SentFile) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for path, f := range s.files {
+		if now.Sub(f.last) > silentTime || !wanted(path) {
+			delete(s.files, path)
+			continue
+		}
+		out = append(out, *f)
+	}
+	return out
+}
+
+// sentContent notes what a peer reads of a file.
+type sentContent struct {
+	*beneath.Reader
+	to *Sending
+	of *SentFile
+}
+
+func (c sentContent) ReadAt(b []byte, at int64) (int, error) {
+	n, err := c.Reader.ReadAt(b, at)
+	c.to.mu.Lock()
+	defer c.to.mu.Unlock()
+	c.of.Reached = max(c.of.Reached, at+int64(n))
+	c.of.Sent += int64(n)
+	c.of.last = time.Now()
+	return n, err
+}

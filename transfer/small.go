@@ -1,0 +1,71 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// ErrOtherBytes tells that the bytes that came with an announcement are not those of the version announced.
+var ErrOtherBytes = errors.New("the bytes that came along are another version's")
+
+// PutSmall has a job written that has all its bytes. It returns false if the Receiver is closed.
+func (r *Receiver) PutSmall(j *Job) bool { return r.local.put(j) }
+
+// WriteSmall writes such jobs until the Receiver is closed.
+func (r *Receiver) WriteSmall() {
+	for {
+		w := r.local.take(true)
+		if w == nil {
+			return
+		}
+		batch := w.batch
+		disks := make([]index.Disk, len(batch))
+		errs := make([]error, len(batch))
+		for i, j := range batch {
+			disks[i], errs[i] = r.writeSmall(j)
+		}
+		r.o.Post(func() {
+			for i, j := range batch {
+				j.Ended(disks[i], errs[i])
+			}
+		})
+	}
+}
+
+// writeSmall writes one file. It keeps the name of a partial one until it displaces something: where nothing stands, it
+// goes in under that.
+func (r *Receiver) writeSmall(j *Job) (disk index.Disk, err error) {
+	if j.Blocks, err = ListOfSmall(j.Path, j.Entry, j.Data); err != nil {
+		return disk, err
+	}
+	j.Temp += folder.Partial
+	disk, made, err := r.o.Folder.WriteWhole(j.Temp, j.Entry, j.Data)
+	if err != nil && made {
+		r.removePartial(j.Temp)
+	}
+	return disk, err
+}
+
+// ListOfSmall returns the block list of a small file, if data is what its entry says.
+func ListOfSmall(path string, e *merkle.Entry, data []byte) (merkle.BlockList, error) {
+	list := BlocksIn(data)
+	if list.Root() != e.Content || list.Size() != e.Size {
+		return nil, fmt.Errorf("%s: %w", path, ErrOtherBytes)
+	}
+	return list, nil
+}
+
+// BlocksIn returns the block list of a file that has these bytes.
+func BlocksIn(data []byte) merkle.BlockList {
+	list := merkle.BlockList{}
+	for len(data) > 0 {
+		n := merkle.Cut(data)
+		list = append(list, merkle.Block{Hash: merkle.HashBlock(data[:n]), Size: uint32(n)})
+		data = data[n:]
+	}
+	return list
+}
