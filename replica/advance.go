@@ -67,7 +67,7 @@ func (r *Replica) advanceAll(now time.Time) {
 		r.wakeIn(next.Sub(now))
 	}
 	r.advanceRunnable(now)
-	for r.landParcel(now) {
+	for r.applyWholeBatch(now) {
 		r.advanceRunnable(now)
 	}
 	if r.paths.count(inbound) == 0 && r.received.total > 0 {
@@ -115,7 +115,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			r.askPeersAgain(path)
 			fallthrough
 		case s.Do == reconcile.DoDrop:
-			r.dealtWith(in)
+			r.endIncoming(in)
 			return true
 		case s.Do == reconcile.DoRestore:
 			r.fetchFirst(path, nil)
@@ -139,7 +139,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 		if err != nil || in.fetching || in.packed() || s.Do == reconcile.DoMeet {
 			return false
 		}
-		r.dealtWith(in)
+		r.endIncoming(in)
 		return true
 	}
 }
@@ -181,7 +181,7 @@ func (r *Replica) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts)
 	case reconcile.ForShelf:
 		return false, r.fetch(in)
 	case reconcile.ForBatch:
-		return false, r.fetchForParcel(in, s.Plan)
+		return false, r.fetchForBatch(in, s.Plan)
 	case reconcile.ForDirectory:
 		if f.Place.InBuild, err = r.fetchForBuild(in); !f.Place.InBuild {
 			return true, nil
@@ -276,7 +276,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
-	case nameRefused(err) && r.doubt(in.path): // perhaps the name cannot be had here
+	case nameRefused(err) && r.doubtName(in.path): // perhaps the name cannot be had here
 		in.pause(reconcile.ForRetry, now)
 	case errors.Is(err, errBusy):
 		if in.busy.IsZero() {

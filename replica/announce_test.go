@@ -124,7 +124,7 @@ func TestBytesStayUntilTold(t *testing.T) {
 		for _, p := range r.peers {
 			p.tell("f", true)
 		}
-		if r.settle(time.Now()); r.inline.data["f"] == nil {
+		if r.settleDirs(time.Now()); r.inline.data["f"] == nil {
 			t.Error("the bytes are gone before they were told")
 		}
 	})

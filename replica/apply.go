@@ -68,7 +68,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	}
 	if e.IsDir() {
 		r.endLeft(in.path)
-		r.free(in.path)
+		r.noteVacated(in.path)
 	}
 	if c, ok := reconcile.ParseCopy(in.path); ok && reconcile.IsCopy(in.path, e) {
 		r.noteBase(in.path, c.Path, e)
@@ -185,7 +185,7 @@ func (r *Replica) put(p *putting) error {
 	before := r.leftAt(p.in.path).Inode
 	err := r.replace(p)
 	if errors.Is(err, syscall.EXDEV) {
-		err = r.putApart(p, err)
+		err = r.putAcrossDevices(p, err)
 	}
 	if now := r.diskAt(p.in.path); now.Kind != 0 && now.Inode != before {
 		r.passGroup(p.in.path, p.entry)

@@ -73,9 +73,9 @@ func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
 	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
 }
 
-// completed fills in what a change found here cannot tell, because it never was on this disk: what could not be set here stays
+// completeChange fills in what a change found here cannot tell, because it never was on this disk: what could not be set here stays
 // agreed. What a program that rewrites a file would lose (setuid, setgid, capabilities) goes with the content.
-func (r *Replica) completed(c *change) {
+func (r *Replica) completeChange(c *change) {
 	mine := r.tree.Get(c.path)
 	if c.attrs == nil || !mine.Live() || mine.Kind != c.attrs.Kind {
 		return

@@ -519,7 +519,7 @@ func TestXattrsAsTheyWereLeft(t *testing.T) {
 		found := func(list []merkle.Xattr) []merkle.Xattr {
 			c := &change{path: "f", attrs: &merkle.Attributes{Kind: merkle.File, Content: agreed.Content, Xattrs: list}, disk: rec.disk()}
 			c.disk.XattrHash = merkle.XattrHash(list)
-			r.completed(c)
+			r.completeChange(c)
 			return c.attrs.Xattrs
 		}
 		if got := found(left); !merkle.SameXattrs(got, agreed.Xattrs) {

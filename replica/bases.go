@@ -44,7 +44,7 @@ type keeping struct {
 	listing    bool                 // that is found out, or was
 	reading    bool
 	branched   map[string]bool // paths whose records have earlier versions
-	heard      merkle.Stamp    // this node's versions up to here may be known to others: since then no peer was there
+	othersKnow merkle.Stamp    // this node's versions up to here may be known to others: since then no peer was there
 }
 
 func (k *keeping) init(state string) {
@@ -103,7 +103,7 @@ func (r *Replica) noteBefore(path string, old, now *merkle.Entry) {
 	if len(r.members) == 0 || !old.Live() || old.Kind != merkle.File || merkle.SameContent(old, now) {
 		return
 	}
-	if len(r.peers) == 0 && old.Version.Author == r.self && old.Version.Stamp > r.heard {
+	if len(r.peers) == 0 && old.Version.Author == r.self && old.Version.Stamp > r.othersKnow {
 		return
 	}
 	rec := r.record(path)

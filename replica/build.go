@@ -13,7 +13,7 @@ import (
 )
 
 // A new directory of a peer's is gathered: what is announced to lie in it, and below, waits until it is all there. Then it is
-// written as a temporary directory, beside the loop, and renamed into place (land.go), so that nobody ever sees a part of it; and
+// written as a temporary directory, beside the loop, and renamed into place (buildput.go), so that nobody ever sees a part of it; and
 // what is done for each file otherwise (an intent, a rename, an event) is done once. A directory with more in it than maxBuild
 // entries is made at once, and those in it are gathered in their turn.
 const (
@@ -27,15 +27,15 @@ const (
 
 // A build is a new directory with what is known to lie in it and below.
 type build struct {
-	top   string
-	temp  string // where it is written
-	most  int    // how many paths it will be, as the peer tells
-	begun time.Time
-	fresh time.Time       // when something last came for it
-	built []*built        // a directory before what lies in it; the top one first
-	bytes int64           // of the files in built
-	met   map[string]bool // paths of built, and of what comes in by itself
-	fetch map[string]bool // paths of files that are being fetched for it
+	top     string
+	temp    string // where it is written
+	most    int    // how many paths it will be, as the peer tells
+	begun   time.Time
+	fresh   time.Time       // when something last came for it
+	built   []*built        // a directory before what lies in it; the top one first
+	bytes   int64           // of the files in built
+	arrived map[string]bool // paths of built, and of what comes in by itself
+	fetch   map[string]bool // paths of files that are being fetched for it
 
 	closed  bool // nothing joins it any more
 	spoiled bool // other ignore rules count by now
@@ -73,11 +73,11 @@ func (r *Replica) buildOf(in *incoming) *build {
 func (r *Replica) bypassBuild(in *incoming) {
 	b := r.buildOf(in)
 	if isRuleFile(in.path) {
-		r.letGo(b)
+		r.dissolveBuild(b)
 		return
 	}
-	b.met[in.path] = true
-	r.came(b)
+	b.arrived[in.path] = true
+	r.noteArrival(b)
 }
 
 // fetchForBuild has a file fetched that is to go in with its directory. It returns false if the file has to come in by
@@ -96,7 +96,7 @@ func (r *Replica) gatherInBuild(in *incoming, plan reconcile.Plan) {
 	b := r.buildOf(in)
 	delete(b.fetch, in.path)
 	r.joinBuild(b, in, plan)
-	r.came(b)
+	r.noteArrival(b)
 }
 
 // vacant tells whether e can be part of a build at a path: nothing is or was there, and e is small.
@@ -121,7 +121,7 @@ func (r *Replica) mayGather(in *incoming) bool {
 // beginBuild begins to gather what lies in a new directory.
 func (r *Replica) beginBuild(in *incoming, plan reconcile.Plan) {
 	b := &build{
-		top: in.path, most: int(in.below) + 1, begun: time.Now(), fresh: time.Now(), met: make(map[string]bool), fetch: make(map[string]bool),
+		top: in.path, most: int(in.below) + 1, begun: time.Now(), fresh: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
 	}
 	r.joinBuild(b, in, plan)
 	r.wakeIn(gatherPause)
@@ -130,7 +130,7 @@ func (r *Replica) beginBuild(in *incoming, plan reconcile.Plan) {
 // joinBuild makes a version part of a build.
 func (r *Replica) joinBuild(b *build, in *incoming, plan reconcile.Plan) {
 	in.fetching, in.job = true, nil // who tells of it from now on is not asked for it
-	b.met[in.path] = true
+	b.arrived[in.path] = true
 	b.bytes += plan.Entry.Size
 	b.built = append(b.built, &built{in: in, mine: r.tree.Get(in.path), entry: plan.Entry})
 	if plan.Entry.IsDir() {
@@ -139,24 +139,24 @@ func (r *Replica) joinBuild(b *build, in *incoming, plan reconcile.Plan) {
 	}
 }
 
-// passedBy notes that a version was dealt with by itself: below a directory of a build, perhaps in one that is ignored.
-func (r *Replica) passedBy(in *incoming) {
+// notePassedBuild notes that a version was dealt with by itself: below a directory of a build, perhaps in one that is ignored.
+func (r *Replica) notePassedBuild(in *incoming) {
 	if r.paths.count(inBuild) == 0 || !in.theirs.Live() {
 		return
 	}
 	for dir, _ := merkle.SplitPath(in.path); dir != ""; dir, _ = merkle.SplitPath(dir) {
 		if b := r.openBuild(dir); b != nil {
-			b.met[in.path] = true
-			r.came(b)
+			b.arrived[in.path] = true
+			r.noteArrival(b)
 			return
 		}
 	}
 }
 
-// came notes that something came for a build, and has it written if all that the peer has told of is there, or enough.
-func (r *Replica) came(b *build) {
+// noteArrival notes that something came for a build, and has it written if all that the peer has told of is there, or enough.
+func (r *Replica) noteArrival(b *build) {
 	b.fresh = time.Now()
-	if (len(b.met) >= b.most && len(b.fetch) == 0) || b.bytes >= maxBytes {
+	if (len(b.arrived) >= b.most && len(b.fetch) == 0) || b.bytes >= maxBytes {
 		r.closeBuild(b)
 	}
 }
@@ -188,7 +188,7 @@ func (r *Replica) closeBuilds(now time.Time) {
 func (r *Replica) closeBuild(b *build) {
 	b.closed = true
 	if len(b.built) == 1 { // nothing that could be seen to be missing
-		r.letGo(b)
+		r.dissolveBuild(b)
 		return
 	}
 	b.temp = r.folder.TempName() + folder.Partial
@@ -200,7 +200,7 @@ func (r *Replica) closeBuild(b *build) {
 			return
 		}
 		r.writeBuild(b)
-		r.post(func() { r.land(b) })
+		r.post(func() { r.landBuild(b) })
 	})
 }
 

@@ -253,7 +253,7 @@ func TestBuildDoesNotWaitForever(t *testing.T) {
 func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
-	lock := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, newest: &barrier{silent: map[*peer]bool{nil: true}}}
+	lock := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, barrier: &barrier{silent: map[*peer]bool{nil: true}}}
 	n.inLoop(func(r *Replica) { r.permits = append(r.permits, lock) })
 	n.write("d/f", "x")
 	until(t, "both wait", func() (wait bool) {
@@ -266,7 +266,7 @@ func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 		if err := os.Chmod(n.path("d"), 0o700); err != nil {
 			t.Error(err)
 		}
-		lock.newest = nil
+		lock.barrier = nil
 	})
 	until(t, "both are let out", func() bool { return n.entry("d") != nil && n.entry("d/f") != nil })
 	log := n.log.String()
@@ -336,7 +336,7 @@ func TestWhatWaitedJoinsItsDirectories(t *testing.T) {
 	until(t, "top/d/sub is part of top/d", func() (is bool) {
 		n.inLoop(func(r *Replica) {
 			b := r.at("top/d/sub").build
-			if is = b != nil; is && !b.met["top/d/sub/f"] {
+			if is = b != nil; is && !b.arrived["top/d/sub/f"] {
 				t.Error("top/d/sub/f still waits for its directory")
 			}
 		})

@@ -79,7 +79,7 @@ func (r *Replica) tendCache(now time.Time) {
 		return
 	}
 	r.still, r.counted = true, now
-	list, here := r.mayGo()
+	list, here := r.evictable()
 	r.took = time.Since(now)
 	if here <= r.o.CacheSize {
 		return
@@ -99,7 +99,7 @@ func (r *Replica) makeRoom(keepers []*peer, list []cached) {
 	}
 	gone := 0
 	for some := range slices.Chunk(list, 32) {
-		if r.do(r.ctx, func() { gone += r.letGoOf(some) }) != nil {
+		if r.do(r.ctx, func() { gone += r.evictAll(some) }) != nil {
 			return
 		}
 	}
@@ -112,8 +112,8 @@ func (r *Replica) makeRoom(keepers []*peer, list []cached) {
 	})
 }
 
-// mayGo returns the files that may go, and how many bytes all that are here have.
-func (r *Replica) mayGo() (list []cached, here int64) {
+// evictable returns the files that may go, and how many bytes all that are here have.
+func (r *Replica) evictable() (list []cached, here int64) {
 	r.uses.mu.Lock()
 	defer r.uses.mu.Unlock()
 	for path, rec := range r.records {
@@ -121,7 +121,7 @@ func (r *Replica) mayGo() (list []cached, here int64) {
 			continue
 		}
 		here += rec.size
-		if e := r.tree.Get(path); r.mayGoFrom(path, e) {
+		if e := r.tree.Get(path); r.mayEvict(path, e) {
 			c := cached{path: path, size: rec.size, content: e.Content, used: rec.ctime}
 			if at, ok := r.uses.at[path]; ok {
 				c.used = max(c.used, at.UnixNano())
@@ -132,9 +132,9 @@ func (r *Replica) mayGo() (list []cached, here int64) {
 	return list, here
 }
 
-// mayGoFrom tells whether what is at a path is just what is agreed of it, and nobody is at it. What this disk cannot
+// mayEvict tells whether what is at a path is just what is agreed of it, and nobody is at it. What this disk cannot
 // have of a file, its record alone tells: it stays.
-func (r *Replica) mayGoFrom(path string, e *merkle.Entry) bool {
+func (r *Replica) mayEvict(path string, e *merkle.Entry) bool {
 	rec := r.records[path]
 	return rec != nil && rec.kind == merkle.File && !rec.ignored && !rec.behind && !rec.suspect && rec.more().refused == "" && r.mayLack(path, e) &&
 		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt)
@@ -206,12 +206,12 @@ func (r *Replica) sample(c *cached) (w syncproto.Want, err error) {
 	return w, err
 }
 
-// letGoOf lets those files go that a peer has shown to have, as far as they are as they were then, and returns how many
+// evictAll lets those files go that a peer has shown to have, as far as they are as they were then, and returns how many
 // have gone.
-func (r *Replica) letGoOf(list []cached) (gone int) {
+func (r *Replica) evictAll(list []cached) (gone int) {
 	for _, c := range list {
 		e := r.tree.Get(c.path)
-		if !c.proved || !r.mayGoFrom(c.path, e) || e.Content != c.content {
+		if !c.proved || !r.mayEvict(c.path, e) || e.Content != c.content {
 			continue
 		}
 		if err := r.evict(c.path); err != nil {

@@ -58,7 +58,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	if r.o.Mode == Send && r.turnsAway(p, m) {
 		return nil
 	}
-	r.reach(p)
+	r.widenIfFar(p)
 	var err error
 	switch m := m.(type) {
 	case *syncproto.Announcements:
@@ -171,7 +171,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}},
 		}
 		r.take(in)
-		r.packs(p, in)
+		r.addToBatch(p, in)
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func (r *Replica) handleLevels(p *peer, m *syncproto.Levels) error {
 		r.askFor(p, found)
 	}
 	if found.Done {
-		p.diff, p.met = nil, true
+		p.diff, p.compared = nil, true
 		r.lastChange = time.Now()
 	}
 	return nil
@@ -320,16 +320,16 @@ func (r *Replica) compareLate(p *peer, now time.Time) {
 func (r *Replica) compareRoots(p *peer) {
 	root := r.tree.Root().State
 	if r.o.Mode == Send && p.seen.Covers(r.seen) {
-		p.equal, p.met = true, true // in all that counts
+		p.equal, p.compared = true, true // in all that counts
 	}
 	if root != p.root {
 		// A peer that cannot take what it is told may have had something before the session, all the same.
-		if !p.met || !r.busy(changing) && !p.owes() {
+		if !p.compared || !r.busy(changing) && !p.owes() {
 			r.startDiff(p)
 		}
 		return
 	}
-	p.equal, p.met = true, true
+	p.equal, p.compared = true, true
 	p.untaken = untaken{}
 	clear(p.theirs)
 	p.dropHeld()
@@ -388,7 +388,7 @@ func (r *Replica) learn(known []syncproto.Known, horizon merkle.Vector, p *peer)
 	for _, k := range known {
 		if m, ok := r.cluster.Member(members.ID(k.Node)); k.Node != r.self && !m.Forgotten && (ok || k.Node == p.id) {
 			r.members[k.Node] = r.members[k.Node].Join(k.Seen)
-			r.meetStamps(k.Seen)
+			r.noteStamps(k.Seen)
 		}
 	}
 	if _, known := r.members[p.id]; !known && !r.cluster.Forgotten(members.ID(p.id)) {

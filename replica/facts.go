@@ -39,7 +39,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 	}
 	if c := p.change; c != nil {
 		f.Change = reconcile.Change{
-			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.inBatch(path), Together: c.together,
+			Found: true, Attrs: c.attrs, Cause: c.cause, Judged: c.judged, InCommand: r.inCommand(path), Together: c.together,
 			Gathers: c.gathers(), Awaits: r.lockAwaited(path), Old: c.old, Waived: c.waived,
 		}
 	}
@@ -64,7 +64,7 @@ func (r *Replica) toldFacts(p *pathState, in *incoming, now time.Time) reconcile
 	switch {
 	case in.packed():
 		t.Batch = reconcile.BatchPacked
-	case in.parcel != nil:
+	case in.inBatch != nil:
 		t.Batch = reconcile.BatchOpen
 	}
 	return t

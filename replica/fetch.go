@@ -53,7 +53,7 @@ func (r *Replica) fetch(in *incoming) error {
 	if !first.Put(job) {
 		if job.IsLong() { // what an earlier try has left is for the next one
 			r.parts.Keep(job, nil)
-			r.landed(in)
+			r.forgetUnderway(in)
 		}
 		return transfer.ErrNoSource
 	}
@@ -84,7 +84,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	if len(job.Blocks) == 1 && twin == "" {
 		return peers[0].source, nil
 	}
-	if path, ok := r.sameUnderway(in); ok && in.parcel == nil && r.at(in.path).rebase == nil { // which may wait for this one there, or for a lock
+	if path, ok := r.sameUnderway(in); ok && in.inBatch == nil && r.at(in.path).rebase == nil { // which may wait for this one there, or for a lock
 		return nil, waitError{path}
 	}
 	own := transfer.Own{Twin: twin, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path)}
@@ -135,9 +135,9 @@ func (r *Replica) sources(in *incoming) []*peer {
 	return []*peer{r.peers[nodes[in.tries%len(nodes)]]}
 }
 
-// reach has a peer that is found to be far asked over more streams, all of which are opened at once: with the first work for them, that
+// widenIfFar has a peer that is found to be far asked over more streams, all of which are opened at once: with the first work for them, that
 // would cost it a round trip.
-func (r *Replica) reach(p *peer) {
+func (r *Replica) widenIfFar(p *peer) {
 	if p.far || p.link.RTT() < farRTT {
 		return
 	}
@@ -163,7 +163,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	if j.IsLong() {
 		r.parts.Keep(j, err)
 		if err != nil {
-			r.landed(in)
+			r.forgetUnderway(in)
 		}
 	}
 	switch {

@@ -16,7 +16,7 @@ import (
 // flush publishes the changes that have gathered, as far as they need not wait.
 func (r *Replica) flush(now time.Time) {
 	if r.paths.count(changedHere) == 0 {
-		clear(r.gone)
+		clear(r.missingInodes)
 		return
 	}
 	defer r.ageChanges()
@@ -166,7 +166,7 @@ func (o *round) advance(c *change, f *reconcile.Facts) {
 	r := o.r
 	s := r.decide(f, o.now)
 	if s.Do == reconcile.DoVerify {
-		if !r.stillSo(c, o.lost, o.survey) {
+		if !r.isAsFound(c, o.lost, o.survey) {
 			o.stale = append(o.stale, c)
 			return
 		}

@@ -72,7 +72,7 @@ func (r *Replica) ignoresIncoming(in *incoming) bool {
 // foundIgnored handles a path at which something ignored stands.
 func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 	if r.rules.Mounted(path) {
-		r.tellApart(path)
+		r.tellOtherDevice(path)
 	} else if len(r.at(path).incoming) == 0 {
 		r.problem(path, "", "")
 	}
@@ -80,17 +80,17 @@ func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 		r.foundMissing(path, scan) // what was synced is gone; what stands in its place is another matter
 		return
 	}
-	r.cover(path)
+	r.markIgnored(path)
 	if rec := r.records[path]; info.Kind == beneath.Dir || (rec != nil && rec.disk().Kind == merkle.Dir) {
 		for below := range r.tree.All(path) {
-			r.cover(below)
+			r.markIgnored(below)
 		}
 	}
 	r.resume(path)
 }
 
-// cover marks a path as ignored: what was found there and not let out yet is not, and what is found from now on is no change.
-func (r *Replica) cover(path string) {
+// markIgnored marks a path as ignored: what was found there and not let out yet is not, and what is found from now on is no change.
+func (r *Replica) markIgnored(path string) {
 	r.paths.setChange(path, nil)
 	r.paths.unmark(path, onHoldBefore)
 	if h := r.at(path).held; h != nil {
@@ -108,10 +108,10 @@ func (r *Replica) cover(path string) {
 // missingIgnored handles a path at which nothing stands, where rules are or were about it. It returns false if that is to be
 // looked at as a deletion.
 func (r *Replica) missingIgnored(path string) bool {
-	r.leftLess(path)
+	r.noteLeftShrank(path)
 	rec := r.records[path]
 	if r.ignoresKnown(path) {
-		r.cover(path)
+		r.markIgnored(path)
 		r.resume(path)
 		return true
 	}
@@ -127,17 +127,17 @@ func (r *Replica) missingIgnored(path string) bool {
 	return false
 }
 
-// leftLess notes that something has gone from a directory that stayed although it was deleted elsewhere: it can go, perhaps.
-func (r *Replica) leftLess(path string) {
+// noteLeftShrank notes that something has gone from a directory that stayed although it was deleted elsewhere: it can go, perhaps.
+func (r *Replica) noteLeftShrank(path string) {
 	if dir, _ := merkle.SplitPath(path); r.at(dir).is(leftBehind) {
 		r.paths.mark(dir, lingering)
 		r.wakeIn(0)
 	}
 }
 
-// uncover takes the mark off a path that is not ignored any more and found on disk. It returns true where nobody has changed
+// unmarkIgnored takes the mark off a path that is not ignored any more and found on disk. It returns true where nobody has changed
 // what was there before, and a newer version takes its place.
-func (r *Replica) uncover(path string, info beneath.Info) bool {
+func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 	rec := r.records[path]
 	if rec == nil || (!rec.ignored && !rec.behind) {
 		return false
@@ -246,12 +246,12 @@ func (r *Replica) rulesChanged(dir string) {
 	covers := folder.Below(dir)
 	for path, c := range r.paths.changes() {
 		if covers(path) && r.ignoresChange(c) {
-			r.cover(path)
+			r.markIgnored(path)
 		}
 	}
 	for path, h := range r.paths.holds() {
 		if covers(path) && r.ignoresChange(h.change) {
-			r.cover(path)
+			r.markIgnored(path)
 		}
 	}
 	r.spoilBuilds(dir)

@@ -359,10 +359,10 @@ func (r *Replica) partsFrom(path string, e *merkle.Entry) bool {
 	return e.Kind == merkle.File && e.Link.IsZero() && len(r.siblings(path)) > 0
 }
 
-// alsoAt notes for the names that share an inode with path that its metadata were set, where had was found at path
+// recordOtherNames notes for the names that share an inode with path that its metadata were set, where had was found at path
 // before. It returns those of which another thing is recorded: the file was written to through one of them, and that
 // change is to be found. Names of other files are among them for a moment: see refit.
-func (r *Replica) alsoAt(path string, had index.Disk) (written []string) {
+func (r *Replica) recordOtherNames(path string, had index.Disk) (written []string) {
 	from := r.diskAt(path)
 	for _, q := range append(r.siblings(path), r.strangers(path)...) {
 		rec := r.record(q)
@@ -378,9 +378,9 @@ func (r *Replica) alsoAt(path string, had index.Disk) (written []string) {
 	return written
 }
 
-// lookBeyond looks at the other names of a file that path is no name of any more: what was done to it under that name has raised no event
+// lookAtOtherNames looks at the other names of a file that path is no name of any more: what was done to it under that name has raised no event
 // for them. It is called while the record of path is still that of the file.
-func (r *Replica) lookBeyond(path string) {
+func (r *Replica) lookAtOtherNames(path string) {
 	inode := r.diskAt(path).Inode
 	names := r.siblings(path)
 	for q := range r.inodes[inode] { // of which path is one that is not agreed to be yet

@@ -52,7 +52,7 @@ type borrowing struct {
 
 // sharesLoans tells whether a peer is of this node's site, and each of the two hears of all that the other changes.
 func (r *Replica) sharesLoans(p *peer) bool {
-	return r.o.Site != "" && p.site == r.o.Site && r.o.Mode == Both && p.met && !p.deaf
+	return r.o.Site != "" && p.site == r.o.Site && r.o.Mode == Both && p.compared && !p.deaf
 }
 
 // borrow asks the nodes of this site for the paths of p. It returns false if the table is to be asked instead.

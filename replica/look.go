@@ -114,8 +114,8 @@ func (r *Replica) look(path string, scan bool) {
 
 // found compares what stands at path with the record.
 func (r *Replica) found(path string, info beneath.Info, scan bool) {
-	r.own.Drop(path)
-	r.metMark(path, info)
+	r.ownWrites.Drop(path)
+	r.foundMark(path, info)
 	if info.Kind == beneath.Dir {
 		r.noteMount(path, info.Device)
 	}
@@ -123,7 +123,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.foundIgnored(path, info, scan)
 		return
 	}
-	if r.uncover(path, info) {
+	if r.unmarkIgnored(path, info) {
 		return
 	}
 	rec := r.records[path]
@@ -131,9 +131,9 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.foundMissingBelow(path, scan)
 	}
 	if rec != nil && rec.inode != info.Inode {
-		r.lookBeyond(path)
+		r.lookAtOtherNames(path)
 	}
-	r.cameHere(path, info)
+	r.detectMove(path, info)
 	switch info.Kind {
 	case beneath.Dir:
 		if !scan && !r.timedHere(path, info) {
@@ -404,7 +404,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 			r.problem(job.path, "cannot be read: "+res.err.Error(), makeReadable)
 		}
 		r.resume(job.path)
-	case !res.stable && r.rests(job, h, time.Since(time.Unix(0, res.begun))):
+	case !res.stable && r.letRest(job, h, time.Since(time.Unix(0, res.begun))):
 	case !res.stable || h.again || res.open && !r.busyWriting(job.path):
 		r.hash(job.path, h.info, job.scan)
 	case job.scan && job.seen == r.reports: // what happens to the name by now raises an event

@@ -156,8 +156,8 @@ func (r *Replica) noteForMark(path string) {
 	}
 }
 
-// metMark takes note of where a marked file was found.
-func (r *Replica) metMark(path string, info beneath.Info) {
+// foundMark takes note of where a marked file was found.
+func (r *Replica) foundMark(path string, info beneath.Info) {
 	if m := r.marks[info.Inode]; m != nil && info.Kind == beneath.File {
 		r.movedMark(m, path)
 	}

@@ -29,13 +29,13 @@ var ErrCutOff = errors.New("no majority of those who vote on locks can be reache
 
 // A Hold is the right to change some paths, with the newest version of them in the folder.
 type Hold struct {
-	r      *Replica
-	scopes []locking.Scope
-	sure   bool           // never without a lock, if there is anybody to keep off
-	alone  bool           // there is nobody to keep off
-	grant  *locking.Grant // nil: there are no locks to be had, and changes go out without
-	newest *barrier       // nil: all is here
-	until  time.Time      // when it ends at the latest, once it was released
+	r       *Replica
+	scopes  []locking.Scope
+	sure    bool           // never without a lock, if there is anybody to keep off
+	alone   bool           // there is nobody to keep off
+	grant   *locking.Grant // nil: there are no locks to be had, and changes go out without
+	barrier *barrier       // nil: all is here
+	until   time.Time      // when it ends at the latest, once it was released
 }
 
 // holding is what the mount holds.
@@ -113,7 +113,7 @@ func (r *Replica) holdOn(path string) *Hold {
 	return nil
 }
 
-func (h *Hold) ready() bool { return h.newest.passed() }
+func (h *Hold) ready() bool { return h.barrier.passed() }
 
 // Hold returns when this node has the lock of all scopes, which are sorted, and the newest version of what lies there. Where no lock is to be had, or who has
 // it has gone away, it is had without one; unless it is to be sure, or the node is to change nothing then.
@@ -131,7 +131,7 @@ func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (
 			cutOff = state == reconcile.LocksCutOff || sure && state == reconcile.NoLocks && !h.alone
 			had = state == reconcile.LocksGranted && h.use()
 			here = had && h.here()
-			r.settles(here)
+			r.allowFastHolds(here)
 		})
 		switch {
 		case err != nil:
@@ -168,16 +168,16 @@ func (h *Hold) useNow() bool {
 	return r.atRest && r.ctx.Err() == nil && r.locks.Sure() && h.useAll()
 }
 
-// settles has holds be had by useNow, if one was just had, until something is asked for, or comes.
-func (r *Replica) settles(had bool) {
+// allowFastHolds has holds be had by useNow, if one was just had, until something is asked for, or comes.
+func (r *Replica) allowFastHolds(had bool) {
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
 	r.atRest = (had || r.atRest) && r.locksAsked+len(r.permits)+len(r.barriers)+r.paths.count(inbound) == 0
 }
 
-// asks notes that n more requests wait for an answer, or fewer. By 0 it has the next hold ask the loop: what a lock is
+// countLockRequests notes that n more requests wait for an answer, or fewer. By 0 it has the next hold ask the loop: what a lock is
 // to bring may be on its way soon.
-func (r *Replica) asks(n int) {
+func (r *Replica) countLockRequests(n int) {
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
 	r.locksAsked += n
@@ -194,21 +194,21 @@ func (h *Hold) use() bool {
 	}
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
-	h.newest = r.comingWith(h.scopes)
+	h.barrier = r.pendingBarrier(h.scopes)
 	return h.useAll()
 }
 
-// comingWith returns the barrier that was begun last for what holds were granted, if that is also about one of scopes:
+// pendingBarrier returns the barrier that was begun last for what holds were granted, if that is also about one of scopes:
 // who uses a lock before its newest versions are here waits for them, too. The caller is the loop, and holds the mutex.
-func (r *Replica) comingWith(scopes []locking.Scope) (last *barrier) {
+func (r *Replica) pendingBarrier(scopes []locking.Scope) (last *barrier) {
 	if len(r.barriers) == 0 {
 		return nil
 	}
 	for _, holds := range r.holds {
 		for _, o := range holds {
 			about := func(s locking.Scope) bool { return slices.ContainsFunc(grantedScopes(o.grant, o.scopes), s.Overlaps) }
-			if !o.ready() && (last == nil || last.id < o.newest.id) && slices.ContainsFunc(scopes, about) {
-				last = o.newest
+			if !o.ready() && (last == nil || last.id < o.barrier.id) && slices.ContainsFunc(scopes, about) {
+				last = o.barrier
 			}
 		}
 	}
@@ -238,7 +238,7 @@ func (h *Hold) keep(g *locking.Grant) {
 	if len(h.scopes) == 1 {
 		about = h.scopes[0]
 	}
-	h.newest = r.startBarrier(g, about)
+	h.barrier = r.startBarrier(g, about)
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
 	h.keepUnder(g)
@@ -277,8 +277,8 @@ func (h *Hold) drop() {
 
 // ask asks for the lock. It returns false, and no error, where that is to be tried anew: whoever has it has gone away, or too many ask.
 func (h *Hold) ask(ctx context.Context) (had bool, err error) {
-	h.r.asks(1)
-	defer h.r.asks(-1)
+	h.r.countLockRequests(1)
+	defer h.r.countLockRequests(-1)
 	told := make(chan desk.Asked, 1) // the latest word alone
 	id, err := h.r.locks.Ask(h.scopes, locking.MaxWait, func(a desk.Asked) {
 		select {
@@ -302,7 +302,7 @@ func (h *Hold) ask(ctx context.Context) (had bool, err error) {
 			}
 		case <-tick.C:
 			var away bool
-			if err := h.r.do(ctx, func() { away = !h.sure && h.r.awaitsAway(waiting, time.Now()) }); err != nil && ctx.Err() == nil {
+			if err := h.r.do(ctx, func() { away = !h.sure && h.r.awaitsAbsentHolder(waiting, time.Now()) }); err != nil && ctx.Err() == nil {
 				return false, err
 			}
 			if away {
@@ -422,7 +422,7 @@ const fewChanges = 100
 
 // endPublished ends those holds of which all is let out. What is held back delays nobody for long.
 func (r *Replica) endPublished(now time.Time) {
-	r.settles(false)
+	r.allowFastHolds(false)
 	if len(r.ending) == 0 || r.paths.count(changedHere)+r.paths.count(beingRead) > fewChanges && now.Sub(r.endedLast) < awaitStep {
 		return
 	}

@@ -63,7 +63,7 @@ func (r *Replica) expand(p *peer, seq uint64) {
 // movedTo finds out whether what stands at path, where nothing is known, is what went from another path: by its inode. If so,
 // the move is published, without looking at what lies below: that is looked at by itself.
 func (r *Replica) movedTo(path string, info beneath.Info) {
-	from, ok := r.gone[info.Inode]
+	from, ok := r.missingInodes[info.Inode]
 	if !ok || r.awaitsOwnLock(from) || r.awaitsOwnLock(path) { // as part of what has moved with its directory
 		return
 	}
@@ -164,7 +164,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	switch {
 	case r.unclean || c == nil || c.attrs != nil || !e.Live() || folder.Below(from)(to) || folder.Below(to)(from):
 		return false
-	case r.inBatch(from) || r.inBatch(to): // that would be an operation of its own
+	case r.inCommand(from) || r.inCommand(to): // that would be an operation of its own
 		return false
 	case d.Kind != folder.KindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:
 		return false
@@ -226,7 +226,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		if rec != nil && rec.disk().Kind != 0 {
 			r.records[there] = rec
 			r.records[path] = &record{}
-			r.own.Drop(path)
+			r.ownWrites.Drop(path)
 			r.touch(there)
 			r.touch(path)
 		}
@@ -319,20 +319,20 @@ func (r *Replica) move(op *operation) bool {
 		intent.Temp = r.folder.TempName()
 	}
 	if err := r.appendIntent(intent); err != nil {
-		return r.takenApart(op, err)
+		return r.notDoneAsOne(op, err)
 	}
 	if rec.disk().Kind != merkle.Dir {
-		r.own.Add(op.to, rec.disk())
+		r.ownWrites.Add(op.to, rec.disk())
 	}
 	err = r.inWritable(op.from, func() error {
 		return r.inWritable(op.to, func() error { return r.rename(op, intent.Temp) })
 	})
 	if err != nil {
-		return r.takenApart(op, err)
+		return r.notDoneAsOne(op, err)
 	}
 	op.entries = r.relocate(op.from, op.to, op.by)
 	r.touchedHere(op.to, info)
-	r.meetStamps(e.Version.Vector)
+	r.noteStamps(e.Version.Vector)
 	for _, d := range []string{op.from, op.to} {
 		if dir, _ := merkle.SplitPath(d); r.records[dir] != nil && r.records[dir].hint() != 0 {
 			r.paths.mark(dir, mtimeDue)
@@ -344,8 +344,8 @@ func (r *Replica) move(op *operation) bool {
 	return true
 }
 
-// takenApart tells why an operation is not done as one; it is then done in parts, which tell what is in their way.
-func (r *Replica) takenApart(op *operation, cause error) bool {
+// notDoneAsOne tells why an operation is not done as one; it is then done in parts, which tell what is in their way.
+func (r *Replica) notDoneAsOne(op *operation, cause error) bool {
 	r.log.Debug("not done as one", "from", op.from, "to", op.to, "cause", cause)
 	return false
 }

@@ -61,7 +61,7 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	a, b := startNode(t, "a", tr), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tr, a, b)
-	other := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, newest: &barrier{silent: map[*peer]bool{nil: true}}}
+	other := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, barrier: &barrier{silent: map[*peer]bool{nil: true}}}
 	a.inLoop(func(r *Replica) { r.permits = append(r.permits, other) })
 	a.write("new", "new")
 	a.rename("d", "e")
@@ -73,7 +73,7 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	if a.entry("new") != nil {
 		t.Error("the change does not wait for the newest version")
 	}
-	a.inLoop(func(r *Replica) { other.newest = nil })
+	a.inLoop(func(r *Replica) { other.barrier = nil })
 	want := some("e")
 	want["new"] = "new"
 	holds(t, want, a, b)

@@ -136,7 +136,7 @@ func (r *Replica) tellOffer(o *offer) {
 
 // mayOffer tells whether a file is worth being offered.
 func (r *Replica) mayOffer(o *offer) bool {
-	_, moved := r.gone[o.info.Inode]
+	_, moved := r.missingInodes[o.info.Inode]
 	return !r.unclean && r.o.Mode != Receive && !moved && !r.tree.Get(o.path).Live() && len(r.at(o.path).incoming) == 0 &&
 		!r.mayBeCopy(o.info.Size)
 }

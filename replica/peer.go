@@ -75,11 +75,11 @@ type peer struct {
 	seen     merkle.Vector     // by the peer, when it told root: all of it is in that tree
 	known    []syncproto.Known // what it told with that
 	equal    bool              // the roots were equal once in this session
-	met      bool              // all that it had when the session began is here, or was asked for: what it has got since, it tells
+	compared bool              // all that it had when the session began is here, or was asked for: what it has got since, it tells
 	told     rootKey           // what was last told
 	toldAt   time.Time         // when; zero: the roots were compared since
 	prefetch *prefetch         // of what the peer offers; nil: nothing
-	parcel   *parcel           // that it is telling; nil: none
+	inBatch  *inBatch          // that it is telling; nil: none
 	diff     *syncproto.Diff
 	diffed   [2]merkle.Hash // the roots between which a diff was last made
 	before   merkle.Vector  // what this node had seen when that began
@@ -399,7 +399,7 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 	old := r.peers[p.id]
 	if old != nil {
 		old.cancel(errors.New("replaced by a newer session"))
-		r.forsake(old)
+		r.dropBatchesOf(old)
 	}
 	r.peers[p.id] = p
 	r.lingerAgain()
@@ -464,9 +464,9 @@ func whyParted(l Link, err error) string {
 // parted forgets a peer: what it has announced is not waited for any more.
 func (r *Replica) parted(p *peer) {
 	delete(r.peers, p.id)
-	r.heard = r.stamps.last
+	r.othersKnow = r.stamps.last
 	r.lookAtSites()
-	r.forsake(p)
+	r.dropBatchesOf(p)
 	for path, queue := range r.paths.queues() {
 		for _, in := range queue {
 			in.acks = dropAcks(in.acks, p)

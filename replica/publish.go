@@ -48,35 +48,35 @@ type hashState struct {
 
 // publishing is the loop's state of what changed here and is not let out yet.
 type publishing struct {
-	tick        time.Duration // of the clock of the folder's file system
-	vouching    vouching
-	reports     int       // how often the watcher has reported something
-	hashQueue   []hashJob // of events
-	scanQueue   []hashJob
-	guard       reconcile.Guard
-	guarded     time.Time // when the last deletion or rewrite was found
-	draining    bool      // all events up to now are being waited for
-	drainedUpTo time.Time // all events up to then have been seen
-	scans       int       // under way
-	scanned     bool      // the first scan has seen the whole folder
-	lastScan    time.Time // when the whole folder was last seen
-	unclean     bool      // after an unclean boot, until the first scan has ended: what it finds differing is suspect
-	before      string    // then: which boot it was
-	rescan      map[string]bool
-	gone        map[uint64]string // inode -> path, of what changes says to have gone; may be out of date
-	inline      carried
+	tick          time.Duration // of the clock of the folder's file system
+	vouching      vouching
+	reports       int       // how often the watcher has reported something
+	hashQueue     []hashJob // of events
+	scanQueue     []hashJob
+	guard         reconcile.Guard
+	guarded       time.Time // when the last deletion or rewrite was found
+	draining      bool      // all events up to now are being waited for
+	drainedUpTo   time.Time // all events up to then have been seen
+	scans         int       // under way
+	scanned       bool      // the first scan has seen the whole folder
+	lastScan      time.Time // when the whole folder was last seen
+	unclean       bool      // after an unclean boot, until the first scan has ended: what it finds differing is suspect
+	before        string    // then: which boot it was
+	rescan        map[string]bool
+	missingInodes map[uint64]string // inode -> path, of what changes says to have gone; may be out of date
+	inline        carried
 }
 
 func (p *publishing) init(b reconcile.Burst) {
 	p.rescan = make(map[string]bool)
-	p.gone = make(map[uint64]string)
+	p.missingInodes = make(map[uint64]string)
 	p.guard.Burst = b
 }
 
 // changed notes a change, to be let out at the end of the turn.
 func (r *Replica) changed(c *change) {
 	if r.ignoresChange(c) {
-		r.cover(c.path)
+		r.markIgnored(c.path)
 		r.resume(c.path)
 		return
 	}
@@ -153,7 +153,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 		return
 	}
 	slices.SortFunc(out, publishOrder)
-	if out[0].together && len(out) > 1 && len(out) <= maxParcel {
+	if out[0].together && len(out) > 1 && len(out) <= maxBatched {
 		r.publishBatch(out, by)
 	} else {
 		removals, parts := r.removals(out, by)
@@ -170,9 +170,9 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	}
 }
 
-// stillSo tells whether a path is as it was found. When a directory is deleted, its event is the only one, and does not lead to new files in
+// isAsFound tells whether a path is as it was found. When a directory is deleted, its event is the only one, and does not lead to new files in
 // it that are not agreed yet.
-func (r *Replica) stillSo(c *change, lost lostDirs, survey *beneath.Survey) bool {
+func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bool {
 	if c.attrs == nil && lost.above(c.path) != "" {
 		return true
 	}
@@ -215,7 +215,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		r.wakeIn(time.Second)
 		return
 	}
-	r.completed(c)
+	r.completeChange(c)
 	if r.publishRebased(c, by) {
 		return
 	}
@@ -262,10 +262,10 @@ func (r *Replica) stamped(by reconcile.Author) { r.seen = r.seen.With(by.Node, b
 func (r *Replica) dropDisk(path string) {
 	if rec := r.records[path]; rec != nil {
 		*rec = record{}
-		r.own.Drop(path)
+		r.ownWrites.Drop(path)
 		r.tellRefused(path, rec.disk())
 		r.touch(path)
-		r.free(path)
+		r.noteVacated(path)
 	}
 }
 
@@ -307,7 +307,7 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 	if r.bygone(e) {
 		r.tree.Remove(path)
 	}
-	r.meetStamps(e.Version.Vector)
+	r.noteStamps(e.Version.Vector)
 	r.touch(path)
 	r.lastChange = time.Now()
 	r.unrooted++

@@ -16,7 +16,7 @@ import (
 
 // besideDelay is how long a version that replaces a directory waits for what lies in it to be deleted, too: peers see
 // and tell that one by one.
-const besideDelay = 5 * settleDelay
+const besideDelay = 5 * quietTime
 
 // besideDir handles a version that replaces a directory in which something lives. That may be on its way out; if it is
 // not when all else is in, the directory stays, and what should have replaced it is kept beside it.
@@ -27,9 +27,9 @@ func (r *Replica) besideDir(p *putting) error {
 		}
 	}
 	now := time.Now()
-	if now.Sub(r.lastChange) < settleDelay || now.Sub(p.in.came) < besideDelay || r.moreToCome(p.in, now) {
-		r.paths.setRetryAt(p.in.path, now.Add(settleDelay))
-		r.wakeIn(settleDelay)
+	if now.Sub(r.lastChange) < quietTime || now.Sub(p.in.came) < besideDelay || r.moreToCome(p.in, now) {
+		r.paths.setRetryAt(p.in.path, now.Add(quietTime))
+		r.wakeIn(quietTime)
 		return waitError{p.in.path}
 	}
 	by, err := r.author()

@@ -57,7 +57,7 @@ func (r *Replica) putNew(p *putting) error {
 		return err
 	}
 	before := time.Now()
-	r.own.Add(p.in.path, disk)
+	r.ownWrites.Add(p.in.path, disk)
 	var now beneath.Info
 	err = r.inWritable(p.in.path, func() (err error) {
 		now, err = r.root.MoveTold("apply.new", temp, p.in.path)
@@ -99,7 +99,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 		return err
 	}
 	before := time.Now()
-	r.own.Add(path, disk)
+	r.ownWrites.Add(path, disk)
 	if err := r.inWritable(path, swap); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			r.look(path, false)
@@ -112,13 +112,13 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	}
 	p.in.temp = ""
 	end := r.vouchForAll()
-	r.lookBeyond(path)
+	r.lookAtOtherNames(path)
 	end()
 	disk.Looked = lookedAfter(before)
 	r.leftNow(&disk, now)
 	r.setDisk(path, disk, p.in.fetched)
 	r.linkedTo(p, disk)
-	r.putAside(p, temp, have)
+	r.keepDisplaced(p, temp, have)
 	return nil
 }
 
@@ -169,8 +169,8 @@ func (r *Replica) notBusy(in *incoming, path string) error {
 	return nil
 }
 
-// putAside takes the displaced file to where it is kept: beside the path as a conflict copy, or in the history.
-func (r *Replica) putAside(p *putting, temp string, displaced index.Disk) {
+// keepDisplaced takes the displaced file to where it is kept: beside the path as a conflict copy, or in the history.
+func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 	r.unmarkAt(temp)
 	if p.copyPath == "" {
 		r.keepOrLeave(temp, p.in.path)
@@ -235,10 +235,10 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 		return err
 	}
 	end := r.vouchForAll()
-	r.lookBeyond(path)
+	r.lookAtOtherNames(path)
 	end()
 	r.dropDisk(path)
-	r.putAside(p, temp, have)
+	r.keepDisplaced(p, temp, have)
 	return nil
 }
 
@@ -300,7 +300,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	}
 	r.tellRefused(path, disk)
 	r.touch(path)
-	for _, q := range r.alsoAt(path, have) {
+	for _, q := range r.recordOtherNames(path, have) {
 		r.look(q, false)
 	}
 	return nil

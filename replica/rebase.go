@@ -121,7 +121,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) {
 		return nil
 	}
-	r.completed(c)
+	r.completeChange(c)
 	e := mine
 	if c.cause != reconcile.Meeting {
 		e = reconcile.Publish(mine, c.attrs, reconcile.Author{Node: r.self, Stamp: math.MaxInt64, Token: token})

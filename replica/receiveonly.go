@@ -31,7 +31,7 @@ func (r *Replica) holdLocal(c *change) bool {
 	if r.o.Mode != Receive || c.cause == reconcile.Implied {
 		return false
 	}
-	r.completed(c)
+	r.completeChange(c)
 	agreed := r.tree.Get(c.path)
 	if r.unseenHere(c) {
 		agreed = nil
@@ -132,7 +132,7 @@ func (r *Replica) dismiss(path string) bool {
 	}
 	r.paths.setHeld(path, nil)
 	r.problem(path, "", "")
-	r.leftLess(path)
+	r.noteLeftShrank(path)
 	r.resume(path)
 	return true
 }

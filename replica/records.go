@@ -68,10 +68,10 @@ func (r *Replica) load() error {
 		if !r.cluster.Forgotten(members.ID(k.Node)) { // since it was written
 			r.members[k.Node] = k.Seen
 		}
-		r.meetStamps(k.Seen)
+		r.noteStamps(k.Seen)
 	}
-	r.meetStamps(nil) // the records may know higher ones of this node's own
-	r.heard = r.stamps.last
+	r.noteStamps(nil) // the records may know higher ones of this node's own
+	r.othersKnow = r.stamps.last
 	r.o.BootID = r.bootID() // it stays the same as long as this process runs
 	r.unclean = !meta.Clean && meta.Boot != "" && meta.Boot != r.bootID()
 	r.before = meta.Boot
@@ -180,8 +180,8 @@ func setAside(path string, cause error, log *slog.Logger) error {
 	return os.Rename(path, aside)
 }
 
-// meetStamps remembers the highest stamp of every node.
-func (r *Replica) meetStamps(v merkle.Vector) {
+// noteStamps remembers the highest stamp of every node.
+func (r *Replica) noteStamps(v merkle.Vector) {
 	for _, c := range v {
 		if c.Stamp > r.highest[c.Node] {
 			r.highest[c.Node] = c.Stamp

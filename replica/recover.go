@@ -19,7 +19,7 @@ import (
 func (r *Replica) recover(intents []index.Intent) error {
 	intents = r.withoutVoid(intents)
 	told := r.takeUp(intents)
-	r.resumeParcel(intents)
+	r.resumeBatch(intents)
 	for n, i := range intents {
 		recover := func() error { return r.recoverIntent(i, intents[n+1:]) }
 		if last, ok := told[i.Path]; ok && last > n && !i.Batch { // how that ended is known
@@ -80,7 +80,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		r.recoverMove(i, info)
 		return nil
 	case i.LetOut:
-		r.recoverLetOut(i, info)
+		r.recoverPublished(i, info)
 		return nil
 	case i.Entry.Kind == merkle.Tombstone && i.Disk.Kind == merkle.Dir:
 		r.recoverRemoval(i, info)
@@ -89,7 +89,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		r.recoverLocked(i, now, info)
 		return nil
 	case i.Disk.Inode != 0 && i.Temp == "" && i.Kept != "":
-		r.recoverAside(i, info)
+		r.recoverLockedOut(i, info)
 		return nil
 	}
 	before := r.diskAt(i.Path)
@@ -215,8 +215,8 @@ func (r *Replica) recoverLocked(i index.Intent, dir string, info beneath.Info) {
 	}
 }
 
-// recoverAside goes on with undoing a change that was set aside because of another node's lock: that nothing stands at its path is nobody's deletion.
-func (r *Replica) recoverAside(i index.Intent, info beneath.Info) {
+// recoverLockedOut goes on with undoing a change that was set aside because of another node's lock: that nothing stands at its path is nobody's deletion.
+func (r *Replica) recoverLockedOut(i index.Intent, info beneath.Info) {
 	kept, err := r.root.Lstat(i.Kept)
 	if info.Kind == 0 && err == nil && kept.Inode == i.Disk.Inode && r.tree.Get(i.Path).Live() {
 		r.record(i.Path).suspect = true
@@ -289,7 +289,7 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 		r.noteRecovered(i.Path, "", i.Entry)
 		r.tree.Put(i.Path, i.Entry)
 		noteLink(r.linked, i.Path, i.Entry)
-		r.meetStamps(i.Entry.Version.Vector)
+		r.noteStamps(i.Entry.Version.Vector)
 	}
 	switch i.Entry.Kind {
 	case merkle.Tombstone:
@@ -312,7 +312,7 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 		r.recoverAttributes(i, mine, &disk)
 		r.setDisk(i.Path, disk, blocks)
 		if i.Temp == "" {
-			r.alsoAt(i.Path, before) // the scan looks at what it leaves
+			r.recordOtherNames(i.Path, before) // the scan looks at what it leaves
 		}
 		if r.unclean {
 			r.records[i.Path].inode = 0 // its name may have come to the disk before its content: it is read again
@@ -371,7 +371,7 @@ func (r *Replica) clearTemporary() error {
 	if err != nil {
 		return err
 	}
-	incoming := make(map[string]bool) // what resumeParcel has claimed
+	incoming := make(map[string]bool) // what resumeBatch has claimed
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			incoming[in.temp] = true

@@ -62,7 +62,7 @@ func (r *Replica) noteUnfit(now time.Time) {
 	}
 	r.compareAgreed(slices.Values(r.paths.sorted(recordedAnew)), now)
 	if r.paths.count(misfit) > 0 {
-		r.wakeIn(settleDelay)
+		r.wakeIn(quietTime)
 	}
 	r.paths.unmarkAll(recordedAnew)
 }
@@ -113,7 +113,7 @@ func (r *Replica) compareNames(links map[merkle.Hash]bool, now time.Time) {
 
 func (r *Replica) noteUnfitAt(path string, e *merkle.Entry, now time.Time) {
 	if r.attemptsAt(path, e).n < maxAttempts {
-		r.paths.setRefitAt(path, now.Add(settleDelay))
+		r.paths.setRefitAt(path, now.Add(quietTime))
 	}
 }
 
@@ -160,8 +160,8 @@ func (r *Replica) refit(now time.Time) {
 			continue
 		}
 		if r.anyNameChanges(path) {
-			r.paths.setRefitAt(path, now.Add(settleDelay))
-			r.wakeIn(settleDelay)
+			r.paths.setRefitAt(path, now.Add(quietTime))
+			r.wakeIn(quietTime)
 			continue
 		}
 		r.paths.setRefitAt(path, time.Time{})
@@ -176,7 +176,7 @@ func (r *Replica) compareAtRest(now time.Time) {
 	if len(r.links) == 0 || r.busy(changing&^relinking) {
 		return
 	}
-	if wait := settleDelay - now.Sub(r.lastChange); wait > 0 {
+	if wait := quietTime - now.Sub(r.lastChange); wait > 0 {
 		r.wakeIn(wait)
 		return
 	}

@@ -69,9 +69,9 @@ func (r *Replica) tellPartly(path, cause, remedy string) {
 	r.log.Warn("cannot be synchronised in all", "path", path, "cause", cause, "remedy", remedy)
 }
 
-// tellApart tells of a directory that lies on another device than the folder: nothing can be renamed from one to the
+// tellOtherDevice tells of a directory that lies on another device than the folder: nothing can be renamed from one to the
 // other, and numbers of inodes occur in both.
-func (r *Replica) tellApart(path string) {
+func (r *Replica) tellOtherDevice(path string) {
 	if mounted, err := r.root.IsMount(path); err == nil && !mounted {
 		r.problem(path, "a subvolume of its own (btrfs), and what is in that is not synchronised", "share it as a folder of its own, or copy it to a plain directory")
 		return

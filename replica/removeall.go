@@ -118,7 +118,7 @@ func (r *Replica) removeWhole(op *operation) bool {
 		err = r.inWritable(dir, func() error { return r.root.Move("apply.removeall", dir, away) })
 	}
 	if err != nil {
-		return r.takenApart(op, err)
+		return r.notDoneAsOne(op, err)
 	}
 	if !r.wholeAt(dir, away) { // somebody wrote into it in that instant
 		if err := r.root.Move("apply.back", away, dir); err == nil {
@@ -142,7 +142,7 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 		doomed = append(doomed, path)
 	}
 	for _, path := range doomed {
-		r.lookBeyond(path)
+		r.lookAtOtherNames(path)
 	}
 	for _, path := range doomed {
 		if e := r.tree.Get(path); e.Live() {

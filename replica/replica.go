@@ -1,29 +1,26 @@
-// Package replica keeps one folder on one machine in step with its peers: it scans, publishes, applies, and keeps a
-// history. It acts, and holds no algorithm: what follows from two versions is decided in reconcile, what a tree is in
-// merkle, what goes over the wire in syncproto.
+// Package replica keeps one folder on one machine in step with its peers: it scans, publishes and applies. It acts, and
+// does not decide. It gathers the facts of a path (facts.go), reconcile.Next names a step, and the replica takes that
+// step: flush.go for what was changed here, advance.go for what peers have told.
 //
-// One goroutine, the loop, owns all that is known of the folder (tree, records, queues) and makes every change to it;
-// what takes time (hashing, fetching, writing to disk in groups) runs beside it and hands its result back as a function
-// to be run by the loop. A path goes through these stages, each in a file of its own: look (what is there now?),
-// publish (it changed here), announce (tell the peers); or take (a peer has another version), fetch, apply. Whatever
-// is displaced goes to the history. What the loop has done is written down in groups, behind it.
+// One goroutine, the loop, owns all that is known of the folder: the tree, a record for each path, and a pathState for
+// each path at which something is under way. It alone changes the folder's files. Hashing, fetching and writing the
+// index run beside it, and hand their results back as functions that the loop runs.
 //
 // The files by subject, in each line the one to begin with first:
 //
-//	the loop and its state         replica pathstate pathtable record records stored facts stamps recover doubt rest
-//	the folder as a place          temp
-//	what is found on disk          look spans scan stands tick gone unheard unsteady
+//	the loop and its state         replica loop pathstate pathtable facts record freememory
+//	what is written down           records stored writeahead stamps recover syncerror
+//	what is found on disk          look spans scan ctime tick missing eventless unsteady
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
-//	changes made here              flush publish order letout together held move removeall
-//	under the cluster's locks      gate loans newest rebase bases aside away batch mounted locknote
-//	undoing what a command did     undo before
+//	changes made here              flush publish order newdirs held move removeall
+//	under the cluster's locks      locks loans barrier rebase bases lockedout absentholder outbatch mounted locknote
+//	undoing what a command did     undo snapshot
 //	sessions with peers            peer exchange members announce serveblocks offer sites
-//	what peers have told           take advance fetch prefetch
-//	blocks that need no fetching   twins
-//	putting it in place            apply putfile putdir build land parcel apart settle restore
+//	what peers have told           incoming advance fetch prefetch twins
+//	putting it in place            apply putfile putdir build buildput inbatch crossdevice deleteddirs temp restore
 //	what this disk cannot have     refused shelf respell
-//	files on demand                ondemand coming evict pins renames
+//	files on demand                ondemand readahead evict pins renames
 //	nodes that differ              mode sendonly receiveonly witness pause
 //	files locked by others         marklocked
 //	what users ask for             control why inspect conflicts resolve
@@ -44,7 +41,6 @@ import (
 	"time"
 
 	"resonate/beneath"
-	"resonate/chores"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
@@ -128,7 +124,7 @@ type Replica struct {
 	stop    context.CancelCauseFunc
 
 	rules     *folder.Rules
-	own       folder.OwnWrites
+	ownWrites folder.OwnWrites
 	hashJobs  chan []hashJob // of events
 	scanJobs  chan []hashJob // of scans: no more of them than readers, so that the rest gathers
 	offers    offers
@@ -158,7 +154,7 @@ type state struct {
 	highest map[merkle.NodeID]merkle.Stamp  // the highest stamp met anywhere
 
 	publishing
-	gating
+	lockWaiting
 	lending
 	holding
 	mergers int // goroutines that merge texts
@@ -264,7 +260,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		return err
 	}
 	w, err := watcher.New(watcher.Options{
-		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.own.Has, Sentinel: folder.WatchDir, Log: r.log,
+		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.ownWrites.Has, Sentinel: folder.WatchDir, Log: r.log,
 		Exact: r.exactNames(), Rest: r.restFromScans, StandIn: r.o.Events,
 	})
 	if err != nil {
@@ -316,157 +312,6 @@ func (r *Replica) end(clean bool) error {
 			r.giveBack()
 		}()
 		return nil
-	}
-}
-
-// loop runs what is handed to it, one thing at a time, until the context ends.
-func (r *Replica) loop() {
-	defer r.timer.Stop()
-	r.wakeIn(markerInterval)
-	for {
-		select {
-		case <-r.ctx.Done():
-			return
-		case f := <-r.calls:
-			f()
-		case b := <-r.watcher.Batches():
-			r.observe(b)
-		case <-r.timer.C:
-			r.due = time.Time{}
-		}
-		r.takeReady()
-		r.turn(time.Now())
-	}
-}
-
-// takeReady goes on with what is ready, for a few milliseconds at most, so that one turn serves many.
-func (r *Replica) takeReady() {
-	for end := time.Now().Add(3 * time.Millisecond); time.Now().Before(end); {
-		select {
-		case f := <-r.calls:
-			f()
-		case b, open := <-r.watcher.Batches():
-			if !open {
-				return
-			}
-			r.observe(b)
-		default:
-			return
-		}
-	}
-}
-
-// turn ends each round of the loop: what was gathered is let out, and what is due is done.
-func (r *Replica) turn(now time.Time) {
-	if !now.Before(r.nextMarker) {
-		r.nextMarker = now.Add(chores.Next(markerInterval))
-		r.checkMarker()
-		if !r.busy(changing) {
-			r.own.Forget()
-		}
-		if len(r.members) == 0 { // nobody is to hear of deletions any more
-			r.advanceHorizon()
-		}
-		if r.unsaved {
-			r.saveMembers()
-		}
-	}
-	r.wakeIn(r.nextMarker.Sub(now))
-	if r.scanned && now.Sub(r.lastScan) >= rescanInterval && r.scans == 0 {
-		r.startScan("", false)
-	}
-	if r.scanned && r.unclean && !r.busy(reconcile.Hashing) {
-		r.unclean = false // what changes from now on, somebody changed
-	}
-	r.readUnsteady(now)
-	r.endPause(now)
-	r.tendBarriers(now)
-	r.tendPermits(now)
-	r.publishMoves()
-	r.flush(now)
-	r.tendRebases()
-	r.endPermits()
-	r.retryShelved()
-	r.closeBuilds(now)
-	r.refit(now)
-	r.tendDemands(now)
-	r.tendSites(now)
-	r.tendCache(now)
-	r.forgetRenames()
-	r.advanceAll(now)
-	r.tendLoans()
-	r.tendPuts()
-	r.settle(now)
-	r.noteUnfit(now)
-	r.clearLeftovers(now)
-	r.clearShelf()
-	r.keepBases(now)
-	r.dropOldParts(now)
-	r.tendMarks(now)
-	r.talk(now)
-	r.commitWhenDue(now)
-	r.writeAuditWhenDue(now)
-	r.rest(now)
-	r.answerWaiters()
-}
-
-// markerInterval is how often the folder is looked at for being there at all, beside each time that matters or something tells of it.
-const markerInterval = 4 * time.Second
-
-// checkMarker stops the replica when the folder has been unmounted, replaced or emptied of its marker: what is missing
-// then was not deleted. It stops, too, when the folder is another node's by now.
-func (r *Replica) checkMarker() bool {
-	err := r.root.InPlace()
-	if err == nil {
-		err = r.folder.StillOurs()
-	}
-	switch {
-	case err == nil:
-		_ = r.root.Pin(folder.TmpDir) // where that fails, it is found anew each time, or whoever needs it tells
-		return true
-	case r.ctx.Err() != nil:
-	case errors.Is(err, folder.ErrOthersFolder):
-		r.stop(&stopError{fmt.Sprintf("folder %s was begun anew, with -fresh, while this daemon ran: it is another node's now. Start again", r.root.Name()), err})
-	default:
-		r.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder emptied or replaced? "+
-			"Nothing was taken for a deletion. Put it back, and start again", r.root.Name(), err), err})
-	}
-	return false
-}
-
-// wakeIn makes the loop turn again after d at the latest.
-func (r *Replica) wakeIn(d time.Duration) {
-	due := time.Now().Add(d)
-	if r.due.IsZero() || due.Before(r.due) {
-		r.due = due
-		r.timer.Reset(d)
-	}
-}
-
-// post hands f to the loop. It must not be called by the loop itself. When the loop has ended, f is dropped.
-func (r *Replica) post(f func()) {
-	select {
-	case r.calls <- f:
-	case <-r.ended:
-	}
-}
-
-// do has the loop run f, and waits for it.
-func (r *Replica) do(ctx context.Context, f func()) error {
-	done := make(chan struct{})
-	call := func() { defer close(done); f() }
-	select {
-	case r.calls <- call:
-	case <-r.ended:
-		return ErrStopped
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	select {
-	case <-done:
-		return nil
-	case <-r.ended:
-		return ErrStopped
 	}
 }
 

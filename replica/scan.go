@@ -215,7 +215,7 @@ func (r *Replica) compare(l listing) {
 // lookLater tells whether a directory is looked at when its own listing comes: so a new one is let out with what lies in it. Not
 // while something has gone, which may be what it is.
 func (r *Replica) lookLater(dir string) bool {
-	return len(r.gone) == 0 && r.unknown(dir)
+	return len(r.missingInodes) == 0 && r.unknown(dir)
 }
 
 // unknown tells whether nothing is known of a path, not even that it has changed.

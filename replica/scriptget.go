@@ -73,7 +73,7 @@ func (r *Replica) tryOpen(ctx context.Context, path string) (e *merkle.Entry, f 
 	case doErr != nil:
 		return nil, nil, doErr
 	case errors.Is(err, errNowhere):
-		f, err = r.fetchAside(ctx, path, e)
+		f, err = r.fetchUnnamed(ctx, path, e)
 	}
 	return e, f, err
 }
@@ -123,11 +123,11 @@ func (r *Replica) openHere(path string, e *merkle.Entry) (*os.File, error) {
 	return nil, laterError{"it has just changed here"}
 }
 
-// asideAgain is how long after a peer had no answer another is asked.
-const asideAgain = 200 * time.Millisecond
+// unnamedAgain is how long after a peer had no answer another is asked.
+const unnamedAgain = 200 * time.Millisecond
 
-// fetchAside has the content of e, which is agreed at path and not on this disk, fetched into a file that has no name.
-func (r *Replica) fetchAside(ctx context.Context, path string, e *merkle.Entry) (*os.File, error) {
+// fetchUnnamed has the content of e, which is agreed at path and not on this disk, fetched into a file that has no name.
+func (r *Replica) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry) (*os.File, error) {
 	select {
 	case r.receiving <- struct{}{}:
 		defer func() { <-r.receiving }()
@@ -141,10 +141,10 @@ func (r *Replica) fetchAside(ctx context.Context, path string, e *merkle.Entry) 
 	got := make(chan result, 1)
 	in := &incoming{path: path, theirs: e, came: time.Now(), tries: rand.IntN(math.MaxInt16)} // whichever peer
 	in.onFetch = func(temp string, err error) {
-		r.landed(in)
+		r.forgetUnderway(in)
 		var f *os.File
 		if err == nil {
-			f, err = r.takeAside(temp)
+			f, err = r.openUnnamed(temp)
 		}
 		got <- result{f, err}
 	}
@@ -167,7 +167,7 @@ func (r *Replica) fetchAside(ctx context.Context, path string, e *merkle.Entry) 
 			return res.file, nil
 		}
 		select {
-		case <-time.After(asideAgain):
+		case <-time.After(unnamedAgain):
 		case <-ctx.Done():
 		}
 		return nil, laterError{"it is not on this disk, and a peer did not send it: " + res.err.Error()}
@@ -176,7 +176,7 @@ func (r *Replica) fetchAside(ctx context.Context, path string, e *merkle.Entry) 
 	}
 	_ = r.do(context.WithoutCancel(ctx), func() { // when the loop has ended, nothing more comes
 		in.onFetch = func(temp string, err error) {
-			r.landed(in)
+			r.forgetUnderway(in)
 			if err == nil {
 				r.removeOrLeave("get.remove", temp)
 			}
@@ -192,8 +192,8 @@ func (r *Replica) fetchAside(ctx context.Context, path string, e *merkle.Entry) 
 	return nil, fmt.Errorf("%s is not on this disk, and is being fetched: %w: %w", path, control.ErrTimeout, cmp.Or(context.Cause(ctx), ErrStopped))
 }
 
-// takeAside opens a temporary file, and takes its name from it.
-func (r *Replica) takeAside(temp string) (*os.File, error) {
+// openUnnamed opens a temporary file, and takes its name from it.
+func (r *Replica) openUnnamed(temp string) (*os.File, error) {
 	f, err := r.root.OpenFile(temp)
 	r.removeOrLeave("get.remove", temp)
 	return f, err

@@ -15,8 +15,8 @@ import (
 )
 
 // A script changes several files as one: under the locks of all their paths, each is what it wants, and all are
-// replaced in one turn of the loop, or none is. What is to be done is written down before, as that of a parcel
-// (parcel.go): a node that is killed half-way goes on with it at its next start. Where something comes in between, as a
+// replaced in one turn of the loop, or none is. What is to be done is written down before, as that of a batch
+// (inbatch.go): a node that is killed half-way goes on with it at its next start. Where something comes in between, as a
 // user who writes there in that instant, what was done already is taken back. The peers are told of it as one batch.
 
 // ErrWithheld tells that a command runs that may be undone, with all that is changed there meanwhile.
@@ -203,7 +203,7 @@ func (r *Replica) putParts(work []*ScriptChange, by reconcile.Author) error {
 	for n, c := range work {
 		parts[n] = &c.in
 	}
-	if err := r.intendParcel(parts); err != nil {
+	if err := r.intendBatch(parts); err != nil {
 		return ofScript(err)
 	}
 	for n, c := range work {

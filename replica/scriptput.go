@@ -172,7 +172,7 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 	var b *barrier
 	ask := func() {
 		for _, p := range r.peers {
-			if !p.met && p.root != (merkle.Hash{}) {
+			if !p.compared && p.root != (merkle.Hash{}) {
 				r.startDiff(p)
 			}
 		}
@@ -184,7 +184,7 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 	var heard []merkle.NodeID
 	err := r.await(ctx, func() bool {
 		if b != nil {
-			heard = b.heard
+			heard = b.answered
 		}
 		return b.passed()
 	})

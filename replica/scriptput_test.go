@@ -88,28 +88,28 @@ func TestPutAsksThePeers(t *testing.T) {
 	connect(a, b)
 	converged(t, a, b)
 	var before, after uint64
-	a.inLoop(func(r *Replica) { before = r.barrier })
+	a.inLoop(func(r *Replica) { before = r.lastBarrier })
 	if _, _, err := a.put(control.FilePut{Path: "f"}, "new"); err != nil {
 		t.Fatal(err)
 	}
-	if a.inLoop(func(r *Replica) { after = r.barrier }); after == before {
+	if a.inLoop(func(r *Replica) { after = r.lastBarrier }); after == before {
 		t.Error("nobody was asked")
 	}
 	var asked *barrier
 	a.inLoop(func(r *Replica) {
 		for _, p := range r.peers {
-			p.met = false
+			p.compared = false
 		}
 		asked = r.askAll(locking.Scope{})
 		for p, was := range asked.silent {
-			if p.met = true; was {
+			if p.compared = true; was {
 				t.Error("a peer was asked of which it is not known what it had when its session began")
 			}
 		}
 	})
 	heard := 0
 	until(t, "the peer has answered", func() (passed bool) {
-		a.inLoop(func(*Replica) { passed, heard = asked.passed(), len(asked.heard) })
+		a.inLoop(func(*Replica) { passed, heard = asked.passed(), len(asked.answered) })
 		return passed
 	})
 	if heard != 1 {

@@ -139,8 +139,8 @@ func plainName(name string) bool {
 		!strings.ContainsFunc(name, func(c rune) bool { return !plain(c) })
 }
 
-// doubt notes that a path could not be put in place, perhaps because of its name. It returns false if that was noted before.
-func (r *Replica) doubt(path string) (news bool) {
+// doubtName notes that a path could not be put in place, perhaps because of its name. It returns false if that was noted before.
+func (r *Replica) doubtName(path string) (news bool) {
 	for name := range strings.SplitSeq(path, "/") {
 		news = news || !r.doubted[name]
 		r.doubted[name] = true
@@ -275,9 +275,9 @@ func (r *Replica) unshelve(path string) {
 	}
 }
 
-// free notes that what stood at a path has gone, or that a directory has come to be agreed: what it was in the way of, or what is shelved in it, may be
+// noteVacated notes that what stood at a path has gone, or that a directory has come to be agreed: what it was in the way of, or what is shelved in it, may be
 // put in place.
-func (r *Replica) free(path string) {
+func (r *Replica) noteVacated(path string) {
 	if r.paths.count(shelvedName) > 0 {
 		r.paths.mark(path, vacated)
 		r.wakeIn(0)
@@ -287,7 +287,7 @@ func (r *Replica) free(path string) {
 // foundOtherwise follows what was found not to be at a path, for which err is. Events tell of a file by the spelling that somebody has
 // used: it may stand there spelled otherwise, or have gone.
 func (r *Replica) foundOtherwise(path string, err error, scan bool) {
-	r.free(path)
+	r.noteVacated(path)
 	var other *beneath.OtherSpelling
 	switch {
 	case scan || !r.folds:
@@ -322,7 +322,7 @@ func (r *Replica) foundGoneLike(dir string) {
 
 // relocateShelved has what was shelved at path tried at there, to where it was moved, and what was shelved because of it tried again.
 func (r *Replica) relocateShelved(path, there string) {
-	r.free(path)
+	r.noteVacated(path)
 	if r.isShelved(path) {
 		r.dropDisk(path)
 		r.paths.mark(there, unshelving)

@@ -197,7 +197,7 @@ func (r *Replica) placePeer(p *peer) {
 	}
 	p.urged, p.held = false, time.Time{}
 	p.told = rootKey{} // all is to be told, with who has seen what
-	if !p.met {
+	if !p.compared {
 		r.startDiff(p)
 	}
 	r.retryAll()

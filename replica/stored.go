@@ -29,7 +29,7 @@ func (r *Replica) loadPath(path string, from index.Record) {
 	if from.Entry != nil {
 		r.tree.Put(path, from.Entry)
 		noteLink(r.linked, path, from.Entry)
-		r.meetStamps(from.Entry.Version.Vector)
+		r.noteStamps(from.Entry.Version.Vector)
 	}
 }
 

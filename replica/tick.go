@@ -63,7 +63,7 @@ func (r *Replica) readAgain(now time.Time) {
 			continue
 		}
 		if r.busy(reconcile.Hashing | reconcile.Receiving) {
-			r.wakeIn(settleDelay)
+			r.wakeIn(quietTime)
 			return
 		}
 		r.paths.setRereadAt(path, time.Time{})

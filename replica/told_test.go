@@ -169,7 +169,7 @@ func TestDeletionsThatAreYetToCome(t *testing.T) {
 	b.flushed()
 	b.inLoop(func(r *Replica) {
 		r.lastChange = time.Time{} // all has settled
-		r.settle(time.Now())
+		r.settleDirs(time.Now())
 	})
 	w.restore()
 	holds(t, tree{"rest": "rest"}, a, b)

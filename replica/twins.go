@@ -118,8 +118,8 @@ func (r *Replica) sameUnderway(in *incoming) (string, bool) {
 	return path, ok && path != in.path && time.Since(in.came) < maxArrival
 }
 
-// landed forgets that the content of in is under way for it: it is in, or will not come.
-func (o *ownContent) landed(in *incoming) {
+// forgetUnderway forgets that the content of in is under way for it: it is in, or will not come.
+func (o *ownContent) forgetUnderway(in *incoming) {
 	if c := in.theirs.Content; o.underway[c] == in.path {
 		delete(o.underway, c)
 	}

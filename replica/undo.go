@@ -18,8 +18,8 @@ import (
 	"resonate/merkle"
 )
 
-// A command that runs under a lock can be undone as a whole: its scope is copied before it begins (before.go), what it
-// changes there gathers (batch.go), and what peers change there waits. Unless it is said that what it did stays, all
+// A command that runs under a lock can be undone as a whole: its scope is copied before it begins (snapshot.go), what it
+// changes there gathers (outbatch.go), and what peers change there waits. Unless it is said that what it did stays, all
 // that is not as it was goes to the history when it has ended, and the copies go in its place. That are changes as a
 // user could make them: when they are read, nothing is left to be let out. Whoever ends it half-way, the next run of
 // this node goes on with it.

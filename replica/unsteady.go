@@ -12,8 +12,8 @@ const (
 	restsToTell = 3 // after so many the user is told
 )
 
-// rests tells whether a file that changed while it was read is left alone for a time; took is how long reading it took.
-func (r *Replica) rests(job hashJob, h *hashState, took time.Duration) bool {
+// letRest tells whether a file that changed while it was read is left alone for a time; took is how long reading it took.
+func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 	if took < shortRead || !r.busyWriting(job.path) {
 		return false
 	}

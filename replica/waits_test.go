@@ -93,7 +93,7 @@ func TestDirectoryStaysDeleted(t *testing.T) {
 						in := r.at(dir).incoming[0]
 						r.paths.mark(dir, lingering)
 						r.agree(dir, in.theirs, nil)
-						r.dealtWith(in)
+						r.endIncoming(in)
 					}
 				})
 				until(t, "b has settled", func() (settled bool) {
@@ -126,8 +126,8 @@ func TestDirectoryAwaitsItsDeleter(t *testing.T) {
 		in := r.at("d").incoming[0]
 		r.paths.mark("d", lingering)
 		r.agree("d", in.theirs, nil)
-		r.dealtWith(in)
-		r.dealtWith(r.at("d/f").incoming[0])
+		r.endIncoming(in)
+		r.endIncoming(r.at("d/f").incoming[0])
 	})
 	wire.cut()
 	until(t, "b has settled", func() (settled bool) {

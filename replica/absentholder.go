@@ -23,8 +23,8 @@ type absentee struct {
 	probe *barrier // it is connected, and was asked to answer; nil: not yet
 }
 
-// awaitsAway tells whether p waits for a delegation of a node that has gone away.
-func (r *Replica) awaitsAway(p *permit, now time.Time) bool {
+// awaitsAbsentHolder tells whether p waits for a delegation of a node that has gone away.
+func (r *Replica) awaitsAbsentHolder(p *permit, now time.Time) bool {
 	b := p.block
 	if b == nil || !b.Held || !b.Delegation || b.Session.Node == locking.NodeID(r.self) || r.o.Partition == ReadOnly {
 		return false
@@ -47,9 +47,9 @@ func (r *Replica) awaitsAway(p *permit, now time.Time) bool {
 	return wait <= 0
 }
 
-// letOutUnlocked has the changes that wait for p go out without a lock. Nothing that somebody has locked by name is among them: that would be what p waits
+// waiveLock has the changes that wait for p go out without a lock. Nothing that somebody has locked by name is among them: that would be what p waits
 // for. A move goes out in parts.
-func (r *Replica) letOutUnlocked(p *permit) {
+func (r *Replica) waiveLock(p *permit) {
 	for path, c := range r.paths.changes() {
 		if p.covers(path) {
 			c.waived = true
@@ -61,7 +61,7 @@ func (r *Replica) letOutUnlocked(p *permit) {
 // isSilent tells whether a connected peer does not answer: until a connection is known to be dead, half a minute may pass, too.
 func (r *Replica) isSilent(a *absentee, p *peer, now time.Time) bool {
 	switch {
-	case a.probe != nil && slices.Contains(a.probe.heard, p.id):
+	case a.probe != nil && slices.Contains(a.probe.answered, p.id):
 		a.since, a.probe = now, nil
 		fallthrough
 	case a.probe == nil:

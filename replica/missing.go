@@ -27,7 +27,7 @@ func (r *Replica) foundMissingBelow(path string, scan bool) {
 func (r *Replica) missing(path string, scan bool) {
 	r.endRest(path)
 	r.problem(path, "", "")
-	if r.own.Drop(path) {
+	if r.ownWrites.Drop(path) {
 		if info, err := r.root.Lstat(path); err == nil && info.Kind != beneath.Dir {
 			r.found(path, info, scan) // it came back before the watcher was told to mind
 			return
@@ -36,8 +36,8 @@ func (r *Replica) missing(path string, scan bool) {
 	if r.missingIgnored(path) {
 		return
 	}
-	r.goneFrom(path)
-	r.lookBeyond(path)
+	r.noteMissing(path)
+	r.lookAtOtherNames(path)
 	r.changed(&change{path: path, scan: scan})
 }
 

@@ -19,19 +19,19 @@ import (
 
 // Times of the gate.
 const (
-	lockPatience = 5 * time.Second       // how long somebody who grants locks is waited for; an election is over by then, on a busy machine, too
-	meetPatience = 2 * time.Second       // after the start, until members are met: one may have a lock on what was changed meanwhile
-	lockGather   = 20 * time.Millisecond // between requests; twice as long for each that has no answer yet
-	maxGather    = 5                     // of those
-	lockAgain    = 5 * time.Second       // after which one that waits is made anew: what it waits for may be another by now
-	maxPermits   = 16                    // requests under way
-	maxLockPaths = 1000                  // in one request: beyond that, the tree around them is asked for
-	maxStreak    = 4                     // requests one after the other, after which the trees around what they are about are asked for
-	streakEnds   = 500 * time.Millisecond
+	lockPatience    = 5 * time.Second       // how long somebody who grants locks is waited for; an election is over by then, on a busy machine, too
+	connectPatience = 2 * time.Second       // after the start, until members are met: one may have a lock on what was changed meanwhile
+	lockGather      = 20 * time.Millisecond // between requests; twice as long for each that has no answer yet
+	maxGather       = 5                     // of those
+	lockAgain       = 5 * time.Second       // after which one that waits is made anew: what it waits for may be another by now
+	maxPermits      = 16                    // requests under way
+	maxLockPaths    = 1000                  // in one request: beyond that, the tree around them is asked for
+	maxStreak       = 4                     // requests one after the other, after which the trees around what they are about are asked for
+	streakEnds      = 500 * time.Millisecond
 )
 
-// gating is the loop's state of the locks that changes need.
-type gating struct {
+// lockWaiting is the loop's state of the locks that changes need.
+type lockWaiting struct {
 	locks     *desk.Desk // nil: no change needs one
 	permits   []*permit
 	granting  reconcile.Locks                     // as lockState has last found
@@ -51,20 +51,20 @@ type permit struct {
 	scopes []locking.Scope
 	paths  map[string]bool // of the changes
 	since  time.Time
-	heard  bool           // it is in the table
+	queued bool           // it is in the table
 	over   bool           // nobody waits for it any more
 	block  *locking.Claim // what it was last told to wait for
 	parked bool           // that is another node's explicit lock: until it is over
 	from   string         // of a move, that all of this is about; "": there is none
 	to     string
 
-	grant  *locking.Grant // nil: not yet
-	loan   *borrowing     // nil: the table was asked
-	newest *barrier       // nil: all is here
+	grant   *locking.Grant // nil: not yet
+	loan    *borrowing     // nil: the table was asked
+	barrier *barrier       // nil: all is here
 }
 
 // ready tells whether it is had, and with it the newest version.
-func (p *permit) ready() bool { return p.grant != nil && p.newest.passed() }
+func (p *permit) ready() bool { return p.grant != nil && p.barrier.passed() }
 
 // covers tells whether a change of path waits for p.
 func (p *permit) covers(path string) bool {
@@ -101,7 +101,7 @@ func (r *Replica) lockState(now time.Time) (state reconcile.Locks) {
 	case r.unsure.IsZero():
 		r.unsure = now
 	}
-	alone := len(r.peers) == 0 && now.Sub(r.started) > meetPatience
+	alone := len(r.peers) == 0 && now.Sub(r.started) > connectPatience
 	over := alone || now.Sub(r.unsure) >= lockPatience || r.lockFree.After(now) // nobody hears of it now, or nobody grants any
 	switch {
 	case over && r.o.Partition == ReadOnly:
@@ -136,7 +136,7 @@ func (r *Replica) sharesLocks() bool {
 func (r *Replica) lockAwaited(path string) reconcile.Reason {
 	h := r.holdOn(path)
 	switch {
-	case r.mayBeUndone(path), h == nil && r.inBatch(path):
+	case r.mayBeUndone(path), h == nil && r.inCommand(path):
 		return reconcile.ForCommand
 	case r.isLent(path):
 		return reconcile.ForLock
@@ -159,7 +159,7 @@ func (r *Replica) lockAwaited(path string) reconcile.Reason {
 
 // awaitsOwnLock tells whether a lock was asked for with the change of a path, and is not had yet.
 func (r *Replica) awaitsOwnLock(path string) bool {
-	return r.inBatch(path) || slices.ContainsFunc(r.permits, func(p *permit) bool { return !p.ready() && p.covers(path) })
+	return r.inCommand(path) || slices.ContainsFunc(r.permits, func(p *permit) bool { return !p.ready() && p.covers(path) })
 }
 
 // awaitsNewest tells whether the change of a path has its lock, and waits for peers' versions.
@@ -320,7 +320,7 @@ func (r *Replica) askSorted(p *permit, wide bool, now time.Time) {
 // ask sends the request for p.
 func (r *Replica) ask(p *permit, now time.Time) {
 	p.since, r.asked = now, now
-	r.asks(0)
+	r.countLockRequests(0)
 	var err error
 	p.id, err = r.locks.Ask(p.scopes, locking.MaxWait, func(a desk.Asked) {
 		f := func() { r.lockTold(p, a) }
@@ -342,14 +342,14 @@ func (r *Replica) ask(p *permit, now time.Time) {
 
 // lockTold takes in what became of a request.
 func (r *Replica) lockTold(p *permit, a desk.Asked) {
-	p.heard = true
+	p.queued = true
 	r.denied = a.Err != nil
 	switch {
 	case p.over && a.Grant != nil:
 		r.endUses(p.scopes)
 	case p.over:
 	case a.Grant != nil:
-		p.grant, p.newest = a.Grant, r.startBarrier(a.Grant, locking.Scope{})
+		p.grant, p.barrier = a.Grant, r.startBarrier(a.Grant, locking.Scope{})
 		if p.block != nil {
 			delete(r.away, p.block.Session.Node)
 		}
@@ -372,12 +372,12 @@ func (r *Replica) tendPermits(now time.Time) {
 		case p.moves() && p.grant == nil && p.block != nil && p.block.Held && !p.block.Delegation:
 			r.undoMove(p) // else some of its parts may go out all the same
 			r.cancelPermit(p)
-		case p.grant != nil, p.heard && r.refusesUnder(p, now):
-		case r.awaitsAway(p, now):
-			r.letOutUnlocked(p)
-		case p.heard && waited >= lockAgain, !r.locks.Sure() && waited >= lockPatience:
+		case p.grant != nil, p.queued && r.refusesUnder(p, now):
+		case r.awaitsAbsentHolder(p, now):
+			r.waiveLock(p)
+		case p.queued && waited >= lockAgain, !r.locks.Sure() && waited >= lockPatience:
 			r.cancelPermit(p)
-		case !p.heard && waited >= lockPatience:
+		case !p.queued && waited >= lockPatience:
 			r.lockFree = now.Add(lockPatience)
 			r.cancelPermit(p)
 		default:

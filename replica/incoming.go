@@ -14,18 +14,18 @@ import (
 // An incoming is a version of a path on its way in.
 type incoming struct {
 	// What a peer has announced.
-	path   string
-	theirs *merkle.Entry
-	hint   int64
-	blocks merkle.BlockList // nil: to be asked for
-	data   []byte           // of a small file, where it travelled along
-	count  uint64           // of blocks, as the peer tells; 0: not told
-	differ *syncproto.Difference
-	below  uint64    // of a directory: how many entries live below it at the peer
-	came   time.Time // when
-	from   []*peer   // that have it, the newest last
-	acks   []ack     // to be answered when it is dealt with
-	parcel *parcel   // what it is to go in with; nil: nothing
+	path    string
+	theirs  *merkle.Entry
+	hint    int64
+	blocks  merkle.BlockList // nil: to be asked for
+	data    []byte           // of a small file, where it travelled along
+	count   uint64           // of blocks, as the peer tells; 0: not told
+	differ  *syncproto.Difference
+	below   uint64    // of a directory: how many entries live below it at the peer
+	came    time.Time // when
+	from    []*peer   // that have it, the newest last
+	acks    []ack     // to be answered when it is dealt with
+	inBatch *inBatch  // what it is to go in with; nil: nothing
 
 	// Or it is what was agreed here.
 	own         bool  // and the disk lacked it, or some of it
@@ -82,10 +82,10 @@ type ack struct {
 
 // applying is the loop's state of what comes in.
 type applying struct {
-	parcels  map[parcelID]*parcel     // on their way in
-	atOnce   int64                    // up to what size files are copied there by the loop
-	arriving map[merkle.Hash][]string // by content: the paths of files on their way in
-	received reception                // since nothing was last under way
+	inBatches map[batchID]*inBatch     // on their way in
+	atOnce    int64                    // up to what size files are copied there by the loop
+	arriving  map[merkle.Hash][]string // by content: the paths of files on their way in
+	received  reception                // since nothing was last under way
 }
 
 // A reception counts what comes in, for the progress line.
@@ -96,7 +96,7 @@ type reception struct {
 }
 
 func (a *applying) init() {
-	a.parcels = make(map[parcelID]*parcel)
+	a.inBatches = make(map[batchID]*inBatch)
 	a.atOnce = copiedAtOnce
 	a.arriving = make(map[merkle.Hash][]string)
 }
@@ -126,7 +126,7 @@ func (r *Replica) take(in *incoming) {
 		r.paths.mark(in.path, lingering)
 	}
 	noteLink(r.coming, in.path, in.theirs)
-	r.meetStamps(in.theirs.Version.Vector)
+	r.noteStamps(in.theirs.Version.Vector)
 	queue := r.at(in.path).incoming
 	if n := len(queue); n > 0 {
 		last := queue[n-1]
@@ -201,8 +201,8 @@ func (r *Replica) withdraw(path string) {
 	r.resume(path)
 }
 
-// dealtWith ends an incoming version.
-func (r *Replica) dealtWith(in *incoming) {
+// endIncoming ends an incoming version.
+func (r *Replica) endIncoming(in *incoming) {
 	r.problem(in.path, "", "")
 	r.received.files++
 	r.received.bytes += in.theirs.Size
@@ -220,7 +220,7 @@ func (r *Replica) dealtWith(in *incoming) {
 	}
 	r.drop(in)
 	dir, _ := merkle.SplitPath(in.path)
-	r.passedBy(in)
+	r.notePassedBuild(in)
 	r.resume(in.path)
 	r.resume(dir)
 	r.endEmptied(dir)
@@ -229,7 +229,7 @@ func (r *Replica) dealtWith(in *incoming) {
 // drop takes an incoming version out of its queue.
 func (r *Replica) drop(in *incoming) {
 	r.arrives(in, false)
-	r.landed(in)
+	r.forgetUnderway(in)
 	queue := slices.DeleteFunc(r.at(in.path).incoming, func(o *incoming) bool { return o == in })
 	if !slices.ContainsFunc(queue, func(o *incoming) bool { return o.theirs.Link == in.theirs.Link }) {
 		dropLink(r.coming, in.path, in.theirs)

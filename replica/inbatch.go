@@ -14,31 +14,31 @@ import (
 	"resonate/syncproto"
 )
 
-// What was changed while a command ran under its lock is let out as one batch (batch.go), and goes in as one at the peers: as a parcel, of
+// What was changed while a command ran under its lock is let out as one batch (outbatch.go), and goes in as one at the peers: as a batch, of
 // which nothing is put in place before all of it has been fetched; then all of it is, in one turn of the loop. What is to be done is written
 // down before, so that a node that is killed half-way goes on with it by itself at its next start.
 
 const (
-	maxParcel   = 16384 // changes; a larger batch is told, and goes in, bit by bit
-	parcelTries = 3     // of what cannot be fetched or written, until the others go in without it
+	maxBatched = 16384 // changes; a larger batch is told, and goes in, bit by bit
+	batchTries = 3     // of what cannot be fetched or written, until the others go in without it
 )
 
-// A parcelID names an operation.
-type parcelID struct {
+// A batchID names an operation.
+type batchID struct {
 	author merkle.NodeID
 	stamp  merkle.Stamp
 }
 
-// A parcel is a batch of a peer's on its way in.
-type parcel struct {
-	id      parcelID
+// An inCommand is a batch of a peer's on its way in.
+type inBatch struct {
+	id      batchID
 	tellers map[*peer]bool // who is telling it, or has told it
 	told    bool           // all of it, by somebody
 	parts   map[*incoming]part
 	landed  bool // or given up
 }
 
-// A part says how far a version of a parcel is.
+// A part says how far a version of a batch is.
 type part int
 
 const (
@@ -47,51 +47,51 @@ const (
 	partPacked      // it has all that it needs, and waits for the others
 )
 
-// packed tells whether in waits for the rest of its parcel.
-func (in *incoming) packed() bool { return in.parcel != nil && in.parcel.parts[in] == partPacked }
+// packed tells whether in waits for the rest of its batch.
+func (in *incoming) packed() bool { return in.inBatch != nil && in.inBatch.parts[in] == partPacked }
 
-// pack has in wait for the rest of its parcel.
-func (in *incoming) pack() { in.parcel.parts[in] = partPacked }
+// pack has in wait for the rest of its batch.
+func (in *incoming) pack() { in.inBatch.parts[in] = partPacked }
 
-// handleBatch begins or ends a parcel.
+// handleBatch begins or ends a batch.
 func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 	switch {
-	case m.End == (p.parcel == nil):
+	case m.End == (p.inBatch == nil):
 		return errors.New("a batch in another, or the end of none")
 	case m.End:
-		p.parcel.told = true
-		p.parcel = nil
+		p.inBatch.told = true
+		p.inBatch = nil
 		return nil
 	}
 	by := author(p, m.Author, m.Stamp, merkle.Token{})
-	id := parcelID{by.Node, by.Stamp}
-	b := r.parcels[id]
+	id := batchID{by.Node, by.Stamp}
+	b := r.inBatches[id]
 	if b == nil {
-		b = &parcel{id: id, tellers: make(map[*peer]bool), parts: make(map[*incoming]part)}
-		r.parcels[id] = b
+		b = &inBatch{id: id, tellers: make(map[*peer]bool), parts: make(map[*incoming]part)}
+		r.inBatches[id] = b
 	}
 	b.tellers[p] = true
-	p.parcel = b
+	p.inBatch = b
 	return nil
 }
 
-// packs makes a version that p has just announced part of the parcel that it is telling. Rules of what is ignored are about the others in it, and
+// addToBatch makes a version that p has just announced part of the batch that it is telling. Rules of what is ignored are about the others in it, and
 // come in by themselves.
-func (r *Replica) packs(p *peer, in *incoming) {
-	b := p.parcel
-	if b == nil || b.landed || len(b.parts) >= maxParcel || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
+func (r *Replica) addToBatch(p *peer, in *incoming) {
+	b := p.inBatch
+	if b == nil || b.landed || len(b.parts) >= maxBatched || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
 		return
 	}
-	in.parcel = b
+	in.inBatch = b
 	b.parts[in] = partOpen
 }
 
-// fetchForParcel sees to it that a part of a parcel gets its content.
-func (r *Replica) fetchForParcel(in *incoming, plan reconcile.Plan) error {
-	in.parcel.parts[in] = partOpen
+// fetchForBatch sees to it that a part of a batch gets its content.
+func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
+	in.inBatch.parts[in] = partOpen
 	linked, err := r.linkFor(in, plan)
 	var wait waitError
-	if errors.As(err, &wait) && r.at(wait.path).is(inbound) && r.at(wait.path).first().parcel == in.parcel {
+	if errors.As(err, &wait) && r.at(wait.path).is(inbound) && r.at(wait.path).first().inBatch == in.inBatch {
 		linked, err = true, nil // the link is made when both go in
 	}
 	switch {
@@ -100,61 +100,61 @@ func (r *Replica) fetchForParcel(in *incoming, plan reconcile.Plan) error {
 		in.pack()
 	default:
 		if err = r.fetch(in); errors.As(err, &wait) {
-			in.parcel.parts[in] = partComing
+			in.inBatch.parts[in] = partComing
 		}
 	}
 	return err
 }
 
-// holdsUp tells whether the rest of a parcel waits for one of its parts. What cannot go in for the time being, as somebody has changed it here, is
+// holdsUp tells whether the rest of a batch waits for one of its parts. What cannot go in for the time being, as somebody has changed it here, is
 // not waited for.
 func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	queue := r.at(in.path).incoming
 	switch {
 	case !slices.Contains(queue, in) || in.packed():
 		return false
-	case queue[0].fetching || in.parcel.parts[in] == partComing || r.mayBeUndone(in.path):
+	case queue[0].fetching || in.inBatch.parts[in] == partComing || r.mayBeUndone(in.path):
 		return true
 	case queue[0] != in:
 		return false
 	}
-	return in.tries > 0 && in.tries <= parcelTries && in.after.After(now)
+	return in.tries > 0 && in.tries <= batchTries && in.after.After(now)
 }
 
-// followsAnother tells whether a parcel is to go in after another one, which its author made before.
-func (r *Replica) followsAnother(b *parcel) bool {
-	return anyKey(r.parcels, func(id parcelID) bool {
-		return id.author == b.id.author && id.stamp < b.id.stamp && r.parcels[id].told
+// followsAnother tells whether a batch is to go in after another one, which its author made before.
+func (r *Replica) followsAnother(b *inBatch) bool {
+	return anyKey(r.inBatches, func(id batchID) bool {
+		return id.author == b.id.author && id.stamp < b.id.stamp && r.inBatches[id].told
 	})
 }
 
-// landParcel puts a parcel in place that is whole, and has its turn. It returns false if there is none.
-func (r *Replica) landParcel(now time.Time) bool {
-	for _, b := range r.parcels {
+// applyWholeBatch puts a batch in place that is whole, and has its turn. It returns false if there is none.
+func (r *Replica) applyWholeBatch(now time.Time) bool {
+	for _, b := range r.inBatches {
 		if b.told && !r.followsAnother(b) && !anyKey(b.parts, func(in *incoming) bool { return r.holdsUp(in, now) }) {
-			r.unpack(b, now)
+			r.applyBatch(b, now)
 			return true
 		}
 	}
 	return false
 }
 
-// unpack has all parts of a parcel go in, in this turn. Peers are told of them as one, too.
-func (r *Replica) unpack(b *parcel, now time.Time) {
-	delete(r.parcels, b.id)
+// applyBatch has all parts of a batch go in, in this turn. Peers are told of them as one, too.
+func (r *Replica) applyBatch(b *inBatch, now time.Time) {
+	delete(r.inBatches, b.id)
 	b.landed = true
 	parts := make([]*incoming, 0, len(b.parts))
 	for in := range b.parts {
 		if in.packed() && slices.Contains(r.at(in.path).incoming, in) {
 			parts = append(parts, in)
 		}
-		in.parcel = nil
+		in.inBatch = nil
 	}
 	if len(parts) == 0 {
 		return
 	}
 	slices.SortFunc(parts, func(a, b *incoming) int { return cmp.Compare(a.path, b.path) })
-	if err := r.intendParcel(parts); err != nil {
+	if err := r.intendBatch(parts); err != nil {
 		r.log.Debug("if this node is killed now, the rest of a batch comes from a peer", "cause", err)
 	}
 	for _, in := range parts {
@@ -164,8 +164,8 @@ func (r *Replica) unpack(b *parcel, now time.Time) {
 	r.tellBatch(reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}, len(parts), func() { r.advanceRunnable(now) })
 }
 
-// intendParcel writes down what is about to go in together.
-func (r *Replica) intendParcel(parts []*incoming) error {
+// intendBatch writes down what is about to go in together.
+func (r *Replica) intendBatch(parts []*incoming) error {
 	intents := make([]index.Intent, len(parts))
 	for n, in := range parts {
 		intents[n] = index.Intent{Path: in.path, Entry: in.theirs, Disk: in.disk, Hint: in.hint, Temp: in.temp, Batch: true}
@@ -176,17 +176,17 @@ func (r *Replica) intendParcel(parts []*incoming) error {
 	return r.appendIntent(intents...)
 }
 
-// forsake gives up the parcels of which p told, and nobody else: what it had not told of them is not known, or cannot be had. Who has all of it tells
+// dropBatchesOf gives up the batches of which p told, and nobody else: what it had not told of them is not known, or cannot be had. Who has all of it tells
 // it again.
-func (r *Replica) forsake(p *peer) {
-	for id, b := range r.parcels {
+func (r *Replica) dropBatchesOf(p *peer) {
+	for id, b := range r.inBatches {
 		if delete(b.tellers, p); len(b.tellers) > 0 {
 			continue
 		}
-		delete(r.parcels, id)
+		delete(r.inBatches, id)
 		b.landed = true
 		for in := range b.parts {
-			in.parcel, in.acks = nil, dropAcks(in.acks, p)
+			in.inBatch, in.acks = nil, dropAcks(in.acks, p)
 			if slices.Contains(r.at(in.path).incoming, in) && len(in.acks) == 0 { // else others wait for what becomes of it
 				r.giveUp(in)
 			}
@@ -215,9 +215,9 @@ func (r *Replica) unfetch(in *incoming) {
 	}
 }
 
-// resumeParcel goes on with parts of a parcel that were about to go in when the last run was killed, and did not. They have all they need: no peer
+// resumeBatch goes on with parts of a batch that were about to go in when the last run was killed, and did not. They have all they need: no peer
 // is asked.
-func (r *Replica) resumeParcel(intents []index.Intent) {
+func (r *Replica) resumeBatch(intents []index.Intent) {
 	for _, i := range intents {
 		if !i.Batch || folder.Allowed(i.Path) != nil || i.Entry == nil || i.Entry.Kind > merkle.Tombstone {
 			continue

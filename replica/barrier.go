@@ -25,23 +25,23 @@ const (
 
 // knowing is the loop's state of what peers are asked to tell.
 type knowing struct {
-	barriers map[uint64]*barrier
-	barrier  uint64     // the last one's ID
-	passing  []*passing // of peers
-	lingered settling
-	expected []*awaited
-	owed     merkle.Vector // what those have left who had a lock: who has the newest has seen it
+	barriers    map[uint64]*barrier
+	lastBarrier uint64     // the last one's ID
+	passing     []*passing // of peers
+	lingered    settling
+	expected    []*awaited
+	owed        merkle.Vector // what those have left who had a lock: who has the newest has seen it
 }
 
 // A barrier is passed when all peers have said that what they knew when it was begun has been told.
 type barrier struct {
-	id     uint64
-	silent map[*peer]bool  // who has not said so; true: it was asked
-	heard  []merkle.NodeID // who has said so
-	since  time.Time
-	until  time.Time
-	about  locking.Scope   // what is on its way to them there is to have been told, too: this node may hear of it through them alone; zero: nothing
-	asked  []merkle.NodeID // who is asked, so that nobody asks them again on the way; nil: peers answer for themselves alone
+	id       uint64
+	silent   map[*peer]bool  // who has not said so; true: it was asked
+	answered []merkle.NodeID // who has said so
+	since    time.Time
+	until    time.Time
+	about    locking.Scope   // what is on its way to them there is to have been told, too: this node may hear of it through them alone; zero: nothing
+	asked    []merkle.NodeID // who is asked, so that nobody asks them again on the way; nil: peers answer for themselves alone
 }
 
 func (b *barrier) passed() bool { return b == nil || len(b.silent) == 0 }
@@ -90,29 +90,29 @@ func (r *Replica) beginBarrier(b barrier, peers ...*peer) *barrier {
 	if len(peers) == 0 {
 		return nil
 	}
-	r.asks(0)
-	r.barrier++
+	r.countLockRequests(0)
+	r.lastBarrier++
 	now := time.Now()
-	b.id, b.silent, b.since, b.until = r.barrier, make(map[*peer]bool), now, now.Add(newestTime)
+	b.id, b.silent, b.since, b.until = r.lastBarrier, make(map[*peer]bool), now, now.Add(newestTime)
 	if r.barriers == nil {
 		r.barriers = make(map[uint64]*barrier)
 	}
 	r.barriers[b.id] = &b
 	for _, p := range peers {
-		if b.silent[p] = false; p.indirect && !p.met {
+		if b.silent[p] = false; p.indirect && !p.compared {
 			r.startDiff(p)
 		}
 	}
-	r.askMet(&b)
+	r.askCompared(&b)
 	r.wakeIn(newestTime)
 	return &b
 }
 
-// askMet asks those who have not been: when it is known of a peer what it had when its session began, and not before, for of that it tells
+// askCompared asks those who have not been: when it is known of a peer what it had when its session began, and not before, for of that it tells
 // nothing by itself.
-func (r *Replica) askMet(b *barrier) {
+func (r *Replica) askCompared(b *barrier) {
 	for p, asked := range b.silent {
-		if !asked && p.met {
+		if !asked && p.compared {
 			b.silent[p] = true
 			r.send(p, &syncproto.Barrier{ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked})
 		}
@@ -129,7 +129,7 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	case m.Comes:
 		b.until = b.since.Add(contentTime)
 	default:
-		b.heard = append(b.heard, p.id)
+		b.answered = append(b.answered, p.id)
 		delete(b.silent, p)
 	}
 }
@@ -155,7 +155,7 @@ func (r *Replica) answerBarrier(p *peer, m *syncproto.Barrier) {
 		a.on = r.askOn(about, m.Asked)
 	}
 	if a.on == nil {
-		a.paths = r.comingTo(a)
+		a.paths = r.pathsToRelay(a)
 	}
 	if a.on == nil && len(a.paths) == 0 || len(r.passing) >= maxBarriers {
 		p.tellPassed(m.ID)
@@ -165,9 +165,9 @@ func (r *Replica) answerBarrier(p *peer, m *syncproto.Barrier) {
 	r.send(p, &syncproto.Barrier{ID: m.ID, Comes: true})
 }
 
-// comingTo returns the paths that a is about at which something is on its way in that the asker may hear of through
+// pathsToRelay returns the paths that a is about at which something is on its way in that the asker may hear of through
 // this node alone.
-func (r *Replica) comingTo(a *passing) (paths []string) {
+func (r *Replica) pathsToRelay(a *passing) (paths []string) {
 	if !a.asks.Below {
 		if r.toldByOthers(a.to, a.asks.Path) {
 			paths = []string{a.asks.Path}
@@ -201,7 +201,7 @@ func (r *Replica) passBarriers() {
 			return r.peers[a.to.id] != a.to
 		}
 		if a.on != nil {
-			a.on, a.paths = nil, r.comingTo(a)
+			a.on, a.paths = nil, r.pathsToRelay(a)
 		}
 		for len(a.paths) > 0 && !(r.toldByOthers(a.to, a.paths[0]) && r.comesNow(a.paths[0])) {
 			a.paths = a.paths[1:]
@@ -221,7 +221,7 @@ func (r *Replica) tendBarriers(now time.Time) {
 				delete(b.silent, p)
 			}
 		}
-		r.askMet(b)
+		r.askCompared(b)
 		if b.passed() {
 			delete(r.barriers, id)
 		} else {

@@ -107,11 +107,11 @@ func TestBatchesGoInInOrder(t *testing.T) {
 	holds(t, tree{"else": "untouched", "program": first["program"], "notes": first["notes"], "news": "there is a program", "script": "runs it"}, a, b)
 }
 
-// awaitsOne tells whether all parts of a parcel but one have what they need.
+// awaitsOne tells whether all parts of a batch but one have what they need.
 func (n *node) awaitsOne() (so bool) {
 	n.t.Helper()
 	n.inLoop(func(r *Replica) {
-		for _, p := range r.parcels {
+		for _, p := range r.inBatches {
 			waiting := 0
 			for in := range p.parts {
 				if !in.packed() {
@@ -236,7 +236,7 @@ func TestTellerOfABatchDies(t *testing.T) {
 	b.on("fetch.whole", func() error { <-held; return nil })
 	a.together("", a.upgrade)
 	until(t, "b knows of it", func() (so bool) {
-		b.inLoop(func(r *Replica) { so = len(r.parcels) > 0 })
+		b.inLoop(func(r *Replica) { so = len(r.inBatches) > 0 })
 		return so
 	})
 	a.kill()
@@ -248,8 +248,8 @@ func TestTellerOfABatchDies(t *testing.T) {
 	eventually(t, "nothing is under way", func() string {
 		s := ""
 		b.inLoop(func(r *Replica) {
-			if r.paths.count(inbound) > 0 || len(r.parcels) > 0 {
-				s = fmt.Sprintf("%d incoming, %d parcels", r.paths.count(inbound), len(r.parcels))
+			if r.paths.count(inbound) > 0 || len(r.inBatches) > 0 {
+				s = fmt.Sprintf("%d incoming, %d parcels", r.paths.count(inbound), len(r.inBatches))
 			}
 		})
 		return s

@@ -144,7 +144,7 @@ func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 	for _, k := range seen.Members { // what others have seen is so, whatever this node has lost
 		if !r.cluster.Forgotten(members.ID(k.Node)) {
 			r.members[k.Node] = r.members[k.Node].Join(k.Seen)
-			r.meetStamps(k.Seen)
+			r.noteStamps(k.Seen)
 		}
 	}
 	if r.unclean || len(r.seen) == 0 { // or the index was damaged: what is lost of it must not pass for deleted
@@ -178,10 +178,10 @@ func (r *Replica) know(i index.Intent) {
 	r.touch(i.Path)
 }
 
-// recoverLetOut makes agreed again what was let out, where info tells that it stands there still, as versions up to
+// recoverPublished makes agreed again what was let out, where info tells that it stands there still, as versions up to
 // 291c22e4a154 have written it down; else what does is let out, or met, as any change made while no daemon ran. After a
 // loss of power, the peers tell what they have of it.
-func (r *Replica) recoverLetOut(i index.Intent, info beneath.Info) {
+func (r *Replica) recoverPublished(i index.Intent, info beneath.Info) {
 	mine := r.tree.Get(i.Path)
 	if r.unclean || !folder.SameDisk(i.Disk, info) || mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) != merkle.After {
 		return

@@ -16,7 +16,7 @@ import (
 )
 
 // What is changed in a scope while a command runs under its lock gathers, and is let out as one operation when the command has ended: no peer
-// sees half of an installation that went well (parcel.go). A daemon that is started anew meanwhile goes on with that, for the command runs still.
+// sees half of an installation that went well (inbatch.go). A daemon that is started anew meanwhile goes on with that, for the command runs still.
 
 // HoldBatch has changes in a scope gather from now on, for the lock id.
 func (r *Replica) HoldBatch(id locking.RequestID, s locking.Scope) {
@@ -133,8 +133,8 @@ func (r *Replica) dropBatch(id locking.RequestID) {
 	}
 }
 
-// inBatch tells whether the change of path gathers with others.
-func (r *Replica) inBatch(path string) bool {
+// inCommand tells whether the change of path gathers with others.
+func (r *Replica) inCommand(path string) bool {
 	for _, s := range r.batches {
 		if s.Covers(onePath(path)) {
 			return true

@@ -12,13 +12,13 @@ import (
 	"resonate/reconcile"
 )
 
-// settle does what has to wait until all is in: directories that a peer deleted although something lives in them are
+// settleDirs does what has to wait until all is in: directories that a peer deleted although something lives in them are
 // made known again, and mtimes of directories are set.
-func (r *Replica) settle(now time.Time) {
+func (r *Replica) settleDirs(now time.Time) {
 	if r.busy(flowing) {
 		return
 	}
-	if wait := settleDelay - now.Sub(r.lastChange); (r.paths.count(lingering) > 0 || r.paths.count(mtimeDue) > 0) && wait > 0 {
+	if wait := quietTime - now.Sub(r.lastChange); (r.paths.count(lingering) > 0 || r.paths.count(mtimeDue) > 0) && wait > 0 {
 		r.wakeIn(wait)
 		return
 	}
@@ -71,7 +71,7 @@ func (r *Replica) allTold(now time.Time) bool {
 // allHeard tells whether all peers have answered: one that is too slow passes, too.
 func (r *Replica) allHeard(b *barrier) bool {
 	for id := range r.peers {
-		if b == nil || !slices.Contains(b.heard, id) {
+		if b == nil || !slices.Contains(b.answered, id) {
 			return false
 		}
 	}
@@ -112,8 +112,8 @@ func (r *Replica) lingerAgain() {
 	}
 }
 
-// settleDelay is how long nothing must have changed before settle acts.
-const settleDelay = 100 * time.Millisecond
+// quietTime is how long nothing must have changed before settle acts.
+const quietTime = 100 * time.Millisecond
 
 // endLinger makes a directory known again that a peer deleted, because something lives in it; or removes it, because
 // nothing does any more.
@@ -122,7 +122,7 @@ func (r *Replica) endLinger(dir string) {
 	rec := r.records[dir]
 	if rec == nil || rec.disk().Kind != merkle.Dir || r.tree.Get(dir).Live() {
 		r.endLeft(dir)
-		r.tellGone(dir)
+		r.announceDeletedDir(dir)
 		return
 	}
 	if r.lastToGo(dir) != "" {
@@ -132,7 +132,7 @@ func (r *Replica) endLinger(dir string) {
 	if r.hasLive(dir) {
 		if r.tellerAway(dir) {
 			r.paths.mark(dir, deleterAway)
-			r.tellGone(dir) // others wait for the same
+			r.announceDeletedDir(dir) // others wait for the same
 			return
 		}
 		disk := rec.disk()
@@ -145,7 +145,7 @@ func (r *Replica) endLinger(dir string) {
 		r.wakeIn(0)
 		return
 	}
-	r.tellGone(dir)
+	r.announceDeletedDir(dir)
 	if err := r.removeLeft(dir); err != nil {
 		r.log.Debug("directory stays", "path", dir, "cause", err)
 		r.leaveDir(dir)
@@ -153,14 +153,14 @@ func (r *Replica) endLinger(dir string) {
 	}
 	r.dropDisk(dir)
 	r.endLeft(dir)
-	r.leftLess(dir)
+	r.noteLeftShrank(dir)
 	r.resume(dir)
 	above, _ := merkle.SplitPath(dir)
 	r.endEmptied(above)
 }
 
-// tellGone has the peers told that a directory is gone, which they were not while it lingered.
-func (r *Replica) tellGone(dir string) {
+// announceDeletedDir has the peers told that a directory is gone, which they were not while it lingered.
+func (r *Replica) announceDeletedDir(dir string) {
 	if e := r.tree.Get(dir); e == nil || e.Live() {
 		return
 	}
@@ -180,13 +180,13 @@ func (r *Replica) endEmptied(dir string) {
 			}
 			r.dropDisk(dir)
 			r.endLeft(dir)
-			r.leftLess(dir)
+			r.noteLeftShrank(dir)
 		case r.leftAt(dir).Kind != 0:
 			return
 		}
 		r.paths.unmark(dir, lingering)
 		r.paths.unmark(dir, deleterAway)
-		r.tellGone(dir)
+		r.announceDeletedDir(dir)
 		r.resume(dir)
 		dir, _ = merkle.SplitPath(dir)
 	}

@@ -12,8 +12,8 @@ const (
 	restDelay = 500 * time.Millisecond
 )
 
-// rest gives memory back, once, when all is done after much work.
-func (r *Replica) rest(now time.Time) {
+// freeMemory gives memory back, once, when all is done after much work.
+func (r *Replica) freeMemory(now time.Time) {
 	if r.worked < max(muchWork, len(r.records)/4) || r.paths.count(dirty) > 0 || r.commit.running || r.busy(changing|telling) {
 		return
 	}

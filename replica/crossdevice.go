@@ -25,9 +25,9 @@ func (r *Replica) tempAt(path string) string {
 	return r.folder.TempName()
 }
 
-// putApart puts what could not be renamed to or from its path, for which cause is, by way of a temporary file beside
+// putAcrossDevices puts what could not be renamed to or from its path, for which cause is, by way of a temporary file beside
 // it.
-func (r *Replica) putApart(p *putting, cause error) error {
+func (r *Replica) putAcrossDevices(p *putting, cause error) error {
 	dir, _ := merkle.SplitPath(p.in.path)
 	if r.at(dir).is(noRenames) && !r.elsewhere(p.in) {
 		return cause

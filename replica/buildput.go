@@ -11,8 +11,8 @@ import (
 	"resonate/transfer"
 )
 
-// land renames a build into place, and makes agreed what is in it. Where anything has come in between, it is let go.
-func (r *Replica) land(b *build) {
+// landBuild renames a build into place, and makes agreed what is in it. Where anything has come in between, it is let go.
+func (r *Replica) landBuild(b *build) {
 	err := b.err
 	if err == nil {
 		err = r.landable(b)
@@ -22,8 +22,8 @@ func (r *Replica) land(b *build) {
 	}
 	if err != nil {
 		r.log.Debug("not put in place as a whole", "path", b.top, "cause", err)
-		r.takeApart(b)
-		r.letGo(b)
+		r.dismantleBuild(b)
+		r.dissolveBuild(b)
 		return
 	}
 	r.leaveBuild(b)
@@ -62,7 +62,7 @@ func (r *Replica) putBuild(b *build) error {
 			i.Disk = index.Disk{Kind: merkle.Dir}
 		} else {
 			i.Temp = w.temp
-			r.own.Add(w.in.path, w.disk)
+			r.ownWrites.Add(w.in.path, w.disk)
 		}
 		intents = append(intents, i)
 	}
@@ -102,13 +102,13 @@ func (r *Replica) landBuilt(b *build) {
 				in.temp = ""
 			}
 			r.finish(in, w.entry)
-			r.dealtWith(in)
+			r.endIncoming(in)
 		}
 	}
 }
 
-// letGo has everything in a build that is not in place go on by itself.
-func (r *Replica) letGo(b *build) {
+// dissolveBuild has everything in a build that is not in place go on by itself.
+func (r *Replica) dissolveBuild(b *build) {
 	r.leaveBuild(b)
 	b.closed = true
 	b.built[0].in.alone = true
@@ -127,8 +127,8 @@ func (r *Replica) leaveBuild(b *build) {
 	}
 }
 
-// takeApart makes temporary files of those in a build that was written and cannot be put in place, and removes the rest of it.
-func (r *Replica) takeApart(b *build) {
+// dismantleBuild makes temporary files of those in a build that was written and cannot be put in place, and removes the rest of it.
+func (r *Replica) dismantleBuild(b *build) {
 	for _, w := range b.built {
 		if w.entry.Kind != merkle.File || w.err != nil || w.disk.Kind == 0 {
 			continue

@@ -191,25 +191,25 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 	}
 }
 
-// goneFrom notes that what is recorded at a path is not there any more: it may be what is found elsewhere.
-func (r *Replica) goneFrom(path string) {
+// noteMissing notes that what is recorded at a path is not there any more: it may be what is found elsewhere.
+func (r *Replica) noteMissing(path string) {
 	rec := r.records[path]
-	r.gone[rec.inode] = path
+	r.missingInodes[rec.inode] = path
 	if r.vouching.mostAt(path) >= watcher.Content && rec.kind == merkle.File {
 		rec.ctime = written
 	}
 }
 
-// cameHere finds out whether what stands at path, where nothing is known, is what went from another path. A new file
+// detectMove finds out whether what stands at path, where nothing is known, is what went from another path. A new file
 // may have got the inode of one that was removed, and its size and date with it.
-func (r *Replica) cameHere(path string, info beneath.Info) {
-	from, ok := r.gone[info.Inode]
+func (r *Replica) detectMove(path string, info beneath.Info) {
+	from, ok := r.missingInodes[info.Inode]
 	if !ok || r.diskAt(from).Kind != folder.KindOf(info.Kind) {
 		return
 	}
-	same, read := r.isWhatWent(from, path, info)
+	same, read := r.isMovedFile(from, path, info)
 	if !same {
-		delete(r.gone, info.Inode)
+		delete(r.missingInodes, info.Inode)
 		return
 	}
 	r.movedTo(path, info)
@@ -218,9 +218,9 @@ func (r *Replica) cameHere(path string, info beneath.Info) {
 	}
 }
 
-// isWhatWent tells whether info, found at path, is of what went from another one. read tells that it holds what it held
+// isMovedFile tells whether info, found at path, is of what went from another one. read tells that it holds what it held
 // there, too; otherwise it is read when the move has been told.
-func (r *Replica) isWhatWent(from, path string, info beneath.Info) (same, read bool) {
+func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read bool) {
 	d, e := r.diskAt(from), r.tree.Get(from)
 	since := d.CTime
 	if since <= 0 {

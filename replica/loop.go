@@ -1,0 +1,189 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"resonate/chores"
+	"resonate/folder"
+	"resonate/reconcile"
+)
+
+// loop runs what is handed to it, one thing at a time, until the context ends.
+func (r *Replica) loop() {
+	defer r.timer.Stop()
+	r.wakeIn(markerInterval)
+	for {
+		select {
+		case <-r.ctx.Done():
+			return
+		case f := <-r.calls:
+			f()
+		case b := <-r.watcher.Batches():
+			r.observe(b)
+		case <-r.timer.C:
+			r.due = time.Time{}
+		}
+		r.takeReady()
+		r.turn(time.Now())
+	}
+}
+
+// takeReady goes on with what is ready, for a few milliseconds at most, so that one turn serves many.
+func (r *Replica) takeReady() {
+	for end := time.Now().Add(3 * time.Millisecond); time.Now().Before(end); {
+		select {
+		case f := <-r.calls:
+			f()
+		case b, open := <-r.watcher.Batches():
+			if !open {
+				return
+			}
+			r.observe(b)
+		default:
+			return
+		}
+	}
+}
+
+// turn ends each round of the loop. Its stages follow the way of a change, so that one turn takes a change as far as it
+// can go: what was found here is published before a peer's version meets it, and peers are told when both are in the
+// tree.
+func (r *Replica) turn(now time.Time) {
+	r.tendFolder(now)
+	r.tendOutgoing(now)
+	r.tendIncoming(now)
+	r.tidy(now)
+	r.talk(now)
+	r.commitWhenDue(now)
+	r.writeAuditWhenDue(now)
+	r.freeMemory(now)
+	r.answerWaiters()
+}
+
+// tendFolder does what time alone makes due.
+func (r *Replica) tendFolder(now time.Time) {
+	if !now.Before(r.nextMarker) {
+		r.nextMarker = now.Add(chores.Next(markerInterval))
+		r.checkMarker()
+		if !r.busy(changing) {
+			r.ownWrites.Forget()
+		}
+		if len(r.members) == 0 { // nobody is to hear of deletions any more
+			r.advanceHorizon()
+		}
+		if r.unsaved {
+			r.saveMembers()
+		}
+	}
+	r.wakeIn(r.nextMarker.Sub(now))
+	if r.scanned && now.Sub(r.lastScan) >= rescanInterval && r.scans == 0 {
+		r.startScan("", false)
+	}
+	if r.scanned && r.unclean && !r.busy(reconcile.Hashing) {
+		r.unclean = false // what changes from now on, somebody changed
+	}
+	r.readUnsteady(now)
+	r.endPause(now)
+}
+
+// tendOutgoing publishes what was changed here. It lets go of locks last, when the changes under them are in the tree.
+func (r *Replica) tendOutgoing(now time.Time) {
+	r.tendBarriers(now)
+	r.tendPermits(now)
+	r.publishMoves() // before flush, which would publish their parts one by one
+	r.flush(now)
+	r.tendRebases()
+	r.endPermits()
+}
+
+// tendIncoming puts in place what peers have told, and what is agreed and not on disk.
+func (r *Replica) tendIncoming(now time.Time) {
+	// These queue or resume versions.
+	r.retryShelved()
+	r.closeBuilds(now)
+	r.refit(now)
+	r.tendDemands(now)
+	r.tendSites(now)
+	r.tendCache(now)
+	r.forgetRenames()
+
+	r.advanceAll(now)
+
+	// These have waited for versions to be in.
+	r.tendLoans()
+	r.tendPuts()
+	r.settleDirs(now)
+	r.noteUnfit(now)
+}
+
+// tidy does chores that depend on nothing else, in any order.
+func (r *Replica) tidy(now time.Time) {
+	r.clearLeftovers(now)
+	r.clearShelf()
+	r.keepBases(now)
+	r.dropOldParts(now)
+	r.tendMarks(now)
+}
+
+// markerInterval is how often the folder is looked at for being there at all, beside each time that matters or something tells of it.
+const markerInterval = 4 * time.Second
+
+// checkMarker stops the replica when the folder has been unmounted, replaced or emptied of its marker: what is missing
+// then was not deleted. It stops, too, when the folder is another node's by now.
+func (r *Replica) checkMarker() bool {
+	err := r.root.InPlace()
+	if err == nil {
+		err = r.folder.StillOurs()
+	}
+	switch {
+	case err == nil:
+		_ = r.root.Pin(folder.TmpDir) // where that fails, it is found anew each time, or whoever needs it tells
+		return true
+	case r.ctx.Err() != nil:
+	case errors.Is(err, folder.ErrOthersFolder):
+		r.stop(&stopError{fmt.Sprintf("folder %s was begun anew, with -fresh, while this daemon ran: it is another node's now. Start again", r.root.Name()), err})
+	default:
+		r.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder emptied or replaced? "+
+			"Nothing was taken for a deletion. Put it back, and start again", r.root.Name(), err), err})
+	}
+	return false
+}
+
+// wakeIn makes the loop turn again after d at the latest.
+func (r *Replica) wakeIn(d time.Duration) {
+	due := time.Now().Add(d)
+	if r.due.IsZero() || due.Before(r.due) {
+		r.due = due
+		r.timer.Reset(d)
+	}
+}
+
+// post hands f to the loop. It must not be called by the loop itself. When the loop has ended, f is dropped.
+func (r *Replica) post(f func()) {
+	select {
+	case r.calls <- f:
+	case <-r.ended:
+	}
+}
+
+// do has the loop run f, and waits for it.
+func (r *Replica) do(ctx context.Context, f func()) error {
+	done := make(chan struct{})
+	call := func() { defer close(done); f() }
+	select {
+	case r.calls <- call:
+	case <-r.ended:
+		return ErrStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	select {
+	case <-done:
+		return nil
+	case <-r.ended:
+		return ErrStopped
+	}
+}
