@@ -14,11 +14,12 @@ import (
 	"resonate/watcher"
 )
 
-// Hard links: all names of one file share an ID in their entries (merkle.Attributes.Link), given when a second name is first seen. The
-// kernel tells of a change under the name by which it was made, so whoever publishes looks at the others, too; and whoever
-// applies makes a link to a name that is there already. Where there are no links, each name is a file of its own, and keeps its ID.
+// Hard links: all names of one file share an ID in their entries (merkle.Attributes.Link). The file gets it when a
+// second name is first seen. The kernel reports a change only under the name that was used, so the publishing node
+// looks at the other names, too. The applying node links to a name that it already has. On a file system without links,
+// each name is a file of its own, and keeps its ID.
 
-// linking is the loop's state of hard links. All maps may name paths that have gone on since: what is found in them is looked at.
+// linking is the loop's state of hard links. The maps may be out of date, so their readers check each path.
 type linking struct {
 	linked map[merkle.Hash]map[string]bool // by ID, the paths agreed to be names of one file
 	coming map[merkle.Hash]map[string]bool // by ID, the paths of versions that were announced
@@ -111,7 +112,8 @@ func (r *Replica) strangers(path string) (out []string) {
 	return out
 }
 
-// leaves tells whether path is to become a file of its own for the sake of a stranger: that with the smaller ID keeps the inode.
+// leaves tells whether path must get an inode of its own, because it shares one with another file. The file with the
+// smaller ID keeps the inode.
 func (r *Replica) leaves(path string) bool {
 	return slices.ContainsFunc(r.strangers(path), func(q string) bool {
 		mine, other := r.tree.Get(path), r.tree.Get(q)
@@ -119,8 +121,8 @@ func (r *Replica) leaves(path string) bool {
 	})
 }
 
-// joinLinks gives the changes of files with several names the ID that these share, and adds the same change of the other names. It is
-// one pass over all records for all files of a turn whose names are not known yet.
+// joinLinks gives the changes of a file with several names their shared ID, and adds the same change for the other
+// names. One pass over all records per turn finds the names that are not known yet.
 func (r *Replica) joinLinks() {
 	if r.o.Mode == Receive {
 		return // that two names are one file here is not told
@@ -153,7 +155,7 @@ func (r *Replica) joinLinks() {
 			}
 		}
 	}
-	for path, c := range r.paths.changes() { // names that it has got and that wait, of which no record tells yet
+	for path, c := range r.paths.changes() { // new names whose changes wait, and that have no record yet
 		if !fresh[c] && c.attrs != nil && found[c.disk.Inode] != nil {
 			names[c.disk.Inode] = append(names[c.disk.Inode], path)
 		}
@@ -172,7 +174,7 @@ func (r *Replica) readAsRecorded(c *change) bool {
 		disk.MTime == c.disk.MTime && disk.Mode == c.disk.Mode && disk.XattrHash == c.disk.XattrHash && disk.Owner == c.disk.Owner
 }
 
-// joinLink makes paths, of which c is one that was found to have changed, names of one file. What was found fresh is as c says.
+// joinLink makes paths names of one file. c is a change of that file. The changes in fresh already agree with c.
 func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 	var id merkle.Hash
 	for _, path := range paths {
@@ -198,8 +200,8 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 	}
 }
 
-// sharedLink returns the ID of a file of which paths are all names, where it was replaced by another one under each of
-// them; zero: they were no such file.
+// sharedLink returns the ID of the file whose names were exactly paths, before another file replaced it under each of
+// them. It returns zero if there was no such file.
 func (r *Replica) sharedLink(paths []string) (id merkle.Hash) {
 	if e := r.tree.Get(paths[0]); e.Live() {
 		id = e.Link
@@ -217,7 +219,7 @@ func (r *Replica) sharedLink(paths []string) (id merkle.Hash) {
 	return id
 }
 
-// changedAlike notes for another name of the file that c was found at what c says.
+// changedAlike notes the change c for path, which is another name of the same file.
 func (r *Replica) changedAlike(path string, c *change, id merkle.Hash) {
 	info, err := r.root.Lstat(path)
 	if err != nil || info.Inode != c.disk.Inode || info.MTime != c.disk.MTime || info.Size != c.disk.Size {
@@ -239,8 +241,8 @@ func (r *Replica) changedAlike(path string, c *change, id merkle.Hash) {
 	r.changed(alike)
 }
 
-// linkFor makes a link for what is to come in, where another of its names is here with all that it says; in then has it as its
-// temporary file. A waitError tells that such a name is on its way.
+// linkFor makes the temporary file of in as a link, if another name of the file is here and matches the version. It
+// returns a waitError if such a name is on its way.
 func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	e := plan.Entry
 	if r.undoes(in) || plan.Copy == in.theirs || e.Link.IsZero() {
@@ -267,8 +269,8 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	return false, nil
 }
 
-// linkTo makes a temporary file that is another name of a file here which is all that e says; where links are refused, there is none. A
-// waitError tells that such a file is being looked at.
+// linkTo makes the temporary file of in as a link to a file here that matches e. It makes none if the file system
+// refuses links. It returns a waitError if such a file has an unpublished change.
 func (r *Replica) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 	for path := range r.linked[e.Link] {
 		linked, err := r.linkWith(in, e, path)
@@ -328,8 +330,8 @@ func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
 	return err != nil || merkle.XattrHash(a.Xattrs) != in.disk.XattrHash || a.Owner != in.disk.Owner
 }
 
-// blocksFor returns the blocks of what e says, which is to become a link to the file at from. A conflict copy may have no list (nil)
-// until it is read again: then it has none as a link, either.
+// blocksFor returns the blocks of e, which is to become a link to the file at from. A conflict copy may have no list
+// (nil) until it is read again. Then the link has none either.
 func (r *Replica) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockList, bool) {
 	for _, p := range []string{from, path} {
 		if blocks, err := r.blockList(p); err == nil && blocks.Root() == e.Content {
@@ -340,13 +342,13 @@ func (r *Replica) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockLis
 	return nil, mine.Live() && mine.Content == e.Content && r.diskAt(path).Kind == merkle.File
 }
 
-// sameFile tells whether two entries may be names of one file: they share an ID, and differ in nothing that an inode holds.
+// sameFile tells whether two entries may be names of one file: they share an ID and all that an inode holds.
 func sameFile(a, b *merkle.Entry) bool {
 	return a.Link == b.Link && a.Content == b.Content && a.Kind == b.Kind && a.Mode == b.Mode && a.MTime == b.MTime &&
 		a.Owner == b.Owner && merkle.SameXattrs(a.Xattrs, b.Xattrs)
 }
 
-// joins tells whether a path that holds the right content is to become another name of a file here, and makes that link.
+// joins tells whether a path with the right content is to become another name of a file here. If so, it makes the link.
 func (r *Replica) joins(p *putting) (bool, error) {
 	if p.entry.Kind != merkle.File || p.entry.Link.IsZero() || p.metadata || p.in.temp != "" || r.undoes(p.in) {
 		return false, nil
@@ -359,9 +361,9 @@ func (r *Replica) partsFrom(path string, e *merkle.Entry) bool {
 	return e.Kind == merkle.File && e.Link.IsZero() && len(r.siblings(path)) > 0
 }
 
-// recordOtherNames notes for the names that share an inode with path that its metadata were set, where had was found at path
-// before. It returns those of which another thing is recorded: the file was written to through one of them, and that
-// change is to be found. Names of other files are among them for a moment: see refit.
+// recordOtherNames records the new metadata of path for the names that share its inode. had is what was at path before.
+// It returns the names whose record differs from had: a program wrote to the file through one of them, and that change
+// is yet to be found. For a moment, names of other files may share the inode: see refit.
 func (r *Replica) recordOtherNames(path string, had index.Disk) (written []string) {
 	from := r.diskAt(path)
 	for _, q := range append(r.siblings(path), r.strangers(path)...) {
@@ -378,12 +380,12 @@ func (r *Replica) recordOtherNames(path string, had index.Disk) (written []strin
 	return written
 }
 
-// lookAtOtherNames looks at the other names of a file that path is no name of any more: what was done to it under that name has raised no event
-// for them. It is called while the record of path is still that of the file.
+// lookAtOtherNames looks at the other names of the file that was at path. A change made through path has raised no
+// event for them. The caller must not have replaced the record of path yet.
 func (r *Replica) lookAtOtherNames(path string) {
 	inode := r.diskAt(path).Inode
 	names := r.siblings(path)
-	for q := range r.inodes[inode] { // of which path is one that is not agreed to be yet
+	for q := range r.inodes[inode] { // path may not be agreed as a name of this file yet
 		if d := r.diskAt(q); q != path && d.Kind == merkle.File && d.Inode == inode && !slices.Contains(names, q) {
 			names = append(names, q)
 		}

@@ -160,8 +160,8 @@ func (r *Replica) lend(p *peer, m *syncproto.Loan) {
 	p.tellLoan(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanGranted, Token: merkle.Token(loan.Token)})
 }
 
-// hasNewest tells whether the newest versions of paths are agreed here, if this node has their lock: it is not about to
-// get a lock, nor waiting for what one brings.
+// hasNewest tells whether this node has the newest versions of paths, given that it has their lock. That is so if it
+// waits neither for a lock nor for the versions that a lock brings.
 func (r *Replica) hasNewest(paths []string) bool {
 	r.holdsMu.Lock()
 	awaited := r.locksAsked + len(r.permits) + len(r.barriers)

@@ -14,15 +14,15 @@ import (
 	"resonate/reconcile"
 )
 
-// What is changed here while another node holds an explicit lock on it is not let out. An edit is set aside, as a conflict copy beside the path,
-// and what is agreed goes back in its place; a deletion, and a change of metadata, are undone. What is new waits until the lock is over: it is
-// in nobody's way.
+// This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
+// conflict copy, and puts the agreed version back. It undoes a deletion or a change of metadata. A new path is in
+// nobody's way, so it stays and waits until the lock ends.
 
 // locksMine is what a user can do about a lock of somebody else.
 const locksMine = "wait, or ask its holder; resonate locks tells more, resonate unlock -force ends it"
 
-// refusesUnder sees to those changes of p which another node's explicit lock stands in the way of. It returns true if nothing more is to be done about p
-// now: it was replaced, or it is parked, and somebody can tell when the lock is over.
+// refusesUnder handles the changes of p that another node's explicit lock blocks. It returns true if p needs nothing
+// more now: p was replaced, or p is parked and the lock table can report the end of the lock.
 func (r *Replica) refusesUnder(p *permit, now time.Time) bool {
 	b := p.block
 	if b == nil || p.parked || b.Delegation || !b.Held || len(b.Scopes) == 0 || b.Session.Node == locking.NodeID(r.self) {
@@ -45,7 +45,7 @@ func (r *Replica) refusesUnder(p *permit, now time.Time) bool {
 			fresh = append(fresh, path)
 		}
 	}
-	if !touched && len(fresh) == 0 { // it stands in the way of more than what is needed
+	if !touched && len(fresh) == 0 { // the lock blocks only a part of the scopes that no change needs
 		return r.narrow(p, now)
 	}
 	beyond := func(s locking.Scope) bool { return !b.Scopes[0].Covers(s) }
@@ -60,11 +60,12 @@ func (r *Replica) refusesUnder(p *permit, now time.Time) bool {
 	return true
 }
 
-// maxParked is how many requests of this node wait for the end of one lock. The table has room for only so many: one more is refused, and a node that has too
-// many could ask for nothing else.
+// maxParked is how many requests of this node wait for the end of one lock. The table limits the requests of a node, so
+// a node with too many parked ones could ask for nothing else.
 const maxParked = 4
 
-// parkedFor returns the request with which what is new waits for the end of b, where there are enough of them; nil: it asks for itself.
+// parkedFor returns the request that new paths join to wait for the end of b. It returns nil while fewer than maxParked
+// requests wait: then the paths get a request of their own.
 func (r *Replica) parkedFor(b *locking.Claim) (last *permit) {
 	n := 0
 	for _, p := range r.permits {
@@ -84,8 +85,9 @@ func (r *Replica) parkedAt(path string) bool {
 	return slices.ContainsFunc(r.permits, func(p *permit) bool { return p.parked && p.covers(path) })
 }
 
-// askParked asks for what is new, and lies in b. It may wait for long, and nobody gets what it waits for: so where the paths are too many, it asks for no
-// more than b, and not for the tree around them. What joins a request that waits already asks for its own locks when that is granted.
+// askParked asks for the locks of new paths that lie in b. The request may wait for long, and blocks others meanwhile.
+// So if the paths are too many, it asks for the scope of b, not for the tree around them. Paths that join a waiting
+// request ask for their own locks when that one is granted.
 func (r *Replica) askParked(fresh []string, b *locking.Claim, now time.Time) {
 	if p := r.parkedFor(b); p != nil {
 		for _, path := range fresh {
@@ -149,8 +151,9 @@ func lockedBy(b *locking.Claim) string {
 	return text
 }
 
-// undoesToo sees to a path that has changed once more while a change of it is undone. It returns false if there is something new to be kept: then that is a
-// change of its own; where nothing stood, one that was made without having seen what is agreed.
+// undoesToo handles a path that has changed again while an earlier change is being undone. It returns false if c has
+// new content to keep. Then c is a change of its own. If nothing stood at the path, c counts as made without having
+// seen the agreed version.
 func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 	if c.attrs == nil || !r.guards(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
 		h.note(c)
@@ -167,7 +170,7 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 	return false
 }
 
-// asUndone checks that at a path where a change is undone there stands nothing that was written since.
+// asUndone checks that nothing new was written at a path whose change is being undone.
 func (r *Replica) asUndone(path string) error {
 	h := r.at(path).held
 	if h == nil || !h.reinstated {
@@ -180,8 +183,8 @@ func (r *Replica) asUndone(path string) error {
 	return errChangedHere
 }
 
-// undoMove renames back what was renamed here, where another node holds a lock on all of it: else it would come back from a peer, and stand under both
-// names.
+// undoMove reverts a rename made here, if another node holds a lock on all that was renamed. Otherwise the old name
+// would come back from a peer, and both names would exist.
 func (r *Replica) undoMove(p *permit) {
 	b, mine, whole := p.block, r.tree.Get(p.from), onePath(p.from)
 	if mine.IsDir() {
@@ -214,8 +217,8 @@ func (r *Replica) undoMove(p *permit) {
 	}
 }
 
-// setAside undoes c, which another node's lock stands in the way of, and keeps what was written under another name. It returns false if that cannot
-// be done now.
+// setAside undoes c, which another node's lock blocks, and keeps what was written under another name. It returns false
+// if it cannot do that now.
 func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 	mine, now := r.tree.Get(c.path), time.Now()
 	rec := recordOf(c.path, mine)

@@ -11,11 +11,11 @@ import (
 type LockNote struct {
 	audit.Record
 	Delegated bool      // it is kept by a node after use, and given up when somebody asks
-	Only      Outlet    // zero: it goes to the audit, and is told, unless it is Delegated: then it is told alone
+	Only      Outlet    // zero: the audit and listeners get it; if Delegated, only listeners do
 	Since     time.Time // of what was missed
 }
 
-// An Outlet is where a LockNote goes alone.
+// An Outlet is the only place to which a LockNote goes.
 type Outlet int
 
 // The outlets.
@@ -25,9 +25,9 @@ const (
 	ToListeners
 )
 
-// NoteLocks notes what became of locks, and tells it as events. What is delegated goes from hand to hand with every edit where two work in one place:
-// that is told to who listens now, and not kept. The changes that were made under it are in the audit, with its token. It must not be called by
-// the loop, and waits for it.
+// NoteLocks writes what became of locks to the audit, and sends it as events. A delegation changes hands with every
+// edit when two nodes work in one place, so only the current listeners hear of it. The audit still has the changes made
+// under it, with its token. NoteLocks waits for the loop, so the loop must not call it.
 func (r *Replica) NoteLocks(notes []LockNote) {
 	if len(notes) == 0 {
 		return
@@ -46,7 +46,7 @@ func (r *Replica) NoteLocks(notes []LockNote) {
 	})
 }
 
-// tellLock tells what became of a lock to who listens now.
+// tellLock tells the current listeners what became of a lock.
 func (r *Replica) tellLock(n LockNote) {
 	if !r.feed.Heard() {
 		return

@@ -12,22 +12,27 @@ import (
 	"resonate/reconcile"
 )
 
-// Publish is lock, rebase, commit: a change is let out when this node has the lock of its path. Mostly that costs nothing, for a
-// delegation from before covers it; else one request asks for all that has gathered, and the changes wait. Whoever gets a lock begins by
-// having the newest version of what it is about. What was changed here without having seen that version meets it as two versions meet, and
-// has the higher token. Where no lock can be had, as when a majority cannot be reached, changes go out all the same, without a token.
+// To publish is to lock, rebase and commit: this node publishes a change when it has the lock of its path. Mostly that
+// costs nothing, because an earlier delegation covers the path. Otherwise the changes wait, and one request asks for
+// all their locks. A node that gets a lock first gets the newest versions in its scope. A change made here without
+// having seen such a version conflicts with it as any two versions do, and has the higher token. If no lock can be had,
+// as when no majority can be reached, the node publishes without a token.
 
-// Times of the gate.
+// Times and limits of lock requests.
 const (
-	lockPatience    = 5 * time.Second       // how long somebody who grants locks is waited for; an election is over by then, on a busy machine, too
-	connectPatience = 2 * time.Second       // after the start, until members are met: one may have a lock on what was changed meanwhile
+	// How long to wait for a node that grants locks. An election is over by then, even on a busy machine.
+	lockPatience = 5 * time.Second
+	// How long to wait for members after the start: one may have a lock on what was changed meanwhile.
+	connectPatience = 2 * time.Second
 	lockGather      = 20 * time.Millisecond // between requests; twice as long for each that has no answer yet
-	maxGather       = 5                     // of those
-	lockAgain       = 5 * time.Second       // after which one that waits is made anew: what it waits for may be another by now
-	maxPermits      = 16                    // requests under way
-	maxLockPaths    = 1000                  // in one request: beyond that, the tree around them is asked for
-	maxStreak       = 4                     // requests one after the other, after which the trees around what they are about are asked for
-	streakEnds      = 500 * time.Millisecond
+	maxGather       = 5                     // how often lockGather is doubled at most
+	// After this, a waiting request is made anew: another lock may block it by now.
+	lockAgain    = 5 * time.Second
+	maxPermits   = 16   // requests under way
+	maxLockPaths = 1000 // in one request: beyond that, the tree around them is asked for
+	// After so many requests in a row, the node asks for the tree around the paths.
+	maxStreak  = 4
+	streakEnds = 500 * time.Millisecond
 )
 
 // lockWaiting is the loop's state of the locks that changes need.
@@ -36,7 +41,7 @@ type lockWaiting struct {
 	permits   []*permit
 	granting  reconcile.Locks                     // as lockState has last found
 	unsure    time.Time                           // since when no lock is to be had; zero: they are
-	lockFree  time.Time                           // until then changes go out without locks: nobody has answered
+	lockFree  time.Time                           // until then changes need no locks: no node has answered
 	batches   map[locking.RequestID]locking.Scope // in which changes gather until their lock is let go
 	undoables map[locking.RequestID]*undoable     // those of them that may have to be undone
 	asked     time.Time                           // when a lock was last asked for
@@ -63,7 +68,7 @@ type permit struct {
 	barrier *barrier       // nil: all is here
 }
 
-// ready tells whether it is had, and with it the newest version.
+// ready tells whether the lock is granted and the newest versions are here.
 func (p *permit) ready() bool { return p.grant != nil && p.barrier.passed() }
 
 // covers tells whether a change of path waits for p.
@@ -78,7 +83,7 @@ func (p *permit) granted(s locking.Scope) bool {
 	return p.grant != nil && slices.ContainsFunc(grantedScopes(p.grant, p.scopes), s.Overlaps)
 }
 
-// grantedScopes returns what g is about, for which asked were asked.
+// grantedScopes returns the scopes of g, which answers a request for asked.
 func grantedScopes(g *locking.Grant, asked []locking.Scope) []locking.Scope {
 	if g.Scopes == nil {
 		return asked
@@ -102,7 +107,8 @@ func (r *Replica) lockState(now time.Time) (state reconcile.Locks) {
 		r.unsure = now
 	}
 	alone := len(r.peers) == 0 && now.Sub(r.started) > connectPatience
-	over := alone || now.Sub(r.unsure) >= lockPatience || r.lockFree.After(now) // nobody hears of it now, or nobody grants any
+	// No peer would hear of a change now, or no node grants locks.
+	over := alone || now.Sub(r.unsure) >= lockPatience || r.lockFree.After(now)
 	switch {
 	case over && r.o.Partition == ReadOnly:
 		r.wakeIn(time.Second)
@@ -114,7 +120,7 @@ func (r *Replica) lockState(now time.Time) (state reconcile.Locks) {
 	return reconcile.LocksSoon
 }
 
-// lockWords tells the user where no lock is to be had, and what follows; "" where they are.
+// lockWords returns the text that tells the user that no lock can be had, and what follows. It is "" if locks work.
 func (r *Replica) lockWords() string {
 	if r.locks == nil || !r.sharesLocks() || r.locks.Sure() {
 		return ""
@@ -126,7 +132,7 @@ func (r *Replica) lockWords() string {
 	return text + "what is changed goes out without"
 }
 
-// sharesLocks tells whether there is anybody to keep off.
+// sharesLocks tells whether the cluster has another member, which locks must keep out.
 func (r *Replica) sharesLocks() bool {
 	return slices.ContainsFunc(r.cluster.List(), func(m members.Member) bool { return m.ID != members.ID(r.self) && !m.Forgotten })
 }
@@ -189,7 +195,8 @@ func (r *Replica) lockFor(path string) (token merkle.Token, used, ok bool) {
 
 // lockOf is lockFor, for a scope about path.
 func (r *Replica) lockOf(s locking.Scope, path string) (token merkle.Token, used, ok bool) {
-	if h := r.holdOn(path); h != nil && (!h.ready() || r.locks.Check(s, h.grant.Token)) { // one that is lost holds up nothing
+	// A hold that has lost its lock delays nothing.
+	if h := r.holdOn(path); h != nil && (!h.ready() || r.locks.Check(s, h.grant.Token)) {
 		return merkle.Token(h.grant.Token), false, h.ready()
 	}
 	for _, p := range r.permits {
@@ -206,7 +213,7 @@ func (r *Replica) lockOf(s locking.Scope, path string) (token merkle.Token, used
 	return merkle.Token(t), ok, ok
 }
 
-// endUses tells that what was let out has been let out.
+// endUses tells the desk that the changes under these scopes are published.
 func (r *Replica) endUses(uses []locking.Scope) {
 	if len(uses) > 0 {
 		r.locks.EndUse(uses...)
@@ -262,8 +269,8 @@ func (r *Replica) askLocks(need []*change, now time.Time) {
 	}
 }
 
-// askMove asks for the locks of a move, for which all that lies below waits. Where that cannot be, the move is let out in parts, each of which asks for
-// its own.
+// askMove asks for the locks of a move. All changes below its paths wait for them. If it cannot ask, the move is
+// published in parts, and each part asks for its own lock.
 func (r *Replica) askMove(from, to string, now time.Time) {
 	if r.lockState(now) != reconcile.LocksGranted || r.crowded() || r.awaitsOwnLock(from) || r.awaitsOwnLock(to) {
 		return
@@ -273,7 +280,7 @@ func (r *Replica) askMove(from, to string, now time.Time) {
 	r.ask(p, now)
 }
 
-// publishMoves lets out the moves that have their locks by now.
+// publishMoves publishes the moves that have their locks by now.
 func (r *Replica) publishMoves() {
 	for _, p := range r.permits {
 		if p.moves() && p.ready() {
@@ -282,7 +289,7 @@ func (r *Replica) publishMoves() {
 	}
 }
 
-// unanswered returns how many requests were made lately and are not granted yet. Those that wait for the end of somebody's lock do not count.
+// unanswered returns how many recent requests are not granted yet. Parked requests do not count.
 func (r *Replica) unanswered(now time.Time) (n int) {
 	for _, p := range r.permits {
 		if p.grant == nil && !p.parked && now.Sub(p.since) < lockPatience {
@@ -292,7 +299,7 @@ func (r *Replica) unanswered(now time.Time) (n int) {
 	return n
 }
 
-// crowded tells whether as many requests are under way as may be. Those that wait for the end of somebody's lock hold up no others.
+// crowded tells whether maxPermits requests are under way. Parked requests do not count: they delay no others.
 func (r *Replica) crowded() bool {
 	n := 0
 	for _, p := range r.permits {
@@ -308,7 +315,8 @@ func tooMany(scopes []locking.Scope) bool {
 	return len(scopes) > maxLockPaths || len(locking.SplitScopes(scopes)) > 1
 }
 
-// askSorted asks for p, or for the tree around its scopes where they are many, or wide: more of them are expected.
+// askSorted asks for the scopes of p. It asks for the tree around them if they are too many, or if wide says that more
+// changes are expected.
 func (r *Replica) askSorted(p *permit, wide bool, now time.Time) {
 	slices.SortFunc(p.scopes, locking.Scope.Compare)
 	if tooMany(p.scopes) || wide && len(p.scopes) > 1 {
@@ -363,14 +371,14 @@ func (r *Replica) lockTold(p *permit, a desk.Asked) {
 	r.wakeIn(0)
 }
 
-// tendPermits goes on with permits: before changes are let out.
+// tendPermits advances the permits. It runs before changes are published.
 func (r *Replica) tendPermits(now time.Time) {
 	for _, p := range slices.Clone(r.permits) {
 		switch waited := now.Sub(p.since); {
 		case p.loan != nil && p.grant == nil:
 			r.awaitLoan(p, now)
 		case p.moves() && p.grant == nil && p.block != nil && p.block.Held && !p.block.Delegation:
-			r.undoMove(p) // else some of its parts may go out all the same
+			r.undoMove(p) // otherwise some of its parts may still be published
 			r.cancelPermit(p)
 		case p.grant != nil, p.queued && r.refusesUnder(p, now):
 		case r.awaitsAbsentHolder(p, now):
@@ -386,7 +394,7 @@ func (r *Replica) tendPermits(now time.Time) {
 	}
 }
 
-// endPermits lets go of what was had for changes that have been let out by now.
+// endPermits releases the locks of changes that are published by now.
 func (r *Replica) endPermits() {
 	for _, p := range slices.Clone(r.permits) {
 		if !p.ready() || r.rebasingUnder(p) {

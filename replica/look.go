@@ -145,7 +145,8 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.foundSimple(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, scan)
 	case beneath.Symlink:
 		target, err := r.root.Readlink(path)
-		if folder.Absent(err) || errors.Is(err, syscall.EINVAL) { // something else stands there by now, of which the watcher tells
+		// Something else stands there by now, and the watcher reports it.
+		if folder.Absent(err) || errors.Is(err, syscall.EINVAL) {
 			return
 		}
 		if err != nil {
@@ -269,7 +270,8 @@ const (
 	readBytes = 1 << 20
 )
 
-// feedHashers hands queued jobs to the readers, as many as they take. Of what events tell, each takes its share alone.
+// feedHashers hands queued jobs to the readers, as many as they take. Each reader takes only its share of the jobs that
+// come from events.
 func (r *Replica) feedHashers() {
 	r.hashQueue = feed(r.hashQueue, r.hashJobs, min(1+len(r.hashQueue)/(2*hashers()), readFiles))
 	r.scanQueue = feed(r.scanQueue, r.scanJobs, readFiles)
@@ -292,10 +294,10 @@ func feed(queue []hashJob, to chan<- []hashJob, most int) []hashJob {
 	return queue
 }
 
-// hashers is how many goroutines read files of which events tell, and how many those that scans have found.
+// hashers is how many goroutines read the files that events report. As many again read the files that scans find.
 func hashers() int { return max(2, runtime.NumCPU()) }
 
-// startHashers starts the readers. What scans have found has its own, so that what an event tells of does not wait for it.
+// startHashers starts the readers. Scans have their own, so that a file from an event does not wait behind a scan.
 func (r *Replica) startHashers() {
 	for range hashers() {
 		r.workers.Go(func() { r.hashFrom(r.hashJobs) })
@@ -323,7 +325,7 @@ func (r *Replica) hashFrom(jobs <-chan []hashJob) {
 	}
 }
 
-// readAll reads files that were all found by a scan, or none of them.
+// readAll reads a batch of files. Either a scan has found all of them, or none.
 func (r *Replica) readAll(batch []hashJob, buf []byte) ([]hashResult, []byte) {
 	if batch[0].scan {
 		defer r.folder.Turn.Last()()
@@ -369,7 +371,7 @@ func (r *Replica) read(job hashJob, buf []byte) (res hashResult, _ []byte) {
 	return res, buf
 }
 
-// readShort reads all of a file that has so many bytes, or fewer by now; that it has more, its size tells afterwards.
+// readShort reads a file of size bytes, or fewer if it has shrunk. If it has grown, a later stat shows that.
 func readShort(f io.Reader, size int64) ([]byte, error) {
 	data := make([]byte, size)
 	n, err := io.ReadFull(f, data)
@@ -436,7 +438,7 @@ func (r *Replica) foundContent(job hashJob, res hashResult, info beneath.Info) {
 	c.disk.Checked = res.begun
 	res.On(&c.disk)
 	r.readOnceMore(job.path, c.disk)
-	if res.open && r.tick < coarse { // who has it mapped may write to it again, and its times do not tell
+	if res.open && r.tick < coarse { // a program that has it mapped may write again without changing its times
 		c.disk.Checked = min(res.begun, info.CTime)
 	}
 	r.changed(c)

@@ -128,7 +128,8 @@ func (r *Replica) tidy(now time.Time) {
 	r.tendMarks(now)
 }
 
-// markerInterval is how often the folder is looked at for being there at all, beside each time that matters or something tells of it.
+// markerInterval is how often the loop checks that the folder is still there. It also checks whenever that matters, and
+// after an event on the marker.
 const markerInterval = 4 * time.Second
 
 // checkMarker stops the replica when the folder has been unmounted, replaced or emptied of its marker: what is missing
@@ -140,7 +141,7 @@ func (r *Replica) checkMarker() bool {
 	}
 	switch {
 	case err == nil:
-		_ = r.root.Pin(folder.TmpDir) // where that fails, it is found anew each time, or whoever needs it tells
+		_ = r.root.Pin(folder.TmpDir) // on failure it is looked up each time, or its user reports the error
 		return true
 	case r.ctx.Err() != nil:
 	case errors.Is(err, folder.ErrOthersFolder):

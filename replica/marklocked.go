@@ -12,11 +12,12 @@ import (
 	"resonate/merkle"
 )
 
-// What others hold can be shown as read-only: the files under their locks lose their write bits in this folder, and get them back when the lock
-// is over. That is this node's own affair. To everything else here, a file that is marked has the mode it had: what looks at one gets its write bits
-// back in what it is told (shownModes), so that neither an event nor a scan finds a change, and nothing is published. A mark goes with the
-// inode; it is taken away before this node changes a file's attributes or displaces it, and made again, where there is still a lock, on what is there
-// then. Before a mark is made it is written down (markfile.go), so that the next start undoes what a crash has left.
+// A node can show the files under other nodes' locks as read-only: they lose their write bits in this folder until the
+// lock ends. Such a mark is local. The rest of the replica sees a marked file with its original mode (see
+// Folder.Shown), so neither an event nor a scan finds a change, and nothing is published. A mark belongs to the inode.
+// The node removes it before it changes the file's attributes or displaces the file. If the lock still exists, the node
+// then marks what stands there. It writes each mark down before it makes it (folder.MarkFile), so that the next start
+// undoes what a crash has left.
 
 // Bounds of marking.
 const (
@@ -59,7 +60,7 @@ func marksOf(list iter.Seq[*lockMark]) (marks []folder.Mark) {
 	return marks
 }
 
-// MarkLocked has the files in scopes, which others hold, shown as read-only, and no others. It must not be called by the loop.
+// MarkLocked shows as read-only exactly the files in scopes, which other nodes hold. The loop must not call it.
 func (r *Replica) MarkLocked(scopes []locking.Scope) {
 	r.post(func() { r.markScopes(scopes) })
 }
@@ -109,7 +110,7 @@ func (r *Replica) tooMany(s *markedScope) {
 	}
 }
 
-// covering returns what covers a path of what others hold, nil for nothing.
+// covering returns the scope of another node's lock that covers a path, or nil.
 func (r *Replica) covering(path string) *markedScope {
 	if len(r.locked) == 0 {
 		return nil
@@ -127,7 +128,7 @@ func (r *Replica) covering(path string) *markedScope {
 	}
 }
 
-// adopt has a mark belong to what covers its path by now; where nothing does, it is to be undone.
+// adopt assigns a mark to the scope that covers its path now. If none does, the mark is to be undone.
 func (r *Replica) adopt(m *lockMark) {
 	s := r.covering(m.Path)
 	if s == nil {
@@ -219,8 +220,8 @@ func (r *Replica) markable(path string) *lockMark {
 	return &lockMark{Mark: folder.Mark{Path: path, Inode: info.Inode, Bits: info.Mode & folder.WriteBits}, scope: s}
 }
 
-// stillMarked tells whether the file at path has a mark. One that somebody has made writable, or a new one with the inode of one that is gone, has
-// none any more.
+// stillMarked tells whether the file at path has a mark. It has none if a user has made it writable, or if it is a new
+// file that reuses the inode of a marked one.
 func (r *Replica) stillMarked(path string, inode uint64) bool {
 	m := r.marks[inode]
 	if m == nil {
@@ -241,7 +242,7 @@ func (r *Replica) stillMarked(path string, inode uint64) bool {
 
 // markNow marks files after that was written down, where they are still as they were.
 func (r *Replica) markNow(list []*lockMark, err error) {
-	defer func() { r.noting = false }() // then: what is noted of those in list counts until they are all dealt with
+	defer func() { r.noting = false }() // only then: the notes of list count until all of it is dealt with
 	if err != nil {
 		r.log.Warn("what others hold is not shown as read-only: that cannot be written down", "cause", err, "remedy", "free space, or make the folder writable")
 		return
@@ -263,7 +264,7 @@ func (r *Replica) markNow(list []*lockMark, err error) {
 		m.scope = now.scope
 		m.scope.count++
 		r.marks[m.Inode] = m
-		r.folder.Shown.Put(m.Inode, m.Bits) // first: whoever looks in between finds no change
+		r.folder.Shown.Put(m.Inode, m.Bits) // first, so that a look in between finds no change
 		if err := r.chmodMarked("mark.chmod", m, false); err != nil {
 			r.log.Debug("a file under another node's lock cannot be made read-only", "path", m.Path, "cause", err)
 			r.forgetMark(m)
@@ -379,8 +380,8 @@ func (r *Replica) forgetMark(m *lockMark) {
 	r.unnoted = append(r.unnoted, m.Inode)
 }
 
-// noteUndone writes down which files are not marked any more. That need not be durable: to undo a mark twice changes nothing, but for a file that
-// has become read-only since.
+// noteUndone writes down which files are no longer marked. That need not be durable: undoing a mark twice changes
+// nothing, unless the file has become read-only since.
 func (r *Replica) noteUndone() {
 	if len(r.unnoted) == 0 || r.noting {
 		return
@@ -391,7 +392,8 @@ func (r *Replica) noteUndone() {
 	r.unnoted = nil
 }
 
-// loadMarks takes over the marks that an earlier run has left. They are to be undone; until then, the files count as what they were.
+// loadMarks takes over the marks that an earlier run has left. They are to be undone. Until then, the files count as
+// having their original modes.
 func (r *Replica) loadMarks() error {
 	r.marks, r.undo = make(map[uint64]*lockMark), make(map[uint64]time.Time)
 	r.most = maxMarked

@@ -14,20 +14,20 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// The set of members is told to every peer after the hellos, and again whenever it changes; what a peer tells is joined with it. Whoever
-// could open a session and shares the folder is a member from then on, by this node's word. Who is forgotten gets no session any more,
-// and tombstones do not wait for it.
+// A node sends the set of members to every peer after the hellos, and again whenever the set changes. It merges the
+// sets of its peers into its own. It admits as a member any node that could open a session and shares the folder. A
+// forgotten node gets no more sessions, and tombstones do not wait for it.
 
 // membership is the loop's state of who belongs.
 type membership struct {
 	cluster *members.Set // safe for others, too; changed by the loop alone
 	file    members.File
-	settled [32]byte // digest of the set of which all that follows was done
+	settled [32]byte // digest of the set that was last put into effect
 	unsaved bool     // it could not be written down
 
 	spread     [32]byte     // digest of the set that all peers were told
 	spreadMark members.Mark // of that set
-	spreadNext time.Time    // not before then are they told another
+	spreadNext time.Time    // peers are sent no other set before then
 }
 
 // A ForgottenError tells that a node is no member any more.
@@ -59,8 +59,8 @@ func (r *Replica) loadMembers() (err error) {
 // Members returns the set of members. It is to be changed by ChangeMembers alone.
 func (r *Replica) Members() *members.Set { return r.cluster }
 
-// ChangeMembers runs change, which may change the set of members, and puts what came of it into effect: it is written down and told
-// to all peers, and sessions with those who are forgotten end.
+// ChangeMembers runs change, which may change the set of members. It then saves the set, sends it to all peers, and
+// ends the sessions with forgotten nodes.
 func (r *Replica) ChangeMembers(ctx context.Context, change func(*members.Set) error) (err error) {
 	failed := r.do(ctx, func() {
 		err = change(r.cluster)
@@ -112,11 +112,12 @@ func (r *Replica) spreadMembers(now time.Time) {
 	news.Set, r.spreadMark = r.cluster.EncodeSince(r.spreadMark)
 	for _, p := range r.peers {
 		r.send(p, news)
-		r.learn(p.known, nil, p) // of who has just become a member
+		r.learn(p.known, nil, p) // it may be about a node that has just become a member
 	}
 }
 
-// saveMembers writes down who belongs, at once: who is forgotten is to be so after a crash, too. Where it fails, that is told, and it is tried again.
+// saveMembers writes the members down at once, so that a forgotten node stays forgotten after a crash. A failure is
+// reported, and the loop tries again.
 func (r *Replica) saveMembers() {
 	err := r.file.Save(r.cluster)
 	switch {
@@ -142,7 +143,8 @@ func (r *Replica) endForgotten() {
 	self, _ := r.cluster.Member(members.ID(r.self))
 	for _, p := range r.peers {
 		err := r.forgotten(p.id)
-		if left := self.Forgotten && self.ForgottenBy == self.ID; err != nil && !left { // who leaves is heard first: then others end it
+		// A node that leaves must be heard first: its peers then end the sessions.
+		if left := self.Forgotten && self.ForgottenBy == self.ID; err != nil && !left {
 			p.cancel(err)
 		}
 	}
@@ -159,8 +161,8 @@ func (r *Replica) AwaitAlone(ctx context.Context) error {
 	return r.await(ctx, func() bool { return len(r.peers) == 0 })
 }
 
-// Refuses returns why there is to be no session with a node, nil where nothing speaks against it: it is forgotten, or this node is. It
-// may be called at any time.
+// Refuses returns why a node gets no session: it is forgotten, or this node is. Otherwise it returns nil. It may be
+// called at any time.
 func (r *Replica) Refuses(id members.ID) error { return r.forgotten(merkle.NodeID(id)) }
 
 // forgotten returns why there is to be no session with a node: it is forgotten, or this node is.
@@ -215,7 +217,7 @@ func (r *Replica) handleMembers(p *peer, m *syncproto.Members) error {
 	return nil
 }
 
-// admit makes who has opened a session, and shares the folder, a member.
+// admit makes a peer a member, once it has opened a session and shares the folder.
 func (r *Replica) admit(p *peer) {
 	key := p.link.Key()
 	if r.cluster.Is(key) {

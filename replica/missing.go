@@ -9,7 +9,7 @@ import (
 	"resonate/merkle"
 )
 
-// What was known and is not there any more is found by an event of it, by one of a directory above it, or by a scan.
+// An event of a path, an event of a directory above it, or a scan shows that a known path is gone.
 
 // foundMissing notes that nothing stands at path.
 func (r *Replica) foundMissing(path string, scan bool) {
@@ -60,7 +60,7 @@ func (r *Replica) foundGoneIn(dir string) {
 	}
 }
 
-// lostDirs remembers of directories whether they are there, so that one that was removed with all that was in it costs one look, and not one for each file.
+// lostDirs remembers which directories are gone, so that a removed tree costs one look, not one for each file.
 type lostDirs struct {
 	r    *Replica
 	top  map[string]string // the top-most at or above it that is gone; "": it is there
@@ -89,20 +89,22 @@ func (l lostDirs) above(path string) string {
 	return top
 }
 
-// looked has all that has gone with a directory found at once, when the first of it is told, and tells whether path is of that.
+// looked tells whether path is gone with a directory above it. At the first such path, it notes the loss of all that
+// lay in the directory.
 func (l lostDirs) looked(path string) bool {
 	top := l.above(path)
 	if top == "" || folder.IsOurs(path) {
 		return false
 	}
-	if !l.seen[top] && !l.r.foundGone(top) { // once: what this node removed itself, or holds, is no change afterwards either
+	// Only once: what this node removed itself, or holds, is no change on a second look either.
+	if !l.seen[top] && !l.r.foundGone(top) {
 		l.r.look(top, false)
 	}
 	l.seen[top] = true
 	return l.r.foundGone(path)
 }
 
-// foundGone tells whether it was found that nothing stands at a path any more, and that is not let out yet.
+// foundGone tells whether the deletion of a path was found and is not published yet.
 func (r *Replica) foundGone(path string) bool {
 	c := r.at(path).change
 	return c != nil && c.attrs == nil

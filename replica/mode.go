@@ -38,7 +38,7 @@ type Partition int
 
 // What is done then.
 const (
-	Writable Partition = iota // they go out, and meet those of the others later
+	Writable Partition = iota // they are published, and meet those of other nodes later
 	ReadOnly                  // they wait
 )
 

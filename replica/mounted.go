@@ -18,22 +18,23 @@ import (
 	"resonate/watcher"
 )
 
-// A mount has the lock of what it changes before it does: see package fusefs. What it changes meanwhile is found on disk, as any program's work, and let
-// out under that very lock: another one, asked for then, would wait behind whoever waits for this.
+// A mount takes the lock of a path before it changes the path: see package fusefs. The replica finds the change on
+// disk, like any program's, and publishes it under that same lock. A second request would queue behind the nodes that
+// wait for the first lock.
 
 // ErrHeld is what Hold ends with while another node holds the lock.
 var ErrHeld = errors.New("another node holds the lock")
 
-// ErrCutOff is what Hold ends with where no majority can be reached, and nothing is to be changed then.
+// ErrCutOff is what Hold returns if no majority can be reached and the change must not be made without a lock.
 var ErrCutOff = errors.New("no majority of those who vote on locks can be reached")
 
 // A Hold is the right to change some paths, with the newest version of them in the folder.
 type Hold struct {
 	r       *Replica
 	scopes  []locking.Scope
-	sure    bool           // never without a lock, if there is anybody to keep off
-	alone   bool           // there is nobody to keep off
-	grant   *locking.Grant // nil: there are no locks to be had, and changes go out without
+	sure    bool           // it needs a real lock, unless this node is alone
+	alone   bool           // the cluster has no other member
+	grant   *locking.Grant // nil: no lock can be had, and changes are published without one
 	barrier *barrier       // nil: all is here
 	until   time.Time      // when it ends at the latest, once it was released
 }
@@ -48,7 +49,7 @@ type holding struct {
 	locksAsked int                // requests of which the answer is not taken in yet
 	atRest     bool               // see useNow
 
-	ending    []*Hold // when what was changed is let out; the loop's, as the next
+	ending    []*Hold // they end when their changes are published; only the loop uses this and endedLast
 	endedLast time.Time
 }
 
@@ -64,8 +65,8 @@ type released struct {
 	rushing bool            // there were many in the one before
 }
 
-// While many files are changed at once, those that have gathered are let out together: that takes a third less of the
-// processors, which the program needs.
+// While a program changes many files at once, their changes gather and are published together. That takes a third less
+// processor time, which the program needs.
 const (
 	rushRest  = 100 * time.Millisecond
 	rushTime  = 100 * time.Millisecond
@@ -82,7 +83,7 @@ func (q *released) rushes(path string, now time.Time) bool {
 	return q.rushing || len(q.files) > rushFiles
 }
 
-// tell has the holds be ended that were released.
+// tell wakes EndHolds to end the released holds.
 func (q *released) tell() {
 	q.mu.Lock()
 	q.gathers = false
@@ -95,7 +96,7 @@ func (q *released) tell() {
 
 const (
 	holdStep    = 20 * time.Millisecond // between looks at whether locks are to be had
-	publishMost = 5 * time.Second       // how long the end of a hold waits for what was changed to be let out
+	publishMost = 5 * time.Second       // how long the end of a hold waits for its changes to be published
 )
 
 // holdOn returns the hold under which a path is changed; nil: there is none.
@@ -115,8 +116,9 @@ func (r *Replica) holdOn(path string) *Hold {
 
 func (h *Hold) ready() bool { return h.barrier.passed() }
 
-// Hold returns when this node has the lock of all scopes, which are sorted, and the newest version of what lies there. Where no lock is to be had, or who has
-// it has gone away, it is had without one; unless it is to be sure, or the node is to change nothing then.
+// Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no lock
+// can be had, or the lock holder has gone away, it returns a Hold without a lock. It does not do so if sure is set, nor
+// if the node is cut off and its Partition is ReadOnly.
 func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (*Hold, error) {
 	h := &Hold{r: r, scopes: scopes, sure: sure}
 	if h.useNow() {
@@ -159,8 +161,8 @@ func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (
 	}
 }
 
-// useNow is use where nothing is on its way to this node, nor is a lock: that needs no word of the loop, which may be
-// busy. Who makes many files would wait for it each time.
+// useNow is the fast form of use, for when neither a version nor a lock is on its way to this node. It does not ask the
+// loop, which may be busy: a program that makes many files would wait for it each time.
 func (h *Hold) useNow() bool {
 	r := h.r
 	r.holdsMu.Lock()
@@ -168,15 +170,15 @@ func (h *Hold) useNow() bool {
 	return r.atRest && r.ctx.Err() == nil && r.locks.Sure() && h.useAll()
 }
 
-// allowFastHolds has holds be had by useNow, if one was just had, until something is asked for, or comes.
+// allowFastHolds enables useNow if a hold was just had. It stays enabled until a lock is requested or a version comes.
 func (r *Replica) allowFastHolds(had bool) {
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
 	r.atRest = (had || r.atRest) && r.locksAsked+len(r.permits)+len(r.barriers)+r.paths.count(inbound) == 0
 }
 
-// countLockRequests notes that n more requests wait for an answer, or fewer. By 0 it has the next hold ask the loop: what a lock is
-// to bring may be on its way soon.
+// countLockRequests adds n to the number of requests that wait for an answer. Even with 0, it makes the next hold ask
+// the loop: the versions that a lock brings may soon be on their way.
 func (r *Replica) countLockRequests(n int) {
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
@@ -198,8 +200,8 @@ func (h *Hold) use() bool {
 	return h.useAll()
 }
 
-// pendingBarrier returns the barrier that was begun last for what holds were granted, if that is also about one of scopes:
-// who uses a lock before its newest versions are here waits for them, too. The caller is the loop, and holds the mutex.
+// pendingBarrier returns the latest open barrier of a hold whose grant overlaps scopes. A hold that uses a lock before
+// its newest versions are here must wait for them, too. The caller is the loop, and holds the mutex.
 func (r *Replica) pendingBarrier(scopes []locking.Scope) (last *barrier) {
 	if len(r.barriers) == 0 {
 		return nil
@@ -215,7 +217,8 @@ func (r *Replica) pendingBarrier(scopes []locking.Scope) (last *barrier) {
 	return last
 }
 
-// useAll has changes go out under the delegation that covers them. The caller holds the mutex, as of keepUnder.
+// useAll takes the delegations that cover the scopes, to publish changes under them. The caller holds the mutex, as for
+// keepUnder.
 func (h *Hold) useAll() bool {
 	r := h.r
 	var token merkle.Token
@@ -231,10 +234,10 @@ func (h *Hold) useAll() bool {
 	return true
 }
 
-// keep has changes go out under what was granted, until the hold ends.
+// keep has changes published under g until the hold ends.
 func (h *Hold) keep(g *locking.Grant) {
 	r := h.r
-	var about locking.Scope // who has made it may be known here through others alone
+	var about locking.Scope // this node may hear of the author only through other nodes
 	if len(h.scopes) == 1 {
 		about = h.scopes[0]
 	}
@@ -275,7 +278,8 @@ func (h *Hold) drop() {
 	}
 }
 
-// ask asks for the lock. It returns false, and no error, where that is to be tried anew: whoever has it has gone away, or too many ask.
+// ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
+// If the lock holder has gone away, it returns true without a lock, unless the hold is to be sure.
 func (h *Hold) ask(ctx context.Context) (had bool, err error) {
 	h.r.countLockRequests(1)
 	defer h.r.countLockRequests(-1)
@@ -318,7 +322,8 @@ func (h *Hold) ask(ctx context.Context) (had bool, err error) {
 	}
 }
 
-// takeBack ends a request, whose lock may have been granted in this moment. unlocked: what is changed goes out without it.
+// takeBack cancels a request, whose lock may have been granted just now. With unlocked, the hold goes on without the
+// lock.
 func (h *Hold) takeBack(id locking.RequestID, told chan desk.Asked, err error, unlocked bool) (bool, error) {
 	if h.r.locks.Cancel(id) {
 		return unlocked, err
@@ -339,7 +344,7 @@ func (h *Hold) had(a desk.Asked) (bool, error) {
 	return true, h.r.do(context.Background(), func() { h.keep(a.Grant) })
 }
 
-// covers tells whether a path is one that the hold is about, or begins with one: a journal belongs to the file that it is named after.
+// covers tells whether path begins with a path of the hold: a journal belongs to the file that it is named after.
 func (h *Hold) covers(path string) bool {
 	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return strings.HasPrefix(path, s.Path) })
 }
@@ -350,7 +355,7 @@ func (h *Hold) here() bool {
 	return h.ready() && !h.r.paths.any(inbound, func(path string) bool { return h.covers(path) && h.r.comesNow(path) })
 }
 
-// arrived returns when the newest version is here. What cannot come is met later, as versions meet.
+// arrived returns when the newest version is here. A version that cannot come now is met later, as a conflict.
 func (h *Hold) arrived(ctx context.Context) error {
 	err := h.r.await(ctx, h.here)
 	if err == nil {
@@ -371,7 +376,7 @@ func (h *Hold) Valid() bool {
 // Sure tells whether nobody else may have the lock.
 func (h *Hold) Sure() bool { return h.grant != nil || h.alone }
 
-// End lets the lock go when all is let out that was changed under it. It does not wait for that.
+// End releases the lock once all changes made under it are published. It does not wait for that.
 func (h *Hold) End() {
 	if h.grant == nil {
 		return
@@ -391,7 +396,7 @@ func (h *Hold) End() {
 	}
 }
 
-// EndHolds ends what was released until ctx ends.
+// EndHolds ends the released holds, until ctx ends.
 func (r *Replica) EndHolds(ctx context.Context) {
 	for {
 		r.released.mu.Lock()
@@ -400,7 +405,9 @@ func (r *Replica) EndHolds(ctx context.Context) {
 		r.released.mu.Unlock()
 		if len(fresh) > 0 {
 			short, cancel := context.WithTimeout(ctx, publishMost)
-			_ = r.flushWatcher(short) // on a full disk, say, the locks end before what was changed is known: that meets others as versions meet
+			// If this fails, as on a full disk, the locks end before the changes are known. These then meet other
+			// versions as in any conflict.
+			_ = r.flushWatcher(short)
 			cancel()
 			for _, h := range fresh {
 				h.until = time.Now().Add(publishMost)
@@ -420,7 +427,8 @@ func (r *Replica) EndHolds(ctx context.Context) {
 // fewChanges are looked through after each turn of the loop, more of them at intervals.
 const fewChanges = 100
 
-// endPublished ends those holds of which all is let out. What is held back delays nobody for long.
+// endPublished ends the holds whose changes are all published. A change that is held back delays the end only until
+// Hold.until.
 func (r *Replica) endPublished(now time.Time) {
 	r.allowFastHolds(false)
 	if len(r.ending) == 0 || r.paths.count(changedHere)+r.paths.count(beingRead) > fewChanges && now.Sub(r.endedLast) < awaitStep {
@@ -444,7 +452,8 @@ func (r *Replica) endPublished(now time.Time) {
 	r.wakeIn(awaitStep)
 }
 
-// Wrote has a file looked at that a mount has closed. The watcher tells of it, too, but lets it rest first: it was seen to be written to.
+// Wrote has the loop look at a file that a mount has closed. The watcher reports it, too, but waits first, because it
+// saw the writes.
 func (r *Replica) Wrote(path string) {
 	r.released.mu.Lock()
 	many := r.released.rushes(path, time.Now())
@@ -464,7 +473,7 @@ type Reach int
 const (
 	ReachPeer  Reach = iota // a peer has it, if one is connected
 	ReachLocal              // it is on this disk
-	ReachMost               // more than half of those who vote on locks have it
+	ReachMost               // more than half of the nodes that vote on locks have it
 )
 
 // AwaitReach returns when what stands at a path has come as far as asked.
@@ -472,7 +481,8 @@ func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) erro
 	if reach == ReachLocal {
 		return nil
 	}
-	look := func() { r.observe(watcher.Batch{Paths: []string{path}}) } // the watcher lets a file rest before it tells of it
+	// The watcher would wait before it reports the file.
+	look := func() { r.observe(watcher.Batch{Paths: []string{path}}) }
 	if err := r.do(ctx, look); err != nil {
 		return err
 	}
@@ -483,14 +493,15 @@ func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) erro
 		case reach == ReachMost:
 			return r.sharesLocks() && r.mostHave(path, nil)
 		}
-		takers := slices.DeleteFunc(slices.Collect(maps.Values(r.peers)), func(p *peer) bool { return r.lazy[p.id] }) // others may know the name alone
+		// Lazy peers may know only the name.
+		takers := slices.DeleteFunc(slices.Collect(maps.Values(r.peers)), func(p *peer) bool { return r.lazy[p.id] })
 		return len(takers) == 0 || slices.ContainsFunc(takers, func(p *peer) bool {
 			return !p.deaf && r.has(p, &waiter{path: path}, folder.Below(path))
 		})
 	})
 }
 
-// ShowIn has Wait return only when a mount shows all that is in the folder, which settle returns for.
+// ShowIn makes Wait call settle, which returns when the mount shows all that is in the folder.
 func (r *Replica) ShowIn(settle func(context.Context)) { r.inMount.Store(&settle) }
 
 // flushWatcher returns when all that was changed so far is known to the loop.

@@ -13,8 +13,8 @@ import (
 	"resonate/syncproto"
 )
 
-// An operation is a move, or a recursive deletion, of a path and all below it. It is told as one message. A peer whose tree
-// is the same there derives from it what this node did; any other asks for all that it stands for.
+// An operation is a move, or a recursive deletion, of a path and all below it. It is sent as one message. A peer with
+// the same subtree derives the result from that. Any other peer asks for the single entries.
 type operation struct {
 	from, to     string      // to "": deleted
 	state, stood merkle.Hash // of the subtrees at from and to, before it
@@ -31,7 +31,7 @@ func (o *operation) message(seq uint64) syncproto.Message {
 	}
 }
 
-// tellAll has an operation told to all peers but the one who told of it.
+// tellAll sends an operation to all peers but the one that it came from.
 func (r *Replica) tellAll(op *operation, from *peer) {
 	for _, p := range r.peers {
 		if p != from {
@@ -60,8 +60,8 @@ func (r *Replica) expand(p *peer, seq uint64) {
 	r.pump(p)
 }
 
-// movedTo finds out whether what stands at path, where nothing is known, is what went from another path: by its inode. If so,
-// the move is published, without looking at what lies below: that is looked at by itself.
+// movedTo finds out by the inode whether the new thing at path was moved from another path. If so, it publishes the
+// move. It does not look at what lies below: that gets a look of its own.
 func (r *Replica) movedTo(path string, info beneath.Info) {
 	from, ok := r.missingInodes[info.Inode]
 	if !ok || r.awaitsOwnLock(from) || r.awaitsOwnLock(path) { // as part of what has moved with its directory
@@ -70,7 +70,8 @@ func (r *Replica) movedTo(path string, info beneath.Info) {
 	if !r.hasMoved(from, path) { // info may be late, and what has happened since may have been seen already
 		return
 	}
-	r.publishChanges(reconcile.Go, func(c *change) bool { return c.attrs != nil && !c.together && !r.guards(c) }) // the directory to which it went may be among them
+	// The target directory may be among these changes.
+	r.publishChanges(reconcile.Go, func(c *change) bool { return c.attrs != nil && !c.together && !r.guards(c) })
 	if !r.publishMove(from, path) {
 		r.askMove(from, path, time.Now())
 	}
@@ -82,7 +83,8 @@ func (r *Replica) hasMoved(from, to string) bool {
 	return err == nil && r.movable(from, to, now)
 }
 
-// publishMove lets out a move as one operation. It returns false if the locks for that are not had yet, or those of the directory to which it went.
+// publishMove publishes a move as one operation. It returns false if the move or its target directory still waits for
+// locks.
 func (r *Replica) publishMove(from, to string) bool {
 	if r.precedingDir(to) != "" || r.belowFile(to) {
 		return false
@@ -110,7 +112,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	r.takeChanges(from)
 	r.tellAll(op, nil)
 	for _, p := range r.peers {
-		r.pump(p) // at once: they have less to do until it is seen there than there is to do here now
+		r.pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 	}
 	op.entries = r.relocate(from, to, by)
 	r.stamped(by)
@@ -119,8 +121,8 @@ func (r *Replica) publishMove(from, to string) bool {
 	return true
 }
 
-// publishLateMove lets out a move for whose locks all of it has waited. What was found under its new names meanwhile, where nothing was known, is
-// looked at once more.
+// publishLateMove publishes a move that has waited for its locks. It looks again at what was found under the new names
+// meanwhile.
 func (r *Replica) publishLateMove(from, to string) {
 	found := r.takeChanges(to)
 	if !r.hasMoved(from, to) || !r.publishMove(from, to) {
@@ -139,7 +141,7 @@ func (r *Replica) publishLateMove(from, to string) {
 	}
 }
 
-// takeChanges takes what was found at and below a path out of what is to be let out, and returns it.
+// takeChanges removes the unpublished changes at and below a path, and returns them.
 func (r *Replica) takeChanges(path string) map[string]*change {
 	covers, taken := folder.Below(path), make(map[string]*change)
 	for at, c := range r.paths.changes() {
@@ -181,8 +183,8 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		r.checkMarker()
 }
 
-// hasChildOf tells whether the directory at to holds something that was recorded in from: a new directory may have got the inode of
-// one that was removed. Of anything but a directory, size and mtime have told.
+// hasChildOf tells whether the directory at to holds something that was recorded in from. A new directory may reuse the
+// inode of a removed one. For other kinds, size and mtime have already ruled that out.
 func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
 	if kind != merkle.Dir {
 		return true
@@ -199,7 +201,8 @@ func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
 	return false
 }
 
-// relocate takes all that is agreed and recorded at and below from to to, as one operation, and returns how many live entries that is.
+// relocate moves all entries and records at and below from to to, as one operation. It returns the number of live
+// entries.
 func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 	paths := []string{from}
 	for path := range r.tree.All(from) {
@@ -283,8 +286,8 @@ func author(p *peer, node merkle.NodeID, stamp merkle.Stamp, token merkle.Token)
 	return reconcile.Author{Node: node, Stamp: stamp, Token: token}
 }
 
-// derivable tells whether what an operation comes to can be derived here: the trees are the same, and nothing else is about to
-// change them.
+// derivable tells whether this node can derive the result of an operation: the subtrees are the same, and nothing else
+// is about to change them.
 func (r *Replica) derivable(op *operation) bool {
 	if r.unclean || !r.scanned || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
 		return false
@@ -296,8 +299,8 @@ func (r *Replica) derivable(op *operation) bool {
 	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.mayBeUndoneBelow(op.from, op.to)
 }
 
-// move renames what stands at the one path to the other, if nothing stands there. What was changed below it here and is not
-// published yet comes along, and is published under its new name.
+// move renames op.from to op.to, if nothing stands there. Unpublished changes below it move along, and are published
+// under their new names.
 func (r *Replica) move(op *operation) bool {
 	rec := r.records[op.from]
 	dir, _ := merkle.SplitPath(op.to)

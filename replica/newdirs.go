@@ -2,11 +2,11 @@ package replica
 
 import "resonate/merkle"
 
-// A new directory is let out together with what was found in it, as one operation, so that peers can have all of it at once: its
-// change waits while small files in it, or below, are being read for the first time. Long files are not waited for, nor more than
-// maxBuild in all, so that a large tree is let out bit by bit.
+// A new directory is published together with its contents, as one operation, so that peers can have all of it at once.
+// Its change waits while small files below it are read for the first time. It does not wait for long files, nor for
+// more than maxBuild files in all, so a large tree is published bit by bit.
 
-// waitsForReading has the changes of new directories above a file that is about to be read wait for that; they are returned.
+// waitsForReading makes the changes of new directories above a file wait until the file is read. It returns them.
 func (r *Replica) waitsForReading(path string, size int64) (waiting []*change) {
 	if size > maxBuilt {
 		return nil

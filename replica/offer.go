@@ -12,12 +12,11 @@ import (
 	"resonate/transfer"
 )
 
-// A long new file is offered to the peers while it is being read: they fetch its blocks before it is announced, so that
-// reading and sending take as long as the longer of the two. What is agreed already, or has the size of something that is,
-// and may be a copy of it, is not offered: most of it would be there already.
+// A node offers a long new file to its peers while it reads the file. They fetch the blocks before the announcement, so
+// reading and sending overlap. The node does not offer a path that is already agreed, nor a file that has the size of
+// an agreed one and may be its copy: the peers would have most of it already.
 
-// offerPause is how long a file must have been read before it is offered, and how much later what has come to be known
-// since is told.
+// offerPause is how long a file is read before it is offered, and the time between offers of further blocks.
 const offerPause = 100 * time.Millisecond
 
 // An offer is a long file that is being read.
@@ -35,7 +34,7 @@ type offer struct {
 	made bool             // they were told at all
 }
 
-// offers are what may be asked for by the names of offers: one of a file that is being read, and the one before, of which
+// offers are the offers that peers may fetch from: the open one, whose file is being read, and the one before it, which
 // peers may still be fetching. It is safe for concurrent use.
 type offers struct {
 	pause   time.Duration
@@ -45,8 +44,8 @@ type offers struct {
 	open, earlier *offer
 }
 
-// begin opens an offer; nil while another is open, and where the file was offered already: it is read again because it was renamed,
-// or was heard of while it was read.
+// begin opens an offer. It returns nil if another is open, or if the file was offered already. A file is read twice if
+// it was renamed, or if an event came while it was read.
 func (o *offers) begin(path string, info beneath.Info) *offer {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -141,7 +140,7 @@ func (r *Replica) mayOffer(o *offer) bool {
 		!r.mayBeCopy(o.info.Size)
 }
 
-// withdrawOffer ends what was offered of path: it has changed since. Where it was only renamed, what was offered is still good.
+// withdrawOffer ends the offer of path, because the file has changed. After a mere rename, the offer is still good.
 func (r *Replica) withdrawOffer(path string, now beneath.Info) {
 	o := r.offers.takeBack(path, now)
 	if o == nil {
@@ -154,7 +153,8 @@ func (r *Replica) withdrawOffer(path string, now beneath.Info) {
 	}
 }
 
-// takeBack forgets an offer of path that is over, and returns it; nil: there is none, or the file was not written to since.
+// takeBack forgets the finished offer of path, and returns it. It returns nil if there is none, or if the file was not
+// written to since.
 func (o *offers) takeBack(path string, now beneath.Info) *offer {
 	o.mu.Lock()
 	defer o.mu.Unlock()

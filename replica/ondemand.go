@@ -15,10 +15,9 @@ import (
 	"resonate/reconcile"
 )
 
-// With -lazy a file is fetched when somebody reads it through the mount. Until then it is elsewhere: agreed like any
-// other, and not on this disk, as what is ignored is not. That nothing stands at its path is nobody's deletion, and its
-// record says no more than that nothing does: a run without -lazy, or of an earlier version, fetches it like anything
-// else that it lacks.
+// With -lazy a file is fetched when a program reads it through the mount. Until then it is elsewhere: it is agreed, but
+// not on this disk, like an ignored file. Its absence is no deletion. Its record says only that nothing stands there,
+// so a run without -lazy, or of an earlier version, fetches it like any missing file.
 
 // demanding is the loop's state of files that programs wait for.
 type demanding struct {
@@ -38,10 +37,10 @@ func (d *demanding) init() {
 	d.lazy = make(map[merkle.NodeID]bool)
 }
 
-// ErrElsewhere is what Fetch ends with where nobody who has a file can be reached.
+// ErrElsewhere is what Fetch returns if no node that has the file can be reached.
 var ErrElsewhere = errors.New("its content is on other machines, none of which can be reached")
 
-// peerPatience is how long a program waits for somebody to connect who has what it wants to read.
+// peerPatience is how long a program waits for a peer with the file to connect.
 const peerPatience = 2 * time.Second
 
 // mayLack tells whether what is agreed of a path need not be here until somebody reads it. Rules are needed at once,
@@ -110,7 +109,7 @@ func (r *Replica) tendDemands(now time.Time) {
 	}
 }
 
-// endDemand tells who waits for a file that it is here, or why not. What is still on its way then is not waited for.
+// endDemand tells the waiting programs that a file is here, or why not. They do not wait for what is still on its way.
 func (r *Replica) endDemand(path string, err error) {
 	d := r.at(path).demand
 	r.paths.setDemand(path, nil)
@@ -125,7 +124,7 @@ func (r *Replica) endDemand(path string, err error) {
 	r.problem(path, "", "")
 }
 
-// lazyLast orders nodes by whether they keep everything: who does not may have announced what it does not have.
+// lazyLast sorts lazy nodes last: a lazy node may have announced a file that it does not have.
 func (d *demanding) lazyLast(a, b merkle.NodeID) int {
 	switch {
 	case d.lazy[a] == d.lazy[b]:
@@ -136,11 +135,11 @@ func (d *demanding) lazyLast(a, b merkle.NodeID) int {
 	return -1
 }
 
-// vainTries is how often a peer asks for what is elsewhere until it is fetched for it: mostly another has it, whom it
-// asks next.
+// vainTries is how often a peer must ask for a file that is elsewhere before this node fetches it for the peer. Mostly
+// the next node that the peer asks has it.
 const vainTries = 3
 
-// askedInVain has what is elsewhere fetched for a peer that cannot have it but from here.
+// askedInVain fetches a file that is elsewhere for a peer that can get it only from this node.
 func (r *Replica) askedInVain(path string) {
 	if !r.isElsewhere(path) || r.at(path).demand != nil {
 		return
@@ -227,8 +226,8 @@ func (r *Replica) elsewhereBelow(dir string) bool {
 	return false
 }
 
-// RemoveElsewhere deletes a file whose content is not here. It returns false where there is none. From now on its
-// record says that it is here: that it is not is a deletion like any other, also after a kill.
+// RemoveElsewhere deletes a file whose content is not here. It returns false if there is none. It records the file as
+// being here, so that its absence is an ordinary deletion, also after a kill.
 func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 	doErr := r.do(r.ctx, func() {
 		if was = r.isElsewhere(path); !was {
@@ -245,8 +244,8 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 	return was, errors.Join(doErr, err)
 }
 
-// EmptyElsewhere puts an empty file where one is whose content is not here, and has that be somebody's edit of it. It
-// returns false where there is none, or it is on its way.
+// EmptyElsewhere puts an empty file in the place of one whose content is not here. That counts as a user's edit. It
+// returns false if there is no such file, or if its content is on its way.
 func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
 	doErr := r.do(r.ctx, func() {
 		if was = r.isElsewhere(path) && len(r.at(path).incoming) == 0 && r.at(path).demand == nil; was {
@@ -295,7 +294,7 @@ func (r *Replica) Rename(ctx context.Context, from, to string) error {
 	return cmp.Or(err, wait)
 }
 
-// renameNow is Rename, unless something is to be let out before: a directory to which it goes, perhaps.
+// renameNow is Rename, unless something must be published first, such as the target directory.
 func (r *Replica) renameNow(from, to string) (bool, error) {
 	if r.precedingDir(to) != "" || r.busyAt(unsent, folder.Below(from)) {
 		return false, nil

@@ -65,11 +65,12 @@ func (r *Replica) aboveDeletions() map[string]bool {
 	return above
 }
 
-// precedingDir returns a directory above a path that is new, and waits still, for its own lock perhaps; "": none. A
-// peer that was told of what is in it would have to make one, and to make way for it.
+// precedingDir returns a new directory above path whose change still waits, perhaps for its lock, or "". A peer that
+// heard of the path first would have to make the directory, and to make way for it.
 func (r *Replica) precedingDir(path string) string {
 	for dir, _ := merkle.SplitPath(path); dir != "" && !r.tree.Get(dir).IsDir(); dir, _ = merkle.SplitPath(dir) {
-		if r.at(dir).change == nil && r.tree.Get(dir).Live() { // something else was agreed there, which has made way unseen yet
+		// The directory has replaced what was agreed there, and no look has found that yet.
+		if r.at(dir).change == nil && r.tree.Get(dir).Live() {
 			r.look(dir, false)
 		}
 		if u := r.at(dir).change; u != nil && u.attrs != nil {

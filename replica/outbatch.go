@@ -15,8 +15,9 @@ import (
 	"resonate/syncproto"
 )
 
-// What is changed in a scope while a command runs under its lock gathers, and is let out as one operation when the command has ended: no peer
-// sees half of an installation that went well (inbatch.go). A daemon that is started anew meanwhile goes on with that, for the command runs still.
+// While a command runs under a lock, the changes in its scope gather. They are published as one operation when the
+// command ends, so no peer sees half of a successful installation (inbatch.go). A restarted daemon goes on gathering,
+// because the command still runs.
 
 // HoldBatch has changes in a scope gather from now on, for the lock id.
 func (r *Replica) HoldBatch(id locking.RequestID, s locking.Scope) {
@@ -26,8 +27,8 @@ func (r *Replica) HoldBatch(id locking.RequestID, s locking.Scope) {
 	})
 }
 
-// batchesFile tells for which locks changes gather, in the state directory: a line "ID KIND PATH" each, PATH quoted as Go does. It need not be safe from a loss
-// of power, which ends the commands, too.
+// batchesFile, in the state directory, lists the locks for which changes gather. Each has a line "ID KIND PATH", with
+// PATH quoted as in Go. The file need not survive a loss of power, which ends the commands, too.
 const batchesFile = "batches"
 
 func (r *Replica) noteBatches() {
@@ -40,7 +41,7 @@ func (r *Replica) noteBatches() {
 	}
 }
 
-// loadBatches has gather what gathered when this node ended.
+// loadBatches resumes the batches that were open when this node ended.
 func (r *Replica) loadBatches() {
 	r.batches = make(map[locking.RequestID]locking.Scope)
 	text, _ := os.ReadFile(filepath.Join(r.folder.State, batchesFile)) // mostly there is none
@@ -60,8 +61,8 @@ func (r *Replica) Batches(ctx context.Context) (held map[locking.RequestID]locki
 	return held, err
 }
 
-// EndBatch has all that was changed under the lock id so far let out as one. It returns when that is seen and read; AwaitPublished, when it is
-// out.
+// EndBatch has all changes made so far under the lock id published as one. It returns when they are found and read.
+// AwaitPublished returns when they are published.
 func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	var s locking.Scope
 	var held bool
@@ -90,10 +91,10 @@ const (
 	leastToRead = 5 * time.Second // however little there is
 )
 
-// AwaitRead returns when all that was changed in s so far is read, which takes long where it is large. It fails when that takes longer than reading can:
-// then somebody changes it again and again.
+// AwaitRead returns when all changes made in s so far are read, which takes long for large files. It fails if that
+// takes longer than reading can: then a program keeps changing them.
 func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
-	// What was changed while no daemon ran, the first scan finds; and before its end nothing that was rewritten goes out.
+	// The first scan finds what was changed while no daemon ran. No rewrite is published before it ends.
 	if err := r.await(ctx, func() bool { return r.scanned }); err != nil {
 		return err
 	}
@@ -115,7 +116,8 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 	return r.await(ctx, func() bool { return !r.readsIn(s) })
 }
 
-// readsIn tells whether a file in s is being read, or is about to be. One that rests is not: somebody else writes to it all the time.
+// readsIn tells whether a file in s is being read, or is about to be. A resting file does not count: another program
+// keeps writing to it.
 func (r *Replica) readsIn(s locking.Scope) bool {
 	now := time.Now()
 	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && s.Covers(onePath(path)) })
@@ -161,7 +163,7 @@ func (r *Replica) publishBatch(out []*change, by reconcile.Author) {
 	})
 }
 
-// untell takes out of the queue what changed before at the same paths, and returns these: it is told with the batch.
+// untell removes the queued announcements of the paths in out, and returns their paths. They are sent with the batch.
 func (a *announcing) untell(out []*change) (queued []string) {
 	for _, c := range out {
 		if _, ok := a.queued[c.path]; ok {
@@ -178,7 +180,7 @@ func (a *announcing) untell(out []*change) (queued []string) {
 	return queued
 }
 
-// tellBatch has peers told as one batch what tell has them told: n changes at most.
+// tellBatch sends as one batch what tell announces: n changes at most.
 func (r *Replica) tellBatch(by reconcile.Author, n int, tell func()) {
 	if n < 2 {
 		tell()

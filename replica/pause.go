@@ -14,9 +14,9 @@ import (
 	"resonate/durable"
 )
 
-// While a node is paused it has no peers: sessions end, and new ones are refused, with that as the reason. What is done in the folder is
-// seen and agreed all the same, as on a node alone; so all of it is merged afterwards as after any time apart. A pause is the
-// user's word, and so it outlives the process: it ends with resume, or at the time that was given.
+// A paused node has no peers: it ends its sessions and refuses new ones, with the pause as the reason. It still finds
+// and agrees changes in its folder, like a node alone. They are merged afterwards, as after any time apart. The user
+// asked for the pause, so it outlives the process. It ends with resume, or at the given time.
 
 // A pause is one that has begun.
 type pause struct {
@@ -186,7 +186,7 @@ func (r *Replica) endPause(now time.Time) {
 	}
 }
 
-// endWaits tells those who wait for peers that there are none for now.
+// endWaits tells the callers that wait for peers that there are none for now.
 func (r *Replica) endWaits() {
 	err := fmt.Errorf("%w%s: nothing is exchanged with peers", control.ErrPaused, untilText(r.paused.until))
 	for _, w := range r.waiters {

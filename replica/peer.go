@@ -61,7 +61,7 @@ type peer struct {
 	source *transfer.Source
 	cancel context.CancelCauseFunc
 	since  time.Time
-	far    bool        // it is asked over many of them
+	far    bool        // it is asked over many block streams
 	cut    bool        // the hello to it had no room for what this node has seen
 	first  merkle.Hash // the root in that hello
 	sited
@@ -71,15 +71,16 @@ type peer struct {
 	acks   []uint64               // to be sent
 	theirs map[string]merkle.Hash // versions that the peer has told since the roots were last equal
 
-	root     merkle.Hash       // the peer's, as last told
-	seen     merkle.Vector     // by the peer, when it told root: all of it is in that tree
-	known    []syncproto.Known // what it told with that
-	equal    bool              // the roots were equal once in this session
-	compared bool              // all that it had when the session began is here, or was asked for: what it has got since, it tells
-	told     rootKey           // what was last told
-	toldAt   time.Time         // when; zero: the roots were compared since
-	prefetch *prefetch         // of what the peer offers; nil: nothing
-	inBatch  *inBatch          // that it is telling; nil: none
+	root  merkle.Hash       // the peer's, as last told
+	seen  merkle.Vector     // by the peer, when it told root: all of it is in that tree
+	known []syncproto.Known // what it told with that
+	equal bool              // the roots were equal once in this session
+	// All that the peer had at the session's start is here or was asked for. It announces what it has got since.
+	compared bool
+	told     rootKey   // what was last told
+	toldAt   time.Time // when; zero: the roots were compared since
+	prefetch *prefetch // of what the peer offers; nil: nothing
+	inBatch  *inBatch  // that it is telling; nil: none
 	diff     *syncproto.Diff
 	diffed   [2]merkle.Hash // the roots between which a diff was last made
 	before   merkle.Vector  // what this node had seen when that began
@@ -87,8 +88,8 @@ type peer struct {
 	oneWay
 }
 
-// here tells whether the peer runs on this machine: then the processors are what is short, and never the line. Behind an address of this machine may
-// be a tunnel, which takes its time.
+// here tells whether the peer runs on this machine: then the processors are the limit, never the line. A local address
+// may lead to a tunnel, so the round trip must be short, too.
 func (p *peer) here() bool {
 	at, err := netip.ParseAddrPort(p.link.Addr())
 	return err == nil && at.Addr().Unmap().IsLoopback() && p.link.RTT() < farRTT
@@ -420,7 +421,8 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 	r.tellMembers(p)
 	r.tellSite(p)
 	r.lookAtSites()
-	if p.cut || p.first != r.tree.Root().State { // of what was agreed since the hello nobody told this peer, and it may be long until all is quiet here
+	// This peer has not heard of what was agreed since the hello, and it may be long until all is quiet here.
+	if p.cut || p.first != r.tree.Root().State {
 		r.send(p, r.rootNow())
 	}
 	r.membersChanged()
@@ -449,8 +451,8 @@ func (r *Replica) part(p *peer, left []*transfer.Job, err error) {
 	}
 }
 
-// whyParted tells why a session has ended, of which err was the last that was read. A peer that ends says so; one that
-// is killed cannot.
+// whyParted tells why a session has ended. err is the result of the last read. A peer that stops says so, but a killed
+// one cannot.
 func whyParted(l Link, err error) string {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err.Error()
@@ -485,7 +487,7 @@ func dropAcks(acks []ack, p *peer) []ack {
 	return kept
 }
 
-// retryAll has everything tried again that waits for its time: somebody may have what is missing now.
+// retryAll retries all versions that wait for their time: a peer may now have what they lack.
 func (r *Replica) retryAll() {
 	for path, queue := range r.paths.queues() {
 		for _, in := range queue {

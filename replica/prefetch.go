@@ -11,10 +11,10 @@ import (
 	"resonate/transfer"
 )
 
-// What a peer offers is prefetched: as a long file, from that peer alone, into a temporary file that becomes a kept part.
-// When the file is announced the prefetch ends, and the fetch goes on in the same temporary file. An offer is
-// believed for nothing else: each block is checked by its hash, and what is fetched of a file that is never announced is
-// dropped as any part is.
+// A node prefetches what a peer offers: as a long file, from that peer alone, into a temporary file that becomes a kept
+// part. When the file is announced, the prefetch ends and the fetch goes on in the same temporary file. The node trusts
+// an offer for nothing else. It checks each block by its hash. If the file is never announced, the node drops the
+// blocks like any other part.
 
 // A prefetch is a file that a peer has offered, until the last block has come. At most one of a peer goes on.
 type prefetch struct {
@@ -48,14 +48,15 @@ func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
 	return nil
 }
 
-// wantsOffer tells whether what is offered is to be prefetched: it is new here, nothing was kept of it, it is not ignored, and there is room for
-// twice as much.
+// wantsOffer tells whether to prefetch an offered file: it is new here, nothing of it was kept, it is not ignored, and
+// the disk has room for twice its size.
 func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
 	if r.o.Lazy || r.at(m.Path).prefetch != nil || r.parts.Has(m.Path) || len(r.at(m.Path).incoming) > 0 ||
 		r.tree.Get(m.Path).Live() || r.rules.Ignored(m.Path, false) {
 		return false
 	}
-	if _, err := r.root.Lstat(m.Path); !folder.Absent(err) || len(r.folder.KeptVersions(m.Path, 1)) > 0 { // that may be made again
+	// A kept version may be made again.
+	if _, err := r.root.Lstat(m.Path); !folder.Absent(err) || len(r.folder.KeptVersions(m.Path, 1)) > 0 {
 		return false
 	}
 	for _, queue := range r.paths.queues() {
@@ -80,11 +81,11 @@ func (r *Replica) startPrefetch(p *peer, m *syncproto.Offer) {
 	p.prefetch = j
 }
 
-// endPrefetch has no more blocks asked for. Those that were come still; then it is over (prefetched).
+// endPrefetch stops asking for blocks. Those already asked for still come, and then prefetched runs.
 func (r *Replica) endPrefetch(j *prefetch) { r.workers.Go(r.receiver.EndPrefetch(j.Job)) }
 
-// awaitPrefetch ends a prefetch of the file at path with the given content, which may have been offered under another name. What
-// is still to be waited for it returns as a waitError.
+// awaitPrefetch ends the prefetch of the file at path, or of the same content under another name. It returns a
+// waitError until that prefetch is over.
 func (r *Replica) awaitPrefetch(path string, content merkle.Hash) error {
 	j := r.at(path).prefetch
 	for _, other := range r.paths.with(beingPrefetched) {

@@ -12,8 +12,8 @@ type served struct{ *Replica }
 // Served returns what answers the user's commands about the folder.
 func (r *Replica) Served() control.Daemon { return served{r} }
 
-// Status implements control.Daemon: it tells, too, what of the folder is left out for whose it is, and what is
-// elsewhere.
+// Status implements control.Daemon. It adds what is left out because it is resonate's own or another folder's, and what
+// is elsewhere.
 func (d served) Status(ctx context.Context) (control.Status, error) {
 	s, err := d.Replica.Status(ctx)
 	if err != nil {

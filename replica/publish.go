@@ -46,7 +46,7 @@ type hashState struct {
 	rests   int          // how often it was left alone for a time, as it changed while it was read
 }
 
-// publishing is the loop's state of what changed here and is not let out yet.
+// publishing is the loop's state of the changes that are not published yet.
 type publishing struct {
 	tick          time.Duration // of the clock of the folder's file system
 	vouching      vouching
@@ -73,7 +73,7 @@ func (p *publishing) init(b reconcile.Burst) {
 	p.guard.Burst = b
 }
 
-// changed notes a change, to be let out at the end of the turn.
+// changed notes a change, to be published at the end of the turn.
 func (r *Replica) changed(c *change) {
 	if r.ignoresChange(c) {
 		r.markIgnored(c.path)
@@ -126,8 +126,8 @@ func (c *change) doesAs(d *change) bool {
 	return a == nil && b == nil || a != nil && b != nil && a.Kind == b.Kind && a.Content == b.Content && a.Target == b.Target
 }
 
-// unjudged tells whether a change may yet turn out to be part of a burst; or lies in a directory that has taken the place of a file by such a change: a
-// peer that is told of what is in the directory would remove the file for it.
+// unjudged tells whether a change may yet turn out to be part of a burst, or lies in a directory that has replaced a
+// file by such a change. A peer that heard of the directory's contents would remove the file for them.
 func (r *Replica) unjudged(c *change) bool {
 	for ; c != nil; c = c.under {
 		if !c.judged && r.guards(c) {
@@ -170,18 +170,20 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	}
 }
 
-// isAsFound tells whether a path is as it was found. When a directory is deleted, its event is the only one, and does not lead to new files in
-// it that are not agreed yet.
+// isAsFound tells whether a path is still as it was found. A deleted directory raises only one event, which does not
+// lead to the new files in it that are not agreed yet.
 func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bool {
 	if c.attrs == nil && lost.above(c.path) != "" {
 		return true
 	}
 	info, err := survey.Lstat(c.path)
 	switch {
-	case c.cause == reconcile.Meeting, c.cause == reconcile.Implied, r.folds: // of the first, a rebase looks itself; with the last, what stands there may be what another name is of
+	// For a meeting, the rebase looks itself. If the disk folds names, what stands there may belong to another name.
+	case c.cause == reconcile.Meeting, c.cause == reconcile.Implied, r.folds:
 		return true
 	case c.attrs == nil:
-		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir)) // which are not synchronised
+		// Special files and ignored paths are not synchronised.
+		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir))
 	}
 	// A peer's version of another name of the file may have changed its attributes.
 	return err == nil && folder.SameDisk(c.disk, info) && (c.ctime == 0 || c.ctime == info.CTime)
@@ -206,8 +208,8 @@ func (r *Replica) author() (reconcile.Author, error) {
 	return reconcile.Author{Node: r.self, Stamp: stamp}, err
 }
 
-// publish makes a change known: first to the tree, then to the peers; on disk it is already. Of one that is part of
-// an operation, the peers are told with that.
+// publish puts a change, which is already on disk, into the tree, and then announces it. With isPart, the peers hear of
+// it with its operation instead.
 func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if err := r.root.At("publish"); err != nil {
 		r.problem(c.path, "cannot be published: "+err.Error(), "it is tried again")
@@ -254,8 +256,8 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	r.log.Debug("published", "path", c.path, "kind", e.Kind.String())
 }
 
-// stamped notes that all this node's changes up to that stamp are in the tree. It goes with agree, in one turn: at no time
-// may a node claim to have seen what is not in its tree.
+// stamped notes that all of this node's changes up to that stamp are in the tree. It is called in the same turn as
+// agree: a node must never claim to have seen what is not in its tree.
 func (r *Replica) stamped(by reconcile.Author) { r.seen = r.seen.With(by.Node, by.Stamp) }
 
 // dropDisk notes that nothing stands at path any more.
@@ -274,7 +276,8 @@ func (r *Replica) bygone(e *merkle.Entry) bool {
 	return e.Kind == merkle.Tombstone && r.horizon.Covers(e.Version.Vector)
 }
 
-// longGone tells whether what is incoming was here, and was deleted so long ago that it is not known any more, and all who tell of it have missed that.
+// longGone tells whether an incoming version was deleted here so long ago that its tombstone is dropped, and every peer
+// that announces it has missed the deletion.
 func (r *Replica) longGone(in *incoming) bool {
 	missed := func(holder merkle.Vector) bool {
 		return reconcile.Forgotten(in.path, in.theirs, holder, r.seen, r.horizon)
@@ -282,8 +285,9 @@ func (r *Replica) longGone(in *incoming) bool {
 	return missed(nil) && !slices.ContainsFunc(in.from, func(p *peer) bool { return !missed(p.seen) })
 }
 
-// agree makes e what is agreed of path, and has all peers told but those who have it. That a directory is gone in which something lives, they are told when
-// that is gone, too (see endLinger): they might take it for what somebody keeps.
+// agree makes e the agreed entry of path, and announces it to all peers but from. If something still lives in a deleted
+// directory, the announcement waits until that is gone, too (see endLinger). Otherwise a peer might think that a user
+// keeps it.
 func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
 	r.agreeUntold(path, e)
 	if !e.Live() && r.at(path).is(lingering) && r.hasLive(path) {

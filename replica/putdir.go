@@ -95,7 +95,8 @@ func (r *Replica) implyDir(dir string) error {
 	}
 	disk := folder.DiskOf(info)
 	implied := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode}}
-	if err := r.folder.PutAttributes(folder.ApplyLabels, dir, implied, &disk); err != nil { // it may have inherited an ACL
+	// It may have inherited an ACL.
+	if err := r.folder.PutAttributes(folder.ApplyLabels, dir, implied, &disk); err != nil {
 		return err
 	}
 	r.setDisk(dir, disk, nil)
@@ -130,8 +131,8 @@ func (r *Replica) putNoDir(p *putting) error {
 	return nil
 }
 
-// lastToGo returns a path below a directory that a peer has deleted and that cannot go, if all that lives there is so;
-// else "".
+// lastToGo returns a path below dir that a peer has deleted and that cannot be removed here. It returns "" unless all
+// live paths below dir are like that.
 func (r *Replica) lastToGo(dir string) (last string) {
 	for path, e := range r.tree.All(dir) {
 		if !e.Live() || r.ignores(path, e.IsDir()) {
@@ -239,9 +240,9 @@ func (r *Replica) makeWay(in *incoming) error {
 // defaultDirMode is that of a directory of which only what lies in it is known.
 const defaultDirMode = 0o755
 
-// passGroup gives what has been put at path what the kernel gives to what is made there: what was made elsewhere and
-// renamed has it not, and a new mode takes it away. Where ownership is kept, that counts which e, what was put there,
-// says, if it is not nil.
+// passGroup gives path the group and setgid bit that the kernel gives to what is made in its directory. A file that was
+// renamed to there lacks them, and a new mode clears the bit. If ownership is kept, the owner in e wins. e is what was
+// put at path, and may be nil.
 func (r *Replica) passGroup(path string, e *merkle.Entry) {
 	dir, _ := merkle.SplitPath(path)
 	if r.o.KeepOwner && (e == nil || e.Owner != "") || dir != "" && r.records[dir] != nil && r.records[dir].mode&folder.SetGroup == 0 {

@@ -122,8 +122,8 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	return nil
 }
 
-// undoSwap undoes a swap that brought out what nobody had looked at. Should what was put in, of which disk tells, have been replaced or written to by then,
-// that stays.
+// undoSwap undoes a swap that brought out a file that this node had not seen. disk describes the file that was put in.
+// If a program has replaced or written to that file meanwhile, it stays.
 func (r *Replica) undoSwap(in *incoming, temp string, disk index.Disk, swap func() error) error {
 	if err := swap(); err != nil {
 		r.keepOrLeave(temp, in.path)

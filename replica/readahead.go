@@ -23,12 +23,11 @@ type Coming struct {
 	over   chan struct{} // closed when it is not being fetched any more
 }
 
-// errNotComing tells that the rest of a file does not come any more: it was changed, renamed or deleted, or nobody has
-// it.
+// errNotComing tells that the rest of a file will not come: it was changed, renamed or deleted, or no peer has it.
 var errNotComing = errors.New("the file is not being fetched any more")
 
-// FetchAhead begins to fetch what is agreed of a path, and returns as soon as it is known what is to come; nil: it is
-// here, or short, or nothing of it is to be had any more. Who gets a Coming closes it.
+// FetchAhead begins to fetch the agreed content of a path, and returns as soon as it is known what is to come. It
+// returns nil if the file is here, is short, or cannot be had any more. The caller closes the Coming.
 func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) {
 	e := r.Elsewhere(path)
 	if e == nil || e.Size < comingFrom {
@@ -128,7 +127,7 @@ func (c *Coming) Await(ctx context.Context, offset, size int64) error {
 	}
 }
 
-// begun has blocks fetched that nobody else is at, and returns what is closed when that has ended.
+// begun fetches blocks that no other stream is fetching. It returns a channel that is closed when that has ended.
 func (c *Coming) begun(blocks []int) <-chan struct{} {
 	done := make(chan struct{})
 	err := c.r.do(c.r.ctx, func() {
@@ -164,8 +163,8 @@ func (c *Coming) hangUp() {
 	}
 }
 
-// Close ends the reading. What has not come by then does not come for that. The stream is closed by who has it fetched,
-// once it is not in use.
+// Close ends the reading, and the fetch that it has asked for. The goroutine that runs Fetch closes the stream, once
+// that is not in use.
 func (c *Coming) Close() {
 	c.cancel()
 	c.File().Close() // was only read

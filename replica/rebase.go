@@ -15,10 +15,10 @@ import (
 	"resonate/textmerge"
 )
 
-// Rebase: a change that has its lock, and was made without having seen a version that a peer has told, is made one with that before anybody
-// sees it. By the policy, the two are merged; or one of them keeps the name, and the other is kept beside it, or in the history. What comes of
-// it has seen both. What is agreed here and meets such a version, because both were made while no lock was to be had, goes the same way, as a
-// change that changes nothing (meeting).
+// Rebase: a change has its lock, but was made without having seen a peer's version. This node combines the two before
+// it publishes the change. By the policy, it merges them, or one keeps the name and the other is kept beside it or in
+// the history. The result has seen both. An agreed version can conflict in the same way, if both were made while no
+// lock could be had. It is rebased too, as a change that changes nothing (a meeting).
 
 const (
 	rebaseAgain = 20 * time.Millisecond // between looks at what a rebase waits for
@@ -40,7 +40,7 @@ type rebase struct {
 	made    *incoming         // the merged file, in a temporary one
 }
 
-// beginMeeting has the conflict between what is agreed at a path and a peer's version seen to under a lock.
+// beginMeeting begins to resolve, under a lock, the conflict between the agreed version of a path and a peer's.
 func (r *Replica) beginMeeting(path string) {
 	r.paths.setChange(path, &change{
 		path: path, cause: reconcile.Meeting, attrs: &r.tree.Get(path).Attributes, disk: r.diskAt(path),
@@ -77,7 +77,7 @@ func (r *Replica) looksBinary(path string) bool {
 	return slices.Contains(begin[:n], 0)
 }
 
-// endMeeting gives up seeing to a conflict under a lock.
+// endMeeting gives up resolving a conflict under a lock.
 func (r *Replica) endMeeting(c *change) {
 	if r.at(c.path).change == c {
 		r.paths.setChange(c.path, nil)
@@ -141,8 +141,8 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 	return nil
 }
 
-// redressed tells whether a peer's version has other metadata than what it was made of, and the same content: beside what holds another
-// content it would be lost.
+// redressed tells whether a peer's version differs from its base in metadata alone. That change would be lost beside a
+// version with other content.
 func (r *Replica) redressed(path string, theirs *merkle.Entry) bool {
 	if theirs.Kind != merkle.File {
 		return false
@@ -193,8 +193,9 @@ func (r *Replica) startMerge(b *rebase) {
 	}
 	r.mergers++
 	b.text = reconcile.TextMerging
-	fresh, temp := r.fresh[b.base.Content], b.in.temp // which may be handed on meanwhile: then it is not found, or is not what it was
-	attrs := *b.c.attrs                               // another rebase of the change may begin before this is over
+	// The temporary file may be handed on meanwhile: then the merge finds it gone or changed.
+	fresh, temp := r.fresh[b.base.Content], b.in.temp
+	attrs := *b.c.attrs // another rebase of the change may begin before this is over
 	r.workers.Go(func() {
 		m, err := r.mergeTexts(b, &attrs, fresh, temp)
 		r.post(func() { r.textsMerged(b, m, err) })
@@ -211,7 +212,8 @@ type mergedText struct {
 	theirs []byte // what the peer's version holds
 }
 
-// mergeTexts merges what stands at a path, of which attrs tells, with a peer's version of it, which is in a temporary file, beside the loop.
+// mergeTexts merges the file at a path, which attrs describes, with the peer's version in the temporary file theirs. It
+// runs outside the loop.
 func (r *Replica) mergeTexts(b *rebase, attrs *merkle.Attributes, fresh []byte, theirs string) (m mergedText, err error) {
 	path, v := b.c.path, b.in.theirs
 	base, err := r.baseText(path, b.base, fresh)
@@ -320,7 +322,7 @@ func (r *Replica) rebasingUnder(p *permit) bool {
 	return false
 }
 
-// publishRebased lets out what a change has become. It returns false if it goes out as it is.
+// publishRebased publishes the result of a change's rebase. It returns false if the change is to be published as it is.
 func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 	b := r.at(c.path).rebase
 	if b != nil && b.c != c {
@@ -444,7 +446,7 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) 
 	return dressed, nil
 }
 
-// agreeRebased makes agreed what a rebase has come to, and lets it out.
+// agreeRebased makes the result of a rebase agreed, and announces it.
 func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Author) {
 	path := b.c.path
 	r.stamped(by)

@@ -17,11 +17,12 @@ import (
 // maxReceiving is how many contents of scripts are received at a time: each takes a buffer of some MiB.
 const maxReceiving = 16
 
-// ofPut ends the name of a temporary file of a script, before partial: intents tell by it whose content they are of.
+// ofPut ends the name of a script's temporary file, before folder.Partial. It shows that an intent is about a script's
+// content.
 const ofPut = ".put"
 
-// A Received is content of a script that is to be put at some path: a temporary file of the folder's file system, with its blocks. It is one
-// goroutine's at a time.
+// A Received is a script's content that is to be put at some path: a temporary file on the folder's file system, with
+// its blocks. Only one goroutine uses it at a time.
 type Received struct {
 	r      *Replica
 	temp   string // until it is in place
@@ -32,7 +33,7 @@ type Received struct {
 	disk    index.Disk
 	in      incoming            // what is tried
 	version control.FileVersion // once it is in place
-	told    map[*peer]bool      // who was told of it then
+	told    map[*peer]bool      // the peers that were told of it then
 }
 
 // Receive reads content to its end, into a file that is not kept open: it may wait for long, and there may be many. The

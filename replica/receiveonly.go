@@ -12,12 +12,12 @@ import (
 	"resonate/reconcile"
 )
 
-// A node that only receives publishes nothing of what is done in its folder. What differs there from what is agreed is held, as it
-// is, and told: it is in no tree, so trees become equal all the same, and nobody waits for it. The user may have it undone (revert).
-// A peer's newer version of such a path goes in over it, and what stood there goes to the history, as it does when it is undone: a
-// backup follows what it is a backup of, and nothing is lost. A path of which the newer version says nothing new stays held.
+// A node that only receives publishes nothing that is done in its folder. It holds each local change as it is, and
+// reports it. A held change is in no tree, so the trees still become equal and no node waits for it. The user may undo
+// it (revert). A peer's newer version of the path replaces it, because a backup follows its original. In both cases the
+// local file goes to the history, so nothing is lost. A path stays held if the newer version says nothing new about it.
 
-// errOnlyReceives tells that what is held here cannot be let out.
+// errOnlyReceives tells that what is held here cannot be published.
 var errOnlyReceives = errors.New("this node only receives, and publishes nothing: undo it with resonate held revert, or run without -mode receive")
 
 // rests tells whether a held change stays as it is until the user has it undone: nobody waits for that.
@@ -26,7 +26,8 @@ func (h *heldChange) rests() bool { return h != nil && h.kind == heldLocal && !h
 // local tells whether a held change is one that was made on a node that only receives.
 func (h *heldChange) local() bool { return h != nil && h.kind == heldLocal }
 
-// holdLocal holds what was changed here, where that is not to be published. It returns false if c is no such change, or none at all.
+// holdLocal holds a change on a node that only receives. It returns false on other nodes, and if c is implied or
+// changes nothing.
 func (r *Replica) holdLocal(c *change) bool {
 	if r.o.Mode != Receive || c.cause == reconcile.Implied {
 		return false
@@ -51,14 +52,14 @@ func (r *Replica) holdLocal(c *change) bool {
 	return true
 }
 
-// holdsAsFound tells whether a file is as it was when what it holds was held: it need not be read again.
+// holdsAsFound tells whether a file is as it was when its change was held. Then it need not be read again.
 func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
 	h := r.at(path).held
 	return h.rests() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.unread(h.disk, info, !scan) && !touchedSince(h.disk, info) &&
 		(scan || !r.sameTick(h.disk))
 }
 
-// holdsContent tells whether what is held at path is a file with just the content that an entry says: then that need not be fetched.
+// holdsContent tells whether the held change at path is a file with the content of e, which then needs no fetch.
 func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 	h := r.at(path).held
 	if !h.local() || h.attrs == nil || h.attrs.Kind != merkle.File || e.Kind != merkle.File || h.attrs.Content != e.Content {
@@ -68,8 +69,8 @@ func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 	return err == nil && folder.SameDisk(h.disk, info) && !touchedSince(h.disk, info) && (h.keepBlocks || !r.sameTick(h.disk))
 }
 
-// undoInWay undoes what was done here at a path that a peer's version needs as a directory. It returns true if that is to be waited
-// for.
+// undoInWay undoes a local change at a path that a peer's version needs as a directory. It returns true if the version
+// must wait for that.
 func (r *Replica) undoInWay(dir string) bool {
 	h := r.at(dir).held
 	if !h.local() {
@@ -117,8 +118,8 @@ func (r *Replica) dismissAll(paths []string) (n int) {
 	return n
 }
 
-// dismiss takes away what is held at a path of which nothing is agreed: a file goes to the history, a directory that is empty by now
-// goes, any other stays. It returns false where something is still there.
+// dismiss removes what is held at a path where nothing is agreed. A file goes to the history. A directory goes only if
+// it is empty. It returns false if something is still there.
 func (r *Replica) dismiss(path string) bool {
 	err := r.inWritable(path, func() error {
 		if r.diskNow(path).Kind == merkle.Dir {
@@ -137,7 +138,7 @@ func (r *Replica) dismiss(path string) bool {
 	return true
 }
 
-// lookAtHeld looks at what is held and gone, after a scan: nothing that a scan compares with tells of it.
+// lookAtHeld looks for held paths that are gone, after a scan. The scan misses them, because they have no record.
 func (r *Replica) lookAtHeld(dir string) {
 	covers := folder.Below(dir)
 	for path, h := range r.paths.holds() {

@@ -5,8 +5,8 @@ import (
 	"resonate/merkle"
 )
 
-// A record is what is known of a path beside its entry. A folder of a million files has a million of them: what most paths lack
-// lies apart.
+// A record is what is known of a path beside its entry. A folder of a million files has a million records, so the
+// fields that most paths lack are kept apart.
 type record struct {
 	inode           uint64 // this and the next ones as in index.Disk
 	size            int64

@@ -17,8 +17,9 @@ import (
 	"resonate/merkle"
 )
 
-// Agreed changes gather for commitDelay before they are written down together; and for commitRest times as long as the last group took, commitMost at
-// most, so that with much to do most of the time goes into doing it.
+// Agreed changes gather before they are written down as a group. They gather for commitRest times as long as the last
+// group took, but at least for commitDelay and at most for commitMost. So a busy node spends most of its time on its
+// work.
 const (
 	commitDelay = 100 * time.Millisecond
 	commitRest  = 20
@@ -36,7 +37,7 @@ type committing struct {
 	doubting
 }
 
-// gathers has a group written down, unless one is to be by then.
+// gathers schedules a group to be written down, unless one is due sooner.
 func (c *committing) gathers() {
 	if due := time.Now().Add(max(commitDelay, min(commitRest*c.took, commitMost))); c.due.IsZero() || due.Before(c.due) {
 		c.due = due
@@ -102,8 +103,8 @@ func (r *Replica) load() error {
 	return nil
 }
 
-// openIndex opens the index and loads the records. A damaged one is mended: what cannot be read is found again by the scan,
-// and what peers have is joined. One of which nothing can be read is set aside.
+// openIndex opens the index and loads the records. It mends a damaged index: the scan finds again what cannot be read,
+// and the peers' versions are merged in. It sets an index aside if nothing of it can be read.
 func (r *Replica) openIndex() (err error) {
 	path := filepath.Join(r.folder.State, "index.db")
 	for range 2 {
@@ -295,8 +296,8 @@ func (r *Replica) rotate() (done func() error, err error) {
 	return done, nil
 }
 
-// writeGroup makes a group durable: first the folder's file system, then the index, then the intents are superfluous. Before that,
-// what was noted of it is in the audit; if that fails, it is tried again, and told, elsewhere.
+// writeGroup makes a group durable. It writes the audit, syncs the folder's file system, writes the index, and then
+// drops the intents. If the audit fails, it goes on: other code retries and reports that.
 func (r *Replica) writeGroup(changes []index.Change, meta *index.Meta, done func() error) error {
 	if err := r.writeAudit(); err != nil {
 		r.log.Debug("the audit is not written before the index", "cause", err)

@@ -48,7 +48,7 @@ func (r *Replica) withoutVoid(intents []index.Intent) []index.Intent {
 	})
 }
 
-// whereNow returns where that is by now which stood at path before the moves among later.
+// whereNow returns where the thing that stood at path is now, after the moves among later.
 func (r *Replica) whereNow(path string, later []index.Intent) string {
 	for n, i := range later {
 		if i.From == "" || folder.Allowed(i.Path) != nil || !folder.Below(i.From)(path) {
@@ -154,8 +154,8 @@ func (r *Replica) remakeDir(path string, before index.Disk, mine *merkle.Entry) 
 	return err
 }
 
-// madeWay tells whether the file or symlink at the path of an intent was taken away for a directory that was not made any more: had a
-// user removed it, it would not be kept.
+// madeWay tells whether the file or symlink at the path of an intent was removed for a directory that the crash kept
+// from being made. If a user had removed it, it would not have been kept.
 func (r *Replica) madeWay(i index.Intent, info beneath.Info, before index.Disk) bool {
 	if info.Kind != 0 || i.Entry.Kind != merkle.Dir || (before.Kind != merkle.File && before.Kind != merkle.Symlink) {
 		return false
@@ -176,7 +176,8 @@ func (r *Replica) madeWay(i index.Intent, info beneath.Info, before index.Disk) 
 	return found && err == nil
 }
 
-// recoverMove makes a move agreed that has happened. If peers were told, it has, whatever was done since.
+// recoverMove makes a move agreed if it has happened. A move that peers were told of counts as having happened,
+// whatever was done since.
 func (r *Replica) recoverMove(i index.Intent, info beneath.Info) {
 	if r.respelled(i) {
 		info, _ = r.root.Lstat(i.Path)
@@ -215,7 +216,8 @@ func (r *Replica) recoverLocked(i index.Intent, dir string, info beneath.Info) {
 	}
 }
 
-// recoverLockedOut goes on with undoing a change that was set aside because of another node's lock: that nothing stands at its path is nobody's deletion.
+// recoverLockedOut goes on undoing a change that was set aside because of another node's lock. The empty path is not a
+// deletion.
 func (r *Replica) recoverLockedOut(i index.Intent, info beneath.Info) {
 	kept, err := r.root.Lstat(i.Kept)
 	if info.Kind == 0 && err == nil && kept.Inode == i.Disk.Inode && r.tree.Get(i.Path).Live() {
@@ -353,8 +355,8 @@ func (r *Replica) recoverTemp(i index.Intent, before index.Disk) error {
 	return r.keep(i.Temp, i.Path)
 }
 
-// displaces tells whether the temporary file of an intent holds what was to be displaced, which was not in the index yet: a change
-// that what came in is made of.
+// displaces tells whether the temporary file of an intent holds the content that was to be displaced. That is a change
+// which the index did not have yet, and from which the new version was made.
 func (r *Replica) displaces(i index.Intent) bool {
 	mine := r.tree.Get(i.Path)
 	if i.Old.IsZero() || mine.Live() && mine.Content == i.Old {
@@ -364,8 +366,9 @@ func (r *Replica) displaces(i index.Intent) bool {
 	return err == nil && hash == i.Old
 }
 
-// clearTemporary removes what never held anybody's content, or holds what stands in the folder, too; the rest goes to the history
-// as lost+found. What was fetched of a long file stays for the next try. What cannot be dealt with now is tried again when the loop runs.
+// clearTemporary removes the temporary files that never held a user's content, or whose content is also in the folder.
+// The rest goes to the history as lost+found. The fetched parts of a long file stay for the next try. The loop retries
+// what fails now.
 func (r *Replica) clearTemporary() error {
 	entries, err := r.root.ReadDir(folder.TmpDir)
 	if err != nil {
@@ -402,7 +405,8 @@ func (r *Replica) clearTemporary() error {
 	return nil
 }
 
-// standing returns a function that tells whether what a temporary file holds stands in the folder, too. What cannot be read may be somebody's.
+// standing returns a function that tells whether the content of a temporary file is also in the folder. It says no for
+// an unreadable file, which may be a user's.
 func (r *Replica) standing() func(name string) bool {
 	var buf []byte
 	known := sync.OnceValue(r.contents)
