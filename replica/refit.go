@@ -13,23 +13,23 @@ import (
 	"resonate/merkle"
 )
 
-// Names that share an inode have their versions each for itself, and these come in one by one: for a moment, what was set through one
-// name is not what is agreed of another, and a conflict copy may rest on an inode that was set otherwise meanwhile. So whatever is
-// recorded anew is compared with what is agreed, and where they still differ when the path has come to rest, the agreed is put in
-// again: metadata where they are, a file of its own where others share the inode and say otherwise, another name of a file where all
-// names are agreed to be one.
+// Each name of an inode has its own versions, and these arrive one by one. So metadata that were set through one name
+// may differ for a moment from what is agreed for another. A conflict copy, too, may use an inode whose metadata have
+// changed meanwhile. The loop therefore compares each new record with the agreed entry. If they still differ when the
+// path is quiet, it applies the entry again. It sets the metadata in place, or gives the path its own file if other
+// names of the inode have other entries, or makes a hard link if the names are agreed to be one file.
 
-// attempts are those to have what an entry says.
+// attempts counts the tries to make the disk match an entry.
 type attempts struct {
 	entry merkle.Hash
-	put   bool // it was put in again
-	n     int  // how often nothing came of it
+	put   bool // the entry was applied again
+	n     int  // how many tries have failed
 }
 
-// maxAttempts is how often that is tried while somebody is at work there.
+// maxAttempts limits the tries at a path that a program keeps changing.
 const maxAttempts = 20
 
-// asAgreed tells whether what is recorded of a path has the metadata that an entry says, as far as they could be set here.
+// asAgreed tells whether a record has the metadata of an entry, as far as this node could set them.
 func (r *Replica) asAgreed(d index.Disk, e *merkle.Entry) bool {
 	const everywhere = 0o1777 // setuid and setgid go by themselves when others change
 	switch {
@@ -46,7 +46,7 @@ func (r *Replica) asAgreed(d index.Disk, e *merkle.Entry) bool {
 	return err != nil || d.Owner == fmt.Sprintf("%d:%d", uid, gid)
 }
 
-// agreedFit returns what is agreed and recorded of path, if these are to be one.
+// agreedFit returns the entry and the record of path. It returns false if the two need not match.
 func (r *Replica) agreedFit(path string) (*merkle.Entry, index.Disk, bool) {
 	e, rec := r.tree.Get(path), r.records[path]
 	if !e.Live() || rec == nil || rec.behind || rec.ignored || rec.suspect || rec.kind != e.Kind || r.at(path).held != nil {
@@ -55,7 +55,7 @@ func (r *Replica) agreedFit(path string) (*merkle.Entry, index.Disk, bool) {
 	return e, rec.disk(), true
 }
 
-// noteUnfit notes which of what was recorded anew is not what is agreed.
+// noteUnfit marks the paths whose new record differs from the agreed entry.
 func (r *Replica) noteUnfit(now time.Time) {
 	if r.paths.count(recordedAnew) == 0 {
 		return
@@ -67,7 +67,7 @@ func (r *Replica) noteUnfit(now time.Time) {
 	r.paths.unmarkAll(recordedAnew)
 }
 
-// compareAgreed notes at which of the paths another thing is recorded than is agreed.
+// compareAgreed marks those of paths whose record differs from the agreed entry.
 func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 	links := make(map[merkle.Hash]bool)
 	for path := range paths {
@@ -117,7 +117,7 @@ func (r *Replica) noteUnfitAt(path string, e *merkle.Entry, now time.Time) {
 	}
 }
 
-// attemptsAt returns those that there were to have what e says at path.
+// attemptsAt returns the tries so far to make path match e.
 func (r *Replica) attemptsAt(path string, e *merkle.Entry) attempts {
 	t, entry := r.at(path).attempts, e.Hash()
 	if t.entry != entry {
@@ -126,11 +126,11 @@ func (r *Replica) attemptsAt(path string, e *merkle.Entry) attempts {
 	return t
 }
 
-// firstNames returns for the names of files that share the given ID, and are here as agreed, the first name of the same file: all of
-// them are to share an inode.
+// firstNames maps each name with the given link ID to the first name of the same file, whose inode it must share. It
+// leaves out names that are not on disk as agreed.
 func (r *Replica) firstNames(link merkle.Hash) map[string]string {
 	names := make(map[string]string)
-	var firsts []string // one for each file: names of which different things are agreed are not one
+	var firsts []string // one for each file: names whose entries differ are different files
 	for _, path := range slices.Sorted(maps.Keys(r.linked[link])) {
 		e, disk, ok := r.agreedFit(path)
 		if !ok || e.Link != link || !r.asAgreed(disk, e) {
@@ -145,7 +145,7 @@ func (r *Replica) firstNames(link merkle.Hash) map[string]string {
 	return names
 }
 
-// refit puts in again what is agreed where something else was left, once nothing is under way there.
+// refit applies the agreed entry again at each quiet path whose record differs from it.
 func (r *Replica) refit(now time.Time) {
 	if !r.scanned {
 		return
@@ -170,8 +170,8 @@ func (r *Replica) refit(now time.Time) {
 	r.compareAtRest(now)
 }
 
-// compareAtRest looks once more at the names of files, when nothing is under way any more: what they were compared with may have been
-// on its way itself.
+// compareAtRest compares the names of hard-linked files once more when all work is done. The first comparison may have
+// used a name that was still changing.
 func (r *Replica) compareAtRest(now time.Time) {
 	if len(r.links) == 0 || r.busy(changing&^relinking) {
 		return
@@ -191,8 +191,8 @@ func (r *Replica) compareAtRest(now time.Time) {
 	r.wakeIn(0) // peers may be told the root now
 }
 
-// lookSince looks at one name of a file if the inode has changed since the last look. Of a change that was made by way of another name the kernel
-// tells under that, and it may be another file, or gone, by the time that it is looked at.
+// lookSince looks at one name of a file if the inode has changed since the last look. The kernel reports a change only
+// under the name that was used for it. That name may be gone, or be another file, when the loop looks at it.
 func (r *Replica) lookSince(path string) {
 	_, disk, ok := r.agreedFit(path)
 	if !ok || disk.Kind != merkle.File {
@@ -200,7 +200,7 @@ func (r *Replica) lookSince(path string) {
 	}
 	info, err := r.root.Lstat(path)
 	ahead := info.CTime > time.Now().UnixNano() // the clock was set back: that would be so at each look
-	// As of an event: it may have changed in the tick of the clock in which it was last looked at.
+	// Treat it like an event: the file may have changed in the same clock tick as the last look.
 	if err != nil || !folder.SameDisk(disk, info) || !ahead && r.unread(disk, info, true) {
 		r.look(path, false)
 	}
@@ -223,7 +223,7 @@ func (r *Replica) anyNameChanges(path string) bool {
 	return false
 }
 
-// refitAt puts in again what is agreed at path.
+// refitAt applies the agreed entry of path again.
 func (r *Replica) refitAt(path string) {
 	e, disk, ok := r.agreedFit(path)
 	if !ok {
@@ -274,7 +274,7 @@ func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
 	r.tryAgain(path, e, 1)
 }
 
-// tryAgain counts attempts at what e says of path, and has path come up again unless there were too many.
+// tryAgain counts n failed tries to make path match e. It schedules another unless there were too many.
 func (r *Replica) tryAgain(path string, e *merkle.Entry, n int) {
 	tried := r.attemptsAt(path, e)
 	tried.n += n

@@ -12,8 +12,9 @@ import (
 	"resonate/merkle"
 )
 
-// What is agreed of a path and cannot be had here is kept in the entry, and noted beside it in the record: by the names of the
-// extended attributes, and by refusedOwner and refusedName, which are none. The user is told of it for as long as it is so.
+// The entry of a path keeps even those agreed attributes that this disk cannot store. The record lists them by the
+// names of the extended attributes, and by the pseudo-names folder.RefusedOwner and refusedName. The user sees a
+// problem for as long as the list is not empty.
 
 func refusedNames(d index.Disk) []string {
 	if d.Refused == "" {
@@ -22,12 +23,12 @@ func refusedNames(d index.Disk) []string {
 	return strings.Split(strings.TrimSuffix(d.Refused, "\x00"), "\x00")
 }
 
-// tellRefused tells the user, once, what of a path cannot be had here; or that it can by now.
+// tellRefused reports once which attributes of a path this disk cannot store. It clears the report when there are none.
 func (r *Replica) tellRefused(path string, d index.Disk) {
 	if !saysShelved(d) {
 		r.unshelve(path)
 	} else if d.Kind == 0 {
-		return // that is told where the cause is known
+		return // tellShelved reports it, with the cause
 	}
 	switch {
 	case d.Refused == "" && d.Kind != merkle.Dir && beneath.Far(d.MTime):
@@ -60,7 +61,7 @@ func (r *Replica) tellOver(path string, over []string) {
 	}
 }
 
-// tellPartly notes what of a path is not as it should be, though the rest is.
+// tellPartly reports that a path is synchronised only in part.
 func (r *Replica) tellPartly(path, cause, remedy string) {
 	if old := r.at(path).refusal; old != nil && old.Cause == cause {
 		return
@@ -69,8 +70,8 @@ func (r *Replica) tellPartly(path, cause, remedy string) {
 	r.log.Warn("cannot be synchronised in all", "path", path, "cause", cause, "remedy", remedy)
 }
 
-// tellOtherDevice tells of a directory that lies on another device than the folder: nothing can be renamed from one to the
-// other, and numbers of inodes occur in both.
+// tellOtherDevice reports a directory that lies on another device than the folder. Renames cannot cross devices, and
+// the same inode number may occur on both.
 func (r *Replica) tellOtherDevice(path string) {
 	if mounted, err := r.root.IsMount(path); err == nil && !mounted {
 		r.problem(path, "a subvolume of its own (btrfs), and what is in that is not synchronised", "share it as a folder of its own, or copy it to a plain directory")

@@ -13,11 +13,11 @@ import (
 	"resonate/syncproto"
 )
 
-// minRemoval is how many deletions are told as one.
+// minRemoval is the least number of deletions that are announced as one operation.
 const minRemoval = 4
 
-// removals finds directories among changes, which are about to be published, of which all that lives in them is deleted: each
-// of these is told as one operation. It must be called before the tree changes.
+// removals finds the directories that the changes in out delete with all their contents. It returns one operation for
+// each. It must be called before the tree changes.
 func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*operation, inOps map[*change]bool) {
 	gone := make(map[string]*change)
 	var dirs []string
@@ -48,7 +48,7 @@ func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*operation
 	return ops, inOps
 }
 
-// wholly returns the deletions at and below dir, if they are of all that lives there; else nil.
+// wholly returns the deletions at and below dir. It returns nil if a live entry there is not deleted.
 func (r *Replica) wholly(dir string, gone map[string]*change) []*change {
 	parts := []*change{gone[dir]}
 	for path, e := range r.tree.All(dir) {
@@ -64,8 +64,8 @@ func (r *Replica) wholly(dir string, gone map[string]*change) []*change {
 	return parts
 }
 
-// handleRemoveAll takes in the deletion of a path and all below it: as a whole, or where something here stands against that, as
-// if each had been told by itself.
+// handleRemoveAll applies a peer's deletion of a path and all below it. If it cannot do that in one step, it queues one
+// deletion for each path.
 func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
@@ -98,7 +98,7 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 	return nil
 }
 
-// removeWhole takes a directory to the history with all that is in it, if that is just what is recorded.
+// removeWhole moves a directory with all its contents to the history, if they are exactly as recorded.
 func (r *Replica) removeWhole(op *operation) bool {
 	dir := op.from
 	covers := folder.Below(dir)
@@ -135,7 +135,7 @@ func (r *Replica) removeWhole(op *operation) bool {
 	return true
 }
 
-// removed makes it agreed that a directory and all below it is deleted, and returns of how many entries that is so.
+// removed makes the deletion of a directory and all below it agreed. It returns the number of deleted entries.
 func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 	doomed := []string{dir}
 	for path := range r.tree.All(dir) {
@@ -157,8 +157,8 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 	return n
 }
 
-// wholeAt tells whether what lies in the directory at is what is recorded of dir and below, and nothing else. Who
-// has a file in it open for writing goes on writing to what is kept.
+// wholeAt tells whether the directory at holds exactly what is recorded below dir. A program that has a file there open
+// for writing goes on writing to the file in the history.
 func (r *Replica) wholeAt(dir, at string) bool {
 	stats, err := r.root.StatDir(at)
 	if err != nil {

@@ -12,16 +12,16 @@ import (
 	"resonate/merkle"
 )
 
-// What is elsewhere can be renamed all the same. A peer that has the content under the old name takes it from there.
-// One that cannot, as an earlier version, asks this node for it, which has to ask for the old name then. So these are
-// remembered until a peer that keeps everything has the same tree.
+// A user can rename a file whose content is only on other nodes. A peer that has the content under the old name takes
+// it from there. A peer of an earlier release cannot do that and asks this node, which must then fetch the content by
+// its old name. So this node remembers such renames until a peer that keeps all contents has the same tree.
 
-// renaming is the loop's state of that: the renames in their order.
+// renaming is the loop's state of these renames.
 type renaming struct {
-	renames  [][2]string            // from, to
+	renames  [][2]string            // from and to, oldest first
 	doomed   map[merkle.Hash]string // by content, files that were about to be deleted
-	doomedAt time.Time              // then
-	noDoomed bool                   // for tests: as earlier versions, this node does not look for a content among what it is about to delete
+	doomedAt time.Time              // when doomed was built
+	noDoomed bool                   // for tests: ignore doomed, as earlier releases did
 }
 
 // renamesFile has a line for each: both names, quoted as in Go, with a space between.
@@ -29,7 +29,7 @@ const renamesFile = "renamed"
 
 func (r *Replica) renamesName() string { return filepath.Join(r.folder.State, renamesFile) }
 
-// loadRenames takes over those of an earlier run.
+// loadRenames reads the renames of an earlier run.
 func (r *Replica) loadRenames() error {
 	text, err := os.ReadFile(r.renamesName())
 	if err != nil {
@@ -49,7 +49,7 @@ func (r *Replica) loadRenames() error {
 	return nil
 }
 
-// noteRename remembers where that was which is about to be renamed, if some of it is elsewhere.
+// noteRename remembers a rename that is about to happen, if some content at or below from is only on other nodes.
 func (r *Replica) noteRename(from, to string) error {
 	if !r.o.Lazy || !r.isElsewhere(from) && !r.elsewhereBelow(from) {
 		return nil
@@ -78,7 +78,7 @@ func (r *Replica) formerNames(path string) (names []string) {
 	return names
 }
 
-// forgetRenames forgets them when somebody who keeps everything has all that they have come to.
+// forgetRenames forgets the renames once a peer that keeps all contents has the same tree.
 func (r *Replica) forgetRenames() {
 	if len(r.renames) == 0 {
 		return
@@ -91,11 +91,11 @@ func (r *Replica) forgetRenames() {
 	}
 }
 
-// doomedRest is for how long it is remembered what is about to be deleted: very many files may ask for it at once.
+// doomedRest is how long renaming.doomed is reused: very many files may need it at once.
 const doomedRest = time.Second
 
-// doomedTwin returns a file of this disk that has the content of e, and is about to be deleted: it was renamed where
-// its content is not.
+// doomedTwin returns a local file that has the content of e and is about to be deleted. That happens when a node
+// without the content has renamed the file.
 func (r *Replica) doomedTwin(e *merkle.Entry) string {
 	if r.noDoomed {
 		return ""

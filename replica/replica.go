@@ -53,27 +53,31 @@ import (
 
 // Options say which folder, and how. Dir, StateHome and Log must be set.
 type Options struct {
-	Dir            string
-	Mode           Mode
-	Partition      Partition
-	Witness        bool             // Dir is nobody's: this node takes part without files, and Mode is Send
-	Policy         reconcile.Policy // what is done about conflicts
-	Lazy           bool             // what peers have is fetched when somebody reads it, not before
-	Site           string           // what is new goes through one node of each; "": to everybody
-	CacheSize      int64            // then: how many bytes stay here of what peers have; 0: any
-	KeepOwner      bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
-	Fresh          bool             // begin anew: what was agreed before is forgotten, nothing is deleted
-	Version        string
-	Burst          reconcile.Burst
-	HistoryAge     time.Duration                                // how long displaced files are kept; 0: for ever
-	HistorySize    int64                                        // how many bytes of them; 0: any
-	StateHome      string                                       // $XDG_STATE_HOME
-	ConfigHome     string                                       // $XDG_CONFIG_HOME, or "": what is resonate's own there is not synced either
-	RuntimeDir     string                                       // $XDG_RUNTIME_DIR, or ""
-	Network        func() (listen string, peers []control.Peer) // for the status; nil: none
-	Met            func(ctx context.Context, link Link)         // called when a session was accepted, on a goroutine of its own; must return when ctx ends; nil: nothing
-	Resumed        func()                                       // called when a pause has ended; must not block; nil: nothing
-	MembersChanged func()                                       // called by the loop when the set of members has changed; must not block; nil: nothing
+	Dir         string
+	Mode        Mode
+	Partition   Partition
+	Witness     bool             // no user's folder: the node has no files, and Mode is Send
+	Policy      reconcile.Policy // what is done about conflicts
+	Lazy        bool             // fetch a content only when a program reads it
+	Site        string           // news cross sites through one node of each; "": no site
+	CacheSize   int64            // with Lazy: how many bytes of peers' files stay here; 0: any
+	KeepOwner   bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
+	Fresh       bool             // begin anew: what was agreed before is forgotten, nothing is deleted
+	Version     string
+	Burst       reconcile.Burst
+	HistoryAge  time.Duration // how long displaced files are kept; 0: for ever
+	HistorySize int64         // how many bytes of them; 0: any
+	StateHome   string        // $XDG_STATE_HOME
+	// $XDG_CONFIG_HOME, or "": resonate's files there are not synced
+	ConfigHome string
+	RuntimeDir string                                       // $XDG_RUNTIME_DIR, or ""
+	Network    func() (listen string, peers []control.Peer) // for the status; nil: none
+	// Met, if not nil, runs on its own goroutine for each accepted session. It must return when ctx ends.
+	Met func(ctx context.Context, link Link)
+	// Resumed, if not nil, is called when a pause has ended. It must not block.
+	Resumed func()
+	// MembersChanged, if not nil, is called by the loop when the set of members has changed. It must not block.
+	MembersChanged func()
 	Log            *slog.Logger
 	Fault          func(beneath.Label) error // for tests: fails a file operation, or ends the process at it
 	BootID         string                    // for tests: "" is the kernel's
@@ -88,13 +92,13 @@ func (o Options) folder() folder.Options {
 	}
 }
 
-// StateDir is what lies in the folder and is resonate's own.
+// StateDir is resonate's own directory in the folder.
 const StateDir = folder.StateDir
 
 // ErrStopped is wrapped by the error with which Run ends when the folder must not be touched any more.
 var ErrStopped = errors.New("stopped: the folder must not be touched")
 
-// A stopError says why, in its own words, and is ErrStopped.
+// A stopError is an ErrStopped with a text of its own.
 type stopError struct {
 	text  string
 	cause error
@@ -126,12 +130,12 @@ type Replica struct {
 	rules     *folder.Rules
 	ownWrites folder.OwnWrites
 	hashJobs  chan []hashJob // of events
-	scanJobs  chan []hashJob // of scans: no more of them than readers, so that the rest gathers
+	scanJobs  chan []hashJob // of scans: one slot for each reader, so that the rest gathers
 	offers    offers
 	spanned   spanned
-	builders  chan struct{} // holds as many tokens as new directories are being written
-	receiving chan struct{} // contents of scripts
-	questions chan struct{} // scripts for which peers are asked
+	builders  chan struct{} // a token for each new directory that is being written
+	receiving chan struct{} // a token for each content in transit for a script
+	questions chan struct{} // a token for each script that is asking the peers
 	released  released      // by the mount
 	uses      uses          // of files on demand
 	scanTook  atomic.Int64
@@ -144,13 +148,13 @@ type Replica struct {
 type state struct {
 	tree    merkle.Tree
 	records map[string]*record
-	paths   pathTable // at which something is under way
-	spare   []record  // made ahead
+	paths   pathTable // the paths at which something is under way
+	spare   []record  // allocated in advance
 	worked  int       // as muchWork counts, since the last rest
 	stamps  stamps
 	seen    merkle.Vector // all changes up to here are in the tree
 	horizon merkle.Vector
-	members map[merkle.NodeID]merkle.Vector // what each has told it has seen
+	members map[merkle.NodeID]merkle.Vector // what each member says it has seen
 	highest map[merkle.NodeID]merkle.Stamp  // the highest stamp met anywhere
 
 	publishing
@@ -174,22 +178,22 @@ type state struct {
 	caching
 	renaming
 
-	paused     *pause              // nil: it is not
+	paused     *pause              // nil: not paused
 	leftovers  map[string]leftover // by temporary file
 	commit     committing
 	waiters    []*waiter
 	timer      *time.Timer
 	due        time.Time // when timer fires; zero: never
-	lastChange time.Time // of anything agreed
-	unrooted   int       // how much was agreed since the root was last told
+	lastChange time.Time // of any agreed entry
+	unrooted   int       // changes agreed since the root was last announced
 	nextMarker time.Time // when the marker is looked at next
 }
 
 // maxListInMemory is the longest block list kept in memory.
 const maxListInMemory = 1
 
-// Open claims the folder and opens what is known of it. A folder that another daemon has, that lies inside another
-// synced one, that cannot be written, or whose marker is gone is refused with the remedy.
+// Open claims the folder and loads its state. It refuses a folder that another daemon has claimed, that lies inside
+// another synced one, that cannot be written, or whose marker is gone. The error then names the remedy.
 func Open(o Options) (*Replica, error) {
 	if o.Witness {
 		o.Mode = Send
@@ -279,7 +283,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.startScan("", true)
 	r.workers.Go(r.trimHistoryNowAndThen)
 	r.loop()
-	ended() // nobody is to wait for what is handed in from now on
+	ended() // from now on no caller waits for the loop
 	r.unmarkAtEnd()
 	r.dropFetched()
 	err = context.Cause(r.ctx)
@@ -292,8 +296,8 @@ func (r *Replica) Run(ctx context.Context) error {
 // endTime bounds how long the end of Run may take.
 const endTime = 800 * time.Millisecond
 
-// end waits for all goroutines and writes down what is left. A disk that takes too long is not waited for: the intents
-// tell the next run what this one would have written.
+// end waits for all goroutines and commits what is left. It does not wait long for a slow disk: the next run learns
+// from the intents what this one would have written.
 func (r *Replica) end(clean bool) error {
 	r.endPeers()
 	done := make(chan error, 1)
@@ -315,7 +319,7 @@ func (r *Replica) end(clean bool) error {
 	}
 }
 
-// drainWorkers waits for all goroutines, dropping what they still hand in.
+// drainWorkers waits for all goroutines, and drops the calls that they still post.
 func (r *Replica) drainWorkers() {
 	done := make(chan struct{})
 	go func() {
@@ -331,12 +335,12 @@ func (r *Replica) drainWorkers() {
 	}
 }
 
-// Close gives the folder back where Run is never called.
+// Close releases the folder. Use it only if Run is never called.
 func (r *Replica) Close() { r.closeFiles() }
 
 func (r *Replica) closeFiles() {
 	if r.abandoned {
-		return // still in use: given back when the disk has done its work
+		return // still in use: end releases it when the disk has done its work
 	}
 	r.giveBack()
 }
@@ -358,7 +362,7 @@ func (r *Replica) giveBack() {
 	r.folder.Close()
 }
 
-// problem notes what cannot be synchronised, for the user; a cause of "" clears it.
+// problem tells the user why a path cannot be synchronised. An empty cause clears the problem.
 func (r *Replica) problem(path, cause, remedy string) {
 	if cause == "" {
 		if !r.at(path).is(badRules) {
@@ -373,7 +377,7 @@ func (r *Replica) problem(path, cause, remedy string) {
 	r.log.Warn("cannot be synchronised", "path", path, "cause", cause, "remedy", remedy)
 }
 
-// bootID returns what names this boot of the machine; "" where the system does not tell.
+// bootID returns the ID of this boot of the machine, or "" if the system has none.
 func (r *Replica) bootID() string {
 	if r.o.BootID != "" {
 		return r.o.BootID

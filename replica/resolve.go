@@ -16,8 +16,8 @@ import (
 	"resonate/reconcile"
 )
 
-// A conflict is ended by what a user could do in the folder: renames. So all that follows is published as ordinary changes, and a
-// crash in between leaves both versions where a user finds them.
+// The daemon resolves a conflict as a user would: by renames in the folder. So the result is published as ordinary
+// changes, and a crash half-way leaves both versions where a user finds them.
 
 // maxPlainNames is how many names are tried for a conflict copy that is to become an ordinary file.
 const maxPlainNames = 1000
@@ -51,7 +51,7 @@ func (r *Replica) Resolve(ctx context.Context, path string, keep control.Keep) (
 	return done, errors.Join(doErr, err)
 }
 
-// copyThere tells whether a conflict copy is on disk.
+// copyThere fails unless the conflict copy at path is on disk.
 func (r *Replica) copyThere(path string) error {
 	info, err := r.root.Lstat(path)
 	switch {
@@ -63,7 +63,7 @@ func (r *Replica) copyThere(path string) error {
 	return err
 }
 
-// resolve ends what one copy has to do with a conflict, and returns its new name, if it gets one.
+// resolve resolves the conflict for one copy. It returns the copy's new name, if it gets one.
 func (r *Replica) resolve(path string, v control.ConflictVersion, keep control.Keep) (now string, err error) {
 	switch keep {
 	case control.KeepMine:
@@ -73,14 +73,14 @@ func (r *Replica) resolve(path string, v control.ConflictVersion, keep control.K
 	case control.KeepBoth:
 		now, err = r.makePlain(path, v)
 	}
-	r.lookAtMeant(v.Path) // whatever has come of it; what is gone first
+	r.lookAtMeant(v.Path) // even after an error, and the old name first
 	if now != "" {
 		r.lookAtMeant(now)
 	}
 	return now, err
 }
 
-// lookAtMeant looks at what the user has just decided about: that is no part of a burst.
+// lookAtMeant looks at a path that the user has just decided about. The change does not count towards a burst.
 func (r *Replica) lookAtMeant(path string) {
 	r.look(path, false)
 	if c := r.at(path).change; c != nil {
@@ -91,8 +91,8 @@ func (r *Replica) lookAtMeant(path string) {
 	}
 }
 
-// putCopy gives a conflict copy the name of what it is a copy of; what stands there goes to the history. Until it is there, the two
-// have only changed their names.
+// putCopy renames the conflict copy file to path, and moves the old file to the history. It swaps the two first, so a
+// crash half-way loses neither.
 func (r *Replica) putCopy(file, path string) error {
 	info, err := r.root.Lstat(path)
 	switch {
@@ -112,7 +112,7 @@ func (r *Replica) putCopy(file, path string) error {
 	return nil
 }
 
-// makePlain gives a conflict copy a name as other files have one, which is free.
+// makePlain renames a conflict copy to a free, ordinary name.
 func (r *Replica) makePlain(path string, v control.ConflictVersion) (string, error) {
 	for n := range maxPlainNames {
 		to := reconcile.PlainPath(path, cmp.Or(v.Name, v.Node), n+1)
@@ -171,7 +171,7 @@ func (r *Replica) stillIs(path, hash string) error {
 	return nil
 }
 
-// writeMerged writes what is to stand at path to a temporary file, with the attributes of what stands there.
+// writeMerged writes the merged text to a temporary file, with the attributes of the file at path.
 func (r *Replica) writeMerged(temp, path string, merged io.Reader) error {
 	from, err := r.root.OpenFile(path)
 	if err != nil {

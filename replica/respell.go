@@ -7,8 +7,8 @@ import (
 	"resonate/index"
 )
 
-// respells tells whether a move does no more than to spell a name otherwise, on a file system that takes both for one: a rename that replaces
-// nothing would find the new name taken, by the very file.
+// respells tells whether a move only changes the spelling of a name, on a file system that treats both spellings as
+// one. A rename that must not replace anything would fail there: the file itself occupies the new name.
 func (r *Replica) respells(op *operation) bool {
 	var other *beneath.OtherSpelling
 	_, err := r.root.Lstat(op.to)
@@ -30,7 +30,7 @@ func (r *Replica) rename(op *operation, through string) error {
 	return errors.Join(err, r.root.Move("apply.back", through, op.from))
 }
 
-// respelled ends a move by way of a temporary name that was cut short, and tells whether it was one.
+// respelled completes an interrupted move through a temporary name. It tells whether i is such a move.
 func (r *Replica) respelled(i index.Intent) bool {
 	if i.Temp == "" {
 		return false

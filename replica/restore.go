@@ -18,9 +18,9 @@ import (
 	"resonate/merkle"
 )
 
-// Restore implements control.Daemon. It copies, so that the history keeps what it has; what stands at the path goes to
-// the history in its turn, and the restored file is published like any edit. Of a directory, without a time, what was deleted
-// last comes back: what is there stays, and nobody has asked for what went before.
+// Restore implements control.Daemon. It copies the file, so the history keeps it too. The file that stands at the path
+// goes to the history, and the restored file is published like any edit. For a directory without a time, Restore brings
+// back only the files of the last deletion. Existing files stay, and the user has not asked for earlier deletions.
 func (r *Replica) Restore(ctx context.Context, p string, at time.Time) (control.Kept, error) {
 	all, err := r.History(ctx, p)
 	if err != nil {
@@ -46,8 +46,8 @@ func (r *Replica) Restore(ctx context.Context, p string, at time.Time) (control.
 	return r.restoreAll(ctx, chosen, control.Kept{Path: p, Kind: "directory", Time: at})
 }
 
-// restoreAll puts back what was chosen. What cannot be put back is in the way of nothing else. It returns what was put back, as a sum where it is more
-// than one file.
+// restoreAll restores the chosen files. A failure does not stop the others. It returns the restored file, or a sum if
+// there are several.
 func (r *Replica) restoreAll(ctx context.Context, chosen []control.Kept, sum control.Kept) (control.Kept, error) {
 	var first error
 	failed := 0
@@ -75,9 +75,8 @@ func (r *Replica) restoreAll(ctx context.Context, chosen []control.Kept, sum con
 	return sum, nil
 }
 
-// chooseKept picks for every path the file that stood there at the given time: the one displaced next after it. Without
-// a time it is the newest kept one. all is sorted by path, the newest
-// first.
+// chooseKept picks for every path the file that stood there at the given time, which is the first one displaced after
+// it. Without a time it picks the newest. all must be sorted by path, and then newest first.
 func chooseKept(all []control.Kept, at time.Time) (out []control.Kept) {
 	for _, k := range all {
 		last := len(out) - 1
@@ -94,10 +93,10 @@ func chooseKept(all []control.Kept, at time.Time) (out []control.Kept) {
 	return out
 }
 
-// pauseOfDeletion is how long nothing goes between two deletions that count as two.
+// pauseOfDeletion is the pause after which a deletion counts as a separate one.
 const pauseOfDeletion = 5 * time.Second
 
-// deletedLast picks what was deleted in one go with what went last, and tells when that began.
+// deletedLast returns the files of the last run of deletions, and when that run began.
 func deletedLast(missing []control.Kept) (last []control.Kept, begun time.Time) {
 	byTime := slices.SortedFunc(slices.Values(missing), func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
 	for _, k := range byTime {
@@ -109,12 +108,12 @@ func deletedLast(missing []control.Kept) (last []control.Kept, begun time.Time) 
 	return slices.DeleteFunc(missing, func(k control.Kept) bool { return k.Time.Before(begun) }), begun
 }
 
-// clocksDiffer is how far the clocks by which files have their times are taken to be ahead, at most, or behind.
+// clocksDiffer is the most by which the clocks that set mtimes are assumed to be wrong.
 const clocksDiffer = time.Minute
 
-// withoutLater leaves out of what was chosen below the directory p what was not there yet at the given time: what was made and deleted since, such as
-// the lock of another program, is no part of it. What was written well before that time is taken to have been there; of the rest the audit tells. What it
-// does not know, as it does not reach back so far, stays in.
+// withoutLater drops the chosen files below the directory p that did not exist yet at the given time, such as a lock
+// file that a program has made and deleted since. A file whose mtime is well before that time counts as existing. For
+// the other files the audit decides. A file stays chosen if the audit does not reach back far enough.
 func (r *Replica) withoutLater(chosen []control.Kept, p string, at time.Time) ([]control.Kept, error) {
 	there := make(map[string]bool) // of those in doubt
 	for _, k := range chosen {
@@ -132,7 +131,7 @@ func (r *Replica) withoutLater(chosen []control.Kept, p string, at time.Time) ([
 		if it.Time.After(at) {
 			return nil
 		}
-		if it.Number == 1 { // what is not told of from here on was not there
+		if it.Number == 1 { // the audit is complete: a path that it does not mention was not there
 			for path := range there {
 				there[path] = false
 			}
@@ -152,7 +151,7 @@ func (r *Replica) withoutLater(chosen []control.Kept, p string, at time.Time) ([
 	}), nil
 }
 
-// wasThere takes down what a record of the audit tells of some paths: whether anything is there since.
+// wasThere updates there, which says whether some paths exist, from one record of the audit.
 func wasThere(there map[string]bool, rec *audit.Record) {
 	set := func(path string, is bool) {
 		if _, asked := there[path]; asked {
@@ -166,7 +165,7 @@ func wasThere(there map[string]bool, rec *audit.Record) {
 	case rec.Count == 0:
 		set(rec.Other, false)
 		set(rec.Path, rec.What != merkle.Tombstone)
-	default: // all below, too; of what came with a directory it is not known what it was
+	default: // a whole subtree; the record does not list the paths in it
 		for path := range there {
 			switch {
 			case rec.Other != "" && folder.Below(rec.Other)(path):
@@ -178,7 +177,7 @@ func wasThere(there map[string]bool, rec *audit.Record) {
 	}
 }
 
-// stands tells whether a directory is at a path, or anything.
+// stands tells whether a directory stands at p. With anything, any kind of file counts.
 func (r *Replica) stands(p string, anything bool) bool {
 	info, err := r.root.Lstat(p)
 	return err == nil && (anything || info.Kind == beneath.Dir)
@@ -198,7 +197,7 @@ func (r *Replica) restore(ctx context.Context, k control.Kept) error {
 	return errors.Join(doErr, err)
 }
 
-// putBack puts temp at p; what stands there goes to the history. Where that fails, temp is removed.
+// putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.
 func (r *Replica) putBack(temp, p string) error {
 	err := r.swapBack(temp, p)
 	if errors.Is(err, syscall.EXDEV) {

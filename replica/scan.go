@@ -16,12 +16,12 @@ import (
 // scanBatch is how many entries a scan hands to the loop at a time.
 const scanBatch = 1024
 
-// rescanInterval is how often the whole folder is compared with the records although nothing was reported: writes through
-// a memory map, through another hard link, or below a mount raise no event.
+// rescanInterval is how often the whole folder is scanned without cause. Writes through a memory map, through another
+// hard link, or below a mount raise no event.
 const rescanInterval = 10 * time.Minute
 
-// scanRest is how many times as long as a scan took what raises no events is left alone afterwards: on a large folder,
-// or a slow network file system, a scan every few seconds would never end.
+// scanRest is the pause between scans of directories that raise no events, as a multiple of the last scan's duration.
+// On a large folder or a slow network file system, a scan every few seconds would never end.
 const scanRest = 20
 
 func (r *Replica) restFromScans() time.Duration { return scanRest * time.Duration(r.scanTook.Load()) }
@@ -32,8 +32,8 @@ type listing struct {
 	entries []beneath.Stat
 }
 
-// startScan has everything below dir compared with the records: by what stat tells, without reading content. Scans run
-// one after the other; the first one is that of the whole folder.
+// startScan compares everything below dir with the records. It uses stat and reads no content. Scans run one at a time,
+// and the first covers the whole folder.
 func (r *Replica) startScan(dir string, first bool) {
 	if r.scans > 0 {
 		r.rescan[dir] = true
@@ -73,7 +73,7 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	if first {
 		r.scanned = true
 		if r.unclean {
-			r.retryAll() // has waited for that
+			r.retryAll() // incoming versions have waited for this scan
 		}
 		r.log.Info("folder scanned", "dir", r.root.Name(), "took", time.Since(begun).Round(time.Millisecond))
 	}
@@ -136,7 +136,7 @@ func (s *scan) dir(dir string) {
 	}
 }
 
-// statDir lists a directory, behind all others who want something of the disk.
+// statDir lists a directory. It lets all other users of the disk go first.
 func (s *scan) statDir(dir string) ([]beneath.Stat, error) {
 	defer s.r.folder.Turn.Last()()
 	return s.r.root.StatDir(dir)
@@ -176,8 +176,8 @@ func (s *scan) send() {
 	}
 }
 
-// compare compares a listing with the records. What differs is looked at again, since it may be late; but for a file that is
-// new, which is opened in any case.
+// compare compares a listing with the records. It looks again at each path that differs, because the listing may be
+// stale. A new file needs no second look: it is opened in any case.
 func (r *Replica) compare(l listing) {
 	if r.unreadable(l.dir) {
 		r.problem(l.dir, "", "")
@@ -194,7 +194,7 @@ func (r *Replica) compare(l listing) {
 		r.refreshRules(l.dir)
 	}
 	defer r.vouchForScan()()
-	r.compareMissing(l, seen) // first: what is gone may be what is found under another name
+	r.compareMissing(l, seen) // first: a missing file may turn up under another name
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)
 		switch rec := r.records[path]; {
@@ -212,8 +212,8 @@ func (r *Replica) compare(l listing) {
 	}
 }
 
-// lookLater tells whether a directory is looked at when its own listing comes: so a new one is let out with what lies in it. Not
-// while something has gone, which may be what it is.
+// lookLater tells whether the look at a new directory waits for its own listing, so that it is published with its
+// contents. The look does not wait while an inode is missing: the directory may have been renamed.
 func (r *Replica) lookLater(dir string) bool {
 	return len(r.missingInodes) == 0 && r.unknown(dir)
 }

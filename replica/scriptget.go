@@ -23,7 +23,8 @@ const openTime = 30 * time.Second
 // errNowhere tells that a content is not on this disk.
 var errNowhere = errors.New("it is not on this disk")
 
-// OpenAgreed opens what is agreed at a path: see control.Files. A program that writes the file in place is seen doing so.
+// OpenAgreed opens the agreed file at a path: see control.Files. If a program writes the file in place, the reader sees
+// those writes.
 func (r *Replica) OpenAgreed(ctx context.Context, path string) (*control.OpenFile, error) {
 	if err := ScriptPath(path); err != nil {
 		return nil, err
@@ -53,7 +54,7 @@ func (r *Replica) OpenAgreed(ctx context.Context, path string) (*control.OpenFil
 	}
 }
 
-// versionOutside is versionOf, for who is not the loop.
+// versionOutside is versionOf for goroutines other than the loop.
 func (r *Replica) versionOutside(ctx context.Context, e *merkle.Entry) *control.FileVersion {
 	v := new(control.FileVersion)
 	if r.do(ctx, func() { *v = *r.versionOf(e) }) != nil { // the replica ends, and the names of its peers with it
@@ -99,7 +100,7 @@ func (r *Replica) agreedFile(path string) (*merkle.Entry, error) {
 	return e, nil
 }
 
-// openHere opens the content of e, which is agreed at path, where it is on this disk.
+// openHere opens the content of e, the agreed entry of path. It returns errNowhere if this disk lacks the content.
 func (r *Replica) openHere(path string, e *merkle.Entry) (*os.File, error) {
 	if r.isShelved(path) && r.onShelf[e.Content] {
 		return r.root.OpenFile(onShelf(e.Content))
@@ -117,16 +118,16 @@ func (r *Replica) openHere(path string, e *merkle.Entry) (*os.File, error) {
 		f.Close()
 	}
 	if r.ignores(path, false) {
-		return nil, errNowhere // what somebody has made of it is told to nobody
+		return nil, errNowhere // local edits of an ignored file are never shared
 	}
 	r.look(path, false)
 	return nil, laterError{"it has just changed here"}
 }
 
-// unnamedAgain is how long after a peer had no answer another is asked.
+// unnamedAgain is the pause after a failed fetch, before another peer is asked.
 const unnamedAgain = 200 * time.Millisecond
 
-// fetchUnnamed has the content of e, which is agreed at path and not on this disk, fetched into a file that has no name.
+// fetchUnnamed fetches the content of e into a file without a name. e is agreed at path, and this disk lacks it.
 func (r *Replica) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry) (*os.File, error) {
 	select {
 	case r.receiving <- struct{}{}:
@@ -183,7 +184,7 @@ func (r *Replica) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry
 		}
 	})
 	select {
-	case res := <-got: // in this instant
+	case res := <-got: // it has just arrived
 		if res.err == nil {
 			res.file.Close()
 		}
@@ -192,7 +193,7 @@ func (r *Replica) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry
 	return nil, fmt.Errorf("%s is not on this disk, and is being fetched: %w: %w", path, control.ErrTimeout, cmp.Or(context.Cause(ctx), ErrStopped))
 }
 
-// openUnnamed opens a temporary file, and takes its name from it.
+// openUnnamed opens a temporary file and unlinks it.
 func (r *Replica) openUnnamed(temp string) (*os.File, error) {
 	f, err := r.root.OpenFile(temp)
 	r.removeOrLeave("get.remove", temp)

@@ -14,12 +14,13 @@ import (
 	"resonate/reconcile"
 )
 
-// A script changes several files as one: under the locks of all their paths, each is what it wants, and all are
-// replaced in one turn of the loop, or none is. What is to be done is written down before, as that of a batch
-// (inbatch.go): a node that is killed half-way goes on with it at its next start. Where something comes in between, as a
-// user who writes there in that instant, what was done already is taken back. The peers are told of it as one batch.
+// A script can change several files as one, under the locks of all their paths. If each file is as the script expects,
+// the loop replaces all of them in one turn. Otherwise it replaces none. The loop first writes the intents of a batch
+// (inbatch.go), so a node that is killed half-way finishes the work at its next start. If something interferes, such as
+// a user who writes there at that instant, the loop takes back what it has done. The peers receive the changes as one
+// batch.
 
-// ErrWithheld tells that a command runs that may be undone, with all that is changed there meanwhile.
+// ErrWithheld tells that a command runs at the path, and that all changes there may still be undone with it.
 var ErrWithheld = fmt.Errorf("a command runs there with -rollback: %w", control.ErrNotSynced)
 
 // A ScriptChange is one of several that a script makes together.
@@ -29,7 +30,7 @@ type ScriptChange struct {
 	Token locking.Token // of the lock of its path
 
 	mine  *merkle.Entry // what it replaces
-	entry *merkle.Entry // what is to be agreed; nil: that is so already
+	entry *merkle.Entry // the new entry; nil: nothing changes
 	in    incoming
 	was   index.Disk // what stood there
 }
@@ -97,7 +98,7 @@ func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange) (
 	}
 }
 
-// mayPutAll tells why some change cannot be made now, or at all; and otherwise notes what each replaces.
+// mayPutAll returns why a change cannot be made now, or at all. Otherwise it notes which entry each change replaces.
 func (r *Replica) mayPutAll(changes []*ScriptChange) error {
 	var later error
 	for _, c := range changes {
@@ -105,7 +106,7 @@ func (r *Replica) mayPutAll(changes []*ScriptChange) error {
 			return fmt.Errorf("%s: %w", c.Path, ErrWithheld)
 		}
 		mine, err := r.mayPut(c.FilePut)
-		if wait := (laterError{}); errors.As(err, &wait) { // another one may stand against it for good
+		if wait := (laterError{}); errors.As(err, &wait) { // another change may fail for good
 			later = aboutPath(c.Path, err)
 			continue
 		}
@@ -117,7 +118,7 @@ func (r *Replica) mayPutAll(changes []*ScriptChange) error {
 	return later
 }
 
-// aboutPath has a laterError say which of several paths it is about.
+// aboutPath adds the path to a laterError.
 func aboutPath(path string, err error) error {
 	if wait := (laterError{}); errors.As(err, &wait) {
 		return laterError{path + ": " + wait.why}
@@ -125,7 +126,7 @@ func aboutPath(path string, err error) error {
 	return err
 }
 
-// putAllNow replaces what each change is about, and makes that known as one.
+// putAllNow makes all changes, and announces them as one batch.
 func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVersion, told map[*peer]bool, err error) {
 	by, err := r.author()
 	if err != nil {
@@ -160,7 +161,7 @@ func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVer
 	return versions, told, nil
 }
 
-// planPut finds out what is to be agreed of one change, and that its place is ready for it.
+// planPut computes the new entry of one change, and checks that its path is ready for it.
 func (r *Replica) planPut(c *ScriptChange, by reconcile.Author) error {
 	switch now, err := r.mayPut(c.FilePut); {
 	case err != nil:
@@ -194,7 +195,7 @@ func (r *Replica) planPut(c *ScriptChange, by reconcile.Author) error {
 	return nil
 }
 
-// putParts puts all in place, or nothing: then an intent without an entry says so (withoutVoid).
+// putParts puts all changes in place, or none. If none, it writes an intent without an entry (see withoutVoid).
 func (r *Replica) putParts(work []*ScriptChange, by reconcile.Author) error {
 	if len(work) == 0 {
 		return nil
@@ -225,8 +226,8 @@ func (r *Replica) putParts(work []*ScriptChange, by reconcile.Author) error {
 	return nil
 }
 
-// putRest goes on with what could neither be put in place as one nor taken back: that all of it comes is what is left
-// to be had.
+// putRest handles changes that could neither be put in place as one nor be taken back. It queues the missing ones, so
+// that at least all of them arrive in the end.
 func (r *Replica) putRest(work []*ScriptChange, cause error) error {
 	for _, c := range work {
 		now, err := r.root.Lstat(c.Path)
@@ -245,7 +246,7 @@ func (r *Replica) putRest(work []*ScriptChange, cause error) error {
 	return fmt.Errorf("not all is in place yet, and the node goes on with it: %w: %v", control.ErrTimeout, cause)
 }
 
-// takeAway has what stood at a path stand there again.
+// takeAway takes back one change: the old file returns to its path.
 func (r *Replica) takeAway(c *ScriptChange) error {
 	defer r.look(c.Path, false)
 	now, err := r.root.Lstat(c.Path)
@@ -274,7 +275,7 @@ func (r *Replica) takeAway(c *ScriptChange) error {
 	})
 }
 
-// keptWithInode returns where the history has a file that was displaced from a path.
+// keptWithInode finds the file in the history that was displaced from path and has the given inode.
 func (r *Replica) keptWithInode(path string, inode uint64) (file string, err error) {
 	err = r.folder.Kept(path, func(k control.Kept) error {
 		if info, err := r.root.Lstat(k.File); err == nil && k.Path == path && info.Inode == inode {

@@ -17,32 +17,39 @@ import (
 	"resonate/reconcile"
 )
 
-// A script puts a content at a path only over what it wants to be there, and of many who try to, in the whole cluster, one succeeds. That
-// rests on three things. Whoever puts has the lock of the path. Under it, peers are asked for all they know, among them more than half of the
-// nodes that keep the lock table; what is agreed then is compared with what is wanted, and replaced in the same turn of the loop, in which the lock
-// is still valid. And a put has succeeded when again more than half of these nodes have it, and the lock was valid all the time: so that the next
-// one hears of it, from at least one of them, whoever has gone meanwhile. The same is waited for before who comes too late is told what is there. What
-// somebody writes in the folder is not overwritten: it is let out first.
+// A script's put replaces a file only if the file is as the script expects. Of several scripts that try the same in the
+// whole cluster, one succeeds. Three rules ensure that.
+//
+// First, the node that puts holds the lock of the path.
+//
+// Second, it asks its peers under that lock to announce all that they have. A majority of the voters, the nodes that
+// keep the lock table, must answer. The loop then compares and replaces the file in one turn, while the lock is valid.
+//
+// Third, a put succeeds only when a majority of the voters has it, and the lock was valid all the time. So the next
+// lock holder hears of the put from at least one voter, whichever nodes have left meanwhile. The node waits for the
+// same majority before it tells a script that came too late which version is there.
+//
+// A put never overwrites a user's edit in the folder: the edit is published first.
 
 const (
 	putTime   = time.Minute     // for all that is done under the lock
-	askTime   = 5 * time.Second // of that, for having the newest version known here
+	askTime   = 5 * time.Second // of that, for learning the newest version
 	askAgain  = 50 * time.Millisecond
-	maxAsking = 32     // puts and gets that ask the peers at a time; a peer bears maxBarriers
-	newMode   = 0o644  // of a file where none was
-	keptMode  = 0o1777 // of one that is replaced: a program that wrote it would lose the rest
+	maxAsking = 32     // puts and gets that ask the peers at a time; a peer allows maxBarriers
+	newMode   = 0o644  // of a new file
+	keptMode  = 0o1777 // the bits that a replaced file keeps: a write would clear the others
 )
 
 // ErrLockLost tells that a lock was lost before anything was done under it.
 var ErrLockLost = errors.New("the lock was lost")
 
-// A laterError tells that something is to be waited for.
+// A laterError tells the caller to wait and try again.
 type laterError struct{ why string }
 
 func (e laterError) Error() string { return e.why }
 
-// PutReceived makes w the newest version of a path, under the lock that token is of and that is in use until it returns: see control.Files. After
-// ErrLockLost nothing was done.
+// PutReceived makes w the newest version of a path: see control.Files. The caller must keep the lock of token in use
+// until it returns. After ErrLockLost nothing was done.
 func (r *Replica) PutReceived(ctx context.Context, w *Received, q control.FilePut, token locking.Token) (v control.FileVersion, created bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, putTime)
 	defer cancel()
@@ -60,8 +67,8 @@ func (r *Replica) PutReceived(ctx context.Context, w *Received, q control.FilePu
 	return w.version, created, nil
 }
 
-// reachMost returns when more than half of the nodes that keep the lock table have what is agreed at path, of which those in told were told, and
-// the lock was valid until then.
+// reachMost waits until a majority of the voters has the agreed version of path. It fails if the lock is lost first.
+// told holds the peers to which that version was announced.
 func (r *Replica) reachMost(ctx context.Context, path string, token locking.Token, told map[*peer]bool) error {
 	lost := false
 	err := r.await(ctx, func() bool {
@@ -74,14 +81,15 @@ func (r *Replica) reachMost(ctx context.Context, path string, token locking.Toke
 	return err
 }
 
-// tooLate is the error of a put of which nothing came. Where that is for what is there, most are to have that before anybody is told of it: else it
-// could be lost with this node, and who has put it without having an answer would take it for done.
+// tooLate returns the error of a failed put. If the put failed because another version is there, tooLate first waits
+// until a majority of the voters has that version. Otherwise the version could be lost with this node, and a script
+// that had put it and got no answer would take it for done.
 func (r *Replica) tooLate(ctx context.Context, path string, token locking.Token, err error) error {
 	var changed *control.ChangedError
 	if !errors.As(err, &changed) {
 		return err
 	}
-	var told map[*peer]bool // nil: most have it
+	var told map[*peer]bool // nil: a majority has it
 	reachErr := r.do(ctx, func() {
 		if r.tree.Get(path) == nil || r.mostHave(path, nil) {
 			return
@@ -108,7 +116,7 @@ func (r *Replica) tooLate(ctx context.Context, path string, token locking.Token,
 		path, control.ErrTimeout, reachErr)
 }
 
-// ScriptPath checks a path that a script names, for a file or a lock; PutReceived takes no other.
+// ScriptPath checks a path that a script names, for a file or a lock. PutReceived takes only paths that pass.
 func ScriptPath(path string) error {
 	if folder.IsOurs(path) {
 		return fmt.Errorf("%s is resonate's own: %w", path, control.ErrBadArgument)
@@ -123,8 +131,8 @@ func noFolder(path string) error {
 	return nil
 }
 
-// askMost has the peers tell all they know, and fails if those who keep the lock table do not, more than half of them. Who has just come is
-// compared with first.
+// askMost asks every peer to announce all that it has. It fails unless a majority of the voters answers. A peer that
+// has just connected compares trees with this node first.
 func (r *Replica) askMost(ctx context.Context) error {
 	for end := time.Now().Add(askTime); ; {
 		heard, err := r.askPeers(ctx)
@@ -142,7 +150,7 @@ func (r *Replica) askMost(ctx context.Context) error {
 	}
 }
 
-// areMost tells why those nodes, with this one, are not more than half of those who keep the lock table.
+// areMost fails unless this node and the nodes in heard are a majority of the voters.
 func (r *Replica) areMost(heard []merkle.NodeID) error {
 	there := map[merkle.NodeID]bool{r.self: true}
 	for _, id := range heard {
@@ -161,7 +169,7 @@ func (r *Replica) areMost(heard []merkle.NodeID) error {
 	return nil
 }
 
-// askPeers has the peers tell all they know, and returns who has.
+// askPeers asks every peer to announce all that it has. It returns the peers that have answered.
 func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 	select {
 	case r.questions <- struct{}{}:
@@ -191,7 +199,8 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 	return heard, err
 }
 
-// mostHave tells whether more than half of the nodes that keep the lock table have what is agreed at path, of which those in told were told.
+// mostHave tells whether a majority of the voters has the agreed version of path. told holds the peers to which that
+// version was announced.
 func (r *Replica) mostHave(path string, told map[*peer]bool) bool {
 	voters, all := r.locks.Voters()
 	n := 0
@@ -209,7 +218,7 @@ func (r *Replica) mostHave(path string, told map[*peer]bool) bool {
 	return isMost(n, all)
 }
 
-// isMost tells whether n are more than half of all; of 0, it is not known how many there are.
+// isMost tells whether n is more than half of all. If all is 0, the total is unknown.
 func isMost(n, all int) bool { return all > 0 && 2*n > all }
 
 // putWhenFree puts w in place as soon as nothing stands against it.
@@ -240,7 +249,7 @@ func (r *Replica) putWhenFree(ctx context.Context, w *Received, q control.FilePu
 	}
 }
 
-// mayPut tells why q cannot be put now, or at all; and otherwise what it replaces.
+// mayPut returns the entry that q replaces, or why q cannot be put now, or at all.
 func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
 	if err := r.takesPart(q.Path); err != nil {
 		return nil, err
@@ -265,7 +274,7 @@ func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
 	return mine, nil
 }
 
-// takesPart tells why what is agreed at path is not known for sure, or cannot be changed, on this node.
+// takesPart fails if this node cannot change path, or does not know its agreed version for sure.
 func (r *Replica) takesPart(path string) error {
 	h := r.at(path).held
 	switch {
@@ -281,7 +290,7 @@ func (r *Replica) takesPart(path string) error {
 	return r.awaitRest(path)
 }
 
-// awaitRest tells what has to happen before it is known what stands at path; nil: nothing.
+// awaitRest returns a laterError while the first scan runs, or while a change at path is on its way in or out.
 func (r *Replica) awaitRest(path string) error {
 	if !r.scanned {
 		return laterError{"the folder is still being scanned"}
@@ -313,7 +322,7 @@ func (r *Replica) versionOf(e *merkle.Entry) *control.FileVersion {
 	return out
 }
 
-// dress gives the temporary file what it is to have beside its content in the place of mine, and sees that all of it is on disk.
+// dress gives the temporary file the attributes that it needs to replace mine, and syncs it to disk.
 func (w *Received) dress(mine *merkle.Entry) (err error) {
 	w.attrs = merkle.Attributes{
 		Kind: merkle.File, Mode: newMode, Size: w.blocks.Size(), MTime: time.Now().UnixNano(), Content: w.blocks.Root(), Owner: w.r.folder.OwnOwner(),
@@ -336,7 +345,8 @@ func (w *Received) dress(mine *merkle.Entry) (err error) {
 	return ofScript(errors.Join(err, f.Close()))
 }
 
-// putNow replaces mine, and makes that known: in one turn, so that nobody comes in between.
+// putNow replaces mine and publishes the new version. It does both in one turn of the loop, so nothing comes in
+// between.
 func (r *Replica) putNow(w *Received, q control.FilePut, mine *merkle.Entry, token locking.Token) (created bool, err error) {
 	switch now, err := r.mayPut(q); {
 	case err != nil:
@@ -374,9 +384,9 @@ func (r *Replica) putNow(w *Received, q control.FilePut, mine *merkle.Entry, tok
 	return !mine.Live(), nil
 }
 
-// agreePut makes known what a script has put in place; without w, it has deleted what stood there.
+// agreePut publishes a script's put. If w is nil, the script has deleted the file.
 func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
-	if rec := r.record(path); rec.before() != nil { // it is put over one version as a whole, and never merged with another
+	if rec := r.record(path); rec.before() != nil { // a put replaces one version whole, and is never merged
 		rec.setBefore(nil)
 	}
 	r.agree(path, e, nil)
@@ -391,7 +401,7 @@ func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
 	r.log.Debug("published", "path", path, "kind", e.Kind.String(), "by", "a script")
 }
 
-// toldNow returns the peers that are told of what was just agreed.
+// toldNow returns the peers to which the version just agreed is announced.
 func (r *Replica) toldNow() map[*peer]bool {
 	told := make(map[*peer]bool)
 	for _, p := range r.peers {
@@ -400,7 +410,7 @@ func (r *Replica) toldNow() map[*peer]bool {
 	return told
 }
 
-// putFailed tells whether what stands in the way of in goes away by itself.
+// putFailed turns err into a laterError if the obstacle goes away by itself.
 func (r *Replica) putFailed(in *incoming, err error) error {
 	var wait waitError
 	switch {

@@ -8,20 +8,20 @@ import (
 	"resonate/syncproto"
 )
 
-// A node that only sends takes nothing of what peers publish: not on its disk, and not into its tree, so that it never passes on what
-// it does not have. It says so in its hello, and is told nothing then. What a peer has otherwise it finds out by comparing the trees,
-// and tells its user.
+// A send-only node takes nothing that peers publish, neither onto its disk nor into its tree. So it never passes on a
+// version that it does not have. It states its mode in its hello, and peers then announce nothing to it. It finds the
+// differences by comparing trees, and reports them to its user.
 //
-// Its tree and a peer's may differ for good, so equal roots cannot be the sign that all is done. The peer has caught up when it has
-// compared the trees for the root that was told last, and has dealt with all that it asked for then: from there on it has seen what
-// that node has, and says so with its own root, whereby that node knows.
+// Its tree and a peer's may differ for good, so equal roots cannot show that all is done. The peer has caught up when
+// it has compared the trees for the last announced root, and has dealt with all that it asked for then. The peer has
+// then seen all that the send-only node has, and says so when it sends its own root.
 
 // oneWay is what the loop knows of a session of which one side only sends.
 type oneWay struct {
 	// Of a peer that only sends.
-	lacking map[string]bool // paths that it was asked for, and has not told yet
+	lacking map[string]bool // paths that it was asked for, and has not announced yet
 	more    bool            // it was asked for whole directories: the trees are to be compared again
-	caught  merkle.Hash     // its root of which all is here
+	caught  merkle.Hash     // its last root that this node has caught up with
 
 	// Where this node only sends.
 	finding, untaken untaken // of the diff under way, and of the last one that has ended
@@ -38,7 +38,7 @@ func (u *untaken) add(paths []string) {
 	u.paths = append(u.paths, paths[:min(len(paths), maxListed-len(u.paths))]...)
 }
 
-// turnsAway answers what a peer tells of its changes, as if it were dealt with. It returns false for any other message.
+// turnsAway acknowledges a peer's changes without applying them. It returns false for any other message.
 func (r *Replica) turnsAway(p *peer, m syncproto.Message) bool {
 	switch m := m.(type) {
 	case *syncproto.Announcements:
@@ -56,7 +56,7 @@ func (r *Replica) turnsAway(p *peer, m syncproto.Message) bool {
 	return true
 }
 
-// notTaken notes what a peer has otherwise, on a node that only sends.
+// notTaken notes, on a send-only node, the paths at which a peer's tree differs.
 func (r *Replica) notTaken(p *peer, found syncproto.Found) {
 	p.finding.add(withoutTops(found.Entries, found.Subtrees))
 	p.finding.add(found.Subtrees)
@@ -65,8 +65,8 @@ func (r *Replica) notTaken(p *peer, found syncproto.Found) {
 	}
 }
 
-// untakenList returns what peers have otherwise, for the user, and how many more of it there are at least: several peers
-// have the same, and a path is listed once.
+// untakenList lists for the user the paths at which peers have other versions, each path once. more is a lower bound
+// for the paths left out, since several peers may have the same ones.
 func (r *Replica) untakenList() (out []control.Untaken, more int) {
 	all, listed := 0, make(map[string]bool)
 	for _, id := range sortedNodes(r.peers) {
@@ -84,8 +84,8 @@ func (r *Replica) untakenList() (out []control.Untaken, more int) {
 	return out, all - len(out)
 }
 
-// toAsk returns which paths a peer is to be asked for. One that only sends is asked for nothing that it has told already: the trees stay
-// different.
+// toAsk returns the paths to ask a peer for. It skips those that a send-only peer has announced already, because the
+// trees stay different.
 func (p *peer) toAsk(found syncproto.Found) []string {
 	if !p.deaf {
 		return found.Entries
@@ -98,7 +98,7 @@ func (p *peer) toAsk(found syncproto.Found) []string {
 	return ask
 }
 
-// askAgain has a peer that only sends asked again for a path that it has told.
+// askAgain forgets that a send-only peer has announced a path, so that it is asked for it again.
 func (p *peer) askAgain(path string) {
 	if p.deaf {
 		delete(p.theirs, path)
@@ -106,7 +106,7 @@ func (p *peer) askAgain(path string) {
 	}
 }
 
-// catchUp notes that all that a peer has, which only sends, is here.
+// catchUp checks whether this node has all that a send-only peer has, and notes it if so.
 func (r *Replica) catchUp(p *peer) {
 	switch {
 	case !p.deaf || p.caught == p.root || p.diff != nil || p.diffed[1] != p.root || p.more || len(p.lacking) > 0 || r.busy(changing):

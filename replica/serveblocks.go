@@ -14,7 +14,7 @@ import (
 // A blockSource serves this node's files to a peer.
 type blockSource struct{ r *Replica }
 
-// OpenContent implements syncproto.Source. How far a peer is with a long file is noted.
+// OpenContent implements syncproto.Source. It tracks the peer's progress through a long file.
 func (s blockSource) OpenContent(path string, content merkle.Hash) (syncproto.Content, error) {
 	c, err := s.find(path, content)
 	if f, ok := c.(*beneath.Reader); ok && err == nil && f.Opened().Size >= longBytes {
@@ -23,7 +23,7 @@ func (s blockSource) OpenContent(path string, content merkle.Hash) (syncproto.Co
 	return c, err
 }
 
-// find opens a file that has that content. What is offered is known by the name of the offer.
+// find opens a file that has the given content. An offered content is found under the path of its offer.
 func (s blockSource) find(path string, content merkle.Hash) (syncproto.Content, error) {
 	if beneath.Valid(path) != nil || folder.IsOurs(path) || s.r.rules.IsPrivate(path) {
 		return nil, syncproto.ErrGone
@@ -56,8 +56,8 @@ func (s blockSource) open(path string) (syncproto.Content, error) {
 	return f, nil
 }
 
-// List implements syncproto.Source. The list of a version that was replaced is still told, for as long as it is remembered:
-// another can be told as the difference to it.
+// List implements syncproto.Source. It also serves the list of a replaced version while this node remembers it, so that
+// another list can be sent as the difference to it.
 func (s blockSource) List(path string, content merkle.Hash) (list merkle.BlockList, err error) {
 	f, err := s.find(path, content)
 	if err != nil {
@@ -80,7 +80,7 @@ func (s blockSource) List(path string, content merkle.Hash) (list merkle.BlockLi
 	return list, nil
 }
 
-// awaited tells whether a peer lacks what it was told of a path, or may be fetching what is offered of it.
+// awaited tells whether a peer has yet to acknowledge a path, or may be fetching an offer of it.
 func (r *Replica) awaited(path string) bool {
 	for _, p := range r.peers {
 		for _, u := range p.unacked {
@@ -92,7 +92,7 @@ func (r *Replica) awaited(path string) bool {
 	return r.at(path).is(unpublished)
 }
 
-// rememberList keeps the block list of what is agreed at path, which is about to be replaced, in mind.
+// rememberList remembers the block list of the agreed file at path, which is about to be replaced.
 func (r *Replica) rememberList(path string) {
 	e := r.tree.Get(path)
 	if !e.Live() || e.Kind != merkle.File || e.Size < transfer.MinOldList*merkle.MinBlock {

@@ -17,13 +17,14 @@ import (
 	"resonate/merkle"
 )
 
-// A name that is agreed may be one that this disk cannot have: the file system takes it for another that stands there (FOO and foo,
-// or the two forms of an accented letter), or refuses it. Such an entry is shelved: it is agreed like any other, so that all trees become
-// equal, and told to the user, but not on disk; its record says so, as it says what else of a path cannot be had. Its content lies on the shelf,
-// from where it goes to other nodes, and into its place once the name is free. Which of two twins is on disk is this node's own
-// affair. Nothing is ever published of what is shelved, for what stands nowhere cannot change.
+// This disk may be unable to store an agreed name. The file system either refuses the name, or treats it as another
+// that exists (FOO and foo, or the two forms of an accented letter). The node shelves such an entry. It agrees on the
+// entry like any other, so that all trees become equal. It does not create the file, notes that in the record, and
+// tells the user. The content lies on the shelf. From there the node serves it to peers, and puts it in place once the
+// name is free. Each node decides for itself which of two colliding names is on its disk. A node never publishes a
+// change of a shelved path, because a file that is not on disk cannot change.
 
-// refusedName notes that the path itself cannot be had here.
+// refusedName, in a record's list of refused names, says that this disk cannot store the path itself.
 const refusedName = "name"
 
 // shelving is the loop's state of what is agreed and cannot be on this disk.
@@ -40,8 +41,8 @@ func (s *shelving) init() {
 	s.onShelf = make(map[merkle.Hash]bool)
 }
 
-// learnNames finds out how the file system takes names, and whether it grants leases. What cannot be found out is taken
-// to be as it should.
+// learnNames probes how the file system treats names, and whether it grants leases. If a probe fails, it assumes that
+// the file system behaves well.
 func (r *Replica) learnNames() {
 	if err := r.root.TryLeases("lease.probe", folder.TmpDir); err != nil {
 		r.log.Debug("it cannot be found out whether leases are granted here", "dir", r.root.Name(), "cause", err)
@@ -59,7 +60,8 @@ func (r *Replica) learnNames() {
 	}
 }
 
-// exactNames returns what tells, from any goroutine, whether what is found at a path is spelled so; nil where it always is.
+// exactNames returns a function that tells whether the file at a path has exactly that spelling. Any goroutine may call
+// the function. It is nil if the file system never folds names.
 func (r *Replica) exactNames() func(path string) bool {
 	if !r.folds {
 		return nil
@@ -71,7 +73,7 @@ func (r *Replica) exactNames() func(path string) bool {
 	}
 }
 
-// openShelf finds out what is on the shelf. After an unclean boot, what is there may not be what its name says.
+// openShelf lists the contents on the shelf. After an unclean boot it checks each against the hash in its name.
 func (r *Replica) openShelf() error {
 	entries, err := r.root.ReadDir(folder.ShelfDir)
 	if folder.Absent(err) {
@@ -109,7 +111,7 @@ func nameRefused(err error) bool {
 	return errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EILSEQ) || errors.Is(err, syscall.ENAMETOOLONG)
 }
 
-// refusal tries whether the file system has a name, and returns why not.
+// refusal tries to create a file with the name. It returns the error if the file system refuses the name.
 func (r *Replica) refusal(name string) error {
 	at := folder.TmpDir + "/" + name
 	f, err := r.root.Create("shelf.probe", at, 0o600)
@@ -117,7 +119,7 @@ func (r *Replica) refusal(name string) error {
 		if nameRefused(err) {
 			return err
 		}
-		return nil // whatever else it is, the name need not be why
+		return nil // the name need not be the cause
 	}
 	_ = f.Close() // nothing was written
 	if r.folds {
@@ -130,7 +132,7 @@ func (r *Replica) refusal(name string) error {
 	return err
 }
 
-// plainName tells whether every file system has a name like this one.
+// plainName tells whether every file system accepts the name.
 func plainName(name string) bool {
 	plain := func(c rune) bool {
 		return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("-_. ", c)
@@ -139,7 +141,8 @@ func plainName(name string) bool {
 		!strings.ContainsFunc(name, func(c rune) bool { return !plain(c) })
 }
 
-// doubtName notes that a path could not be put in place, perhaps because of its name. It returns false if that was noted before.
+// doubtName notes that a path could not be put in place, perhaps because of its name. It returns false if that was
+// noted before.
 func (r *Replica) doubtName(path string) (news bool) {
 	for name := range strings.SplitSeq(path, "/") {
 		news = news || !r.doubted[name]
@@ -156,10 +159,10 @@ var errOtherwise = errors.New("it would be spelled otherwise")
 type obstacle struct {
 	path string // it, or a directory above it
 	twin string // what stands in its way; "": the name is refused
-	err  error  // why it is
+	err  error  // why the name is refused
 }
 
-// obstacle returns what keeps a path, which is not on disk, from being there; nil: nothing that is known.
+// obstacle returns what keeps an absent path off this disk, or nil if it finds nothing.
 func (r *Replica) obstacle(path string) *obstacle {
 	if !r.folds && !r.refuses {
 		return nil
@@ -193,7 +196,7 @@ func (r *Replica) obstacle(path string) *obstacle {
 	return nil
 }
 
-// shelve makes e agreed, which cannot be on this disk.
+// shelve makes e agreed, although this disk cannot store its name.
 func (r *Replica) shelve(in *incoming, e *merkle.Entry) error {
 	o := r.obstacle(in.path)
 	if o == nil { // it has just gone
@@ -247,7 +250,7 @@ func onShelf(content merkle.Hash) string { return path.Join(folder.ShelfDir, con
 // shelvedRemedy is what a user can do about what is shelved.
 const shelvedRemedy = "rename it, or leave it: it is kept, and sent on"
 
-// tellShelved tells the user, of the topmost path that cannot be here.
+// tellShelved reports to the user the topmost path that this disk cannot store.
 func (r *Replica) tellShelved(at string, o *obstacle) {
 	if at != o.path {
 		r.paths.setRefusal(at, nil)
@@ -275,8 +278,8 @@ func (r *Replica) unshelve(path string) {
 	}
 }
 
-// noteVacated notes that what stood at a path has gone, or that a directory has come to be agreed: what it was in the way of, or what is shelved in it, may be
-// put in place.
+// noteVacated notes that the file at a path is gone, or that a directory there is now agreed. Shelved entries that
+// collided with it, or that lie in it, may now be put in place.
 func (r *Replica) noteVacated(path string) {
 	if r.paths.count(shelvedName) > 0 {
 		r.paths.mark(path, vacated)
@@ -284,8 +287,8 @@ func (r *Replica) noteVacated(path string) {
 	}
 }
 
-// foundOtherwise follows what was found not to be at a path, for which err is. Events tell of a file by the spelling that somebody has
-// used: it may stand there spelled otherwise, or have gone.
+// foundOtherwise follows up a look that found nothing at path and failed with err. An event names a file as the program
+// spelled it. So the file may exist under another spelling, or be gone.
 func (r *Replica) foundOtherwise(path string, err error, scan bool) {
 	r.noteVacated(path)
 	var other *beneath.OtherSpelling
@@ -299,11 +302,11 @@ func (r *Replica) foundOtherwise(path string, err error, scan bool) {
 	}
 }
 
-// foundGoneLike looks for what was known in a directory and is gone, by one listing.
+// foundGoneLike lists a directory once, and looks at each recorded path in it that is gone.
 func (r *Replica) foundGoneLike(dir string) {
 	entries, err := r.root.ReadDir(cmp.Or(dir, "."))
 	if err != nil {
-		return // that is found by itself
+		return // another look finds that
 	}
 	there := make(map[string]bool, len(entries))
 	for _, e := range entries {
@@ -320,7 +323,8 @@ func (r *Replica) foundGoneLike(dir string) {
 	}
 }
 
-// relocateShelved has what was shelved at path tried at there, to where it was moved, and what was shelved because of it tried again.
+// relocateShelved follows a move from path to there. It schedules a new try for a shelved entry that has moved, and for
+// the entries that collided with path.
 func (r *Replica) relocateShelved(path, there string) {
 	r.noteVacated(path)
 	if r.isShelved(path) {
@@ -330,7 +334,7 @@ func (r *Replica) relocateShelved(path, there string) {
 	}
 }
 
-// retryShelved has put in place what nothing stands against any more.
+// retryShelved queues the shelved entries whose obstacle may be gone.
 func (r *Replica) retryShelved() {
 	if r.paths.count(vacated) > 0 {
 		for path, p := range r.paths.with(shelvedName) {
@@ -341,14 +345,15 @@ func (r *Replica) retryShelved() {
 		r.paths.unmarkAll(vacated)
 	}
 	for _, path := range r.paths.sorted(unshelving) {
-		if len(r.at(path).incoming) == 0 { // else it is tried when that is done, which may come to nothing
+		if len(r.at(path).incoming) == 0 { // else it waits for the queued versions, which may change nothing
 			r.paths.unmark(path, unshelving)
 			r.fetchAbsent(path)
 		}
 	}
 }
 
-// clearShelf removes from the shelf what nobody here needs any more. Whoever wrote it has it, or what displaced it there.
+// clearShelf removes the contents that this node no longer needs from the shelf. The node that wrote such a content has
+// it, or the version that displaced it.
 func (r *Replica) clearShelf() {
 	if !r.cluttered || !r.scanned || r.paths.count(inbound) > 0 {
 		return

@@ -12,41 +12,43 @@ import (
 	"resonate/syncproto"
 )
 
-// Sites: what is new crosses a line between two sites once. Every session stays as it is, for locks, for members, and
-// for whoever asks. But what is new goes from site to site through one node each, which speaks for its own; to all
-// others there it is told late, if at all: mostly they have it by then from the one that speaks, which the roots show.
-// What is urgent is told and fetched at once, whoever has it: what somebody waits for under a lock, or a majority is to
-// have. So nothing depends on who speaks but how much crosses the line. Two that speak for one site for a moment cost a
-// second crossing, none costs a delay.
+// With sites, a change crosses the line between two sites only once. All sessions stay open, for locks, for members,
+// and for requests. But changes go from site to site through one node of each, its speaker. A node announces a change
+// late to the other nodes of a remote site, or not at all: their roots mostly show by then that their speaker has
+// brought it.
+//
+// Urgent changes are announced at once, and fetched from any peer that has them. A change is urgent if a lock holder
+// waits for it, or if a majority must have it. So the choice of speakers affects only the traffic on the line. Two
+// speakers in one site cost a second crossing, and none costs a delay.
 
-// When something is done about sites.
+// The timing of sites.
 const (
-	speakAfter = 2 * time.Second // the start: by then the others of the site are met
-	betterFor  = 5 * time.Second // as long, a node must be better connected than the one that speaks
+	speakAfter = 2 * time.Second // after the start: by then the node has met its site
+	betterFor  = 5 * time.Second // how long a node must be better connected than the speaker
 
-	// A peer is told after this what others were to bring it, and a millisecond later for each path.
+	// A node announces to an indirect peer after tellAfter, and a millisecond later for each path.
 	tellAfter = 3 * time.Second
-	// When nothing has come in for so long, a peer elsewhere is asked for what a nearer one was to have: of a file, as
-	// much later as it takes at slowLine, in bytes a second. However much else comes in, no file waits longer than
-	// fetchMost, unless it takes that long.
+	// A node fetches from an indirect peer when nearer peers have brought nothing for fetchAfter, plus the time that
+	// the file takes at slowLine bytes a second. However much else arrives, no file waits longer than fetchMost, unless
+	// it takes that long itself.
 	fetchAfter = time.Second
 	slowLine   = 128 << 10
 	fetchMost  = 30 * time.Minute
-	// When nothing has changed for so long, a peer elsewhere is asked for what it has otherwise.
+	// A node asks an indirect peer for the difference when nothing has changed for askAfter.
 	askAfter = 10 * time.Second
-	// So often it is looked whether a nearer peer has a content, and half a millisecond later for each file on its way.
+	// A node checks this often whether a nearer peer has a content, plus half a millisecond for each incoming file.
 	detourLook = 50 * time.Millisecond
 
 	nearSite = 8 // milliseconds: no site is nearer than another below this
 )
 
-// siting is the loop's state of sites. Without a name of the own site, nothing of it is used.
+// siting is the loop's state of sites. It is unused if this node has no site.
 type siting struct {
 	standing syncproto.Site // as last told
 	should   time.Time      // since when this node would be the one to speak
-	looked   time.Time      // when that was last thought about
-	brought  time.Time      // when something last came in that a near peer has brought
-	patience time.Duration  // 0, but for tests: what is waited longer for what others are to bring
+	looked   time.Time      // when tendSites last chose the speaker
+	brought  time.Time      // when a near peer last brought something
+	patience time.Duration  // for tests: extra time to wait for other nodes to bring a change
 }
 
 // sited is what is known of a peer between sites.
@@ -54,12 +56,12 @@ type sited struct {
 	site     string
 	standing syncproto.Site
 	least    time.Duration // the shortest round trip; 0: not known
-	indirect bool          // what is new goes to it, and comes from it, through others
-	urged    bool          // though indirect, it is told now
-	held     time.Time     // since when something is not told; zero: there is nothing
+	indirect bool          // changes go to it, and come from it, through other nodes
+	urged    bool          // though indirect, it gets announcements now
+	held     time.Time     // since when announcements are held back; zero: none are
 }
 
-// outranks tells whether node a had better speak for a site than b.
+// outranks tells whether node a is a better speaker for a site than b.
 func outranks(a merkle.NodeID, s syncproto.Site, b merkle.NodeID, t syncproto.Site) bool {
 	return cmp.Or(better(s, t), slices.Compare(a[:], b[:])) > 0
 }
@@ -69,7 +71,7 @@ func better(s, t syncproto.Site) int {
 	return cmp.Or(cmp.Compare(s.Sites, t.Sites), cmp.Compare(s.Nodes, t.Nodes), cmp.Compare(t.Away, s.Away))
 }
 
-// tendSites finds out who speaks for the own site, and with whom what is new is exchanged.
+// tendSites decides whether this node speaks for its site, and with which peers it exchanges changes directly.
 func (r *Replica) tendSites(now time.Time) {
 	if r.o.Site == "" {
 		return
@@ -89,10 +91,10 @@ func (r *Replica) tendSites(now time.Time) {
 	}
 }
 
-// lookAtSites has tendSites think anew in this turn.
+// lookAtSites makes tendSites decide again in this turn.
 func (r *Replica) lookAtSites() { r.siting.looked = time.Time{} }
 
-// tellSite tells a peer that has a site how this node stands.
+// tellSite sends this node's standing to a peer that has a site.
 func (r *Replica) tellSite(p *peer) {
 	if r.o.Site != "" && p.site != "" {
 		s := r.siting.standing
@@ -115,7 +117,7 @@ func (r *Replica) standingNow() syncproto.Site {
 			continue
 		}
 		s.Nodes++
-		if rtt := p.link.RTT(); rtt > 0 && (p.least == 0 || rtt < p.least) { // on a busy machine, one tells little
+		if rtt := p.link.RTT(); rtt > 0 && (p.least == 0 || rtt < p.least) { // one sample says little on a busy machine
 			p.least = rtt
 		}
 		if least, known := nearest[p.site]; !known || p.least < least {
@@ -138,12 +140,12 @@ func (r *Replica) standingNow() syncproto.Site {
 	return s
 }
 
-// speaks tells whether this node, which stands as s says, speaks for its site. Who does goes on until somebody better
+// speaks tells whether this node, with the standing s, speaks for its site. A speaker goes on until a better node
 // speaks.
 func (r *Replica) speaks(s syncproto.Site, now time.Time) bool {
-	var outranked bool         // another of the site had better speak
-	var spoken, overruled bool // one speaks; and had better
-	best := s.Relays           // this node is better connected than whoever speaks
+	var outranked bool         // another node of the site is a better speaker
+	var spoken, overruled bool // another node speaks; and it is a better speaker
+	best := s.Relays           // this node is better connected than every speaker
 	for _, p := range r.peers {
 		if p.site != r.o.Site || !p.standing.Relays {
 			continue
@@ -183,7 +185,7 @@ func (r *Replica) speaksAfter(long time.Duration, now time.Time) bool {
 	return true
 }
 
-// placePeer finds out whether what is new is exchanged with a peer itself.
+// placePeer decides whether this node exchanges changes with a peer directly.
 func (r *Replica) placePeer(p *peer) {
 	elsewhere := r.o.Site != "" && p.site != "" && p.site != r.o.Site
 	indirect := elsewhere && !(r.siting.standing.Speaks && p.standing.Speaks)
@@ -196,14 +198,14 @@ func (r *Replica) placePeer(p *peer) {
 		return
 	}
 	p.urged, p.held = false, time.Time{}
-	p.told = rootKey{} // all is to be told, with who has seen what
+	p.told = rootKey{} // send the root again, with what each member has seen
 	if !p.compared {
 		r.startDiff(p)
 	}
 	r.retryAll()
 }
 
-// heldBack tells whether what is to be announced to a peer waits, as others are to bring it.
+// heldBack tells whether the announcements for a peer wait, because other nodes should bring it the changes.
 func (r *Replica) heldBack(p *peer, now time.Time) bool {
 	if !p.indirect || len(p.out) == 0 {
 		return false
@@ -218,7 +220,7 @@ func (r *Replica) heldBack(p *peer, now time.Time) bool {
 	return !p.urged
 }
 
-// urge has a peer told now what was left to others.
+// urge sends a peer the announcements that were held back.
 func (r *Replica) urge(p *peer) {
 	if p.indirect && !p.urged && len(p.out) > 0 {
 		p.urged = true
@@ -226,7 +228,7 @@ func (r *Replica) urge(p *peer) {
 	}
 }
 
-// dropHeld forgets what was to be told to a peer that has all that is here.
+// dropHeld drops the held announcements for a peer that has all that this node has.
 func (p *peer) dropHeld() {
 	if !p.indirect || p.urged || p.batch || len(p.out) == 0 {
 		return
@@ -235,10 +237,10 @@ func (p *peer) dropHeld() {
 	clear(p.queued)
 }
 
-// owes tells whether a peer is still to be told something before it is told a root.
+// owes tells whether announcements must still reach a peer before it is sent a root.
 func (p *peer) owes() bool { return len(p.out) > 0 && (!p.indirect || p.urged) || len(p.unacked) > 0 }
 
-// answerIn returns how much longer a peer whose tree is another may take to come to the same, before it is asked for
+// answerIn returns how much longer a peer with a different tree may take to catch up. After that this node asks it for
 // the difference.
 func (r *Replica) answerIn(p *peer, now time.Time) time.Duration {
 	if !p.indirect {
@@ -247,7 +249,7 @@ func (r *Replica) answerIn(p *peer, now time.Time) time.Duration {
 	return askAfter + r.siting.patience - min(now.Sub(p.toldAt), now.Sub(r.lastChange))
 }
 
-// leavesToOthers tells whether others are to make up for what a peer has otherwise, as long as they do.
+// leavesToOthers tells whether this node leaves it to other nodes, for now, to bring what differs in a peer's tree.
 func (r *Replica) leavesToOthers(p *peer) bool {
 	if !p.indirect || p.root == r.tree.Root().State {
 		return false
@@ -267,8 +269,7 @@ type detouring struct {
 // errDetour tells that a content is to come from a nearer peer than those that have announced it.
 var errDetour = fmt.Errorf("a nearer peer is to have it first: %w", waitError{})
 
-// takesDetour tells whether the content of in waits for a nearer peer to have it, as only indirect ones have announced
-// it.
+// takesDetour tells whether the fetch of in waits for a nearer peer, because only indirect peers have announced it.
 func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {
 	if slices.ContainsFunc(from, func(p *peer) bool { return !p.indirect }) {
 		return false
@@ -289,14 +290,14 @@ func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {
 	return true
 }
 
-// brought notes what has come in through those peers through whom what is new is to come.
+// brought notes the time if a direct peer has brought in.
 func (r *Replica) brought(in *incoming) {
 	if r.o.Site != "" && slices.ContainsFunc(in.from, func(p *peer) bool { return !p.indirect }) {
 		r.siting.brought = time.Now()
 	}
 }
 
-// hurry has what is on its way to paths that covers is true of fetched from whoever has it: somebody waits for it.
+// hurry lets the incoming versions at the covered paths be fetched from any peer, because a caller waits for them.
 func (r *Replica) hurry(covers func(string) bool) {
 	if r.o.Site == "" {
 		return
@@ -323,7 +324,7 @@ func (in *incoming) hurry() bool {
 	return waits
 }
 
-// nearFirst leaves those peers through whom what is new is to come, or all where there are none.
+// nearFirst returns the direct peers in from, or all of from if there are none.
 func nearFirst(from []*peer) []*peer {
 	near := slices.DeleteFunc(slices.Clone(from), func(p *peer) bool { return p.indirect })
 	if len(near) == 0 {
@@ -332,7 +333,7 @@ func nearFirst(from []*peer) []*peer {
 	return near
 }
 
-// indirectLast orders peers by whether what is new comes from them.
+// indirectLast orders direct peers before indirect ones.
 func indirectLast(p, q *peer) int {
 	switch {
 	case p.indirect == q.indirect:

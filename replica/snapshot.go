@@ -17,13 +17,14 @@ import (
 	"resonate/merkle"
 )
 
-// Before a command begins that may have to be undone (undo.go), all that stands in its scope is copied: what a command
-// writes into a file as it is would else be nowhere any more. File systems that can share the content do so.
+// The node copies the whole scope of a command that may have to be undone (undo.go), before the command begins.
+// Otherwise a write in place would destroy the old content. The copies share their blocks if the file system can do
+// that.
 
 const (
-	beforeDir  = folder.StateDir + "/before" // a directory for each command that runs: the copies, by number, and
-	beforeList = "list"                      // what stood where: as long as this is there, the command may be undone
-	beforeOver = "over"                      // the same, when that was done, or will not be
+	beforeDir  = folder.StateDir + "/before" // a directory for each running command, with numbered copies
+	beforeList = "list"                      // what stood where; while it exists, the command may be undone
+	beforeOver = "over"                      // the list's name once the command is undone, or will not be
 )
 
 // copyTries is how often a file is copied that changes meanwhile.
@@ -58,8 +59,8 @@ type saving struct {
 	latest int64             // when any of it was last changed
 }
 
-// saveBefore copies all that stands in s to dir, and writes down what that was. It fails, with the path, where
-// something could not be put back.
+// saveBefore copies all that stands in s to dir, and writes the list. If a path could not be put back later, it fails
+// and names that path.
 func (r *Replica) saveBefore(ctx context.Context, s locking.Scope, dir string) error {
 	v := &saving{r: r, ctx: ctx, dir: dir, first: make(map[uint64]int), names: make(map[uint64]uint64)}
 	if err := r.root.MkdirAll("before.mkdir", dir, 0o700); err != nil {
@@ -84,8 +85,8 @@ func (r *Replica) saveBefore(ctx context.Context, s locking.Scope, dir string) e
 	return r.root.SyncFS()
 }
 
-// noneBeyond fails if a file has names elsewhere, too, through which others would see what is written to it. What is
-// ignored nobody sees.
+// noneBeyond fails if a file has a hard link outside the scope, through which peers would see the command's writes.
+// Ignored files do not count: no peer sees them.
 func (v *saving) noneBeyond() (err error) {
 	doErr := v.r.do(v.ctx, func() {
 		for _, one := range v.list {
@@ -219,7 +220,7 @@ func (r *Replica) saveAs(p, to string, info beneath.Info) error {
 	return errors.Join(r.fillAs(f, from, info), f.Close())
 }
 
-// fillAs gives a new file all that another has.
+// fillAs copies the content and all attributes of a file to a new one.
 func (r *Replica) fillAs(to, from *os.File, info beneath.Info) error {
 	if !beneath.Clone(to, from) {
 		if free, err := r.root.Free(); err == nil && free < uint64(info.Size)+spareSpace {
@@ -229,7 +230,7 @@ func (r *Replica) fillAs(to, from *os.File, info beneath.Info) error {
 			return err
 		}
 	}
-	_ = beneath.Fchown(to, info.UID, info.GID) // who may not do that has made no file of others, mostly
+	_ = beneath.Fchown(to, info.UID, info.GID) // a user who may not do this rarely has files of other users
 	xattrs, _, err := beneath.FXattrs(from)
 	if err != nil {
 		return err
@@ -241,7 +242,7 @@ func (r *Replica) fillAs(to, from *os.File, info beneath.Info) error {
 	return errors.Join(err, beneath.FchmodMTime(to, info.Mode, info.MTime))
 }
 
-// ownAs gives what stands at a path the owner that info tells, if that may be done.
+// ownAs gives the file at p the owner in info, if this process may do that.
 func (r *Replica) ownAs(p string, info beneath.Info) {
 	if now, err := r.root.Lstat(p); err == nil && (now.UID != info.UID || now.GID != info.GID) {
 		_ = r.root.Chown("before.owner", p, info.UID, info.GID)
@@ -291,8 +292,8 @@ func (r *Replica) savedIn(file string) (s locking.Scope, list []savedPath, err e
 	return s, list, nil
 }
 
-// discardCopies removes the copies that lie in dir, when its command can not be undone any more. What came out of the
-// folder in their place goes to the history, if it did not get there.
+// discardCopies removes the copies in dir once their command cannot be undone any more. A file that an undo has swapped
+// out of the folder may still lie in a copy's place. That file goes to the history.
 func (r *Replica) discardCopies(dir string) error {
 	_, list, err := r.savedIn(path.Join(dir, beforeOver))
 	if err != nil && !folder.Absent(err) {

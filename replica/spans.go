@@ -11,18 +11,18 @@ import (
 	"resonate/merkle"
 )
 
-// What a mount writes is known to the byte. So of a long file that was changed through it, only the blocks around the
-// change are read, and for the rest the block list of before holds. That is right as long as nobody else writes to the
-// file. The kernel tells who does, and the file's times have to agree. Where either leaves a doubt, the whole file is
-// read, as any other.
+// A mount knows exactly which bytes it writes. So when a long file has changed through the mount, the node reads only
+// the blocks around the change, and keeps the rest of the old block list. That is right only if no other program writes
+// to the file. The kernel reports other writers, and the file's times must agree. In any doubt the node reads the whole
+// file.
 
 const (
 	minSpanned  = 1 << 20     // bytes; a shorter file is read whole
-	maxSpanned  = 16          // files that are known so at a time
-	spannedRest = time.Second // one that was written to since then makes no room for another
+	maxSpanned  = 16          // files that are tracked at a time
+	spannedRest = time.Second // a file that was written more recently is not dropped for another
 	maxSpans    = 1024        // of a file; where there are more, it is read whole
 	maxSpanList = 1 << 18     // blocks, some 32 GiB; of a longer file the list is not kept, and it is read whole
-	spannedPart = 4           // where more than one of so many parts was written, all is read, on all processors
+	spannedPart = 4           // if more than 1/spannedPart was written, all processors read the whole file
 )
 
 // spanned are the long files that a mount has written to lately. It is safe for concurrent use.
@@ -32,30 +32,30 @@ type spanned struct {
 	ended bool
 }
 
-// A spannedFile is one of them, by its inode. What it holds now differs from what it held then in spans alone.
+// A spannedFile is one such file, known by its inode. Its content differs from the old content only in spans.
 type spannedFile struct {
 	lookout *beneath.Lookout
-	closed  bool         // lookout is
+	closed  bool         // lookout is closed
 	now     beneath.Info // when the mount last wrote to it, or it was read
 	used    time.Time
 	writes  int // how often the mount has written to it
 
-	blocks merkle.BlockList // what it held then; nil: not known, unless by from
-	from   beneath.Info     // or it was as this tells, of which there may be a record; zero: no
+	blocks merkle.BlockList // the old content; nil: unknown, unless from leads to it
+	from   beneath.Info     // the old state, for which a record may exist; zero: unknown
 	spans  []merkle.Span
 }
 
-// recordedBlocks are those of a file when it was as from tells.
+// recordedBlocks are the blocks that a file had in the state from.
 type recordedBlocks struct {
 	from   beneath.Info
 	blocks merkle.BlockList
 }
 
-// Opens is told by a mount before it opens a file to write to it. file is a descriptor open for reading alone.
+// Opens is called by a mount before it opens a file for writing. file is a read-only descriptor.
 func (r *Replica) Opens(file int) { r.spanned.opens(file) }
 
-// Written is told by a mount when it has changed what a file holds from start to end, and before it closes the
-// descriptor by which it did.
+// Written is called by a mount after it has changed the bytes from start to end. The mount must call it before it
+// closes the descriptor that it wrote to.
 func (r *Replica) Written(file int, start, end int64) {
 	r.spanned.written(file, merkle.Span{Start: start, End: end})
 }
@@ -90,7 +90,7 @@ func (s *spanned) opens(file int) {
 }
 
 func (s *spanned) written(file int, span merkle.Span) {
-	s.mu.Lock() // before the look at the file: who looks last has the last word
+	s.mu.Lock() // before the stat, so that the latest stat wins
 	defer s.mu.Unlock()
 	info, err := beneath.InfoOf(file)
 	if err != nil {
@@ -99,7 +99,7 @@ func (s *spanned) written(file int, span merkle.Span) {
 	}
 	f := s.find(info)
 	if f == nil && info.Size >= minSpanned {
-		f = s.add(file) // what it holds is known when it was read
+		f = s.add(file) // its content is known after the next read
 	}
 	if f == nil {
 		return
@@ -132,7 +132,7 @@ func (f *spannedFile) note(span merkle.Span) {
 // forget notes that it is not known what the file holds, until it was read whole.
 func (f *spannedFile) forget() { f.blocks, f.from, f.spans = nil, beneath.Info{}, nil }
 
-// find returns what is known of a file; nil: nothing. The caller holds the mutex, as of those below.
+// find returns what is known of a file, or nil. The caller holds the mutex, as for add, drop and dropAll.
 func (s *spanned) find(info beneath.Info) *spannedFile {
 	for _, f := range slices.Backward(s.files) {
 		if f.now.Inode == info.Inode && f.now.Device == info.Device {
@@ -142,7 +142,7 @@ func (s *spanned) find(info beneath.Info) *spannedFile {
 	return nil
 }
 
-// add begins with an open file; nil: it cannot be told who writes to it, or there are too many.
+// add begins to track an open file. It returns nil if it cannot watch for other writers, or tracks too many files.
 func (s *spanned) add(file int) *spannedFile {
 	info, err := beneath.InfoOf(file)
 	if err != nil || info.Links == 0 || s.ended {
@@ -188,7 +188,7 @@ func sameVersion(a, b beneath.Info) bool {
 	return a.Inode == b.Inode && a.Device == b.Device && a.Size == b.Size && a.MTime == b.MTime && a.CTime == b.CTime
 }
 
-// asks returns how a file was before the mount wrote to it, where a record of that would help to read it.
+// asks returns the state of a file before the mount wrote to it, if a record of that state would shorten the read.
 func (s *spanned) asks(info beneath.Info) (from beneath.Info, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,7 +199,7 @@ func (s *spanned) asks(info beneath.Info) (from beneath.Info, ok bool) {
 	return f.from, true
 }
 
-// recordedFor returns the blocks that a file had before the mount wrote to it, where the record is sure to be of that.
+// recordedFor returns the blocks that a file had before the mount wrote to it, if the record surely has that state.
 func (r *Replica) recordedFor(path string, info beneath.Info) *recordedBlocks {
 	from, ok := r.spanned.asks(info)
 	if !ok {
@@ -216,7 +216,7 @@ func (r *Replica) recordedFor(path string, info beneath.Info) *recordedBlocks {
 	return &recordedBlocks{from, list}
 }
 
-// A spanRead is the reading of such a file. nil is that of any other.
+// A spanRead is one read of a tracked file. It is nil for any other file.
 type spanRead struct {
 	of     *spannedFile
 	writes int
@@ -268,7 +268,7 @@ func few(spans []merkle.Span, size int64) bool {
 // recuts tells whether only a part is to be read.
 func (read *spanRead) recuts() bool { return read != nil && read.old != nil }
 
-// recut reads around the spans alone. A file that is shorter than it was is as if it had no blocks: it is read again.
+// recut reads only around the spans. It returns no blocks if the file has become shorter, so it is read again.
 func (read *spanRead) recut(source io.ReaderAt, size int64) (merkle.BlockList, error) {
 	list, err := merkle.Recut(source, size, read.old, read.spans)
 	if errors.Is(err, io.EOF) {
@@ -277,8 +277,8 @@ func (read *spanRead) recut(source io.ReaderAt, size int64) (merkle.BlockList, e
 	return list, err
 }
 
-// wasRead is called when a file was read. What was read in part has to be read again, whatever its times tell, if
-// anybody may have written to it meanwhile.
+// wasRead is called after a file was read. If any program may have written to it meanwhile, a partial read must be
+// repeated, whatever the file's times say.
 func (s *spanned) wasRead(read *spanRead, res *hashResult) {
 	if read == nil {
 		return

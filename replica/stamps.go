@@ -13,13 +13,13 @@ import (
 // reserveAhead is how many stamps (microseconds) are reserved on disk at a time.
 const reserveAhead = merkle.Stamp(time.Minute / time.Microsecond)
 
-// reserveMore is how many are reserved at least, where the counter is ahead of the clock already: so that it does not
-// get further ahead each time.
+// reserveMore is the least number of stamps to reserve. It applies when the counter is ahead of the clock, and is small
+// so that the counter does not get further ahead each time.
 const reserveMore = merkle.Stamp(time.Second / time.Microsecond)
 
-// stamps gives out this node's stamps: max(last + 1, wall clock in microseconds), never above what is reserved on disk,
-// so that after a loss of power it continues above all it ever gave out. After a kill it continues above the last one,
-// which is written down without waiting for the disk: people read stamps as times.
+// stamps issues this node's stamps: max(last + 1, wall clock in microseconds). It never exceeds the mark that is
+// reserved on disk, so after a loss of power it continues above every stamp that it has issued. After a kill it
+// continues right above the last stamp, because people read stamps as times. It writes that stamp down without a sync.
 type stamps struct {
 	last     merkle.Stamp
 	reserved merkle.Stamp                      // on disk
@@ -28,7 +28,7 @@ type stamps struct {
 	clock    func() time.Time
 
 	given []merkle.Stamp // by this run, ascending: the newest of them
-	floor merkle.Stamp   // of stamps up to here it is not known who gave them, unless they are in given
+	floor merkle.Stamp   // stamps up to here that are not in given have an unknown origin
 }
 
 // maxGiven is how many stamps are remembered, at least, once so many were given.
@@ -54,28 +54,29 @@ func (s *stamps) next() (merkle.Stamp, error) {
 	return next, nil
 }
 
-// gave tells what is known of a stamp that is said to be this node's: whether this run gave it, or else whether an earlier
-// one may have, or one whose state is lost.
+// gave checks a stamp that is said to be this node's. yes means that this run issued it. perhaps means that an earlier
+// run may have, even one whose state is lost.
 func (s *stamps) gave(stamp merkle.Stamp) (yes, perhaps bool) {
 	_, yes = slices.BinarySearch(s.given, stamp)
 	return yes, stamp <= s.floor
 }
 
-// maxStamp is above all that a clock gives, by far, and leaves room above it: a peer that tells of a higher stamp lies, and would have the
-// counter begin anew.
+// maxStamp is far above any clock, and leaves room above it. A peer that reports a higher stamp lies, and would make
+// the counter wrap around.
 const maxStamp = merkle.Stamp(1) << 62
 
-// above makes s continue above a stamp of this node that a peer has seen: its state may be older than its past.
+// above makes s continue above a stamp of this node that a peer has seen. The node's state may be an old copy.
 func (s *stamps) above(seen merkle.Stamp) {
 	if seen <= maxStamp {
 		s.last = max(s.last, seen)
 	}
 }
 
-// The file of a node's last stamp holds what was reserved then, and the stamp: two numbers of 64 bits, big-endian. It
-// counts as long as the index has the same mark. Who knows nothing of the file reserves anew before giving out any.
+// The file of a node's last stamp holds the reserved mark and the stamp, as two big-endian numbers of 64 bits. It is
+// valid while the index has the same mark. A release that does not know the file reserves a new mark before it issues a
+// stamp.
 
-// noteStamp writes the file, for whoever comes after a kill. Where that fails there is none, and the mark counts.
+// noteStamp writes the file for the run after a kill. If that fails, it removes the file, and the mark counts.
 func noteStamp(file string, reserved, last merkle.Stamp) {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 16), uint64(reserved))
 	b = binary.BigEndian.AppendUint64(b, uint64(last))
@@ -89,7 +90,7 @@ func noteStamp(file string, reserved, last merkle.Stamp) {
 	}
 }
 
-// lastStamp returns the last stamp that was given out, or what is reserved, where the former is not known.
+// lastStamp returns the last stamp that was issued, or reserved if that is unknown.
 func lastStamp(file string, reserved merkle.Stamp) merkle.Stamp {
 	b, err := os.ReadFile(file)
 	if err != nil || len(b) != 16 || merkle.Stamp(binary.BigEndian.Uint64(b)) != reserved {

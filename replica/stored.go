@@ -6,8 +6,9 @@ import (
 	"resonate/reconcile"
 )
 
-// These two functions are all that turns what is known of a path into bytes and back, for the index and for the log of
-// intents. What they leave out, a start finds again: the scan on disk, and the peers tell theirs anew.
+// Only these two functions convert between the state of a path and its stored form, for the index and for the log of
+// intents. The next start finds again what they leave out: it scans the disk, and the peers announce their versions
+// anew.
 
 // loadPath takes over what an earlier run has saved of a path.
 func (r *Replica) loadPath(path string, from index.Record) {

@@ -12,12 +12,12 @@ import (
 	"resonate/transfer"
 )
 
-// A disk that fails to write tells so once: the next sync(2) succeeds, though what was to be written is lost, and all
-// reads well as long as the memory has it. So after an error, all files that were written since the last sync that went
-// well are in doubt. When one has gone well again, they are read from the disk itself. What is not as agreed there is
-// no edit: what was agreed goes in again, from memory, where it is there still, or from a peer.
+// A disk reports a failed write only once. The next sync(2) succeeds although the data are lost, and reads succeed
+// while the data are in memory. So after an error the node doubts all files that were written since the last good sync.
+// After the next good sync it reads them from the disk itself. A file that differs from its agreed entry is then no
+// edit. The node restores the agreed content, from memory if it is still there, or else from a peer.
 
-// doubting is the loop's state of that.
+// doubting is the loop's state of these doubts.
 type doubting struct {
 	unsynced bool // the last sync has failed
 	reading  bool
@@ -47,14 +47,14 @@ func (r *Replica) syncFolder() error {
 // uncertain tells whether it is not known yet that the disk has all that was written.
 func (r *Replica) uncertain() bool { return r.commit.unsynced || r.paths.count(inDoubt) > 0 }
 
-// synced takes in how the sync of a group has ended.
+// synced handles the result of a group's sync.
 func (r *Replica) synced(err error, changes []index.Change) {
 	var failed *syncError
 	d := &r.commit.doubting
 	if errors.As(err, &failed) {
 		d.unsynced = true
 	}
-	if d.unsynced { // those of the first group after it, too: they may have been written before
+	if d.unsynced { // the first group after the failure, too: its files may have been written before
 		for _, c := range changes {
 			if r.diskAt(c.Path).Kind == merkle.File && !r.at(c.Path).is(inDoubt) {
 				r.paths.mark(c.Path, inDoubt) // the index has it as suspect, so that a kill changes nothing
@@ -76,7 +76,7 @@ type doubt struct {
 	good bool
 }
 
-// readDoubted reads, beside the loop, what is in doubt.
+// readDoubted reads the doubted files on another goroutine.
 func (r *Replica) readDoubted() {
 	d := &r.commit.doubting
 	if d.reading || r.paths.count(inDoubt) == 0 {
@@ -118,7 +118,7 @@ func (r *Replica) trust(path string) {
 	r.touch(path)
 }
 
-// readPast reads a file from the disk itself, and if it is another there, from memory.
+// readPast reads a file from the disk itself. If the content is wrong there, it reads a short file from memory too.
 func (r *Replica) readPast(it *doubt) {
 	f, err := r.root.OpenFile(it.path)
 	if err != nil {
@@ -149,11 +149,13 @@ func (r *Replica) readPast(it *doubt) {
 	}
 }
 
-// judgeDoubt goes on when a file was read. One that has changed meanwhile is looked at when that is let out.
+// judgeDoubt acts on a doubted file that was read. A file that has changed meanwhile is checked again when that change
+// is published.
 func (r *Replica) judgeDoubt(it *doubt) {
 	rec := r.records[it.path]
 	switch {
-	case it.good || it.err != nil && !errors.Is(it.err, errChangedHere): // what cannot be looked at is told when it changes
+	// an unreadable file is reported when it changes
+	case it.good || it.err != nil && !errors.Is(it.err, errChangedHere):
 		r.trust(it.path)
 		return
 	case it.err != nil || rec == nil || rec.disk() != it.disk || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.at(it.path).is(unpublished):

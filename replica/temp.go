@@ -10,15 +10,15 @@ import (
 
 // A leftover is a temporary file that could not be taken where it belongs.
 type leftover struct {
-	path string // what it was displaced from: it goes to the history; "": it was only ever ours, and goes
+	path string // the path that it was displaced from, for the history; "": it is ours, and is removed
 	next time.Time
 }
 
-// leftoverInterval is how often that is tried again.
+// leftoverInterval is how often the loop retries a leftover.
 const leftoverInterval = time.Second
 
-// keepOrLeave takes a displaced file to the history. What is displaced is displaced: where the history cannot take it
-// now, it stays a temporary file until it can.
+// keepOrLeave moves a displaced file to the history. If that fails, the file stays displaced, as a temporary file,
+// until the history can take it.
 func (r *Replica) keepOrLeave(temp, path string) {
 	r.unmarkAt(temp)
 	if err := r.keep(temp, path); err != nil {
@@ -33,8 +33,8 @@ func (r *Replica) removeOrLeave(l beneath.Label, temp string) {
 	}
 }
 
-// unneeded takes away the temporary file of in, which is not needed after all. It was only ever ours, unless it is another name of a
-// file that is a user's: where that has no other name any more, it is kept.
+// unneeded removes the temporary file of in. If that is the last name of a user's hard-linked file, it goes to the
+// history instead.
 func (r *Replica) unneeded(in *incoming) {
 	if in.linked {
 		if info, err := r.root.Lstat(in.temp); err == nil && info.Links == 1 {
@@ -45,7 +45,8 @@ func (r *Replica) unneeded(in *incoming) {
 	r.removeOrLeave("apply.unneeded", in.temp)
 }
 
-// dropFetched removes, at the end, what was fetched and waits for other things. The next run is told of it again, and takes over long files alone.
+// dropFetched removes, when Run ends, the fetched files that still wait. Peers announce them again to the next run,
+// which reuses only long files.
 func (r *Replica) dropFetched() {
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
@@ -56,7 +57,7 @@ func (r *Replica) dropFetched() {
 	}
 }
 
-// leave has a temporary file dealt with later, and tells why.
+// leave schedules another try for a temporary file, and tells the user why.
 func (r *Replica) leave(temp, path string, cause error) {
 	r.leftovers[temp] = leftover{path, time.Now().Add(leftoverInterval)}
 	r.problem(folder.StateDir, "the history cannot be written: "+cause.Error(), remedyFor(cause))

@@ -10,19 +10,19 @@ import (
 	"resonate/reconcile"
 )
 
-// What was read within a tick of the file system's clock after it had changed may have been written again within the
-// same tick: its times would not tell. On most disks a tick is of a few milliseconds at most, and an event tells of the
-// second write. Old ext4 and ext3, HFS+ and others know whole seconds only: what is read there in the second in which
-// it was written is read once more when that is over.
+// A program may write a file again within the same tick of the file system's clock, just after the node has read it.
+// The file's times then do not show the second write. On most disks a tick lasts a few milliseconds at most, and an
+// event reports the write. Old ext4, ext3, HFS+ and others know only whole seconds. There the node reads a file once
+// more if it has read it in the second in which it was written.
 
 const (
-	coarse      = 500 * time.Millisecond // a tick from which on events are not left to tell of all
+	coarse      = 500 * time.Millisecond // with a tick this long, events alone are not trusted
 	longestTick = 2 * time.Second        // that of FAT
-	probing     = 40 * time.Millisecond  // for so long a tick is waited for; kernels have ticks of 10 ms at most
+	probing     = 40 * time.Millisecond  // how long learnTick waits; kernels have ticks of 10 ms at most
 )
 
-// learnTick finds out how long a tick is, and adds by how much the clock, which may be that of a server, is behind: by
-// a file of ours of which something is changed until its ctime is another.
+// learnTick measures a tick: it changes a temporary file until its ctime changes. It adds the lag of the file system's
+// clock, which may be a server's.
 func (r *Replica) learnTick() {
 	r.tick = longestTick
 	name := r.folder.TempName() + folder.Partial
@@ -46,8 +46,8 @@ func (r *Replica) learnTick() {
 // sameTick tells whether a file may have been written again in the tick in which it was read.
 func (r *Replica) sameTick(d index.Disk) bool { return d.Checked-d.CTime < int64(r.tick) }
 
-// readOnceMore has a file that was read in the very tick in which it had changed read again later, where no more than
-// that would tell of a change.
+// readOnceMore schedules another read of a file that was read in the tick in which it changed. It does so only on a
+// coarse clock, where nothing else would show a change.
 func (r *Replica) readOnceMore(path string, d index.Disk) {
 	if r.tick < coarse || !r.sameTick(d) {
 		return
@@ -73,8 +73,8 @@ func (r *Replica) readAgain(now time.Time) {
 	}
 }
 
-// readAgainNow reads at once what readOnceMore has noted at some paths: somebody asks whether all that was done so far
-// is known.
+// readAgainNow reads at once the covered files that readOnceMore has noted. A caller needs all changes so far to be
+// known.
 func (r *Replica) readAgainNow(covers func(path string) bool) {
 	for path := range r.paths.with(rereadDue) {
 		if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && covers(path) {
@@ -83,12 +83,13 @@ func (r *Replica) readAgainNow(covers func(path string) bool) {
 	}
 }
 
-// leftNow notes in disk, which is that of a file of ours before it was put in place, that this is done: info tells what
-// stands there now. Somebody may have written to it before it was looked at, and have put its date back: the event of that has it read.
-// Nobody does so to a long file in such a moment, and to read one for nothing takes long.
+// leftNow updates disk, the record of a temporary file, after the file was put in place. info describes what stands
+// there now. A program may have written to the file before that stat, and reset its mtime. So the record is set such
+// that the event of that write causes a read. A long file is exempt: no program does that to one so quickly, and a
+// needless read takes long.
 func (r *Replica) leftNow(disk *index.Disk, info beneath.Info) {
 	if info.Inode != disk.Inode || info.Size != disk.Size || info.MTime != disk.MTime {
-		disk.CTime = written // somebody did since: his event is on its way
+		disk.CTime = written // a program has written to it since: the event is on its way
 		return
 	}
 	disk.CTime = info.CTime

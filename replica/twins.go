@@ -8,22 +8,22 @@ import (
 	"resonate/transfer"
 )
 
-// ownContent is the loop's state of what is on the own disk and may spare fetching.
+// ownContent is the loop's state of the contents on this disk that may spare a fetch.
 type ownContent struct {
 	parts *transfer.Parts
-	twins map[merkle.Hash]string // a path of each content from minTwin on; nil: to be built when it is asked for
+	twins map[merkle.Hash]string // a path for each content of minTwin bytes or more; nil: built on demand
 	stale int                    // how many of twins may be of no use
-	sizes map[int64]bool         // of long files; as twins
+	sizes map[int64]bool         // the sizes of long files; built with twins
 
-	underway map[merkle.Hash]string // by content: the path for which a long file is being fetched, or waits to be put in
+	underway map[merkle.Hash]string // by content: the path of a long file that is being fetched, or waits
 
 	oldLists transfer.OldLists
 
 	copies map[string]bool // the conflict copies that are agreed; nil: to be found when they are asked for
 }
 
-// minTwin is the size of a file in bytes from which on it is remembered where its content is: a copy of it costs nothing
-// to send. For smaller ones the memory would be worth more.
+// minTwin is the least size in bytes of a file whose content is indexed, so that a copy of it need not be sent. Smaller
+// files are not worth the memory.
 const minTwin = 64 << 10
 
 // twin returns a path that holds the content of e on disk; "" if none is known.
@@ -49,7 +49,7 @@ func (r *Replica) mayBeCopy(size int64) bool {
 	return r.sizes[size]
 }
 
-// noteContents remembers where all that is agreed is, unless it does.
+// noteContents builds twins and sizes from the tree, unless they exist.
 func (r *Replica) noteContents() {
 	if r.twins != nil {
 		return
@@ -78,8 +78,8 @@ func (r *Replica) noteContent(path string, e *merkle.Entry) {
 // maxArrival is how long a deletion waits for the same content to have come under another name.
 const maxArrival = 30 * time.Second
 
-// awaitedTwin returns the path that a deletion waits for; "": none. The content to be deleted is on its way in under
-// that name, too, and need not be fetched.
+// awaitedTwin returns the path that a deletion waits for, or "". That path is about to get the content of the deleted
+// file, and can take it from there without a fetch.
 func (r *Replica) awaitedTwin(in *incoming, mine *merkle.Entry) string {
 	if in.theirs.Live() || !mine.Live() || mine.Kind != merkle.File || time.Since(in.came) > maxArrival || r.isAwaitedAbove(in.path) {
 		return ""
@@ -88,9 +88,9 @@ func (r *Replica) awaitedTwin(in *incoming, mine *merkle.Entry) string {
 	return path
 }
 
-// isAwaitedAbove tells whether what replaces a directory above path has all that it needs, and waits for that directory
-// to be empty. The two would wait for each other if the content at path is what comes there, or to where another such
-// directory is.
+// isAwaitedAbove tells whether a version that replaces a directory above path is ready, and waits for the directory to
+// be empty. The deletion of path must not wait then. The two would wait for each other if the content of path goes
+// there, or to the place of another such directory.
 func (r *Replica) isAwaitedAbove(path string) bool {
 	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
 		queue := r.at(dir).incoming
@@ -111,22 +111,22 @@ func (a *applying) arrivesElsewhere(path string, content merkle.Hash) (string, b
 	return paths[i], true
 }
 
-// sameUnderway returns the path for which the content that in needs is being fetched already: what comes is had from there. It
-// is waited for no longer than a deletion waits.
+// sameUnderway returns another path for which the content of in is already being fetched. in can copy the content from
+// there. It waits for that no longer than maxArrival.
 func (r *Replica) sameUnderway(in *incoming) (string, bool) {
 	path, ok := r.underway[in.theirs.Content]
 	return path, ok && path != in.path && time.Since(in.came) < maxArrival
 }
 
-// forgetUnderway forgets that the content of in is under way for it: it is in, or will not come.
+// forgetUnderway forgets the fetch for in: the content has arrived, or will not come.
 func (o *ownContent) forgetUnderway(in *incoming) {
 	if c := in.theirs.Content; o.underway[c] == in.path {
 		delete(o.underway, c)
 	}
 }
 
-// handOver gives what was fetched for in, and is not needed there any more, to a version of another path that is the same in all
-// but its name: the file was renamed while it was being sent.
+// handOver passes the fetched file that in no longer needs to a version that differs only in its path. That happens
+// when a file is renamed while it is being sent.
 func (r *Replica) handOver(in *incoming) bool {
 	if in.theirs.Kind != merkle.File || in.theirs.Size == 0 || !in.theirs.Link.IsZero() {
 		return false

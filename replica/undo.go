@@ -18,26 +18,26 @@ import (
 	"resonate/merkle"
 )
 
-// A command that runs under a lock can be undone as a whole: its scope is copied before it begins (snapshot.go), what it
-// changes there gathers (outbatch.go), and what peers change there waits. Unless it is said that what it did stays, all
-// that is not as it was goes to the history when it has ended, and the copies go in its place. That are changes as a
-// user could make them: when they are read, nothing is left to be let out. Whoever ends it half-way, the next run of
-// this node goes on with it.
+// A command that runs under a lock can be undone as a whole. The node copies its scope before it begins (snapshot.go).
+// While it runs, its changes gather (outbatch.go), and the peers' changes there wait. Unless KeepBatch is called, the
+// node undoes the command when it has ended: changed files go to the history, and the copies take their place. These
+// are ordinary changes in the folder, and once they are read nothing is left to publish. If the node stops half-way,
+// its next run finishes the undo.
 
 // An undoable is the scope of a command that may have to be undone.
 type undoable struct {
 	scope  locking.Scope
 	dir    string        // with the copies
 	stays  bool          // the command has ended well: what it did is not undone
-	undone chan struct{} // closed when it is; nil: it is not being undone
-	err    error         // what could not be put back; valid then
+	undone chan struct{} // closed when the undo has ended; nil: it has not begun
+	err    error         // what could not be put back; valid once undone is closed
 }
 
-// undoPatience is how long a command waits that another one there is undone, and that what comes in is in place.
+// undoPatience is how long a command waits for another undo in its scope, and for incoming files there.
 const undoPatience = 30 * time.Second
 
-// HoldUndoable is HoldBatch for a command that can be undone: it returns when a copy of all in s is on the disk, or
-// with the path that stands against that.
+// HoldUndoable is HoldBatch for a command that can be undone. It returns when a copy of all in s is on the disk. If a
+// path prevents that, the error names it.
 func (r *Replica) HoldUndoable(ctx context.Context, id locking.RequestID, s locking.Scope) error {
 	if r.o.Lazy {
 		return errors.New("nothing can be undone where some files are elsewhere: this node runs with -lazy")
@@ -68,7 +68,7 @@ func (r *Replica) HoldUndoable(ctx context.Context, id locking.RequestID, s lock
 	return nil
 }
 
-// saveOrDiscard is saveBefore, of which nothing is left where it fails.
+// saveOrDiscard is saveBefore, but removes the copies if it fails.
 func (r *Replica) saveOrDiscard(ctx context.Context, s locking.Scope, dir string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -80,7 +80,7 @@ func (r *Replica) saveOrDiscard(ctx context.Context, s locking.Scope, dir string
 	return err
 }
 
-// mayBegin tells whether nothing is under way in s that would go in, or be undone, while it is copied.
+// mayBegin tells whether s can be copied now: no file is about to arrive there, and no other undoable overlaps it.
 func (r *Replica) mayBegin(s locking.Scope) bool {
 	for _, u := range r.undoables {
 		if u.scope.Overlaps(s) {
@@ -90,8 +90,8 @@ func (r *Replica) mayBegin(s locking.Scope) bool {
 	return r.scanned && !r.paths.any(inbound, func(p string) bool { return r.at(p).incoming[0].fetching && s.Covers(onePath(p)) })
 }
 
-// mayBeUndone tells whether a command runs that may change path, and may be undone: until it is known, nothing there
-// comes in or goes out.
+// mayBeUndone tells whether path lies in the scope of a command that may still be undone. Until that is decided, the
+// node neither applies nor publishes anything there.
 func (r *Replica) mayBeUndone(path string) bool {
 	for _, u := range r.undoables {
 		if u.scope.Covers(onePath(path)) {
@@ -101,12 +101,12 @@ func (r *Replica) mayBeUndone(path string) bool {
 	return false
 }
 
-// Withheld is mayBeUndone, for whoever is not the loop.
+// Withheld is mayBeUndone for goroutines other than the loop.
 func (r *Replica) Withheld(ctx context.Context, path string) (is bool) {
 	return r.do(ctx, func() { is = r.mayBeUndone(path) }) == nil && is
 }
 
-// mayBeUndoneBelow tells whether that is so of anything at or below some paths; "" is none.
+// mayBeUndoneBelow is mayBeUndone for anything at or below the paths. It skips "".
 func (r *Replica) mayBeUndoneBelow(paths ...string) bool {
 	for _, u := range r.undoables {
 		for _, p := range paths {
@@ -123,7 +123,7 @@ func (r *Replica) Undoable(ctx context.Context, id locking.RequestID) (is bool) 
 	return r.do(ctx, func() { is = r.undoables[id] != nil }) == nil && is
 }
 
-// KeepBatch has what a command did stay: it is let out by EndBatch. It fails where that is being undone.
+// KeepBatch keeps the changes of a command, for EndBatch to publish. It fails if their undo has begun.
 func (r *Replica) KeepBatch(ctx context.Context, id locking.RequestID) error {
 	var u *undoable
 	if err := r.do(ctx, func() {
@@ -145,8 +145,8 @@ func (r *Replica) KeepBatch(ctx context.Context, id locking.RequestID) error {
 	}))
 }
 
-// over writes down that a command is not to be undone, or no more: a later run would else undo what others have seen,
-// or what was changed since.
+// over records on disk that a command must not be undone any more. Otherwise a later run would undo changes that peers
+// have seen, or that were made since.
 func (r *Replica) over(u *undoable) error {
 	if err := r.root.Move("undo.over", path.Join(u.dir, beforeList), path.Join(u.dir, beforeOver)); err != nil {
 		return err
@@ -166,7 +166,7 @@ func (r *Replica) discardLater(dir string) {
 	})
 }
 
-// endUndoable has what waits in the scope of a command go on.
+// endUndoable resumes the versions that wait in the scope of a command.
 func (r *Replica) endUndoable(id locking.RequestID, u *undoable) {
 	if r.undoables[id] != u {
 		return
@@ -180,8 +180,8 @@ func (r *Replica) endUndoable(id locking.RequestID, u *undoable) {
 	r.wakeIn(0)
 }
 
-// UndoBatch puts everything back as it was before the command under the lock id began. The error says what could not
-// be, and where it is instead.
+// UndoBatch puts everything back as it was before the command under the lock id began. The error says what could not be
+// put back, and where it is instead.
 func (r *Replica) UndoBatch(ctx context.Context, id locking.RequestID) error {
 	var u *undoable
 	if err := r.do(ctx, func() {
@@ -207,8 +207,8 @@ func (r *Replica) UndoBatch(ctx context.Context, id locking.RequestID) error {
 	}
 }
 
-// undoCommand puts back what was there. What waits there goes on only when that was read: else what the command did
-// would be sent.
+// undoCommand restores the scope of a command. The waiting changes go on only after the restored files were read.
+// Otherwise the command's changes would be sent.
 func (r *Replica) undoCommand(id locking.RequestID, u *undoable) error {
 	if err := r.await(r.ctx, func() bool { return r.scanned }); err != nil {
 		return err
@@ -236,14 +236,14 @@ func (r *Replica) undoCommand(id locking.RequestID, u *undoable) error {
 	return errors.Join(b.error(), r.do(r.ctx, func() { r.dropUndoable(id, u) }))
 }
 
-// dropUndoable ends the gathering, too.
+// dropUndoable is endUndoable, and drops the command's batch too.
 func (r *Replica) dropUndoable(id locking.RequestID, u *undoable) {
 	r.dropBatch(id)
 	r.endUndoable(id, u)
 }
 
-// seenUndone returns when it was found that all in s is as it was. What had been found before is looked at again: it
-// may be of what is gone.
+// seenUndone waits until the loop has seen the restored state of s. It looks again at each change that was found
+// earlier, because the undo may have removed it.
 func (r *Replica) seenUndone(s locking.Scope) error {
 	for range 2 {
 		if err := r.watcher.Flush(r.ctx); err != nil {
@@ -277,7 +277,7 @@ type puttingBack struct {
 	err     error // of the first that failed
 }
 
-// all goes through all that there is in a scope, and all that was.
+// all restores a scope: it clears what is new, and puts back what is in list.
 func (b *puttingBack) all(scope string, list []savedPath) {
 	for i := range list {
 		b.was[string(list[i].Path)] = &list[i]
@@ -292,10 +292,10 @@ func (b *puttingBack) all(scope string, list []savedPath) {
 	})
 }
 
-// undoTurn is for how long the loop puts back at a time.
+// undoTurn limits how long one turn of the loop restores files.
 const undoTurn = 5 * time.Millisecond
 
-// each does something to all that was there, many in each turn of the loop.
+// each calls do in the loop for every saved path, for many paths in each turn.
 func (b *puttingBack) each(list iter.Seq2[int, savedPath], do func(one *savedPath) error) {
 	next, stop := iter.Pull2(list)
 	defer stop()
@@ -319,7 +319,7 @@ func (b *puttingBack) try(path string, do func() error) {
 	_ = b.r.do(b.r.ctx, func() { b.failedAt(path, do()) }) // when the node ends, its next run goes on
 }
 
-// failedAt notes what could not be done, if anything. It is in the way of nothing else.
+// failedAt notes a failure, if err is one. A failure does not stop the undo.
 func (b *puttingBack) failedAt(path string, err error) {
 	if err == nil {
 		return
@@ -338,7 +338,7 @@ func (b *puttingBack) error() error {
 	return fmt.Errorf("%d paths could not be put back as they were, and what is missing is in the history; the first: %w", b.failed, b.err)
 }
 
-// clear takes what was not there, or was a directory and is none, to the history; or the other way round.
+// clear moves to the history each path at or below p that is new, has become a directory, or has ceased to be one.
 func (b *puttingBack) clear(p string) {
 	r := b.r
 	if p != "" {
@@ -368,7 +368,7 @@ func (b *puttingBack) clear(p string) {
 	}
 }
 
-// put has what was at a path stand there again.
+// put restores one saved path.
 func (b *puttingBack) put(one *savedPath) error {
 	r, p := b.r, string(one.Path)
 	now, err := r.root.Lstat(p)
@@ -403,7 +403,7 @@ func (b *puttingBack) put(one *savedPath) error {
 	return b.swap(temp, p)
 }
 
-// swap puts temp at p, and what stands there into the history. What cannot go there goes to the history itself.
+// swap moves temp to p, and the old file at p to the history. If that fails, temp goes to the history.
 func (b *puttingBack) swap(temp, p string) error {
 	r := b.r
 	err := r.inWritable(p, func() error { return r.swapBack(temp, p) })
@@ -424,7 +424,7 @@ func (b *puttingBack) swap(temp, p string) error {
 	return err
 }
 
-// finishDir gives a directory what it had, when all that was in it is there.
+// finishDir restores the attributes of a directory, after its contents are back.
 func (b *puttingBack) finishDir(one *savedPath) error {
 	r, p := b.r, string(one.Path)
 	now, err := r.root.Lstat(p)
@@ -444,8 +444,8 @@ func (b *puttingBack) finishDir(one *savedPath) error {
 	return err
 }
 
-// loadUndoables finds the commands of the last run that may have to be undone; what they changed gathers still. Copies
-// that are not needed any more go.
+// loadUndoables finds the commands of the last run that may have to be undone. Their changes go on gathering. It
+// removes the copies that are no longer needed.
 func (r *Replica) loadUndoables() {
 	r.undoables = make(map[locking.RequestID]*undoable)
 	entries, _ := r.root.ReadDir(beforeDir) // mostly there is none

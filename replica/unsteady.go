@@ -2,8 +2,9 @@ package replica
 
 import "time"
 
-// A file that somebody writes to all the time, as a download or the disk of a virtual machine, has changed whenever it was read to its end. After a long
-// read it rests, in hashing, and is read again later, or as soon as it is reported with nobody writing to it. All else goes on meanwhile.
+// A file that a program writes all the time, such as a download or the disk of a virtual machine, changes during every
+// read. After a long read such a file rests, and keeps its hashState. The node reads it again later, or as soon as an
+// event finds it without a writer. All other work goes on meanwhile.
 
 const (
 	shortRead   = 50 * time.Millisecond // after which a file is read again at once
@@ -12,7 +13,7 @@ const (
 	restsToTell = 3 // after so many the user is told
 )
 
-// letRest tells whether a file that changed while it was read is left alone for a time; took is how long reading it took.
+// letRest lets a file rest that changed during a long read, and tells whether it did. took is the duration of the read.
 func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 	if took < shortRead || !r.busyWriting(job.path) {
 		return false
@@ -27,7 +28,7 @@ func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 	return true
 }
 
-// endRest has a file that rests read in this turn.
+// endRest ends the rest of a file, so that it is read in this turn.
 func (r *Replica) endRest(path string) {
 	if h := r.at(path).hashing; h.resting() {
 		h.until = time.Now()
@@ -35,7 +36,7 @@ func (r *Replica) endRest(path string) {
 	}
 }
 
-// readUnsteady has those files read again that have rested.
+// readUnsteady reads the files again whose rest is over.
 func (r *Replica) readUnsteady(now time.Time) {
 	r.readAgain(now)
 	for path, p := range r.paths.with(unsteady) {

@@ -152,7 +152,7 @@ func (r *Replica) judgeNothing(w *control.Why, e *merkle.Entry, found beneath.In
 	}
 }
 
-// linkAbove returns the first path above path at which something else than a directory stands, "" if there is none.
+// linkAbove returns the first path above path that is not a directory, or "" if there is none.
 func (r *Replica) linkAbove(path string) string {
 	for i := range len(path) {
 		if path[i] != '/' {
@@ -248,7 +248,7 @@ func (r *Replica) pendingOf(in *incoming, waits string) control.Pending {
 	return p
 }
 
-// whoHas tells of each peer, and of each node that ever was one, whether it has exactly the version e of path.
+// whoHas tells for each peer and each absent member whether it has exactly the version e of path.
 func (r *Replica) whoHas(path string, e *merkle.Entry) []control.PeerHas {
 	out := []control.PeerHas{}
 	for _, n := range sortedNodes(r.peers) {
@@ -269,7 +269,7 @@ func (r *Replica) whoHas(path string, e *merkle.Entry) []control.PeerHas {
 	return out
 }
 
-// peerHas tells whether a connected peer has the version e of path, and by what that is known.
+// peerHas tells whether a connected peer has the version e of path, and how this node knows.
 func (r *Replica) peerHas(p *peer, path string, e *merkle.Entry) (has, cause string) {
 	announced := slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return slices.Contains(in.from, p) })
 	about := func(o outgoing) bool { return o.path == path || o.op != nil && folder.Below(o.op.from, o.op.to)(path) }
@@ -302,8 +302,8 @@ func (r *Replica) peerHas(p *peer, path string, e *merkle.Entry) (has, cause str
 	return "not known", "the trees are still being compared"
 }
 
-// ignoreRule returns the rule by which path is ignored, with where it stands; "" if it is not. What is not there is looked
-// for as a file, and then as a directory. It may be called from any goroutine.
+// ignoreRule returns the rule that ignores path, with its file and line, or "" if there is none. It tries an absent
+// path as a file, and then as a directory. Any goroutine may call it.
 func (r *Replica) ignoreRule(path string) string {
 	info, err := r.root.Lstat(path)
 	rule, ignored := r.ignoredBy(path, info.Kind == beneath.Dir)

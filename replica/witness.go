@@ -5,9 +5,9 @@ import (
 	"resonate/merkle"
 )
 
-// A witness is a member without files, which is there to vote on locks. To its peers it is a node that only sends (sendonly.go) and has
-// nothing to send: it is told of no change, and nobody waits for it. No tree is compared with its own, which is empty, and what it
-// has seen counts for nothing: tombstones do not wait for it. That it is one, it says itself, in the set of members.
+// A witness is a member without files, which votes on locks. Its peers treat it as a send-only node (sendonly.go) that
+// has nothing to send. They announce no change to it, never wait for it, and do not compare trees with it. Tombstones
+// are dropped whatever it has seen. A witness declares itself in the set of members.
 
 // isWitness tells whether a node has no files.
 func (r *Replica) isWitness(id merkle.NodeID) bool {

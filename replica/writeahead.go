@@ -14,12 +14,12 @@ import (
 	"resonate/merkle"
 )
 
-// What this node tells others it must know itself after a kill: a peer may make something of it at once, and what this
-// node has deleted or moved would else come back from there. So what has become known is written to the log of intents
-// before any message is sent, by write(2) alone: a kill leaves that on the disk. The index has it with the next group,
-// and the log is cut then.
+// After a kill, a node must still know all that it has told its peers. A peer may act on a message at once, and a file
+// that this node has deleted or moved would otherwise come back from there. So the node writes its new state to the log
+// of intents before it sends any message. It uses write(2) without a sync, which outlives a kill. The next group commit
+// puts the state into the index, and cuts the log.
 
-// logging is the state of what was written to the log for that. A node that meets nobody writes nothing.
+// logging is the state of this write-ahead log. A node that meets no peer writes nothing to it.
 type logging struct {
 	begun    bool        // from then on, what the log has of a path is never older than what the index has
 	unlogged []string    // paths of which more is known than the log has; some more than once
@@ -31,15 +31,15 @@ type logging struct {
 // logMany is how many records are written at a time.
 const logMany = 4096
 
-// isNews has what is known of path written to the log before anything is sent.
+// isNews notes that the state of path must be logged before the next message is sent.
 func (l *logging) isNews(path string) {
 	if n := len(l.unlogged); l.begun && (n == 0 || l.unlogged[n-1] != path) {
 		l.unlogged = append(l.unlogged, path)
 	}
 }
 
-// writeDown writes to the log what has become known, and then last. It is called before anything is sent, whatever that
-// tells. What is sent does not wait for a disk on which it fails: the next call tries again.
+// writeDown logs the new state, and then last. The loop calls it before it sends any message. If the write fails, the
+// message is sent all the same, and a later call tries again.
 func (r *Replica) writeDown(last ...index.Intent) error {
 	l := &r.commit.log
 	if !l.begun {
@@ -62,7 +62,7 @@ func (r *Replica) writeDown(last ...index.Intent) error {
 	return l.err
 }
 
-// logKnown writes what is known of the unlogged paths, and last. All of that counts after a kill, or none.
+// logKnown logs the state of the unlogged paths, and then last. After a kill either all of it counts, or none.
 func (r *Replica) logKnown(last []index.Intent) error {
 	if err := r.root.At("publish.intent"); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (r *Replica) logKnown(last []index.Intent) error {
 	return nil
 }
 
-// logged returns what the log is to have of path. A long list of blocks is left out: reading the file tells.
+// logged returns the log's record of path. It leaves out a long block list, which can be rebuilt from the file.
 func (r *Replica) logged(path string) index.Intent {
 	c := r.savePath(path)
 	i := index.Intent{Path: path, Known: c.Record, KeepBlocks: c.KeepBlocks, More: true}
@@ -113,8 +113,8 @@ func (r *Replica) writeDownSeen() {
 	}
 }
 
-// takeUp takes over what the log has of what is known, and returns for each such path which of the intents was the last
-// to tell. After a loss of power the folder may be older than that: then the peers tell.
+// takeUp loads the logged state. It returns for each such path the index of its last intent. After a loss of power the
+// folder may be older than the log, so takeUp skips the paths, and the peers announce them.
 func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 	l, told := &r.commit.log, make(map[string]int)
 	var seen *index.Meta
@@ -125,7 +125,7 @@ func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 		case i.Known == nil || folder.Allowed(i.Path) != nil:
 			continue
 		case r.unclean:
-			l.unlogged = append(l.unlogged, i.Path) // it is not to be believed at the start after this one, either
+			l.unlogged = append(l.unlogged, i.Path) // the next start must not trust it either
 		default:
 			told[i.Path] = n
 		}
@@ -137,7 +137,7 @@ func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 			r.know(i)
 		}
 	}
-	l.unlogged = unlogged // written once more, what the log has would hide the later intents from the next start
+	l.unlogged = unlogged // logging these again would hide the later intents from the next start
 	if seen == nil {
 		return told
 	}
@@ -156,7 +156,7 @@ func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 	return told
 }
 
-// know makes known of a path what the log has.
+// know loads the logged state of one path.
 func (r *Replica) know(i index.Intent) {
 	before, now := r.tree.Get(i.Path), i.Known.Entry
 	dropLink(r.linked, i.Path, before)
@@ -178,9 +178,9 @@ func (r *Replica) know(i index.Intent) {
 	r.touch(i.Path)
 }
 
-// recoverPublished makes agreed again what was let out, where info tells that it stands there still, as versions up to
-// 291c22e4a154 have written it down; else what does is let out, or met, as any change made while no daemon ran. After a
-// loss of power, the peers tell what they have of it.
+// recoverPublished handles the intent of a published change, as releases up to 291c22e4a154 wrote it. It makes the
+// entry agreed again if info shows that the file is unchanged. Otherwise the file counts as any change made while no
+// daemon ran. After a loss of power it does nothing, and the peers announce what they have.
 func (r *Replica) recoverPublished(i index.Intent, info beneath.Info) {
 	mine := r.tree.Get(i.Path)
 	if r.unclean || !folder.SameDisk(i.Disk, info) || mine != nil && i.Entry.Version.Vector.Compare(mine.Version.Vector) != merkle.After {
@@ -193,8 +193,8 @@ func (r *Replica) recoverPublished(i index.Intent, info beneath.Info) {
 	r.noteRecovered(i.Path, "", i.Entry)
 }
 
-// recoverLeft deals with the temporary file of a swap that was over, whatever became of it, when the node was killed:
-// it holds what was to come in, or was not to be had in the history.
+// recoverLeft handles the temporary file of a swap that had ended, well or not, when the node was killed. It removes
+// the file if it holds the incoming content. Otherwise the file was displaced, and goes to the history.
 func (r *Replica) recoverLeft(i index.Intent) error {
 	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") {
 		return nil
@@ -208,9 +208,9 @@ func (r *Replica) recoverLeft(i index.Intent) error {
 	return folder.IgnoreMissing(err)
 }
 
-// undoPuts takes back what a script was putting when this node was killed, if nobody can know of it: neither the
-// script nor a peer. Through another node, something else may have been put there since, and the two would meet as a
-// conflict. What stood there stands there again, and what was put is in the history. The intents that are left count.
+// undoPuts takes back the puts that a kill has interrupted, if neither the script nor a peer can know of them. Another
+// node may have put something else there since, and the two would conflict. The old file returns to its path, and the
+// put goes to the history. undoPuts returns the remaining intents.
 func (r *Replica) undoPuts(intents []index.Intent) []index.Intent {
 	moved := slices.ContainsFunc(intents, func(i index.Intent) bool { return i.From != "" })
 	if r.unclean || moved || !r.folder.Marker.Folder.Shared {
@@ -231,8 +231,8 @@ func (r *Replica) undoPuts(intents []index.Intent) []index.Intent {
 	return left
 }
 
-// isUntoldPut tells whether an intent is of a script's content alone, over a file or nothing, and the last thing known of
-// its path: what peers or the script were told was written down after it.
+// isUntoldPut tells whether i is a script's single put, over a file or nothing, and the last intent of its path. The
+// node would have logged a later intent before it told a peer or the script.
 func (r *Replica) isUntoldPut(i index.Intent, before, after []index.Intent) bool {
 	if i.Entry == nil || i.Batch || folder.Allowed(i.Path) != nil || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") ||
 		!strings.HasSuffix(strings.TrimSuffix(i.Temp, folder.Partial), ofPut) {
@@ -287,7 +287,7 @@ func (r *Replica) undoPut(i index.Intent) error {
 	return nil
 }
 
-// lastKept returns where the history has what was displaced from path last.
+// lastKept finds the file in the history that was last displaced from path.
 func (r *Replica) lastKept(path string) (string, error) {
 	var last control.Kept
 	err := r.folder.Kept(path, func(k control.Kept) error {
