@@ -8,19 +8,20 @@ import (
 	"resonate/merkle"
 )
 
-// What a node has locked for its changes, and keeps after use (a delegation), it gives back within milliseconds when another asks. One that has gone away
-// without a word, as a laptop does whose lid is closed, keeps it until its session is over, which may be half a minute. Changes do not wait for so long:
-// they go out without a lock, and what that node changes meanwhile meets them as after a partition.
+// A node keeps the lock for its changes after use (a delegation), and returns it within milliseconds when another node
+// asks. A node that disappears, like a laptop whose lid is closed, keeps the lock until its session ends. That may take
+// half a minute. Changes do not wait that long: they are published without a lock. What the absent node changes
+// meanwhile is reconciled with them as after a partition.
 
 const (
-	awayPatience = 2 * time.Second        // how long who is not connected here is waited for: it may be to others, and give back
-	awayProbe    = 500 * time.Millisecond // after which who is connected is asked whether it is there
+	awayPatience = 2 * time.Second        // the wait for an unconnected lock holder, which others may still reach
+	awayProbe    = 500 * time.Millisecond // after this, a connected lock holder is probed
 )
 
-// An absentee is a node that holds what changes here wait for, and may have gone away.
+// An absentee is a lock holder that local changes wait for, and that may have gone away.
 type absentee struct {
 	since time.Time
-	probe *barrier // it is connected, and was asked to answer; nil: not yet
+	probe *barrier // sent to it while it is connected; nil: none yet
 }
 
 // awaitsAbsentHolder tells whether p waits for a delegation of a node that has gone away.
@@ -47,8 +48,8 @@ func (r *Replica) awaitsAbsentHolder(p *permit, now time.Time) bool {
 	return wait <= 0
 }
 
-// waiveLock has the changes that wait for p go out without a lock. Nothing that somebody has locked by name is among them: that would be what p waits
-// for. A move goes out in parts.
+// waiveLock lets the changes that wait for p be published without a lock. None of them is under an explicit lock, or p
+// would be waiting for that one. A move is published in parts.
 func (r *Replica) waiveLock(p *permit) {
 	for path, c := range r.paths.changes() {
 		if p.covers(path) {
@@ -58,7 +59,8 @@ func (r *Replica) waiveLock(p *permit) {
 	r.cancelPermit(p)
 }
 
-// isSilent tells whether a connected peer does not answer: until a connection is known to be dead, half a minute may pass, too.
+// isSilent tells whether a connected peer fails to answer a probe. A dead connection may go unnoticed for half a
+// minute.
 func (r *Replica) isSilent(a *absentee, p *peer, now time.Time) bool {
 	switch {
 	case a.probe != nil && slices.Contains(a.probe.answered, p.id):

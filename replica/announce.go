@@ -18,8 +18,8 @@ const (
 	announceSize = 256 << 10
 )
 
-// alongNear and alongFar are how many bytes of small files may be on their way in announcements, to a peer nearer than
-// nearRTT and to others. What is beyond it the peer fetches over its block streams, so that on a slow line no message waits
+// alongNear and alongFar limit the bytes of small files that are in flight inside announcements. alongNear applies to a
+// peer nearer than nearRTT. The peer fetches the rest over its block streams, so that on a slow line no message waits
 // behind much more than this.
 const (
 	alongNear = 8 << 20
@@ -29,24 +29,24 @@ const (
 
 // announcing is what the loop knows of the announcements to one peer.
 type announcing struct {
-	out     []outgoing      // to be told, oldest first
-	queued  map[string]bool // those in out; true: the bytes of a small file may go along
+	out     []outgoing      // to be sent, oldest first
+	queued  map[string]bool // the paths in out; true: the bytes of a small file may go along
 	seq     uint64
 	unacked map[uint64]unacked
 	along   int                           // bytes in unacked
 	dealt   time.Time                     // when the peer last dealt with something
 	last    time.Time                     // when something was last announced
-	stuck   int                           // how many more than otherwise may be in unacked, as it deals with none of these
-	loads   chan []syncproto.Announcement // batches of which files are to be read first
+	stuck   int                           // extra announcements allowed in unacked, because the peer is stuck
+	loads   chan []syncproto.Announcement // batches whose files must be read first
 	loading int                           // batches that announceFrom has not sent yet
 	deaf    bool                          // the peer only sends: it is told nothing
 	asks    int                           // how many of its barriers are in out
-	batch   bool                          // it is being told a batch
-	packed  int                           // how many in unacked are of batches
+	batch   bool                          // a batch is being sent to it
+	packed  int                           // how many in unacked belong to batches
 }
 
-// outgoing is something to be told to a peer: what is agreed of a path, an operation as a whole, that all before it has been told, where a
-// batch begins or ends, or a step of a loan.
+// outgoing is one item to be sent to a peer: the agreed version of a path, a whole operation, the answer to a barrier,
+// the start or end of a batch, or a step of a loan.
 type outgoing struct {
 	path   string
 	op     *operation
@@ -60,7 +60,7 @@ func (o outgoing) single() bool {
 	return o.op != nil || o.passed != nil || o.batch != nil || o.loan != nil
 }
 
-// covers tells whether it is about a path that covers is true of.
+// covers tells whether o is about a path that covers is true of.
 func (o outgoing) covers(covers func(string) bool) bool {
 	if o.op != nil {
 		return covers(o.op.from) || covers(o.op.to)
@@ -72,10 +72,10 @@ func (o outgoing) covers(covers func(string) bool) bool {
 type unacked struct {
 	outgoing
 	along  int  // bytes that went with it
-	packed bool // it is part of a batch, of which the peer deals with none before it has all
+	packed bool // it is part of a batch, which the peer handles only when complete
 }
 
-// maxLoading is how many batches are being read or wait for it.
+// maxLoading is how many batches may be queued for reading or being read.
 const maxLoading = 2
 
 func newAnnouncing() announcing {
@@ -85,8 +85,8 @@ func newAnnouncing() announcing {
 	}
 }
 
-// tell has path announced. With along, a small file is read so that its bytes go along: that is of no use where the peer is likely to
-// have them.
+// tell queues path for announcement. With along, the bytes of a small file are sent with it. That is useless if the
+// peer probably has them.
 func (a *announcing) tell(path string, along bool) {
 	if a.deaf {
 		return
@@ -99,15 +99,15 @@ func (a *announcing) tell(path string, along bool) {
 	a.out = append(a.out, outgoing{path: path})
 }
 
-// tellOperation has an operation announced as a whole.
+// tellOperation queues an operation to be announced as a whole.
 func (a *announcing) tellOperation(op *operation) {
 	if !a.deaf {
 		a.out = append(a.out, outgoing{op: op})
 	}
 }
 
-// tellPassed answers a barrier of the peer when all that is to be told by now has been. Where very many wait for that, it takes far longer than the peer
-// waits for an answer, and so there is none.
+// tellPassed queues the answer to a peer's barrier, behind all that is queued now. It drops the answer if very many are
+// queued already: the peer would give up long before it arrives.
 func (a *announcing) tellPassed(id uint64) {
 	if a.asks < maxBarriers {
 		a.asks++
@@ -115,15 +115,15 @@ func (a *announcing) tellPassed(id uint64) {
 	}
 }
 
-// tellLoan has a step of a loan sent when all that is to be told by now has been.
+// tellLoan queues a step of a loan, behind all that is queued now.
 func (a *announcing) tellLoan(m *syncproto.Loan) { a.out = append(a.out, outgoing{loan: m}) }
 
-// stuckTime is for how long a peer may deal with nothing that it was told, before that is taken for something it cannot deal with now, as when
-// its disk is full. What else there is to tell goes on then: among it may be the deletion that makes room.
+// stuckTime is how long a peer may acknowledge nothing before it counts as stuck, as when its disk is full. This node
+// then sends further announcements: one of them may be the deletion that makes room.
 const stuckTime = 5 * time.Second
 
-// admits tells whether the peer may be told more before it has dealt with what it was told; if not, after what time to ask again. What is
-// part of a batch does not count.
+// admits tells whether the peer may be sent more announcements before it acknowledges earlier ones. If not, it returns
+// when to ask again. Announcements in a batch do not count.
 func (a *announcing) admits(now time.Time) (ok bool, wait time.Duration) {
 	if len(a.unacked) < maxUnacked+a.packed+a.stuck {
 		return true, 0
@@ -149,11 +149,11 @@ func (a *announcing) acked(seq uint64) {
 	a.dealt = time.Now()
 }
 
-// dealtTime is how long a near peer may have dealt with nothing and still is one that keeps up.
+// dealtTime is how long a near peer may acknowledge nothing and still count as keeping up.
 const dealtTime = 200 * time.Millisecond
 
-// full tells whether a near peer has so many bytes of small files to deal with that it is better waited for than made to fetch: as
-// long as it does deal with them.
+// full tells whether a near peer has its limit of small files in flight, and is still acknowledging them. It is then
+// better to wait for the peer than to make it fetch.
 func (p *peer) full() bool {
 	return p.along >= alongNear && p.mostAlong() == alongNear && time.Since(p.dealt) < dealtTime
 }
@@ -161,7 +161,7 @@ func (p *peer) full() bool {
 // mostAlong returns how many bytes of small files may be on their way to p.
 func (p *peer) mostAlong() int {
 	if p.indirect {
-		return 0 // others bring it
+		return 0 // other peers bring it the bytes
 	}
 	if rtt := p.link.RTT(); rtt > 0 && rtt < nearRTT {
 		return alongNear
@@ -169,12 +169,11 @@ func (p *peer) mostAlong() int {
 	return alongFar
 }
 
-// room returns how many bytes of small files may be added to announcements, where what is sent is limited. The messages themselves
-// never wait: so these bytes go along only as far as the limit has room for them, and what is beyond it the peer fetches over its
-// block streams, which wait.
+// room returns how many bytes of small files the rate limit allows to be added to announcements. Messages never wait
+// for the limit. The peer fetches the rest over its block streams, which do.
 func (p *peer) room() int { return max(0, p.link.Room()-p.conn.Queued()-p.along) }
 
-// pump announces what waits to be announced, in order, as long as the peer keeps up.
+// pump sends the queued announcements in order, as long as the peer keeps up.
 func (r *Replica) pump(p *peer) {
 	if r.heldBack(p, time.Now()) {
 		return
@@ -239,7 +238,7 @@ func (r *Replica) pumpPaths(p *peer) {
 		a := syncproto.Announcement{Seq: p.seq, Path: o.path, Entry: e}
 		u, most := unacked{outgoing: o}, p.mostAlong()
 		if r.lazy[p.id] && e.Version.Vector.Of(p.id) == 0 {
-			most = 0 // it keeps what is used there: at most what was written there comes unasked
+			most = 0 // a lazy peer keeps what it uses: only files that it once wrote are sent unasked
 		}
 		if data := r.inline.data[o.path]; len(data) <= room && p.along < most {
 			a.Data, u.along = data, len(data)
@@ -274,7 +273,7 @@ func (r *Replica) pumpPaths(p *peer) {
 // maxCarried is how many bytes of small files are kept in memory for their announcements.
 const maxCarried = 4 << 20
 
-// carried is the bytes of small files just published, to travel with their announcements. The zero value is empty.
+// carried holds the bytes of small files just published, for their announcements. The zero value is empty.
 type carried struct {
 	data map[string][]byte
 	size int
@@ -328,8 +327,8 @@ func (r *Replica) announceFrom(ctx context.Context, p *peer) {
 	}
 }
 
-// readAlong reads a small file; nil if it is not what it was any more: the peer then asks for it. Whether it is at all what was
-// announced, the peer sees by the hash.
+// readAlong reads a small file. It returns nil if it cannot, and the peer then asks for the content. The peer checks by
+// the hash that the bytes are those announced.
 func (r *Replica) readAlong(path string, size int64) []byte {
 	if r.rules.IsPrivate(path) {
 		return nil

@@ -14,8 +14,8 @@ import (
 	"resonate/reconcile"
 )
 
-// apply puts a plan into effect: on disk, in the records, in the tree. It changes nothing at a path that is not as
-// recorded: what a person did there is published first (errChangedHere).
+// apply puts a plan into effect: on disk, in the records, in the tree. It returns errChangedHere and changes nothing if
+// the path is not as recorded: the user's change is published first.
 func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
 	if err := r.asRecorded(in); err != nil {
 		return err
@@ -24,7 +24,8 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
 		return r.applyCopyOfTheirs(in, plan)
 	}
 	put := putting{in: in, entry: plan.Entry, copyPath: plan.CopyPath, copy: plan.Copy}
-	if plan.Copy != nil && r.at(in.path).held != nil { // what is to be kept beside it is not here: who has it joins the two
+	// the loser is not on this disk: a node that has it makes the copy
+	if plan.Copy != nil && r.at(in.path).held != nil {
 		put = putting{in: in, entry: in.theirs}
 	}
 	if err := r.put(&put); err != nil {
@@ -34,7 +35,7 @@ func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
 	return nil
 }
 
-// applyOwn is apply for a plan that this node has made under a stamp of its own, perhaps of what it ignores.
+// applyOwn is apply for a plan that this node has made under its own stamp. The path may be ignored here.
 func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, by reconcile.Author) error {
 	if r.ignoresIncoming(in) {
 		r.agreeUnseen(in, plan)
@@ -90,7 +91,7 @@ func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 			return waitError{beside.path}
 		}
 		err := r.apply(beside, copyPlan)
-		in.temp, in.disk = beside.temp, beside.disk // a symlink may have been made for it, which the next try takes
+		in.temp, in.disk = beside.temp, beside.disk // the next try reuses a symlink that was made for it
 		if err != nil {
 			return err
 		}
@@ -111,7 +112,7 @@ func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 	return nil
 }
 
-// publishesFirst tells whether something was found at a path that no peer's version may displace.
+// publishesFirst tells whether a path has a local change that no peer's version may displace.
 func (r *Replica) publishesFirst(path string) bool {
 	p := r.at(path)
 	return p.is(changedHere|beingRead) || p.held.fact() == reconcile.HeldForWord
@@ -120,11 +121,11 @@ func (r *Replica) publishesFirst(path string) bool {
 // asRecorded checks that a path is on disk as the record says.
 func (r *Replica) asRecorded(in *incoming) error {
 	if r.at(in.path).held != nil {
-		return r.asUndone(in.path) // what differs here is known, and to be displaced
+		return r.asUndone(in.path) // the local difference is known, and is to be displaced
 	}
 	have := r.leftAt(in.path)
 	if have.Kind == 0 && r.scanned && (in.theirs.Kind == merkle.File || in.theirs.Kind == merkle.Symlink) {
-		return nil // nothing is replaced by what goes in there; before the first scan has come by, the very same may stand there
+		return nil // The put replaces nothing. Before the first scan, though, the same file may already be there.
 	}
 	info, err := r.root.Lstat(in.path)
 	switch {
@@ -141,7 +142,7 @@ func (r *Replica) asRecorded(in *incoming) error {
 	if err := r.otherHere(in.path); err != errIgnoredInTheWay || in.theirs.Live() || have.Kind != 0 {
 		return err
 	}
-	return nil // there is nothing of it to be taken away
+	return nil // there is nothing to delete
 }
 
 // otherHere looks at a path that is not as recorded, and returns why nothing can be put there.
@@ -153,7 +154,7 @@ func (r *Replica) otherHere(path string) error {
 	return errChangedHere
 }
 
-// diskAt returns what of the agreed version is on disk.
+// diskAt returns the disk record of a path, unless that is of an older version than the agreed one.
 func (r *Replica) diskAt(path string) index.Disk {
 	if rec := r.records[path]; rec != nil && !rec.behind {
 		return rec.disk()
@@ -173,14 +174,14 @@ func (r *Replica) leftAt(path string) index.Disk {
 type putting struct {
 	in       *incoming
 	entry    *merkle.Entry // what is to stand there
-	copyPath string        // where the displaced goes as a conflict copy; "": to the history
+	copyPath string        // the conflict copy for the displaced file; "": it goes to the history
 	copy     *merkle.Entry // what is to be agreed there
 	metadata bool          // content stays, whatever the temporary file of in holds
-	over     *change       // what stands there, where that is not what is recorded: it is part of the entry
+	over     *change       // a local change that stands there, and is part of the entry
 }
 
-// put brings the disk from what is recorded at the path to what the entry says, and the record with it. What is new
-// there is of the group that its directory passes on.
+// put changes the path on disk from its record to the entry, and updates the record. A new inode gets the group that
+// its directory passes on.
 func (r *Replica) put(p *putting) error {
 	before := r.leftAt(p.in.path).Inode
 	err := r.replace(p)
@@ -277,7 +278,7 @@ func (r *Replica) diskNow(path string) index.Disk {
 	return disk
 }
 
-// intend writes down what is about to happen to a path, so that after a crash the outcome is known for what it is.
+// intend logs what is about to happen to a path, so that recovery after a crash recognises the outcome.
 func (r *Replica) intend(p *putting, temp string, disk index.Disk) error {
 	i := index.Intent{Path: p.in.path, Entry: p.entry, Disk: disk, Hint: p.in.hint, Temp: temp, Kept: p.copyPath}
 	if mine := r.tree.Get(p.in.path); mine != nil {

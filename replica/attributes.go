@@ -11,25 +11,25 @@ import (
 	"resonate/merkle"
 )
 
-// unread tells whether the attributes of what is as recorded otherwise may have changed since they were last looked at. An event
-// may be that of a change in the same tick of the clock (racy).
+// unread tells whether the attributes of an otherwise unchanged file may have changed since they were last read. An
+// event may report a change within the same clock tick (racy).
 func (r *Replica) unread(d index.Disk, info beneath.Info, event bool) bool {
 	since := d.Looked
 	if event {
 		since -= int64(max(racy, r.tick))
 	}
-	setBack := d.Looked > time.Now().UnixNano() // the clock, since then: it does not tell what came later
+	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order
 	return info.CTime > since || setBack || (r.o.KeepOwner && d.Owner == "")
 }
 
-// lookedAfter returns when the attributes of a file that was put in place since then count as looked at: in the tick of the clock that
-// its ctime tells, if that took no time. A user may have changed them since.
+// lookedAfter returns when the attributes count as read, for a file that was put in place since then. If the put was
+// quick, that is in the clock tick of the file's ctime. A user may have changed them since.
 func lookedAfter(then time.Time) int64 {
 	return min(time.Now().UnixNano(), then.Add(racy/2).UnixNano())
 }
 
-// attributesDiffer tells whether what stands at path, otherwise as recorded, has other attributes than the record says; attrs and disk,
-// which begin as what is agreed and recorded, get those. What this user may not read counts as unchanged.
+// attributesDiffer tells whether an otherwise unchanged path has other attributes than its record. It updates attrs and
+// disk, which begin as the agreed and the recorded values. Attributes that this user may not read count as unchanged.
 func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, attrs *merkle.Attributes, disk *index.Disk) bool {
 	if !r.unread(*disk, info, event) {
 		return false
@@ -37,7 +37,8 @@ func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, a
 	a, err := r.folder.AttributesAt(path)
 	if err != nil {
 		r.log.Debug("attributes cannot be read", "path", path, "cause", err)
-		attrs.Owner, disk.Owner = r.folder.OwnerName(info), r.folder.OwnerOnDisk(info) // an entry without would stand for any
+		// an entry without an owner would match any owner
+		attrs.Owner, disk.Owner = r.folder.OwnerName(info), r.folder.OwnerOnDisk(info)
 		if mine := r.tree.Get(path); mine.Live() && mine.Kind == attrs.Kind {
 			attrs.Xattrs, attrs.Owner = mine.Xattrs, mine.Owner
 			*disk = folder.WithAttributes(*disk, r.diskAt(path))
@@ -51,8 +52,8 @@ func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, a
 	return disk.XattrHash != before.XattrHash || disk.Owner != before.Owner
 }
 
-// lookedAt notes that path was found as recorded. Of the attributes, only a scan has that written down: it would have
-// them read again at the next start. So would the content, if the inode has changed and that were not written down.
+// lookedAt notes that path was found as recorded. It saves the record after a scan, or the next start would read the
+// attributes again. It also saves a file's new ctime, or the next start would read the content again.
 func (r *Replica) lookedAt(path string, disk index.Disk, scan bool) {
 	rec := r.records[path]
 	if rec == nil || rec.looked == disk.Looked && rec.ctime == disk.CTime {
@@ -73,8 +74,8 @@ func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
 	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
 }
 
-// completeChange fills in what a change found here cannot tell, because it never was on this disk: what could not be set here stays
-// agreed. What a program that rewrites a file would lose (setuid, setgid, capabilities) goes with the content.
+// completeChange adds to a local change the agreed attributes that could not be set on this disk. If the content has
+// changed, it drops those that a rewrite loses: setuid, setgid and capabilities.
 func (r *Replica) completeChange(c *change) {
 	mine := r.tree.Get(c.path)
 	if c.attrs == nil || !mine.Live() || mine.Kind != c.attrs.Kind {
@@ -98,7 +99,8 @@ func (r *Replica) completeChange(c *change) {
 	if !rewritten {
 		attrs.Mode |= mine.Mode &^ r.folder.AppliedMode() &^ have.Mode
 	}
-	if !rewritten && have.Kind == attrs.Kind && have.Looked != 0 && have.XattrHash == c.disk.XattrHash { // nobody has changed them since
+	// nobody has changed them since
+	if !rewritten && have.Kind == attrs.Kind && have.Looked != 0 && have.XattrHash == c.disk.XattrHash {
 		refused := refusedNames(have)
 		attrs.Xattrs = slices.DeleteFunc(slices.Clone(mine.Xattrs), func(x merkle.Xattr) bool { return slices.Contains(refused, x.Name) })
 	}
@@ -132,7 +134,8 @@ func (r *Replica) differsIn(have index.Disk, e *merkle.Entry) bool {
 
 var recoverLabels = folder.Labels{Owner: "recover.owner", Xattrs: "recover.xattrs", Chmod: "recover.chmod"}
 
-// leftHalfway notes what is at path after its attributes could not be set in all: that was no user.
+// leftHalfway records what is at path after only some attributes could be set, so that it is not taken for a user's
+// change.
 func (r *Replica) leftHalfway(path string) {
 	rec, now := r.record(path), r.diskNow(path)
 	if now.Kind == rec.disk().Kind && now.Inode == rec.disk().Inode {
@@ -141,7 +144,7 @@ func (r *Replica) leftHalfway(path string) {
 	}
 }
 
-// dirAttributes are what a directory is published with that is there by itself.
+// dirAttributes returns the attributes with which an implied directory is published.
 func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
 	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: r.folder.OwnOwner()}
 	info, err := r.root.Lstat(dir)
@@ -155,8 +158,9 @@ func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes
 	return attrs
 }
 
-// recoverAttributes goes on with attributes that an intent was to set, where the crash came in between, and notes in disk what is there.
-// mine is what the index knew to be agreed. What a user has set since stays: it is found to differ.
+// recoverAttributes finishes setting the attributes of an intent that a crash interrupted, and notes the result in
+// disk. mine is the agreed entry in the index. Attributes that a user has set since stay, and are later found as a
+// change.
 func (r *Replica) recoverAttributes(i index.Intent, mine *merkle.Entry, disk *index.Disk) {
 	before := r.diskAt(i.Path)
 	switch {

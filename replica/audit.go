@@ -13,12 +13,13 @@ import (
 	"resonate/reconcile"
 )
 
-// What the loop does to the tree it notes in the audit, and tells to whoever listens to events. Both are behind the loop: the
-// audit is written with each group, before the index, so that after a kill it has all that the index has; listeners that
-// are too slow lose events.
+// The loop records its changes to the tree in the audit, and sends them to event listeners. It waits for neither. Each
+// group commit writes the audit before the index, so that after a kill the audit has all that the index has. A slow
+// listener loses events.
 //
-// A note names the peer that handed a version on, and apart from that the author that the version names: entries are not
-// signed, so any member can name any other. Of a version that names this node, the node knows more, and says so (claim).
+// A record names both the peer that sent a version and the author that the version states. Entries are not signed, so
+// any member can name any other as author. If a version names this node, the record adds what this node knows of it
+// (claim).
 
 // auditing is the loop's state of the audit and of events.
 type auditing struct {
@@ -29,24 +30,24 @@ type auditing struct {
 }
 
 const (
-	auditDelay = time.Second // how long records wait, where no group is written
-	auditMany  = 4096        // how many wait at most for that
+	auditDelay = time.Second // how long records wait for a group commit
+	auditMany  = 4096        // how many records may wait for one
 	auditRetry = 5 * time.Second
 )
 
-// auditPath is by what name the user is told of problems with it.
+// auditPath is the path under which problems with the audit are reported.
 const auditPath = folder.StateDir + "/audit"
 
-// auditDir is where it lies in a node's state directory.
+// auditDir returns the audit's directory in a node's state directory.
 func auditDir(state string) string { return filepath.Join(state, "audit") }
 
-// openAudit begins to keep it. What is wrong with its files shows when it is written, and stops nothing else.
+// openAudit starts the audit. A fault in its files shows at the first write, and stops nothing else.
 func (r *Replica) openAudit() {
 	r.audit = &audit.Log{Dir: auditDir(r.folder.State)}
 	r.note(audit.Record{Kind: audit.Started, Cause: r.o.Version})
 }
 
-// note adds a record, and tells it as an event.
+// note adds a record to the audit, and sends it as an event.
 func (r *Replica) note(rec audit.Record) {
 	if r.audit == nil {
 		return
@@ -73,7 +74,7 @@ func (r *Replica) keepRecord(rec audit.Record) audit.Record {
 	return rec
 }
 
-// tellEvent tells what is not in the audit.
+// tellEvent sends an event that is not kept in the audit.
 func (r *Replica) tellEvent(e control.Event) {
 	if r.feed.Heard() {
 		e.Time = time.Now()
@@ -88,8 +89,8 @@ func (r *Replica) notePublished(path string, e *merkle.Entry) {
 	r.note(rec)
 }
 
-// noteTaken notes that e, which followed from an incoming version, becomes what is agreed. It is called while what was agreed before
-// still is.
+// noteTaken records that e, which followed from an incoming version, becomes agreed. The caller must not have changed
+// the tree yet.
 func (r *Replica) noteTaken(in *incoming, e *merkle.Entry) {
 	if r.audit == nil {
 		return
@@ -101,7 +102,7 @@ func (r *Replica) noteTaken(in *incoming, e *merkle.Entry) {
 		rec.Peer = from.id
 	}
 	switch made := !sameOperation(e, in.theirs) && !sameOperation(e, mine); {
-	case made || from == nil && e.Version.Author == r.self: // what this node had to do because of it
+	case made || from == nil && e.Version.Author == r.self: // this node made e in response
 		rec.Kind = audit.Published
 	case from != nil:
 		rec.Claim = r.claim(in.path, mine, e)
@@ -118,7 +119,7 @@ func sameOperation(a, b *merkle.Entry) bool {
 	return a != nil && b != nil && a.Version.Author == b.Version.Author && a.Version.Stamp == b.Version.Stamp
 }
 
-// recordOf returns a record of a version, but for what happened to it.
+// recordOf returns the audit record of a version, without its Kind.
 func recordOf(path string, e *merkle.Entry) audit.Record {
 	return audit.Record{
 		Path: path, What: e.Kind, Content: audit.ContentHash(e.Content[:len(audit.ContentHash{})]),
@@ -126,7 +127,7 @@ func recordOf(path string, e *merkle.Entry) audit.Record {
 	}
 }
 
-// teller returns the peer that was the first to hand on an incoming version, nil where none did.
+// teller returns the first peer that announced an incoming version, or nil.
 func (in *incoming) teller() *peer {
 	if len(in.from) == 0 {
 		return in.forgottenBy
@@ -134,8 +135,7 @@ func (in *incoming) teller() *peer {
 	return in.from[0]
 }
 
-// claim tells what is known of a version that a peer hands on, where it, or what it holds, is said to be this node's own; mine
-// is what is agreed.
+// claim returns what this node knows of a peer's version that names it as author or origin. mine is the agreed entry.
 func (r *Replica) claim(path string, mine, e *merkle.Entry) audit.Claim {
 	v := e.Version
 	if sameOperation(mine, e) && mine.ContentHash() == e.ContentHash() {
@@ -154,7 +154,7 @@ func (r *Replica) claim(path string, mine, e *merkle.Entry) audit.Claim {
 			claim = audit.Earlier
 		}
 	}
-	// What this run has let out is in the tree from then on, until something newer is: elsewhere it is not this node's.
+	// A version that this run published stays in the tree until a newer one replaces it. Any other is not this node's.
 	if yes, _ := r.stamps.gave(v.Stamp); v.Author != r.self || !yes || reconcile.IsCopy(path, e) {
 		return claim
 	}
@@ -167,7 +167,7 @@ func (r *Replica) claim(path string, mine, e *merkle.Entry) audit.Claim {
 	return claim
 }
 
-// noteOperation notes a move or removal of all below a path, once it is done: this node's own, or one that a peer has told.
+// noteOperation records a finished move or removal of a subtree, by this node or from a peer.
 func (r *Replica) noteOperation(op *operation, from *peer) {
 	rec := audit.Record{
 		Kind: audit.Published, Path: op.from, What: merkle.Tombstone, Count: uint64(op.entries),
@@ -185,7 +185,7 @@ func (r *Replica) noteOperation(op *operation, from *peer) {
 	r.note(rec)
 }
 
-// noteConflict notes that loser is kept beside the path at which a peer's version was not seen by this node's, nor the other way round.
+// noteConflict records that a peer's version conflicted with this node's, and that loser is kept at copyPath.
 func (r *Replica) noteConflict(in *incoming, copyPath string, loser *merkle.Entry) {
 	r.noteBase(copyPath, in.path, loser)
 	rec := recordOf(in.path, loser)
@@ -204,18 +204,18 @@ func (r *Replica) noteRecovered(path, from string, e *merkle.Entry) {
 	r.note(rec)
 }
 
-// noteBehind notes that a peer says that it has seen a later operation of this node than this node knows.
+// noteBehind records that a peer claims to have seen a later stamp of this node than this node knows.
 func (r *Replica) noteBehind(p *peer, stamp merkle.Stamp) {
 	r.log.Warn("a peer knows a later state of this node than it does itself: was its state restored from a backup? It continues above it", "peer", p.id.Short())
 	r.note(audit.Record{Kind: audit.Behind, Peer: p.id, Author: r.self, Stamp: stamp})
 }
 
-// tellHeld tells that what was found at a path is held by itself, and not as part of a burst.
+// tellHeld sends the event for a change that is held by itself, not as part of a burst.
 func (r *Replica) tellHeld(path string) {
 	r.tellEvent(control.Event{Kind: control.EventHeld, Path: path, Cause: r.at(path).held.item(path).Cause})
 }
 
-// writeAuditWhenDue has what was noted written, where no group has done so.
+// writeAuditWhenDue writes the records that no group commit has written in time.
 func (r *Replica) writeAuditWhenDue(now time.Time) {
 	a := &r.auditing
 	if a.writing || a.due.IsZero() {

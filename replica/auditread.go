@@ -18,15 +18,15 @@ import (
 
 // An AuditQuery says what is to be read of an audit.
 type AuditQuery struct {
-	Path  string    // what is about it, about what lies below it, or a directory above it as a whole; "": all
+	Path  string    // selects records of it, of paths below it, and of whole directories above it; "": all
 	Since time.Time // zero: from the beginning
 }
 
 // An AuditVerdict is what a walk along an audit's chain has found.
 type AuditVerdict = audit.Verdict
 
-// ReadAudit calls each with the records of the audit in a node's state directory, in order, and proves their chain. The node may
-// run meanwhile. It tells what is broken in the verdict, and goes on.
+// ReadAudit calls each with the audit records in a node's state directory, in order, and verifies their chain. The node
+// may be running. ReadAudit notes a break in the verdict, and goes on.
 func ReadAudit(state string, q AuditQuery, each func(control.Audited) error) (AuditVerdict, error) {
 	self, err := merkle.ParseNodeID(filepath.Base(state))
 	if err != nil {
@@ -45,7 +45,8 @@ func ReadAudit(state string, q AuditQuery, each func(control.Audited) error) (Au
 	return v, err
 }
 
-// namesIn returns what members are called, as the state directory has it; where that cannot be read, they have IDs alone.
+// namesIn returns a function that gives members' names from the state directory. If it cannot read them, all names are
+// empty.
 func namesIn(state string) func(merkle.NodeID) string {
 	none := func(merkle.NodeID) string { return "" }
 	key := filepath.Join(state, "key")
@@ -67,7 +68,7 @@ func namesIn(state string) func(merkle.NodeID) string {
 	}
 }
 
-// eventOf returns a record as events have it. self is whose it is.
+// eventOf converts a record to an event. self is the node whose audit it is.
 func eventOf(rec audit.Record, self merkle.NodeID, name func(merkle.NodeID) string) control.Event {
 	node := func(n merkle.NodeID) *control.NodeName { return &control.NodeName{ID: n.String(), Name: name(n)} }
 	e := control.Event{

@@ -12,42 +12,45 @@ import (
 	"resonate/syncproto"
 )
 
-// A lock brings the newest version. Who lets one go leaves behind what it has seen; who gets one next, and has not seen all of that,
-// asks each peer to say when it has announced all that it has agreed. Announcements go in order, so that by then every version that a peer
-// had is known here. A peer that does not answer is not waited for long: what it has is met later, as versions meet.
+// A lock brings the newest version. The lock holder leaves behind a vector of what it has seen. If the next holder has
+// not seen all of that, it asks each peer to say when it has announced all that it has agreed. Announcements arrive in
+// order, so the new holder then knows every version that the peer had. It does not wait long for a silent peer: that
+// peer's versions are reconciled later, like any others.
 
 const (
-	newestTime  = 3 * time.Second // how long peers are waited for
-	contentTime = time.Minute     // and what they have told to come in, by who locks a path
-	maxBarriers = 256             // of one peer that are not answered
+	newestTime  = 3 * time.Second // how long a barrier waits for peers
+	contentTime = time.Minute     // how long a new lock holder waits for their versions to arrive
+	maxBarriers = 256             // unanswered barriers per peer
 	awaitStep   = 5 * time.Millisecond
 )
 
-// knowing is the loop's state of what peers are asked to tell.
+// knowing is the loop's state of barriers.
 type knowing struct {
 	barriers    map[uint64]*barrier
 	lastBarrier uint64     // the last one's ID
-	passing     []*passing // of peers
+	passing     []*passing // peers' barriers that await an answer
 	lingered    settling
 	expected    []*awaited
-	owed        merkle.Vector // what those have left who had a lock: who has the newest has seen it
+	owed        merkle.Vector // what earlier lock holders left: a node with the newest versions has seen it
 }
 
-// A barrier is passed when all peers have said that what they knew when it was begun has been told.
+// A barrier is passed when every peer has said that it has announced all that it knew when the barrier began.
 type barrier struct {
 	id       uint64
-	silent   map[*peer]bool  // who has not said so; true: it was asked
-	answered []merkle.NodeID // who has said so
+	silent   map[*peer]bool  // the peers that have not answered; true: it was asked
+	answered []merkle.NodeID // the peers that have answered
 	since    time.Time
 	until    time.Time
-	about    locking.Scope   // what is on its way to them there is to have been told, too: this node may hear of it through them alone; zero: nothing
-	asked    []merkle.NodeID // who is asked, so that nobody asks them again on the way; nil: peers answer for themselves alone
+	// Peers also wait for versions that they are receiving in this scope, since this node may hear of those through
+	// them alone. Zero: no scope.
+	about locking.Scope
+	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not ask on
 }
 
 func (b *barrier) passed() bool { return b == nil || len(b.silent) == 0 }
 
-// startBarrier has the peers tell all they know, and of what lies in about also what they are to have soon, unless what was left where g was granted is
-// here.
+// startBarrier asks every peer to announce all that it has, and what it is receiving in about. It returns nil if this
+// node already has the version that the last lock holder left.
 func (r *Replica) startBarrier(g *locking.Grant, about locking.Scope) *barrier {
 	missing := g.Unknown
 	for _, l := range g.Left {
@@ -61,8 +64,8 @@ func (r *Replica) startBarrier(g *locking.Grant, about locking.Scope) *barrier {
 	return r.askOn(about, nil)
 }
 
-// askOn is askAll of those who are not among asked, who ask on in turn: who has left the newest may be connected with
-// one of them alone.
+// askOn is askAll for the peers that are not in asked. They ask their own peers in turn: the last lock holder may be
+// connected to only one of them.
 func (r *Replica) askOn(about locking.Scope, asked []merkle.NodeID) *barrier {
 	asked = append(slices.Clone(asked), r.self)
 	var peers []*peer
@@ -80,12 +83,13 @@ func (r *Replica) askOn(about locking.Scope, asked []merkle.NodeID) *barrier {
 	return r.beginBarrier(barrier{about: about, asked: asked}, peers...)
 }
 
-// askAll has the peers tell all they know, and of what lies in about also what they are to have soon; nil: there are none.
+// askAll asks every peer to announce all that it has, and what it is receiving in about. It returns nil if there are no
+// peers.
 func (r *Replica) askAll(about locking.Scope) *barrier {
 	return r.beginBarrier(barrier{about: about}, slices.Collect(maps.Values(r.peers))...)
 }
 
-// beginBarrier asks some peers what b says.
+// beginBarrier starts the barrier b with the given peers.
 func (r *Replica) beginBarrier(b barrier, peers ...*peer) *barrier {
 	if len(peers) == 0 {
 		return nil
@@ -108,8 +112,8 @@ func (r *Replica) beginBarrier(b barrier, peers ...*peer) *barrier {
 	return &b
 }
 
-// askCompared asks those who have not been: when it is known of a peer what it had when its session began, and not before, for of that it tells
-// nothing by itself.
+// askCompared sends b to each unasked peer whose tree has been compared with this node's. It must not ask earlier: a
+// peer does not announce by itself what it had before the session.
 func (r *Replica) askCompared(b *barrier) {
 	for p, asked := range b.silent {
 		if !asked && p.compared {
@@ -119,7 +123,7 @@ func (r *Replica) askCompared(b *barrier) {
 	}
 }
 
-// handleBarrier answers a peer that asks to be told all, or takes in its answer.
+// handleBarrier answers a peer's barrier, or takes in the peer's answer to one.
 func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	b := r.barriers[m.ID]
 	switch {
@@ -134,16 +138,16 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	}
 }
 
-// A passing is a barrier of a peer that is to be answered when this node's other peers have told all, and nothing that
-// they have told is on its way in any more at some paths.
+// A passing is a peer's barrier that awaits its answer. This node answers when its other peers have announced
+// everything, and their versions of paths have arrived.
 type passing struct {
 	to    *peer
 	asks  *syncproto.Barrier
-	on    *barrier // of the other peers; nil: they have told all
+	on    *barrier // the barrier for the other peers; nil: it has passed
 	paths []string
 }
 
-// answerBarrier answers p when all is told that it asks for: at once, or when that is in place here which others have told.
+// answerBarrier answers p's barrier: at once, or when the versions that other peers announced are in place here.
 func (r *Replica) answerBarrier(p *peer, m *syncproto.Barrier) {
 	r.tellPuts() // the peer counts on having heard of all
 	a := &passing{to: p, asks: m}
@@ -165,8 +169,8 @@ func (r *Replica) answerBarrier(p *peer, m *syncproto.Barrier) {
 	r.send(p, &syncproto.Barrier{ID: m.ID, Comes: true})
 }
 
-// pathsToRelay returns the paths that a is about at which something is on its way in that the asker may hear of through
-// this node alone.
+// pathsToRelay returns the paths in a's scope with an incoming version that the asker may hear of only through this
+// node.
 func (r *Replica) pathsToRelay(a *passing) (paths []string) {
 	if !a.asks.Below {
 		if r.toldByOthers(a.to, a.asks.Path) {
@@ -183,18 +187,19 @@ func (r *Replica) pathsToRelay(a *passing) (paths []string) {
 	return paths
 }
 
-// toldByOthers tells whether a version of path is on its way in of which others than p have told.
+// toldByOthers tells whether path has an incoming version that only peers other than p have announced.
 func (r *Replica) toldByOthers(p *peer, path string) bool {
 	return slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return len(in.from) > 0 && !slices.Contains(in.from, p) })
 }
 
-// comesNow tells whether what is on its way in at path comes by itself. What waits for anything else may wait for the very lock that the asker has.
+// comesNow tells whether the incoming version at path arrives by itself. A version that waits for anything else may be
+// waiting for the asker's own lock.
 func (r *Replica) comesNow(path string) bool {
 	queue := r.at(path).incoming
 	return len(queue) > 0 && (queue[0].fetching || queue[0].packed() || queue[0].detour) && !r.at(path).is(unpublished)
 }
 
-// passBarriers answers those for which nothing is waited for any more, when all that could go on in this turn has.
+// passBarriers answers the peers' barriers that wait for nothing any more. It runs at the end of a turn.
 func (r *Replica) passBarriers() {
 	r.passing = slices.DeleteFunc(r.passing, func(a *passing) bool {
 		if !a.on.passed() {
@@ -213,7 +218,7 @@ func (r *Replica) passBarriers() {
 	})
 }
 
-// tendBarriers gives up on who has gone or takes too long.
+// tendBarriers stops waiting for peers that have gone or take too long.
 func (r *Replica) tendBarriers(now time.Time) {
 	for id, b := range r.barriers {
 		for p := range b.silent {
@@ -230,12 +235,12 @@ func (r *Replica) tendBarriers(now time.Time) {
 	}
 }
 
-// Left returns what this node leaves behind in scopes for the next holder: how far it has seen, joined with what the holders before it have left. It may
-// be called at any time, and waits for the loop.
+// Left returns what this node leaves in scopes for the next lock holder: what it has seen, joined with what earlier
+// holders left. It may be called at any time, and waits for the loop.
 func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
 	var seen merkle.Vector
 	if err := r.do(r.ctx, func() { seen = r.seen.Join(r.owed) }); err != nil {
-		seen = nil // nobody can say
+		seen = nil // unknown
 	}
 	version := merkle.EncodeVector(seen)
 	if len(version) > locking.MaxVersion || len(scopes)*len(version) > locking.MaxCommand/4 {
@@ -250,7 +255,8 @@ func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
 	return out
 }
 
-// AwaitNewest returns when the newest version of what lies in s, and was granted with g, is in the folder, as far as peers have it and can be reached.
+// AwaitNewest returns when the folder has the newest versions in s that reachable peers have. g is the grant of the
+// lock on s.
 func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.Grant) error {
 	ctx, cancel := context.WithTimeout(ctx, contentTime)
 	defer cancel()
@@ -265,7 +271,7 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	})
 }
 
-// AwaitPublished returns when all that was changed in scopes so far is let out.
+// AwaitPublished returns when all changes made in scopes so far are published.
 func (r *Replica) AwaitPublished(ctx context.Context, scopes []locking.Scope) error {
 	if err := r.watcher.Flush(ctx); err != nil {
 		return err
@@ -279,7 +285,7 @@ func inScopes(scopes []locking.Scope, path string) bool {
 	return slices.ContainsFunc(scopes, func(s locking.Scope) bool { return s.Covers(onePath(path)) })
 }
 
-// An awaited is something that somebody waits for.
+// An awaited is a condition that a goroutine waits for.
 type awaited struct {
 	cond func() bool
 	held chan struct{} // closed when it holds
@@ -304,11 +310,11 @@ func (r *Replica) await(ctx context.Context, cond func() bool) error {
 	}
 }
 
-// answerAwaited lets those go who wait for what holds by now.
+// answerAwaited releases the goroutines whose conditions hold.
 func (r *Replica) answerAwaited() {
 	r.expected = slices.DeleteFunc(r.expected, func(a *awaited) bool {
 		if !a.cond() {
-			r.wakeIn(awaitStep) // for what ends with time
+			r.wakeIn(awaitStep) // a condition may come true by time alone
 			return false
 		}
 		close(a.held)

@@ -21,15 +21,16 @@ import (
 	"resonate/transfer"
 )
 
-// A merge needs what both sides were made of. So the contents of small text files are kept as they are agreed: those that pass through memory
-// at once, all others when nothing is to be done, the one last changed last. Which of them a change was made of, its record tells.
+// A merge needs the base: the version from which both sides were made. So this node keeps the agreed contents of small
+// text files. It copies those that pass through memory at once. It reads all others when idle, the most recently
+// changed last. A path's record tells which base a change was made from.
 
 const (
-	keepDelay   = 500 * time.Millisecond // how long nothing must have changed before files are read to be kept
-	keepFiles   = 64                     // that are read at a time
-	keepBytes   = 1 << 20                // the same
+	keepDelay   = 500 * time.Millisecond // the quiet time before files are read to be kept
+	keepFiles   = 64                     // files read at a time
+	keepBytes   = 1 << 20                // bytes read at a time
 	maxFresh    = 1 << 20                // bytes that wait in memory to be kept
-	keptBases   = 2                      // versions in the history among which a base is looked for, the newest
+	keptBases   = 2                      // how many of the newest versions in the history are searched for a base
 	keptListing = 2 * bases.DefaultMaxTexts
 )
 
@@ -39,12 +40,12 @@ type keeping struct {
 	opening    bool                   // the store is about to be opened, or was
 	fresh      map[merkle.Hash][]byte // not in the store yet
 	freshBytes int
-	noTexts    map[merkle.Hash]bool // contents that were found to be none: nobody keeps them
-	listed     []string             // the same, found when this run began; the last one is kept last
-	listing    bool                 // that is found out, or was
+	noTexts    map[merkle.Hash]bool // contents found not to be text, which no node keeps
+	listed     []string             // the paths that listBases found, in the order to keep them
+	listing    bool                 // listBases runs, or has run
 	reading    bool
 	branched   map[string]bool // paths whose records have earlier versions
-	othersKnow merkle.Stamp    // this node's versions up to here may be known to others: since then no peer was there
+	othersKnow merkle.Stamp    // peers may know this node's versions up to here; none was connected since
 }
 
 func (k *keeping) init(state string) {
@@ -59,7 +60,7 @@ func (r *Replica) merges() bool {
 	return r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both && len(r.members) > 0
 }
 
-// mayBeBase tells whether the content of an entry is one to be kept, as far as that can be told without it.
+// mayBeBase tells from an entry alone whether its content may be worth keeping.
 func mayBeBase(e *merkle.Entry) bool {
 	return e.Live() && e.Kind == merkle.File && e.Size > 0 && e.Size <= bases.MaxText
 }
@@ -80,14 +81,14 @@ func (r *Replica) keepFresh(h merkle.Hash, data []byte) {
 // noteNoText remembers that a content is no text.
 func (r *Replica) noteNoText(h merkle.Hash) {
 	if len(r.noTexts) >= bases.DefaultMaxTexts {
-		clear(r.noTexts) // one that is needed is waited for in vain
+		clear(r.noTexts) // a merge may then wait in vain for one of them
 	}
 	r.noTexts[h] = true
 }
 
-// keepLater has what is agreed at path kept when there is time.
+// keepLater marks the agreed content at path to be kept when the node is idle.
 func (r *Replica) keepLater(path string, e *merkle.Entry) {
-	if !r.listing || !mayBeBase(e) { // before that it is found with all others
+	if !r.listing || !mayBeBase(e) { // listBases will find it
 		return
 	}
 	if r.paths.count(baseUnkept) >= keptListing {
@@ -97,8 +98,8 @@ func (r *Replica) keepLater(path string, e *merkle.Entry) {
 	r.paths.mark(path, baseUnkept)
 }
 
-// noteBefore remembers that what is agreed at path is about to give way to what was changed here. What nobody else has ever had, others have not
-// changed: it would only displace what they have.
+// noteBefore remembers the agreed version that a local change is about to replace. It skips a version that no peer ever
+// had: that is no peer's base, and would only displace one that is.
 func (r *Replica) noteBefore(path string, old, now *merkle.Entry) {
 	if len(r.members) == 0 || !old.Live() || old.Kind != merkle.File || merkle.SameContent(old, now) {
 		return
@@ -112,7 +113,7 @@ func (r *Replica) noteBefore(path string, old, now *merkle.Entry) {
 	r.touch(path)
 }
 
-// dropBefore forgets earlier versions of what everybody has seen.
+// dropBefore forgets the earlier versions of entries that all members have seen.
 func (r *Replica) dropBefore(horizon merkle.Vector) {
 	for path := range r.branched {
 		rec, e := r.records[path], r.tree.Get(path)
@@ -121,7 +122,7 @@ func (r *Replica) dropBefore(horizon merkle.Vector) {
 		}
 		delete(r.branched, path)
 		if _, isCopy := reconcile.ParseCopy(path); isCopy {
-			continue // a tool of the user's may ask for it, whoever has seen the copy
+			continue // the user's merge tool may still ask for the base
 		}
 		if rec != nil && rec.before() != nil {
 			rec.setBefore(nil)
@@ -131,20 +132,21 @@ func (r *Replica) dropBefore(horizon merkle.Vector) {
 	}
 }
 
-// baseOf returns the version that both what is changed at path and theirs were made of; nil: none is known.
+// baseOf returns the common base of the local change at path and theirs, or nil if none is known.
 func (r *Replica) baseOf(path string, theirs *merkle.Entry) *merkle.Entry {
 	before := r.record(path).before()
 	return reconcile.Base(append(before[:len(before):len(before)], r.tree.Get(path)), theirs)
 }
 
-// noteBase remembers what a conflict copy and what has the name, at path, were both made of, if that is known.
+// noteBase remembers the common base of a conflict copy and the file at path, if it is known.
 func (r *Replica) noteBase(copyPath, path string, loser *merkle.Entry) {
 	rec, mine := r.records[copyPath], r.tree.Get(path)
 	if rec == nil || rec.before() != nil || !mine.Live() {
 		return
 	}
 	before := append(slices.Clone(r.record(path).before()), mine)
-	before = slices.DeleteFunc(before, func(e *merkle.Entry) bool { // what has seen the loser tells nothing of what both knew before
+	// a version that has seen the loser cannot be the base
+	before = slices.DeleteFunc(before, func(e *merkle.Entry) bool {
 		return e.Version.Vector.Covers(loser.Version.Vector) || merkle.SameContent(e, loser)
 	})
 	if base := reconcile.Base(before, loser); base != nil {
@@ -185,7 +187,7 @@ func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) er
 	return err
 }
 
-// keepBases keeps what is to be kept, when nothing else is to be done.
+// keepBases stores the contents that wait to be kept, when the node is idle.
 func (r *Replica) keepBases(now time.Time) {
 	if !r.merges() || r.reading || !r.scanned {
 		return
@@ -202,7 +204,7 @@ func (r *Replica) keepBases(now time.Time) {
 		r.wakeIn(wait)
 		return
 	}
-	if r.fetchedFrom(now) { // which is not to wait for this
+	if r.fetchedFrom(now) { // do not slow the peer down
 		r.wakeIn(keepDelay)
 		return
 	}
@@ -227,10 +229,11 @@ func (r *Replica) keepBases(now time.Time) {
 			r.wakeIn(0)
 		})
 	})
-	r.fresh = maps.Clone(fresh) // what comes meanwhile does not disturb who writes
+	r.fresh = maps.Clone(fresh) // the loop must not change the map that the worker reads
 }
 
-// fetchedFrom tells whether a peer is dealing with what it is told, and may be fetching it. One that is stuck is not waited for.
+// fetchedFrom tells whether a peer is working through announcements, and may be fetching content. A stuck peer does not
+// count.
 func (r *Replica) fetchedFrom(now time.Time) bool {
 	for _, p := range r.peers {
 		if len(p.out)+len(p.unacked) > 0 && (now.Sub(p.dealt) < 4*keepDelay || now.Sub(p.since) < 4*keepDelay) {
@@ -316,7 +319,7 @@ func (r *Replica) keepTexts(fresh map[merkle.Hash][]byte, files []unkept) error 
 	return r.bases.Put(texts)
 }
 
-// readText reads a file below the root that is to have this content, and to be a text.
+// readText reads a file below the root. It fails unless the file has this content and is text.
 func (r *Replica) readText(path string, content merkle.Hash, size int64) ([]byte, error) {
 	f, err := r.root.Open(path)
 	if err != nil {
@@ -337,10 +340,11 @@ func (r *Replica) readText(path string, content merkle.Hash, size int64) ([]byte
 	if transfer.BlocksIn(data).Root() != content {
 		return nil, fmt.Errorf("%s: %w", path, errChangedHere)
 	}
-	return data, textmerge.Check(data) // only of that content: it is remembered
+	return data, textmerge.Check(data) // after the hash: the result is remembered for this content
 }
 
-// listBases finds the files whose contents are to be kept, the last changed last: as many as may be kept, and of as many bytes.
+// listBases finds the files whose contents are to be kept, as many as the store has room for. It lists the most
+// recently changed last.
 func (r *Replica) listBases() {
 	type candidate struct {
 		unkept
@@ -387,7 +391,8 @@ func (r *Replica) listBases() {
 	})
 }
 
-// baseText returns the content of a base: from memory (where it is handed in), the store, or the history. It may be called from any goroutine.
+// baseText returns the content of a base: fresh if that is not nil, else from the store or the history. Any goroutine
+// may call it.
 func (r *Replica) baseText(path string, base *merkle.Entry, fresh []byte) ([]byte, error) {
 	if fresh != nil {
 		return fresh, nil

@@ -12,16 +12,16 @@ import (
 	"resonate/transfer"
 )
 
-// A new directory of a peer's is gathered: what is announced to lie in it, and below, waits until it is all there. Then it is
-// written as a temporary directory, beside the loop, and renamed into place (buildput.go), so that nobody ever sees a part of it; and
-// what is done for each file otherwise (an intent, a rename, an event) is done once. A directory with more in it than maxBuild
-// entries is made at once, and those in it are gathered in their turn.
+// This node gathers a peer's new directory until all that is announced below it has arrived. A worker writes it as a
+// temporary directory, and the loop renames that into place (buildput.go). So no program sees a part of it, and the
+// work for each file (an intent, a rename, an event) is done once. A directory with more than maxBuild entries is made
+// at once, and its subdirectories are gathered in turn.
 const (
 	maxBuild     = 1000             // entries
 	maxBytes     = 4 << 20          // bytes of the files in it: half of what a near peer sends before it waits
-	maxBuilt     = 1 << 20          // bytes of a file; a longer one comes in by itself, when the directory is there
-	gatherPause  = time.Second      // in which nothing came: then what is there goes in
-	gatherTime   = 10 * time.Second // since it was begun: likewise
+	maxBuilt     = 1 << 20          // bytes of one file; a longer one comes in by itself, after the directory
+	gatherPause  = time.Second      // a build is written when nothing has arrived for this long
+	gatherTime   = 10 * time.Second // or when it is this old
 	buildersMost = 2                // directories that are written at a time
 )
 
@@ -38,7 +38,7 @@ type build struct {
 	fetch   map[string]bool // paths of files that are being fetched for it
 
 	closed  bool // nothing joins it any more
-	spoiled bool // other ignore rules count by now
+	spoiled bool // the ignore rules have changed
 	err     error
 }
 
@@ -55,7 +55,7 @@ type built struct {
 	err    error
 }
 
-// openBuild returns the build that gathers what lies in a directory; nil: there is none, or nothing joins it any more.
+// openBuild returns the build that gathers a directory's contents, or nil if there is none or it is closed.
 func (r *Replica) openBuild(dir string) *build {
 	if b := r.at(dir).build; b != nil && !b.closed {
 		return b
@@ -80,7 +80,7 @@ func (r *Replica) bypassBuild(in *incoming) {
 	r.noteArrival(b)
 }
 
-// fetchForBuild has a file fetched that is to go in with its directory. It returns false if the file has to come in by
+// fetchForBuild starts to fetch a file that goes in with its directory. It returns false if the file must come in by
 // itself: the same content is on its way to another path, which may wait for this build.
 func (r *Replica) fetchForBuild(in *incoming) (joins bool, err error) {
 	if err = r.fetch(in); errors.As(err, new(waitError)) {
@@ -91,7 +91,7 @@ func (r *Replica) fetchForBuild(in *incoming) (joins bool, err error) {
 	return true, err
 }
 
-// gatherInBuild has a version go in with its directory.
+// gatherInBuild adds a version to the build of its directory.
 func (r *Replica) gatherInBuild(in *incoming, plan reconcile.Plan) {
 	b := r.buildOf(in)
 	delete(b.fetch, in.path)
@@ -113,7 +113,7 @@ func (r *Replica) vacant(path string, e *merkle.Entry) bool {
 	return e.Kind != merkle.File || e.Size <= maxBuilt && e.Link.IsZero()
 }
 
-// mayGather tells whether in is a directory of which the peer has told that something lies in it, and not too much.
+// mayGather tells whether in is a directory that the peer reports as neither empty nor too large.
 func (r *Replica) mayGather(in *incoming) bool {
 	return !r.o.Lazy && in.theirs.IsDir() && in.below > 0 && in.below < maxBuild && !r.tree.HasLive(in.path)
 }
@@ -129,7 +129,7 @@ func (r *Replica) beginBuild(in *incoming, plan reconcile.Plan) {
 
 // joinBuild makes a version part of a build.
 func (r *Replica) joinBuild(b *build, in *incoming, plan reconcile.Plan) {
-	in.fetching, in.job = true, nil // who tells of it from now on is not asked for it
+	in.fetching, in.job = true, nil // peers that announce it later are not asked for it
 	b.arrived[in.path] = true
 	b.bytes += plan.Entry.Size
 	b.built = append(b.built, &built{in: in, mine: r.tree.Get(in.path), entry: plan.Entry})
@@ -139,7 +139,7 @@ func (r *Replica) joinBuild(b *build, in *incoming, plan reconcile.Plan) {
 	}
 }
 
-// notePassedBuild notes that a version was dealt with by itself: below a directory of a build, perhaps in one that is ignored.
+// notePassedBuild notes that a version below a build was dealt with by itself, perhaps in an ignored directory.
 func (r *Replica) notePassedBuild(in *incoming) {
 	if r.paths.count(inBuild) == 0 || !in.theirs.Live() {
 		return
@@ -153,7 +153,7 @@ func (r *Replica) notePassedBuild(in *incoming) {
 	}
 }
 
-// noteArrival notes that something came for a build, and has it written if all that the peer has told of is there, or enough.
+// noteArrival notes that something arrived for a build. It closes the build if that is complete, or large enough.
 func (r *Replica) noteArrival(b *build) {
 	b.fresh = time.Now()
 	if (len(b.arrived) >= b.most && len(b.fetch) == 0) || b.bytes >= maxBytes {
@@ -171,7 +171,7 @@ func (r *Replica) builds() (all []*build) {
 	return all
 }
 
-// closeBuilds has those builds written that have waited long enough.
+// closeBuilds closes the builds that have waited long enough.
 func (r *Replica) closeBuilds(now time.Time) {
 	for _, b := range r.builds() {
 		switch wait := min(gatherPause-now.Sub(b.fresh), gatherTime-now.Sub(b.begun)); {
@@ -184,10 +184,10 @@ func (r *Replica) closeBuilds(now time.Time) {
 	}
 }
 
-// closeBuild has a build written, beside the loop.
+// closeBuild starts a worker that writes the build.
 func (r *Replica) closeBuild(b *build) {
 	b.closed = true
-	if len(b.built) == 1 { // nothing that could be seen to be missing
+	if len(b.built) == 1 { // the directory alone: no part can be missing
 		r.dissolveBuild(b)
 		return
 	}
@@ -204,7 +204,7 @@ func (r *Replica) closeBuild(b *build) {
 	})
 }
 
-// spoilBuilds has nothing put in place whole to which rules of dir apply that have changed.
+// spoilBuilds stops the builds that the changed rules of dir affect from being put in place whole.
 func (r *Replica) spoilBuilds(dir string) {
 	for _, b := range r.builds() {
 		if folder.Below(dir)(b.top) || folder.Below(b.top)(dir) {
@@ -213,8 +213,8 @@ func (r *Replica) spoilBuilds(dir string) {
 	}
 }
 
-// writeBuild writes a build as a temporary directory. What cannot be written is left out of it: that comes in by itself. It runs
-// beside the loop.
+// writeBuild writes a build as a temporary directory. It leaves out what it cannot write, which then comes in by
+// itself. It runs beside the loop.
 func (r *Replica) writeBuild(b *build) {
 	for _, w := range b.built {
 		if b.err = r.ctx.Err(); b.err != nil {
@@ -225,11 +225,12 @@ func (r *Replica) writeBuild(b *build) {
 			continue
 		}
 		if err := r.root.Remove("build.remove", w.temp); err != nil && !folder.Absent(err) {
-			b.err = err // it must not come in by way of this
+			b.err = err // the broken file must not be renamed in with the build
 			return
 		}
 	}
-	for i := len(b.built) - 1; i >= 0; i-- { // what is in it goes first: its mode may forbid that, and its ACLs would be inherited
+	// Directories get their attributes last: a mode may forbid writing in them, and ACLs would be inherited.
+	for i := len(b.built) - 1; i >= 0; i-- {
 		if w := b.built[i]; w.entry.IsDir() && w.err == nil {
 			if b.err = r.dressDir(w, i == 0); b.err != nil {
 				return
@@ -264,8 +265,8 @@ func (r *Replica) writeBuilt(w *built) (err error) {
 // buildLabels are those of the attributes of directories in a build.
 var buildLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", Chmod: "build.chmod"}
 
-// dressDir gives a directory of a build what its entry says, and its mtime. The top one must stay writable for its owner until it is
-// in place: to rename it into another directory changes it (rename(2): EACCES).
+// dressDir sets the attributes and mtime of a directory in a build. The top one must stay writable for its owner until
+// it is in place: a rename into another directory changes it (rename(2): EACCES).
 func (r *Replica) dressDir(w *built, top bool) error {
 	const writable = 0o700
 	if w.late = top && w.entry.Mode&writable != writable; !w.late {

@@ -11,7 +11,8 @@ import (
 	"resonate/transfer"
 )
 
-// landBuild renames a build into place, and makes agreed what is in it. Where anything has come in between, it is let go.
+// landBuild renames a build into place, and makes its contents agreed. If anything has interfered, it dissolves the
+// build.
 func (r *Replica) landBuild(b *build) {
 	err := b.err
 	if err == nil {
@@ -30,7 +31,7 @@ func (r *Replica) landBuild(b *build) {
 	r.landBuilt(b)
 }
 
-// landable tells what stands against a build, if anything does: it must not have changed what the paths are to become.
+// landable returns an error if the paths or rules of a build have changed since it was planned.
 func (r *Replica) landable(b *build) error {
 	dir, _ := merkle.SplitPath(b.top)
 	if b.spoiled || (dir != "" && r.diskAt(dir).Kind != merkle.Dir) {
@@ -46,8 +47,8 @@ func (r *Replica) landable(b *build) error {
 	return nil
 }
 
-// putBuild renames a build into place. The intents for all that is in it are written down at once: the rename is what tells after a
-// crash whether they came to be.
+// putBuild renames a build into place. It first logs the intents for all its paths at once. After a crash, the rename
+// shows whether they took effect.
 func (r *Replica) putBuild(b *build) error {
 	intents := make([]index.Intent, 0, len(b.built))
 	for _, w := range b.built {
@@ -98,7 +99,7 @@ func (r *Replica) landBuilt(b *build) {
 			in.alone = true
 			r.advance(in.path, now)
 		default:
-			if w.entry.Kind == merkle.File { // that of a symlink was made anew
+			if w.entry.Kind == merkle.File { // a symlink was made anew, not from in.temp
 				in.temp = ""
 			}
 			r.finish(in, w.entry)
@@ -107,7 +108,7 @@ func (r *Replica) landBuilt(b *build) {
 	}
 }
 
-// dissolveBuild has everything in a build that is not in place go on by itself.
+// dissolveBuild lets the versions of a build that is not in place go on one by one.
 func (r *Replica) dissolveBuild(b *build) {
 	r.leaveBuild(b)
 	b.closed = true
@@ -127,7 +128,8 @@ func (r *Replica) leaveBuild(b *build) {
 	}
 }
 
-// dismantleBuild makes temporary files of those in a build that was written and cannot be put in place, and removes the rest of it.
+// dismantleBuild takes apart a written build that cannot be put in place. It keeps the files as temporary files, and
+// removes the rest.
 func (r *Replica) dismantleBuild(b *build) {
 	for _, w := range b.built {
 		if w.entry.Kind != merkle.File || w.err != nil || w.disk.Kind == 0 {
@@ -138,7 +140,7 @@ func (r *Replica) dismantleBuild(b *build) {
 		if err == nil {
 			w.in.temp, w.in.disk, w.in.fetched = temp, w.disk, w.blocks
 		} else if w.in.temp != "" {
-			w.in.temp = "" // it went there; it is fetched again
+			w.in.temp = "" // it was moved into the build, and is fetched again
 		}
 	}
 	if err := r.folder.RemoveTree(b.temp); err != nil && !folder.Absent(err) {

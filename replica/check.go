@@ -15,18 +15,18 @@ import (
 	"resonate/merkle"
 )
 
-// A checker proves what is known of a folder against the folder. With a daemon it runs beside the loop, which it asks
-// for a page of what is known at a time. What differs then may only be late, on its way in or out: it is looked at again
-// once all that happened before has been taken in, and counts if it still stands as it did.
+// A checker compares what is known of a folder with the folder. With a daemon it runs beside the loop, and asks the
+// loop for one page at a time. A difference may then be only a change in flight. So the checker looks again when the
+// loop has caught up, and reports the difference only if it is still the same.
 type checker struct {
 	r      *Replica
 	ctx    context.Context
 	o      control.CheckOptions
 	report func(control.CheckReport) error
 	loop   func(f func()) error // runs f where the replica's state may be used
-	live   bool                 // a loop runs, beside which the check does
+	live   bool                 // a daemon's loop runs beside the check
 	left   map[string][]index.Intent
-	moved  []string       // from where and to where moves were under way that are not in the index yet
+	moved  []string       // sources and targets of moves that are not in the index yet
 	fixes  []index.Change // to be committed when no loop is there to do it
 
 	sum   control.CheckSummary
@@ -35,7 +35,7 @@ type checker struct {
 	begun time.Time
 	buf   []byte
 
-	broken error // of report, while a file was being read
+	broken error // the error of report while a file was being read
 }
 
 // A checked is one path as it is known and as it is.
@@ -49,7 +49,7 @@ type checked struct {
 	holds   bool             // something may be known below it
 	info    beneath.Info     // as it is; zero: nothing is there
 	target  string           // of a symlink, as it is
-	err     error            // why that cannot be told
+	err     error            // why it cannot be examined
 	content merkle.BlockList // of a file whose content differs: as it is
 }
 
@@ -59,7 +59,7 @@ type finding struct{ what, expected, found string }
 // checkPage is how many names of a directory are compared at a time.
 const checkPage = 512
 
-// maxRounds is how often a path that differs in another way each time is looked at again: somebody is at work on it.
+// maxRounds is how often the checker looks again at a path that keeps changing.
 const maxRounds = 10
 
 // Check implements control.Daemon.
@@ -88,7 +88,7 @@ func (c *checker) checkFolder() error {
 	return c.report(control.CheckReport{Summary: &c.sum})
 }
 
-// until waits until cond, which is asked in the loop, holds.
+// until waits until cond holds. It calls cond in the loop.
 func (c *checker) until(cond func() bool) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -282,7 +282,7 @@ func (c *checker) differs(it checked) *finding {
 	case it.info.Kind == 0:
 		return &finding{"missing", describeDisk(d), "nothing"}
 	case d.Kind == merkle.Dir && it.info.Kind == beneath.Dir && d.Mode == it.info.Mode:
-		return nil // the directory itself may be another: what lies in it speaks for itself
+		return nil // the inode may differ: the contents are checked by themselves
 	case !folder.SameDisk(d, it.info):
 		return &finding{"changed", describeDisk(d), describeInfo(it.info)}
 	case e.Kind == merkle.Symlink && it.target != e.Target:
@@ -291,7 +291,7 @@ func (c *checker) differs(it checked) *finding {
 	return nil
 }
 
-// explained tells whether a path is as a swap left it that is not in the index yet: the next start takes that in.
+// explained tells whether a swap that is not in the index yet accounts for a path. The next start takes that swap in.
 func (c *checker) explained(it checked) bool {
 	if folder.Below(c.moved...)(it.path) {
 		return true
@@ -309,8 +309,8 @@ func (c *checker) explained(it checked) bool {
 	})
 }
 
-// settle looks again at paths that differ, once what happened before has been taken in, and reports those that differ
-// as they did.
+// settle looks again at paths that differ, after the loop has caught up. It reports those that still differ in the same
+// way.
 func (c *checker) settle(differ []checked) error {
 	for round := 0; len(differ) > 0 && round < maxRounds; round++ {
 		if err := c.takenIn(); err != nil {
@@ -338,7 +338,7 @@ func (c *checker) settle(differ []checked) error {
 	return nil
 }
 
-// takenIn waits until all that was done in the folder so far has been seen and compared by the loop.
+// takenIn waits until the loop has seen and compared all changes made in the folder so far.
 func (c *checker) takenIn() error {
 	if !c.live {
 		return nil
@@ -349,9 +349,9 @@ func (c *checker) takenIn() error {
 	return c.until(func() bool { return c.r.scans == 0 && len(c.r.rescan) == 0 })
 }
 
-// lookAgain looks at one path in the loop. settled tells whether nothing is under way there. A file that somebody has open for
-// writing is not: who truncates it may have to wait in the middle of it, when it has its new size and still its old time, and
-// no event was raised yet. Whether it is open is asked first, so that what is seen then was finished.
+// lookAgain looks at one path in the loop. settled tells whether nothing is under way there. A file that is open for
+// writing is not settled: a truncation may pause with the new size, the old time and no event yet. lookAgain tests for
+// a writer first, so that what it sees afterwards is finished.
 func (c *checker) lookAgain(path string) (it checked, settled bool, err error) {
 	err = c.loop(func() {
 		busy := c.r.busyWriting(path)
@@ -363,12 +363,12 @@ func (c *checker) lookAgain(path string) (it checked, settled bool, err error) {
 	return it, settled, err
 }
 
-// sameAs tells whether a path is known, and is, as it was at an earlier look.
+// sameAs tells whether a path's record and its state on disk are both as at an earlier look.
 func (it checked) sameAs(other checked) bool {
 	mine, others := it.disk, other.disk
 	mine.Looked, others.Looked = 0, 0
 	same := merkle.SameEntry(it.entry, other.entry) && mine == others && it.suspect == other.suspect && (it.err == nil) == (other.err == nil)
-	if it.info.Kind == beneath.Dir && it.disk.Kind == merkle.Dir { // what is done in it is nothing to it
+	if it.info.Kind == beneath.Dir && it.disk.Kind == merkle.Dir { // changes inside it do not count
 		return same && other.info.Kind == beneath.Dir && it.info.Mode == other.info.Mode && it.info.Inode == other.info.Inode
 	}
 	return same && it.info == other.info
@@ -410,8 +410,8 @@ func (c *checker) file(it checked) error {
 	return nil
 }
 
-// contentDiffers reads a file, and tells whether that fails, or what it holds is not what was agreed. An error is that of
-// the check.
+// contentDiffers tells whether a file cannot be read, or does not hold the agreed content. An error means that the
+// check itself failed.
 func (c *checker) contentDiffers(it *checked) (bool, error) {
 	info, list, err := c.read(it.path)
 	switch {
@@ -440,7 +440,7 @@ func (c *checker) read(path string) (info beneath.Info, list merkle.BlockList, e
 	return info, list, err
 }
 
-// A checkReader counts what is read for a check, and ends with it.
+// A checkReader counts the bytes that a check reads, and stops when the check ends.
 type checkReader struct {
 	c *checker
 	f io.Reader
@@ -458,7 +458,7 @@ func (r checkReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// found reports a difference, and has it mended if asked to.
+// found reports a difference, and mends it if asked to.
 func (c *checker) found(it checked, f *finding) error {
 	d := &control.Difference{Path: it.path, What: f.what, Expected: f.expected, Found: f.found}
 	if c.o.Repair {

@@ -9,7 +9,7 @@ import (
 	"resonate/merkle"
 )
 
-// checkIndex proves the index against what the running daemon knows: each value can be read, and says the same.
+// checkIndex verifies that each value in the index can be read, and matches what the running daemon knows.
 func (c *checker) checkIndex() error {
 	rootBefore, err := c.rootAtRest()
 	if err != nil {
@@ -51,7 +51,7 @@ func (c *checker) checkIndex() error {
 	return nil
 }
 
-// rootAtRest returns the state root while all of it is written down; zero where something just is not.
+// rootAtRest returns the state root, or zero if a part of the state is not written to the index yet.
 func (c *checker) rootAtRest() (root merkle.Hash, err error) {
 	err = c.loop(func() {
 		if c.r.paths.count(dirty) == 0 && !c.r.commit.running {
@@ -61,7 +61,7 @@ func (c *checker) rootAtRest() (root merkle.Hash, err error) {
 	return root, err
 }
 
-// flaws reports what cannot be read of the index, and has it written anew.
+// flaws reports the unreadable parts of the index, and repairs them if asked to.
 func (c *checker) flaws(flaws []index.Flaw) error {
 	if len(flaws) == 0 {
 		return nil
@@ -91,7 +91,7 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 	return nil
 }
 
-// touchAll has everything that is known written down again.
+// touchAll marks every known path to be written to the index again.
 func (r *Replica) touchAll() {
 	for path := range r.records {
 		r.touch(path)
@@ -101,7 +101,7 @@ func (r *Replica) touchAll() {
 	}
 }
 
-// knownNotIndexed finds what the daemon has agreed and the index has not, or otherwise.
+// knownNotIndexed finds agreed entries that are missing or different in the index.
 func (c *checker) knownNotIndexed(x *merkle.Tree) error {
 	for after, more := "", true; more; {
 		var differ []string
@@ -157,8 +157,8 @@ func (c *checker) indexedNotKnown(x *merkle.Tree) error {
 	return nil
 }
 
-// indexDiffers looks at some paths again, when nothing of them is just being written down, and reports those of which the
-// index says something else than the daemon.
+// indexDiffers looks again at paths when no write of them is pending. It reports those on which index and daemon
+// disagree.
 func (c *checker) indexDiffers(paths []string) error {
 	for _, path := range paths {
 		var known *merkle.Entry
@@ -197,9 +197,9 @@ func describeVersion(e *merkle.Entry) string {
 	return fmt.Sprintf("%s by %s at stamp %d, entry %s", e.Kind, e.Version.Author.Short(), e.Version.Stamp, e.Hash())
 }
 
-// written returns what the index has of path, and calls also in the same turn of the loop. ok is false where something about
-// path is still to be written down: what the index has of it does not matter then. What cannot be read was reported
-// already, and is as if it were not there.
+// written returns what the index has of path, and calls also in the same turn of the loop. ok is false if the path
+// still waits to be written: the index does not matter then. An unreadable value was reported already, and counts as
+// absent.
 func (c *checker) written(path string, also func()) (rec *index.Record, list merkle.BlockList, ok bool, err error) {
 	err = c.until(func() bool {
 		if ok = !c.r.at(path).is(dirty); !ok {
@@ -215,7 +215,7 @@ func (c *checker) written(path string, also func()) (rec *index.Record, list mer
 	return rec, list, ok, err
 }
 
-// checkList checks the block list that is kept for a file. None at all is no flaw: it is made when somebody asks.
+// checkList checks a file's stored block list. A missing list is no flaw: it is made on demand.
 func (c *checker) checkList(it checked) error {
 	_, list, _ := c.r.index.Read(it.path)
 	sound := func(list merkle.BlockList) bool {

@@ -9,7 +9,7 @@ import (
 	"resonate/merkle"
 )
 
-// mend puts right what differs at a path, or sets going what does, and says so in d.
+// mend repairs a difference, or starts its repair, and says so in d.
 func (c *checker) mend(it checked, d *control.Difference) error {
 	if d.What == "blocks" {
 		return c.mendList(it, d)
@@ -67,8 +67,8 @@ func (c *checker) mendList(it checked, d *control.Difference) error {
 	})
 }
 
-// mendContent has the agreed content fetched again for a file that holds something else although nobody wrote to it. What it
-// holds goes to the history then; it is never published, unless the user approves it.
+// mendContent fetches the agreed content again for a file that changed although no program wrote to it. The damaged
+// content goes to the history. It is never published unless the user approves it.
 func (r *Replica) mendContent(it checked) (done string, mended bool) {
 	rec := r.records[it.path]
 	if rec == nil || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.at(it.path).is(unpublished) {
@@ -87,14 +87,14 @@ func (r *Replica) mendContent(it checked) (done string, mended bool) {
 	return r.fromPeers("what is here goes to the history, and what was agreed is fetched again from a peer")
 }
 
-// suspected marks the record of a file whose content is not to be trusted: whatever its stat says, it is read again, and not
+// suspected marks a file's content as untrusted. The file is then read again whatever its stat says, and is not
 // published.
 func (r *Replica) suspected(rec *record) {
 	rec.suspect = true
 	rec.inode = 0
 }
 
-// fromPeers adds to what was done that it takes a peer, where none is connected.
+// fromPeers returns the report of a repair that needs a peer, and whether one is connected.
 func (r *Replica) fromPeers(done string) (string, bool) {
 	if len(r.peers) == 0 {
 		return done + ", as soon as one is connected", false

@@ -17,8 +17,8 @@ import (
 	"resonate/textmerge"
 )
 
-// A conflict copy is known by its name: a node that has only been told of the file cannot tell it otherwise, and a user who
-// edits it does not end the conflict.
+// A conflict copy is recognised by its name. A node that only received the file has no other way to tell. So a user who
+// edits the copy does not end the conflict.
 
 // listStep is how many paths are looked at in one turn of the loop.
 const listStep = 4096
@@ -58,7 +58,7 @@ func (r *Replica) CountConflicts(ctx context.Context) (n int, err error) {
 	known := false
 	if err := r.do(ctx, func() {
 		if known = r.copies != nil; !known {
-			r.copies = make(map[string]bool) // of now on
+			r.copies = make(map[string]bool) // noteCopy fills it from now on
 		}
 	}); err != nil {
 		return 0, err
@@ -88,7 +88,7 @@ func (r *Replica) CountConflicts(ctx context.Context) (n int, err error) {
 	return n, errors.Join(err, doErr)
 }
 
-// noteCopy notes whether a conflict copy is at path, as that is agreed.
+// noteCopy notes whether the agreed entry at path is a conflict copy.
 func (r *Replica) noteCopy(path string, e *merkle.Entry) {
 	if r.copies == nil {
 		return
@@ -125,7 +125,8 @@ func (r *Replica) findCopies(ctx context.Context, part merkle.Listing, found map
 	return nil
 }
 
-// copyOf returns the path that a conflict copy is of. Where the name was cut, that is a live neighbour's, if one fits.
+// copyOf returns the path that a conflict copy belongs to. If the name was cut, it looks for a live neighbour that
+// fits.
 func (r *Replica) copyOf(c reconcile.CopyName) string {
 	if !c.Cut || r.tree.Get(c.Path).Live() {
 		return c.Path
@@ -166,7 +167,7 @@ func (r *Replica) conflictVersion(path string, e *merkle.Entry, node string, sta
 	}
 }
 
-// nameOfShort returns what a node is called of which only the short ID is known; "" where that is not known.
+// nameOfShort returns the name of the node with a short ID, or "" if it is unknown.
 func (r *Replica) nameOfShort(short string) string {
 	for _, m := range r.cluster.List() {
 		if n := merkle.NodeID(m.ID); n.Short() == short {
@@ -176,7 +177,7 @@ func (r *Replica) nameOfShort(short string) string {
 	return ""
 }
 
-// oneConflict returns the conflict of which path is a version; where it is that of a copy, with no other copy.
+// oneConflict returns the conflict that path belongs to. If path is a copy, the result lists only that copy.
 func (r *Replica) oneConflict(ctx context.Context, path string) (control.Conflict, error) {
 	list, err := r.Conflicts(ctx, path)
 	if err != nil {
@@ -225,7 +226,7 @@ func (r *Replica) Conflict(ctx context.Context, path string) (control.Conflict, 
 	return c, nil
 }
 
-// whetherText reads a version: "yes", or why it cannot be compared; "" where it is no file.
+// whetherText returns "yes" if a version is text, or why it cannot be compared. It returns "" if it is no file.
 func (r *Replica) whetherText(v control.ConflictVersion) string {
 	if v.Kind != merkle.File.String() {
 		return ""
@@ -236,7 +237,7 @@ func (r *Replica) whetherText(v control.ConflictVersion) string {
 	return "yes"
 }
 
-// textOf reads a version as a text, of which there is not more than can be compared.
+// textOf reads a version. It fails unless that is a text short enough to compare.
 func (r *Replica) textOf(v *control.ConflictVersion) ([]byte, error) {
 	if v.Kind != merkle.File.String() {
 		return nil, fmt.Errorf("%s is a %s: only files can be compared: %w", v.Path, v.Kind, control.ErrBadArgument)

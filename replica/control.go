@@ -111,8 +111,8 @@ func (r *Replica) stateOf(s *control.Status) string {
 	return "in sync"
 }
 
-// stuck tells whether all that is left between this node and its peers cannot be done now. What is to come in here has
-// a problem that the user is told of. What peers are to have is ignored here, and has to come from others.
+// stuck tells whether work is left between this node and its peers, and none of it can be done now. Then each incoming
+// version has a reported problem, and each outgoing path is ignored here, so that peers must get it from others.
 func (r *Replica) stuck() bool {
 	if r.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Settling | reconcile.Expected | comparing) {
 		return false
@@ -222,7 +222,7 @@ const (
 	longBytes = 32 << 20
 )
 
-// events names what the kernel tells of changes by.
+// events names the kernel's mechanism for change events.
 func events() string {
 	if runtime.GOOS == "linux" {
 		return "inotify"
@@ -230,7 +230,7 @@ func events() string {
 	return "kqueue"
 }
 
-// progress tells of long work, nil where there is none.
+// progress describes long work, or returns nil if there is none.
 func (r *Replica) progress() *control.Progress {
 	if !r.scanned || r.paths.count(beingRead) >= longFiles {
 		root := r.tree.Root()
@@ -246,7 +246,7 @@ func (r *Replica) progress() *control.Progress {
 	return r.goingOut(now)
 }
 
-// comingIn tells how much of what peers have is here, with what is there of the long files that are being fetched.
+// comingIn tells how much has been received, including the parts of long files that are being fetched.
 func (r *Replica) comingIn(now time.Time) *control.Progress {
 	p := &control.Progress{
 		What: "receive", Files: r.received.files, FilesTotal: r.received.total,
@@ -283,7 +283,7 @@ func (r *Replica) comingIn(now time.Time) *control.Progress {
 	return paced(p, came, now.Sub(since))
 }
 
-// goingOut tells how far the long files are that peers are fetching.
+// goingOut tells how far peers are with the long files that they fetch.
 func (r *Replica) goingOut(now time.Time) *control.Progress {
 	p := &control.Progress{What: "send"}
 	sent, since := int64(0), now
@@ -299,7 +299,7 @@ func (r *Replica) goingOut(now time.Time) *control.Progress {
 	return paced(p, sent, now.Sub(since))
 }
 
-// paced adds to progress how fast it goes, when moved bytes took so long; nil, where the work is not long.
+// paced adds speed and time left to p, given the bytes moved and the time taken. It returns nil for short work.
 func paced(p *control.Progress, moved int64, took time.Duration) *control.Progress {
 	if p.FilesTotal < longFiles && p.BytesTotal < longBytes {
 		return nil
@@ -370,7 +370,7 @@ func waitEnded(ctx context.Context, err error) error {
 	return err
 }
 
-// answerWaiters lets those go whose wait is over.
+// answerWaiters releases the waiters whose wait is over.
 func (r *Replica) answerWaiters() {
 	r.endPublished(time.Now())
 	r.answerAwaited()
@@ -448,7 +448,7 @@ func (r *Replica) lacking(w *waiter, covers func(string) bool) error {
 	return fmt.Errorf("peers %s do not have everything yet", strings.Join(lack, ", "))
 }
 
-// keptHere tells why changes that covers is true of are not sent yet. It names one, and one with a problem first.
+// keptHere tells why changes that covers is true of are not sent yet. It names one, preferably one with a problem.
 func (r *Replica) keptHere(covers func(string) bool) error {
 	for path, p := range r.paths.with(troubled) {
 		if p.is(changedHere|beingRead) && covers(path) {
@@ -475,7 +475,7 @@ func (r *Replica) has(p *peer, w *waiter, covers func(string) bool) bool {
 	return !p.owed(covers)
 }
 
-// owed tells whether the peer is still to be told, or to deal with, something of what covers is true of.
+// owed tells whether a path that covers is true of is still to be announced to the peer, or acknowledged by it.
 func (p *peer) owed(covers func(string) bool) bool {
 	for _, u := range p.unacked {
 		if u.covers(covers) {

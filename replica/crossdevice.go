@@ -10,11 +10,11 @@ import (
 	"resonate/merkle"
 )
 
-// A directory with an encryption policy or a quota project of its own takes nothing that is renamed or linked into it
-// from elsewhere, and gives nothing away (EXDEV). What is to stand there is copied to a temporary file beside its path
-// first, and what is displaced there to the history afterwards. Which directories are such is found out by trying.
+// A directory with its own encryption policy or quota project refuses renames and links across its border (EXDEV). So a
+// new file is first copied to a temporary file beside its path, and a displaced file is copied to the history
+// afterwards. This node finds such directories by trying.
 
-// copiedAtOnce is up to what size in bytes files are copied by the loop; longer ones are beside it.
+// copiedAtOnce is the size in bytes up to which the loop copies files itself. A worker copies longer ones.
 const copiedAtOnce = 32 << 20
 
 // tempAt returns the name of a temporary file that what stands at path can be renamed to.
@@ -25,8 +25,7 @@ func (r *Replica) tempAt(path string) string {
 	return r.folder.TempName()
 }
 
-// putAcrossDevices puts what could not be renamed to or from its path, for which cause is, by way of a temporary file beside
-// it.
+// putAcrossDevices retries a put whose rename failed with cause, by way of a temporary file beside the path.
 func (r *Replica) putAcrossDevices(p *putting, cause error) error {
 	dir, _ := merkle.SplitPath(p.in.path)
 	if r.at(dir).is(noRenames) && !r.elsewhere(p.in) {
@@ -35,7 +34,7 @@ func (r *Replica) putAcrossDevices(p *putting, cause error) error {
 	r.paths.mark(dir, noRenames)
 	if r.elsewhere(p.in) {
 		if p.in.disk.Size > r.atOnce && p.over == nil && slices.Contains(r.at(p.in.path).incoming, p.in) {
-			return cause // which has bringBeside called
+			return cause // blocked then calls bringBeside
 		}
 		temp := r.tempAt(p.in.path) + folder.Partial
 		disk, err := r.folder.CopyTemp(p.in.temp, temp, p.in.disk)
@@ -48,15 +47,15 @@ func (r *Replica) putAcrossDevices(p *putting, cause error) error {
 	return r.replace(p)
 }
 
-// elsewhere tells whether the temporary file of in lies in another directory than that in which it is to stand.
+// elsewhere tells whether the temporary file of in lies outside the directory of its path.
 func (r *Replica) elsewhere(in *incoming) bool {
 	dir, _ := merkle.SplitPath(in.path)
 	at, _ := merkle.SplitPath(in.temp)
 	return in.temp != "" && at != dir
 }
 
-// bringBeside has the long temporary file of in copied to where it can be renamed from, beside the loop. It returns
-// false where that is not what it lacks.
+// bringBeside starts a worker that copies the long temporary file of in beside its path. It returns false if that would
+// not cure cause.
 func (r *Replica) bringBeside(in *incoming, cause error) bool {
 	if !errors.Is(cause, syscall.EXDEV) || !r.elsewhere(in) {
 		return false
@@ -84,7 +83,7 @@ func (r *Replica) keep(from, p string) error {
 	return err
 }
 
-// keepCopy takes what was displaced from the path p to the history, where it cannot be renamed to that.
+// keepCopy copies what was displaced from the path p to the history, when it cannot be renamed there.
 func (r *Replica) keepCopy(from, p string) error {
 	info, err := r.root.Lstat(from)
 	if err != nil {
@@ -119,12 +118,11 @@ func (r *Replica) keepCopied(from, p string) error {
 	return r.root.Remove("apart.remove", from)
 }
 
-// tidyBeside deals with a temporary file that an earlier run has left beside its path: what was displaced may be a
-// user's.
+// tidyBeside deals with a temporary file that an earlier run left beside its path. It may be a user's displaced file.
 func (r *Replica) tidyBeside(path string) {
 	_, name := merkle.SplitPath(path)
 	switch {
-	case r.folder.OfThisRun(name): // which needs it
+	case r.folder.OfThisRun(name): // still in use
 	case strings.HasSuffix(name, folder.Partial):
 		r.removeOrLeave("recover.remove", path)
 	default:

@@ -11,31 +11,31 @@ import (
 	"resonate/watcher"
 )
 
-// Equal inode, size and mtime do not mean equal content: an archive with fixed dates that is unpacked over an older
-// one, a copy with its times, and a program that puts the date back leave all three as they were. The time at which the
-// inode last changed (ctime) can be put back by nobody; but it moves with each chmod, rename and link, too. Which of
-// them it was, events tell while the daemon runs: no write is told, so there was none. After a start, and where events
-// were lost or are not to be had, the file is read again.
+// Equal inode, size and mtime do not mean equal content. All three survive an archive with fixed dates unpacked over an
+// older one, a copy with its times, and a program that puts the date back. No program can put back the ctime, but each
+// chmod, rename and link changes it too. While the daemon runs, events tell these apart: without a write event there
+// was no write. After a start, and where events are lost or unavailable, the file is read again.
 
 // A vouching is what events tell of files that were not written to.
 type vouching struct {
 	told     func(path string) watcher.Change // while a batch or a listing is taken in; nil: nothing is known
-	unseen   map[string]bool                  // directories to be compared, below which something may have happened without an event
-	doubtful func(path string) bool           // what the scan that is under way compares of them
-	fleeting time.Time                        // when a file may last have been written to by a name that is not known; zero: never
-	compared time.Time                        // that, when the scan of the whole folder that is under way began
-	read     int                              // how many files were read, the same ones again included: a test looks at it
+	unseen   map[string]bool                  // directories to be scanned, below which events may be missing
+	doubtful func(path string) bool           // the part of them that the running scan covers
+	// when a file may last have been written through an unknown name; zero: never
+	fleeting time.Time
+	compared time.Time // the value of fleeting when the running full scan began
+	read     int       // how many times files were read, for a test
 }
 
-// vouch has events tell what changed at a path until the function that it returns is called.
+// vouch makes told the source of what changed at a path, until end is called.
 func (r *Replica) vouch(told func(path string) watcher.Change) (end func()) {
 	before := r.vouching.told
 	r.vouching.told = told
 	return func() { r.vouching.told = before }
 }
 
-// vouchForScan is vouch for what a scan has listed: to that of which no event told nothing was done, unless events may
-// be missing.
+// vouchForScan is vouch for what a scan has listed. A file without an event counts as unwritten, unless events may be
+// missing.
 func (r *Replica) vouchForScan() (end func()) {
 	return r.vouch(func(path string) watcher.Change {
 		if !r.scanned || r.vouching.doubtful != nil && r.vouching.doubtful(path) {
@@ -66,7 +66,7 @@ func (r *Replica) doubtBelow(dir string) {
 	r.vouching.unseen[dir] = true
 }
 
-// scanDoubts has the scan of dir, which begins, read what may have changed without an event.
+// scanDoubts makes the scan of dir, which begins now, read the files that may have changed without an event.
 func (r *Replica) scanDoubts(dir string) {
 	covers := folder.Below(dir)
 	var dirs []string
@@ -86,9 +86,8 @@ func (r *Replica) scanDoubts(dir string) {
 	}
 }
 
-// mayBeFleeting notes if what an event has told of may have been another name of a file that is known. That is written
-// to, then, and perhaps no event of it tells: until the whole folder was compared, none vouches for what was recorded
-// before.
+// mayBeFleeting notes when an event may be about another name of a known file. That file may then have been written
+// without an event of its own. Until the next full scan ends, events vouch for no earlier record.
 func (r *Replica) mayBeFleeting(path string, info beneath.Info, gone bool) {
 	if rec := r.records[path]; rec != nil && rec.kind != 0 && rec.inode == info.Inode {
 		return
@@ -106,12 +105,11 @@ func (r *Replica) comparedAll() {
 	}
 }
 
-// written stands for the ctime of a file of which an event has told a write that was not read.
+// written replaces the ctime of a file that has had a write event and was not read since.
 const written = -1
 
-// inodeMoved tells whether something was done to what stands at a path since that was recorded, be it to its content or
-// not. What is done in a directory counts for nothing. What was read in the tick in which it had changed, and not once
-// more since, may have changed after the daemon had ended.
+// inodeMoved tells whether a file's content or metadata changed since it was recorded. It ignores directories. A file
+// that was last read in the tick in which it changed may have changed again after the daemon ended.
 func (r *Replica) inodeMoved(rec *record, info beneath.Info) bool {
 	if touchedSince(rec.disk(), info) {
 		return true
@@ -122,29 +120,31 @@ func (r *Replica) inodeMoved(rec *record, info beneath.Info) bool {
 	return !r.scanned && r.tick >= coarse && rec.kind == merkle.File && rec.checked >= rec.ctime && r.sameTick(rec.disk())
 }
 
-// touchedSince is inodeMoved for a record that is not to change.
+// touchedSince is inodeMoved without changing the record.
 func touchedSince(d index.Disk, info beneath.Info) bool {
 	return d.Kind != merkle.Dir && d.CTime != info.CTime && (d.CTime != 0 || !leftBefore(d, info))
 }
 
-// leftBefore tells whether a record of an earlier version, which has no ctime, is younger than all that was done to the
-// inode: from when the file was read, or put in place. That renamed it, and the record has the time at which that was
-// done.
+// leftBefore tells whether a record without a ctime, from an earlier release, is younger than the inode's last change.
+// The record dates from when the file was read or put in place. A put renames the file, and the record has the time of
+// that rename.
 func leftBefore(d index.Disk, info beneath.Info) bool {
 	after := d.Looked - info.CTime
 	return info.CTime <= d.Checked && d.Checked != d.MTime || after >= 0 && after <= int64(racy/2)
 }
 
-// unwritten tells whether a file still holds what is recorded of it, as far as that can be told without reading it.
-// disk, which begins as the record, gets what is to be recorded then.
+// unwritten tells whether a file still holds its recorded content, as far as that is known without reading it. It
+// updates disk, which begins as the record.
 func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *index.Disk) bool {
 	rec := r.records[path]
 	if rec == nil || rec.kind != merkle.File || rec.inode != info.Inode || rec.size != info.Size || rec.mtime != info.MTime {
 		return false
 	}
 	moved := r.inodeMoved(rec, info) || r.vouching.told == nil && !r.at(path).rereadAt.IsZero()
-	disk.CTime = info.CTime                                                             // and no later time of reading: the event of a write may still be on its way
-	if c := r.at(path).change; r.at(path).hashing != nil || c != nil && !c.keepBlocks { // what is or was read is not recorded yet
+	// the time of reading stays: a write event may still be on its way
+	disk.CTime = info.CTime
+	// what is or was read is not recorded yet
+	if c := r.at(path).change; r.at(path).hashing != nil || c != nil && !c.keepBlocks {
 		return false
 	}
 	switch r.vouching.mostAt(path) {
@@ -168,8 +168,8 @@ func (r *Replica) knownAt(path string) *transfer.KnownFile {
 	return &transfer.KnownFile{Disk: rec.disk(), Content: e.Content}
 }
 
-// lookAfter looks at a path that is not as a change says any more, which is not let out. Where that left the content as
-// it was, an event tells if it was written to since.
+// lookAfter looks again at the path of a change that is stale and will not be published. If the change kept the
+// content, an event reports any write since.
 func (r *Replica) lookAfter(c *change) {
 	if c.keepBlocks {
 		defer r.vouchForAll()()
@@ -177,8 +177,7 @@ func (r *Replica) lookAfter(c *change) {
 	r.look(c.path, false)
 }
 
-// linkedTo notes that a file was put in place as another name of one that is here: that has changed the inode of all
-// its names.
+// linkedTo notes that a file was put in place as a hard link. That has changed the ctime of all its names.
 func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 	if !p.in.linked {
 		return
@@ -191,7 +190,7 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 	}
 }
 
-// noteMissing notes that what is recorded at a path is not there any more: it may be what is found elsewhere.
+// noteMissing notes that a recorded path is gone. Its inode may turn up elsewhere.
 func (r *Replica) noteMissing(path string) {
 	rec := r.records[path]
 	r.missingInodes[rec.inode] = path
@@ -200,8 +199,8 @@ func (r *Replica) noteMissing(path string) {
 	}
 }
 
-// detectMove finds out whether what stands at path, where nothing is known, is what went from another path. A new file
-// may have got the inode of one that was removed, and its size and date with it.
+// detectMove finds out whether a new path was moved from a missing one. A new file may reuse the inode of a removed
+// one, even with the same size and date.
 func (r *Replica) detectMove(path string, info beneath.Info) {
 	from, ok := r.missingInodes[info.Inode]
 	if !ok || r.diskAt(from).Kind != folder.KindOf(info.Kind) {
@@ -218,8 +217,8 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 	}
 }
 
-// isMovedFile tells whether info, found at path, is of what went from another one. read tells that it holds what it held
-// there, too; otherwise it is read when the move has been told.
+// isMovedFile tells whether info, found at path, is the file that went missing at from. read tells that its content is
+// known to be the same. Otherwise the file is read after the move is announced.
 func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read bool) {
 	d, e := r.diskAt(from), r.tree.Get(from)
 	since := d.CTime
@@ -244,8 +243,8 @@ func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read 
 	return born > 0 && born < since || born == 0 && r.vouching.mostAt(path) < watcher.Content, false
 }
 
-// touchedHere notes that this node has renamed a file, which is at path now, or changed its mode. had was found before
-// that: no more than the ctime is another.
+// touchedHere notes that this node has renamed a file to path, or changed its mode. had is the stat from before: only
+// the ctime differs.
 func (r *Replica) touchedHere(path string, had beneath.Info) {
 	rec := r.records[path]
 	if rec == nil || rec.kind == merkle.Dir || rec.ctime != had.CTime {

@@ -12,8 +12,8 @@ import (
 	"resonate/reconcile"
 )
 
-// settleDirs does what has to wait until all is in: directories that a peer deleted although something lives in them are
-// made known again, and mtimes of directories are set.
+// settleDirs does the work that waits until nothing is in flight. It publishes again the directories that a peer
+// deleted although something lives in them, and sets the mtimes of directories.
 func (r *Replica) settleDirs(now time.Time) {
 	if r.busy(flowing) {
 		return
@@ -26,7 +26,7 @@ func (r *Replica) settleDirs(now time.Time) {
 		return
 	}
 	for _, dir := range slices.Backward(r.paths.sorted(lingering)) { // a directory after those in it
-		if !r.paths.any(changedHere, folder.Below(dir)) { // it may wait for a lock, and is what lives there
+		if !r.paths.any(changedHere, folder.Below(dir)) { // a change below may wait for a lock, and keeps it alive
 			r.endLinger(dir)
 		}
 	}
@@ -39,14 +39,14 @@ func (r *Replica) settleDirs(now time.Time) {
 	}
 }
 
-// asking asks every peer whose tree is another for what it has otherwise, unless it was asked already, and tells whether
-// answers are on their way: a directory that was implied may be known there.
+// asking starts a comparison with every peer whose tree differs, unless one was made already. It tells whether any is
+// under way: the peer may know an implied directory.
 func (r *Replica) asking() bool {
 	for _, p := range r.peers {
 		if p.root != r.tree.Root().State {
 			r.startDiff(p)
 		} else {
-			r.compareRoots(p) // who is equal by what changed here has been met, too, and can be asked
+			r.compareRoots(p) // a local change may have made the trees equal: the peer can then be asked
 		}
 	}
 	return r.busy(comparing)
@@ -55,11 +55,11 @@ func (r *Replica) asking() bool {
 // settling is the loop's state of directories that a peer deleted although something lives in them.
 type settling struct {
 	asked time.Time
-	told  *barrier // what peers had to tell then
+	told  *barrier // the barrier begun at that time
 }
 
-// allTold tells whether the peers have told all that they knew since something was last agreed. A busy one that deletes
-// a directory may take a while to tell what became of all that was in it.
+// allTold tells whether the peers have passed a barrier since something was last agreed. A busy peer that deletes a
+// directory may take a while to announce what became of its contents.
 func (r *Replica) allTold(now time.Time) bool {
 	s := &r.lingered
 	if s.told.passed() && !(s.asked.After(r.lastChange) && r.allHeard(s.told)) {
@@ -68,7 +68,7 @@ func (r *Replica) allTold(now time.Time) bool {
 	return s.told.passed()
 }
 
-// allHeard tells whether all peers have answered: one that is too slow passes, too.
+// allHeard tells whether all peers have answered b. passed is not enough: it is also true after a timeout.
 func (r *Replica) allHeard(b *barrier) bool {
 	for id := range r.peers {
 		if b == nil || !slices.Contains(b.answered, id) {
@@ -78,13 +78,14 @@ func (r *Replica) allHeard(b *barrier) bool {
 	return true
 }
 
-// moreToCome tells whether peers may still tell what makes it needless to put something out of the way of a version:
-// nobody else is to make a conflict of what one of them has done in order.
+// moreToCome tells whether peers may still announce something that clears the way for a version. What one peer did in
+// order must not become a conflict on another node.
 func (r *Replica) moreToCome(in *incoming, now time.Time) bool {
 	return now.Sub(in.came) < maxArrival && (r.busy(comparing) || !r.allTold(now) || r.isAway(in.theirs.Version.Author))
 }
 
-// tellerAway tells whether who deleted a directory is away, or who made what is in one that nobody has told yet.
+// tellerAway tells whether the node that deleted a directory is away. For a directory without an entry, it checks the
+// author of something in it.
 func (r *Replica) tellerAway(dir string) bool {
 	if len(r.peers) == 0 {
 		return len(r.members) > 0
@@ -104,7 +105,7 @@ func (r *Replica) isAway(n merkle.NodeID) bool {
 	return member && n != r.self && r.peers[n] == nil
 }
 
-// lingerAgain has another look at what awaits its deleter, as a peer has come.
+// lingerAgain looks again at the directories that wait for the node that deleted them, because a peer has connected.
 func (r *Replica) lingerAgain() {
 	for dir := range r.paths.with(deleterAway) {
 		r.paths.mark(dir, lingering)
@@ -112,11 +113,11 @@ func (r *Replica) lingerAgain() {
 	}
 }
 
-// quietTime is how long nothing must have changed before settle acts.
+// quietTime is how long nothing must have changed before settleDirs acts.
 const quietTime = 100 * time.Millisecond
 
-// endLinger makes a directory known again that a peer deleted, because something lives in it; or removes it, because
-// nothing does any more.
+// endLinger ends the wait of a directory that a peer deleted. It publishes the directory again if something lives in
+// it, and removes it otherwise.
 func (r *Replica) endLinger(dir string) {
 	r.paths.unmark(dir, lingering)
 	rec := r.records[dir]
@@ -132,14 +133,15 @@ func (r *Replica) endLinger(dir string) {
 	if r.hasLive(dir) {
 		if r.tellerAway(dir) {
 			r.paths.mark(dir, deleterAway)
-			r.announceDeletedDir(dir) // others wait for the same
+			r.announceDeletedDir(dir) // other nodes wait for the same peer
 			return
 		}
 		disk := rec.disk()
 		attrs := r.dirAttributes(dir, &disk)
 		c := &change{path: dir, attrs: attrs, disk: disk, cause: reconcile.Implied}
 		r.changed(c)
-		if r.at(dir).change == c { // until it is agreed: an event that finds the directory as it was takes the change back
+		// It lingers until it is agreed: an event that finds the directory unchanged withdraws the change.
+		if r.at(dir).change == c {
 			r.paths.mark(dir, lingering)
 		}
 		r.wakeIn(0)
@@ -159,7 +161,7 @@ func (r *Replica) endLinger(dir string) {
 	r.endEmptied(above)
 }
 
-// announceDeletedDir has the peers told that a directory is gone, which they were not while it lingered.
+// announceDeletedDir announces a directory's deletion, which was not announced while it lingered.
 func (r *Replica) announceDeletedDir(dir string) {
 	if e := r.tree.Get(dir); e == nil || e.Live() {
 		return
@@ -169,14 +171,14 @@ func (r *Replica) announceDeletedDir(dir string) {
 	}
 }
 
-// endEmptied removes directories that a peer has deleted as soon as the last that lived in them is gone, and before the peer is told so: who
-// waits for the deletion looks then, and where much comes in, all settles late.
+// endEmptied removes directories that a peer deleted as soon as their last live entry is gone. It runs before the
+// acknowledgement: a user who waits for the deletion looks then, and under load settleDirs runs late.
 func (r *Replica) endEmptied(dir string) {
 	for (r.at(dir).is(lingering) || r.at(dir).is(deleterAway)) && !r.tree.Get(dir).Live() && !r.at(dir).is(unpublished) && !r.hasLive(dir) {
 		switch {
 		case r.diskAt(dir).Kind == merkle.Dir:
 			if r.removeDir(dir) != nil {
-				return // something else is in it: settle has a look
+				return // something else is in it: settleDirs deals with that
 			}
 			r.dropDisk(dir)
 			r.endLeft(dir)
@@ -221,7 +223,8 @@ func (r *Replica) setHint(dir string) {
 		return
 	}
 	info, err := r.root.Lstat(dir)
-	if err != nil || info.Kind != beneath.Dir || info.MTime == rec.hint() || info.Inode != rec.inode { // another one, that is to be looked through
+	// a directory with another inode must be scanned first
+	if err != nil || info.Kind != beneath.Dir || info.MTime == rec.hint() || info.Inode != rec.inode {
 		return
 	}
 	if err := r.root.SetMTime("apply.hint", dir, rec.hint()); err != nil { // a hint: nothing depends on it
@@ -231,8 +234,8 @@ func (r *Replica) setHint(dir string) {
 	}
 }
 
-// timedHere tells whether an event of the directory that info is of is that of its mtime being set here, and nothing has happened in
-// it since: its ctime would tell.
+// timedHere tells whether a directory's event comes only from this node setting its mtime. Any later change would show
+// in its ctime.
 func (r *Replica) timedHere(dir string, info beneath.Info) bool {
 	after := r.at(dir).timed
 	return after != nil && info.Inode == after.Inode && info.CTime == after.CTime && info.MTime == after.MTime && info.Mode == after.Mode

@@ -9,15 +9,15 @@ import (
 	"resonate/watcher"
 )
 
-// Not all that changes a file raises an event: writes through a memory map, into a mounted image, through a hard link
-// that lies elsewhere, or by another client of a network file system do not. Of the first two there is one when the
-// file is closed. For all others, and before that, who waits has the disk looked at first, by what stat tells.
+// Some writes raise no event: those through a memory map, into a mounted image, through a hard link outside the folder,
+// or by another client of a network file system. The first two raise one when the file is closed. To catch the others,
+// and writes before the close, a wait first compares the disk by stat.
 //
-// Stat does not tell all of a memory map: the kernel sets the times when a page is first written to, and not again
-// until it has written that page to disk. So what was read while somebody had it open for writing is read once more
-// when it is closed.
+// Stat misses some writes through a memory map. The kernel sets the times when a page is first written to, and not
+// again until it has written that page to disk. So a file that was read while open for writing is read again when it is
+// closed.
 
-// lookFor has the disk looked at for a waiter: a path by itself, a directory by a scan.
+// lookFor checks the disk for a waiter. It looks at a file, and scans a directory.
 func (r *Replica) lookFor(w *waiter) {
 	covers := folder.Below(w.path)
 	for path := range r.paths.with(openForWriting) {
@@ -27,14 +27,14 @@ func (r *Replica) lookFor(w *waiter) {
 	}
 	if w.path != "" {
 		info, err := r.root.Lstat(w.path)
-		if err == nil || folder.Absent(err) { // anything else is told when it stands in the way of a change
+		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
 			r.look(w.path, true)
 		}
 		if w.looked = err != nil || info.Kind != beneath.Dir; w.looked {
 			return
 		}
 	}
-	r.startScan(w.path, false) // one that waits its turn serves all who ask for it meanwhile
+	r.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
 }
 
 // lookAtClosed compares files that somebody had open for writing with what is known of them. Most were read already, as
@@ -45,7 +45,7 @@ func (r *Replica) lookAtClosed() {
 	for _, path := range r.watcher.Closed() {
 		info, err := survey.Lstat(path)
 		switch {
-		case err != nil || info.Kind != beneath.File: // of which events tell
+		case err != nil || info.Kind != beneath.File: // events report these
 		case r.asFound(path, info):
 			r.readIfClosed(path)
 		default:
@@ -54,9 +54,9 @@ func (r *Replica) lookAtClosed() {
 	}
 }
 
-// lookAtWritten looks at a path at which something may have been written. Where times are coarse, they do not tell.
-// It is read like any other change, unless it may be what a crash of the machine left: who closes a file need not have
-// written to it.
+// lookAtWritten looks at a path that may have been written to. Coarse times do not show a write. The file is read like
+// any other change, unless a crash of the machine may have left it: a program that closes a file need not have written
+// to it.
 func (r *Replica) lookAtWritten(path string) {
 	if r.tick >= coarse {
 		defer r.vouch(func(string) watcher.Change { return watcher.Content })()
@@ -66,14 +66,14 @@ func (r *Replica) lookAtWritten(path string) {
 	r.look(path, doubted && r.tick < coarse)
 }
 
-// beingRead tells whether a file is about to be read, or is read, since it was found as it is: a scan has nothing to
-// add to that. Where times are coarse, they do not tell.
+// beingRead tells whether a file is queued or being read, and unchanged since it was found. A scan then has nothing to
+// add. With coarse times it returns false.
 func (r *Replica) beingRead(path string, info beneath.Info) bool {
 	h := r.at(path).hashing
 	return h != nil && h.info == info && r.tick < coarse
 }
 
-// asFound tells whether a file is as it was when it was found, though it may still be read, or wait to be let out.
+// asFound tells whether a file is unchanged since it was found. It may still be being read, or wait to be published.
 func (r *Replica) asFound(path string, info beneath.Info) bool {
 	c, rec := r.at(path).change, r.records[path]
 	var d index.Disk
@@ -91,15 +91,16 @@ func (r *Replica) asFound(path string, info beneath.Info) bool {
 // noteOpen notes whether somebody had a file open for writing when it was read.
 func (r *Replica) noteOpen(path string, open bool) {
 	r.paths.note(path, openForWriting, open)
-	if dir, name := merkle.SplitPath(path); !open && name == ignore.Name { // while it was written, the earlier rules counted
+	// while it was written, the earlier rules counted
+	if dir, name := merkle.SplitPath(path); !open && name == ignore.Name {
 		r.refreshRules(dir)
 	}
 }
 
-// readIfClosed reads a file again that was read while it was open for writing, and is not any more.
+// readIfClosed reads a file again if it was read while open for writing, and is closed now.
 func (r *Replica) readIfClosed(path string) {
 	if !r.at(path).is(openForWriting) || r.at(path).hashing != nil || r.busyWriting(path) {
-		return // one that is being read is seen to when that is done
+		return // a file that is being read is checked afterwards
 	}
 	r.paths.unmark(path, openForWriting)
 	if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && !r.ignores(path, false) {

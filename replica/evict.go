@@ -13,18 +13,17 @@ import (
 	"resonate/syncproto"
 )
 
-// A lazy node has room for so many bytes. Beyond that those files go that were not used for the longest time, each only
-// when a peer that keeps everything has just shown that it has the content. To let a file go is a swap for nothing:
-// that nothing is there is in its record, and written down, before anything happens on disk. So whatever a crash
-// leaves, nobody's deletion is found.
+// A lazy node has room for CacheSize bytes. Beyond that it evicts the least recently used files. It evicts a file only
+// when a peer that keeps everything has just proved that it has the content. The node saves a record of the file's
+// absence before it touches the disk. So a crash never makes an eviction look like a deletion.
 
 // caching is the loop's state of what a lazy node has on its disk.
 type caching struct {
-	still   bool      // nothing was put here since that was last counted
-	counted time.Time // when that was
+	still   bool      // nothing was put here since the last count
+	counted time.Time // the time of that count
 	took    time.Duration
 	after   time.Time // not to be counted again before
-	proving bool      // peers whether they have what is to go
+	proving bool      // peers are being asked to prove that they have the files to evict
 }
 
 // uses are the times at which programs have opened files through the mount.
@@ -34,10 +33,10 @@ type uses struct {
 }
 
 const (
-	countRest  = time.Second      // between two looks at all that is here, at least
-	proofRest  = 10 * time.Second // before a peer is asked again that could not show that it has a file
-	proveMost  = 4096             // files that go at a time
-	proofBytes = 64               // of each that a peer is asked for
+	countRest  = time.Second      // the least time between two counts
+	proofRest  = 10 * time.Second // the pause after a round in which no file could be evicted
+	proveMost  = 4096             // files evicted at a time
+	proofBytes = 64               // bytes of each file that a peer is asked for
 	proofTime  = time.Minute      // for its answer
 )
 
@@ -51,7 +50,7 @@ func (r *Replica) Used(path string) {
 	r.uses.at[path] = time.Now()
 }
 
-// A cached is a file that may go.
+// A cached is a file that may be evicted.
 type cached struct {
 	path    string
 	size    int64
@@ -60,7 +59,7 @@ type cached struct {
 	proved  bool
 }
 
-// tendCache lets files go when there are more than there is room for.
+// tendCache evicts files when they exceed the cache size.
 func (r *Replica) tendCache(now time.Time) {
 	r.still = r.still && r.paths.count(dirty) == 0
 	if !r.o.Lazy || r.o.CacheSize == 0 || r.still || r.proving || !r.scanned {
@@ -92,7 +91,7 @@ func (r *Replica) tendCache(now time.Time) {
 	r.workers.Go(func() { r.makeRoom(keepers, list) })
 }
 
-// makeRoom lets those files go that a peer shows to have. It runs beside the loop, which does a few of them at a time.
+// makeRoom evicts the files that a peer proves to have. It runs beside the loop, and hands the loop a few at a time.
 func (r *Replica) makeRoom(keepers []*peer, list []cached) {
 	for _, p := range keepers {
 		r.prove(p, list)
@@ -112,7 +111,7 @@ func (r *Replica) makeRoom(keepers []*peer, list []cached) {
 	})
 }
 
-// evictable returns the files that may go, and how many bytes all that are here have.
+// evictable returns the files that may be evicted, and the total size of all files on disk.
 func (r *Replica) evictable() (list []cached, here int64) {
 	r.uses.mu.Lock()
 	defer r.uses.mu.Unlock()
@@ -132,15 +131,15 @@ func (r *Replica) evictable() (list []cached, here int64) {
 	return list, here
 }
 
-// mayEvict tells whether what is at a path is just what is agreed of it, and nobody is at it. What this disk cannot
-// have of a file, its record alone tells: it stays.
+// mayEvict tells whether a file is exactly as agreed, and no work on it is pending. A file with attributes that this
+// disk refused stays: only its record knows of them.
 func (r *Replica) mayEvict(path string, e *merkle.Entry) bool {
 	rec := r.records[path]
 	return rec != nil && rec.kind == merkle.File && !rec.ignored && !rec.behind && !rec.suspect && rec.more().refused == "" && r.mayLack(path, e) &&
 		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt)
 }
 
-// oldest returns those that were not used for the longest time, as many as have so many bytes, and proveMost at most.
+// oldest returns the least recently used files that add up to bytes, and at most proveMost of them.
 func oldest(list []cached, bytes int64) []cached {
 	slices.SortFunc(list, func(a, b cached) int { return cmp.Compare(a.used, b.used) })
 	n := 0
@@ -161,8 +160,8 @@ func (r *Replica) keepers() (out []*peer) {
 	return out
 }
 
-// prove asks a peer for some bytes of each file that nobody else was shown to have, and compares them with those here.
-// It runs beside the loop.
+// prove asks a peer for some bytes of each file that is not proved yet, and compares them with the local ones. It runs
+// beside the loop.
 func (r *Replica) prove(p *peer, list []cached) {
 	var wants []syncproto.Want
 	var whose []*cached
@@ -206,8 +205,7 @@ func (r *Replica) sample(c *cached) (w syncproto.Want, err error) {
 	return w, err
 }
 
-// evictAll lets those files go that a peer has shown to have, as far as they are as they were then, and returns how many
-// have gone.
+// evictAll evicts the proved files that have not changed since, and returns how many it evicted.
 func (r *Replica) evictAll(list []cached) (gone int) {
 	for _, c := range list {
 		e := r.tree.Get(c.path)
@@ -255,7 +253,8 @@ func (r *Replica) evict(path string) error {
 		return err
 	}
 	info, err := r.root.Lstat(temp)
-	if err != nil || !folder.SameDisk(before.disk(), info) || r.root.InUse(temp) { // somebody has written to it, or opened it, in this moment
+	// somebody has written to it, or opened it, in this moment
+	if err != nil || !folder.SameDisk(before.disk(), info) || r.root.InUse(temp) {
 		if err := r.root.Move("evict.back", temp, path); err != nil {
 			r.keepOrLeave(temp, path)
 			return err

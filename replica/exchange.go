@@ -14,19 +14,19 @@ import (
 	"resonate/syncproto"
 )
 
-// rootDelay is how long nothing must have changed before a node tells its root; knowledgeDelay, before it tells only
-// what it has seen. A peer that is told another root than its own has answerDelay to tell a new one, before it is asked for the difference: most
-// often it is about to come to the same.
+// rootDelay is how long nothing must have changed before a node sends its root. knowledgeDelay applies instead if only
+// what it has seen is new. A peer whose root differs has answerDelay to send a new one before it is asked for the
+// difference: most often it is about to reach the same root.
 const (
 	rootDelay      = 15 * time.Millisecond
 	knowledgeDelay = 500 * time.Millisecond
 	answerDelay    = 500 * time.Millisecond
 )
 
-// A rootKey is what a Root message tells, to see whether it would tell anything new.
+// A rootKey sums up a Root message, to detect whether the next one would be news.
 type rootKey struct{ state, knowledge merkle.Hash }
 
-// tells takes in a root of the peer's tree and, with it, what that tree holds all of. The two belong together: what others
+// tells stores the peer's root, and the vector of what that tree has seen. The two belong together: what other nodes
 // know of the peer may be newer than its root.
 func (p *peer) tells(root merkle.Hash, known []syncproto.Known) {
 	p.root, p.seen, p.known = root, nil, known
@@ -37,13 +37,13 @@ func (p *peer) tells(root merkle.Hash, known []syncproto.Known) {
 	}
 }
 
-// send sends a message, when all that it may tell is written down.
+// send writes down all that a message may reveal, and then sends it.
 func (r *Replica) send(p *peer, m syncproto.Message) {
 	_ = r.writeDown()
 	p.transmit(m)
 }
 
-// transmit is send for who is not the loop: what m tells is written down.
+// transmit is send for goroutines other than the loop. What m reveals must be written down already.
 func (p *peer) transmit(m syncproto.Message) {
 	if err := p.conn.Send(m); err != nil {
 		p.cancel(fmt.Errorf("send: %w", err))
@@ -83,7 +83,8 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	case *syncproto.AskEntries:
 		err = r.handleAskEntries(p, m.Paths)
 	case *syncproto.AskSubtrees:
-		err = r.eachAllowed(folder.Outermost(m.Paths), func(dir string) { // so that one message costs no more than one walk through the tree
+		// so that one message costs no more than one walk through the tree
+		err = r.eachAllowed(folder.Outermost(m.Paths), func(dir string) {
 			if r.tree.Get(dir) != nil {
 				r.askedFor(p, dir, true)
 			}
@@ -133,7 +134,8 @@ func (r *Replica) eachAllowed(paths []string, do func(string)) error {
 	return nil
 }
 
-// handleAskEntries announces what was asked for: what lives first, so that a peer never has neither name of what was moved.
+// handleAskEntries announces the requested paths, live ones first, so that the peer never lacks both names of a moved
+// file.
 func (r *Replica) handleAskEntries(p *peer, paths []string) error {
 	var gone []string
 	err := r.eachAllowed(paths, func(path string) {
@@ -149,7 +151,8 @@ func (r *Replica) handleAskEntries(p *peer, paths []string) error {
 	return err
 }
 
-// askedFor announces a path that the peer says it lacks, whatever it told before; bare tells that it has nothing there.
+// askedFor announces a path that the peer asks for, whatever it announced before. bare means that the peer has nothing
+// there.
 func (r *Replica) askedFor(p *peer, path string, bare bool) {
 	delete(p.theirs, path)
 	p.tell(path, bare)
@@ -164,7 +167,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 		}
 		p.theirs[a.Path] = a.Entry.Hash()
 		delete(p.lacking, a.Path)
-		_ = r.awaitPrefetch(a.Path, a.Entry.Content) // who needs it waits
+		_ = r.awaitPrefetch(a.Path, a.Entry.Content) // a version that needs it waits later
 		in := &incoming{
 			path: a.Path, theirs: a.Entry, hint: a.Hint, blocks: a.Blocks, data: a.Data, below: a.Below,
 			count: a.BlockCount, differ: a.Difference,
@@ -176,7 +179,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 	return nil
 }
 
-// startDiff finds out what the peer has otherwise, unless that is under way or was done for the same roots.
+// startDiff starts a comparison with the peer's tree, unless one is under way or was done for the same roots.
 func (r *Replica) startDiff(p *peer) {
 	roots := [2]merkle.Hash{r.tree.Root().State, p.root}
 	if !r.compares(p) {
@@ -215,7 +218,7 @@ func (r *Replica) handleLevels(p *peer, m *syncproto.Levels) error {
 	return nil
 }
 
-// askFor asks a peer for what it was found to have otherwise, and takes what it has no more for deleted.
+// askFor asks a peer for the entries that differ. It treats entries that the peer has forgotten as deleted.
 func (r *Replica) askFor(p *peer, found syncproto.Found) {
 	for _, ask := range syncproto.Ask(withoutTops(p.toAsk(found), found.Subtrees), found.Subtrees) {
 		r.send(p, ask)
@@ -227,7 +230,7 @@ func (r *Replica) askFor(p *peer, found syncproto.Found) {
 	}
 }
 
-// withoutTops returns entries without those of subtrees, each of which comes with its own.
+// withoutTops removes the tops of subtrees from entries: each comes with its subtree.
 func withoutTops(entries, subtrees []string) []string {
 	tops := make(map[string]bool, len(subtrees))
 	for _, path := range subtrees {
@@ -253,19 +256,20 @@ func (r *Replica) talk(now time.Time) {
 	}
 }
 
-// tellRoot tells a peer what the tree has come to, once it has dealt with all that was announced, if that is news.
+// tellRoot sends a peer the root if that is news, once the peer has acknowledged all announcements.
 func (r *Replica) tellRoot(p *peer, now time.Time, knowledge func() merkle.Hash) {
 	if r.busy(unsettled) || p.owes() || p.diff != nil {
 		return
 	}
 	rests := now.Sub(r.lastChange)
-	if wait := r.rootRest() - rests; wait > 0 { // more may come, and a root costs the hashes of all directories on the way
+	// more may come, and a root costs the hashes of all directories on the way
+	if wait := r.rootRest() - rests; wait > 0 {
 		r.wakeIn(wait)
 		return
 	}
 	r.unrooted = 0
 	key := rootKey{r.tree.Root().State, merkle.Hash{1}} // an empty folder is told, too
-	if !p.indirect {                                    // who has seen what goes the way of what is new
+	if !p.indirect {                                    // what members have seen travels the same route as changes
 		key.knowledge = knowledge()
 	}
 	switch {
@@ -285,8 +289,8 @@ func (r *Replica) tellRoot(p *peer, now time.Time, knowledge func() merkle.Hash)
 	r.compareLate(p, now)
 }
 
-// rootRest returns how long nothing must have changed before the root is told. After many changes it is longer than a
-// mount gathers files, unless somebody waits.
+// rootRest returns how long nothing must have changed before the root is sent. After many changes that is longer than a
+// mount gathers files, unless there is a waiter.
 func (r *Replica) rootRest() time.Duration {
 	if r.unrooted > rushFiles && len(r.waiters) == 0 {
 		return rushRest * 3 / 2
@@ -294,7 +298,7 @@ func (r *Replica) rootRest() time.Duration {
 	return rootDelay
 }
 
-// rootNow tells what the tree has come to, and who has seen what.
+// rootNow returns a Root message with the tree's root, and what each member has seen.
 func (r *Replica) rootNow() *syncproto.Root {
 	r.writeDownSeen()
 	root := r.tree.Root()
@@ -303,7 +307,7 @@ func (r *Replica) rootNow() *syncproto.Root {
 	return m
 }
 
-// compareLate is compareRoots after the own root was told.
+// compareLate is compareRoots after this node has sent its root. It gives the peer time to answer.
 func (r *Replica) compareLate(p *peer, now time.Time) {
 	switch wait := r.answerIn(p, now); {
 	case p.toldAt.IsZero():
@@ -315,15 +319,15 @@ func (r *Replica) compareLate(p *peer, now time.Time) {
 	}
 }
 
-// compareRoots goes on after either root became known: equal ones mean that both have seen the same, different ones are
-// looked into.
+// compareRoots runs when either root becomes known. Equal roots mean that both nodes have seen the same. Different
+// roots start a comparison.
 func (r *Replica) compareRoots(p *peer) {
 	root := r.tree.Root().State
 	if r.o.Mode == Send && p.seen.Covers(r.seen) {
 		p.equal, p.compared = true, true // in all that counts
 	}
 	if root != p.root {
-		// A peer that cannot take what it is told may have had something before the session, all the same.
+		// A peer that cannot apply announcements may still have versions from before the session.
 		if !p.compared || !r.busy(changing) && !p.owes() {
 			r.startDiff(p)
 		}
@@ -349,7 +353,8 @@ func (r *Replica) hasSeen(p *peer) {
 	r.advanceHorizon()
 }
 
-// releaseSuspects lets out files that nobody else has ever heard of: with a peer whose tree is equal, that is sure.
+// releaseSuspects queues for publishing the suspect files that have no entry. A peer with an equal tree proves that it
+// never heard of them.
 func (r *Replica) releaseSuspects() {
 	for path, h := range r.paths.holds() {
 		if h.kind == heldSuspect && !h.reinstated && r.tree.Get(path) == nil {
@@ -381,8 +386,8 @@ func (r *Replica) knowledge() merkle.Hash {
 	return merkle.HashBlock(merkle.AppendVector(b, 2, r.horizon))
 }
 
-// learn takes in what a peer knows of the members, and its horizon. Of nodes that are no members, or not yet, nothing is taken: they would be
-// waited for, and told of, for ever.
+// learn takes in what a peer knows of the members, and its horizon. It skips nodes that are not members, or not yet:
+// this node would wait for them, and pass them on, for ever.
 func (r *Replica) learn(known []syncproto.Known, horizon merkle.Vector, p *peer) {
 	_, met := r.members[p.id]
 	for _, k := range known {
@@ -401,8 +406,9 @@ func (r *Replica) learn(known []syncproto.Known, horizon merkle.Vector, p *peer)
 	}
 }
 
-// advanceHorizon raises the horizon to what every member has seen. Who knows of no other has none: it may be a backup of before it met them that
-// was restored, and what it has lost would pass for deleted. All the same, nobody is to hear of its deletions.
+// advanceHorizon raises the horizon to what every member has seen. A node that knows no other member has no horizon: it
+// may be restored from a backup made before it met them, and what it lost would pass for deleted. It still drops its
+// tombstones, which no peer needs.
 func (r *Replica) advanceHorizon() {
 	h, alone := r.seen, true
 	for id, seen := range r.members {
@@ -427,14 +433,14 @@ func (r *Replica) raiseHorizon(h merkle.Vector) {
 	r.dropSeen(h)
 }
 
-// dropSeen drops the tombstones and the earlier versions that all who are to know of them have seen.
+// dropSeen drops the tombstones and the earlier versions at or below h.
 func (r *Replica) dropSeen(h merkle.Vector) {
 	r.dropTombstones(h)
 	r.dropBefore(h)
 }
 
-// dropTombstones drops what lies at or below the horizon. Whatever brings one back, such as a crash between two commits,
-// must drop it again: no peer would take it, and the trees would differ for ever.
+// dropTombstones drops the tombstones at or below the horizon. If one comes back, as after a crash between two commits,
+// it must be dropped again: no peer would take it, and the trees would differ for ever.
 func (r *Replica) dropTombstones(horizon merkle.Vector) {
 	for _, path := range r.tree.DropTombstones(horizon) {
 		if rec := r.records[path]; rec != nil && rec.disk().Kind == 0 {

@@ -14,17 +14,17 @@ import (
 	"resonate/transfer"
 )
 
-// nearStreams and farStreams are over how many block streams at once a peer is asked: one nearer than farRTT, and others. A stream
-// works on a part of a long file, or on a batch of small ones, and asks for the next when that has come: the longer an
-// answer takes, the more of them it takes to keep the line busy.
+// nearStreams and farStreams are how many block streams this node uses at once with a peer. nearStreams applies to a
+// peer nearer than farRTT. A stream fetches one part of a long file, or one batch of small files, before it asks for
+// the next. So a longer round trip needs more streams to keep the line busy.
 const (
 	nearStreams = 4
 	farStreams  = 12
 	farRTT      = 20 * time.Millisecond
 )
 
-// fetch has the content of an incoming version fetched: a small file from the last peer that announced it and is still
-// there, a long one from all of them.
+// fetch starts to fetch the content of an incoming version. A small file comes from the last connected peer that
+// announced it, a long one from all of them.
 func (r *Replica) fetch(in *incoming) error {
 	e, names := in.theirs, r.formerNames(in.path)
 	job := r.newJob(in, r.folder.TempName())
@@ -68,8 +68,8 @@ func (r *Replica) newJob(in *incoming, temp string) *transfer.Job {
 	return job
 }
 
-// planFetch makes a job a long one if it has several blocks, or these may be on the own disk. It returns the source
-// that is to be given the job.
+// planFetch makes a job a long one if it has several blocks, or they may be on this disk. It returns the source that is
+// to get the job.
 func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*transfer.Source, error) {
 	e := in.theirs
 	twin := r.twin(e)
@@ -84,7 +84,8 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	if len(job.Blocks) == 1 && twin == "" {
 		return peers[0].source, nil
 	}
-	if path, ok := r.sameUnderway(in); ok && in.inBatch == nil && r.at(in.path).rebase == nil { // which may wait for this one there, or for a lock
+	// Not in a batch or a rebase: the other path may wait for this one, or for a lock.
+	if path, ok := r.sameUnderway(in); ok && in.inBatch == nil && r.at(in.path).rebase == nil {
 		return nil, waitError{path}
 	}
 	own := transfer.Own{Twin: twin, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path)}
@@ -100,7 +101,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	return sources[0], nil
 }
 
-// addSources has a long file that is being fetched asked of those peers, too, that have announced it since.
+// addSources adds to a long fetch the peers that have announced the file since it began.
 func (r *Replica) addSources(in *incoming) {
 	if in.fetching && in.job.IsLong() {
 		for _, p := range r.sources(in) {
@@ -109,12 +110,11 @@ func (r *Replica) addSources(in *incoming) {
 	}
 }
 
-// triesOfTellers is how often a content is asked for in vain of those who announced it, until others are asked, too.
+// triesOfTellers is how often the peers that announced a content are asked in vain before others are asked too.
 const triesOfTellers = 3
 
-// sources returns the connected peers to ask: those that announced it, the last one first, and behind all others those
-// that are silent, or need not have what they announce. Where none of them is connected, or has it, or nobody announced
-// it, it is any one peer.
+// sources returns the connected peers that announced a version, the latest first. Silent and lazy peers come last. If
+// there are none, or they have failed too often, it returns any one peer.
 func (r *Replica) sources(in *incoming) []*peer {
 	var out []*peer
 	for _, p := range slices.Backward(in.from) {
@@ -135,8 +135,8 @@ func (r *Replica) sources(in *incoming) []*peer {
 	return []*peer{r.peers[nodes[in.tries%len(nodes)]]}
 }
 
-// widenIfFar has a peer that is found to be far asked over more streams, all of which are opened at once: with the first work for them, that
-// would cost it a round trip.
+// widenIfFar adds streams for a peer that turns out to be far. It opens them all at once: opening one on first use
+// would cost a round trip.
 func (r *Replica) widenIfFar(p *peer) {
 	if p.far || p.link.RTT() < farRTT {
 		return
@@ -151,8 +151,8 @@ func (r *Replica) widenIfFar(p *peer) {
 // triesToTell is how often a content is asked for in vain, in some five seconds, before the user is told.
 const triesToTell = 9
 
-// askAgainAfter returns when a content is asked for again that has been missed for so long. A file that a peer's user
-// has moved away and back is announced by nobody, so the pause stays a small part of the time that has passed.
+// askAgainAfter returns the pause before a missing content is asked for again. No peer announces a file that its user
+// moved away and back, so the pause stays a small part of the time missed.
 func askAgainAfter(tries int, missed time.Duration) time.Duration {
 	return min(20*time.Millisecond<<min(tries, 12), max(time.Second, missed/8), time.Minute)
 }
@@ -175,11 +175,12 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		r.keepFresh(j.Entry.Content, j.Data)
 	case errors.Is(err, syncproto.ErrGone) || errors.Is(err, context.Canceled):
 		in.tries++
-		in.pause(reconcile.ForRetry, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came)))) // it has another version by now, and will tell
+		// the peer has another version by now, and will announce it
+		in.pause(reconcile.ForRetry, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))
 		if in.tries > triesToTell && r.ctx.Err() == nil {
 			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: one that ignores it, as perhaps the one between, does not pass it on")
 		}
-	case errors.Is(err, transfer.ErrOtherBytes): // it changed there while it was announced: it is asked for, or announced anew
+	case errors.Is(err, transfer.ErrOtherBytes): // it changed during the announcement: it is fetched, or announced anew
 	case errors.Is(err, transfer.ErrNotBegun): // another peer is asked
 		in.after = time.Time{}
 	case errors.Is(err, syncproto.ErrClosed):
@@ -192,11 +193,11 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	r.resume(in.path)
 }
 
-// smallWriters write files whose bytes came with their announcements, beside the loop.
+// smallWriters is the number of workers that write files whose bytes came with their announcements.
 const smallWriters = 2
 
-// dropOldParts drops what nobody has come back for, or can: a fetch may have been given up after the trees had become equal. What a
-// peer has told last may be late, too.
+// dropOldParts drops the partial downloads that no fetch has resumed, or can resume. A fetch may have been given up
+// after the trees became equal. The peer's last root may be out of date, too.
 func (r *Replica) dropOldParts(now time.Time) {
 	if r.parts.Len() > 0 && r.paths.count(inbound) == 0 && now.Sub(r.lastChange) > time.Second && !r.busy(changing) && r.equalToAny() {
 		r.parts.DropSettled(now)

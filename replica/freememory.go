@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Much work leaves behind what is needed no more: garbage in heaps that grew with it, tables that are empty but large, block
-// lists that lie in the index by now. A replica that comes to rest after it gives all that back.
+// Much work leaves unused memory behind: garbage in a grown heap, large empty tables, and block lists that are in the
+// index by now. The replica frees all that when it comes to rest.
 const (
-	muchWork  = 4096 // records that were loaded, changed, or compared with the folder; a quarter of them where there are more
+	muchWork  = 4096 // records loaded, changed or compared; a quarter of all records if that is more
 	restDelay = 500 * time.Millisecond
 )
 

@@ -12,7 +12,8 @@ import (
 	"resonate/reconcile"
 )
 
-// What may have been done by mistake, or by nobody, waits for the user's word: a burst of deletions and rewrites, and what a crash of the machine left.
+// A change that may be a mistake, or damage, waits for the user's word: a burst of deletions and rewrites, or what a
+// crash of the machine left.
 
 // The kinds of held changes, as the user is told them.
 const (
@@ -33,7 +34,7 @@ type heldChange struct {
 	file       bool   // a file was deleted or rewritten: directories that went with it do not count
 }
 
-// keepBack has a change wait for the user's word.
+// keepBack holds a change until the user decides.
 func (r *Replica) keepBack(c *change, kind string, now time.Time) *heldChange {
 	h := &heldChange{kind: kind, since: now, file: r.guards(c)}
 	h.note(c)
@@ -41,9 +42,9 @@ func (r *Replica) keepBack(c *change, kind string, now time.Time) *heldChange {
 	return h
 }
 
-// note takes down what is held: the path may have changed again.
+// note stores the latest change of a held path.
 func (h *heldChange) note(c *change) {
-	c.data = nil // it travels nowhere, and there may be many for long
+	c.data = nil // it is not sent, and many changes may be held for long
 	h.change = c
 	if h.ofBurst() {
 		h.kind = burstKind(c)
@@ -78,13 +79,13 @@ func (h *heldChange) fact() reconcile.Held {
 	return reconcile.HeldForWord
 }
 
-// isBack tells whether what a burst has deleted or rewritten is there again, as it was agreed: a user has seen to that himself.
+// isBack tells whether the user has restored the agreed version of a file that a burst deleted or rewrote.
 func (r *Replica) isBack(h *heldChange, c *change) bool {
 	mine := r.tree.Get(c.path)
 	return h.ofBurst() && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !r.guards(c)
 }
 
-// holdsOn holds what was held when the last run ended: by now it may be too little for a burst.
+// holdsOn holds a change again that was held when the last run ended. By now such changes may be too few for a burst.
 func (r *Replica) holdsOn(c *change) bool {
 	if !r.at(c.path).is(onHoldBefore) {
 		return false
@@ -97,7 +98,7 @@ func (r *Replica) holdsOn(c *change) bool {
 	return true
 }
 
-// holdBurst keeps changes back until the user has decided: so many files, and the directories that went with them.
+// holdBurst holds a burst until the user decides. files counts its files, without the directories.
 func (r *Replica) holdBurst(burst []*change, files int, now time.Time) {
 	for _, c := range burst {
 		r.keepBack(c, burstKind(c), now)
@@ -109,8 +110,8 @@ func (r *Replica) holdBurst(burst []*change, files int, now time.Time) {
 		"files", files, "remedy", "look with resonate held, then resonate held approve or resonate held revert")
 }
 
-// heldWith returns how many files were held that belong with changes that wait: of a burst that goes on; and of one
-// that is being undone, if some of what was brought back by that has changed again.
+// heldWith counts the held files that belong with the waiting changes. These are the files of a burst that goes on. The
+// files of a burst that is being undone count too, if a restored file has changed again.
 func (r *Replica) heldWith(guarded []*change, now time.Time) (n int) {
 	undoing := 0
 	for _, h := range r.paths.holds() {
@@ -128,14 +129,14 @@ func (r *Replica) heldWith(guarded []*change, now time.Time) (n int) {
 	return n
 }
 
-// undoing tells whether a held change is being undone, as the user wants it; one that was when the last run ended is
-// suspect by now.
+// undoing tells whether a held change is being undone at the user's wish. After a restart, such a change is of the kind
+// suspect.
 func (h *heldChange) undoing() bool {
 	return h != nil && h.reinstated && (h.kind == heldDeleted || h.kind == heldRewritten || h.kind == heldSuspect)
 }
 
-// endHeld ends what is held at a path, as what was agreed stands there again; that is kept in mind while others are
-// still being undone.
+// endHeld ends the hold on a path, because the agreed version is back. It marks an undone path as reverted while other
+// changes are still held.
 func (r *Replica) endHeld(path string) {
 	undone := r.at(path).held.undoing()
 	r.paths.setHeld(path, nil)
@@ -149,8 +150,8 @@ func (r *Replica) endHeld(path string) {
 // maxDrain bounds how long deletions wait for what the watcher has not handed over yet.
 const maxDrain = 100 * time.Millisecond
 
-// drained tells whether all that happened in the folder up to a moment after the last deletion was found has been seen. Else it
-// sees to that: on a busy machine the rest of a burst may be late.
+// drained tells whether the loop has seen all events up to a moment after the last deletion was found. If not, it
+// flushes the watcher: on a busy machine the rest of a burst may be late.
 func (r *Replica) drained() bool {
 	if r.drainedUpTo.After(r.guarded) {
 		return true
@@ -199,8 +200,8 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 	return out
 }
 
-// suspect decides over a change that the first scan after an unclean boot has found: what a crash of the machine left
-// is not published as an edit or a deletion. The peers' version goes in; without any peer, there is none to ask.
+// suspect tells whether it has held a change that the first scan after an unclean boot found. What a crash of the
+// machine left is not published: the peers' version replaces it. A node that never had a peer does publish it.
 func (r *Replica) suspect(c *change) bool {
 	mine := r.tree.Get(c.path)
 	same := mine != nil && c.attrs != nil && c.attrs.Kind == mine.Kind && c.attrs.Content == mine.Content && c.attrs.Target == mine.Target
@@ -257,7 +258,7 @@ func (h *heldChange) item(path string) control.Held {
 	return item
 }
 
-// approve lets out held changes: those of the given paths and below, or all that are not being reverted.
+// approve publishes held changes: those at and below the given paths, or all that are not being reverted.
 func (r *Replica) approve(paths []string) (n int, err error) {
 	if r.o.Mode == Receive {
 		return 0, errOnlyReceives
@@ -280,7 +281,7 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 	return len(approved), nil
 }
 
-// revert undoes held changes: what was agreed goes in again, what stands there now goes to the history.
+// revert undoes held changes. The agreed version is restored, and what stands there now goes to the history.
 func (r *Replica) revert(paths []string) (n int) {
 	var which, anew []string
 	for path, h := range r.paths.holds() {

@@ -14,23 +14,23 @@ import (
 	"resonate/reconcile"
 )
 
-// What is ignored here follows one rule: what happens to it on disk never changes the tree, and what peers do to it changes
-// the tree, never the disk. So all trees become equal, whatever each machine ignores, and nothing is deleted anywhere because
-// somebody ignores it. A path that was agreed before stays agreed; an entry whose record says that nothing is on disk is
-// "not here", and is fetched once no rule is about it any more. A record is marked while its path is ignored (ignored):
-// what is missing then was not deleted, as far as others are concerned.
+// Ignored paths follow one rule: a local change never changes the tree, and a peer's change changes the tree but never
+// the disk. So all trees become equal, whatever each machine ignores, and ignoring a path deletes it nowhere. A path
+// that was agreed before stays agreed. An entry whose record says that nothing is on disk is "not here", and is fetched
+// once no rule matches it. While a path is ignored, its record is marked (ignored): a file that goes missing then does
+// not count as deleted.
 
 // errIgnoredInTheWay tells that what is ignored here stands where a peer's version is to go.
 var errIgnoredInTheWay = errors.New("what stands here is ignored, and is never replaced")
 
-// ignoredBy returns the rule that is about a path, and whether it has it ignored; the zero Rule if none is. A file is named by
-// its path in the folder, the machine's own by the absolute path of the file that holds them.
+// ignoredBy returns the rule that matches a path, or the zero Rule, and whether the path is ignored. The rule names its
+// file by the path in the folder, or by the absolute path for the machine's own rules.
 func (r *Replica) ignoredBy(path string, isDir bool) (ignore.Rule, bool) {
 	return r.rules.Match(path, isDir)
 }
 
-// ignores tells whether a path is ignored here: by a rule; or as the rule file that stayed behind, with what it has ignored,
-// in a directory that was deleted elsewhere.
+// ignores tells whether a path is ignored here. Either a rule matches it, or it is a rule file that stayed behind, with
+// the files it ignores, in a directory that was deleted elsewhere.
 func (r *Replica) ignores(path string, isDir bool) bool {
 	return r.rules.Ignored(path, isDir) || (isRuleFile(path) && r.staysBehind(path))
 }
@@ -89,7 +89,7 @@ func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 	r.resume(path)
 }
 
-// markIgnored marks a path as ignored: what was found there and not let out yet is not, and what is found from now on is no change.
+// markIgnored marks a path as ignored. It drops an unpublished change there, and later changes do not count.
 func (r *Replica) markIgnored(path string) {
 	r.paths.setChange(path, nil)
 	r.paths.unmark(path, onHoldBefore)
@@ -105,8 +105,8 @@ func (r *Replica) markIgnored(path string) {
 	}
 }
 
-// missingIgnored handles a path at which nothing stands, where rules are or were about it. It returns false if that is to be
-// looked at as a deletion.
+// missingIgnored handles a missing path that is or was ignored. It returns false if the caller is to treat it as a
+// deletion.
 func (r *Replica) missingIgnored(path string) bool {
 	r.noteLeftShrank(path)
 	rec := r.records[path]
@@ -127,7 +127,8 @@ func (r *Replica) missingIgnored(path string) bool {
 	return false
 }
 
-// noteLeftShrank notes that something has gone from a directory that stayed although it was deleted elsewhere: it can go, perhaps.
+// noteLeftShrank notes that path has gone from a directory that stayed after a peer deleted it. The directory may be
+// removable now.
 func (r *Replica) noteLeftShrank(path string) {
 	if dir, _ := merkle.SplitPath(path); r.at(dir).is(leftBehind) {
 		r.paths.mark(dir, lingering)
@@ -135,8 +136,8 @@ func (r *Replica) noteLeftShrank(path string) {
 	}
 }
 
-// unmarkIgnored takes the mark off a path that is not ignored any more and found on disk. It returns true where nobody has changed
-// what was there before, and a newer version takes its place.
+// unmarkIgnored unmarks a path that is on disk and no longer ignored. It returns true if the file is unchanged, and a
+// newer version will replace it.
 func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 	rec := r.records[path]
 	if rec == nil || (!rec.ignored && !rec.behind) {
@@ -156,7 +157,7 @@ func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 	return true
 }
 
-// fetchAbsent has what is agreed of a path put here, where it is not here because it was ignored.
+// fetchAbsent queues the agreed version of a path that is missing here because it was ignored.
 func (r *Replica) fetchAbsent(path string) {
 	e := r.tree.Get(path)
 	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.leftAt(path).Kind == 0 {
@@ -165,8 +166,8 @@ func (r *Replica) fetchAbsent(path string) {
 	r.take(r.agreedVersion(path))
 }
 
-// wanted tells whether what is agreed of a path belongs here: not if its directory was deleted, which is said to be so only of
-// what was ignored, where it was ignored.
+// wanted tells whether the agreed version of a path belongs here. It does not if its directory was deleted. Such an
+// entry stays live only because the node that deleted the directory ignored it.
 func (r *Replica) wanted(path string) bool {
 	dir, _ := merkle.SplitPath(path)
 	return dir == "" || r.tree.Get(dir).Live()
@@ -196,7 +197,7 @@ func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 	r.finish(in, plan.Entry)
 }
 
-// refreshRules has a directory's rule file read again, and what follows from it done.
+// refreshRules reads a directory's rule file again, and acts on any change.
 func (r *Replica) refreshRules(dir string) {
 	changed, err := r.rules.Refresh(dir)
 	path := merkle.Join(dir, ignore.Name)
@@ -218,7 +219,8 @@ func (r *Replica) refreshRules(dir string) {
 	}
 }
 
-// noteMount follows a change of what is mounted in the folder. What another file system hides was not deleted, and what it shows goes with it.
+// noteMount follows a change of the mounts in the folder. Files that a mount hides were not deleted, and files that it
+// shows belong to the other file system.
 func (r *Replica) noteMount(dir string, device uint64) {
 	if r.rules.NoteMount(dir, device) {
 		r.mountChanged(dir)
@@ -240,8 +242,8 @@ func (r *Replica) watchesNot(dir string) bool {
 	return err == nil && !r.rules.Holds(info.Device)
 }
 
-// rulesChanged follows a change of the rules for what lies below a directory: what waits is judged again at once, and all that
-// is there when it has been compared anew.
+// rulesChanged follows a change of the rules below a directory. It judges pending changes again at once, and all other
+// paths after a new scan.
 func (r *Replica) rulesChanged(dir string) {
 	covers := folder.Below(dir)
 	for path, c := range r.paths.changes() {
@@ -274,8 +276,8 @@ func (r *Replica) ignoresChange(c *change) bool {
 	return r.ignoresKnown(c.path)
 }
 
-// ignoresPart tells whether something at or below from is ignored here, or would be as part of to ("": there is no such): then
-// what a peer did to all of it at once is done path by path, and what was done here is told so.
+// ignoresPart tells whether a path at or below from is ignored here, or would be after a move to to ("": no move). An
+// operation on the whole subtree is then applied, or announced, path by path.
 func (r *Replica) ignoresPart(from, to string) bool {
 	is := func(path string, isDir bool) bool {
 		return r.ignoresKnown(path) || (to != "" && r.rules.Ignored(to+path[len(from):], isDir))
@@ -293,7 +295,7 @@ func (r *Replica) ignoresPart(from, to string) bool {
 	return found
 }
 
-// hasLive tells whether something lives below a directory that is not ignored here: that alone keeps it agreed.
+// hasLive tells whether a directory holds a live entry that is not ignored here. Only such an entry keeps it agreed.
 func (r *Replica) hasLive(dir string) bool {
 	if !r.tree.HasLive(dir) {
 		return false
@@ -312,8 +314,8 @@ func (r *Replica) rulesAlone(dir string) bool {
 	return err == nil && len(entries) == 1 && entries[0].Name == ignore.Name
 }
 
-// removeLeft removes a directory that is not agreed any more, with the rule file that stayed behind in it, if nothing else is
-// there.
+// removeLeft removes a directory that is not agreed any more, with the rule file that stayed behind in it, if nothing
+// else is there.
 func (r *Replica) removeLeft(dir string) error {
 	if file := merkle.Join(dir, ignore.Name); r.rulesAlone(dir) && !r.tree.Get(file).Live() {
 		if err := r.keep(file, file); err != nil {
@@ -323,7 +325,7 @@ func (r *Replica) removeLeft(dir string) error {
 	return r.removeDir(dir)
 }
 
-// toldLeft is what is told of a directory that stays although it was deleted elsewhere.
+// toldLeft is the problem reported for a directory that stays although it was deleted elsewhere.
 const toldLeft = "deleted elsewhere, but it holds what is ignored, held, or cannot be synchronised, which stays"
 
 // leaveDir notes that a directory stays that was deleted elsewhere.
@@ -341,7 +343,7 @@ func (r *Replica) findLeft() {
 	}
 }
 
-// lingerLeft has the directories that stayed looked at again: what was in them may be gone.
+// lingerLeft looks again at the directories that stayed: their contents may be gone.
 func (r *Replica) lingerLeft() {
 	for dir := range r.paths.with(leftBehind) {
 		if r.records[dir] == nil || r.diskAt(dir).Kind != merkle.Dir || r.tree.Get(dir).Live() {
@@ -352,7 +354,8 @@ func (r *Replica) lingerLeft() {
 	}
 }
 
-// endLeft notes that a directory is gone, or agreed again. A rule file that stayed behind in it is one like any other now.
+// endLeft notes that a directory is gone, or agreed again. A rule file that stayed behind in it is one like any other
+// now.
 func (r *Replica) endLeft(dir string) {
 	if !r.at(dir).is(leftBehind) {
 		return
@@ -396,5 +399,5 @@ func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n 
 	return n, errors.Join(doErr, err)
 }
 
-// tellOwnRules tells the user where it is not sure what this machine's own patterns mean.
+// tellOwnRules warns the user if the meaning of this machine's own patterns is unclear.
 func (r *Replica) tellOwnRules() { r.problem(r.rules.OwnProblem()) }

@@ -14,13 +14,13 @@ import (
 	"resonate/syncproto"
 )
 
-// What was changed while a command ran under its lock is let out as one batch (outbatch.go), and goes in as one at the peers: as a batch, of
-// which nothing is put in place before all of it has been fetched; then all of it is, in one turn of the loop. What is to be done is written
-// down before, so that a node that is killed half-way goes on with it by itself at its next start.
+// The changes that a command makes under its lock are published as one batch (outbatch.go). A peer fetches the whole
+// batch first, and then puts all of it in place in one turn of the loop. It logs the intents beforehand, so that after
+// a kill it finishes the batch by itself at its next start.
 
 const (
-	maxBatched = 16384 // changes; a larger batch is told, and goes in, bit by bit
-	batchTries = 3     // of what cannot be fetched or written, until the others go in without it
+	maxBatched = 16384 // changes; a larger batch is sent and applied piecemeal
+	batchTries = 3     // failed tries of one part before the others go in without it
 )
 
 // A batchID names an operation.
@@ -29,11 +29,11 @@ type batchID struct {
 	stamp  merkle.Stamp
 }
 
-// An inCommand is a batch of a peer's on its way in.
+// An inBatch is a peer's batch on its way in.
 type inBatch struct {
 	id      batchID
-	tellers map[*peer]bool // who is telling it, or has told it
-	told    bool           // all of it, by somebody
+	tellers map[*peer]bool // the peers that are announcing it, or have announced it
+	told    bool           // some peer has announced all of it
 	parts   map[*incoming]part
 	landed  bool // or given up
 }
@@ -50,7 +50,7 @@ const (
 // packed tells whether in waits for the rest of its batch.
 func (in *incoming) packed() bool { return in.inBatch != nil && in.inBatch.parts[in] == partPacked }
 
-// pack has in wait for the rest of its batch.
+// pack makes in wait for the rest of its batch.
 func (in *incoming) pack() { in.inBatch.parts[in] = partPacked }
 
 // handleBatch begins or ends a batch.
@@ -75,8 +75,8 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 	return nil
 }
 
-// addToBatch makes a version that p has just announced part of the batch that it is telling. Rules of what is ignored are about the others in it, and
-// come in by themselves.
+// addToBatch adds a version that p has just announced to p's open batch. A rule file comes in by itself, because it
+// governs the other paths in the batch.
 func (r *Replica) addToBatch(p *peer, in *incoming) {
 	b := p.inBatch
 	if b == nil || b.landed || len(b.parts) >= maxBatched || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
@@ -106,8 +106,8 @@ func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 	return err
 }
 
-// holdsUp tells whether the rest of a batch waits for one of its parts. What cannot go in for the time being, as somebody has changed it here, is
-// not waited for.
+// holdsUp tells whether the rest of a batch waits for one of its parts. The batch does not wait for a part that a local
+// change blocks.
 func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	queue := r.at(in.path).incoming
 	switch {
@@ -128,7 +128,7 @@ func (r *Replica) followsAnother(b *inBatch) bool {
 	})
 }
 
-// applyWholeBatch puts a batch in place that is whole, and has its turn. It returns false if there is none.
+// applyWholeBatch applies one batch that is complete and next in order. It returns false if there is none.
 func (r *Replica) applyWholeBatch(now time.Time) bool {
 	for _, b := range r.inBatches {
 		if b.told && !r.followsAnother(b) && !anyKey(b.parts, func(in *incoming) bool { return r.holdsUp(in, now) }) {
@@ -139,7 +139,7 @@ func (r *Replica) applyWholeBatch(now time.Time) bool {
 	return false
 }
 
-// applyBatch has all parts of a batch go in, in this turn. Peers are told of them as one, too.
+// applyBatch puts all parts of a batch in place in this turn. It announces them to peers as one batch, too.
 func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 	delete(r.inBatches, b.id)
 	b.landed = true
@@ -176,8 +176,8 @@ func (r *Replica) intendBatch(parts []*incoming) error {
 	return r.appendIntent(intents...)
 }
 
-// dropBatchesOf gives up the batches of which p told, and nobody else: what it had not told of them is not known, or cannot be had. Who has all of it tells
-// it again.
+// dropBatchesOf gives up the batches that only p announced: their rest is unknown, or cannot be fetched. A peer that
+// has the whole batch announces it again.
 func (r *Replica) dropBatchesOf(p *peer) {
 	for id, b := range r.inBatches {
 		if delete(b.tellers, p); len(b.tellers) > 0 {
@@ -187,7 +187,8 @@ func (r *Replica) dropBatchesOf(p *peer) {
 		b.landed = true
 		for in := range b.parts {
 			in.inBatch, in.acks = nil, dropAcks(in.acks, p)
-			if slices.Contains(r.at(in.path).incoming, in) && len(in.acks) == 0 { // else others wait for what becomes of it
+			// otherwise another peer waits for its acknowledgement
+			if slices.Contains(r.at(in.path).incoming, in) && len(in.acks) == 0 {
 				r.giveUp(in)
 			}
 		}
@@ -201,7 +202,7 @@ func (r *Replica) giveUp(in *incoming) {
 	r.askPeersAgain(in.path)
 }
 
-// unfetch removes what was fetched of a version that nobody waits for any more, at once or when the fetch under way has ended.
+// unfetch removes the fetched content of a version that is no longer needed, at once or when the running fetch ends.
 func (r *Replica) unfetch(in *incoming) {
 	switch {
 	case in.fetching:
@@ -215,8 +216,8 @@ func (r *Replica) unfetch(in *incoming) {
 	}
 }
 
-// resumeBatch goes on with parts of a batch that were about to go in when the last run was killed, and did not. They have all they need: no peer
-// is asked.
+// resumeBatch goes on with the parts of a batch that a kill of the last run left unapplied. Their content is on disk,
+// so no peer is asked.
 func (r *Replica) resumeBatch(intents []index.Intent) {
 	for _, i := range intents {
 		if !i.Batch || folder.Allowed(i.Path) != nil || i.Entry == nil || i.Entry.Kind > merkle.Tombstone {
@@ -233,8 +234,8 @@ func (r *Replica) resumeBatch(intents []index.Intent) {
 	}
 }
 
-// claimTemp gives the temporary file of an intent a name of this run; "" if it is not there any more, or not what it was: its bytes may never have
-// come to the disk.
+// claimTemp renames an intent's temporary file to a name of this run. It returns "" if the file is gone or has changed:
+// its bytes may never have reached the disk.
 func (r *Replica) claimTemp(i index.Intent) string {
 	for _, temp := range []string{i.Temp, strings.TrimSuffix(i.Temp, folder.Partial)} {
 		info, err := r.root.Lstat(temp)

@@ -23,9 +23,9 @@ type incoming struct {
 	differ  *syncproto.Difference
 	below   uint64    // of a directory: how many entries live below it at the peer
 	came    time.Time // when
-	from    []*peer   // that have it, the newest last
+	from    []*peer   // the peers that have it, the newest last
 	acks    []ack     // to be answered when it is dealt with
-	inBatch *inBatch  // what it is to go in with; nil: nothing
+	inBatch *inBatch  // its batch; nil: none
 
 	// Or it is what was agreed here.
 	own         bool  // and the disk lacked it, or some of it
@@ -39,11 +39,11 @@ type incoming struct {
 	linked   bool          // temp is another name of a file that is here
 	disk     index.Disk
 	fetched  merkle.BlockList
-	onFetch  func(temp string, err error) // of one that is in no queue: the loop calls it when the fetch has ended
+	onFetch  func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
 
 	// What earlier tries have come to.
 	alone    bool // it cannot go in with its directory
-	unmerged bool // it was not merged under a lock: it meets what is here as versions meet
+	unmerged bool // it was not merged under a lock, and is reconciled like any other version
 	tries    int
 	local    int              // how often it met a change made here
 	awaits   string           // the path at which something has to happen first
@@ -60,7 +60,7 @@ func (p *pathState) first() *incoming {
 	return p.incoming[0]
 }
 
-// pause has a version not be tried again before a time.
+// pause delays the next try of a version until a time.
 func (in *incoming) pause(reason reconcile.Reason, until time.Time) {
 	in.hinders, in.after = reason, until
 }
@@ -77,13 +77,13 @@ func (in *incoming) missed() bool { return len(in.from) > 0 && in.tries > 0 && i
 type ack struct {
 	to   *peer
 	seq  uint64
-	left *int // how many still have a part in it; nil: it is this one's alone
+	left *int // how many versions still share it; nil: only this one
 }
 
 // applying is the loop's state of what comes in.
 type applying struct {
 	inBatches map[batchID]*inBatch     // on their way in
-	atOnce    int64                    // up to what size files are copied there by the loop
+	atOnce    int64                    // the size up to which the loop copies files across devices
 	arriving  map[merkle.Hash][]string // by content: the paths of files on their way in
 	received  reception                // since nothing was last under way
 }
@@ -101,7 +101,7 @@ func (a *applying) init() {
 	a.arriving = make(map[merkle.Hash][]string)
 }
 
-// arrives notes (or no more, when it is over) what in brings.
+// arrives adds in to the arriving contents if begins is set, and removes it otherwise.
 func (a *applying) arrives(in *incoming, begins bool) {
 	e := in.theirs
 	if e.Kind != merkle.File || e.Size == 0 {
@@ -118,10 +118,11 @@ func (a *applying) arrives(in *incoming, begins bool) {
 	}
 }
 
-// take begins with a version that a peer has announced.
+// take queues a version that a peer has announced.
 func (r *Replica) take(in *incoming) {
 	in.came = time.Now()
-	if c := r.at(in.path).change; c != nil && c.cause == reconcile.Implied { // it waits for its lock, and need not be made known any more, perhaps
+	// The implied directory waits for its lock, and may no longer need to be published.
+	if c := r.at(in.path).change; c != nil && c.cause == reconcile.Implied {
 		r.paths.setChange(in.path, nil)
 		r.paths.mark(in.path, lingering)
 	}
@@ -160,7 +161,7 @@ func (r *Replica) take(in *incoming) {
 	r.resume(in.path)
 }
 
-// reinstate has what is agreed at path put in again; what stands there goes to the history.
+// reinstate restores the agreed version of a held path. What stands there goes to the history.
 func (r *Replica) reinstate(path string) {
 	h := r.at(path).held
 	if h == nil || h.reinstated {
@@ -184,7 +185,8 @@ func (r *Replica) fetchFirst(path string, data []byte) {
 func (r *Replica) agreedVersion(path string) *incoming {
 	e := r.tree.Get(path)
 	blocks, err := r.blockList(path)
-	if err != nil || blocks.Root() != e.Content { // the list is damaged, or of an earlier version: a peer is asked for it
+	// the list is damaged, or of an earlier version: a peer is asked for it
+	if err != nil || blocks.Root() != e.Content {
 		blocks = nil
 	}
 	return &incoming{path: path, theirs: e, blocks: blocks, own: true, came: time.Now()}

@@ -55,7 +55,7 @@ func (r *Replica) treePage(q control.TreeQuery) (page control.TreePage, err erro
 	return page, nil
 }
 
-// treeEntry describes what is agreed of path; e is nil where that is only implied by what lies below it.
+// treeEntry describes the agreed entry of path. e is nil for a directory that is only implied by its contents.
 func (r *Replica) treeEntry(path string, e *merkle.Entry) control.TreeEntry {
 	if e == nil {
 		e = &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir}}
