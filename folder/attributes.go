@@ -18,11 +18,11 @@ type Attributes struct {
 	Xattrs []merkle.Xattr
 	Over   []string // extended attributes that are too large to be synchronised
 	Owner  string   // "uid:gid", where ownership is kept
-	Name   string   // the same for an entry
-	Looked int64    // when reading that began, nanoseconds since 1970
+	Name   string   // the owner as an entry names it
+	Looked int64    // when the read began, in nanoseconds since 1970
 }
 
-// On notes the attributes in what is recorded of a path.
+// On copies the attributes into the record d.
 func (a Attributes) On(d *index.Disk) {
 	d.XattrHash, d.Owner, d.Looked = merkle.XattrHash(a.Xattrs), a.Owner, a.Looked
 }
@@ -33,7 +33,7 @@ func WithAttributes(d, from index.Disk) index.Disk {
 	return d
 }
 
-// AttributesAt reads the attributes of what stands at path. That includes the owner: what the caller knows may be of long before.
+// AttributesAt reads the attributes of the file at path. It reads the owner too, because the caller's may be stale.
 func (fo *Folder) AttributesAt(path string) (a Attributes, err error) {
 	a.Looked = time.Now().UnixNano()
 	info, err := fo.Root.Lstat(path)
@@ -50,7 +50,7 @@ func (fo *Folder) AttributesAt(path string) (a Attributes, err error) {
 	return a, err
 }
 
-// AttributesOf is AttributesAt for an open file, whose extended attributes xattrs reads.
+// AttributesOf is AttributesAt for an open file. It calls xattrs for the extended attributes.
 func (fo *Folder) AttributesOf(info beneath.Info, xattrs func() ([]beneath.Xattr, []string, error)) (a Attributes, err error) {
 	a.Looked = time.Now().UnixNano()
 	a.Owner = fo.OwnerOnDisk(info)
@@ -59,8 +59,8 @@ func (fo *Folder) AttributesOf(info beneath.Info, xattrs func() ([]beneath.Xattr
 	return a, err
 }
 
-// finishFile gives a complete temporary file, open for writing, all that an entry says beside its content, and returns what the
-// record is to say. It may run beside the loop.
+// finishFile gives a complete temporary file the metadata of an entry, and returns its record. f must be open for
+// writing. Any goroutine may call it.
 func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	info, err := EndSparse(f, e.Size)
 	if err != nil {
@@ -92,7 +92,8 @@ func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	return disk, nil
 }
 
-// CopyAttributes gives a new file the attributes of another, of which info tells: what a kept file has, it could have here.
+// CopyAttributes gives a new file the attributes of from, which info describes. It ignores refused attributes: this
+// disk has accepted them for from.
 func (fo *Folder) CopyAttributes(to, from *os.File, info beneath.Info) error {
 	if fo.o.KeepOwner {
 		if err := beneath.Fchown(to, info.UID, info.GID); err != nil {
@@ -106,8 +107,9 @@ func (fo *Folder) CopyAttributes(to, from *os.File, info beneath.Info) error {
 	return err
 }
 
-// PutAttributes gives what stands at path the attributes that an entry says, times aside: the owner first, since that takes others away;
-// then the mode, since an ACL goes beyond it. What cannot be set is noted in disk, which gets what was left.
+// PutAttributes gives the file at path the attributes of an entry, except its times. It sets the owner first, because
+// that clears other attributes. It sets the mode before the extended attributes, because an ACL refines the mode. It
+// records in disk what the file has then, and what was refused.
 func (fo *Folder) PutAttributes(l Labels, path string, e *merkle.Entry, disk *index.Disk) error {
 	info, err := fo.Root.Lstat(path)
 	if err != nil {
@@ -138,7 +140,7 @@ func (fo *Folder) PutAttributes(l Labels, path string, e *merkle.Entry, disk *in
 	return nil
 }
 
-// Labels are those of the operations that set attributes, in their context.
+// Labels name the operations that set attributes, so that a test can fail them for one caller.
 type Labels struct{ Owner, Xattrs, Chmod beneath.Label }
 
 func (fo *Folder) putModeAndXattrs(l Labels, path string, e *merkle.Entry) ([]beneath.RefusedXattr, error) {
@@ -155,8 +157,8 @@ func (fo *Folder) putModeAndXattrs(l Labels, path string, e *merkle.Entry) ([]be
 	return fo.setXattrs(l, path, info, diskXattrs(e.Xattrs))
 }
 
-// setXattrs sets extended attributes. User attributes of what its owner may not write are refused to him: it is made writable for the
-// moment.
+// setXattrs sets extended attributes. Even the owner cannot set user attributes on a read-only file, so setXattrs makes
+// such a file writable for the moment.
 func (fo *Folder) setXattrs(l Labels, path string, info beneath.Info, want []beneath.Xattr) ([]beneath.RefusedXattr, error) {
 	refused, err := fo.Root.SetXattrs(l.Xattrs, path, want)
 	if errors.Is(err, fs.ErrPermission) { // it cannot even be opened
@@ -184,6 +186,7 @@ func (fo *Folder) AppliedMode() uint32 {
 	return 0o1777
 }
 
+// EntryXattrs converts extended attributes from the disk to those of an entry.
 func EntryXattrs(list []beneath.Xattr) []merkle.Xattr {
 	var out []merkle.Xattr
 	for _, x := range list {
@@ -200,10 +203,10 @@ func diskXattrs(list []merkle.Xattr) []beneath.Xattr {
 	return out
 }
 
-// RefusedOwner notes that the agreed owner could not be set.
+// RefusedOwner, in a record's list of refused names, says that the agreed owner could not be set.
 const RefusedOwner = "owner"
 
-// refusals is how the record notes what was refused.
+// refusals encodes the names of refused attributes for a record.
 func (fo *Folder) refusals(list []beneath.RefusedXattr) string {
 	var names strings.Builder
 	for _, x := range list {
@@ -213,5 +216,5 @@ func (fo *Folder) refusals(list []beneath.RefusedXattr) string {
 	return names.String()
 }
 
-// ApplyLabels are those of a version that is put in place.
+// ApplyLabels are the Labels for putting a version in place.
 var ApplyLabels = Labels{"apply.owner", "apply.xattrs", "apply.chmod"}

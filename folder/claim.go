@@ -17,7 +17,7 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// Claim opens the folder at dir and makes it, or finds it to be, this node's.
+// Claim opens and locks the folder at o.Dir. It finds the folder's node, or makes a new one.
 func Claim(o Options) (_ *Folder, err error) {
 	fo, err := open(o)
 	if err != nil {
@@ -77,8 +77,8 @@ func readSmall(root *beneath.Root, path string) (string, error) {
 	return string(b), err
 }
 
-// missingMarker refuses a folder without marker that has been synchronised at this place before: an unmounted disk and
-// an emptied folder look like that, and neither may be taken for deletions.
+// missingMarker refuses a folder that has no marker but was synchronised at this place before. An unmounted disk and an
+// emptied folder look like that, and neither may be taken for deletions.
 func missingMarker(o Options, dir string) error {
 	for _, state := range statesIn(filepath.Join(o.StateHome, programDir)) {
 		if recordedPlace(state) == dir {
@@ -89,10 +89,10 @@ func missingMarker(o Options, dir string) error {
 	return nil
 }
 
-// MembersPath returns where the node with a state directory keeps who belongs to its cluster.
+// MembersPath returns the file in a node's state directory that lists the members of its cluster.
 func MembersPath(state string) string { return filepath.Join(state, membersFile) }
 
-// What they are called there.
+// Names of files in the state directory.
 const (
 	membersFile = "members"
 	placeFile   = "place" // where the folder is
@@ -106,8 +106,8 @@ func (fo *Folder) recordPlace() error {
 	return durable.ReplaceFile(filepath.Join(fo.State, placeFile), []byte(fo.Root.Name()+"\n"))
 }
 
-// recordedPlace returns where the node with that state directory had its folder. A disk may get another device number
-// at each boot: the same inode at the same place is the same folder.
+// recordedPlace returns where the node with that state directory had its folder. The place identifies a folder better
+// than the device number, which may change at each boot.
 func recordedPlace(state string) string {
 	text, err := os.ReadFile(filepath.Join(state, placeFile))
 	if err != nil {
@@ -116,7 +116,7 @@ func recordedPlace(state string) string {
 	return strings.TrimSuffix(string(text), "\n")
 }
 
-// prepare makes what must lie in the folder, and takes the lock on it.
+// prepare creates resonate's own directories and files in the folder, and locks it.
 func (fo *Folder) prepare(dir string) error {
 	for _, d := range []string{TmpDir, HistoryDir, WatchDir} {
 		if err := fo.Root.MkdirAll("place.mkdir", d, 0o700); err != nil {
@@ -143,7 +143,7 @@ func (fo *Folder) lockFolder(dir string) (err error) {
 	return cannotLock(dir, err)
 }
 
-// cannotLock tells that it cannot be known whether another daemon has the folder.
+// cannotLock explains a failed lock: another daemon may or may not have the folder.
 func cannotLock(dir string, err error) error {
 	if err == nil {
 		return nil
@@ -151,7 +151,7 @@ func cannotLock(dir string, err error) error {
 	return fmt.Errorf("folder %s cannot be locked against a second resonate: %w; over NFS, mount it with local_lock=flock, or have the server keep locks", dir, err)
 }
 
-// hideFromGit has git, where the folder is a work tree of its, neither add nor clean away what is ours.
+// hideFromGit keeps git from adding or cleaning away StateDir, if the folder is a git work tree.
 func (fo *Folder) hideFromGit() error {
 	if info, err := fo.Root.Lstat(gitIgnorePath); err == nil && info.Size > 0 { // a user may have written more to it
 		return nil
@@ -196,8 +196,8 @@ func (fo *Folder) settleIdentity(o Options, known bool) error {
 	return fo.WriteMarker()
 }
 
-// isOf tells whether the folder is that of the node which its marker names, and which has that state: it is where that
-// node had it, though perhaps on another disk, or was moved. A copy beside the one that is there is none of its.
+// isOf tells whether the folder belongs to the node that its marker names, whose state directory is state. It does if
+// it is where that node had it, even on another disk, or if it was moved. A copy does not while the original exists.
 func (fo *Folder) isOf(state string, info beneath.Info, birth int64) bool {
 	before := resolved(recordedPlace(state))
 	if before == resolved(fo.Root.Name()) {
@@ -206,7 +206,7 @@ func (fo *Folder) isOf(state string, info beneath.Info, birth int64) bool {
 	there, err := os.Stat(before)
 	if text, readErr := os.ReadFile(filepath.Join(before, MarkerPath)); err == nil && readErr == nil && isMarkerOf(string(text), fo.Marker.Node.String()) {
 		here, err := os.Stat(fo.Root.Name())
-		return err == nil && os.SameFile(here, there) // else by another name
+		return err == nil && os.SameFile(here, there) // the same directory under another name
 	}
 	return fo.Marker.madeFor(info, birth) && (fo.Marker.Birth == birth && birth != 0 || fo.Marker.Device == info.Device)
 }
@@ -247,12 +247,12 @@ func (fo *Folder) replaceSmall(path, text string) error {
 		}
 	}
 	if err != nil {
-		_ = fo.Root.Remove("place.remove", tmp) // the next to replace it removes it, too
+		_ = fo.Root.Remove("place.remove", tmp) // if this fails, the next call removes it
 	}
 	return err
 }
 
-// Close gives the folder back.
+// Close unlocks and closes the folder.
 func (fo *Folder) Close() {
 	if fo.lock != nil {
 		fo.lock.Close()
@@ -263,7 +263,7 @@ func (fo *Folder) Close() {
 // nodeID shortens a key's fingerprint to the node's ID.
 func nodeID(id sshconn.NodeID) merkle.NodeID { return merkle.NodeID(id[:merkle.NodeIDSize]) }
 
-// Visit opens a folder that belongs to a node already, and changes nothing.
+// Visit opens and locks a folder that belongs to a node already. It changes nothing.
 func Visit(o Options) (_ *Folder, err error) {
 	fo, err := open(o)
 	if err != nil {

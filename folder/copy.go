@@ -11,7 +11,7 @@ import (
 	"resonate/merkle"
 )
 
-// CopyKept copies a kept file to temp.
+// CopyKept copies a file from the history to temp.
 func (fo *Folder) CopyKept(k control.Kept, temp string) error {
 	if k.Kind == merkle.Symlink.String() {
 		target, err := fo.Root.Readlink(k.File)
@@ -65,7 +65,7 @@ func (fo *Folder) CopyFile(from, to string) (beneath.Info, error) {
 	return fo.Root.Lstat(to)
 }
 
-// CopyTemp copies the temporary file from, of which have tells, with all that it has, and returns what is recorded of
+// CopyTemp copies the temporary file from with all its attributes. have is the record of from. It returns the record of
 // the copy.
 func (fo *Folder) CopyTemp(from, to string, have index.Disk) (index.Disk, error) {
 	info, err := fo.CopyFile(from, to)

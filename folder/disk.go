@@ -11,13 +11,14 @@ import (
 	"resonate/merkle"
 )
 
-// Absent tells whether an error means that nothing stands at a path: a file or a link may stand in the way to it.
+// Absent tells whether an error means that nothing stands at a path. That includes a file or a link in the place of a
+// directory above it.
 func Absent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, beneath.ErrOutside)
 }
 
-// SameDisk tells whether something other than a file's content is as recorded. A directory's size and mtime change
-// with what lies in it.
+// SameDisk tells whether info matches the record d. It ignores the size and mtime of a directory, which change with its
+// contents.
 func SameDisk(d index.Disk, info beneath.Info) bool {
 	if d.Kind != KindOf(info.Kind) || d.Inode != info.Inode {
 		return false
@@ -31,6 +32,7 @@ func SameDisk(d index.Disk, info beneath.Info) bool {
 	return d.Mode == info.Mode && d.MTime == info.MTime && d.Size == info.Size
 }
 
+// KindOf returns the kind of entry for a kind of file, or 0 if such files are not synchronised.
 func KindOf(k beneath.Kind) merkle.Kind {
 	switch k {
 	case beneath.File:
@@ -43,6 +45,7 @@ func KindOf(k beneath.Kind) merkle.Kind {
 	return 0
 }
 
+// DiskOf returns the record of a file that info describes now.
 func DiskOf(info beneath.Info) index.Disk {
 	return index.Disk{
 		Kind: KindOf(info.Kind), Mode: info.Mode, Inode: info.Inode, Size: info.Size, MTime: info.MTime,
@@ -50,6 +53,7 @@ func DiskOf(info beneath.Info) index.Disk {
 	}
 }
 
+// IgnoreMissing returns err, or nil if Absent is true of it.
 func IgnoreMissing(err error) error {
 	if Absent(err) {
 		return nil

@@ -12,12 +12,12 @@ const (
 	ioprioIdle       = 3 << 13
 )
 
-// A DiskTurn is the priority at the disk that this process was started with. Where its scheduler knows no priorities, they change
-// nothing.
+// A DiskTurn is the I/O priority that this process was started with. Priorities change nothing if the disk's scheduler
+// does not know them.
 //
-// The processor's priority is left alone: a thread that gets none of a busy processor holds up the whole program whenever the garbage
-// collector has to stop it. (Tried, on a busy machine with two processors: a collection took 0.5 s at the 95th percentile instead
-// of 0.05.)
+// The CPU priority is left alone. A thread that gets no time on a busy processor holds up the whole program whenever
+// the garbage collector has to stop it. (Measured on a busy machine with two processors: a collection took 0.5 s at the
+// 95th percentile instead of 0.05.)
 type DiskTurn struct {
 	usual uintptr
 	Fixed bool // it is the least already, or cannot be changed
@@ -29,8 +29,8 @@ func UsualTurn() DiskTurn {
 	return DiskTurn{usual: usual, Fixed: errno != 0 || usual == ioprioIdle}
 }
 
-// Last has what the calling goroutine asks of the disk wait for what anybody else does, until it calls end. It must not take a lock
-// meanwhile that others wait for.
+// Last gives the calling goroutine the lowest I/O priority until it calls end. Meanwhile the goroutine must not take a
+// lock that others wait for.
 func (d DiskTurn) Last() (end func()) {
 	if d.Fixed {
 		return func() {}

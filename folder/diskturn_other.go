@@ -8,4 +8,5 @@ type DiskTurn struct{}
 // UsualTurn returns the priority that the process has now.
 func UsualTurn() DiskTurn { return DiskTurn{} }
 
+// Last does nothing.
 func (DiskTurn) Last() (end func()) { return func() {} }

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// controlSocket is the daemon's socket where the system has no place for such: in the node's state.
+// controlSocket names the daemon's socket in the state directory. It is used if there is no runtime directory.
 const controlSocket = "control.sock"
 
 // ControlSocket returns where the daemon of the folder dir listens for commands, whether it still runs or not.
@@ -20,8 +20,8 @@ func ControlSocket(dir string) (string, error) {
 	return strings.TrimSuffix(string(text), "\n"), nil
 }
 
-// ControlSockets returns where the daemons of all folders of a user listen for commands, whether they still run or not;
-// runtimeDir may be "".
+// ControlSockets returns the command sockets of all of a user's daemons, whether these still run or not. runtimeDir may
+// be "".
 func ControlSockets(stateHome, runtimeDir string) []string {
 	patterns := []string{filepath.Join(stateHome, programDir, "*", controlSocket)}
 	if runtimeDir != "" {

@@ -1,5 +1,6 @@
-// Package folder is a synced folder on this disk: whose it is, what lies in it that is resonate's own, what its rules
-// ignore, and how files are made in it and taken to its history. It knows no tree, no peer and no lock.
+// Package folder manages a synced folder on this disk. It knows which node the folder belongs to, which paths in it are
+// resonate's own, and which paths its rules ignore. It writes files, and moves them to the history. It knows no tree,
+// no peer and no cluster lock.
 //
 // Claim returns a Folder. Its methods are safe for concurrent use, unless they say otherwise.
 package folder
@@ -16,7 +17,7 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// What lies in the folder itself. Nothing below StateDir is ever synchronised.
+// Resonate's own paths in the folder. Nothing below StateDir is ever synchronised.
 const (
 	StateDir    = ".resonate"
 	MarkerPath  = StateDir + "/marker"
@@ -25,12 +26,12 @@ const (
 	TmpDir      = StateDir + "/tmp"
 	HistoryDir  = StateDir + "/history"
 	WatchDir    = StateDir + "/watch" // sentinels of the watcher
-	ShelfDir    = StateDir + "/shelf" // contents of what is agreed and cannot be on this disk, each named by its hash
+	ShelfDir    = StateDir + "/shelf" // agreed contents whose names this disk cannot store, by hash
 
 	gitIgnorePath = StateDir + "/.gitignore"
 )
 
-// Options say which folder, and where resonate keeps what is its own. Dir, StateHome and Log must be set.
+// Options name the folder and resonate's base directories. Dir, StateHome and Log must be set.
 type Options struct {
 	Dir        string
 	StateHome  string // $XDG_STATE_HOME
@@ -43,10 +44,10 @@ type Options struct {
 	Fault      func(beneath.Label) error // for tests: fails a file operation, or ends the process at it
 }
 
-// A Folder is claimed: no other daemon can have it until it is closed.
+// A Folder is a claimed folder. No other daemon can claim it until it is closed.
 type Folder struct {
 	Root     *beneath.Root
-	Marker   Marker // one goroutine's
+	Marker   Marker // not safe for concurrent use
 	Identity *sshconn.Identity
 	State    string // this node's state directory
 	Rules    *Rules
@@ -57,7 +58,7 @@ type Folder struct {
 	o         Options
 	lock      *os.File     // held
 	seen      beneath.Info // of the marker, when it was last read
-	run       [4]byte      // in the names of temporary files, unlike those of any other run
+	run       [4]byte      // sets the names of this run's temporary files apart from other runs'
 	temps     atomic.Uint64
 	splitting sync.Mutex // held while a long file is read on all processors
 }

@@ -11,16 +11,16 @@ import (
 	"resonate/merkle"
 )
 
-// Forgotten is what a folder was that is synchronised no more.
+// Forgotten describes a folder that is no longer synchronised.
 type Forgotten struct {
 	Path   string `json:"path"`
 	Node   string `json:"node,omitempty"` // "": its marker was gone already
 	Shared bool   `json:"shared"`         // others may still count the node
-	Kept   string `json:"kept,omitempty"` // where something is left that was deleted or replaced; "": nothing was
+	Kept   string `json:"kept,omitempty"` // where deleted or replaced files remain; "": none do
 }
 
-// ForgetFolder makes the folder dir one like any other: its marker, and this node's key and state, are removed. What
-// users have written stays, and what is kept of it in the history, too.
+// ForgetFolder makes dir an ordinary directory: it removes the marker, and this node's key and state. The users' files
+// stay, and so does the history.
 func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 	root, err := beneath.Open(dir)
 	if err != nil {
@@ -59,14 +59,15 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 	return f, nil
 }
 
-// removeOurs removes what makes the folder a synced one, and StateDir, if nothing is in it that was a user's. It
-// returns where something is left.
+// removeOurs removes the files that make the folder a synced one. It removes StateDir too, unless that holds files of a
+// user. Then it returns the path of StateDir.
 func (fo *Folder) removeOurs() (left string, err error) {
 	err = IgnoreMissing(fo.Root.Remove("forget.remove", MarkerPath))
 	for _, name := range []string{controlPath, lockPath} {
 		err = errors.Join(err, IgnoreMissing(fo.Root.Remove("forget.remove", name)))
 	}
-	if info, statErr := fo.Root.Lstat(MarksPath); statErr == nil && info.Size == 0 { // else it tells which files are still shown as read-only
+	// A marks file that is not empty stays: it lists the files that are still marked read-only.
+	if info, statErr := fo.Root.Lstat(MarksPath); statErr == nil && info.Size == 0 {
 		err = errors.Join(err, fo.Root.Remove("forget.remove", MarksPath))
 	}
 	for _, name := range []string{WatchDir, TmpDir, ShelfDir, HistoryDir} {

@@ -14,9 +14,9 @@ import (
 	"resonate/merkle"
 )
 
-// The history holds what was displaced or deleted, as plain files: .resonate/history/PATH~TIME, TIME being when it was
-// displaced, in UTC to the microsecond. A directory that was deleted with all that was in it is kept as it was under such a
-// name.
+// The history holds displaced and deleted files as plain files, named .resonate/history/PATH~TIME. TIME is when the
+// file was displaced, in UTC to the microsecond. A directory that was deleted with all its contents is kept whole under
+// such a name.
 const keptLayout = "20060102T150405.000000Z"
 
 // keptMark separates a kept file's name from its time.
@@ -29,6 +29,7 @@ func KeptPath(p string, at time.Time) string {
 	return path.Join(HistoryDir, dir, KeptName(name)+keptMark+at.UTC().Format(keptLayout))
 }
 
+// KeptName returns a name as the history keeps it, without the time. It shortens a long one: see KeptPath.
 func KeptName(name string) string {
 	const most = 255 - len(keptMark) - len(keptLayout)
 	if len(name) <= most {
@@ -48,7 +49,7 @@ func parseKept(name string) (base string, at time.Time, ok bool) {
 	return name[:i], at, err == nil
 }
 
-// Keep moves what lies at from, displaced from the path p, to the history.
+// Keep moves the file from to the history, as a former version of the path p.
 func (fo *Folder) Keep(from, p string) error {
 	for at := time.Now(); ; at = at.Add(time.Microsecond) {
 		to := KeptPath(p, at)
@@ -62,7 +63,7 @@ func (fo *Folder) Keep(from, p string) error {
 	}
 }
 
-// Kept yields all that the history keeps of p and below, "" for everything: files and links, and directories that are empty.
+// Kept yields the files, links and empty directories that the history keeps of p and below. "" means the whole folder.
 func (fo *Folder) Kept(p string, each func(control.Kept) error) error {
 	dir, name := merkle.SplitPath(p)
 	if p == "" {
@@ -84,7 +85,7 @@ func (fo *Folder) Kept(p string, each func(control.Kept) error) error {
 	return fo.keptBelow(p, each)
 }
 
-// keptWithin yields what was kept of p and below with a directory above it.
+// keptWithin yields the files at or below p that went to the history with a directory above p.
 func (fo *Folder) keptWithin(p string, each func(control.Kept) error) error {
 	for above, _ := merkle.SplitPath(p); above != ""; above, _ = merkle.SplitPath(above) {
 		dir, name := merkle.SplitPath(above)
@@ -106,7 +107,7 @@ func (fo *Folder) keptWithin(p string, each func(control.Kept) error) error {
 	return nil
 }
 
-// keptWhole yields what lies at file, which was displaced from p at a time, and all below it.
+// keptWhole yields file and all below it. file was displaced from p at the time at.
 func (fo *Folder) keptWhole(file, p string, at time.Time, each func(control.Kept) error) error {
 	info, err := fo.Root.Lstat(file)
 	if err != nil {

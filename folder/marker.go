@@ -23,6 +23,7 @@ type Marker struct {
 	Birth  int64 // of the root, as beneath.Birth has it; 0: not known
 }
 
+// String returns the text of the marker file.
 func (m Marker) String() string {
 	since := int64(0)
 	if m.Folder.Shared {
@@ -35,8 +36,8 @@ func (m Marker) String() string {
 	return text
 }
 
-// madeFor tells whether the marker was made for a directory. Its device may have got another number since, and so may
-// the directory itself, on an overlay: when it was made tells more, where that is known.
+// madeFor tells whether the marker was made for a directory. It prefers the time of birth, if that is known. The device
+// number may have changed since, and on an overlay the inode number too.
 func (m Marker) madeFor(info beneath.Info, birth int64) bool {
 	if m.Birth != 0 && birth != 0 {
 		return m.Birth == birth
@@ -44,6 +45,7 @@ func (m Marker) madeFor(info beneath.Info, birth int64) bool {
 	return m.Inode == info.Inode
 }
 
+// ParseMarker parses the text of a marker file.
 func ParseMarker(text string) (m Marker, err error) {
 	bad := func(line string) error { return fmt.Errorf("marker line %q not understood", line) }
 	for line := range strings.Lines(text) {
@@ -112,7 +114,8 @@ func (fo *Folder) readMarker() (known bool, err error) {
 // ErrOthersFolder tells that the marker names another node.
 var ErrOthersFolder = errors.New("the folder is another node's")
 
-// StillOurs tells whether the marker is there, and names this node: a folder may be emptied of all that is ours, the lock among it, and begun anew.
+// StillOurs fails unless the marker exists and names this node. A user may remove all of resonate's files, even the
+// lock, and start a new node in the folder.
 func (fo *Folder) StillOurs() error {
 	info, err := fo.Root.Lstat(MarkerPath)
 	if err != nil || info == fo.seen {
@@ -122,7 +125,7 @@ func (fo *Folder) StillOurs() error {
 	if err != nil {
 		return err
 	}
-	if m, err := ParseMarker(text); err == nil && m.Node != fo.Marker.Node { // what cannot be read is looked at by the next to start
+	if m, err := ParseMarker(text); err == nil && m.Node != fo.Marker.Node { // the next start deals with a bad marker
 		return ErrOthersFolder
 	}
 	fo.seen = info

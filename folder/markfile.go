@@ -13,17 +13,18 @@ import (
 	"resonate/beneath"
 )
 
-// MarksPath is where it is written down which files are marked: in the folder, whose modes it is about. A line "+ INODE BITS PATH" stands
-// for a file that has lost these bits of its mode (octal), or is about to; "- INODE" for one that has them back. PATH is quoted as Go does.
+// MarksPath is the file that lists the marked files. It lies in the folder, because it is about the modes there. A line
+// "+ INODE BITS PATH" says that a file has lost these bits of its mode (octal), or is about to. A line "- INODE" says
+// that it has them back. PATH is quoted as in Go.
 const MarksPath = StateDir + "/marked"
 
 // Bounds of that file, in bytes.
 const (
-	maxMarksFile  = 64 << 20 // that is read
-	fullMarksFile = 8 << 20  // from which on it is written anew
+	maxMarksFile  = 64 << 20 // the most that Read reads
+	fullMarksFile = 8 << 20  // from this size on, Shorten rewrites it
 )
 
-// WriteBits are those of a mode that a mark takes away.
+// WriteBits are the mode bits that a mark takes away.
 const WriteBits = 0o222
 
 // A Mark says that a file has lost its write bits, because another node holds its lock.
@@ -33,7 +34,7 @@ type Mark struct {
 	Bits  uint32 // which it has lost
 }
 
-// A MarkFile is that file. It is one goroutine's at a time.
+// A MarkFile reads and writes MarksPath. It is not safe for concurrent use.
 type MarkFile struct {
 	f    *os.File // nil: not opened yet
 	size int64    // of the lines that are whole
@@ -57,7 +58,8 @@ func (m *MarkFile) Read(root *beneath.Root) ([]*Mark, error) {
 	return parseMarks(text), nil
 }
 
-// parseMarks returns the marks that stand. A line that is not whole is of marks that were never made: those wait for it.
+// parseMarks returns the marks in effect. It skips an incomplete last line: a file is marked only after its line is
+// written whole.
 func parseMarks(text []byte) []*Mark {
 	var order []uint64
 	marks := make(map[uint64]*Mark)
@@ -122,7 +124,7 @@ func (m *MarkFile) Add(root *beneath.Root, marks []Mark) error {
 	return m.f.Sync()
 }
 
-// Drop writes down that the marks of some inodes are undone; last tells that none is left.
+// Drop writes down that the marks of some inodes are undone. last says that no mark is left.
 func (m *MarkFile) Drop(root *beneath.Root, inodes []uint64, last bool) error {
 	if !last {
 		var lines []byte
@@ -165,12 +167,12 @@ func (m *MarkFile) open(root *beneath.Root) error {
 	}
 	if err == nil {
 		m.f = f
-		err = f.Truncate(m.size) // what is not whole goes
+		err = f.Truncate(m.size) // drop an incomplete last line
 	}
 	return err
 }
 
-// Shorten writes a long file anew, with the marks that stand.
+// Shorten rewrites the file with the marks in effect, if it has grown long.
 func (m *MarkFile) Shorten(fo *Folder, marks func() []Mark) error {
 	if m.size < fullMarksFile {
 		return nil

@@ -10,13 +10,14 @@ import (
 	"resonate/ignore"
 )
 
-// One synced folder may lie in another. That is decided once, when the second of the two is made: it is refused, unless
-// the outer one ignores the inner. Where both are there all the same, as one was moved or is another user's, the outer
-// one leaves out all that is in the inner (ours.whole), whichever of them starts first.
+// One synced folder may lie in another. Claim checks that once, when the second of the two is made. It refuses that
+// folder unless the outer one ignores the inner. Folders can be nested all the same, if one was moved or is another
+// user's. Then the outer one leaves out all that is in the inner (ours.whole), whichever starts first.
 
 // A NestedError refuses a folder because of another in it, or around it.
 type NestedError struct{ Cause, Remedy string }
 
+// Error returns the cause and the remedy.
 func (e *NestedError) Error() string { return e.Cause + ": " + e.Remedy }
 
 // refuseNested returns an error where a new folder at dir would lie around another of this user's, or in one.
@@ -61,7 +62,7 @@ func isMarkerOf(text, node string) bool {
 	return err == nil && m.Node.String() == node
 }
 
-// leavesOut tells whether the folder at outer, of the node with that state, ignores a directory in it.
+// leavesOut tells whether the folder at outer ignores the directory inner. state is its node's state directory.
 func leavesOut(o Options, outer, state, inner string) bool {
 	root, err := beneath.Open(outer)
 	if err != nil {
@@ -73,9 +74,9 @@ func leavesOut(o Options, outer, state, inner string) bool {
 	return err == nil && relErr == nil && rules.Ignored(filepath.ToSlash(rel), true)
 }
 
-// tellOuter has a daemon that may run on a folder around this one see that this is one.
+// tellOuter touches StateDir, so that the daemon of an enclosing folder notices this one.
 func (fo *Folder) tellOuter() {
 	if enclosing(filepath.Dir(fo.Root.Name())) != "" {
-		_ = fo.Root.SetMTime("place.mtime", StateDir, time.Now().UnixNano()) // it finds out by its next scan, else
+		_ = fo.Root.SetMTime("place.mtime", StateDir, time.Now().UnixNano()) // if this fails, its next scan notices
 	}
 }

@@ -12,15 +12,15 @@ import (
 	"resonate/merkle"
 )
 
-// Owners translates between the numbers of users and groups and their names, since machines agree on names at most. It remembers what it
-// found. It is safe for concurrent use.
+// Owners translates between the numbers and the names of users and groups, because machines agree on the names at most.
+// It caches the results. It is safe for concurrent use.
 type Owners struct {
 	mu     sync.Mutex
 	byID   map[[2]uint32]string
 	byName map[string][2]uint32
 }
 
-// Assume has a user and group known by a name. It is for tests, which play a machine with other users.
+// Assume sets the name of a user and group. It is for tests, which play a machine with other users.
 func (o *Owners) Assume(uid, gid uint32, name string) {
 	o.byID = map[[2]uint32]string{{uid, gid}: name}
 }
@@ -53,7 +53,7 @@ func nameable(name string) bool {
 	return name != "" && !strings.Contains(name, ":") && err != nil
 }
 
-// IDs returns the numbers behind what name returned, here or elsewhere.
+// IDs returns this machine's numbers for a "user:group" that Name has returned on any machine.
 func (o *Owners) IDs(name string) (uid, gid uint32, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -91,8 +91,8 @@ func (o *Owners) IDs(name string) (uid, gid uint32, err error) {
 	return uid, gid, nil
 }
 
-// number returns what a name stands for: itself, if it is a number, else what lookup says. The highest number, by which chown(2) leaves
-// things as they are, is nobody's.
+// number returns the ID for a name. It calls lookup unless the name is a number. It refuses the highest number, which
+// means "no change" to chown(2).
 func number(name string, lookup func() (string, error)) (uint32, error) {
 	n, err := strconv.ParseUint(name, 10, 32)
 	if err != nil {
@@ -130,8 +130,8 @@ func (fo *Folder) OwnerOnDisk(info beneath.Info) string {
 	return fmt.Sprintf("%d:%d", info.UID, info.GID)
 }
 
-// chownTo gives what info tells of the owner that an entry says, where ownership is kept. A user or group that this machine does not
-// know is refused, which is how the record notes it.
+// chownTo gives the file that info describes the owner of an entry, if ownership is kept. If this machine does not know
+// the user or group, it returns the refusal for the record.
 func (fo *Folder) chownTo(e *merkle.Entry, info beneath.Info, chown func(uid, gid uint32) error) (refused string, err error) {
 	if !fo.o.KeepOwner || e.Owner == "" {
 		return "", nil
@@ -147,6 +147,6 @@ func (fo *Folder) chownTo(e *merkle.Entry, info beneath.Info, chown func(uid, gi
 	return "", chown(uid, gid)
 }
 
-// SetGroup is the mode bit by which a directory gives its group to whatever is made in it, and to directories the bit
-// as well.
+// SetGroup is the setgid bit. A directory that has it gives its group to all that is made in it, and the bit to new
+// directories.
 const SetGroup = 0o2000

@@ -7,8 +7,8 @@ import (
 	"resonate/index"
 )
 
-// OwnWrites are the files and symlinks that were put in place a moment ago, so that the watcher can pass over the events of
-// that: they are recorded already. One that is not here, or no longer, is looked at like any other. It is safe for concurrent
+// OwnWrites remembers the files and symlinks that the daemon has just put in place. These are recorded already, so the
+// watcher can skip their events. A file that is not remembered is looked at like any other. It is safe for concurrent
 // use.
 type OwnWrites struct {
 	mu       sync.Mutex
@@ -35,7 +35,7 @@ func (o *OwnWrites) Add(path string, disk index.Disk) {
 	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.Mode}
 }
 
-// Has tells whether what stands at path is what was put there. It is for the watcher.
+// Has tells the watcher whether the file at path is still the one that the daemon put there.
 func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
 	o.mu.Lock()
 	f, ok := o.now[path]
@@ -47,8 +47,8 @@ func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
 		(fi.Mode().Type() == fs.ModeSymlink || fi.Mode().Perm() == fs.FileMode(f.mode)&fs.ModePerm)
 }
 
-// Drop notes that path is looked at: from now on, what the record says counts. What was put there may go, and come back when its
-// deletion is out already. It tells whether something was put there.
+// Drop forgets path, and tells whether it was remembered. The caller is about to look at path, and from then on the
+// record counts. Otherwise the file could go, and come back unnoticed after its deletion was published.
 func (o *OwnWrites) Drop(path string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

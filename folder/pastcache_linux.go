@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// PastCache returns a reader of what the disk has of f, whatever the page cache has. Where a file system cannot tell,
-// what it does not need to have in memory is dropped first.
+// PastCache returns a reader of f that bypasses the page cache. If the file system has no direct I/O, PastCache drops
+// the file's clean pages from the cache instead.
 func PastCache(f *os.File) io.Reader {
 	const size, align = 1 << 20, 4096
 	buf := make([]byte, size+align)
@@ -36,7 +36,7 @@ func PastCache(f *os.File) io.Reader {
 	return f
 }
 
-// A directReader reads whole pages: a file that is read directly takes nothing else.
+// A directReader reads whole pages, as direct I/O requires.
 type directReader struct {
 	f   *os.File
 	buf []byte // aligned

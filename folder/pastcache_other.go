@@ -7,5 +7,5 @@ import (
 	"os"
 )
 
-// PastCache returns a reader of f. Here, nothing tells what the disk has and the memory has otherwise.
+// PastCache returns f: on this system it cannot bypass the page cache.
 func PastCache(f *os.File) io.Reader { return f }

@@ -14,7 +14,7 @@ func IsOurs(path string) bool {
 	return path == StateDir || strings.HasPrefix(path, StateDir+"/")
 }
 
-// Allowed tells whether a peer may speak of a path: it leads nowhere outside the folder, nor into our own state.
+// Allowed fails if a peer must not name a path, because it leads outside the folder or into StateDir.
 func Allowed(path string) error {
 	if err := beneath.Valid(path); err != nil {
 		return fmt.Errorf("path %.200q: %w", path, err)
@@ -25,7 +25,7 @@ func Allowed(path string) error {
 	return nil
 }
 
-// Below returns what tells whether a path is one of some, or below one of them; "" is the folder, and all is below it.
+// Below returns a function that tells whether a path is at or below one of paths. "" is the folder, and covers all.
 func Below(paths ...string) func(string) bool {
 	return func(path string) bool {
 		return slices.ContainsFunc(paths, func(p string) bool {
@@ -36,7 +36,8 @@ func Below(paths ...string) func(string) bool {
 
 // Outermost returns paths, in order, without repeats and without what lies below another of them.
 func Outermost(paths []string) []string {
-	// A NUL, which is in no path and sorts first, behind each name has what lies below a path follow it at once.
+	// End each name with a NUL, which is in no path and sorts first. Then all that is below a path sorts right after
+	// it.
 	marked := make([]string, len(paths))
 	for i, p := range paths {
 		marked[i] = strings.ReplaceAll(p+"/", "/", "\x00")

@@ -13,10 +13,9 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// What belongs to resonate itself stays on this machine, wherever it lies in the folder: keys, members, state,
-// settings, and what folders keep in StateDir. It is ignored by rules that no other can undo. So all that holds of what
-// is ignored holds of it: peers that speak of it change the tree, never the disk. In addition, its content is given to
-// nobody.
+// Resonate's own files stay on this machine, wherever they lie in the folder: keys, members, state, settings, and the
+// StateDir of any folder. Rules that no other rule can undo ignore them. So, as for any ignored path, a peer's version
+// changes the tree but never the disk. In addition, the node never serves their content.
 
 const (
 	programDir = "resonate" // in each of the user's base directories
@@ -28,12 +27,12 @@ const maxAsked = 1000
 
 // ours knows what belongs to resonate itself in a folder.
 type ours struct {
-	homes map[string]bool // paths of what this daemon has outside StateDir
+	homes map[string]bool // this daemon's own directories in the folder, outside StateDir
 	state string          // where the nodes of this user have their state
-	asked map[string]bool // what was found to be resonate's own, though it may be gone, or never have been here
+	asked map[string]bool // paths that rule has matched, whether they exist or not
 }
 
-// findOurs returns what is known of the folder root for a daemon with these options.
+// findOurs finds those of the daemon's own directories that lie in the folder root.
 func findOurs(root string, o Options) ours {
 	s := ours{homes: make(map[string]bool), asked: make(map[string]bool), state: filepath.Join(o.StateHome, programDir)}
 	root = resolved(root)
@@ -73,9 +72,9 @@ func resolved(path string) string {
 	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
 }
 
-// rule returns the rule by which a path, with that last name, is resonate's own: nil if it is not. It looks at names
-// alone, so that it is the same for what peers tell of and is not here. Other users, and daemons with other base
-// directories, are known by what their files are called.
+// rule returns the rule that makes a path resonate's own, or nil. name is the path's last name. rule looks only at
+// names, so it also works for a path that a peer announces and this disk lacks. It recognises the files of other users,
+// and of daemons with other base directories, by their names too.
 func (s *ours) rule(path, name string) *ignore.Rule {
 	dir := path[:max(0, len(path)-len(name)-1)]
 	is := false
@@ -89,7 +88,7 @@ func (s *ours) rule(path, name string) *ignore.Rule {
 	case endsWith(dir, programDir):
 		_, err := merkle.ParseNodeID(strings.TrimSuffix(name, ".sock"))
 		is = err == nil || name == sshconn.TrustedKeys
-	case strings.HasPrefix(name, programDir+"@"): // units of its services, and what has them started
+	case strings.HasPrefix(name, programDir+"@"): // its service units, and the links that enable them
 		is = strings.Contains("/"+dir+"/", "/systemd/user/")
 	}
 	if !is {
@@ -107,8 +106,8 @@ func endsWith(path, names string) bool {
 	return is && (rest == "" || strings.HasSuffix(rest, "/"))
 }
 
-// whole returns a rule for all that lies in a directory, where what lies there tells that it is not to be synchronised
-// with this folder: another user's keys or settings; or a synced folder, which has peers of its own.
+// whole returns a rule that ignores all in a directory, if the files there show that it must not be synchronised with
+// this folder. That is so for another user's keys or settings, and for a synced folder, which has peers of its own.
 func (s *ours) whole(root *beneath.Root, dir string) *ignore.File {
 	if dir == "" {
 		return nil
@@ -142,13 +141,13 @@ func (s *ours) synced(root *beneath.Root, dir string) bool {
 	return err == nil && m.madeFor(info, beneath.Birth(filepath.Join(root.Name(), dir))) || recordedPlace(filepath.Join(s.state, m.Node.String())) == filepath.Join(root.Name(), dir)
 }
 
-// IsPrivate tells whether a path is resonate's own, or lies in what is: what is there is given to nobody.
+// IsPrivate tells whether a path is resonate's own, or lies in a directory that is. Its content is never served.
 func (s *Rules) IsPrivate(path string) bool {
 	rule, ignored := s.Match(path, false)
 	return ignored && rule.Source == oursSource
 }
 
-// Synced returns the synced folder in this one in which a path lies, "" if there is none.
+// Synced returns the nested synced folder in which a path lies, or "" if there is none.
 func (s *Rules) Synced(path string) string {
 	if rule, ignored := s.Match(path, false); ignored && strings.HasSuffix(rule.Source, "/"+MarkerPath) {
 		return strings.TrimSuffix(rule.Source, "/"+MarkerPath)
@@ -156,7 +155,7 @@ func (s *Rules) Synced(path string) string {
 	return ""
 }
 
-// Apart returns what was found to be resonate's own, and which directories are synced folders.
+// Apart returns the paths that were found to be resonate's own, and the nested synced folders.
 func (s *Rules) Apart() (own, folders []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"resonate/merkle"
 )
 
-// SplitLong reads a long file on all processors, where no other file is being read so: then on one. One that is shorter
-// than it was is as if it had no blocks: it is read again. grown is as merkle.SplitAt has it.
+// SplitLong cuts a long file into blocks. It uses all processors, or one if another call is using them. It returns no
+// blocks if the file has become shorter, so that the caller reads it again. For grown, see merkle.SplitAt.
 func (fo *Folder) SplitLong(source io.ReaderAt, size int64, grown func(merkle.BlockList)) (merkle.BlockList, error) {
 	workers := 1
 	if fo.splitting.TryLock() {
@@ -30,14 +30,14 @@ type File interface {
 	io.ReaderAt
 }
 
-// A Reader ends reading a long file when its context does.
+// A Reader reads a long file, and fails once its context has ended.
 type Reader struct {
 	ctx  context.Context
 	f    File
 	turn *DiskTurn // nil: it has its usual turn at the disk
 }
 
-// Reader returns a reader of f. With last, each goroutine that reads it comes last at the disk.
+// Reader returns a reader of f. With last, its ReadAt has the lowest I/O priority.
 func (fo *Folder) Reader(ctx context.Context, f File, last bool) Reader {
 	if last {
 		return Reader{ctx, f, &fo.Turn}
@@ -45,6 +45,7 @@ func (fo *Folder) Reader(ctx context.Context, f File, last bool) Reader {
 	return Reader{ctx, f, nil}
 }
 
+// Read implements io.Reader.
 func (c Reader) Read(p []byte) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
@@ -52,6 +53,7 @@ func (c Reader) Read(p []byte) (int, error) {
 	return c.f.Read(p)
 }
 
+// ReadAt implements io.ReaderAt.
 func (c Reader) ReadAt(p []byte, at int64) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err

@@ -20,22 +20,21 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// ownRules is the file in the node's state directory that holds the machine's own ignore patterns, which are never synced.
+// ownRules is the file in the state directory that holds the machine's own ignore patterns. They are never synced.
 const ownRules = "ignore"
 
-// errTooLong tells that a rule file is longer than is read.
+// errTooLong tells that a rule file exceeds ignore.MaxSize.
 var errTooLong = errors.New("longer than 1 MiB")
 
-// ErrBeingWritten tells that somebody is saving a rule file: it may be empty for a moment.
+// ErrBeingWritten tells that a program is saving a rule file, which may be empty for a moment.
 var ErrBeingWritten = errors.New("it is being written")
 
-// Rules are the ignore rules in effect. A directory's rule file is read when a path in it is first asked about, so that
-// they are known before anything in it is looked at, whoever asks: the watcher and the scans walk by the same rules as
-// the loop decides. From then on the loop alone has it read again (refresh), and acts upon what changed. Safe for
-// concurrent use.
+// Rules are the ignore rules in effect. They read a directory's rule file when any caller first asks about a path in
+// it. So the watcher, the scans and the folder's owner all use the same rules from the start. After that only the owner
+// has the file read again, by Refresh, and acts on the changes. Rules are safe for concurrent use.
 type Rules struct {
 	root *beneath.Root
-	path string // of the machine's own
+	path string // the file of the machine's own patterns
 
 	device uint64 // of the folder
 
@@ -44,12 +43,12 @@ type Rules struct {
 	matcher *ignore.Matcher
 	ours    ours
 	files   map[string]*ignore.File // by directory, where there is one
-	own     []string                // lines
-	unsure  error                   // of these; nil: it is sure what they mean
+	own     []string                // the lines of that file
+	unsure  error                   // why the meaning of own is unsure; nil: it is sure
 }
 
-// newRules reads the machine's own patterns. state is the node's directory, o names the others in which resonate keeps
-// what is its own.
+// newRules reads the machine's own patterns. state is the node's state directory, and o names resonate's other
+// directories.
 func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	info, err := root.Info()
 	if err != nil {
@@ -111,15 +110,15 @@ func (s *Rules) Mounted(dir string) bool {
 	return s.mounts[dir]
 }
 
-// Match is ignored with the rule that decides.
+// Match is Ignored, and also returns the rule that decides. It does not consider mounts.
 func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.matcher.Match(path, isDir)
 }
 
-// load reads the rules of a directory for the matcher. What is wrong with them is told by refresh. Where nobody knows
-// what a file says, as after a restart, nothing beside it is let out.
+// load reads the rules of a directory for the matcher. It leaves errors for Refresh to report. If the file is
+// unreadable and no earlier rules are known, as after a restart, load ignores everything beside the file.
 func (s *Rules) load(dir string) *ignore.File {
 	file, err := s.read(dir)
 	if path := merkle.Join(dir, ignore.Name); err != nil && file == nil && s.files[dir] == nil {
@@ -133,11 +132,11 @@ func (s *Rules) load(dir string) *ignore.File {
 	return s.files[dir]
 }
 
-// An unsureError tells why it is not sure what some line of a rule file means. The others count, and it leaves out all
-// that it may mean.
+// An unsureError tells why the meaning of a line in a rule file is unsure. The other lines count, and that line ignores
+// all that it may mean.
 type unsureError struct{ error }
 
-// RulesProblem returns what the user is told of a rule file, and what to do about it.
+// RulesProblem returns the cause and the remedy that the user sees for an error of a rule file.
 func RulesProblem(err error) (cause, remedy string) {
 	if errors.As(err, new(unsureError)) {
 		return "not sure what it leaves out: " + err.Error(), "save it in UTF-8; until then it leaves out all that it may mean"
@@ -146,8 +145,8 @@ func RulesProblem(err error) (cause, remedy string) {
 		"make it a readable file of at most 1 MiB; until then what was known of it counts, or else nothing beside it is synced"
 }
 
-// read parses a directory's rule file; nil if there is none. A symbolic link is none. With an unsureError comes a file
-// all the same. Of a directory that is resonate's own in all, no rule file counts.
+// read parses a directory's rule file. It returns nil if there is none, or only a symbolic link. It returns a file even
+// with an unsureError. A directory that is resonate's own as a whole has no rules of its own.
 func (s *Rules) read(dir string) (*ignore.File, error) {
 	if all := s.ours.whole(s.root, dir); all != nil {
 		return all, nil
@@ -182,21 +181,21 @@ func (s *Rules) read(dir string) (*ignore.File, error) {
 	return file, nil
 }
 
-// RulesDependOn tells whether a file of that name has a say in which rules count beside it.
+// RulesDependOn tells whether a file of that name affects the rules of its directory.
 func RulesDependOn(name string) bool {
 	return name == ignore.Name || name == StateDir || name == sshconn.TrustedKeys
 }
 
-// MayDiffer tells whether the rules of a directory, in which there are such names, have to be read again: something has
-// a say in them, or had.
+// MayDiffer tells whether the rules of a directory must be read again, given the names in it. They must if a file there
+// affects them, or did before.
 func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return dir == "" && s.unsure != nil || names[ignore.Name] || names[sshconn.TrustedKeys] || s.files[dir] != nil || names[StateDir] && dir != ""
 }
 
-// Refresh reads a directory's rule file again, and tells whether other rules count from now on. After an error those that
-// were known still count.
+// Refresh reads a directory's rule file again, and tells whether the rules have changed. If the file cannot be read,
+// the known rules stay.
 func (s *Rules) Refresh(dir string) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -240,7 +239,7 @@ func (s *Rules) OwnPatterns() []string {
 	return out
 }
 
-// AddOwn adds patterns to the machine's own that are not among them yet, and tells how many those were.
+// AddOwn adds patterns to the machine's own, and returns how many were new.
 func (s *Rules) AddOwn(patterns []string) (int, error) {
 	return s.changeOwn(func(lines []string) []string {
 		for _, p := range patterns {
@@ -259,8 +258,8 @@ func (s *Rules) RemoveOwn(patterns []string) (int, error) {
 	})
 }
 
-// changeOwn writes the machine's own patterns anew, as a whole, and then has them count. It returns by how many lines they
-// differ.
+// changeOwn replaces the file of the machine's own patterns, and then puts them into effect. It returns the number of
+// lines added or removed.
 func (s *Rules) changeOwn(change func(lines []string) []string) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -286,7 +285,8 @@ func (s *Rules) changeOwn(change func(lines []string) []string) (int, error) {
 // DecodeText is ignore.Decode, for other files that people write.
 func DecodeText(data []byte) (text []byte, sure bool) { return ignore.Decode(data) }
 
-// OwnProblem returns the file of this machine's own patterns, and what a user is told where it is not sure what they mean.
+// OwnProblem returns the file of this machine's own patterns. If their meaning is unsure, it also returns a cause and a
+// remedy for the user.
 func (s *Rules) OwnProblem() (file, cause, remedy string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -300,5 +300,5 @@ func (s *Rules) OwnProblem() (file, cause, remedy string) {
 // Holds tells whether a device is that of the folder.
 func (s *Rules) Holds(device uint64) bool { return device == s.device }
 
-// Reserve replaces what tells resonate's own paths. It is for tests, which play an earlier version.
+// Reserve replaces the rule that recognises resonate's own paths. It is for tests, which play an earlier release.
 func (s *Rules) Reserve(rule func(path, name string) *ignore.Rule) { s.matcher.Reserve(rule) }

@@ -8,12 +8,13 @@ import (
 	"resonate/beneath"
 )
 
-// Fstat is beneath.Fstat for an open file of the folder, with the mode it has but for a mark. Anybody may call it.
+// Fstat is beneath.Fstat for an open file of the folder, but returns the mode that the file has without its mark.
 func (fo *Folder) Fstat(f *os.File) (beneath.Info, error) {
 	return fo.Unmarked(func() (beneath.Info, error) { return beneath.Fstat(f) })
 }
 
-// Unmarked returns what stat tells of an open file of the folder, with the mode it has but for a mark. Anybody may call it.
+// Unmarked calls stat for an open file of the folder, and returns the result with the mode that the file has without
+// its mark.
 func (fo *Folder) Unmarked(stat func() (beneath.Info, error)) (beneath.Info, error) {
 	for {
 		undone := fo.Shown.undone.Load()
@@ -24,7 +25,7 @@ func (fo *Folder) Unmarked(stat func() (beneath.Info, error)) (beneath.Info, err
 	}
 }
 
-// ShownModes are the write bits of marked files, for all who look at files, at the same time.
+// ShownModes remembers the write bits that marked files have lost. It is safe for concurrent use.
 type ShownModes struct {
 	undone atomic.Uint64 // counts the marks taken away
 	count  atomic.Int64
@@ -32,7 +33,8 @@ type ShownModes struct {
 	bits   map[uint64]uint32 // by inode
 }
 
-// Of returns info with the mode that the file has but for a mark. One that has any write bit was made writable by somebody since.
+// Of returns info with the mode that the file has without its mark. A file with any write bit keeps its mode: a user
+// has made it writable since.
 func (s *ShownModes) Of(info beneath.Info) beneath.Info {
 	if info.Kind == beneath.File && info.Mode&WriteBits == 0 && s.count.Load() > 0 {
 		s.mu.RLock()

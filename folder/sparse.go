@@ -10,13 +10,13 @@ import (
 	"resonate/merkle"
 )
 
-// page is the unit of holes, in bytes: what file systems allocate, nearly all of them.
+// page is the unit of holes in bytes. Nearly all file systems allocate in this unit.
 const page = 4 << 10
 
 var zeroPage [page]byte
 
-// WriteSparse writes data at an offset of a new file, and leaves out the pages that are zero: where nothing else was ever written, they
-// are holes. EndSparse completes the file. Writers of different parts may be at work at once.
+// WriteSparse writes data at an offset of a new file. It skips pages of zeros, which stay holes if nothing else was
+// written there. EndSparse completes the file. Several goroutines may write different parts at once.
 func WriteSparse(f *os.File, data []byte, offset int64) error {
 	for len(data) > 0 {
 		n, hole := run(data, offset)
@@ -30,7 +30,8 @@ func WriteSparse(f *os.File, data []byte, offset int64) error {
 	return nil
 }
 
-// run returns how many bytes of data, which is to lie at offset, are whole pages of zeros (a hole), or reach up to the next such page.
+// run returns the length of the first run in data, and whether it is a hole. A run is either whole pages of zeros, or
+// the bytes up to the next such page. offset is the place of data in the file.
 func run(data []byte, offset int64) (n int, hole bool) {
 	for n < len(data) {
 		end := min(len(data), n+page-int((offset+int64(n))%page))
@@ -62,7 +63,8 @@ func CopySparse(to *os.File, from io.Reader) error {
 	}
 }
 
-// EndSparse gives a file that WriteSparse has written its size, which holes at its end would leave short, and tells what it was before.
+// EndSparse extends a file that WriteSparse has written to its size, since holes at the end leave it short. It returns
+// the file's info from before that.
 func EndSparse(f *os.File, size int64) (beneath.Info, error) {
 	info, err := beneath.Fstat(f)
 	if err == nil && info.Size < size {
@@ -76,10 +78,10 @@ var hole = sync.OnceValue(func() merkle.Block {
 	return merkle.Block{Hash: merkle.HashBlock(make([]byte, merkle.MaxBlock)), Size: merkle.MaxBlock}
 })
 
-// IsHole tells whether a block is all zeros, and need not be fetched: one of a long run, that is.
+// IsHole tells whether a block is part of a long run of zeros. Such a block need not be fetched.
 func IsHole(b merkle.Block) bool { return b.Size == merkle.MaxBlock && b == hole() }
 
-// SparseWriter returns what writes a new file from its beginning on, with holes. EndSparse completes the file.
+// SparseWriter returns a writer that fills a new file from its start, with holes. EndSparse completes the file.
 func SparseWriter(f *os.File) io.Writer { return &sparseWriter{f: f} }
 
 type sparseWriter struct {

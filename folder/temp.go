@@ -9,7 +9,7 @@ import (
 	"resonate/merkle"
 )
 
-// RemoveTree removes a directory of ours with all that is in it, none of which was ever in place.
+// RemoveTree removes a temporary directory with all its contents. None of them may ever have been in place.
 func (fo *Folder) RemoveTree(dir string) error {
 	info, err := fo.Root.Lstat(dir)
 	if err != nil {
@@ -41,15 +41,16 @@ func (fo *Folder) RemoveTree(dir string) error {
 	return fo.Root.RemoveDir("build.remove", dir)
 }
 
-// Partial ends the name of a temporary file that is still being written, or waits to be put in place. Such a file has never been swapped with
-// anything, so no user ever wrote to it; only a whole one loses this ending, and only then may it displace a file.
+// Partial ends the name of a temporary file that is still being written, or waits to be put in place. Such a file was
+// never swapped into the folder, so no user has written to it. Only a complete file loses this ending, and only then
+// may it displace another.
 const Partial = ".part"
 
 // besidePrefix begins the names of temporary files that lie beside their paths. They are resonate's own (private.go),
-// and end as others do (Partial).
+// and use Partial like other temporary files.
 const besidePrefix = StateDir + "-tmp-"
 
-// IsBeside tells whether a path has the name of one.
+// IsBeside tells whether a path names a temporary file that lies outside TmpDir: see TempIn.
 func IsBeside(path string) bool {
 	i := strings.LastIndexByte(path, '/') + 1
 	rest, is := strings.CutPrefix(path[i:], besidePrefix)
@@ -62,12 +63,12 @@ var besideName = regexp.MustCompile(`^[0-9a-f]{8}-[0-9]+(\.part)*$`)
 // TempName returns the path of a new temporary file.
 func (fo *Folder) TempName() string { return fmt.Sprintf("%s/%x-%d", TmpDir, fo.run, fo.temps.Add(1)) }
 
-// TempIn returns the path of a new temporary file in a directory that takes nothing from elsewhere.
+// TempIn returns the path of a new temporary file in dir. It is for directories that no file can be renamed into.
 func (fo *Folder) TempIn(dir string) string {
 	return merkle.Join(dir, besidePrefix+fo.TempName()[len(TmpDir)+1:])
 }
 
-// OfThisRun tells whether TempIn has given out a name.
+// OfThisRun tells whether a name comes from TempIn of this run.
 func (fo *Folder) OfThisRun(name string) bool {
 	return strings.HasPrefix(name, fmt.Sprintf("%s%x", besidePrefix, fo.run))
 }

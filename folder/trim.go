@@ -11,8 +11,9 @@ import (
 	"resonate/merkle"
 )
 
-// TrimHistory removes what is older than maxAge, then what can be spared most easily until maxSize is kept. What cannot be removed stands
-// in the way of nothing else, and nothing else goes in its place: it may be another user's, in a directory that was deleted as a whole.
+// TrimHistory removes the files older than maxAge. Then it removes the least valuable ones until maxSize bytes are
+// left. A file that cannot be removed does not stop it, and no other file goes in its place. Such a file may be another
+// user's, in a directory that was deleted whole.
 func (fo *Folder) TrimHistory(now time.Time, maxAge time.Duration, maxSize int64) (failed error) {
 	if maxAge == 0 && maxSize == 0 {
 		return nil
@@ -47,12 +48,12 @@ func (fo *Folder) TrimHistory(now time.Time, maxAge time.Duration, maxSize int64
 	return failed
 }
 
-// briefly is what share of the time since then a version must have stood at its path to count for as much as others.
+// briefly defines a short-lived version: it stood at its path for less than 1/briefly of the time since then.
 const briefly = 16
 
-// spared puts what is kept in the order in which it goes where it is too much: the oldest first, but before all others those versions that a later one
-// of the same path soon followed, the shortest-lived first. A file that is written to for hours, as a log or a download, would else drive out all
-// that was deleted or replaced elsewhere in the folder.
+// spared sorts kept files in the order in which they are trimmed. First come the short-lived versions of which a later
+// one is kept, the shortest-lived first. The rest follows, the oldest first. Otherwise a log or a download that is
+// written for hours would drive all other files out of the history.
 func spared(all []control.Kept, now time.Time) []control.Kept {
 	slices.SortFunc(all, func(a, b control.Kept) int { return cmp.Or(strings.Compare(a.Path, b.Path), a.Time.Compare(b.Time)) })
 	type brief struct {
@@ -88,7 +89,8 @@ func (fo *Folder) trim(k control.Kept) error {
 	if k.Kind == merkle.Dir.String() {
 		remove = fo.Root.RemoveDir
 	}
-	if err := fo.InWritable(k.File, nil, func() error { return remove("history.trim", k.File) }); err != nil { // what was kept with its directory may lie in a read-only one
+	// A file that was kept with its directory may lie in a read-only one.
+	if err := fo.InWritable(k.File, nil, func() error { return remove("history.trim", k.File) }); err != nil {
 		return IgnoreMissing(err)
 	}
 	for dir := path.Dir(k.File); dir != HistoryDir; dir = path.Dir(dir) {

@@ -12,7 +12,7 @@ import (
 	"resonate/merkle"
 )
 
-// WriteWhole makes the file temp with all that an entry says, and these bytes. made tells that there is such a file, even after
+// WriteWhole creates the file temp with data and the metadata of an entry. made tells that the file exists, even after
 // an error.
 func (fo *Folder) WriteWhole(temp string, e *merkle.Entry, data []byte) (disk index.Disk, made bool, err error) {
 	if n, hole := run(data, 0); n == len(data) && !hole && len(e.Xattrs) == 0 && !fo.o.KeepOwner {
@@ -50,10 +50,10 @@ func (fo *Folder) Dress(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	return fo.finishFile(f, e)
 }
 
-// ErrNoSymlinks tells of a file system as FAT.
+// ErrNoSymlinks tells that the file system has no symbolic links, like FAT.
 var ErrNoSymlinks = errors.New("the file system here has no symbolic links")
 
-// WriteLink makes the symlink temp, with all that an entry says. After an error it may be there.
+// WriteLink creates the symlink temp with the target and metadata of an entry. It may exist even after an error.
 func (fo *Folder) WriteLink(temp string, e *merkle.Entry) (index.Disk, error) {
 	if err := fo.Root.Symlink("apply.symlink", e.Target, temp); err != nil {
 		if errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EOPNOTSUPP) {
@@ -72,8 +72,8 @@ func (fo *Folder) WriteLink(temp string, e *merkle.Entry) (index.Disk, error) {
 	return disk, err
 }
 
-// InWritable runs an operation in the directory of path. Where that directory's own mode forbids it, because a user
-// made it read-only, it is made writable for the moment. before, unless nil, is called ahead of that, and may forbid it.
+// InWritable runs an operation in the directory of path. If a user has made that directory read-only, InWritable makes
+// it writable for the moment. It first calls before, unless that is nil. An error from before forbids the change.
 func (fo *Folder) InWritable(path string, before func(dir string, info beneath.Info) error, op func() error) error {
 	err := op()
 	dir, _ := merkle.SplitPath(path)

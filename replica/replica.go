@@ -59,7 +59,7 @@ type Options struct {
 	Witness     bool             // no user's folder: the node has no files, and Mode is Send
 	Policy      reconcile.Policy // what is done about conflicts
 	Lazy        bool             // fetch a content only when a program reads it
-	Site        string           // news cross sites through one node of each; "": no site
+	Site        string           // changes cross sites through one node of each; "": no site
 	CacheSize   int64            // with Lazy: how many bytes of peers' files stay here; 0: any
 	KeepOwner   bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
 	Fresh       bool             // begin anew: what was agreed before is forgotten, nothing is deleted

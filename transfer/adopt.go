@@ -15,8 +15,8 @@ func (p *Part) begins(list merkle.BlockList) bool {
 	return len(p.list) <= len(list) && slices.Equal(p.list, list[:len(p.list)])
 }
 
-// openPart opens the temporary file of a long job: the one that was kept, where that is of the same content, and marks
-// in have what is in it; otherwise a new one, which may begin as a clone.
+// openPart opens the temporary file of a long job. It reuses the kept file if that has the same content, and marks its
+// blocks in have. Otherwise it creates a new file, which may begin as a clone.
 func (r *Receiver) openPart(j *Job, have []bool) error {
 	own := &j.long.own
 	if p := own.Kept; p != nil && p.begins(j.Blocks) {
@@ -39,8 +39,8 @@ func (r *Receiver) openPart(j *Job, have []bool) error {
 	return r.cloneOld(j, have)
 }
 
-// adoptPart finds out which blocks of a job are in a kept file where they belong. If there are none in a file of which
-// nothing is known, it is cut into blocks: it may hold an earlier version.
+// adoptPart marks the blocks of a job that are at their right place in a kept file. If an unknown file has none,
+// adoptPart cuts it into blocks, because it may hold an earlier version.
 func (r *Receiver) adoptPart(j *Job, p *Part, file *os.File, have []bool) bool {
 	if p.list != nil {
 		copy(have, p.have)

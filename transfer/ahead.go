@@ -9,7 +9,7 @@ import (
 	"resonate/syncproto"
 )
 
-// enter has a long file not be ended until release, if it was prepared and is not complete.
+// enter keeps a long fetch from ending until release. It returns false if the fetch is not prepared, or has ended.
 func (l *longFetch) enter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -20,8 +20,9 @@ func (l *longFetch) enter() bool {
 	return true
 }
 
-// want takes those blocks between two places of a long file that are not here and that nobody is at, for release to end
-// that. lacks tells whether any is not here. Where others are at all of them, came is closed when something has come.
+// want claims the missing blocks in a range of bytes that no stream is fetching. The caller must call release for them.
+// lacks tells whether any block of the range is missing. If streams are fetching all the missing ones, came is closed
+// when a block arrives.
 func (l *longFetch) want(offset, size int64) (taken []int, lacks bool, came <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,7 +40,7 @@ func (l *longFetch) want(offset, size int64) (taken []int, lacks bool, came <-ch
 			taken = append(taken, i)
 		}
 	}
-	for _, c := range l.repeats { // which would be copied when all others are here
+	for _, c := range l.repeats { // these would be copied only at the end
 		if wanted(c.block) {
 			taken = append(taken, c.block)
 		}
@@ -56,7 +57,7 @@ func (l *longFetch) want(offset, size int64) (taken []int, lacks bool, came <-ch
 	return nil, true, l.came
 }
 
-// wake tells who waits that blocks have come, or that nobody is at some. The caller holds the mutex.
+// wake tells waiting readers that blocks have arrived, or can be claimed. The caller holds the mutex.
 func (l *longFetch) wake() {
 	if l.came != nil {
 		close(l.came)
@@ -64,10 +65,10 @@ func (l *longFetch) wake() {
 	}
 }
 
-// An Ahead reads a long file while that is being fetched. What its reader wants is asked for at once, over a stream of
-// its own.
+// An Ahead reads a long file while that is being fetched. It fetches the blocks that its reader wants at once, over a
+// stream of its own.
 type Ahead struct {
-	File *os.File // where it is put together, open for reading
+	File *os.File // the temporary file, open for reading
 
 	r   *Receiver
 	job *Job
@@ -78,7 +79,7 @@ type Ahead struct {
 	over    bool
 }
 
-// ReadAhead opens the file of a long job; nil: no stream has begun with it yet, or it has ended.
+// ReadAhead opens the file of a long job. It returns nil if no stream has prepared the job yet, or the job has ended.
 func (r *Receiver) ReadAhead(j *Job) *Ahead {
 	if !j.long.enter() {
 		return nil
@@ -91,8 +92,9 @@ func (r *Receiver) ReadAhead(j *Job) *Ahead {
 	return &Ahead{File: file, r: r, job: j}
 }
 
-// Want takes those blocks of some bytes that are not here and that no stream is at. The caller hands them to Ask. lacks
-// tells whether any block is not here. Where streams are at all of them, came is closed when something has come.
+// Want claims the missing blocks in a range of bytes that no stream is fetching. The caller must hand them to Ask.
+// lacks tells whether any block of the range is missing. If streams are fetching all the missing ones, came is closed
+// when a block arrives.
 func (a *Ahead) Want(offset, size int64) (taken []int, lacks bool, came <-chan struct{}) {
 	return a.job.long.want(offset, size)
 }

@@ -8,7 +8,7 @@ import (
 	"resonate/syncproto"
 )
 
-// fetchBatch fetches a batch and hands the outcome of each to the loop. The error is that of the stream.
+// fetchBatch fetches a batch, and posts the outcome of each job to the owner. It returns the stream's error.
 func (r *Receiver) fetchBatch(f *syncproto.Fetcher, batch []*Job) error {
 	var wants []syncproto.Want
 	var whose []*Job

@@ -10,49 +10,49 @@ import (
 	"resonate/syncproto"
 )
 
-// A piece of a long file that one stream fetches at a time has a sixteenth of what is left, within these bounds of blocks
-// (some 146 KB each): small files are asked for in between, and at the end all streams are done at about the same time.
+// A stream fetches a long file in pieces. A piece has a sixteenth of the remaining blocks (some 146 KB each), within
+// these bounds. So small files get a turn in between, and all streams finish at about the same time.
 const (
 	minPiece = 8
 	maxPiece = 56
 )
 
-// A longFetch is what the streams of all peers that have a long file know of fetching it together. One of them prepares
-// it: it sees which blocks are on the own disk. The others are then fetched by whichever stream is free.
+// A longFetch is the state that all streams share while they fetch one long file. One stream prepares the fetch: it
+// finds the blocks that are on this disk. Any free stream then fetches the other blocks.
 type longFetch struct {
 	own      ownPlaces // where blocks may be on the own disk
-	offsets  []int64   // of each block in the file; set by who prepares it, before anything is claimed
-	demanded bool      // a program waits for some of it, and may cease to: little is asked for at a time
+	offsets  []int64   // of each block in the file; set during preparation, before any block is claimed
+	demanded bool      // a program waits for a part of it, and may give up: pieces are small
 
 	mu      sync.Mutex
 	sources []*jobQueue // of the peers that may be asked
 	dropped []*jobQueue // of those that may not, any more
 	ruined  bool        // by an error of this node's own
-	begun   bool        // somebody prepares it, or has
+	begun   bool        // a stream is preparing it, or has
 	ended   bool
 	open    bool          // it is being prefetched: more may be offered
 	active  int           // goroutines at work on it
-	todo    []int         // blocks to be fetched that nobody is at
+	todo    []int         // blocks to be fetched that no stream has claimed
 	have    []bool        // blocks that are in the temporary file; nil before it is prepared
 	fetched int64         // bytes that peers have sent
 	repeats []blockCopy   // blocks to be copied from there when all others are in
-	err     error         // the first that came in the way
-	came    chan struct{} // closed when something has come; nil: nobody waits for that
+	err     error         // the first error
+	came    chan struct{} // closed when a block arrives; nil: no reader waits
 
 	seen    map[merkle.Hash]bool // blocks that were offered; nil: it is a file that was announced
-	content merkle.Hash          // of what is prefetched, once all of it was offered; the loop's
+	content merkle.Hash          // of a prefetch, once all of it was offered; only the owner uses it
 }
 
-// Own is where the owner knows blocks of a long file to be on the own disk.
+// Own says where the owner knows blocks of a long file to be on this disk.
 type Own struct {
 	Twin string           // the path of a file with the very same content; "": none
-	Base merkle.BlockList // of what stands at the path itself; nil: Options.Blocks tells
-	Old  *KnownFile       // that file; nil: its blocks cannot be taken unread
+	Base merkle.BlockList // of the file at the path itself; nil: ask Options.Blocks
+	Old  *KnownFile       // that file; nil: its blocks must be read to be trusted
 	Kept *Part            // what an earlier try has left; nil: nothing
 }
 
-// MakeLong has a job fetched block by block, from some sources. It sorts them: the first one is to be given the job. Of
-// a file that is demanded, little is asked for at a time.
+// MakeLong makes j a job that is fetched block by block from sources. It sorts sources, and the caller must give the
+// job to the first. A demanded file is fetched in small pieces.
 func (j *Job) MakeLong(sources []*Source, own Own, demanded bool) {
 	j.long = &longFetch{demanded: demanded, own: ownPlaces{Own: own}}
 	slices.SortStableFunc(sources, func(a, b *Source) int { return cmp.Or(SilentLast(a, b), cmp.Compare(a.RTT(), b.RTT())) })
@@ -62,7 +62,7 @@ func (j *Job) MakeLong(sources []*Source, own Own, demanded bool) {
 	j.Temp += "-" + partTag(j.Path)
 }
 
-// AddSource has a long file that is being fetched asked of one more peer, unless that is asked or has failed.
+// AddSource adds a source to a running long job, unless the job uses it already or it has failed.
 func (j *Job) AddSource(p *Source) {
 	l := j.long
 	l.mu.Lock()
@@ -76,7 +76,7 @@ func (j *Job) AddSource(p *Source) {
 	}
 }
 
-// Asks tells whether a long file is asked of a source.
+// Asks tells whether a long job uses a source.
 func (j *Job) Asks(p *Source) bool {
 	j.long.mu.Lock()
 	defer j.long.mu.Unlock()
@@ -108,15 +108,15 @@ func (j *Job) claim(q *jobQueue) (w *work, more bool) {
 	return w, len(l.todo) > 0
 }
 
-// hasBegun tells whether somebody prepares a long file, or has.
+// hasBegun tells whether a stream is preparing a long job, or has.
 func (j *Job) hasBegun() bool {
 	j.long.mu.Lock()
 	defer j.long.mu.Unlock()
 	return j.long.begun
 }
 
-// release ends what claim began: left is what was not fetched. err is why: the peer of q is not asked for this file any
-// more. Without any other, or after an error of this node's own, the job ends.
+// release ends the work that claim gave out. left holds the blocks that were not fetched. If err is not nil, the job
+// stops using the peer of q. The job ends when no source is left, or after a local error.
 func (r *Receiver) release(q *jobQueue, j *Job, left []int, err error) {
 	l := j.long
 	l.mu.Lock()
@@ -124,7 +124,7 @@ func (r *Receiver) release(q *jobQueue, j *Job, left []int, err error) {
 	l.todo = append(l.todo, left...)
 	l.wake()
 	if l.have == nil {
-		l.begun = false // another is to prepare it
+		l.begun = false // another stream must prepare it
 	}
 	l.mu.Unlock()
 	if err != nil {
@@ -133,7 +133,7 @@ func (r *Receiver) release(q *jobQueue, j *Job, left []int, err error) {
 	r.goOnLong(j)
 }
 
-// drop takes a peer's queue off the sources because of err; nil: all of them, for err is of this node's own.
+// drop removes a peer's queue from the sources because of err. A nil q means a local error, and removes all.
 func (l *longFetch) drop(q *jobQueue, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -201,7 +201,7 @@ func (r *Receiver) repeatBlocks(j *Job, repeats []blockCopy) {
 	r.release(nil, j, missed, nil)
 }
 
-// abandon deals with the long files in the queue of a peer that has left: they are asked of others, if there are.
+// abandon hands the long jobs of a peer that has left to their other sources, if there are any.
 func (r *Receiver) abandon(q *jobQueue) {
 	for _, j := range q.drain() {
 		j.long.drop(q, syncproto.ErrClosed)
@@ -209,8 +209,8 @@ func (r *Receiver) abandon(q *jobQueue) {
 	}
 }
 
-// prepareLong gets the block list of a long file where it did not come along, and sees which blocks are on the own disk.
-// These are copied, while streams fetch the others. The error is that of the stream.
+// prepareLong gets the block list of a long file if the job lacks it, and finds the blocks that are on this disk. It
+// copies these while streams fetch the others. It returns the stream's error.
 func (r *Receiver) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *Job) error {
 	l := j.long
 	err := r.listLong(f, j)
@@ -239,7 +239,7 @@ func (r *Receiver) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *Job) error 
 	return nil
 }
 
-// streamError returns err if it is of the stream, and not what the peer said about one file.
+// streamError returns err if the stream has failed, and nil if the peer has only refused one file.
 func streamError(err error) error {
 	for _, e := range []error{syncproto.ErrGone, syncproto.ErrFailed, syncproto.ErrWrongHash} {
 		if errors.Is(err, e) {
@@ -249,7 +249,7 @@ func streamError(err error) error {
 	return err
 }
 
-// listLong sees to the block list.
+// listLong finds the job's block list on this node, or else asks the peer for it.
 func (r *Receiver) listLong(f *syncproto.Fetcher, j *Job) (err error) {
 	own := &j.long.own
 	if own.Base == nil {
@@ -278,7 +278,8 @@ func (r *Receiver) listLong(f *syncproto.Fetcher, j *Job) (err error) {
 	return nil
 }
 
-// listTold returns the block list that was told as the difference to that of what stands here; nil: none was, or something else stands here.
+// listTold builds the block list from the announced difference to the local file. It returns nil if no difference was
+// announced, or if its base is another file.
 func (j *Job) listTold() merkle.BlockList {
 	told, base := j.Difference, j.long.own.Base
 	if told == nil || base.Root() != told.Base {
@@ -286,7 +287,7 @@ func (j *Job) listTold() merkle.BlockList {
 	}
 	list, err := told.List(base, j.Count, j.Entry.Size)
 	if err != nil || list.Root() != j.Entry.Content || list.Size() != j.Entry.Size {
-		return nil // it is asked for
+		return nil // listLong asks the peer
 	}
 	return list
 }
@@ -338,7 +339,8 @@ func (l *longFetch) got(block, sent int) {
 	l.mu.Unlock()
 }
 
-// There tells how many bytes of a long file are in its temporary file, and how many peers have sent for this job.
+// There returns how many bytes of a long file are in its temporary file, and how many of them peers have sent for this
+// job.
 func (j *Job) There() (all, fetched int64) {
 	l := j.long
 	l.mu.Lock()
@@ -354,7 +356,7 @@ func (j *Job) There() (all, fetched int64) {
 // hasSome tells whether there is anything in the temporary file that is worth keeping.
 func (j *Job) hasSome() bool { return j.long != nil && slices.Contains(j.long.have, true) }
 
-// begin sets what there is to know of the blocks, before any is fetched.
+// begin sets the offsets of the blocks and which of them are present, before any is fetched.
 func (j *Job) begin(have []bool) {
 	l := j.long
 	offset := int64(0)

@@ -8,8 +8,8 @@ import (
 	"resonate/merkle"
 )
 
-// Block lists of long files that were replaced are remembered for a while, so that peers who have the earlier version
-// need to be told the difference alone.
+// A node remembers the block lists of replaced long files for a while. It then sends only the difference to a peer that
+// has the earlier version.
 const (
 	MinOldList  = 64       // blocks; shorter ones are sent whole
 	maxOldLists = 16 << 20 // bytes of all lists remembered, encoded
@@ -30,7 +30,8 @@ type oldList struct {
 	since   time.Time
 }
 
-// Add remembers a list of what was replaced at path, and forgets others where there are too many, or too old ones.
+// Add remembers the list of a file that was replaced at path. It forgets the oldest lists if they are too old, or too
+// many.
 func (o *OldLists) Add(path string, content merkle.Hash, list merkle.BlockList, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

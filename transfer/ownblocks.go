@@ -10,14 +10,14 @@ import (
 	"resonate/merkle"
 )
 
-// ownPlaces is where blocks of a file may be on the own disk. Each block is checked as it is copied, for what lies there
-// may be changing. For blocks that are cloned, see ownclone.go.
+// ownPlaces says where blocks of a file may be on this disk. Each block is checked as it is copied, because the file
+// that holds it may be changing. For cloned blocks, see ownclone.go.
 type ownPlaces struct {
 	Own
 	files []*os.File // open
 }
 
-// close ends the use of what was opened. A kept file whose blocks were copied is needed no more.
+// close closes the files that were opened for copying.
 func (o *ownPlaces) close() {
 	for _, f := range o.files {
 		_ = f.Close() // was only read
@@ -30,11 +30,11 @@ type blockCopy struct {
 	block int
 	from  *os.File
 	at    int64
-	first int // where from is the temporary file itself: the block there
+	first int // if from is the temporary file itself: the block to copy
 }
 
-// matchOwn opens the temporary file of a long job, where possible the one that an earlier try has left, and finds out
-// which blocks to copy and which to fetch. A block that occurs again is fetched once: repeats are to be copied then.
+// matchOwn opens the temporary file of a long job, if possible the one of an earlier try. It decides which blocks to
+// copy and which to fetch. A repeated block is fetched once, and repeats lists its later copies.
 func (r *Receiver) matchOwn(j *Job) (copies, repeats []blockCopy, todo []int, err error) {
 	have := make([]bool, len(j.Blocks))
 	if err := r.openPart(j, have); err != nil {
@@ -87,7 +87,7 @@ func (j *Job) ownBlocks(r *Receiver) map[merkle.Hash]blockCopy {
 	return places
 }
 
-// add adds to places those blocks of an open file that it has, by the list of all. The file is closed with o.
+// add adds to places the blocks of f for which has is true. list holds all blocks of f. o.close closes f.
 func (o *ownPlaces) add(f *os.File, list merkle.BlockList, places map[merkle.Hash]blockCopy, has func(int) bool) {
 	o.files = append(o.files, f)
 	at := int64(0)

@@ -16,8 +16,8 @@ const (
 	cloneUnit = 64 << 10 // the largest block size of those file systems
 )
 
-// cloneOld has the new temporary file of a job share blocks with the version that it is to replace, and marks them in
-// have. The blocks at the edges of what is shared are copied, as all others.
+// cloneOld clones the unmoved blocks of the old version into the new temporary file of a job, and marks them in have.
+// Blocks at the edges of a cloned range are copied like any others.
 func (r *Receiver) cloneOld(j *Job, have []bool) error {
 	own := &j.long.own
 	if own.Old == nil || j.Entry.Size < minCloned || own.Base.Root() != own.Old.Content {
@@ -59,13 +59,13 @@ func markWithin(spans []merkle.Span, list merkle.BlockList, have []bool) {
 	}
 }
 
-// A KnownFile is what stands at a path, where its record vouches for its content.
+// A KnownFile is a file whose record vouches for its content.
 type KnownFile struct {
 	Disk    index.Disk
 	Content merkle.Hash
 }
 
-// Is tells whether info is of that file, and nobody has touched it since.
+// Is tells whether info describes that file, unchanged since it was recorded.
 func (k *KnownFile) Is(info beneath.Info) bool {
 	return folder.SameDisk(k.Disk, info) && k.Disk.CTime == info.CTime
 }

@@ -2,16 +2,16 @@ package transfer
 
 import "resonate/merkle"
 
-// What a peer sends may have stood at the path before: it was restored, or an edit taken back. Its blocks are then taken from
-// the history, where much is missing otherwise. Which blocks a kept file has is found by cutting it anew, which is faster
-// than most networks.
+// A peer's version may have stood at the path before, if a user has restored it or taken back an edit. So if many
+// blocks are missing, the Receiver looks for them in the history. It cuts a kept file into blocks again, which is
+// faster than most networks.
 const (
-	minFromKept = 1 << 20 // bytes missing from which on the history is looked at
-	maxFromKept = 4       // a kept file has at most so many times the bytes that are missing: the rest of it is read in vain
+	minFromKept = 1 << 20 // the history is searched if at least so many bytes are missing
+	maxFromKept = 4       // skip a kept file that is over so many times the missing bytes: most is read in vain
 	keptTried   = 2       // kept versions of a path, the newest
 )
 
-// addKept adds to places what the kept versions of the path of j have of its blocks.
+// addKept adds to places the blocks of the versions that the history keeps of the job's path.
 func (r *Receiver) addKept(j *Job, places map[merkle.Hash]blockCopy, have []bool) {
 	if j.missing(places, have) < minFromKept {
 		return

@@ -12,13 +12,13 @@ import (
 	"resonate/merkle"
 )
 
-// What was fetched of a long file when a session broke, or the daemon ended, stays in its temporary file: the next try
-// goes on from there, and so does that for a later version of the path. The name of the file tells of which path it is,
-// so that this holds over a restart. At most MaxParts are kept, none of them for longer than partAge.
+// When a session breaks or the daemon ends, the fetched blocks of a long file stay in its temporary file. The next try
+// goes on from there, even for a later version of the path. The file's name identifies the path, so this works across a
+// restart. At most MaxParts are kept, each for at most partAge.
 const (
 	MaxParts   = 16
 	partAge    = 24 * time.Hour
-	offeredAge = 10 * time.Minute // of what was prefetched, without having been announced, once nothing else is missing
+	offeredAge = 10 * time.Minute // of a prefetched file that was not announced, once nothing else is missing
 )
 
 // A Part is a temporary file that holds some blocks of a long file.
@@ -27,19 +27,19 @@ type Part struct {
 	since   time.Time
 	offered bool             // it was prefetched
 	content merkle.Hash      // zero: not known
-	list    merkle.BlockList // of the file, or of its beginning; nil: an earlier run made it, what is in it is not known
+	list    merkle.BlockList // of the file, or of its beginning; nil: unknown, from an earlier run
 	have    []bool           // which blocks of list are in it
 	sparse  bool             // nothing else was ever written to it
 }
 
-// Parts are the parts that are kept. They are the owner's: one goroutine uses them.
+// Parts holds the kept parts. Only the owner's goroutine may use it.
 type Parts struct {
 	root   *beneath.Root
 	remove func(l beneath.Label, temp string)
 	byTag  map[string]*Part
 }
 
-// NewParts returns none. remove takes away a temporary file that is not needed any more.
+// NewParts returns an empty set. It calls remove for each temporary file that is no longer needed.
 func NewParts(root *beneath.Root, remove func(l beneath.Label, temp string)) *Parts {
 	return &Parts{root: root, remove: remove, byTag: make(map[string]*Part)}
 }
@@ -69,8 +69,8 @@ func tagOf(name string) string {
 	return ""
 }
 
-// Take returns what an earlier try for path has left, or one for the same content under another name, which the caller now
-// owns; nil if there is nothing.
+// Take returns the part that an earlier try has left for path, or else one with the same content, or nil. The caller
+// then owns the part.
 func (s *Parts) Take(path string, content merkle.Hash) *Part {
 	tag := partTag(path)
 	for t, p := range s.byTag {
@@ -83,8 +83,9 @@ func (s *Parts) Take(path string, content merkle.Hash) *Part {
 	return p
 }
 
-// Keep keeps what a job has fetched of a long file, if it is not whole, for the next try. What an earlier try left is
-// in it; unless this one never came to look. A full disk has no room for any: other files may still fit.
+// Keep keeps the fetched blocks of a failed long job for the next try. They include the part of an earlier try, so Keep
+// removes that, unless the job never began. If the disk is full, Keep drops all parts, so that other files may still
+// fit.
 func (s *Parts) Keep(j *Job, err error) {
 	if noRoom(err) {
 		defer s.dropParts()
@@ -118,7 +119,7 @@ func (s *Parts) KeepOffered(j *Job, err error) {
 
 func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// addPart keeps p for the path of tag, and drops what it takes the place of.
+// addPart keeps p for the path of tag. It drops that path's earlier part, and the oldest part if there are too many.
 func (s *Parts) addPart(tag string, p *Part) {
 	if old := s.byTag[tag]; old != nil {
 		s.remove("fetch.remove", old.temp+folder.Partial)
@@ -141,7 +142,8 @@ func (s *Parts) dropPart(tag string) {
 	delete(s.byTag, tag)
 }
 
-// DropSettled drops what is of no use when nobody has anything that is not here: what was prefetched may still be announced.
+// DropSettled drops the parts once this node has all that its peers have. It keeps recent prefetched parts, which may
+// still be announced.
 func (s *Parts) DropSettled(now time.Time) {
 	for tag, p := range s.byTag {
 		if !p.offered || now.Sub(p.since) > offeredAge {
@@ -150,7 +152,7 @@ func (s *Parts) DropSettled(now time.Time) {
 	}
 }
 
-// DropOld drops the parts that nobody has come back for.
+// DropOld drops the parts that are older than partAge.
 func (s *Parts) DropOld(now time.Time) {
 	for tag, p := range s.byTag {
 		if now.Sub(p.since) > partAge {

@@ -9,11 +9,12 @@ import (
 	"resonate/syncproto"
 )
 
-// MaxOffer is how many blocks of a file are offered at most, some 38 GB. What is beyond is fetched when it is announced.
+// MaxOffer is the most blocks of a file that are offered, some 38 GB. The rest is fetched when the file is announced.
 const MaxOffer = 1 << 18
 
-// Prefetch returns a job for a file that a source offers, of which Extend tells the blocks. The name of the offer stands
-// for the hash of the file. The job ends after EndPrefetch, or with its source; Parts.KeepOffered takes what has come.
+// Prefetch returns a job for a file that a source offers. Extend adds its blocks. The name of the offer stands in for
+// the hash of the file. The job ends after EndPrefetch, or with its source. Parts.KeepOffered then keeps the fetched
+// blocks.
 func (r *Receiver) Prefetch(p *Source, m *syncproto.Offer) (j *Job, err error) {
 	j = &Job{
 		Path: m.Path, Named: m.Path, Temp: r.o.Folder.TempName() + "-" + partTag(m.Path),
@@ -27,8 +28,8 @@ func (r *Receiver) Prefetch(p *Source, m *syncproto.Offer) (j *Job, err error) {
 // Offered returns the hash of a file that is prefetched, once all of it was offered. It is for the owner's goroutine.
 func (j *Job) Offered() merkle.Hash { return j.long.content }
 
-// EndPrefetch has no more blocks asked for. It returns what ends the job once those have come that were: that may wait
-// for the owner's goroutine, and has to run on another.
+// EndPrefetch stops asking for blocks. finish ends the job once the requested blocks have arrived. finish may wait for
+// the owner's goroutine, so it must run on another.
 func (r *Receiver) EndPrefetch(j *Job) (finish func()) {
 	j.long.mu.Lock()
 	defer j.long.mu.Unlock()
@@ -36,8 +37,8 @@ func (r *Receiver) EndPrefetch(j *Job) (finish func()) {
 	return func() { r.goOnLong(j) }
 }
 
-// Extend adds blocks to what is being prefetched; false if no file of its size has them. A block that occurs again is
-// fetched once.
+// Extend adds blocks to a prefetch. It returns false if no file of that size can have them. A repeated block is fetched
+// once.
 func (j *Job) Extend(list merkle.BlockList) bool {
 	l := j.long
 	l.mu.Lock()
@@ -51,7 +52,8 @@ func (j *Job) Extend(list merkle.BlockList) bool {
 	}
 	for _, b := range list {
 		n := len(j.Blocks)
-		if at+int64(b.Size) > j.Entry.Size || n > 0 && j.Blocks[n-1].Size <= merkle.MinBlock { // only the last is so short
+		// Only the last block may be so short.
+		if at+int64(b.Size) > j.Entry.Size || n > 0 && j.Blocks[n-1].Size <= merkle.MinBlock {
 			return false
 		}
 		j.Blocks, l.offsets, l.have = append(j.Blocks, b), append(l.offsets, at), append(l.have, folder.IsHole(b))

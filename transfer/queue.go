@@ -14,7 +14,8 @@ const (
 // longTurns is how many long files take turns. Each of them has its temporary file open from its first turn on.
 const longTurns = 64
 
-// A work is what a stream does next: a batch of small files, or something of a long one; or nothing, but to be opened.
+// A work is what a stream does next: a batch of small files, or a piece of a long one. An empty work only opens the
+// stream.
 type work struct {
 	batch  []*Job
 	long   *Job
@@ -23,13 +24,13 @@ type work struct {
 
 func (w *work) nothing() bool { return w.batch == nil && w.long == nil }
 
-// A jobQueue hands fetch jobs to the streams of a peer. Long files take turns, with each other and with batches of small
-// ones, and may stand in the queues of several peers. It is safe for concurrent use.
+// A jobQueue hands jobs to the streams of a peer. Long files take turns with each other and with batches of small ones.
+// A long file may be in the queues of several peers. A jobQueue is safe for concurrent use.
 type jobQueue struct {
 	mu     sync.Mutex
 	cond   sync.Cond
 	jobs   []*Job
-	fresh  []*Job // long files that nobody has begun, and that have no turns yet
+	fresh  []*Job // long files that no stream has begun, and that have no turns yet
 	long   int    // how many of jobs are long files
 	ahead  bool   // streams are opened before there is work for them
 	closed bool
@@ -77,7 +78,7 @@ func (q *jobQueue) refill() {
 	}
 }
 
-// openAhead has all streams opened from now on that were not.
+// openAhead makes all streams open now, without waiting for work.
 func (q *jobQueue) openAhead() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -85,7 +86,8 @@ func (q *jobQueue) openAhead() {
 	q.cond.Broadcast()
 }
 
-// take waits for work; nil when the queue is closed. opened tells whether the stream that asks was opened, or that was tried.
+// take waits for work. It returns nil when the queue is closed. opened says that the caller has tried to open its
+// stream.
 func (q *jobQueue) take(opened bool) *work {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -137,14 +139,14 @@ func (q *jobQueue) close() (small []*Job) {
 	return q.dropSmall()
 }
 
-// takeSmall takes back the small files that nobody is at.
+// takeSmall takes back the small files that no stream has begun.
 func (q *jobQueue) takeSmall() []*Job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.dropSmall()
 }
 
-// dropSmall is takeSmall for who holds the mutex.
+// dropSmall is takeSmall for a caller that holds the mutex.
 func (q *jobQueue) dropSmall() (small []*Job) {
 	for _, j := range q.jobs {
 		if j.long == nil {

@@ -10,8 +10,8 @@ import (
 	"resonate/syncproto"
 )
 
-// Sending is what is known of the long files that peers are fetching from here. Of several peers it is the first that
-// counts.
+// Sending tracks the long files that peers are fetching from this node. If several peers fetch one file, the one that
+// is furthest counts.
 type Sending struct {
 	mu    sync.Mutex
 	files map[string]*SentFile // by path
@@ -21,19 +21,19 @@ type Sending struct {
 type SentFile struct {
 	content merkle.Hash // as the peer asks for it
 	Size    int64
-	Reached int64 // up to where it was asked for: what the peer had, or has from others, it passes over
+	Reached int64 // the highest offset requested; the peer skips what it has from elsewhere
 	Sent    int64
 	Since   time.Time
 	last    time.Time
 }
 
-// Track returns a file that a peer asks for, and notes how far the peer is with it.
+// Track wraps a file that a peer asks for, so that its reads note the peer's progress.
 func (s *Sending) Track(f *beneath.Reader, path string, content merkle.Hash) syncproto.Content {
 	return sentContent{f, s, s.begin(path, content, f.Opened().Size)}
 }
 
-// begin notes that a peer asks for a long file. What was offered has another content's name when it is announced: it
-// goes on where that was.
+// begin notes that a peer asks for a long file. An offered file changes from the offer's name to its hash when it is
+// announced, and keeps its progress.
 func (s *Sending) begin(path string, content merkle.Hash, size int64) *SentFile {
 	now := time.Now()
 	s.mu.Lock()
@@ -51,8 +51,8 @@ func (s *Sending) begin(path string, content merkle.Hash, size int64) *SentFile 
 	return f
 }
 
-// Underway returns what the peer is fetching now, and forgets the rest: what it fetches from others, and what it does
-// not want any more.
+// Underway returns the files that peers are fetching now. It forgets those that no peer has read lately, or for which
+// wanted is false.
 func (s *Sending) Underway(now time.Time, wanted func(path string) bool) (out []SentFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

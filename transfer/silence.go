@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// silentTime is for how long a peer that is asked for content may send no byte of any, before others are asked: its disk may hang
-// while its connection stands. All streams of a peer count together, since they share its line and its limits.
+// silentTime is how long a peer may send no content at all, although asked, before other peers are asked. Its disk may
+// hang while its connection stands. All streams of a peer count together, because they share its line and its limits.
 const silentTime = time.Minute
 
-// listSpeed is how many bytes a second a peer reads at the least that must read a whole file to make its block list.
+// listSpeed is the least speed, in bytes a second, at which a peer is assumed to read a file to make its block list.
 const listSpeed = 10 << 20
 
 var errSilent = errors.New("the peer is connected, but sends no content: perhaps its disk hangs")
@@ -19,10 +19,11 @@ var errSilent = errors.New("the peer is connected, but sends no content: perhaps
 // A hearing is what the block streams to a peer know of its silence.
 type hearing struct {
 	heard atomic.Pointer[time.Time] // when content last came; nil: never
-	mute  atomic.Int32              // 1: none came in time, or since
+	mute  atomic.Int32              // 1: a read has timed out, and nothing has come since
 }
 
-// A patientStream is a block stream whose reads end when the peer is silent for too long. Only who waits for an answer reads.
+// A patientStream is a block stream whose reads fail when the peer is silent for too long. The stream is read only
+// while an answer is due.
 type patientStream struct {
 	io.ReadWriteCloser
 	peer   *Source

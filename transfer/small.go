@@ -12,10 +12,10 @@ import (
 // ErrOtherBytes tells that the bytes that came with an announcement are not those of the version announced.
 var ErrOtherBytes = errors.New("the bytes that came along are another version's")
 
-// PutSmall has a job written that has all its bytes. It returns false if the Receiver is closed.
+// PutSmall queues a job that has all its bytes for WriteSmall. It returns false if the Receiver is closed.
 func (r *Receiver) PutSmall(j *Job) bool { return r.local.put(j) }
 
-// WriteSmall writes such jobs until the Receiver is closed.
+// WriteSmall writes the jobs of PutSmall until the Receiver is closed.
 func (r *Receiver) WriteSmall() {
 	for {
 		w := r.local.take(true)
@@ -36,8 +36,8 @@ func (r *Receiver) WriteSmall() {
 	}
 }
 
-// writeSmall writes one file. It keeps the name of a partial one until it displaces something: where nothing stands, it
-// goes in under that.
+// writeSmall writes one file. The file keeps the ending folder.Partial until it displaces another. If its path is free,
+// it is renamed there directly.
 func (r *Receiver) writeSmall(j *Job) (disk index.Disk, err error) {
 	if j.Blocks, err = ListOfSmall(j.Path, j.Entry, j.Data); err != nil {
 		return disk, err

@@ -17,7 +17,7 @@ type Link struct {
 	Cancel func(cause error)
 }
 
-// A Source is a connected peer, as one that is asked for contents.
+// A Source is a connected peer from which contents are fetched.
 type Source struct {
 	Link
 	jobs *jobQueue
@@ -27,13 +27,13 @@ type Source struct {
 // NewSource returns a source with nothing to do.
 func NewSource(l Link) *Source { return &Source{Link: l, jobs: newJobQueue()} }
 
-// Put has the source asked for the content of a job. It returns false if the source is closed.
+// Put queues a job for the source. It returns false if the source is closed.
 func (p *Source) Put(j *Job) bool { return p.jobs.put(j) }
 
-// OpenAhead has all streams of the source opened before there is work for them.
+// OpenAhead makes all streams of the source open before there is work for them.
 func (p *Source) OpenAhead() { p.jobs.openAhead() }
 
-// Close has FetchFrom return. The owner hands what it returns to TakeBack.
+// Close makes FetchFrom return. The owner must hand notBegun to TakeBack.
 func (p *Source) Close() (notBegun []*Job) { return p.jobs.close() }
 
 // SilentLast orders sources by whether they have been silent for too long.

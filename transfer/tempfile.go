@@ -18,7 +18,7 @@ func (j *Job) checkList() error {
 	return nil
 }
 
-// write puts data that was checked in its place: all that is fetched or copied into a temporary file goes through here.
+// write writes checked data at an offset. All blocks that are fetched or copied into a temporary file go through it.
 func (j *Job) write(data []byte, offset int64) error {
 	if j.dense {
 		_, err := j.file.WriteAt(data, offset)
@@ -27,8 +27,9 @@ func (j *Job) write(data []byte, offset int64) error {
 	return folder.WriteSparse(j.file, data, offset)
 }
 
-// endFile gives a complete temporary file its metadata. It keeps the name of a partial one until it displaces something, as nobody has written to it. Of
-// any other, that of a long file stays if something is in it.
+// endFile closes the temporary file of a job, and gives a complete one its metadata. The file keeps the ending
+// folder.Partial until it displaces another, since no user has written to it. After an error endFile removes the file,
+// unless it holds blocks of a long one.
 func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 	if j.file == nil {
 		return disk, err
@@ -38,7 +39,7 @@ func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 	}
 	err = errors.Join(err, j.file.Close())
 	if err == nil {
-		err = cmp.Or(r.o.Folder.Root.At("fetch.whole"), r.ctx.Err()) // after the end nobody takes it any more
+		err = cmp.Or(r.o.Folder.Root.At("fetch.whole"), r.ctx.Err()) // after the end, the owner would not take it
 	}
 	if err == nil {
 		j.Temp += folder.Partial

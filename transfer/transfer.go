@@ -1,9 +1,8 @@
-// Package transfer moves contents between nodes. A Receiver gets the content of a version into a temporary file: from
-// the bytes that came with its announcement, from the own disk, from what an earlier try has left, and from the Sources
-// that have it. For the other side, it remembers what peers are fetching, and block lists that they may still have.
+// Package transfer moves contents between nodes. A Receiver gets the content of a version into a temporary file. It
+// uses the bytes that came with the announcement, this disk, the parts of an earlier try, and the Sources that have the
+// content. For a sending node, the package remembers what peers are fetching, and block lists that they may still have.
 //
-// It knows no tree and no lock. Its owner says what is wanted, as Jobs, and is told on its own goroutine when one has
-// ended.
+// It knows no tree and no lock. Its owner hands it Jobs, and is called on its own goroutine when a job has ended.
 package transfer
 
 import (
@@ -28,14 +27,14 @@ var ErrNotBegun = errors.New("no peer has begun to send it")
 // Options say where a Receiver writes, and how it reaches its owner.
 type Options struct {
 	Folder *folder.Folder
-	Blocks func(path string) (merkle.BlockList, error) // of what is agreed at a path, as far as that is written down
+	Blocks func(path string) (merkle.BlockList, error) // of the agreed file at a path, if they are stored
 	Post   func(func())                                // has the owner's goroutine run a function
 	Leave  func(temp string, cause error)              // tells the owner of a temporary file that could not be removed
 }
 
 // A Receiver works on jobs until its context ends. It is safe for concurrent use.
 type Receiver struct {
-	Silence  time.Duration // for how long a peer that is asked may send nothing; not to be changed once it is in use
+	Silence  time.Duration // how long an asked peer may send nothing; set it before the first use
 	Received atomic.Int64  // bytes of blocks
 
 	o     Options
@@ -48,7 +47,7 @@ func NewReceiver(ctx context.Context, o Options) *Receiver {
 	return &Receiver{Silence: silentTime, o: o, ctx: ctx, local: newJobQueue()}
 }
 
-// Close has WriteSmall return.
+// Close makes WriteSmall return.
 func (r *Receiver) Close() { r.local.close() }
 
 // removePartial removes a temporary file that was never whole.
@@ -58,7 +57,7 @@ func (r *Receiver) removePartial(temp string) {
 	}
 }
 
-// A Job is one file to be had from peers.
+// A Job is the fetch of one file.
 type Job struct {
 	Path       string
 	Named      string // where the peers have it
@@ -69,7 +68,8 @@ type Job struct {
 	Data       []byte                // its bytes, where they came along
 	Temp       string                // the file into which it goes; its name changes until the job has ended
 
-	// Ended is called once, on the owner's goroutine. Without an error, Temp is whole and checked, and disk tells of it.
+	// Ended is called once, on the owner's goroutine. If err is nil, Temp is complete and checked, and disk is its
+	// record.
 	Ended func(disk index.Disk, err error)
 
 	file  *os.File
@@ -77,5 +77,5 @@ type Job struct {
 	long  *longFetch // nil: it is fetched with others, in a batch
 }
 
-// IsLong tells whether there is a job, and one that is fetched block by block.
+// IsLong tells whether j is fetched block by block. j may be nil.
 func (j *Job) IsLong() bool { return j != nil && j.long != nil }
