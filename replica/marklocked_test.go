@@ -64,7 +64,7 @@ func TestMarksAfterAKill(t *testing.T) {
 	a.committed()
 	a.kill()
 	a.hasModes("still marked", marked)
-	err := CheckAlone(t.Context(), a.o, control.CheckOptions{Read: true}, func(rep control.CheckReport) error {
+	err := CheckAlone(t.Context(), Options{Dir: a.o.Dir, StateHome: a.o.StateHome, Log: a.o.Log}, control.CheckOptions{Read: true}, func(rep control.CheckReport) error {
 		if rep.Difference != nil {
 			t.Errorf("found: %+v", rep.Difference)
 		}
