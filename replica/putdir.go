@@ -36,7 +36,10 @@ func (r *Replica) besideDir(p *putting) error {
 	if err != nil {
 		return err
 	}
-	disk := r.diskAt(p.in.path)
+	disk := r.diskNow(p.in.path) // the record is that of a file if the directory is a held change
+	if disk.Kind != merkle.Dir {
+		return r.otherHere(p.in.path)
+	}
 	plan := reconcile.MakeWay(p.in.path, p.entry, r.dirAttributes(p.in.path, &disk), by)
 	beside := &incoming{path: plan.CopyPath, theirs: plan.Copy, from: p.in.from, temp: p.in.temp, disk: p.in.disk, fetched: p.in.fetched}
 	err = r.apply(beside, reconcile.Plan{Entry: plan.Copy})
@@ -45,6 +48,7 @@ func (r *Replica) besideDir(p *putting) error {
 		return err
 	}
 	p.entry = plan.Entry
+	r.setDisk(p.in.path, disk, nil)
 	r.stamped(by)
 	return nil
 }
