@@ -155,7 +155,7 @@ func lockedBy(b *locking.Claim) string {
 // new content to keep. Then c is a change of its own. If nothing stood at the path, c counts as made without having
 // seen the agreed version.
 func (r *Replica) undoesToo(h *heldChange, c *change) bool {
-	if c.attrs == nil || !r.guards(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
+	if !r.holdsNew(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
 		h.note(c)
 		r.resume(c.path)
 		return true
@@ -168,6 +168,12 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 		r.dropDisk(c.path)
 	}
 	return false
+}
+
+// holdsNew tells whether a change has put something else in the place of what is agreed.
+func (r *Replica) holdsNew(c *change) bool {
+	mine := r.tree.Get(c.path)
+	return c.attrs != nil && mine.Live() && (c.attrs.Kind != mine.Kind || r.guards(c))
 }
 
 // asUndone checks that nothing new was written at a path whose change is being undone.
@@ -223,7 +229,7 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 	mine, now := r.tree.Get(c.path), time.Now()
 	rec := recordOf(c.path, mine)
 	rec.Kind, rec.Peer, rec.Cause = audit.Conflict, merkle.NodeID{}, lockedBy(b)
-	if c.attrs != nil && r.guards(c) {
+	if r.holdsNew(c) {
 		by, err := r.author()
 		if err != nil {
 			return false
