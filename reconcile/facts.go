@@ -14,13 +14,14 @@ type Facts struct {
 	Path string
 	Node Node
 
-	Reading  Reading
-	Change   Change
-	Held     Held
-	Told     Told
-	Undoable bool // a command runs here, and all that it does may yet be undone
-	Lingers  bool // a peer has deleted this directory, and something lives in it
-	Misfit   bool // what is recorded lacks some of the agreed metadata
+	Reading   Reading
+	Change    Change
+	Held      Held
+	Told      Told
+	LockedOut bool // what is held was refused because another node had its lock
+	Undoable  bool // a command runs here, and all that it does may yet be undone
+	Lingers   bool // a peer has deleted this directory, and something lives in it
+	Misfit    bool // what is recorded lacks some of the agreed metadata
 
 	Examined bool // Place is filled in
 	Place    Place
@@ -35,6 +36,7 @@ type Node struct {
 	Paused     bool          // nothing is to come in
 	Recovering bool          // the machine has crashed, and the first scan has not found all that the crash left
 	Connected  bool          // to a peer
+	Complete   bool          // to all members
 	Quiet      time.Duration // since anything was last agreed
 }
 
@@ -130,6 +132,9 @@ type Told struct {
 	Overtaken bool // a later one in the queue has seen it
 	Doubled   bool // a later one has its vector, and no peer had the content of this one
 	Orphaned  bool // all peers that announced it have gone, and its content is not here
+
+	Lost   bool // the peers have been asked for its content for seconds, and none has it
+	Untold bool // no peer has announced it
 
 	Fetching bool // or gathered for its directory
 	Fetched  bool // its content is in a temporary file

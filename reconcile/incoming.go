@@ -31,6 +31,8 @@ func (f *Facts) receive() Step {
 		return wait(ForScan)
 	case f.Undoable:
 		return wait(ForCommand)
+	case f.undoes() && f.LockedOut && t.Lost && f.Node.Complete: // the lock holder has overwritten it, too
+		return do(DoRelease)
 	case t.Awaits != "":
 		return waitAt(t.Awaits)
 	case t.Pause > 0:

@@ -20,6 +20,8 @@ func (f *Facts) next() Step {
 		return do(DoAskAgain)
 	case !t.Own && (t.Orphaned || f.Node.Paused): // a peer that went down before it wrote the version down may have lost it
 		return do(DoAskAgain)
+	case !t.Own && t.Untold && t.Lost: // it was agreed here until a change replaced it; a peer that has it will tell
+		return do(DoAskAgain)
 	}
 	// From here on, a version that is told is still wanted.
 	switch {

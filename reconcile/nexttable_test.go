@@ -105,6 +105,11 @@ var nextTable = []struct {
 	{"a O1", "-", "c B2 O1", "orphaned", do(DoAskAgain)},
 	{"a O1", "-", "c B2 O1", "paused fetched", do(DoAskAgain)},
 	{"a O1", "-", "a O1", "own absent paused", do(DoFetch)},
+	{"b A2", "-", "a O1", "untold lost pause", do(DoAskAgain)},
+	{"b A2", "-", "a O1", "lost pause", wait(ForRetry)}, // a peer says that it has it
+	{"a O1", "-", "a O1", "own untold lost pause locked-out complete", do(DoRelease)},
+	{"a O1", "-", "a O1", "own untold lost pause locked-out", wait(ForRetry)},
+	{"a O1", "-", "a O1", "own untold lost pause undoing complete", wait(ForRetry)}, // the user decides
 	{"-", "-", "a O1", "bygone", do(DoDrop)},
 	{"b A2 O1", "-", "a O1", "", do(DoAgree)},
 

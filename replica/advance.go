@@ -120,6 +120,11 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 		case s.Do == reconcile.DoRestore:
 			r.fetchFirst(path, nil)
 			return true
+		case s.Do == reconcile.DoRelease:
+			r.problem(path, "", "")
+			r.release(path)
+			r.wakeIn(0)
+			return false
 		case in == nil || f.Change.Found || s.Do == reconcile.DoRead: // the step is about what was changed here
 			return false
 		case s.Do == reconcile.DoWait:

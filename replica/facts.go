@@ -18,6 +18,7 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 	f := r.localFacts(path, p, now)
 	if in := p.first(); in != nil {
 		f.Told = r.toldFacts(p, in, now)
+		f.Node.Complete = f.Told.Lost && !anyKey(r.members, r.isAway)
 	}
 	return f
 }
@@ -25,7 +26,8 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 // localFacts is facts without what peers have told.
 func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := reconcile.Facts{
-		Path: path, Held: p.held.fact(), Undoable: r.mayBeUndone(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
+		Path: path, Held: p.held.fact(), LockedOut: p.held != nil && p.held.kind == heldLocked,
+		Undoable: r.mayBeUndone(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
 		Node: reconcile.Node{
 			Policy: r.o.Policy, Locks: r.granting, Paused: r.paused != nil, Recovering: r.unclean && !r.scanned,
 			Connected: len(r.peers) > 0, Quiet: now.Sub(r.lastChange),
@@ -52,6 +54,7 @@ func (r *Replica) toldFacts(p *pathState, in *incoming, now time.Time) reconcile
 	t := reconcile.Told{
 		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: isRuleFile(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: in.temp == "" && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
+		Untold: len(in.from) == 0, Lost: in.temp == "" && in.tries > triesToTell && in.hinders == reconcile.ForSource,
 		Fetching: in.fetching, Fetched: in.temp != "", Along: int64(len(in.data)) == in.theirs.Size,
 		Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
 		Pause: in.after.Sub(now), Hinders: cmp.Or(in.hinders, reconcile.ForRetry), Failed: in.tries > 0, Known: p.is(troubled),

@@ -176,7 +176,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	case errors.Is(err, syncproto.ErrGone) || errors.Is(err, context.Canceled):
 		in.tries++
 		// the peer has another version by now, and will announce it
-		in.pause(reconcile.ForRetry, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))
+		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))
 		if in.tries > triesToTell && r.ctx.Err() == nil {
 			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: one that ignores it, as perhaps the one between, does not pass it on")
 		}

@@ -267,11 +267,7 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 	for path, h := range r.paths.holds() {
 		reverting := h.reinstated && h.kind != heldSuspect && len(paths) == 0
 		if selects(paths, path) && !reverting {
-			r.paths.setHeld(path, nil)
-			r.withdraw(path)
-			r.touch(path)
-			r.paths.setChange(path, h.change)
-			h.judged, approved[h.change] = true, true
+			approved[r.release(path)] = true
 		}
 	}
 	if len(approved) > 0 {
@@ -279,6 +275,17 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 	}
 	r.publishChanges(reconcile.Go, func(c *change) bool { return approved[c] })
 	return len(approved), nil
+}
+
+// release makes what is held at a path a change like any other, and returns that.
+func (r *Replica) release(path string) *change {
+	c := r.at(path).held.change
+	c.judged = true
+	r.paths.setHeld(path, nil)
+	r.withdraw(path)
+	r.touch(path)
+	r.paths.setChange(path, c)
+	return c
 }
 
 // revert undoes held changes. The agreed version is restored, and what stands there now goes to the history.
