@@ -153,7 +153,7 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 	case watcher.Content, watcher.Shared: // perhaps in the tick of the clock in which it was read
 		return !moved && (scan || r.vouching.told == nil || !r.sameTick(rec.disk()))
 	}
-	return !moved
+	return !moved && (scan || !r.racyTimes(rec.disk()))
 }
 
 // knownAt returns the file at a path if its record is sure to be of the agreed content; else nil.

@@ -107,7 +107,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 		}
 		return err
 	}
-	if err := r.cameOut(p.in, temp, have); err != nil {
+	if err := r.cameOut(p, temp, have); err != nil {
 		return errors.Join(err, r.undoSwap(p.in, temp, disk, swap))
 	}
 	p.in.temp = ""
@@ -147,7 +147,7 @@ func changedSince(disk index.Disk, info beneath.Info) bool {
 
 // cameOut checks that what a swap brought out is what was recorded: otherwise a person wrote it in that instant, or is
 // about to.
-func (r *Replica) cameOut(in *incoming, temp string, have index.Disk) error {
+func (r *Replica) cameOut(p *putting, temp string, have index.Disk) error {
 	info, err := r.root.Lstat(temp)
 	if err != nil {
 		return err
@@ -155,7 +155,25 @@ func (r *Replica) cameOut(in *incoming, temp string, have index.Disk) error {
 	if !folder.SameDisk(have, info) {
 		return errChangedHere
 	}
-	return r.notBusy(in, temp)
+	if r.rewrittenUnseen(p, temp, have) {
+		r.record(p.in.path).ctime = written // so that it is read
+		return errChangedHere
+	}
+	return r.notBusy(p.in, temp)
+}
+
+// rewrittenUnseen tells whether a short file that a swap has brought out holds other bytes than its times say.
+func (r *Replica) rewrittenUnseen(p *putting, temp string, have index.Disk) bool {
+	mine := r.tree.Get(p.in.path)
+	if !r.racyTimes(have) || have.Size > readBytes || r.at(p.in.path).is(onHold) || r.diskAt(p.in.path).Kind == 0 || !mine.Live() {
+		return false
+	}
+	want := mine.Content
+	if p.over != nil {
+		want = p.over.attrs.Content
+	}
+	content, _, err := r.contentOf(temp, nil)
+	return err == nil && content != want
 }
 
 // notBusy makes a version wait while somebody has the file that it replaces open for writing, for a time.
@@ -226,7 +244,7 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 		}
 		return err
 	}
-	if err := r.cameOut(p.in, temp, have); err != nil {
+	if err := r.cameOut(p, temp, have); err != nil {
 		if back := r.root.Move("apply.back", temp, path); back != nil {
 			r.keepOrLeave(temp, path)
 			return errors.Join(err, back)

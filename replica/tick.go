@@ -46,6 +46,12 @@ func (r *Replica) learnTick() {
 // sameTick tells whether a file may have been written again in the tick in which it was read.
 func (r *Replica) sameTick(d index.Disk) bool { return d.Checked-d.CTime < int64(r.tick) }
 
+// racyTimes tells whether a file was read in the tick of its mtime. Then it may have been written again, or replaced by
+// one with its inode, and have the same times.
+func (r *Replica) racyTimes(d index.Disk) bool {
+	return d.Kind == merkle.File && r.sameTick(d) && max(d.Checked-d.MTime, d.MTime-d.Checked) < int64(r.tick)
+}
+
 // readOnceMore schedules another read of a file that was read in the tick in which it changed. It does so only on a
 // coarse clock, where nothing else would show a change.
 func (r *Replica) readOnceMore(path string, d index.Disk) {
