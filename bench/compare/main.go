@@ -48,6 +48,7 @@ func main() {
 // options are what the command line says.
 type options struct {
 	work, resonate   string
+	before           string // another binary of resonate; "": none
 	tools, workloads []string
 	runs             int
 	files, nodes     []int
@@ -60,6 +61,7 @@ func parse(args []string, errors io.Writer) (options, error) {
 	flags.SetOutput(errors)
 	flags.StringVar(&o.work, "work", os.TempDir(), "make all folders below `DIR`; a tmpfs shows the tool rather than the disk")
 	flags.StringVar(&o.resonate, "resonate", "", "measure this `BINARY`; default: built from the sources")
+	flags.StringVar(&o.before, "before", "", "measure this earlier `BINARY` too, and tell which CPU times have grown")
 	flags.IntVar(&o.runs, "runs", 1, "run everything so many times, and print medians")
 	flags.BoolVar(&o.quick, "quick", false, "a fraction of every size, to see that all of it works")
 	tools := flags.String("tools", strings.Join(titles(toolbox), ","), "the `TOOLS`, with commas between")
@@ -138,6 +140,11 @@ func measure(ctx context.Context, o options, traffic meter, out, notes io.Writer
 	if o.resonate == "" {
 		o.resonate = filepath.Join(o.work, "resonate")
 	}
+	if o.before != "" {
+		earlier := toolbox[0]
+		earlier.name, earlier.program = before, o.before
+		tools = append(tools, earlier)
+	}
 	s := &series{o: o, traffic: traffic, notes: notes, size: fullSize, report: newReport()}
 	if o.quick {
 		s.size = quickSize
@@ -151,6 +158,7 @@ func measure(ctx context.Context, o options, traffic meter, out, notes io.Writer
 				}
 			}
 		}
+		slices.Reverse(tools) // the machine's speed drifts
 	}
 	fmt.Fprintf(out, "%s\n\n", describeMachine(o.work, begin))
 	return s.report.write(out)

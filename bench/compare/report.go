@@ -60,8 +60,26 @@ func (r *report) write(w io.Writer) error {
 		}
 		fmt.Fprintf(&b, "- Failed: %s\n", strings.Join(strings.Fields(f), " "))
 	}
+	b.WriteString(r.grown())
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// tolerated is by what factor a CPU time may grow before that is told.
+const tolerated = 1.15
+
+// grown tells which CPU times of a first sync are much longer than those of the earlier resonate.
+func (r *report) grown() (text string) {
+	for _, row := range r.rows {
+		now, then := r.figures[[2]string{row, "resonate"}], r.figures[[2]string{row, before}]
+		if !strings.HasSuffix(row, firstSync+", CPU s") || len(now) == 0 || len(then) == 0 {
+			continue
+		}
+		if ratio := median(now) / median(then); ratio > tolerated {
+			text += fmt.Sprintf("\nSLOWER: %s: %.2f times that of before\n", row, ratio)
+		}
+	}
+	return text
 }
 
 // format writes a figure with three digits that matter, and no fewer than its integer part has.

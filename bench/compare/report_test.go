@@ -57,3 +57,17 @@ func TestReport(t *testing.T) {
 		t.Errorf("got:\n%swant:\n%s", b.String(), want)
 	}
 }
+
+func TestGrownCPUTimeIsTold(t *testing.T) {
+	const row = "sources" + firstSync + ", CPU s"
+	for now, want := range map[float64]string{2.2: "", 2.4: "\nSLOWER: " + row + ": 1.20 times that of before\n"} {
+		r := newReport()
+		r.add(row, before, 2)
+		r.add(row, "resonate", now)
+		r.add("edit, ms", before, 1)
+		r.add("edit, ms", "resonate", 9)
+		if got := r.grown(); got != want {
+			t.Errorf("%v s after 2 s: got %q, want %q", now, got, want)
+		}
+	}
+}

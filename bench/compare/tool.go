@@ -30,6 +30,9 @@ type tool struct {
 
 func (t tool) title() string { return t.name }
 
+// before is the name of the column of an earlier resonate.
+const before = "before"
+
 // toolbox holds all tools, in the order of the table's columns.
 var toolbox = []tool{
 	{name: "resonate", ability: keepsMany, prepare: prepareResonate, start: startResonate},
@@ -68,6 +71,9 @@ func newPair(ctx context.Context, t tool, work, resonate string) (*pair, error) 
 	root, err := os.MkdirTemp(work, t.name+"-")
 	if err != nil {
 		return nil, fmt.Errorf("make a folder to work in: %w", err)
+	}
+	if t.name == before {
+		resonate = t.program
 	}
 	p := &pair{tool: t, resonate: resonate, root: root, a: filepath.Join(root, "a"), b: filepath.Join(root, "b")}
 	home := p.state("home")
