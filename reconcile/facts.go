@@ -181,6 +181,7 @@ type Place struct {
 	OnShelf   bool          // the content is kept apart already
 	StaleLink bool          // the link that an earlier try has made is of no use any more
 	CopyKnown bool          // something is agreed at the name of the conflict copy
+	Replaced  bool          // a version further back in the queue replaces the agreed one
 	Twin      string        // where the content that it deletes is about to go in; "": nowhere
 	Content   bool          // the plan needs no bytes that are not in place
 	DirReady  bool          // its directory stands on disk

@@ -125,6 +125,8 @@ func (f *Facts) follow(plan Plan) Step {
 	case plan.Entry.Live() && p.OnDisk == 0 && p.Refused:
 		return f.shelve(plan)
 	// From here on, the disk changes. A conflict needs both contents, and may need a lock.
+	case f.needsAgreed(plan) && p.Replaced: // the conflict is one with that version, and peers may have no other
+		return do(DoDefer)
 	case f.needsAgreed(plan):
 		return do(DoRestore)
 	}

@@ -92,6 +92,7 @@ var factWords = map[string]func(*Facts){
 	"on-shelf":   func(f *Facts) { f.Place.OnShelf = true },
 	"stale-link": func(f *Facts) { f.Place.StaleLink = true },
 	"copy-known": func(f *Facts) { f.Place.CopyKnown = true },
+	"replaced":   func(f *Facts) { f.Place.Replaced = true },
 	"twin":       func(f *Facts) { f.Place.Twin = "other" },
 	"content":    func(f *Facts) { f.Place.Content = true },
 	"no-dir":     func(f *Facts) { f.Place.DirReady = false },

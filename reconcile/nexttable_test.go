@@ -152,6 +152,7 @@ var nextTable = []struct {
 	// Conflicts.
 	{"b A2 O1", "-", "c B2 O1", "fetched", do(DoPut)},
 	{"b A2 O1", "-", "c B2 O1", "absent", do(DoRestore)}, // it is to be the copy
+	{"b A2 O1", "-", "c B2 O1", "absent replaced", do(DoDefer)},
 	{"b A2 O1", "-", "c B2 O1", "absent copy-known", do(DoFetch)},
 	{"b A2 O1", "-", "c B2 O1", "absent unwanted", do(DoFetch)},
 	{"b A2 O1", "-", "dir B2 O1", "absent", do(DoRestore)},

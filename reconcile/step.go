@@ -51,6 +51,7 @@ const (
 	DoUnlink   // remove the link that was made for it, and ask again
 	DoRelease  // give up undoing what is held, and have it published
 	DoRestore  // queue the agreed version, ahead of all others
+	DoDefer    // move it behind the other versions in the queue
 	DoMeet     // note a change that changes nothing, to have a lock for the conflict
 	DoPack     // have it wait for the rest of its batch
 	DoGather   // have it go in with its new directory
@@ -130,6 +131,7 @@ var actionTexts = [...]string{
 	DoUnlink:   "it is about to be put in place",
 	DoRelease:  "no node has the agreed version any more: what stands there is about to be sent",
 	DoRestore:  "the agreed version is about to be fetched",
+	DoDefer:    "a later version is about to go in first",
 	DoMeet:     "it is about to be merged with the version here, under a lock",
 	DoPack:     "it is about to go in with the rest of its batch",
 	DoGather:   "it is about to go in with its new directory",

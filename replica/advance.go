@@ -120,6 +120,9 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 		case s.Do == reconcile.DoRestore:
 			r.fetchFirst(path, nil)
 			return true
+		case s.Do == reconcile.DoDefer:
+			r.paths.setIncoming(path, append(slices.Clone(r.at(path).incoming[1:]), in))
+			return true
 		case s.Do == reconcile.DoRelease:
 			r.problem(path, "", "")
 			r.release(path)

@@ -107,6 +107,9 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Twin = r.awaitedTwin(in, mine)
 	p.DirReady = dir == "" || !in.theirs.Live() || !r.at(dir).held.local() && r.leftAt(dir).Kind == merkle.Dir
 	p.InBuild, p.Vacant, p.Gathers = r.openBuild(dir) != nil, r.vacant(path, plan.Entry), r.mayGather(in)
+	p.Replaced = mine != nil && slices.ContainsFunc(r.at(path).incoming[1:], func(later *incoming) bool {
+		return later.theirs.Version.Vector.Compare(mine.Version.Vector) == merkle.After
+	})
 	if plan.Copy == nil {
 		return
 	}
