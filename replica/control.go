@@ -456,7 +456,11 @@ func (r *Replica) keptHere(covers func(string) bool) error {
 		}
 	}
 	for p := range r.unrest(unsent|reconcile.Settling, covers) {
-		return fmt.Errorf("%s: %v", p.path, r.next(p.path, time.Now()))
+		s := r.next(p.path, time.Now())
+		if s.For == reconcile.ForCommand {
+			return fmt.Errorf("%s was changed by a command that runs under a lock: all it changes is sent when it has ended", p.path)
+		}
+		return fmt.Errorf("%s: %v", p.path, s)
 	}
 	return nil
 }
