@@ -146,7 +146,7 @@ func TestCutInTheMiddleOfATransfer(t *testing.T) {
 	w.restore()
 	holds(t, tree{"x": "1", "y": "1"}, a, b)
 	w.cutAfter(1<<20, func() { a.write("big", big.String()) })
-	if _, there := b.tree()["big"]; there {
+	if b.tree()["big"] == big.String() { // it may have the beginning, if the writer has rested
 		t.Fatal("b has the file already: the cut was not in the middle")
 	}
 	a.write("x", "2 by a")
