@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"context"
 	"errors"
 	"os"
 	"syscall"
@@ -12,7 +13,7 @@ import (
 )
 
 // CopyKept copies a file from the history to temp.
-func (fo *Folder) CopyKept(k control.Kept, temp string) error {
+func (fo *Folder) CopyKept(ctx context.Context, k control.Kept, temp string) error {
 	if k.Kind == merkle.Symlink.String() {
 		target, err := fo.Root.Readlink(k.File)
 		if err != nil {
@@ -21,6 +22,10 @@ func (fo *Folder) CopyKept(k control.Kept, temp string) error {
 		return fo.Root.Symlink("restore.symlink", target, temp)
 	}
 	from, err := fo.Root.OpenFile(k.File)
+	if Absent(err) && isDifference(differencePath(k.File)) { // it was thinned since it was listed
+		k.File = differencePath(k.File)
+		from, err = fo.Root.OpenFile(k.File)
+	}
 	if err != nil {
 		return err
 	}
@@ -33,7 +38,11 @@ func (fo *Folder) CopyKept(k control.Kept, temp string) error {
 	if err != nil {
 		return err
 	}
-	err = CopySparse(to, from)
+	if isDifference(k.File) {
+		err = fo.expand(ctx, to, k.File)
+	} else {
+		err = CopySparse(to, from)
+	}
 	err = errors.Join(err, fo.CopyAttributes(to, from, info), beneath.FchmodMTime(to, info.Mode, info.MTime), to.Close())
 	if err == nil {
 		err = fo.Root.Move("restore.whole", temp+Partial, temp)
@@ -53,7 +62,7 @@ func (fo *Folder) CopyFile(from, to string) (beneath.Info, error) {
 	if info.Kind != beneath.File && info.Kind != beneath.Symlink {
 		return info, &os.LinkError{Op: "copy", Old: from, New: to, Err: syscall.EXDEV}
 	}
-	if err = fo.CopyKept(control.Kept{Kind: KindOf(info.Kind).String(), File: from}, to); err == nil && info.Kind == beneath.Symlink {
+	if err = fo.CopyKept(context.Background(), control.Kept{Kind: KindOf(info.Kind).String(), File: from}, to); err == nil && info.Kind == beneath.Symlink {
 		err = fo.Root.SetMTime("apart.mtime", to, info.MTime)
 		if err == nil && fo.o.KeepOwner {
 			err = fo.Root.Chown("apart.owner", to, info.UID, info.GID)

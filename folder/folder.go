@@ -60,7 +60,9 @@ type Folder struct {
 	seen      beneath.Info // of the marker, when it was last read
 	run       [4]byte      // sets the names of this run's temporary files apart from other runs'
 	temps     atomic.Uint64
-	splitting sync.Mutex // held while a long file is read on all processors
+	thinning  sync.Mutex      // held while differences in the history are read or replaced
+	unlike    map[string]bool // kept files that share too little with the next version; of the goroutine that thins
+	splitting sync.Mutex      // held while a long file is read on all processors
 }
 
 // open opens the directory of a folder, which is not claimed yet.
@@ -69,7 +71,7 @@ func open(o Options) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	fo := &Folder{o: o, Turn: UsualTurn()}
+	fo := &Folder{o: o, Turn: UsualTurn(), unlike: make(map[string]bool)}
 	if fo.Root, err = beneath.Open(dir); err != nil {
 		return nil, err
 	}

@@ -45,7 +45,11 @@ func parseKept(name string) (base string, at time.Time, ok bool) {
 	if i < 0 {
 		return "", at, false
 	}
-	at, err := time.Parse(keptLayout, name[i+len(keptMark):])
+	when, difference := strings.CutSuffix(name[i+len(keptMark):], "D")
+	if difference {
+		when += "Z"
+	}
+	at, err := time.Parse(keptLayout, when)
 	return name[:i], at, err == nil
 }
 
@@ -113,6 +117,12 @@ func (fo *Folder) keptWhole(file, p string, at time.Time, each func(control.Kept
 	if err != nil {
 		return IgnoreMissing(err)
 	}
+	if info.Kind == beneath.File && isDifference(file) {
+		if _, err := fo.Root.Lstat(wholePath(file)); err == nil { // a crash has left both
+			return nil
+		}
+		info.Size = fo.sizeBehind(file)
+	}
 	if info.Kind != beneath.Dir {
 		return each(control.Kept{
 			Path: p, Time: at, Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: KindOf(info.Kind).String(), File: file,
@@ -131,6 +141,17 @@ func (fo *Folder) keptWhole(file, p string, at time.Time, each func(control.Kept
 		}
 	}
 	return nil
+}
+
+// sizeBehind returns the size of the version that a difference stands for; 0 if that cannot be read.
+func (fo *Folder) sizeBehind(difference string) int64 {
+	f, err := fo.Root.OpenFile(difference)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	size, _, _ := readHead(f)
+	return size
 }
 
 // KeptIn yields what was displaced from names in dir.
@@ -174,10 +195,10 @@ func (fo *Folder) keptBelow(dir string, each func(control.Kept) error) error {
 	return nil
 }
 
-// KeptVersions returns the newest files that the history keeps of a path.
+// KeptVersions returns the newest files that the history keeps whole of a path.
 func (fo *Folder) KeptVersions(path string, most int) (kept []control.Kept) {
 	err := fo.Kept(path, func(k control.Kept) error {
-		if k.Path == path && k.Kind == merkle.File.String() {
+		if k.Path == path && k.Kind == merkle.File.String() && !isDifference(k.File) {
 			kept = append(kept, k)
 		}
 		return nil

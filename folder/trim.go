@@ -2,6 +2,8 @@ package folder
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -14,7 +16,7 @@ import (
 // TrimHistory removes the files older than maxAge. Then it removes the least valuable ones until maxSize bytes are
 // left. A file that cannot be removed does not stop it, and no other file goes in its place. Such a file may be another
 // user's, in a directory that was deleted whole.
-func (fo *Folder) TrimHistory(now time.Time, maxAge time.Duration, maxSize int64) (failed error) {
+func (fo *Folder) TrimHistory(ctx context.Context, now time.Time, maxAge time.Duration, maxSize int64) (failed error) {
 	if maxAge == 0 && maxSize == 0 {
 		return nil
 	}
@@ -24,6 +26,10 @@ func (fo *Folder) TrimHistory(now time.Time, maxAge time.Duration, maxSize int64
 		if maxAge > 0 && now.Sub(k.Time) > maxAge {
 			old = append(old, k)
 			return nil
+		}
+		if isDifference(k.File) { // it counts with the room that it takes
+			info, _ := fo.Root.Lstat(k.File)
+			k.Size = info.Size
 		}
 		all = append(all, k)
 		size += k.Size
@@ -40,8 +46,10 @@ func (fo *Folder) TrimHistory(now time.Time, maxAge time.Duration, maxSize int64
 			old = append(old, k)
 		}
 	}
+	// The oldest go first: a difference that goes, too, need not be made independent of a newer version.
+	slices.SortStableFunc(old, func(a, b control.Kept) int { return a.Time.Compare(b.Time) })
 	for _, k := range old {
-		if err := fo.trim(k); err != nil && failed == nil {
+		if err := fo.trim(ctx, k); err != nil && failed == nil {
 			failed = err
 		}
 	}
@@ -84,7 +92,13 @@ func spared(all []control.Kept, now time.Time) []control.Kept {
 }
 
 // trim removes something from the history, and the directories that it leaves empty.
-func (fo *Folder) trim(k control.Kept) error {
+func (fo *Folder) trim(ctx context.Context, k control.Kept) error {
+	if k.Size >= MinThinned || isDifference(k.File) {
+		if err := fo.bridge(ctx, k.File); err != nil {
+			return fmt.Errorf("%s stays, because an older version needs it: %w", k.File, err)
+		}
+		delete(fo.unlike, k.File)
+	}
 	remove := fo.Root.Remove
 	if k.Kind == merkle.Dir.String() {
 		remove = fo.Root.RemoveDir

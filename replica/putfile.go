@@ -192,6 +192,12 @@ func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 	r.unmarkAt(temp)
 	if p.copyPath == "" {
 		r.keepOrLeave(temp, p.in.path)
+		if displaced.Size >= folder.MinThinned {
+			select {
+			case r.keptLarge <- struct{}{}:
+			default: // one is waiting
+			}
+		}
 		return
 	}
 	var now beneath.Info

@@ -133,6 +133,7 @@ type Replica struct {
 	scanJobs  chan []hashJob // of scans: one slot for each reader, so that the rest gathers
 	offers    offers
 	spanned   spanned
+	keptLarge chan struct{} // has a token when a large file has gone to the history
 	builders  chan struct{} // a token for each new directory that is being written
 	receiving chan struct{} // a token for each content in transit for a script
 	questions chan struct{} // a token for each script that is asking the peers
@@ -206,7 +207,8 @@ func Open(o Options) (*Replica, error) {
 		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
 		calls: make(chan func(), 256), ended: make(chan struct{}),
 		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()),
-		released: released{more: make(chan struct{}, 1)}, builders: make(chan struct{}, buildersMost),
+		released: released{more: make(chan struct{}, 1)}, keptLarge: make(chan struct{}, 1),
+		builders:  make(chan struct{}, buildersMost),
 		receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking),
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
@@ -281,7 +283,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.workers.Go(r.receiver.WriteSmall)
 	}
 	r.startScan("", true)
-	r.workers.Go(r.trimHistoryNowAndThen)
+	r.workers.Go(r.tendHistory)
 	r.loop()
 	ended() // from now on no caller waits for the loop
 	r.unmarkAtEnd()

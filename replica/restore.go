@@ -185,7 +185,7 @@ func (r *Replica) stands(p string, anything bool) bool {
 
 func (r *Replica) restore(ctx context.Context, k control.Kept) error {
 	temp := r.folder.TempName()
-	if err := r.folder.CopyKept(k, temp); err != nil {
+	if err := r.folder.CopyKept(ctx, k, temp); err != nil {
 		return err
 	}
 	var err error

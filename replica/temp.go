@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"time"
 
 	"resonate/beneath"
@@ -86,18 +87,36 @@ func (r *Replica) clearLeftovers(now time.Time) {
 // trimInterval is how often the history is brought back within its bounds.
 const trimInterval = 10 * time.Minute
 
-// trimHistoryNowAndThen keeps the history within its bounds of age and size.
-func (r *Replica) trimHistoryNowAndThen() {
+// tendHistory thins the history, and keeps it within its bounds of age and size: now and then, and a while after a large
+// file has gone there.
+func (r *Replica) tendHistory() {
 	tick := time.NewTicker(trimInterval)
 	defer tick.Stop()
 	for {
-		if err := r.folder.TrimHistory(time.Now(), r.o.HistoryAge, r.o.HistorySize); err != nil {
+		if err := r.folder.ThinHistory(r.ctx, time.Now()); err != nil && r.ctx.Err() == nil {
+			r.log.Warn("versions of a large file stay whole in the history", "cause", err)
+		}
+		if err := r.folder.TrimHistory(r.ctx, time.Now(), r.o.HistoryAge, r.o.HistorySize); err != nil && r.ctx.Err() == nil {
 			r.log.Warn("history cannot be trimmed", "cause", err)
 		}
 		select {
 		case <-tick.C:
+		case <-r.keptLarge:
+			if !sleep(r.ctx, folder.ThinAfter) {
+				return
+			}
 		case <-r.ctx.Done():
 			return
 		}
+	}
+}
+
+// sleep waits for a time. It returns false if ctx ends first.
+func sleep(ctx context.Context, length time.Duration) bool {
+	select {
+	case <-time.After(length):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }

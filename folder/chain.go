@@ -1,0 +1,165 @@
+package folder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+
+	"resonate/beneath"
+	"resonate/merkle"
+)
+
+// A chain reads the blocks of a kept version: from its own file, and if that is a difference, from the newer versions
+// up to the first whole one. Its user holds Folder.thinning.
+type chain struct {
+	fo    *Folder
+	list  merkle.BlockList
+	where map[merkle.Hash]place
+	buf   []byte
+
+	file *os.File // that was read last
+	name string   // of that
+}
+
+// A place is where a block lies.
+type place struct {
+	file string
+	at   int64
+}
+
+// versions returns the files of the history that stand for the same path as a kept file does, the oldest first. Where a
+// crash has left a version twice, the whole one counts.
+func (fo *Folder) versions(file string) (files []string, err error) {
+	dir, name := path.Split(file)
+	base, _, _ := parseKept(name)
+	entries, err := fo.Root.ReadDir(path.Clean(dir))
+	for _, e := range entries {
+		if other, _, ok := parseKept(e.Name); ok && other == base {
+			files = append(files, dir+e.Name)
+		}
+	}
+	slices.Sort(files) // names sort by time, and a difference before its whole file
+	for i := len(files) - 1; i > 0; i-- {
+		if isDifference(files[i-1]) && wholePath(files[i-1]) == files[i] {
+			files = slices.Delete(files, i-1, i)
+		}
+	}
+	return slices.DeleteFunc(files, func(f string) bool {
+		info, err := fo.Root.Lstat(f)
+		return err != nil || info.Kind != beneath.File
+	}), err
+}
+
+// indexOf reads which blocks a kept file stands for. It reads all of a whole one.
+func (fo *Folder) indexOf(ctx context.Context, file string) (blockIndex, error) {
+	f, err := fo.Root.OpenFile(file)
+	if err != nil {
+		return blockIndex{}, err
+	}
+	defer f.Close()
+	info, err := beneath.Fstat(f)
+	if err != nil {
+		return blockIndex{}, err
+	}
+	if isDifference(file) {
+		return readDifference(f, info.Size)
+	}
+	list, err := merkle.SplitAt(fo.Reader(ctx, f, true), info.Size, 1, nil)
+	return indexOfWhole(list), err
+}
+
+// openChain finds all blocks of the first of some versions, whose index is known. The others are the newer ones.
+func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex) (*chain, error) {
+	c := &chain{fo: fo, list: x.list, where: make(map[merkle.Hash]place), buf: make([]byte, merkle.MaxBlock)}
+	missing := make(map[merkle.Hash]bool)
+	for _, b := range x.list {
+		if !IsHole(b) {
+			missing[b.Hash] = true
+		}
+	}
+	for i, file := range files {
+		if i > 0 {
+			var err error
+			if x, err = fo.indexOf(ctx, file); err != nil {
+				return nil, fmt.Errorf("%s: %w", file, err)
+			}
+		}
+		for hash, at := range x.at {
+			if missing[hash] {
+				c.where[hash] = place{file, at}
+				delete(missing, hash)
+			}
+		}
+		if len(missing) == 0 {
+			return c, nil
+		}
+	}
+	return nil, errNoBase
+}
+
+var errNoBase = errors.New("it is kept as the difference to a newer version, which was changed or removed by hand")
+
+// read returns a block, checked. It is valid until the next call.
+func (c *chain) read(b merkle.Block) (data []byte, err error) {
+	data, p := c.buf[:b.Size], c.where[b.Hash]
+	if IsHole(b) {
+		clear(data)
+		return data, nil
+	}
+	if p.file != c.name {
+		c.close()
+		if c.file, err = c.fo.Root.OpenFile(p.file); err != nil {
+			return nil, err
+		}
+		c.name = p.file
+	}
+	if _, err := c.file.ReadAt(data, p.at); err != nil {
+		return nil, fmt.Errorf("read %s: %w", p.file, err)
+	}
+	if merkle.HashBlock(data) != b.Hash {
+		return nil, fmt.Errorf("%s: %w", p.file, errBadDifference)
+	}
+	return data, nil
+}
+
+func (c *chain) close() {
+	if c.file != nil {
+		c.file.Close() // it was only read
+		c.file, c.name = nil, ""
+	}
+}
+
+// expand writes the version that a difference stands for into a new file.
+func (fo *Folder) expand(ctx context.Context, to *os.File, difference string) error {
+	fo.thinning.Lock()
+	defer fo.thinning.Unlock()
+	files, err := fo.versions(difference)
+	i := slices.IndexFunc(files, func(f string) bool { return f >= difference })
+	if err != nil || i < 0 || files[i] != difference && files[i] != wholePath(difference) {
+		return errors.Join(err, fmt.Errorf("%s: %w", difference, os.ErrNotExist))
+	}
+	x, err := fo.indexOf(ctx, files[i])
+	if err != nil {
+		return fmt.Errorf("%s: %w", difference, err)
+	}
+	c, err := fo.openChain(ctx, files[i:], x)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	w := SparseWriter(to)
+	for _, b := range c.list {
+		data, err := c.read(b)
+		if err == nil {
+			_, err = w.Write(data)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	_, err = EndSparse(to, c.list.Size())
+	return err
+}

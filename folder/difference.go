@@ -1,0 +1,131 @@
+package folder
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"resonate/merkle"
+)
+
+// A difference stands in the history for a version of a large file. It lists all blocks of that version, and holds
+// those that the next newer version lacks. Its bytes are in docs/formats.md.
+
+const (
+	differenceMagic = "resonate diff 1\n"
+	differenceHead  = len(differenceMagic) + 8 + 8 // with the size of the version, and the number of its blocks
+	differenceRow   = merkle.HashSize + 4 + 1      // hash, size, and whether the block is held
+)
+
+var errBadDifference = errors.New("it is damaged, or of a newer resonate")
+
+// differencePath returns the name of the difference that stands for a kept file: its time ends with D in place of Z.
+func differencePath(kept string) string { return kept[:len(kept)-1] + "D" }
+
+// wholePath is the reverse of differencePath.
+func wholePath(kept string) string { return kept[:len(kept)-1] + "Z" }
+
+// isDifference tells by its name whether a file of the history is a difference. In a directory that was kept whole,
+// every file has a user's name.
+func isDifference(file string) bool {
+	if !strings.HasSuffix(file, "D") || !strings.HasPrefix(file, HistoryDir+"/") {
+		return false
+	}
+	names := strings.Split(file, "/")
+	return slices.IndexFunc(names, func(name string) bool { _, _, ok := parseKept(name); return ok }) == len(names)-1
+}
+
+// A blockIndex says which blocks a version has, and where a file holds them.
+type blockIndex struct {
+	list merkle.BlockList
+	at   map[merkle.Hash]int64 // of those that the file holds
+}
+
+// indexOfWhole returns the index of a file that holds all its blocks.
+func indexOfWhole(list merkle.BlockList) blockIndex {
+	x, offset := blockIndex{list, make(map[merkle.Hash]int64, len(list))}, int64(0)
+	for _, b := range list {
+		x.at[b.Hash] = offset
+		offset += int64(b.Size)
+	}
+	return x
+}
+
+// readHead returns the size of the version that a difference stands for, and how many blocks that has.
+func readHead(r io.Reader) (size int64, blocks uint64, err error) {
+	var head [differenceHead]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:len(differenceMagic)]) != differenceMagic {
+		return 0, 0, errBadDifference
+	}
+	numbers := head[len(differenceMagic):]
+	return int64(binary.BigEndian.Uint64(numbers)), binary.BigEndian.Uint64(numbers[8:]), nil
+}
+
+// readDifference returns the index of a difference that is length bytes long.
+func readDifference(f io.ReaderAt, length int64) (blockIndex, error) {
+	r := bufio.NewReader(io.NewSectionReader(f, 0, length))
+	size, blocks, err := readHead(r)
+	if err != nil || blocks > uint64(length)/differenceRow {
+		return blockIndex{}, errBadDifference
+	}
+	x := blockIndex{make(merkle.BlockList, blocks), make(map[merkle.Hash]int64)}
+	offset := int64(differenceHead) + int64(blocks)*differenceRow
+	for i := range x.list {
+		var row [differenceRow]byte
+		_, err := io.ReadFull(r, row[:])
+		b := merkle.Block{Hash: merkle.Hash(row[:merkle.HashSize]), Size: binary.BigEndian.Uint32(row[merkle.HashSize:])}
+		if err != nil || b.Size > merkle.MaxBlock {
+			return blockIndex{}, errBadDifference
+		}
+		if x.list[i] = b; row[differenceRow-1] != 0 {
+			x.at[b.Hash] = offset
+			offset += int64(b.Size)
+		}
+	}
+	if offset != length || x.list.Size() != size {
+		return blockIndex{}, errBadDifference
+	}
+	return x, nil
+}
+
+// lacking tells which blocks of a list a difference has to hold, if the next newer version has the blocks of newer. It
+// returns their bytes, too.
+func lacking(list, newer merkle.BlockList) (held []bool, bytes int64) {
+	there := make(map[merkle.Hash]bool, len(newer))
+	for _, b := range newer {
+		there[b.Hash] = true
+	}
+	held = make([]bool, len(list))
+	for i, b := range list {
+		if held[i] = !there[b.Hash] && !IsHole(b); held[i] {
+			there[b.Hash] = true
+			bytes += int64(b.Size)
+		}
+	}
+	return held, bytes
+}
+
+// writeDifference writes a difference that holds some blocks of a list, which read returns.
+func writeDifference(to io.Writer, list merkle.BlockList, held []bool, read func(merkle.Block) ([]byte, error)) error {
+	head := binary.BigEndian.AppendUint64([]byte(differenceMagic), uint64(list.Size()))
+	head = binary.BigEndian.AppendUint64(head, uint64(len(list)))
+	for i, b := range list {
+		head = append(binary.BigEndian.AppendUint32(append(head, b.Hash[:]...), b.Size), 0)
+		if held[i] {
+			head[len(head)-1] = 1
+		}
+	}
+	_, err := to.Write(head)
+	for i := 0; i < len(list) && err == nil; i++ {
+		if held[i] {
+			var data []byte
+			if data, err = read(list[i]); err == nil {
+				_, err = to.Write(data)
+			}
+		}
+	}
+	return err
+}

@@ -1,0 +1,160 @@
+package folder
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/merkle"
+)
+
+// The history keeps the newest version of a large file whole, and earlier ones as differences: each to the next newer
+// one. So a small edit takes little room there for good. A version goes to the history by a rename, and is thinned later.
+
+const (
+	// MinThinned is the size in bytes from which on versions of a file are kept as differences.
+	MinThinned = 8 << 20
+	// ThinAfter is for how long a version stays as it is. Until then, a put that fails may take it back.
+	ThinAfter = time.Minute
+)
+
+// ThinHistory replaces whole versions of large files by differences, where that saves half of their room.
+func (fo *Folder) ThinHistory(ctx context.Context, now time.Time) (failed error) {
+	large := make(map[string][]string) // by path: the whole versions
+	err := fo.Kept("", func(k control.Kept) error {
+		if _, at, ok := parseKept(path.Base(k.File)); ok && at.Equal(k.Time) && k.Size >= MinThinned && !isDifference(k.File) {
+			large[k.Path] = append(large[k.Path], k.File)
+		}
+		return nil
+	})
+	for _, whole := range large {
+		if len(whole) > 1 {
+			failed = errors.Join(failed, fo.thinPath(ctx, whole[0], now))
+		}
+	}
+	return errors.Join(err, failed)
+}
+
+// thinPath thins the versions of the path of one kept file. It reads each whole one once, the newest first.
+func (fo *Folder) thinPath(ctx context.Context, file string, now time.Time) error {
+	files, err := fo.versions(file)
+	if err != nil {
+		return err
+	}
+	var newer merkle.BlockList // of the version after files[i], if that was read
+	for i := len(files) - 2; i >= 0; i-- {
+		known := newer
+		newer = nil
+		if isDifference(files[i]) || !fo.rests(files[i], now) || !fo.rests(files[i+1], now) || fo.unlike[files[i]] {
+			continue
+		}
+		if known == nil {
+			x, err := fo.indexOf(ctx, files[i+1])
+			if err != nil {
+				return err
+			}
+			known = x.list
+		}
+		x, err := fo.indexOf(ctx, files[i])
+		if err != nil {
+			return err
+		}
+		newer = x.list
+		if _, bytes := lacking(x.list, known); bytes > x.list.Size()/2 {
+			fo.unlike[files[i]] = true
+			continue
+		}
+		if err := fo.rebase(ctx, files[i:], x, known); err != nil {
+			return err
+		}
+		files[i] = differencePath(files[i])
+	}
+	return nil
+}
+
+// rests tells whether a kept file is a difference, or a large file that nothing writes to any more.
+func (fo *Folder) rests(file string, now time.Time) bool {
+	if isDifference(file) {
+		return true
+	}
+	_, at, _ := parseKept(path.Base(file))
+	info, err := fo.Root.Lstat(file)
+	if err != nil || info.Size < MinThinned || info.Links > 1 || now.Sub(at) < ThinAfter {
+		return false
+	}
+	busy, err := fo.Root.BusyWriting(file)
+	return err == nil && !busy
+}
+
+// rebase replaces the first of some versions, whose index is known, by its difference to a version with other blocks.
+func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newer merkle.BlockList) error {
+	fo.thinning.Lock()
+	defer fo.thinning.Unlock()
+	c, err := fo.openChain(ctx, files, x)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	held, _ := lacking(x.list, newer)
+	temp, to := fo.TempName()+Partial, differencePath(files[0])
+	defer func() { _ = fo.Root.Remove("history.thin", temp) }() // else the next start removes it
+	if err := fo.writeLike(temp, files[0], c, held); err != nil {
+		return err
+	}
+	if err = fo.Root.Move("history.thin", temp, to); errors.Is(err, fs.ErrExist) {
+		err = fo.Root.Exchange("history.thin", temp, to)
+	}
+	if err == nil {
+		err = fo.Root.SyncFS() // the difference and its base are on the disk before the whole version leaves it
+	}
+	if err != nil || to == files[0] {
+		return err
+	}
+	return fo.Root.Remove("history.thin", files[0])
+}
+
+// writeLike writes a difference, with the attributes and the mtime of the kept file that it is to replace.
+func (fo *Folder) writeLike(temp, like string, c *chain, held []bool) error {
+	from, err := fo.Root.OpenFile(like)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	info, err := beneath.Fstat(from)
+	if err != nil {
+		return err
+	}
+	to, err := fo.Root.Create("history.thin", temp, 0o600)
+	if err != nil {
+		return err
+	}
+	err = writeDifference(to, c.list, held, c.read)
+	return errors.Join(err, fo.CopyAttributes(to, from, info), beneath.FchmodMTime(to, info.Mode, info.MTime), to.Sync(), to.Close())
+}
+
+// bridge sees to it that no difference needs a kept file that is about to be removed.
+func (fo *Folder) bridge(ctx context.Context, file string) error {
+	files, err := fo.versions(file)
+	i := slices.Index(files, file)
+	if err != nil || i < 1 || !isDifference(files[i-1]) {
+		return IgnoreMissing(err)
+	}
+	x, err := fo.indexOf(ctx, files[i-1])
+	if err != nil {
+		return err
+	}
+	var newer merkle.BlockList // without a difference after it, the older one gets all that it needs of this one
+	if isDifference(file) {
+		gone, err := fo.indexOf(ctx, file)
+		if err != nil {
+			return err
+		}
+		newer = slices.DeleteFunc(gone.list, func(b merkle.Block) bool { _, held := gone.at[b.Hash]; return held })
+	}
+	return fo.rebase(ctx, files[i-1:], x, newer)
+}
