@@ -43,6 +43,7 @@ type cluster struct {
 // settings are what the step "cluster" says.
 type settings struct {
 	locks     bool
+	strict    bool          // the judge reports the known faults, too
 	chain     bool          // each node is joined to the one before it alone
 	star      bool          // each node is joined to the first alone
 	lag       time.Duration // what a cable adds to its delay at most, as between busy machines
@@ -52,7 +53,7 @@ type settings struct {
 
 func (c *cluster) configure(s step) {
 	c.settings = settings{
-		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"),
+		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"), strict: s.has("strict"),
 		lag: duration(s.option("lag")), lateness: duration(s.option("events")), yieldEach: number(s.option("yield")),
 	}
 }
@@ -60,6 +61,7 @@ func (c *cluster) configure(s step) {
 // An outcome is what came of a run.
 type outcome struct {
 	Faults []fault
+	Played int    // lines of the script; 0 after a crash
 	Log    string // of the steps and of all nodes, if it was asked for
 }
 

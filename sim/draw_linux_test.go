@@ -14,7 +14,7 @@ import (
 // so that rare pairs meet (Groce and others, "Swarm testing").
 type author struct {
 	*rand.Rand
-	without []string // words that no line may have
+	without []string // verbs, options and plots that it leaves out
 	lines   []string
 	nodes   []string
 	locks   bool
@@ -22,8 +22,13 @@ type author struct {
 	verbs   []string // each as many times as it is likely
 	mishaps []string
 	sizes   []string
-	words   int
-	isDir   map[string]bool // a guess at what stands in the folder, so that most steps succeed
+	trip    time.Duration // about how long a change takes to a peer
+
+	users []string      // the nodes that have a user in this round
+	pace  time.Duration // of this round
+	focus string        // the path of the next deeds; "": any
+	words int
+	isDir map[string]bool // a guess at what stands in the folder, so that most steps succeed
 }
 
 var (
@@ -40,25 +45,27 @@ var (
 	// labels are where traps lie. A word stands for all labels that begin with it.
 	labels = []string{
 		"apply.", "apply.", "apply.", "apply.swap", "apply.swap", "apply.intent", "apply.back", "apply.r", "history.move",
-		"publish.", "fetch.", "build.", "aside.", "commit.", "commit.index", "recover.",
+		"publish", "fetch.", "build.", "aside.", "commit.", "commit.index", "recover.",
 	}
 )
 
-// draw returns the script of a seed. No line has one of the given words.
+// draw returns the script of a seed. It leaves out the verbs, options and plots that are named.
 func draw(seed uint64, without []string) script {
 	a := &author{Rand: rand.New(rand.NewPCG(seed, 1)), without: without, isDir: make(map[string]bool)}
 	a.paths = slices.Clone(allPaths[:pick(a, 1, 2, 2, 3, 4, 4, 6, 8, len(allPaths))])
 	a.verbs = append(a.some(otherVerbs, 2), basicVerbs...)
 	a.mishaps = a.some(allMishaps, pick(a, 2, 4, 8))
 	a.sizes = append(a.some([]string{"long"}, 3), "")
-	if a.oneIn(25) && a.allows("huge") {
+	if a.oneIn(50) && a.allows("huge") {
 		a.sizes = append(a.sizes, "huge")
 	}
 	a.cluster()
+	a.backUp(3)
 	if !a.oneIn(8) { // else users begin before the nodes have met
 		a.say("agree")
 	}
-	for range 2 + a.IntN(3) { // later work often mends what has gone wrong, so it pays to look in between
+	for range 1 + a.IntN(3) { // later work often mends what has gone wrong, so it pays to look in between
+		a.backUp(2)
 		a.round()
 	}
 	return script{seed, a.lines}
@@ -101,13 +108,15 @@ func (a *author) upTo(most time.Duration) string {
 func (a *author) cluster() {
 	locks := a.maybe(2, "locks")
 	a.locks = locks != ""
-	a.say("cluster", locks, a.maybe(4, "chain", "star"), a.maybe(2, "lag=10ms", "lag=100ms"),
-		a.maybe(2, "events=1ms", "events=20ms"), a.maybe(2, "yield=2", "yield=20"))
+	lag, events := a.maybe(3, "lag=10ms", "lag=100ms"), a.maybe(2, "events=1ms", "events=20ms")
+	options := step{args: []string{lag, events}}
+	a.trip = 20*time.Millisecond + 2*(duration(options.option("lag"))+duration(options.option("events")))
+	a.say("cluster", locks, a.maybe(4, "chain", "star"), lag, events, a.maybe(2, "yield=2", "yield=20"))
 	sites, folds := a.maybe(5, "site") != "", a.maybe(8, "folds")
 	if folds != "" {
 		a.paths = append(a.paths, "c", "C", "C/a")
 	}
-	for i := range pick(a, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 6, 7) {
+	for i := range a.size() {
 		var options []string
 		if sites {
 			options = append(options, pick(a, "site=x", "site=y"))
@@ -119,6 +128,14 @@ func (a *author) cluster() {
 	}
 }
 
+// size returns a number of nodes. A run costs about the square of that, and most faults need two or three.
+func (a *author) size() int {
+	if a.oneIn(10) {
+		return pick(a, 4, 4, 4, 4, 5, 5, 6, 7)
+	}
+	return pick(a, 2, 3)
+}
+
 func (a *author) node(options ...string) {
 	name := string(rune('A' + len(a.nodes)))
 	a.nodes = append(a.nodes, name)
@@ -126,47 +143,102 @@ func (a *author) node(options ...string) {
 		a.maybe(4, "slow=5ms", "slow=200ms"), a.maybe(20, "queue=4"))
 }
 
+// backUp has one node in n take a backup, if there are to be restores.
+func (a *author) backUp(n int) {
+	for _, node := range a.nodes {
+		if slices.Contains(a.mishaps, "restore") && a.oneIn(n) {
+			a.say("sleep", a.upTo(redialTime))
+			a.say(node+":", "backup")
+		}
+	}
+}
+
 // round is some steps of users, with mishaps between them and in the middle of the daemons' work.
 func (a *author) round() {
-	users := a.nodes
+	a.users = a.nodes
 	if a.oneIn(3) { // of a lone user's work the judge knows the one right outcome
-		users = []string{pick(a, a.nodes...)}
+		a.users = []string{pick(a, a.nodes...)}
 	}
-	pace := pick(a, 2*time.Millisecond, 40*time.Millisecond, 400*time.Millisecond)
-	trapEach, mishapEach, sleepEach := pick(a, 0, 2, 5), pick(a, 0, 3, 8, 8), pick(a, 1, 2, 5)
-	lockEach := pick(a, 0, 0, 0, 1, 4)
-	if slices.Contains(a.mishaps, "restore") {
-		a.say(pick(a, a.nodes...)+":", "backup")
-	}
-	for range pick(a, 3, 6, 12, 24) {
-		if len(a.mishaps) > 0 && a.oneIn(mishapEach) {
-			a.mishap(pace)
-		}
-		switch user := pick(a, users...); {
-		case a.locks && a.oneIn(lockEach) && a.allows("lock"):
-			a.underLock(user, users)
-		case a.oneIn(trapEach) && a.allows("at"):
-			a.say(user, a.point()+":", a.deed())
+	a.pace = pick(a, 2*time.Millisecond, 40*time.Millisecond, 400*time.Millisecond)
+	plots := append(a.some([]string{"mishap", "trap", "ambush", "crash", "lock", "wait"}, 2), "deed")
+	sleepEach := pick(a, 1, 2, 5)
+	for range pick(a, 2, 3, 5, 8) {
+		switch plot, user := pick(a, plots...), pick(a, a.users...); {
+		case plot == "mishap" && len(a.mishaps) > 0:
+			a.mishap()
+		case plot == "trap":
+			a.say(user, a.point(labels...)+":", a.deed())
+		case plot == "ambush":
+			a.ambush(user)
+		case plot == "crash" && a.allows("kill"):
+			a.crash(user)
+		case plot == "lock" && a.locks:
+			a.underLock(user)
+		case plot == "wait" && len(a.users) == 1:
+			a.say(user+":", a.deed())
+			a.say(user+":", "wait")
 		default:
 			a.say(user+":", a.deed())
 		}
 		if a.oneIn(sleepEach) {
-			a.say("sleep", a.upTo(pace))
+			a.say("sleep", a.upTo(a.pace))
 		}
-	}
-	if len(users) == 1 && a.oneIn(2) && a.allows("wait") {
-		a.say(users[0]+":", "wait")
 	}
 	a.say("agree")
 }
 
-// point returns where a trap lies: at a label, a few system calls after one, or anywhere.
-func (a *author) point() string {
-	label := pick(a, labels...)
-	return "at " + pick(a, label, label, fmt.Sprintf("%s +%d", label, 1+a.IntN(12)), fmt.Sprintf("+%d", 1+a.IntN(60)))
+// onePath has the deeds that f draws stay at one path, as far as they can.
+func (a *author) onePath(f func()) {
+	a.focus = pick(a, a.paths[:1+a.IntN(len(a.paths))]...)
+	f()
+	a.focus = ""
 }
 
-func (a *author) underLock(user string, users []string) {
+// ambush has a user change a path in the instants in which the daemon puts another user's change there.
+func (a *author) ambush(user string) {
+	victim := pick(a, a.nodes...)
+	a.onePath(func() {
+		a.say(user+":", a.deed())
+		for range pick(a, 1, 2, 2, 3) {
+			a.say(victim, a.point("apply.swap", "apply.swap", "apply.")+":", a.deed())
+		}
+	})
+	a.say("sleep", a.upTo(a.trip))
+}
+
+// crash kills a daemon while it sends or takes a change, and perhaps again as it starts. The user goes on meanwhile.
+func (a *author) crash(user string) {
+	victim := pick(a, user, pick(a, a.nodes...), pick(a, a.nodes...))
+	verb := "kill"
+	if slices.Contains(a.mishaps, "power") && a.oneIn(2) {
+		verb = "power"
+	}
+	a.onePath(func() {
+		for range pick(a, 1, 1, 2) {
+			a.say(user+":", a.deed())
+		}
+		a.say(victim, a.point("apply.", "apply.", "publish", "commit.", "aside.")+":", verb, a.upTo(a.trip))
+		if a.oneIn(3) {
+			a.say(victim, a.point("commit.", "recover.")+":", "kill", a.upTo(a.trip))
+		}
+		for range pick(a, 0, 1, 1, 2) {
+			a.say("sleep", a.upTo(2*a.trip))
+			a.say(user+":", a.deed())
+		}
+	})
+	a.say("sleep", a.upTo(4*redialTime))
+}
+
+// point returns where a trap lies: at a label, a few system calls after one, or anywhere.
+func (a *author) point(labels ...string) string {
+	label := pick(a, labels...)
+	if a.oneIn(10) {
+		return fmt.Sprint("at +", 1+a.IntN(100))
+	}
+	return "at " + pick(a, label, fmt.Sprint(label, " +", 1+a.IntN(pick(a, 6, 20))))
+}
+
+func (a *author) underLock(user string) {
 	if a.oneIn(2) {
 		a.say(user, "locked:", a.deed())
 		return
@@ -174,17 +246,26 @@ func (a *author) underLock(user string, users []string) {
 	path := pick(a, "a", "b")
 	a.say(user+":", "lock", path, a.maybe(2, "batch"))
 	for range 1 + a.IntN(4) {
-		a.say(pick(a, user, user, pick(a, users...))+":", a.deed())
+		a.say(pick(a, user, user, pick(a, a.users...))+":", a.deed())
+	}
+	if len(a.mishaps) > 0 && a.oneIn(3) {
+		a.mishap()
+	}
+	if a.oneIn(40) && a.allows("absence") { // the lock lapses, and another takes it
+		a.say(user+":", "cut 45s")
+		a.say("sleep 40s")
+		a.say(pick(a, a.nodes...), "locked:", "save", path, a.word())
+		a.say("sleep 1s")
 	}
 	a.say(user+":", "unlock", path)
 }
 
-func (a *author) mishap(pace time.Duration) {
-	node, verb, length := pick(a, a.nodes...), pick(a, a.mishaps...), a.upTo(pick(a, pace, 10*pace, 2*time.Second))
-	if a.oneIn(25) && a.allows("absence") && verb != "stall" {
+func (a *author) mishap() {
+	node, verb, length := pick(a, a.nodes...), pick(a, a.mishaps...), a.upTo(pick(a, a.pace, 10*a.pace, 2*time.Second))
+	if a.oneIn(40) && a.allows("absence") && verb != "stall" {
 		length = pick(a, "40s", "100s") // longer than a lock session, and than the place of a voter is kept
 		if !a.locks && (verb == "stop" || verb == "cut") {
-			length = pick(a, "100s", "2h")
+			length = pick(a, "100s", "30m")
 		}
 	}
 	var peers []string
@@ -195,8 +276,13 @@ func (a *author) mishap(pace time.Duration) {
 	case verb == "copy" && len(a.nodes) < 5:
 		a.node("copy=" + node)
 	case verb == "copy":
-	case a.oneIn(2) && a.allows("at"):
-		a.say(node, a.point()+":", verb, length, strings.Join(slices.Compact(peers), " "))
+	case verb == "restore" && a.oneIn(2): // its user goes on before it has met a peer
+		a.say(node+":", "cut 1s")
+		a.say(node+":", "restore 1ms")
+		a.say("sleep", a.upTo(time.Second))
+		a.say(node+":", a.deed())
+	case a.oneIn(2):
+		a.say(node, a.point(labels...)+":", verb, length, strings.Join(slices.Compact(peers), " "))
 	default:
 		a.say(node+":", verb, length, strings.Join(slices.Compact(peers), " "))
 	}
@@ -207,12 +293,16 @@ func (a *author) deed() string {
 	var verb, first, second string
 	for range 8 {
 		verb, first, second = pick(a, a.verbs...), pick(a, a.paths...), pick(a, a.paths...)
+		if a.focus != "" && verbs[verb].twoPaths && a.oneIn(2) {
+			second = a.focus
+		} else if a.focus != "" {
+			first = a.focus
+		}
 		if a.guess(verb, first, second) {
 			break
 		}
 	}
-	a.words++
-	word := fmt.Sprint("w", a.words)
+	word := a.word()
 	switch verb {
 	case "create", "overwrite", "save":
 		second = word + " " + pick(a, a.sizes...)
@@ -228,6 +318,12 @@ func (a *author) deed() string {
 		second = ""
 	}
 	return verb + " " + first + " " + second
+}
+
+// word returns one that no other step has.
+func (a *author) word() string {
+	a.words++
+	return fmt.Sprint("w", a.words)
 }
 
 // guess tells whether a step would succeed, and notes roughly what it leaves.

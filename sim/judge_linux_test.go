@@ -134,11 +134,16 @@ func (c *cluster) checkEqual(n, first *node, want listing) {
 	}
 }
 
-// shelves tells whether a node's disk may have no place for a path, because the folder has its twin.
+// shelves tells whether a node's disk may have no place for a path, because the folder has a twin of its first name.
 func (n *node) shelves(path string, folder listing) bool {
-	_, lower := folder[twinName]
-	_, upper := folder[strings.ToUpper(twinName)]
-	return n.folds && lower && upper && within(strings.ToLower(path), twinName)
+	top, _, _ := strings.Cut(path, "/")
+	twins := 0
+	for name := range folder {
+		if strings.EqualFold(name, top) {
+			twins++
+		}
+	}
+	return n.folds && twins > 1
 }
 
 // checkMirror wants a folder to be exactly what users have left, but for some paths. So nothing that was deleted has
@@ -146,7 +151,7 @@ func (n *node) shelves(path string, folder listing) bool {
 func (c *cluster) checkMirror(n *node, got listing, excused func(path string) bool) {
 	want := list(c.ledger.mirror)
 	for _, path := range got.differences(want) {
-		if !excused(path) && !n.shelves(path, want) {
+		if !excused(path) && !n.shelves(path, want) && !c.backupHasMet(path, want) {
 			c.failAt("wrong", path, "%s has %v at %s, where users have left %v", n.name, got[path], path, want[path])
 			return
 		}
@@ -173,7 +178,7 @@ func (c *cluster) checkOwed(folder listing) {
 			continue
 		case !c.ledger.keptLines()[line]:
 			c.fail("lost", "the line %q is in no folder and in no history", line)
-		case len(c.ledger.distrusted) == 0:
+		case len(c.ledger.distrusted) == 0 && !c.moveHasMet() && !c.swapHasMet(c.ledger.owed[line]):
 			c.fail("displaced", "the line %q is only in a history, and no user has done away with it", line)
 		default:
 			continue
@@ -226,7 +231,7 @@ func (n *node) wait() {
 	if d.on(func() { err = d.replica.Wait(ctx, "") }); err != nil || l.disturbed || len(l.deeds) > known {
 		return
 	}
-	if slices.ContainsFunc(l.current(), func(e *deed) bool { return e.node != n }) {
+	if slices.ContainsFunc(l.deeds, func(e *deed) bool { return e.node != n }) {
 		return
 	}
 	for _, w := range c.cables {

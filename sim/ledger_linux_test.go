@@ -8,44 +8,49 @@ import (
 	"slices"
 	"strings"
 
-	"resonate/replica"
+	"resonate/folder"
 	"resonate/sim/kernel"
 )
 
 // A ledger is what the judge knows of the users' work. It knows nothing of how the product decides.
 //
-// A round lasts from one agreement of all nodes to the next. Each deed of a user is done once more in the mirror, a
-// directory without a daemon. Where no two users have met in a round, all folders have to end up like the mirror.
+// Each deed of a user is done once more in the mirror, a directory without a daemon. Where no two users have met in a
+// round, all folders have to end up like the mirror.
 type ledger struct {
 	c      *cluster
 	mirror string
-	round  int
-	deeds  []*deed // of all rounds
-	linked bool    // there may be hard links, so a deed can change any path
+	linked bool // there may be hard links, so a deed can change any path
 
-	owed   map[string]bool // lines that a user has written, and no user has done away with
-	debris map[string]bool // contents that a loss of power or a failing disk has left
+	owed   map[string]*deed // lines that a user has written, and no user has done away with
+	debris map[string]bool  // contents that a loss of power or a failing disk has left
 
-	// These hold for the round.
-	disturbed  bool    // there was a mishap
-	copied     bool    // a node has begun with a copy, so it tells of each path as if its user had just made it
-	claims     []*deed // the explicit locks
-	distrusted []*node // their disks may have lost what was written, or be out of date
+	round
+}
+
+// A round is what has happened since all nodes last agreed.
+type round struct {
+	deeds      []*deed
+	killed     bool      // then a daemon may not know which version its user saw
+	disturbed  bool      // there was a mishap
+	copied     bool      // a node has begun with a copy, so it tells of each path as if its user had just made it
+	claims     []*deed   // the explicit locks
+	restored   []listing // the folders of the backups that were put in place
+	distrusted []*node   // their disks may have lost what was written, or be out of date
 }
 
 // A deed is one step of a user that has succeeded.
 type deed struct {
 	node     *node
-	by       *node // node, or who has gone on from this deed in full knowledge of it
-	round    int
+	by       *node    // node, or who has gone on from this deed in full knowledge of it
 	paths    []string // in lower case, as some disks fold names
 	writes   bool
 	locked   bool // under an explicit lock
+	inSwap   bool // it is one of several in the instant of one swap
 	doubtful bool // it may be undone, or meet an older deed
 }
 
 func newLedger(c *cluster) *ledger {
-	l := &ledger{c: c, owed: make(map[string]bool), debris: make(map[string]bool)}
+	l := &ledger{c: c, owed: make(map[string]*deed), debris: make(map[string]bool)}
 	l.mirror = filepath.Join(c.kernel.Mount("mirror", kernel.DiskOptions{}).Path(), "folder")
 	c.must(os.Mkdir(l.mirror, 0o755))
 	return l
@@ -59,22 +64,21 @@ func (l *ledger) act(n *node, v verb, s step) {
 	}
 	last := paths[len(paths)-1]
 	before := list(filepath.Join(n.dir, last))
-	informed := maps.Equal(before, list(filepath.Join(l.mirror, last)))
+	informed := len(before) > 0 && maps.Equal(before, list(filepath.Join(l.mirror, last)))
 	var err error
 	if n.withSoundDisk(func() { err = v.doIn(n.dir, s) }); err != nil {
 		l.c.note("%s: %s (fails)", n.name, s)
 		return
 	}
 	l.c.note("%s: %s", n.name, s)
-	if v.replaces {
-		l.settleDebts(s, before.lines(), list(filepath.Join(n.dir, last)).lines())
-	} else if v.writes {
-		l.settleDebts(s, nil, list(filepath.Join(n.dir, last)).lines())
-	}
 	l.linked = l.linked || s.verb == "link"
 	d := l.newDeed(n, paths)
 	d.writes, d.locked = v.writes, n.holds(last)
 	d.doubtful = d.doubtful || n.folds && l.hasTwin(paths)
+	if v.replaces || v.writes {
+		l.settleDebts(d, s, before.lines(), list(filepath.Join(n.dir, last)).lines())
+	}
+	l.noteSwappedOut(d)
 	if len(paths) == 1 {
 		l.takeOver(d, informed)
 	}
@@ -92,7 +96,7 @@ func (v verb) doIn(dir string, s step) error {
 }
 
 func (l *ledger) newDeed(n *node, paths []string) *deed {
-	d := &deed{node: n, by: n, round: l.round, doubtful: l.copied || slices.Contains(l.distrusted, n)}
+	d := &deed{node: n, by: n, doubtful: l.copied || slices.Contains(l.distrusted, n)}
 	for _, path := range paths {
 		d.paths = append(d.paths, strings.ToLower(path))
 	}
@@ -100,15 +104,15 @@ func (l *ledger) newDeed(n *node, paths []string) *deed {
 }
 
 // settleDebts takes in the lines at a path before a step and after it.
-func (l *ledger) settleDebts(s step, before, after map[string]bool) {
+func (l *ledger) settleDebts(d *deed, s step, before, after map[string]bool) {
 	for line := range before {
 		if !after[line] {
 			delete(l.owed, line)
 		}
 	}
 	for line := range after {
-		if verbs[s.verb].writes && line[2:] == s.arg(1) {
-			l.owed[line] = true
+		if d.writes && line[2:] == s.arg(1) {
+			l.owed[line] = d
 		}
 	}
 }
@@ -116,7 +120,7 @@ func (l *ledger) settleDebts(s step, before, after map[string]bool) {
 // takeOver lets a deed go on from those of another user at the same path, without a conflict. That is promised if the
 // user saw the very text that the other wrote last, or if each had the lock in an undisturbed round.
 func (l *ledger) takeOver(d *deed, informed bool) {
-	earlier := slices.DeleteFunc(l.current(), func(e *deed) bool { return !l.meet(d, e) })
+	earlier := slices.DeleteFunc(slices.Clone(l.deeds), func(e *deed) bool { return !l.meet(d, e) })
 	if len(earlier) == 0 || l.linked {
 		return
 	}
@@ -128,16 +132,11 @@ func (l *ledger) takeOver(d *deed, informed bool) {
 		}
 		locked = locked && e.locked
 	}
-	if seen && !l.disturbed || locked {
+	if seen && !d.doubtful && !last.doubtful || locked {
 		for _, e := range earlier {
 			e.by = d.by
 		}
 	}
-}
-
-// current returns the deeds of this round.
-func (l *ledger) current() []*deed {
-	return slices.DeleteFunc(slices.Clone(l.deeds), func(d *deed) bool { return d.round != l.round })
 }
 
 // reach returns the paths at and below which a deed may change something.
@@ -172,15 +171,14 @@ var conflictTag = regexp.MustCompile(`\.conflict-[^/]*`)
 // contested returns a function that tells whether more than one outcome is right at a path.
 func (l *ledger) contested() func(path string) bool {
 	var open []*deed
-	all := l.current()
-	for _, d := range all {
-		rival := func(e *deed) bool { return e.by != d.by && l.meet(d, e) }
-		if d.doubtful || l.trespasses(d) || slices.ContainsFunc(all, rival) {
+	for _, d := range l.deeds {
+		rival := func(e *deed) bool { return (e.by != d.by || l.killed && e.node != d.node) && l.meet(d, e) }
+		if d.doubtful || l.trespasses(d) || slices.ContainsFunc(l.deeds, rival) {
 			open = append(open, d)
 		}
 	}
 	for i := 0; i < len(open); i++ {
-		for _, d := range all {
+		for _, d := range l.deeds {
 			if l.meet(d, open[i]) && !slices.Contains(open, d) {
 				open = append(open, d)
 			}
@@ -215,21 +213,19 @@ func (l *ledger) hasTwin(paths []string) bool {
 
 // doubtRound is for a node that begins with a copy of a folder. Whatever was under way may come back with it.
 func (l *ledger) doubtRound() {
-	for _, d := range l.current() {
+	for _, d := range l.deeds {
 		d.doubtful = true
 	}
 	l.copied = true
 }
 
-// distrust is for a disk that has lost what was written to it in this round, or may have.
-func (l *ledger) distrust(n *node) { l.distrustSince(n, l.round) }
-
-// distrustSince is for a disk that has gone back to some moment of a round. Its user's deeds of that round and later
-// may be undone, or be done again. Lines that no disk has any more are owed no longer.
-func (l *ledger) distrustSince(n *node, round int) {
+// distrust is for a disk that has lost what was written to it in this round, or may have. The deeds of its user may be
+// undone. With a backup, those that were under way when it was taken may be done again. Lines that no disk has any
+// more are owed no longer.
+func (l *ledger) distrust(n *node, underWay ...*deed) {
 	l.distrusted = append(l.distrusted, n)
-	for _, d := range l.deeds {
-		if d.node == n && (d.round == round || d.round == l.round) {
+	for _, d := range slices.Concat(l.deeds, underWay) {
+		if d.node == n {
 			l.deeds = append(l.deeds, l.newDeed(n, d.paths))
 		}
 	}
@@ -237,7 +233,7 @@ func (l *ledger) distrustSince(n *node, round int) {
 		l.debris[f.content] = true
 	}
 	kept := l.keptLines()
-	maps.DeleteFunc(l.owed, func(line string, _ bool) bool { return !kept[line] })
+	maps.DeleteFunc(l.owed, func(line string, _ *deed) bool { return !kept[line] })
 }
 
 // keptLines returns the lines that are in a folder or in a history.
@@ -245,17 +241,16 @@ func (l *ledger) keptLines() map[string]bool {
 	kept := make(map[string]bool)
 	for _, n := range l.c.nodes {
 		maps.Copy(kept, list(n.dir).lines())
-		maps.Copy(kept, list(filepath.Join(n.dir, replica.StateDir, "history")).lines())
+		maps.Copy(kept, list(filepath.Join(n.dir, folder.StateDir, "history")).lines())
 	}
 	return kept
 }
 
 // endRound has the next round begin from what all nodes have agreed on.
-func (l *ledger) endRound(agreed *node, folder listing) {
+func (l *ledger) endRound(agreed *node, files listing) {
 	l.c.must(os.RemoveAll(l.mirror))
 	l.c.copyTree(agreed.dir, l.mirror)
-	lines := folder.lines()
-	maps.DeleteFunc(l.owed, func(line string, _ bool) bool { return !lines[line] })
-	l.round++
-	l.disturbed, l.copied, l.distrusted, l.claims = false, false, nil, nil
+	lines := files.lines()
+	maps.DeleteFunc(l.owed, func(line string, _ *deed) bool { return !lines[line] })
+	l.round = round{}
 }

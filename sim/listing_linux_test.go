@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"resonate/replica"
+	"resonate/folder"
 )
 
 // A listing is what a user sees at and below a path, by relative paths.
@@ -30,7 +30,7 @@ func list(top string) listing {
 		if err != nil {
 			return nil // nothing is there
 		}
-		if info.Name() == replica.StateDir {
+		if info.Name() == folder.StateDir {
 			return fs.SkipDir
 		}
 		f := file{mode: info.Mode()}

@@ -7,6 +7,7 @@ import (
 
 	"resonate/locking"
 	"resonate/locking/desk"
+	"resonate/locking/quorum"
 )
 
 // A grant is an explicit lock that a user holds, on a path and all below it.
@@ -15,6 +16,7 @@ type grant struct {
 	daemon *daemon
 	scope  locking.Scope
 	lock   *desk.Lock
+	table  quorum.TableID // nodes that have not met yet have a table each
 }
 
 const (
@@ -38,6 +40,7 @@ func (n *node) lock(path string, batch bool) bool {
 		return false
 	}
 	n.c.note("%s has the lock of %s, token %v", n.name, path, g.lock.Grant.Token)
+	g.table = d.desk.Status().Table
 	n.c.checkExclusive(g)
 	n.c.grants = append(n.c.grants, g)
 	n.c.ledger.claim(n, path)
@@ -56,7 +59,7 @@ func (n *node) lock(path string, batch bool) bool {
 func (c *cluster) checkExclusive(g *grant) {
 	for _, other := range c.grants {
 		overlaps := within(g.scope.Path, other.scope.Path) || within(other.scope.Path, g.scope.Path)
-		if overlaps && other.valid() && g.valid() && other.lock.Grant.Token.Generation == g.lock.Grant.Token.Generation {
+		if overlaps && other.valid() && g.valid() && other.table == g.table {
 			c.fail("unsafe", "%s has the lock of %s while %s has that of %s",
 				g.node.name, g.scope.Path, other.node.name, other.scope.Path)
 		}

@@ -23,6 +23,7 @@ var mishaps = map[string]func(*node, step){
 func (n *node) kill(down time.Duration) {
 	n.downUntil = time.Now().Add(down)
 	n.daemon.kill()
+	n.c.ledger.killed = true
 }
 
 // stop ends the daemon as SIGTERM does.
@@ -62,14 +63,14 @@ func (n *node) atCables(s step, f func(*cable, time.Duration)) {
 
 // A backup is a snapshot of a whole disk: the folder and the state of one moment.
 type backup struct {
-	tree  *kernel.Tree
-	round int
+	tree     *kernel.Tree
+	underWay []*deed
 }
 
 func (n *node) backUp() {
 	tree, err := n.c.kernel.Snapshot(n.disk.Path())
 	n.c.must(err)
-	n.backup = &backup{tree, n.c.ledger.round}
+	n.backup = &backup{tree, slices.Clone(n.c.ledger.deeds)}
 }
 
 // restore puts the last backup in place, on a machine that is started anew.
@@ -81,7 +82,8 @@ func (n *node) restore(down time.Duration) {
 	n.disk.PowerLoss()
 	n.withSoundDisk(func() { n.c.must(n.c.kernel.Restore(n.backup.tree, n.disk.Path())) })
 	n.disk.Sync()
-	n.c.ledger.distrustSince(n, n.backup.round)
+	n.c.ledger.restored = append(n.c.ledger.restored, list(n.dir))
+	n.c.ledger.distrust(n, n.backup.underWay...)
 }
 
 // fill leaves the daemon next to no room on the disk.

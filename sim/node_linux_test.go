@@ -93,7 +93,7 @@ func (n *node) keepUp() {
 				n.c.fail("ended", "%s has ended by itself: %v", n.name, err)
 				return
 			}
-			n.downUntil = time.Now().Add(time.Second)
+			n.kill(time.Second)
 		}
 		d.kill()
 		for time.Now().Before(n.downUntil) && sleep(n.c.ctx.Done(), time.Until(n.downUntil)) {

@@ -13,8 +13,8 @@ import (
 func (n *node) put(word string) (err error) {
 	d := n.daemon
 	n.c.ledger.distrust(n)
-	n.c.ledger.deeds = append(n.c.ledger.deeds, n.c.ledger.newDeed(n, []string{"f"}))
-	n.c.ledger.owed["0 "+word] = true
+	deed := n.c.ledger.newDeed(n, []string{"f"})
+	n.c.ledger.deeds, n.c.ledger.owed["0 "+word] = append(n.c.ledger.deeds, deed), deed
 	d.on(func() {
 		scopes := []locking.Scope{{Kind: locking.OnePath, Path: "f"}}
 		lock, lockErr := d.desk.Lock(d.ctx, &locking.Acquire{Scopes: scopes, Wait: time.Minute})

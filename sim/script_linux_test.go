@@ -80,6 +80,7 @@ func parseWord[T any](word string, parse func(string) (T, error)) T {
 func (c *cluster) play(lines ...string) {
 	for _, line := range lines {
 		if len(c.Faults) == 0 {
+			c.Played++
 			c.guard(line, func() { c.playLine(line) })
 		}
 	}

@@ -12,10 +12,24 @@ const scriptSeeds = 10
 
 // TestScripts runs the scripts in testdata.
 func TestScripts(t *testing.T) {
-	files, _ := filepath.Glob("testdata/*.txt") // fails for a bad pattern alone
-	seeds := uint64(scriptSeeds)
+	pattern, seeds := "testdata/*.txt", uint64(scriptSeeds)
 	if *simScript != "" {
-		files, seeds = []string{*simScript}, 1
+		pattern, seeds = *simScript, 1
+	}
+	eachScript(t, pattern, func(t *testing.T, s script) {
+		for end := s.Seed + seeds; s.Seed < end; s.Seed++ {
+			if report(t, order{s, *simLogs}.run(t)); t.Failed() {
+				t.Fatalf("with the seed %d", s.Seed)
+			}
+		}
+	})
+}
+
+// eachScript runs a subtest for each file that matches a pattern.
+func eachScript(t *testing.T, pattern string, test func(*testing.T, script)) {
+	files, err := filepath.Glob(pattern)
+	if len(files) == 0 {
+		t.Fatalf("no file matches %s (%v)", pattern, err)
 	}
 	for _, name := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".txt"), func(t *testing.T) {
@@ -27,11 +41,7 @@ func TestScripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for end := s.Seed + seeds; s.Seed < end; s.Seed++ {
-				if report(t, order{s, *simLogs}.run(t)); t.Failed() {
-					t.Fatalf("with the seed %d", s.Seed)
-				}
-			}
+			test(t, s)
 		})
 	}
 }

@@ -9,13 +9,13 @@ import (
 // A shrinker looks for a shorter script that ends in the same kind of fault.
 type shrinker struct {
 	worker *worker
-	until  time.Time
-	script script // the shortest so far
+	until  time.Duration // of what the worker has spent
+	script script        // the shortest so far
 	fault  fault
 }
 
 // shrinkSeeds is how many seeds a shorter script is tried with. Without a line, all that follows takes another course.
-const shrinkSeeds = 4
+const shrinkSeeds = 2
 
 func (s *shrinker) shrink() {
 	for before := ""; before != s.script.String(); {
@@ -52,7 +52,7 @@ func (s *shrinker) dropWords() {
 
 func (s *shrinker) try(lines []string) {
 	for i := range uint64(shrinkSeeds) {
-		if time.Now().After(s.until) {
+		if s.worker.spent >= s.until || s.worker.here != nil {
 			return
 		}
 		shorter := script{s.script.Seed + i, lines}

@@ -7,11 +7,14 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"resonate/sim/lockstep"
 )
@@ -27,6 +30,7 @@ type worker struct {
 	pipe     *os.File  // of the outcomes
 	orders   *gob.Encoder
 	outcomes *gob.Decoder
+	spent    time.Duration // of a processor, on all runs
 	output   bytes.Buffer
 }
 
@@ -55,8 +59,8 @@ func (o order) run(t *testing.T) outcome {
 	return simulate(t, o.Script.Seed, o.Logs, func(c *cluster) { c.play(o.Script.Lines...) })
 }
 
-// hangTime is how much real time a run may take.
-const hangTime = time.Minute
+// hangTime is how much of a processor a run may take. On a busy machine, the time of day says little.
+const hangTime = 15 * time.Second
 
 func (w *worker) run(o order) (out outcome) {
 	if w.here != nil {
@@ -67,14 +71,30 @@ func (w *worker) run(o order) (out outcome) {
 			return outcome{Faults: []fault{{"simulator", err.Error()}}}
 		}
 	}
-	process := w.process.Process
-	hang := time.AfterFunc(hangTime, func() { _ = process.Signal(syscall.SIGQUIT) }) // else it has ended
-	defer hang.Stop()
-	if w.orders.Encode(o) == nil && w.outcomes.Decode(&out) == nil {
+	process, done := w.process.Process, make(chan struct{})
+	before := processorTime(process)
+	go func() {
+		for sleep(done, time.Second) {
+			if processorTime(process)-before > hangTime {
+				_ = process.Signal(syscall.SIGQUIT) // else it has ended
+			}
+		}
+	}()
+	answered := w.orders.Encode(o) == nil && w.outcomes.Decode(&out) == nil
+	close(done)
+	w.spent += max(0, processorTime(process)-before)
+	if answered {
 		return out
 	}
 	w.stop()
-	return outcome{Faults: []fault{{"crash", firstLines(w.output.String(), 24)}}, Log: w.output.String()}
+	return outcome{Faults: []fault{{"crash", causeOfCrash(w.output.String())}}, Log: w.output.String()}
+}
+
+// processorTime reads the clock of a process that clock_getcpuclockid(3) names.
+func processorTime(p *os.Process) time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(int32(^p.Pid<<3|2), &t) // zero: the process has ended
+	return time.Duration(t.Nano())
 }
 
 func (w *worker) start() error {
@@ -106,6 +126,14 @@ func (w *worker) stop() {
 		w.process = nil
 	}
 }
+
+// causeOfCrash cuts what a worker has printed down to its first line and the goroutine that ran.
+func causeOfCrash(output string) string {
+	return firstLines(output, 1) + firstLines(runningGoroutine.FindString(output), 40)
+}
+
+// runningGoroutine matches the traceback of one that ran, or was preempted for a moment.
+var runningGoroutine = regexp.MustCompile(`goroutine .*\[(running|runnable, synctest).*\n(.+\n)+`)
 
 func firstLines(text string, most int) string {
 	lines := strings.SplitAfter(strings.TrimSpace(text), "\n")

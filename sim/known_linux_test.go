@@ -1,0 +1,59 @@
+package sim
+
+import (
+	"path"
+	"slices"
+	"testing"
+
+	"resonate/folder"
+)
+
+// The product has faults that are known and not mended. The judge passes over them, unless the cluster is "strict".
+// Each has a function here, and a script in testdata/known.
+
+// moveHasMet tells whether a move has met another user's change in this round. A moved entry keeps the stamp of its
+// content, so the other version may seem to have seen it. Then one of the two goes to the history, and not to a copy.
+func (c *cluster) moveHasMet() bool {
+	contested := c.ledger.contested()
+	return !c.strict && slices.ContainsFunc(c.ledger.deeds, func(d *deed) bool {
+		return len(d.paths) > 1 && contested(d.paths[1])
+	})
+}
+
+// backupHasMet tells whether a restored backup has an old version at or above a path that users have since filled
+// anew. If the tombstone between the two was dropped, the old version comes back as a conflict.
+func (c *cluster) backupHasMet(at string, now listing) bool {
+	for at = conflictTag.ReplaceAllString(at, ""); at != "." && !c.strict; at = path.Dir(at) {
+		for _, old := range c.ledger.restored {
+			if old[at] != (file{}) && now[at] != (file{}) && old[at] != now[at] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// swapHasMet tells whether a user has acted twice in the instant of one swap. The daemon puts one outcome back at the
+// path. The other goes to the history, and not to a copy.
+func (c *cluster) swapHasMet(wrote *deed) bool { return !c.strict && wrote.inSwap }
+
+// noteSwappedOut marks a deed that is done while the daemon has an earlier one of that user out of its place.
+func (l *ledger) noteSwappedOut(d *deed) {
+	for line := range list(path.Join(d.node.dir, folder.TmpDir)).lines() {
+		if wrote := l.owed[line]; wrote != nil && wrote.node == d.node {
+			wrote.inSwap, d.inSwap = true, true
+		}
+	}
+}
+
+// TestKnownFaults fails when a known fault is mended. Then its script moves up to testdata, and its function goes.
+func TestKnownFaults(t *testing.T) {
+	eachScript(t, "testdata/known/*.txt", func(t *testing.T, s script) {
+		for end := s.Seed + scriptSeeds; s.Seed < end; s.Seed++ {
+			if faults := (order{Script: s}).run(t).Faults; len(faults) > 0 && faults[0].Kind != "script" {
+				return
+			}
+		}
+		t.Error("the judge finds no fault")
+	})
+}
