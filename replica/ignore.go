@@ -120,6 +120,9 @@ func (r *Replica) missingIgnored(path string) bool {
 		r.dropDisk(path)
 	}
 	if rec == nil || rec.disk().Kind == 0 {
+		if h := r.at(path).held; h.fact() == reconcile.Undoing && h.attrs == nil { // it is as it was found
+			return true
+		}
 		r.unchanged(path)
 		r.fetchAbsent(path)
 		return true
