@@ -133,12 +133,13 @@ func (r *Replica) loadRecords() error {
 	if !errors.Is(err, index.ErrDamaged) {
 		return err
 	}
+	cause := err
 	flaws, err := r.index.Mend()
 	if err != nil {
 		return err
 	}
 	r.log.Error("the index is damaged: what cannot be read of it is dropped and found again by a scan; nothing is deleted",
-		"values", len(flaws), "first", flaws[0].Cause)
+		"values", len(flaws), "first", cause)
 	clear(r.records)
 	r.tree = merkle.Tree{}
 	return r.readIndex()
