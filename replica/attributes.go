@@ -12,10 +12,10 @@ import (
 )
 
 // unread tells whether the attributes of an otherwise unchanged file may have changed since they were last read. An
-// event may report a change within the same clock tick (racy).
+// event may report a change within the same clock tick (racy). On a coarse clock, the first scan may find one, too.
 func (r *Replica) unread(d index.Disk, info beneath.Info, event bool) bool {
 	since := d.Looked
-	if event {
+	if event || !r.scanned && r.tick >= coarse {
 		since -= int64(max(racy, r.tick))
 	}
 	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order

@@ -108,6 +108,9 @@ func (r *Replica) comparedAll() {
 // written replaces the ctime of a file that has had a write event and was not read since.
 const written = -1
 
+// doubtContent has the next look read a file whose bytes are not those that its times say.
+func (r *Replica) doubtContent(path string) { r.record(path).ctime = written }
+
 // inodeMoved tells whether a file's content or metadata changed since it was recorded. It ignores directories. A file
 // that was last read in the tick in which it changed may have changed again after the daemon ended.
 func (r *Replica) inodeMoved(rec *record, info beneath.Info) bool {

@@ -108,7 +108,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 		return err
 	}
 	if err := r.cameOut(p, temp, have); err != nil {
-		return errors.Join(err, r.undoSwap(p.in, temp, disk, swap))
+		return errors.Join(err, r.undoSwap(p, temp, disk, swap))
 	}
 	p.in.temp = ""
 	end := r.vouchForAll()
@@ -124,14 +124,15 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 
 // undoSwap undoes a swap that brought out a file that this node had not seen. disk describes the file that was put in.
 // If a program has replaced or written to that file meanwhile, it stays.
-func (r *Replica) undoSwap(in *incoming, temp string, disk index.Disk, swap func() error) error {
+func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk, swap func() error) error {
+	in := p.in
 	if err := swap(); err != nil {
 		r.keepOrLeave(temp, in.path)
 		return err
 	}
 	defer r.look(in.path, false)
 	info, err := r.root.Lstat(temp)
-	if err != nil || !changedSince(disk, info) && !r.busyWriting(temp) {
+	if err != nil || !changedSince(disk, info) && !r.busyWriting(temp) && !r.editedInItsTick(temp, disk, p.entry) {
 		return err
 	}
 	in.temp = ""
@@ -145,6 +146,21 @@ func changedSince(disk index.Disk, info beneath.Info) bool {
 	return info.Inode != disk.Inode || info.Size != disk.Size || info.MTime != disk.MTime
 }
 
+// editedInItsTick tells whether a short temporary file that was at a path for a moment holds other bytes than e, though
+// its times are as before.
+func (r *Replica) editedInItsTick(temp string, disk index.Disk, e *merkle.Entry) bool {
+	return e.Kind == merkle.File && r.withinTick(time.Now().UnixNano(), disk.MTime) && r.holdsOther(temp, disk.Size, e.Content)
+}
+
+// holdsOther tells whether a file is short, and has another content than want.
+func (r *Replica) holdsOther(temp string, size int64, want merkle.Hash) bool {
+	if size > readBytes {
+		return false
+	}
+	content, _, err := r.contentOf(temp, nil)
+	return err == nil && content != want
+}
+
 // cameOut checks that what a swap brought out is what was recorded: otherwise a person wrote it in that instant, or is
 // about to.
 func (r *Replica) cameOut(p *putting, temp string, have index.Disk) error {
@@ -156,7 +172,7 @@ func (r *Replica) cameOut(p *putting, temp string, have index.Disk) error {
 		return errChangedHere
 	}
 	if r.rewrittenUnseen(p, temp, have) {
-		r.record(p.in.path).ctime = written // so that it is read
+		r.doubtContent(p.in.path)
 		return errChangedHere
 	}
 	return r.notBusy(p.in, temp)
@@ -165,15 +181,14 @@ func (r *Replica) cameOut(p *putting, temp string, have index.Disk) error {
 // rewrittenUnseen tells whether a short file that a swap has brought out holds other bytes than its times say.
 func (r *Replica) rewrittenUnseen(p *putting, temp string, have index.Disk) bool {
 	mine := r.tree.Get(p.in.path)
-	if !r.racyTimes(have) || have.Size > readBytes || r.at(p.in.path).is(onHold) || r.diskAt(p.in.path).Kind == 0 || !mine.Live() {
+	if !r.racyTimes(have) || r.at(p.in.path).is(onHold) || r.diskAt(p.in.path).Kind == 0 || !mine.Live() {
 		return false
 	}
 	want := mine.Content
 	if p.over != nil {
 		want = p.over.attrs.Content
 	}
-	content, _, err := r.contentOf(temp, nil)
-	return err == nil && content != want
+	return r.holdsOther(temp, have.Size, want)
 }
 
 // notBusy makes a version wait while somebody has the file that it replaces open for writing, for a time.

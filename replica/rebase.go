@@ -274,6 +274,7 @@ func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
 		b.text = reconcile.TextClashes
 	case errors.Is(err, errChangedHere):
 		r.endRebase(b.c.path)
+		r.doubtContent(b.c.path)
 		r.look(b.c.path, false)
 	case err != nil:
 		r.log.Debug("not merged", "path", b.c.path, "cause", err)

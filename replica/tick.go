@@ -49,8 +49,16 @@ func (r *Replica) sameTick(d index.Disk) bool { return d.Checked-d.CTime < int64
 // racyTimes tells whether a file was read in the tick of its mtime. Then it may have been written again, or replaced by
 // one with its inode, and have the same times.
 func (r *Replica) racyTimes(d index.Disk) bool {
-	return d.Kind == merkle.File && r.sameTick(d) && max(d.Checked-d.MTime, d.MTime-d.Checked) < int64(r.tick)
+	return d.Kind == merkle.File && r.sameTick(d) && r.withinTick(d.Checked, d.MTime)
 }
+
+// keepsMTime tells whether a record has the mtime of an entry. A disk with a coarse clock rounds it.
+func (r *Replica) keepsMTime(d index.Disk, e *merkle.Entry) bool {
+	return d.MTime == e.MTime || r.tick >= coarse && r.withinTick(d.MTime, e.MTime)
+}
+
+// withinTick tells whether two times may be one to the file system.
+func (r *Replica) withinTick(a, b int64) bool { return max(a-b, b-a) < int64(r.tick) }
 
 // readOnceMore schedules another read of a file that was read in the tick in which it changed. It does so only on a
 // coarse clock, where nothing else would show a change.
