@@ -40,7 +40,7 @@ var (
 		"create", "mkdir", "remove", "rm-r", "overwrite", "save", "edit", "edit", "move", "move", "swap", "link", "chmod",
 		"symlink", "touch", "tag",
 	}
-	allMishaps = []string{"kill", "kill", "stop", "power", "cut", "cut", "stall", "full", "fail", "restore", "copy"}
+	allMishaps = []string{"kill", "kill", "stop", "power", "power", "cut", "cut", "stall", "full", "fail", "restore", "restore", "copy"}
 
 	// labels are where traps lie. A word stands for all labels that begin with it.
 	labels = []string{
@@ -160,6 +160,9 @@ func (a *author) round() {
 		a.users = []string{pick(a, a.nodes...)}
 	}
 	a.pace = pick(a, 2*time.Millisecond, 40*time.Millisecond, 400*time.Millisecond)
+	if a.locks && a.oneIn(8) && a.allows("lock") {
+		a.contend()
+	}
 	plots := append(a.some([]string{"mishap", "trap", "ambush", "crash", "lock", "wait"}, 2), "deed")
 	sleepEach := pick(a, 1, 2, 5)
 	for range pick(a, 2, 3, 5, 8) {
@@ -185,6 +188,36 @@ func (a *author) round() {
 		}
 	}
 	a.say("agree")
+}
+
+// contend has several users write to one path at once, each under its lock.
+func (a *author) contend() {
+	for range 2 + a.IntN(2) {
+		a.say(pick(a, a.nodes...), "locked:", "save", "a", a.word(), pick(a, "", "long"))
+	}
+	a.say("agree")
+}
+
+// blackout has a machine lose power while it is cut off. Its user goes on with the same path before it meets a peer.
+func (a *author) blackout(node string) {
+	a.onePath(func() {
+		a.say(node+":", "cut 2s")
+		a.say(node+":", a.deed())
+		a.say(node+":", "power 1ms")
+		a.say("sleep 1s")
+		a.say(node+":", a.deed())
+	})
+}
+
+// relapse has a node go back to before some of its user's work. The user goes on before it meets a peer.
+func (a *author) relapse(node string) {
+	a.say(node+":", "backup")
+	a.say(node+":", a.deed())
+	a.say("agree")
+	a.say(node+":", "cut 1s")
+	a.say(node+":", "restore 1ms")
+	a.say("sleep", a.upTo(time.Second))
+	a.say(node+":", a.deed())
 }
 
 // onePath has the deeds that f draws stay at one path, as far as they can.
@@ -214,10 +247,15 @@ func (a *author) crash(user string) {
 		verb = "power"
 	}
 	a.onePath(func() {
-		for range pick(a, 1, 1, 2) {
+		point := a.point("apply.", "apply.", "publish", "commit.", "aside.")
+		if isDir, exists := a.isDir[a.focus]; exists && !isDir && a.oneIn(3) { // that takes the peer several steps
+			a.say(user+":", "remove", a.focus)
+			a.say(user+":", "mkdir", a.focus)
+			a.isDir[a.focus], point = true, a.point("apply.mkdir", "apply.chmod")
+		} else {
 			a.say(user+":", a.deed())
 		}
-		a.say(victim, a.point("apply.", "apply.", "publish", "commit.", "aside.")+":", verb, a.upTo(a.trip))
+		a.say(victim, point+":", verb, a.upTo(a.trip))
 		if a.oneIn(3) {
 			a.say(victim, a.point("commit.", "recover.")+":", "kill", a.upTo(a.trip))
 		}
@@ -276,11 +314,10 @@ func (a *author) mishap() {
 	case verb == "copy" && len(a.nodes) < 5:
 		a.node("copy=" + node)
 	case verb == "copy":
-	case verb == "restore" && a.oneIn(2): // its user goes on before it has met a peer
-		a.say(node+":", "cut 1s")
-		a.say(node+":", "restore 1ms")
-		a.say("sleep", a.upTo(time.Second))
-		a.say(node+":", a.deed())
+	case verb == "restore" && a.oneIn(2):
+		a.relapse(node)
+	case verb == "power" && a.oneIn(2):
+		a.blackout(node)
 	case a.oneIn(2):
 		a.say(node, a.point(labels...)+":", verb, length, strings.Join(slices.Compact(peers), " "))
 	default:

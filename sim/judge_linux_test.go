@@ -171,19 +171,17 @@ func (c *cluster) checkWhole(folder listing) {
 // checkOwed wants each line in the folder that no user has done away with. After a disk has lost something, what was
 // in doubt may have gone to a history instead.
 func (c *cluster) checkOwed(folder listing) {
-	lines := folder.lines()
-	for _, line := range slices.Sorted(maps.Keys(c.ledger.owed)) {
+	l, lines := c.ledger, folder.lines()
+	for _, line := range slices.Sorted(maps.Keys(l.owed)) {
+		wrote := l.owed[line]
+		inDoubt := len(l.distrusted) > 0 && !(wrote.afterRecovery && slices.Contains(l.deeds, wrote))
 		switch {
 		case lines[line]:
-			continue
-		case !c.ledger.keptLines()[line]:
+		case !l.keptLines()[line]:
 			c.fail("lost", "the line %q is in no folder and in no history", line)
-		case len(c.ledger.distrusted) == 0 && !c.moveHasMet() && !c.swapHasMet(c.ledger.owed[line]):
+		case !inDoubt && !c.moveHasMet() && !c.swapHasMet(wrote):
 			c.fail("displaced", "the line %q is only in a history, and no user has done away with it", line)
-		default:
-			continue
 		}
-		return
 	}
 }
 

@@ -40,13 +40,14 @@ type round struct {
 
 // A deed is one step of a user that has succeeded.
 type deed struct {
-	node     *node
-	by       *node    // node, or who has gone on from this deed in full knowledge of it
-	paths    []string // in lower case, as some disks fold names
-	writes   bool
-	locked   bool // under an explicit lock
-	inSwap   bool // it is one of several in the instant of one swap
-	doubtful bool // it may be undone, or meet an older deed
+	node          *node
+	by            *node    // node, or who has gone on from this deed in full knowledge of it
+	paths         []string // in lower case, as some disks fold names
+	writes        bool
+	locked        bool // under an explicit lock
+	afterRecovery bool // no disk has lost anything since, and its own daemon knew what was lost before
+	inSwap        bool // it is one of several in the instant of one swap
+	doubtful      bool // it may be undone, or meet an older deed
 }
 
 func newLedger(c *cluster) *ledger {
@@ -73,7 +74,7 @@ func (l *ledger) act(n *node, v verb, s step) {
 	l.c.note("%s: %s", n.name, s)
 	l.linked = l.linked || s.verb == "link"
 	d := l.newDeed(n, paths)
-	d.writes, d.locked = v.writes, n.holds(last)
+	d.writes, d.locked, d.afterRecovery = v.writes, n.holds(last), n.hasRecovered()
 	d.doubtful = d.doubtful || n.folds && l.hasTwin(paths)
 	if v.replaces || v.writes {
 		l.settleDebts(d, s, before.lines(), list(filepath.Join(n.dir, last)).lines())
@@ -228,6 +229,9 @@ func (l *ledger) distrust(n *node, underWay ...*deed) {
 		if d.node == n {
 			l.deeds = append(l.deeds, l.newDeed(n, d.paths))
 		}
+	}
+	for _, d := range l.deeds {
+		d.afterRecovery = false
 	}
 	for _, f := range list(n.dir) {
 		l.debris[f.content] = true

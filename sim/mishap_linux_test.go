@@ -47,6 +47,14 @@ func (n *node) losePower(down time.Duration) {
 	n.c.ledger.distrust(n)
 }
 
+// recoveryTime is how long a daemon may take to scan its folder on a quick disk.
+const recoveryTime = 500 * time.Millisecond
+
+// hasRecovered tells whether the daemon has had the time to find out what its disk has lost.
+func (n *node) hasRecovered() bool {
+	return n.daemon.serving && n.slow == 0 && n.ailingUntil.IsZero() && time.Since(n.downUntil) > recoveryTime
+}
+
 // silenceNoticed is how long a session outlasts a peer that says nothing.
 const silenceNoticed = 15 * time.Second
 
