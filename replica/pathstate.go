@@ -186,10 +186,6 @@ func (t *pathTable) shelve(path, twin string) { t.noteSeldom(path, shelvedName, 
 
 // Each of these yields the paths that have a fact, with its value.
 
-func (t *pathTable) problems() iter.Seq2[string, *control.Problem] {
-	return values(t, troubled, func(p *pathState) *control.Problem { return p.problem })
-}
-
 func (t *pathTable) hashings() iter.Seq2[string, *hashState] {
 	return values(t, beingRead, func(p *pathState) *hashState { return p.hashing })
 }

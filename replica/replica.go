@@ -81,7 +81,6 @@ type Options struct {
 	Log            *slog.Logger
 	Fault          func(beneath.Label) error // for tests: fails a file operation, or ends the process at it
 	BootID         string                    // for tests: "" is the kernel's
-	Events         watcher.StandIn           // for the simulator; nil: fsnotify's
 }
 
 // folder returns the options that are about the folder on this disk.
@@ -91,9 +90,6 @@ func (o Options) folder() folder.Options {
 		Fresh: o.Fresh, Witness: o.Witness, KeepOwner: o.KeepOwner, Log: o.Log, Fault: o.Fault,
 	}
 }
-
-// StateDir is resonate's own directory in the folder.
-const StateDir = folder.StateDir
 
 // ErrStopped is wrapped by the error with which Run ends when the folder must not be touched any more.
 var ErrStopped = errors.New("stopped: the folder must not be touched")
@@ -267,7 +263,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 	w, err := watcher.New(watcher.Options{
 		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.ownWrites.Has, Sentinel: folder.WatchDir, Log: r.log,
-		Exact: r.exactNames(), Rest: r.restFromScans, StandIn: r.o.Events,
+		Exact: r.exactNames(), Rest: r.restFromScans,
 	})
 	if err != nil {
 		return err

@@ -16,37 +16,21 @@ type feed struct {
 	done chan struct{}
 }
 
-// A Source watches directories, by absolute paths, as fsnotify does.
-type Source interface {
-	Add(name string) error
-	Remove(name string) error
-	Close() error
-}
-
-// A StandIn opens a source in place of fsnotify, whose reader would keep simulated time from passing.
-type StandIn func() (Source, <-chan fsnotify.Event)
-
 // An instance of fsnotify, with what that does not tell.
 type instance struct {
-	Source
-	Events <-chan fsnotify.Event
-	closes *closes
+	library *fsnotify.Watcher
+	Events  <-chan fsnotify.Event
+	closes  *closes
 }
 
 // Remove ends the watch of a directory.
 func (i instance) Remove(name string) error {
 	i.closes.remove(name)
-	return i.Source.Remove(name)
+	return i.library.Remove(name)
 }
 
-func openFeed(overflow chan<- struct{}, o Options) (*feed, error) {
+func openFeed(overflow chan<- struct{}, log *slog.Logger) (*feed, error) {
 	f := &feed{idle: make(chan struct{}), done: make(chan struct{})}
-	if o.StandIn != nil {
-		source, events := o.StandIn()
-		f.fsw = instance{source, events, new(closes)}
-		close(f.done)
-		return f, nil
-	}
 	fsw, err := fsnotify.NewBufferedWatcher(eventBuffer)
 	switch {
 	case limited(err):
@@ -57,7 +41,7 @@ func openFeed(overflow chan<- struct{}, o Options) (*feed, error) {
 		return nil, err
 	}
 	f.fsw = instance{fsw, fsw.Events, openCloses()}
-	go f.errors(fsw.Errors, overflow, o.Log)
+	go f.errors(fsw.Errors, overflow, log)
 	return f, nil
 }
 
@@ -94,12 +78,12 @@ func (f *feed) add(name string) error {
 	if f.none != nil {
 		return f.none
 	}
-	return f.fsw.Add(name)
+	return f.fsw.library.Add(name)
 }
 
 func (f *feed) close() {
 	if f.none == nil {
-		f.fsw.Close()
+		f.fsw.library.Close()
 		f.fsw.closes.close()
 	}
 	<-f.done

@@ -137,7 +137,7 @@ func (w *Watcher) poll() error {
 
 // reopen tries again to have an instance of fsnotify.
 func (w *Watcher) reopen() {
-	if feed, err := openFeed(w.overflow, w.o); err == nil {
+	if feed, err := openFeed(w.overflow, w.o.Log); err == nil {
 		w.feed = feed
 	}
 }

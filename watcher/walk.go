@@ -258,7 +258,7 @@ func (w *Watcher) overflowed() error {
 	case <-w.overflow: // of the old instance
 	default:
 	}
-	feed, err := openFeed(w.overflow, w.o)
+	feed, err := openFeed(w.overflow, w.o.Log)
 	if err != nil {
 		return err
 	}

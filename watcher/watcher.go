@@ -42,7 +42,6 @@ type Options struct {
 	Rest     func() time.Duration                                 // how long to leave between two comparisons of what raises no events, if that is more than usual; nil: as usual
 	Sentinel string                                               // an existing directory, under a skipped path, for the files that Flush makes; "": no Flush
 	Log      *slog.Logger                                         // nil: silent
-	StandIn  StandIn                                              // for the simulator; nil: fsnotify
 }
 
 // timing is the defaults that tests shorten.
@@ -165,7 +164,7 @@ func New(o Options) (*Watcher, error) {
 		told:      make(map[string]bool),
 	}
 	w.add = w.watch
-	if w.feed, err = openFeed(w.overflow, o); err != nil {
+	if w.feed, err = openFeed(w.overflow, o.Log); err != nil {
 		return nil, fmt.Errorf("watch %s: %w", o.Root, err)
 	}
 	if o.Sentinel != "" {

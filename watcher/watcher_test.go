@@ -351,8 +351,8 @@ func everyDirectoryIsWatched(t *testing.T, r *rig) {
 	if got := r.Status().Watched; got != dirs {
 		t.Errorf("watched %d directories, want %d", got, dirs)
 	}
-	if got := len(r.feed.fsw.library().WatchList()); got != dirs+1 {
-		t.Errorf("fsnotify watches %d directories, want %d and the sentinel: %q", got, dirs, r.feed.fsw.library().WatchList())
+	if got := len(r.feed.fsw.library.WatchList()); got != dirs+1 {
+		t.Errorf("fsnotify watches %d directories, want %d and the sentinel: %q", got, dirs, r.feed.fsw.library.WatchList())
 	}
 }
 
@@ -496,4 +496,3 @@ func TestOneLook(t *testing.T) {
 }
 
 // library returns the instance as fsnotify has it.
-func (i instance) library() *fsnotify.Watcher { return i.Source.(*fsnotify.Watcher) }
