@@ -73,6 +73,7 @@ func (r *Replica) observe(b watcher.Batch) {
 			there = append(there, standing{path, info})
 		}
 	}
+	r.foundOtherSpellingsGone(b.Paths)
 	for _, s := range there {
 		r.found(s.path, s.info, false)
 		r.readIfClosed(s.path)

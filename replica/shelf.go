@@ -302,6 +302,20 @@ func (r *Replica) foundOtherwise(path string, err error, scan bool) {
 	}
 }
 
+// foundOtherSpellingsGone looks for what new names have replaced. A rename to FOO replaces foo, and no event tells that.
+func (r *Replica) foundOtherSpellingsGone(paths []string) {
+	if !r.folds {
+		return
+	}
+	listed := make(map[string]bool)
+	for _, path := range paths {
+		if dir, _ := merkle.SplitPath(path); !listed[dir] && !folder.IsOurs(path) && r.diskAt(path).Kind == 0 {
+			listed[dir] = true
+			r.foundGoneLike(dir)
+		}
+	}
+}
+
 // foundGoneLike lists a directory once, and looks at each recorded path in it that is gone.
 func (r *Replica) foundGoneLike(dir string) {
 	entries, err := r.root.ReadDir(cmp.Or(dir, "."))
