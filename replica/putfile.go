@@ -132,13 +132,23 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk, swap func()
 	}
 	defer r.look(in.path, false)
 	info, err := r.root.Lstat(temp)
-	if err != nil || !changedSince(disk, info) && !r.busyWriting(temp) && !r.editedInItsTick(temp, disk, p.entry) {
-		return err
+	switch {
+	case err != nil:
+	case changedSince(disk, info) || r.busyWriting(temp) || r.editedInItsTick(temp, disk, p.entry):
+		in.temp = ""
+		err = swap()
+		r.keepOrLeave(temp, in.path)
+	case r.redressedSince(temp, disk, info): // it is of no use for the next try
+		r.unneeded(in)
+		in.temp, in.linked = "", false
 	}
-	in.temp = ""
-	err = swap()
-	r.keepOrLeave(temp, in.path)
 	return err
+}
+
+// redressedSince tells whether a temporary file that was at a path for a moment has other metadata than before.
+func (r *Replica) redressedSince(temp string, disk index.Disk, info beneath.Info) bool {
+	a, err := r.folder.AttributesAt(temp)
+	return err != nil || info.Mode != disk.Mode || merkle.XattrHash(a.Xattrs) != disk.XattrHash || a.Owner != disk.Owner
 }
 
 // changedSince tells whether a temporary file that was at a path for a moment is not what it was before.
