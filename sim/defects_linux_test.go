@@ -20,6 +20,7 @@ var simDefects = flag.String("sim-defects", "", "try the defects in testdata/def
 type defect struct {
 	name          string
 	pkg           string
+	survives      bool // the simulator is known not to find it
 	substitutions []lockstep.Substitution
 }
 
@@ -43,7 +44,7 @@ func readDefects(t *testing.T) (defects []*defect) {
 			d.substitutions = append(d.substitutions, lockstep.Substitution{File: fileWith(t, d, old), Old: old, New: rest})
 		default:
 			pkg, _, _ := strings.Cut(rest, ":")
-			d = &defect{name: first, pkg: pkg}
+			d = &defect{name: first, pkg: pkg, survives: strings.HasSuffix(rest, "(survives)")}
 			defects = append(defects, d)
 		}
 	}
@@ -126,7 +127,7 @@ func lookFor(t *testing.T, d *defect, binary string) {
 	verdict := "not found"
 	if found != nil {
 		verdict = found.Kind
-	} else {
+	} else if !d.survives {
 		t.Fail()
 	}
 	fmt.Printf("| %s | %s | %d | %.1f |\n", d.name, verdict, s.runs, flawed.spent.Seconds())

@@ -248,16 +248,20 @@ func (a *author) crash(user string) {
 	}
 	a.onePath(func() {
 		point := a.point("apply.", "apply.", "publish", "commit.", "aside.")
-		if isDir, exists := a.isDir[a.focus]; exists && !isDir && a.oneIn(3) { // that takes the peer several steps
-			a.say(user+":", "remove", a.focus)
+		var deed string
+		if a.oneIn(3) { // a peer makes a directory in several steps
+			a.say(user+":", "rm-r", a.focus)
 			a.say(user+":", "mkdir", a.focus)
-			a.isDir[a.focus], point = true, a.point("apply.mkdir", "apply.chmod")
+			a.say("sleep", pick(a, "0s", a.trip.String()))
+			deed, point = "chmod "+a.focus+" 750", pick(a, "at apply.chmod", a.point("apply.mkdir"))
+			a.isDir[a.focus] = true
 		} else {
-			a.say(user+":", a.deed())
+			deed = a.deed()
 		}
+		a.say(user+":", deed)
 		a.say(victim, point+":", verb, a.upTo(a.trip))
 		if a.oneIn(3) {
-			a.say(victim, a.point("commit.", "recover.")+":", "kill", a.upTo(a.trip))
+			a.say(victim, a.point("place.create", "place.create", "commit.", "recover.")+":", "kill", a.upTo(a.trip))
 		}
 		for range pick(a, 0, 1, 1, 2) {
 			a.say("sleep", a.upTo(2*a.trip))
