@@ -88,6 +88,11 @@ func (r *Replica) changed(c *change) {
 		}
 	case r.isBack(h, c):
 		r.paths.setHeld(c.path, nil)
+	case h.kind == heldSuspect && !c.scan && c.attrs != nil && !c.doesAs(h.change): // a user has written it since
+		r.record(c.path).suspect = false
+		r.touch(c.path)
+		r.problem(c.path, "", "")
+		r.paths.setHeld(c.path, nil)
 	default:
 		h.note(c)
 		return
