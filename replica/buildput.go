@@ -63,7 +63,7 @@ func (r *Replica) putBuild(b *build) error {
 			i.Disk = index.Disk{Kind: merkle.Dir}
 		} else {
 			i.Temp = w.temp
-			r.ownWrites.Add(w.in.path, w.disk)
+			r.noteOwnWrite(w.in.path, w.disk)
 		}
 		intents = append(intents, i)
 	}

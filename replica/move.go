@@ -325,7 +325,7 @@ func (r *Replica) move(op *operation) bool {
 		return r.notDoneAsOne(op, err)
 	}
 	if rec.disk().Kind != merkle.Dir {
-		r.ownWrites.Add(op.to, rec.disk())
+		r.noteOwnWrite(op.to, rec.disk())
 	}
 	err = r.inWritable(op.from, func() error {
 		return r.inWritable(op.to, func() error { return r.rename(op, intent.Temp) })

@@ -57,7 +57,7 @@ func (r *Replica) putNew(p *putting) error {
 		return err
 	}
 	before := time.Now()
-	r.ownWrites.Add(p.in.path, disk)
+	r.noteOwnWrite(p.in.path, disk)
 	var now beneath.Info
 	err = r.inWritable(p.in.path, func() (err error) {
 		now, err = r.root.MoveTold("apply.new", temp, p.in.path)
@@ -99,7 +99,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 		return err
 	}
 	before := time.Now()
-	r.ownWrites.Add(path, disk)
+	r.noteOwnWrite(path, disk)
 	if err := r.inWritable(path, swap); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			r.look(path, false)
