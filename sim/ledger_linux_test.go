@@ -30,7 +30,7 @@ type ledger struct {
 // A round is what has happened since all nodes last agreed.
 type round struct {
 	deeds      []*deed
-	killed     bool      // then a daemon may not know which version its user saw
+	killed     bool      // a daemon was killed, and may not know which version its user saw
 	disturbed  bool      // there was a mishap
 	copied     bool      // a node has begun with a copy, so it tells of each path as if its user had just made it
 	claims     []*deed   // the explicit locks
@@ -75,7 +75,7 @@ func (l *ledger) act(n *node, v verb, s step) {
 	l.linked = l.linked || s.verb == "link"
 	d := l.newDeed(n, paths)
 	d.writes, d.locked, d.afterRecovery = v.writes, n.holds(last), n.hasRecovered()
-	d.doubtful = d.doubtful || n.folds && l.hasTwin(paths)
+	d.doubtful = d.doubtful || n.folds && hasTwin(paths)
 	if v.replaces || v.writes {
 		l.settleDebts(d, s, before.lines(), list(filepath.Join(n.dir, last)).lines())
 	}
@@ -208,7 +208,7 @@ func (l *ledger) trespasses(d *deed) bool {
 // twinName is the one name that users spell in two ways.
 const twinName = "c"
 
-func (l *ledger) hasTwin(paths []string) bool {
+func hasTwin(paths []string) bool {
 	return slices.ContainsFunc(paths, func(path string) bool { return within(strings.ToLower(path), twinName) })
 }
 

@@ -114,7 +114,7 @@ func (n *node) newDaemon() *daemon {
 	return d
 }
 
-// Time stands still while goroutines work. So the daemon pauses after some system calls, for as long as they would take.
+// Time stands still while goroutines work. So a daemon pauses after some system calls, as long as they would take.
 const (
 	callsInRow = 100
 	callTime   = 2 * time.Microsecond

@@ -1,0 +1,151 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A plot is a few steps in an order that an even mix would rarely draw.
+
+// contend has several users write to one path at once, each under its lock.
+func (a *author) contend() {
+	for range 2 + a.IntN(2) {
+		a.say(pick(a, a.nodes...), "locked:", "save", "a", a.word(), pick(a, "", "long"))
+	}
+	a.say("agree")
+}
+
+// blackout has a machine lose power while it is cut off. Its user goes on with the same path before it meets a peer.
+func (a *author) blackout(node string) {
+	a.onePath(func() {
+		a.say(node+":", "cut 2s")
+		a.say(node+":", a.deed())
+		a.say(node+":", "power 1ms")
+		a.say("sleep 1s")
+		a.say(node+":", a.deed())
+	})
+}
+
+// relapse has a node go back to before some of its user's work. The user goes on before it meets a peer.
+func (a *author) relapse(node string) {
+	a.say(node+":", "backup")
+	a.say(node+":", a.deed())
+	a.say("agree")
+	a.say(node+":", "cut 1s")
+	a.say(node+":", "restore 1ms")
+	a.say("sleep", a.upTo(time.Second))
+	a.say(node+":", a.deed())
+}
+
+// onePath has the deeds that f draws stay at one path, as far as they can.
+func (a *author) onePath(f func()) {
+	a.focus = pick(a, a.paths[:1+a.IntN(len(a.paths))]...)
+	f()
+	a.focus = ""
+}
+
+// ambush has a user change a path in the instants in which the daemon puts another user's change there.
+func (a *author) ambush(user string) {
+	victim := pick(a, a.nodes...)
+	a.onePath(func() {
+		a.say(user+":", a.deed())
+		for range pick(a, 1, 2, 2, 3) {
+			a.say(victim, a.point("apply.swap", "apply.swap", "apply.")+":", a.deed())
+		}
+	})
+	a.say("sleep", a.upTo(a.trip))
+}
+
+// crash kills a daemon while it sends or takes a change, and perhaps again as it starts. The user goes on meanwhile.
+func (a *author) crash(user string) {
+	victim := pick(a, user, pick(a, a.nodes...), pick(a, a.nodes...))
+	verb := "kill"
+	if slices.Contains(a.mishaps, "power") && a.oneIn(2) {
+		verb = "power"
+	}
+	a.onePath(func() {
+		point := a.point("apply.", "apply.", "publish", "commit.", "aside.")
+		var deed string
+		if a.oneIn(3) { // a peer makes a directory in several steps
+			a.say(user+":", "rm-r", a.focus)
+			a.say(user+":", "mkdir", a.focus)
+			a.say("sleep", pick(a, "0s", a.trip.String()))
+			deed, point = "chmod "+a.focus+" 750", pick(a, "at apply.chmod", a.point("apply.mkdir"))
+			a.isDir[a.focus] = true
+		} else {
+			deed = a.deed()
+		}
+		a.say(user+":", deed)
+		a.say(victim, point+":", verb, a.upTo(a.trip))
+		if a.oneIn(3) {
+			a.say(victim, a.point("place.create", "place.create", "commit.", "recover.")+":", "kill", a.upTo(a.trip))
+		}
+		for range pick(a, 0, 1, 1, 2) {
+			a.say("sleep", a.upTo(2*a.trip))
+			a.say(user+":", a.deed())
+		}
+	})
+	a.say("sleep", a.upTo(4*redialTime))
+}
+
+// point returns where a trap lies: at a label, a few system calls after one, or anywhere.
+func (a *author) point(labels ...string) string {
+	label := pick(a, labels...)
+	if a.oneIn(10) {
+		return fmt.Sprint("at +", 1+a.IntN(100))
+	}
+	return "at " + pick(a, label, fmt.Sprint(label, " +", 1+a.IntN(pick(a, 6, 20))))
+}
+
+// underLock has a user work under an explicit lock, while others may work without one.
+func (a *author) underLock(user string) {
+	if a.oneIn(2) {
+		a.say(user, "locked:", a.deed())
+		return
+	}
+	path := pick(a, "a", "b")
+	a.say(user+":", "lock", path, a.maybe(2, "batch"))
+	for range 1 + a.IntN(4) {
+		a.say(pick(a, user, user, pick(a, a.users...))+":", a.deed())
+	}
+	if len(a.mishaps) > 0 && a.oneIn(3) {
+		a.mishap()
+	}
+	if a.oneIn(40) && a.allows("absence") { // the lock lapses, and another takes it
+		a.say(user+":", "cut 45s")
+		a.say("sleep 40s")
+		a.say(pick(a, a.nodes...), "locked:", "save", path, a.word())
+		a.say("sleep 1s")
+	}
+	a.say(user+":", "unlock", path)
+}
+
+// mishap has something go wrong at a node, at once or at a trap.
+func (a *author) mishap() {
+	node, verb, length := pick(a, a.nodes...), pick(a, a.mishaps...), a.upTo(pick(a, a.pace, 10*a.pace, 2*time.Second))
+	if a.oneIn(40) && a.allows("absence") && verb != "stall" {
+		length = pick(a, "40s", "100s") // longer than a lock session, and than the place of a voter is kept
+		if !a.locks && (verb == "stop" || verb == "cut") {
+			length = pick(a, "100s", "30m")
+		}
+	}
+	var peers []string
+	if (verb == "cut" || verb == "stall") && a.oneIn(2) {
+		peers = slices.DeleteFunc(a.some(a.nodes, 2), func(peer string) bool { return peer == node })
+	}
+	switch {
+	case verb == "copy" && len(a.nodes) < 5:
+		a.node("copy=" + node)
+	case verb == "copy":
+	case verb == "restore" && a.oneIn(2):
+		a.relapse(node)
+	case verb == "power" && a.oneIn(2):
+		a.blackout(node)
+	case a.oneIn(2):
+		a.say(node, a.point(labels...)+":", verb, length, strings.Join(slices.Compact(peers), " "))
+	default:
+		a.say(node+":", verb, length, strings.Join(slices.Compact(peers), " "))
+	}
+}
