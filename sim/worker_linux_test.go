@@ -100,6 +100,7 @@ func processorTime(p *os.Process) time.Duration {
 func (w *worker) start() error {
 	cmd := lockstep.Command(cmp.Or(w.binary, os.Args[0]), "-test.run=^TestRandomClusters$")
 	cmd.Env = slices.Concat(cmd.Env, w.env, []string{workerVariable + "=1"})
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // a run that spins reads no more orders
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return err
