@@ -54,6 +54,8 @@ func (f *Facts) receive() Step {
 		return do(DoDelete)
 	case t.Own && !f.lacksAgreed():
 		return do(DoDrop)
+	case t.Own && t.Followed && t.Lost && f.Node.Complete && f.Held == NotHeld && f.Place.OnDisk == 0:
+		return do(DoDelete) // no node has it any more, and the version behind it is all that is left
 	}
 	plan := f.Plan()
 	s := f.follow(plan)

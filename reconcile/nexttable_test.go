@@ -110,6 +110,9 @@ var nextTable = []struct {
 	{"a O1", "-", "a O1", "own untold lost pause locked-out complete", do(DoRelease)},
 	{"a O1", "-", "a O1", "own untold lost pause locked-out", wait(ForRetry)},
 	{"a O1", "-", "a O1", "own untold lost pause undoing complete", wait(ForRetry)}, // the user decides
+	{"a O1", "-", "a O1", "own untold absent followed lost complete", do(DoDelete)},
+	{"a O1", "-", "a O1", "own untold absent followed lost", do(DoFetch)}, // a node that is away may have it
+	{"a O1", "-", "a O1", "own untold absent lost complete", do(DoFetch)},
 	{"-", "-", "a O1", "bygone", do(DoDrop)},
 	{"b A2 O1", "-", "a O1", "", do(DoAgree)},
 

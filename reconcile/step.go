@@ -124,7 +124,7 @@ var actionTexts = [...]string{
 	DoDrop:     "it brings nothing new, and is about to be dropped",
 	DoAskAgain: "the peers are about to be asked for it again",
 	DoRefuse:   "it cannot be put in place: a newer resonate made it",
-	DoDelete:   "a peer has deleted it long ago, and it is about to be deleted here",
+	DoDelete:   "no peer has it any more, and it is about to be deleted here",
 	DoAgree:    "it is about to be agreed, and the disk stays as it is",
 	DoSkip:     "it is about to be agreed, and does not come to this disk",
 	DoShelve:   "it is about to be agreed, and this disk cannot have its name",

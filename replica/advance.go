@@ -243,12 +243,14 @@ func (r *Replica) agreeInTree(in *incoming, e *merkle.Entry) {
 	}
 }
 
-// deleteForgotten takes in a deletion whose tombstone was dropped everywhere else: it becomes one of this node's.
+// deleteForgotten deletes, in this node's name, what no peer has any more: the tombstone was dropped everywhere else, or
+// the content is lost.
 func (r *Replica) deleteForgotten(in *incoming) error {
 	by, err := r.author()
 	if err != nil {
 		return err
 	}
+	in.own = false // what goes in is a new version
 	return r.applyOwn(in, reconcile.Plan{Entry: reconcile.Publish(in.theirs, nil, by)}, by)
 }
 
