@@ -74,6 +74,17 @@ func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
 	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
 }
 
+// unroundedMTime returns the mtime of a change. That is the agreed one if content and mtime are as the node has left
+// them: the disk may know whole seconds only.
+func (r *Replica) unroundedMTime(c *change) int64 {
+	mine := r.tree.Get(c.path)
+	same := mine.Live() && mine.Kind == c.attrs.Kind && mine.Content == c.attrs.Content && mine.Target == c.attrs.Target
+	if same && r.diskAt(c.path).MTime == c.disk.MTime {
+		return mine.MTime
+	}
+	return c.attrs.MTime
+}
+
 // completeChange adds to a local change the agreed attributes that could not be set on this disk. If the content has
 // changed, it drops those that a rewrite loses: setuid, setgid and capabilities.
 func (r *Replica) completeChange(c *change) {
@@ -86,9 +97,7 @@ func (r *Replica) completeChange(c *change) {
 	if attrs.Owner == "" || have.Owner == c.disk.Owner { // not kept here, or as it was left
 		attrs.Owner = mine.Owner
 	}
-	if !rewritten && attrs.Target == mine.Target && have.MTime == c.disk.MTime { // the disk may know whole seconds only
-		attrs.MTime = mine.MTime
-	}
+	attrs.MTime = r.unroundedMTime(c)
 	if attrs.Kind == merkle.File && attrs.Link.IsZero() && have.Inode == c.disk.Inode {
 		attrs.Link = mine.Link
 	}

@@ -120,7 +120,8 @@ func (r *Replica) inodeMoved(rec *record, info beneath.Info) bool {
 	if rec.ctime == 0 {
 		rec.ctime = info.CTime
 	}
-	return !r.scanned && r.tick >= coarse && rec.kind == merkle.File && rec.checked >= rec.ctime && r.sameTick(rec.disk())
+	read := rec.kind == merkle.File && rec.checked >= rec.ctime // and not only put in place
+	return !r.scanned && r.tick >= coarse && (read && r.sameTick(rec.disk()) || r.racyTimes(rec.disk()))
 }
 
 // touchedSince is inodeMoved without changing the record.

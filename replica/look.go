@@ -438,6 +438,7 @@ func (r *Replica) foundContent(job hashJob, res hashResult, info beneath.Info) {
 	c := &change{path: job.path, attrs: attrs, disk: folder.DiskOf(info), ctime: info.CTime, blocks: blocks, data: res.data, scan: job.scan, links: info.Links}
 	c.disk.Checked = res.begun
 	res.On(&c.disk)
+	attrs.MTime = r.unroundedMTime(c) // else a file that was only read again would ask for a lock
 	r.readOnceMore(job.path, c.disk)
 	if res.open && r.tick < coarse { // a program that has it mapped may write again without changing its times
 		c.disk.Checked = min(res.begun, info.CTime)
