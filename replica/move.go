@@ -324,6 +324,7 @@ func (r *Replica) move(op *operation) bool {
 	if err := r.appendIntent(intent); err != nil {
 		return r.notDoneAsOne(op, err)
 	}
+	r.forgetOwnWrites(op.from)
 	if rec.disk().Kind != merkle.Dir {
 		r.noteOwnWrite(op.to, rec.disk())
 	}
@@ -345,6 +346,15 @@ func (r *Replica) move(op *operation) bool {
 	r.resume(op.from)
 	r.resume(op.to)
 	return true
+}
+
+// forgetOwnWrites has the watcher report again what the node has put at and below a path. That must be so before the
+// path is moved: a user may take it back at once.
+func (r *Replica) forgetOwnWrites(path string) {
+	r.ownWrites.Drop(path)
+	for below := range r.tree.All(path) {
+		r.ownWrites.Drop(below)
+	}
 }
 
 // notDoneAsOne tells why an operation is not done as one; it is then done in parts, which tell what is in their way.

@@ -23,6 +23,11 @@ func TestBackWhereAPeerPutIt(t *testing.T) {
 			a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 			connect(a, b)
 			b.on("apply.rename", func() error { // in the loop: it does not come to rest before the user is back
+				for path := range row.tree {
+					if b.replica().ownWrites.Drop(path) {
+						t.Errorf("the watcher would pass over %s, if the user were back before the loop goes on", path)
+					}
+				}
 				go func() {
 					for os.Rename(b.path(row.to), b.path(row.from)) != nil && t.Context().Err() == nil {
 						time.Sleep(time.Millisecond)
