@@ -121,11 +121,8 @@ func (r *Replica) Serve(ctx context.Context, link Link) error {
 	return r.serve(ctx, p, hello)
 }
 
-// serve runs an accepted session: one reader of messages, some fetchers, some servers of blocks.
-func (r *Replica) serve(ctx context.Context, p *peer, hello *syncproto.Hello) error {
-	if err := r.do(ctx, func() { r.join(p, hello) }); err != nil {
-		return nil
-	}
+// startPeerWorkers starts the goroutines of a session. They end with ctx, with the source, or when stop is closed.
+func (r *Replica) startPeerWorkers(ctx context.Context, p *peer, stop <-chan struct{}) {
 	for range nearStreams {
 		r.workers.Go(func() { r.receiver.FetchFrom(p.source) })
 	}
@@ -134,7 +131,6 @@ func (r *Replica) serve(ctx context.Context, p *peer, hello *syncproto.Hello) er
 		r.workers.Go(func() { r.o.Met(ctx, p.link) })
 	}
 	r.workers.Go(func() { r.announceFrom(ctx, p) })
-	stop := make(chan struct{})
 	r.workers.Go(func() { // the queue to the peer has room again
 		for {
 			select {
@@ -145,6 +141,16 @@ func (r *Replica) serve(ctx context.Context, p *peer, hello *syncproto.Hello) er
 			}
 		}
 	})
+}
+
+// serve runs an accepted session: one reader of messages, some fetchers, some servers of blocks.
+func (r *Replica) serve(ctx context.Context, p *peer, hello *syncproto.Hello) error {
+	if err := r.do(ctx, func() { r.join(p, hello) }); err != nil {
+		return nil
+	}
+	stop := make(chan struct{})
+	// The loop starts them: once it has ended, Run waits for the workers and none may be added.
+	_ = r.do(context.WithoutCancel(ctx), func() { r.startPeerWorkers(ctx, p, stop) })
 	err := r.receive(ctx, p)
 	close(stop)
 	left := p.source.Close()
