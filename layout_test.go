@@ -20,7 +20,8 @@ import (
 // module is the name of this module; the packages in the tables below are named from its root.
 const module = "resonate"
 
-// simulator is the folder of packages that are no part of the product. They may import anything, and the product none of them.
+// simulator is the folder of packages that are no part of the product. They may import anything, and the product
+// none of them.
 const simulator = "sim"
 
 // imports says which of our packages may import which. Arrows point down: a package stands below all that import it.

@@ -14,7 +14,8 @@ import (
 )
 
 // The history keeps the newest version of a large file whole, and earlier ones as differences: each to the next newer
-// one. So a small edit takes little room there for good. A version goes to the history by a rename, and is thinned later.
+// one. So a small edit takes little room there for good. A version goes to the history by a rename, and is thinned
+// later.
 
 const (
 	// MinThinned is the size in bytes from which on versions of a file are kept as differences.

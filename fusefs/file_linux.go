@@ -249,7 +249,8 @@ func (h *handle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, sy
 	return uint64(max(n, 0)), errnoOf(err)
 }
 
-// Flush comes with each close of a descriptor: what was written is complete, for now, and the locks of who closes end.
+// Flush comes with each close of a descriptor: what was written so far is complete, and the locks of the process that
+// closes it end.
 func (h *handle) Flush(ctx context.Context) syscall.Errno {
 	if c, ok := ctx.(*fuse.Context); ok {
 		if owner, ok := h.n.m.owners.Load(c.Cancel); ok {

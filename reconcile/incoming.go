@@ -164,8 +164,8 @@ func (f *Facts) needsAgreed(plan Plan) bool {
 	return stays || plan.Copy == mine && !p.CopyKnown
 }
 
-// MayMerge tells whether a plan is a conflict that a node may end under a lock. Only then does Next need Place.Conflict,
-// and Node.Locks as it is now.
+// MayMerge tells whether a plan is a conflict that a node may end under a lock. Only then does Next need
+// Place.Conflict, and Node.Locks as it is now.
 func (f *Facts) MayMerge(plan Plan) bool {
 	mine, theirs := f.Place.Agreed, f.Told.Entry
 	switch {

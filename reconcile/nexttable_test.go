@@ -6,8 +6,8 @@ func fetchFor(r Reason) Step { return Step{Do: DoFetch, For: r} }
 
 var publishUnlocked = Step{Do: DoPublish, Unlocked: true}
 
-// nextTable has the cases of Next: what is agreed, what was found here ("-": no change), what a peer has told, what else
-// is so (factWords), and the step that follows.
+// nextTable has the cases of Next: what is agreed, what was found here ("-": no change), what a peer has told, what
+// else is so (factWords), and the step that follows.
 var nextTable = []struct {
 	agreed, found, told, facts string
 	want                       Step

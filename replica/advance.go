@@ -243,8 +243,8 @@ func (r *Replica) agreeInTree(in *incoming, e *merkle.Entry) {
 	}
 }
 
-// deleteForgotten deletes, in this node's name, what no peer has any more: the tombstone was dropped everywhere else, or
-// the content is lost.
+// deleteForgotten deletes, in this node's name, what no peer has any more: the tombstone was dropped everywhere else,
+// or the content is lost.
 func (r *Replica) deleteForgotten(in *incoming) error {
 	by, err := r.author()
 	if err != nil {

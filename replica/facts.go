@@ -136,7 +136,8 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 	return !here && !r.holdsContent(path, e)
 }
 
-// needsOwnInode tells whether the agreed metadata are to be set again on a file that has other names, which keep theirs.
+// needsOwnInode tells whether the agreed metadata are to be set again on a file that has other names, which keep
+// theirs.
 func (r *Replica) needsOwnInode(in *incoming) bool {
 	if !in.own {
 		return false

@@ -101,8 +101,8 @@ func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 	return w
 }
 
-// ageChanges notes that the changes which are left were found in an earlier turn. Of small files that wait, only so many
-// bytes are kept.
+// ageChanges notes that the changes which are left were found in an earlier turn. Of small files that wait, only so
+// many bytes are kept.
 func (r *Replica) ageChanges() {
 	size := 0
 	for _, c := range r.paths.changes() {

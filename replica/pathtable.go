@@ -97,8 +97,8 @@ func (t *pathTable) unmarkAll(f fact) {
 // count returns how many paths have a fact.
 func (t *pathTable) count(f fact) int { return t.index(f).count }
 
-// with yields the paths that have a fact, the latest first: the earliest ones are the likeliest to have lost it. As with
-// a map, the caller may change the table meanwhile, and need not see the paths that it adds.
+// with yields the paths that have a fact, the latest first: the earliest ones are the likeliest to have lost it. As
+// with a map, the caller may change the table meanwhile, and need not see the paths that it adds.
 func (t *pathTable) with(f fact) iter.Seq2[string, *pathState] {
 	return func(yield func(string, *pathState) bool) {
 		x := t.index(f)

@@ -186,7 +186,7 @@ func (r *Replica) endPause(now time.Time) {
 	}
 }
 
-// endWaits tells the callers that wait for peers that there are none for now.
+// endWaits tells the callers that wait for peers that there are none during the pause.
 func (r *Replica) endWaits() {
 	err := fmt.Errorf("%w%s: nothing is exchanged with peers", control.ErrPaused, untilText(r.paused.until))
 	for _, w := range r.waiters {

@@ -302,7 +302,8 @@ func (r *Replica) foundOtherwise(path string, err error, scan bool) {
 	}
 }
 
-// foundOtherSpellingsGone looks for what new names have replaced. A rename to FOO replaces foo, and no event tells that.
+// foundOtherSpellingsGone looks for what new names have replaced. A rename to FOO replaces foo, and no event tells
+// that.
 func (r *Replica) foundOtherSpellingsGone(paths []string) {
 	if !r.folds {
 		return

@@ -249,7 +249,7 @@ func (r *Replica) answerIn(p *peer, now time.Time) time.Duration {
 	return askAfter + r.siting.patience - min(now.Sub(p.toldAt), now.Sub(r.lastChange))
 }
 
-// leavesToOthers tells whether this node leaves it to other nodes, for now, to bring what differs in a peer's tree.
+// leavesToOthers tells whether this node still leaves it to other nodes to bring what differs in a peer's tree.
 func (r *Replica) leavesToOthers(p *peer) bool {
 	if !p.indirect || p.root == r.tree.Root().State {
 		return false

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"time"
 
 	"resonate/beneath"
@@ -87,8 +86,8 @@ func (r *Replica) clearLeftovers(now time.Time) {
 // trimInterval is how often the history is brought back within its bounds.
 const trimInterval = 10 * time.Minute
 
-// tendHistory thins the history, and keeps it within its bounds of age and size: now and then, and a while after a large
-// file has gone there.
+// tendHistory thins the history, and keeps it within its bounds of age and size: now and then, and a while after a
+// large file has gone there.
 func (r *Replica) tendHistory() {
 	tick := time.NewTicker(trimInterval)
 	defer tick.Stop()
@@ -102,21 +101,13 @@ func (r *Replica) tendHistory() {
 		select {
 		case <-tick.C:
 		case <-r.keptLarge:
-			if !sleep(r.ctx, folder.ThinAfter) {
+			select {
+			case <-time.After(folder.ThinAfter):
+			case <-r.ctx.Done():
 				return
 			}
 		case <-r.ctx.Done():
 			return
 		}
-	}
-}
-
-// sleep waits for a time. It returns false if ctx ends first.
-func sleep(ctx context.Context, length time.Duration) bool {
-	select {
-	case <-time.After(length):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

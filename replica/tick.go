@@ -60,8 +60,8 @@ func (r *Replica) keepsMTime(d index.Disk, e *merkle.Entry) bool {
 // withinTick tells whether two times may be one to the file system.
 func (r *Replica) withinTick(a, b int64) bool { return max(a-b, b-a) < int64(r.tick) }
 
-// noteOwnWrite has the watcher pass over the events of a file that the node puts in place. On a coarse clock it does not
-// do so for a file of this tick: a user's write would look the same.
+// noteOwnWrite has the watcher pass over the events of a file that the node puts in place. On a coarse clock it does
+// not do so for a file of this tick: a user's write would look the same.
 func (r *Replica) noteOwnWrite(path string, d index.Disk) {
 	if r.tick < coarse || !r.withinTick(time.Now().UnixNano(), d.MTime) {
 		r.ownWrites.Add(path, d)
