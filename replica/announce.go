@@ -284,11 +284,17 @@ func (c *carried) put(path string, data []byte) {
 	if len(data) == 0 {
 		return
 	}
-	if c.drop(path); c.size+len(data) > maxCarried || c.data == nil {
-		*c = carried{data: make(map[string][]byte)} // those that were not announced yet are read again
-	}
+	c.drop(path)
+	c.makeRoom(len(data))
 	c.data[path] = data
 	c.size += len(data)
+}
+
+// makeRoom drops all that is held if size more bytes do not fit. Files that were not announced yet are then read again.
+func (c *carried) makeRoom(size int) {
+	if c.size+size > maxCarried || c.data == nil {
+		*c = carried{data: make(map[string][]byte)}
+	}
 }
 
 func (c *carried) drop(path string) {

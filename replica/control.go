@@ -232,10 +232,10 @@ func events() string {
 
 // progress describes long work, or returns nil if there is none.
 func (r *Replica) progress() *control.Progress {
-	if !r.scanned || r.paths.count(beingRead) >= longFiles {
+	if !r.scanned || r.filesUnread() >= longFiles {
 		root := r.tree.Root()
 		return &control.Progress{
-			What: "scan", Files: root.Files, FilesTotal: root.Files + r.paths.count(beingRead), Bytes: root.Bytes,
+			What: "scan", Files: root.Files, FilesTotal: root.Files + r.filesUnread(), Bytes: root.Bytes,
 			SecondsLeft: -1,
 		}
 	}

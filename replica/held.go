@@ -191,6 +191,9 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 	}
 	for _, h := range r.paths.hashings() {
 		there[file{h.info.Inode, h.info.Size, h.info.MTime}] = true
+		for _, s := range h.unread() {
+			there[file{s.info.Inode, s.info.Size, s.info.MTime}] = true
+		}
 	}
 	for _, c := range guarded {
 		if d := r.diskAt(c.path); c.attrs != nil || !there[file{d.Inode, d.Size, d.MTime}] {

@@ -10,13 +10,15 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
+	"resonate/syncproto"
 	"resonate/transfer"
 	"resonate/watcher"
 )
 
 // inlineData is the largest file whose bytes travel with its announcement.
-const inlineData = 16 << 10
+const inlineData = syncproto.MaxInline
 
 // racy is how close before being read a file's mtime may lie for a later write to leave it unchanged: kernels before
 // 6.13 count time in ticks of up to 10 ms.
@@ -30,6 +32,9 @@ type hashJob struct {
 	seen int   // publishing.reports when it was queued
 
 	recorded *recordedBlocks // what it held before a mount wrote to it; nil: not known
+
+	subtree *subtree // that it is read with; nil: none
+	at      int      // its place there
 }
 
 // A hashResult is what reading a file gave.
@@ -53,10 +58,6 @@ func (r *Replica) observe(b watcher.Batch) {
 			r.refreshRules(dir)
 		}
 	}
-	type standing struct {
-		path string
-		info beneath.Info
-	}
 	var there []standing
 	defer r.vouch(b.Change)()
 	lost, survey := r.lostDirs(), r.root.Survey()
@@ -74,7 +75,7 @@ func (r *Replica) observe(b watcher.Batch) {
 		}
 	}
 	r.foundOtherSpellingsGone(b.Paths)
-	for _, s := range there {
+	for _, s := range r.reportedNew(there) {
 		r.found(s.path, s.info, false)
 		r.readIfClosed(s.path)
 	}
@@ -257,10 +258,17 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 		return
 	}
 	r.paths.setHashing(path, &hashState{info: info, waiting: r.waitsForReading(path, info.Size)})
-	if job := (hashJob{path, info.Size, scan, r.reports, r.recordedFor(path, info)}); scan {
-		r.scanQueue = append(r.scanQueue, job)
-	} else {
-		r.hashQueue = append(r.hashQueue, job)
+	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, recorded: r.recordedFor(path, info)})
+}
+
+// queueJobs hands jobs to the readers, or has them wait for these.
+func (r *Replica) queueJobs(jobs ...hashJob) {
+	for _, job := range jobs {
+		if job.scan {
+			r.scanQueue = append(r.scanQueue, job)
+		} else {
+			r.hashQueue = append(r.hashQueue, job)
+		}
 	}
 	r.feedHashers()
 }
@@ -319,8 +327,13 @@ func (r *Replica) hashFrom(jobs <-chan []hashJob) {
 				survey := r.root.Survey()
 				defer survey.Close()
 				for i, job := range batch {
-					r.hashed(job, results[i], survey)
+					if job.subtree != nil {
+						r.readInSubtree(job, results[i])
+					} else {
+						r.hashed(job, results[i], survey)
+					}
 				}
+				r.feedHashers()
 			})
 		}
 	}
@@ -393,7 +406,6 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 		wasRead(h.waiting)
 	}
 	r.vouching.read++
-	r.feedHashers()
 	r.noteOpen(job.path, res.open)
 	if res.err == nil && !res.stable {
 		r.withdrawOffer(job.path, res.info)
@@ -410,40 +422,58 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	case !res.stable && r.letRest(job, h, time.Since(time.Unix(0, res.begun))):
 	case !res.stable || h.again || res.open && !r.busyWriting(job.path):
 		r.hash(job.path, h.info, job.scan)
-	case job.scan && job.seen == r.reports: // what happens to the name by now raises an event
-		r.foundContent(job, res, res.info)
+	case r.stillAsRead(job, &res, survey):
+		r.foundContent(job, &res)
 	default:
-		now, err := survey.Lstat(job.path)
-		if err != nil || now.Inode != res.info.Inode || now.CTime != res.info.CTime || now.Size != res.info.Size {
-			r.look(job.path, job.scan)
-			return
-		}
-		r.foundContent(job, res, now)
+		r.look(job.path, job.scan)
 	}
 }
 
-func (r *Replica) foundContent(job hashJob, res hashResult, info beneath.Info) {
+// stillAsRead tells whether the file that was read stands at its path unchanged.
+func (r *Replica) stillAsRead(job hashJob, res *hashResult, survey *beneath.Survey) bool {
+	if job.scan && job.seen == r.reports { // what happens to the name by now raises an event
+		return true
+	}
+	now, err := survey.Lstat(job.path)
+	if err != nil || now.Inode != res.info.Inode || now.CTime != res.info.CTime || now.Size != res.info.Size {
+		return false
+	}
+	res.info = now
+	return true
+}
+
+// foundContent notes the change of a file that was read.
+func (r *Replica) foundContent(job hashJob, res *hashResult) {
 	if !r.parkedAt(job.path) {
 		r.problem(job.path, "", "")
 	}
-	attrs := &merkle.Attributes{
+	r.tellOver(job.path, res.Over)
+	attrs, disk := r.contentRead(job.path, res)
+	c := &change{
+		path: job.path, attrs: &attrs, disk: disk, ctime: res.info.CTime, blocks: res.blocks, data: res.data, scan: job.scan,
+		links: res.info.Links,
+	}
+	if c.blocks == nil {
+		c.blocks = merkle.BlockList{}
+	}
+	attrs.MTime = r.unroundedMTime(c) // else a file that was only read again would ask for a lock
+	r.changed(c)
+}
+
+// contentRead returns the attributes and the record of a file that was read.
+func (r *Replica) contentRead(path string, res *hashResult) (merkle.Attributes, index.Disk) {
+	info := res.info
+	disk := folder.DiskOf(info)
+	disk.Checked = res.begun
+	res.On(&disk)
+	r.readOnceMore(path, disk)
+	if res.open && r.tick < coarse { // a program that has it mapped may write again without changing its times
+		disk.Checked = min(res.begun, info.CTime)
+	}
+	return merkle.Attributes{
 		Kind: merkle.File, Mode: info.Mode, Size: info.Size, MTime: info.MTime, Content: res.blocks.Root(),
 		Xattrs: res.Xattrs, Owner: r.folder.OwnerName(info),
-	}
-	r.tellOver(job.path, res.Over)
-	blocks := res.blocks
-	if blocks == nil {
-		blocks = merkle.BlockList{}
-	}
-	c := &change{path: job.path, attrs: attrs, disk: folder.DiskOf(info), ctime: info.CTime, blocks: blocks, data: res.data, scan: job.scan, links: info.Links}
-	c.disk.Checked = res.begun
-	res.On(&c.disk)
-	attrs.MTime = r.unroundedMTime(c) // else a file that was only read again would ask for a lock
-	r.readOnceMore(job.path, c.disk)
-	if res.open && r.tick < coarse { // a program that has it mapped may write again without changing its times
-		c.disk.Checked = min(res.begun, info.CTime)
-	}
-	r.changed(c)
+	}, disk
 }
 
 // busyWriting tells the watcher whether somebody has the file open for writing.

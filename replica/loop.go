@@ -57,6 +57,7 @@ func (r *Replica) turn(now time.Time) {
 	r.tendIncoming(now)
 	r.tidy(now)
 	r.talk(now)
+	r.readSubtrees(now) // when the peers have been sent the last ones
 	r.commitWhenDue(now)
 	r.writeAuditWhenDue(now)
 	r.freeMemory(now)

@@ -104,8 +104,10 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 	most := leastToRead
 	if err := r.do(ctx, func() {
 		for path, h := range r.paths.hashings() {
-			if s.Covers(onePath(path)) {
-				most += slowestFile + time.Duration(h.info.Size)*slowestByte
+			for _, f := range append(h.unread(), standing{path, h.info}) {
+				if s.Covers(onePath(f.path)) {
+					most += slowestFile + time.Duration(f.info.Size)*slowestByte
+				}
 			}
 		}
 	}); err != nil {
@@ -120,7 +122,8 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 // keeps writing to it.
 func (r *Replica) readsIn(s locking.Scope) bool {
 	now := time.Now()
-	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && s.Covers(onePath(path)) })
+	covers := func(path string) bool { return s.Covers(onePath(path)) }
+	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && r.at(path).readsAny(covers) })
 }
 
 // DropBatch has changes gather no more.

@@ -43,6 +43,7 @@ type hashState struct {
 	info    beneath.Info // as it was found
 	waiting []*change    // of new directories above it
 	until   time.Time    // it is left alone until then; zero: it is being read
+	dir     *newDir      // it is a new directory, whose files are read
 	rests   int          // how often it was left alone for a time, as it changed while it was read
 }
 
@@ -53,6 +54,8 @@ type publishing struct {
 	reports       int       // how often the watcher has reported something
 	hashQueue     []hashJob // of events
 	scanQueue     []hashJob
+	eventLane     lane
+	scanLane      lane
 	guard         reconcile.Guard
 	guarded       time.Time // when the last deletion or rewrite was found
 	draining      bool      // all events up to now are being waited for
@@ -71,6 +74,7 @@ func (p *publishing) init(b reconcile.Burst) {
 	p.rescan = make(map[string]bool)
 	p.missingInodes = make(map[uint64]string)
 	p.guard.Burst = b
+	p.scanLane.scan = true
 }
 
 // changed notes a change, to be published at the end of the turn.
@@ -248,17 +252,22 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if e == nil {
 		return
 	}
-	r.stamped(by)
 	r.noteBefore(c.path, agreed, e)
-	r.keepFresh(e.Content, c.data)
+	r.publishEntry(c.path, e, c.data, isPart)
+}
+
+// publishEntry makes a new version of this node agreed. data is the content of a small file, if that is at hand.
+func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart bool) {
+	r.stamped(reconcile.Author{Node: e.Version.Author, Stamp: e.Version.Stamp})
+	r.keepFresh(e.Content, data)
 	if isPart {
-		r.agreeUntold(c.path, e)
+		r.agreeUntold(path, e)
 	} else {
-		r.agree(c.path, e, nil)
-		r.notePublished(c.path, e)
+		r.agree(path, e, nil)
+		r.notePublished(path, e)
 	}
-	r.inline.put(c.path, c.data)
-	r.log.Debug("published", "path", c.path, "kind", e.Kind.String())
+	r.inline.put(path, data)
+	r.log.Debug("published", "path", path, "kind", e.Kind.String())
 }
 
 // stamped notes that all of this node's changes up to that stamp are in the tree. It is called in the same turn as

@@ -183,15 +183,15 @@ func (r *Replica) compare(l listing) {
 		r.problem(l.dir, "", "")
 	}
 	r.worked += len(l.entries) // which leave garbage
-	if r.unknown(l.dir) {
-		r.look(l.dir, true)
-	}
 	seen := make(map[string]bool, len(l.entries))
 	for _, e := range l.entries {
 		seen[e.Name] = true
 	}
 	if r.rules.MayDiffer(l.dir, seen) {
 		r.refreshRules(l.dir)
+	}
+	if l.entries = r.listedNew(l); r.unknown(l.dir) && r.at(l.dir).hashing == nil {
+		r.look(l.dir, true)
 	}
 	defer r.vouchForScan()()
 	r.compareMissing(l, seen) // first: a missing file may turn up under another name

@@ -1,0 +1,128 @@
+package replica
+
+import (
+	"time"
+
+	"resonate/beneath"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// A subtree that was read enters the tree in one step. Its directories are changes like any others, and reconcile.Next
+// decides about them. The files follow their directories under one lock and with one stamp. A file becomes a change of
+// its own only if something sets it apart, or if its directory has to wait.
+
+// subtreeRead goes on with a subtree whose files have all been read.
+func (r *Replica) subtreeRead(t *subtree) {
+	t.lane.reading = false
+	t.lane.files -= len(t.jobs)
+	r.vouching.read += len(t.jobs)
+	dirs := make(map[string]bool, len(t.portions))
+	for _, p := range t.portions {
+		r.dirRead(p, t.lane.scan)
+		dirs[p.path] = true
+	}
+	plain := r.setApart(t)
+	if token, uses, ok := r.lockSubtree(t); ok {
+		r.publishChanges(reconcile.Go, func(c *change) bool { return dirs[c.path] && !r.guards(c) })
+		plain = r.graft(t, plain, token)
+		r.endUses(uses)
+	}
+	for _, i := range plain {
+		r.foundContent(t.jobs[i], &t.results[i])
+	}
+	for _, p := range t.portions {
+		r.resume(p.path)
+	}
+}
+
+// dirRead looks at a new directory, and at what was not read with it.
+func (r *Replica) dirRead(p portion, scan bool) {
+	p.files = p.files[p.count:]
+	if h := r.at(p.path).hashing; h != nil && h.dir == p.newDir && len(p.files) == 0 {
+		r.dropHashing(p.path)
+	}
+	r.look(p.path, scan)
+	for _, s := range p.others {
+		r.look(s.path, scan)
+	}
+	p.others = nil
+}
+
+// setApart looks again at the files of a subtree to which something has happened. It returns the jobs of the others.
+func (r *Replica) setApart(t *subtree) (plain []int) {
+	survey := r.root.Survey()
+	defer survey.Close()
+	plain = make([]int, 0, len(t.jobs))
+	for i, job := range t.jobs {
+		if r.isPlain(job, &t.results[i], survey) {
+			plain = append(plain, i)
+		} else {
+			r.look(job.path, job.scan)
+		}
+	}
+	return plain
+}
+
+// isPlain tells whether a file was read as it is, and nothing else is known of its path or its inode.
+func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) bool {
+	_, missing := r.missingInodes[res.info.Inode]
+	if !res.stable || res.open || len(res.Over) > 0 || res.info.Links > 1 || missing || r.marks[res.info.Inode] != nil ||
+		r.records[job.path] != nil || r.ignores(job.path, false) {
+		return false
+	}
+	return r.at(job.path).facts&^(inbound|runnable|retrying) == 0 && r.stillAsRead(job, res, survey)
+}
+
+// lockSubtree uses the locks of all below the directories of a subtree. ok is false if this node lacks one, or if
+// something else keeps a directory from being published now.
+func (r *Replica) lockSubtree(t *subtree) (token merkle.Token, uses []locking.Scope, ok bool) {
+	state := r.lockState(time.Now())
+	if r.o.Mode == Receive || r.anyHold() || len(r.lent) > 0 || state != reconcile.NoLocks && state != reconcile.LocksGranted {
+		return token, nil, false
+	}
+	for _, p := range t.portions {
+		ok = !r.at(p.path).change.gathers() && r.lockAwaited(p.path) == 0
+		if ok && state == reconcile.LocksGranted {
+			s := locking.Scope{Kind: locking.Tree, Path: p.path}
+			var had merkle.Token
+			var used bool
+			if had, used, ok = r.lockOf(s, p.path); used {
+				uses = append(uses, s)
+			}
+			token = higher(token, had)
+		}
+		if !ok {
+			r.endUses(uses)
+			return token, nil, false
+		}
+	}
+	return token, uses, true
+}
+
+// graft publishes the files of a subtree whose directories are agreed by now. It returns the jobs of those that are
+// left.
+func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int) {
+	by, err := r.author()
+	if err != nil || r.root.At("publish") != nil {
+		return plain
+	}
+	by.Token = token
+	r.inline.makeRoom(int(t.bytes))
+	in, agreed := "", false
+	for _, i := range plain {
+		path, res := t.jobs[i].path, &t.results[i]
+		if dir, _ := merkle.SplitPath(path); dir != in {
+			in, agreed = dir, r.tree.Get(dir).IsDir() && r.diskAt(dir).Kind == merkle.Dir && !r.at(dir).is(changedHere|onHold)
+		}
+		if !agreed || r.at(path).facts != 0 || r.tree.Get(path) != nil {
+			left = append(left, i)
+			continue
+		}
+		attrs, disk := r.contentRead(path, res)
+		r.setDisk(path, disk, res.blocks)
+		r.publishEntry(path, reconcile.Publish(nil, &attrs, by), res.data, false)
+	}
+	return left
+}

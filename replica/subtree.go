@@ -1,0 +1,262 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// The files of a new directory have no state of their own while they are read: the directory has one for all of them.
+// The readers take a subtree of such directories at a time, and the loop gets it back as a whole (graft.go). The next
+// subtree is read when a peer has been sent the last one, so that its small files are sent from memory.
+
+// A standing is what a scan or an event has found at a path.
+type standing struct {
+	path string
+	info beneath.Info
+}
+
+// A newDir is a directory of which nothing was known, with what was found in it.
+type newDir struct {
+	path   string
+	files  []standing // that a subtree can hold, until they are back from the readers
+	bytes  int64      // of files
+	others []standing // that are looked at one by one, when the directory is
+}
+
+// A subtree is new directories, each before those in it, whose files are read together.
+type subtree struct {
+	lane     *lane
+	portions []portion
+	jobs     []hashJob // of all portions, in order
+	results  []hashResult
+	left     int // jobs without a result
+	bytes    int64
+}
+
+// A portion is the first files of a directory. Mostly these are all.
+type portion struct {
+	*newDir
+	count int
+}
+
+// A lane has the new directories that wait to be read. Events have a lane of their own, and do not wait behind a scan.
+type lane struct {
+	scan    bool
+	dirs    []*newDir
+	files   int // in dirs, and being read
+	reading bool
+}
+
+// mayReadWhole tells whether a directory is new, and nobody needs to know of each file in it.
+func (r *Replica) mayReadWhole(dir string) bool {
+	return r.unknown(dir) && r.at(dir).hashing == nil && len(r.missingInodes) == 0 && !r.unclean && !r.anyHold() &&
+		!r.ignores(dir, true)
+}
+
+// add notes what stands in the directory, and is no directory.
+func (d *newDir) add(r *Replica, s standing) {
+	if s.info.Kind != beneath.File || s.info.Size > maxBuilt || s.info.Links > 1 || isRuleFile(s.path) || r.ignores(s.path, false) {
+		d.others = append(d.others, s)
+		return
+	}
+	d.files = append(d.files, s)
+	d.bytes += s.info.Size
+}
+
+// queue has the files of a new directory read.
+func (r *Replica) queue(l *lane, d *newDir) {
+	r.paths.setHashing(d.path, &hashState{dir: d})
+	l.dirs = append(l.dirs, d)
+	l.files += len(d.files)
+}
+
+// listedNew takes over the listing of a new directory. It returns the entries that are left to the scan.
+func (r *Replica) listedNew(l listing) (left []beneath.Stat) {
+	if h := r.at(l.dir).hashing; h != nil && h.dir != nil {
+		return h.dir.without(l)
+	}
+	if !r.mayReadWhole(l.dir) {
+		return l.entries
+	}
+	d := &newDir{path: l.dir, files: make([]standing, 0, len(l.entries))}
+	for _, e := range l.entries {
+		if path := merkle.Join(l.dir, e.Name); e.Err != nil || e.Info.Kind == beneath.Dir || folder.IsOurs(path) || folder.IsBeside(path) {
+			left = append(left, e)
+		} else {
+			d.add(r, standing{path, e.Info})
+		}
+	}
+	r.queue(&r.scanLane, d)
+	return left
+}
+
+// without returns the entries of a later listing, but for the files that are still to be read as they were found.
+func (d *newDir) without(l listing) []beneath.Stat {
+	unread := make(map[string]beneath.Info, len(d.files))
+	for _, s := range d.files {
+		unread[s.path[len(d.path)+1:]] = s.info
+	}
+	return slices.DeleteFunc(l.entries, func(e beneath.Stat) bool { return e.Err == nil && unread[e.Name] == e.Info })
+}
+
+// reportedNew takes over the new directories of which events tell, with all that they tell of in these. It returns the
+// other paths.
+func (r *Replica) reportedNew(there []standing) (left []standing) {
+	var found []*newDir
+	byPath := make(map[string]*newDir)
+	for _, s := range there {
+		above, _ := merkle.SplitPath(s.path)
+		switch {
+		case s.info.Kind == beneath.Dir && r.mayReadWhole(s.path):
+			byPath[s.path] = &newDir{path: s.path}
+			found = append(found, byPath[s.path])
+		case s.info.Kind != beneath.Dir && byPath[above] != nil:
+			byPath[above].add(r, s)
+		default:
+			left = append(left, s)
+		}
+	}
+	slices.SortFunc(found, func(a, b *newDir) int { return strings.Compare(a.path+"/", b.path+"/") })
+	for _, d := range found {
+		r.queue(&r.eventLane, d)
+	}
+	return left
+}
+
+// readSubtrees hands the next subtrees to the readers.
+func (r *Replica) readSubtrees(now time.Time) {
+	for _, l := range [...]*lane{&r.eventLane, &r.scanLane} {
+		if l.reading || len(l.dirs) == 0 || r.outruns(now) {
+			continue
+		}
+		t := l.next()
+		l.reading = true
+		for _, p := range t.portions {
+			for _, s := range p.files[:p.count] {
+				t.jobs = append(t.jobs, hashJob{path: s.path, size: s.info.Size, scan: l.scan, seen: r.reports, subtree: t, at: len(t.jobs)})
+			}
+		}
+		t.results = make([]hashResult, t.left)
+		if t.left == 0 {
+			r.subtreeRead(t)
+			r.wakeIn(0)
+		}
+		r.queueJobs(t.jobs...)
+	}
+}
+
+// outruns tells whether files that are read now would only wait in memory: for locks, or for a near peer that is still
+// being sent earlier ones. It waits only for those that have answered lately.
+func (r *Replica) outruns(now time.Time) bool {
+	if r.paths.count(changedHere) >= maxBuild/2 && (r.granting == reconcile.LocksSoon || now.Sub(r.asked) < dealtTime) {
+		r.wakeIn(dealtTime)
+		return true
+	}
+	behind := false
+	for _, p := range r.peers {
+		switch {
+		case p.deaf || p.mostAlong() != alongNear || r.lazy[p.id]:
+		case len(p.out) == 0:
+			return false
+		default:
+			behind = behind || now.Sub(p.dealt) < dealtTime || now.Sub(p.last) < dealtTime
+		}
+	}
+	if behind {
+		r.wakeIn(dealtTime)
+	}
+	return behind
+}
+
+// next takes what a peer can put in place at a time. It cuts a directory from those in it only if they never fit
+// together.
+func (l *lane) next() *subtree {
+	t := &subtree{lane: l}
+	for len(l.dirs) > 0 {
+		n := l.fitting(t)
+		if n == 0 && len(t.portions) > 0 {
+			break
+		}
+		if n == 0 {
+			if t.take(l.dirs[0]) {
+				l.dirs = l.dirs[1:]
+			}
+			break
+		}
+		for _, d := range l.dirs[:n] {
+			t.take(d)
+		}
+		l.dirs = l.dirs[n:]
+	}
+	if len(l.dirs) == 0 {
+		l.dirs = nil
+	}
+	return t
+}
+
+// fitting returns how many directories the first one is with those below it; 0: t has no room for all of them.
+func (l *lane) fitting(t *subtree) (n int) {
+	entries, bytes, below := t.left+len(t.portions), t.bytes, folder.Below(l.dirs[0].path)
+	for ; n < len(l.dirs) && below(l.dirs[n].path); n++ {
+		entries += 1 + len(l.dirs[n].files)
+		if bytes += l.dirs[n].bytes; entries > maxBuild || bytes > maxBytes {
+			return 0
+		}
+	}
+	return n
+}
+
+// take adds as many files of a directory as there is room for, and tells whether these are all.
+func (t *subtree) take(d *newDir) bool {
+	p := portion{newDir: d}
+	for ; p.count < len(d.files) && t.left < maxBuild && t.bytes+d.files[p.count].info.Size <= maxBytes; p.count++ {
+		t.left++
+		t.bytes += d.files[p.count].info.Size
+		d.bytes -= d.files[p.count].info.Size
+	}
+	t.portions = append(t.portions, p)
+	return p.count == len(d.files)
+}
+
+// readInSubtree takes in the result of one job of a subtree.
+func (r *Replica) readInSubtree(job hashJob, res hashResult) {
+	t := job.subtree
+	t.results[job.at] = res
+	if t.left--; t.left == 0 {
+		r.subtreeRead(t)
+	}
+}
+
+// unread returns what lies in a new directory and has not been looked at yet.
+func (h *hashState) unread() []standing {
+	if h == nil || h.dir == nil {
+		return nil
+	}
+	if len(h.dir.others) == 0 {
+		return slices.Clip(h.dir.files)
+	}
+	return slices.Concat(h.dir.files, h.dir.others)
+}
+
+// readsAny tells whether covers is true of a path, or of one that is read with it.
+func (p *pathState) readsAny(covers func(string) bool) bool {
+	return covers(p.path) || slices.ContainsFunc(p.hashing.unread(), func(s standing) bool { return covers(s.path) })
+}
+
+// anyHold tells whether a mount or a command holds a lock. These wait for each path that is changed under them.
+func (r *Replica) anyHold() bool {
+	r.holdsMu.Lock()
+	defer r.holdsMu.Unlock()
+	return len(r.holds)+len(r.trees)+len(r.ending)+len(r.batches)+len(r.undoables) > 0
+}
+
+// filesUnread returns how many files are being read, or wait for that.
+func (r *Replica) filesUnread() int {
+	return r.paths.count(beingRead) + r.eventLane.files + r.scanLane.files
+}
