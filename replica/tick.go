@@ -116,6 +116,6 @@ func (r *Replica) leftNow(disk *index.Disk, info beneath.Info) {
 	}
 	disk.CTime = info.CTime
 	if disk.Checked = info.CTime - 1; r.tick < coarse && info.Size >= longFile {
-		disk.Checked = info.CTime + int64(r.tick)
+		disk.Checked = info.CTime + int64(coarse) // beyond any fine tick: each run measures another
 	}
 }
