@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/metadb"
 
 	"resonate/durable"
 )
@@ -64,12 +65,23 @@ func openStore(dir string, log hclog.Logger, fault func(string) error, broken fu
 		err = beginUse(dir)
 	}
 	if err == nil {
-		s.wal, err = wal.Open(dir, wal.WithLogger(log), wal.WithSegmentSize(segmentSize))
+		s.wal, err = openWAL(dir, log)
 	}
 	if err != nil {
 		return nil, &DiskError{dir, err}
 	}
 	return s, nil
+}
+
+// openWAL opens the log's files. If raft-wal fails, it leaves its database open and locked, and the next try would wait
+// for that lock for ever.
+func openWAL(dir string, log hclog.Logger) (*wal.WAL, error) {
+	meta := new(metadb.BoltMetaDB)
+	w, err := wal.Open(dir, wal.WithLogger(log), wal.WithSegmentSize(segmentSize), wal.WithMetaStore(meta))
+	if err != nil {
+		return nil, errors.Join(err, meta.Close())
+	}
+	return w, nil
 }
 
 func (s *store) try(op string) error {
