@@ -82,6 +82,8 @@ var changesToGo = []Substitution{
 	// The order of a map does not depend on addresses.
 	rehash("map.go"), rehash("table.go"), rehash("runtime.go"), rehash("runtime_fast64.go"),
 	replace(mapsDir+"table.go", "const maxTableCapacity = 1024", "const maxTableCapacity = 1 << 15"),
+	replace(mapsDir+"table.go", "if t.capacity > math.MaxUint16/maxAvgGroupLoad {",
+		"if t.capacity > math.MaxUint16/maxAvgGroupLoad { return t.capacity / abi.MapGroupSlots * maxAvgGroupLoad;"),
 
 	// A run has two processors on every machine, no threads of its own, and no collection.
 	after("runtime/debug.go", "func NumCPU() int {", "if LockstepInside() { return 2 };"),
