@@ -12,10 +12,10 @@ import (
 )
 
 // unread tells whether the attributes of an otherwise unchanged file may have changed since they were last read. An
-// event may report a change within the same clock tick (racy). On a coarse clock, the first scan may find one, too.
+// event may report a change within the same clock tick (racy). On a coarse clock, any look may find one.
 func (r *Replica) unread(d index.Disk, info beneath.Info, event bool) bool {
 	since := d.Looked
-	if event || !r.scanned && r.tick >= coarse {
+	if event || r.tick >= coarse {
 		since -= int64(max(racy, r.tick))
 	}
 	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order
@@ -173,7 +173,7 @@ func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes
 func (r *Replica) recoverAttributes(i index.Intent, mine *merkle.Entry, disk *index.Disk) {
 	before := r.diskAt(i.Path)
 	switch {
-	case i.Temp != "" || i.Entry.Kind == merkle.Symlink:
+	case i.Temp != "" && !i.Entry.IsDir() || i.Entry.Kind == merkle.Symlink: // it came in with them
 		return
 	case mine != nil && mine.Hash() == i.Entry.Hash(): // it was all done
 		*disk = folder.WithAttributes(*disk, before)

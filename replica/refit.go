@@ -195,7 +195,7 @@ func (r *Replica) compareAtRest(now time.Time) {
 // under the name that was used for it. That name may be gone, or be another file, when the loop looks at it.
 func (r *Replica) lookSince(path string) {
 	_, disk, ok := r.agreedFit(path)
-	if !ok || disk.Kind != merkle.File {
+	if !ok || disk.Kind != merkle.File || r.at(path).is(rereadDue) { // that one is read anyway, when the tick is over
 		return
 	}
 	info, err := r.root.Lstat(path)
