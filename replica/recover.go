@@ -101,14 +101,14 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 	case merkle.Dir:
 		happened = info.Kind == beneath.Dir
 	default:
-		happened = info.Kind != 0 && info.Inode == i.Disk.Inode && (i.Temp != "" && r.hasLeft(i.Temp, info.Inode) ||
-			info.Size == i.Disk.Size && info.MTime == i.Disk.MTime && (i.Temp != "" || info.Mode == i.Disk.Mode))
+		happened = r.wasPut(i, info)
 	}
 	if r.madeWay(i, info, before) && r.root.Mkdir("recover.mkdir", i.Path, i.Entry.Mode&r.folder.AppliedMode()) == nil {
 		info, err = r.root.Lstat(i.Path)
 		happened = err == nil
 	}
-	mine := r.tree.Get(i.Path)
+	mine, rec := r.tree.Get(i.Path), r.records[i.Path]
+	suspect := r.unclean || rec != nil && rec.suspect
 	switch {
 	case happened:
 		r.recoverEntry(i, info)
@@ -123,13 +123,26 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 			return nil
 		}
 	}
-	if err := r.recoverTemp(i, before); err != nil {
+	if err := r.recoverTemp(i, before, suspect); err != nil {
 		r.leftovers[i.Temp] = leftover{path: i.Path}
 	}
 	if happened {
 		r.recoverCopy(i, mine, before)
 	}
 	return nil
+}
+
+// wasPut tells whether info is of the file or symlink that an intent was to leave at its path. After an unclean boot
+// the inode does not count: a restored backup has other ones, and the file is read again anyway.
+func (r *Replica) wasPut(i index.Intent, info beneath.Info) bool {
+	sameInode := info.Inode == i.Disk.Inode
+	switch {
+	case folder.KindOf(info.Kind) != i.Entry.Kind, !sameInode && !r.unclean:
+		return false
+	case i.Temp == "": // it was to get other metadata
+		return info.Size == i.Disk.Size && r.keepsMTime(folder.DiskOf(info), i.Entry) && info.Mode == i.Disk.Mode
+	}
+	return sameInode && r.hasLeft(i.Temp, info.Inode) || info.Size == i.Disk.Size && info.MTime == i.Disk.MTime
 }
 
 // hasLeft tells whether a file is not at a temporary name any more: it was put in place, whatever a user has written to
@@ -184,7 +197,8 @@ func (r *Replica) recoverMove(i index.Intent, info beneath.Info) {
 	}
 	e := r.tree.Get(i.From)
 	told := i.LetOut && !r.unclean
-	done := told || info.Kind != 0 && folder.KindOf(info.Kind) == i.Disk.Kind && info.Inode == i.Disk.Inode
+	alike := info.Inode == i.Disk.Inode || r.unclean && info.Size == i.Disk.Size && info.MTime == i.Disk.MTime // see wasPut
+	done := told || info.Kind != 0 && folder.KindOf(info.Kind) == i.Disk.Kind && alike
 	if !done || folder.Allowed(i.From) != nil || !e.Live() || r.diskAt(i.From).Inode != i.Disk.Inode || r.tree.Get(i.Path).Live() {
 		return
 	}
@@ -305,6 +319,9 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 		r.setDisk(i.Path, disk, nil)
 	default:
 		disk, blocks, before := i.Disk, i.Blocks, r.diskAt(i.Path)
+		if i.Temp == "" {
+			disk.MTime = info.MTime // as the disk has rounded it
+		}
 		switch {
 		case i.Temp == "" && (len(blocks) == 0 || blocks.Root() != i.Entry.Content): // the content is as before
 			blocks = r.record(i.Path).blocks()
@@ -326,8 +343,8 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 
 // recoverTemp deals with the temporary file of a swap: the one that was to come in is superfluous; one that came out is
 // kept where it was meant to be. One that is not what was recorded is a person's own, made in that instant: it goes
-// back, or beside.
-func (r *Replica) recoverTemp(i index.Intent, before index.Disk) error {
+// back, or beside. Where the path was suspect, a file may be torn, and only a whole one becomes a conflict copy.
+func (r *Replica) recoverTemp(i index.Intent, before index.Disk, suspect bool) error {
 	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") {
 		return nil
 	}
@@ -344,10 +361,10 @@ func (r *Replica) recoverTemp(i index.Intent, before index.Disk) error {
 			return nil
 		}
 		own := &merkle.Entry{Version: merkle.Version{Author: r.self, Stamp: merkle.Stamp(info.MTime / 1000)}}
-		if r.root.Move("recover.beside", i.Temp, reconcile.ConflictPath(i.Path, own)) == nil {
+		if !suspect && r.root.Move("recover.beside", i.Temp, reconcile.ConflictPath(i.Path, own)) == nil {
 			return nil
 		}
-	case i.Kept != "" && folder.Allowed(i.Kept) == nil:
+	case i.Kept != "" && folder.Allowed(i.Kept) == nil && (!suspect || info.Kind != beneath.File || r.holdsOld(i)):
 		if r.root.Move("recover.copy", i.Temp, i.Kept) == nil {
 			return nil
 		}
@@ -362,6 +379,11 @@ func (r *Replica) displaces(i index.Intent) bool {
 	if i.Old.IsZero() || mine.Live() && mine.Content == i.Old {
 		return false
 	}
+	return r.holdsOld(i)
+}
+
+// holdsOld tells whether the temporary file of an intent holds the content that stood at the path before.
+func (r *Replica) holdsOld(i index.Intent) bool {
 	hash, _, err := r.contentOf(i.Temp, nil)
 	return err == nil && hash == i.Old
 }
