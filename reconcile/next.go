@@ -22,6 +22,8 @@ func (f *Facts) next() Step {
 		return do(DoAskAgain)
 	case !t.Own && t.Untold && t.Lost: // it was agreed here until a change replaced it; a peer that has it will tell
 		return do(DoAskAgain)
+	case !t.Own && t.Followed && t.Lost: // it must not hold up the next one; a peer that still has it tells it again
+		return do(DoAskAgain)
 	}
 	// From here on, a version that is told is still wanted.
 	switch {

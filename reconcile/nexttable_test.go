@@ -107,6 +107,7 @@ var nextTable = []struct {
 	{"a O1", "-", "a O1", "own absent paused", do(DoFetch)},
 	{"b A2", "-", "a O1", "untold lost pause", do(DoAskAgain)},
 	{"b A2", "-", "a O1", "lost pause", wait(ForRetry)}, // a peer says that it has it
+	{"b A2", "-", "a O1", "followed lost pause", do(DoAskAgain)},
 	{"a O1", "-", "a O1", "own untold lost pause locked-out complete", do(DoRelease)},
 	{"a O1", "-", "a O1", "own untold lost pause locked-out", wait(ForRetry)},
 	{"a O1", "-", "a O1", "own untold lost pause undoing complete", wait(ForRetry)}, // the user decides
