@@ -46,7 +46,7 @@ func (f *Facts) receive() Step {
 		return waitUpTo(ForRules, f.rulesLast())
 	case t.Entry.Kind > merkle.Tombstone:
 		return do(DoRefuse)
-	case mine == nil && f.Place.Bygone:
+	case f.Place.Bygone:
 		return do(DoDrop)
 	case (t.Forgotten || t.Own) && !merkle.SameEntry(mine, t.Entry): // another version was agreed since
 		return do(DoDrop)
@@ -115,6 +115,8 @@ func (f *Facts) follow(plan Plan) Step {
 		return do(DoAgree)
 	case !f.restores() && plan.Copy == nil && f.Held != NotHeld && plan.KeepsContent(p.Agreed):
 		return do(DoAgree) // it says nothing new of what is held
+	case f.Held == HeldSuspect && plan.Copy != nil: // only metadata are in doubt, and the conflict needs the content
+		return do(DoRelease)
 	// From here on, the disk would have to change. It may be that it must not, need not, or cannot.
 	case p.Ignored:
 		return do(DoSkip)

@@ -96,6 +96,7 @@ var nextTable = []struct {
 	{"a O1", "-", "c B2 O1", "local fetched", do(DoPut)},
 	{"a O1", "-", "a B2 O1", "local", do(DoAgree)}, // nothing new of what is held
 	{"a O1", "-", "a O1", "suspect", do(DoFetch)},
+	{"b A2 O1", "-", "c B2 O1", "suspect", do(DoRelease)},
 	{"a O1", "-", "a O1", "own undoing reading", do(DoRead)},
 
 	// Versions that are not wanted any more.
@@ -115,6 +116,7 @@ var nextTable = []struct {
 	{"a O1", "-", "a O1", "own untold absent followed lost", do(DoFetch)}, // a node that is away may have it
 	{"a O1", "-", "a O1", "own untold absent lost complete", do(DoFetch)},
 	{"-", "-", "a O1", "bygone", do(DoDrop)},
+	{"b A2", "-", "a O1", "bygone", do(DoDrop)}, // b was made when the tombstone of a was dropped
 	{"b A2 O1", "-", "a O1", "", do(DoAgree)},
 
 	// Versions that wait.

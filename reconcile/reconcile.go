@@ -179,10 +179,15 @@ func MakeWay(path string, obstacle *merkle.Entry, dir *merkle.Attributes, by Aut
 	}
 }
 
+// Concurrent tells whether neither of two versions has seen the other.
+func Concurrent(a, b *merkle.Entry) bool {
+	return a.Version.Vector.Compare(b.Version.Vector) == merkle.Concurrent
+}
+
 // Forgotten tells whether a node that knows nothing of path had the entry e there and deleted it, so long ago that the
 // tombstone was dropped: seen, what that node has seen without a gap, covers the entry, and so does the horizon, at or
 // below which tombstones are dropped. A new or restored node has seen little, so what it lacks is not taken for deleted.
-// But with its next change a restored node claims to have seen all that it ever did, what it has lost of that included.
+// But a restored node claims all its own stamps, the lost ones included, once it has met any peer with the same tree.
 // So holder, what the node has seen that has the entry, decides, too: one that has seen all up to the horizon would know
 // of a deletion.
 // Of a conflict copy (IsCopy) it says nothing: one comes to be without a stamp of its own, so that nodes may have seen

@@ -49,7 +49,7 @@ const (
 	DoSkip     // the same, and the disk then lacks the version
 	DoShelve   // the same, and the content is kept apart
 	DoUnlink   // remove the link that was made for it, and ask again
-	DoRelease  // give up undoing what is held, and have it published
+	DoRelease  // end the hold, and have the change published
 	DoRestore  // queue the agreed version, ahead of all others
 	DoDefer    // move it behind the other versions in the queue
 	DoMeet     // note a change that changes nothing, to have a lock for the conflict
@@ -129,7 +129,7 @@ var actionTexts = [...]string{
 	DoSkip:     "it is about to be agreed, and does not come to this disk",
 	DoShelve:   "it is about to be agreed, and this disk cannot have its name",
 	DoUnlink:   "it is about to be put in place",
-	DoRelease:  "no node has the agreed version any more: what stands there is about to be sent",
+	DoRelease:  "it cannot be undone: what stands there is about to be sent",
 	DoRestore:  "the agreed version is about to be fetched",
 	DoDefer:    "a later version is about to go in first",
 	DoMeet:     "it is about to be merged with the version here, under a lock",

@@ -239,7 +239,7 @@ func (r *Replica) tendBarriers(now time.Time) {
 // holders left. It may be called at any time, and waits for the loop.
 func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
 	var seen merkle.Vector
-	if err := r.do(r.ctx, func() { seen = r.seen.Join(r.owed) }); err != nil {
+	if err := r.do(r.ctx, func() { seen = r.seenOrMade().Join(r.owed) }); err != nil {
 		seen = nil // unknown
 	}
 	version := merkle.EncodeVector(seen)

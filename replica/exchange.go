@@ -173,6 +173,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 			count: a.BlockCount, differ: a.Difference,
 			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}},
 		}
+		r.takeForgotten(p, a.Path, a.Entry)
 		r.take(in)
 		r.addToBatch(p, in)
 	}
@@ -243,6 +244,7 @@ func withoutTops(entries, subtrees []string) []string {
 func (r *Replica) talk(now time.Time) {
 	r.passBarriers()
 	r.spreadMembers(now)
+	r.tendSuspects(now)
 	knowledge := sync.OnceValue(r.knowledge) // it grows with the members, and is the same for all peers
 	for _, p := range r.peers {
 		r.pump(p)
@@ -349,25 +351,14 @@ func (r *Replica) hasSeen(p *peer) {
 		return
 	}
 	r.seen = r.seen.Join(p.seen)
-	r.releaseSuspects()
+	r.countOwn()
+	r.judgeSuspects(time.Now())
 	r.advanceHorizon()
-}
-
-// releaseSuspects queues for publishing the suspect files that have no entry. A peer with an equal tree proves that it
-// never heard of them.
-func (r *Replica) releaseSuspects() {
-	for path, h := range r.paths.holds() {
-		if h.kind == heldSuspect && !h.reinstated && r.tree.Get(path) == nil {
-			r.paths.setHeld(path, nil)
-			r.paths.setChange(path, h.change)
-			r.wakeIn(0)
-		}
-	}
 }
 
 // known returns what every member is known to have seen.
 func (r *Replica) known() []syncproto.Known {
-	out := []syncproto.Known{{Node: r.self, Seen: r.seen}}
+	out := []syncproto.Known{{Node: r.self, Seen: r.seenForGood()}}
 	for _, n := range sortedNodes(r.members) {
 		if n != r.self {
 			out = append(out, syncproto.Known{Node: n, Seen: r.members[n]})
@@ -410,14 +401,14 @@ func (r *Replica) learn(known []syncproto.Known, horizon merkle.Vector, p *peer)
 // may be restored from a backup made before it met them, and what it lost would pass for deleted. It still drops its
 // tombstones, which no peer needs.
 func (r *Replica) advanceHorizon() {
-	h, alone := r.seen, true
+	h, alone := r.seenForGood(), true
 	for id, seen := range r.members {
 		if !r.isWitness(id) {
 			h, alone = h.Meet(seen), false
 		}
 	}
 	if alone {
-		r.dropSeen(h)
+		r.dropSeen(r.seenOrMade())
 		return
 	}
 	r.raiseHorizon(r.horizon.Join(h))

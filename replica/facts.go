@@ -90,7 +90,7 @@ func (r *Replica) examine(f *reconcile.Facts, now time.Time) {
 // examineFor is examine for a version that is told.
 func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p, mine, path := &f.Place, f.Place.Agreed, f.Path
-	p.Bygone = mine == nil && (r.bygone(in.theirs) || r.longGone(in))
+	p.Bygone = r.isObsolete(in, mine)
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
 	p.Fits = in.own && mine != nil && r.asAgreed(r.diskAt(path), mine) && !r.leaves(path)
 	plan := f.Plan()

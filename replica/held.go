@@ -32,6 +32,8 @@ type heldChange struct {
 	reinstated bool   // it is being undone
 	cause      string // of heldLocked
 	file       bool   // a file was deleted or rewritten: directories that went with it do not count
+
+	over *merkle.Entry // of heldSuspect: what was agreed when it was found
 }
 
 // keepBack holds a change until the user decides.
@@ -201,26 +203,6 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 		}
 	}
 	return out
-}
-
-// suspect tells whether it has held a change that the first scan after an unclean boot found. What a crash of the
-// machine left is not published: the peers' version replaces it. A node that never had a peer does publish it.
-func (r *Replica) suspect(c *change) bool {
-	mine := r.tree.Get(c.path)
-	same := mine != nil && c.attrs != nil && c.attrs.Kind == mine.Kind && c.attrs.Content == mine.Content && c.attrs.Target == mine.Target
-	known := r.records[c.path] != nil && r.records[c.path].suspect // what a check found damaged stays so
-	alone := len(r.members) == 0 && !r.folder.Marker.Folder.Shared && !known
-	if same || alone || (mine == nil && c.attrs == nil) || (!mine.Live() && r.o.Mode == Receive) {
-		return false
-	}
-	r.keepBack(c, heldSuspect, time.Now())
-	r.tellHeld(c.path)
-	r.record(c.path).suspect = true
-	r.touch(c.path)
-	if mine.Live() {
-		r.reinstate(c.path)
-	}
-	return true
 }
 
 // heldAsBurst is why a burst is held.

@@ -168,7 +168,7 @@ func (r *Replica) reinstate(path string) {
 		return
 	}
 	h.reinstated = true
-	r.touch(path)
+	r.markFound(path)
 	r.fetchFirst(path, nil)
 }
 

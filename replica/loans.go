@@ -139,7 +139,7 @@ func (r *Replica) loanAnswered(from *peer, m *syncproto.Loan) {
 
 // returnLoan gives a loan back, behind the changes that were made under it.
 func (r *Replica) returnLoan(b *borrowing) {
-	b.lender.tellLoan(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: r.seen.Of(r.self)})
+	b.lender.tellLoan(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: r.highest[r.self]})
 }
 
 // lend answers a node that asks for a loan.

@@ -151,7 +151,7 @@ func (n *node) shelves(path string, folder listing) bool {
 func (c *cluster) checkMirror(n *node, got listing, excused func(path string) bool) {
 	want := list(c.ledger.mirror)
 	for _, path := range got.differences(want) {
-		if !excused(path) && !n.shelves(path, want) && !c.backupHasMet(path, want) {
+		if !excused(path) && !n.shelves(path, want) {
 			c.failAt("wrong", path, "%s has %v at %s, where users have left %v", n.name, got[path], path, want[path])
 			return
 		}

@@ -20,19 +20,6 @@ func (c *cluster) moveHasMet() bool {
 	})
 }
 
-// backupHasMet tells whether a restored backup has an old version at or above a path that users have since filled
-// anew. If the tombstone between the two was dropped, the old version comes back as a conflict.
-func (c *cluster) backupHasMet(at string, now listing) bool {
-	for at = conflictTag.ReplaceAllString(at, ""); at != "." && !c.strict; at = path.Dir(at) {
-		for _, old := range c.ledger.restored {
-			if old[at] != (file{}) && now[at] != (file{}) && old[at] != now[at] {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // swapHasMet tells whether a user has acted twice in the instant of one swap. The daemon puts one outcome back at the
 // path. The other goes to the history, and not to a copy.
 func (c *cluster) swapHasMet(wrote *deed) bool { return !c.strict && wrote.inSwap }
