@@ -24,14 +24,23 @@ func (c *cluster) moveHasMet() bool {
 // path. The other goes to the history, and not to a copy.
 func (c *cluster) swapHasMet(wrote *deed) bool { return !c.strict && wrote.inSwap }
 
-// noteSwappedOut marks a deed that is done while the daemon has an earlier one of that user out of its place.
+// noteSwappedOut marks a deed that is done while the daemon has the outcome of an earlier one of that user out of its
+// place. It marks the deeds that wrote those lines, too.
 func (l *ledger) noteSwappedOut(d *deed) {
+	again := slices.ContainsFunc(l.deeds, func(e *deed) bool {
+		return e.node == d.node && l.meet(d, e) && d.at.Sub(e.at) <= swapTime
+	})
 	for line := range list(path.Join(d.node.dir, folder.TmpDir)).lines() {
-		if wrote := l.owed[line]; wrote != nil && wrote.node == d.node {
-			wrote.inSwap, d.inSwap = true, true
+		if wrote := l.owed[line]; again || wrote != nil && wrote.node == d.node {
+			if d.inSwap = true; wrote != nil {
+				wrote.inSwap = true
+			}
 		}
 	}
 }
+
+// swapTime is how long a daemon may take for a swap and its undoing: it pauses at most twice.
+const swapTime = 2 * callsInRow * callTime
 
 // TestKnownFaults fails when a known fault is mended. Then its script moves up to testdata, and its function goes.
 func TestKnownFaults(t *testing.T) {

@@ -7,8 +7,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"resonate/folder"
+	"resonate/locking/quorum"
 	"resonate/sim/kernel"
 )
 
@@ -21,6 +23,7 @@ type ledger struct {
 	mirror string
 	linked bool // there may be hard links, so a deed can change any path
 
+	agreed []*node          // at the end of the last round
 	owed   map[string]*deed // lines that a user has written, and no user has done away with
 	debris map[string]bool  // contents that a loss of power or a failing disk has left
 
@@ -30,12 +33,13 @@ type ledger struct {
 // A round is what has happened since all nodes last agreed.
 type round struct {
 	deeds      []*deed
-	killed     bool      // a daemon was killed, and may not know which version its user saw
-	disturbed  bool      // there was a mishap
-	copied     bool      // a node has begun with a copy, so it tells of each path as if its user had just made it
-	claims     []*deed   // the explicit locks
-	restored   []listing // the folders of the backups that were put in place
-	distrusted []*node   // their disks may have lost what was written, or be out of date
+	killed     bool           // a daemon was killed, and may not know which version its user saw
+	disturbed  bool           // there was a mishap
+	copied     bool           // a node has begun with a copy, so it tells of each path as if its user had just made it
+	table      quorum.TableID // of the last explicit lock
+	claims     []*deed        // the explicit locks
+	restored   []*node        // they have gone back to a backup
+	distrusted []*node        // their disks may have lost what was written, or be out of date
 }
 
 // A deed is one step of a user that has succeeded.
@@ -43,6 +47,8 @@ type deed struct {
 	node          *node
 	by            *node    // node, or who has gone on from this deed in full knowledge of it
 	paths         []string // in lower case, as some disks fold names
+	at            time.Time
+	spelled       string // its last path, as the user wrote it
 	writes        bool
 	locked        bool // under an explicit lock
 	afterRecovery bool // no disk has lost anything since, and its own daemon knew what was lost before
@@ -75,6 +81,7 @@ func (l *ledger) act(n *node, v verb, s step) {
 	l.linked = l.linked || s.verb == "link"
 	d := l.newDeed(n, paths)
 	d.writes, d.locked, d.afterRecovery = v.writes, n.holds(last), n.hasRecovered()
+	d.spelled = last
 	d.doubtful = d.doubtful || n.folds && hasTwin(paths)
 	if v.replaces || v.writes {
 		l.settleDebts(d, s, before.lines(), list(filepath.Join(n.dir, last)).lines())
@@ -84,7 +91,7 @@ func (l *ledger) act(n *node, v verb, s step) {
 		l.takeOver(d, informed)
 	}
 	l.deeds = append(l.deeds, d)
-	if err := v.doIn(l.mirror, s); err != nil && !l.contested()(last) {
+	if err := v.doIn(l.mirror, s); err != nil && !slices.ContainsFunc(paths, l.contested()) {
 		l.c.fail("wrong", "the folder of %s was not as its user had left it: %v", n.name, err)
 	}
 }
@@ -97,7 +104,7 @@ func (v verb) doIn(dir string, s step) error {
 }
 
 func (l *ledger) newDeed(n *node, paths []string) *deed {
-	d := &deed{node: n, by: n, doubtful: l.copied || slices.Contains(l.distrusted, n)}
+	d := &deed{node: n, by: n, at: time.Now(), doubtful: l.copied || slices.Contains(l.distrusted, n)}
 	for _, path := range paths {
 		d.paths = append(d.paths, strings.ToLower(path))
 	}
@@ -126,7 +133,7 @@ func (l *ledger) takeOver(d *deed, informed bool) {
 		return
 	}
 	last := earlier[len(earlier)-1]
-	seen, locked := informed && last.writes, d.locked && !l.disturbed
+	seen, locked := informed && last.writes && last.spelled == d.spelled, d.locked && !l.disturbed
 	for _, e := range earlier {
 		if e.by != last.by || !slices.Equal(e.paths, d.paths) {
 			return
@@ -199,6 +206,13 @@ func (l *ledger) claim(n *node, path string) {
 	l.claims = append(l.claims, l.newDeed(n, []string{path}))
 }
 
+// noteTable is for the table that has granted an explicit lock. Nodes that have just met may still have a table each,
+// and the locks of two tables order nothing.
+func (l *ledger) noteTable(table quorum.TableID) {
+	l.disturbed = l.disturbed || len(l.claims) > 0 && table != l.table
+	l.table = table
+}
+
 // trespasses tells whether a deed may have met another user's lock.
 func (l *ledger) trespasses(d *deed) bool {
 	return (!d.locked || l.disturbed || len(d.paths) > 1) &&
@@ -212,12 +226,30 @@ func hasTwin(paths []string) bool {
 	return slices.ContainsFunc(paths, func(path string) bool { return within(strings.ToLower(path), twinName) })
 }
 
-// doubtRound is for a node that begins with a copy of a folder. Whatever was under way may come back with it.
-func (l *ledger) doubtRound() {
+// doubtRound is for a node that begins with a copy of a folder. Whatever was under way may come back with it. So may
+// all of a backup that was just restored.
+func (l *ledger) doubtRound(from *node) {
+	if slices.Contains(l.restored, from) {
+		l.doubtAll(from)
+	}
 	for _, d := range l.deeds {
 		d.doubtful = true
 	}
 	l.copied = true
+}
+
+// noteRestored is for a node that has gone back to a backup. If no node is left that has what all have agreed on, the
+// folder may go back, too.
+func (l *ledger) noteRestored(n *node) {
+	l.restored = append(l.restored, n)
+	remembers := func(n *node) bool { return !slices.Contains(l.restored, n) }
+	if len(l.agreed) > 0 && !slices.ContainsFunc(l.agreed, remembers) {
+		l.doubtAll(n)
+	}
+}
+
+func (l *ledger) doubtAll(n *node) {
+	l.deeds = append(l.deeds, &deed{node: n, by: n, paths: []string{""}, doubtful: true})
 }
 
 // distrust is for a disk that has lost what was written to it in this round, or may have. The deeds of its user may be
@@ -256,5 +288,5 @@ func (l *ledger) endRound(agreed *node, files listing) {
 	l.c.copyTree(agreed.dir, l.mirror)
 	lines := files.lines()
 	maps.DeleteFunc(l.owed, func(line string, _ *deed) bool { return !lines[line] })
-	l.round = round{}
+	l.agreed, l.round = slices.Clone(l.c.nodes), round{}
 }

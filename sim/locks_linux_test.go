@@ -42,6 +42,7 @@ func (n *node) lock(path string, batch bool) bool {
 	n.c.note("%s has the lock of %s, token %v", n.name, path, g.lock.Grant.Token)
 	g.table = d.desk.Status().Table
 	n.c.checkExclusive(g)
+	n.c.ledger.noteTable(g.table)
 	n.c.grants = append(n.c.grants, g)
 	n.c.ledger.claim(n, path)
 	d.on(func() {

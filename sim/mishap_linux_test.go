@@ -21,14 +21,19 @@ var mishaps = map[string]func(*node, step){
 }
 
 func (n *node) kill(down time.Duration) {
-	n.downUntil = time.Now().Add(down)
+	n.stayDown(down)
 	n.daemon.kill()
 	n.c.ledger.killed = true
 }
 
+// stayDown has the daemon start no sooner than after a time.
+func (n *node) stayDown(down time.Duration) {
+	n.downUntil = time.Now().Add(max(down, time.Until(n.downUntil)))
+}
+
 // stop ends the daemon as SIGTERM does.
 func (n *node) stop(down time.Duration) {
-	n.downUntil = time.Now().Add(down)
+	n.stayDown(down)
 	d := n.daemon
 	n.c.clients.Go(func() {
 		if d.serving && d.desk != nil {
@@ -90,7 +95,7 @@ func (n *node) restore(down time.Duration) {
 	n.disk.PowerLoss()
 	n.withSoundDisk(func() { n.c.must(n.c.kernel.Restore(n.backup.tree, n.disk.Path())) })
 	n.disk.Sync()
-	n.c.ledger.restored = append(n.c.ledger.restored, list(n.dir))
+	n.c.ledger.noteRestored(n)
 	n.c.ledger.distrust(n, n.backup.underWay...)
 }
 

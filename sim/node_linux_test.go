@@ -62,7 +62,7 @@ func (c *cluster) addNode(s step) {
 	n.dir = filepath.Join(n.disk.Path(), "folder")
 	if from := s.option("copy"); from != "" {
 		c.copyTree(c.node(from).dir, n.dir)
-		c.ledger.doubtRound()
+		c.ledger.doubtRound(c.node(from))
 	} else {
 		c.must(os.Mkdir(n.dir, 0o755))
 	}
@@ -81,6 +81,9 @@ func (c *cluster) copyTree(from, to string) {
 	}
 }
 
+// syncsOfAStart is how many syncs a daemon may wait for before it gives up a start in which one has failed.
+const syncsOfAStart = 10
+
 // keepUp starts the daemon again after each end, as a service manager does.
 func (n *node) keepUp() {
 	for {
@@ -89,7 +92,7 @@ func (n *node) keepUp() {
 		d.on(func() { err = n.run(d) })
 		if d.ctx.Err() == nil {
 			n.c.note("%s has ended by itself: %v", n.name, err)
-			if time.Now().After(n.ailingUntil.Add(time.Second)) {
+			if time.Now().After(n.ailingUntil.Add(time.Second + syncsOfAStart*n.slow)) {
 				n.c.fail("ended", "%s has ended by itself: %v", n.name, err)
 				return
 			}
