@@ -171,6 +171,16 @@ func (r *Root) RemoveDir(l Label, path string) error {
 	}))
 }
 
+// SyncDir puts the names in a directory on stable storage.
+func (r *Root) SyncDir(path string) error {
+	fd, err := r.openDir(path)
+	if err == nil {
+		err = again(func() error { return unix.Fsync(fd) })
+		unix.Close(fd)
+	}
+	return pathError("sync", path, err)
+}
+
 // on does a labelled operation at the place of path.
 func (r *Root) on(l Label, path string, do func(place) error) error {
 	if err := r.risk(l, path); err != nil {

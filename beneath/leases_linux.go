@@ -2,6 +2,8 @@ package beneath
 
 import (
 	"errors"
+	"os"
+	"runtime"
 
 	"golang.org/x/sys/unix"
 )
@@ -61,4 +63,24 @@ func (r *Root) InUse(path string) bool {
 		err = lease(fd, unix.F_UNLCK)
 	}
 	return err == unix.EAGAIN
+}
+
+func takeLease(f *os.File) error {
+	defer runtime.KeepAlive(f)
+	if err := lease(int(f.Fd()), unix.F_WRLCK); err != unix.EAGAIN {
+		return err
+	}
+	return ErrInUse
+}
+
+func endLease(f *os.File) {
+	defer runtime.KeepAlive(f)
+	_ = lease(int(f.Fd()), unix.F_UNLCK) // else the kernel has ended it
+}
+
+// Awaited tells whether somebody has tried to open the file since the lease was granted.
+func (f Leased) Awaited() bool {
+	defer runtime.KeepAlive(f.File)
+	kind, err := unix.FcntlInt(f.Fd(), unix.F_GETLEASE, 0)
+	return err != nil || kind != unix.F_WRLCK
 }

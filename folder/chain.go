@@ -37,7 +37,7 @@ func (fo *Folder) versions(file string) (files []string, err error) {
 	base, _, _ := parseKept(name)
 	entries, err := fo.Root.ReadDir(path.Clean(dir))
 	for _, e := range entries {
-		if other, _, ok := parseKept(e.Name); ok && other == base {
+		if other, _, ok := parseKept(e.Name); ok && other == base && fo.isFile(dir, e) {
 			files = append(files, dir+e.Name)
 		}
 	}
@@ -47,10 +47,16 @@ func (fo *Folder) versions(file string) (files []string, err error) {
 			files = slices.Delete(files, i-1, i)
 		}
 	}
-	return slices.DeleteFunc(files, func(f string) bool {
-		info, err := fo.Root.Lstat(f)
-		return err != nil || info.Kind != beneath.File
-	}), err
+	return files, err
+}
+
+// isFile tells whether a name in dir is that of a regular file.
+func (fo *Folder) isFile(dir string, e beneath.Entry) bool {
+	if e.Kind != 0 {
+		return e.Kind == beneath.File
+	}
+	info, err := fo.Root.Lstat(dir + e.Name)
+	return err == nil && info.Kind == beneath.File
 }
 
 // indexOf reads which blocks a kept file stands for. It reads all of a whole one.
@@ -71,12 +77,13 @@ func (fo *Folder) indexOf(ctx context.Context, file string) (blockIndex, error) 
 	return indexOfWhole(list), err
 }
 
-// openChain finds all blocks of the first of some versions, whose index is known. The others are the newer ones.
-func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex) (*chain, error) {
+// openChain finds the needed blocks of the first of some versions, whose index is known. The others are the newer ones.
+// If needed is nil, all are.
+func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex, needed []bool) (*chain, error) {
 	c := &chain{fo: fo, list: x.list, where: make(map[merkle.Hash]place), buf: make([]byte, merkle.MaxBlock)}
 	missing := make(map[merkle.Hash]bool)
-	for _, b := range x.list {
-		if !IsHole(b) {
+	for i, b := range x.list {
+		if !IsHole(b) && (needed == nil || needed[i]) {
 			missing[b.Hash] = true
 		}
 	}
@@ -134,7 +141,7 @@ func (c *chain) close() {
 
 // expand writes the version that a difference stands for into a new file.
 func (fo *Folder) expand(ctx context.Context, to *os.File, difference string) error {
-	fo.thinning.Lock()
+	_ = fo.lockHistory() // the version may not need what an unfinished patch holds
 	defer fo.thinning.Unlock()
 	files, err := fo.versions(difference)
 	i := slices.IndexFunc(files, func(f string) bool { return f >= difference })
@@ -145,7 +152,7 @@ func (fo *Folder) expand(ctx context.Context, to *os.File, difference string) er
 	if err != nil {
 		return fmt.Errorf("%s: %w", difference, err)
 	}
-	c, err := fo.openChain(ctx, files[i:], x)
+	c, err := fo.openChain(ctx, files[i:], x, nil)
 	if err != nil {
 		return err
 	}

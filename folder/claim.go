@@ -48,6 +48,9 @@ func Claim(o Options) (_ *Folder, err error) {
 	if err := fo.recordPlace(); err != nil {
 		return nil, err
 	}
+	if err := fo.recoverPatches(); err != nil {
+		return nil, err
+	}
 	fo.tellOuter()
 	fo.Rules, err = newRules(fo.Root, fo.State, o)
 	return fo, err

@@ -22,9 +22,8 @@ func (fo *Folder) CopyKept(ctx context.Context, k control.Kept, temp string) err
 		return fo.Root.Symlink("restore.symlink", target, temp)
 	}
 	from, err := fo.Root.OpenFile(k.File)
-	if Absent(err) && isDifference(differencePath(k.File)) { // it was thinned since it was listed
-		k.File = differencePath(k.File)
-		from, err = fo.Root.OpenFile(k.File)
+	if err != nil && isDifference(differencePath(k.File)) { // it may have been thinned or patched since it was listed
+		from, k.File, err = fo.openVersion(k.File)
 	}
 	if err != nil {
 		return err
@@ -51,6 +50,18 @@ func (fo *Folder) CopyKept(ctx context.Context, k control.Kept, temp string) err
 		_ = fo.Root.Remove("restore.remove", temp+Partial)
 	}
 	return err
+}
+
+// openVersion opens what stands for a kept version once no patch is under way: the whole file, or else its difference.
+func (fo *Folder) openVersion(kept string) (f *os.File, file string, err error) {
+	_ = fo.lockHistory() // else its difference is there
+	defer fo.thinning.Unlock()
+	file = wholePath(kept)
+	if f, err = fo.Root.OpenFile(file); Absent(err) {
+		file = differencePath(kept)
+		f, err = fo.Root.OpenFile(file)
+	}
+	return f, file, err
 }
 
 // CopyFile copies a file or a symbolic link, with its attributes and its date.

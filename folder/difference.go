@@ -129,3 +129,19 @@ func writeDifference(to io.Writer, list merkle.BlockList, held []bool, read func
 	}
 	return err
 }
+
+// readHeld fills data with a block, checked, if that is a hole or the file holds it.
+func (x blockIndex) readHeld(f io.ReaderAt, b merkle.Block, data []byte) (held bool, err error) {
+	if IsHole(b) {
+		clear(data)
+		return true, nil
+	}
+	at, held := x.at[b.Hash]
+	if !held {
+		return false, nil
+	}
+	if _, err = f.ReadAt(data, at); err == nil && merkle.HashBlock(data) != b.Hash {
+		err = errBadDifference
+	}
+	return true, err
+}

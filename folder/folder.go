@@ -26,6 +26,7 @@ const (
 	TmpDir      = StateDir + "/tmp"
 	HistoryDir  = StateDir + "/history"
 	WatchDir    = StateDir + "/watch" // sentinels of the watcher
+	PatchDir    = StateDir + "/patch" // versions of the history that are being patched
 	ShelfDir    = StateDir + "/shelf" // agreed contents whose names this disk cannot store, by hash
 
 	gitIgnorePath = StateDir + "/.gitignore"
@@ -60,7 +61,8 @@ type Folder struct {
 	seen      beneath.Info // of the marker, when it was last read
 	run       [4]byte      // sets the names of this run's temporary files apart from other runs'
 	temps     atomic.Uint64
-	thinning  sync.Mutex      // held while differences in the history are read or replaced
+	thinning  sync.RWMutex // held while differences in the history are read or replaced; shared by patches
+	spares    spares
 	unlike    map[string]bool // kept files that share too little with the next version; of the goroutine that thins
 	splitting sync.Mutex      // held while a long file is read on all processors
 }

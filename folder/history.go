@@ -55,14 +55,21 @@ func parseKept(name string) (base string, at time.Time, ok bool) {
 
 // Keep moves the file from to the history, as a former version of the path p.
 func (fo *Folder) Keep(from, p string) error {
+	_, err := fo.keep(from, p)
+	return err
+}
+
+// keep is Keep, and returns the name in the history.
+func (fo *Folder) keep(from, p string) (string, error) {
+	fo.spares.forget(p)
 	for at := time.Now(); ; at = at.Add(time.Microsecond) {
 		to := KeptPath(p, at)
 		if err := fo.Root.MkdirAll("history.mkdir", path.Dir(to), 0o700); err != nil {
-			return err
+			return "", err
 		}
 		err := fo.Root.Move("history.move", from, to)
 		if !errors.Is(err, fs.ErrExist) {
-			return err
+			return to, err
 		}
 	}
 }

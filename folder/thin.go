@@ -26,6 +26,8 @@ const (
 
 // ThinHistory replaces whole versions of large files by differences, where that saves half of their room.
 func (fo *Folder) ThinHistory(ctx context.Context, now time.Time) (failed error) {
+	failed = fo.lockHistory() // which finishes what a patch has left
+	fo.thinning.Unlock()
 	large := make(map[string][]string) // by path: the whole versions
 	err := fo.Kept("", func(k control.Kept) error {
 		if _, at, ok := parseKept(path.Base(k.File)); ok && at.Equal(k.Time) && k.Size >= MinThinned && !isDifference(k.File) {
@@ -35,7 +37,7 @@ func (fo *Folder) ThinHistory(ctx context.Context, now time.Time) (failed error)
 	})
 	for _, whole := range large {
 		if len(whole) > 1 {
-			failed = errors.Join(failed, fo.thinPath(ctx, whole[0], now))
+			failed = errors.Join(failed, IgnoreMissing(fo.thinPath(ctx, whole[0], now))) // a patch may take one
 		}
 	}
 	return errors.Join(err, failed)
@@ -94,33 +96,44 @@ func (fo *Folder) rests(file string, now time.Time) bool {
 
 // rebase replaces the first of some versions, whose index is known, by its difference to a version with other blocks.
 func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newer merkle.BlockList) error {
-	fo.thinning.Lock()
+	err := fo.lockHistory()
 	defer fo.thinning.Unlock()
-	c, err := fo.openChain(ctx, files, x)
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	held, _ := lacking(x.list, newer)
-	temp, to := fo.TempName()+Partial, differencePath(files[0])
-	defer func() { _ = fo.Root.Remove("history.thin", temp) }() // else the next start removes it
-	if err := fo.writeLike(temp, files[0], c, held); err != nil {
-		return err
-	}
-	if err = fo.Root.Move("history.thin", temp, to); errors.Is(err, fs.ErrExist) {
-		err = fo.Root.Exchange("history.thin", temp, to)
+	if err == nil {
+		held, _ := lacking(x.list, newer)
+		err = fo.putDifference(ctx, "history.thin", files, x, held)
 	}
 	if err == nil {
 		err = fo.Root.SyncFS() // the difference and its base are on the disk before the whole version leaves it
 	}
-	if err != nil || to == files[0] {
+	if err != nil || isDifference(files[0]) {
 		return err
 	}
 	return fo.Root.Remove("history.thin", files[0])
 }
 
+// putDifference puts a difference that holds some blocks beside the first of some versions, whose index is known. It
+// replaces a difference that is there.
+func (fo *Folder) putDifference(ctx context.Context, l beneath.Label, files []string, x blockIndex, held []bool) error {
+	c, err := fo.openChain(ctx, files, x, held)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	temp, to := fo.TempName()+Partial, differencePath(files[0])
+	if err = fo.writeLike(l, temp, files[0], c, held); err == nil {
+		if err = fo.Root.Move(l, temp, to); err == nil {
+			return nil
+		}
+	}
+	if errors.Is(err, fs.ErrExist) {
+		err = fo.Root.Exchange(l, temp, to)
+	}
+	_ = fo.Root.Remove(l, temp) // else the next start removes it
+	return err
+}
+
 // writeLike writes a difference, with the attributes and the mtime of the kept file that it is to replace.
-func (fo *Folder) writeLike(temp, like string, c *chain, held []bool) error {
+func (fo *Folder) writeLike(l beneath.Label, temp, like string, c *chain, held []bool) error {
 	from, err := fo.Root.OpenFile(like)
 	if err != nil {
 		return err
@@ -130,7 +143,7 @@ func (fo *Folder) writeLike(temp, like string, c *chain, held []bool) error {
 	if err != nil {
 		return err
 	}
-	to, err := fo.Root.Create("history.thin", temp, 0o600)
+	to, err := fo.Root.Create(l, temp, 0o600)
 	if err != nil {
 		return err
 	}

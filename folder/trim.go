@@ -98,6 +98,11 @@ func (fo *Folder) trim(ctx context.Context, k control.Kept) error {
 			return fmt.Errorf("%s stays, because an older version needs it: %w", k.File, err)
 		}
 		delete(fo.unlike, k.File)
+		err := fo.lockHistory()
+		defer fo.thinning.Unlock()
+		if err != nil {
+			return fmt.Errorf("%s stays, because a patch may need it: %w", k.File, err)
+		}
 	}
 	remove := fo.Root.Remove
 	if k.Kind == merkle.Dir.String() {

@@ -178,6 +178,8 @@ type putting struct {
 	copy     *merkle.Entry // what is to be agreed there
 	metadata bool          // content stays, whatever the temporary file of in holds
 	over     *change       // a local change that stands there, and is part of the entry
+
+	spare merkle.BlockList // of the displaced file, if a later patch may go on from it
 }
 
 // put changes the path on disk from its record to the entry, and updates the record. A new inode gets the group that

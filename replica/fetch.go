@@ -88,7 +88,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	if path, ok := r.sameUnderway(in); ok && in.inBatch == nil && r.at(in.path).rebase == nil {
 		return nil, waitError{path}
 	}
-	own := transfer.Own{Twin: twin, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path)}
+	own := transfer.Own{Twin: twin, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path), Patches: r.triesPatch(in)}
 	if rec := r.records[in.path]; rec != nil {
 		own.Base = rec.blocks()
 	}
@@ -169,6 +169,9 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	switch {
 	case in.onFetch != nil:
 		in.onFetch(j.Temp, err)
+		return
+	case j.Patch != nil:
+		r.patch(in, j)
 		return
 	case err == nil:
 		in.temp, in.disk, in.fetched = j.Temp, disk, j.Blocks

@@ -93,6 +93,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	if err := r.intend(p, temp, disk); err != nil {
 		return err
 	}
+	p.spare = r.spareBlocks(p, have)
 	var now beneath.Info
 	swap := func() (err error) {
 		_, now, err = r.root.ExchangeTold("apply.swap", temp, path)
@@ -216,7 +217,9 @@ func (r *Replica) notBusy(in *incoming, path string) error {
 func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 	r.unmarkAt(temp)
 	if p.copyPath == "" {
-		r.keepOrLeave(temp, p.in.path)
+		if p.spare == nil || r.folder.KeepSpare(temp, p.in.path, displaced, p.spare) != nil {
+			r.keepOrLeave(temp, p.in.path)
+		}
 		if displaced.Size >= folder.MinThinned {
 			select {
 			case r.keptLarge <- struct{}{}:

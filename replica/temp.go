@@ -34,8 +34,11 @@ func (r *Replica) removeOrLeave(l beneath.Label, temp string) {
 }
 
 // unneeded removes the temporary file of in. If that is the last name of a user's hard-linked file, it goes to the
-// history instead.
+// history instead. A patched file is the history's, which takes it back.
 func (r *Replica) unneeded(in *incoming) {
+	if folder.IsPatched(in.temp) {
+		return
+	}
 	if in.linked {
 		if info, err := r.root.Lstat(in.temp); err == nil && info.Links == 1 {
 			r.keepOrLeave(in.temp, in.path)

@@ -49,6 +49,8 @@ type Own struct {
 	Base merkle.BlockList // of the file at the path itself; nil: ask Options.Blocks
 	Old  *KnownFile       // that file; nil: its blocks must be read to be trusted
 	Kept *Part            // what an earlier try has left; nil: nothing
+
+	Patches bool // the owner would make a patch: see Job.Patch
 }
 
 // MakeLong makes j a job that is fetched block by block from sources. It sorts sources, and the caller must give the

@@ -14,7 +14,8 @@ import (
 // that holds it may be changing. For cloned blocks, see ownclone.go.
 type ownPlaces struct {
 	Own
-	files []*os.File // open
+	files []*os.File    // open
+	patch *folder.Patch // nil: the temporary file gets all blocks
 }
 
 // close closes the files that were opened for copying.
@@ -40,6 +41,8 @@ func (r *Receiver) matchOwn(j *Job) (copies, repeats []blockCopy, todo []int, er
 	if err := r.openPart(j, have); err != nil {
 		return nil, nil, nil, err
 	}
+	patch := r.planPatch(j, have)
+	j.long.own.patch = patch
 	for i, b := range j.Blocks {
 		have[i] = have[i] || (!j.dense && folder.IsHole(b))
 	}
@@ -50,6 +53,7 @@ func (r *Receiver) matchOwn(j *Job) (copies, repeats []blockCopy, todo []int, er
 		c, ok := places[b.Hash]
 		c.block = i
 		switch {
+		case patch != nil && patch.Has(i):
 		case have[i]:
 			if !ok {
 				places[b.Hash] = blockCopy{first: i, from: j.file, at: j.long.offsets[i]}

@@ -42,21 +42,8 @@ func (r *Receiver) cloneOld(j *Job, have []bool) error {
 	if info, err := r.o.Folder.Fstat(old); err != nil || !own.Old.Is(info) {
 		return j.file.Truncate(0)
 	}
-	markWithin(shared, j.Blocks, have)
+	copy(have, folder.BlocksWithin(j.Blocks, shared))
 	return nil
-}
-
-// markWithin marks the blocks of a list that lie wholly in one of spans, which are in order.
-func markWithin(spans []merkle.Span, list merkle.BlockList, have []bool) {
-	var at int64
-	for i, b := range list {
-		end := at + int64(b.Size)
-		for len(spans) > 0 && spans[0].End < end {
-			spans = spans[1:]
-		}
-		have[i] = len(spans) > 0 && spans[0].Start <= at
-		at = end
-	}
 }
 
 // A KnownFile is a file whose record vouches for its content.

@@ -34,7 +34,11 @@ func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 	if j.file == nil {
 		return disk, err
 	}
-	if err == nil {
+	var patch *folder.Patch
+	if j.IsLong() {
+		patch = j.long.own.patch
+	}
+	if err == nil && patch == nil {
 		disk, err = r.o.Folder.Dress(j.file, j.Entry)
 	}
 	err = errors.Join(err, j.file.Close())
@@ -42,7 +46,7 @@ func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 		err = cmp.Or(r.o.Folder.Root.At("fetch.whole"), r.ctx.Err()) // after the end, the owner would not take it
 	}
 	if err == nil {
-		j.Temp += folder.Partial
+		j.Temp, j.Patch = j.Temp+folder.Partial, patch
 		return disk, nil
 	}
 	if !j.hasSome() {

@@ -68,8 +68,12 @@ type Job struct {
 	Data       []byte                // its bytes, where they came along
 	Temp       string                // the file into which it goes; its name changes until the job has ended
 
-	// Ended is called once, on the owner's goroutine. If err is nil, Temp is complete and checked, and disk is its
-	// record.
+	// Patch is set when a job has ended well with only the blocks that a patch lacks. Temp then has these
+	// at their offsets, and the owner makes the patch.
+	Patch *folder.Patch
+
+	// Ended is called once, on the owner's goroutine. If err and Patch are nil, Temp is complete and checked, and disk
+	// is its record.
 	Ended func(disk index.Disk, err error)
 
 	file  *os.File

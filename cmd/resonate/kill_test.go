@@ -217,6 +217,7 @@ func TestKillAtEveryLabel(t *testing.T) {
 			}
 		})
 	}
+	t.Run("patch", strikePatches)
 }
 
 var otherStrikes = flag.Bool("other-strikes", false, "strike labels in the other ways: by a full disk, and the second time that they are reached")

@@ -83,6 +83,16 @@ func TestOpenMeetsLease(t *testing.T) {
 	s.must(unix.SYS_FCNTL, fd, unix.F_SETLEASE, unix.F_UNLCK)
 }
 
+func TestWriteLeaseTellsOfAnOpen(t *testing.T) {
+	_, s := mount(t, 1, DiskOptions{})
+	fd := s.write("f", "")
+	s.must(unix.SYS_FCNTL, fd, unix.F_SETLEASE, unix.F_WRLCK)
+	expect(t, "the lease", s.must(unix.SYS_FCNTL, fd, unix.F_GETLEASE), unix.F_WRLCK)
+	s.open("f", 0)
+	expect(t, "the lease after an open", s.must(unix.SYS_FCNTL, fd, unix.F_GETLEASE), unix.F_UNLCK)
+	s.fails(unix.EAGAIN, unix.SYS_FCNTL, fd, unix.F_SETLEASE, unix.F_WRLCK)
+}
+
 func TestInotifyWakesAndOverflows(t *testing.T) {
 	d, s := mount(t, 1, DiskOptions{MaxEvents: 2, MaxWatches: 1})
 	fd := s.watch(unix.IN_CREATE)

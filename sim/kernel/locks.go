@@ -41,6 +41,17 @@ const (
 	brokenLease // an open would have waited for it; its holder can still give it back
 )
 
+// kind is the answer to F_GETLEASE.
+func (l lease) kind() int {
+	switch l {
+	case readLease:
+		return unix.F_RDLCK
+	case writeLease:
+		return unix.F_WRLCK
+	}
+	return unix.F_UNLCK
+}
+
 func (f *file) setLease(kind int) errno {
 	n := f.link.node
 	switch {

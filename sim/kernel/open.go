@@ -255,6 +255,8 @@ func (k *Kernel) fcntl(a args) (int, errno) {
 			return 0, err
 		}
 		return 0, f.setLease(a.int(2))
+	case unix.F_GETLEASE:
+		return f.lease.kind(), 0
 	}
 	panic("kernel: fcntl " + strconv.Itoa(a.int(1)) + " is not simulated")
 }

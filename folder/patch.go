@@ -1,0 +1,290 @@
+package folder
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+
+	"resonate/beneath"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// A small edit of a large file costs what was edited, without clones too. The history has to keep one version whole,
+// because a user may destroy the file in the folder at any time. A patch makes the new version from that spare:
+//
+//  1. The spare's own version becomes a difference. That holds all blocks which the patch overwrites.
+//  2. The spare leaves the history, under a write lease, and is patched in place.
+//  3. It is swapped into the folder, like any temporary file.
+//  4. What comes out is the next spare, and the base of the difference.
+//
+// So two inodes take turns, and nothing is written to the one in the folder. A patch that does not come to its swap is
+// undone from the difference (patchend.go).
+
+// patchedPart says what is small: a patch writes at most 1/patchedPart of the file, and replaces at most as much.
+const patchedPart = 4
+
+// A Patch is the plan to make a new version of a large file from its spare.
+type Patch struct {
+	spare   *spare
+	old     index.Disk       // of the file in the folder
+	list    merkle.BlockList // of the new version
+	inSpare []bool           // which of these blocks the spare has in their places
+	inOld   []bool           // and which the file in the folder has
+	held    []bool           // which blocks of the spare its difference holds
+}
+
+// Has tells whether a block of the new version need not be fetched.
+func (p *Patch) Has(block int) bool { return p.inSpare[block] || p.inOld[block] }
+
+// PlanPatch returns a patch that gives the file at p the blocks of list, or nil if it has to be written whole. old and
+// base describe the file that stands there.
+func (fo *Folder) PlanPatch(ctx context.Context, p string, old index.Disk, base, list merkle.BlockList) *Patch {
+	size := list.Size()
+	inOld, moved := inPlace(list, base)
+	if min(size, old.Size) < MinThinned || moved > size/patchedPart {
+		return nil
+	}
+	s, err := fo.findSpare(ctx, p, size)
+	if err != nil {
+		fo.o.Log.Debug("no patch", "path", p, "cause", err)
+		return nil
+	}
+	inSpare, written := inPlace(list, s.list)
+	held, replaced := displaced(s.list, base, list)
+	if max(written, replaced) > size/patchedPart {
+		return nil
+	}
+	return &Patch{spare: s, old: old, list: list, inSpare: inSpare, inOld: inOld, held: held}
+}
+
+// inPlace tells which blocks of a list another one has at the same offsets. It returns the bytes of the rest, too.
+func inPlace(list, other merkle.BlockList) (same []bool, rest int64) {
+	same = BlocksWithin(list, list.Unmoved(other))
+	for i, b := range list {
+		if !same[i] {
+			rest += int64(b.Size)
+		}
+	}
+	return same, rest
+}
+
+// BlocksWithin tells which blocks of a list lie wholly in one of spans, which are in order.
+func BlocksWithin(list merkle.BlockList, spans []merkle.Span) []bool {
+	within, at := make([]bool, len(list)), int64(0)
+	for i, b := range list {
+		end := at + int64(b.Size)
+		for len(spans) > 0 && spans[0].End < end {
+			spans = spans[1:]
+		}
+		within[i] = len(spans) > 0 && spans[0].Start <= at
+		at = end
+	}
+	return within
+}
+
+// displaced tells which blocks of a spare its difference has to hold: those that a patch to next overwrites, and those
+// that base lacks. So either of the two can serve as the newer version. It returns their bytes, too.
+func displaced(spare, base, next merkle.BlockList) (held []bool, bytes int64) {
+	there := make(map[merkle.Hash]bool, len(base))
+	for _, b := range base {
+		there[b.Hash] = true
+	}
+	stays, _ := inPlace(spare, next)
+	holds := make(map[merkle.Hash]bool)
+	held = make([]bool, len(spare))
+	for i, b := range spare {
+		if held[i] = !(stays[i] && there[b.Hash]) && !holds[b.Hash] && !IsHole(b); held[i] {
+			holds[b.Hash] = true
+			bytes += int64(b.Size)
+		}
+	}
+	return held, bytes
+}
+
+// Follows tells whether info describes the file that the patch was planned for, unchanged and with one name.
+func (p *Patch) Follows(info beneath.Info) bool {
+	return SameDisk(p.old, info) && p.old.CTime == info.CTime && info.Links == 1
+}
+
+// MakePatch carries out a patch. The file fetched has the blocks that it lacks, at their offsets, and e has the
+// metadata. swap gets the patched file and its record. It may swap that with a file that the patch Follows, and has to
+// keep what comes out in the history. Otherwise it leaves the file alone, and MakePatch undoes the patch.
+//
+// It waits for the disk, and for those who read or replace differences.
+func (fo *Folder) MakePatch(ctx context.Context, p *Patch, fetched string, e *merkle.Entry, swap func(temp string, disk index.Disk) error) error {
+	fo.thinning.RLock()
+	defer fo.thinning.RUnlock()
+	n := fo.newNote(p, e)
+	disk, err := fo.patchSpare(ctx, p, n, fetched, e)
+	if err == nil {
+		err = swap(n.patched(), disk)
+	}
+	return errors.Join(err, fo.endPatch(n))
+}
+
+// patchSpare takes the spare out of the history, and leaves the new version as a temporary file that is on the disk.
+func (fo *Folder) patchSpare(ctx context.Context, p *Patch, n note, fetched string, e *merkle.Entry) (disk index.Disk, err error) {
+	if err := fo.writeNote(n); err != nil {
+		return disk, err
+	}
+	if err := fo.putDifference(ctx, "patch.difference", []string{n.kept}, indexOfWhole(p.spare.list), p.held); err != nil {
+		return disk, err
+	}
+	f, err := fo.takeSpare(p.spare, n)
+	if err != nil {
+		return disk, err
+	}
+	if err = fo.syncBefore(n); err == nil {
+		err = fo.writeBlocks(ctx, f.File, p, fetched)
+	}
+	if err == nil {
+		disk, err = fo.finishFile(f.File, e)
+	}
+	if err == nil && disk.MTime != e.MTime { // the note could not tell it from a file that somebody has written to
+		err = fmt.Errorf("the disk rounds the time of %s", n.open())
+	}
+	if err == nil {
+		err = fo.Root.At("patch.sync")
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return disk, err
+	}
+	return disk, fo.Root.Move("patch.whole", n.open(), n.patched())
+}
+
+// takeSpare moves a spare out of the history, where nobody can open it any more, and returns it under a lease.
+func (fo *Folder) takeSpare(s *spare, n note) (beneath.Leased, error) {
+	f, err := fo.Root.Lease("patch.lease", s.file)
+	if err != nil {
+		return f, err
+	}
+	info, err := beneath.Fstat(f.File)
+	if err == nil && info != s.info {
+		err = errSpareChanged
+	}
+	if err == nil {
+		err = fo.Root.Move("patch.take", s.file, n.open())
+	}
+	if err == nil && f.Awaited() { // by somebody who wants the version that the name stood for
+		err = errors.Join(beneath.ErrInUse, fo.Root.Move("patch.back", n.open(), s.file))
+	}
+	if err != nil {
+		return f, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// syncBefore puts on the disk what has to be there before the spare is written to: the file in the folder, on which the
+// difference is to rest, and the renames that have taken the spare out of the folder and the history.
+func (fo *Folder) syncBefore(n note) error {
+	if err := fo.Root.At("patch.begin"); err != nil {
+		return err
+	}
+	base, err := fo.Root.OpenFile(n.path)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(base.Sync(), base.Close()); err != nil {
+		fo.spares.failed.Store(true) // no later sync of that file tells of it
+		return err
+	}
+	return errors.Join(fo.Root.SyncDir(path.Dir(n.path)), fo.Root.SyncDir(path.Dir(n.kept)), fo.Root.SyncDir(PatchDir))
+}
+
+// writeBlocks gives the spare the content of the new version, and the owner that a new file has.
+func (fo *Folder) writeBlocks(ctx context.Context, to *os.File, p *Patch, fetched string) error {
+	from, err := fo.Root.OpenFile(fetched)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	old, err := fo.Root.OpenFile(p.spare.path)
+	if err != nil {
+		return err
+	}
+	defer old.Close()
+	err = fo.overwrite("patch.write", to, p.list, func(i int, offset int64, data []byte) (bool, error) {
+		source := from
+		switch {
+		case p.inSpare[i]:
+			return false, nil
+		case p.inOld[i]:
+			source = old
+		}
+		err := cmp.Or(ctx.Err(), readPadded(source, data, offset))
+		if err == nil && merkle.HashBlock(data) != p.list[i].Hash {
+			err = fmt.Errorf("%s has changed", source.Name())
+		}
+		return true, err
+	})
+	if err == nil {
+		err = to.Truncate(p.list.Size())
+	}
+	if err != nil {
+		return err
+	}
+	fresh, err := beneath.Fstat(from)
+	if had := p.spare.info; err != nil || fresh.UID == had.UID && fresh.GID == had.GID {
+		return err
+	}
+	return beneath.Fchown(to, fresh.UID, fresh.GID)
+}
+
+// overwrite writes those blocks of a list to a file for which read fills data and returns true. It writes only the
+// pages that differ, so holes stay.
+func (fo *Folder) overwrite(l beneath.Label, f *os.File, list merkle.BlockList, read func(i int, offset int64, data []byte) (bool, error)) error {
+	want, have := make([]byte, merkle.MaxBlock), make([]byte, merkle.MaxBlock)
+	offset := int64(0)
+	for i, b := range list {
+		writes, err := read(i, offset, want[:b.Size])
+		if writes && err == nil {
+			err = cmp.Or(fo.Root.At(l), readPadded(f, have[:b.Size], offset))
+		}
+		if writes && err == nil {
+			err = writeChanged(f, want[:b.Size], have[:b.Size], offset)
+		}
+		if err != nil {
+			return err
+		}
+		offset += int64(b.Size)
+	}
+	return nil
+}
+
+// readPadded fills data from an offset of a file, and with zeros behind its end.
+func readPadded(f *os.File, data []byte, offset int64) error {
+	n, err := f.ReadAt(data, offset)
+	if clear(data[n:]); err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// writeChanged writes the pages in which want differs from have, which stands at an offset of the file.
+func writeChanged(f *os.File, want, have []byte, offset int64) error {
+	for start, at := 0, 0; at < len(want); {
+		end := min(len(want), at+page-int((offset+int64(at))%page))
+		same := bytes.Equal(want[at:end], have[at:end])
+		if !same {
+			at = end
+		}
+		if start < at && (same || at == len(want)) {
+			if _, err := f.WriteAt(want[start:at], offset+int64(start)); err != nil {
+				return err
+			}
+		}
+		if same {
+			start, at = end, end
+		}
+	}
+	return nil
+}

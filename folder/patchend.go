@@ -1,0 +1,236 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"strings"
+
+	"resonate/beneath"
+	"resonate/merkle"
+)
+
+// While a patch is under way, the history lacks the whole version that its differences rest upon. A note says where
+// that is. It is on the disk before anything else happens, and goes when the history has a whole version again. The
+// same code ends a patch that has succeeded, one that has failed, and one that a crash has interrupted. It never writes
+// to a file in the folder.
+
+// A note tells of a patch that has not ended. Its bytes are in docs/formats.md.
+type note struct {
+	name     string // in PatchDir
+	path     string // in the folder
+	kept     string // where the spare lay in the history
+	old, new mark   // the file in the folder; the spare once it is patched
+}
+
+// A mark tells a file, and whether somebody has written to it.
+type mark struct {
+	inode       uint64
+	size, mtime int64
+}
+
+func markOf(info beneath.Info) mark { return mark{info.Inode, info.Size, info.MTime} }
+
+const (
+	noteLayout    = "resonate patch 1\n%q\n%q\n%d %d %d\n%d %d %d\n"
+	openEnding    = ".open"    // of the spare while it is being written to
+	patchedEnding = ".patched" // of the temporary file that it then becomes
+)
+
+func (n note) file() string    { return PatchDir + "/" + n.name }
+func (n note) open() string    { return n.file() + openEnding }
+func (n note) patched() string { return TmpDir + "/" + n.name + patchedEnding }
+
+// IsPatched tells by its name whether a temporary file is that of a patch. Nobody but MakePatch may remove it.
+func IsPatched(temp string) bool { return strings.HasSuffix(temp, patchedEnding) }
+
+func (fo *Folder) newNote(p *Patch, e *merkle.Entry) note {
+	return note{
+		name: path.Base(fo.TempName()), path: p.spare.path, kept: p.spare.file,
+		old: mark{p.old.Inode, p.old.Size, p.old.MTime}, new: mark{p.spare.info.Inode, e.Size, e.MTime},
+	}
+}
+
+func (fo *Folder) writeNote(n note) error {
+	if err := fo.Root.MkdirAll("patch.note", PatchDir, 0o700); err != nil {
+		return err
+	}
+	f, err := fo.Root.Create("patch.note", n.file(), 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, noteLayout, n.path, n.kept, n.old.inode, n.old.size, n.old.mtime, n.new.inode, n.new.size, n.new.mtime)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// readNotes returns the notes of all patches that have not ended. It removes one that a crash has cut short: that patch
+// had not begun.
+func (fo *Folder) readNotes() (notes []note, _ error) {
+	entries, err := fo.Root.ReadDir(PatchDir)
+	if err != nil {
+		return nil, IgnoreMissing(err)
+	}
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name, openEnding) {
+			continue
+		}
+		n := note{name: e.Name}
+		text, err := readSmall(fo.Root, n.file())
+		if err != nil {
+			return nil, err
+		}
+		_, err = fmt.Sscanf(text, noteLayout, &n.path, &n.kept, &n.old.inode, &n.old.size, &n.old.mtime, &n.new.inode, &n.new.size, &n.new.mtime)
+		if err == nil && Allowed(n.path) == nil && n.kept != "" && isDifference(differencePath(n.kept)) {
+			notes = append(notes, n)
+		} else if err := fo.Root.Remove("patch.end", n.file()); err != nil {
+			return nil, err
+		}
+	}
+	return notes, nil
+}
+
+// recoverPatches ends the patches of an earlier run. It fails only if a temporary file stays that the history needs.
+func (fo *Folder) recoverPatches() error {
+	notes, err := fo.readNotes()
+	for _, n := range notes {
+		if failed := fo.settlePatched(n); failed != nil {
+			err = errors.Join(err, fmt.Errorf("end the patch of %s: %w", n.path, failed))
+		} else if failed := fo.settleSpare(n); failed != nil {
+			fo.o.Log.Warn("a version is not back in the history yet", "path", n.path, "cause", failed)
+		}
+	}
+	return err
+}
+
+// lockHistory locks fo.thinning, and tries again to end the patches that could not be ended. After an error the lock is
+// held, too, and no version may be removed or replaced.
+func (fo *Folder) lockHistory() error {
+	fo.thinning.Lock()
+	notes, err := fo.readNotes()
+	for _, n := range notes {
+		err = errors.Join(err, fo.endPatch(n))
+	}
+	return err
+}
+
+// endPatch sees to it that the history has a whole version again, wherever a patch has stopped.
+func (fo *Folder) endPatch(n note) error {
+	if err := fo.settlePatched(n); err != nil {
+		return err
+	}
+	return fo.settleSpare(n)
+}
+
+// settleSpare puts a spare back that has not gone into the folder, and removes the note.
+func (fo *Folder) settleSpare(n note) (err error) {
+	if fo.exists(n.open()) {
+		err = fo.giveBack(n)
+	}
+	if err == nil && fo.exists(n.kept) {
+		err = IgnoreMissing(fo.Root.Remove("patch.undone", differencePath(n.kept)))
+	}
+	if err != nil {
+		return err
+	}
+	return IgnoreMissing(fo.Root.Remove("patch.end", n.file()))
+}
+
+// exists tells whether anything may stand at a path.
+func (fo *Folder) exists(file string) bool {
+	_, err := fo.Root.Lstat(file)
+	return !Absent(err)
+}
+
+// settlePatched deals with the temporary file of a patch, if that is still there: the patched spare, or what a swap has
+// brought out.
+func (fo *Folder) settlePatched(n note) error {
+	info, err := fo.Root.Lstat(n.patched())
+	switch {
+	case err != nil:
+		return IgnoreMissing(err)
+	case info.Inode == n.new.inode:
+		return fo.takeBack(n)
+	case markOf(info) == n.old:
+		return fo.Keep(n.patched(), n.path)
+	}
+	// Somebody wrote to it in the instant of the swap. It is a user's, and the history gets the new version instead.
+	if err := fo.keepCopy(n.path); err != nil {
+		fo.o.Log.Warn("earlier versions in the history may lack blocks", "path", n.path, "cause", err)
+	}
+	return nil
+}
+
+// keepCopy puts a copy of the file at p into the history.
+func (fo *Folder) keepCopy(p string) error {
+	temp := fo.TempName() + Partial
+	if _, err := fo.CopyFile(p, temp); err != nil {
+		return err
+	}
+	if err := fo.Keep(temp, p); err != nil {
+		return errors.Join(err, fo.Root.Remove("patch.end", temp))
+	}
+	return nil
+}
+
+// takeBack takes a patched spare from the temporary files. It may have been in the folder for an instant. If somebody
+// has opened it there, it goes to the history as it is.
+func (fo *Folder) takeBack(n note) error {
+	f, err := fo.Root.Lease("patch.undo", n.patched())
+	if err != nil {
+		fo.o.Log.Debug("a patch is not undone", "path", n.path, "cause", err)
+		return fo.Keep(n.patched(), n.path)
+	}
+	defer f.Close()
+	if info, err := beneath.Fstat(f.File); err != nil || markOf(info) != n.new || info.Links != 1 {
+		return fo.Keep(n.patched(), n.path)
+	}
+	return fo.Root.Move("patch.undo", n.patched(), n.open())
+}
+
+// giveBack undoes a patch from the difference, and puts the spare where it lay in the history.
+func (fo *Folder) giveBack(n note) error {
+	difference, err := fo.Root.OpenFile(differencePath(n.kept))
+	if err == nil {
+		defer difference.Close()
+		err = errors.Join(fo.Root.SyncDir(path.Dir(n.kept)), fo.Root.SyncDir(TmpDir), fo.Root.SyncDir(PatchDir))
+	}
+	if err == nil {
+		err = fo.undo(n.open(), difference)
+	}
+	if Absent(err) || errors.Is(err, errBadDifference) { // somebody has been at the history by hand
+		return fo.Keep(n.open(), "lost+found/"+n.name)
+	}
+	if err == nil {
+		err = fo.Root.Move("patch.back", n.open(), n.kept)
+	}
+	if err != nil {
+		return err
+	}
+	return fo.Root.SyncDir(path.Dir(n.kept))
+}
+
+// undo makes a file that was patched, in part or in full, the version of a difference again.
+func (fo *Folder) undo(file string, difference *os.File) error {
+	info, err := beneath.Fstat(difference)
+	if err != nil {
+		return err
+	}
+	x, err := readDifference(difference, info.Size)
+	if err != nil {
+		return err
+	}
+	f, err := fo.Root.Reopen("patch.undo", file)
+	if err != nil {
+		return err
+	}
+	if err = f.Truncate(x.list.Size()); err == nil { // first: the disk may be full
+		err = fo.overwrite("patch.restore", f, x.list, func(i int, _ int64, data []byte) (bool, error) {
+			return x.readHeld(difference, x.list[i], data)
+		})
+	}
+	if err == nil {
+		err = errors.Join(fo.CopyAttributes(f, difference, info), beneath.FchmodMTime(f, info.Mode, info.MTime), f.Sync())
+	}
+	return errors.Join(err, f.Close())
+}

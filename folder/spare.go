@@ -1,0 +1,149 @@
+package folder
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"resonate/beneath"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// A spare is the newest version that the history keeps of a large file, if that is whole. A patch makes the next
+// version from it (patch.go).
+type spare struct {
+	path string       // of which it is a version
+	file string       // in the history
+	info beneath.Info // as long as it is so, it has the blocks of list
+	list merkle.BlockList
+}
+
+// spares remembers the blocks of the latest spares, so that these need not be read. It is safe for concurrent use.
+type spares struct {
+	mu     sync.Mutex
+	known  []*spare    // the latest last
+	failed atomic.Bool // the disk has failed to write a file that may become a spare: from then on, each is read
+}
+
+// maxSpareBlocks bounds the lists that are remembered beside the latest: 9 MiB, for some 32 GiB of files.
+const maxSpareBlocks = 1 << 18
+
+func (s *spares) add(one *spare) {
+	s.forget(one.path)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	blocks := 0
+	for i, other := range slices.Backward(s.known) {
+		if blocks += len(other.list); blocks > maxSpareBlocks {
+			s.known = slices.Delete(s.known, 0, i+1)
+			break
+		}
+	}
+	s.known = append(s.known, one)
+}
+
+func (s *spares) forget(path string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.known = slices.DeleteFunc(s.known, func(one *spare) bool { return one.path == path })
+}
+
+// of returns what is remembered of a path, or nil.
+func (s *spares) of(path string) *spare {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := slices.IndexFunc(s.known, func(one *spare) bool { return one.path == path }); i >= 0 {
+		return s.known[i]
+	}
+	return nil
+}
+
+// KeepSpare is Keep for a large file that has the blocks of list, as long as it is as recorded in disk.
+func (fo *Folder) KeepSpare(from, p string, disk index.Disk, list merkle.BlockList) error {
+	file, err := fo.keep(from, p)
+	if err != nil {
+		fo.o.Log.Debug("a displaced file is not in the history yet", "path", p, "cause", err)
+		return err
+	}
+	busy, err := fo.Root.BusyWriting(file)
+	info, statErr := fo.Root.Lstat(file)
+	if errors.Join(err, statErr) == nil && !busy && SameDisk(disk, info) && !fo.spares.failed.Load() {
+		fo.spares.add(&spare{p, file, info, list})
+	}
+	return nil
+}
+
+// errNoSpare tells that the history has nothing that a patch could go on from.
+var errNoSpare = errors.New("the history keeps no whole version of about that size")
+
+// findSpare returns the spare of a path, if that may serve for a version of size bytes. It reads the file unless its
+// blocks are remembered.
+func (fo *Folder) findSpare(ctx context.Context, p string, size int64) (*spare, error) {
+	s := fo.spares.of(p)
+	if s == nil || !fo.isAsKnown(s) {
+		files, err := fo.versions(KeptPath(p, time.Now()))
+		if len(files) == 0 {
+			return nil, errors.Join(errNoSpare, IgnoreMissing(err))
+		}
+		s = &spare{path: p, file: files[len(files)-1]}
+		if s.info, err = fo.Root.Lstat(s.file); err != nil {
+			return nil, err
+		}
+	}
+	// After the clock was set back, what is displaced now would not count as the newer version.
+	_, at, _ := parseKept(path.Base(s.file))
+	if isDifference(s.file) || !at.Before(time.Now()) || s.info.Links != 1 || s.info.Mode&Unlocked != Unlocked ||
+		s.info.Size < MinThinned || max(s.info.Size-size, size-s.info.Size) > size/patchedPart {
+		return nil, errNoSpare
+	}
+	if err := fo.tryLease(s); err != nil || s.list != nil {
+		return s, err
+	}
+	return s, fo.readSpare(ctx, s)
+}
+
+func (fo *Folder) isAsKnown(s *spare) bool {
+	info, err := fo.Root.Lstat(s.file)
+	return err == nil && info == s.info
+}
+
+// tryLease finds out whether a patch would get its lease.
+func (fo *Folder) tryLease(s *spare) error {
+	fo.thinning.RLock()
+	defer fo.thinning.RUnlock()
+	f, err := fo.Root.Lease("patch.try", s.file)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// readSpare cuts a spare into blocks, and remembers them. It reads the disk itself, which may have lost a write that
+// memory still has. A patch looks whether the file has changed since s.info.
+func (fo *Folder) readSpare(ctx context.Context, s *spare) error {
+	f, err := fo.Root.OpenFile(s.file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	direct := struct {
+		io.Reader
+		io.ReaderAt
+	}{PastCache(f), f}
+	if s.list, _, err = merkle.Split(fo.Reader(ctx, direct, false), nil); err != nil {
+		return err
+	}
+	if s.list.Size() != s.info.Size {
+		return errSpareChanged
+	}
+	fo.spares.add(s)
+	return nil
+}
+
+var errSpareChanged = errors.New("somebody has changed the version in the history")

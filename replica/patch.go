@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"time"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/transfer"
+)
+
+// Where the disk has no clones, a small edit of a large file is a patch of the version that the history keeps whole
+// (folder/patch.go). The history then needs the displaced file in its place. So a patched file never waits, and never
+// goes anywhere else: the loop swaps it in at once, or the patch is undone and the version is fetched whole.
+
+// triesPatch tells whether the fetch of a version may end in a patch. It may not if the last one did, in vain.
+func (r *Replica) triesPatch(in *incoming) bool {
+	return in.theirs.Size >= folder.MinThinned && (in.job == nil || in.job.Patch == nil) && r.mayPatch(in)
+}
+
+// mayPatch tells whether a version is to take the place of the agreed file by itself, so that this goes to the history.
+func (r *Replica) mayPatch(in *incoming) bool {
+	p, e, mine := r.at(in.path), in.theirs, r.tree.Get(in.path)
+	dir, _ := merkle.SplitPath(in.path)
+	switch {
+	case p.first() != in || in.own || in.inBatch != nil || r.o.Lazy || r.at(dir).is(noRenames):
+	case p.is(unpublished|beingRebased) || r.uncertain() || r.knownAt(in.path) == nil:
+	case e.Version.Vector.Compare(mine.Version.Vector) != merkle.After:
+	case !e.Link.IsZero() || !mine.Link.IsZero() || e.Mode&folder.Unlocked != folder.Unlocked:
+	default:
+		info, err := r.root.Lstat(in.path)
+		return err == nil && info.Links == 1 && !r.busyWriting(in.path)
+	}
+	return false
+}
+
+// patch has a worker make the patch for which a job has fetched the blocks.
+func (r *Replica) patch(in *incoming, j *transfer.Job) {
+	in.fetching = true
+	r.workers.Go(func() {
+		err := r.folder.MakePatch(r.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) (err error) {
+			if stopped := r.do(r.ctx, func() { err = r.putPatched(in, j, temp, disk) }); stopped != nil {
+				return stopped
+			}
+			return err
+		})
+		r.post(func() {
+			if err != nil {
+				r.log.Info("a patch has not ended as planned", "path", j.Path, "cause", err)
+			}
+			r.removeOrLeave("patch.fetched", j.Temp)
+			in.fetching = false
+			r.resume(in.path)
+		})
+	})
+}
+
+// putPatched swaps a patched file in, and ends its version. If that is not the next step, it leaves the file alone.
+func (r *Replica) putPatched(in *incoming, j *transfer.Job, temp string, disk index.Disk) error {
+	info, err := r.root.Lstat(in.path)
+	if err != nil || !r.mayPatch(in) || !j.Patch.Follows(info) || !r.knownAt(in.path).Is(info) {
+		return errChangedHere
+	}
+	busy := in.busy
+	in.fetching, in.temp, in.disk, in.fetched = false, temp, disk, j.Blocks
+	in.busy = time.Time{} // a file that somebody goes on writing to is no base
+	if err := r.applyPatched(in); err != nil {
+		in.fetching, in.temp, in.busy = true, "", busy // until the patch is undone
+		return err
+	}
+	r.log.Debug("patched", "path", in.path)
+	r.endIncoming(in)
+	return nil
+}
+
+// applyPatched applies a version if its next step is a plain put.
+func (r *Replica) applyPatched(in *incoming) error {
+	now := time.Now()
+	f := r.facts(in.path, r.at(in.path), now)
+	f.Told.Overtaken = false // the later version is patched from this one
+	s := r.decide(&f, now)
+	if s.Do != reconcile.DoPut || s.Plan.Copy != nil || !merkle.SameEntry(s.Plan.Entry, in.theirs) {
+		return errChangedHere
+	}
+	return r.apply(in, s.Plan)
+}
+
+// spareBlocks returns the blocks of a large file that is about to go to the history, if its record vouches for them.
+func (r *Replica) spareBlocks(p *putting, have index.Disk) merkle.BlockList {
+	path := p.in.path
+	if have.Size < folder.MinThinned || p.copyPath != "" || r.at(path).is(unpublished) || r.uncertain() {
+		return nil
+	}
+	known := r.knownAt(path)
+	info, err := r.root.Lstat(path)
+	if err != nil || known == nil || !known.Is(info) {
+		return nil
+	}
+	list, err := r.blockList(path)
+	if err != nil || list.Root() != known.Content {
+		return nil
+	}
+	return list
+}
