@@ -166,10 +166,15 @@ func (w *Watcher) list(j job, id identity) error {
 		w.drop(j.path)
 		return nil
 	}
+	if !j.report && isLeaf(f, fi) { // only its directories are of interest
+		return nil
+	}
 	for {
 		entries, err := f.ReadDir(listMax)
 		for _, e := range entries {
-			w.found(j, path.Join(j.path, e.Name()), e.Type())
+			if j.report || e.IsDir() {
+				w.found(j, path.Join(j.path, e.Name()), e.Type())
+			}
 		}
 		if err == io.EOF {
 			return nil
@@ -192,8 +197,6 @@ func (w *Watcher) found(j job, rel string, typ fs.FileMode) {
 	}
 	if typ.IsDir() {
 		w.todo = append(w.todo, job{path: rel, report: j.report, epoch: w.epochs.join(j.epoch)})
-	}
-	if !j.report || typ.IsDir() {
 		return
 	}
 	fi, err := w.lstat(rel)
