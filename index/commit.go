@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -102,8 +103,11 @@ func write(tx *bbolt.Tx, changes []Change, withMeta bool, meta Meta) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range changes {
-		if err := t.apply(c); err != nil {
+	if len(changes) >= manyChanges {
+		t.records.FillPercent = fullPage
+	}
+	for _, c := range inOrder(changes) {
+		if err := t.apply(*c); err != nil {
 			return fmt.Errorf("record %q: %w", c.Path, err)
 		}
 	}
@@ -113,6 +117,28 @@ func write(tx *bbolt.Tx, changes []Change, withMeta bool, meta Meta) error {
 		}
 	}
 	return t.writeCounters()
+}
+
+// bbolt leaves half of each new page free, for records that come in between later. Many changes at once are mostly
+// whole directories, so their pages are filled further: the file is smaller, and is written and read sooner.
+const (
+	manyChanges = 256
+	fullPage    = 0.9
+)
+
+// inOrder sorts changes by their paths; those of one path keep their order. Within a transaction bbolt does not split
+// a page, and moves all that lies behind a new key. Sorted keys come at the end.
+func inOrder(changes []Change) []*Change {
+	order := make([]int, len(changes))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(i, j int) int { return cmp.Or(strings.Compare(changes[i].Path, changes[j].Path), i-j) })
+	sorted := make([]*Change, len(changes))
+	for i, at := range order {
+		sorted[i] = &changes[at]
+	}
+	return sorted
 }
 
 func (t *table) apply(c Change) error {
@@ -141,7 +167,7 @@ func (t *table) apply(c Change) error {
 		}
 	}
 	value := appendRecord(unsealed(256), *c.Record, p)
-	if _, err := decodeRecord(value[sealSize:]); err != nil { // it would pass for damage at the next start
+	if err := t.decoder.decode(value[sealSize:]); err != nil { // it would pass for damage at the next start
 		return err
 	}
 	return t.records.Put(key, seal(key, value))

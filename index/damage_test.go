@@ -63,7 +63,7 @@ func readAll(t *testing.T, b []byte) (map[string]Record, merkle.BlockList, error
 	}
 	defer x.Close()
 	got := make(map[string]Record)
-	if err := x.Load(func(p string, r Record) error { got[p] = r; return nil }); err != nil {
+	if err := x.Load(func(p string, r Record) error { got[p] = kept(r); return nil }); err != nil {
 		return nil, nil, err
 	}
 	list, err := x.Blocks("large")

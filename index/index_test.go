@@ -43,6 +43,14 @@ func put(path string, k merkle.Kind, list merkle.BlockList) Change {
 	return Change{Path: path, Record: &Record{Entry: entry(k, 7)}, Blocks: list}
 }
 
+// kept returns a record of Load that stays valid.
+func kept(r Record) Record {
+	if r.Entry != nil {
+		r.Entry = new(*r.Entry)
+	}
+	return r
+}
+
 // load returns all records, and holds that Load names each path once, a directory before what lies in it.
 func load(t testing.TB, x *Index) map[string]Record {
 	t.Helper()
@@ -56,7 +64,7 @@ func load(t testing.TB, x *Index) map[string]Record {
 				t.Errorf("Load gave %q before its directory %q", known, path)
 			}
 		}
-		got[path] = r
+		got[path] = kept(r)
 		return nil
 	})
 	if err != nil {

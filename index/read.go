@@ -11,7 +11,7 @@ import (
 
 // Load calls each with every record, a directory before what lies in it, and ends with the first error of each. It
 // reads one state of the index; commits meanwhile do not show, and may have to wait. Therefore each must not call
-// Commit or Close.
+// Commit or Close. The record's entry is overwritten when each has returned: who keeps it makes a copy.
 func (x *Index) Load(each func(path string, r Record) error) error {
 	calling := func(path string, r Record) error {
 		defer func() {
@@ -32,6 +32,15 @@ func (x *Index) Load(each func(path string, r Record) error) error {
 		return fmt.Errorf("load index %s: %w", x.path, err)
 	}
 	return failed
+}
+
+// Len returns how many records there are, or a few more.
+func (x *Index) Len() (n int, err error) {
+	err = x.view(func(t *table) error {
+		n = int(t.count)
+		return nil
+	})
+	return n, err
 }
 
 // view calls f with the records as they are now.
@@ -69,7 +78,12 @@ func (t *table) load(each func(path string, r Record) error) error {
 		dir := l.todo[last]
 		l.todo = l.todo[:last]
 		prefix := makeKey(dir.id, "")
+		var before []byte
 		for key, value := c.Seek(prefix); bytes.HasPrefix(key, prefix); key, value = c.Next() {
+			if bytes.Compare(before, key) >= 0 { // a page names one sound record in the place of another
+				return fmt.Errorf("%w: key %q is out of order", ErrDamaged, key[:min(len(key), 300)])
+			}
+			before = key
 			if err := l.visit(dir.path, key, value); err != nil {
 				return err
 			}
@@ -90,8 +104,8 @@ func (l *listing) visit(dir string, key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	r, p, err := decodeStored(message)
-	if err != nil {
+	r, p := &l.decoder.record, &l.decoder.place
+	if err := l.decoder.decode(message); err != nil {
 		return fmt.Errorf("%w: record of %q: %w", ErrDamaged, path, err)
 	}
 	if p.dir != 0 {
@@ -100,7 +114,7 @@ func (l *listing) visit(dir string, key, value []byte) error {
 	if !p.record {
 		return nil
 	}
-	return l.each(path, r)
+	return l.each(path, *r)
 }
 
 // join is merkle.Join for a name in bytes, which allocates nothing but the result.

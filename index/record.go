@@ -61,6 +61,9 @@ type place struct {
 	record bool             // a Record is there; else the path is known only for what lies below it
 }
 
+// recordAgreed is the field of a record that holds its entry.
+const recordAgreed = 1
+
 // The fields of a record that hold its place.
 const recordDir, recordBlock, recordApart = 6, 7, 8
 
@@ -77,7 +80,7 @@ const (
 func (r *Record) fields(c *wire.Codec, p *place, needed part) {
 	var retired *merkle.Entry // the format has a field for a pending entry, which resonate does not write
 	c.Skim(needed == placeAlone)
-	merkle.EntryField(c, 1, &r.Entry)
+	merkle.EntryField(c, recordAgreed, &r.Entry)
 	wire.Message(c, 2, r.Disk.fields)
 	wire.Fixed(c, 3, &r.Hint)
 	merkle.EntryField(c, 4, &retired)
@@ -142,10 +145,27 @@ func decodePlace(b []byte) (p place, err error) {
 	return p, cmp.Or(err, p.check())
 }
 
-// decodeStored reads both parts.
-func decodeStored(b []byte) (r Record, p place, err error) {
-	err = strict.Decode(b, func(c *wire.Codec) { r.fields(c, &p, bothParts) })
-	return r, p, cmp.Or(err, p.check())
+// A decoder reads many stored records, one after the other, into the same memory.
+type decoder struct {
+	record  Record
+	place   place
+	entries merkle.EntryDecoder
+}
+
+// decode reads both parts into d.record and d.place. The next call overwrites the record's entry.
+func (d *decoder) decode(b []byte) error {
+	d.record, d.place = Record{}, place{}
+	err := strict.Decode(b, d.fields)
+	return cmp.Or(err, d.place.check())
+}
+
+func (d *decoder) fields(c *wire.Codec) {
+	if b, read := c.Read(recordAgreed); read {
+		var err error
+		d.record.Entry, err = d.entries.Decode(b)
+		c.Fail(err)
+	}
+	d.record.fields(c, &d.place, bothParts)
 }
 
 // check tells whether the block list is in one place, and in the right one.

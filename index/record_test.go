@@ -154,10 +154,12 @@ func withPending(t *testing.T) (b []byte) {
 }
 
 func TestPendingEntryIsDropped(t *testing.T) {
-	r, p, err := decodeStored(withPending(t))
+	var d decoder
+	err := d.decode(withPending(t))
+	r, p := d.record, d.place
 	want := place{dir: 300, block: blocks(1), record: true}
 	if err != nil || !reflect.DeepEqual(r, fullRecord()) || !reflect.DeepEqual(p, want) {
-		t.Errorf("decodeStored = %+v, %+v, %v, want %+v, %+v", r, p, err, fullRecord(), want)
+		t.Errorf("decode = %+v, %+v, %v, want %+v, %+v", r, p, err, fullRecord(), want)
 	}
 }
 

@@ -40,7 +40,8 @@ func (n *counters) fields(c *wire.Codec) {
 type table struct {
 	state, records, blocks *bbolt.Bucket
 	counters
-	dirs map[string]uint64 // IDs of directories by path, as far as they were asked for
+	dirs    map[string]uint64 // IDs of directories by path, as far as they were asked for
+	decoder decoder
 }
 
 func attach(tx *bbolt.Tx) *table {

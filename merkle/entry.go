@@ -122,10 +122,46 @@ func (e *Entry) Append(b []byte) []byte {
 
 // DecodeEntry reads an entry. It keeps no reference to b. Entries of a kind it does not know are no error.
 func DecodeEntry(b []byte) (*Entry, error) {
-	if len(b) > MaxEntry {
-		return nil, fmt.Errorf("entry of %d bytes: %w", len(b), ErrFormat)
-	}
 	e := new(Entry)
+	if err := e.decode(b, decodeVersion); err != nil {
+		return nil, err
+	}
+	return e, nil
+}
+
+// An EntryDecoder reads many entries, one after the other, into the same memory. Neighbours mostly have one version,
+// which it reads once. The zero value is ready.
+type EntryDecoder struct {
+	entry   Entry
+	version Version
+	encoded []byte // of version
+}
+
+// Decode is DecodeEntry, but the next call overwrites the entry. A copy of the entry stays valid.
+func (d *EntryDecoder) Decode(b []byte) (*Entry, error) {
+	d.entry = Entry{}
+	if err := d.entry.decode(b, d.decodeVersion); err != nil {
+		return nil, err
+	}
+	return &d.entry, nil
+}
+
+func (d *EntryDecoder) decodeVersion(b []byte) (Version, error) {
+	if len(b) == 0 || !bytes.Equal(b, d.encoded) {
+		v, err := decodeVersion(b)
+		if err != nil {
+			return v, err
+		}
+		d.version, d.encoded = v, append(d.encoded[:0], b...)
+	}
+	return d.version, nil
+}
+
+// decode reads b into e, which must be zero.
+func (e *Entry) decode(b []byte, version func([]byte) (Version, error)) error {
+	if len(b) > MaxEntry {
+		return fmt.Errorf("entry of %d bytes: %w", len(b), ErrFormat)
+	}
 	var attributes, versions int
 	err := Fields(b, func(f Field) (err error) {
 		switch f.Number {
@@ -134,21 +170,21 @@ func DecodeEntry(b []byte) (*Entry, error) {
 			e.Attributes, err = decodeAttributes(f.Bytes)
 		case entryVersion:
 			versions++
-			e.Version, err = decodeVersion(f.Bytes)
+			e.Version, err = version(f.Bytes)
 		}
 		return err
 	})
-	if err == nil && (attributes != 1 || versions != 1) {
-		err = fmt.Errorf("entry without attributes or version: %w", ErrFormat)
-	}
 	if err != nil {
-		return nil, err
+		return err
+	}
+	if attributes != 1 || versions != 1 {
+		return fmt.Errorf("entry without attributes or version: %w", ErrFormat)
 	}
 	var scratch [512]byte
 	if !bytes.Equal(e.Append(scratch[:0]), b) {
 		e.raw = bytes.Clone(b)
 	}
-	return e, nil
+	return nil
 }
 
 func decodeAttributes(b []byte) (a Attributes, err error) {

@@ -75,11 +75,19 @@ var (
 )
 
 // sum hashes the concatenation of parts.
-func (d *domain) sum(parts ...[]byte) (h Hash) {
-	hasher := d.pool.Get().(*blake3.Hasher)
+func (d *domain) sum(parts ...[]byte) Hash {
+	hasher := d.begin()
 	for _, p := range parts {
 		hasher.Write(p)
 	}
+	return d.end(hasher)
+}
+
+// begin returns a hasher, which end takes back.
+func (d *domain) begin() *blake3.Hasher { return d.pool.Get().(*blake3.Hasher) }
+
+// end returns the hash of what was written to a hasher.
+func (d *domain) end(hasher *blake3.Hasher) (h Hash) {
 	hasher.Sum(h[:0])
 	hasher.Reset()
 	d.pool.Put(hasher)

@@ -1,53 +1,56 @@
 package merkle
 
-import "math"
-
-// A packed is an entry, or none, in less than half of its bytes: a folder of a million files keeps a million of them. What
-// plain files and directories have lies here; an entry with anything else (a target, extended attributes, an owner, fields
-// of a newer resonate) is kept as it is. The version is shared by all entries that one operation touched.
+// A packed is an entry, or none, in a quarter of its bytes: a folder of a million files keeps a million of them. It
+// holds what differs from one plain file to the next.
 type packed struct {
-	whole   *Entry   // nil: the rest holds it
-	version *Version // nil, and whole nil: there is no entry
+	rest    *rest // nil: there is no entry
 	content Hash
 	size    int64
 	mtime   int64
-	mode    uint16
-	kind    Kind
 }
 
-// pack returns e in few bytes.
-func (v *versions) pack(e *Entry) packed {
-	a := &e.Attributes
-	if a.Target != "" || len(a.Xattrs) > 0 || a.Owner != "" || !a.Link.IsZero() || a.Mode > math.MaxUint16 || e.raw != nil {
-		return packed{whole: e, kind: a.Kind, size: a.Size}
-	}
-	return packed{
-		version: v.shared(&e.Version), content: a.Content, size: a.Size, mtime: a.MTime,
-		mode: uint16(a.Mode), kind: a.Kind,
-	}
+// A rest is the other part of an entry. The plain files and directories that one operation touched share theirs. An
+// entry with anything else (a target, extended attributes, an owner, fields of a newer resonate) is kept whole.
+type rest struct {
+	version Version
+	mode    uint32
+	kind    Kind
+	whole   *Entry // nil: the entry is a plain one
 }
 
 // none tells that there is no entry.
-func (p *packed) none() bool { return p.whole == nil && p.version == nil }
+func (p *packed) none() bool { return p.rest == nil }
+
+// kind returns the kind of the entry, 0 if there is none.
+func (p *packed) kind() Kind {
+	if p.none() {
+		return 0
+	}
+	return p.rest.kind
+}
 
 // live tells whether something stands at the path.
-func (p *packed) live() bool { return !p.none() && p.kind != Tombstone }
+func (p *packed) live() bool { return !p.none() && p.rest.kind != Tombstone }
 
 // value returns the entry; there must be one.
 func (p *packed) value() Entry {
-	if p.whole != nil {
-		return *p.whole
+	r := p.rest
+	if r.whole != nil {
+		return *r.whole
 	}
 	return Entry{
-		Attributes: Attributes{Kind: p.kind, Mode: uint32(p.mode), Size: p.size, MTime: p.mtime, Content: p.content},
-		Version:    *p.version,
+		Attributes: Attributes{Kind: r.kind, Mode: r.mode, Size: p.size, MTime: p.mtime, Content: p.content},
+		Version:    r.version,
 	}
 }
 
 // entry returns the entry for a caller to keep, nil if there is none.
 func (p *packed) entry() *Entry {
-	if p.whole != nil || p.none() {
-		return p.whole
+	if p.none() {
+		return nil
+	}
+	if p.rest.whole != nil {
+		return p.rest.whole
 	}
 	e := p.value()
 	return &e
@@ -71,26 +74,57 @@ func (p *packed) contentHash() Hash {
 	return e.ContentHash()
 }
 
-// versions finds versions again that were seen lately, so that equal ones are kept once: most entries came to be in
-// operations that touched many, and entries of one operation come one after the other.
-type versions map[Component]*Version
+// A packer finds the rests of entries again that it has seen lately, so that equal ones are kept once. Most entries
+// came to be in operations that touched many, and entries of one operation come one after the other.
+type packer struct {
+	last *rest
+	seen map[restKey]*rest
+}
 
-// maxVersions is how many versions are remembered for that.
-const maxVersions = 1024
+// A restKey tells most rests apart.
+type restKey struct {
+	by   Component
+	mode uint32
+	kind Kind
+}
 
-// shared returns a version equal to v.
-func (s *versions) shared(v *Version) *Version {
-	by := Component{v.Author, v.Stamp}
-	if old := (*s)[by]; old != nil && old.Token == v.Token && old.Content == v.Content && old.Vector.Equal(v.Vector) {
+// maxRests is how many rests a packer remembers.
+const maxRests = 1024
+
+// pack returns e in few bytes. It keeps no reference to e itself.
+func (k *packer) pack(e *Entry) packed {
+	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil {
+		return packed{rest: &rest{kind: e.Kind, whole: new(*e)}, size: e.Size}
+	}
+	if !k.last.fits(e) {
+		k.last = k.restOf(e)
+	}
+	return packed{rest: k.last, content: e.Content, size: e.Size, mtime: e.MTime}
+}
+
+// restOf returns the rest of a plain entry.
+func (k *packer) restOf(e *Entry) *rest {
+	key := restKey{Component{e.Version.Author, e.Version.Stamp}, e.Mode, e.Kind}
+	if old := k.seen[key]; old.fits(e) {
 		return old
 	}
 	switch {
-	case *s == nil:
-		*s = make(versions)
-	case len(*s) >= maxVersions:
-		clear(*s)
+	case k.seen == nil:
+		k.seen = make(map[restKey]*rest)
+	case len(k.seen) >= maxRests:
+		clear(k.seen)
 	}
-	kept := *v
-	(*s)[by] = &kept
-	return &kept
+	r := &rest{version: e.Version, mode: e.Mode, kind: e.Kind}
+	k.seen[key] = r
+	return r
+}
+
+// fits tells whether r, which may be nil, is the rest of a plain entry.
+func (r *rest) fits(e *Entry) bool {
+	if r == nil || r.kind != e.Kind || r.mode != e.Mode {
+		return false
+	}
+	v, w := &r.version, &e.Version
+	return v.Stamp == w.Stamp && v.Author == w.Author && v.Token == w.Token && v.Content == w.Content &&
+		v.Vector.Equal(w.Vector)
 }

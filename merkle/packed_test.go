@@ -61,7 +61,7 @@ func TestVersionsAreKeptApart(t *testing.T) {
 			t.Errorf("version of %q = %+v, want %+v", row.name, got, row.version)
 		}
 	}
-	if tree.at("a").version != tree.at("b").version {
+	if tree.at("a").rest != tree.at("b").rest {
 		t.Error("equal versions are kept twice")
 	}
 }

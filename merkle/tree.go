@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"github.com/zeebo/blake3"
 )
 
 // A Tree holds the entries of a folder, tombstones included, and the hashes over them. Paths are relative, separated
@@ -16,18 +18,26 @@ import (
 // few hashes, and a diff sends what differs. That a bucket is split says only how many children there are, so equal
 // sets of entries have equal hashes, whatever happened before.
 type Tree struct {
-	top      node
-	versions versions
-	spare    []node // made ahead
+	top    node
+	packer packer
+	names  Strings
+	spare  []node // made ahead
 
 	// Callers ask for one path several times in a row, and then for its neighbours. So reading a Tree writes to it.
 	lastPath, lastDir lookup
+	got               unpacked // by the last Get
 }
 
 // A lookup is a node and the path that led to it. The zero lookup is of none.
 type lookup struct {
 	path string
 	node *node
+}
+
+// An unpacked is a node and its entry. The zero unpacked is of none.
+type unpacked struct {
+	node  *node
+	entry *Entry
 }
 
 // bucketSize is the most children that one list holds. Part of the format, since hashes depend on it.
@@ -134,7 +144,7 @@ func (b *bucket) index(name string) (int, bool) {
 
 // spareNodes are made at a time: 4 KiB, so that what stays for long does not lie scattered among what does not, which would
 // keep whole pages from being given back.
-const spareNodes = 42
+const spareNodes = 51
 
 // touch returns the child of n called name for a change, made where there is none; all sums on the way are forgotten.
 func (t *Tree) touch(n *node, name string) *node {
@@ -151,7 +161,7 @@ func (t *Tree) touch(n *node, name string) *node {
 	}
 	c := &t.spare[0]
 	t.spare = t.spare[1:]
-	c.name = name
+	c.name = t.names.Keep(name)
 	n.below.insert(c, w, 0)
 	return c
 }
@@ -252,12 +262,12 @@ func (n *node) count() sums {
 	s := *n.children().summed()
 	switch {
 	case n.none():
-	case n.kind == Tombstone:
+	case n.kind() == Tombstone:
 		s.tombstones++
-	case n.kind == File:
+	case n.kind() == File:
 		s.files++
 		s.bytes += n.size
-	case n.kind == Symlink:
+	case n.kind() == Symlink:
 		s.symlinks++
 	default:
 		s.dirs++
@@ -277,15 +287,17 @@ func (b *bucket) stateHash() Hash {
 		}
 		return trieDomain.sum(row[:])
 	}
-	buf := make([]byte, 0, len(b.list)*itemSize)
+	list := listDomain.begin()
 	for _, n := range b.list {
-		buf = appendItem(buf, n.name, n.hash(), n.children().summed().state)
+		writeItem(list, n.name, n.hash(), n.children().summed().state)
 	}
-	return listDomain.sum(buf)
+	return listDomain.end(list)
 }
 
-// itemSize is about what an item takes, for a name as most are.
-const itemSize = 4 + 24 + 2*HashSize
+func writeItem(list *blake3.Hasher, name string, entry, below Hash) {
+	var scratch [4 + 60 + 2*HashSize]byte // enough for most names
+	list.Write(appendItem(scratch[:0], name, entry, below))
+}
 
 func appendItem(b []byte, name string, entry, below Hash) []byte {
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(name)))
@@ -308,13 +320,15 @@ func (b *bucket) contentHash(live uint32) Hash {
 		}
 		return trieDomain.sum(row[:])
 	}
-	nodes := b.live(make([]*node, 0, live))
-	slices.SortFunc(nodes, func(a, c *node) int { return strings.Compare(a.name, c.name) })
-	buf := make([]byte, 0, len(nodes)*itemSize)
-	for _, n := range nodes {
-		buf = appendItem(buf, n.name, n.contentHash(), n.children().summed().content)
+	nodes := b.live(make([]*node, 0, bucketSize))
+	if b.split != nil {
+		slices.SortFunc(nodes, func(a, c *node) int { return strings.Compare(a.name, c.name) })
 	}
-	return listDomain.sum(buf)
+	list := listDomain.begin()
+	for _, n := range nodes {
+		writeItem(list, n.name, n.contentHash(), n.children().summed().content)
+	}
+	return listDomain.end(list)
 }
 
 // live appends the children that are live, or have something live below. It passes over what holds tombstones alone.
@@ -376,28 +390,47 @@ func (t *Tree) descend(path string) *node {
 
 // Get returns the entry at path, nil if there is none.
 func (t *Tree) Get(path string) *Entry {
-	if n := t.at(path); n != nil {
-		return n.entry()
+	n := t.at(path)
+	if n == nil {
+		return nil
 	}
-	return nil
+	if n != t.got.node {
+		t.got = unpacked{n, n.entry()}
+	}
+	return t.got.entry
 }
 
-// Put sets the entry at path.
+// Put sets the entry at path. It keeps no reference to e itself.
 func (t *Tree) Put(path string, e *Entry) {
-	n := &t.top
-	for path != "" {
-		var name string
-		name, path = step(path)
+	dir, name := SplitPath(path)
+	n := t.touchDir(dir)
+	if name != "" {
 		n = t.touch(n, name)
 	}
-	n.packed = t.versions.pack(e)
+	n.packed = t.packer.pack(e)
+	t.lastPath, t.got = lookup{path, n}, unpacked{}
+}
+
+// touchDir is touch for all names of a path.
+func (t *Tree) touchDir(dir string) *node {
+	if d := t.lastDir; dir != "" && dir == d.path && d.node.below != nil && d.node.below.sums == nil {
+		return d.node // a directory without sums has none above it either
+	}
+	n := &t.top
+	for rest := dir; rest != ""; {
+		var name string
+		name, rest = step(rest)
+		n = t.touch(n, name)
+	}
+	t.lastDir = lookup{dir, n}
+	return n
 }
 
 // Remove drops the entry at path, as if it had never been: no tombstone is left. What lies below it stays.
 func (t *Tree) Remove(path string) {
 	if path != "" && t.at(path) != nil {
 		t.top.below.drop(path)
-		t.lastPath, t.lastDir = lookup{}, lookup{} // their nodes may have gone
+		t.lastPath, t.lastDir, t.got = lookup{}, lookup{}, unpacked{} // their nodes may have gone
 	}
 }
 
@@ -526,7 +559,7 @@ func (b *bucket) tombstones(dir string, each func(path string, n *node)) {
 		return
 	}
 	for _, n := range b.list {
-		if n.kind == Tombstone {
+		if n.kind() == Tombstone {
 			each(Join(dir, n.name), n)
 		}
 		if n.below != nil {

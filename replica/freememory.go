@@ -14,7 +14,8 @@ const (
 
 // freeMemory gives memory back, once, when all is done after much work.
 func (r *Replica) freeMemory(now time.Time) {
-	if r.worked < max(muchWork, len(r.records)/4) || r.paths.count(dirty) > 0 || r.commit.running || r.busy(changing|telling) {
+	if r.worked < max(muchWork, len(r.records)/4) || r.paths.count(dirty) > 0 || r.commit.running || r.reading ||
+		r.busy(changing|telling) {
 		return
 	}
 	if wait := restDelay - now.Sub(r.lastChange); wait > 0 {
@@ -26,10 +27,10 @@ func (r *Replica) freeMemory(now time.Time) {
 		r.paths.setTimed(dir, nil)
 	}
 	r.paths.shrink()
-	for _, rec := range r.records {
-		if rec.rare != nil {
-			rec.setBlocks(nil)
-		}
+	r.tree.Compact()
+	r.compactRecords()
+	if len(r.listed) == 0 {
+		r.listed = nil
 	}
 	for _, p := range r.peers {
 		p.queued, p.unacked = shrunk(p.queued), shrunk(p.unacked)
@@ -40,6 +41,7 @@ func (r *Replica) freeMemory(now time.Time) {
 		r.hashQueue, r.scanQueue = nil, nil
 	}
 	r.workers.Go(func() {
+		r.index.Unmap()
 		debug.FreeOSMemory()
 		debug.FreeOSMemory() // what pools hold goes the second time
 	})

@@ -68,7 +68,7 @@ func TestRecordHoldsAll(t *testing.T) {
 }
 
 // maxFileMemory is how many bytes of memory a file may take, names included.
-const maxFileMemory = 280
+const maxFileMemory = 250
 
 // fileMemory returns how many bytes of memory what is known of each of n files takes, once they are loaded: entry, record and name.
 func fileMemory(n int) float64 {
@@ -90,6 +90,7 @@ func fileMemory(n int) float64 {
 		})
 	}
 	r.tree.Root()
+	r.tree.Compact()
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	runtime.KeepAlive(r)

@@ -340,7 +340,7 @@ func (r *Replica) leaveDir(dir string) {
 // findLeft finds the directories that stand here and are not agreed, as an earlier run has left them.
 func (r *Replica) findLeft() {
 	for path, rec := range r.records {
-		if rec.disk().Kind == merkle.Dir && !r.tree.Get(path).Live() {
+		if rec.kind == merkle.Dir && !r.tree.Get(path).Live() {
 			r.paths.mark(path, leftBehind)
 		}
 	}

@@ -33,14 +33,36 @@ type rare struct {
 // spareRecords are made at a time: 4 KiB, so that what stays for long does not lie scattered among what does not.
 const spareRecords = 63
 
-// newRecord returns an empty record.
-func (s *state) newRecord() *record {
+// newRecord gives a path an empty record.
+func (s *state) newRecord(path string) *record {
 	if len(s.spare) == 0 {
 		s.spare = make([]record, spareRecords)
 	}
 	rec := &s.spare[0]
 	s.spare = s.spare[1:]
+	s.records[s.keys.Keep(path)] = rec
 	return rec
+}
+
+// spareRares are made at a time, for the same reason.
+const spareRares = 68
+
+// compactRecords drops the block lists, which must be in the index, and moves what else is rare side by side.
+func (s *state) compactRecords() {
+	var spare []rare
+	for _, rec := range s.records {
+		if rec.rare != nil {
+			rec.setBlocks(nil)
+		}
+		if rec.rare == nil {
+			continue
+		}
+		if len(spare) == 0 {
+			spare = make([]rare, spareRares)
+		}
+		spare[0] = *rec.rare
+		rec.rare, spare = &spare[0], spare[1:]
+	}
 }
 
 // disk returns what the path looks like on disk.
@@ -102,7 +124,7 @@ func (rec *record) setMore(more rare) {
 	case more.xattrHash.IsZero() && more.refused == "" && more.owner == "" && more.hint == 0 && more.blocks == nil && more.before == nil:
 		rec.rare = nil
 	case rec.rare == nil:
-		rec.rare = &more
+		rec.rare = new(more) // not its address: every call would allocate
 	default:
 		*rec.rare = more
 	}

@@ -96,10 +96,14 @@ func (r *Replica) load() error {
 	r.loadPuts()
 	r.dropTombstones(r.horizon)
 	r.findLeft()
-	r.compareAgreed(r.tree.Paths(), time.Now())
+	if len(left) > 0 || len(r.linked) > 0 { // readIndex knows neither what was recovered nor which names are one file
+		r.compareAgreed(r.tree.Paths(), time.Now())
+	}
+	r.noteUnfit(time.Now())
 	for path := range r.paths.with(leftBehind) {
 		r.paths.mark(path, lingering)
 	}
+	r.tree.Root() // the first hello needs it, and would share the processors with the first scan
 	return nil
 }
 
@@ -140,39 +144,24 @@ func (r *Replica) loadRecords() error {
 	}
 	r.log.Error("the index is damaged: what cannot be read of it is dropped and found again by a scan; nothing is deleted",
 		"values", len(flaws), "first", cause)
-	clear(r.records)
 	r.tree = merkle.Tree{}
 	return r.readIndex()
 }
 
-// readIndex has the records taken over as they are read: reading them takes as long as putting them in their places.
+// readIndex takes over the records as they are read. It marks those that differ from their entries.
 func (r *Replica) readIndex() error {
-	type item struct {
-		path string
-		index.Record
+	n, err := r.index.Len()
+	if err != nil {
+		return err
 	}
-	const batch = 512
-	read, done := make(chan []item, 4), make(chan struct{})
-	go func() {
-		defer close(done)
-		for list := range read {
-			for _, it := range list {
-				r.loadPath(it.path, it.Record)
-			}
-		}
-	}()
-	list := make([]item, 0, batch)
-	err := r.index.Load(func(path string, rec index.Record) error {
-		if list = append(list, item{path, rec}); len(list) == batch {
-			read <- list
-			list = make([]item, 0, batch)
+	r.records = make(map[string]*record, n)
+	return r.index.Load(func(path string, rec index.Record) error {
+		r.loadPath(path, rec)
+		if rec.Entry.Live() && rec.Disk.Kind == rec.Entry.Kind && !r.asAgreed(rec.Disk, rec.Entry) {
+			r.paths.mark(path, recordedAnew)
 		}
 		return nil
 	})
-	read <- list
-	close(read)
-	<-done
-	return err
 }
 
 // setAside moves a damaged index away.
@@ -226,8 +215,7 @@ func (r *Replica) reserve(mark merkle.Stamp) error {
 func (r *Replica) record(path string) *record {
 	rec := r.records[path]
 	if rec == nil {
-		rec = r.newRecord()
-		r.records[path] = rec
+		rec = r.newRecord(path)
 	}
 	return rec
 }

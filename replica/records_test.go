@@ -23,3 +23,24 @@ func TestWrittenDownInTime(t *testing.T) {
 		}
 	}
 }
+
+// TestMisfitIsFoundAtTheStart holds that a start marks a record which differs from its entry, and no other.
+func TestMisfitIsFoundAtTheStart(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "a", tree{"d/fits": "x", "d/differs": "y"})
+	until(t, "the files are agreed", func() (done bool) {
+		n.inLoop(func(r *Replica) { done = r.tree.Root().Files == 2 && r.paths.count(recordedAnew) == 0 })
+		return done
+	})
+	n.inLoop(func(r *Replica) {
+		r.records["d/differs"].mode ^= 0o100
+		r.paths.mark("d/differs", dirty)
+	})
+	n.stopNode()
+	var got []string
+	n.tune = func(r *Replica) { got = r.paths.sorted(misfit) }
+	n.start()
+	if len(got) != 1 || got[0] != "d/differs" {
+		t.Errorf("misfits at the start = %q, want d/differs", got)
+	}
+}

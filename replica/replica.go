@@ -9,11 +9,11 @@
 // The files by subject, in each line the one to begin with first:
 //
 //	the loop and its state         replica loop pathstate pathtable facts record freememory
-//	what is written down           records stored writeahead stamps recover syncerror
-//	what is found on disk          look spans scan ctime tick missing eventless unsteady
+//	what is written down           records stored writeahead stamps seen recover suspects syncerror
+//	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
-//	changes made here              flush publish order newdirs held move removeall
+//	changes made here              flush publish graft order newdirs held move removeall
 //	under the cluster's locks      locks loans barrier rebase bases lockedout absentholder outbatch mounted locknote
 //	undoing what a command did     undo snapshot
 //	sessions with peers            peer exchange members announce serveblocks offer sites
@@ -145,9 +145,10 @@ type Replica struct {
 type state struct {
 	tree    merkle.Tree
 	records map[string]*record
-	paths   pathTable // the paths at which something is under way
-	spare   []record  // allocated in advance
-	worked  int       // as muchWork counts, since the last rest
+	paths   pathTable      // the paths at which something is under way
+	spare   []record       // allocated in advance
+	keys    merkle.Strings // of records
+	worked  int            // as muchWork counts, since the last rest
 	stamps  stamps
 	seen    merkle.Vector // all changes up to here are in the tree
 	horizon merkle.Vector

@@ -52,7 +52,7 @@ func (r *Replica) startScan(dir string, first bool) {
 				return
 			}
 		}
-		s := &scan{r: r}
+		s := &scan{r: r, queued: make(chan struct{}, 1)}
 		s.dir(dir)
 		s.send()
 		r.post(func() { r.scanEnded(dir, first, begun) })
@@ -93,6 +93,7 @@ type scan struct {
 	r       *Replica
 	batch   []listing
 	entries int
+	queued  chan struct{} // has a token while a batch waits for the loop
 }
 
 // dir lists one directory, and then those in it.
@@ -163,17 +164,25 @@ func (s *scan) failed(path string, err error) {
 	})
 }
 
-// send hands what was listed to the loop.
+// send hands what was listed to the loop, once that has taken the batch before. So an edit or a peer's message waits for
+// one batch at most.
 func (s *scan) send() {
 	batch := s.batch
 	s.batch, s.entries = nil, 0
-	if len(batch) > 0 {
-		s.r.post(func() {
-			for _, l := range batch {
-				s.r.compare(l)
-			}
-		})
+	if len(batch) == 0 {
+		return
 	}
+	select {
+	case s.queued <- struct{}{}:
+	case <-s.r.ended:
+		return
+	}
+	s.r.post(func() {
+		<-s.queued
+		for _, l := range batch {
+			s.r.compare(l)
+		}
+	})
 }
 
 // compare compares a listing with the records. It looks again at each path that differs, because the listing may be

@@ -12,12 +12,11 @@ import (
 
 // loadPath takes over what an earlier run has saved of a path.
 func (r *Replica) loadPath(path string, from index.Record) {
-	rec := r.newRecord()
+	rec := r.newRecord(path)
 	rec.suspect, rec.ignored, rec.behind = from.Suspect, from.Ignored, from.Behind
 	rec.setDisk(from.Disk)
 	rec.setHint(from.Hint)
 	rec.setBefore(from.Before)
-	r.records[path] = rec
 	r.worked++
 	r.tellRefused(path, from.Disk)
 	if len(from.Before) > 0 {

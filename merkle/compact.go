@@ -1,0 +1,84 @@
+package merkle
+
+import "strings"
+
+// The garbage collector moves nothing. One small object that stays keeps its whole page, and after much work most pages
+// have one. So what stays for long is cut from chunks, which hold nothing else.
+
+// stringsChunk is how many bytes Strings takes at a time.
+const stringsChunk = 4 << 10
+
+// Strings keeps many short strings side by side. A chunk is freed when none of its strings is in use. The zero value is
+// ready.
+type Strings struct{ chunk *strings.Builder }
+
+// Keep returns a copy of s.
+func (k *Strings) Keep(s string) string {
+	if k.chunk == nil || k.chunk.Cap()-k.chunk.Len() < len(s) {
+		k.chunk = new(strings.Builder)
+		k.chunk.Grow(max(stringsChunk, len(s)))
+	}
+	k.chunk.WriteString(s)
+	return k.chunk.String()[k.chunk.Len()-len(s):]
+}
+
+// Compact moves the lists of the tree and their sums side by side, and takes their spare room away. It hashes nothing.
+func (t *Tree) Compact() {
+	if t.top.below != nil {
+		t.top.below = new(compaction).directory(t.top.below)
+	}
+}
+
+// A compaction has the unused parts of its chunks.
+type compaction struct {
+	buckets []bucket
+	lists   []*node
+	sums    []sums
+}
+
+// chunkItems is how many items a chunk of a compaction has. All three kinds then just fit into whole pages.
+const chunkItems = 1023
+
+// moved returns a copy of items that lies in a chunk.
+func moved[T any](chunk *[]T, items ...T) []T {
+	n := len(items)
+	if len(*chunk) < n {
+		*chunk = make([]T, chunkItems)
+	}
+	to := (*chunk)[:n:n]
+	*chunk = (*chunk)[n:]
+	copy(to, items)
+	return to
+}
+
+// fewNames is up to how many names the branches of a trie lose their sums. These take 15 bytes for each name of a
+// hundred. The next change there hashes all of the names again.
+const fewNames = 2 * bucketSize
+
+func (c *compaction) directory(b *bucket) *bucket {
+	b = &moved(&c.buckets, *b)[0]
+	c.contents(b)
+	return b
+}
+
+func (c *compaction) contents(b *bucket) {
+	if b.sums != nil {
+		b.sums = &moved(&c.sums, *b.sums)[0]
+	}
+	if b.split != nil {
+		b.split = (*[16]bucket)(moved(&c.buckets, b.split[:]...))
+		for i := range b.split {
+			if b.count <= fewNames {
+				b.split[i].sums = nil
+			}
+			c.contents(&b.split[i])
+		}
+		return
+	}
+	b.list = moved(&c.lists, b.list...)
+	for _, n := range b.list {
+		if n.below != nil {
+			n.below = c.directory(n.below)
+		}
+	}
+}
