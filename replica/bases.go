@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -22,14 +21,14 @@ import (
 )
 
 // A merge needs the base: the version from which both sides were made. So this node keeps the agreed contents of small
-// text files. It copies those that pass through memory at once. It reads all others when idle, the most recently
-// changed last. A path's record tells which base a change was made from.
+// text files. Those that pass through memory stay there, up to maxFresh, and are packed when the node is idle. It
+// reads all others then, the most recently changed last. A path's record tells which base a change was made from.
 
 const (
 	keepDelay   = 500 * time.Millisecond // the quiet time before files are read to be kept
 	keepFiles   = 64                     // files read at a time
 	keepBytes   = 1 << 20                // bytes read at a time
-	maxFresh    = 1 << 20                // bytes that wait in memory to be kept
+	maxFresh    = 32 << 20               // bytes that wait in memory to be kept
 	keptBases   = 2                      // how many of the newest versions in the history are searched for a base
 	keptListing = 2 * bases.DefaultMaxTexts
 )
@@ -39,6 +38,7 @@ type keeping struct {
 	bases      *bases.Store
 	opening    bool                   // the store is about to be opened, or was
 	fresh      map[merkle.Hash][]byte // not in the store yet
+	unpacked   []bases.Text           // the same, the oldest first, but for those that are being packed
 	freshBytes int
 	noTexts    map[merkle.Hash]bool // contents found not to be text, which no node keeps
 	listed     []string             // the paths that listBases found, in the order to keep them
@@ -67,7 +67,8 @@ func mayBeBase(e *merkle.Entry) bool {
 
 // keepFresh keeps a content that is in memory anyway.
 func (r *Replica) keepFresh(h merkle.Hash, data []byte) {
-	if !r.merges() || len(data) == 0 || len(data) > bases.MaxText || r.freshBytes+len(data) > maxFresh || r.fresh[h] != nil {
+	full := r.freshBytes+len(data) > maxFresh || len(r.fresh) >= bases.DefaultMaxTexts
+	if !r.merges() || len(data) == 0 || len(data) > bases.MaxText || full || r.fresh[h] != nil {
 		return
 	}
 	if textmerge.Check(data) != nil {
@@ -75,6 +76,7 @@ func (r *Replica) keepFresh(h merkle.Hash, data []byte) {
 		return
 	}
 	r.fresh[h] = bytes.Clone(data) // it may be part of a large message
+	r.unpacked = append(r.unpacked, bases.Text{Hash: h, Data: r.fresh[h]})
 	r.freshBytes += len(data)
 }
 
@@ -88,7 +90,7 @@ func (r *Replica) noteNoText(h merkle.Hash) {
 
 // keepLater marks the agreed content at path to be kept when the node is idle.
 func (r *Replica) keepLater(path string, e *merkle.Entry) {
-	if !r.listing || !mayBeBase(e) { // listBases will find it
+	if !r.listing || !mayBeBase(e) || r.fresh[e.Content] != nil { // listBases will find it, or it is kept from memory
 		return
 	}
 	if r.paths.count(baseUnkept) >= keptListing {
@@ -209,12 +211,19 @@ func (r *Replica) keepBases(now time.Time) {
 		return
 	}
 	r.reading = true
-	if !r.listing {
+	switch {
+	case len(r.unpacked) > 0:
+		r.keepSome(r.nextFresh(), nil)
+	case !r.listing:
 		r.listing = true
 		r.workers.Go(r.listBases)
-		return
+	default:
+		r.keepSome(nil, r.nextUnkept())
 	}
-	fresh, files := r.fresh, r.nextUnkept()
+}
+
+// keepSome has texts from memory packed, and files read for that.
+func (r *Replica) keepSome(fresh []bases.Text, files []unkept) {
 	r.workers.Go(func() {
 		err := r.keepTexts(fresh, files)
 		r.post(func() {
@@ -222,14 +231,27 @@ func (r *Replica) keepBases(now time.Time) {
 			if err != nil {
 				r.log.Debug("contents cannot be kept for merges", "cause", err)
 			}
-			for h, data := range fresh {
-				r.freshBytes -= len(data)
-				delete(r.fresh, h)
+			for _, t := range fresh {
+				r.freshBytes -= len(t.Data)
+				delete(r.fresh, t.Hash)
+			}
+			if len(fresh) > 0 && len(r.fresh) == 0 { // a map keeps its memory
+				r.fresh, r.unpacked = make(map[merkle.Hash][]byte), nil
 			}
 			r.wakeIn(0)
 		})
 	})
-	r.fresh = maps.Clone(fresh) // the loop must not change the map that the worker reads
+}
+
+// nextFresh takes the next texts in memory that are to be packed.
+func (r *Replica) nextFresh() []bases.Text {
+	n := 0
+	for size := 0; n < min(len(r.unpacked), keepFiles) && size < keepBytes; n++ {
+		size += len(r.unpacked[n].Data)
+	}
+	next := slices.Clone(r.unpacked[:n])
+	r.unpacked = r.unpacked[n:]
+	return next
 }
 
 // fetchedFrom tells whether a peer is working through announcements, and may be fetching content. A stuck peer does not
@@ -294,12 +316,11 @@ func (r *Replica) nextUnkept() (files []unkept) {
 	return files
 }
 
-// keepTexts reads files and keeps those that are texts, and what came along in memory.
-func (r *Replica) keepTexts(fresh map[merkle.Hash][]byte, files []unkept) error {
+// keepTexts keeps texts from memory, and those of some files that are texts.
+func (r *Replica) keepTexts(texts []bases.Text, files []unkept) error {
 	defer r.folder.Turn.Last()()
-	var texts []bases.Text
 	for _, f := range files {
-		if fresh[f.content] != nil || r.bases.Has(f.content) {
+		if r.bases.Has(f.content) {
 			continue
 		}
 		data, err := r.readText(f.path, f.content, f.size)
@@ -312,9 +333,6 @@ func (r *Replica) keepTexts(fresh map[merkle.Hash][]byte, files []unkept) error 
 		if r.ctx.Err() != nil {
 			return nil
 		}
-	}
-	for h, data := range fresh {
-		texts = append(texts, bases.Text{Hash: h, Data: data})
 	}
 	return r.bases.Put(texts)
 }

@@ -49,10 +49,11 @@ type built struct {
 	entry *merkle.Entry // what is to be
 	temp  string
 
-	disk   index.Disk
-	blocks merkle.BlockList
-	late   bool // a directory whose mode and attributes are set when it is in place
-	err    error
+	disk     index.Disk
+	blocks   merkle.BlockList
+	fromData bool // it was written from the bytes that came along, which have its hash
+	late     bool // a directory whose mode and attributes are set when it is in place
+	err      error
 }
 
 // openBuild returns the build that gathers a directory's contents, or nil if there is none or it is closed.
@@ -258,6 +259,7 @@ func (r *Replica) writeBuilt(w *built) (err error) {
 	if w.blocks, err = transfer.ListOfSmall(in.path, e, in.data); err != nil {
 		return err
 	}
+	w.fromData = true
 	w.disk, _, err = r.folder.WriteWhole(w.temp, e, in.data)
 	return err
 }

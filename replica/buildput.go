@@ -102,6 +102,9 @@ func (r *Replica) landBuilt(b *build) {
 			if w.entry.Kind == merkle.File { // a symlink was made anew, not from in.temp
 				in.temp = ""
 			}
+			if w.fromData {
+				r.keepFresh(w.entry.Content, in.data)
+			}
 			r.finish(in, w.entry)
 			r.endIncoming(in)
 		}
