@@ -22,11 +22,24 @@ func (r *Root) writeFile(l Label, path string, data []byte, perm uint32, mtime i
 	if r.fd < 0 {
 		return Info{}, fs.ErrClosed
 	}
-	fd, err := r.open(r.fd, path, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_NOFOLLOW, perm)
+	return r.writeFileIn(l, r.fd, path, plainFile{data: data, perm: perm, mtime: mtime})
+}
+
+// A plainFile is all that WriteFile gives a file.
+type plainFile struct {
+	data  []byte
+	perm  uint32
+	mtime int64
+	bare  bool // it is known to have no extended attributes
+}
+
+// writeFileIn makes a file below an open directory.
+func (r *Root) writeFileIn(l Label, dir int, path string, f plainFile) (Info, error) {
+	fd, err := r.open(dir, path, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_NOFOLLOW, f.perm)
 	if err != nil {
 		return Info{}, err
 	}
-	info, err := r.fill(l, fd, data, perm, mtime)
+	info, err := r.fill(l, fd, f)
 	if closed := unix.Close(fd); err == nil {
 		err = closed
 	}
@@ -34,25 +47,27 @@ func (r *Root) writeFile(l Label, path string, data []byte, perm uint32, mtime i
 }
 
 // fill writes a new file, and gives it what WriteFile says.
-func (r *Root) fill(l Label, fd int, data []byte, perm uint32, mtime int64) (Info, error) {
-	for len(data) > 0 {
+func (r *Root) fill(l Label, fd int, f plainFile) (Info, error) {
+	for data := f.data; len(data) > 0; {
 		n, err := openAgain(func() (int, error) { return unix.Write(fd, data) })
 		if err != nil {
 			return Info{}, err
 		}
 		data = data[n:]
 	}
-	if _, err := r.writeXattrs(l, fd, nil); err != nil {
-		return Info{}, err
+	if !f.bare {
+		if _, err := r.writeXattrs(l, fd, nil); err != nil {
+			return Info{}, err
+		}
 	}
-	if err := again(func() error { return futimens(fd, mtime) }); err != nil {
+	if err := again(func() error { return futimens(fd, f.mtime) }); err != nil {
 		return Info{}, err
 	}
 	info, err := fstat(fd)
-	if err != nil || info.Mode == perm {
+	if err != nil || info.Mode == f.perm {
 		return info, err
 	}
-	if err := again(func() error { return unix.Fchmod(fd, perm) }); err != nil { // the umask has narrowed it, or an ACL that it inherited
+	if err := again(func() error { return unix.Fchmod(fd, f.perm) }); err != nil { // the umask has narrowed it, or an ACL that it inherited
 		return Info{}, err
 	}
 	return fstat(fd)

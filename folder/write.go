@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
-	"time"
 
 	"resonate/beneath"
 	"resonate/index"
@@ -15,8 +14,8 @@ import (
 // WriteWhole creates the file temp with data and the metadata of an entry. made tells that the file exists, even after
 // an error.
 func (fo *Folder) WriteWhole(temp string, e *merkle.Entry, data []byte) (disk index.Disk, made bool, err error) {
-	if n, hole := run(data, 0); n == len(data) && !hole && len(e.Xattrs) == 0 && !fo.o.KeepOwner {
-		return fo.writePlain(temp, e, data)
+	if fo.IsPlain(e, data) {
+		return fo.writePlain(fo.Root, temp, e, data)
 	}
 	f, err := fo.Root.Create("fetch.create", temp, 0o600)
 	if err != nil {
@@ -31,15 +30,43 @@ func (fo *Folder) WriteWhole(temp string, e *merkle.Entry, data []byte) (disk in
 	return disk, true, errors.Join(err, f.Close())
 }
 
-// writePlain is WriteWhole for a short file that has nothing but its bytes, a mode and an mtime, as most have.
-func (fo *Folder) writePlain(temp string, e *merkle.Entry, data []byte) (disk index.Disk, made bool, err error) {
-	info, err := fo.Root.WriteFile("fetch.create", temp, data, e.Mode&fo.AppliedMode(), e.MTime)
+// IsPlain tells whether a file or directory has nothing but bytes without holes, a mode and an mtime, as most have.
+func (fo *Folder) IsPlain(e *merkle.Entry, data []byte) bool {
+	n, hole := run(data, 0)
+	return n == len(data) && !hole && len(e.Xattrs) == 0 && !fo.o.KeepOwner
+}
+
+// A fileWriter is the root of the folder, or a temporary directory in it.
+type fileWriter interface {
+	WriteFile(l beneath.Label, path string, data []byte, perm uint32, mtime int64) (beneath.Info, error)
+}
+
+// writePlain is WriteWhole for a plain file.
+func (fo *Folder) writePlain(in fileWriter, temp string, e *merkle.Entry, data []byte) (disk index.Disk, made bool, err error) {
+	info, err := in.WriteFile("fetch.create", temp, data, e.Mode&fo.AppliedMode(), e.MTime)
 	if err == nil {
 		err = fo.Root.At("fetch.complete")
 	}
-	disk = DiskOf(info)
-	Attributes{Looked: time.Now().UnixNano()}.On(&disk)
-	return disk, !errors.Is(err, fs.ErrExist), err
+	return plainDisk(info), !errors.Is(err, fs.ErrExist), err
+}
+
+// WritePlainIn is WriteWhole for a plain file that lies directly in a temporary directory.
+func (fo *Folder) WritePlainIn(dir *beneath.OwnDir, temp string, e *merkle.Entry, data []byte) (index.Disk, error) {
+	disk, _, err := fo.writePlain(dir, temp, e, data)
+	return disk, err
+}
+
+// FinishPlain gives a plain temporary directory the mode of its entry and an mtime, and returns its record.
+func (fo *Folder) FinishPlain(dir *beneath.OwnDir, e *merkle.Entry, mtime int64) (index.Disk, error) {
+	info, err := dir.Finish("build.mtime", e.Mode&fo.AppliedMode(), mtime)
+	return plainDisk(info), err
+}
+
+// plainDisk returns the record of what was just written without attributes.
+func plainDisk(info beneath.Info) index.Disk {
+	disk := DiskOf(info)
+	Attributes{Looked: disk.Checked}.On(&disk)
+	return disk
 }
 
 // Dress gives a temporary file that has all its bytes the metadata of its entry.

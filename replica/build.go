@@ -4,12 +4,10 @@ import (
 	"errors"
 	"time"
 
-	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/transfer"
 )
 
 // This node gathers a peer's new directory until all that is announced below it has arrived. A worker writes it as a
@@ -212,82 +210,4 @@ func (r *Replica) spoilBuilds(dir string) {
 			b.spoiled = true
 		}
 	}
-}
-
-// writeBuild writes a build as a temporary directory. It leaves out what it cannot write, which then comes in by
-// itself. It runs beside the loop.
-func (r *Replica) writeBuild(b *build) {
-	for _, w := range b.built {
-		if b.err = r.ctx.Err(); b.err != nil {
-			return
-		}
-		w.temp = b.temp + w.in.path[len(b.top):]
-		if w.err = r.writeBuilt(w); w.err == nil || w.entry.IsDir() {
-			continue
-		}
-		if err := r.root.Remove("build.remove", w.temp); err != nil && !folder.Absent(err) {
-			b.err = err // the broken file must not be renamed in with the build
-			return
-		}
-	}
-	// Directories get their attributes last: a mode may forbid writing in them, and ACLs would be inherited.
-	for i := len(b.built) - 1; i >= 0; i-- {
-		if w := b.built[i]; w.entry.IsDir() && w.err == nil {
-			if b.err = r.dressDir(w, i == 0); b.err != nil {
-				return
-			}
-		}
-	}
-	b.err = b.built[0].err
-}
-
-// writeBuilt makes one path of a build.
-func (r *Replica) writeBuilt(w *built) (err error) {
-	e, in := w.entry, w.in
-	switch {
-	case e.IsDir():
-		return r.root.Mkdir("build.mkdir", w.temp, 0o700)
-	case e.Kind == merkle.Symlink:
-		w.disk, err = r.folder.WriteLink(w.temp, e)
-		return err
-	case in.temp != "":
-		w.disk, w.blocks = in.disk, in.fetched
-		now, err := r.root.MoveTold("build.move", in.temp, w.temp)
-		r.leftNow(&w.disk, now)
-		return err
-	}
-	if w.blocks, err = transfer.ListOfSmall(in.path, e, in.data); err != nil {
-		return err
-	}
-	w.fromData = true
-	w.disk, _, err = r.folder.WriteWhole(w.temp, e, in.data)
-	return err
-}
-
-// buildLabels are those of the attributes of directories in a build.
-var buildLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", Chmod: "build.chmod"}
-
-// dressDir sets the attributes and mtime of a directory in a build. The top one must stay writable for its owner until
-// it is in place: a rename into another directory changes it (rename(2): EACCES).
-func (r *Replica) dressDir(w *built, top bool) error {
-	const writable = 0o700
-	if w.late = top && w.entry.Mode&writable != writable; !w.late {
-		if err := r.folder.PutAttributes(buildLabels, w.temp, w.entry, &w.disk); err != nil {
-			return err
-		}
-	}
-	if w.in.hint != 0 {
-		if err := r.root.SetMTime("build.mtime", w.temp, w.in.hint); err != nil {
-			return err
-		}
-	}
-	info, err := r.root.Lstat(w.temp)
-	if err != nil {
-		return err
-	}
-	if info.Kind != beneath.Dir {
-		return errChangedHere
-	}
-	w.disk = folder.WithAttributes(folder.DiskOf(info), w.disk)
-	return nil
 }

@@ -106,6 +106,7 @@ func (r *Replica) landBuilt(b *build) {
 				r.keepFresh(w.entry.Content, in.data)
 			}
 			r.finish(in, w.entry)
+			r.noteFit(in.path, w.disk, w.entry)
 			r.endIncoming(in)
 		}
 	}

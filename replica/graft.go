@@ -122,7 +122,9 @@ func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int
 		}
 		attrs, disk := r.contentRead(path, res)
 		r.setDisk(path, disk, res.blocks)
-		r.publishEntry(path, reconcile.Publish(nil, &attrs, by), res.data, false)
+		e := reconcile.Publish(nil, &attrs, by)
+		r.publishEntry(path, e, res.data, false)
+		r.noteFit(path, disk, e)
 	}
 	return left
 }

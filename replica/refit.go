@@ -67,6 +67,13 @@ func (r *Replica) noteUnfit(now time.Time) {
 	r.paths.unmarkAll(recordedAnew)
 }
 
+// noteFit spares noteUnfit a path whose record and entry are at hand, if these fit and its file has no other name.
+func (r *Replica) noteFit(path string, disk index.Disk, e *merkle.Entry) {
+	if e.Link.IsZero() && r.inodes[disk.Inode] == nil && !r.at(path).is(refitted) && r.asAgreed(disk, e) {
+		r.paths.unmark(path, recordedAnew)
+	}
+}
+
 // compareAgreed marks those of paths whose record differs from the agreed entry.
 func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 	links := make(map[merkle.Hash]bool)

@@ -1,0 +1,119 @@
+package replica
+
+import (
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/transfer"
+)
+
+// An openDir is the directory of a build that its writer is in.
+type openDir struct {
+	root *beneath.Root
+	*beneath.OwnDir
+}
+
+// enter opens a directory, unless that is the open one.
+func (d *openDir) enter(path string) (err error) {
+	if d.OwnDir == nil || d.Path() != path {
+		d.leave()
+		d.OwnDir, err = d.root.OpenOwnDir(path)
+	}
+	return err
+}
+
+func (d *openDir) leave() {
+	if d.OwnDir != nil {
+		d.Close()
+		d.OwnDir = nil
+	}
+}
+
+// writeBuild writes a build as a temporary directory. It leaves out what it cannot write, which then comes in by
+// itself. It runs beside the loop.
+func (r *Replica) writeBuild(b *build) {
+	dir := &openDir{root: r.root}
+	defer dir.leave()
+	for _, w := range b.built {
+		if b.err = r.ctx.Err(); b.err != nil {
+			return
+		}
+		w.temp = b.temp + w.in.path[len(b.top):]
+		if w.err = r.writeBuilt(w, dir); w.err == nil || w.entry.IsDir() {
+			continue
+		}
+		if err := r.root.Remove("build.remove", w.temp); err != nil && !folder.Absent(err) {
+			b.err = err // the broken file must not be renamed in with the build
+			return
+		}
+	}
+	// Directories get their attributes last: a mode may forbid writing in them, and ACLs would be inherited.
+	for i := len(b.built) - 1; i >= 0; i-- {
+		if w := b.built[i]; w.entry.IsDir() && w.err == nil {
+			if b.err = r.dressDir(w, i == 0, dir); b.err != nil {
+				return
+			}
+		}
+	}
+	b.err = b.built[0].err
+}
+
+// writeBuilt makes one path of a build.
+func (r *Replica) writeBuilt(w *built, dir *openDir) (err error) {
+	e, in := w.entry, w.in
+	switch {
+	case e.IsDir():
+		return r.root.Mkdir("build.mkdir", w.temp, 0o700)
+	case e.Kind == merkle.Symlink:
+		w.disk, err = r.folder.WriteLink(w.temp, e)
+		return err
+	case in.temp != "":
+		w.disk, w.blocks = in.disk, in.fetched
+		now, err := r.root.MoveTold("build.move", in.temp, w.temp)
+		r.leftNow(&w.disk, now)
+		return err
+	}
+	if w.blocks, err = transfer.ListOfSmall(in.path, e, in.data); err != nil {
+		return err
+	}
+	w.fromData = true
+	if above, _ := merkle.SplitPath(w.temp); r.folder.IsPlain(e, in.data) && dir.enter(above) == nil {
+		w.disk, err = r.folder.WritePlainIn(dir.OwnDir, w.temp, e, in.data)
+		return err
+	}
+	w.disk, _, err = r.folder.WriteWhole(w.temp, e, in.data)
+	return err
+}
+
+// buildLabels are those of the attributes of directories in a build.
+var buildLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", Chmod: "build.chmod"}
+
+// dressDir sets the attributes and mtime of a directory in a build. The top one must stay writable for its owner until
+// it is in place: a rename into another directory changes it (rename(2): EACCES).
+func (r *Replica) dressDir(w *built, top bool, dir *openDir) (err error) {
+	const writable = 0o700
+	w.late = top && w.entry.Mode&writable != writable
+	if !w.late && w.in.hint != 0 && r.folder.IsPlain(w.entry, nil) && dir.enter(w.temp) == nil {
+		w.disk, err = r.folder.FinishPlain(dir.OwnDir, w.entry, w.in.hint)
+		return err
+	}
+	if !w.late {
+		if err := r.folder.PutAttributes(buildLabels, w.temp, w.entry, &w.disk); err != nil {
+			return err
+		}
+	}
+	if w.in.hint != 0 {
+		if err := r.root.SetMTime("build.mtime", w.temp, w.in.hint); err != nil {
+			return err
+		}
+	}
+	info, err := r.root.Lstat(w.temp)
+	if err != nil {
+		return err
+	}
+	if info.Kind != beneath.Dir {
+		return errChangedHere
+	}
+	w.disk = folder.WithAttributes(folder.DiskOf(info), w.disk)
+	return nil
+}
