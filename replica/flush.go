@@ -20,10 +20,13 @@ func (r *Replica) flush(now time.Time) {
 		return
 	}
 	defer r.ageChanges()
+	if r.awaitsVerdict(now) {
+		return
+	}
 	r.joinLinks()
 	guarded := r.changesToDo(reconcile.DoJudge, reconcile.Unjudged, now)
 	verdict, counted := r.judgeBurst(guarded, now)
-	if len(guarded) > 0 && !r.checkMarker() {
+	if len(guarded) > 0 && !r.checkMarker() || r.awaitsVerdict(now) {
 		return
 	}
 	if verdict == reconcile.Hold {
@@ -40,8 +43,27 @@ func (r *Replica) flush(now time.Time) {
 			passed[i] = c.path
 		}
 		r.guard.Passed(passed, now)
+		r.pruneDirs()
 	}
 	r.publishChanges(verdict, nil)
+}
+
+// awaitsVerdict tells whether all changes are deletions, and the guard has nothing new to say of them yet. To ask for
+// the steps of thousands in each turn would take longer than to delete them.
+func (r *Replica) awaitsVerdict(now time.Time) bool {
+	if r.judgeAt.IsZero() {
+		return false
+	}
+	for _, c := range r.paths.changes() {
+		if c.attrs != nil || c.judged {
+			return false
+		}
+	}
+	if wait := r.judgeAt.Sub(now); wait > 0 {
+		r.wakeIn(wait)
+		return true
+	}
+	return r.paths.count(changedHere) > fewChanges && !r.drained(r.judgeAt)
 }
 
 // changesToDo returns the changes whose next step is an action, given a verdict.
@@ -65,11 +87,14 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 		waiting = r.toJudge(counted, now)
 		verdict, again = r.guard.Judge(waiting, now)
 	}
+	if r.judgeAt = (time.Time{}); verdict == reconcile.Wait {
+		r.judgeAt = now.Add(again)
+	}
 	switch {
 	case r.guard.Burst == reconcile.Burst{}:
 	case len(guarded) > 0 && !r.scanned: // judged as a whole, when the folder has been seen as a whole
 		verdict, again = reconcile.Wait, time.Second
-	case verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && !r.drained():
+	case verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && !r.drained(r.guarded):
 		verdict, again = reconcile.Wait, maxDrain
 	}
 	if verdict == reconcile.Wait {

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"resonate/beneath"
@@ -24,7 +26,7 @@ func (r *Replica) subtreeRead(t *subtree) {
 		dirs[p.path] = true
 	}
 	plain := r.setApart(t)
-	if token, uses, ok := r.lockSubtree(t); ok {
+	if token, uses, ok := r.lockBelow(slices.Collect(maps.Keys(dirs))); ok {
 		r.publishChanges(reconcile.Go, func(c *change) bool { return dirs[c.path] && !r.guards(c) })
 		plain = r.graft(t, plain, token)
 		r.endUses(uses)
@@ -75,20 +77,20 @@ func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) 
 	return r.at(job.path).facts&^(inbound|runnable|retrying) == 0 && r.stillAsRead(job, res, survey)
 }
 
-// lockSubtree uses the locks of all below the directories of a subtree. ok is false if this node lacks one, or if
-// something else keeps a directory from being published now.
-func (r *Replica) lockSubtree(t *subtree) (token merkle.Token, uses []locking.Scope, ok bool) {
+// lockBelow uses the locks of all below some directories. ok is false if this node lacks one, or if something else keeps
+// a directory from being published now.
+func (r *Replica) lockBelow(dirs []string) (token merkle.Token, uses []locking.Scope, ok bool) {
 	state := r.lockState(time.Now())
 	if r.o.Mode == Receive || r.anyHold() || len(r.lent) > 0 || state != reconcile.NoLocks && state != reconcile.LocksGranted {
 		return token, nil, false
 	}
-	for _, p := range t.portions {
-		ok = !r.at(p.path).change.gathers() && r.lockAwaited(p.path) == 0
+	for _, dir := range dirs {
+		ok = !r.at(dir).change.gathers() && r.lockAwaited(dir) == 0
 		if ok && state == reconcile.LocksGranted {
-			s := locking.Scope{Kind: locking.Tree, Path: p.path}
+			s := locking.Scope{Kind: locking.Tree, Path: dir}
 			var had merkle.Token
 			var used bool
-			if had, used, ok = r.lockOf(s, p.path); used {
+			if had, used, ok = r.lockOf(s, dir); used {
 				uses = append(uses, s)
 			}
 			token = higher(token, had)

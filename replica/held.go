@@ -152,10 +152,10 @@ func (r *Replica) endHeld(path string) {
 // maxDrain bounds how long deletions wait for what the watcher has not handed over yet.
 const maxDrain = 100 * time.Millisecond
 
-// drained tells whether the loop has seen all events up to a moment after the last deletion was found. If not, it
-// flushes the watcher: on a busy machine the rest of a burst may be late.
-func (r *Replica) drained() bool {
-	if r.drainedUpTo.After(r.guarded) {
+// drained tells whether the loop has seen all events up to a moment. If not, it flushes the watcher: on a busy machine
+// the rest of a burst may be late.
+func (r *Replica) drained(upTo time.Time) bool {
+	if r.drainedUpTo.After(upTo) {
 		return true
 	}
 	if r.draining {

@@ -20,7 +20,9 @@ func (r *Replica) foundMissing(path string, scan bool) {
 
 func (r *Replica) foundMissingBelow(path string, scan bool) {
 	for below := range r.tree.All(path) {
-		r.missing(below, scan)
+		if c := r.at(below).change; c == nil || c.attrs != nil || c.scan { // else an event has told of it already
+			r.missing(below, scan)
+		}
 	}
 }
 

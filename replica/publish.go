@@ -58,6 +58,7 @@ type publishing struct {
 	scanLane      lane
 	guard         reconcile.Guard
 	guarded       time.Time // when the last deletion or rewrite was found
+	judgeAt       time.Time // when the guard is to be asked again about changes that wait; zero: none does
 	draining      bool      // all events up to now are being waited for
 	drainedUpTo   time.Time // all events up to then have been seen
 	scans         int       // under way

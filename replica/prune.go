@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"errors"
+	"io/fs"
+
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// A directory that has gone with many files leaves the tree in one step, as a new one enters it (graft.go): under one
+// lock, and with one look at the disk. If anything else is under way in it, each deletion takes its own steps.
+
+// pruneDirs publishes the deletions of such directories. The guard has let all pass that wait.
+func (r *Replica) pruneDirs() {
+	if r.paths.count(changedHere) <= fewChanges || r.folds {
+		return
+	}
+	var tops []string
+	for path := range r.paths.with(changedHere) {
+		if above, _ := merkle.SplitPath(path); !r.foundGone(above) && r.foundGone(path) && r.tree.Below(path).Files > fewChanges {
+			tops = append(tops, path)
+		}
+	}
+	for _, dir := range tops {
+		r.prune(dir)
+	}
+}
+
+// prune publishes the deletion of a directory with all in it, if nothing speaks against that.
+func (r *Replica) prune(dir string) {
+	token, uses, ok := r.lockBelow([]string{dir})
+	if !ok {
+		return
+	}
+	defer r.endUses(uses)
+	gone := r.plainlyGone(dir)
+	if _, err := r.root.Lstat(dir); gone == nil || !errors.Is(err, fs.ErrNotExist) || r.root.At("publish") != nil {
+		return
+	}
+	by, err := r.author()
+	if err != nil {
+		return
+	}
+	by.Token = token
+	op := &operation{from: dir, state: r.tree.State(dir), by: by, entries: len(gone)}
+	r.stamped(by)
+	for _, g := range gone {
+		tombstone := reconcile.Publish(g.agreed, nil, by)
+		r.paths.setChange(g.path, nil)
+		r.dropDisk(g.path)
+		r.noteBefore(g.path, g.agreed, tombstone)
+		r.agreeUntold(g.path, tombstone)
+		r.paths.unmark(g.path, recordedAnew) // nothing is left to compare
+	}
+	r.tellAll(op, nil)
+	r.noteOperation(op, nil)
+	r.resume(dir)
+}
+
+// A deleted is a path that has gone, with what is agreed of it.
+type deleted struct {
+	path   string
+	agreed *merkle.Entry
+}
+
+// plainlyGone returns all that lives at and below a directory, if a user has deleted each of it, and nothing else is
+// known of any. Otherwise it returns nil.
+func (r *Replica) plainlyGone(dir string) []deleted {
+	gone := []deleted{{dir, r.tree.Get(dir)}}
+	for path, e := range r.tree.All(dir) {
+		if e.Live() {
+			gone = append(gone, deleted{path, e})
+		}
+	}
+	const chores = dirty | recordedAnew | baseUnkept | mtimeDue | mtimeSet
+	for _, g := range gone {
+		p := r.at(g.path)
+		if c := p.change; p.facts&^chores != changedHere || c.attrs != nil || c.cause != reconcile.Edited || c.together ||
+			!g.agreed.Live() || !c.judged && !g.agreed.IsDir() {
+			return nil
+		}
+	}
+	return gone
+}
