@@ -84,7 +84,8 @@ func (r *Replica) tendFolder(now time.Time) {
 		r.startScan("", false)
 	}
 	if r.scanned && r.unclean && !r.busy(reconcile.Hashing) {
-		r.unclean = false // what changes from now on, somebody changed
+		r.unclean = false  // what changes from now on, somebody changed
+		r.commit.due = now // also if the node is killed
 	}
 	r.readUnsteady(now)
 	r.endPause(now)
