@@ -74,6 +74,14 @@ func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
 	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
 }
 
+// lookAtAttributes finds a change of the attributes of a file that this node has just renamed. The event of that change
+// names the old path.
+func (r *Replica) lookAtAttributes(path string) {
+	if info, err := r.root.Lstat(path); err == nil && !r.attributesAsRecorded(path, info) {
+		r.look(path, false)
+	}
+}
+
 // unroundedMTime returns the mtime of a change. That is the agreed one if content and mtime are as the node has left
 // them: the disk may know whole seconds only.
 func (r *Replica) unroundedMTime(c *change) int64 {

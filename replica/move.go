@@ -343,6 +343,7 @@ func (r *Replica) move(op *operation) bool {
 		}
 	}
 	r.lookAgain(op)
+	r.lookAtAttributes(op.to)
 	r.resume(op.from)
 	r.resume(op.to)
 	return true
