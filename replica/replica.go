@@ -16,7 +16,7 @@
 //	changes made here              flush publish graft order newdirs held move removeall
 //	under the cluster's locks      locks loans barrier rebase bases lockedout absentholder outbatch mounted locknote
 //	undoing what a command did     undo snapshot
-//	sessions with peers            peer exchange members announce serveblocks offer sites
+//	sessions with peers            peer exchange seen members announce serveblocks offer sites
 //	what peers have told           incoming advance fetch prefetch twins
 //	putting it in place            apply putfile putdir build buildput inbatch crossdevice deleteddirs temp restore
 //	what this disk cannot have     refused shelf respell
