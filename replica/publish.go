@@ -123,6 +123,9 @@ func (r *Replica) changed(c *change) {
 		r.guarded = time.Now()
 	}
 	dir, _ := merkle.SplitPath(c.path)
+	if c.attrs != nil && r.at(dir).hashing != nil && r.unknown(dir) { // it waits for its files, and has to go before this one
+		r.look(dir, c.scan)
+	}
 	c.under = r.at(dir).change
 	r.paths.setChange(c.path, c)
 }

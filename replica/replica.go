@@ -18,7 +18,7 @@
 //	undoing what a command did     undo snapshot
 //	sessions with peers            peer exchange seen members announce serveblocks offer sites
 //	what peers have told           incoming advance fetch prefetch twins
-//	putting it in place            apply putfile putdir build buildput inbatch crossdevice deleteddirs temp restore
+//	putting it in place            apply putfile putdir build buildwrite buildput inbatch crossdevice deleteddirs temp restore
 //	what this disk cannot have     refused shelf respell
 //	files on demand                ondemand readahead evict pins renames
 //	nodes that differ              mode sendonly receiveonly witness pause

@@ -135,14 +135,7 @@ func (r *Replica) readSubtrees(now time.Time) {
 		if l.reading || len(l.dirs) == 0 || r.outruns(now) {
 			continue
 		}
-		t := l.next()
-		l.reading = true
-		for _, p := range t.portions {
-			for _, s := range p.files[:p.count] {
-				t.jobs = append(t.jobs, hashJob{path: s.path, size: s.info.Size, scan: l.scan, seen: r.reports, subtree: t, at: len(t.jobs)})
-			}
-		}
-		t.results = make([]hashResult, t.left)
+		t := l.begin(r.reports)
 		if t.left == 0 {
 			r.subtreeRead(t)
 			r.wakeIn(0)
@@ -172,6 +165,19 @@ func (r *Replica) outruns(now time.Time) bool {
 		r.wakeIn(dealtTime)
 	}
 	return behind
+}
+
+// begin takes the next subtree, and makes its jobs. seen is how often the watcher has reported something.
+func (l *lane) begin(seen int) *subtree {
+	t := l.next()
+	l.reading = true
+	t.jobs, t.results = make([]hashJob, 0, t.left), make([]hashResult, t.left)
+	for _, p := range t.portions {
+		for _, s := range p.files[:p.count] {
+			t.jobs = append(t.jobs, hashJob{path: s.path, size: s.info.Size, scan: l.scan, seen: seen, subtree: t, at: len(t.jobs)})
+		}
+	}
+	return t
 }
 
 // next takes what a peer can put in place at a time. It cuts a directory from those in it only if they never fit
