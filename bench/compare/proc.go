@@ -106,6 +106,13 @@ func parsePSS(text []byte) (int64, error) {
 	return 0, errors.New("no Pss in smaps_rollup")
 }
 
+// parseWritten finds the bytes written in the text of /proc/PID/io: proc_pid_io(5). 0: it does not tell.
+func parseWritten(text []byte) (n int64) {
+	_, rest, _ := bytes.Cut(text, []byte("wchar:"))
+	_, _ = fmt.Sscan(string(rest), &n)
+	return n
+}
+
 func readPSS(pid int) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {

@@ -54,3 +54,11 @@ func TestParseCounters(t *testing.T) {
 		t.Error("parseLoopback took a text without a loopback interface")
 	}
 }
+
+func TestParseWritten(t *testing.T) {
+	for text, want := range map[string]int64{"rchar: 1\nwchar: 23\nsyscr: 4\n": 23, "rchar: 1\n": 0, "": 0} {
+		if got := parseWritten([]byte(text)); got != want {
+			t.Errorf("parseWritten(%q) = %d, want %d", text, got, want)
+		}
+	}
+}

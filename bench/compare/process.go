@@ -131,6 +131,16 @@ func (c *crew) cpu() time.Duration {
 	return sum
 }
 
+// written gives how many bytes the running processes have written so far, to files and sockets, with those of their
+// children that have ended. It is 0 where the system does not tell.
+func (c *crew) written() (sum int64) {
+	for _, s := range c.family() {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.pid)) // it may have ended
+		sum += parseWritten(text)
+	}
+	return sum
+}
+
 // memory gives the proportional set size of all running processes, in bytes. ok is false where the system does not tell.
 func (c *crew) memory() (sum int64, ok bool) {
 	for _, s := range c.family() {

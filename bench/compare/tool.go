@@ -153,10 +153,16 @@ func prepareResonate(_ context.Context, p *pair) error {
 	return nil
 }
 
-func startResonate(_ context.Context, p *pair) error {
+func startResonate(_ context.Context, p *pair) error { return startDaemons(p) }
+
+// startDaemons starts resonate in both folders, with more flags in the first.
+func startDaemons(p *pair, first ...string) error {
 	for i, dir := range []string{p.b, p.a} { // the daemons may start in any order
-		port, peer := fmt.Sprint(p.ports[i]), fmt.Sprintf("127.0.0.1:%d", p.ports[1-i])
-		if err := p.crew.spawn(p.resonate, "-dir", dir, "-port", port, "-peer", peer); err != nil {
+		args := []string{"-dir", dir, "-port", fmt.Sprint(p.ports[i]), "-peer", fmt.Sprintf("127.0.0.1:%d", p.ports[1-i])}
+		if dir == p.a {
+			args = append(args, first...)
+		}
+		if err := p.crew.spawn(p.resonate, args...); err != nil {
 			return err
 		}
 	}

@@ -128,12 +128,18 @@ const firstSync = ", first sync"
 
 // step is timed, with its time and, if asked for, its bytes in the report. A first sync has its CPU time there, too.
 func (s *series) step(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) error {
+	_, err := s.stepResult(ctx, p, row, bytes, act, want...)
+	return err
+}
+
+// stepResult is step for those who report more of it.
+func (s *series) stepResult(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) (result, error) {
 	if err := warm(); err != nil {
-		return err
+		return result{}, err
 	}
 	r, err := s.timed(ctx, p, s.size.patience, act, want...)
 	if err != nil {
-		return fmt.Errorf("%s: %w", row, err)
+		return r, fmt.Errorf("%s: %w", row, err)
 	}
 	s.report.add(row+", s", p.tool.name, r.took.Seconds())
 	if strings.HasSuffix(row, firstSync) && r.cpu > 0 {
@@ -142,7 +148,7 @@ func (s *series) step(ctx context.Context, p *pair, row string, bytes bool, act 
 	if bytes && r.wired && p.tool.ability > copies {
 		s.report.add(row+", MiB sent", p.tool.name, float64(r.sent)/(1<<20))
 	}
-	return p.calm(ctx)
+	return r, p.calm(ctx)
 }
 
 // firstFile starts on empty folders.
@@ -180,69 +186,12 @@ func sourceTree(ctx context.Context, s *series, p *pair) error {
 	return edits(ctx, s, p)
 }
 
-// largeFile starts with one incompressible file, and then makes small changes in it.
-func largeFile(ctx context.Context, s *series, p *pair) error {
-	here, there := filepath.Join(p.a, "large"), filepath.Join(p.b, "large")
-	if err := makeLarge(here, s.size.large); err != nil {
-		return err
-	}
-	begin := func() error { return p.begin(ctx) }
-	title := "File of " + formatSize(s.size.large)
-	err := s.step(ctx, p, title+firstSync, false, begin, exists(there, s.size.large))
-	if err != nil || p.tool.ability < updates {
-		return err
-	}
-	err = s.step(ctx, p, "1 byte changed in its middle", true, func() error {
-		f, err := os.OpenFile(here, os.O_RDWR, 0)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		if _, err := f.WriteAt([]byte{'!'}, s.size.large/2); err != nil {
-			return err
-		}
-		return p.changed(ctx, f.Close())
-	}, reads(there, s.size.large/2, []byte{'!'}))
-	if err != nil {
-		return err
-	}
-	head := []byte("ten bytes.")
-	aside := filepath.Join(p.root, "inserted") // made before the time begins
-	if err := prepend(head, here, aside); err != nil {
-		return err
-	}
-	return s.step(ctx, p, "10 bytes inserted at its start", true, func() error {
-		return p.changed(ctx, os.Rename(aside, here))
-	}, exists(there, s.size.large+int64(len(head))), reads(there, 0, head))
-}
-
 // changed has a tool push that needs it, after a change that ended with err.
 func (p *pair) changed(ctx context.Context, err error) error {
 	if err != nil {
 		return err
 	}
 	return p.push(ctx)
-}
-
-// prepend writes head and the content of from to a new file.
-func prepend(head []byte, from, to string) error {
-	src, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer src.Close()
-	dst, err := os.Create(to)
-	if err != nil {
-		return err
-	}
-	defer dst.Close()
-	if _, err := dst.Write(head); err != nil {
-		return err
-	}
-	if _, err := io.Copy(dst, src); err != nil {
-		return err
-	}
-	return dst.Close()
 }
 
 // wholeDirectory moves and then deletes a directory with less than a quarter of the folder's files: tools ask back when much goes at
@@ -276,14 +225,15 @@ func wholeDirectory(ctx context.Context, s *series, p *pair) error {
 	if err != nil {
 		return err
 	}
-	return s.step(ctx, p, "And deleted", false, func() error {
-		return p.changed(ctx, os.RemoveAll(after))
+	var removal time.Duration
+	r, err := s.stepResult(ctx, p, "And deleted", false, func() error {
+		begin := time.Now()
+		err := os.RemoveAll(after)
+		removal = time.Since(begin)
+		return p.changed(ctx, err)
 	}, absent(filepath.Join(p.b, "new")))
-}
-
-func formatSize(n int64) string {
-	if n >= 1<<30 {
-		return fmt.Sprintf("%d GiB", n>>30)
+	if err == nil {
+		s.report.add("And deleted, from the end of the removal, s", p.tool.name, (r.took - removal).Seconds())
 	}
-	return fmt.Sprintf("%d MiB", n>>20)
+	return err
 }
