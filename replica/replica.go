@@ -9,16 +9,17 @@
 // The files by subject, in each line the one to begin with first:
 //
 //	the loop and its state         replica loop pathstate pathtable facts record freememory
-//	what is written down           records stored writeahead stamps seen recover suspects syncerror
+//	what is written down           records stored writeahead stamps recover suspects syncerror
 //	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
-//	changes made here              flush publish graft order newdirs held move removeall
+//	changes made here              flush publish graft order newdirs held move removeall prune
 //	under the cluster's locks      locks loans barrier rebase bases lockedout absentholder outbatch mounted locknote
 //	undoing what a command did     undo snapshot
 //	sessions with peers            peer exchange seen members announce serveblocks offer sites
 //	what peers have told           incoming advance fetch prefetch twins
-//	putting it in place            apply putfile putdir build buildwrite buildput inbatch crossdevice deleteddirs temp restore
+//	putting it in place            apply putfile patch putdir inbatch crossdevice deleteddirs temp restore
+//	new directories of peers       build buildwrite buildput
 //	what this disk cannot have     refused shelf respell
 //	files on demand                ondemand readahead evict pins renames
 //	nodes that differ              mode sendonly receiveonly witness pause
