@@ -109,7 +109,12 @@ func (p *peer) askAgain(path string) {
 // catchUp checks whether this node has all that a send-only peer has, and notes it if so.
 func (r *Replica) catchUp(p *peer) {
 	switch {
-	case !p.deaf || p.caught == p.root || p.diff != nil || p.diffed[1] != p.root || p.more || len(p.lacking) > 0 || r.busy(changing):
+	case !p.deaf || r.busy(changing):
+		return
+	case p.caught == p.root && r.compares(p): // its deletions count as seen once the index has them, which is later
+		r.advanceHorizon()
+		return
+	case p.caught == p.root || p.diff != nil || p.diffed[1] != p.root || p.more || len(p.lacking) > 0:
 		return
 	}
 	for _, queue := range r.paths.queues() {
