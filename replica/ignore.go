@@ -55,8 +55,10 @@ func (r *Replica) ignoresKnown(path string) bool {
 	if rec := r.records[path]; rec != nil {
 		kind = rec.disk().Kind
 	}
-	if e := r.tree.Get(path); kind == 0 && e != nil {
-		kind = e.Kind
+	if kind == 0 {
+		if e := r.tree.Get(path); e != nil {
+			kind = e.Kind
+		}
 	}
 	return r.ignores(path, kind == merkle.Dir)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -44,6 +45,9 @@ func (r *Replica) prune(dir string) {
 	}
 	by.Token = token
 	op := &operation{from: dir, state: r.tree.State(dir), by: by, entries: len(gone)}
+	if !r.tellPruned(op) {
+		return
+	}
 	r.stamped(by)
 	for _, g := range gone {
 		tombstone := reconcile.Publish(g.agreed, nil, by)
@@ -53,9 +57,26 @@ func (r *Replica) prune(dir string) {
 		r.agreeUntold(g.path, tombstone)
 		r.paths.unmark(g.path, recordedAnew) // nothing is left to compare
 	}
-	r.tellAll(op, nil)
 	r.noteOperation(op, nil)
 	r.resume(dir)
+}
+
+// tellPruned tells the peers of a deletion before the tree has it, so that they need not wait for that. One intent
+// stands for all of it until then. tellPruned returns false if that cannot be written.
+func (r *Replica) tellPruned(op *operation) bool {
+	if len(r.peers) == 0 {
+		return true
+	}
+	tombstone := reconcile.Publish(r.tree.Get(op.from), nil, op.by)
+	if r.writeDown(index.Intent{Path: op.from, Entry: tombstone, Disk: r.diskAt(op.from), LetOut: true}) != nil {
+		return false
+	}
+	r.tellAll(op, nil)
+	for _, p := range r.peers {
+		r.pump(p)
+	}
+	_ = r.root.At("publish.pruned") // for tests of a kill
+	return true
 }
 
 // A deleted is a path that has gone, with what is agreed of it.

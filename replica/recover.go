@@ -79,11 +79,11 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 	case i.From != "":
 		r.recoverMove(i, info)
 		return nil
-	case i.LetOut:
-		r.recoverPublished(i, info)
-		return nil
 	case i.Entry.Kind == merkle.Tombstone && i.Disk.Kind == merkle.Dir:
 		r.recoverRemoval(i, info)
+		return nil
+	case i.LetOut:
+		r.recoverPublished(i, info)
 		return nil
 	case i.Entry.Kind == merkle.Dir && i.Disk.Inode != 0:
 		r.recoverLocked(i, now, info)
@@ -209,11 +209,13 @@ func (r *Replica) recoverMove(i index.Intent, info beneath.Info) {
 	r.noteRecovered(i.Path, i.From, i.Entry)
 }
 
-// recoverRemoval makes the deletion of a directory and all below it agreed that has happened.
+// recoverRemoval makes the deletion of a directory and all below it agreed that has happened. One that peers were
+// told of counts as having happened, whatever was done since.
 func (r *Replica) recoverRemoval(i index.Intent, info beneath.Info) {
 	away, err := r.root.Lstat(i.Temp)
-	if err != nil || !strings.HasPrefix(i.Temp, folder.HistoryDir+"/") || away.Inode != i.Disk.Inode || info.Kind != 0 ||
-		!r.tree.Get(i.Path).Live() || r.diskAt(i.Path).Inode != i.Disk.Inode {
+	kept := err == nil && strings.HasPrefix(i.Temp, folder.HistoryDir+"/") && away.Inode == i.Disk.Inode && info.Kind == 0
+	told := i.LetOut && !r.unclean
+	if !kept && !told || !r.tree.Get(i.Path).Live() || r.diskAt(i.Path).Inode != i.Disk.Inode {
 		return
 	}
 	r.removed(i.Path, madeBy(i.Entry.Version))
