@@ -44,6 +44,27 @@ func TestRestGivesMemoryBack(t *testing.T) {
 	})
 }
 
+// TestLargeGroupDropsItsLists holds that short block lists leave the memory with a large group, and with no other.
+func TestLargeGroupDropsItsLists(t *testing.T) {
+	for _, n := range []int{largeGroup - 1, largeGroup} {
+		r := &Replica{}
+		r.records = make(map[string]*record)
+		var group []index.Change
+		for i := range n {
+			group = append(group, index.Change{Path: fmt.Sprint(i)})
+			r.record(fmt.Sprint(i)).setBlocks(merkle.BlockList{{Size: 1}})
+		}
+		r.paths.mark("0", dirty)
+		r.dropLists(group)
+		if r.records["0"].blocks() == nil {
+			t.Errorf("group of %d: the list of a path that has changed again is dropped", n)
+		}
+		if got, want := r.records["1"].blocks() == nil, n == largeGroup; got != want {
+			t.Errorf("group of %d: list dropped = %v, want %v", n, got, want)
+		}
+	}
+}
+
 // TestRecordHoldsAll holds that a record gives back what it was given.
 func TestRecordHoldsAll(t *testing.T) {
 	disk := index.Disk{Kind: merkle.File, Mode: 0o644, Inode: 1, Size: 2, MTime: 3, Checked: 4, Looked: 5}

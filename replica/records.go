@@ -326,11 +326,7 @@ func (r *Replica) commitEnded(err error, changes []index.Change) {
 			r.problem(folder.StateDir, "", "")
 		}
 		r.commit.failed = nil
-		for _, c := range changes { // long lists lie in the index from now on
-			if rec := r.records[c.Path]; rec != nil && len(rec.blocks()) > maxListInMemory && !r.at(c.Path).is(dirty) {
-				rec.setBlocks(nil)
-			}
-		}
+		r.dropLists(changes)
 		if r.paths.count(dirty) > 0 {
 			r.commit.gathers()
 		}
@@ -345,6 +341,34 @@ func (r *Replica) commitEnded(err error, changes []index.Change) {
 		}
 	}
 	r.commit.due = time.Now().Add(2 * time.Second)
+}
+
+// dropLists drops the block lists of a group from memory, as they lie in the index now. Short ones stay until the node
+// rests, unless the group is large: they take two thirds as much as all else that is known of a small file. They stay
+// in any case while they are to be announced.
+func (r *Replica) dropLists(group []index.Change) {
+	for _, c := range group {
+		rec := r.records[c.Path]
+		if rec == nil || rec.blocks() == nil || r.at(c.Path).is(dirty) {
+			continue
+		}
+		if len(rec.blocks()) > maxListInMemory || len(group) >= largeGroup && !r.toBeAnnounced(c.Path) {
+			rec.setBlocks(nil)
+		}
+	}
+}
+
+// largeGroup is from how many changes on a group is part of much work.
+const largeGroup = 256
+
+// toBeAnnounced tells whether a path is queued for a peer.
+func (r *Replica) toBeAnnounced(path string) bool {
+	for _, p := range r.peers {
+		if _, queued := p.queued[path]; queued {
+			return true
+		}
+	}
+	return false
 }
 
 // finalCommit writes down what is left when Run ends; clean tells that the files are as the records say.
