@@ -227,10 +227,10 @@ func hasTwin(paths []string) bool {
 }
 
 // doubtRound is for a node that begins with a copy of a folder. Whatever was under way may come back with it. So may
-// all of a backup that was just restored.
-func (l *ledger) doubtRound(from *node) {
-	if slices.Contains(l.restored, from) {
-		l.doubtAll(from)
+// all of a backup that was just restored: the new node knows of no deletion.
+func (l *ledger) doubtRound(n *node) {
+	if len(l.restored) > 0 {
+		l.doubtAll(n)
 	}
 	for _, d := range l.deeds {
 		d.doubtful = true
@@ -239,11 +239,11 @@ func (l *ledger) doubtRound(from *node) {
 }
 
 // noteRestored is for a node that has gone back to a backup. If no node is left that has what all have agreed on, the
-// folder may go back, too.
+// folder may go back, too. For a copy see doubtRound.
 func (l *ledger) noteRestored(n *node) {
 	l.restored = append(l.restored, n)
 	remembers := func(n *node) bool { return !slices.Contains(l.restored, n) }
-	if len(l.agreed) > 0 && !slices.ContainsFunc(l.agreed, remembers) {
+	if l.copied || len(l.agreed) > 0 && !slices.ContainsFunc(l.agreed, remembers) {
 		l.doubtAll(n)
 	}
 }

@@ -17,6 +17,7 @@ type grant struct {
 	scope  locking.Scope
 	lock   *desk.Lock
 	table  quorum.TableID // nodes that have not met yet have a table each
+	newest bool           // the node has fetched what the lock brings, so its user may begin
 }
 
 const (
@@ -49,7 +50,7 @@ func (n *node) lock(path string, batch bool) bool {
 		if d.replica.AwaitNewest(d.ctx, g.scope, g.lock.Grant) != nil {
 			n.c.ledger.disturbed = true
 		}
-		if batch {
+		if g.newest = true; batch {
 			d.replica.HoldBatch(g.lock.ID, g.scope)
 		}
 	})
@@ -79,7 +80,7 @@ func (g *grant) valid() bool {
 // holds tells whether the node's user has a lock that covers a path.
 func (n *node) holds(path string) bool {
 	return slices.ContainsFunc(n.c.grants, func(g *grant) bool {
-		return g.node == n && within(path, g.scope.Path) && g.valid()
+		return g.node == n && g.newest && within(path, g.scope.Path) && g.valid()
 	})
 }
 
