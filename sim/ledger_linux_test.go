@@ -23,9 +23,10 @@ type ledger struct {
 	mirror string
 	linked bool // there may be hard links, so a deed can change any path
 
-	agreed []*node          // at the end of the last round
-	owed   map[string]*deed // lines that a user has written, and no user has done away with
-	debris map[string]bool  // contents that a loss of power or a failing disk has left
+	agreed  []*node          // at the end of the last round
+	orphans []*deed          // locks that a daemon had, or had asked for, at its end: they last as long as its session
+	owed    map[string]*deed // lines that a user has written, and no user has done away with
+	debris  map[string]bool  // contents that a loss of power or a failing disk has left
 
 	round
 }
@@ -213,8 +214,19 @@ func (l *ledger) noteTable(table quorum.TableID) {
 	l.table = table
 }
 
+// orphanTime is how long the lock of a daemon that has ended may still be in the table.
+const orphanTime = time.Minute
+
+// noteOrphan is for an explicit lock that a daemon could not give back.
+func (l *ledger) noteOrphan(n *node, path string) {
+	l.orphans = append(l.orphans, l.newDeed(n, []string{path}))
+}
+
 // trespasses tells whether a deed may have met another user's lock.
 func (l *ledger) trespasses(d *deed) bool {
+	if slices.ContainsFunc(l.orphans, func(o *deed) bool { return l.meet(d, o) && d.at.Sub(o.at) < orphanTime }) {
+		return true
+	}
 	return (!d.locked || l.disturbed || len(d.paths) > 1) &&
 		slices.ContainsFunc(l.claims, func(claim *deed) bool { return claim.node != d.node && l.meet(d, claim) })
 }

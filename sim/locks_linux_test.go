@@ -38,6 +38,9 @@ func (n *node) lock(path string, batch bool) bool {
 	})
 	if err != nil {
 		n.c.note("%s gets no lock of %s: %v", n.name, path, err)
+		if d.ctx.Err() != nil { // it may have been granted
+			n.c.ledger.noteOrphan(n, path)
+		}
 		return false
 	}
 	n.c.note("%s has the lock of %s, token %v", n.name, path, g.lock.Grant.Token)
@@ -103,6 +106,9 @@ func (n *node) unlock(path string) {
 		d.replica.DropBatch(g.lock.ID)
 		_ = d.desk.Unlock(g.lock.ID, scopes) // else it is over already
 	})
+	if d.ctx.Err() != nil {
+		n.c.ledger.noteOrphan(n, path)
+	}
 }
 
 // doLocked takes a step under the lock of its path, as "resonate lock PATH -- COMMAND" does.
