@@ -126,7 +126,7 @@ func (f *Facts) follow(plan Plan) Step {
 		return do(DoSkip)
 	case p.StaleLink:
 		return do(DoUnlink)
-	case plan.Entry.Live() && p.OnDisk == 0 && p.Refused:
+	case plan.Entry.Live() && p.Refused:
 		return f.shelve(plan)
 	// From here on, the disk changes. A conflict needs both contents, and may need a lock.
 	case f.needsAgreed(plan) && p.Replaced: // the conflict is one with that version, and peers may have no other

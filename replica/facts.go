@@ -102,7 +102,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	}
 	dir, _ := merkle.SplitPath(path)
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
-	p.Refused, p.OnShelf = plan.Entry.Live() && p.OnDisk == 0 && r.obstacle(path) != nil, r.onShelf[in.theirs.Content]
+	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.obstacle(path) != nil, r.onShelf[in.theirs.Content]
 	p.StaleLink, p.Content = r.linkIsStale(in, plan), !r.needsContent(in, mine, plan)
 	p.Twin = r.awaitedTwin(in, mine)
 	p.DirReady = dir == "" || !in.theirs.Live() || !r.at(dir).held.local() && r.leftAt(dir).Kind == merkle.Dir

@@ -162,13 +162,19 @@ type obstacle struct {
 	err  error  // why the name is refused
 }
 
+// isOffDisk tells whether nothing stands at a path: nothing is recorded there, or its removal is being undone.
+func (r *Replica) isOffDisk(path string) bool {
+	h := r.at(path).held
+	return r.diskAt(path).Kind == 0 || h != nil && h.reinstated && h.attrs == nil
+}
+
 // obstacle returns what keeps an absent path off this disk, or nil if it finds nothing.
 func (r *Replica) obstacle(path string) *obstacle {
 	if !r.folds && !r.refuses {
 		return nil
 	}
 	var other *beneath.OtherSpelling
-	if _, err := r.root.Lstat(path); errors.As(err, &other) && r.diskAt(other.Asked).Kind == 0 {
+	if _, err := r.root.Lstat(path); errors.As(err, &other) && r.isOffDisk(other.Asked) {
 		return &obstacle{path: other.Asked, twin: other.Found}
 	}
 	if !r.refuses {
