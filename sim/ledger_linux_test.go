@@ -210,7 +210,7 @@ func (l *ledger) claim(n *node, path string) {
 // noteTable is for the table that has granted an explicit lock. Nodes that have just met may still have a table each,
 // and the locks of two tables order nothing.
 func (l *ledger) noteTable(table quorum.TableID) {
-	l.disturbed = l.disturbed || len(l.claims) > 0 && table != l.table
+	l.disturbed = l.disturbed || l.table != (quorum.TableID{}) && table != l.table
 	l.table = table
 }
 

@@ -32,6 +32,7 @@ func (n *node) lock(path string, batch bool) bool {
 		return false
 	}
 	g := &grant{node: n, daemon: d, scope: locking.Scope{Kind: locking.Tree, Path: path}}
+	n.c.ledger.claim(n, path) // the table has it before the user hears of that
 	var err error
 	d.on(func() {
 		g.lock, err = d.desk.Lock(d.ctx, &locking.Acquire{Scopes: []locking.Scope{g.scope}, Wait: lockWait})
@@ -48,7 +49,6 @@ func (n *node) lock(path string, batch bool) bool {
 	n.c.checkExclusive(g)
 	n.c.ledger.noteTable(g.table)
 	n.c.grants = append(n.c.grants, g)
-	n.c.ledger.claim(n, path)
 	d.on(func() {
 		if d.replica.AwaitNewest(d.ctx, g.scope, g.lock.Grant) != nil {
 			n.c.ledger.disturbed = true
