@@ -113,7 +113,10 @@ func TestTextsOfASubtreeAreKeptFromMemory(t *testing.T) {
 	converged(t, a, b)
 	for _, n := range []*node{a, b} {
 		until(t, n.name+" has listed what it keeps", func() (done bool) {
-			n.inLoop(func(r *Replica) { done = r.listing && !r.reading && len(r.unpacked) == 0; r.reading = r.reading || done })
+			n.inLoop(func(r *Replica) {
+				done = r.listing && !r.reading && len(r.unpacked) == 0
+				r.reading = r.reading || done
+			})
 			return done
 		})
 	}

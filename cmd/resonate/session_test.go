@@ -179,6 +179,15 @@ func TestLocksAreAudited(t *testing.T) {
 	}
 	cancel()
 	<-ended
+	if err := eventually(time.Minute, func() error { // the holder may hear of it later than its listeners
+		out, err := other.command("audit", "list", "-dir", other.dir).CombinedOutput()
+		if err == nil && !strings.Contains(string(out), "lock-forced") {
+			err = fmt.Errorf("the holder has not noted it:\n%s", out)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
 	other.stop()
 	leader.stop()
 	wantAudit(t, other, `lock-granted +x +\(exclusive, held by .*:`+other.name+`.*; test\)`, `lock-granted +directory +d `,
