@@ -3,6 +3,9 @@ package replica
 import (
 	"os"
 	"testing"
+	"time"
+
+	"resonate/reconcile"
 )
 
 // lateScan has the first scan of the next run begin when the function is called that it returns.
@@ -143,6 +146,27 @@ func TestNewFileBeforeTheFirstScan(t *testing.T) {
 	})
 	scan()
 	holds(t, tree{"d/x": "while away", "d/new": "new"}, a, b)
+}
+
+// TestEditBeforeTheFirstScan has an edit go to the peer while the first scan is still to come. What the scan finds
+// waits for its end: it may be part of a burst.
+func TestEditBeforeTheFirstScan(t *testing.T) {
+	t.Parallel()
+	a, b, scan := restartedWithoutScan(t, tree{"d/x": "x", "d/y": "y"}, func(a *node) { a.write("d/x", "while away") })
+	a.write("d/y", "edited")
+	until(t, "the edit is at the peer", func() bool { return b.has("d/y", "edited") })
+	a.inLoop(func(r *Replica) { r.look("d/x", true) })
+	until(t, "what the scan has found waits", func() (waits bool) {
+		a.inLoop(func(r *Replica) {
+			if c := r.at("d/x").change; c != nil {
+				verdict, _ := r.judgeBurst([]*change{c}, time.Now().Add(time.Hour))
+				waits = verdict == reconcile.Wait && !c.judged
+			}
+		})
+		return waits
+	})
+	scan()
+	holds(t, tree{"d/x": "while away", "d/y": "edited"}, a, b)
 }
 
 // restartedWithoutScan syncs two nodes, and restarts the first after away has run. That one watches its folder, and

@@ -92,7 +92,7 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 	}
 	switch {
 	case r.guard.Burst == reconcile.Burst{}:
-	case len(guarded) > 0 && !r.scanned: // judged as a whole, when the folder has been seen as a whole
+	case !r.scanned && slices.ContainsFunc(guarded, r.awaitsScan): // judged as a whole, when the folder has been seen as a whole
 		verdict, again = reconcile.Wait, time.Second
 	case verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && !r.drained(r.guarded):
 		verdict, again = reconcile.Wait, maxDrain
@@ -102,6 +102,10 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 	}
 	return verdict, counted
 }
+
+// awaitsScan tells whether a deletion or rewrite is not to be judged before the first scan has ended. A rewrite that
+// no scan has found, as one of which an event tells, is judged as at any other time. A deletion may be half of a move.
+func (r *Replica) awaitsScan(c *change) bool { return c.scan || c.attrs == nil || r.unclean }
 
 // toJudge sums up changes for the guard.
 func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
