@@ -34,15 +34,6 @@ func (x *Index) Load(each func(path string, r Record) error) error {
 	return failed
 }
 
-// Len returns how many records there are, or a few more.
-func (x *Index) Len() (n int, err error) {
-	err = x.view(func(t *table) error {
-		n = int(t.count)
-		return nil
-	})
-	return n, err
-}
-
 // view calls f with the records as they are now.
 func (x *Index) view(f func(*table) error) error {
 	return x.guard(func() error {

@@ -5,15 +5,15 @@ import "strings"
 // The garbage collector moves nothing. One small object that stays keeps its whole page, and after much work most pages
 // have one. So what stays for long is cut from chunks, which hold nothing else.
 
-// stringsChunk is how many bytes Strings takes at a time.
+// stringsChunk is how many bytes stringChunks takes at a time.
 const stringsChunk = 4 << 10
 
-// Strings keeps many short strings side by side. A chunk is freed when none of its strings is in use. The zero value is
+// stringChunks keeps many short strings side by side. A chunk is freed when none of its strings is in use. The zero value is
 // ready.
-type Strings struct{ chunk *strings.Builder }
+type stringChunks struct{ chunk *strings.Builder }
 
-// Keep returns a copy of s.
-func (k *Strings) Keep(s string) string {
+// keep returns a copy of s.
+func (k *stringChunks) keep(s string) string {
 	if k.chunk == nil || k.chunk.Cap()-k.chunk.Len() < len(s) {
 		k.chunk = new(strings.Builder)
 		k.chunk.Grow(max(stringsChunk, len(s)))

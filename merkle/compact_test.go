@@ -50,11 +50,11 @@ func TestShortCutsKeepHashes(t *testing.T) {
 }
 
 func TestStrings(t *testing.T) {
-	var k Strings
+	var k stringChunks
 	var got, want []string
 	for _, n := range []int{0, 1, stringsChunk - 2, 2, 3 * stringsChunk, 5, 0} {
 		s := strings.Repeat(fmt.Sprint(len(want)), n)
-		got, want = append(got, k.Keep(s)), append(want, s)
+		got, want = append(got, k.keep(s)), append(want, s)
 	}
 	for i := range want {
 		if got[i] != want[i] {

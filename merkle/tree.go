@@ -20,7 +20,7 @@ import (
 type Tree struct {
 	top    node
 	packer packer
-	names  Strings
+	names  stringChunks
 	spare  []node // made ahead
 
 	// Callers ask for one path several times in a row, and then for its neighbours. So reading a Tree writes to it.
@@ -84,6 +84,7 @@ type node struct {
 	name string
 	packed
 	below *bucket // children; nil: none
+	tag   Tag
 }
 
 // nothing is what lies below a node without children, and noSums its sums. They are never written to.
@@ -144,7 +145,7 @@ func (b *bucket) index(name string) (int, bool) {
 
 // spareNodes are made at a time: 4 KiB, so that what stays for long does not lie scattered among what does not, which would
 // keep whole pages from being given back.
-const spareNodes = 51
+const spareNodes = 46
 
 // touch returns the child of n called name for a change, made where there is none; all sums on the way are forgotten.
 func (t *Tree) touch(n *node, name string) *node {
@@ -161,7 +162,7 @@ func (t *Tree) touch(n *node, name string) *node {
 	}
 	c := &t.spare[0]
 	t.spare = t.spare[1:]
-	c.name = t.names.Keep(name)
+	c.name = t.names.keep(name)
 	n.below.insert(c, w, 0)
 	return c
 }

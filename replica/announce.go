@@ -244,7 +244,7 @@ func (r *Replica) pumpPaths(p *peer) {
 			a.Data, u.along = data, len(data)
 			room -= len(data)
 		}
-		if rec := r.records[o.path]; rec != nil {
+		if rec := r.recordAt(o.path); rec != nil {
 			r.describe(&a, e, rec)
 			if along && len(a.Data) == 0 && p.along < most && goesAlong(e) && e.Size <= int64(room) && r.diskAt(o.path).Kind == merkle.File {
 				a.Data, load = toLoad, true

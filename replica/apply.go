@@ -75,7 +75,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.noteBase(in.path, c.Path, e)
 	}
 	r.log.Debug("applied", "path", in.path, "kind", e.Kind.String())
-	if dir, _ := merkle.SplitPath(in.path); r.records[dir] != nil && r.records[dir].hint() != 0 {
+	if dir, _ := merkle.SplitPath(in.path); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 {
 		r.paths.mark(dir, mtimeDue)
 	}
 }
@@ -156,7 +156,7 @@ func (r *Replica) otherHere(path string) error {
 
 // diskAt returns the disk record of a path, unless that is of an older version than the agreed one.
 func (r *Replica) diskAt(path string) index.Disk {
-	if rec := r.records[path]; rec != nil && !rec.behind {
+	if rec := r.recordAt(path); rec != nil && !rec.behind {
 		return rec.disk()
 	}
 	return index.Disk{}
@@ -164,7 +164,7 @@ func (r *Replica) diskAt(path string) index.Disk {
 
 // leftAt returns what was last left on disk at a path, which may be of an earlier version than what is agreed.
 func (r *Replica) leftAt(path string) index.Disk {
-	if rec := r.records[path]; rec != nil {
+	if rec := r.recordAt(path); rec != nil {
 		return rec.disk()
 	}
 	return index.Disk{}

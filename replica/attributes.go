@@ -55,7 +55,7 @@ func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, a
 // lookedAt notes that path was found as recorded. It saves the record after a scan, or the next start would read the
 // attributes again. It also saves a file's new ctime, or the next start would read the content again.
 func (r *Replica) lookedAt(path string, disk index.Disk, scan bool) {
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	if rec == nil || rec.looked == disk.Looked && rec.ctime == disk.CTime {
 		return
 	}

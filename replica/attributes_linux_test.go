@@ -266,7 +266,7 @@ func TestScanSeesAttributes(t *testing.T) {
 		n.setXattr("dir/made", "user.tag", n.name)
 		var changed []string
 		n.tune = func(r *Replica) {
-			for p, rec := range r.records {
+			for p, rec := range r.allRecords() {
 				if info, err := r.root.Lstat(p); err == nil && info.Kind == beneath.File && r.unread(rec.disk(), info, false) {
 					changed = append(changed, p)
 				}
@@ -291,7 +291,7 @@ func TestAttributesAfterTheClockWasSetBack(t *testing.T) {
 	a, b := startNode(t, "a", tree{"file": "content"}), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tree{"file": "content"}, a, b)
-	a.inLoop(func(r *Replica) { r.records["file"].looked = time.Now().Add(time.Hour).UnixNano() })
+	a.inLoop(func(r *Replica) { r.recordAt("file").looked = time.Now().Add(time.Hour).UnixNano() })
 	a.setXattr("file", "user.tag", "a")
 	until(t, "the attribute is published", func() bool { return len(a.entry("file").Xattrs) == 1 })
 	sameMeta(t, "file", a, b)

@@ -118,7 +118,7 @@ func (r *Replica) noteBefore(path string, old, now *merkle.Entry) {
 // dropBefore forgets the earlier versions of entries that all members have seen.
 func (r *Replica) dropBefore(horizon merkle.Vector) {
 	for path := range r.branched {
-		rec, e := r.records[path], r.tree.Get(path)
+		rec, e := r.recordAt(path), r.tree.Get(path)
 		if rec != nil && e != nil && !horizon.Covers(e.Version.Vector) {
 			continue
 		}
@@ -142,7 +142,7 @@ func (r *Replica) baseOf(path string, theirs *merkle.Entry) *merkle.Entry {
 
 // noteBase remembers the common base of a conflict copy and the file at path, if it is known.
 func (r *Replica) noteBase(copyPath, path string, loser *merkle.Entry) {
-	rec, mine := r.records[copyPath], r.tree.Get(path)
+	rec, mine := r.recordAt(copyPath), r.tree.Get(path)
 	if rec == nil || rec.before() != nil || !mine.Live() {
 		return
 	}
@@ -169,7 +169,7 @@ func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) er
 	var base *merkle.Entry
 	var fresh []byte
 	if err := r.do(ctx, func() {
-		if rec := r.records[c.Copies[0].Path]; rec != nil && len(rec.before()) > 0 {
+		if rec := r.recordAt(c.Copies[0].Path); rec != nil && len(rec.before()) > 0 {
 			base = rec.before()[0]
 			fresh = r.fresh[base.Content]
 		}

@@ -100,7 +100,7 @@ func (r *Replica) gatherInBuild(in *incoming, plan reconcile.Plan) {
 
 // vacant tells whether e can be part of a build at a path: nothing is or was there, and e is small.
 func (r *Replica) vacant(path string, e *merkle.Entry) bool {
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	switch {
 	case e == nil || rec != nil && (rec.kind != 0 || rec.ignored || rec.behind):
 		return false

@@ -39,7 +39,7 @@ func (r *Replica) landable(b *build) error {
 	}
 	for _, w := range b.built {
 		path := w.in.path
-		rec, mine := r.records[path], r.tree.Get(path)
+		rec, mine := r.recordAt(path), r.tree.Get(path)
 		if r.at(path).is(unpublished) || (rec != nil && rec.disk().Kind != 0) || (mine != w.mine && mine.Hash() != w.mine.Hash()) {
 			return fmt.Errorf("%s: %w", path, errChangedHere)
 		}

@@ -228,7 +228,7 @@ func (c *checker) page(dir string, names []string) (dirs []string, err error) {
 // recorded returns what is known of a path.
 func (r *Replica) recorded(path string) checked {
 	it := checked{path: path, entry: r.tree.Get(path)}
-	if rec := r.records[path]; rec != nil {
+	if rec := r.recordAt(path); rec != nil {
 		it.disk, it.suspect = rec.disk(), rec.suspect
 	}
 	it.ignored, it.left = r.ignoresKnown(path) || r.isShelved(path), r.at(path).is(leftBehind)

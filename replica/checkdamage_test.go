@@ -111,7 +111,7 @@ func (n *node) rot(p string) {
 		return
 	}
 	n.inLoop(func(r *Replica) { // which does not look meanwhile
-		rec, ctime := r.records[p], n.behind(p)
+		rec, ctime := r.recordAt(p), n.behind(p)
 		rec.ctime, rec.checked = ctime, ctime+int64(time.Minute)
 	})
 }

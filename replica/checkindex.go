@@ -93,7 +93,7 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 
 // touchAll marks every known path to be written to the index again.
 func (r *Replica) touchAll() {
-	for path := range r.records {
+	for path := range r.allRecords() {
 		r.touch(path)
 	}
 	for path := range r.tree.All("") {

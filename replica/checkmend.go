@@ -53,7 +53,7 @@ func (c *checker) mendList(it checked, d *control.Difference) error {
 		return c.broken
 	}
 	return c.loop(func() {
-		rec := c.r.records[it.path]
+		rec := c.r.recordAt(it.path)
 		if !merkle.SameEntry(c.r.tree.Get(it.path), it.entry) || rec == nil || rec.disk() != it.disk {
 			return
 		}
@@ -70,7 +70,7 @@ func (c *checker) mendList(it checked, d *control.Difference) error {
 // mendContent fetches the agreed content again for a file that changed although no program wrote to it. The damaged
 // content goes to the history. It is never published unless the user approves it.
 func (r *Replica) mendContent(it checked) (done string, mended bool) {
-	rec := r.records[it.path]
+	rec := r.recordAt(it.path)
 	if rec == nil || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.at(it.path).is(unpublished) {
 		return "it changed meanwhile: check again", false
 	}
@@ -119,7 +119,7 @@ func (r *Replica) mendRecord(it checked) (done string, mended bool) {
 // mendAlone notes in the index what the daemon is to put right when it starts: it scans the folder then.
 func (c *checker) mendAlone(it checked, d *control.Difference) {
 	r := c.r
-	rec := r.records[it.path]
+	rec := r.recordAt(it.path)
 	switch d.What {
 	case "content":
 		r.suspected(rec)

@@ -89,7 +89,7 @@ func (r *Replica) scanDoubts(dir string) {
 // mayBeFleeting notes when an event may be about another name of a known file. That file may then have been written
 // without an event of its own. Until the next full scan ends, events vouch for no earlier record.
 func (r *Replica) mayBeFleeting(path string, info beneath.Info, gone bool) {
-	if rec := r.records[path]; rec != nil && rec.kind != 0 && rec.inode == info.Inode {
+	if rec := r.recordAt(path); rec != nil && rec.kind != 0 && rec.inode == info.Inode {
 		return
 	}
 	h, c := r.at(path).hashing, r.at(path).change
@@ -140,7 +140,7 @@ func leftBefore(d index.Disk, info beneath.Info) bool {
 // unwritten tells whether a file still holds its recorded content, as far as that is known without reading it. It
 // updates disk, which begins as the record.
 func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *index.Disk) bool {
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	if rec == nil || rec.kind != merkle.File || rec.inode != info.Inode || rec.size != info.Size || rec.mtime != info.MTime {
 		return false
 	}
@@ -162,7 +162,7 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 
 // knownAt returns the file at a path if its record is sure to be of the agreed content; else nil.
 func (r *Replica) knownAt(path string) *transfer.KnownFile {
-	rec, e := r.records[path], r.tree.Get(path)
+	rec, e := r.recordAt(path), r.tree.Get(path)
 	if rec == nil || rec.suspect || rec.ignored || rec.behind || !e.Live() || e.Kind != merkle.File {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 		return
 	}
 	for q := range r.linked[p.entry.Link] {
-		if rec := r.records[q]; rec != nil && rec.kind == merkle.File && rec.inode == disk.Inode {
+		if rec := r.recordAt(q); rec != nil && rec.kind == merkle.File && rec.inode == disk.Inode {
 			rec.ctime, rec.checked = disk.CTime, disk.Checked
 			r.touch(q)
 		}
@@ -196,7 +196,7 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 
 // noteMissing notes that a recorded path is gone. Its inode may turn up elsewhere.
 func (r *Replica) noteMissing(path string) {
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	r.missingInodes[rec.inode] = path
 	if r.vouching.mostAt(path) >= watcher.Content && rec.kind == merkle.File {
 		rec.ctime = written
@@ -216,7 +216,7 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 		return
 	}
 	r.movedTo(path, info)
-	if rec := r.records[path]; read && rec != nil && rec.kind != merkle.Dir && rec.inode == info.Inode {
+	if rec := r.recordAt(path); read && rec != nil && rec.kind != merkle.Dir && rec.inode == info.Inode {
 		rec.ctime = info.CTime // to which the rename has set it
 	}
 }
@@ -250,7 +250,7 @@ func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read 
 // touchedHere notes that this node has renamed a file to path, or changed its mode. had is the stat from before: only
 // the ctime differs.
 func (r *Replica) touchedHere(path string, had beneath.Info) {
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	if rec == nil || rec.kind == merkle.Dir || rec.ctime != had.CTime {
 		return
 	}

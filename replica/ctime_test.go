@@ -119,7 +119,7 @@ func TestSameSizeAndDate(t *testing.T) {
 	holds(t, want, a, b)
 
 	a.inLoop(func(r *Replica) {
-		for path, rec := range r.records {
+		for path, rec := range r.allRecords() {
 			rec.ctime = 0
 			r.touch(path)
 		}

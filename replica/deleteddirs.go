@@ -120,7 +120,7 @@ const quietTime = 100 * time.Millisecond
 // it, and removes it otherwise.
 func (r *Replica) endLinger(dir string) {
 	r.paths.unmark(dir, lingering)
-	rec := r.records[dir]
+	rec := r.recordAt(dir)
 	if rec == nil || rec.disk().Kind != merkle.Dir || r.tree.Get(dir).Live() {
 		r.endLeft(dir)
 		r.announceDeletedDir(dir)
@@ -218,7 +218,7 @@ func (r *Replica) hint(dir string, mtime int64) {
 }
 
 func (r *Replica) setHint(dir string) {
-	rec := r.records[dir]
+	rec := r.recordAt(dir)
 	if rec == nil || rec.hint() == 0 || rec.disk().Kind != merkle.Dir {
 		return
 	}

@@ -61,7 +61,7 @@ func (r *Replica) lookAtWritten(path string) {
 	if r.tick >= coarse {
 		defer r.vouch(func(string) watcher.Change { return watcher.Content })()
 	}
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	doubted := r.unclean || rec != nil && rec.suspect
 	r.look(path, doubted && r.tick < coarse)
 }
@@ -75,7 +75,7 @@ func (r *Replica) beingRead(path string, info beneath.Info) bool {
 
 // asFound tells whether a file is unchanged since it was found. It may still be being read, or wait to be published.
 func (r *Replica) asFound(path string, info beneath.Info) bool {
-	c, rec := r.at(path).change, r.records[path]
+	c, rec := r.at(path).change, r.recordAt(path)
 	var d index.Disk
 	switch {
 	case r.at(path).hashing != nil:

@@ -115,7 +115,7 @@ func (r *Replica) makeRoom(keepers []*peer, list []cached) {
 func (r *Replica) evictable() (list []cached, here int64) {
 	r.uses.mu.Lock()
 	defer r.uses.mu.Unlock()
-	for path, rec := range r.records {
+	for path, rec := range r.allRecords() {
 		if rec.kind != merkle.File || rec.ignored {
 			continue
 		}
@@ -134,7 +134,7 @@ func (r *Replica) evictable() (list []cached, here int64) {
 // mayEvict tells whether a file is exactly as agreed, and no work on it is pending. A file with attributes that this
 // disk refused stays: only its record knows of them.
 func (r *Replica) mayEvict(path string, e *merkle.Entry) bool {
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	return rec != nil && rec.kind == merkle.File && !rec.ignored && !rec.behind && !rec.suspect && rec.more().refused == "" && r.mayLack(path, e) &&
 		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt)
 }
@@ -229,7 +229,7 @@ func (r *Replica) evict(path string) error {
 	if r.root.InUse(path) {
 		return errInUse
 	}
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	before := *rec
 	back := func() {
 		*rec = before
@@ -264,7 +264,7 @@ func (r *Replica) evict(path string) error {
 		return errInUse
 	}
 	r.removeOrLeave("evict.remove", temp)
-	if dir, _ := merkle.SplitPath(path); r.records[dir] != nil && r.records[dir].hint() != 0 {
+	if dir, _ := merkle.SplitPath(path); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 {
 		r.paths.mark(dir, mtimeDue)
 	}
 	r.uses.mu.Lock()

@@ -434,8 +434,8 @@ func (r *Replica) dropSeen(h merkle.Vector) {
 // it must be dropped again: no peer would take it, and the trees would differ for ever.
 func (r *Replica) dropTombstones(horizon merkle.Vector) {
 	for _, path := range r.tree.DropTombstones(horizon) {
-		if rec := r.records[path]; rec != nil && rec.disk().Kind == 0 {
-			delete(r.records, path)
+		if rec := r.recordAt(path); rec != nil && rec.disk().Kind == 0 {
+			r.setRecord(path, nil)
 		}
 		r.paths.mark(path, dirty)
 		r.commit.later()

@@ -89,7 +89,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 		return nil, waitError{path}
 	}
 	own := transfer.Own{Twin: twin, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path), Patches: r.triesPatch(in)}
-	if rec := r.records[in.path]; rec != nil {
+	if rec := r.recordAt(in.path); rec != nil {
 		own.Base = rec.blocks()
 	}
 	sources := make([]*transfer.Source, len(peers))

@@ -15,7 +15,7 @@ import (
 // still there when asked for.
 func TestRestGivesMemoryBack(t *testing.T) {
 	n := startNode(t, "a", tree{"d/f": "content"})
-	known := func(r *Replica) bool { rec := r.records["d/f"]; return rec != nil && rec.blocks() != nil }
+	known := func(r *Replica) bool { rec := r.recordAt("d/f"); return rec != nil && rec.blocks() != nil }
 	eventually(t, "the file to be published", func() (why string) {
 		n.inLoop(func(r *Replica) {
 			if !known(r) {
@@ -48,7 +48,6 @@ func TestRestGivesMemoryBack(t *testing.T) {
 func TestLargeGroupDropsItsLists(t *testing.T) {
 	for _, n := range []int{largeGroup - 1, largeGroup} {
 		r := &Replica{}
-		r.records = make(map[string]*record)
 		var group []index.Change
 		for i := range n {
 			group = append(group, index.Change{Path: fmt.Sprint(i)})
@@ -56,10 +55,10 @@ func TestLargeGroupDropsItsLists(t *testing.T) {
 		}
 		r.paths.mark("0", dirty)
 		r.dropLists(group)
-		if r.records["0"].blocks() == nil {
+		if r.recordAt("0").blocks() == nil {
 			t.Errorf("group of %d: the list of a path that has changed again is dropped", n)
 		}
-		if got, want := r.records["1"].blocks() == nil, n == largeGroup; got != want {
+		if got, want := r.recordAt("1").blocks() == nil, n == largeGroup; got != want {
 			t.Errorf("group of %d: list dropped = %v, want %v", n, got, want)
 		}
 	}
@@ -89,13 +88,13 @@ func TestRecordHoldsAll(t *testing.T) {
 }
 
 // maxFileMemory is how many bytes of memory a file may take, names included.
-const maxFileMemory = 250
+const maxFileMemory = 200
 
 // fileMemory returns how many bytes of memory what is known of each of n files takes, once they are loaded: entry, record and name.
 func fileMemory(n int) float64 {
 	const each = 100 // files in a directory, and entries that one operation touched
 	r := &Replica{}
-	r.records, r.highest = make(map[string]*record), make(map[merkle.NodeID]merkle.Stamp)
+	r.highest = make(map[merkle.NodeID]merkle.Stamp)
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)

@@ -71,7 +71,7 @@ func (r *Replica) setApart(t *subtree) (plain []int) {
 func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) bool {
 	_, missing := r.missingInodes[res.info.Inode]
 	if !res.stable || res.open || len(res.Over) > 0 || res.info.Links > 1 || missing || r.marks[res.info.Inode] != nil ||
-		r.records[job.path] != nil || r.ignores(job.path, false) {
+		r.recordAt(job.path) != nil || r.ignores(job.path, false) {
 		return false
 	}
 	return r.at(job.path).facts&^(inbound|runnable|retrying) == 0 && r.stillAsRead(job, res, survey)

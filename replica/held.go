@@ -181,7 +181,7 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 		size, mtime int64
 	}
 	there := make(map[file]bool)
-	for path, rec := range r.records {
+	for path, rec := range r.allRecords() {
 		if c := r.at(path).change; rec.disk().Kind != merkle.Dir && (c == nil || c.attrs != nil) {
 			there[file{rec.disk().Inode, rec.disk().Size, rec.disk().MTime}] = true
 		}

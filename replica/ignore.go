@@ -52,7 +52,7 @@ func (r *Replica) staysBehind(path string) bool {
 // ignoresKnown tells whether what is recorded at a path, or else agreed, is ignored here.
 func (r *Replica) ignoresKnown(path string) bool {
 	kind := merkle.Kind(0)
-	if rec := r.records[path]; rec != nil {
+	if rec := r.recordAt(path); rec != nil {
 		kind = rec.disk().Kind
 	}
 	if kind == 0 {
@@ -83,7 +83,7 @@ func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 		return
 	}
 	r.markIgnored(path)
-	if rec := r.records[path]; info.Kind == beneath.Dir || (rec != nil && rec.disk().Kind == merkle.Dir) {
+	if rec := r.recordAt(path); info.Kind == beneath.Dir || (rec != nil && rec.disk().Kind == merkle.Dir) {
 		for below := range r.tree.All(path) {
 			r.markIgnored(below)
 		}
@@ -101,7 +101,7 @@ func (r *Replica) markIgnored(path string) {
 			r.withdraw(path)
 		}
 	}
-	if rec := r.records[path]; rec != nil && rec.disk().Kind != 0 && !rec.ignored {
+	if rec := r.recordAt(path); rec != nil && rec.disk().Kind != 0 && !rec.ignored {
 		rec.ignored, rec.suspect = true, false
 		r.touch(path)
 	}
@@ -111,7 +111,7 @@ func (r *Replica) markIgnored(path string) {
 // deletion.
 func (r *Replica) missingIgnored(path string) bool {
 	r.noteLeftShrank(path)
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	if r.ignoresKnown(path) {
 		r.markIgnored(path)
 		r.resume(path)
@@ -144,7 +144,7 @@ func (r *Replica) noteLeftShrank(path string) {
 // unmarkIgnored unmarks a path that is on disk and no longer ignored. It returns true if the file is unchanged, and a
 // newer version will replace it.
 func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	if rec == nil || (!rec.ignored && !rec.behind) {
 		return false
 	}
@@ -188,7 +188,7 @@ func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 	if plan = plan.LeftToOthers(in.theirs); plan.Entry == nil {
 		return
 	}
-	mine, rec := r.tree.Get(in.path), r.records[in.path]
+	mine, rec := r.tree.Get(in.path), r.recordAt(in.path)
 	switch {
 	case rec == nil || rec.disk().Kind == 0 || mine.ContentHash() == plan.Entry.ContentHash():
 	case plan.Entry.Kind != rec.disk().Kind:
@@ -341,8 +341,8 @@ func (r *Replica) leaveDir(dir string) {
 
 // findLeft finds the directories that stand here and are not agreed, as an earlier run has left them.
 func (r *Replica) findLeft() {
-	for path, rec := range r.records {
-		if rec.kind == merkle.Dir && !r.tree.Get(path).Live() {
+	for path := range r.recordsWhere(func(rec *record) bool { return rec.kind == merkle.Dir }) {
+		if !r.tree.Get(path).Live() {
 			r.paths.mark(path, leftBehind)
 		}
 	}
@@ -351,7 +351,7 @@ func (r *Replica) findLeft() {
 // lingerLeft looks again at the directories that stayed: their contents may be gone.
 func (r *Replica) lingerLeft() {
 	for dir := range r.paths.with(leftBehind) {
-		if r.records[dir] == nil || r.diskAt(dir).Kind != merkle.Dir || r.tree.Get(dir).Live() {
+		if r.recordAt(dir) == nil || r.diskAt(dir).Kind != merkle.Dir || r.tree.Get(dir).Live() {
 			r.endLeft(dir)
 			continue
 		}

@@ -63,7 +63,7 @@ func settledAs(t testing.TB, live []string, want map[*node]tree) {
 func (n *node) marked(path string, want bool) {
 	n.t.Helper()
 	until(n.t, n.name+" has judged "+path, func() (is bool) {
-		n.inLoop(func(r *Replica) { is = r.records[path] != nil && r.records[path].ignored == want })
+		n.inLoop(func(r *Replica) { is = r.recordAt(path) != nil && r.recordAt(path).ignored == want })
 		return is
 	})
 }

@@ -149,10 +149,8 @@ func (r *Replica) joinLinks() {
 		names[inode] = append(names[inode], siblings...)
 	}
 	if unknown {
-		for path, rec := range r.records {
-			if found[rec.disk().Inode] != nil && rec.disk().Kind == merkle.File {
-				names[rec.disk().Inode] = append(names[rec.disk().Inode], path)
-			}
+		for path, rec := range r.recordsWhere(func(rec *record) bool { return found[rec.inode] != nil && rec.kind == merkle.File }) {
+			names[rec.inode] = append(names[rec.inode], path)
 		}
 	}
 	for path, c := range r.paths.changes() { // new names whose changes wait, and that have no record yet

@@ -128,7 +128,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	if r.unmarkIgnored(path, info) {
 		return
 	}
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	if info.Kind != beneath.Dir && rec != nil && rec.disk().Kind == merkle.Dir {
 		r.foundMissingBelow(path, scan)
 	}
@@ -168,7 +168,7 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 	if r.holdsAsFound(path, info, scan) || scan && r.beingRead(path, info) {
 		return
 	}
-	rec, disk := r.records[path], r.leftAt(path)
+	rec, disk := r.recordAt(path), r.leftAt(path)
 	if r.unwritten(path, info, scan, &disk) {
 		var attrs merkle.Attributes
 		e := r.tree.Get(path)
@@ -196,7 +196,7 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 
 // foundSimple handles what has no content to be read: directories and symlinks.
 func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath.Info, scan bool) {
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	disk := folder.DiskOf(info)
 	same := rec != nil && folder.SameDisk(rec.disk(), info)
 	if e := r.tree.Get(path); same && attrs.Kind == merkle.Symlink && e.Live() {
@@ -236,7 +236,7 @@ func (r *Replica) modeChanged(path string, info beneath.Info) bool {
 // unchanged notes that path is as recorded: an earlier change that waits has been taken back.
 func (r *Replica) unchanged(path string) {
 	r.paths.setChange(path, nil)
-	if rec := r.records[path]; rec != nil && (rec.suspect || r.at(path).held != nil || r.at(path).is(onHoldBefore)) {
+	if rec := r.recordAt(path); rec != nil && (rec.suspect || r.at(path).held != nil || r.at(path).is(onHoldBefore)) {
 		rec.suspect = false
 		r.touch(path)
 	}

@@ -216,7 +216,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 	for _, path := range paths {
 		there := to + path[len(from):]
 		e := r.tree.Get(path)
-		rec := r.records[path]
+		rec := r.recordAt(path)
 		if e.Live() && e.Kind == merkle.File && rec != nil && rec.blocks() == nil && e.Size > 0 {
 			list, _ := r.index.Blocks(path) // they lie under the old name there
 			rec.setBlocks(list)
@@ -227,8 +227,8 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 			n++
 		}
 		if rec != nil && rec.disk().Kind != 0 {
-			r.records[there] = rec
-			r.records[path] = &record{}
+			r.setRecord(there, rec)
+			r.setRecord(path, new(record))
 			r.ownWrites.Drop(path)
 			r.touch(there)
 			r.touch(path)
@@ -302,7 +302,7 @@ func (r *Replica) derivable(op *operation) bool {
 // move renames op.from to op.to, if nothing stands there. Unpublished changes below it move along, and are published
 // under their new names.
 func (r *Replica) move(op *operation) bool {
-	rec := r.records[op.from]
+	rec := r.recordAt(op.from)
 	dir, _ := merkle.SplitPath(op.to)
 	switch {
 	case folder.Below(op.from)(op.to), folder.Below(op.to)(op.from), r.tree.State(op.to) != op.stood:
@@ -338,7 +338,7 @@ func (r *Replica) move(op *operation) bool {
 	r.touchedHere(op.to, info)
 	r.noteStamps(e.Version.Vector)
 	for _, d := range []string{op.from, op.to} {
-		if dir, _ := merkle.SplitPath(d); r.records[dir] != nil && r.records[dir].hint() != 0 {
+		if dir, _ := merkle.SplitPath(d); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 {
 			r.paths.mark(dir, mtimeDue)
 		}
 	}

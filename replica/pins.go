@@ -145,7 +145,7 @@ func (r *Replica) onDemand() *control.OnDemand {
 		return nil
 	}
 	out := &control.OnDemand{CacheSize: r.o.CacheSize, Pinned: len(r.pins)}
-	for _, rec := range r.records {
+	for _, rec := range r.allRecords() {
 		if rec.kind == merkle.File && !rec.ignored {
 			out.Here++
 			out.HereBytes += rec.size

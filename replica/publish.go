@@ -113,7 +113,7 @@ func (r *Replica) changed(c *change) {
 	if r.holdsOn(c) {
 		return
 	}
-	if rec := r.records[c.path]; c.scan && (r.unclean || (rec != nil && rec.suspect)) && r.suspect(c) {
+	if rec := r.recordAt(c.path); c.scan && (r.unclean || (rec != nil && rec.suspect)) && r.suspect(c) {
 		return
 	}
 	if r.holdLocal(c) {
@@ -248,7 +248,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		r.dropDisk(c.path)
 	} else {
 		blocks := c.blocks
-		if rec := r.records[c.path]; c.keepBlocks && rec != nil {
+		if rec := r.recordAt(c.path); c.keepBlocks && rec != nil {
 			blocks = rec.blocks()
 		}
 		r.setDisk(c.path, c.disk, blocks)
@@ -276,7 +276,7 @@ func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart
 
 // dropDisk notes that nothing stands at path any more.
 func (r *Replica) dropDisk(path string) {
-	if rec := r.records[path]; rec != nil {
+	if rec := r.recordAt(path); rec != nil {
 		*rec = record{}
 		r.ownWrites.Drop(path)
 		r.tellRefused(path, rec.disk())
@@ -305,11 +305,11 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 	if old := r.tree.Get(path); old != nil && old.Link != e.Link {
 		dropLink(r.linked, path, old)
 	}
-	r.tree.Put(path, e)
+	r.putEntry(path, e)
 	r.guard.Agreed(path, e.Live())
 	noteLink(r.linked, path, e)
 	if r.bygone(e) {
-		r.tree.Remove(path)
+		r.putEntry(path, nil)
 	}
 	r.noteStamps(e.Version.Vector)
 	r.touch(path)

@@ -210,7 +210,7 @@ func (r *Replica) makeWay(in *incoming) error {
 	if r.undoInWay(dir) {
 		return waitError{dir}
 	}
-	if rec := r.records[dir]; rec != nil && rec.disk().Kind == merkle.Dir {
+	if rec := r.recordAt(dir); rec != nil && rec.disk().Kind == merkle.Dir {
 		return nil
 	}
 	if len(r.at(dir).incoming) > 0 || r.at(dir).is(unpublished) {
@@ -249,7 +249,7 @@ const defaultDirMode = 0o755
 // put at path, and may be nil.
 func (r *Replica) passGroup(path string, e *merkle.Entry) {
 	dir, _ := merkle.SplitPath(path)
-	if r.o.KeepOwner && (e == nil || e.Owner != "") || dir != "" && r.records[dir] != nil && r.records[dir].mode&folder.SetGroup == 0 {
+	if r.o.KeepOwner && (e == nil || e.Owner != "") || dir != "" && r.recordAt(dir) != nil && r.recordAt(dir).mode&folder.SetGroup == 0 {
 		return
 	}
 	above, err := r.root.Lstat(cmp.Or(dir, "."))
@@ -270,7 +270,7 @@ func (r *Replica) passGroup(path string, e *merkle.Entry) {
 		r.tellPartly(cmp.Or(dir, "."), "what is put here is not of its group: "+err.Error(), "make this user a member of the group")
 		return
 	}
-	if rec := r.records[path]; rec != nil && rec.inode == info.Inode && info.Kind == beneath.Dir {
+	if rec := r.recordAt(path); rec != nil && rec.inode == info.Inode && info.Kind == beneath.Dir {
 		rec.mode |= folder.SetGroup
 		r.touch(path)
 	}

@@ -406,7 +406,7 @@ func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 // recordAsFound has what was found of a change be what is recorded.
 func (r *Replica) recordAsFound(c *change) {
 	blocks := c.blocks
-	if rec := r.records[c.path]; c.keepBlocks && rec != nil {
+	if rec := r.recordAt(c.path); c.keepBlocks && rec != nil {
 		blocks = rec.blocks()
 	}
 	r.setDisk(c.path, c.disk, blocks)

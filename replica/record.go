@@ -30,41 +30,6 @@ type rare struct {
 	before         []*merkle.Entry  // as in index.Record
 }
 
-// spareRecords are made at a time: 4 KiB, so that what stays for long does not lie scattered among what does not.
-const spareRecords = 63
-
-// newRecord gives a path an empty record.
-func (s *state) newRecord(path string) *record {
-	if len(s.spare) == 0 {
-		s.spare = make([]record, spareRecords)
-	}
-	rec := &s.spare[0]
-	s.spare = s.spare[1:]
-	s.records[s.keys.Keep(path)] = rec
-	return rec
-}
-
-// spareRares are made at a time, for the same reason.
-const spareRares = 68
-
-// compactRecords drops the block lists, which must be in the index, and moves what else is rare side by side.
-func (s *state) compactRecords() {
-	var spare []rare
-	for _, rec := range s.records {
-		if rec.rare != nil {
-			rec.setBlocks(nil)
-		}
-		if rec.rare == nil {
-			continue
-		}
-		if len(spare) == 0 {
-			spare = make([]rare, spareRares)
-		}
-		spare[0] = *rec.rare
-		rec.rare, spare = &spare[0], spare[1:]
-	}
-}
-
 // disk returns what the path looks like on disk.
 func (rec *record) disk() index.Disk {
 	d := index.Disk{

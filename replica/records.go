@@ -144,17 +144,12 @@ func (r *Replica) loadRecords() error {
 	}
 	r.log.Error("the index is damaged: what cannot be read of it is dropped and found again by a scan; nothing is deleted",
 		"values", len(flaws), "first", cause)
-	r.tree = merkle.Tree{}
+	r.tree, r.records = merkle.Tree{}, recordTable{}
 	return r.readIndex()
 }
 
 // readIndex takes over the records as they are read. It marks those that differ from their entries.
 func (r *Replica) readIndex() error {
-	n, err := r.index.Len()
-	if err != nil {
-		return err
-	}
-	r.records = make(map[string]*record, n)
 	return r.index.Load(func(path string, rec index.Record) error {
 		r.loadPath(path, rec)
 		if rec.Entry.Live() && rec.Disk.Kind == rec.Entry.Kind && !r.asAgreed(rec.Disk, rec.Entry) {
@@ -209,15 +204,6 @@ func sortedNodes[V any](m map[merkle.NodeID]V) []merkle.NodeID {
 // reserve puts a new high-water mark of stamps on disk.
 func (r *Replica) reserve(mark merkle.Stamp) error {
 	return r.index.Reserve(r.self, mark)
-}
-
-// record returns the record of a path, made where there is none.
-func (r *Replica) record(path string) *record {
-	rec := r.records[path]
-	if rec == nil {
-		rec = r.newRecord(path)
-	}
-	return rec
 }
 
 // setDisk notes what a path looks like on disk: from now on, finding it so is no change.
@@ -336,7 +322,7 @@ func (r *Replica) commitEnded(err error, changes []index.Change) {
 	r.problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space, or make the state directory "+r.folder.State+" writable")
 	for _, c := range changes {
 		r.paths.mark(c.Path, dirty)
-		if rec := r.records[c.Path]; rec != nil && rec.blocks() == nil {
+		if rec := r.recordAt(c.Path); rec != nil && rec.blocks() == nil {
 			rec.setBlocks(c.Blocks)
 		}
 	}
@@ -348,7 +334,7 @@ func (r *Replica) commitEnded(err error, changes []index.Change) {
 // in any case while they are to be announced.
 func (r *Replica) dropLists(group []index.Change) {
 	for _, c := range group {
-		rec := r.records[c.Path]
+		rec := r.recordAt(c.Path)
 		if rec == nil || rec.blocks() == nil || r.at(c.Path).is(dirty) {
 			continue
 		}
@@ -392,7 +378,7 @@ func (r *Replica) finalCommit(clean bool) error {
 
 // blockList returns the blocks of the file agreed at path.
 func (r *Replica) blockList(path string) (merkle.BlockList, error) {
-	if rec := r.records[path]; rec != nil && rec.blocks() != nil {
+	if rec := r.recordAt(path); rec != nil && rec.blocks() != nil {
 		return rec.blocks(), nil
 	}
 	return r.index.Blocks(path)

@@ -33,7 +33,7 @@ func TestMisfitIsFoundAtTheStart(t *testing.T) {
 		return done
 	})
 	n.inLoop(func(r *Replica) {
-		r.records["d/differs"].mode ^= 0o100
+		r.recordAt("d/differs").mode ^= 0o100
 		r.paths.mark("d/differs", dirty)
 	})
 	n.stopNode()

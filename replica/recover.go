@@ -107,7 +107,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		info, err = r.root.Lstat(i.Path)
 		happened = err == nil
 	}
-	mine, rec := r.tree.Get(i.Path), r.records[i.Path]
+	mine, rec := r.tree.Get(i.Path), r.recordAt(i.Path)
 	suspect := r.unclean || rec != nil && rec.suspect
 	switch {
 	case happened:
@@ -257,7 +257,7 @@ func (r *Replica) recoverCopy(i index.Intent, loser *merkle.Entry, before index.
 		return
 	}
 	r.noteRecovered(i.Kept, "", loser)
-	r.tree.Put(i.Kept, loser)
+	r.putEntry(i.Kept, loser)
 	noteLink(r.linked, i.Kept, loser)
 	r.setDisk(i.Kept, before, nil)
 }
@@ -305,7 +305,7 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 	}
 	if plan.Entry != nil {
 		r.noteRecovered(i.Path, "", i.Entry)
-		r.tree.Put(i.Path, i.Entry)
+		r.putEntry(i.Path, i.Entry)
 		noteLink(r.linked, i.Path, i.Entry)
 		r.noteStamps(i.Entry.Version.Vector)
 	}
@@ -336,7 +336,7 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 			r.recordOtherNames(i.Path, before) // the scan looks at what it leaves
 		}
 		if r.unclean {
-			r.records[i.Path].inode = 0 // its name may have come to the disk before its content: it is read again
+			r.recordAt(i.Path).inode = 0 // its name may have come to the disk before its content: it is read again
 		}
 	}
 	r.record(i.Path).setHint(i.Hint)

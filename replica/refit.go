@@ -48,7 +48,7 @@ func (r *Replica) asAgreed(d index.Disk, e *merkle.Entry) bool {
 
 // agreedFit returns the entry and the record of path. It returns false if the two need not match.
 func (r *Replica) agreedFit(path string) (*merkle.Entry, index.Disk, bool) {
-	e, rec := r.tree.Get(path), r.records[path]
+	e, rec := r.tree.Get(path), r.recordAt(path)
 	if !e.Live() || rec == nil || rec.behind || rec.ignored || rec.suspect || rec.kind != e.Kind || r.at(path).held != nil {
 		return nil, index.Disk{}, false
 	}

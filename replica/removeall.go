@@ -127,7 +127,7 @@ func (r *Replica) removeWhole(op *operation) bool {
 	}
 	op.entries = r.removed(dir, op.by)
 	parent, _ := merkle.SplitPath(dir)
-	if r.records[parent] != nil && r.records[parent].hint() != 0 {
+	if r.recordAt(parent) != nil && r.recordAt(parent).hint() != 0 {
 		r.paths.mark(parent, mtimeDue)
 	}
 	r.resume(dir)

@@ -8,7 +8,7 @@
 //
 // The files by subject, in each line the one to begin with first:
 //
-//	the loop and its state         replica loop pathstate pathtable facts record freememory
+//	the loop and its state         replica loop pathstate pathtable facts record recordtable freememory
 //	what is written down           records stored writeahead stamps recover suspects syncerror
 //	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady
 //	beside a file's content        attributes links refit
@@ -145,11 +145,9 @@ type Replica struct {
 // state is what the loop owns: no other goroutine touches it.
 type state struct {
 	tree    merkle.Tree
-	records map[string]*record
-	paths   pathTable      // the paths at which something is under way
-	spare   []record       // allocated in advance
-	keys    merkle.Strings // of records
-	worked  int            // as muchWork counts, since the last rest
+	records recordTable
+	paths   pathTable // the paths at which something is under way
+	worked  int       // as muchWork counts, since the last rest
 	stamps  stamps
 	seen    merkle.Vector // all changes up to here are in the tree
 	horizon merkle.Vector
@@ -211,7 +209,6 @@ func Open(o Options) (*Replica, error) {
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.timer = time.NewTimer(time.Hour) // what is left undone from here on is due in the loop
-	r.records = make(map[string]*record)
 	r.members = make(map[merkle.NodeID]merkle.Vector)
 	r.highest = make(map[merkle.NodeID]merkle.Stamp)
 	r.leftovers = make(map[string]leftover)

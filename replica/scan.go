@@ -206,7 +206,7 @@ func (r *Replica) compare(l listing) {
 	r.compareMissing(l, seen) // first: a missing file may turn up under another name
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)
-		switch rec := r.records[path]; {
+		switch rec := r.recordAt(path); {
 		case folder.IsOurs(path):
 		case folder.IsBeside(path):
 			r.tidyBeside(path)
@@ -229,7 +229,7 @@ func (r *Replica) lookLater(dir string) bool {
 
 // unknown tells whether nothing is known of a path, not even that it has changed.
 func (r *Replica) unknown(path string) bool {
-	return path != "" && r.records[path] == nil && r.at(path).change == nil
+	return path != "" && r.recordAt(path) == nil && r.at(path).change == nil
 }
 
 // compareMissing looks at what was known in a directory and is not listed.

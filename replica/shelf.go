@@ -100,7 +100,7 @@ func (r *Replica) openShelf() error {
 
 // isShelved tells whether what is agreed of a path cannot be on this disk.
 func (r *Replica) isShelved(path string) bool {
-	rec := r.records[path]
+	rec := r.recordAt(path)
 	return rec != nil && rec.disk().Kind == 0 && saysShelved(rec.disk())
 }
 

@@ -12,7 +12,7 @@ import (
 
 // loadPath takes over what an earlier run has saved of a path.
 func (r *Replica) loadPath(path string, from index.Record) {
-	rec := r.newRecord(path)
+	var rec record
 	rec.suspect, rec.ignored, rec.behind = from.Suspect, from.Ignored, from.Behind
 	rec.setDisk(from.Disk)
 	rec.setHint(from.Hint)
@@ -27,15 +27,16 @@ func (r *Replica) loadPath(path string, from index.Record) {
 		r.paths.mark(path, inDoubt)
 	}
 	if from.Entry != nil {
-		r.tree.Put(path, from.Entry)
+		r.putEntry(path, from.Entry)
 		noteLink(r.linked, path, from.Entry)
 		r.noteStamps(from.Entry.Version.Vector)
 	}
+	r.packRecord(path, rec)
 }
 
 // savePath returns what the index is to hold of a path.
 func (r *Replica) savePath(path string) index.Change {
-	e, rec, p := r.tree.Get(path), r.records[path], r.at(path)
+	e, rec, p := r.tree.Get(path), r.recordAt(path), r.at(path)
 	if rec == nil && e == nil {
 		return index.Change{Path: path}
 	}

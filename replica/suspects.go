@@ -21,7 +21,7 @@ const suspectWait = 5 * time.Second
 func (r *Replica) suspect(c *change) bool {
 	mine := r.tree.Get(c.path)
 	same := mine.Live() && c.attrs != nil && c.doesAs(&change{attrs: &mine.Attributes})
-	known := r.records[c.path] != nil && r.records[c.path].suspect // what a check found damaged stays so
+	known := r.recordAt(c.path) != nil && r.recordAt(c.path).suspect // what a check found damaged stays so
 	alone := len(r.members) == 0 && !r.folder.Marker.Folder.Shared && !known
 	switch {
 	case r.writtenSince(c):
@@ -55,7 +55,7 @@ func (r *Replica) markFound(path string) {
 // writtenSince tells whether a user has written to a suspect path after an earlier run had found it, with no crash of
 // the machine in between. A failing disk changes no mtime.
 func (r *Replica) writtenSince(c *change) bool {
-	rec := r.records[c.path]
+	rec := r.recordAt(c.path)
 	return !r.unclean && rec != nil && c.attrs != nil && c.attrs.Kind != merkle.Dir && c.disk.MTime != rec.mtime &&
 		min(c.disk.MTime, c.disk.CTime) > rec.checked && !r.at(c.path).is(onHold)
 }

@@ -152,7 +152,7 @@ func (r *Replica) readPast(it *doubt) {
 // judgeDoubt acts on a doubted file that was read. A file that has changed meanwhile is checked again when that change
 // is published.
 func (r *Replica) judgeDoubt(it *doubt) {
-	rec := r.records[it.path]
+	rec := r.recordAt(it.path)
 	switch {
 	// an unreadable file is reported when it changes
 	case it.good || it.err != nil && !errors.Is(it.err, errChangedHere):

@@ -12,7 +12,7 @@ func TestOwnTimeIsNoEvent(t *testing.T) {
 	n := startNode(t, "a", tree{"d/f": "content"})
 	eventually(t, "the directory to be recorded", func() (why string) {
 		n.inLoop(func(r *Replica) {
-			if rec := r.records["d"]; rec == nil || r.tree.Get("d/f") == nil {
+			if rec := r.recordAt("d"); rec == nil || r.tree.Get("d/f") == nil {
 				why = "not yet"
 			}
 		})

@@ -70,7 +70,7 @@ func (r *Replica) noteContent(path string, e *merkle.Entry) {
 	if e.Size >= longFile {
 		r.sizes[e.Size] = true
 	}
-	if r.stale++; r.stale > len(r.records)+1024 { // of paths that have changed since
+	if r.stale++; r.stale > r.records.len()+1024 { // of paths that have changed since
 		r.twins, r.sizes = nil, nil
 	}
 }

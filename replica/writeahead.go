@@ -163,7 +163,7 @@ func (r *Replica) know(i index.Intent) {
 	delete(r.branched, i.Path)
 	switch {
 	case now == nil:
-		r.tree.Remove(i.Path)
+		r.putEntry(i.Path, nil)
 	case before == nil || before.Hash() != now.Hash():
 		r.noteRecovered(i.Path, "", now)
 	}
@@ -171,9 +171,9 @@ func (r *Replica) know(i index.Intent) {
 	switch {
 	case i.KeepBlocks:
 	case i.Blocks == nil && now.Live() && now.Kind == merkle.File:
-		r.records[i.Path].setBlocks(merkle.BlockList{})
+		r.recordAt(i.Path).setBlocks(merkle.BlockList{})
 	default:
-		r.records[i.Path].setBlocks(i.Blocks)
+		r.recordAt(i.Path).setBlocks(i.Blocks)
 	}
 	r.touch(i.Path)
 }
