@@ -13,7 +13,7 @@ import (
 )
 
 // unsound are the parts of the world in which the product still fails now and then. docs/simulator.md has the seeds.
-const unsound = "tick,folds,tag,link,lock,restore,fail,power"
+const unsound = "tick,lock,restore,power"
 
 var (
 	simRuns    = flag.Uint64("sim-runs", 100, "simulate so many clusters")
