@@ -91,7 +91,10 @@ func TestRestore(t *testing.T) {
 		a.write(name, name)
 		until(t, name+" at b", func() bool { return b.tree()[name] == name })
 		a.remove("long")
-		until(t, name+" at b no more, but kept", func() bool { return b.tree()[name] == "" && b.keeps(name) })
+		until(t, name+" at b no more, but kept", func() bool {
+			_, err := os.Lstat(b.path("long")) // a directory goes after its files
+			return os.IsNotExist(err) && b.keeps(name)
+		})
 	}
 	b.write("long/h", "h")
 	restore("long", time.Time{})
