@@ -384,6 +384,7 @@ func (r *Replica) tendPermits(now time.Time) {
 		case r.awaitsAbsentHolder(p, now):
 			r.waiveLock(p)
 		case p.queued && waited >= lockAgain, !r.locks.Sure() && waited >= lockPatience:
+			r.log.Debug("a lock is asked for anew", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.block)
 			r.cancelPermit(p)
 		case !p.queued && waited >= lockPatience:
 			r.lockFree = now.Add(lockPatience)

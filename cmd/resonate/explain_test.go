@@ -26,6 +26,7 @@ func (c *cluster) explain(paths ...string) {
 		for _, p := range s.Peers {
 			c.t.Logf("    peer %.8s %s: in sync %v, to send %v, to receive %v", p.ID, p.State, p.InSync, p.ToSend, p.ToReceive)
 		}
+		c.t.Logf("    its log ends:\n%s", d.lastLines(15))
 	}
 	c.t.Logf("locks: %s", c.daemons[0].lockTable())
 	_, differences, err := compareFolders(context.Background(), c.dirs())
