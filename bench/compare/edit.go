@@ -12,7 +12,7 @@ import (
 )
 
 // editBudget bounds the time for all edits of one kind; a tool that takes seconds for each makes fewer.
-const editBudget = time.Minute
+const editBudget = 20 * time.Second
 
 // edits changes single files here and there, with pauses as a person makes, and times each until it is visible on the other
 // side.
