@@ -32,7 +32,7 @@ var verbs = map[string]verb{
 	"touch":     {do: touch},
 	"tag":       {do: func(path string, s step) error { return unix.Lsetxattr(path, tagName, []byte(s.arg(1)), 0) }},
 	"move":      {do: func(path string, s step) error { return unix.Rename(path, s.arg(1)) }, twoPaths: true, replaces: true},
-	"link":      {do: link, twoPaths: true},
+	"link":      {do: hardLink, twoPaths: true},
 	"swap":      {do: swap, twoPaths: true},
 }
 
@@ -42,8 +42,8 @@ const tagName = "user.tag"
 func create(path string, s step) error    { return write(path, os.O_CREATE|os.O_EXCL, newText(s)) }
 func overwrite(path string, s step) error { return write(path, os.O_TRUNC, newText(s)) }
 
-// link gives a regular file another name. The nodes do not keep two names of a symlink together, nor does the mirror.
-func link(path string, s step) error {
+// hardLink gives a regular file another name. The nodes do not keep two names of a symlink together, nor does the mirror.
+func hardLink(path string, s step) error {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return unix.EPERM
 	}
