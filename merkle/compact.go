@@ -8,8 +8,8 @@ import "strings"
 // stringsChunk is how many bytes stringChunks takes at a time.
 const stringsChunk = 4 << 10
 
-// stringChunks keeps many short strings side by side. A chunk is freed when none of its strings is in use. The zero value is
-// ready.
+// stringChunks keeps many short strings side by side. A chunk is freed when none of its strings is in use. The zero
+// value is ready.
 type stringChunks struct{ chunk *strings.Builder }
 
 // keep returns a copy of s.

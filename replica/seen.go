@@ -45,7 +45,8 @@ func (r *Replica) countOwn() {
 func (r *Replica) seenOrMade() merkle.Vector { return r.seen.With(r.self, r.highest[r.self]) }
 
 // seenForGood returns what this node tells its peers that it has seen. That leaves out a peer's deletion until it is
-// safe on this disk. Else all would drop the tombstone, and the file that a loss of power brings back would pass for new.
+// safe on this disk. Else all would drop the tombstone, and the file that a loss of power brings back would pass for
+// new.
 func (r *Replica) seenForGood() merkle.Vector {
 	for !r.safe.Equal(r.seen) && !r.deletionUnsaved(r.saving) {
 		r.safe, r.saving = r.saving, r.seen

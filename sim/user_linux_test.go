@@ -42,7 +42,8 @@ const tagName = "user.tag"
 func create(path string, s step) error    { return write(path, os.O_CREATE|os.O_EXCL, newText(s)) }
 func overwrite(path string, s step) error { return write(path, os.O_TRUNC, newText(s)) }
 
-// hardLink gives a regular file another name. The nodes do not keep two names of a symlink together, nor does the mirror.
+// hardLink gives a regular file another name. The nodes do not keep two names of a symlink together, nor does the
+// mirror.
 func hardLink(path string, s step) error {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return unix.EPERM
