@@ -68,6 +68,24 @@ func TestCheckFindsDamage(t *testing.T) {
 	}
 }
 
+// TestCheckAloneLoadsEveryRecord has records with an earlier version, and with several names.
+func TestCheckAloneLoadsEveryRecord(t *testing.T) {
+	t.Parallel()
+	a, b := startNode(t, "a", tree{"edited": "1", "linked": "2"}), startNode(t, "b", nil)
+	w := connect(a, b)
+	converged(t, a, b)
+	w.cut()
+	before := a.entry("edited").Content
+	a.write("edited", "one")
+	if err := os.Link(a.path("linked"), a.path("too")); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "both are published", func() bool { return a.entry("edited").Content != before && !a.entry("linked").Link.IsZero() })
+	a.flushed()
+	a.stopNode()
+	a.sound()
+}
+
 // TestDaemonMendsItsIndex starts a daemon on a damaged index without any check: it mends what it cannot read, and does not
 // take for deleted what it lost.
 func TestDaemonMendsItsIndex(t *testing.T) {

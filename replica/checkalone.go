@@ -24,7 +24,7 @@ func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report
 	}
 	defer p.Close()
 	r := &Replica{o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node}
-	r.highest = make(map[merkle.NodeID]merkle.Stamp)
+	r.initState()
 	if err := r.loadMarks(); err != nil {
 		return err
 	}

@@ -209,16 +209,7 @@ func Open(o Options) (*Replica, error) {
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.timer = time.NewTimer(time.Hour) // what is left undone from here on is due in the loop
-	r.members = make(map[merkle.NodeID]merkle.Vector)
-	r.highest = make(map[merkle.NodeID]merkle.Stamp)
-	r.leftovers = make(map[string]leftover)
-	r.publishing.init(o.Burst)
-	r.keeping.init(p.State)
-	r.applying.init()
-	r.linking.init()
-	r.shelving.init()
-	r.peering.init()
-	r.demanding.init()
+	r.initState()
 	r.receiver = transfer.NewReceiver(r.ctx, transfer.Options{
 		Folder: p, Post: r.post, Leave: func(temp string, cause error) { r.leave(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
@@ -235,6 +226,20 @@ func Open(o Options) (*Replica, error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+// initState makes the empty tables of the loop's state.
+func (r *Replica) initState() {
+	r.members = make(map[merkle.NodeID]merkle.Vector)
+	r.highest = make(map[merkle.NodeID]merkle.Stamp)
+	r.leftovers = make(map[string]leftover)
+	r.publishing.init(r.o.Burst)
+	r.keeping.init(r.folder.State)
+	r.applying.init()
+	r.linking.init()
+	r.shelving.init()
+	r.peering.init()
+	r.demanding.init()
 }
 
 // Identity returns the node's key.
