@@ -19,6 +19,7 @@ type Change struct {
 	Record     *Record          // nil, or zero: nothing is known of the path any more. What lies below it stays
 	Blocks     merkle.BlockList // of the content; nil: none is kept
 	KeepBlocks bool             // leave the list as it is stored; Blocks is not looked at
+	Bundle     *Bundle          // of files in the directory at Path. All bundles of a commit are stored before its records
 }
 
 // Commit applies the changes in their order, and sets the meta record unless meta is nil, in one transaction (two
@@ -45,7 +46,7 @@ func (x *Index) Reserve(node merkle.NodeID, mark merkle.Stamp) error {
 
 // commit is Commit, with writing held.
 func (x *Index) commit(changes []Change, meta *Meta) error {
-	var kept Meta
+	kept := x.Meta()
 	if meta != nil {
 		kept = *meta
 		if !kept.Clean {
@@ -61,7 +62,7 @@ func (x *Index) commit(changes []Change, meta *Meta) error {
 		if err := x.settleHeads(); err != nil {
 			return err
 		}
-		err := x.db.Update(func(tx *bbolt.Tx) error { return write(tx, changes, meta != nil, kept) })
+		err := x.db.Update(func(tx *bbolt.Tx) error { return write(tx, changes, &kept) })
 		if err != nil {
 			x.doubtful = true
 			_ = x.settleHeads() // at once, while the memory has them; if it fails, the next commit does
@@ -71,11 +72,9 @@ func (x *Index) commit(changes []Change, meta *Meta) error {
 	if err != nil {
 		return fmt.Errorf("commit to index %s: %w", x.path, err)
 	}
-	if meta != nil {
-		x.mu.Lock()
-		x.meta = kept
-		x.mu.Unlock()
-	}
+	x.mu.Lock()
+	x.meta = kept
+	x.mu.Unlock()
 	return nil
 }
 
@@ -98,7 +97,7 @@ func (x *Index) settleHeads() error {
 	return err
 }
 
-func write(tx *bbolt.Tx, changes []Change, withMeta bool, meta Meta) error {
+func write(tx *bbolt.Tx, changes []Change, meta *Meta) error {
 	t, err := begin(tx)
 	if err != nil {
 		return err
@@ -106,17 +105,21 @@ func write(tx *bbolt.Tx, changes []Change, withMeta bool, meta Meta) error {
 	if len(changes) >= manyChanges {
 		t.records.FillPercent = fullPage
 	}
-	for _, c := range inOrder(changes) {
+	sorted := inOrder(changes)
+	for _, c := range sorted {
+		if c.Bundle == nil {
+			continue
+		}
+		if err := t.putBundle(c.Path, c.Bundle); err != nil {
+			return fmt.Errorf("record the files in %q: %w", c.Path, err)
+		}
+	}
+	for _, c := range sorted {
 		if err := t.apply(*c); err != nil {
 			return fmt.Errorf("record %q: %w", c.Path, err)
 		}
 	}
-	if withMeta {
-		if err := t.writeMeta(meta); err != nil {
-			return err
-		}
-	}
-	return t.writeCounters()
+	return errors.Join(t.closeBundles(), t.writeMeta(meta), t.writeCounters())
 }
 
 // bbolt leaves half of each new page free, for records that come in between later. Many changes at once are mostly
@@ -155,11 +158,12 @@ func (t *table) apply(c Change) error {
 	}
 	key := makeKey(id, name)
 	stored, p, err := t.get(key)
+	if stored == nil && err == nil {
+		t.count++
+		p.block, err = t.takeBlocks(key)
+	}
 	if err != nil {
 		return err
-	}
-	if stored == nil {
-		t.count++
 	}
 	if !c.KeepBlocks {
 		if p, err = t.setBlocks(key, p, c.Blocks); err != nil {
@@ -201,6 +205,9 @@ func (t *table) makeDir(path string) (uint64, error) {
 		return 0, err
 	}
 	key := makeKey(above, name)
+	if err := t.unbundle(key); err != nil {
+		return 0, err
+	}
 	stored, _, err := t.get(key)
 	if err != nil {
 		return 0, err
@@ -222,8 +229,11 @@ func (t *table) remove(path string) error {
 		return err
 	}
 	stored, p, err := t.get(key)
-	if stored == nil || err != nil {
+	if err != nil {
 		return err
+	}
+	if stored == nil {
+		return t.removeBundled(path, key)
 	}
 	if p, err = t.setBlocks(key, p, nil); err != nil {
 		return err

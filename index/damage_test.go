@@ -197,7 +197,8 @@ func TestNoIndex(t *testing.T) {
 func TestNewerFormat(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "index")
 	x := open(t, path)
-	err := x.db.Update(func(tx *bbolt.Tx) error { return attach(tx).writeMeta(Meta{Format: format + 1}) })
+	newer := seal(metaKey, appendMeta(unsealed(0), Meta{Format: bundleFormat + 1}))
+	err := x.db.Update(func(tx *bbolt.Tx) error { return attach(tx).state.Put(metaKey, newer) })
 	if err := errors.Join(err, x.Close()); err != nil {
 		t.Fatal(err)
 	}

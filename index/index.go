@@ -16,10 +16,13 @@
 //
 // A path below which something is recorded, while nothing is known of the path itself, has a record with an ID alone.
 //
-// Bucket "state" holds "meta" (Meta) and "counters" (the last directory ID given out, the number of records). All
-// values are protobuf messages (block lists: see merkle.BlockList) behind the CRC32C of key and message, 4 bytes in
-// little-endian order. Unknown fields are skipped, and dropped when the value is written again; a format in which
-// that would lose something must raise Meta.Format.
+// Bucket "bundles" holds, under the ID of a directory, one value for the small plain files that came with it (Bundle).
+// Such a file gets a record of its own when it changes.
+//
+// Bucket "state" holds "meta" (Meta) and "counters" (the last directory ID given out, the numbers of records and
+// bundles). All values are protobuf messages (block lists: see merkle.BlockList) behind the CRC32C of key and message,
+// 4 bytes in little-endian order. Unknown fields are skipped, and dropped when the value is written again; a format in
+// which that would lose something must raise Meta.Format.
 package index
 
 import (
@@ -31,6 +34,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -51,8 +55,11 @@ var (
 	ErrNewer = errors.New("index was written by a newer resonate")
 )
 
-// format is the version of the layout. An index of a higher one is refused.
-const format = 1
+// Versions of the layout. An index of a higher one is refused.
+const (
+	format       = 1 // until the first bundle is stored: so long, earlier releases can open the index
+	bundleFormat = 2
+)
 
 // lockWait is how long Open waits for a process that may just be ending.
 const lockWait = 200 * time.Millisecond
@@ -66,6 +73,8 @@ type Index struct {
 
 	writing  sync.Mutex // held during Commit
 	doubtful bool       // the last transaction failed; with writing
+
+	lastBundle atomic.Pointer[readBundle]
 
 	mu     sync.Mutex
 	meta   Meta
@@ -169,7 +178,6 @@ func (x *Index) inspect() (fresh bool, err error) {
 
 // create makes the buckets and persists the directory that names the file.
 func (x *Index) create() error {
-	x.meta = Meta{Format: format}
 	err := x.db.Update(func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{stateBucket, recordsBucket, blocksBucket} {
 			if _, err := tx.CreateBucket(name); err != nil {
@@ -178,7 +186,7 @@ func (x *Index) create() error {
 		}
 		t := attach(tx)
 		t.counters = counters{last: rootID}
-		if err := t.writeMeta(x.meta); err != nil {
+		if err := t.writeMeta(&x.meta); err != nil {
 			return err
 		}
 		return t.writeCounters()

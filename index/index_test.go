@@ -87,12 +87,15 @@ func wantBlocks(t *testing.T, x *Index, path string, want merkle.BlockList) {
 	}
 }
 
-// stored counts the records and the block lists apart, of whatever kind.
+// stored counts the records and the block lists apart, of whatever kind. A bundle counts as one record.
 func stored(t *testing.T, x *Index) (records, lists int) {
 	t.Helper()
 	err := x.db.View(func(tx *bbolt.Tx) error {
 		records = tx.Bucket(recordsBucket).Stats().KeyN
 		lists = tx.Bucket(blocksBucket).Stats().KeyN
+		if b := tx.Bucket(bundlesBucket); b != nil {
+			records += b.Stats().KeyN
+		}
 		return nil
 	})
 	if err != nil {
@@ -340,6 +343,15 @@ func TestRandomCommits(t *testing.T) {
 	}
 	for round := range 120 {
 		var changes []Change
+		if dir := randomPath(); round%2 == 1 {
+			b := bundleOf(merkle.Stamp(round), []string{"0", "1", "2", "3"}[r.IntN(2):2+r.IntN(3)]...)
+			changes = append(changes, Change{Path: dir, Bundle: b})
+			delete(records, dir)
+			delete(lists, dir)
+			for i, path := range b.Files.Paths(dir) {
+				records[path], lists[path] = *b.record(i), b.Blocks(i)
+			}
+		}
 		for range r.IntN(12) {
 			c := Change{Path: randomPath()}
 			if r.IntN(3) > 0 {
@@ -368,10 +380,14 @@ func TestRandomCommits(t *testing.T) {
 		if got := load(t, x); !reflect.DeepEqual(got, records) {
 			t.Fatalf("seed %d, round %d: records %v, want %v", seed, round, got, records)
 		}
-		for range 10 {
-			path := randomPath()
+		for path := range records {
 			wantBlocks(t, x, path, lists[path])
 		}
+		if flaws, paths := verify(t, x); len(flaws) > 0 || len(paths) != len(records) {
+			t.Fatalf("seed %d, round %d: Verify finds %d of %d paths, and %v", seed, round, len(paths), len(records), flaws)
+		}
+		path := randomPath()
+		wantBlocks(t, x, path, lists[path])
 	}
 	for path := range records {
 		commitAll(t, x, Change{Path: path})

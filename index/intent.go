@@ -30,6 +30,11 @@ type Intent struct {
 	KeepBlocks bool  // as in a Change
 	More       bool  // what follows was written with it: it counts only if all of that is there
 	Meta       *Meta // what is to be kept about the folder as a whole; without Path
+
+	// Bundle stands for one intent for each of its files, which lie in the directory at Path. With Temp, they are about
+	// to come from that directory; without, they are known. Nothing else is set but More. Readers of the log get the
+	// intents that it stands for.
+	Bundle *Bundle
 }
 
 // Bounds of one intent.
@@ -66,6 +71,24 @@ func (i *Intent) fields(c *wire.Codec) {
 		i.Meta = &m
 		c.Fail(err)
 	}
+	wire.Optional(c, 16, &i.Bundle, (*Bundle).fields)
+}
+
+// appendUnbundled appends i to list, or the intents that its bundle stands for.
+func appendUnbundled(list []Intent, i Intent) []Intent {
+	if i.Bundle == nil {
+		return append(list, i)
+	}
+	for n, f := range i.Bundle.Files {
+		one := Intent{Path: merkle.Join(i.Path, f.Name), Blocks: i.Bundle.Blocks(n), More: i.More}
+		if rec := i.Bundle.record(n); i.Temp == "" {
+			one.Known = rec
+		} else {
+			one.Entry, one.Disk, one.Temp = rec.Entry, rec.Disk, merkle.Join(i.Temp, f.Name)
+		}
+		list = append(list, one)
+	}
+	return list
 }
 
 func appendIntent(b []byte, i Intent) []byte { return wire.Append(b, i.fields) }
@@ -75,6 +98,9 @@ func decodeIntent(b []byte) (i Intent, err error) {
 	err = strict.Decode(b, i.fields)
 	if err == nil && i.Path == "" && i.Meta == nil {
 		err = fmt.Errorf("intent without path: %w", merkle.ErrFormat)
+	}
+	if err == nil && i.Bundle != nil {
+		err = i.Bundle.check()
 	}
 	return i, err
 }
@@ -90,7 +116,7 @@ func frameIntent(b []byte, i Intent) ([]byte, error) {
 	if len(message) > maxIntent {
 		return b[:start], fmt.Errorf("intent of %d bytes, at most %d allowed", len(message), maxIntent)
 	}
-	if i.Known == nil { // those are many, and what is wrong with one, the index tells
+	if i.Known == nil && i.Bundle == nil { // those are many, and what is wrong with one, the index tells
 		if _, err := decodeIntent(message); err != nil { // nobody would find it after a crash
 			return b[:start], err
 		}
@@ -125,7 +151,7 @@ func readIntents(r io.Reader, size int64) []Intent {
 			break
 		}
 		if i, err := decodeIntent(message); err == nil {
-			intents = append(intents, i)
+			intents = appendUnbundled(intents, i)
 		}
 	}
 	for len(intents) > 0 && intents[len(intents)-1].More { // the process was killed while it wrote

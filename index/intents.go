@@ -128,7 +128,13 @@ func (l *Intents) begin() error {
 // Append appends intents with one write(2), so that they survive the death of the process once it has returned. They
 // survive a loss of power only after Sync, or syncfs(2) of the file system. After an error none is in the log.
 func (l *Intents) Append(intents ...Intent) error {
-	var b []byte
+	size := 0
+	for i := range intents {
+		if size += 256; intents[i].Bundle != nil {
+			size += intents[i].Bundle.size()
+		}
+	}
+	b := make([]byte, 0, size)
 	for _, i := range intents {
 		var err error
 		if b, err = frameIntent(b, i); err != nil {

@@ -377,6 +377,7 @@ func BenchmarkAppendIntent(b *testing.B) {
 func FuzzDecodeIntent(f *testing.F) {
 	f.Add(appendIntent(nil, fullIntent()))
 	f.Add(appendIntent(nil, Intent{Path: "p"}))
+	f.Add(appendIntent(nil, Intent{Path: "d", Bundle: bundleOf(7, "a", "b")}))
 	f.Add([]byte{0x32, 0xff, 0xff, 0xff, 0x7f})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		i, err := decodeIntent(b)

@@ -77,8 +77,8 @@ func checkFormat(b []byte) error {
 		return err
 	case found == 0 || found > math.MaxUint32:
 		return fmt.Errorf("format %d: %w", found, merkle.ErrFormat)
-	case found > format:
-		return fmt.Errorf("%w (format %d, this one knows %d)", ErrNewer, found, format)
+	case found > bundleFormat:
+		return fmt.Errorf("%w (format %d, this one knows %d)", ErrNewer, found, bundleFormat)
 	}
 	return nil
 }

@@ -53,6 +53,7 @@ type listing struct {
 	each    func(path string, r Record) error
 	todo    []directory
 	visited uint64
+	bundled uint64 // how many bundles were visited
 	path    []byte // scratch
 }
 
@@ -79,9 +80,28 @@ func (t *table) load(each func(path string, r Record) error) error {
 				return err
 			}
 		}
+		if err := l.visitBundle(dir); err != nil {
+			return err
+		}
 	}
-	if l.visited != t.count {
-		return fmt.Errorf("%w: %d records found, %d expected", ErrDamaged, l.visited, t.count)
+	if l.visited != t.count || l.bundled != t.bundleCount {
+		return fmt.Errorf("%w: %d records and %d bundles found, %d and %d expected", ErrDamaged, l.visited, l.bundled, t.count, t.bundleCount)
+	}
+	return nil
+}
+
+func (l *listing) visitBundle(dir directory) error {
+	b, err := l.storedBundle(dir.id)
+	if b == nil {
+		return err
+	}
+	l.bundled++
+	var e merkle.Entry
+	for i, path := range b.Files.Paths(dir.path) {
+		e = b.Files[i].Entry()
+		if err := l.each(path, Record{Entry: &e, Disk: b.Disk(i)}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -125,6 +145,13 @@ func (x *Index) Read(path string) (r *Record, list merkle.BlockList, err error) 
 			return err
 		}
 		message, p, err := t.get(key)
+		if message == nil && err == nil {
+			b, i, err := x.bundled(t, key)
+			if b != nil {
+				r, list = b.record(i), b.Blocks(i)
+			}
+			return err
+		}
 		if err != nil || !p.record {
 			return err
 		}
@@ -146,7 +173,7 @@ func (x *Index) Read(path string) (r *Record, list merkle.BlockList, err error) 
 func (x *Index) Blocks(path string) (merkle.BlockList, error) {
 	var list merkle.BlockList
 	err := x.view(func(t *table) (err error) {
-		list, err = t.readBlocks(path)
+		list, err = x.readBlocks(t, path)
 		return err
 	})
 	if err != nil {
@@ -155,16 +182,23 @@ func (x *Index) Blocks(path string) (merkle.BlockList, error) {
 	return list, nil
 }
 
-func (t *table) readBlocks(path string) (merkle.BlockList, error) {
+func (x *Index) readBlocks(t *table, path string) (merkle.BlockList, error) {
 	key, err := t.find(path)
 	if key == nil || err != nil {
 		return nil, err
 	}
-	_, p, err := t.get(key)
+	message, p, err := t.get(key)
 	if err != nil {
 		return nil, err
 	}
-	return t.listOf(key, p)
+	if message != nil {
+		return t.listOf(key, p)
+	}
+	b, i, err := x.bundled(t, key)
+	if b == nil {
+		return nil, err
+	}
+	return b.Blocks(i), nil
 }
 
 // listOf returns the block list of the record under key, which holds p.

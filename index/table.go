@@ -20,6 +20,7 @@ var (
 	stateBucket   = []byte("state")
 	recordsBucket = []byte("records")
 	blocksBucket  = []byte("blocks")
+	bundlesBucket = []byte("bundles")
 
 	metaKey     = []byte("meta")
 	countersKey = []byte("counters")
@@ -27,29 +28,37 @@ var (
 
 // counters are kept beside the records.
 type counters struct {
-	last  uint64 // directory ID given out
-	count uint64 // of records, those with an ID alone included
+	last        uint64 // directory ID given out
+	count       uint64 // of records, those with an ID alone included
+	bundleCount uint64
 }
 
 func (n *counters) fields(c *wire.Codec) {
 	wire.Uint(c, 1, &n.last)
 	wire.Uint(c, 2, &n.count)
+	wire.Uint(c, 3, &n.bundleCount)
 }
 
 // A table is the records as one transaction sees them.
 type table struct {
+	tx                     *bbolt.Tx
 	state, records, blocks *bbolt.Bucket
+	bundles                *bbolt.Bucket // nil: there never was a bundle
 	counters
-	dirs    map[string]uint64 // IDs of directories by path, as far as they were asked for
+	dirs    map[string]uint64      // IDs of directories by path, as far as they were asked for
+	open    map[uint64]*openBundle // by the ID of the directory
 	decoder decoder
 }
 
 func attach(tx *bbolt.Tx) *table {
 	return &table{
+		tx:      tx,
 		state:   tx.Bucket(stateBucket),
 		records: tx.Bucket(recordsBucket),
 		blocks:  tx.Bucket(blocksBucket),
+		bundles: tx.Bucket(bundlesBucket),
 		dirs:    make(map[string]uint64),
+		open:    make(map[uint64]*openBundle),
 	}
 }
 
@@ -86,8 +95,12 @@ func (t *table) readMeta() (Meta, error) {
 	return m, err
 }
 
-func (t *table) writeMeta(m Meta) error {
-	return t.state.Put(metaKey, seal(metaKey, appendMeta(unsealed(256), m)))
+// writeMeta writes m, and sets its format to the one that the index has by now.
+func (t *table) writeMeta(m *Meta) error {
+	if m.Format = format; t.bundles != nil {
+		m.Format = bundleFormat
+	}
+	return t.state.Put(metaKey, seal(metaKey, appendMeta(unsealed(256), *m)))
 }
 
 func makeKey(dir uint64, name string) []byte {
@@ -145,5 +158,5 @@ func (t *table) dirID(path string) (uint64, error) {
 func (t *table) hasChildren(dir uint64) bool {
 	prefix := makeKey(dir, "")
 	key, _ := t.records.Cursor().Seek(prefix)
-	return bytes.HasPrefix(key, prefix)
+	return bytes.HasPrefix(key, prefix) || t.hasBundled(dir)
 }

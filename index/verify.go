@@ -53,10 +53,10 @@ func (x *Index) Mend() ([]Flaw, error) {
 			if err := v.all(t); err != nil {
 				return err
 			}
-			if len(v.bad) > 0 {
+			if len(v.bad) > 0 || v.sound != v.bundleCount {
 				meta.Seen = nil
 			}
-			return errors.Join(v.drop(), t.writeMeta(meta))
+			return errors.Join(v.drop(), t.writeMeta(&meta))
 		})
 	})
 	if err != nil {
@@ -82,6 +82,9 @@ type verification struct {
 	bad     [][]byte        // keys of records to be dropped
 	lists   [][]byte        // keys of sound records whose block list is to be dropped
 	strays  [][]byte        // keys of block lists that no record has
+
+	sound      uint64   // bundles
+	badBundles [][]byte // keys of those to be dropped
 }
 
 func (v *verification) flaw(path, format string, args ...any) {
@@ -106,8 +109,12 @@ func (v *verification) all(t *table) error {
 				return err
 			}
 		}
+		if err := v.bundle(dir); err != nil {
+			return err
+		}
 	}
 	v.unreached()
+	v.unreachedBundles()
 	v.strayLists()
 	if v.total != v.count {
 		v.flaw("", "%d records, %d expected", v.total, v.count)
@@ -154,6 +161,41 @@ func (v *verification) record(path string, key, value []byte) error {
 	return v.each(path, r, list)
 }
 
+// bundle looks at the bundle of a directory, and hands its files on if it is sound.
+func (v *verification) bundle(dir directory) error {
+	b, err := v.storedBundle(dir.id)
+	if err != nil {
+		v.flaw(dir.path, "records of the files in it: %w", err)
+		v.badBundles = append(v.badBundles, makeKey(dir.id, ""))
+	}
+	if b == nil {
+		return nil
+	}
+	v.sound++
+	for i, path := range b.Files.Paths(dir.path) {
+		if err := v.each(path, *b.record(i), b.Blocks(i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unreachedBundles finds the bundles to which no path leads any more, and whether some are missing.
+func (v *verification) unreachedBundles() {
+	if v.bundles != nil {
+		c := v.bundles.Cursor()
+		for key, _ := c.First(); key != nil; key, _ = c.Next() {
+			if len(key) != 8 || !v.ids[binary.BigEndian.Uint64(key)] {
+				v.flaw("", "bundle of records: no directory has its ID")
+				v.badBundles = append(v.badBundles, key)
+			}
+		}
+	}
+	if found := v.sound + uint64(len(v.badBundles)); found != v.bundleCount {
+		v.flaw("", "%d bundles, %d expected", found, v.bundleCount)
+	}
+}
+
 // unreached finds the records to which no path leads any more.
 func (v *verification) unreached() {
 	c := v.records.Cursor()
@@ -179,7 +221,7 @@ func (v *verification) strayLists() {
 
 // drop removes what was found to be flawed. Keys are copied first: they point into pages that change.
 func (v *verification) drop() error {
-	bad, lists, strays := copies(v.bad), copies(v.lists), copies(v.strays)
+	bad, lists, strays, bundles := copies(v.bad), copies(v.lists), copies(v.strays), copies(v.badBundles)
 	for _, key := range strays {
 		if err := v.blocks.Delete(key); err != nil {
 			return err
@@ -195,7 +237,12 @@ func (v *verification) drop() error {
 			return err
 		}
 	}
-	v.count = v.total - uint64(len(bad))
+	for _, key := range bundles {
+		if err := v.bundles.Delete(key); err != nil {
+			return err
+		}
+	}
+	v.count, v.bundleCount = v.total-uint64(len(bad)), v.sound
 	v.last = max(v.last, v.highest)
 	return v.writeCounters()
 }

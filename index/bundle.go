@@ -1,0 +1,140 @@
+package index
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"resonate/merkle"
+	"resonate/wire"
+)
+
+// A Bundle stands for the records and block lists of some files in one directory. It has their entries as they are
+// sent to peers, and what is on this disk. It is not changed once it was handed to the index or the log.
+type Bundle struct {
+	Files merkle.Bundle
+	disks []bundledDisk // one for each file
+}
+
+// A bundledDisk is what a bundle keeps of a Disk, and the hash of the file's one block.
+type bundledDisk struct {
+	mode                          uint32
+	inode                         uint64
+	mtime, ctime, checked, looked int64
+	block                         merkle.Hash
+}
+
+// bundledDiskSize is the length of an encoded bundledDisk.
+const bundledDiskSize = 2 + 5*8 + merkle.HashSize
+
+// NewBundle returns an empty bundle that has room for n files.
+func NewBundle(n int) *Bundle {
+	return &Bundle{make(merkle.Bundle, 0, n), make([]bundledDisk, 0, n)}
+}
+
+// Add appends a file, whose name must come after all others. It returns false, and adds nothing, if d has more than a
+// bundle can hold.
+func (b *Bundle) Add(f merkle.BundledFile, d Disk, blocks merkle.BlockList) bool {
+	if d.Kind != merkle.File || d.Size != f.Size || !d.XattrHash.IsZero() || d.Refused != "" || d.Owner != "" ||
+		len(blocks) != int(min(f.Size, 1)) || len(b.Files) == merkle.MaxBundle {
+		return false
+	}
+	row := bundledDisk{mode: d.Mode, inode: d.Inode, mtime: d.MTime, ctime: d.CTime, checked: d.Checked, looked: d.Looked}
+	if len(blocks) > 0 {
+		row.block = blocks[0].Hash
+	}
+	b.Files, b.disks = append(b.Files, f), append(b.disks, row)
+	return true
+}
+
+// Disk returns what the ith file looks like on disk.
+func (b *Bundle) Disk(i int) Disk {
+	d := &b.disks[i]
+	return Disk{
+		Kind: merkle.File, Mode: d.mode, Inode: d.inode, Size: b.Files[i].Size, MTime: d.mtime,
+		Checked: d.checked, Looked: d.looked, CTime: d.ctime,
+	}
+}
+
+// Blocks returns the block list of the ith file, nil if that is empty.
+func (b *Bundle) Blocks(i int) merkle.BlockList {
+	if b.Files[i].Size == 0 {
+		return nil
+	}
+	return merkle.BlockList{{Hash: b.disks[i].block, Size: uint32(b.Files[i].Size)}}
+}
+
+// record returns the record that the ith file stands for.
+func (b *Bundle) record(i int) *Record {
+	return &Record{Entry: new(b.Files[i].Entry()), Disk: b.Disk(i)}
+}
+
+// without returns a copy of b that lacks the files for which gone is true.
+func (b *Bundle) without(gone []bool) *Bundle {
+	left := NewBundle(len(b.Files))
+	for i := range b.Files {
+		if !gone[i] {
+			left.Files, left.disks = append(left.Files, b.Files[i]), append(left.disks, b.disks[i])
+		}
+	}
+	return left
+}
+
+// fields names the fields of a bundle. Their numbers are part of the format.
+func (b *Bundle) fields(c *wire.Codec) {
+	merkle.BundleField(c, 1, &b.Files)
+	c.Write(2, b.appendDisks)
+	if rows, read := c.Read(2); read {
+		c.Fail(b.decodeDisks(rows))
+	}
+}
+
+func (b *Bundle) appendDisks(to []byte) []byte {
+	to = slices.Grow(to, len(b.disks)*bundledDiskSize+binary.MaxVarintLen64)
+	for i := range b.disks {
+		d := &b.disks[i]
+		to = binary.LittleEndian.AppendUint16(to, uint16(d.mode))
+		to = binary.LittleEndian.AppendUint64(to, d.inode)
+		for _, t := range [...]int64{d.mtime, d.ctime, d.checked, d.looked} {
+			to = binary.LittleEndian.AppendUint64(to, uint64(t))
+		}
+		to = append(to, d.block[:]...)
+	}
+	return to
+}
+
+func (b *Bundle) decodeDisks(rows []byte) error {
+	if len(rows) != len(b.Files)*bundledDiskSize {
+		return fmt.Errorf("bundle with %d bytes about %d files on disk: %w", len(rows), len(b.Files), merkle.ErrFormat)
+	}
+	b.disks = make([]bundledDisk, 0, len(b.Files))
+	for row := range slices.Chunk(rows, bundledDiskSize) {
+		number := func(i int) int64 { return int64(binary.LittleEndian.Uint64(row[2+8*i:])) }
+		b.disks = append(b.disks, bundledDisk{
+			mode: uint32(binary.LittleEndian.Uint16(row)), inode: uint64(number(0)),
+			mtime: number(1), ctime: number(2), checked: number(3), looked: number(4),
+			block: merkle.Hash(row[bundledDiskSize-merkle.HashSize:]),
+		})
+	}
+	return nil
+}
+
+// check tells whether a bundle that was decoded has files, and both parts of each.
+func (b *Bundle) check() error {
+	if len(b.Files) == 0 || len(b.disks) != len(b.Files) {
+		return fmt.Errorf("bundle of %d files, %d of them on disk: %w", len(b.Files), len(b.disks), merkle.ErrFormat)
+	}
+	return nil
+}
+
+// size returns about how many bytes the encoded bundle has.
+func (b *Bundle) size() int { return 128 + len(b.Files)*(bundledDiskSize+64) }
+
+// decodeBundle reads a bundle. It keeps no reference to message.
+func decodeBundle(message []byte) (*Bundle, error) {
+	b := new(Bundle)
+	if err := strict.Decode(message, b.fields); err != nil {
+		return nil, err
+	}
+	return b, b.check()
+}

@@ -1,0 +1,184 @@
+package merkle
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"resonate/wire"
+)
+
+// A Bundle is the entries of small plain files of one directory, in ascending order of their names. Most files are
+// such, and come to be together. So they are sent, logged and stored together, in one encoding.
+type Bundle []BundledFile
+
+// A BundledFile is the name and the entry of a file in a bundle.
+type BundledFile struct {
+	Name    string
+	Mode    uint32
+	Size    int64
+	MTime   int64
+	Content Hash
+	Version *Version // neighbours mostly share it; it is never changed
+}
+
+// MaxBundle is how many files a bundle has at most.
+const MaxBundle = 1000
+
+// Fields of a bundle; part of the format.
+const (
+	bundleVersion = 1 // repeated message: of the files that follow
+	bundleFile    = 2 // repeated bytes: mode, size, mtime and content, then the name
+	bundledHead   = 2 + 2 + 8 + HashSize
+	maxBundleName = 255
+)
+
+// FitsBundle tells whether a bundle can hold attributes: those of a file of at most one block, with nothing unusual.
+func (a *Attributes) FitsBundle() bool {
+	return a.Kind == File && a.Size <= MinBlock && a.Target == "" && len(a.Xattrs) == 0 && a.Owner == "" && a.Link.IsZero()
+}
+
+// Entry returns the entry of the file.
+func (f *BundledFile) Entry() Entry {
+	return Entry{
+		Attributes: Attributes{Kind: File, Mode: f.Mode, Size: f.Size, MTime: f.MTime, Content: f.Content},
+		Version:    *f.Version,
+	}
+}
+
+// Find returns where a name is in b.
+func (b Bundle) Find(name string) (at int, found bool) {
+	return slices.BinarySearchFunc(b, name, func(f BundledFile, name string) int { return strings.Compare(f.Name, name) })
+}
+
+// Bytes returns the sum of the files' sizes.
+func (b Bundle) Bytes() (n int64) {
+	for i := range b {
+		n += b[i].Size
+	}
+	return n
+}
+
+// Paths returns the paths of the files, if they lie in dir. All are parts of one string.
+func (b Bundle) Paths(dir string) []string {
+	prefix, size := Join(dir, ""), 0
+	for i := range b {
+		size += len(prefix) + len(b[i].Name)
+	}
+	var all strings.Builder
+	all.Grow(size)
+	paths := make([]string, len(b))
+	for i := range b {
+		start := all.Len()
+		all.WriteString(prefix)
+		all.WriteString(b[i].Name)
+		paths[i] = all.String()[start:]
+	}
+	return paths
+}
+
+// Append appends the encoded bundle.
+func (b Bundle) Append(to []byte) []byte {
+	var version *Version
+	for i := range b {
+		f := &b[i]
+		if f.Version != version {
+			var scratch [256]byte
+			version = f.Version
+			to = wire.AppendBytes(to, bundleVersion, appendVersion(scratch[:0], *version))
+		}
+		to = protowire.AppendTag(to, bundleFile, protowire.BytesType)
+		to = binary.AppendUvarint(to, uint64(bundledHead+len(f.Name)))
+		to = binary.LittleEndian.AppendUint16(to, uint16(f.Mode))
+		to = binary.LittleEndian.AppendUint16(to, uint16(f.Size))
+		to = binary.LittleEndian.AppendUint64(to, uint64(f.MTime))
+		to = append(append(to, f.Content[:]...), f.Name...)
+	}
+	return to
+}
+
+// DecodeBundle reads what Append wrote. It keeps no reference to encoded.
+func DecodeBundle(encoded []byte) (Bundle, error) {
+	b := make(Bundle, 0, min(len(encoded)/(bundledHead+8), MaxBundle))
+	var version *Version
+	err := Fields(encoded, func(f Field) error {
+		switch f.Number {
+		case bundleVersion:
+			v, err := decodeVersion(f.Bytes)
+			version = &v
+			return err
+		case bundleFile:
+			if version == nil || len(f.Bytes) <= bundledHead || len(b) == MaxBundle {
+				return fmt.Errorf("file without version or name, or more than %d: %w", MaxBundle, ErrFormat)
+			}
+			b = append(b, decodeBundled(f.Bytes, version))
+			return b.checkLast()
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("bundle: %w", err)
+	}
+	return b, nil
+}
+
+func decodeBundled(row []byte, v *Version) BundledFile {
+	return BundledFile{
+		Mode:    uint32(binary.LittleEndian.Uint16(row)),
+		Size:    int64(binary.LittleEndian.Uint16(row[2:])),
+		MTime:   int64(binary.LittleEndian.Uint64(row[4:])),
+		Content: Hash(row[12:bundledHead]),
+		Name:    string(row[bundledHead:]),
+		Version: v,
+	}
+}
+
+// checkLast checks the last file of b, and that it comes after the one before.
+func (b Bundle) checkLast() error {
+	switch f := &b[len(b)-1]; {
+	case f.Mode > 0o7777 || f.Size > MinBlock || f.Content.IsZero():
+		return fmt.Errorf("file %.200q of mode %o and %d bytes, or without content hash: %w", f.Name, f.Mode, f.Size, ErrFormat)
+	case len(f.Name) > maxBundleName || strings.IndexByte(f.Name, '/') >= 0 || strings.IndexByte(f.Name, 0) >= 0:
+		return fmt.Errorf("name %.200q is too long, or has a slash or a NUL: %w", f.Name, ErrFormat)
+	case len(b) > 1 && b[len(b)-2].Name >= f.Name:
+		return fmt.Errorf("name %.200q is out of order: %w", f.Name, ErrFormat)
+	}
+	return nil
+}
+
+// BundleField names a field of another message that holds an encoded bundle, unless that is empty.
+func BundleField(c *wire.Codec, n wire.Number, b *Bundle) {
+	if c.Writing() && len(*b) > 0 {
+		c.Write(n, b.Append)
+	} else if encoded, read := c.Read(n); read {
+		var err error
+		*b, err = DecodeBundle(encoded)
+		c.Fail(err)
+	}
+}
+
+// Bundle returns all files in the directory at path that fit a bundle. They may be more than MaxBundle.
+func (t *Tree) Bundle(path string) Bundle {
+	n := t.at(path)
+	if n == nil {
+		return nil
+	}
+	var nodes []*node
+	n.children().each(func(c *node) bool {
+		if c.kind() == File && c.rest.whole == nil && c.size <= MinBlock {
+			nodes = append(nodes, c)
+		}
+		return true
+	})
+	if n.children().split != nil {
+		slices.SortFunc(nodes, func(a, c *node) int { return strings.Compare(a.name, c.name) })
+	}
+	b := make(Bundle, len(nodes))
+	for i, c := range nodes {
+		b[i] = BundledFile{c.name, c.rest.mode, c.size, c.mtime, c.content, &c.rest.version}
+	}
+	return b
+}
