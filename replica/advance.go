@@ -110,6 +110,9 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 	f := r.facts(path, r.at(path), now)
 	for {
 		s := r.decide(&f, now)
+		if in != nil && in.bundle != nil && !in.fetching && !r.keepsBundle(in, s) {
+			r.openBundle(in)
+		}
 		switch {
 		case s.Do == reconcile.DoAskAgain:
 			r.askPeersAgain(path)

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"io"
-	"slices"
 	"time"
 
 	"resonate/merkle"
@@ -29,20 +28,22 @@ const (
 
 // announcing is what the loop knows of the announcements to one peer.
 type announcing struct {
-	out     []outgoing      // to be sent, oldest first
-	queued  map[string]bool // the paths in out; true: the bytes of a small file may go along
-	seq     uint64
-	unacked map[uint64]unacked
-	along   int                           // bytes in unacked
-	dealt   time.Time                     // when the peer last dealt with something
-	last    time.Time                     // when something was last announced
-	stuck   int                           // extra announcements allowed in unacked, because the peer is stuck
-	loads   chan []syncproto.Announcement // batches whose files must be read first
-	loading int                           // batches that announceFrom has not sent yet
-	deaf    bool                          // the peer only sends: it is told nothing
-	asks    int                           // how many of its barriers are in out
-	batch   bool                          // a batch is being sent to it
-	packed  int                           // how many in unacked belong to batches
+	out       []outgoing      // to be sent, oldest first
+	queued    map[string]bool // the paths in out; true: the bytes of a small file may go along
+	withFiles map[string]bool // the directories in out whose small files are to be announced with them
+	bundles   bool            // the peer understands these as bundles
+	seq       uint64
+	unacked   map[uint64]unacked
+	along     int                           // bytes in unacked
+	dealt     time.Time                     // when the peer last dealt with something
+	last      time.Time                     // when something was last announced
+	stuck     int                           // extra announcements allowed in unacked, because the peer is stuck
+	loads     chan []syncproto.Announcement // batches whose files must be read first
+	loading   int                           // batches that announceFrom has not sent yet
+	deaf      bool                          // the peer only sends: it is told nothing
+	asks      int                           // how many of its barriers are in out
+	batch     bool                          // a batch is being sent to it
+	packed    int                           // how many in unacked belong to batches
 }
 
 // outgoing is one item to be sent to a peer: the agreed version of a path, a whole operation, the answer to a barrier,
@@ -71,8 +72,9 @@ func (o outgoing) covers(covers func(string) bool) bool {
 // An unacked announcement is one that the peer has not dealt with yet.
 type unacked struct {
 	outgoing
-	along  int  // bytes that went with it
-	packed bool // it is part of a batch, which the peer handles only when complete
+	along  int           // bytes that went with it
+	files  merkle.Bundle // that went with a directory
+	packed bool          // it is part of a batch, which the peer handles only when complete
 }
 
 // maxLoading is how many batches may be queued for reading or being read.
@@ -80,7 +82,7 @@ const maxLoading = 2
 
 func newAnnouncing() announcing {
 	return announcing{
-		queued: make(map[string]bool), unacked: make(map[uint64]unacked),
+		queued: make(map[string]bool), withFiles: make(map[string]bool), unacked: make(map[uint64]unacked),
 		loads: make(chan []syncproto.Announcement, maxLoading),
 	}
 }
@@ -218,56 +220,72 @@ func (r *Replica) pump(p *peer) {
 	}
 }
 
+// An announceRound is the announcements that go to a peer at a time.
+type announceRound struct {
+	r     *Replica
+	p     *peer
+	list  []syncproto.Announcement
+	room  int  // bytes of files that the rate limit still allows
+	loads bool // some files are still to be read
+}
+
 // pumpPaths announces the next paths, up to an operation.
 func (r *Replica) pumpPaths(p *peer) {
 	_ = r.writeDown()
-	n := min(len(p.out), maxBatch)
-	if i := slices.IndexFunc(p.out[:n], outgoing.single); i >= 0 {
-		n = i
+	o := &announceRound{r: r, p: p, room: p.room(), list: make([]syncproto.Announcement, 0, min(len(p.out), maxBatch))}
+	for n := 0; n < maxBatch && len(p.out) > 0 && !p.out[0].single() && !p.full(); {
+		path := p.out[0].path
+		along, withFiles := p.queued[path], p.withFiles[path]
+		delete(p.queued, path)
+		delete(p.withFiles, path)
+		if p.out = p.out[1:]; withFiles {
+			n += o.addDirectory(path)
+		} else {
+			o.addPath(path, along)
+			n++
+		}
 	}
-	list := make([]syncproto.Announcement, 0, n)
-	load, room := false, p.room()
-	for _, o := range p.out[:n] {
-		along := p.queued[o.path]
-		delete(p.queued, o.path)
-		e := r.tree.Get(o.path)
-		if e == nil || p.theirs[o.path] == e.Hash() || r.at(o.path).isPut(e) {
-			continue
-		}
-		p.seq++
-		a := syncproto.Announcement{Seq: p.seq, Path: o.path, Entry: e}
-		u, most := unacked{outgoing: o}, p.mostAlong()
-		if r.lazy[p.id] && e.Version.Vector.Of(p.id) == 0 {
-			most = 0 // a lazy peer keeps what it uses: only files that it once wrote are sent unasked
-		}
-		if data := r.inline.data[o.path]; len(data) <= room && p.along < most {
-			a.Data, u.along = data, len(data)
-			room -= len(data)
-		}
-		if rec := r.recordAt(o.path); rec != nil {
-			r.describe(&a, e, rec)
-			if along && len(a.Data) == 0 && p.along < most && goesAlong(e) && e.Size <= int64(room) && r.diskAt(o.path).Kind == merkle.File {
-				a.Data, load = toLoad, true
-				u.along = int(e.Size)
-				room -= u.along
-			}
-		}
-		p.along += u.along
-		if u.packed = p.batch; u.packed {
-			p.packed++
-		}
-		p.unacked[p.seq] = u
-		list = append(list, a)
-	}
-	p.out, p.last = p.out[n:], time.Now()
-	if load || p.loading > 0 { // in order
+	p.last = time.Now()
+	if o.loads || p.loading > 0 { // in order
 		p.loading++
-		p.loads <- list
+		p.loads <- o.list
 		return
 	}
-	for m := range syncproto.SplitAnnouncements(list, announceSize) {
+	for m := range syncproto.SplitAnnouncements(o.list, announceSize) {
 		p.transmit(m)
 	}
+}
+
+// addPath adds the agreed version of a path to a round. It returns the announcement, which is valid until the next
+// call; nil if the peer needs none.
+func (o *announceRound) addPath(path string, along bool) *syncproto.Announcement {
+	r, p := o.r, o.p
+	e := r.tree.Get(path)
+	if told, ok := p.theirs[path]; e == nil || ok && told == e.Hash() || r.at(path).isPut(e) {
+		return nil
+	}
+	p.seq++
+	o.list = append(o.list, syncproto.Announcement{Seq: p.seq, Path: path, Entry: e})
+	a, u, most := &o.list[len(o.list)-1], unacked{outgoing: outgoing{path: path}}, p.mostAlong()
+	if r.lazy[p.id] && e.Version.Vector.Of(p.id) == 0 {
+		most = 0 // a lazy peer keeps what it uses: only files that it once wrote are sent unasked
+	}
+	if data := r.inline.data[path]; len(data) <= o.room && p.along < most {
+		a.Data, u.along = data, len(data)
+	}
+	if rec := r.recordAt(path); rec != nil {
+		r.describe(a, e)
+		if along && len(a.Data) == 0 && p.along < most && goesAlong(e) && e.Size <= int64(o.room) && r.diskAt(path).Kind == merkle.File {
+			a.Data, u.along, o.loads = toLoad, int(e.Size), true
+		}
+	}
+	p.along += u.along
+	o.room -= u.along
+	if u.packed = p.batch; u.packed {
+		p.packed++
+	}
+	p.unacked[p.seq] = u
+	return a
 }
 
 // maxCarried is how many bytes of small files are kept in memory for their announcements.
@@ -288,6 +306,13 @@ func (c *carried) put(path string, data []byte) {
 	c.makeRoom(len(data))
 	c.data[path] = data
 	c.size += len(data)
+}
+
+// putAll is put for many files.
+func (c *carried) putAll(paths []string, contents [][]byte) {
+	for i, path := range paths {
+		c.put(path, contents[i])
+	}
 }
 
 // makeRoom drops all that is held if size more bytes do not fit. Files that were not announced yet are then read again.
@@ -321,6 +346,7 @@ func (r *Replica) announceFrom(ctx context.Context, p *peer) {
 				if a := &list[i]; a.Data != nil && len(a.Data) == 0 {
 					a.Data = r.readAlong(a.Path, a.Entry.Size)
 				}
+				r.readBundled(&list[i])
 			}
 			for m := range syncproto.SplitAnnouncements(list, announceSize) {
 				p.transmit(m)
@@ -352,7 +378,7 @@ func (r *Replica) readAlong(path string, size int64) []byte {
 }
 
 // describe adds to an announcement what spares the peer a round trip.
-func (r *Replica) describe(a *syncproto.Announcement, e *merkle.Entry, rec *record) {
+func (r *Replica) describe(a *syncproto.Announcement, e *merkle.Entry) {
 	switch e.Kind {
 	case merkle.Dir:
 		below := r.tree.Below(a.Path)
@@ -361,7 +387,7 @@ func (r *Replica) describe(a *syncproto.Announcement, e *merkle.Entry, rec *reco
 			a.Hint = info.MTime
 		}
 	case merkle.File:
-		list := rec.blocks()
+		list := r.unsavedBlocks(a.Path, r.recordAt(a.Path), e)
 		if list == nil {
 			if known, err := r.index.Blocks(a.Path); err == nil && known.Root() == e.Content {
 				list = known

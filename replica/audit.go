@@ -92,24 +92,28 @@ func (r *Replica) notePublished(path string, e *merkle.Entry) {
 // noteTaken records that e, which followed from an incoming version, becomes agreed. The caller must not have changed
 // the tree yet.
 func (r *Replica) noteTaken(in *incoming, e *merkle.Entry) {
+	r.noteAgreed(in.path, r.tree.Get(in.path), in.theirs, e, in.teller())
+}
+
+// noteAgreed records that e follows from mine and theirs, which a peer has told. mine and from may be nil.
+func (r *Replica) noteAgreed(path string, mine, theirs, e *merkle.Entry, from *peer) {
 	if r.audit == nil {
 		return
 	}
-	mine, from := r.tree.Get(in.path), in.teller()
-	rec := recordOf(in.path, e)
+	rec := recordOf(path, e)
 	rec.Kind = audit.Applied
 	if from != nil {
 		rec.Peer = from.id
 	}
-	switch made := !sameOperation(e, in.theirs) && !sameOperation(e, mine); {
+	switch made := !sameOperation(e, theirs) && !sameOperation(e, mine); {
 	case made || from == nil && e.Version.Author == r.self: // this node made e in response
 		rec.Kind = audit.Published
 	case from != nil:
-		rec.Claim = r.claim(in.path, mine, e)
+		rec.Claim = r.claim(path, mine, e)
 	}
 	if rec.Claim == audit.Disowned {
 		r.log.Warn("a peer hands on a version as this node's that it never made: that peer, or who told it, is wrong or lies",
-			"path", in.path, "peer", from.id.Short(), "stamp", e.Version.Stamp)
+			"path", path, "peer", from.id.Short(), "stamp", e.Version.Stamp)
 	}
 	r.note(rec)
 }

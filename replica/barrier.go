@@ -172,9 +172,12 @@ func (r *Replica) answerBarrier(p *peer, m *syncproto.Barrier) {
 // pathsToRelay returns the paths in a's scope with an incoming version that the asker may hear of only through this
 // node.
 func (r *Replica) pathsToRelay(a *passing) (paths []string) {
+	if in := r.carrier(a.asks.Path); in != nil && r.toldByOthers(a.to, in.path) {
+		paths = []string{in.path}
+	}
 	if !a.asks.Below {
 		if r.toldByOthers(a.to, a.asks.Path) {
-			paths = []string{a.asks.Path}
+			paths = append(paths, a.asks.Path)
 		}
 		return paths
 	}

@@ -32,6 +32,7 @@ type build struct {
 	fresh   time.Time       // when something last came for it
 	built   []*built        // a directory before what lies in it; the top one first
 	bytes   int64           // of the files in built
+	bundled int             // how many of them are in bundles
 	arrived map[string]bool // paths of built, and of what comes in by itself
 	fetch   map[string]bool // paths of files that are being fetched for it
 
@@ -52,6 +53,10 @@ type built struct {
 	fromData bool // it was written from the bytes that came along, which have its hash
 	late     bool // a directory whose mode and attributes are set when it is in place
 	err      error
+
+	bundle    *inBundle // of a directory: the files that came with it
+	written   *bundled  // those of them that were written
+	unwritten []string  // the paths of the others
 }
 
 // openBuild returns the build that gathers a directory's contents, or nil if there is none or it is closed.
@@ -106,7 +111,7 @@ func (r *Replica) vacant(path string, e *merkle.Entry) bool {
 		return false
 	case r.folds || r.isShelved(path): // two names in it may be one here
 		return false
-	case r.at(path).is(lingering | leftBehind | troubled):
+	case r.at(path).is(lingering|leftBehind|troubled) || r.carrier(path) != nil:
 		return false
 	}
 	return e.Kind != merkle.File || e.Size <= maxBuilt && e.Link.IsZero()
@@ -123,6 +128,7 @@ func (r *Replica) beginBuild(in *incoming, plan reconcile.Plan) {
 		top: in.path, most: int(in.below) + 1, begun: time.Now(), fresh: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
 	}
 	r.joinBuild(b, in, plan)
+	r.noteArrival(b)
 	r.wakeIn(gatherPause)
 }
 
@@ -131,7 +137,11 @@ func (r *Replica) joinBuild(b *build, in *incoming, plan reconcile.Plan) {
 	in.fetching, in.job = true, nil // peers that announce it later are not asked for it
 	b.arrived[in.path] = true
 	b.bytes += plan.Entry.Size
-	b.built = append(b.built, &built{in: in, mine: r.tree.Get(in.path), entry: plan.Entry})
+	b.built = append(b.built, &built{in: in, mine: r.tree.Get(in.path), entry: plan.Entry, bundle: in.bundle})
+	if in.bundle != nil {
+		b.bundled += len(in.bundle.files)
+		b.bytes += in.bundle.files.Bytes()
+	}
 	if plan.Entry.IsDir() {
 		r.paths.setBuild(in.path, b)
 		r.resume(in.path) // for those that waited for a directory to come
@@ -155,7 +165,7 @@ func (r *Replica) notePassedBuild(in *incoming) {
 // noteArrival notes that something arrived for a build. It closes the build if that is complete, or large enough.
 func (r *Replica) noteArrival(b *build) {
 	b.fresh = time.Now()
-	if (len(b.arrived) >= b.most && len(b.fetch) == 0) || b.bytes >= maxBytes {
+	if (len(b.arrived)+b.bundled >= b.most && len(b.fetch) == 0) || b.bytes >= maxBytes {
 		r.closeBuild(b)
 	}
 }
@@ -186,7 +196,7 @@ func (r *Replica) closeBuilds(now time.Time) {
 // closeBuild starts a worker that writes the build.
 func (r *Replica) closeBuild(b *build) {
 	b.closed = true
-	if len(b.built) == 1 { // the directory alone: no part can be missing
+	if len(b.built)+b.bundled == 1 { // the directory alone: no part can be missing
 		r.dissolveBuild(b)
 		return
 	}

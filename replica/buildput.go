@@ -43,6 +43,9 @@ func (r *Replica) landable(b *build) error {
 		if r.at(path).is(unpublished) || (rec != nil && rec.disk().Kind != 0) || (mine != w.mine && mine.Hash() != w.mine.Hash()) {
 			return fmt.Errorf("%s: %w", path, errChangedHere)
 		}
+		if w.bundle != nil && (w.in.bundle != w.bundle || !r.isNewHere(w.in)) {
+			return fmt.Errorf("a file in %s: %w", path, errChangedHere)
+		}
 	}
 	return nil
 }
@@ -66,6 +69,12 @@ func (r *Replica) putBuild(b *build) error {
 			r.noteOwnWrite(w.in.path, w.disk)
 		}
 		intents = append(intents, i)
+		if done := w.written; done != nil && len(done.Files) > 0 {
+			intents = append(intents, index.Intent{Path: w.in.path, Temp: w.temp, Bundle: done.Bundle})
+			for n, path := range done.paths {
+				r.noteOwnWrite(path, done.Disk(n))
+			}
+		}
 	}
 	if err := r.appendIntent(intents...); err != nil {
 		return err
@@ -87,6 +96,7 @@ func (r *Replica) landBuilt(b *build) {
 		in.fetching = false
 		if w.err == nil {
 			r.passGroup(in.path, w.entry)
+			r.takeUnwritten(w)
 		}
 		switch {
 		case w.err != nil:
@@ -98,6 +108,7 @@ func (r *Replica) landBuilt(b *build) {
 		case w.late:
 			in.alone = true
 			r.advance(in.path, now)
+			r.landBundle(w)
 		default:
 			if w.entry.Kind == merkle.File { // a symlink was made anew, not from in.temp
 				in.temp = ""
@@ -107,6 +118,7 @@ func (r *Replica) landBuilt(b *build) {
 			}
 			r.finish(in, w.entry)
 			r.noteFit(in.path, w.disk, w.entry)
+			r.landBundle(w)
 			r.endIncoming(in)
 		}
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/transfer"
 )
@@ -39,11 +40,13 @@ func (r *Replica) writeBuild(b *build) {
 			return
 		}
 		w.temp = b.temp + w.in.path[len(b.top):]
-		if w.err = r.writeBuilt(w, dir); w.err == nil || w.entry.IsDir() {
-			continue
+		switch w.err = r.writeBuilt(w, dir); {
+		case w.err == nil && w.bundle != nil:
+			b.err = r.writeBundle(w, dir)
+		case w.err != nil && !w.entry.IsDir():
+			b.err = r.removeBuilt(w.temp)
 		}
-		if err := r.root.Remove("build.remove", w.temp); err != nil && !folder.Absent(err) {
-			b.err = err // the broken file must not be renamed in with the build
+		if b.err != nil {
 			return
 		}
 	}
@@ -77,12 +80,25 @@ func (r *Replica) writeBuilt(w *built, dir *openDir) (err error) {
 		return err
 	}
 	w.fromData = true
-	if above, _ := merkle.SplitPath(w.temp); r.folder.IsPlain(e, in.data) && dir.enter(above) == nil {
-		w.disk, err = r.folder.WritePlainIn(dir.OwnDir, w.temp, e, in.data)
+	w.disk, err = r.writeSmall(dir, w.temp, e, in.data)
+	return err
+}
+
+// writeSmall makes a file of a build from its bytes.
+func (r *Replica) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []byte) (index.Disk, error) {
+	if above, _ := merkle.SplitPath(temp); r.folder.IsPlain(e, data) && dir.enter(above) == nil {
+		return r.folder.WritePlainIn(dir.OwnDir, temp, e, data)
+	}
+	disk, _, err := r.folder.WriteWhole(temp, e, data)
+	return disk, err
+}
+
+// removeBuilt removes what may be left of a file that could not be written: it must not be renamed in with the build.
+func (r *Replica) removeBuilt(temp string) error {
+	if err := r.root.Remove("build.remove", temp); !folder.Absent(err) {
 		return err
 	}
-	w.disk, _, err = r.folder.WriteWhole(w.temp, e, in.data)
-	return err
+	return nil
 }
 
 // buildLabels are those of the attributes of directories in a build.

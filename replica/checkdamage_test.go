@@ -170,7 +170,11 @@ func (n *node) garble(paths ...string) {
 			if err != nil || rec == nil {
 				n.t.Fatalf("read %s: %v, %v", path, rec, err)
 			}
-			entries[string(rec.Entry.Append(nil))] = path
+			if rec.Entry.FitsBundle() { // the bundle goes as a whole
+				entries[string(rec.Entry.Content[:])] = path
+			} else {
+				entries[string(rec.Entry.Append(nil))] = path
+			}
 		}
 	})
 	b, err := os.ReadFile(n.indexFile())
@@ -250,11 +254,12 @@ var damages = []struct {
 			})
 		},
 	},
-	{name: "a garbled value", damage: func(n *node) { n.garble("d/a") }, want: []string{"d/a: index", "d/a: unknown"}, heals: true},
+	{name: "a garbled value", damage: func(n *node) { n.garble("long") }, want: []string{"long: index", "long: unknown"}, heals: true},
+	{name: "a garbled bundle", damage: func(n *node) { n.garble("d/a") }, want: []string{"d/a: unknown", "d/b: unknown", "d: index"}, heals: true},
 	{
 		name: "garbled directories", heals: true,
 		damage: func(n *node) { n.garble("d", "e") },
-		want:   []string{": index", ": index", "d/a: unknown", "d/b: unknown", "d: index", "d: unknown", "e: index", "e: unknown"},
+		want:   []string{": index", "d/a: unknown", "d/b: unknown", "d: index", "d: unknown", "e: index", "e: unknown"},
 	},
 }
 

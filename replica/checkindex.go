@@ -202,7 +202,8 @@ func describeVersion(e *merkle.Entry) string {
 // absent.
 func (c *checker) written(path string, also func()) (rec *index.Record, list merkle.BlockList, ok bool, err error) {
 	err = c.until(func() bool {
-		if ok = !c.r.at(path).is(dirty); !ok {
+		unsaved, _ := c.r.unsavedBundle(path)
+		if ok = !c.r.at(path).is(dirty) && unsaved == nil; !ok {
 			return true
 		}
 		if c.r.commit.running {

@@ -177,11 +177,18 @@ func (r *Replica) workFor(p *peer) (send, receive control.Work) {
 	for _, u := range p.unacked {
 		count(u.path)
 	}
+	for _, path := range r.filesOwed(p) {
+		count(path)
+	}
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			if slices.Contains(in.from, p) {
 				receive.Files++
 				receive.Bytes += in.theirs.Size
+			}
+			if b := in.bundle; b != nil && slices.Contains(b.from, p) {
+				receive.Files += len(b.files)
+				receive.Bytes += b.files.Bytes()
 			}
 		}
 	}
@@ -476,17 +483,18 @@ func (r *Replica) has(p *peer, w *waiter, covers func(string) bool) bool {
 	if w.path == "" {
 		return p.clear.After(w.since)
 	}
-	return !p.owed(covers)
+	return !r.owesAt(p, covers)
 }
 
-// owed tells whether a path that covers is true of is still to be announced to the peer, or acknowledged by it.
-func (p *peer) owed(covers func(string) bool) bool {
+// owesAt tells whether a path that covers is true of is still to be announced to the peer, or acknowledged by it.
+func (r *Replica) owesAt(p *peer, covers func(string) bool) bool {
 	for _, u := range p.unacked {
 		if u.covers(covers) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(p.out, func(o outgoing) bool { return o.covers(covers) })
+	return slices.ContainsFunc(p.out, func(o outgoing) bool { return o.covers(covers) }) ||
+		slices.ContainsFunc(r.filesOwed(p), covers)
 }
 
 func anyKey[K comparable, V any](m map[K]V, covers func(K) bool) bool {

@@ -84,14 +84,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 		err = r.handleAskEntries(p, m.Paths)
 	case *syncproto.AskSubtrees:
 		// so that one message costs no more than one walk through the tree
-		err = r.eachAllowed(folder.Outermost(m.Paths), func(dir string) {
-			if r.tree.Get(dir) != nil {
-				r.askedFor(p, dir, true)
-			}
-			for path := range r.tree.All(dir) {
-				r.askedFor(p, path, true)
-			}
-		})
+		err = r.eachAllowed(folder.Outermost(m.Paths), func(top string) { r.askedForAll(p, top) })
 		r.pump(p)
 	case *syncproto.Move:
 		err = r.handleMove(p, m)
@@ -165,19 +158,34 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 		if err := folder.Allowed(a.Path); err != nil {
 			return err
 		}
-		p.theirs[a.Path] = a.Entry.Hash()
-		delete(p.lacking, a.Path)
-		_ = r.awaitPrefetch(a.Path, a.Entry.Content) // a version that needs it waits later
+		files, err := bundleOf(p, a)
+		if err != nil {
+			return err
+		}
 		in := &incoming{
 			path: a.Path, theirs: a.Entry, hint: a.Hint, blocks: a.Blocks, data: a.Data, below: a.Below,
 			count: a.BlockCount, differ: a.Difference,
 			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}},
 		}
-		r.takeForgotten(p, a.Path, a.Entry)
-		r.take(in)
+		if files == nil {
+			r.takeTold(in)
+		} else {
+			r.takeWithBundle(in, files)
+		}
 		r.addToBatch(p, in)
 	}
 	return nil
+}
+
+// takeTold is take for a version that the peers in in.from have announced.
+func (r *Replica) takeTold(in *incoming) {
+	for _, p := range in.from {
+		p.theirs[in.path] = in.theirs.Hash()
+		delete(p.lacking, in.path)
+	}
+	_ = r.awaitPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
+	r.takeForgotten(in.from[0], in.path, in.theirs)
+	r.take(in)
 }
 
 // startDiff starts a comparison with the peer's tree, unless one is under way or was done for the same roots.

@@ -204,7 +204,7 @@ func (r *Replica) unrest(kinds reconcile.Work, covers func(string) bool) iter.Se
 				continue
 			}
 			for path, p := range r.paths.with(x.fact) {
-				if covers != nil && !p.readsAny(covers) {
+				if covers != nil && !p.standsFor(covers) {
 					continue
 				}
 				if s := reconcile.Next(r.facts(path, p, now)); s.Left&kinds&x.work != 0 && !yield(p, s) {

@@ -34,7 +34,7 @@ func (r *Replica) freeMemory(now time.Time) {
 	}
 	for _, p := range r.peers {
 		p.queued, p.unacked = shrunk(p.queued), shrunk(p.unacked)
-		p.theirs = shrunk(p.theirs)
+		p.theirs, p.withFiles = shrunk(p.theirs), shrunk(p.withFiles)
 	}
 	r.arriving = shrunk(r.arriving)
 	if len(r.hashQueue)+len(r.scanQueue) == 0 {

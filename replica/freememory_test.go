@@ -14,8 +14,8 @@ import (
 // TestRestGivesMemoryBack has a replica come to rest after much work: block lists that lie in the index leave the memory, and are
 // still there when asked for.
 func TestRestGivesMemoryBack(t *testing.T) {
-	n := startNode(t, "a", tree{"d/f": "content"})
-	known := func(r *Replica) bool { rec := r.recordAt("d/f"); return rec != nil && rec.blocks() != nil }
+	n := startNode(t, "a", tree{"f": "content"})
+	known := func(r *Replica) bool { rec := r.recordAt("f"); return rec != nil && rec.blocks() != nil }
 	eventually(t, "the file to be published", func() (why string) {
 		n.inLoop(func(r *Replica) {
 			if !known(r) {
@@ -37,8 +37,8 @@ func TestRestGivesMemoryBack(t *testing.T) {
 		return why
 	})
 	n.inLoop(func(r *Replica) {
-		list, err := r.blockList("d/f")
-		if err != nil || list.Root() != r.tree.Get("d/f").Content {
+		list, err := r.blockList("f")
+		if err != nil || list.Root() != r.tree.Get("f").Content {
 			t.Errorf("block list at rest = %v, %v, want that of the content", list, err)
 		}
 	})

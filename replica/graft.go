@@ -3,6 +3,7 @@ package replica
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/beneath"
@@ -112,21 +113,54 @@ func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int
 	}
 	by.Token = token
 	r.inline.makeRoom(int(t.bytes))
-	in, agreed := "", false
-	for _, i := range plain {
+	end := 0
+	for _, p := range t.portions {
+		end += p.count
+		n, _ := slices.BinarySearch(plain, end)
+		left = append(left, r.graftDir(t, p.path, plain[:n], by)...)
+		plain = plain[n:]
+	}
+	return left
+}
+
+// graftDir is graft for the files of one directory. The first small ones that it gets are its bundle.
+func (r *Replica) graftDir(t *subtree, dir string, jobs []int, by reconcile.Author) (left []int) {
+	if len(jobs) == 0 || !r.tree.Get(dir).IsDir() || r.diskAt(dir).Kind != merkle.Dir || r.at(dir).is(changedHere|onHold) {
+		return jobs
+	}
+	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.jobs[i].path, t.jobs[j].path) })
+	b, first := newBundled(len(jobs)), len(r.tree.Bundle(dir)) == 0 && r.commit.unsaved[dir] == nil
+	version := &reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by).Version
+	for _, i := range jobs {
 		path, res := t.jobs[i].path, &t.results[i]
-		if dir, _ := merkle.SplitPath(path); dir != in {
-			in, agreed = dir, r.tree.Get(dir).IsDir() && r.diskAt(dir).Kind == merkle.Dir && !r.at(dir).is(changedHere|onHold)
-		}
-		if !agreed || r.at(path).facts != 0 || r.tree.Get(path) != nil {
+		if r.at(path).facts != 0 || r.tree.Get(path) != nil {
 			left = append(left, i)
 			continue
 		}
 		attrs, disk := r.contentRead(path, res)
+		f := merkle.BundledFile{Name: path[len(dir)+1:], Mode: attrs.Mode, Size: attrs.Size, MTime: attrs.MTime, Content: attrs.Content, Version: version}
+		if first && attrs.FitsBundle() && b.add(path, f, disk, res.blocks, res.data) {
+			continue
+		}
+		e := &merkle.Entry{Attributes: attrs, Version: *version}
 		r.setDisk(path, disk, res.blocks)
-		e := reconcile.Publish(nil, &attrs, by)
 		r.publishEntry(path, e, res.data, false)
 		r.noteFit(path, disk, e)
 	}
+	if len(b.Files) > 0 {
+		r.publishBundle(dir, b, by)
+	}
 	return left
+}
+
+// publishBundle is publishEntry for the files of a bundle.
+func (r *Replica) publishBundle(dir string, b *bundled, by reconcile.Author) {
+	r.stamped(by)
+	r.agreeBundle(dir, b, "published", r.notePublished)
+	if len(r.peers) > 0 {
+		r.inline.putAll(b.paths, b.contents)
+	}
+	for _, p := range r.peers {
+		p.tellWithFiles(dir)
+	}
 }

@@ -26,6 +26,7 @@ type incoming struct {
 	from    []*peer   // the peers that have it, the newest last
 	acks    []ack     // to be answered when it is dealt with
 	inBatch *inBatch  // its batch; nil: none
+	bundle  *inBundle // of a directory: the files that came with it, while they have no states of their own
 
 	// Or it is what was agreed here.
 	own         bool  // and the disk lacked it, or some of it
@@ -82,10 +83,12 @@ type ack struct {
 
 // applying is the loop's state of what comes in.
 type applying struct {
-	inBatches map[batchID]*inBatch     // on their way in
-	atOnce    int64                    // the size up to which the loop copies files across devices
-	arriving  map[merkle.Hash][]string // by content: the paths of files on their way in
-	received  reception                // since nothing was last under way
+	inBatches       map[batchID]*inBatch     // on their way in
+	atOnce          int64                    // the size up to which the loop copies files across devices
+	arriving        map[merkle.Hash][]string // by content: the paths of files on their way in
+	bundlesIn       map[*incoming]bool       // the versions that have a bundle
+	bundledContents map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
+	received        reception                // since nothing was last under way
 }
 
 // A reception counts what comes in, for the progress line.
@@ -97,6 +100,7 @@ type reception struct {
 
 func (a *applying) init() {
 	a.inBatches = make(map[batchID]*inBatch)
+	a.bundlesIn = make(map[*incoming]bool)
 	a.atOnce = copiedAtOnce
 	a.arriving = make(map[merkle.Hash][]string)
 }
@@ -143,6 +147,7 @@ func (r *Replica) take(in *incoming) {
 			r.resume(in.path)
 			return
 		case order == merkle.After && !last.fetching && last.temp == "":
+			r.openBundle(last)
 			in.acks = append(in.acks, last.acks...)
 			queue[n-1] = in
 			r.arrives(last, false)
@@ -205,6 +210,7 @@ func (r *Replica) withdraw(path string) {
 
 // endIncoming ends an incoming version.
 func (r *Replica) endIncoming(in *incoming) {
+	r.openBundle(in)
 	r.problem(in.path, "", "")
 	r.received.files++
 	r.received.bytes += in.theirs.Size

@@ -352,7 +352,12 @@ func (h *Hold) covers(path string) bool {
 // here tells whether the newest version is in the folder.
 func (h *Hold) here() bool {
 	h.r.hurry(h.covers)
-	return h.ready() && !h.r.paths.any(inbound, func(path string) bool { return h.covers(path) && h.r.comesNow(path) })
+	return h.ready() && !h.awaitsVersion()
+}
+
+// awaitsVersion tells whether a version of a path of the hold is on its way in, and comes by itself.
+func (h *Hold) awaitsVersion() bool {
+	return h.r.paths.any(inbound, func(path string) bool { return h.r.at(path).standsFor(h.covers) && h.r.comesNow(path) })
 }
 
 // arrived returns when the newest version is here. A version that cannot come now is met later, as a conflict.

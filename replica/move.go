@@ -218,7 +218,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		e := r.tree.Get(path)
 		rec := r.recordAt(path)
 		if e.Live() && e.Kind == merkle.File && rec != nil && rec.blocks() == nil && e.Size > 0 {
-			list, _ := r.index.Blocks(path) // they lie under the old name there
+			list, _ := r.blockList(path) // they lie under the old name there
 			rec.setBlocks(list)
 		}
 		if e.Live() {

@@ -123,7 +123,7 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 func (r *Replica) readsIn(s locking.Scope) bool {
 	now := time.Now()
 	covers := func(path string) bool { return s.Covers(onePath(path)) }
-	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && r.at(path).readsAny(covers) })
+	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && r.at(path).standsFor(covers) })
 }
 
 // DropBatch has changes gather no more.

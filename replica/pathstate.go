@@ -2,6 +2,7 @@ package replica
 
 import (
 	"iter"
+	"slices"
 	"time"
 
 	"resonate/beneath"
@@ -106,6 +107,15 @@ const (
 
 // unpublished is true of a path at which something was found that no peer knows yet.
 const unpublished = changedHere | beingRead | onHold
+
+// standsFor tells whether covers is true of a path, or of a file that has no state of its own because it is read or
+// received with that directory.
+func (p *pathState) standsFor(covers func(string) bool) bool {
+	if in := p.first(); in != nil && in.bundle != nil && slices.ContainsFunc(in.bundle.paths, covers) {
+		return true
+	}
+	return covers(p.path) || slices.ContainsFunc(p.hashing.unread(), func(s standing) bool { return covers(s.path) })
+}
 
 // Each of these notes the value of a fact. The zero value takes the fact away.
 

@@ -299,6 +299,7 @@ func (r *Replica) hello(p *peer) *syncproto.Hello {
 		Protocol: syncproto.Protocol, Node: r.self, Instance: r.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + r.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: r.highest[p.id],
 		Members: r.known(), Horizon: r.horizon, Root: r.tree.Root().State, SendsOnly: r.o.Mode == Send, Lazy: r.o.Lazy, Site: r.o.Site,
+		Bundles: true,
 	}
 	if m.Shared {
 		h.SharedAt = m.Since.Unix()
@@ -412,7 +413,7 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 	}
 	r.peers[p.id] = p
 	r.lingerAgain()
-	p.deaf = h.SendsOnly
+	p.deaf, p.bundles = h.SendsOnly, h.Bundles
 	r.lazy[p.id] = h.Lazy
 	if h.Highest > r.stamps.last {
 		r.noteBehind(p, h.Highest)

@@ -305,6 +305,13 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 	if old := r.tree.Get(path); old != nil && old.Link != e.Link {
 		dropLink(r.linked, path, old)
 	}
+	r.enter(path, e)
+	r.touch(path)
+}
+
+// enter puts e into the tree, and tells those who keep track of entries. It keeps no reference to e. The caller sees to
+// it that the path is written down.
+func (r *Replica) enter(path string, e *merkle.Entry) {
 	r.putEntry(path, e)
 	r.guard.Agreed(path, e.Live())
 	noteLink(r.linked, path, e)
@@ -312,7 +319,6 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 		r.putEntry(path, nil)
 	}
 	r.noteStamps(e.Version.Vector)
-	r.touch(path)
 	r.lastChange = time.Now()
 	r.unrooted++
 	r.inline.drop(path)

@@ -30,9 +30,10 @@ const (
 type committing struct {
 	due     time.Time
 	running bool
-	took    time.Duration  // by the last group
-	failed  error          // why it could not be written
-	writing []index.Change // the group that is being written
+	took    time.Duration            // by the last group
+	failed  error                    // why it could not be written
+	writing []index.Change           // the group that is being written
+	unsaved map[string]*index.Bundle // by directory: the bundles that the index lacks
 	log     logging
 	doubting
 }
@@ -296,7 +297,9 @@ func (r *Replica) writeGroup(changes []index.Change, meta *index.Meta, done func
 func (r *Replica) gather() []index.Change {
 	changes := make([]index.Change, 0, r.paths.count(dirty))
 	for path := range r.paths.with(dirty) {
-		changes = append(changes, r.savePath(path))
+		c := r.savePath(path)
+		c.Bundle = r.commit.unsaved[path]
+		changes = append(changes, c)
 	}
 	r.paths.unmarkAll(dirty)
 	r.commit.due = time.Time{}
@@ -308,6 +311,11 @@ func (r *Replica) commitEnded(err error, changes []index.Change) {
 	r.commit.running, r.commit.writing = false, nil
 	r.synced(err, changes)
 	if err == nil {
+		for _, c := range changes {
+			if c.Bundle != nil && r.commit.unsaved[c.Path] == c.Bundle {
+				delete(r.commit.unsaved, c.Path)
+			}
+		}
 		if r.commit.failed != nil {
 			r.problem(folder.StateDir, "", "")
 		}
@@ -378,8 +386,8 @@ func (r *Replica) finalCommit(clean bool) error {
 
 // blockList returns the blocks of the file agreed at path.
 func (r *Replica) blockList(path string) (merkle.BlockList, error) {
-	if rec := r.recordAt(path); rec != nil && rec.blocks() != nil {
-		return rec.blocks(), nil
+	if list := r.unsavedBlocks(path, r.recordAt(path), r.tree.Get(path)); list != nil {
+		return list, nil
 	}
 	return r.index.Blocks(path)
 }

@@ -69,9 +69,13 @@ func (r *Replica) noteUnfit(now time.Time) {
 
 // noteFit spares noteUnfit a path whose record and entry are at hand, if these fit and its file has no other name.
 func (r *Replica) noteFit(path string, disk index.Disk, e *merkle.Entry) {
-	if e.Link.IsZero() && r.inodes[disk.Inode] == nil && !r.at(path).is(refitted) && r.asAgreed(disk, e) {
+	if r.plainlyFits(path, disk, e) {
 		r.paths.unmark(path, recordedAnew)
 	}
+}
+
+func (r *Replica) plainlyFits(path string, disk index.Disk, e *merkle.Entry) bool {
+	return e.Link.IsZero() && r.inodes[disk.Inode] == nil && !r.at(path).is(refitted) && r.asAgreed(disk, e)
 }
 
 // compareAgreed marks those of paths whose record differs from the agreed entry.

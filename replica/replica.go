@@ -20,6 +20,7 @@
 //	what peers have told           incoming advance fetch prefetch twins
 //	putting it in place            apply putfile patch putdir inbatch crossdevice deleteddirs temp restore
 //	new directories of peers       build buildwrite buildput
+//	their small files, as one      bundle outbundle inbundle
 //	what this disk cannot have     refused shelf respell
 //	files on demand                ondemand readahead evict pins renames
 //	nodes that differ              mode sendonly receiveonly witness pause
@@ -239,6 +240,7 @@ func (r *Replica) initState() {
 	r.linking.init()
 	r.shelving.init()
 	r.peering.init()
+	r.commit.unsaved = make(map[string]*index.Bundle)
 	r.demanding.init()
 }
 

@@ -207,7 +207,7 @@ func (r *Replica) mostHave(path string, told map[*peer]bool) bool {
 	for _, v := range voters {
 		p := r.peers[merkle.NodeID(v)]
 		switch {
-		case merkle.NodeID(v) == r.self, told[p] && !p.owed(folder.Below(path)):
+		case merkle.NodeID(v) == r.self, told[p] && !r.owesAt(p, folder.Below(path)):
 			n++
 		case p != nil && !p.deaf && !told[p] && r.has(p, &waiter{path: path}, folder.Below(path)): // of a later session
 			n++
@@ -297,6 +297,9 @@ func (r *Replica) awaitRest(path string) error {
 	}
 	if s := r.next(path, time.Now()); s.Left&(unsent|arriving) != 0 {
 		return laterError{s.String()}
+	}
+	if r.carrier(path) != nil {
+		return laterError{"a version is on its way in with its directory"}
 	}
 	return nil
 }

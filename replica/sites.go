@@ -235,6 +235,7 @@ func (p *peer) dropHeld() {
 	}
 	p.out, p.held, p.clear = nil, time.Time{}, time.Now()
 	clear(p.queued)
+	clear(p.withFiles)
 }
 
 // owes tells whether announcements must still reach a peer before it is sent a root.

@@ -43,6 +43,7 @@ func (r *Replica) savePath(path string) index.Change {
 	if rec == nil {
 		rec = &record{}
 	}
+	blocks := r.unsavedBlocks(path, rec, e)
 	return index.Change{
 		Path: path,
 		Record: &index.Record{
@@ -50,7 +51,7 @@ func (r *Replica) savePath(path string) index.Change {
 			Suspect: rec.suspect || p.held.fact() == reconcile.Undoing || p.is(inDoubt),
 			Held:    p.held.ofBurst() || p.is(onHoldBefore),
 		},
-		Blocks:     rec.blocks(),
-		KeepBlocks: rec.blocks() == nil && e.Live() && e.Kind == merkle.File && e.Size > 0,
+		Blocks:     blocks,
+		KeepBlocks: blocks == nil && e.Live() && e.Kind == merkle.File && e.Size > 0,
 	}
 }

@@ -250,11 +250,6 @@ func (h *hashState) unread() []standing {
 	return slices.Concat(h.dir.files, h.dir.others)
 }
 
-// readsAny tells whether covers is true of a path, or of one that is read with it.
-func (p *pathState) readsAny(covers func(string) bool) bool {
-	return covers(p.path) || slices.ContainsFunc(p.hashing.unread(), func(s standing) bool { return covers(s.path) })
-}
-
 // anyHold tells whether a mount or a command holds a lock. These wait for each path that is changed under them.
 func (r *Replica) anyHold() bool {
 	r.holdsMu.Lock()

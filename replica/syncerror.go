@@ -56,9 +56,15 @@ func (r *Replica) synced(err error, changes []index.Change) {
 	}
 	if d.unsynced { // the first group after the failure, too: its files may have been written before
 		for _, c := range changes {
-			if r.diskAt(c.Path).Kind == merkle.File && !r.at(c.Path).is(inDoubt) {
-				r.paths.mark(c.Path, inDoubt) // the index has it as suspect, so that a kill changes nothing
-				r.touch(c.Path)
+			paths := []string{c.Path}
+			if c.Bundle != nil {
+				paths = append(paths, c.Bundle.Files.Paths(c.Path)...)
+			}
+			for _, path := range paths {
+				if r.diskAt(path).Kind == merkle.File && !r.at(path).is(inDoubt) {
+					r.paths.mark(path, inDoubt) // the index has it as suspect, so that a kill changes nothing
+					r.touch(path)
+				}
 			}
 		}
 		_ = r.writeDown()

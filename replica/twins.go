@@ -84,8 +84,10 @@ func (r *Replica) awaitedTwin(in *incoming, mine *merkle.Entry) string {
 	if in.theirs.Live() || !mine.Live() || mine.Kind != merkle.File || time.Since(in.came) > maxArrival || r.isAwaitedAbove(in.path) {
 		return ""
 	}
-	path, _ := r.arrivesElsewhere(in.path, mine.Content)
-	return path
+	if path, ok := r.arrivesElsewhere(in.path, mine.Content); ok || mine.Size == 0 {
+		return path
+	}
+	return r.bundledElsewhere(mine.Content)
 }
 
 // isAwaitedAbove tells whether a version that replaces a directory above path is ready, and waits for the directory to

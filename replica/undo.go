@@ -87,7 +87,8 @@ func (r *Replica) mayBegin(s locking.Scope) bool {
 			return false
 		}
 	}
-	return r.scanned && !r.paths.any(inbound, func(p string) bool { return r.at(p).incoming[0].fetching && s.Covers(onePath(p)) })
+	inside := func(path string) bool { return s.Covers(onePath(path)) }
+	return r.scanned && !r.paths.any(inbound, func(p string) bool { return r.at(p).first().fetching && r.at(p).standsFor(inside) })
 }
 
 // mayBeUndone tells whether path lies in the scope of a command that may still be undone. Until that is decided, the

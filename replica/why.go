@@ -50,6 +50,9 @@ func (r *Replica) why(path string, now time.Time) control.Why {
 	found := r.findNow(path, &w)
 	next := r.next(path, now)
 	w.Next = next.String()
+	if in := r.carrier(path); in != nil {
+		w.Incoming = append(w.Incoming, r.pendingOf(in.bundle.version(path), "it comes with its directory"))
+	}
 	for i, in := range r.at(path).incoming {
 		waits := w.Next
 		switch {
@@ -273,9 +276,11 @@ func (r *Replica) whoHas(path string, e *merkle.Entry) []control.PeerHas {
 func (r *Replica) peerHas(p *peer, path string, e *merkle.Entry) (has, cause string) {
 	announced := slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return slices.Contains(in.from, p) })
 	about := func(o outgoing) bool { return o.path == path || o.op != nil && folder.Below(o.op.from, o.op.to)(path) }
+	dir, name := merkle.SplitPath(path)
 	told := false
 	for _, u := range p.unacked {
-		told = told || about(u.outgoing)
+		_, bundled := u.files.Find(name)
+		told = told || about(u.outgoing) || bundled && u.path == dir
 	}
 	switch {
 	case announced:
@@ -292,7 +297,7 @@ func (r *Replica) peerHas(p *peer, path string, e *merkle.Entry) (has, cause str
 		return "yes", "it has told so"
 	case p.deaf:
 		return "not known", "it only sends, and takes nothing"
-	case slices.ContainsFunc(p.out, about):
+	case slices.ContainsFunc(p.out, about), p.withFiles[dir] && e.FitsBundle():
 		return "no", "it has not been told yet"
 	case told:
 		return "not known", "it was told, and has not answered yet"

@@ -21,10 +21,11 @@ import (
 
 // logging is the state of this write-ahead log. A node that meets no peer writes nothing to it.
 type logging struct {
-	begun    bool        // from then on, what the log has of a path is never older than what the index has
-	unlogged []string    // paths of which more is known than the log has; some more than once
-	seen     merkle.Hash // what was last written of what the members have seen, as knowledge has it
-	again    time.Time   // when it is tried again after an error
+	begun    bool           // from then on, what the log has of a path is never older than what the index has
+	unlogged []string       // paths of which more is known than the log has; some more than once
+	bundles  []index.Intent // that the log lacks. They are older than what is known of unlogged
+	seen     merkle.Hash    // what was last written of what the members have seen, as knowledge has it
+	again    time.Time      // when it is tried again after an error
 	err      error
 }
 
@@ -38,12 +39,22 @@ func (l *logging) isNews(path string) {
 	}
 }
 
+// isNewBundle is isNews for the files of a bundle.
+func (l *logging) isNewBundle(dir string, b *index.Bundle) {
+	if l.begun {
+		l.bundles = append(l.bundles, index.Intent{Path: dir, Bundle: b, More: true})
+	}
+}
+
 // writeDown logs the new state, and then last. The loop calls it before it sends any message. If the write fails, the
 // message is sent all the same, and a later call tries again.
 func (r *Replica) writeDown(last ...index.Intent) error {
 	l := &r.commit.log
 	if !l.begun {
 		l.begun = true
+		for dir, b := range r.commit.unsaved {
+			l.isNewBundle(dir, b)
+		}
 		l.unlogged = append(l.unlogged, r.paths.sorted(dirty)...)
 		for _, c := range r.commit.writing {
 			l.unlogged = append(l.unlogged, c.Path)
@@ -70,9 +81,9 @@ func (r *Replica) logKnown(last []index.Intent) error {
 	l := &r.commit.log
 	slices.Sort(l.unlogged)
 	paths := slices.Compact(l.unlogged)
-	for more := true; more; {
+	for more, bundles := true, l.bundles; more; bundles = nil {
 		n := min(len(paths), logMany)
-		list := make([]index.Intent, 0, n+len(last))
+		list := append(make([]index.Intent, 0, len(bundles)+n+len(last)), bundles...)
 		for _, path := range paths[:n] {
 			list = append(list, r.logged(path))
 		}
@@ -84,6 +95,7 @@ func (r *Replica) logKnown(last []index.Intent) error {
 			return err
 		}
 	}
+	l.bundles = nil
 	if l.unlogged = l.unlogged[:0]; cap(l.unlogged) > logMany {
 		l.unlogged = nil
 	}

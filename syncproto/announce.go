@@ -1,8 +1,10 @@
 package syncproto
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
+	"slices"
 
 	"resonate/merkle"
 	"resonate/wire"
@@ -23,7 +25,17 @@ type Announcement struct {
 	Data       []byte           // all of a small file; at most MaxInline
 	Below      uint64           // of a directory: how many entries live below it; 0: not told
 	Difference *Difference      // of a file whose list is left out; nil: not told
+
+	// Files in a directory that are announced with it, to a peer whose hello allows that. An Ack stands for them, too.
+	Files    merkle.Bundle
+	Contents [][]byte // of each of Files, with its size; nil: none goes along
 }
+
+// Bounds of an announcement that has files with it.
+const (
+	MaxBundleBytes = 1 << 20 // of all contents
+	MaxBundlePath  = 1024    // bytes of the directory's path, which the receiver repeats for each file
+)
 
 // announcedBlocks is how many blocks a list that is announced has at most, and the difference that is told of a longer one. What is
 // longer is asked for: whoever has another version of the file is told the difference alone.
@@ -103,6 +115,47 @@ func (a *Announcement) fields(c *wire.Codec) {
 	wire.Bytes(c, 7, &a.Data)
 	wire.Uint(c, 8, &a.Below)
 	wire.Optional(c, 9, &a.Difference, (*Difference).fields)
+	merkle.BundleField(c, 10, &a.Files)
+	if a.Contents != nil {
+		c.Write(11, a.appendContents)
+	}
+	if all, read := c.Read(11); read {
+		c.Fail(a.cutContents(all))
+	}
+}
+
+func (a *Announcement) appendContents(b []byte) []byte {
+	for _, data := range a.Contents {
+		b = append(b, data...)
+	}
+	return b
+}
+
+// cutContents takes the contents of Files from a copy of all.
+func (a *Announcement) cutContents(all []byte) error {
+	if int64(len(all)) != a.Files.Bytes() || len(all) > MaxBundleBytes {
+		return malformed("%d bytes with the files in %.200q, which have %d", len(all), a.Path, a.Files.Bytes())
+	}
+	all = bytes.Clone(all)
+	a.Contents = make([][]byte, len(a.Files))
+	for i := range a.Files {
+		n := a.Files[i].Size
+		a.Contents[i], all = all[:n:n], all[n:]
+	}
+	return nil
+}
+
+// checkFiles checks the files that go with a directory.
+func (a *Announcement) checkFiles() error {
+	switch {
+	case a.Entry.Kind != merkle.Dir || len(a.Path) > MaxBundlePath:
+		return malformed("files with %.200q, which is no directory or has more than %d bytes", a.Path, MaxBundlePath)
+	case len(a.Files) > merkle.MaxBundle || a.Files.Bytes() > MaxBundleBytes:
+		return malformed("%d files of %d bytes with %.200q", len(a.Files), a.Files.Bytes(), a.Path)
+	case a.Contents != nil && !slices.EqualFunc(a.Files, a.Contents, func(f merkle.BundledFile, data []byte) bool { return f.Size == int64(len(data)) }):
+		return malformed("contents of other sizes than the files in %.200q", a.Path)
+	}
+	return nil
 }
 
 func (a *Announcement) check() error {
@@ -120,6 +173,10 @@ func (a *Announcement) check() error {
 		return malformed("%d blocks, not %d, in the announcement of %.200q", len(a.Blocks), a.BlockCount, a.Path)
 	case len(a.Data) > MaxInline:
 		return malformed("%d bytes of content in the announcement of %.200q", len(a.Data), a.Path)
+	case len(a.Files) > 0 && a.Difference == nil:
+		return a.checkFiles()
+	case len(a.Files) > 0:
+		return malformed("files and a difference with %.200q", a.Path)
 	case a.Difference != nil:
 		return a.Difference.check()
 	}
@@ -134,8 +191,13 @@ func SplitAnnouncements(list []Announcement, maxBytes int) iter.Seq[*Announcemen
 		var scratch []byte
 		start, size := 0, envelope
 		for i := range list {
-			scratch = wire.Append(scratch[:0], list[i].fields)
+			bare := list[i]
+			bare.Contents = nil // which need not be copied to be counted
+			scratch = wire.Append(scratch[:0], bare.fields)
 			n := len(scratch) + envelope
+			if list[i].Contents != nil {
+				n += wire.Size(11, int(bare.Files.Bytes()))
+			}
 			if i > start && size+n > maxBytes {
 				if !yield(&Announcements{list[start:i:i]}) {
 					return

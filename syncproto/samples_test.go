@@ -72,6 +72,7 @@ func controlSamples() []sample {
 		{"hello-sends-only", &Hello{Node: node(1), SendsOnly: true}},
 		{"hello-lazy", &Hello{Node: node(1), Lazy: true}},
 		{"hello-site", &Hello{Node: node(1), Site: "berlin"}},
+		{"hello-bundles", &Hello{Node: node(1), Bundles: true}},
 		{"accept-least", &Accept{}},
 		{"accept", &Accept{FolderID(node(3))}},
 		{"announcements-least", &Announcements{}},
@@ -85,6 +86,10 @@ func controlSamples() []sample {
 			Seq: 5, Path: "a", Entry: fileEntry(hash(1), 5, 7), BlockCount: 3,
 			Difference: &Difference{Base: hash(2), Edits: []Edit{{Index: 1, Count: 2}, {New: merkle.BlockList{{Hash: hash(3), Size: 4}}}}},
 		}}}},
+		{"announcements-bundle", &Announcements{[]Announcement{
+			{Seq: 1, Path: "d", Entry: hint, Below: 2, Files: twoFiles(), Contents: [][]byte{[]byte("hello"), {}}},
+			{Seq: 2, Path: "e", Entry: hint, Files: twoFiles()},
+		}}},
 		{"announcements-extreme", &Announcements{[]Announcement{{
 			Seq: math.MaxUint64, Path: longest, Entry: odd, Hint: math.MinInt64, Blocks: manyBlocks(MaxBlocks),
 			BlockCount: MaxBlocks, Data: make([]byte, MaxInline),
@@ -191,4 +196,13 @@ func fresh(m Message) func(Kind) Message {
 		return newControl
 	}
 	return newBlock
+}
+
+// twoFiles is a bundle of a file of five bytes and an empty one.
+func twoFiles() merkle.Bundle {
+	v := &dirEntry(9).Version
+	return merkle.Bundle{
+		{Name: "a", Mode: 0o644, Size: 5, MTime: 1.7e18, Content: hash(1), Version: v},
+		{Name: "b", Mode: 0o7777, MTime: -1, Content: hash(2), Version: v},
+	}
 }

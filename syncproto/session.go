@@ -27,6 +27,7 @@ type Hello struct {
 
 	SendsOnly bool // the sender takes nothing: it need not be told of changes
 	Lazy      bool // the sender has the content of a file when somebody there has read it, and perhaps no more later
+	Bundles   bool // the sender understands announcements of directories that have files with them
 
 	Site string // where the sender is, at most MaxText bytes; "": it exchanges with everybody
 }
@@ -101,6 +102,7 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 13, &m.SendsOnly)
 	wire.Bool(c, 14, &m.Lazy)
 	wire.String(c, 15, &m.Site)
+	wire.Bool(c, 16, &m.Bundles)
 }
 
 func (m *Hello) check() error {

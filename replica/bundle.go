@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"log/slog"
+
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// The small plain files of a new directory are a bundle. They have no state of their own, here or at a peer: the
+// directory's announcement, its intent and its value in the index carry them, all in the encoding of merkle.Bundle.
+// A file gets a state and a stored record of its own when something happens to it alone. graft.go makes bundles,
+// outbundle.go sends them, and inbundle.go receives them.
+
+// A bundled is a bundle with what the loop has at hand of its files.
+type bundled struct {
+	*index.Bundle
+	paths    []string
+	contents [][]byte
+}
+
+func newBundled(files int) *bundled {
+	return &bundled{index.NewBundle(files), make([]string, 0, files), make([][]byte, 0, files)}
+}
+
+// add is index.Bundle.Add, for a file with its path and its bytes.
+func (b *bundled) add(path string, f merkle.BundledFile, d index.Disk, blocks merkle.BlockList, data []byte) bool {
+	if !b.Add(f, d, blocks) {
+		return false
+	}
+	b.paths, b.contents = append(b.paths, path), append(b.contents, data)
+	return true
+}
+
+// agreeBundle makes the files of a bundle agreed, and records them. Nothing is known of their paths yet. It calls each
+// before the tree has a file; the next call overwrites the entry. how names the step in the log.
+func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) {
+	logs := r.log.Enabled(r.ctx, slog.LevelDebug)
+	var e merkle.Entry
+	for i, path := range b.paths {
+		e = b.Files[i].Entry()
+		disk := b.Disk(i)
+		each(path, &e)
+		r.keepFresh(e.Content, b.contents[i])
+		r.enter(path, &e)
+		var rec record
+		rec.setDisk(disk)
+		r.packRecord(path, rec)
+		r.tellRefused(path, disk)
+		r.noteForMark(path)
+		if !r.plainlyFits(path, disk, &e) {
+			r.paths.mark(path, recordedAnew)
+		}
+		if logs {
+			r.log.Debug(how, "path", path, "kind", e.Kind.String())
+		}
+	}
+	r.worked += len(b.paths)
+	r.commit.unsaved[dir] = b.Bundle
+	r.commit.log.isNewBundle(dir, b.Bundle)
+	r.touch(dir)
+}
+
+// unsavedBundle returns the bundle that has the file at path, and where in it; nil if the index has all bundles of that
+// directory. The file may have changed since.
+func (r *Replica) unsavedBundle(path string) (*index.Bundle, int) {
+	dir, name := merkle.SplitPath(path)
+	if b := r.commit.unsaved[dir]; b != nil {
+		if i, found := b.Files.Find(name); found {
+			return b, i
+		}
+	}
+	return nil, 0
+}
+
+// unsavedBlocks returns the block list of the file e at path, if that is in memory. Otherwise the index has it.
+func (r *Replica) unsavedBlocks(path string, rec *record, e *merkle.Entry) merkle.BlockList {
+	if rec != nil && rec.blocks() != nil {
+		return rec.blocks()
+	}
+	if b, i := r.unsavedBundle(path); b != nil && e.Live() && e.Content == b.Files[i].Content {
+		return b.Blocks(i)
+	}
+	return nil
+}

@@ -1,0 +1,261 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/syncproto"
+	"resonate/transfer"
+)
+
+// A peer's bundle stays with the version of its directory, as long as that is on its way into a build. The build's
+// writer makes the files straight from it. In every other case the bundle is opened: each file becomes a version of its
+// own, and reconcile.Next decides about it.
+
+// An inBundle is the files that came with a directory.
+type inBundle struct {
+	files    merkle.Bundle
+	paths    []string
+	contents [][]byte // nil: they are to be fetched
+	from     []*peer  // that have announced just these files
+}
+
+// has tells whether a name is in a bundle, which may be nil.
+func (b *inBundle) has(name string) (found bool) {
+	if b != nil {
+		_, found = b.files.Find(name)
+	}
+	return found
+}
+
+// bundleOf returns the files that an announcement has with it, nil if there are none.
+func bundleOf(p *peer, a *syncproto.Announcement) (*inBundle, error) {
+	if len(a.Files) == 0 {
+		return nil, nil
+	}
+	b := &inBundle{files: a.Files, paths: a.Files.Paths(a.Path), contents: a.Contents, from: []*peer{p}}
+	for _, path := range b.paths {
+		if err := folder.Allowed(path); err != nil {
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
+// carrier returns the version of a directory that has the file at path in its bundle, or nil.
+func (r *Replica) carrier(path string) *incoming {
+	dir, name := merkle.SplitPath(path)
+	if in := r.at(dir).first(); in != nil && in.bundle.has(name) {
+		return in
+	}
+	return nil
+}
+
+// takeWithBundle is take for a directory that has files with it.
+func (r *Replica) takeWithBundle(in *incoming, b *inBundle) {
+	p, first := in.from[0], r.at(in.path).first()
+	for _, path := range b.paths {
+		delete(p.lacking, path)
+	}
+	switch {
+	case first == nil && r.tree.Get(in.path) == nil && p.inBatch == nil:
+		r.takeTold(in)
+		r.attach(in, b)
+	case first != nil && first.bundle.equals(b) && merkle.SameEntry(first.theirs, in.theirs):
+		first.bundle.from = append(first.bundle.from, p)
+		r.takeTold(in)
+	default:
+		acks := shareAcks(in.acks, len(b.files))
+		r.takeTold(in)
+		r.takeEach(b, b.paths, acks)
+	}
+}
+
+func (b *inBundle) equals(c *inBundle) bool {
+	return b != nil && slices.EqualFunc(b.files, c.files, func(f, g merkle.BundledFile) bool {
+		v, w := f.Version, g.Version
+		f.Version, g.Version = nil, nil
+		return f == g && v.Stamp == w.Stamp && v.Author == w.Author && v.Vector.Equal(w.Vector)
+	})
+}
+
+// attach makes a bundle part of a version that is queued.
+func (r *Replica) attach(in *incoming, b *inBundle) {
+	in.bundle = b
+	r.bundlesIn[in] = true
+	r.bundledContents = nil
+	r.received.total += len(b.files)
+	r.received.sum += b.files.Bytes()
+	for i := range b.files {
+		if i == 0 || b.files[i].Version != b.files[i-1].Version {
+			r.noteStamps(b.files[i].Version.Vector)
+		}
+	}
+}
+
+// detach takes the bundle from a version, and returns it.
+func (r *Replica) detach(in *incoming) *inBundle {
+	b := in.bundle
+	in.bundle = nil
+	delete(r.bundlesIn, in)
+	r.bundledContents = nil
+	r.received.total -= len(b.files)
+	r.received.sum -= b.files.Bytes()
+	return b
+}
+
+// openBundle makes each file that came with a directory a version of its own. It must not be part of a build.
+func (r *Replica) openBundle(in *incoming) {
+	if in != nil && in.bundle != nil {
+		b := r.detach(in)
+		r.takeEach(b, b.paths, shareAcks(in.acks, len(b.files)))
+	}
+}
+
+// shareAcks makes acknowledgements wait for n more versions, and returns them.
+func shareAcks(acks []ack, n int) []ack {
+	for i := range acks {
+		if acks[i].left == nil {
+			acks[i].left = new(1)
+		}
+		*acks[i].left += n
+	}
+	return acks
+}
+
+// takeEach queues some files of a bundle one by one.
+func (r *Replica) takeEach(b *inBundle, paths []string, acks []ack) {
+	for _, path := range paths {
+		in := b.version(path)
+		in.acks = slices.Clone(acks)
+		r.takeTold(in)
+	}
+}
+
+// version returns the file at path, which is in the bundle, as a version of its own.
+func (b *inBundle) version(path string) *incoming {
+	_, name := merkle.SplitPath(path)
+	i, _ := b.files.Find(name)
+	in := &incoming{path: path, theirs: new(b.files[i].Entry()), from: slices.Clone(b.from), came: time.Now()}
+	if b.contents != nil {
+		in.data = b.contents[i]
+	}
+	return in
+}
+
+// keepsBundle tells whether a step of a directory leaves its bundle closed.
+func (r *Replica) keepsBundle(in *incoming, s reconcile.Step) bool {
+	switch s.Do {
+	case reconcile.DoWait:
+		return s.For == reconcile.ForPath
+	case reconcile.DoBuild, reconcile.DoGather:
+		return r.goesInWhole(in)
+	}
+	return s.Do == reconcile.DoMakeWay
+}
+
+// goesInWhole tells whether reconcile.Next would have each file of a bundle gathered with its directory.
+func (r *Replica) goesInWhole(in *incoming) bool {
+	b := in.bundle
+	if b.contents == nil || r.o.KeepOwner || r.refuses || r.mayBeUndoneBelow(in.path) {
+		return false
+	}
+	for i, path := range b.paths {
+		name := b.files[i].Name
+		if _, isCopy := reconcile.ParseCopy(name); isCopy || folder.RulesDependOn(name) || r.at(path).facts != 0 || r.rules.Ignored(path, false) {
+			return false
+		}
+	}
+	return r.isNewHere(in)
+}
+
+// isNewHere tells whether nothing is agreed, recorded or changed at the paths of a bundle, nor was deleted there long ago.
+func (r *Replica) isNewHere(in *incoming) bool {
+	b := in.bundle
+	for name := range r.tree.Names(in.path) {
+		if b.has(name) {
+			return false
+		}
+	}
+	for i, path := range b.paths {
+		v := b.files[i].Version
+		seen := (i == 0 || v != b.files[i-1].Version) && r.horizon.Covers(v.Vector) && r.seen.Covers(v.Vector)
+		if seen || r.at(path).is(unpublished) || r.records.loose[path] != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// writeBundle writes the files of a bundle into its temporary directory. It runs beside the loop.
+func (r *Replica) writeBundle(w *built, dir *openDir) error {
+	b := w.bundle
+	w.written = newBundled(len(b.files))
+	for i, temp := range b.files.Paths(w.temp) {
+		e := b.files[i].Entry()
+		blocks, err := transfer.ListOfSmall(b.paths[i], &e, b.contents[i])
+		var disk index.Disk
+		if err == nil {
+			disk, err = r.writeSmall(dir, temp, &e, b.contents[i])
+		}
+		if err == nil && w.written.add(b.paths[i], b.files[i], disk, blocks, b.contents[i]) {
+			continue
+		}
+		w.unwritten = append(w.unwritten, b.paths[i])
+		if err := r.removeBuilt(temp); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeUnwritten takes the bundle from a directory that is in place by now. The files that could not be written go on by
+// themselves.
+func (r *Replica) takeUnwritten(w *built) {
+	if w.bundle == nil {
+		return
+	}
+	if r.detach(w.in); len(w.unwritten) > 0 {
+		r.takeEach(w.bundle, w.unwritten, shareAcks(w.in.acks, len(w.unwritten)))
+	}
+}
+
+// landBundle makes the other files agreed.
+func (r *Replica) landBundle(w *built) {
+	in, b, done := w.in, w.bundle, w.written
+	if b == nil || len(done.Files) == 0 {
+		return
+	}
+	r.agreeBundle(in.path, done, "applied", func(path string, e *merkle.Entry) {
+		r.passGroup(path, e)
+		r.noteAgreed(path, nil, e, e, b.from[0])
+		r.resume(path)
+	})
+	r.received.total += len(done.Files)
+	r.received.sum += done.Files.Bytes()
+	r.received.files += len(done.Files)
+	r.received.bytes += done.Files.Bytes()
+	for _, p := range r.peers {
+		if !slices.Contains(b.from, p) {
+			p.tellWithFiles(in.path)
+			r.inline.putAll(done.paths, done.contents)
+		}
+	}
+}
+
+// bundledElsewhere returns the directory whose bundle brings a content, or "".
+func (a *applying) bundledElsewhere(content merkle.Hash) string {
+	if a.bundledContents == nil && len(a.bundlesIn) > 0 {
+		a.bundledContents = make(map[merkle.Hash]string)
+		for in := range a.bundlesIn {
+			for i := range in.bundle.files {
+				a.bundledContents[in.bundle.files[i].Content] = in.path
+			}
+		}
+	}
+	return a.bundledContents[content]
+}

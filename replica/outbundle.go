@@ -1,0 +1,121 @@
+package replica
+
+import (
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// bundledCost is how many bytes a file in a bundle counts beside its content, among those that are on their way.
+const bundledCost = 64
+
+// tellWithFiles queues a directory for announcement, and all files in it that fit a bundle.
+func (a *announcing) tellWithFiles(dir string) {
+	if a.tell(dir, true); !a.deaf {
+		a.withFiles[dir] = true
+	}
+}
+
+// askedForAll announces all at and below a path, where the peer has nothing.
+func (r *Replica) askedForAll(p *peer, top string) {
+	bundles := make(map[string]merkle.Bundle) // of the directories above the current path, and of some that are done
+	ask := func(path string, e *merkle.Entry) {
+		dir, name := merkle.SplitPath(path)
+		if _, found := bundles[dir].Find(name); found {
+			delete(p.theirs, path)
+			return
+		}
+		r.askedFor(p, path, true)
+		if !e.IsDir() {
+			return
+		}
+		if b := r.tree.Bundle(path); len(b) > 0 && len(b) <= merkle.MaxBundle {
+			bundles[path] = b
+			p.tellWithFiles(path)
+		}
+	}
+	if e := r.tree.Get(top); e != nil {
+		ask(top, e)
+	}
+	for path, e := range r.tree.All(top) {
+		ask(path, e)
+	}
+}
+
+// addDirectory adds a directory to a round, with its small files: in its announcement if the peer can take them so,
+// and else one by one behind it. It returns how many entries these are.
+func (o *announceRound) addDirectory(dir string) int {
+	r, p := o.r, o.p
+	files := r.tree.Bundle(dir)
+	paths := files.Paths(dir)
+	room, a := o.bundleRoom(dir), o.addPath(dir, true)
+	var alone []string
+	for i, path := range paths {
+		_, queued := p.queued[path]
+		f := files[i]
+		switch data, atHand := o.contentOf(path, &f); {
+		case queued: // it has changed since, or has come later
+		case a == nil || !a.Entry.IsDir() || !atHand || len(a.Files) == merkle.MaxBundle || int(f.Size)+bundledCost > room:
+			alone = append(alone, path)
+		default:
+			if a.Files == nil {
+				a.Files, a.Contents = files[:0], make([][]byte, 0, len(files)-i)
+			}
+			a.Files, a.Contents = append(a.Files, f), append(a.Contents, data)
+			o.loads = o.loads || len(data) < int(f.Size)
+			room -= int(f.Size) + bundledCost
+		}
+	}
+	if a != nil && len(a.Files) > 0 {
+		u := p.unacked[a.Seq]
+		u.files, u.along = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost
+		p.unacked[a.Seq] = u
+		p.along += u.along
+		o.room -= u.along
+	}
+	for _, path := range alone {
+		o.addPath(path, true)
+	}
+	return 1 + len(paths)
+}
+
+// bundleRoom returns how many bytes of files may go with a directory.
+func (o *announceRound) bundleRoom(dir string) int {
+	p, most := o.p, o.p.mostAlong()
+	if !p.bundles || p.batch || o.r.lazy[p.id] || p.along >= most || len(dir) > syncproto.MaxBundlePath {
+		return 0
+	}
+	return min(syncproto.MaxBundleBytes, o.room, most)
+}
+
+// contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file is to be
+// announced by itself, if at all.
+func (o *announceRound) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
+	if _, told := o.p.theirs[path]; told || o.r.at(path).is(unansweredPut) {
+		return nil, false
+	}
+	data = o.r.inline.data[path]
+	return data, int64(len(data)) == f.Size || o.r.diskAt(path).Kind == merkle.File
+}
+
+// readBundled reads those files of an announcement that are not in memory. If one cannot be read, no content goes along,
+// and the peer asks for each.
+func (r *Replica) readBundled(a *syncproto.Announcement) {
+	for i := 0; i < len(a.Contents); i++ {
+		if f := &a.Files[i]; int64(len(a.Contents[i])) < f.Size {
+			if a.Contents[i] = r.readAlong(merkle.Join(a.Path, f.Name), f.Size); a.Contents[i] == nil {
+				a.Contents = nil
+			}
+		}
+	}
+}
+
+// filesOwed returns the files that go, or went, with the announcement of a directory and are not acknowledged.
+func (r *Replica) filesOwed(p *peer) (paths []string) {
+	for dir := range p.withFiles {
+		paths = append(paths, r.tree.Bundle(dir).Paths(dir)...)
+	}
+	for _, u := range p.unacked {
+		paths = append(paths, u.files.Paths(u.path)...)
+	}
+	return paths
+}
