@@ -3,6 +3,7 @@ package folder
 import (
 	"io/fs"
 	"sync"
+	"syscall"
 
 	"resonate/index"
 )
@@ -19,20 +20,21 @@ type OwnWrites struct {
 type ownFile struct {
 	inode       uint64
 	size, mtime int64
+	ctime       int64 // 0: any
 	mode        uint32
 }
 
 // maxOwn is how many files a generation has; there are two.
 const maxOwn = 4096
 
-// Add notes that disk is about to be put at path.
+// Add notes that disk is about to be put at path. Its CTime is 0 if that will change.
 func (o *OwnWrites) Add(path string, disk index.Disk) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.now == nil || len(o.now) >= maxOwn {
 		o.old, o.now = o.now, make(map[string]ownFile)
 	}
-	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.Mode}
+	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.CTime, disk.Mode}
 }
 
 // Has tells the watcher whether the file at path is still the one that the daemon put there.
@@ -43,6 +45,9 @@ func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
 		f, ok = o.old[path]
 	}
 	o.mu.Unlock()
+	if st, is := fi.Sys().(*syscall.Stat_t); is && f.ctime != 0 && f.ctime != ctimeOf(st) {
+		return false
+	}
 	return ok && f.inode == inode && f.size == fi.Size() && f.mtime == fi.ModTime().UnixNano() &&
 		(fi.Mode().Type() == fs.ModeSymlink || fi.Mode().Perm() == fs.FileMode(f.mode)&fs.ModePerm)
 }

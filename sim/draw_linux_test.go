@@ -165,7 +165,7 @@ func (a *author) round() {
 	if a.locks && a.oneIn(8) && a.allows("lock") {
 		a.contend()
 	}
-	plots := append(a.some([]string{"mishap", "trap", "ambush", "crash", "lock", "wait"}, 2), "deed")
+	plots := append(a.some([]string{"mishap", "trap", "ambush", "crash", "lock", "wait", "unpack"}, 2), "deed")
 	sleepEach := pick(a, 1, 2, 5)
 	for range pick(a, 2, 3, 5, 8) {
 		switch plot, user := pick(a, plots...), pick(a, a.users...); {
@@ -177,6 +177,8 @@ func (a *author) round() {
 			a.ambush(user)
 		case plot == "crash" && a.allows("kill"):
 			a.crash(user)
+		case plot == "unpack":
+			a.unpack(user)
 		case plot == "lock" && a.locks:
 			a.underLock(user)
 		case plot == "wait" && len(a.users) == 1:

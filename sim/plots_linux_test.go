@@ -90,6 +90,40 @@ func (a *author) crash(user string) {
 	a.say("sleep", a.upTo(4*redialTime))
 }
 
+// unpack has a user make a directory with files in one instant, so that these travel as a bundle. Meanwhile somebody
+// changes one of them, or something goes wrong.
+func (a *author) unpack(user string) {
+	top := pick(a, "a", "b", "c", "d")
+	if _, taken := a.isDir[top]; taken {
+		a.say(user+":", "rm-r", top)
+		a.guess("rm-r", top, "")
+		a.say("agree")
+		a.say("sleep 3s") // the tombstones go
+	}
+	a.say(user+":", "mkdir", top)
+	a.isDir[top] = true
+	for _, name := range []string{"a", "b", "c"}[:1+a.IntN(3)] {
+		a.focus = top + "/" + name
+		a.say(user+":", "create", a.focus, a.word(), pick(a, a.sizes...))
+		a.isDir[a.focus] = false
+		a.paths = append(a.paths, a.focus)
+	}
+	for range 1 + a.IntN(2) {
+		point := a.point("build.", "build.land", "fetch.", "apply.intent", "publish", "commit.")
+		if a.focus = pick(a, top, top+"/a", top+"/a"); len(a.mishaps) > 0 && a.oneIn(2) {
+			if verb := pick(a, a.mishaps...); verb != "copy" && verb != "restore" {
+				a.say(pick(a, a.nodes...), point+":", verb, a.upTo(4*a.trip))
+			}
+		} else if a.oneIn(2) {
+			a.say(pick(a, a.users...), point+":", a.deed())
+		} else {
+			a.say("sleep", a.upTo(a.trip))
+			a.say(pick(a, a.users...)+":", a.deed())
+		}
+	}
+	a.focus = ""
+}
+
 // point returns where a trap lies: at a label, a few system calls after one, or anywhere.
 func (a *author) point(labels ...string) string {
 	label := pick(a, labels...)
