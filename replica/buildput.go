@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
@@ -97,6 +98,7 @@ func (r *Replica) landBuilt(b *build) {
 		if w.err == nil {
 			r.passGroup(in.path, w.entry)
 			r.takeUnwritten(w)
+			r.noteTimed(w, w.in.path == b.top, now)
 		}
 		switch {
 		case w.err != nil:
@@ -122,6 +124,21 @@ func (r *Replica) landBuilt(b *build) {
 			r.endIncoming(in)
 		}
 	}
+}
+
+// noteTimed remembers how a directory of a build was left, if it has an old mtime. A name that goes from it changes
+// that, so its event needs no look at each name.
+func (r *Replica) noteTimed(w *built, renamed bool, now time.Time) {
+	d := w.disk
+	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(racy, r.tick) || w.in.hint == 0 {
+		return
+	}
+	info := beneath.Info{Inode: d.Inode, Mode: d.Mode, MTime: d.MTime, CTime: d.CTime}
+	if renamed {
+		after, _ := r.root.Lstat(w.in.path)
+		info.CTime = after.CTime
+	}
+	r.paths.setTimed(w.in.path, &info)
 }
 
 // dissolveBuild lets the versions of a build that is not in place go on one by one.

@@ -2,7 +2,6 @@ package watcher
 
 import (
 	"io"
-	"io/fs"
 	"os"
 	"path"
 	"syscall"
@@ -169,41 +168,51 @@ func (w *Watcher) list(j job, id identity) error {
 	if !j.report && isLeaf(f, fi) { // only its directories are of interest
 		return nil
 	}
-	for {
-		entries, err := f.ReadDir(listMax)
-		for _, e := range entries {
-			if j.report || e.IsDir() {
-				w.found(j, path.Join(j.path, e.Name()), e.Type())
-			}
-		}
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
+	for err == nil {
+		if j.report {
+			err = w.reportSome(j, f)
+		} else {
+			err = w.findSomeDirs(j, f)
 		}
 	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
 }
 
-func (w *Watcher) found(j job, rel string, typ fs.FileMode) {
-	if w.o.Skip(rel) {
-		return
-	}
-	if typ.IsDir() && w.o.Ignore(rel) {
-		if j.report {
-			w.report(rel)
+// reportSome passes on the next names in an open directory.
+func (w *Watcher) reportSome(j job, f *os.File) error {
+	infos, err := f.Readdir(listMax) // which asks about each name in the open directory, and not by its whole path
+	for _, fi := range infos {
+		switch rel := path.Join(j.path, fi.Name()); {
+		case fi.IsDir():
+			w.foundDir(j, rel)
+		case !w.o.Skip(rel) && !w.own(rel, fi):
+			w.file(rel, fi, Content)
 		}
-		return
 	}
-	if typ.IsDir() {
+	return err
+}
+
+// findSomeDirs is reportSome for directories alone.
+func (w *Watcher) findSomeDirs(j job, f *os.File) error {
+	entries, err := f.ReadDir(listMax)
+	for _, e := range entries {
+		if e.IsDir() {
+			w.foundDir(j, path.Join(j.path, e.Name()))
+		}
+	}
+	return err
+}
+
+func (w *Watcher) foundDir(j job, rel string) {
+	switch {
+	case w.o.Skip(rel):
+	case !w.o.Ignore(rel):
 		w.todo = append(w.todo, job{path: rel, report: j.report, epoch: w.epochs.join(j.epoch)})
-		return
-	}
-	fi, err := w.lstat(rel)
-	if err != nil {
+	case j.report:
 		w.report(rel)
-	} else if !w.own(rel, fi) {
-		w.file(rel, fi, Content)
 	}
 }
 
