@@ -183,7 +183,7 @@ func (r *Root) busyWriting(path string) (bool, error) {
 	if err := Valid(path); err != nil {
 		return false, err
 	}
-	fd, err := r.openUnknown(path, unix.O_RDONLY)
+	fd, err := r.openUnknown(r.fd, path, unix.O_RDONLY)
 	if err != nil {
 		return false, err
 	}

@@ -53,7 +53,7 @@ func (r *Root) InUse(path string) bool {
 	if Valid(path) != nil || r.noLeases {
 		return false
 	}
-	fd, err := r.openUnknown(path, unix.O_RDONLY)
+	fd, err := r.openUnknown(r.fd, path, unix.O_RDONLY)
 	if err != nil {
 		return false
 	}

@@ -26,10 +26,15 @@ func (r *Root) reopen(l Label, path string) (int, error) {
 
 // openRegular opens a regular file with an access mode (O_RDONLY, O_RDWR), and nothing else.
 func (r *Root) openRegular(path string, mode int) (fd int, info Info, err error) {
+	return r.openRegularIn(r.fd, path, mode)
+}
+
+// openRegularIn is openRegular for a path below an open directory.
+func (r *Root) openRegularIn(dir int, path string, mode int) (fd int, info Info, err error) {
 	if err := Valid(path); err != nil {
 		return -1, info, err
 	}
-	fd, err = r.openUnknown(path, mode)
+	fd, err = r.openUnknown(dir, path, mode)
 	if mode == unix.O_RDWR && err == unix.EISDIR {
 		return -1, info, ErrNotRegular
 	}
@@ -48,11 +53,11 @@ func (r *Root) openRegular(path string, mode int) (fd int, info Info, err error)
 }
 
 // openUnknown opens what stands at path, which is valid: whatever it is, but for a link or a socket.
-func (r *Root) openUnknown(path string, mode int) (int, error) {
+func (r *Root) openUnknown(dir int, path string, mode int) (int, error) {
 	if r.fd < 0 {
 		return -1, fs.ErrClosed
 	}
-	fd, err := r.open(r.fd, path, mode|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_NOCTTY, 0)
+	fd, err := r.open(dir, path, mode|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_NOCTTY, 0)
 	if err == unix.ENXIO || err == unix.EOPNOTSUPP { // a socket
 		return -1, ErrNotRegular
 	}

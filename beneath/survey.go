@@ -1,12 +1,16 @@
 package beneath
 
-import "strings"
+import (
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
 
 // surveyDirs bounds how many directories a Survey holds open.
 const surveyDirs = 64
 
-// A Survey is Lstat for many paths at about the same moment: each directory is found once. One that is moved away meanwhile is still
-// the one that was found, so a Survey is not to outlive the moment. It is for one goroutine.
+// A Survey is Lstat or Open for many paths at about the same moment: each directory is found once. One that is moved
+// away meanwhile is still the one that was found, so a Survey is not to outlive the moment. It is for one goroutine.
 type Survey struct {
 	root *Root
 	dirs map[string]place // by path; the names are empty
@@ -25,25 +29,45 @@ func (s *Survey) Lstat(path string) (Info, error) {
 }
 
 func (s *Survey) lstat(path string) (Info, error) {
-	if err := validDir(path); err != nil {
+	p, err := s.place(path)
+	if err != nil {
 		return Info{}, err
+	}
+	defer p.close()
+	return s.root.lstatAt(p, path)
+}
+
+// Open is Root.Open.
+func (s *Survey) Open(path string) (*Reader, error) {
+	p, err := s.place(path)
+	if err != nil || s.root.spelled != nil { // exact names need the whole path
+		p.close()
+		return s.root.Open(path)
+	}
+	defer p.close()
+	fd, info, err := s.root.openRegularIn(p.fd, p.name, unix.O_RDONLY)
+	if err != nil {
+		return nil, pathError("open", path, err)
+	}
+	return &Reader{fd, path, info}, nil
+}
+
+// place is Root.place.
+func (s *Survey) place(path string) (place, error) {
+	if err := validDir(path); err != nil {
+		return place{}, err
 	}
 	end := strings.LastIndexByte(path, '/')
 	dir := path[:max(end, 0)]
 	p, known := s.dirs[dir]
 	if !known {
 		var err error
-		if p, err = s.root.place(path); err != nil {
-			return Info{}, err
+		if p, err = s.root.place(path); err != nil || len(s.dirs) == surveyDirs {
+			return p, err
 		}
-		if len(s.dirs) < surveyDirs {
-			s.dirs[dir] = p
-		} else {
-			defer p.close()
-		}
+		s.dirs[dir] = p
 	}
-	p.name = path[end+1:]
-	return s.root.lstatAt(p, path)
+	return place{fd: p.fd, name: path[end+1:]}, nil
 }
 
 // Close lets go of the directories.

@@ -86,7 +86,7 @@ func (r *Root) onOpen(path string, do func(fd int) error) error {
 	if err := validDir(path); err != nil {
 		return err
 	}
-	fd, err := r.openUnknown(path, unix.O_RDONLY)
+	fd, err := r.openUnknown(r.fd, path, unix.O_RDONLY)
 	if err != nil {
 		return err
 	}

@@ -67,8 +67,7 @@ func mayBeBase(e *merkle.Entry) bool {
 
 // keepFresh keeps a content that is in memory anyway.
 func (r *Replica) keepFresh(h merkle.Hash, data []byte) {
-	full := r.freshBytes+len(data) > maxFresh || len(r.fresh) >= bases.DefaultMaxTexts
-	if !r.merges() || len(data) == 0 || len(data) > bases.MaxText || full || r.fresh[h] != nil {
+	if !r.merges() || len(data) == 0 || len(data) > bases.MaxText || r.freshIsFull() || r.fresh[h] != nil {
 		return
 	}
 	if textmerge.Check(data) != nil {
@@ -78,6 +77,11 @@ func (r *Replica) keepFresh(h merkle.Hash, data []byte) {
 	r.fresh[h] = bytes.Clone(data) // it may be part of a large message
 	r.unpacked = append(r.unpacked, bases.Text{Hash: h, Data: r.fresh[h]})
 	r.freshBytes += len(data)
+}
+
+// freshIsFull tells whether no more texts may wait in memory.
+func (k *keeping) freshIsFull() bool {
+	return k.freshBytes+bases.MaxText > maxFresh || len(k.fresh) >= bases.DefaultMaxTexts
 }
 
 // noteNoText remembers that a content is no text.
@@ -90,14 +94,15 @@ func (r *Replica) noteNoText(h merkle.Hash) {
 
 // keepLater marks the agreed content at path to be kept when the node is idle.
 func (r *Replica) keepLater(path string, e *merkle.Entry) {
-	if !r.listing || !mayBeBase(e) || r.fresh[e.Content] != nil { // listBases will find it, or it is kept from memory
-		return
-	}
-	if r.paths.count(baseUnkept) >= keptListing {
+	switch {
+	case !r.listing || !mayBeBase(e): // listBases will find it
+	case r.fresh[e.Content] != nil || r.noTexts[e.Content]: // it was in memory
+	case r.paths.count(baseUnkept) >= keptListing || r.freshIsFull():
 		r.paths.unmarkAll(baseUnkept)
 		r.listing, r.listed = false, nil // all are looked through again
+	default:
+		r.paths.mark(path, baseUnkept)
 	}
-	r.paths.mark(path, baseUnkept)
 }
 
 // noteBefore remembers the agreed version that a local change is about to replace. It skips a version that no peer ever

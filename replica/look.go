@@ -344,21 +344,27 @@ func (r *Replica) readAll(batch []hashJob, buf []byte) ([]hashResult, []byte) {
 	if batch[0].scan {
 		defer r.folder.Turn.Last()()
 	}
+	open := r.root.Open
+	if batch[0].subtree != nil { // its files lie side by side
+		survey := r.root.Survey()
+		defer survey.Close()
+		open = survey.Open
+	}
 	results := make([]hashResult, len(batch))
 	for i, job := range batch {
-		results[i], buf = r.read(job, buf)
+		f, err := open(job.path)
+		if results[i].err = err; err == nil {
+			results[i], buf = r.read(f, job, buf)
+			f.Close()
+		}
 	}
 	return results, buf
 }
 
 // read reads a file into blocks, and tells whether it stayed the same meanwhile.
-func (r *Replica) read(job hashJob, buf []byte) (res hashResult, _ []byte) {
+func (r *Replica) read(f *beneath.Reader, job hashJob, buf []byte) (res hashResult, _ []byte) {
 	path := job.path
-	f, err := r.root.Open(path)
-	if err != nil {
-		return hashResult{err: err}, buf
-	}
-	defer f.Close()
+	var err error
 	res.begun, res.open = time.Now().UnixNano(), r.root.BusyWritingTo(f)
 	before := r.folder.Shown.Of(f.Opened()) // if a mark is taken away now, it is not as it was afterwards
 	spans := r.spanned.reads(f, job.recorded)
