@@ -2,6 +2,7 @@ package folder
 
 import (
 	"io/fs"
+	"maps"
 	"sync"
 	"syscall"
 
@@ -62,6 +63,16 @@ func (o *OwnWrites) Drop(path string) bool {
 	delete(o.now, path)
 	delete(o.old, path)
 	return now || old
+}
+
+// DropBelow is Drop for all below a directory.
+func (o *OwnWrites) DropBelow(dir string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	below := Below(dir)
+	for _, files := range []map[string]ownFile{o.now, o.old} {
+		maps.DeleteFunc(files, func(path string, _ ownFile) bool { return below(path) })
+	}
 }
 
 // Forget gives the memory back when all is quiet.

@@ -495,7 +495,7 @@ func (t *Tree) Children(path string) iter.Seq2[string, *Entry] {
 func (t *Tree) All(path string) iter.Seq2[string, *Entry] {
 	return func(yield func(string, *Entry) bool) {
 		if n := t.at(path); n != nil {
-			n.walk(path, yield)
+			t.walk(n, path, yield)
 		}
 	}
 }
@@ -503,17 +503,21 @@ func (t *Tree) All(path string) iter.Seq2[string, *Entry] {
 // Paths yields the paths of All for the whole tree.
 func (t *Tree) Paths() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		t.top.walk("", func(path string, _ *Entry) bool { return yield(path) })
+		t.walk(&t.top, "", func(path string, _ *Entry) bool { return yield(path) })
 	}
 }
 
-func (n *node) walk(path string, yield func(string, *Entry) bool) bool {
+// walk yields all below n. The caller mostly asks more about each path, and need not search for it.
+func (t *Tree) walk(n *node, path string, yield func(string, *Entry) bool) bool {
 	return n.children().each(func(c *node) bool {
 		p := Join(path, c.name)
-		if !c.none() && !yield(p, c.entry()) {
-			return false
+		if !c.none() {
+			t.lastPath, t.got = lookup{p, c}, unpacked{c, c.entry()}
+			if !yield(p, t.got.entry) {
+				return false
+			}
 		}
-		return c.walk(p, yield)
+		return c.below == nil || t.walk(c, p, yield)
 	})
 }
 

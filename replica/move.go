@@ -352,9 +352,8 @@ func (r *Replica) move(op *operation) bool {
 // forgetOwnWrites has the watcher report again what the node has put at and below a path. That must be so before the
 // path is moved: a user may take it back at once.
 func (r *Replica) forgetOwnWrites(path string) {
-	r.ownWrites.Drop(path)
-	for below := range r.tree.All(path) {
-		r.ownWrites.Drop(below)
+	if r.ownWrites.Drop(path); r.tree.HasLive(path) {
+		r.ownWrites.DropBelow(path)
 	}
 }
 
