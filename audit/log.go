@@ -66,6 +66,9 @@ func (l *Log) Add(r Record) {
 		l.lost++
 		return
 	}
+	if n := len(l.pending); n == cap(l.pending) {
+		l.pending = slices.Grow(l.pending, 3*n) // thousands come at once, which append would move a dozen times
+	}
 	l.pending = append(l.pending, r)
 }
 

@@ -59,8 +59,8 @@ type Store struct {
 	segments []segment // the oldest first
 }
 
-// A key is the first half of a hash: enough to find by, since what is found is checked by all of it.
-type key [16]byte
+// A key is the beginning of a hash: enough to find by, since what is found is checked by all of it.
+type key [8]byte
 
 func keyOf(h merkle.Hash) key { return key(h[:len(key{})]) }
 
@@ -162,6 +162,9 @@ func (s *Store) forget(h merkle.Hash, p place) {
 	}
 }
 
+// frameRoom is about how many bytes zstd adds to a text that it cannot pack.
+const frameRoom = 16
+
 // Put keeps texts, the last one longest. Those that are kept already, and those that are too large, are left out. The hashes
 // are the caller's word.
 func (s *Store) Put(texts []Text) error {
@@ -170,8 +173,11 @@ func (s *Store) Put(texts []Text) error {
 	if !s.Opened() {
 		return errors.New("texts cannot be kept: the store is not open")
 	}
-	var out []byte
-	var heads []head
+	size := 0
+	for _, t := range texts {
+		size += headSize + min(len(t.Data), MaxText) + frameRoom
+	}
+	out, heads := make([]byte, 0, size), make([]head, 0, len(texts))
 	for _, t := range texts {
 		if len(t.Data) > MaxText || s.Has(t.Hash) || slices.ContainsFunc(heads, func(h head) bool { return h.hash == t.Hash }) {
 			continue
