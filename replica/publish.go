@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -191,9 +192,10 @@ func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bo
 	}
 	info, err := survey.Lstat(c.path)
 	switch {
-	// For a meeting, the rebase looks itself. If the disk folds names, what stands there may belong to another name.
-	case c.cause == reconcile.Meeting, c.cause == reconcile.Implied, r.folds:
+	case c.cause == reconcile.Meeting, c.cause == reconcile.Implied: // for a meeting, the rebase looks itself
 		return true
+	case r.folds: // what stands there may belong to another name
+		return c.attrs == nil || !folder.Absent(err) || errors.As(err, new(*beneath.OtherSpelling))
 	case c.attrs == nil:
 		// Special files and ignored paths are not synchronised.
 		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir))
