@@ -19,16 +19,15 @@ type OwnWrites struct {
 
 // An ownFile is what a file was when it was put in place.
 type ownFile struct {
-	inode       uint64
-	size, mtime int64
-	ctime       int64 // 0: any
-	mode        uint32
+	inode              uint64
+	size, mtime, ctime int64
+	mode               uint32
 }
 
 // maxOwn is how many files a generation has; there are two.
 const maxOwn = 4096
 
-// Add notes that disk is about to be put at path. Its CTime is 0 if that will change.
+// Add notes that disk is about to be put at path.
 func (o *OwnWrites) Add(path string, disk index.Disk) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -40,16 +39,29 @@ func (o *OwnWrites) Add(path string, disk index.Disk) {
 
 // Has tells the watcher whether the file at path is still the one that the daemon put there.
 func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
+	f, ok := o.at(path)
+	return ok && f.is(inode, fi)
+}
+
+// Untouched is Has for a file in a directory that was not watched until now. No event tells of new attributes there, so
+// its ctime counts too. A file keeps that if it comes with its directory.
+func (o *OwnWrites) Untouched(path string, inode uint64, fi fs.FileInfo) bool {
+	f, ok := o.at(path)
+	st, _ := fi.Sys().(*syscall.Stat_t)
+	return ok && f.is(inode, fi) && st != nil && f.ctime == ctimeOf(st)
+}
+
+func (o *OwnWrites) at(path string) (f ownFile, ok bool) {
 	o.mu.Lock()
-	f, ok := o.now[path]
-	if !ok {
+	defer o.mu.Unlock()
+	if f, ok = o.now[path]; !ok {
 		f, ok = o.old[path]
 	}
-	o.mu.Unlock()
-	if st, is := fi.Sys().(*syscall.Stat_t); is && f.ctime != 0 && f.ctime != ctimeOf(st) {
-		return false
-	}
-	return ok && f.inode == inode && f.size == fi.Size() && f.mtime == fi.ModTime().UnixNano() &&
+	return f, ok
+}
+
+func (f ownFile) is(inode uint64, fi fs.FileInfo) bool {
+	return f.inode == inode && f.size == fi.Size() && f.mtime == fi.ModTime().UnixNano() &&
 		(fi.Mode().Type() == fs.ModeSymlink || fi.Mode().Perm() == fs.FileMode(f.mode)&fs.ModePerm)
 }
 

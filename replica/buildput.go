@@ -67,13 +67,13 @@ func (r *Replica) putBuild(b *build) error {
 			i.Disk = index.Disk{Kind: merkle.Dir}
 		} else {
 			i.Temp = w.temp
-			r.noteOwnBuilt(w.in.path, w.disk)
+			r.noteOwnWrite(w.in.path, w.disk)
 		}
 		intents = append(intents, i)
 		if done := w.written; done != nil && len(done.Files) > 0 {
 			intents = append(intents, index.Intent{Path: w.in.path, Temp: w.temp, Bundle: done.Bundle})
 			for n, path := range done.paths {
-				r.noteOwnBuilt(path, done.Disk(n))
+				r.noteOwnWrite(path, done.Disk(n))
 			}
 		}
 	}

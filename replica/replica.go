@@ -268,7 +268,8 @@ func (r *Replica) Run(ctx context.Context) error {
 		return err
 	}
 	w, err := watcher.New(watcher.Options{
-		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.ownWrites.Has, Sentinel: folder.WatchDir, Log: r.log,
+		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.ownWrites.Has,
+		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
 		Exact: r.exactNames(), Rest: r.restFromScans,
 	})
 	if err != nil {

@@ -180,7 +180,7 @@ func readAsFound(t *testing.T, n *node, path string) merkle.BlockList {
 			job = hashJob{path: path, size: info.Size, recorded: r.recordedFor(path, info)}
 		})
 		if res, _ := n.replica().readAll([]hashJob{job}, nil); res[0].err == nil && res[0].stable {
-			return res.blocks
+			return res[0].blocks
 		}
 	}
 	t.Fatal("it is never read whole")

@@ -63,16 +63,10 @@ func (r *Replica) withinTick(a, b int64) bool { return max(a-b, b-a) < int64(r.t
 // noteOwnWrite has the watcher pass over the events of a file that the node puts in place. On a coarse clock it does
 // not do so for a file of this tick: a user's write would look the same.
 func (r *Replica) noteOwnWrite(path string, d index.Disk) {
-	if r.tick < coarse || !r.withinTick(time.Now().UnixNano(), d.MTime) {
-		d.CTime = 0 // the rename sets another
-		r.ownWrites.Add(path, d)
+	if r.tick >= coarse {
+		d.CTime = 0 // it tells nothing
 	}
-}
-
-// noteOwnBuilt is noteOwnWrite for a file that comes with its directory. Until that is watched, only the ctime tells of
-// new attributes.
-func (r *Replica) noteOwnBuilt(path string, d index.Disk) {
-	if r.tick < coarse || !r.withinTick(time.Now().UnixNano(), d.CTime) {
+	if r.tick < coarse || !r.withinTick(time.Now().UnixNano(), d.MTime) {
 		r.ownWrites.Add(path, d)
 	}
 }

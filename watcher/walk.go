@@ -188,7 +188,7 @@ func (w *Watcher) reportSome(j job, f *os.File) error {
 		switch rel := path.Join(j.path, fi.Name()); {
 		case fi.IsDir():
 			w.foundDir(j, rel)
-		case !w.o.Skip(rel) && !w.own(rel, fi):
+		case !w.o.Skip(rel) && !w.o.Untouched(rel, identify(fi).ino, fi):
 			w.file(rel, fi, Content)
 		}
 	}
