@@ -349,10 +349,12 @@ func TestKilledWhileBuilding(t *testing.T) {
 	t.Parallel()
 	tr := newDirectory(20)
 	for _, row := range []struct {
-		name string
-		at   beneath.Label
+		name    string
+		at      beneath.Label
+		inPlace bool
 	}{
-		{"half written", "build.mtime"}, {"written", "build.land"}, {"in place", "commit.sync"},
+		{"half written", "build.mtime", false}, {"written", "build.land", false},
+		{"in place", "publish.intent", true}, {"acknowledged", "commit.sync", true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -363,7 +365,7 @@ func TestKilledWhileBuilding(t *testing.T) {
 			var dead atomic.Bool
 			l := row.at
 			b.on(l, func() error {
-				if l != "commit.sync" || exists(b.path("d")) {
+				if !row.inPlace || exists(b.path("d")) {
 					b.dead.Store(true)
 					dead.Store(true)
 					return errKilled
@@ -373,7 +375,7 @@ func TestKilledWhileBuilding(t *testing.T) {
 			a.moveIn(tr)
 			until(t, "b is killed", dead.Load)
 			b.end()
-			if got := exists(b.path("d")); got != (l == "commit.sync") {
+			if got := exists(b.path("d")); got != row.inPlace {
 				t.Errorf("d is there after the kill: got %v", got)
 			}
 			b.on(l, func() error { return nil })
