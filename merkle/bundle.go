@@ -41,6 +41,9 @@ func (a *Attributes) FitsBundle() bool {
 	return a.Kind == File && a.Size <= MinBlock && a.Target == "" && len(a.Xattrs) == 0 && a.Owner == "" && a.Link.IsZero()
 }
 
+// FitsBundle tells whether a bundle can hold e. It cannot hold fields of a newer resonate.
+func (e *Entry) FitsBundle() bool { return e.raw == nil && e.Attributes.FitsBundle() }
+
 // Entry returns the entry of the file.
 func (f *BundledFile) Entry() Entry {
 	return Entry{

@@ -117,19 +117,20 @@ func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int
 	for _, p := range t.portions {
 		end += p.count
 		n, _ := slices.BinarySearch(plain, end)
-		left = append(left, r.graftDir(t, p.path, plain[:n], by)...)
+		left = append(left, r.graftDir(t, p, plain[:n], by)...)
 		plain = plain[n:]
 	}
 	return left
 }
 
 // graftDir is graft for the files of one directory. The first small ones that it gets are its bundle.
-func (r *Replica) graftDir(t *subtree, dir string, jobs []int, by reconcile.Author) (left []int) {
+func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Author) (left []int) {
+	dir := p.path
 	if len(jobs) == 0 || !r.tree.Get(dir).IsDir() || r.diskAt(dir).Kind != merkle.Dir || r.at(dir).is(changedHere|onHold) {
 		return jobs
 	}
 	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.jobs[i].path, t.jobs[j].path) })
-	b, first := newBundled(len(jobs)), len(r.tree.Bundle(dir)) == 0 && r.commit.unsaved[dir] == nil
+	b, first := newBundled(len(jobs)), p.first && len(r.tree.Bundle(dir)) == 0 && r.commit.unsaved[dir] == nil
 	version := &reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by).Version
 	for _, i := range jobs {
 		path, res := t.jobs[i].path, &t.results[i]
@@ -138,7 +139,9 @@ func (r *Replica) graftDir(t *subtree, dir string, jobs []int, by reconcile.Auth
 			continue
 		}
 		attrs, disk := r.contentRead(path, res)
-		f := merkle.BundledFile{Name: path[len(dir)+1:], Mode: attrs.Mode, Size: attrs.Size, MTime: attrs.MTime, Content: attrs.Content, Version: version}
+		f := merkle.BundledFile{
+			Name: path[len(dir)+1:], Mode: attrs.Mode, Size: attrs.Size, MTime: attrs.MTime, Content: attrs.Content, Version: version,
+		}
 		if first && attrs.FitsBundle() && b.add(path, f, disk, res.blocks, res.data) {
 			continue
 		}

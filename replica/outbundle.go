@@ -17,10 +17,9 @@ func (a *announcing) tellWithFiles(dir string) {
 
 // askedForAll announces all at and below a path, where the peer has nothing.
 func (r *Replica) askedForAll(p *peer, top string) {
-	bundles := make(map[string]merkle.Bundle) // of the directories above the current path, and of some that are done
+	withFiles := make(map[string]bool)
 	ask := func(path string, e *merkle.Entry) {
-		dir, name := merkle.SplitPath(path)
-		if _, found := bundles[dir].Find(name); found {
+		if dir, _ := merkle.SplitPath(path); withFiles[dir] && e.FitsBundle() {
 			delete(p.theirs, path)
 			return
 		}
@@ -28,8 +27,8 @@ func (r *Replica) askedForAll(p *peer, top string) {
 		if !e.IsDir() {
 			return
 		}
-		if b := r.tree.Bundle(path); len(b) > 0 && len(b) <= merkle.MaxBundle {
-			bundles[path] = b
+		if n := len(r.tree.Bundle(path)); n > 0 && n <= merkle.MaxBundle {
+			withFiles[path] = true
 			p.tellWithFiles(path)
 		}
 	}
@@ -84,7 +83,10 @@ func (o *announceRound) bundleRoom(dir string) int {
 	if !p.bundles || p.batch || o.r.lazy[p.id] || p.along >= most || len(dir) > syncproto.MaxBundlePath {
 		return 0
 	}
-	return min(syncproto.MaxBundleBytes, o.room, most)
+	if most == alongNear { // it is sent no more until it has room again
+		return min(syncproto.MaxBundleBytes, o.room)
+	}
+	return min(most-p.along, o.room)
 }
 
 // contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file is to be

@@ -26,6 +26,7 @@ type newDir struct {
 	path   string
 	files  []standing // that a subtree can hold, until they are back from the readers
 	bytes  int64      // of files
+	begun  bool       // a subtree has taken files of it
 	others []standing // that are looked at one by one, when the directory is
 }
 
@@ -43,6 +44,7 @@ type subtree struct {
 type portion struct {
 	*newDir
 	count int
+	first bool // none came before
 }
 
 // A lane has the new directories that wait to be read. Events have a lane of their own, and do not wait behind a scan.
@@ -220,7 +222,8 @@ func (l *lane) fitting(t *subtree) (n int) {
 
 // take adds as many files of a directory as there is room for, and tells whether these are all.
 func (t *subtree) take(d *newDir) bool {
-	p := portion{newDir: d}
+	p := portion{newDir: d, first: !d.begun}
+	d.begun = true
 	for ; p.count < len(d.files) && t.left < maxBuild && t.bytes+d.files[p.count].info.Size <= maxBytes; p.count++ {
 		t.left++
 		t.bytes += d.files[p.count].info.Size
