@@ -19,7 +19,7 @@ type Change struct {
 	Record     *Record          // nil, or zero: nothing is known of the path any more. What lies below it stays
 	Blocks     merkle.BlockList // of the content; nil: none is kept
 	KeepBlocks bool             // leave the list as it is stored; Blocks is not looked at
-	Bundle     *Bundle          // of files in the directory at Path. All bundles of a commit are stored before its records
+	Bundle     *Bundle          // of files in the directory at Path; a commit stores all bundles first
 }
 
 // Commit applies the changes in their order, and sets the meta record unless meta is nil, in one transaction (two

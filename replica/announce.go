@@ -308,13 +308,6 @@ func (c *carried) put(path string, data []byte) {
 	c.size += len(data)
 }
 
-// putAll is put for many files.
-func (c *carried) putAll(paths []string, contents [][]byte) {
-	for i, path := range paths {
-		c.put(path, contents[i])
-	}
-}
-
 // makeRoom drops all that is held if size more bytes do not fit. Files that were not announced yet are then read again.
 func (c *carried) makeRoom(size int) {
 	if c.size+size > maxCarried || c.data == nil {

@@ -192,7 +192,9 @@ func (r *Replica) pathsToRelay(a *passing) (paths []string) {
 
 // toldByOthers tells whether path has an incoming version that only peers other than p have announced.
 func (r *Replica) toldByOthers(p *peer, path string) bool {
-	return slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return len(in.from) > 0 && !slices.Contains(in.from, p) })
+	return slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool {
+		return len(in.from) > 0 && !slices.Contains(in.from, p) || in.bundle != nil && !slices.Contains(in.bundle.from, p)
+	})
 }
 
 // comesNow tells whether the incoming version at path arrives by itself. A version that waits for anything else may be

@@ -170,6 +170,9 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 	n.gathersBundle()
 	n.inLoop(func(r *Replica) {
 		barrier := &passing{to: &peer{}, asks: &syncproto.Barrier{Path: "d/a"}}
+		dir := r.at("d").first()
+		dir.from = append(dir.from, barrier.to) // which has told of the directory alone
+		defer func() { dir.from = dir.from[:1] }()
 		hold := &Hold{r: r, scopes: []locking.Scope{onePath("d/a")}}
 		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.lastChange}
 		_, receive := r.workFor(r.peers[l.id])
@@ -208,8 +211,8 @@ func TestWaitForABundledFile(t *testing.T) {
 	})
 }
 
-// TestKilledWithABundleInTheLog kills both nodes before their indexes have the bundle. A file is deleted meanwhile: a node
-// that had forgotten it would get it back from the other.
+// TestKilledWithABundleInTheLog kills both nodes before their indexes have the bundle. A file is deleted meanwhile:
+// a node that had forgotten it would get it back from the other.
 func TestKilledWithABundleInTheLog(t *testing.T) {
 	t.Parallel()
 	for victim := range 2 {

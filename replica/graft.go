@@ -151,19 +151,9 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 		r.noteFit(path, disk, e)
 	}
 	if len(b.Files) > 0 {
-		r.publishBundle(dir, b, by)
+		r.stamped(by)
+		r.agreeBundle(dir, b, "published", r.notePublished)
+		r.tellBundle(dir, b, nil)
 	}
 	return left
-}
-
-// publishBundle is publishEntry for the files of a bundle.
-func (r *Replica) publishBundle(dir string, b *bundled, by reconcile.Author) {
-	r.stamped(by)
-	r.agreeBundle(dir, b, "published", r.notePublished)
-	if len(r.peers) > 0 {
-		r.inline.putAll(b.paths, b.contents)
-	}
-	for _, p := range r.peers {
-		p.tellWithFiles(dir)
-	}
 }

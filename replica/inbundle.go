@@ -75,6 +75,7 @@ func (r *Replica) takeWithBundle(in *incoming, b *inBundle) {
 	}
 }
 
+// equals tells whether b, which may be nil, has the same files as c.
 func (b *inBundle) equals(c *inBundle) bool {
 	return b != nil && slices.EqualFunc(b.files, c.files, func(f, g merkle.BundledFile) bool {
 		v, w := f.Version, g.Version
@@ -108,9 +109,10 @@ func (r *Replica) detach(in *incoming) *inBundle {
 	return b
 }
 
-// openBundle makes each file that came with a directory a version of its own. It must not be part of a build.
+// openBundle makes each file that came with a directory a version of its own. A build that has the directory
+// does not land then.
 func (r *Replica) openBundle(in *incoming) {
-	if in != nil && in.bundle != nil {
+	if in.bundle != nil {
 		b := r.detach(in)
 		r.takeEach(b, b.paths, shareAcks(in.acks, len(b.files)))
 	}
@@ -166,14 +168,16 @@ func (r *Replica) goesInWhole(in *incoming) bool {
 	}
 	for i, path := range b.paths {
 		name := b.files[i].Name
-		if _, isCopy := reconcile.ParseCopy(name); isCopy || folder.RulesDependOn(name) || r.at(path).facts != 0 || r.rules.Ignored(path, false) {
+		_, isCopy := reconcile.ParseCopy(name)
+		if isCopy || folder.RulesDependOn(name) || r.at(path).facts != 0 || r.rules.Ignored(path, false) {
 			return false
 		}
 	}
 	return r.isNewHere(in)
 }
 
-// isNewHere tells whether nothing is agreed, recorded or changed at the paths of a bundle, nor was deleted there long ago.
+// isNewHere tells whether nothing is agreed, recorded or changed at the paths of a bundle. A version that every member
+// has seen is not new either: it may have been deleted long ago.
 func (r *Replica) isNewHere(in *incoming) bool {
 	b := in.bundle
 	for name := range r.tree.Names(in.path) {
@@ -239,12 +243,7 @@ func (r *Replica) landBundle(w *built) {
 	r.received.sum += done.Files.Bytes()
 	r.received.files += len(done.Files)
 	r.received.bytes += done.Files.Bytes()
-	for _, p := range r.peers {
-		if !slices.Contains(b.from, p) {
-			p.tellWithFiles(in.path)
-			r.inline.putAll(done.paths, done.contents)
-		}
-	}
+	r.tellBundle(in.path, done, b.from)
 }
 
 // bundledElsewhere returns the directory whose bundle brings a content, or "".

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -12,6 +14,21 @@ const bundledCost = 64
 func (a *announcing) tellWithFiles(dir string) {
 	if a.tell(dir, true); !a.deaf {
 		a.withFiles[dir] = true
+	}
+}
+
+// tellBundle queues a directory with its bundle for all peers but those that it came from. The contents stay in memory
+// for that.
+func (r *Replica) tellBundle(dir string, b *bundled, from []*peer) {
+	told := false
+	for _, p := range r.peers {
+		if !slices.Contains(from, p) {
+			p.tellWithFiles(dir)
+			told = true
+		}
+	}
+	for i := 0; told && i < len(b.paths); i++ {
+		r.inline.put(b.paths[i], b.contents[i])
 	}
 }
 
@@ -99,8 +116,8 @@ func (o *announceRound) contentOf(path string, f *merkle.BundledFile) (data []by
 	return data, int64(len(data)) == f.Size || o.r.diskAt(path).Kind == merkle.File
 }
 
-// readBundled reads those files of an announcement that are not in memory. If one cannot be read, no content goes along,
-// and the peer asks for each.
+// readBundled reads those files of an announcement that are not in memory. If one cannot be read, no content goes
+// along, and the peer asks for each.
 func (r *Replica) readBundled(a *syncproto.Announcement) {
 	for i := 0; i < len(a.Contents); i++ {
 		if f := &a.Files[i]; int64(len(a.Contents[i])) < f.Size {
