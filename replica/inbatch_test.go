@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"maps"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -150,8 +151,12 @@ func TestBatchAwaitsWhatIsOnItsWay(t *testing.T) {
 				}
 				return nil
 			})
-			row.earlier.write(t, a.dir)
 			if row.earlier != nil {
+				outside := t.TempDir() // a file that is made in place may be published while it is empty
+				row.earlier.write(t, outside)
+				if err := os.Rename(outside+"/one", a.path("one")); err != nil {
+					t.Fatal(err)
+				}
 				until(t, "the earlier version is on its way", func() bool { return whole.Load() > 0 })
 			}
 			a.together("", func() { row.batch.write(t, a.dir) })
