@@ -95,10 +95,7 @@ func (r *Replica) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []
 
 // removeBuilt removes what may be left of a file that could not be written: it must not be renamed in with the build.
 func (r *Replica) removeBuilt(temp string) error {
-	if err := r.root.Remove("build.remove", temp); !folder.Absent(err) {
-		return err
-	}
-	return nil
+	return folder.IgnoreMissing(r.root.Remove("build.remove", temp))
 }
 
 // buildLabels are those of the attributes of directories in a build.
