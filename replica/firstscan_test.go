@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/reconcile"
+	"resonate/watcher"
 )
 
 // lateScan has the first scan of the next run begin when the function is called that it returns.
@@ -120,10 +121,7 @@ func TestUserBeforeTheFirstScan(t *testing.T) {
 				return seen
 			})
 			a.inLoop(func(r *Replica) { r.look(row.scan, true) })
-			until(t, "what the scan has found is read", func() (read bool) {
-				a.inLoop(func(r *Replica) { read = r.paths.count(beingRead) == 0 })
-				return read
-			})
+			a.hasRead()
 			scan()
 			a.flushed()
 			w.restore()
@@ -191,4 +189,65 @@ func restartedWithoutScan(t *testing.T, base tree, away func(a *node)) (a, b *no
 func (n *node) has(path, content string) bool {
 	got, err := os.ReadFile(n.path(path))
 	return err == nil && string(got) == content
+}
+
+// TestEventComesAfterTheScan has the first scan after a loss of power find a user's edit before the watcher reports it.
+// The edit is no leftover of the crash.
+func TestEventComesAfterTheScan(t *testing.T) {
+	t.Parallel()
+	edit := watcher.Batch{Paths: []string{"f"}}
+	for _, row := range []struct {
+		name   string
+		during bool // the event comes while the file is read; else when it is held
+		user   func(a *node)
+		event  watcher.Batch
+		want   string
+	}{
+		{name: "while it is read", during: true, event: edit, want: "edited"},
+		{name: "when it is held", event: edit, want: "edited"},
+		{
+			name: "of attributes", want: "agreed",
+			event: watcher.Batch{Paths: edit.Paths, Changes: map[string]watcher.Change{"f": watcher.Attributes}},
+		},
+		{name: "of a later write of the same bytes", user: func(a *node) { a.write("f", "edited") }, event: edit, want: "agreed"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			t.Parallel()
+			a, b := startNode(t, "a", tree{"f": "agreed"}), startNode(t, "b", nil)
+			w := connect(a, b)
+			holds(t, tree{"f": "agreed"}, a, b)
+			a.committed()
+			w.cut()
+			a.kill()
+			a.write("f", "edited") // now, so that the test alone says when its event comes
+			a.o.BootID = "boot-2"
+			scan := a.lateScan()
+			a.start()
+			a.inLoop(func(r *Replica) {
+				if r.look("f", true); row.during {
+					r.observe(row.event)
+				}
+			})
+			a.hasRead()
+			if row.user != nil {
+				row.user(a)
+			}
+			if !row.during {
+				a.inLoop(func(r *Replica) { r.observe(row.event) })
+				a.hasRead()
+			}
+			scan()
+			w.restore()
+			holds(t, tree{"f": row.want}, a, b)
+		})
+	}
+}
+
+// hasRead waits until a node reads no file.
+func (n *node) hasRead() {
+	n.t.Helper()
+	until(n.t, n.name+" has read what was found", func() (read bool) {
+		n.inLoop(func(r *Replica) { read = r.paths.count(beingRead) == 0 })
+		return read
+	})
 }

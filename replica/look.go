@@ -76,6 +76,9 @@ func (r *Replica) observe(b watcher.Batch) {
 	}
 	r.foundOtherSpellingsGone(b.Paths)
 	for _, s := range r.reportedNew(there) {
+		if b.Change(s.path) >= watcher.Content {
+			r.clearSuspect(s.path, s.info)
+		}
 		r.found(s.path, s.info, false)
 		r.readIfClosed(s.path)
 	}
@@ -251,7 +254,7 @@ func (r *Replica) unchanged(path string) {
 // hash has the file at path read. One that is being read already is read again afterwards.
 func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 	if h := r.at(path).hashing; h != nil {
-		h.again, h.info = true, info
+		h.again, h.event, h.info = true, h.event || !scan, info
 		if h.resting() && !r.busyWriting(path) {
 			r.endRest(path)
 		}
@@ -410,6 +413,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	r.dropHashing(job.path)
 	if h != nil {
 		wasRead(h.waiting)
+		job.scan = job.scan && !h.event // somebody did that, and no crash
 	}
 	r.vouching.read++
 	r.noteOpen(job.path, res.open)

@@ -41,6 +41,7 @@ type change struct {
 // hashState is that of a file being read.
 type hashState struct {
 	again   bool         // it changed meanwhile
+	event   bool         // an event has told of that
 	info    beneath.Info // as it was found
 	waiting []*change    // of new directories above it
 	until   time.Time    // it is left alone until then; zero: it is being read

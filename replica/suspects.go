@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"resonate/beneath"
+	"resonate/folder"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -58,6 +60,19 @@ func (r *Replica) writtenSince(c *change) bool {
 	rec := r.recordAt(c.path)
 	return !r.unclean && rec != nil && c.attrs != nil && c.attrs.Kind != merkle.Dir && c.disk.MTime != rec.mtime &&
 		min(c.disk.MTime, c.disk.CTime) > rec.checked && !r.at(c.path).is(onHold)
+}
+
+// clearSuspect handles an event of a write. If the file is exactly as the scan has found it, the scan was quicker than
+// the event, and has taken a user's write for what a crash has left.
+func (r *Replica) clearSuspect(path string, info beneath.Info) {
+	h := r.at(path).held
+	if h == nil || h.kind != heldSuspect || !h.scan || h.attrs == nil || h.ctime != info.CTime || !folder.SameDisk(h.disk, info) {
+		return
+	}
+	r.paths.setHeld(path, nil)
+	r.withdraw(path)
+	r.record(path).suspect = false
+	r.touch(path)
 }
 
 // altersAgreed tells whether a change would become a new version.
