@@ -98,6 +98,7 @@ func (r *Replica) judgeSuspects(now time.Time) {
 		case !complete && now.Before(until):
 			r.suspectsDue = until
 		case mine == nil, mine.Live() && merkle.SameEntry(mine, h.over):
+			h.old = true // no event tells if it has gone with its directory since
 			r.paths.setHeld(path, nil)
 			r.paths.setChange(path, h.change)
 			r.wakeIn(0)
