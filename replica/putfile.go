@@ -109,7 +109,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 		return err
 	}
 	if err := r.cameOut(p, temp, have); err != nil {
-		return errors.Join(err, r.undoSwap(p, temp, disk, swap))
+		return errors.Join(err, r.undoSwap(p, temp, disk))
 	}
 	p.in.temp = ""
 	end := r.vouchForAll()
@@ -125,8 +125,9 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 
 // undoSwap undoes a swap that brought out a file that this node had not seen. disk describes the file that was put in.
 // If a program has replaced or written to that file meanwhile, it stays.
-func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk, swap func() error) error {
+func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 	in := p.in
+	swap := func() error { return r.swapAgain(temp, in.path) }
 	if err := swap(); err != nil {
 		r.keepOrLeave(temp, in.path)
 		return err
@@ -144,6 +145,23 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk, swap func()
 		in.temp, in.linked = "", false
 	}
 	return err
+}
+
+// swapAgain swaps a temporary file with what stands at path. On a disk that folds names, a user may have saved under
+// another spelling in the instant of the first swap.
+func (r *Replica) swapAgain(temp, path string) error {
+	return r.inWritable(path, func() error {
+		err := r.root.Exchange("apply.swap", temp, path)
+		if other, ok := errors.AsType[*beneath.OtherSpelling](err); ok {
+			return r.root.Exchange("apply.swap", temp, other.Respelled(path))
+		}
+		return err
+	})
+}
+
+// moveBack returns to its path what was moved away from there, because a user wrote to it in that instant.
+func (r *Replica) moveBack(away, path string) error {
+	return r.inWritable(path, func() error { return r.root.Move("apply.back", away, path) })
 }
 
 // redressedSince tells whether a temporary file that was at a path for a moment has other metadata than before.
@@ -279,7 +297,7 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 		return err
 	}
 	if err := r.cameOut(p, temp, have); err != nil {
-		if back := r.root.Move("apply.back", temp, path); back != nil {
+		if back := r.moveBack(temp, path); back != nil {
 			r.keepOrLeave(temp, path)
 			return errors.Join(err, back)
 		}

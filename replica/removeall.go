@@ -121,7 +121,7 @@ func (r *Replica) removeWhole(op *operation) bool {
 		return r.notDoneAsOne(op, err)
 	}
 	if !r.wholeAt(dir, away) { // somebody wrote into it in that instant
-		if err := r.root.Move("apply.back", away, dir); err == nil {
+		if err := r.moveBack(away, dir); err == nil {
 			return false
 		}
 	}

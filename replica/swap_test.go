@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -76,6 +78,46 @@ func TestUserWritesAtTheSwap(t *testing.T) {
 			})
 			converged(t, a, b)
 			eventually(t, "no temporary files", func() string { return leftovers(a, b) })
+		})
+	}
+}
+
+// TestUserWritesInAReadOnlyDirectory has a user write to a file in the instant of a swap. The swap has to be undone in a
+// directory that the daemon may not write to.
+func TestUserWritesInAReadOnlyDirectory(t *testing.T) {
+	t.Parallel()
+	for label, peer := range map[beneath.Label]func(a *node){
+		"apply.swap": func(a *node) { a.write("d/f", "the peer's") },
+		"apply.away": func(a *node) { a.remove("d/f") },
+	} {
+		t.Run(string(label), func(t *testing.T) {
+			t.Parallel()
+			base := tree{"d/f": "base"}
+			a, b := startNode(t, "a", base), startNode(t, "b", nil)
+			w := connect(a, b)
+			holds(t, base, a, b)
+			b.chmod("d", 0o555)
+			converged(t, a, b)
+			w.cut()
+			a.chmod("d", 0o755)
+			peer(a)
+			a.chmod("d", 0o555)
+			a.flushed()
+			write := sync.OnceFunc(func() { b.write("d/f", "the user's") })
+			asUser := func() error { // root may write anywhere
+				if lstat(t, b.path("d")).Mode().Perm() == 0o555 {
+					return syscall.EACCES
+				}
+				write()
+				return nil
+			}
+			b.on(label, asUser)
+			b.on("apply.back", asUser)
+			w.restore()
+			until(t, "the user's text is at the peer", func() bool { return hasContent(a.tree(), "the user's") })
+			converged(t, a, b)
+			a.chmod("d", 0o755) // so that it can be removed
+			b.chmod("d", 0o755)
 		})
 	}
 }
