@@ -218,7 +218,7 @@ func (r *Replica) replace(p *putting) error {
 		if r.at(path).held.local() && !r.tree.Get(path).IsDir() {
 			r.dismissBelow(path)
 		}
-		return r.putNoDir(p)
+		return r.putNoDir(p, have)
 	case e.Kind == merkle.Tombstone:
 		return r.putNothing(p, have)
 	case e.Kind == merkle.Dir && have.Kind == merkle.Dir:

@@ -112,7 +112,7 @@ func (r *Replica) implyDir(dir string) error {
 
 // putNoDir removes a directory that a peer deleted. One in which something lives lingers: a directory's tombstone loses
 // to what lies in it. What is to go, too, and cannot, does not keep it: it is waited for.
-func (r *Replica) putNoDir(p *putting) error {
+func (r *Replica) putNoDir(p *putting, have index.Disk) error {
 	path := p.in.path
 	if doomed := r.lastToGo(path); doomed != "" {
 		return waitError{doomed}
@@ -130,6 +130,9 @@ func (r *Replica) putNoDir(p *putting) error {
 			return err
 		}
 		r.lookInside(path)
+	}
+	if r.diskAt(path).Kind != merkle.Dir { // it was a held change, and what lies in it needs its record
+		r.setDisk(path, have, nil)
 	}
 	r.paths.mark(path, lingering)
 	return nil
