@@ -68,15 +68,16 @@ func (r *report) write(w io.Writer) error {
 // tolerated is by what factor a CPU time may grow before that is told.
 const tolerated = 1.15
 
-// grown tells which CPU times of a first sync are much longer than those of the earlier resonate.
+// grown tells which CPU times of a first sync are much longer than those of the earlier resonate. It compares the best
+// runs: a busy host only ever adds to the time.
 func (r *report) grown() (text string) {
 	for _, row := range r.rows {
 		now, then := r.figures[[2]string{row, "resonate"}], r.figures[[2]string{row, before}]
 		if !strings.HasSuffix(row, firstSync+", CPU s") || len(now) == 0 || len(then) == 0 {
 			continue
 		}
-		if ratio := median(now) / median(then); ratio > tolerated {
-			text += fmt.Sprintf("\nSLOWER: %s: %.2f times that of before\n", row, ratio)
+		if ratio := slices.Min(now) / slices.Min(then); ratio > tolerated {
+			text += fmt.Sprintf("\nSLOWER: %s: %.2f times that of before, in the best run of each\n", row, ratio)
 		}
 	}
 	return text

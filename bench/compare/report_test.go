@@ -60,10 +60,13 @@ func TestReport(t *testing.T) {
 
 func TestGrownCPUTimeIsTold(t *testing.T) {
 	const row = "sources" + firstSync + ", CPU s"
-	for now, want := range map[float64]string{2.2: "", 2.4: "\nSLOWER: " + row + ": 1.20 times that of before\n"} {
+	const told = "\nSLOWER: " + row + ": 1.20 times that of before, in the best run of each\n"
+	for now, want := range map[float64]string{2.2: "", 2.4: told} {
 		r := newReport()
 		r.add(row, before, 2)
-		r.add(row, "resonate", now)
+		for _, figure := range []float64{3, now, 4} {
+			r.add(row, "resonate", figure)
+		}
 		r.add("edit, ms", before, 1)
 		r.add("edit, ms", "resonate", 9)
 		if got := r.grown(); got != want {
