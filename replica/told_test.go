@@ -215,8 +215,10 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 				return
 			}
 			has = true
-			clear(r.members) // nobody has more to tell
+			members := r.members
+			r.members = nil  // nobody has more to tell
 			r.endLinger("d") // at once, before the loop does
+			r.members = members
 			if r.at("d").change == nil {
 				t.Error("the directory is not to be made known again")
 			}
