@@ -209,7 +209,7 @@ func TestEventComesAfterTheScan(t *testing.T) {
 			name: "of attributes", want: "agreed",
 			event: watcher.Batch{Paths: edit.Paths, Changes: map[string]watcher.Change{"f": watcher.Attributes}},
 		},
-		{name: "of a later write of the same bytes", user: func(a *node) { a.write("f", "edited") }, event: edit, want: "agreed"},
+		{name: "of a later touch", user: func(a *node) { a.age("f", time.Now()) }, event: edit, want: "agreed"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
