@@ -127,7 +127,7 @@ func (w *Watcher) own(rel string, fi fs.FileInfo) bool {
 // asked of one that has rested long enough to be reported in any case. c is what is known to have changed.
 func (w *Watcher) file(rel string, fi fs.FileInfo, c Change) {
 	switch {
-	case !fi.Mode().IsRegular(), time.Since(fi.ModTime()) >= w.t.growing+w.t.cost(room(fi)), !w.o.Busy(rel):
+	case !fi.Mode().IsRegular(), time.Since(fi.ModTime()) >= w.t.growing+w.t.extra(fi), !w.o.Busy(rel):
 		w.reportAs(rel, c)
 	case !w.settling.has(rel):
 		w.settling.start(rel, w.t.settleMin, fi, w.epochs.start(), c)

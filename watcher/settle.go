@@ -73,11 +73,11 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	if err != nil || !fi.Mode().IsRegular() || !w.o.Busy(rel) {
 		return true
 	}
-	dear := w.t.cost(room(fi))
-	if dear > 0 && w.flushing() { // somebody wants it as it is now
-		dear = 0
+	extra := w.t.extra(fi)
+	if extra > 0 && w.flushing() { // somebody wants it as it is now
+		extra = 0
 	}
-	if now.Sub(f.since) >= w.t.settleBound+dear {
+	if now.Sub(f.since) >= w.t.settleBound+extra {
 		return true
 	}
 	if fi.Size() != f.size || !fi.ModTime().Equal(f.mtime) {
@@ -88,12 +88,21 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	if f.grew {
 		enough = w.t.growing
 	}
-	if now.Sub(f.rest) >= enough+dear {
+	if now.Sub(f.rest) >= enough+extra {
 		return true
 	}
 	f.delay = min(2*f.delay, w.t.settleMax)
 	f.next = now.Add(f.delay)
 	return false
+}
+
+// extra is how much longer than usual a busy file has to rest. An empty one is mostly about to be filled, as by
+// "command > file". Its report would empty the file at the peers for that time.
+func (t timing) extra(fi fs.FileInfo) time.Duration {
+	if fi.Size() == 0 {
+		return t.empty
+	}
+	return t.cost(room(fi))
 }
 
 // costMax bounds what the size of a busy file adds to the time that it may be busy.

@@ -51,6 +51,7 @@ type timing struct {
 	settleMax   time.Duration // longest time between two looks, and how long a busy file must rest to be reported
 	growing     time.Duration // the same rest for a file that was seen to grow
 	settleBound time.Duration // a busy file is reported this long after its first change, at rest or not
+	empty       time.Duration // what a busy file has to rest longer while nothing is in it
 	busyRate    int64         // as many bytes of a busy file are reported in a second, at most
 	poll        time.Duration // between two rescans of what is uncovered, and two checks of the root
 }
@@ -60,6 +61,7 @@ var defaults = timing{
 	settleMax:   10 * time.Millisecond,
 	growing:     100 * time.Millisecond,
 	settleBound: 3 * time.Second,
+	empty:       time.Second,
 	busyRate:    32 << 20,
 	poll:        10 * time.Second,
 }
