@@ -361,9 +361,11 @@ func TestHeldIsAnEvent(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- n.replica().Events(ctx, func(e control.Event) error { events <- e; return nil }) }()
 	<-events
-	for p := range base {
-		n.remove(p)
-	}
+	n.atOnce(func() {
+		for p := range base {
+			n.remove(p)
+		}
+	})
 	select {
 	case e := <-events:
 		if e.Kind != control.EventHeld || e.Count == 0 || e.Cause == "" {

@@ -314,6 +314,27 @@ func TestEndWhileCallsComeIn(t *testing.T) {
 	}
 }
 
+// TestEndDoesNotWaitForASlowDisk ends a node whose last commit hangs. The folder stays taken until that is over.
+func TestEndDoesNotWaitForASlowDisk(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "n", tree{"f": "x"})
+	n.o.EndTime = 0
+	n.start()
+	n.flushed()
+	goOn := make(chan struct{})
+	n.on("commit.index", func() error { <-goOn; return nil })
+	if err := n.end(); err != nil {
+		t.Error(err)
+	}
+	n.o.EndTime = patience
+	if err := n.tryStart(); err == nil || !strings.Contains(err.Error(), "in use by another resonate") {
+		t.Errorf("a start while the disk hangs: got %v, want that the folder is in use", err)
+	}
+	close(goOn)
+	n.start()
+	holds(t, tree{"f": "x"}, n)
+}
+
 // TestEditOfWhatIsSuspect has a user go on with a file that the crash of the machine has left in doubt, while no peer is there to be asked: what he
 // writes is a change like any other. What he makes where a file is missing has not seen that file, and both stay.
 func TestEditOfWhatIsSuspect(t *testing.T) {

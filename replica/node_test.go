@@ -76,6 +76,7 @@ func newNode(t testing.TB, name string, tr tree) *node {
 	n.o = Options{
 		Dir: n.dir, Version: "test", Burst: reconcile.DefaultBurst, StateHome: filepath.Join(base, "state"), Fault: n.fault,
 		Log: slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelDebug})), BootID: "boot-1",
+		EndTime: patience,
 	}
 	t.Cleanup(func() {
 		n.end()

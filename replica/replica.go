@@ -31,6 +31,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -83,6 +84,7 @@ type Options struct {
 	Log            *slog.Logger
 	Fault          func(beneath.Label) error // for tests: fails a file operation, or ends the process at it
 	BootID         string                    // for tests: "" is the kernel's
+	EndTime        time.Duration             // for tests, which must not outrun a slow disk: 0 is endTime
 }
 
 // folder returns the options that are about the folder on this disk.
@@ -313,7 +315,7 @@ func (r *Replica) end(clean bool) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(endTime):
+	case <-time.After(cmp.Or(r.o.EndTime, endTime)):
 		r.log.Warn("the disk is busy: the rest is written down at the next start")
 		r.abandoned = true
 		go func() { // ends with the disk's work, or the process
