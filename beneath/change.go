@@ -61,8 +61,9 @@ func (r *Root) mkdir(path string, perm uint32) error {
 	return p.mkdir(perm)
 }
 
+// mkdir asks for the whole mode at once. Unless the umask takes from it, a crash then leaves no other mode.
 func (p place) mkdir(perm uint32) error {
-	if err := unix.Mkdirat(p.fd, p.name, perm&0o700); err != nil {
+	if err := unix.Mkdirat(p.fd, p.name, perm&0o777); err != nil {
 		return err
 	}
 	if err := p.chmod(perm); err != nil && err != unix.EPERM {
