@@ -51,6 +51,15 @@ func TestFileLeavesItsBundleWhenItChanges(t *testing.T) {
 	wantStored(t, x, 0, 0)
 }
 
+// TestBundleIsWrittenTwice does what a node does that ends before it has heard of the end of a commit.
+func TestBundleIsWrittenTwice(t *testing.T) {
+	x := open(t, filepath.Join(t.TempDir(), "index"))
+	for range 2 {
+		commitAll(t, x, withBundle("d", bundleOf(7, "a", "b", "c")))
+		wantStored(t, x, 2, 0) // the directory and its bundle
+	}
+}
+
 func TestBundleRefusesWhatItCannotHold(t *testing.T) {
 	f := bundleOf(7, "a").Files[0]
 	for _, d := range []Disk{

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -129,6 +130,9 @@ func (t *table) putBundle(path string, b *Bundle) (err error) {
 		return err
 	}
 	if t.hasChildren(dir) { // seldom: the directory is new
+		if t.hasBundle(dir, b) {
+			return nil
+		}
 		if b, err = t.makeRoom(path, dir, b); err != nil || len(b.Files) == 0 {
 			return err
 		}
@@ -140,6 +144,16 @@ func (t *table) putBundle(path string, b *Bundle) (err error) {
 	}
 	delete(t.open, dir)
 	return t.storeBundle(dir, b)
+}
+
+// hasBundle tells whether b is stored for a directory already, as when a commit is repeated.
+func (t *table) hasBundle(dir uint64, b *Bundle) bool {
+	key := makeKey(dir, "")
+	return t.bundles != nil && t.open[dir] == nil && bytes.Equal(t.bundles.Get(key), sealedBundle(key, b))
+}
+
+func sealedBundle(key []byte, b *Bundle) []byte {
+	return seal(key, wire.Append(unsealed(b.size()), b.fields))
 }
 
 // makeRoom gives all files of the directory's old bundle records of their own. It updates the records that files of b
@@ -169,7 +183,7 @@ func (t *table) storeBundle(dir uint64, b *Bundle) error {
 	}
 	t.bundleCount++
 	t.bundles.FillPercent = fullPage
-	return t.bundles.Put(key, seal(key, wire.Append(unsealed(b.size()), b.fields)))
+	return t.bundles.Put(key, sealedBundle(key, b))
 }
 
 // closeBundles writes the bundles that have lost files.
