@@ -19,6 +19,9 @@ func (l *Locker) follow(id locking.RequestID, o *ownLock) {
 			why += " by " + o.ended.By
 		}
 		l.end(id, o.ended.Cause == locking.Released, fmt.Errorf("%s: %w", why, control.ErrNotHeld))
+	case <-l.desk.Done():
+		l.end(id, false, fmt.Errorf("%s: %w", locking.Closed, control.ErrNotHeld))
+		return
 	case <-o.done:
 	}
 	switch {

@@ -46,6 +46,9 @@ func (d *Desk) Ends() bool {
 	return d.closed
 }
 
+// Done is closed when the desk has stopped its work.
+func (d *Desk) Done() <-chan struct{} { return d.ctx.Done() }
+
 // refuse begins nothing more, and ends who waits or holds.
 func (d *Desk) refuse() {
 	now := d.now()

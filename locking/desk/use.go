@@ -225,11 +225,11 @@ func (d *Desk) begin(c *locking.Acquire) (locking.RequestID, *waiter, error) {
 	}
 	before := d.waiters[id]
 	w := &waiter{got: make(chan outcome, 1), over: &Ended{Done: make(chan struct{})}}
+	if before != nil && before.over != nil { // an earlier request may hold the lock, and waits for its end
+		w.over = before.over
+	}
 	if token, held := d.holder.Valid(now, id); held {
 		w.got <- outcome{grant: &locking.Grant{Token: token, Again: true}}
-		if before != nil {
-			w.over = before.over
-		}
 	} else if before != nil && before.told == nil {
 		before.end(outcome{err: errors.New("asked for again by somebody else with the same request ID")})
 	}
@@ -242,7 +242,9 @@ func (d *Desk) begin(c *locking.Acquire) (locking.RequestID, *waiter, error) {
 func (d *Desk) giveUp(id locking.RequestID, named bool) {
 	now := d.now()
 	d.mu.Lock()
-	delete(d.waiters, id)
+	if _, held := d.holder.Holding(id); !named || !held { // else an earlier request may wait for the end of the lock
+		delete(d.waiters, id)
+	}
 	if named {
 		d.holder.Withdraw(id)
 	} else {
