@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -197,8 +198,8 @@ func TestLiesEndTheSession(t *testing.T) {
 }
 
 // TestAsksForOneSubtreeManyTimes has one message ask for the same directory as often as fits in: it costs no more than once.
+// It counts the allocations of the whole process, so it runs alone.
 func TestAsksForOneSubtreeManyTimes(t *testing.T) {
-	t.Parallel()
 	files := make(tree)
 	for i := range 1000 {
 		files[fmt.Sprintf("d/%d", i)] = ""
@@ -207,11 +208,15 @@ func TestAsksForOneSubtreeManyTimes(t *testing.T) {
 	until(t, "all is in the tree", func() bool { return n.status().Files == len(files) })
 	l := newLiar(n, 0x11)
 	l.meet()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
 	l.send(&syncproto.AskSubtrees{Paths: slices.Repeat([]string{"d"}, syncproto.MaxPaths)})
 	l.send(&syncproto.AskLevels{Places: []merkle.Place{{Dir: "d"}}})
-	late := time.AfterFunc(5*time.Second, func() { l.conn.Close() }) // one walk for each path takes longer by far
-	defer late.Stop()
 	next[*syncproto.Levels](l)
+	runtime.ReadMemStats(&after)
+	if got := after.Mallocs - before.Mallocs; got > 10*syncproto.MaxPaths { // a walk takes one for each file
+		t.Errorf("%d allocations for %d paths", got, syncproto.MaxPaths)
+	}
 }
 
 // TestTellsOfNodesThatAreNone has a member tell what nodes have seen that nobody ever met: nobody else is told of them, and tombstones do not wait
