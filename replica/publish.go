@@ -95,7 +95,8 @@ func (r *Replica) changed(c *change) {
 		}
 	case r.isBack(h, c):
 		r.paths.setHeld(c.path, nil)
-	case h.kind == heldSuspect && !c.scan && c.attrs != nil && !c.doesAs(h.change): // a user has written it since
+	case h.kind == heldSuspect && c.attrs != nil && !c.doesAs(h.change) && (!c.scan || c.disk.MTime != h.disk.MTime):
+		// A user has written it since: a failing disk changes no mtime.
 		r.record(c.path).suspect = false
 		r.touch(c.path)
 		r.problem(c.path, "", "")
