@@ -22,19 +22,21 @@ type ownFile struct {
 	inode              uint64
 	size, mtime, ctime int64
 	mode               uint32
+	racy               bool
 }
 
 // maxOwn is how many files a generation has; there are two.
 const maxOwn = 4096
 
-// Add notes that disk is about to be put at path.
-func (o *OwnWrites) Add(path string, disk index.Disk) {
+// Add notes that disk is about to be put at path. racy tells that a change of its attributes may leave its ctime as it
+// is, because that tick of the clock is not over.
+func (o *OwnWrites) Add(path string, disk index.Disk, racy bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.now == nil || len(o.now) >= maxOwn {
 		o.old, o.now = o.now, make(map[string]ownFile)
 	}
-	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.CTime, disk.Mode}
+	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.CTime, disk.Mode, racy}
 }
 
 // Has tells the watcher whether the file at path is still the one that the daemon put there.
@@ -45,10 +47,11 @@ func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
 
 // Untouched is Has for a file in a directory that was not watched until now. No event tells of new attributes there, so
 // its ctime counts too. A file keeps that if it comes with its directory.
-func (o *OwnWrites) Untouched(path string, inode uint64, fi fs.FileInfo) bool {
+func (o *OwnWrites) Untouched(path string, inode uint64, fi fs.FileInfo) (content, attributes bool) {
 	f, ok := o.at(path)
 	st, _ := fi.Sys().(*syscall.Stat_t)
-	return ok && f.is(inode, fi) && st != nil && f.ctime == ctimeOf(st)
+	content = ok && f.is(inode, fi) && st != nil && f.ctime == ctimeOf(st)
+	return content, content && !f.racy
 }
 
 func (o *OwnWrites) at(path string) (f ownFile, ok bool) {

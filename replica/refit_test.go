@@ -197,7 +197,7 @@ func TestStrangersPart(t *testing.T) {
 				for p := range strings.FieldsSeq(row.comes) {
 					temp := folder.TmpDir + "/link" // as the node puts names in place, and not a user
 					b.hardLink(row.keeps, temp)
-					r.ownWrites.Add(p, folder.DiskOf(stays))
+					r.ownWrites.Add(p, folder.DiskOf(stays), false)
 					if err := os.Rename(b.path(temp), b.path(p)); err != nil {
 						t.Fatal(err)
 					}

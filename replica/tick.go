@@ -66,8 +66,8 @@ func (r *Replica) noteOwnWrite(path string, d index.Disk) {
 	if r.tick >= coarse {
 		d.CTime = 0 // it tells nothing
 	}
-	if r.tick < coarse || !r.withinTick(time.Now().UnixNano(), d.MTime) {
-		r.ownWrites.Add(path, d)
+	if now := time.Now().UnixNano(); r.tick < coarse || !r.withinTick(now, d.MTime) {
+		r.ownWrites.Add(path, d, r.withinTick(now, d.CTime))
 	}
 }
 

@@ -2,6 +2,7 @@ package watcher
 
 import (
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"syscall"
@@ -188,11 +189,21 @@ func (w *Watcher) reportSome(j job, f *os.File) error {
 		switch rel := path.Join(j.path, fi.Name()); {
 		case fi.IsDir():
 			w.foundDir(j, rel)
-		case !w.o.Skip(rel) && !w.o.Untouched(rel, identify(fi).ino, fi):
-			w.file(rel, fi, Content)
+		case !w.o.Skip(rel):
+			w.foundFile(rel, fi)
 		}
 	}
 	return err
+}
+
+// foundFile reports a file of a new directory, as far as the reader does not know it.
+func (w *Watcher) foundFile(rel string, fi fs.FileInfo) {
+	switch content, attributes := w.o.Untouched(rel, identify(fi).ino, fi); {
+	case !content:
+		w.file(rel, fi, Content)
+	case !attributes:
+		w.pending.add(rel, Attributes)
+	}
 }
 
 // findSomeDirs is reportSome for directories alone.

@@ -33,16 +33,19 @@ var errStopped = errors.New("watcher has stopped")
 // Options say what to watch. All paths but Root are relative to it and slash-separated.
 // The functions are called from the goroutine of Run, and must not call the Watcher.
 type Options struct {
-	Root      string                                               // absolute path of the folder
-	Skip      func(path string) bool                               // true: the path, and all below it, is neither watched nor reported; nil: never
-	Ignore    func(dir string) bool                                // true: what lies in the directory is neither watched nor reported; see Recheck; nil: never
-	Busy      func(path string) bool                               // true: somebody has the regular file open for writing; takes microseconds; nil: never
-	Own       func(path string, inode uint64, fi fs.FileInfo) bool // true: the reader put this file there itself, and knows it; nil: never
-	Untouched func(path string, inode uint64, fi fs.FileInfo) bool // the same, where no event could tell of a change since; nil: never
-	Exact     func(path string) bool                               // false: what is found at the path is spelled otherwise, so it is not there; nil: never
-	Rest      func() time.Duration                                 // how long to leave between two comparisons of what raises no events, if that is more than usual; nil: as usual
-	Sentinel  string                                               // an existing directory, under a skipped path, for the files that Flush makes; "": no Flush
-	Log       *slog.Logger                                         // nil: silent
+	Root     string                                               // absolute path of the folder
+	Skip     func(path string) bool                               // true: the path, and all below it, is neither watched nor reported; nil: never
+	Ignore   func(dir string) bool                                // true: what lies in the directory is neither watched nor reported; see Recheck; nil: never
+	Busy     func(path string) bool                               // true: somebody has the regular file open for writing; takes microseconds; nil: never
+	Own      func(path string, inode uint64, fi fs.FileInfo) bool // true: the reader put this file there itself, and knows it; nil: never
+	Exact    func(path string) bool                               // false: what is found at the path is spelled otherwise, so it is not there; nil: never
+	Rest     func() time.Duration                                 // how long to leave between two comparisons of what raises no events, if that is more than usual; nil: as usual
+	Sentinel string                                               // an existing directory, under a skipped path, for the files that Flush makes; "": no Flush
+	Log      *slog.Logger                                         // nil: silent
+
+	// Untouched is Own for a file of which no event could tell a change. It says what is surely as the reader has left
+	// it; nil: nothing.
+	Untouched func(path string, inode uint64, fi fs.FileInfo) (content, attributes bool)
 }
 
 // timing is the defaults that tests shorten.
@@ -136,7 +139,7 @@ func New(o Options) (*Watcher, error) {
 		o.Busy = func(string) bool { return false }
 	}
 	if o.Untouched == nil {
-		o.Untouched = func(string, uint64, fs.FileInfo) bool { return false }
+		o.Untouched = func(string, uint64, fs.FileInfo) (_, _ bool) { return false, false }
 	}
 	if o.Own == nil {
 		o.Own = func(string, uint64, fs.FileInfo) bool { return false }
