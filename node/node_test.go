@@ -91,14 +91,7 @@ func prepareMachine(t testing.TB, name string, files map[string]string) *machine
 
 func (m *machine) start() {
 	m.t.Helper()
-	var n *Node
-	var err error
-	eventually(m.t, "the folder is given back", func() string { // a run that had to end may not have waited for the disk
-		if n, err = m.open(); err != nil && strings.Contains(err.Error(), "in use by another resonate") {
-			return err.Error()
-		}
-		return ""
-	})
+	n, err := m.open()
 	if err != nil {
 		m.t.Fatalf("open %s: %v", m.name, err)
 	}

@@ -160,10 +160,7 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 		r.resume(c.path)
 		return true
 	}
-	r.paths.setHeld(c.path, nil)
-	r.withdraw(c.path)
-	r.record(c.path).suspect = false
-	r.touch(c.path)
+	r.leaveToUser(c.path)
 	if h.attrs == nil {
 		r.dropDisk(c.path)
 	}

@@ -66,9 +66,16 @@ func (r *Replica) writtenSince(c *change) bool {
 // the event, and has taken a user's write for what a crash has left.
 func (r *Replica) clearSuspect(path string, info beneath.Info) {
 	h := r.at(path).held
-	if h == nil || h.kind != heldSuspect || !h.scan || h.attrs == nil || h.ctime != info.CTime || !folder.SameDisk(h.disk, info) {
+	if h == nil || h.kind != heldSuspect || !h.scan || h.attrs == nil {
 		return
 	}
+	if h.ctime == info.CTime && folder.SameDisk(h.disk, info) {
+		r.leaveToUser(path)
+	}
+}
+
+// leaveToUser ends the hold on a path that a user has written to. The agreed version does not go in again.
+func (r *Replica) leaveToUser(path string) {
 	r.paths.setHeld(path, nil)
 	r.withdraw(path)
 	r.record(path).suspect = false

@@ -123,3 +123,29 @@ func TestLeaderThatLetsGoIsFollowed(t *testing.T) {
 		}
 	}
 }
+
+// TestHolderIsToldAfterARepeatedRequest has a client ask again for a lock that it holds, and hang up at once. The first
+// request must still learn when the lock ends.
+func TestHolderIsToldAfterARepeatedRequest(t *testing.T) {
+	t.Parallel()
+	a := start(t, 1, t.TempDir())
+	oneTable(t, a)
+	ask := func(ctx context.Context) (*Lock, error) {
+		return a.d.Lock(ctx, &locking.Acquire{Request: locking.RequestID{7}, Scopes: []locking.Scope{name("x")}, Wait: time.Minute})
+	}
+	held, err := ask(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	gone, hangUp := context.WithCancel(t.Context())
+	hangUp()
+	for err == nil { // the answer and the end of the context are both at hand
+		_, err = ask(gone)
+	}
+	a.letGo()
+	select {
+	case <-held.Ended.Done:
+	default:
+		t.Error("the holder is not told that the lock has ended")
+	}
+}
