@@ -338,12 +338,14 @@ func TestDeletedDirectoryOfAgreedAndIgnored(t *testing.T) {
 	settledAs(t, []string{rule, "d/x.log"}, map[*node]tree{a: {rule: "*.log\n"}, b: {rule: "*.log\n", "d/x.log": "x"}})
 }
 
-// toldAll tells whether all peers were told what the tree has come to, and what this node knows of the others.
+// toldAll tells whether a node knows that all peers have seen what it has, and has told them so. Before that, a message
+// that is on its way may give it something new to tell.
 func (n *node) toldAll() (all bool) {
 	n.inLoop(func(r *Replica) {
-		all = len(r.peers) > 0
+		all = len(r.peers) > 0 && r.horizon.Equal(r.seen)
 		for _, p := range r.peers {
-			all = all && p.told == rootKey{r.tree.Root().State, r.knowledge()} && p.toldAt.IsZero()
+			all = all && r.members[p.id].Equal(r.seen) && p.toldAt.IsZero() &&
+				p.told == rootKey{r.tree.Root().State, r.knowledge()}
 		}
 	})
 	return all
