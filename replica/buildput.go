@@ -141,6 +141,12 @@ func (r *Replica) noteTimed(w *built, renamed bool, now time.Time) {
 	r.paths.setTimed(w.in.path, &info)
 }
 
+// asBuilt tells whether a directory is as its build has left it. Any later change would show in its ctime.
+func (r *Replica) asBuilt(dir string, info beneath.Info) bool {
+	left := r.at(dir).timed
+	return left != nil && info.Inode == left.Inode && info.CTime == left.CTime && info.MTime == left.MTime && info.Mode == left.Mode
+}
+
 // dissolveBuild lets the versions of a build that is not in place go on one by one.
 func (r *Replica) dissolveBuild(b *build) {
 	r.leaveBuild(b)

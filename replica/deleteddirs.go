@@ -229,14 +229,5 @@ func (r *Replica) setHint(dir string) {
 	}
 	if err := r.root.SetMTime("apply.hint", dir, rec.hint()); err != nil { // a hint: nothing depends on it
 		r.log.Debug("mtime of a directory cannot be set", "path", dir, "cause", err)
-	} else if after, err := r.root.Lstat(dir); err == nil && after.Inode == rec.inode {
-		r.paths.setTimed(dir, &after)
 	}
-}
-
-// timedHere tells whether a directory's event comes only from this node setting its mtime. Any later change would show
-// in its ctime.
-func (r *Replica) timedHere(dir string, info beneath.Info) bool {
-	after := r.at(dir).timed
-	return after != nil && info.Inode == after.Inode && info.CTime == after.CTime && info.MTime == after.MTime && info.Mode == after.Mode
 }

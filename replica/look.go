@@ -141,8 +141,8 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	r.detectMove(path, info)
 	switch info.Kind {
 	case beneath.Dir:
-		if !scan && !r.timedHere(path, info) {
-			r.foundGoneIn(path) // it may be another directory than before
+		if !scan && r.vouching.mostAt(path) != watcher.Attributes && !r.asBuilt(path, info) {
+			r.foundGoneIn(path) // it was not watched until now, or is another directory than before
 		}
 		if r.unreadable(path) {
 			r.startScan(path, false) // perhaps it can be listed by now

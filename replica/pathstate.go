@@ -31,7 +31,7 @@ type seldom struct {
 	rebase    *rebase          // beingRebased
 	retryAt   time.Time        // retrying
 	awaitedBy []string         // blocking
-	timed     *beneath.Info    // mtimeSet: how the directory was left
+	timed     *beneath.Info    // mtimeSet: how a build has left the directory
 	build     *build           // inBuild
 	refitAt   time.Time        // misfit
 	attempts  attempts         // refitted
@@ -76,7 +76,7 @@ const (
 	deleterAway // the same, and the node that can tell more is not connected
 	leftBehind  // a peer has deleted it, and it stays for what else it holds
 	mtimeDue    // its mtime is to be set when all is in
-	mtimeSet    // this node has set its mtime
+	mtimeSet    // a build has given it an old mtime
 	noRenames   // nothing can be renamed into it from elsewhere
 	inBuild     // it is new, and is gathered to go in whole
 

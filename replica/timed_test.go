@@ -1,46 +1,62 @@
 package replica
 
 import (
+	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 )
 
-// TestOwnTimeIsNoEvent holds that the event of a directory whose mtime was set here is told from one of something done in it: to look
-// for what is gone costs as much as there is in it.
-func TestOwnTimeIsNoEvent(t *testing.T) {
-	n := startNode(t, "a", tree{"d/f": "content"})
-	eventually(t, "the directory to be recorded", func() (why string) {
-		n.inLoop(func(r *Replica) {
-			if rec := r.recordAt("d"); rec == nil || r.tree.Get("d/f") == nil {
-				why = "not yet"
-			}
-		})
-		return why
-	})
-	n.inLoop(func(r *Replica) {
-		same := func() bool {
+// TestBuiltDirectoryIsNotListed holds that a node knows a directory that is as it has built it: to look for what is gone
+// costs as much as there is in it.
+func TestBuiltDirectoryIsNotListed(t *testing.T) {
+	t.Parallel()
+	a, b := newNode(t, "a", tree{"d/f": "content"}), startNode(t, "b", nil)
+	old := time.Unix(1_700_000_000, 0)
+	if err := os.Chtimes(a.path("d"), old, old); err != nil {
+		t.Fatal(err)
+	}
+	a.start()
+	a.flushed()
+	connect(a, b)
+	holds(t, tree{"d/f": "content"}, a, b)
+	b.inLoop(func(r *Replica) {
+		asBuilt := func() bool {
 			info, err := r.root.Lstat("d")
-			if err != nil {
-				t.Fatal(err)
-			}
-			return r.timedHere("d", info)
+			return err == nil && r.asBuilt("d", info)
 		}
-		if same() {
-			t.Error("before its mtime was set here, the directory passes for one of which it was")
+		if !asBuilt() {
+			t.Error("the new directory does not pass for one as it was built")
+		}
+		if err := os.Remove(b.path("d/f")); err != nil {
+			t.Error(err)
+		}
+		if asBuilt() {
+			t.Error("after something was removed from it, the directory still passes for one as it was built")
+		}
+	})
+}
+
+// TestGoneBeforeItsDirectoryIsWatched has a file go without an event of its own. The node then sets the mtime of the
+// directory back, before the watcher reports that.
+func TestGoneBeforeItsDirectoryIsWatched(t *testing.T) {
+	t.Parallel()
+	base := tree{"d/gone": "1", "d/stays": "2"}
+	a, b := startNode(t, "a", base), startNode(t, "b", nil)
+	connect(a, b)
+	holds(t, base, a, b)
+	b.flushed()
+	b.inLoop(func(r *Replica) {
+		away := filepath.Join(t.TempDir(), "d")
+		err := errors.Join(os.Rename(b.path("d"), away), os.Remove(filepath.Join(away, "gone")), os.Rename(away, b.path("d")))
+		if err != nil {
+			t.Error(err)
 		}
 		r.record("d").setHint(time.Unix(1_700_000_000, 0).UnixNano())
 		r.setHint("d")
-		if !same() {
-			t.Error("after its mtime was set here, the directory does not pass for one of which it was")
-		}
-		if err := os.Remove(n.path("d/f")); err != nil {
-			t.Fatal(err)
-		}
-		if same() {
-			t.Error("after something was removed from it, the directory still passes for one as it was left")
-		}
 	})
+	holds(t, tree{"d/stays": "2"}, a, b)
 }
 
 // TestTimedAfterASwap has two directories change places just before the mtime of one is set here: what is gone from either is found all the same.

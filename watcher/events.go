@@ -94,6 +94,8 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 	case fi.IsDir() && w.o.Ignore(rel):
 		w.drop(rel)
 		w.report(rel)
+	case op == fsnotify.Chmod && fi.IsDir() && w.dirs.is(rel, identify(fi)):
+		w.pending.add(rel, Attributes) // what happens in it has events of its own
 	case fi.IsDir():
 		w.pushMoved(rel, identify(fi))
 	case !op.Has(fsnotify.Write) && !op.Has(fsnotify.Chmod) && w.own(rel, fi):

@@ -47,6 +47,19 @@ func TestMoveSeenBeforeItsEvents(t *testing.T) {
 	}
 }
 
+// New attributes of a directory are all that is new, unless it was not watched until now.
+func TestAttributesOfADirectory(t *testing.T) {
+	r := walkedRig(t, "mkdir watched")
+	do(t, r.root, "mkdir new")
+	for dir, want := range map[string]Change{"watched": Attributes, "new": Content} {
+		r.changed(dir, fsnotify.Chmod, false)
+		walk(r)
+		if b := r.pending.take(); !slices.Equal(b.Paths, []string{dir}) || b.Change(dir) != want {
+			t.Errorf("%s: reported %q as %v, want it as %v", dir, b.Paths, b.Change(dir), want)
+		}
+	}
+}
+
 func TestListOfAnotherDirectory(t *testing.T) {
 	r := walkedRig(t, "mkdir d/s\nwrite d/f")
 	if err := r.list(job{path: "d", report: true}, identity{1, 2}); err != nil {
