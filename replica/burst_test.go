@@ -27,10 +27,14 @@ func files(n int, content string) tree {
 // there were too many within ten seconds.
 const escapes = 101
 
-// atOnce has a user do something faster than the node can look.
+// atOnce has a user do something faster than the node can look. The node waits for all events of it, however busy the
+// machine is.
 func (n *node) atOnce(do func()) {
 	n.t.Helper()
-	n.inLoop(func(*Replica) { do() })
+	n.inLoop(func(r *Replica) {
+		r.drainWait = patience
+		do()
+	})
 }
 
 // wantHeld waits until a node holds n changes at least, of the given kind.

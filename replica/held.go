@@ -162,9 +162,9 @@ func (r *Replica) drained(upTo time.Time) bool {
 		return false
 	}
 	r.draining = true
-	begun := time.Now()
+	begun, most := time.Now(), r.drainWait
 	r.workers.Go(func() {
-		ctx, cancel := context.WithTimeout(r.ctx, maxDrain)
+		ctx, cancel := context.WithTimeout(r.ctx, most)
 		defer cancel()
 		if err := r.watcher.Flush(ctx); err != nil {
 			r.log.Debug("deletions go on without all events", "cause", err)

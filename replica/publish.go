@@ -59,15 +59,16 @@ type publishing struct {
 	eventLane     lane
 	scanLane      lane
 	guard         reconcile.Guard
-	guarded       time.Time // when the last deletion or rewrite was found
-	judgeAt       time.Time // when the guard is to be asked again about changes that wait; zero: none does
-	draining      bool      // all events up to now are being waited for
-	drainedUpTo   time.Time // all events up to then have been seen
-	scans         int       // under way
-	scanned       bool      // the first scan has seen the whole folder
-	lastScan      time.Time // when the whole folder was last seen
-	unclean       bool      // after an unclean boot, until the first scan has ended: what it finds differing is suspect
-	before        string    // then: which boot it was
+	guarded       time.Time     // when the last deletion or rewrite was found
+	judgeAt       time.Time     // when the guard is to be asked again about changes that wait; zero: none does
+	draining      bool          // all events up to now are being waited for
+	drainedUpTo   time.Time     // all events up to then have been seen
+	drainWait     time.Duration // maxDrain; longer in tests
+	scans         int           // under way
+	scanned       bool          // the first scan has seen the whole folder
+	lastScan      time.Time     // when the whole folder was last seen
+	unclean       bool          // after an unclean boot, until the first scan has ended: what it finds differing is suspect
+	before        string        // then: which boot it was
 	rescan        map[string]bool
 	missingInodes map[uint64]string // inode -> path, of what changes says to have gone; may be out of date
 	inline        carried
@@ -76,7 +77,7 @@ type publishing struct {
 func (p *publishing) init(b reconcile.Burst) {
 	p.rescan = make(map[string]bool)
 	p.missingInodes = make(map[uint64]string)
-	p.guard.Burst = b
+	p.guard.Burst, p.drainWait = b, maxDrain
 	p.scanLane.scan = true
 }
 
