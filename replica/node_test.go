@@ -416,16 +416,20 @@ func until(t testing.TB, what string, cond func() bool) {
 	})
 }
 
-// converged waits until all nodes have agreed on one tree, nothing is under way, and the folders hold it.
+// converged waits until all nodes are connected and have agreed on one tree, nothing is under way, and the folders hold
+// it.
 func converged(t testing.TB, nodes ...*node) tree {
 	t.Helper()
 	var tr tree
 	eventually(t, "convergence", func() string {
 		var root merkle.Hash
 		for i, n := range nodes {
-			var quiet bool
+			var alone, quiet bool
 			var state merkle.Hash
-			n.inLoop(func(r *Replica) { quiet, state = !r.busy(unsettled), r.tree.Root().State })
+			n.inLoop(func(r *Replica) { alone, quiet, state = len(r.peers) == 0, !r.busy(unsettled), r.tree.Root().State })
+			if alone && len(nodes) > 1 {
+				return n.name + " has no peer"
+			}
 			if !quiet {
 				return n.name + " is busy"
 			}
