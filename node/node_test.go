@@ -233,8 +233,10 @@ func allKnow(t testing.TB, want string, machines ...*machine) {
 
 // TestJoin has a second machine join the first, and a third the second: all know each other, and have everything.
 func TestJoin(t *testing.T) {
+	port := freePort(t) // c knows no other way to b, which listens on loopback
 	a := newMachine(t, "a", map[string]string{"f": "a's", "same": "same"})
-	b := newMachine(t, "b", map[string]string{"f": "b's", "same": "same", "only b": "b's"})
+	b := newMachine(t, "b", map[string]string{"f": "b's", "same": "same", "only b": "b's"},
+		tuned(func(o *Options) { o.Port = port }))
 	c := newMachine(t, "c", nil)
 	var seen Preview
 	_, err := b.Join(t.Context(), a.address(), a.invite(), func(p Preview) (bool, error) { seen = p; return true, nil })
@@ -256,6 +258,8 @@ func TestJoin(t *testing.T) {
 	b.end()
 	b.start()
 	b.write("later", "later")
+	a.comes("later", "later")
+	c.comes("later", "later")
 	equal(t, a, b, c)
 }
 
