@@ -109,11 +109,12 @@ func (c *Coming) Over() bool {
 // Await returns when so many bytes from an offset on are in the file, or cannot come any more.
 func (c *Coming) Await(ctx context.Context, offset, size int64) error {
 	for {
+		over := c.Over() // first: the last block may come, and the fetch end, right after Want
 		blocks, lacks, came := c.ahead.Load().Want(offset, size)
 		switch {
 		case !lacks:
 			return nil
-		case c.Over():
+		case over:
 			return errNotComing
 		case len(blocks) > 0:
 			came = c.begun(blocks)
