@@ -188,20 +188,24 @@ func TestOnlyTouched(t *testing.T) {
 func TestOwnWritesAreNotRead(t *testing.T) {
 	a, b := startNode(t, "a", tree{"one": "1", "dir/two": "2", "dir/sub/three": "3", "link": "-> one"}), startNode(t, "b", nil)
 	connect(a, b)
-	converged(t, a, b)
+	arrived := func() {
+		a.flushed()
+		converged(t, a, b)
+		b.flushed() // a file that changes before its directory is watched is read
+	}
+	arrived()
 	a.write("one", "another one")
 	a.write("four", "4")
 	if err := os.Link(a.path("four"), a.path("dir/four")); err != nil {
 		t.Fatal(err)
 	}
-	converged(t, a, b)
+	arrived()
 	if err := os.Chmod(a.path("dir/two"), 0o640); err != nil {
 		t.Fatal(err)
 	}
 	a.rename("dir/sub/three", "three")
 	a.remove("link")
-	a.flushed()
-	converged(t, a, b)
+	arrived()
 	b.comparedAll()
 	if n := b.filesRead(); n != 0 {
 		t.Errorf("%d files were read that were put in place here", n)
