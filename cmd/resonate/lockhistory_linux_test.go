@@ -112,6 +112,10 @@ func lockRun(t *testing.T, seed uint64, size int) {
 // together returns nil when all nodes have one table, and as many keep it as there should. Before that each has one of its own, and what was granted in
 // those that give way is lost.
 func (c *cluster) together() error {
+	want := 3
+	if len(c.daemons) == 2 {
+		want = 1
+	}
 	voters, leader := 0, ""
 	for i, d := range c.daemons {
 		q, err := d.client.Quorum(c.t.Context())
@@ -119,18 +123,12 @@ func (c *cluster) together() error {
 			return fmt.Errorf("%s: %+v, %v", d.name, q, err)
 		}
 		leader = q.Leader
-		for _, v := range q.Voters {
-			if v.Self && v.Leader {
-				voters = len(q.Voters)
-			}
+		if votesAmong(q, want) {
+			voters++
 		}
 	}
-	want := 3
-	if len(c.daemons) == 2 {
-		want = 1
-	}
 	if voters != want {
-		return fmt.Errorf("%d voters, want %d", voters, want)
+		return fmt.Errorf("%d voters know each other, want %d", voters, want)
 	}
 	return nil
 }

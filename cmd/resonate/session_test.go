@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func startLockers(t *testing.T, count, voters int, args ...string) []*daemon {
 	}
 	lead := 0
 	c.until(90*time.Second, func() error {
-		leaders := 0
+		leaders, ready := 0, 0
 		for i, d := range c.daemons {
 			q, err := d.client.Quorum(t.Context())
 			if err != nil || !q.Majority || q.Leader == "" {
@@ -34,19 +35,25 @@ func startLockers(t *testing.T, count, voters int, args ...string) []*daemon {
 			for _, v := range q.Voters {
 				if v.Self && v.Leader {
 					leaders, lead = leaders+1, i
-					if len(q.Voters) != voters {
-						return fmt.Errorf("%s: %d voters, want %d", d.name, len(q.Voters), voters)
-					}
 				}
 			}
+			if votesAmong(q, voters) {
+				ready++
+			}
 		}
-		if leaders != 1 {
-			return fmt.Errorf("%d lead", leaders)
+		if leaders != 1 || ready != voters {
+			return fmt.Errorf("%d lead, and %d voters know each other, want 1 and %d", leaders, ready, voters)
 		}
 		return c.inSync()
 	})
 	c.daemons[0], c.daemons[lead] = c.daemons[lead], c.daemons[0]
 	return c.daemons
+}
+
+// votesAmong tells whether a node knows that it is one of so many voters. It refuses its vote to one that it does not
+// know yet.
+func votesAmong(q control.Quorum, voters int) bool {
+	return len(q.Voters) == voters && slices.ContainsFunc(q.Voters, func(v control.Voter) bool { return v.Self })
 }
 
 // lock asks a daemon for a lock that ends with its session.

@@ -35,8 +35,7 @@ func TestDeadProcess(t *testing.T) {
 				}
 				nodes = append(nodes, n)
 			}
-			leader := oneTable(t, nodes...)
-			until(t, "all three vote", func() bool { return len(leader.d.Status().Voters) == 3 })
+			leader := allVote(t, nodes...)
 			var holder, other *node
 			for _, n := range nodes {
 				if (n == leader) == row.leads {

@@ -116,6 +116,15 @@ func until(t *testing.T, what string, cond func() bool) {
 	}
 }
 
+// allVote is oneTable, once each node knows that all vote. A voter refuses its vote to one that it does not know yet.
+func allVote(t *testing.T, nodes ...*node) (leader *node) {
+	t.Helper()
+	until(t, "all vote", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *node) bool { return len(n.d.Status().Voters) != len(nodes) })
+	})
+	return oneTable(t, nodes...)
+}
+
 // oneTable waits until all nodes have the same table, with a leader, and a session in it.
 func oneTable(t *testing.T, nodes ...*node) (leader *node) {
 	t.Helper()
@@ -385,9 +394,7 @@ func TestThreeVote(t *testing.T) {
 	for i := range nodes {
 		connect(nodes[i], nodes[(i+1)%3])
 	}
-	oneTable(t, nodes...)
-	until(t, "three voters", func() bool { return len(nodes[0].d.Status().Voters) == 3 || len(nodes[1].d.Status().Voters) == 3 })
-	leader := oneTable(t, nodes...)
+	leader := allVote(t, nodes...)
 	var rest []*node
 	for _, n := range nodes {
 		if n != leader {

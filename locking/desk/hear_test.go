@@ -73,8 +73,7 @@ func trio(t *testing.T) (leader, b, c *node) {
 	for i, n := range nodes {
 		connect(n, nodes[(i+1)%3])
 	}
-	leader = oneTable(t, nodes...)
-	until(t, "all vote", func() bool { return len(leader.d.Status().Voters) == 3 })
+	leader = allVote(t, nodes...)
 	nodes = slices.DeleteFunc(nodes, func(n *node) bool { return n == leader })
 	return leader, nodes[0], nodes[1]
 }

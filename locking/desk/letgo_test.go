@@ -104,9 +104,7 @@ func TestLeaderThatLetsGoIsFollowed(t *testing.T) {
 	for i := range nodes {
 		connect(nodes[i], nodes[(i+1)%3])
 	}
-	oneTable(t, nodes...)
-	var leader *node
-	until(t, "three voters", func() bool { leader = oneTable(t, nodes...); return len(leader.d.Status().Voters) == 3 })
+	leader := allVote(t, nodes...)
 	leader.mustLock(name("x"), 0)
 	leader.letGo()
 	if s := leader.d.Status(); s.Leading {

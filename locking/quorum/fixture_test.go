@@ -367,6 +367,14 @@ func (n *testNet) cluster(names ...NodeID) *testNode {
 		}
 	}
 	n.vote(first, names...)
+	wait(n.t, func() error { // a voter refuses its vote to one that it does not know yet
+		for _, name := range names {
+			if got := n.nodes[name].Status().Voters; len(got) != len(names) {
+				return fmt.Errorf("%s knows the voters %v, want %v", name, got, names)
+			}
+		}
+		return nil
+	})
 	return first
 }
 
