@@ -148,7 +148,7 @@ func writer(t *testing.T, name string) (stop func()) {
 
 func TestEndlessWriter(t *testing.T) {
 	const bound = 200 * time.Millisecond
-	r := newRig(t, nil, func(w *Watcher) { w.t.settleBound = bound })
+	r := newRig(t, nil, func(w *Watcher) { w.t.settleMax, w.t.growing, w.t.settleBound = time.Hour, time.Hour, bound })
 	r.setBusy("log", true)
 	r.start()
 	start := time.Now()
@@ -157,10 +157,9 @@ func TestEndlessWriter(t *testing.T) {
 	for round := range 3 {
 		r.reset()
 		r.wait("log reported", func() bool { return r.paths["log"] })
-		if took := time.Since(start); took < bound*3/4 {
-			t.Errorf("round %d: reported after %v, want it after %v", round, took, bound)
+		if took, want := time.Since(start), time.Duration(round+1)*bound; took < want {
+			t.Errorf("round %d: reported after %v, want it after %v", round, took, want)
 		}
-		start = time.Now()
 	}
 }
 
