@@ -404,12 +404,12 @@ func TestForget(t *testing.T) {
 	b.write("f", "b's, after it was forgotten")
 	a.write("g", "a's")
 	equal(t, a, c)
-	eventually(t, "b is told", func() string {
+	eventually(t, "b is told", func() string { // in the last message of the session, or when it dials again
 		list, err := b.Members(t.Context())
 		if err != nil {
 			return err.Error()
 		}
-		if !slices.ContainsFunc(list, func(m control.Member) bool { return strings.Contains(m.Error, "forgotten by") }) {
+		if !slices.ContainsFunc(list, func(m control.Member) bool { return strings.Contains(m.Error, "was forgotten") }) {
 			return fmt.Sprintf("it sees %+v", list)
 		}
 		return ""
