@@ -41,8 +41,12 @@ func (h *handle) asked(id uint64, lk *fuse.FileLock, flags uint32) rangeLock {
 	return l
 }
 
+// tryWait is how long a program that does not want to wait for a lock does so at most. Another node may have kept the
+// lock, and gives it back when it is asked.
+const tryWait = time.Second
+
 func (h *handle) Setlk(ctx context.Context, id uint64, lk *fuse.FileLock, flags uint32) syscall.Errno {
-	ctx, cancel := context.WithTimeout(ctx, h.n.m.o.NameWait) // another node may have kept the lock, and gives it back when it is asked
+	ctx, cancel := context.WithTimeout(ctx, min(h.n.m.o.NameWait, tryWait))
 	defer cancel()
 	errno := h.setLock(ctx, id, lk, flags, false)
 	if errno == syscall.EBUSY || errno == syscall.EINTR {

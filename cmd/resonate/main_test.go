@@ -20,6 +20,7 @@ import (
 func TestMain(m *testing.M) {
 	instrument = instrumentFromEnv // daemons in tests are this binary, executed again
 	lockerOf = lockerFromEnv
+	nameWait = time.Minute
 	testscript.Main(noLeaks{m}, map[string]func(){"resonate": main})
 }
 

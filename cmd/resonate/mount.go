@@ -97,9 +97,6 @@ func (s *settings) checkMount() error {
 	return err
 }
 
-// nameWait is how long the change of a name waits for another machine's lock: the kernel stops the directory meanwhile.
-const nameWait = time.Second
-
 // serveMount mounts the folder, and unmounts it when ctx ends.
 func serveMount(ctx context.Context, s *settings, n *node.Node, log *slog.Logger) error {
 	at, err := s.mount.place(s.dir)
