@@ -428,7 +428,6 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 		if r.ctx.Err() == nil {
 			r.problem(job.path, "cannot be read: "+res.err.Error(), makeReadable)
 		}
-		r.resume(job.path)
 	case !res.stable && r.letRest(job, h, time.Since(time.Unix(0, res.begun))):
 	case !res.stable || h.again || res.open && !r.busyWriting(job.path):
 		r.hash(job.path, h.info, job.scan)

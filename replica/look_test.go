@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"io/fs"
 	"os"
 	"testing"
 	"time"
@@ -30,6 +31,31 @@ func TestReadAndGone(t *testing.T) {
 		}
 	})
 	holds(t, tree{"f": "f"}, n)
+}
+
+// TestVersionGoesOnAfterARead has the agreed version wait for the read of a file that is gone by then.
+func TestVersionGoesOnAfterARead(t *testing.T) {
+	t.Parallel()
+	a, b := startNode(t, "a", tree{"f": "agreed"}), startNode(t, "b", nil)
+	connect(a, b)
+	holds(t, tree{"f": "agreed"}, a, b)
+	b.flushed()
+	b.inLoop(func(r *Replica) { // as when a change under another node's lock was set aside
+		r.paths.setHashing("f", &hashState{})
+		b.remove("f")
+		r.dropDisk("f")
+		r.keepBack(&change{path: "f"}, heldLocked, time.Now())
+		r.reinstate("f")
+	})
+	if err := b.replica().flushWatcher(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the version waits", func() (waits bool) {
+		b.inLoop(func(r *Replica) { waits = r.at("f").is(inbound) && !r.at("f").is(runnable) })
+		return waits
+	})
+	b.inLoop(func(r *Replica) { r.hashed(hashJob{path: "f"}, hashResult{err: fs.ErrNotExist}, nil) })
+	holds(t, tree{"f": "agreed"}, a, b)
 }
 
 // TestReadThoughItRests has a file read to its end that was to rest: it is not looked for there any more.

@@ -51,10 +51,11 @@ func (r *Replica) readUnsteady(now time.Time) {
 	}
 }
 
-// dropHashing forgets that a file is read, or rests.
+// dropHashing forgets that a file is read, or rests. Versions that have waited for that go on.
 func (r *Replica) dropHashing(path string) {
 	r.paths.setHashing(path, nil)
 	r.paths.unmark(path, unsteady)
+	r.resume(path)
 }
 
 // resting tells whether a file is left alone for a time.
