@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -122,6 +123,8 @@ type testNet struct {
 	held  chan struct{}     // nothing is sent before it is closed; nil: all is
 	sent  map[[2]NodeID]int // messages, in either direction, and streams that were refused
 	bytes int
+
+	tooMany atomic.Bool // a stream beyond most was refused
 }
 
 // pipe is one end of a stream, which knows whose it is.
@@ -273,6 +276,7 @@ func (n *testNet) dialler(from NodeID) func(context.Context, NodeID) (io.ReadWri
 			}
 		}
 		if n.most != 0 && open >= 2*n.most { // each has two ends
+			n.tooMany.Store(true)
 			n.mu.Unlock()
 			return nil, fmt.Errorf("%s serves no more streams", to)
 		}

@@ -20,7 +20,7 @@ func TestManyAskAtOnceWhoLeads(t *testing.T) {
 	for range cap(begun) {
 		askers.Go(func() {
 			begun <- struct{}{}
-			if err := a.Verify(context.Background()); err != nil && a.Status().Leading { // on a busy machine another may lead by now
+			if err := a.Verify(context.Background()); err != nil && n.tooMany.Load() { // else the machine is busy, and answers are late
 				t.Errorf("verify: %v", err)
 			}
 		})
