@@ -358,7 +358,8 @@ func (c *checker) lookAgain(path string) (it checked, settled bool, err error) {
 		it = c.r.recorded(path)
 		it.look(c.r.root)
 		it.ignored = it.ignored || c.r.ignores(path, it.info.Kind == beneath.Dir)
-		settled = !busy && !c.r.at(path).is(unpublished) && len(c.r.at(path).incoming) == 0 && !c.r.at(path).is(lingering)
+		p := c.r.at(path)
+		settled = !busy && !p.is(unpublished) && !c.r.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(lingering)
 	})
 	return it, settled, err
 }

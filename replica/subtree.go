@@ -253,6 +253,13 @@ func (h *hashState) unread() []standing {
 	return slices.Concat(h.dir.files, h.dir.others)
 }
 
+// inUnreadDir tells whether a path lies in a new directory that waits for the readers. It may have no state of its own.
+func (r *Replica) inUnreadDir(path string) bool {
+	dir, _ := merkle.SplitPath(path)
+	h := r.at(dir).hashing
+	return h != nil && h.dir != nil
+}
+
 // anyHold tells whether a mount or a command holds a lock. These wait for each path that is changed under them.
 func (r *Replica) anyHold() bool {
 	r.holdsMu.Lock()

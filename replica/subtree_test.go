@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"resonate/beneath"
+	"resonate/control"
 	"resonate/folder"
 	"resonate/reconcile"
 )
@@ -32,6 +33,16 @@ func TestSubtreeIsPublishedInOneStep(t *testing.T) {
 			t.Errorf("found by a scan: %v: 400 files were published in %d steps, want at most 10", scan, got)
 		}
 	}
+}
+
+// TestCheckWhileASubtreeIsRead holds that files which wait to be read with their directory are no differences.
+func TestCheckWhileASubtreeIsRead(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "a", nil)
+	a.flushed()
+	a.inLoop(func(r *Replica) { r.eventLane.reading = true })
+	a.moveIn(tree{"d/f": "1"})
+	a.wantCheck(control.CheckOptions{})
 }
 
 // TestChangesWhileASubtreeIsRead has a user act after the readers have read a subtree, and before the loop has it.
