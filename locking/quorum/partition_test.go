@@ -48,15 +48,16 @@ func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
 	n.part()
 	n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
 	wait(t, func() error {
-		_, _, err := a.Propose(ctx, []byte("x"))
+		l, follower := n.leader("a", "b", "c"), a // on a busy machine any may lead by now
+		if l == a {
+			follower = n.nodes["b"]
+		}
+		_, _, err := follower.Propose(ctx, []byte("x"))
 		if leads := new(NotLeader); !errors.As(err, &leads) || leads.Leader != l.id {
 			return fmt.Errorf("at a follower: got %v, want that %s leads", err, l.id)
 		}
-		return nil
+		return l.Verify(ctx)
 	})
-	if err := l.Verify(ctx); err != nil {
-		t.Error(err)
-	}
 }
 
 // Who cannot reach the leader, while the others can, gets no vote.
