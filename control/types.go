@@ -157,7 +157,7 @@ type Watch struct {
 
 // Progress is a long piece of work under way. A total of 0 is not known yet; SecondsLeft below 0 likewise.
 type Progress struct {
-	What           string  `json:"what"` // "scan", "receive"
+	What           string  `json:"what"` // "scan", "receive", "send", "check", "reread"
 	Files          int     `json:"files"`
 	FilesTotal     int     `json:"files_total"`
 	Bytes          int64   `json:"bytes"`

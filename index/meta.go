@@ -24,6 +24,9 @@ type Meta struct {
 	Horizon  merkle.Vector // what every member has seen
 	Members  []Known
 	Format   uint32 // version of the layout; set by Commit
+
+	Rereading  bool  // files are being read again after an unclean boot
+	RereadUpTo int64 // those with a later mtime are done
 }
 
 // metaFormat is the field that tells the format. Its number, and where meta lies, stay in every later format.
@@ -39,6 +42,8 @@ func (m *Meta) fields(c *wire.Codec) {
 	merkle.VectorField(c, 6, &m.Seen)
 	merkle.VectorField(c, 7, &m.Horizon)
 	wire.CheckedList(c, 8, &m.Members, (*Known).fields, (*Known).check)
+	flagField(c, 20, &m.Rereading)
+	wire.Fixed(c, 21, &m.RereadUpTo)
 }
 
 func (k *Known) fields(c *wire.Codec) {

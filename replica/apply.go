@@ -123,6 +123,9 @@ func (r *Replica) asRecorded(in *incoming) error {
 	if r.at(in.path).held != nil {
 		return r.asUndone(in.path) // the local difference is known, and is to be displaced
 	}
+	if r.reread.readNow(in.path) {
+		return errChangedHere
+	}
 	have := r.leftAt(in.path)
 	if have.Kind == 0 && r.scanned && (in.theirs.Kind == merkle.File || in.theirs.Kind == merkle.Symlink) {
 		return nil // The put replaces nothing. Before the first scan, though, the same file may already be there.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,7 +104,7 @@ func (r *Replica) stateOf(s *control.Status) string {
 		return "no peer connected"
 	case r.stuck():
 		return "waiting"
-	case !inSync || r.uncertain() || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld):
+	case !inSync || r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld):
 		return "syncing"
 	case r.busy(reconcile.Withheld):
 		return "waiting"
@@ -250,7 +251,7 @@ func (r *Replica) progress() *control.Progress {
 	if p := r.comingIn(now); p != nil {
 		return p
 	}
-	return r.goingOut(now)
+	return cmp.Or(r.goingOut(now), r.reread.progress(now))
 }
 
 // comingIn tells how much has been received, including the parts of long files that are being fetched.
@@ -403,6 +404,8 @@ func (r *Replica) missingFor(w *waiter) error {
 	case !w.since.IsZero():
 	case !w.looked && (r.scans > 0 || len(r.rescan) > 0):
 		return errors.New("the folder is still being compared with what is known of it")
+	case w.path == "" && r.reread.Len() > 0:
+		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", r.reread.Len())
 	case r.busyAt(unsent|reconcile.Settling, covers):
 		return r.keptHere(covers)
 	case r.uncertain():

@@ -166,7 +166,7 @@ func (r *Replica) knownAt(path string) *transfer.KnownFile {
 	if rec == nil || rec.suspect || rec.ignored || rec.behind || !e.Live() || e.Kind != merkle.File {
 		return nil
 	}
-	if r.at(path).is(openForWriting) || r.at(path).is(inDoubt) || r.tick >= coarse || r.sameTick(rec.disk()) {
+	if r.at(path).is(openForWriting) || r.at(path).is(inDoubt) || r.reread.Has(path) || r.tick >= coarse || r.sameTick(rec.disk()) {
 		return nil // it may have been written to since it was read
 	}
 	return &transfer.KnownFile{Disk: rec.disk(), Content: e.Content}

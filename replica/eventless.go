@@ -26,6 +26,9 @@ func (r *Replica) lookFor(w *waiter) {
 		}
 	}
 	if w.path != "" {
+		for _, path := range r.reread.below(w.path) {
+			r.reread.readNow(path)
+		}
 		info, err := r.root.Lstat(w.path)
 		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
 			r.look(w.path, true)

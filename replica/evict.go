@@ -136,7 +136,7 @@ func (r *Replica) evictable() (list []cached, here int64) {
 func (r *Replica) mayEvict(path string, e *merkle.Entry) bool {
 	rec := r.recordAt(path)
 	return rec != nil && rec.kind == merkle.File && !rec.ignored && !rec.behind && !rec.suspect && rec.more().refused == "" && r.mayLack(path, e) &&
-		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt)
+		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt) && !r.reread.Has(path)
 }
 
 // oldest returns the least recently used files that add up to bytes, and at most proveMost of them.

@@ -88,6 +88,7 @@ func (r *Replica) tendFolder(now time.Time) {
 		r.commit.due = now // also if the node is killed
 	}
 	r.readUnsteady(now)
+	r.reread.tend(now)
 	r.endPause(now)
 }
 

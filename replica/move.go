@@ -244,6 +244,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 func (r *Replica) relocateMarks(path, there string) {
 	r.problem(path, "", "")
 	r.relocateShelved(path, there)
+	r.reread.Move(path, there)
 	if r.at(path).is(lingering) {
 		r.paths.unmark(path, lingering)
 		r.paths.mark(there, lingering)
@@ -295,6 +296,8 @@ func (r *Replica) derivable(op *operation) bool {
 	covers := folder.Below(op.from)
 	if op.to != "" {
 		covers = folder.Below(op.from, op.to)
+	} else if len(r.reread.below(op.from)) > 0 {
+		return false
 	}
 	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.mayBeUndoneBelow(op.from, op.to)
 }

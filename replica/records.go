@@ -61,7 +61,7 @@ func (r *Replica) load() error {
 	r.stamps = stamps{last: meta.Reserved, reserved: meta.Reserved, reserve: r.reserve, clock: time.Now}
 	given := filepath.Join(r.folder.State, "stamp")
 	r.stamps.note = func(reserved, last merkle.Stamp) { noteStamp(given, reserved, last) }
-	if meta.Boot == r.bootID() { // else the disk may have lost the last ones
+	if meta.Boot == r.o.BootID { // else the disk may have lost the last ones
 		r.stamps.last = lastStamp(given, meta.Reserved)
 	}
 	r.stamps.floor = max(meta.Reserved, merkle.Stamp(time.Now().UnixMicro()))
@@ -74,9 +74,9 @@ func (r *Replica) load() error {
 	}
 	r.noteStamps(nil) // the records may know higher ones of this node's own
 	r.othersKnow = r.stamps.last
-	r.o.BootID = r.bootID() // it stays the same as long as this process runs
-	r.unclean = !meta.Clean && meta.Boot != "" && meta.Boot != r.bootID()
+	r.unclean = !meta.Clean && !meta.Node.IsZero() && meta.Boot != r.o.BootID
 	r.before = meta.Boot
+	r.reread.begin(meta, r.unclean)
 	r.commit.due = time.Now() // from now on the end is unclean, until it comes
 	dir := filepath.Join(r.folder.State, "intents")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -95,6 +95,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.loadPuts()
+	r.reread.load(r)
 	r.dropTombstones(r.horizon)
 	r.findLeft()
 	if len(left) > 0 || len(r.linked) > 0 { // readIndex knows neither what was recovered nor which names are one file
@@ -181,7 +182,7 @@ func (r *Replica) noteStamps(v merkle.Vector) {
 
 // meta returns what is to be kept about the replica as a whole.
 func (r *Replica) meta(clean bool) *index.Meta {
-	boot := r.bootID()
+	boot := r.o.BootID
 	if r.unclean { // until it is known what is suspect, a second crash changes nothing
 		boot, clean = r.before, false
 	}
@@ -189,6 +190,7 @@ func (r *Replica) meta(clean bool) *index.Meta {
 		Node: r.self, Boot: boot, Clean: clean, Reserved: r.stamps.reserved,
 		Seen: r.seen, Horizon: r.horizon,
 	}
+	r.reread.save(m)
 	if clean { // no other is given: the next run need not go on a minute ahead of the clock
 		m.Reserved = r.stamps.last
 	}

@@ -10,7 +10,7 @@
 //
 //	the loop and its state         replica loop pathstate pathtable facts record recordtable freememory
 //	what is written down           records stored writeahead stamps recover suspects syncerror
-//	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady
+//	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady reread
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
 //	changes made here              flush publish graft order newdirs held move removeall prune
@@ -37,8 +37,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,6 +47,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/boot"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -178,6 +177,7 @@ type state struct {
 	caching
 	renaming
 
+	reread     rereader
 	paused     *pause              // nil: not paused
 	leftovers  map[string]leftover // by temporary file
 	commit     committing
@@ -197,6 +197,9 @@ const maxListInMemory = 1
 func Open(o Options) (*Replica, error) {
 	if o.Witness {
 		o.Mode = Send
+	}
+	if o.BootID == "" {
+		o.BootID = boot.ID()
 	}
 	p, err := folder.Claim(o.folder())
 	if err != nil {
@@ -382,13 +385,4 @@ func (r *Replica) problem(path, cause, remedy string) {
 	}
 	r.paths.setProblem(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
 	r.log.Warn("cannot be synchronised", "path", path, "cause", cause, "remedy", remedy)
-}
-
-// bootID returns the ID of this boot of the machine, or "" if the system has none.
-func (r *Replica) bootID() string {
-	if r.o.BootID != "" {
-		return r.o.BootID
-	}
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return strings.TrimSpace(string(id))
 }

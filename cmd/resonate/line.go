@@ -102,6 +102,8 @@ func workWord(what string) string {
 		return "receiving"
 	case "send":
 		return "sending"
+	case "reread":
+		return "re-reading"
 	case "check":
 		return "checking"
 	}
