@@ -40,10 +40,11 @@ var imports = map[string][]string{
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking", "locking/desk",
 		"members", "merkle", "reconcile", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
-		"replica/internal/boot", "replica/internal/reread",
+		"replica/internal/boot", "replica/internal/oldcopy", "replica/internal/reread",
 	},
-	"replica/internal/boot":   nil,
-	"replica/internal/reread": {"control"},
+	"replica/internal/boot":    nil,
+	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle"},
+	"replica/internal/reread":  {"control"},
 
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto"},

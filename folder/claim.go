@@ -181,6 +181,7 @@ func (fo *Folder) settleIdentity(o Options, known bool) error {
 			if err != nil || fo.Marker.madeFor(info, birth) && fo.Marker.Birth == birth {
 				return err
 			}
+			fo.NewRoot = !fo.Marker.madeFor(info, birth)
 			fo.Marker.Device, fo.Marker.Inode, fo.Marker.Birth = info.Device, info.Inode, birth
 			return fo.WriteMarker()
 		}

@@ -55,6 +55,7 @@ type Folder struct {
 	Owners   Owners
 	Shown    ShownModes
 	Turn     DiskTurn
+	NewRoot  bool // the root is another directory than at the last start
 
 	o         Options
 	lock      *os.File     // held

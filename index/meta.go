@@ -27,6 +27,10 @@ type Meta struct {
 
 	Rereading  bool  // files are being read again after an unclean boot
 	RereadUpTo int64 // those with a later mtime are done
+
+	Generation uint64   // grows with each commit that changes records; the folder stores it, too
+	Synced     int64    // when a peer last had all of this node's changes, nanoseconds since 1970
+	Mismatch   Mismatch // between the folder and this index
 }
 
 // metaFormat is the field that tells the format. Its number, and where meta lies, stay in every later format.
@@ -44,6 +48,9 @@ func (m *Meta) fields(c *wire.Codec) {
 	wire.CheckedList(c, 8, &m.Members, (*Known).fields, (*Known).check)
 	flagField(c, 20, &m.Rereading)
 	wire.Fixed(c, 21, &m.RereadUpTo)
+	wire.Uint(c, 22, &m.Generation)
+	wire.Fixed(c, 23, &m.Synced)
+	wire.Message(c, 24, m.Mismatch.fields)
 }
 
 func (k *Known) fields(c *wire.Codec) {

@@ -22,6 +22,7 @@ const (
 	heldSuspect   = "suspect"   // left by a crash of the machine, or found damaged
 	heldLocal     = "local"     // made on a node that only receives
 	heldLocked    = "locked"    // made while somebody else holds a lock, and being undone
+	heldCopy      = "old-copy"  // it may come from an older copy of the folder
 )
 
 // A heldChange waits for the user's word.
@@ -30,7 +31,7 @@ type heldChange struct {
 	kind       string
 	since      time.Time
 	reinstated bool   // it is being undone
-	cause      string // of heldLocked
+	cause      string // of heldLocked; of heldLocal on a node that also sends
 	file       bool   // a file was deleted or rewritten: directories that went with it do not count
 
 	over *merkle.Entry // of heldSuspect: what was agreed when it was found
@@ -84,7 +85,7 @@ func (h *heldChange) fact() reconcile.Held {
 // isBack tells whether the user has restored the agreed version of a file that a burst deleted or rewrote.
 func (r *Replica) isBack(h *heldChange, c *change) bool {
 	mine := r.tree.Get(c.path)
-	return h.ofBurst() && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !r.guards(c)
+	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !r.guards(c)
 }
 
 // holdsOn holds a change again that was held when the last run ended. By now such changes may be too few for a burst.
@@ -225,6 +226,11 @@ func (h *heldChange) item(path string) control.Held {
 	case heldLocal:
 		item.Cause = "made here, and this node only receives"
 		item.Remedy = "resonate held revert, or run without -mode receive"
+		if h.awaitsPeer() {
+			item.Cause, item.Remedy = h.cause, "wait for a peer, or resonate held approve"
+		}
+	case heldCopy:
+		item.Cause, item.Remedy = oldFolderCause, "resonate held revert to get what the peers have, or resonate held approve to send it"
 	case heldLocked:
 		item.Cause, item.Remedy = "being undone: "+h.cause, "wait for a peer that has it"
 		return item
@@ -281,7 +287,7 @@ func (r *Replica) revert(paths []string) (n int) {
 		case !selects(paths, path):
 		case r.tree.Get(path).Live():
 			which = append(which, path)
-		case h.local():
+		case h.local(), h.ofCopy():
 			anew = append(anew, path)
 		}
 	}

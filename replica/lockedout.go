@@ -161,7 +161,7 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 		return true
 	}
 	r.leaveToUser(c.path)
-	if h.attrs == nil {
+	if h.attrs == nil || h.ofCopy() {
 		r.dropDisk(c.path)
 	}
 	return false

@@ -124,6 +124,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 
 // tidy does chores that depend on nothing else, in any order.
 func (r *Replica) tidy(now time.Time) {
+	r.backups.tend()
 	r.clearLeftovers(now)
 	r.clearShelf()
 	r.keepBases(now)

@@ -114,7 +114,7 @@ func (r *Replica) changed(c *change) {
 		c.scan = c.scan && before.scan // else an event has told of it: somebody did that
 		c.judged = c.judged || before.judged && before.doesAs(c)
 	}
-	if r.holdsOn(c) {
+	if r.backups.takes(c) || r.holdsOn(c) {
 		return
 	}
 	if rec := r.recordAt(c.path); c.scan && (r.unclean || (rec != nil && rec.suspect)) && r.suspect(c) {

@@ -132,6 +132,7 @@ func (r *Replica) dismiss(path string) bool {
 		return false
 	}
 	r.paths.setHeld(path, nil)
+	r.touch(path)
 	r.problem(path, "", "")
 	r.noteLeftShrank(path)
 	r.resume(path)
@@ -142,7 +143,7 @@ func (r *Replica) dismiss(path string) bool {
 func (r *Replica) lookAtHeld(dir string) {
 	covers := folder.Below(dir)
 	for path, h := range r.paths.holds() {
-		if h.rests() && h.attrs != nil && covers(path) {
+		if (h.rests() || h.ofCopy()) && h.attrs != nil && covers(path) {
 			if _, err := r.root.Lstat(path); folder.Absent(err) {
 				r.look(path, true)
 			}

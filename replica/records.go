@@ -77,6 +77,7 @@ func (r *Replica) load() error {
 	r.unclean = !meta.Clean && !meta.Node.IsZero() && meta.Boot != r.o.BootID
 	r.before = meta.Boot
 	r.reread.begin(meta, r.unclean)
+	r.backups.begin(r, meta)
 	r.commit.due = time.Now() // from now on the end is unclean, until it comes
 	dir := filepath.Join(r.folder.State, "intents")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -96,6 +97,9 @@ func (r *Replica) load() error {
 	}
 	r.loadPuts()
 	r.reread.load(r)
+	if err := r.backups.detect(meta); err != nil {
+		return err
+	}
 	r.dropTombstones(r.horizon)
 	r.findLeft()
 	if len(left) > 0 || len(r.linked) > 0 { // readIndex knows neither what was recovered nor which names are one file
@@ -191,6 +195,7 @@ func (r *Replica) meta(clean bool) *index.Meta {
 		Seen: r.seen, Horizon: r.horizon,
 	}
 	r.reread.save(m)
+	r.backups.save(m)
 	if clean { // no other is given: the next run need not go on a minute ahead of the clock
 		m.Reserved = r.stamps.last
 	}
@@ -279,6 +284,9 @@ func (r *Replica) rotate() (done func() error, err error) {
 func (r *Replica) writeGroup(changes []index.Change, meta *index.Meta, done func() error) error {
 	if err := r.writeAudit(); err != nil {
 		r.log.Debug("the audit is not written before the index", "cause", err)
+	}
+	if len(changes) > 0 {
+		r.backups.advance(meta)
 	}
 	if err := r.syncFolder(); err != nil {
 		return err

@@ -9,7 +9,7 @@
 // The files by subject, in each line the one to begin with first:
 //
 //	the loop and its state         replica loop pathstate pathtable facts record recordtable freememory
-//	what is written down           records stored writeahead stamps recover suspects syncerror
+//	what is written down           records stored writeahead stamps recover suspects syncerror backup
 //	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady reread
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
@@ -178,6 +178,7 @@ type state struct {
 	renaming
 
 	reread     rereader
+	backups    backupGuard
 	paused     *pause              // nil: not paused
 	leftovers  map[string]leftover // by temporary file
 	commit     committing

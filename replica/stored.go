@@ -37,7 +37,7 @@ func (r *Replica) loadPath(path string, from index.Record) {
 // savePath returns what the index is to hold of a path.
 func (r *Replica) savePath(path string) index.Change {
 	e, rec, p := r.tree.Get(path), r.recordAt(path), r.at(path)
-	if rec == nil && e == nil {
+	if rec == nil && e == nil && !p.held.ofCopy() && !p.is(onHoldBefore) {
 		return index.Change{Path: path}
 	}
 	if rec == nil {
@@ -49,7 +49,7 @@ func (r *Replica) savePath(path string) index.Change {
 		Record: &index.Record{
 			Entry: e, Disk: rec.disk(), Hint: rec.hint(), Ignored: rec.ignored, Behind: rec.behind, Before: rec.before(),
 			Suspect: rec.suspect || p.held.fact() == reconcile.Undoing || p.is(inDoubt),
-			Held:    p.held.ofBurst() || p.is(onHoldBefore),
+			Held:    p.held.ofBurst() || p.held.ofCopy() || p.is(onHoldBefore),
 		},
 		Blocks:     blocks,
 		KeepBlocks: blocks == nil && e.Live() && e.Kind == merkle.File && e.Size > 0,

@@ -58,7 +58,7 @@ type lane struct {
 // mayReadWhole tells whether a directory is new, and nobody needs to know of each file in it.
 func (r *Replica) mayReadWhole(dir string) bool {
 	return r.unknown(dir) && r.at(dir).hashing == nil && len(r.missingInodes) == 0 && !r.unclean && !r.anyHold() &&
-		!r.ignores(dir, true)
+		!r.backups.judging() && !r.ignores(dir, true)
 }
 
 // add notes what stands in the directory, and is no directory.

@@ -1,0 +1,216 @@
+package replica
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"testing"
+)
+
+// A backupScene is two nodes that have synced lastWeek, and then b's work since. a is stopped and disconnected.
+type backupScene struct {
+	a, b  *node
+	w     *wire
+	saved string // has a's folder and state of last week
+}
+
+var (
+	lastWeek = tree{"report": "last week", "gone": "gone", "old/x": "x", "same": "same", "d/same": "same", "mode": "mode", "link": "-> same"}
+	thisWeek = tree{"report": "this week", "new": "new", "fresh/y": "y", "same": "same", "d/same": "same", "mode": "mode", "link": "-> same"}
+)
+
+func newBackupScene(t *testing.T) *backupScene {
+	s := &backupScene{a: startNode(t, "a", lastWeek), b: startNode(t, "b", nil), saved: t.TempDir()}
+	s.w = connect(s.a, s.b)
+	holds(t, lastWeek, s.a, s.b)
+	s.stop()
+	s.shell(`cp -a "$dir" "$saved/folder"; cp -a "$state" "$saved/state"`)
+	s.start()
+	s.b.write("report", "this week")
+	s.b.write("new", "new")
+	s.b.write("fresh/y", "y")
+	s.b.remove("gone")
+	s.b.remove("old")
+	if err := os.Chmod(s.b.path("mode"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.b.flushed()
+	holds(t, thisWeek, s.a, s.b)
+	until(t, "a's generation is synced", func() (synced bool) {
+		s.a.inLoop(func(r *Replica) { synced = r.peers[s.b.replica().Node()].equal })
+		return synced
+	})
+	s.stop()
+	return s
+}
+
+func (s *backupScene) stop() {
+	s.a.t.Helper()
+	s.a.committed()
+	s.w.cut()
+	if err := s.a.end(); err != nil {
+		s.a.t.Fatal(err)
+	}
+}
+
+func (s *backupScene) start() {
+	s.a.start()
+	s.w.restore()
+}
+
+// shell runs commands as a's administrator does. They begin in a later tick of the file system's clock.
+func (s *backupScene) shell(script string) {
+	s.a.t.Helper()
+	cmd := exec.Command("sh", "-ec", "sleep 0.1; "+script)
+	cmd.Env = append(os.Environ(), "dir="+s.a.dir, "state="+s.a.o.StateHome, "saved="+s.saved)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		s.a.t.Fatalf("%s: %v %s", script, err, out)
+	}
+}
+
+// asks waits until a holds exactly these paths.
+func (s *backupScene) asks(want ...string) {
+	s.a.t.Helper()
+	eventually(s.a.t, "what a holds", func() string {
+		var got []string
+		status := s.a.status()
+		for _, h := range status.Held {
+			got = append(got, h.Path)
+		}
+		if status.State != "held" || !slices.Equal(got, want) {
+			return fmt.Sprintf("%s: got %q, want %q", status.State, got, want)
+		}
+		return ""
+	})
+	s.a.flushed()
+}
+
+func (s *backupScene) revert() {
+	s.a.t.Helper()
+	if _, err := s.a.replica().Revert(s.a.t.Context(), nil); err != nil {
+		s.a.t.Fatal(err)
+	}
+}
+
+const replaceFolder = `rm -rf "$dir"; cp -a "$saved/folder" "$dir"`
+
+// The peer's newer work comes to a folder that was restored. What the peer has deleted is held, over a restart too.
+func TestFolderFromABackup(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, script string
+		held         []string
+	}{
+		{"replaced", replaceFolder, []string{"gone", "old", "old/x"}},
+		{"files alone", `rm -rf "$dir"/*; cp -a "$saved"/folder/* "$dir"`, []string{"gone", "old", "old/x"}},
+		{"copied over", `cp -a "$saved"/folder/. "$dir"`, []string{"gone", "old", "old/x"}},
+		{"without its times", `rm -rf "$dir"; cp -R "$saved/folder" "$dir"`, []string{"gone", "old", "old/x", "report"}},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			t.Parallel()
+			s := newBackupScene(t)
+			s.shell(row.script)
+			for range 2 {
+				s.start()
+				s.asks(row.held...)
+				if d := s.b.tree().diff(thisWeek); d != "" {
+					t.Fatalf("at the peer: %s", d)
+				}
+				s.stop()
+			}
+			s.start()
+			s.asks(row.held...)
+			s.revert()
+			holds(t, thisWeek, s.a, s.b)
+			for _, n := range []*node{s.a, s.b} {
+				if info, err := os.Stat(n.path("mode")); err != nil || info.Mode().Perm() != 0o600 {
+					t.Errorf("the peer's chmod at %s: got %v, %v, want 0600", n.name, info.Mode(), err)
+				}
+			}
+			if !s.a.keeps("last week") || !s.a.keeps("gone") {
+				t.Errorf("the history lacks what the backup had: %v", s.a.history())
+			}
+			s.stop()
+			s.a.remove("new") // an ordinary deletion again
+			s.start()
+			until(t, "the deletion is sent", func() bool { return s.b.tree()["new"] == "" })
+		})
+	}
+}
+
+// What the user does in a restored folder is sent, unless it would replace newer work.
+func TestWorkInARestoredFolder(t *testing.T) {
+	t.Parallel()
+	s := newBackupScene(t)
+	s.shell(replaceFolder + `; cd "$dir"; printf edited >same; printf mine >mine; printf "last week, edited" >report; rm d/same`)
+	s.start()
+	s.asks("d/same", "gone", "old", "old/x", "report")
+	want := maps.Clone(thisWeek)
+	want["same"], want["mine"] = "edited", "mine"
+	eventually(t, "the peer", func() string { return s.b.tree().diff(want) })
+	if _, err := s.a.replica().Approve(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	maps.Copy(want, tree{"gone": "gone", "old/x": "x", "report": "last week, edited", "d/": ""})
+	delete(want, "d/same")
+	holds(t, want, s.a, s.b)
+}
+
+// A restored folder waits for its peer, also over a kill. An edit of an outdated file meanwhile is a conflict.
+func TestRestoredFolderWithoutAPeer(t *testing.T) {
+	t.Parallel()
+	s := newBackupScene(t)
+	s.shell(replaceFolder)
+	s.a.start()
+	s.a.flushed()
+	s.a.committed()
+	s.a.kill()
+	s.a.start()
+	s.a.flushed()
+	s.a.write("report", "last week, edited")
+	s.a.flushed()
+	s.w.restore()
+	s.asks("gone", "old", "old/x")
+	s.revert()
+	until(t, "a conflict copy", func() bool { return len(s.b.tree().copies()) == 1 })
+	got := converged(t, s.a, s.b)
+	if got["new"] != "new" || got["report"] != "last week, edited" || got[got.copies()[0]] != "this week" {
+		t.Errorf("got %v, want the peer's new file, and both reports", got)
+	}
+}
+
+// A node whose state was restored does not take what it had synced since for its user's edits.
+func TestStateFromABackup(t *testing.T) {
+	t.Parallel()
+	for name, boot := range map[string]string{"same boot": "boot-1", "another boot": "boot-2"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newBackupScene(t)
+			s.b.write("report", "today")
+			s.b.remove("new")
+			s.b.flushed()
+			s.shell(`rm -rf "$state"; cp -a "$saved/state" "$state"; printf edited >"$dir/same"`)
+			s.a.o.BootID = boot
+			s.start()
+			want := maps.Clone(thisWeek)
+			want["report"], want["same"] = "today", "edited"
+			delete(want, "new")
+			holds(t, want, s.a, s.b)
+			until(t, "in sync", func() bool { st := s.a.status(); return st.State == "in sync" && len(st.Held) == 0 })
+		})
+	}
+}
+
+// Ordinary work while the daemon is stopped does not look like a backup.
+func TestWorkThatIsNoBackup(t *testing.T) {
+	t.Parallel()
+	s := newBackupScene(t)
+	s.shell(`cd "$dir"; rm report new; cp -a "$saved/folder/report" "$saved/folder/gone" .`)
+	s.start()
+	want := maps.Clone(thisWeek)
+	want["report"], want["gone"] = "last week", "gone"
+	delete(want, "new")
+	holds(t, want, s.a, s.b)
+}

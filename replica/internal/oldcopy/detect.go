@@ -1,0 +1,117 @@
+package oldcopy
+
+import (
+	"iter"
+	"math"
+	"time"
+
+	"resonate/beneath"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+const (
+	// writeLag is how much later than its Time the generation file is dated, unless a copy has changed its mtime.
+	writeLag = 50 * time.Millisecond
+	// sampleSize is how many recorded files are compared with the disk.
+	sampleSize = 256
+)
+
+// A Start is what is known when the daemon starts.
+type Start struct {
+	Root     *beneath.Root
+	Meta     index.Meta // as the last run left it
+	Unclean  bool       // the machine may have lost power
+	NewRoot  bool       // the root is another directory than the marker says
+	Files    int        // how many files are agreed
+	Recorded iter.Seq2[string, index.Disk]
+}
+
+// Detect compares the folder with the index. It returns how they mismatch, if they do, and the generation that the
+// folder has.
+func Detect(s Start) (index.Mismatch, uint64) {
+	g, number := read(s.Root), s.Meta.Generation
+	known := g.Number != 0 && number != 0
+	lostWrite := s.Unclean && !g.copied && number-g.Number == 1 // by a disk that ignores flushes
+	switch {
+	case known && g.Number < number && !lostWrite:
+		return g.mismatch(), g.Number
+	case known && (g.Number > number+1 || g.Number > number && s.Meta.Clean): // a crash leaves it one ahead
+		return index.Mismatch{Kind: index.OldState, AsOf: g.Synced}, g.Number
+	case known && g.copied: // the whole folder was copied as it was, as to a new disk
+		return index.Mismatch{}, g.Number
+	}
+	return s.compareInodes(), g.Number
+}
+
+// mismatch describes the old folder in which g was found.
+func (g stored) mismatch() index.Mismatch {
+	if g.info.MTime > g.Time+int64(writeLag) {
+		return index.Mismatch{Kind: index.OldFolder, AsOf: g.Time, Restored: index.Undated}
+	}
+	return index.Mismatch{Kind: index.OldFolder, AsOf: g.Time, Restored: max(g.Time, g.info.CTime)}
+}
+
+// compareInodes looks at a sample of the recorded files. They were replaced if most of those that exist are copies. One
+// file alone proves nothing: users restore single files on purpose.
+func (s Start) compareInodes() index.Mismatch {
+	m := index.Mismatch{Kind: index.OldFiles, AsOf: math.MinInt64, Restored: math.MaxInt64}
+	sample, inodes := s.sample()
+	var copies, others, missing int
+	for path, d := range sample {
+		switch info, err := s.Root.Lstat(path); {
+		case err != nil || info.Kind != beneath.File:
+			missing++
+		case s.isCopy(path, d, info, inodes):
+			copies++
+			m.AsOf, m.Restored = max(m.AsOf, info.MTime), min(m.Restored, info.CTime)
+		default:
+			others++
+		}
+	}
+	switch {
+	case copies > others && copies+missing > 1:
+		return m
+	case s.NewRoot && s.hasNewFiles(sample): // a copy that has not kept the times
+		return index.Mismatch{Kind: index.OldFolder, AsOf: math.MinInt64, Restored: index.Undated}
+	}
+	return index.Mismatch{}
+}
+
+// sample returns evenly spaced records, and their inodes.
+func (s Start) sample() (map[string]index.Disk, map[uint64]bool) {
+	sample, inodes := make(map[string]index.Disk), make(map[uint64]bool)
+	n, step := 0, s.Files/sampleSize+1
+	for path, d := range s.Recorded {
+		if d.Kind != merkle.File || d.CTime <= 0 {
+			continue
+		}
+		if n++; n%step == 0 {
+			sample[path], inodes[d.Inode] = d, true
+		}
+	}
+	return sample, inodes
+}
+
+// isCopy reports whether a file was created since it was recorded, with a date that is no later than the recorded one.
+// Inode numbers are reused, so the time of birth decides where it is known. Some file systems have new numbers at each
+// mount, but they keep the ctime.
+func (s Start) isCopy(path string, d index.Disk, info beneath.Info, recorded map[uint64]bool) bool {
+	if info.MTime > d.MTime || info.CTime == d.CTime {
+		return false
+	}
+	if born, err := s.Root.Born(path); err == nil && born > 0 {
+		return born > d.CTime
+	}
+	return !recorded[info.Inode]
+}
+
+// hasNewFiles reports whether no file of the sample has its recorded ctime.
+func (s Start) hasNewFiles(sample map[string]index.Disk) bool {
+	for path, d := range sample {
+		if info, err := s.Root.Lstat(path); err == nil && info.CTime == d.CTime {
+			return false
+		}
+	}
+	return len(sample) > 0
+}

@@ -1,0 +1,71 @@
+// Package oldcopy notices that the folder or the state was replaced by an older copy while the daemon was stopped, and
+// decides what the differences between the two then mean. Without it they would pass for a user's edits, and would
+// roll back the newer work on all other nodes.
+//
+// The folder and the index both store a generation, which grows with each commit. A backup of either brings back an
+// older one. If only the user's files were replaced, their inodes show it.
+package oldcopy
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"resonate/beneath"
+	"resonate/folder"
+)
+
+const generationPath = folder.StateDir + "/generation"
+
+// A Generation is what the folder knows of the last commit of the index. Times are in nanoseconds since 1970.
+type Generation struct {
+	Number uint64
+	Time   int64 // of the commit
+	Synced int64 // when a peer last had all of this node's changes
+}
+
+// generationFormat has a fixed length, so that the file can be overwritten in place. Its last field is the inode of the
+// file itself, which a copy does not keep.
+const generationFormat = "%020d %020d %020d %020d\n"
+
+// Write stores g in the folder. It does not sync: the caller syncs the folder before it commits the index, so the
+// folder is never behind the index after a loss of power.
+func Write(root *beneath.Root, g Generation) error {
+	f, err := root.Reopen("commit.generation", generationPath)
+	if errors.Is(err, fs.ErrNotExist) {
+		f, err = root.Create("commit.generation", generationPath, 0o600)
+	}
+	if err != nil {
+		return err
+	}
+	info, err := root.Lstat(generationPath)
+	if err == nil {
+		_, err = fmt.Fprintf(f, generationFormat, g.Number, g.Time, g.Synced, info.Inode)
+	}
+	return errors.Join(err, f.Close())
+}
+
+// A stored generation is one that was found in the folder. Its Number is 0 if there is none.
+type stored struct {
+	Generation
+	info   beneath.Info
+	copied bool // the file is a copy of the one that was written
+}
+
+func read(root *beneath.Root) (s stored) {
+	f, err := root.OpenFile(generationPath)
+	if err != nil {
+		return stored{}
+	}
+	defer f.Close()
+	var inode uint64
+	if _, err = fmt.Fscanf(io.LimitReader(f, 128), "%d %d %d %d\n", &s.Number, &s.Time, &s.Synced, &inode); err != nil {
+		return stored{}
+	}
+	if s.info, err = root.Lstat(generationPath); err != nil {
+		return stored{}
+	}
+	s.copied = s.info.Inode != inode || s.info.CTime != s.info.MTime
+	return s
+}
