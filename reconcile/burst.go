@@ -178,3 +178,8 @@ func (g *Guard) Agreed(path string, there bool) {
 // Decided tells the guard that the user has approved what was held, or has had it undone: what he does next is no part
 // of it.
 func (g *Guard) Decided() { g.passed, g.counted, g.gone = nil, nil, 0 }
+
+// Approved records that the user has approved what was held.
+//
+// Deprecated: Use [Guard.Decided].
+func (g *Guard) Approved() { g.Decided() }

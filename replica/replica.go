@@ -28,6 +28,7 @@
 //	what users ask for             control why inspect conflicts resolve
 //	proofs and records             check checkindex checkmend checkalone audit auditread
 //	what scripts ask for           scriptput scriptmany scriptget received unanswered
+//	names of earlier releases      deprecated
 package replica
 
 import (
