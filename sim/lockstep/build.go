@@ -3,38 +3,61 @@ package lockstep
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 )
 
 // Main is the TestMain of a package whose tests call Run. It builds the package's tests once more, in lockstep, and
-// has that binary run them with the same flags.
+// has that binary run them with the same flags. If this Go toolchain cannot be patched, the tests are skipped with one
+// line; under RESONATE_CI=1 they fail.
 func Main(m *testing.M) {
 	switch {
 	case patched != nil:
 		os.Exit(m.Run())
-	case withRaceDetector():
+	case buildSetting("-race") == "true":
 		fmt.Println("skipped: tests in lockstep run without the race detector")
 		return
 	}
-	err := buildAndRun()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		os.Exit(max(exit.ExitCode(), 1))
-	} else if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
+	os.Exit(exitCode(buildAndRun(), os.Getenv("RESONATE_CI") == "1", os.Stdout))
 }
 
-func withRaceDetector() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+// errToolchain is why the tests cannot be built in lockstep. The sources are not the cause: they were just compiled.
+var errToolchain = errors.New("the simulator cannot patch this Go toolchain")
+
+// exitCode reports how the tests in lockstep have ended, and returns the exit code for that.
+func exitCode(err error, mustRun bool, out io.Writer) int {
+	if err == nil {
+		return 0
+	}
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return max(exit.ExitCode(), 1) // the tests have said why
+	}
+	if errors.Is(err, errToolchain) && !mustRun {
+		line, _, _ := strings.Cut(err.Error(), "\n")
+		fmt.Fprintln(out, "skipped:", line)
+		return 0
+	}
+	fmt.Fprintln(out, err)
+	return 1
+}
+
+// buildSetting returns the value of a flag with which this binary was built; "" if it was not given.
+func buildSetting(flag string) string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range info.Settings {
+			if s.Key == flag {
+				return s.Value
+			}
+		}
+	}
+	return ""
 }
 
 func buildAndRun() error {
@@ -45,7 +68,7 @@ func buildAndRun() error {
 	defer os.RemoveAll(dir)
 	binary, err := Build(dir, nil)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w (%s): %v", errToolchain, runtime.Version(), err)
 	}
 	tests := Command(binary, os.Args[1:]...)
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
@@ -69,10 +92,11 @@ func Build(dir string, sources map[string]string) (binary string, err error) {
 		return "", err
 	}
 	binary = filepath.Join(dir, "lockstep.test")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-tags=lockstep", "-overlay", overlay, "-o", binary)
+	tags := "-tags=lockstep," + buildSetting("-tags")
+	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", tags, "-overlay", overlay, "-o", binary)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build in lockstep: %v\n%s", err, out)
+		return "", fmt.Errorf("build in lockstep: %v: %s", err, out)
 	}
 	return binary, nil
 }

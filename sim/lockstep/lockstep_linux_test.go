@@ -102,3 +102,22 @@ func TestMissingAnchorIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestToolchainThatCannotBePatched(t *testing.T) {
+	unfit := fmt.Errorf("%w: first line\nsecond line", errToolchain)
+	for _, row := range []struct {
+		name        string
+		err         error
+		ci          bool
+		code, lines int
+	}{
+		{"skips", unfit, false, 0, 1},
+		{"fails in CI", unfit, true, 1, 2},
+		{"other errors always fail", os.ErrPermission, false, 1, 1},
+	} {
+		var out strings.Builder
+		if code := exitCode(row.err, row.ci, &out); code != row.code || strings.Count(out.String(), "\n") != row.lines {
+			t.Errorf("%s: got code %d and %q, want code %d and %d lines", row.name, code, &out, row.code, row.lines)
+		}
+	}
+}
