@@ -58,6 +58,8 @@ var imports = map[string][]string{
 	"durable":           nil,
 	"control/locktest":  {"control"}, // for tests alone, as foldtest
 	"examples/payment":  nil,
+	"internal/level":    nil,         // for tests alone
+	"internal/settle":   {"control"}, // for tests alone
 	"locking":           {"wire"},
 	"locking/desk":      {"chores", "locking", "locking/quorum"},
 	"locking/quorum":    {"chores", "durable", "wire"},

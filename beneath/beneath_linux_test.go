@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 func sameTime(got, want int64) bool { return got == want }
@@ -68,6 +70,7 @@ func TestBusyWriting(t *testing.T) {
 }
 
 func TestReadOnly(t *testing.T) {
+	level.E2E(t)
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", unix.MS_RDONLY, ""); err != nil {
 		skip(t, "mounting needs root: "+err.Error())

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 // An odd time, one before 1970, and one beyond 32 bits, to the nanosecond.
@@ -90,6 +92,7 @@ func TestFchmodMTime(t *testing.T) {
 }
 
 func TestChown(t *testing.T) {
+	level.E2E(t)
 	if os.Getuid() != 0 {
 		skip(t, "only root may give files away")
 	}

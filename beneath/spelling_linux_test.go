@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/fusefs/foldtest"
+	"resonate/internal/level"
 )
 
 // folding returns a directory on a file system that folds names, with a root that has them exact but for the directory own.
@@ -38,6 +39,7 @@ func folding(t *testing.T, o foldtest.Options) (string, *Root) {
 }
 
 func TestExactNames(t *testing.T) {
+	level.E2E(t)
 	for _, numbered := range []bool{false, true} {
 		t.Run(fmt.Sprint("numbered ", numbered), func(t *testing.T) { testExactNames(t, foldtest.Options{Numbered: numbered}) })
 	}
@@ -110,6 +112,7 @@ func testExactNames(t *testing.T, o foldtest.Options) {
 // What is remembered of a directory is not believed once it has changed; and nothing is that might change again without its times
 // telling.
 func TestExactNamesAreFresh(t *testing.T) {
+	level.E2E(t)
 	for _, rest := range []time.Duration{0, time.Hour} {
 		t.Run(rest.String(), func(t *testing.T) { testFresh(t, rest) })
 	}

@@ -17,7 +17,7 @@ import (
 // user 1000 is named beside owner, group and others; perm is that user's, and the mask.
 func acl(perm uint16) []byte {
 	b := binary.LittleEndian.AppendUint32(nil, 2)
-	for _, e := range [][3]uint32{{1, 6, 1<<32 - 1}, {2, uint32(perm), 1000}, {4, 4, 1<<32 - 1}, {16, uint32(perm), 1<<32 - 1}, {32, 0, 1<<32 - 1}} {
+	for _, e := range [][3]uint32{{1, 7, 1<<32 - 1}, {2, uint32(perm), 1000}, {4, 4, 1<<32 - 1}, {16, uint32(perm), 1<<32 - 1}, {32, 0, 1<<32 - 1}} {
 		b = binary.LittleEndian.AppendUint16(b, uint16(e[0]))
 		b = binary.LittleEndian.AppendUint16(b, uint16(e[1]))
 		b = binary.LittleEndian.AppendUint32(b, e[2])

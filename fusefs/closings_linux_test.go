@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 // TestLocksOfProcessEndAtClose locks a file by fcntl, and closes a descriptor of it that is open for reading alone: the
 // one of the lock, and another one. An open file locks it as somebody else would.
 func TestLocksOfProcessEndAtClose(t *testing.T) {
+	level.E2E(t)
 	_, store, dir := mounted(t, shelf{})
 	must(t, os.WriteFile(filepath.Join(store, "f"), nil, 0o644))
 	open := func(flags int) *os.File {

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // A cloud has one file, f, unless its size is 0.
@@ -28,6 +30,7 @@ func (c *cloud) FarIn(string) []string { return nil }
 // TestFileGoesAndComes has a file be here, then elsewhere, changed there, gone, and here again. Of what is here the
 // kernel keeps what it knows; nobody tells it of what happens elsewhere.
 func TestFileGoesAndComes(t *testing.T) {
+	level.E2E(t)
 	m, store, dir := mounted(t, shelf{}) // which skips, or tells what is lacking
 	must(t, m.Close())
 	far := new(cloud)

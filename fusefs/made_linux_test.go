@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // A rival makes what the mount is about to make.
@@ -24,6 +26,7 @@ func (r *rival) Hold(_ context.Context, c Claim) (Hold, error) {
 // TestRivalIsSeen has somebody else make a file in the folder just before the mount does. Of what that makes, the kernel
 // learns by the answer alone.
 func TestRivalIsSeen(t *testing.T) {
+	level.E2E(t)
 	var r rival
 	_, store, dir := mounted(t, &r)
 	r.store.Store(store)

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 // A shelf is a folder that nobody else has.
@@ -85,6 +87,7 @@ func must(t *testing.T, err error) {
 
 // TestKernelForgets changes all that the kernel keeps behind its back.
 func TestKernelForgets(t *testing.T) {
+	level.E2E(t)
 	m, store, dir := mounted(t, shelf{})
 	in := func(name string) string { return filepath.Join(dir, name) }
 	content := func(name, want string) func() error {
@@ -147,6 +150,7 @@ func TestKernelForgets(t *testing.T) {
 
 // TestSettled has each change be there once the mount says so.
 func TestSettled(t *testing.T) {
+	level.E2E(t)
 	m, store, dir := mounted(t, shelf{})
 	for i := range 100 {
 		name, want := fmt.Sprint("f", i%3), fmt.Sprint("content ", i)
@@ -168,6 +172,7 @@ func TestSettled(t *testing.T) {
 
 // TestUsersWriteTakesPrivilegesAway has a user change a program that gives others the rights of root.
 func TestUsersWriteTakesPrivilegesAway(t *testing.T) {
+	level.E2E(t)
 	_, store, dir := mounted(t, shelf{})
 	must(t, os.Chmod(filepath.Dir(dir), 0o755))
 	for _, command := range []string{"echo more >> %s", "echo new > %s", "truncate -s 1 %s"} {
@@ -187,6 +192,7 @@ func TestUsersWriteTakesPrivilegesAway(t *testing.T) {
 
 // TestContainerHasTheMount ends a mount that is in another namespace, too, where it goes on.
 func TestContainerHasTheMount(t *testing.T) {
+	level.E2E(t)
 	m, _, _ := mounted(t, shelf{})
 	container := exec.Command("sleep", "1000")
 	container.SysProcAttr = &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNS}
@@ -199,6 +205,7 @@ func TestContainerHasTheMount(t *testing.T) {
 
 // TestDirectoriesAreSynced does what databases do once they have made a file.
 func TestDirectoriesAreSynced(t *testing.T) {
+	level.E2E(t)
 	_, _, dir := mounted(t, shelf{})
 	must(t, os.Mkdir(filepath.Join(dir, "sub"), 0o755))
 	for _, path := range []string{dir, filepath.Join(dir, "sub")} {
@@ -247,6 +254,7 @@ func (f *fickle) lose() {
 // TestLostLockEndsWriting has the lock of a file be lost while a program has it: the program writes no more until it
 // opens the file anew.
 func TestLostLockEndsWriting(t *testing.T) {
+	level.E2E(t)
 	folder := &fickle{}
 	_, store, dir := mounted(t, folder)
 	f, err := os.Create(filepath.Join(dir, "f"))
@@ -271,6 +279,7 @@ func TestLostLockEndsWriting(t *testing.T) {
 
 // TestNonblockingWriteDoesNotWait has another node hold a file, for longer than this test may take.
 func TestNonblockingWriteDoesNotWait(t *testing.T) {
+	level.E2E(t)
 	_, store, dir := mounted(t, &fickle{taken: true})
 	must(t, os.WriteFile(filepath.Join(store, "f"), []byte("theirs"), 0o644))
 	fd, err := unix.Open(filepath.Join(dir, "f"), unix.O_WRONLY|unix.O_NONBLOCK, 0)
@@ -283,6 +292,7 @@ func TestNonblockingWriteDoesNotWait(t *testing.T) {
 
 // TestDirectoryIsListedWhileItChanges deletes what is in a large directory as it is read, as rm -r does.
 func TestDirectoryIsListedWhileItChanges(t *testing.T) {
+	level.E2E(t)
 	_, store, dir := mounted(t, shelf{})
 	const files = 1000
 	must(t, os.Mkdir(filepath.Join(store, "d"), 0o755))
@@ -314,6 +324,7 @@ func TestDirectoryIsListedWhileItChanges(t *testing.T) {
 
 // TestLostEvents has the mount hear nothing for a while.
 func TestLostEvents(t *testing.T) {
+	level.E2E(t)
 	for _, asked := range []bool{false, true} {
 		t.Run(fmt.Sprint("asked for what is new ", asked), func(t *testing.T) { loseEvents(t, asked) })
 	}

@@ -6,10 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // TestLongReadsAreNotLogged reads a file in the largest parts that the kernel asks for.
 func TestLongReadsAreNotLogged(t *testing.T) {
+	level.E2E(t)
 	var lines bytes.Buffer
 	log.SetOutput(&lines) // the library's, too
 	defer log.SetOutput(os.Stderr)

@@ -23,7 +23,7 @@ func benchmarkEdit(b *testing.B, lockless, turns bool) {
 	one.start()
 	two.start()
 	two.joins(one)
-	equal(b, one, two)
+	settled(b, one, two)
 	if !lockless {
 		lockable(b, one, two)
 	}

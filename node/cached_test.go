@@ -9,7 +9,7 @@ import (
 func TestCachedIsUnderADelegation(t *testing.T) {
 	a, b := pairOf(t, nil)
 	a.write("f", "of a")
-	equal(t, a, b)
+	settled(t, a, b)
 	var took []time.Duration
 	eventually(t, "a keeps the lock", func() string {
 		var err error

@@ -17,6 +17,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/locking"
 )
 
@@ -56,7 +57,7 @@ func trio(t *testing.T, tune ...func(*machine)) []*machine {
 	c.joins(a)
 	ms := []*machine{a, b, c}
 	allKnow(t, "a b c", ms...)
-	equal(t, ms...)
+	settled(t, ms...)
 	eventually(t, "all keep the locks", func() string {
 		for _, m := range ms {
 			if reached, all := m.desk.Voters(); len(reached) != 3 || all != 3 || !m.desk.Sure() {
@@ -105,7 +106,7 @@ func TestOneCreates(t *testing.T) {
 			m.comes(path, fmt.Sprintf("content of %d", won))
 		}
 	}
-	equal(t, ms...)
+	settled(t, ms...)
 	for _, m := range ms {
 		if names := m.names(); len(names) != 5 {
 			t.Errorf("%s has %q", m.name, names)
@@ -115,6 +116,7 @@ func TestOneCreates(t *testing.T) {
 
 // TestCountingByCompareAndSwap has six count in one file, through three machines: no count is lost.
 func TestCountingByCompareAndSwap(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	ms := trio(t)
 	if _, created, err := ms[0].put(control.FilePut{Path: "n", Absent: true}, "0"); err != nil || !created {
@@ -151,13 +153,14 @@ func TestCountingByCompareAndSwap(t *testing.T) {
 	for _, m := range ms {
 		m.comes("n", strconv.Itoa(6*each))
 	}
-	equal(t, ms...)
+	settled(t, ms...)
 	t.Logf("%d were too late, and tried again", lost.Load())
 }
 
 // TestPutOfANodeThatDies has a put fail that the others do not have yet. Then a machine ends between having the lock and putting its content
 // in place: the next one's turn comes when its session is over. Then another goes, and the last one has no majority: it writes nothing.
 func TestPutOfANodeThatDies(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	died := make(chan struct{})
 	var stuck, dies atomic.Bool
@@ -234,6 +237,7 @@ func TestPutOfANodeThatDies(t *testing.T) {
 // TestTooLateForWhatStays has a put fail that no other machine has yet. Whoever asks again is not told that something is there until most have it:
 // should this machine go before, it never was.
 func TestTooLateForWhatStays(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	var stuck atomic.Bool
 	ms := trio(t, func(m *machine) {

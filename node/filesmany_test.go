@@ -55,5 +55,5 @@ func TestSeveralByCompareAndSwap(t *testing.T) {
 		m.comes("from", strconv.Itoa(100-len(ms)*each))
 		m.comes("to/all", strconv.Itoa(len(ms)*each))
 	}
-	equal(t, ms...)
+	settled(t, ms...)
 }

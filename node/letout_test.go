@@ -13,12 +13,14 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/locker"
 )
 
 // TestUnlockWaitsForALongRead has a long file changed under a lock for which another machine waits. Reading it takes longer than letting it out may:
 // the other one has it all the same when it has the lock, and nothing is set aside.
 func TestUnlockWaitsForALongRead(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
@@ -52,7 +54,7 @@ func TestUnlockWaitsForALongRead(t *testing.T) {
 	if info, err := os.Stat(filepath.Join(b.dir, "film")); err != nil || info.Size() != size {
 		t.Errorf("b has the lock, and finds %v, %v", info, err)
 	}
-	equal(t, a, b)
+	settled(t, a, b)
 	if names := a.names(); !slices.Equal(names, []string{"film"}) {
 		t.Errorf("afterwards there are %q", names)
 	}
@@ -82,7 +84,7 @@ func TestUnlockGoesOnAlone(t *testing.T) {
 		t.Errorf("the next one has the lock, and reads %q", got)
 	}
 	b.unlocks(next)
-	equal(t, a, b)
+	settled(t, a, b)
 	if names := a.names(); !slices.Equal(names, []string{"f"}) {
 		t.Errorf("afterwards there are %q", names)
 	}
@@ -114,6 +116,7 @@ func slowOnce(slow *atomic.Bool) func(*Options) {
 
 // TestLockOutlastsWhatItBrings has a machine lock what another has changed, which takes longer to come in than the lock is to last: it is held all the same.
 func TestLockOutlastsWhatItBrings(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	var stuck atomic.Bool
 	a, b := pairOf(t, map[string]string{"f": "before"}, func(o *Options) {

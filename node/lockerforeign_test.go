@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/locking"
 )
 
 // TestAskedAgainAfterARestart has a script ask again with its request ID when the daemon was started anew: the lock is held as long as it is told then.
 func TestAskedAgainAfterARestart(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for name, known := range map[string]bool{"at once": false, "when the daemon knows of it": true} {
 		t.Run(name, func(t *testing.T) {
@@ -93,7 +95,7 @@ func TestUnlockAfterARestart(t *testing.T) {
 	if got := <-read; got != "the command's" {
 		t.Errorf("the next one has the lock, and reads %q", got)
 	}
-	equal(t, a, b)
+	settled(t, a, b)
 	if names := a.names(); len(names) != 1 {
 		t.Errorf("afterwards there are %q", names)
 	}
@@ -102,6 +104,7 @@ func TestUnlockAfterARestart(t *testing.T) {
 // TestUnlockJustAfterARestart has a long file changed under a lock while the daemon is down, and the lock let go as soon as that is back: the next one has
 // the file when it has the lock, though reading it takes longer than letting it out may.
 func TestUnlockJustAfterARestart(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
@@ -132,7 +135,7 @@ func TestUnlockJustAfterARestart(t *testing.T) {
 	if info, err := os.Stat(filepath.Join(b.dir, "film")); err != nil || info.Size() != size {
 		t.Errorf("b has the lock, and finds %v, %v", info, err)
 	}
-	equal(t, a, b)
+	settled(t, a, b)
 	if names := a.names(); !slices.Equal(names, []string{"film"}) {
 		t.Errorf("afterwards there are %q", names)
 	}
@@ -157,7 +160,7 @@ func TestUnlockThroughAnotherNode(t *testing.T) {
 		}
 		other.unlocks(next)
 	}
-	equal(t, a, b)
+	settled(t, a, b)
 	if names := a.names(); !slices.Equal(names, []string{"f"}) {
 		t.Errorf("afterwards there are %q", names)
 	}
@@ -166,6 +169,7 @@ func TestUnlockThroughAnotherNode(t *testing.T) {
 // TestUnlockOverAThird has a lock let go through a machine that sees its holder's by way of a third alone, and that one has not let out yet what was changed
 // under it: the next one finds that when it has the lock.
 func TestUnlockOverAThird(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	var stuck atomic.Bool
 	hub, b, c := starOf(t, map[string]string{"f": "before"}, stuckWhile(&stuck))
@@ -182,7 +186,7 @@ func TestUnlockOverAThird(t *testing.T) {
 		}
 		other.unlocks(next)
 	}
-	equal(t, hub, b, c)
+	settled(t, hub, b, c)
 	if names := hub.names(); len(names) != 1 {
 		t.Errorf("afterwards there are %q", names)
 	}
@@ -219,7 +223,7 @@ func TestBatchOverARestart(t *testing.T) {
 		t.Errorf("b sees %v before the command has ended, %v", got, err)
 	}
 	a.unlocks(held)
-	equal(t, a, b)
+	settled(t, a, b)
 	stamp := a.agreed("d/before").Author.Stamp
 	for _, path := range []string{"d/meanwhile", "d/afterwards"} {
 		if got := a.agreed(path); b.read(path) != "new" || got.Author.Stamp != stamp {

@@ -37,7 +37,7 @@ func pairOf(t *testing.T, files map[string]string, tune ...func(*Options)) (a, b
 	a, b = newMachine(t, "a", files, tuned(tune...)), newMachine(t, "b", nil, tuned(tune...))
 	b.joins(a)
 	allKnow(t, "a b", a, b)
-	equal(t, a, b)
+	settled(t, a, b)
 	lockable(t, a, b)
 	return a, b
 }
@@ -61,19 +61,6 @@ func keepBases(t *testing.T, ms ...*machine) {
 		}
 		return ""
 	})
-}
-
-// settled waits until machines have nothing to do with each other any more, and are equal.
-func settled(t *testing.T, ms ...*machine) {
-	t.Helper()
-	for range 2 {
-		for _, m := range ms {
-			if err := m.Replica().Wait(t.Context(), ""); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	equal(t, ms...)
 }
 
 // kept tells whether the history of m has a content of a path.
@@ -361,7 +348,7 @@ func TestUserWritesWhileItIsMerged(t *testing.T) {
 	}))
 	b.joins(a)
 	allKnow(t, "a b", a, b)
-	equal(t, a, b)
+	settled(t, a, b)
 	lockable(t, a, b)
 	keepBases(t, a, b)
 	b.whileOpen("f", lines(map[int]string{8: "b's"}), func() {
@@ -388,7 +375,7 @@ func TestOthersSeeOnlyWhatWasMerged(t *testing.T) {
 	c := newMachine(t, "c", nil)
 	c.joins(a)
 	allKnow(t, "a b c", a, b, c)
-	equal(t, a, b, c)
+	settled(t, a, b, c)
 	lockable(t, a, b, c)
 	keepBases(t, a, b)
 	b.whileOpen("f", bs, func() { a.letsOut("f", as) })
@@ -437,7 +424,7 @@ func TestDeathWhileMerging(t *testing.T) {
 			}))
 			b.joins(a)
 			allKnow(t, "a b", a, b)
-			equal(t, a, b)
+			settled(t, a, b)
 			lockable(t, a, b)
 			keepBases(t, a, b)
 			b.whileOpen("f", bs, func() {

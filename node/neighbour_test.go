@@ -40,7 +40,7 @@ func TestNeighboursFindEachOther(t *testing.T) {
 	})
 	first.end()
 	b.write("f", "changed by b")
-	equal(t, b, c)
+	settled(t, b, c)
 }
 
 func statusOf(t *testing.T, m *machine) control.Status {

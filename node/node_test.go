@@ -19,11 +19,17 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/level"
+	"resonate/internal/settle"
 	"resonate/members"
 	"resonate/replica"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	level.Parallel(6)
+	level.InMemory()
+	goleak.VerifyTestMain(m)
+}
 
 // A machine is a node with homes of its own, so that nothing but members makes it known to others.
 type machine struct {
@@ -182,19 +188,10 @@ func (m *machine) knows() string {
 	return strings.Join(names, " ")
 }
 
-func (m *machine) content() string {
-	m.t.Helper()
-	s, err := m.Replica().Status(m.t.Context())
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	return s.Roots.Content
-}
-
 // eventually waits until cond returns "".
 func eventually(t testing.TB, what string, cond func() string) {
 	t.Helper()
-	deadline := time.Now().Add(3 * time.Minute)
+	deadline := time.Now().Add(settle.Patience)
 	for {
 		problem := cond()
 		if problem == "" {
@@ -207,16 +204,14 @@ func eventually(t testing.TB, what string, cond func() string) {
 	}
 }
 
-func equal(t testing.TB, machines ...*machine) {
+// settled waits until the machines are connected, have nothing left to do, and have equal trees.
+func settled(t testing.TB, machines ...*machine) {
 	t.Helper()
-	eventually(t, "the folders become equal", func() string {
-		for _, m := range machines[1:] {
-			if got, want := m.content(), machines[0].content(); got != want {
-				return fmt.Sprintf("%s has %.8s, %s %.8s", m.name, got, machines[0].name, want)
-			}
-		}
-		return ""
-	})
+	var all []settle.Node
+	for _, m := range machines {
+		all = append(all, settle.Daemon(m.name, m.Replica()))
+	}
+	settle.Wait(t, all...)
 }
 
 func allKnow(t testing.TB, want string, machines ...*machine) {
@@ -246,10 +241,10 @@ func TestJoin(t *testing.T) {
 	if got := seen.Compared; got.Same != 1 || got.OnlyHere.Count != 1 || got.OnlyThere.Count != 0 || got.Differing.Count != 1 || seen.Files != 2 {
 		t.Errorf("preview: got %+v", seen)
 	}
-	equal(t, a, b)
+	settled(t, a, b)
 	c.joins(b)
 	allKnow(t, "a b c", a, b, c)
-	equal(t, a, b, c)
+	settled(t, a, b, c)
 	if entries, _ := os.ReadDir(c.dir); len(entries) != 5 { // .resonate, f, its conflict copy, same, only b
 		t.Errorf("c has %v", entries)
 	}
@@ -260,11 +255,12 @@ func TestJoin(t *testing.T) {
 	b.write("later", "later")
 	a.comes("later", "later")
 	c.comes("later", "later")
-	equal(t, a, b, c)
+	settled(t, a, b, c)
 }
 
 // TestJoinsAfterReading has two machines that were just started, with a long file, and looks at the preview: it tells what both have.
 func TestJoinsAfterReading(t *testing.T) {
+	level.E2E(t)
 	long := map[string]string{"long": strings.Repeat("0123456789abcdef", 8<<20)}
 	a, b := newMachine(t, "a", long), newMachine(t, "b", long)
 	var seen Preview
@@ -321,7 +317,7 @@ func TestDeclinedJoin(t *testing.T) {
 		}
 		return ""
 	})
-	equal(t, a, b)
+	settled(t, a, b)
 }
 
 // TestJoinAgain has a machine lose its connection, unseen by the inviter, while its user is asked: the same code serves it again,
@@ -384,7 +380,7 @@ func TestForget(t *testing.T) {
 	b.joins(a)
 	c.joins(a)
 	allKnow(t, "a b c", a, b, c)
-	equal(t, a, b, c)
+	settled(t, a, b, c)
 	begun := time.Now()
 	if m, err := a.Forget(t.Context(), b.Replica().Node().String()[:6]); err != nil || m.State != "forgotten" {
 		t.Fatalf("forget: got %+v, %v", m, err)
@@ -403,7 +399,7 @@ func TestForget(t *testing.T) {
 	allKnow(t, "(b) a c", a, c)
 	b.write("f", "b's, after it was forgotten")
 	a.write("g", "a's")
-	equal(t, a, c)
+	settled(t, a, c)
 	eventually(t, "b is told", func() string { // in the last message of the session, or when it dials again
 		list, err := b.Members(t.Context())
 		if err != nil {
@@ -532,7 +528,7 @@ func TestTrust(t *testing.T) {
 	if err := b.SetPeers([]string{a.address()}); err != nil {
 		t.Fatal(err)
 	}
-	equal(t, a, b)
+	settled(t, a, b)
 	allKnow(t, "a b", a, b)
 	if _, err := a.Trust(t.Context(), "ssh-rsa AAAA"); !errors.Is(err, control.ErrBadArgument) {
 		t.Errorf("bad key: got %v", err)

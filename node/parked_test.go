@@ -13,6 +13,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/locking"
 )
 
@@ -31,12 +32,13 @@ func (m *machine) waitsFor(path string) {
 // TestWhatWaitsHoldsUpNobody has a machine make a large directory that another has locked before it was there: what waits for that lock is not in
 // the way of changes elsewhere in the folder.
 func TestWhatWaitsHoldsUpNobody(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b, c := newMachine(t, "a", map[string]string{"f": "base"}), newMachine(t, "b", nil), newMachine(t, "c", nil)
 	b.joins(a)
 	c.joins(a)
 	allKnow(t, "a b c", a, b, c)
-	equal(t, a, b, c)
+	settled(t, a, b, c)
 	lockable(t, a, b, c)
 	build := a.locks("build/", 0)
 	made := filepath.Join(b.home, "made")
@@ -62,7 +64,7 @@ func TestWhatWaitsHoldsUpNobody(t *testing.T) {
 		}
 		return ""
 	})
-	equal(t, a, b, c)
+	settled(t, a, b, c)
 }
 
 // TestManyWaitForOneLock has a machine make files one after the other, for long, where another has a lock on the directory: they wait together, each is told,
@@ -88,7 +90,7 @@ func TestManyWaitForOneLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.comes(fmt.Sprintf("dir/%d too", rounds-1), "new")
-	equal(t, a, b)
+	settled(t, a, b)
 	if n := len(a.names()); n != 2*rounds+1 {
 		t.Errorf("a has %d files, want %d", n, 2*rounds+1)
 	}
@@ -100,6 +102,7 @@ func TestManyWaitForOneLock(t *testing.T) {
 // TestWhatWaitsGoesOutWithoutAMajority has two of three who vote on locks end, one of which had a lock on what another wants to make: nobody is left to
 // say that it is over, and the change goes out without, as all others do then.
 func TestWhatWaitsGoesOutWithoutAMajority(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	short := func(m *machine) { m.session = 3 * time.Second }
 	voters := trio(t, short)
@@ -169,7 +172,7 @@ func TestRenamedWhereLocked(t *testing.T) {
 			a.write("d/in", "inside")
 			b.joins(a)
 			allKnow(t, "a b", a, b)
-			equal(t, a, b)
+			settled(t, a, b)
 			lockable(t, a, b)
 			a.locks(row.lock, 0)
 			before := b.stat(row.from)
@@ -212,7 +215,7 @@ func TestRestartWhileSetAside(t *testing.T) {
 	a, b := newMachine(t, "a", map[string]string{"f": "base"}), newMachine(t, "b", nil)
 	b.joins(a)
 	allKnow(t, "a b", a, b)
-	equal(t, a, b)
+	settled(t, a, b)
 	lockable(t, a, b)
 	if b.desk.Status().Leads == locking.NodeID(b.Replica().Node()) { // one of two keeps the locks, and stays up here
 		a, b = b, a
@@ -221,7 +224,7 @@ func TestRestartWhileSetAside(t *testing.T) {
 	b.peers = []string{a.address()} // which may have known b, and not the other way round
 	b.tune = append(b.tune, noRoom)
 	b.start()
-	equal(t, a, b)
+	settled(t, a, b)
 	lockable(t, a, b)
 	lock := a.locks("f", 0)
 	b.write("f", "b's")
@@ -238,7 +241,7 @@ func TestRestartWhileSetAside(t *testing.T) {
 	full.Store(false)
 	b.start()
 	b.comes("f", "base")
-	equal(t, a, b)
+	settled(t, a, b)
 	if got := a.read("f"); got != "base" {
 		t.Errorf("f holds %q where it was locked", got)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // agreed returns what m has agreed of a path.
@@ -85,7 +86,7 @@ func TestChangesCarryTokens(t *testing.T) {
 			}
 			return ""
 		})
-		equal(t, a, b)
+		settled(t, a, b)
 		token := m.agreed("f").Token
 		if token == "0" || token == last {
 			t.Errorf("change %d: token %q after %q", i, token, last)
@@ -100,6 +101,7 @@ func TestChangesCarryTokens(t *testing.T) {
 // TestBothEditTheSameFiles has two machines edit the same files within the same moments: nothing is lost, no content is kept twice, and all is
 // equal in the end.
 func TestBothEditTheSameFiles(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	const count = 1000
 	files := make(map[string]string)
@@ -116,15 +118,7 @@ func TestBothEditTheSameFiles(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	eventually(t, "both settle", func() string {
-		for _, m := range []*machine{a, b} {
-			if err := m.Replica().Wait(t.Context(), ""); err != nil {
-				return err.Error()
-			}
-		}
-		return ""
-	})
-	equal(t, a, b)
+	settled(t, a, b)
 	found, locked := make(map[string]int), 0
 	for _, path := range a.names() {
 		found[a.read(path)]++
@@ -146,6 +140,7 @@ func TestBothEditTheSameFiles(t *testing.T) {
 // TestACheckoutAsksSeldom has a machine make 10,000 files at once where another one had all the locks: that takes a handful of requests. What it
 // makes there afterwards takes none.
 func TestACheckoutAsksSeldom(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("makes 10,000 files")
 	}
@@ -164,7 +159,7 @@ func TestACheckoutAsksSeldom(t *testing.T) {
 		}
 		last := fmt.Sprintf("d%d/%s%d", (files-1)%100, name, files-1)
 		a.comes(last, fmt.Sprint(name, files-1))
-		equal(t, a, b)
+		settled(t, a, b)
 		return strings.Count(b.log.String(), "msg=locked ") - before
 	}
 	if n := checkout("new", 10_000); n == 0 || n > 8 {
@@ -178,6 +173,7 @@ func TestACheckoutAsksSeldom(t *testing.T) {
 // TestAFirstSyncAsksSeldom has machines meet that know nothing of each other, one of which has many files: what is found while the first lock is
 // granted, and the newest version comes, is let out under the same lock.
 func TestAFirstSyncAsksSeldom(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("makes 10,000 files")
 	}
@@ -263,7 +259,7 @@ func TestLockedElsewhere(t *testing.T) {
 	a.write("dir/old", "old")
 	b.joins(a)
 	allKnow(t, "a b", a, b)
-	equal(t, a, b)
+	settled(t, a, b)
 	lockable(t, a, b)
 	for _, path := range []string{"f", "gone", "mode"} {
 		a.locks(path, 0)
@@ -325,7 +321,7 @@ func TestLockedElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.comes("dir/new", "newer")
-	equal(t, a, b)
+	settled(t, a, b)
 	if s, err := b.Replica().Status(t.Context()); err != nil || len(s.Problems) > 0 {
 		t.Errorf("in the end: %+v, %v", s.Problems, err)
 	}
@@ -346,7 +342,7 @@ func TestWhatWaitsMayMove(t *testing.T) {
 	mkdir(a, "dir")
 	b.joins(a)
 	allKnow(t, "a b", a, b)
-	equal(t, a, b)
+	settled(t, a, b)
 	lockable(t, a, b)
 	dir := a.locks("dir/", 0)
 	waits := func(path string) {
@@ -427,7 +423,7 @@ func TestMovesAreLocked(t *testing.T) {
 	}
 	b.joins(a)
 	allKnow(t, "a b", a, b)
-	equal(t, a, b)
+	settled(t, a, b)
 	lockable(t, a, b)
 	b.write("d/f0", "b's") // b has the delegation
 	a.comes("d/f0", "b's")
@@ -436,7 +432,7 @@ func TestMovesAreLocked(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.comes("e/f0", "b's")
-	equal(t, a, b)
+	settled(t, a, b)
 	if !os.SameFile(b.stat("e"), before) {
 		t.Error("b has made another directory instead of renaming its own")
 	}
@@ -457,7 +453,7 @@ func TestBatch(t *testing.T) {
 	}
 	b.joins(a)
 	allKnow(t, "a b", a, b)
-	equal(t, a, b)
+	settled(t, a, b)
 	lockable(t, a, b)
 	held, err := a.Locks().Lock(t.Context(), control.LockRequest{Resource: control.Resource{Path: "d", Below: true}, TTL: time.Hour, Batch: true})
 	if err != nil {
@@ -480,7 +476,7 @@ func TestBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.comes("d/49", "new")
-	equal(t, a, b)
+	settled(t, a, b)
 	stamp := a.agreed("d/0").Author.Stamp
 	for i := range 50 {
 		if got := a.agreed(fmt.Sprintf("d/%d", i)); got.Author.Stamp != stamp || got.Token == "0" {
@@ -492,6 +488,7 @@ func TestBatch(t *testing.T) {
 // TestBatchOfAKilledCommand has nobody renew a lock any more, under which changes gather, while another machine waits for it: that one finds them
 // when it has the lock, and nothing is set aside. Before, a renewal has put off that they are let out.
 func TestBatchOfAKilledCommand(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "before"})
 	on := control.Resource{Path: "f"}
@@ -518,7 +515,7 @@ func TestBatchOfAKilledCommand(t *testing.T) {
 	if err := b.Locks().Unlock(t.Context(), held.ID); err != nil {
 		t.Fatal(err)
 	}
-	equal(t, a, b)
+	settled(t, a, b)
 	if names := a.names(); !slices.Equal(names, []string{"f"}) {
 		t.Errorf("afterwards there are %q", names)
 	}
@@ -527,6 +524,7 @@ func TestBatchOfAKilledCommand(t *testing.T) {
 // TestManyWritersOnThreeMachines has programs on three machines write the same files again and again: all is equal in the end, each file has
 // what somebody wrote, and then nothing is said any more.
 func TestManyWritersOnThreeMachines(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	const files, writers, rounds = 10, 3, 15
 	content := make(map[string]string)
@@ -537,7 +535,7 @@ func TestManyWritersOnThreeMachines(t *testing.T) {
 	b.joins(a)
 	c.joins(a)
 	allKnow(t, "a b c", a, b, c)
-	equal(t, a, b, c)
+	settled(t, a, b, c)
 	lockable(t, a, b, c)
 	var wg sync.WaitGroup
 	for _, m := range []*machine{a, b, c} {
@@ -552,12 +550,7 @@ func TestManyWritersOnThreeMachines(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	for _, m := range []*machine{a, b, c} {
-		if err := m.Replica().Wait(t.Context(), ""); err != nil {
-			t.Fatal(err)
-		}
-	}
-	equal(t, a, b, c)
+	settled(t, a, b, c)
 	for _, path := range a.names() {
 		var name string
 		var w, i int

@@ -10,11 +10,13 @@ import (
 	"syscall"
 	"testing"
 
+	"resonate/internal/level"
 	"resonate/syncproto/sshconn"
 )
 
 // TestManyAddresses has a machine with a dozen networks for containers tell first where others reach it.
 func TestManyAddresses(t *testing.T) {
+	level.E2E(t)
 	var own []string
 	done := make(chan error)
 	go func() { // whose thread has a network of its own, and ends with it

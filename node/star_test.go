@@ -17,7 +17,7 @@ func starOf(t *testing.T, files map[string]string, tune ...func(*Options)) (hub,
 	b.joins(hub)
 	c.joins(hub)
 	allKnow(t, "b c hub", hub, b, c)
-	equal(t, hub, b, c)
+	settled(t, hub, b, c)
 	lockable(t, hub, b, c)
 	return hub, b, c
 }
@@ -42,7 +42,7 @@ func TestLockBringsTheNewestOverAThird(t *testing.T) {
 		}
 		to.unlocks(next)
 	}
-	equal(t, hub, b, c)
+	settled(t, hub, b, c)
 	if got := hub.names(); len(got) != 1 {
 		t.Errorf("there are %q", got)
 	}

@@ -60,7 +60,7 @@ func TestSettle(t *testing.T) {
 	}
 	a.unlocks(held)
 	b.comes("f", "after")
-	equal(t, a, b)
+	settled(t, a, b)
 }
 
 // TestUndoAfterARestart has a daemon end while a command runs that can be undone: its next run ends the lock, so that

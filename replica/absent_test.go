@@ -36,7 +36,7 @@ func TestVersionsMeetBeforeTheContentIsHere(t *testing.T) {
 				return e.Live() && e.Content == file("2 of a").Content
 			})
 			row.atC(c)
-			c.flushed()
+			settled(t, c)
 			b.inLoop(func(r *Replica) { r.scans++ }) // the scan that follows is late
 			if _, err := b.replica().Unignore(t.Context(), []string{"/x"}); err != nil {
 				t.Fatal(err)
@@ -52,7 +52,7 @@ func TestVersionsMeetBeforeTheContentIsHere(t *testing.T) {
 				r.scans--
 				r.startScan("", false)
 			})
-			tr := converged(t, a, b, c)
+			tr := sameFolders(t, a, b, c)
 			if copies := tr.copies(); tr["x"] != "2 of a" || len(copies) != row.copies {
 				t.Errorf("got %v, want a's change, and %d copies", tr, row.copies)
 			}
@@ -136,8 +136,8 @@ func TestConflictByWayOfWhoLacksIt(t *testing.T) {
 			a.write(name, "of a")
 			a.age(name, time.Now().Add(-time.Hour))
 			c.write(name, "of c")
-			a.flushed()
-			c.flushed()
+			settled(t, a)
+			settled(t, c)
 			connect(nodes[row.first], b)
 			until(t, "b has heard of one", func() bool { return b.entry(name).Live() })
 			connect(nodes[row.last], b)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
 	"resonate/syncproto"
 )
 
@@ -136,6 +137,7 @@ func TestBytesStayUntilTold(t *testing.T) {
 
 // TestFullDiskHearsOfDeletions has a node be told of more files than it has room for, and then of a deletion that makes some.
 func TestFullDiskHearsOfDeletions(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"old": "large"}), newNode(t, "b", nil)
 	b.on("fetch.create", func() error {

@@ -17,6 +17,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/internal/level"
 	"resonate/merkle"
 )
 
@@ -85,8 +86,8 @@ func (n *node) meta(p string) string {
 // sameMeta waits until p has the same mode and attributes at both, and returns them.
 func sameMeta(t testing.TB, p string, a, b *node) (meta string) {
 	t.Helper()
-	a.flushed()
-	converged(t, a, b)
+	settled(t, a)
+	sameFolders(t, a, b)
 	eventually(t, p+" is the same at both", func() string {
 		meta = a.meta(p)
 		if other := b.meta(p); meta != other {
@@ -113,8 +114,9 @@ func TestAttributesTravel(t *testing.T) {
 			}
 			t.Run(row.name+" of a "+strings.TrimSuffix(p, "/"), func(t *testing.T) {
 				t.Parallel()
-				if row.attribute == beneath.XattrCapability && os.Getuid() != 0 {
-					skip(t, "only root may set capabilities")
+				if row.attribute == beneath.XattrCapability {
+					level.E2E(t)
+					needsRoot(t)
 				}
 				a, b := newNode(t, "a", tree{p: ""}), newNode(t, "b", nil)
 				a.o.KeepOwner = row.attribute == beneath.XattrCapability
@@ -211,7 +213,7 @@ func TestRefusedAttributes(t *testing.T) {
 				if got := sameWhere(t, p, a, b); got != `700 user.tag="kept"` {
 					t.Errorf("a has %s, want the attribute kept", got)
 				}
-				b.committed()
+				settled(t, b)
 				w.cut()
 				b.end()
 				b.start()
@@ -232,8 +234,8 @@ func TestRefusedAttributes(t *testing.T) {
 // sameWhere waits until both have agreed, and returns what a has.
 func sameWhere(t testing.TB, p string, a, b *node) string {
 	t.Helper()
-	b.flushed()
-	converged(t, a, b)
+	settled(t, b)
+	sameFolders(t, a, b)
 	return a.meta(p)
 }
 
@@ -260,7 +262,7 @@ func TestScanSeesAttributes(t *testing.T) {
 	w := connect(a, b)
 	holds(t, tree{"made": "here", "dir/made": "here"}, a, b)
 	for _, n := range []*node{a, b} {
-		n.committed()
+		settled(t, n)
 		w.cut()
 		n.end()
 		n.setXattr("dir/made", "user.tag", n.name)
@@ -329,7 +331,6 @@ func TestAttributesAfterACrash(t *testing.T) {
 				a, b := startNode(t, "a", base), startNode(t, "b", nil)
 				w := connect(a, b)
 				holds(t, base, a, b)
-				b.committed()
 				var happened atomic.Bool
 				b.on(label, func() error {
 					b.dead.Store(true)
@@ -347,7 +348,7 @@ func TestAttributesAfterACrash(t *testing.T) {
 				b.kill()
 				b.on(label, nil)
 				b.start()
-				b.flushed()
+				settled(t, b)
 				if e := b.entry(p); e.Version.Author != a.replica().self {
 					t.Errorf("what the crash left was published: %+v", e)
 				}
@@ -420,7 +421,7 @@ func TestNewDirectoryKeepsAttributes(t *testing.T) {
 	})
 	single := b.counts("apply.new")
 	connect(a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	for _, p := range paths {
 		sameMeta(t, p, a, b)
 	}
@@ -445,7 +446,7 @@ func TestDirectoryThatMadeWay(t *testing.T) {
 	a.setXattr("d", "user.tag", "1")
 	w := connect(a, b)
 	until(t, "b has the directory", func() bool { e := b.entry("d"); return e.IsDir() && len(e.Xattrs) == 1 })
-	b.committed()
+	settled(t, b)
 	var happened atomic.Bool
 	b.on("apply.new", func() error {
 		b.dead.Store(true)
@@ -465,7 +466,7 @@ func TestDirectoryThatMadeWay(t *testing.T) {
 	b.kill()
 	b.on("apply.new", nil)
 	b.start()
-	b.flushed()
+	settled(t, b)
 	if e := b.entry("d"); e.Version.Author != a.replica().self {
 		t.Errorf("what the crash left was published: %+v", e)
 	}
@@ -480,7 +481,6 @@ func TestDirectoryThatWasHalfMade(t *testing.T) {
 	a, b := startNode(t, "a", tree{"d": "a file"}), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, tree{"d": "a file"}, a, b)
-	b.committed()
 	var happened atomic.Bool
 	b.on("apply.mkdir", func() error {
 		b.dead.Store(true)
@@ -498,7 +498,7 @@ func TestDirectoryThatWasHalfMade(t *testing.T) {
 	b.kill()
 	b.on("apply.mkdir", nil)
 	b.start()
-	b.flushed()
+	settled(t, b)
 	if e := b.entry("d"); e.Version.Author != a.replica().self || e.Mode != 0o755 {
 		t.Errorf("what the crash left was published: mode %o", e.Mode)
 	}

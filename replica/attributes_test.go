@@ -25,7 +25,7 @@ func TestDiskWithOneModeForAll(t *testing.T) {
 		return m
 	}
 	until(t, "b has the mode", func() bool { return mode(b, "d/f") == 0o640 })
-	b.committed()
+	settled(t, b)
 	b.inLoop(func(r *Replica) {
 		if err := os.Chmod(b.path("d/f"), 0o777); err != nil {
 			t.Error(err)
@@ -34,7 +34,7 @@ func TestDiskWithOneModeForAll(t *testing.T) {
 	})
 	b.write("d/f", "2")
 	holds(t, tree{"d/f": "2"}, a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	if got := mode(a, "d/f"); got != 0o640 {
 		t.Errorf("the mode of the others is %v, want that of before", got)
 	}

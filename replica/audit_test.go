@@ -13,6 +13,7 @@ import (
 
 	"resonate/audit"
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -144,18 +145,18 @@ func TestHonestPeersAreNotDoubted(t *testing.T) {
 	a.write("g", "a's") // wins
 	b.write("g", "b's")
 	b.age("g", past)
-	a.flushed()
-	b.flushed()
+	settled(t, a)
+	settled(t, b)
 	w.restore()
 	eventually(t, "conflict copies", func() string { return wantCopies(2, a, b) })
-	tr := converged(t, a, b)
+	tr := sameFolders(t, a, b)
 	copies := tr.copies()
 
 	rename(t, b, "d", "moved") // what a made, b moves
 	holdsPath(t, a, "moved/z", "x", "y", "z")
 	b.takeOut("moved") // gone at once: a slow removal goes out in parts
 	until(t, "removed at a", func() bool { _, there := a.tree()["moved/z"]; return !there })
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	for _, n := range []*node{a, b} {
 		for _, line := range lines(n.audited(""), nodes) {
 			if strings.Contains(line, "never made") || strings.Contains(line, "not known") {
@@ -207,7 +208,6 @@ func TestAuditAfterAKill(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tree{"f": "1"}, a, b)
-	b.committed()
 	nodes := map[string]string{a.replica().Node().String(): "a", b.replica().Node().String(): "b"}
 	// The next swap happens, and is written down nowhere but in the intents.
 	b.on("commit.sync", func() error { return errKilled })
@@ -264,9 +264,9 @@ func TestAuditAfterStateWasRestored(t *testing.T) {
 	a.remove("f")                                                                              // it has never heard of the second content
 	a.tune = func(r *Replica) { r.stamps.floor += merkle.Stamp(time.Hour / time.Microsecond) } // it is an hour later
 	a.start()
-	a.flushed()
+	settled(t, a)
 	w.restore()
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	until(t, "told", func() bool {
 		return slices.Contains(lines(a.audited(""), nodes), "behind < b by a")
 	})
@@ -283,6 +283,7 @@ func TestAuditAfterStateWasRestored(t *testing.T) {
 
 // TestFullDiskStopsNoSync has the audit not be written for a while.
 func TestFullDiskStopsNoSync(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "1"}), newNode(t, "b", nil)
 	b.on("commit.audit", func() error { return syscall.ENOSPC })
@@ -354,7 +355,7 @@ func TestHeldIsAnEvent(t *testing.T) {
 	n := newNode(t, "n", base)
 	n.o.Burst.Files, n.o.Burst.Share = 2, 0.1
 	n.start()
-	n.flushed()
+	settled(t, n)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	events := make(chan control.Event, 1000)

@@ -82,7 +82,7 @@ func TestEarlierVersionsAreRemembered(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "base\n"}), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, tree{"f": "base\n"}, a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	w.cut()
 	base := a.entry("f")
 	for i := range 7 {

@@ -50,7 +50,7 @@ func (n *node) counts(l beneath.Label) *atomic.Int64 {
 // wantNoEcho fails the test if a node published anything.
 func (n *node) wantNoEcho() {
 	n.t.Helper()
-	n.flushed()
+	settled(n.t, n)
 	for line := range strings.Lines(n.log.String()) {
 		if strings.Contains(line, "msg=published") {
 			n.t.Errorf("%s published what it had received: %s", n.name, line)
@@ -76,31 +76,34 @@ func TestDirectoryAppearsWhole(t *testing.T) {
 	tr := newDirectory(200)
 	for _, row := range []struct {
 		name string
-		play func(a, b *node)
+		play func(a, b *node) (all []*node)
 	}{
-		{"there before they meet", func(a, b *node) {
+		{"there before they meet", func(a, b *node) []*node {
 			a.moveIn(tr)
 			until(t, "a has scanned", func() bool { return a.entry("d/f199") != nil && a.entry("d/sub/deep/g199") != nil })
 			connect(a, b)
+			return []*node{a, b}
 		}},
-		{"new", func(a, b *node) {
+		{"new", func(a, b *node) []*node {
 			connect(a, b)
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			a.moveIn(tr)
+			return []*node{a, b}
 		}},
-		{"relayed", func(a, b *node) {
+		{"relayed", func(a, b *node) []*node {
 			c := startNode(t, "c", nil)
 			connect(a, c)
 			connect(c, b)
-			converged(t, a, b, c)
+			sameFolders(t, a, b, c)
 			a.moveIn(tr)
+			return []*node{a, b, c}
 		}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 			single := b.counts("apply.new")
-			row.play(a, b)
+			all := row.play(a, b)
 			for entries := 0; entries == 0; {
 				names, err := os.ReadDir(b.path("d"))
 				if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -114,7 +117,7 @@ func TestDirectoryAppearsWhole(t *testing.T) {
 			if err != nil || len(deep) != 200 {
 				t.Errorf("d/sub/deep has %d entries (%v) when d is first seen, want 200", len(deep), err)
 			}
-			holds(t, tr, a, b)
+			holds(t, tr, all...)
 			b.wantNoEcho()
 			b.wantNothingTemporary()
 			if n := single.Load(); n != 0 {
@@ -136,7 +139,7 @@ func TestUserMakesTheDirectoryMeanwhile(t *testing.T) {
 	connect(a, b)
 	a.moveIn(tr)
 	until(t, "both have made it", met)
-	tree := converged(t, a, b)
+	tree := sameFolders(t, a, b)
 	if tree["d/own"] != "own" {
 		t.Errorf("d/own: got %q, want own", tree["d/own"])
 	}
@@ -360,8 +363,7 @@ func TestKilledWhileBuilding(t *testing.T) {
 			t.Parallel()
 			a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 			connect(a, b)
-			converged(t, a, b)
-			b.committed()
+			sameFolders(t, a, b)
 			var dead atomic.Bool
 			l := row.at
 			b.on(l, func() error {

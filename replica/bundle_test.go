@@ -42,12 +42,14 @@ func TestBundledFilesHaveNoState(t *testing.T) {
 		if late {
 			a.moveIn(tr)
 			until(t, "a has published", func() bool { return a.entry("d/sub/deep/g49") != nil })
-			a.committed()
+			settled(t, a)
 		}
+		settled(t, b)
+		b.on("commit.index", func() error { return errKilled })
 		b.inLoop(func(r *Replica) { r.commit.running = true })
 		connect(a, b)
 		if !late {
-			converged(t, a, b)
+			settled(t, a, b)
 			a.moveIn(tr)
 		}
 		eventually(t, "b has it all", func() string { return b.tree().diff(tr) })
@@ -60,6 +62,7 @@ func TestBundledFilesHaveNoState(t *testing.T) {
 			}
 			r.commit.running = false
 		})
+		b.on("commit.index", nil)
 		for _, n := range []*node{a, b} {
 			n.stopNode()
 			n.sound()
@@ -218,10 +221,10 @@ func TestKilledWithABundleInTheLog(t *testing.T) {
 	for victim := range 2 {
 		nodes := []*node{startNode(t, "a", nil), startNode(t, "b", nil)}
 		connect(nodes[0], nodes[1])
-		converged(t, nodes...)
+		sameFolders(t, nodes...)
 		n := nodes[victim]
-		n.committed()
-		n.inLoop(func(r *Replica) { r.commit.running = true })
+		settled(t, n)
+		n.on("commit.index", func() error { return errKilled })
 		tr := tree{"d/a": "one", "d/b": "two", "d/c": "three"}
 		nodes[0].moveIn(tr)
 		holds(t, tr, nodes...)
@@ -229,6 +232,7 @@ func TestKilledWithABundleInTheLog(t *testing.T) {
 		if err := os.Remove(n.path("d/b")); err != nil {
 			t.Fatal(err)
 		}
+		n.on("commit.index", nil)
 		n.start()
 		holds(t, tree{"d/a": "one", "d/c": "three"}, nodes...)
 		n.stopNode()

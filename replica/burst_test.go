@@ -64,20 +64,6 @@ func (n *node) wantHeld(kind string, least int) {
 	}
 }
 
-// settledApart waits until neither node has anything to do, though their trees differ.
-func settledApart(t testing.TB, nodes ...*node) {
-	t.Helper()
-	for _, n := range nodes {
-		n.flushed()
-	}
-	for _, n := range nodes {
-		until(t, n.name+" is quiet", func() (quiet bool) {
-			n.inLoop(func(r *Replica) { quiet = !r.busy(unsettled) && r.paths.count(inbound) == 0 })
-			return quiet
-		})
-	}
-}
-
 func TestBurstOfDeletionsIsHeld(t *testing.T) {
 	t.Parallel()
 	base := files(200, "content")
@@ -95,7 +81,8 @@ func TestBurstOfDeletionsIsHeld(t *testing.T) {
 	a.wantHeld("deleted", 200)
 	a.write("other", "goes on")
 	until(t, "other changes go on", func() bool { return b.tree()["other"] == "goes on" })
-	settledApart(t, a, b)
+	settled(t, a)
+	settled(t, b)
 	want := files(200, "content")
 	want["other"] = "goes on"
 	if d := b.tree().diff(want); d != "" {
@@ -128,9 +115,10 @@ func TestBurstOfRewritesIsHeld(t *testing.T) {
 	holds(t, base, a, b)
 	a.atOnce(func() { files(200, "encrypted").write(t, a.dir) })
 	a.wantHeld("rewritten", 200-escapes)
-	a.flushed()
+	settled(t, a)
 	t.Logf("held: %d of 200", len(a.status().Held))
-	settledApart(t, a, b)
+	settled(t, a)
+	settled(t, b)
 	escaped := 0
 	for _, c := range b.tree() {
 		if c != "content" {
@@ -145,7 +133,7 @@ func TestBurstOfRewritesIsHeld(t *testing.T) {
 	}
 	until(t, "nothing is held", func() bool { return len(a.status().Held) == 0 })
 	back := 0
-	for _, c := range converged(t, a, b) {
+	for _, c := range sameFolders(t, a, b) {
 		if c == "content" {
 			back++
 		}
@@ -174,7 +162,8 @@ func TestBurstFoundAtStartIsHeld(t *testing.T) {
 	a.start()
 	w.restore()
 	a.wantHeld("deleted", 120)
-	settledApart(t, a, b)
+	settled(t, a)
+	settled(t, b)
 	if d := b.tree().diff(base); d != "" {
 		t.Fatalf("at the peer: %s", d)
 	}
@@ -203,7 +192,8 @@ func TestHeldStaysHeldOverARestart(t *testing.T) {
 	a.start()
 	w.restore()
 	a.wantHeld("deleted", 150)
-	settledApart(t, a, b)
+	settled(t, a)
+	settled(t, b)
 	if d := b.tree().diff(base); d != "" {
 		t.Errorf("at the peer: %s", d)
 	}
@@ -285,13 +275,13 @@ func TestADirectoryInPlaceOfAFile(t *testing.T) {
 // restarts ends a node, which is alone until its folder is scanned, and starts it again.
 func (w *wire) restarts(n *node) {
 	n.t.Helper()
-	n.committed()
+	settled(n.t, n)
 	w.cut()
 	if err := n.end(); err != nil {
 		n.t.Fatal(err)
 	}
 	n.start()
-	n.flushed()
+	settled(n.t, n)
 	w.restore()
 }
 
@@ -320,7 +310,8 @@ func TestHeldIsFewByNow(t *testing.T) {
 	}
 	until(t, "what was approved goes out", func() bool { return b.tree().diff(want) == "" })
 	w.restarts(a)
-	settledApart(t, a, b)
+	settled(t, a)
+	settled(t, b)
 	if d := b.tree().diff(want); d != "" {
 		t.Errorf("at the peer: %s", d)
 	}
@@ -421,7 +412,7 @@ func TestEditAfterApproval(t *testing.T) {
 	}
 	a.write("d3/f003", "edited")
 	a.remove("d4/f004")
-	a.flushed()
+	settled(t, a)
 	if held := a.status().Held; len(held) > 0 {
 		t.Errorf("held: got %+v, want none", held)
 	}
@@ -498,7 +489,8 @@ func TestEachBurstIsHeld(t *testing.T) {
 	a.start()
 	w.restore()
 	a.wantHeld("deleted", 160)
-	settledApart(t, a, b)
+	settled(t, a)
+	settled(t, b)
 	if d := b.tree().diff(base); d != "" {
 		t.Errorf("at the peer: %s", d)
 	}

@@ -73,7 +73,7 @@ func TestCheckAloneLoadsEveryRecord(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"edited": "1", "linked": "2"}), startNode(t, "b", nil)
 	w := connect(a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	w.cut()
 	before := a.entry("edited").Content
 	a.write("edited", "one")
@@ -81,7 +81,7 @@ func TestCheckAloneLoadsEveryRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "both are published", func() bool { return a.entry("edited").Content != before && !a.entry("linked").Link.IsZero() })
-	a.flushed()
+	settled(t, a)
 	a.stopNode()
 	a.sound()
 }
@@ -148,8 +148,6 @@ func TestLiveCheckMends(t *testing.T) {
 			a, b := startOld(t, "a", checkTree), startNode(t, "b", nil)
 			connect(a, b)
 			holds(t, checkTree, a, b)
-			a.flushed()
-			a.committed()
 			stamp := a.entry("d/a").Version.Stamp
 			row.damage(a)
 			was := a.tree()
@@ -161,7 +159,7 @@ func TestLiveCheckMends(t *testing.T) {
 			}
 			holds(t, checkTree, a, b)
 			until(t, "nothing is held", func() bool { return len(a.status().Held) == 0 })
-			a.committed()
+			settled(t, a)
 			a.sound()
 			if got := a.entry("d/a").Version.Stamp; got != stamp {
 				t.Errorf("d/a has stamp %d, want %d: something was published", got, stamp)
@@ -205,8 +203,6 @@ func TestRotBesideAWrongList(t *testing.T) {
 	a, b := startOld(t, "a", checkTree), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, checkTree, a, b)
-	a.flushed()
-	a.committed()
 	a.rot("long")
 	var x *index.Index
 	a.inLoop(func(r *Replica) { x = r.index })
@@ -217,7 +213,6 @@ func TestRotBesideAWrongList(t *testing.T) {
 	commitIndex(t, x, index.Change{Path: "long", Record: rec, Blocks: list[1:]})
 	a.wantCheck(control.CheckOptions{Read: true, Repair: true}, "long: blocks", "long: content")
 	holds(t, checkTree, a, b)
-	a.committed()
 	a.sound()
 }
 
@@ -225,7 +220,7 @@ func TestRotBesideAWrongList(t *testing.T) {
 // for good.
 func TestRotWithoutPeers(t *testing.T) {
 	a := startOld(t, "a", tree{"f": "content"})
-	a.flushed()
+	settled(t, a)
 	entry := a.entry("f").Hash()
 	a.rot("f")
 	sum := a.wantCheck(control.CheckOptions{Read: true, Repair: true}, "f: content")
@@ -238,14 +233,14 @@ func TestRotWithoutPeers(t *testing.T) {
 	a.stopNode()
 	a.start()
 	until(t, "f is held again", func() bool { return a.isSuspect("f") })
-	a.flushed()
+	settled(t, a)
 	if got := a.entry("f").Hash(); got != entry {
 		t.Errorf("the damaged content was published")
 	}
 	if n, err := a.replica().Approve(t.Context(), []string{"f"}); n != 1 || err != nil {
 		t.Fatalf("approve: %d, %v", n, err)
 	}
-	a.flushed()
+	settled(t, a)
 	a.sound()
 	if a.entry("f").Hash() == entry {
 		t.Error("what was approved is not published")
@@ -261,7 +256,7 @@ func TestCheckOfALiveFolder(t *testing.T) {
 		n.start()
 	}
 	connect(a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	ctx, stop := context.WithCancel(t.Context())
 	var writers sync.WaitGroup
 	for _, n := range []*node{a, b} {
@@ -276,7 +271,7 @@ func TestCheckOfALiveFolder(t *testing.T) {
 	}
 	stop()
 	writers.Wait()
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	a.sound()
 	b.sound()
 }
@@ -326,7 +321,6 @@ func TestCheckAfterAKill(t *testing.T) {
 			a, b := startNode(t, "a", base), startNode(t, "b", nil)
 			connect(a, b)
 			holds(t, base, a, b)
-			b.committed()
 			happened := b.killBeforeCommit()
 			row.change(a)
 			until(t, "b is killed", happened)
@@ -344,7 +338,7 @@ func TestCheckAfterAKill(t *testing.T) {
 
 func TestCheckAloneRefuses(t *testing.T) {
 	a := startNode(t, "a", tree{"f": "x"})
-	a.flushed()
+	settled(t, a)
 	none := func(control.CheckReport) error { return nil }
 	if err := CheckAlone(t.Context(), a.o, control.CheckOptions{}, none); err == nil || !strings.Contains(err.Error(), "in use by another resonate") {
 		t.Errorf("while the daemon runs: got %v", err)
@@ -361,6 +355,6 @@ func TestCheckAloneRefuses(t *testing.T) {
 	a.wantCheck(control.CheckOptions{}, ": index")
 	a.wantCheck(control.CheckOptions{Repair: true}, ": index")
 	a.start()
-	a.flushed()
+	settled(t, a)
 	a.sound()
 }

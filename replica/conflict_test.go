@@ -123,15 +123,15 @@ func TestChangesMadeApart(t *testing.T) {
 			a, b, w := apart(t, row.base)
 			row.a(a)
 			row.b(b)
-			a.flushed()
-			b.flushed()
+			settled(t, a)
+			settled(t, b)
 			w.restore()
 			want := tree{}
 			for p, c := range row.want {
 				want[p] = c
 			}
 			eventually(t, "conflict copies", func() string { return wantCopies(len(row.copies), a, b) })
-			tr := converged(t, a, b)
+			tr := sameFolders(t, a, b)
 			for i, p := range tr.copies() {
 				want[p] = row.copies[i]
 			}
@@ -168,8 +168,8 @@ func TestIgnoredCopiesAreKept(t *testing.T) {
 	b.write("f", "b's")
 	b.age("f", time.Now().Add(-time.Hour))
 	a.write("f", large)
-	a.flushed()
-	b.flushed()
+	settled(t, a)
+	settled(t, b)
 	w.restore()
 	eventually(t, "both are kept, and agreed", func() string {
 		for _, n := range []*node{a, b} {

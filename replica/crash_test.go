@@ -77,19 +77,18 @@ func TestUncleanBoot(t *testing.T) {
 			a, b := startNode(t, "a", base), startNode(t, "b", nil)
 			w := connect(a, b)
 			holds(t, base, a, b)
-			a.committed()
 			w.cut()
 			a.kill()
 			row.disk(a)
 			if row.peer != nil {
 				row.peer(b)
-				b.flushed()
+				settled(t, b)
 			}
 			before := b.tree()
 			a.o.BootID = "boot-2"
 			a.start()
 			until(t, row.suspect+" is suspect", func() bool { return a.isSuspect(row.suspect) })
-			a.flushed()
+			settled(t, a)
 			if e := a.entry(row.suspect); e != nil && e.Hash() != b.entryOrNil(row.suspect, e.Hash()) && row.peer == nil {
 				t.Errorf("%s was published: %v", row.suspect, e)
 			}
@@ -104,7 +103,7 @@ func TestUncleanBoot(t *testing.T) {
 					}
 					return b.tree().diff(a.tree())
 				})
-				converged(t, a, b)
+				sameFolders(t, a, b)
 				if !a.keeps("in") || !a.keeps("agreed") && !b.keeps("agreed") {
 					t.Errorf("lost: tree %v, history %v", a.tree(), a.history())
 				}
@@ -142,8 +141,7 @@ func TestUncleanBootWithoutSuspects(t *testing.T) {
 	t.Run("lone node", func(t *testing.T) {
 		t.Parallel()
 		a := startNode(t, "a", tree{"f": "1", "gone": "x"})
-		a.flushed()
-		a.committed()
+		settled(t, a)
 		a.kill()
 		a.write("f", "2")
 		a.remove("gone")
@@ -162,7 +160,6 @@ func TestUncleanBootWithoutSuspects(t *testing.T) {
 		a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
 		w := connect(a, b)
 		holds(t, tree{"f": "1"}, a, b)
-		a.committed()
 		w.cut()
 		a.kill()
 		at := time.Now().Add(-time.Hour).Truncate(time.Second)
@@ -180,7 +177,6 @@ func TestUncleanBootWithoutSuspects(t *testing.T) {
 		a, b := startNode(t, "a", tree{"f": "1", "gone": "x"}), startNode(t, "b", nil)
 		w := connect(a, b)
 		holds(t, tree{"f": "1", "gone": "x"}, a, b)
-		a.committed()
 		w.cut()
 		a.kill()
 		a.write("f", "2")
@@ -194,12 +190,11 @@ func TestUncleanBootWithoutSuspects(t *testing.T) {
 		a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
 		w := connect(a, b)
 		holds(t, tree{"f": "1"}, a, b)
-		a.committed()
 		w.cut()
 		a.kill()
 		a.o.BootID = "boot-2"
 		a.start()
-		a.flushed()
+		settled(t, a)
 		a.inLoop(func(r *Replica) { // as an overflow of the watcher does
 			if err := os.WriteFile(a.path("f"), []byte("2"), 0o644); err != nil {
 				t.Error(err)
@@ -217,14 +212,13 @@ func TestKilledWhileSuspect(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "agreed", "g": "g"}), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, tree{"f": "agreed", "g": "g"}, a, b)
-	a.committed()
 	w.cut()
 	a.kill()
 	a.write("f", "torn")
 	a.o.BootID = "boot-2"
 	a.start()
 	until(t, "f is suspect", func() bool { return a.isSuspect("f") })
-	a.committed()
+	settled(t, a)
 	a.kill()
 	a.start()
 	until(t, "f is still suspect", func() bool { return a.isSuspect("f") })
@@ -246,7 +240,6 @@ func TestKilledBeforeWhatIsSuspectIsWritten(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "agreed"}), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, tree{"f": "agreed"}, a, b)
-	a.committed()
 	w.cut()
 	a.kill()
 	a.write("f", "torn")
@@ -268,7 +261,6 @@ func TestGroupThatFailsAtTheEnd(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, tree{"f": "f"}, a, b)
-	a.committed()
 	r := a.replica()
 	ending := make(chan struct{})
 	var once sync.Once
@@ -287,7 +279,7 @@ func TestGroupThatFailsAtTheEnd(t *testing.T) {
 	w.cut()
 	a.end()
 	a.start()
-	a.flushed()
+	settled(t, a)
 	if e := a.entry("f"); !e.Live() || e.Version.Author != was.Author || e.Version.Stamp != was.Stamp {
 		t.Errorf("after the end f has version %v, want %v", e.Version, was)
 	}
@@ -320,7 +312,7 @@ func TestEndDoesNotWaitForASlowDisk(t *testing.T) {
 	n := newNode(t, "n", tree{"f": "x"})
 	n.o.EndTime = 0
 	n.start()
-	n.flushed()
+	settled(t, n)
 	goOn := make(chan struct{})
 	n.on("commit.index", func() error { <-goOn; return nil })
 	if err := n.end(); err != nil {
@@ -343,7 +335,6 @@ func TestEditOfWhatIsSuspect(t *testing.T) {
 	a, b := startNode(t, "a", nil), startNode(t, "b", base)
 	w := connect(a, b)
 	holds(t, base, a, b)
-	a.committed()
 	w.cut()
 	a.kill()
 	a.write("f", "torn")
@@ -351,12 +342,12 @@ func TestEditOfWhatIsSuspect(t *testing.T) {
 	a.o.BootID = "boot-2"
 	a.start()
 	until(t, "both are suspect", func() bool { return a.isSuspect("f") && a.isSuspect("gone") })
-	a.flushed()
+	settled(t, a)
 	a.write("f", "written since")
 	a.write("gone", "made since")
-	a.flushed()
+	settled(t, a)
 	w.restore()
-	got := converged(t, a, b)
+	got := sameFolders(t, a, b)
 	if got["f"] != "written since" {
 		t.Errorf("f holds %q, and not what was written after the crash", got["f"])
 	}

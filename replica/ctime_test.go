@@ -21,13 +21,13 @@ func (n *node) filesRead() (files int) {
 // comparedAll has a node compare its whole folder, and waits until all that this has led to is done.
 func (n *node) comparedAll() {
 	n.t.Helper()
-	n.flushed()
+	settled(n.t, n)
 	n.inLoop(func(r *Replica) { r.startScan("", false) })
 	until(n.t, n.name+" has compared its folder", func() (done bool) {
 		n.inLoop(func(r *Replica) { done = r.scans == 0 && len(r.rescan) == 0 && r.paths.count(beingRead) == 0 })
 		return done
 	})
-	n.committed()
+	settled(n.t, n)
 }
 
 // oldDate is that of all files in an archive.
@@ -71,7 +71,7 @@ func TestDateIsPutBackWhileRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.start()
-	n.flushed()
+	settled(t, n)
 	told := func(r *Replica, c watcher.Change) {
 		defer r.vouch(func(string) watcher.Change { return c })()
 		r.look("f", false)
@@ -124,7 +124,7 @@ func TestSameSizeAndDate(t *testing.T) {
 			r.touch(path)
 		}
 	})
-	a.committed()
+	settled(t, a)
 	if err := a.end(); err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func TestOnlyTouched(t *testing.T) {
 			}
 		}
 		n.comparedAll()
-		converged(t, a, b)
+		sameFolders(t, a, b)
 		n.comparedAll()
 		if now := n.filesRead(); now != before {
 			t.Errorf("%s has read %d files again of which only attributes have changed", n.name, now-before)
@@ -176,7 +176,7 @@ func TestOnlyTouched(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.start()
-		n.flushed()
+		settled(t, n)
 		if now := n.filesRead(); now != 0 {
 			t.Errorf("%s has read %d files again at its next start", n.name, now)
 		}
@@ -189,9 +189,9 @@ func TestOwnWritesAreNotRead(t *testing.T) {
 	a, b := startNode(t, "a", tree{"one": "1", "dir/two": "2", "dir/sub/three": "3", "link": "-> one"}), startNode(t, "b", nil)
 	connect(a, b)
 	arrived := func() {
-		a.flushed()
-		converged(t, a, b)
-		b.flushed() // a file that changes before its directory is watched is read
+		settled(t, a)
+		sameFolders(t, a, b)
+		settled(t, b) // a file that changes before its directory is watched is read
 	}
 	arrived()
 	a.write("one", "another one")
@@ -214,7 +214,7 @@ func TestOwnWritesAreNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.start()
-	b.flushed()
+	settled(t, b)
 	if n := b.filesRead(); n != 0 {
 		t.Errorf("%d files that were put in place here were read at the next start", n)
 	}
@@ -250,7 +250,7 @@ func TestNewFileIsNoMove(t *testing.T) {
 func TestMoveIsNotRead(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": strings.Repeat("long ", readBytes/4)}), startNode(t, "b", nil)
 	connect(a, b)
-	want := converged(t, a, b)
+	want := sameFolders(t, a, b)
 	if born, err := a.replica().root.Born("f"); err != nil || born == 0 {
 		t.Logf("this file system does not know when an inode was made (%v): the file is read again when its move was told", err)
 		return
@@ -273,7 +273,7 @@ func TestMoveIsNotRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.start()
-		n.flushed()
+		settled(t, n)
 		if now := n.filesRead(); now != 0 {
 			t.Errorf("%s has read %d files at the start after the renames", n.name, now)
 		}
@@ -288,7 +288,7 @@ func TestWrittenByAFleetingName(t *testing.T) {
 	for i := range 20 {
 		a.dated("anew", fmt.Sprint(i), "first content")
 	}
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	want := tree{}
 	for i := range 20 {
 		p := fmt.Sprint(i)

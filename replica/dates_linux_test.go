@@ -50,7 +50,7 @@ func TestFarDates(t *testing.T) {
 		b.chmod(p, 0o600)
 	}
 	until(t, "a has the modes", func() bool { return a.entry("late").Mode == 0o600 && a.entry("early").Mode == 0o600 })
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	check()
 	if dates["late"] == year2400 && a.problemAt("late") == "" {
 		t.Error("the date is not told")

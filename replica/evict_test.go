@@ -45,7 +45,7 @@ func TestOldestGoFirst(t *testing.T) {
 		b.replica().Used("d/f00")
 	}
 	until(t, "there is room again", func() bool { return b.here() <= 10 })
-	agreed(t, a, b)
+	settled(t, a, b)
 	for _, p := range []string{"d/f00", "d/f19"} {
 		if b.tree()[p] != all[p] {
 			t.Errorf("%s has gone, though it was read last", p)
@@ -84,10 +84,10 @@ func TestTheOnlyCopyStays(t *testing.T) {
 			b.o.Lazy, b.o.CacheSize = true, 10<<10
 			b.start()
 			connect(a, b)
-			acquainted(a, b)
+			settled(t, a, b)
 			all.write(t, b.dir)
-			b.flushed()
-			agreed(t, a, b)
+			settled(t, b)
+			settled(t, a, b)
 			until(t, "b has looked for who has it", func() (looked bool) {
 				b.inLoop(func(r *Replica) { looked = len(r.keepers()) == 0 || !r.after.IsZero() && !r.proving })
 				return looked
@@ -114,8 +114,7 @@ func TestKilledWhileItMakesRoom(t *testing.T) {
 			for p := range all {
 				b.fetch(p)
 			}
-			agreed(t, a, b)
-			b.committed()
+			settled(t, a, b)
 			b.end()
 			b.o.CacheSize = 10 << 10
 			var begun atomic.Bool // to make room: others write to the log, too
@@ -145,7 +144,7 @@ func TestKilledWhileItMakesRoom(t *testing.T) {
 			b.on("evict.intent", func() error { return nil })
 			b.start()
 			until(t, "there is room again", func() bool { return b.here() <= 10 })
-			agreed(t, a, b)
+			settled(t, a, b)
 			if d := a.tree().diff(all); d != "" {
 				t.Errorf("at the full node: %s", d)
 			}
@@ -206,7 +205,7 @@ func TestDeletedElsewhere(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "one", "g": "two"}), startLazy(t, "b")
 	w := connect(a, b)
 	until(t, "b knows all names", func() bool { return len(b.elsewhere("")) == 2 })
-	agreed(t, a, b)
+	settled(t, a, b)
 	w.cut()
 	if was, err := b.replica().RemoveElsewhere("f"); !was || err != nil {
 		t.Fatalf("got %v, %v", was, err)

@@ -10,16 +10,17 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/level"
 )
 
 // TestStartsWhateverFails has each of the operations on files that a start does fail once. It refuses to start then,
 // and says why, or goes on with what it could not do; and nothing is lost.
 func TestStartsWhateverFails(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	base := tree{"f": "content", "d/g": "more"}
 	a := startNode(t, "a", base)
-	a.flushed()
-	a.committed()
+	settled(t, a)
 	a.end()
 	var calls, failing atomic.Int64
 	var opening atomic.Bool

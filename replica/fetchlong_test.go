@@ -88,8 +88,6 @@ func TestOnlyWhatIsNewIsSent(t *testing.T) {
 			a, b := startNode(t, "a", row.before), startNode(t, "b", nil)
 			w := connect(a, b)
 			holds(t, row.before, a, b)
-			a.committed()
-			b.committed()
 			before := w.blocks.Load()
 			want, most := tree{}, int64(talkBytes)
 			var had []string
@@ -138,7 +136,7 @@ func TestBlocksFromHistory(t *testing.T) {
 			holds(t, tree{"g": "g", "d/f": old}, a, b)
 			row.between(a)
 			until(t, "it is in the history", func() bool { return slices.Contains(b.history()["d/f"], old) })
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			before := w.blocks.Load()
 			a.move("d/f", row.content)
 			holds(t, tree{"g": "g", "d/f": row.content}, a, b)
@@ -174,7 +172,7 @@ func TestResume(t *testing.T) {
 			w.restore()
 			w.cutAfter(5<<20, func() { a.write("f", content) })
 			row.between(a, b)
-			a.flushed()
+			settled(t, a)
 			if got := b.tree()["f"]; got == content || got == row.want { // a busy machine may see it half written before, and let that out
 				t.Fatal("f is through already")
 			}
@@ -226,7 +224,7 @@ func waitsFor(other *wire) func(int64) {
 func TestLiarAmongSources(t *testing.T) {
 	want := tree{"f": noise(5, 4<<20)}
 	a, b := startNode(t, "a", want), startNode(t, "b", nil)
-	a.flushed()
+	settled(t, a)
 	until(t, "f is agreed", func() bool { return a.entry("f") != nil })
 	told := make(chan struct{})
 	b.on("fetch.create", func() error { <-told; return nil })
@@ -308,7 +306,7 @@ func TestKeptPartsAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.start()
-	n.flushed()
+	settled(t, n)
 	left, err := os.ReadDir(n.path(folder.TmpDir))
 	if err != nil || len(left) != transfer.MaxParts {
 		t.Errorf("%d files left, %v; want %d", len(left), err, transfer.MaxParts)

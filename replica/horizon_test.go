@@ -22,7 +22,7 @@ func forgotten(t testing.TB, p string, nodes ...*node) {
 		}
 		return ""
 	})
-	converged(t, nodes...)
+	sameFolders(t, nodes...)
 }
 
 func TestTombstonesAreDropped(t *testing.T) {
@@ -51,7 +51,7 @@ func TestTombstonesAreDropped(t *testing.T) {
 func TestAloneThereAreNoTombstones(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f", "stays": "s"})
-	a.flushed()
+	settled(t, a)
 	a.remove("f")
 	until(t, "f is known to have gone", func() bool { return !a.entry("f").Live() })
 	forgotten(t, "f", a)
@@ -248,7 +248,7 @@ func TestWhatIsLostHereWasNotDeleted(t *testing.T) {
 func TestBackupOfBeforeTheFirstPeer(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"stays": "s"}), startNode(t, "b", nil)
-	a.flushed()
+	settled(t, a)
 	if err := a.end(); err != nil {
 		t.Fatal(err)
 	}

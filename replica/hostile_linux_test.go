@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -399,6 +400,15 @@ func startVictim(t testing.TB) *outside {
 	})
 	canary := filepath.Join(filepath.Dir(n.dir), "canary")
 	tree{"out": "-> " + canary, "way.link": "-> " + canary}.write(t, n.dir)
+	t.Cleanup(func() { // a member may take all permissions away, and then only root could remove the folder
+		n.end()
+		_ = filepath.WalkDir(n.dir, func(full string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() {
+				return os.Chmod(full, 0o700)
+			}
+			return nil
+		})
+	})
 	n.start()
 	n.wantServesOthers() // with which the folder is shared, and the marker says so
 	return watchOutside(n)

@@ -31,24 +31,13 @@ func (n *node) agreed() (out []string) {
 	return out
 }
 
-// settledAs waits until all nodes are quiet with equal trees, in which exactly the given paths live, and each folder is as wanted.
+// settledAs waits until all nodes have settled with exactly the given paths live in their trees, and each folder as
+// wanted.
 func settledAs(t testing.TB, live []string, want map[*node]tree) {
 	t.Helper()
-	nodes := slices.Collect(maps.Keys(want))
-	eventually(t, "equal trees and the wanted folders", func() string {
-		var root merkle.Hash
-		for i, n := range nodes {
-			var quiet bool
-			var state merkle.Hash
-			n.inLoop(func(r *Replica) { quiet, state = !r.busy(unsettled), r.tree.Root().State })
-			switch {
-			case !quiet:
-				return n.name + " is busy"
-			case i > 0 && state != root:
-				return "roots differ"
-			}
-			root = state
-			if d := n.tree().diff(want[n]); d != "" {
+	settledWith(t, slices.Collect(maps.Keys(want)), func() string {
+		for n, tr := range want {
+			if d := n.tree().diff(tr); d != "" {
 				return n.name + ": " + d
 			}
 			if got := n.agreed(); !slices.Equal(got, live) {
@@ -152,7 +141,7 @@ func TestRuleAboutWhatIsSynced(t *testing.T) {
 	b.wantCheck(control.CheckOptions{})
 
 	// Across a restart nothing is taken for a change either, even if the rule goes meanwhile.
-	a.committed()
+	settled(t, a)
 	if err := a.end(); err != nil {
 		t.Fatal(err)
 	}
@@ -200,7 +189,7 @@ func TestOwnRules(t *testing.T) {
 	atB := tree{"f": "f", "big/x": "of b", "t.tmp": "t"}
 	settledAs(t, live, map[*node]tree{a: {"big/x": "x", "big/y": "y2", "big/z": "z", "f": "f"}, b: atB})
 
-	b.committed()
+	settled(t, b)
 	if err := b.end(); err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +232,7 @@ func TestDeletionElsewhereLeavesWhatIsIgnored(t *testing.T) {
 			holds(t, base, a, b)
 			b.write("d/s/x.log", "x")
 			b.write("d/node_modules/m", "m")
-			b.flushed()
+			settled(t, b)
 			a.remove("d")
 			left := tree{"f": "f", "d/s/x.log": "x", "d/node_modules/m": "m"}
 			live := []string{"f"}
@@ -264,7 +253,7 @@ func TestDeletionElsewhereLeavesWhatIsIgnored(t *testing.T) {
 			// Neither a scan nor a restart brings anything back.
 			b.inLoop(func(r *Replica) { r.startScan("", false) })
 			settledAs(t, live, map[*node]tree{a: atA, b: left})
-			b.committed()
+			settled(t, b)
 			if err := b.end(); err != nil {
 				t.Fatal(err)
 			}
@@ -290,7 +279,7 @@ func TestLeftDirectoryComesBack(t *testing.T) {
 	connect(a, b)
 	holds(t, base, a, b)
 	b.write("d/x.log", "x")
-	b.flushed()
+	settled(t, b)
 	a.remove("d")
 	settledAs(t, nil, map[*node]tree{a: {}, b: {"d/" + rule: "*.log\n", "d/x.log": "x"}})
 	a.write("d/g", "g")
@@ -306,7 +295,7 @@ func TestLeftDirectoryComesBack(t *testing.T) {
 func TestRulesGoLast(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"d/" + rule: "*.log\n"})
-	n.flushed()
+	settled(t, n)
 	now := time.Now()
 	for _, row := range []struct {
 		told, changed time.Duration // ago
@@ -360,8 +349,8 @@ func TestIgnoredMakesNoMessage(t *testing.T) {
 	sent := func() uint64 { return a.status().MessagesSent + b.status().MessagesSent }
 	until(t, "silence", func() bool {
 		before := sent()
-		a.flushed()
-		b.flushed()
+		settled(t, a)
+		settled(t, b)
 		return a.toldAll() && b.toldAll() && sent() == before
 	})
 	before := sent()
@@ -370,7 +359,7 @@ func TestIgnoredMakesNoMessage(t *testing.T) {
 	a.write("out/deep/z", "z")
 	a.write("x.log", "x again")
 	a.remove("d/y.log")
-	a.flushed()
+	settled(t, a)
 	if root := a.replica(); root.watcher.Status().Watched != 2 {
 		t.Errorf("%d directories are watched, want 2", root.watcher.Status().Watched)
 	}
@@ -419,7 +408,7 @@ func TestPatternsThatAreNone(t *testing.T) {
 func TestRuleFileThatCannotBeUsed(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{rule: "*.log\n", "f": "f"})
-	a.flushed()
+	settled(t, a)
 	a.write(rule, strings.Repeat("# long\n", ignore.MaxSize/7+1))
 	eventually(t, "a problem", func() string {
 		if cause := a.problemAt(rule); !strings.Contains(cause, "1 MiB") {
@@ -428,7 +417,7 @@ func TestRuleFileThatCannotBeUsed(t *testing.T) {
 		return ""
 	})
 	a.write("x.log", "x")
-	a.flushed()
+	settled(t, a)
 	if slices.Contains(a.agreed(), "x.log") {
 		t.Error("x.log was published: the rules that were known do not count any more")
 	}
@@ -449,7 +438,7 @@ func TestMovedDirectoryWithIgnored(t *testing.T) {
 	holds(t, base, a, b)
 	b.write("old/s/x.log", "x")
 	b.write("p/mine", "m")
-	b.flushed()
+	settled(t, b)
 	for from, to := range map[string]string{"old": "new", "p": "q"} {
 		if err := os.Rename(a.path(from), a.path(to)); err != nil {
 			t.Fatal(err)
@@ -502,8 +491,8 @@ func TestConflictOverWhoIgnores(t *testing.T) {
 	a.write("f", "of a")
 	a.age("f", time.Now().Add(-time.Hour))
 	c.write("f", "of c")
-	a.flushed()
-	c.flushed()
+	settled(t, a)
+	settled(t, c)
 	connect(a, between)
 	connect(between, c)
 	eventually(t, "it is said that nothing goes on", func() string {

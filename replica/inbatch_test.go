@@ -182,8 +182,7 @@ func TestKilledInABatch(t *testing.T) {
 			t.Run(fmt.Sprintf("%s-%d", strings.ReplaceAll(string(label), ".", "-"), step), func(t *testing.T) {
 				a, b := startNode(t, "a", tree{"bin/tool": "version 1", "bin/old": "gone soon", "else": "untouched", "name": "the same"}), startNode(t, "b", nil)
 				connect(a, b)
-				converged(t, a, b)
-				b.committed()
+				sameFolders(t, a, b)
 				var passed atomic.Int32
 				dead := make(chan struct{})
 				b.on(label, func() error {
@@ -236,7 +235,6 @@ func TestTellerOfABatchDies(t *testing.T) {
 	a, b := startNode(t, "a", installed), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, installed, a, b)
-	a.committed()
 	held := make(chan struct{})
 	b.on("fetch.whole", func() error { <-held; return nil })
 	a.together("", a.upgrade)
@@ -303,9 +301,9 @@ func TestUserChangesAPartOfABatch(t *testing.T) {
 		return so
 	})
 	b.write("bin/tool", "the user's")
-	b.flushed()
+	until(t, "b has published the user's change", func() bool { return b.entry("bin/tool").Version.Author == b.replica().self })
 	close(held)
-	got := converged(t, a, b)
+	got := sameFolders(t, a, b)
 	if len(got.copies()) != 1 {
 		t.Errorf("copies: %v, want one", got.copies())
 	}

@@ -60,7 +60,7 @@ func TestAskAgainAfter(t *testing.T) {
 func TestSuccessorGoesBeforeAConflict(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "agreed"})
-	a.flushed()
+	settled(t, a)
 	agreed := a.entry("f")
 	a.inLoop(func(r *Replica) {
 		a.remove("f")

@@ -42,7 +42,7 @@ func TestTree(t *testing.T) {
 	holds(t, base, a, away)
 	w.cut() // so the deletion is kept
 	a.remove("gone")
-	a.flushed()
+	settled(t, a)
 	for _, row := range []struct {
 		q    control.TreeQuery
 		want []string
@@ -85,7 +85,7 @@ func TestTree(t *testing.T) {
 // TestTreePagesAreBounded asks for more than a page holds.
 func TestTreePagesAreBounded(t *testing.T) {
 	a := startNode(t, "a", files(control.MaxTreePage+10, "x"))
-	a.flushed()
+	settled(t, a)
 	page, err := a.replica().Tree(t.Context(), control.TreeQuery{Limit: 1 << 30})
 	if err != nil || len(page.Entries) != control.MaxTreePage || !page.More {
 		t.Errorf("got %d entries, more %t, %v, want %d", len(page.Entries), page.More, err, control.MaxTreePage)
@@ -119,10 +119,10 @@ func TestWhyOfWhatIsNotSynced(t *testing.T) {
 	if err := syscall.Mkfifo(a.path("pipe"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a.flushed()
+	settled(t, a)
 	until(t, "the pipe was noticed", func() bool { return len(a.status().Problems) > 0 })
 	a.remove("d/g")
-	a.flushed()
+	settled(t, a)
 	a.wantWhy("none", "unknown", "nothing is known of that name", false)
 	a.wantWhy("none/at/all", "unknown", "nothing is known", false)
 	a.wantWhy("l/g", "not synced", "l on the way to it is no directory", false)
@@ -184,7 +184,7 @@ func TestWhyOfWhatIsAgreed(t *testing.T) {
 		t.Errorf("peers, while b is away: got %+v", p)
 	}
 	a.write("d/f", "three")
-	a.flushed()
+	settled(t, a)
 	if p := a.why("d/f").Peers; len(p) != 1 || p[0].Has != "not known" || !strings.Contains(p[0].Cause, "had not seen") {
 		t.Errorf("peers, after a change while b is away: got %+v", p)
 	}
@@ -193,7 +193,7 @@ func TestWhyOfWhatIsAgreed(t *testing.T) {
 // TestWhyOfWhatIsOnItsWay has a version wait for its content, and then for the peer that has it.
 func TestWhyOfWhatIsOnItsWay(t *testing.T) {
 	a := startNode(t, "a", tree{"f": "old"})
-	a.flushed()
+	settled(t, a)
 	l := newLiar(a, 1)
 	l.meet()
 	content := file(strings.Repeat("x", 40_000))
@@ -211,7 +211,7 @@ func TestWhyOfWhatIsOnItsWay(t *testing.T) {
 
 func TestWhyOfWhatIsHeld(t *testing.T) {
 	a := startNode(t, "a", files(300, "x"))
-	a.flushed()
+	settled(t, a)
 	a.atOnce(func() {
 		for i := range 5 {
 			a.remove(fmt.Sprint("d", i))

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"resonate/folder"
+	"resonate/internal/level"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -143,7 +144,10 @@ func (n *node) wantServesOthers() {
 	l := newLiar(n, 0x77)
 	l.meet()
 	l.tells(syncproto.Announcement{Path: "honest", Entry: l.entry(file("honest")), Data: []byte("honest")})
-	until(n.t, "the replica serves others", func() bool { return n.tree()["honest"] == "honest" })
+	until(n.t, "the replica serves others", func() bool {
+		content, _ := os.ReadFile(n.path("honest")) // missing until then
+		return string(content) == "honest"
+	})
 }
 
 func TestLiesEndTheSession(t *testing.T) {
@@ -474,6 +478,7 @@ func TestUnknownMessagesAreSkipped(t *testing.T) {
 
 // TestLinkThatLeadsOutside has a peer write and delete through a symlink.
 func TestLinkThatLeadsOutside(t *testing.T) {
+	level.E2E(t)
 	for _, row := range []struct {
 		name string
 		race bool // the link comes to be in the instant of the operation

@@ -50,7 +50,7 @@ func TestLinkThatWaitsIsMadeAnew(t *testing.T) {
 			until(t, "the change is agreed", func() bool { return b.entry("f").Hash() != was })
 			writer.Close()
 			w.restore()
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			for _, n := range []*node{a, b} {
 				n.inLoop(func(r *Replica) {
 					for _, path := range []string{"f", "g"} {

@@ -43,9 +43,9 @@ func (n *node) identities() string {
 func identical(t testing.TB, want string, nodes ...*node) {
 	t.Helper()
 	for _, n := range nodes {
-		n.flushed()
+		settled(t, n)
 	}
-	converged(t, nodes...)
+	sameFolders(t, nodes...)
 	eventually(t, "the wanted links", func() string {
 		for _, n := range nodes {
 			if got := n.identities(); got != want {
@@ -54,7 +54,7 @@ func identical(t testing.TB, want string, nodes ...*node) {
 		}
 		return ""
 	})
-	converged(t, nodes...)
+	sameFolders(t, nodes...)
 }
 
 func TestHardLinks(t *testing.T) {
@@ -101,8 +101,8 @@ func TestHardLinks(t *testing.T) {
 			}
 			a.start()
 			connect(a, b)
-			a.flushed()
-			converged(t, a, b)
+			settled(t, a)
+			sameFolders(t, a, b)
 			if row.do != nil {
 				row.do(a, b)
 			}
@@ -125,10 +125,10 @@ func TestHardLinks(t *testing.T) {
 			}
 			for p, c := range row.tree { // and after a restart
 				n := b
-				n.committed()
+				settled(t, n)
 				n.end()
 				n.start()
-				n.flushed()
+				settled(t, n)
 				writeFile(t, n.path(p), c+"!")
 				identical(t, row.want, a, b)
 				if got := a.tree()[p]; got != c+"!" {
@@ -156,7 +156,7 @@ func TestLinkedContentIsFetchedOnce(t *testing.T) {
 		a.hardLink("f", fmt.Sprintf("g%d", i))
 	}
 	a.start()
-	a.flushed()
+	settled(t, a)
 	connect(a, b)
 	identical(t, "f=g0=g1=g2=g3=g4", a, b)
 	if got, want := b.replica().receiver.Received.Load(), int64(1<<20+1<<17); got > want {
@@ -206,7 +206,6 @@ func TestLinksAfterACrash(t *testing.T) {
 			a, b := startNode(t, "a", tree{"f": "base", "g": "other"}), startNode(t, "b", nil)
 			w := connect(a, b)
 			holds(t, tree{"f": "base", "g": "other"}, a, b)
-			b.committed()
 			dead := make(chan struct{})
 			var count int
 			b.on(label, func() error {
@@ -242,7 +241,6 @@ func TestModeOfALinkAfterAKill(t *testing.T) {
 	a.start()
 	w := connect(a, b)
 	holds(t, tree{"f": "base", "g": "base"}, a, b)
-	b.committed()
 	b.on("fetch.create", func() error { return errKilled }) // the other file comes later
 	b.once("apply.chmod", func() {
 		b.on("publish.intent", func() error {
@@ -263,7 +261,7 @@ func TestModeOfALinkAfterAKill(t *testing.T) {
 	b.start()
 	w.restore()
 	holds(t, tree{"f": "base", "g": other}, a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	if strings.Contains(b.log.String(), "msg=published") {
 		t.Error("b has published a change that nobody has made")
 	}
@@ -277,7 +275,7 @@ func TestLinksAfterARestart(t *testing.T) {
 	w := connect(a, b)
 	identical(t, "f=g", a, b)
 	for _, n := range []*node{a, b} {
-		n.committed()
+		settled(t, n)
 		w.cut()
 		n.end()
 		n.start()
@@ -295,7 +293,7 @@ func (n *node) stays(p string) {
 		r.look(p, false)
 		r.look(p, true)
 	})
-	n.flushed()
+	settled(n.t, n)
 	if after := n.entry(p); after.Hash() != before.Hash() {
 		n.t.Errorf("%s: a look at %s was a change: %+v became %+v", n.name, p, before, after)
 	}
@@ -308,7 +306,7 @@ func TestLastNameIsKept(t *testing.T) {
 		n := newNode(t, "a", tree{"f": "linked"})
 		n.hardLink("f", "g")
 		n.start()
-		n.flushed()
+		settled(t, n)
 		n.inLoop(func(r *Replica) {
 			in := &incoming{path: "h", theirs: r.tree.Get("f")}
 			if linked, err := r.linkWith(in, in.theirs, "f"); !linked || err != nil {
@@ -331,8 +329,7 @@ func TestLastNameIsKept(t *testing.T) {
 func TestLastNameIsKeptAfterAKill(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		n := startNode(t, "a", tree{"f": "linked"})
-		n.flushed()
-		n.committed()
+		settled(t, n)
 		n.inLoop(func(r *Replica) {
 			in := &incoming{path: "h", theirs: r.tree.Get("f")}
 			if linked, err := r.linkWith(in, in.theirs, "f"); !linked || err != nil {
@@ -345,7 +342,7 @@ func TestLastNameIsKeptAfterAKill(t *testing.T) {
 			n.remove("f")
 		}
 		n.start()
-		n.flushed()
+		settled(t, n)
 		if got := len(n.history()) > 0; got != gone {
 			t.Errorf("name gone: %v; in the history: %v", gone, got)
 		}

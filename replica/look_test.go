@@ -39,7 +39,6 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "agreed"}), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tree{"f": "agreed"}, a, b)
-	b.flushed()
 	b.inLoop(func(r *Replica) { // as when a change under another node's lock was set aside
 		r.paths.setHashing("f", &hashState{})
 		b.remove("f")

@@ -116,7 +116,7 @@ func TestStartWithoutMarker(t *testing.T) {
 func TestCopiedFolderIsANewNode(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f", "g": "g"})
-	a.flushed()
+	settled(t, a)
 	if err := a.end(); err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +154,7 @@ func TestLostStateIsANewNode(t *testing.T) {
 	}
 	w.restore()
 	eventually(t, "both contents of f", func() string { return wantCopies(1, a, b) })
-	tr := converged(t, a, b)
+	tr := sameFolders(t, a, b)
 	for _, content := range []string{"f", "x", "edited while nobody looked"} {
 		if !hasContent(tr, content) {
 			t.Errorf("%q is not there: %v", content, tr)
@@ -165,7 +165,7 @@ func TestLostStateIsANewNode(t *testing.T) {
 func TestRefusedFolders(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"sub/deep/x": "x"})
-	a.flushed()
+	settled(t, a)
 	for _, row := range []struct {
 		name, dir string
 		want      []string
@@ -205,7 +205,7 @@ func TestRefusedFolders(t *testing.T) {
 func TestPlaceIsWrittenOnce(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
-	n.flushed()
+	settled(t, n)
 	file := filepath.Join(n.replica().folder.State, "place")
 	was, err := os.Stat(file)
 	if err != nil {
@@ -213,7 +213,7 @@ func TestPlaceIsWrittenOnce(t *testing.T) {
 	}
 	n.end()
 	n.start()
-	n.flushed()
+	settled(t, n)
 	if is, err := os.Stat(file); err != nil || !is.ModTime().Equal(was.ModTime()) {
 		t.Errorf("it was written again: %v, %v", is, err)
 	}

@@ -36,7 +36,7 @@ func TestMarksAreBounded(t *testing.T) {
 		files[fmt.Sprintf("big/%d", i)] = ""
 	}
 	a := startNode(t, "a", files)
-	a.flushed()
+	settled(t, a)
 	a.inLoop(func(r *Replica) { r.most = most })
 	a.replica().MarkLocked([]locking.Scope{treeScope("big"), treeScope("small")})
 	a.hasModes("all are marked", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o444, fmt.Sprintf("big/%d", most-1): 0o444})
@@ -56,12 +56,12 @@ func TestMarksAreBounded(t *testing.T) {
 func TestMarksAfterAKill(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f", "dir/g": "g"})
-	a.flushed()
+	settled(t, a)
 	root := a.status().Roots
 	marked, free := map[string]fs.FileMode{"f": 0o444, "dir/g": 0o444}, map[string]fs.FileMode{"f": 0o644, "dir/g": 0o644}
 	a.replica().MarkLocked([]locking.Scope{treeScope("")})
 	a.hasModes("marked", marked)
-	a.committed()
+	settled(t, a)
 	a.kill()
 	a.hasModes("still marked", marked)
 	err := CheckAlone(t.Context(), Options{Dir: a.o.Dir, StateHome: a.o.StateHome, Log: a.o.Log}, control.CheckOptions{Read: true}, func(rep control.CheckReport) error {
@@ -74,7 +74,7 @@ func TestMarksAfterAKill(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.start()
-	a.flushed()
+	settled(t, a)
 	a.hasModes("undone", free)
 	if got := a.status().Roots; got != root {
 		t.Errorf("the tree is %+v, and was %+v", got, root)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/level"
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/syncproto"
@@ -73,7 +74,7 @@ func TestDifferingFilesAreKeptBoth(t *testing.T) {
 	b := startNode(t, "b", tree{"f.txt": "from b", "same": "same", "d/g": "b's"})
 	connect(a, b)
 	eventually(t, "two copies", func() string { return wantCopies(2, a, b) })
-	tr := converged(t, a, b)
+	tr := sameFolders(t, a, b)
 	if got := len(tr); got != 5 {
 		t.Errorf("files: got %d, want 5: %v", got, tr)
 	}
@@ -152,8 +153,8 @@ func TestCutInTheMiddleOfATransfer(t *testing.T) {
 	a.write("x", "2 by a")
 	b.write("y", "2 by b")
 	b.write("new", "by b")
-	a.flushed()
-	b.flushed()
+	settled(t, a)
+	settled(t, b)
 	w.restore()
 	holds(t, tree{"x": "2 by a", "y": "2 by b", "new": "by b", "big": big.String()}, a, b)
 	eventually(t, "no temporary files", func() string { return leftovers(a, b) })
@@ -208,6 +209,7 @@ func TestMeetsWithManyMembers(t *testing.T) {
 // TestMeetsWhereManyHaveWritten has two nodes meet after so many others have written that a hello has no room for what one node has seen, or a root for what all
 // have.
 func TestMeetsWhereManyHaveWritten(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name             string

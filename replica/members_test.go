@@ -19,7 +19,7 @@ func TestForgottenBeforeAKill(t *testing.T) {
 	w := connect(a, b)
 	holds(t, a.tree(), a, b)
 	w.cut()
-	a.committed()
+	settled(t, a)
 	err := a.replica().ChangeMembers(t.Context(), func(set *members.Set) error {
 		_, err := set.Forget(members.ID(b.replica().Node()), time.Now())
 		return err

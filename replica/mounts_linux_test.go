@@ -9,11 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
+	"resonate/internal/level"
 )
 
 // TestOtherFileSystems has another file system mounted in the folder, before the start and later, and unmounted: what it shows is not synchronised, and
 // what it hides is not deleted.
 func TestOtherFileSystems(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"d/f": "f"}), startNode(t, "b", nil)
 	mount := func(dir string) {
@@ -55,6 +57,7 @@ func TestOtherFileSystems(t *testing.T) {
 
 // TestSubvolume has a directory that lies on another device and is no mount, as a subvolume of btrfs.
 func TestSubvolume(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"sub/f": "f", "g": "g"}), startNode(t, "b", nil)
 	info, err := os.Lstat(a.path("sub"))

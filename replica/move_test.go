@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/internal/level"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -106,7 +107,7 @@ func TestMoveIsOneRename(t *testing.T) {
 				}
 				return ""
 			})
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			if got := b.inode(row.to); got != was {
 				t.Errorf("inode of %s at b: got %d, want %d, that of %s before", row.to, got, was, row.from)
 			}
@@ -133,7 +134,7 @@ func TestRemovalIsOneRename(t *testing.T) {
 	was := b.inode("d/s1/f1")
 	a.remove("d")
 	until(t, "d is gone at b", func() bool { _, err := os.Lstat(b.path("d")); return err != nil })
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	got := b.history()
 	for p, content := range some("d") {
 		if p == "d/empty/" {
@@ -180,10 +181,10 @@ func TestRemovalSparesWhatIsNew(t *testing.T) {
 	a.remove("d")
 	b.write("d/s1/new", "new")
 	b.write("d/s2/f2", "changed")
-	a.flushed()
-	b.flushed()
+	settled(t, a)
+	settled(t, b)
 	w.restore()
-	got := converged(t, a, b)
+	got := sameFolders(t, a, b)
 	if got["d/s1/new"] != "new" || got["d/s2/f2"] != "changed" || got["d/s1/f1"] != "" {
 		t.Errorf("got %v, want what was saved at b, and nothing else, in d", got)
 	}
@@ -244,11 +245,11 @@ func TestMovesMeet(t *testing.T) {
 				row.a(a)
 				row.b(b)
 				if !connected {
-					a.flushed()
-					b.flushed()
+					settled(t, a)
+					settled(t, b)
 					w.restore()
 				}
-				got := converged(t, a, b)
+				got := sameFolders(t, a, b)
 				for p, content := range row.want {
 					if got[p] != content && !connected { // else the other side's change may have come in between
 						t.Errorf("%s: got %q, want %q", p, got[p], content)
@@ -279,7 +280,7 @@ func TestRenamedWhileSent(t *testing.T) {
 		between func(a *node) // between the two renames
 	}{
 		{"at once", func(*node) {}},
-		{"one after the other", func(a *node) { a.flushed() }},
+		{"one after the other", func(a *node) { settled(t, a) }},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -291,7 +292,7 @@ func TestRenamedWhileSent(t *testing.T) {
 					a.tryRename("d", "e")
 					row.between(a)
 					a.tryRename("e", "f")
-					a.flushed()
+					settled(t, a)
 				}
 			}
 			w.restore()
@@ -300,7 +301,7 @@ func TestRenamedWhileSent(t *testing.T) {
 				a.write(p, content)
 			}
 			until(t, "some of it is through", once.Load)
-			got := converged(t, a, b)
+			got := sameFolders(t, a, b)
 			for p, content := range want {
 				if p = "f" + strings.TrimPrefix(p, "d"); got[p] != content {
 					t.Errorf("%s: got %.20q, want %.20q", p, got[p], content)
@@ -337,8 +338,6 @@ func TestMoveSurvivesAKill(t *testing.T) {
 			a, b := startNode(t, "a", tr), startNode(t, "b", nil)
 			w := connect(a, b)
 			holds(t, tr, a, b)
-			a.committed()
-			b.committed()
 			var armed atomic.Bool
 			b.on(row.at, func() error { armed.Store(true); return nil })
 			b.on("commit.sync", func() error {
@@ -359,7 +358,7 @@ func TestMoveSurvivesAKill(t *testing.T) {
 				t.Errorf("d/s1/f1 at b after the kill: got %+v, want the tombstone made by a, or nothing once all had seen that", e)
 			}
 			w.restore()
-			converged(t, a, b)
+			sameFolders(t, a, b)
 		})
 	}
 }
@@ -374,7 +373,7 @@ func TestNeverNeitherName(t *testing.T) {
 	holds(t, tr, a, b)
 	w.cut()
 	a.rename("old", "the new name")
-	a.flushed()
+	settled(t, a)
 	var neither atomic.Bool
 	for _, l := range []beneath.Label{"fetch.create", "fetch.complete", "apply.away", "apply.new"} {
 		b.on(l, func() error {
@@ -415,6 +414,7 @@ func TestNewDirectoryOfAnOldInode(t *testing.T) {
 // TestMoveIsAllThatIsTold has the tombstones of a moved directory dropped by one node before the other: that does not make them compare their
 // trees, and tell all that lies in it.
 func TestMoveIsAllThatIsTold(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b := newNode(t, "a", newDirectory(100)), newNode(t, "b", nil)
 	for _, n := range []*node{a, b} {
@@ -422,7 +422,7 @@ func TestMoveIsAllThatIsTold(t *testing.T) {
 		n.start()
 	}
 	connect(a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	compared := func() (n int) {
 		for _, node := range []*node{a, b} {
 			node.inLoop(func(r *Replica) {

@@ -56,10 +56,10 @@ func TestOddNames(t *testing.T) {
 			first := row.names[0]
 			a.write(first, "by a")
 			b.write(first, "by b")
-			a.flushed()
-			b.flushed()
+			settled(t, a)
+			settled(t, b)
 			w.restore()
-			tr := converged(t, a, b)
+			tr := sameFolders(t, a, b)
 			if len(tr) != len(base)+1 || !hasContent(tr, "by a") || !hasContent(tr, "by b") {
 				t.Errorf("after a conflict: %d names, want %d and both contents: %q", len(tr), len(base)+1, tr)
 			}

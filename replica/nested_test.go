@@ -86,7 +86,7 @@ func TestSyncedFolderIsLeftOut(t *testing.T) {
 				in.write("d/x", "x")
 				in.write("y", "y")
 				in.start()
-				in.flushed()
+				settled(t, in)
 				out.start()
 				connect(out, peer)
 			}

@@ -68,7 +68,7 @@ func TestFolderOnANewDisk(t *testing.T) {
 	}
 	b.write("here", "edited on the new disk")
 	b.remove("lost")
-	a.flushed()
+	settled(t, a)
 	b.start()
 	if now := b.replica().Node(); now != was {
 		t.Errorf("on the new disk, node %s became %s", was, now)
@@ -93,7 +93,7 @@ func TestCopyBesideItsOriginal(t *testing.T) {
 		t.Run(first+" first", func(t *testing.T) {
 			t.Parallel()
 			a := startNode(t, "a", tree{"f": "f"})
-			a.flushed()
+			settled(t, a)
 			was := a.replica().Node()
 			if err := a.end(); err != nil {
 				t.Fatal(err)
@@ -136,7 +136,7 @@ func TestNumbersThatDoNotLast(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			a := startNode(t, "a", tree{"f": "f"})
-			a.flushed()
+			settled(t, a)
 			was := a.replica().Node()
 			if err := a.end(); err != nil {
 				t.Fatal(err)

@@ -23,12 +23,17 @@ import (
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/level"
+	"resonate/internal/settle"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/watcher"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	level.Parallel(12)
+	level.InMemory()
+	goleak.VerifyTestMain(m)
+}
 
 // skip skips a test that this machine cannot run; where all of them must run, that is a failure.
 func skip(t testing.TB, format string, args ...any) {
@@ -40,7 +45,7 @@ func skip(t testing.TB, format string, args ...any) {
 }
 
 // patience is how long a test waits for what must come.
-const patience = 3 * time.Minute
+const patience = settle.Patience
 
 // errKilled is what every file operation gives once a node was killed.
 var errKilled = errors.New("killed")
@@ -354,23 +359,6 @@ func (tr tree) diff(want tree) string {
 	return strings.Join(out, "\n")
 }
 
-// sizesIn tells which file of the tree is not there in a folder with the size that it should have; "" if all are.
-func (tr tree) sizesIn(dir string) string {
-	for p, c := range tr {
-		if strings.HasSuffix(p, "/") || strings.HasPrefix(c, "-> ") {
-			continue
-		}
-		info, err := os.Lstat(filepath.Join(dir, filepath.FromSlash(p)))
-		if err != nil {
-			return err.Error()
-		}
-		if info.Size() != int64(len(c)) {
-			return fmt.Sprintf("%q is %d bytes long, want %d", p, info.Size(), len(c))
-		}
-	}
-	return ""
-}
-
 // copies returns the conflict copies in a tree.
 func (tr tree) copies() []string {
 	var out []string
@@ -413,83 +401,6 @@ func until(t testing.TB, what string, cond func() bool) {
 			return ""
 		}
 		return "still not so"
-	})
-}
-
-// converged waits until all nodes are connected and have agreed on one tree, nothing is under way, and the folders hold
-// it.
-func converged(t testing.TB, nodes ...*node) tree {
-	t.Helper()
-	var tr tree
-	eventually(t, "convergence", func() string {
-		var root merkle.Hash
-		for i, n := range nodes {
-			var alone, quiet bool
-			var state merkle.Hash
-			n.inLoop(func(r *Replica) { alone, quiet, state = len(r.peers) == 0, !r.busy(unsettled), r.tree.Root().State })
-			if alone && len(nodes) > 1 {
-				return n.name + " has no peer"
-			}
-			if !quiet {
-				return n.name + " is busy"
-			}
-			if i > 0 && state != root {
-				return fmt.Sprintf("roots of %s and %s differ", nodes[0].name, n.name)
-			}
-			root = state
-		}
-		tr = nodes[0].tree()
-		for _, n := range nodes[1:] {
-			if d := n.tree().diff(tr); d != "" {
-				return fmt.Sprintf("folders of %s and %s differ: %s", nodes[0].name, n.name, d)
-			}
-		}
-		return ""
-	})
-	return tr
-}
-
-// holds waits until all nodes hold exactly the wanted tree.
-func holds(t testing.TB, want tree, nodes ...*node) {
-	t.Helper()
-	eventually(t, "the wanted tree", func() string {
-		for _, n := range nodes {
-			if d := want.sizesIn(n.dir); d != "" { // before all is read, again and again
-				return n.name + ": " + d
-			}
-		}
-		for _, n := range nodes {
-			if d := n.tree().diff(want); d != "" {
-				return n.name + ": " + d
-			}
-		}
-		return ""
-	})
-	if d := converged(t, nodes...).diff(want); d != "" {
-		t.Fatalf("after convergence: %s", d)
-	}
-}
-
-// flushed waits until a node has taken in all that was done in its folder so far.
-func (n *node) flushed() {
-	n.t.Helper()
-	var w *watcher.Watcher
-	n.inLoop(func(r *Replica) { w = r.watcher })
-	if err := w.Flush(n.t.Context()); err != nil {
-		n.t.Fatalf("flush %s: %v", n.name, err)
-	}
-	until(n.t, n.name+" has read all", func() (idle bool) {
-		n.inLoop(func(r *Replica) { idle = r.scanned && r.paths.count(beingRead) == 0 && r.paths.count(changedHere) == 0 })
-		return idle
-	})
-}
-
-// committed waits until all that a node knows is written down.
-func (n *node) committed() {
-	n.t.Helper()
-	until(n.t, n.name+" has written all down", func() (done bool) {
-		n.inLoop(func(r *Replica) { done = r.commit.due.IsZero() && !r.commit.running && r.paths.count(dirty) == 0 })
-		return done
 	})
 }
 

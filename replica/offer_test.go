@@ -53,7 +53,7 @@ func TestPrefetch(t *testing.T) {
 	content := noise(11, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
 	w := connect(a, b)
-	acquainted(a, b)
+	settled(t, a, b)
 	read := make(chan struct{})
 	a.on("offer.read", func() error { <-read; return nil })
 	a.move("d/f", content)
@@ -95,7 +95,7 @@ func TestPrefetchGoesOn(t *testing.T) {
 	}
 	a.on("offer.read", func() error { <-read; return nil })
 	w.restore()
-	acquainted(a, b)
+	settled(t, a, b)
 	a.move("f", content)
 	holds(t, tree{"f": content}, a, b)
 	if got, most := w.blocks.Load(), missing(t, content)+talkBytes*10; got > most {
@@ -111,7 +111,7 @@ func TestOfferedFileChanges(t *testing.T) {
 	content := noise(13, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
 	w := connect(a, b)
-	acquainted(a, b)
+	settled(t, a, b)
 	happened := a.once("offer.read", func() {
 		until(t, "some has come", func() bool { return b.prefetchedBytes("f") > 1<<20 })
 		a.write("f", changed(content))
@@ -128,7 +128,7 @@ func TestOfferedFileIsRenamed(t *testing.T) {
 	content := noise(17, 10<<20)
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
 	w := connect(a, b)
-	acquainted(a, b)
+	settled(t, a, b)
 	happened := a.once("offer.read", func() {
 		until(t, "some has come", func() bool { return b.prefetchedBytes("f") > 1<<20 })
 		a.tryRename("f", "g")
@@ -146,7 +146,7 @@ func TestSessionEndsWhilePrefetching(t *testing.T) {
 	a, b := offering(t, "a", nil), startNode(t, "b", nil)
 	w := newWire(a, b)
 	w.restore()
-	acquainted(a, b)
+	settled(t, a, b)
 	read := make(chan struct{})
 	a.on("offer.read", func() error { <-read; return nil })
 	w.cutAfter(5<<20, func() { a.move("f", content) })
@@ -182,8 +182,6 @@ func TestNotOffered(t *testing.T) {
 			a, b := offering(t, "a", row.before), startNode(t, "b", nil)
 			connect(a, b)
 			holds(t, row.before, a, b)
-			a.committed()
-			b.committed()
 			created := b.once("offer.create", func() {})
 			a.on("offer.read", func() error {
 				a.inLoop(func(*Replica) {}) // offers are made
@@ -222,7 +220,7 @@ func TestLyingOffers(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			n := startNode(t, "n", tree{rule: "*.iso\n", "h": "h"})
-			n.flushed()
+			settled(t, n)
 			created := n.once("offer.create", func() {})
 			l := newLiar(n, 0x22)
 			l.serveLies()

@@ -46,7 +46,7 @@ func TestFilesComeWhenTheyAreRead(t *testing.T) {
 	until(t, "b knows all names", func() bool {
 		return slices.Equal(b.elsewhere("d"), []string{"g"}) && slices.Equal(b.elsewhere("d/e"), []string{"h"})
 	})
-	agreed(t, a, b)
+	settled(t, a, b)
 	here := tree{"d/e/": "", "d/link": "-> g", "empty": "", "d/.resonateignore": "*.o\n"}
 	eventually(t, "b has names alone", func() string { return b.tree().diff(here) })
 	b.fetch("d/g")
@@ -56,7 +56,7 @@ func TestFilesComeWhenTheyAreRead(t *testing.T) {
 	a.write("d/g", "two more")
 	here["d/g"] = "two more"
 	eventually(t, "b has the new version of what it has", func() string { return b.tree().diff(here) })
-	agreed(t, a, b)
+	settled(t, a, b)
 	b.end()
 	b.o.Lazy = false
 	b.start()
@@ -70,17 +70,17 @@ func TestAwaitsWhoKeepsIt(t *testing.T) {
 	t.Parallel()
 	a, b, c := startNode(t, "a", tree{"empty": ""}), startLazy(t, "b"), startNode(t, "c", nil)
 	connect(a, b)
-	agreed(t, a, b) // the folder is shared with one node at a time
+	settled(t, a, b) // the folder is shared with one node at a time
 	connect(a, c)
-	agreed(t, a, b, c) // so they are connected
+	settled(t, a, b, c) // so they are connected
 	goOn := make(chan struct{})
 	c.once("fetch.complete", func() { <-goOn })
 	a.write("f", strings.Repeat("some text\n", 10_000)) // more than travels with the name
-	a.flushed()
+	settled(t, a)
 	reached := make(chan error, 1)
 	go func() { reached <- a.replica().AwaitReach(context.Background(), "f", ReachPeer) }()
 	until(t, "the lazy peer knows the name", func() bool { return len(b.elsewhere("")) == 1 })
-	agreed(t, a, b)
+	settled(t, a, b)
 	select {
 	case err := <-reached:
 		close(goOn)
@@ -99,7 +99,7 @@ func TestNobodyHasIt(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "one"}), startLazy(t, "b")
 	w := connect(a, b)
 	until(t, "b knows the name", func() bool { return len(b.elsewhere("")) == 1 })
-	agreed(t, a, b)
+	settled(t, a, b)
 	w.cut()
 	if err := b.replica().Fetch(t.Context(), "f"); !errors.Is(err, ErrElsewhere) {
 		t.Errorf("got %v, want %v", err, ErrElsewhere)
@@ -136,10 +136,10 @@ func TestWhatIsElsewhereIsNotDeleted(t *testing.T) {
 				return len(b.elsewhere("d")) == 2 && len(b.elsewhere("all")) == 1 && len(b.elsewhere("d/e")) == 1
 			})
 			b.fetch("d/here")
-			agreed(t, a, b)
+			settled(t, a, b)
 			row.do(b)
-			b.flushed()
-			agreed(t, a, b)
+			settled(t, b)
+			settled(t, a, b)
 			eventually(t, "a has what is wanted", func() string { return a.tree().diff(row.want) })
 			for p := range row.want {
 				dir, _ := merkle.SplitPath(p)
@@ -150,7 +150,7 @@ func TestWhatIsElsewhereIsNotDeleted(t *testing.T) {
 				b.fetch(p)
 			}
 			eventually(t, "b has it, too", func() string { return b.tree().diff(row.want) })
-			agreed(t, a, b)
+			settled(t, a, b)
 			if d := a.tree().diff(row.want); d != "" {
 				t.Errorf("after that, at a: %s", d)
 			}
@@ -164,7 +164,7 @@ func TestEmptiedElsewhere(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "one", "g": "two"}), startLazy(t, "b")
 	w := connect(a, b)
 	until(t, "b knows the names", func() bool { return len(b.elsewhere("")) == 2 })
-	agreed(t, a, b)
+	settled(t, a, b)
 	w.cut()
 	if was, err := b.replica().EmptyElsewhere("f"); !was || err != nil {
 		t.Fatalf("got %v, %v", was, err)
@@ -176,7 +176,7 @@ func TestEmptiedElsewhere(t *testing.T) {
 	b.start()
 	w.restore()
 	eventually(t, "it is empty", func() string { return a.tree().diff(tree{"f": "", "g": "two"}) })
-	agreed(t, a, b)
+	settled(t, a, b)
 }
 
 // TestKilledWhileEmptying kills the node before and after it has put an empty file where one is elsewhere. A program
@@ -189,7 +189,7 @@ func TestKilledWhileEmptying(t *testing.T) {
 			a, b := startNode(t, "a", tree{"f": "one"}), startLazy(t, "b")
 			w := connect(a, b)
 			until(t, "b knows the name", func() bool { return len(b.elsewhere("")) == 1 })
-			agreed(t, a, b)
+			settled(t, a, b)
 			w.cut()
 			b.on(label, func() error {
 				b.dead.Store(true)
@@ -204,7 +204,7 @@ func TestKilledWhileEmptying(t *testing.T) {
 			b.start()
 			w.restore()
 			eventually(t, "what is there is there", func() string { return a.tree().diff(tree{"f": want}) })
-			agreed(t, a, b)
+			settled(t, a, b)
 			if diff := a.tree().diff(tree{"f": want}); diff != "" {
 				t.Errorf("somebody else has made something: %s", diff)
 			}

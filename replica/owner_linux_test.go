@@ -13,6 +13,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/level"
 	"resonate/merkle"
 )
 
@@ -45,6 +46,7 @@ func (n *node) chown(p string, uid, gid int, mode uint32) {
 }
 
 func TestOwnersTravel(t *testing.T) {
+	level.E2E(t)
 	needsRoot(t)
 	base := tree{"file": "content", "dir/": "", "link": "-> file"}
 	a, b := newNode(t, "a", base), newNode(t, "b", nil)
@@ -58,7 +60,7 @@ func TestOwnersTravel(t *testing.T) {
 	}
 	same := func(from *node, others ...*node) {
 		t.Helper()
-		from.flushed()
+		settled(t, from)
 		for p := range want {
 			eventually(t, "owner of "+p, func() string {
 				for _, n := range others {
@@ -85,7 +87,7 @@ func TestOwnersTravel(t *testing.T) {
 		t.Errorf("the edited file has %s, want owner and group as they were", want["file"])
 	}
 	for _, n := range []*node{a, b} {
-		n.committed()
+		settled(t, n)
 	}
 	w.cut()
 	b.end()
@@ -102,6 +104,7 @@ func TestOwnersTravel(t *testing.T) {
 // TestOwnersThatCannotBeSet has a receiver that does not keep owners, or does not know the user: the owner stays agreed, whatever is
 // done there, and is told where it is kept at all.
 func TestOwnersThatCannotBeSet(t *testing.T) {
+	level.E2E(t)
 	needsRoot(t)
 	for _, keep := range []bool{false, true} {
 		t.Run(fmt.Sprintf("-keep-owner=%v", keep), func(t *testing.T) {
@@ -154,11 +157,12 @@ func TestOwnersThatCannotBeSet(t *testing.T) {
 
 // TestOwnerIsReadWithAttributes has the owner change between the first look at a file and that at its attributes.
 func TestOwnerIsReadWithAttributes(t *testing.T) {
+	level.E2E(t)
 	needsRoot(t)
 	a := newNode(t, "a", tree{"f": "base"})
 	a.o.KeepOwner = true
 	a.start()
-	a.flushed()
+	settled(t, a)
 	a.inLoop(func(r *Replica) {
 		before, err := r.root.Lstat("f")
 		if err != nil {
@@ -177,26 +181,27 @@ func TestOwnerIsReadWithAttributes(t *testing.T) {
 // TestOwnerOfWhatMakesWay has a directory that is given away replaced by a file on one side and written to on the other: it stays, with
 // one owner everywhere.
 func TestOwnerOfWhatMakesWay(t *testing.T) {
+	level.E2E(t)
 	needsRoot(t)
 	a, b := newNode(t, "a", tree{"d/x": "x"}), newNode(t, "b", nil)
 	for _, n := range []*node{a, b} {
 		n.o.KeepOwner = true
 		n.start()
 	}
-	a.flushed()
+	settled(t, a)
 	w := connect(a, b)
 	a.chown("d", 1, 2, 0o755)
-	a.flushed()
+	settled(t, a)
 	holds(t, tree{"d/x": "x"}, a, b)
 	w.cut()
 	b.remove("d")
 	b.write("d", "file")
 	a.write("d/x", "changed")
-	a.flushed()
-	b.flushed()
+	settled(t, a)
+	settled(t, b)
 	w.restore()
 	eventually(t, "the directory stays, with one owner", func() string {
-		converged(t, a, b)
+		sameFolders(t, a, b)
 		if inA, inB := a.owned("d"), b.owned("d"); inA != inB || a.tree()["d/x"] != "changed" {
 			return fmt.Sprintf("d is %s in a, %s in b, the tree %v", inA, inB, a.tree())
 		}
@@ -207,6 +212,7 @@ func TestOwnerOfWhatMakesWay(t *testing.T) {
 // TestOwnerOfWhatIsGone has a directory moved away between the look at it and that at its attributes: an entry without an owner would be as
 // agreed with any, for good.
 func TestOwnerOfWhatIsGone(t *testing.T) {
+	level.E2E(t)
 	needsRoot(t)
 	a, b := newNode(t, "a", nil), newNode(t, "b", nil)
 	for _, n := range []*node{a, b} {
@@ -243,6 +249,7 @@ func TestOwnerOfWhatIsGone(t *testing.T) {
 // TestDirectoryPassesOnItsGroup has a folder that belongs to a group: what is synchronised into it has to be the
 // group's as well, as if it had been made there.
 func TestDirectoryPassesOnItsGroup(t *testing.T) {
+	level.E2E(t)
 	needsRoot(t)
 	t.Parallel()
 	const group = 12345
@@ -279,6 +286,7 @@ func TestDirectoryPassesOnItsGroup(t *testing.T) {
 // TestKeptOwnerIsNotPassedOn has a directory pass on its group where ownership is kept: what an entry says counts for
 // more.
 func TestKeptOwnerIsNotPassedOn(t *testing.T) {
+	level.E2E(t)
 	needsRoot(t)
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"d/f": "f", "g": "g"}), newNode(t, "b", nil)

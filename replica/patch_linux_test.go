@@ -14,6 +14,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/folder"
+	"resonate/internal/level"
 )
 
 // A patchPair is two nodes with the large file "f". The user of a edits it, and b has had two versions, so that the
@@ -135,7 +136,7 @@ func TestPatchedImage(t *testing.T) {
 	p.must(errors.Join(os.WriteFile(grown, []byte(p.read(p.a)), 0o600), os.Truncate(grown, folder.MinThinned+2<<20), os.Rename(grown, p.a.path("f"))))
 	p.arrives()
 	p.edit(0)
-	converged(t, p.a, p.b)
+	sameFolders(t, p.a, p.b)
 	if p.wantPatches(3); strings.Contains(p.b.log.String(), "msg=published") {
 		t.Error("the receiver has published what it had received")
 	}
@@ -225,7 +226,7 @@ func TestPatchAfterARestart(t *testing.T) {
 	p := newPatchPair(t)
 	p.must(p.b.end())
 	p.b.start()
-	converged(t, p.a, p.b)
+	sameFolders(t, p.a, p.b)
 	p.edit(2 << 20)
 	p.wantPatches(1)
 	p.wantKept(p.earlier())
@@ -239,7 +240,7 @@ func TestUserMeetsAPatch(t *testing.T) {
 		p.writeAt(p.a, 3<<20, "of a")
 		until(t, "a conflict copy", func() bool { return len(p.b.tree().copies()) == 1 })
 		var found string
-		for _, content := range converged(t, p.a, p.b) {
+		for _, content := range sameFolders(t, p.a, p.b) {
 			found += content[3<<20:][:4] + content[5<<20:][:4]
 		}
 		if !strings.Contains(found, "of a") || !strings.Contains(found, "of b") {
@@ -254,6 +255,7 @@ func TestUserMeetsAPatch(t *testing.T) {
 
 // TestPatchedDatabase has SQLite change a database whose journal stays beside it, and read it at the receiver.
 func TestPatchedDatabase(t *testing.T) {
+	level.E2E(t)
 	skipLongPatches(t)
 	if _, err := exec.LookPath("sqlite3"); err != nil {
 		skip(t, "needs sqlite3")
@@ -274,7 +276,7 @@ func TestPatchedDatabase(t *testing.T) {
 	for i := 1; i <= 4; i++ {
 		sql(p.a.path("f"), fmt.Sprintf(`pragma journal_mode=persist; begin; update t set n = n-1 where id = 1;
 			update t set n = n+1 where id = %d; commit`, 700*i))
-		converged(t, p.a, p.b)
+		sameFolders(t, p.a, p.b)
 		p.arrives()
 		got := sql("-readonly", p.b.path("f"), "pragma integrity_check; select sum(n), min(n) from t")
 		if want := fmt.Sprint("ok\n300000|", 100-i); got != want {

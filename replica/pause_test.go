@@ -55,8 +55,8 @@ func TestPauseEndsAllExchange(t *testing.T) {
 	a.write("from-a", "a")
 	b.write("f", "by b")
 	b.write("from-b", "b")
-	a.flushed()
-	b.flushed()
+	settled(t, a)
+	settled(t, b)
 	if err := <-waited; !errors.Is(err, control.ErrPaused) {
 		t.Errorf("wait while paused: got %v, want ErrPaused", err)
 	}
@@ -70,7 +70,7 @@ func TestPauseEndsAllExchange(t *testing.T) {
 
 	b.resume()
 	b.wantPaused(false)
-	tr := converged(t, a, b)
+	tr := sameFolders(t, a, b)
 	if tr["from-a"] != "a" || tr["from-b"] != "b" || len(tr.copies()) != 1 {
 		t.Errorf("after it was resumed: got %q, want both nodes' files, and one conflict copy", tr)
 	}
@@ -119,7 +119,7 @@ func TestPauseEndsAtItsTime(t *testing.T) {
 		t.Errorf("another end: got %v until %v, want it since %v", again.Since, again.Until, p.Since)
 	}
 	a.write("f", "f")
-	a.flushed()
+	settled(t, a)
 	b.wantPaused(false)
 	holds(t, tree{"f": "f"}, a, b)
 	if _, err := b.replica().Pause(t.Context(), -time.Second); !errors.Is(err, control.ErrBadArgument) {

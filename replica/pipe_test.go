@@ -224,17 +224,6 @@ func (w *wire) cut() {
 	<-w.done
 }
 
-// acquainted waits until a session of the two is open: what is offered before that, nobody hears.
-func acquainted(a, b *node) {
-	a.t.Helper()
-	for _, n := range []*node{a, b} {
-		until(a.t, n.name+" has a peer", func() (has bool) {
-			n.inLoop(func(r *Replica) { has = len(r.peers) > 0 })
-			return has
-		})
-	}
-}
-
 func (w *wire) run(ctx context.Context, done chan struct{}) {
 	defer close(done)
 	for ctx.Err() == nil {

@@ -140,7 +140,6 @@ func TestOursWasSentBefore(t *testing.T) {
 	b.start()
 	w := connect(a, b)
 	holds(t, tree{"f": "f", secret: "of a"}, a, b)
-	a.flushed()
 	e := a.entry(secret)
 	w.cut()
 	if err := a.end(); err != nil {
@@ -161,7 +160,7 @@ func TestOursWasSentBefore(t *testing.T) {
 	b.remove(secret)
 	b.write("h", "h")
 	until(t, "a has h", func() bool { return a.tree()["h"] == "h" })
-	a.flushed()
+	settled(t, a)
 	if got := a.tree()[secret]; got != "changed" {
 		t.Errorf("at a: got %q, want what was written there", got)
 	}
@@ -178,7 +177,7 @@ func TestGitLeavesOursAlone(t *testing.T) {
 		skip(t, "no git: %v", err)
 	}
 	a := startNode(t, "a", tree{"f": "f"})
-	a.flushed()
+	settled(t, a)
 	if err := errors.Join(a.end(), os.Remove(a.path(folder.StateDir+"/.gitignore"))); err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ func TestLargeDirectoryIsDeletedInOneStep(t *testing.T) {
 	a.o.Burst = reconcile.Burst{Files: 1000, Share: 0.5}
 	a.start()
 	w := connect(a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 
 	steps, moves := a.counts("publish"), b.counts("apply.removeall")
 	a.takeOut("d")
@@ -27,12 +27,12 @@ func TestLargeDirectoryIsDeletedInOneStep(t *testing.T) {
 	}
 
 	a.moveIn(newDirectory(100))
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	w.cut()
 	a.takeOut("d")
 	b.write("d/f1", "changed meanwhile")
 	until(t, "both have published", func() bool { return !a.entry("d").Live() && b.entry("d/f1").Size > 1 })
-	a.committed()
+	settled(t, a)
 	a.kill()
 	a.start()
 	w.restore()
@@ -47,8 +47,7 @@ func TestKilledWhenADeletionWasTold(t *testing.T) {
 	a.o.Burst = reconcile.Burst{}
 	a.start()
 	connect(a, b)
-	converged(t, a, b)
-	a.committed()
+	sameFolders(t, a, b)
 	told := a.once("publish.pruned", func() {
 		for b.entry("d").Live() && t.Context().Err() == nil {
 			time.Sleep(time.Millisecond)

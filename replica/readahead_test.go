@@ -65,5 +65,5 @@ func TestWantedRangesComeFirst(t *testing.T) {
 	if same, _ := c.File().Stat(); err != nil || !os.SameFile(info, same) {
 		t.Errorf("the file at the path is another one: %v", err)
 	}
-	agreed(t, a, b)
+	settled(t, a, b)
 }

@@ -35,8 +35,8 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 			w.cut()
 			a.write("f", "a's")
 			b.write("f", "b's")
-			a.flushed()
-			b.flushed()
+			settled(t, a)
+			settled(t, b)
 			theirs := b.entry("f")
 			a.inLoop(func(r *Replica) {
 				got := r.conflictFacts(&incoming{path: "f", theirs: theirs}, r.tree.Get("f"))
@@ -87,7 +87,7 @@ func TestBaseOfWhatWasSavedOften(t *testing.T) {
 func TestContentThatIsGoneIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f"})
-	a.flushed()
+	settled(t, a)
 	a.inLoop(func(r *Replica) {
 		now := time.Now()
 		base, theirs := r.tree.Get("f"), &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1}}

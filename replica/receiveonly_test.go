@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // startReceiver starts a node that only receives.
@@ -58,29 +59,6 @@ func (n *node) aged(paths ...string) {
 	}
 }
 
-// agreed waits until all nodes have agreed on one tree and are quiet, whatever their folders hold.
-func agreed(t testing.TB, nodes ...*node) {
-	t.Helper()
-	eventually(t, "agreement", func() string {
-		roots := map[string]string{}
-		for _, n := range nodes {
-			n.inLoop(func(r *Replica) {
-				if r.busy(unsettled) || r.paths.count(inbound) > 0 {
-					roots["busy"] = n.name
-				}
-				for path := range r.paths.queues() {
-					roots[n.name+" "+path] = r.next(path, time.Now()).String()
-				}
-				roots[r.tree.Root().State.String()] += n.name
-			})
-		}
-		if len(roots) > 1 {
-			return fmt.Sprint(roots)
-		}
-		return ""
-	})
-}
-
 func TestReceiverHoldsWhatIsDoneHere(t *testing.T) {
 	t.Parallel()
 	base := tree{"edited": "e", "deleted": "d", "moved": "m", "mode": "o", "dir/x": "x", "dir/y": "y", "link": "-> edited"}
@@ -100,7 +78,7 @@ func TestReceiverHoldsWhatIsDoneHere(t *testing.T) {
 	b.wantLocals(want...)
 
 	// It counts for nothing: both are in sync, and nobody is waited for.
-	agreed(t, a, b)
+	settled(t, a, b)
 	for _, n := range []*node{a, b} {
 		if err := n.wait("", patience); err != nil {
 			t.Errorf("wait at %s: %v", n.name, err)
@@ -229,7 +207,7 @@ func TestPeersVersionOfAFileWithNamesThatAreHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	holds(t, tree{"f": "base", "g": "base"}, a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 }
 
 // Who fills a backup by hand before it meets its peers need not fetch what is the same.
@@ -244,7 +222,7 @@ func TestReceiverTakesUpWhatIsThere(t *testing.T) {
 	b.inLoop(func(r *Replica) { r.tick = 1 }) // as if it had been written long before it was read, and not a tick
 	b.wantLocals("d", "d/extra", "d/same", "other", "same")
 	w := connect(a, b)
-	agreed(t, a, b)
+	settled(t, a, b)
 	b.wantLocals("d/extra")
 	if got := w.blocks.Load(); got > int64(len(long)/2) {
 		t.Errorf("over block streams: got %d bytes, want less than a file that was there", got)
@@ -255,7 +233,7 @@ func TestReceiverTakesUpWhatIsThere(t *testing.T) {
 	if got := b.history()["other"]; !slices.Equal(got, []string{"b's"}) {
 		t.Errorf("history of the other: got %q, want what was there", got)
 	}
-	b.committed()
+	settled(t, b)
 	if found, _ := b.check(control.CheckOptions{Read: true}); len(found) > 0 {
 		t.Errorf("check: %q", found)
 	}
@@ -268,7 +246,7 @@ func TestReceiverRevertsMetadataAlone(t *testing.T) {
 	a.start()
 	w := connect(a, b)
 	holds(t, tree{"f": "f"}, a, b)
-	b.flushed() // else the event of its coming passes for one of a write by the user
+	settled(t, b) // else the event of its coming passes for one of a write by the user
 	w.cut()
 	if err := os.Chmod(b.path("f"), 0o600); err != nil {
 		t.Fatal(err)
@@ -352,7 +330,7 @@ func actAtRandom(rng *rand.Rand, a, b, special *node, also ...string) {
 	}
 	flush := func() {
 		for _, n := range nodes {
-			n.flushed()
+			settled(n.t, n)
 		}
 	}
 	for i := range 200 {
@@ -381,12 +359,10 @@ func actAtRandom(rng *rand.Rand, a, b, special *node, also ...string) {
 // somewhere in it, and once it is undone all are equal.
 func TestRandomHavocAtAReceiver(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	rng := rand.New(rand.NewPCG(seed, 0))
-	t.Logf("seed %d", seed)
+	rng := rand.New(rand.NewPCG(level.Seed(t), 0))
 	a, b, r := startNode(t, "a", nil), startNode(t, "b", nil), startReceiver(t, "r", nil)
 	actAtRandom(rng, a, b, r)
-	agreed(t, a, b, r)
+	settled(t, a, b, r)
 	for _, n := range []*node{a, b} {
 		for p, c := range n.tree() {
 			if strings.HasPrefix(c, "r ") {
@@ -401,7 +377,7 @@ func TestRandomHavocAtAReceiver(t *testing.T) {
 		}
 		return strings.Join(r.locals(), " ")
 	})
-	converged(t, a, b, r)
+	sameFolders(t, a, b, r)
 }
 
 func TestHeldIsNotReadAgain(t *testing.T) {
@@ -434,12 +410,12 @@ func TestHeldDirectoryIsLookedThroughOnce(t *testing.T) {
 	}
 	n.o.Mode = Receive
 	n.start()
-	n.flushed()
+	settled(t, n)
 	if err := os.RemoveAll(n.path("d")); err != nil {
 		t.Fatal(err)
 	}
 	n.wantLocals("d", "d/1", "d/2", "d/3")
-	n.flushed()
+	settled(t, n)
 	n.inLoop(func(r *Replica) {
 		lost := r.lostDirs()
 		lost.looked("d/1")
@@ -464,7 +440,7 @@ func TestConflictOverWhatIsHeld(t *testing.T) {
 	b.start()
 	connect(b, r)
 	until(t, "the later version is there", func() bool { return r.tree()["f"] == "b's" })
-	tr := converged(t, a, b, r)
+	tr := sameFolders(t, a, b, r)
 	if copies := tr.copies(); tr["f"] != "b's" || len(copies) != 1 || tr[copies[0]] != "a's" {
 		t.Errorf("got %q, want b's version, and a's beside it", tr)
 	}
@@ -492,7 +468,7 @@ func TestVersionAloneLeavesWhatIsHeld(t *testing.T) {
 	r.write("f", "by hand")
 	r.wantLocals("f")
 	connect(b, r)
-	agreed(t, a, b, r)
+	settled(t, a, b, r)
 	r.wantLocals("f")
 	if got := r.tree()["f"]; got != "by hand" {
 		t.Errorf("at the receiver: got %q, want what was held", got)
@@ -510,7 +486,7 @@ func TestDeletedOnBothSides(t *testing.T) {
 	b.wantLocals("d", "d/x", "f")
 	a.remove("f")
 	a.remove("d")
-	agreed(t, a, b)
+	settled(t, a, b)
 	b.wantLocals()
 	holds(t, tree{"g": "g"}, a, b)
 	if found, _ := b.check(control.CheckOptions{}); len(found) > 0 {

@@ -27,7 +27,6 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 			a, b := startNode(t, "a", tree{"kept": "kept"}), startNode(t, "b", nil)
 			w := connect(a, b)
 			holds(t, tree{"kept": "kept"}, a, b)
-			a.committed()
 			var broken, failed atomic.Bool
 			broken.Store(true)
 			a.on("commit.sync", func() error {
@@ -46,7 +45,7 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 			b.write("lost", "lost")
 			b.write("long", long)
 			holds(t, want, a, b)
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			until(t, "the sync has failed, and what was written is in doubt", func() (all bool) {
 				a.inLoop(func(r *Replica) {
 					all = failed.Load() && r.at("lost").is(inDoubt) && r.at("long").is(inDoubt) && r.at("own").is(inDoubt)
@@ -94,8 +93,7 @@ func TestDiskThatKeptAll(t *testing.T) {
 	want := tree{"short": "short", "long": long, "empty": ""}
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	connect(a, b)
-	converged(t, a, b)
-	a.committed()
+	sameFolders(t, a, b)
 	var failed atomic.Bool
 	a.on("commit.sync", func() error {
 		if len(a.tree()) >= len(want) && failed.CompareAndSwap(false, true) {

@@ -58,7 +58,6 @@ func TestKilledBeforeCommit(t *testing.T) {
 			a, b := startNode(t, "a", nil), startNode(t, "b", base)
 			w := connect(a, b)
 			holds(t, base, a, b)
-			a.committed()
 			killed := a.killBeforeCommit()
 			row.peer(b)
 			until(t, "a is killed", killed)
@@ -73,7 +72,7 @@ func TestKilledBeforeCommit(t *testing.T) {
 			if row.want != nil {
 				holds(t, row.want, a, b)
 			}
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			for _, p := range []string{"f", "d"} {
 				got, want := lstat(t, a.path(p)), lstat(t, b.path(p))
 				if got.Mode() != want.Mode() {
@@ -147,7 +146,6 @@ func TestLinkThatTheHistoryNeverTook(t *testing.T) {
 	b.remove("l")
 	b.write("l", "new")
 	holds(t, tree{"l": "new"}, a, b)
-	a.committed()
 	a.end()
 	a.on("history.move", nil)
 	a.start()
@@ -178,7 +176,7 @@ func TestBygoneTombstoneStaysDropped(t *testing.T) {
 		t.Errorf("got %v again, want nothing", got.Kind)
 	}
 	a.inLoop(func(r *Replica) { r.tree.Put("f", dead); r.touch("f") })
-	a.committed()
+	settled(t, a)
 	a.end()
 	a.start()
 	if got := a.entry("f"); got != nil {
@@ -196,8 +194,6 @@ func TestKilledBeforeADirectoryIsMade(t *testing.T) {
 			a, b := startNode(t, "a", tr), startNode(t, "b", nil)
 			w := connect(a, b)
 			holds(t, tr, a, b)
-			a.committed()
-			b.committed()
 			var armed atomic.Bool
 			stop := errors.New("no further")
 			b.on(at, func() error {
@@ -211,7 +207,7 @@ func TestKilledBeforeADirectoryIsMade(t *testing.T) {
 			w.cut() // so that it comes as one change
 			a.remove("k")
 			a.write("k/in", "in")
-			a.flushed()
+			settled(t, a)
 			w.restore()
 			until(t, "the file was taken away at b", armed.Load)
 			w.cut()
@@ -219,7 +215,7 @@ func TestKilledBeforeADirectoryIsMade(t *testing.T) {
 			b.on(at, nil)
 			b.on("commit.sync", nil)
 			b.start()
-			b.flushed()
+			settled(t, b)
 			if e := b.entry("k"); !e.Live() {
 				t.Errorf("k at b after the kill: got %+v, want what a has made of it", e)
 			}
@@ -240,8 +236,7 @@ func TestStartsWhateverIsTemporary(t *testing.T) {
 		t.Run(fmt.Sprint(failing), func(t *testing.T) {
 			t.Parallel()
 			a := startNode(t, "a", tree{"f": "content"})
-			a.flushed()
-			a.committed()
+			settled(t, a)
 			a.end()
 			tree{"parked/sub/in": "of a user", "alone": "of a user, too", "empty/": "", "build.part/in": "", "some.part": ""}.write(t, a.path(folder.TmpDir))
 			for _, l := range failing {
@@ -272,7 +267,6 @@ func TestKilledAfterSettingAside(t *testing.T) {
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, base, a, b)
-	a.committed()
 	w.cut()
 	a.inLoop(func(r *Replica) {
 		a.write("f", "edited")
@@ -289,7 +283,7 @@ func TestKilledAfterSettingAside(t *testing.T) {
 	})
 	a.kill()
 	a.start()
-	a.flushed()
+	settled(t, a)
 	w.restore()
 	eventually(t, "the agreed version is back, and the edit beside it", func() string {
 		if tr := a.tree(); tr["f"] != "agreed" || !hasContent(tr, "edited") {
@@ -297,7 +291,7 @@ func TestKilledAfterSettingAside(t *testing.T) {
 		}
 		return ""
 	})
-	if tr := converged(t, a, b); tr["f"] != "agreed" || !hasContent(tr, "edited") {
+	if tr := sameFolders(t, a, b); tr["f"] != "agreed" || !hasContent(tr, "edited") {
 		t.Errorf("got %v", tr)
 	}
 }
@@ -310,7 +304,6 @@ func TestKilledWhileAFetchedFileWaits(t *testing.T) {
 	a, b := startNode(t, "a", before), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, before, a, b)
-	b.committed()
 	writer, err := os.OpenFile(b.path("f"), os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -351,7 +344,7 @@ func TestKilledInAReadOnlyDirectory(t *testing.T) {
 	holds(t, base, a, b)
 	b.chmod("d", 0o555)
 	until(t, "d is read-only at a", func() bool { return lstat(t, a.path("d")).Mode().Perm() == 0o555 })
-	a.committed()
+	settled(t, a)
 	w.cut()
 	a.inLoop(func(r *Replica) {
 		_ = r.inWritable("d/f", func() error {
@@ -366,9 +359,9 @@ func TestKilledInAReadOnlyDirectory(t *testing.T) {
 		t.Fatalf("mode after the kill: got %o, want 755", got)
 	}
 	a.start()
-	a.flushed()
+	settled(t, a)
 	w.restore()
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	for _, n := range []*node{a, b} {
 		if got := lstat(t, n.path("d")).Mode().Perm(); got != 0o555 {
 			t.Errorf("mode at %s: got %o, want 555", n.name, got)

@@ -54,11 +54,11 @@ func TestConflictOfLinkedFiles(t *testing.T) {
 	a.write("f", "a's")
 	a.age("f", time.Now().Add(-time.Hour))
 	b.write("g", "b's")
-	a.flushed()
-	b.flushed()
+	settled(t, a)
+	settled(t, b)
 	w.restore()
 	eventually(t, "the copies are one file", func() string {
-		converged(t, a, b)
+		sameFolders(t, a, b)
 		copies := a.tree().copies()
 		for _, n := range []*node{a, b} {
 			if got := n.identities(); len(copies) != 2 || !strings.Contains(got, "f=g") || strings.Count(got, "=") != 2 {
@@ -142,7 +142,7 @@ func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
 					}
 				})
 				if restart {
-					b.committed()
+					settled(t, b)
 					b.end()
 					b.start()
 					connect(a, b)
@@ -253,7 +253,7 @@ func TestChangedUnderAnotherName(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	n.hardLink("f", "g")
 	until(t, "f and g are agreed to be one file", func() bool { e := n.entry("f"); return e != nil && !e.Link.IsZero() })
-	converged(t, n)
+	sameFolders(t, n)
 	outside := filepath.Join(filepath.Dir(n.dir), "outside")
 	if err := os.Link(n.path("f"), outside); err != nil {
 		t.Fatal(err)

@@ -29,7 +29,7 @@ func TestRenamedElsewhere(t *testing.T) {
 			until(t, "b knows all names", func() bool {
 				return len(b.elsewhere("")) == 2 && len(b.elsewhere("d")) == 1 && len(b.elsewhere("d/y")) == 1
 			})
-			agreed(t, a, b)
+			settled(t, a, b)
 			w.cut()
 			for _, names := range [][2]string{{"f", "g"}, {"g", "h"}, {"d", "e"}} {
 				if err := b.replica().Rename(t.Context(), names[0], names[1]); err != nil {
@@ -40,14 +40,14 @@ func TestRenamedElsewhere(t *testing.T) {
 				row.then(b)
 			}
 			a.write("stays", "three, and more") // the trees are not the same
-			a.flushed()
+			settled(t, a)
 			w.restore()
 			if !row.old {
 				row.then(b)
 			}
 			want := tree{"h": "one", "e/x": "two", "e/y/long": long, "stays": "three, and more"}
 			eventually(t, "the peer has all of it under the new names", func() string { return a.tree().diff(want) })
-			agreed(t, a, b)
+			settled(t, a, b)
 			until(t, "the old names are forgotten", func() (none bool) {
 				b.inLoop(func(r *Replica) { none = len(r.renames) == 0 })
 				return none

@@ -20,11 +20,11 @@ func conflicted(t *testing.T, p, of, bs string) (a, b *node, copied string) {
 	a.write(p, of)
 	a.age(p, time.Now().Add(-time.Hour))
 	b.write(p, bs)
-	a.flushed()
-	b.flushed()
+	settled(t, a)
+	settled(t, b)
 	w.restore()
 	eventually(t, "a conflict copy", func() string { return wantCopies(1, a, b) })
-	return a, b, converged(t, a, b).copies()[0]
+	return a, b, sameFolders(t, a, b).copies()[0]
 }
 
 func TestConflicts(t *testing.T) {
@@ -208,7 +208,7 @@ func TestResolveHalfWay(t *testing.T) {
 		t.Errorf("with a full history: got %v, want ENOSPC", err)
 	}
 	holds(t, want, a, b)
-	b.committed() // else the copy itself is as good as new after the crash
+	settled(t, b) // else the copy itself is as good as new after the crash
 	b.on("history.move", func() error {
 		b.dead.Store(true)
 		return errKilled
@@ -240,8 +240,8 @@ func TestResolveBesideABurst(t *testing.T) {
 			for path, content := range files(200, "content") {
 				a.write(path, content)
 			}
-			a.flushed()
-			agreed(t, a, b)
+			settled(t, a)
+			settled(t, a, b)
 			a.atOnce(func() {
 				for i := range 4 {
 					if err := os.RemoveAll(a.path(fmt.Sprintf("d%d", i))); err != nil {

@@ -36,16 +36,16 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 				return ""
 			})
 			a.write("node_modules/x", row.name)
-			a.flushed()
+			settled(t, a)
 			if got := a.agreed(); slices.Contains(got, "node_modules") || slices.Contains(got, "Büro") || !slices.Contains(got, "f") {
 				t.Fatalf("%s: got %q agreed, want f, and not what is left out", row.name, got)
 			}
-			a.committed()
+			settled(t, a)
 			if err := a.end(); err != nil {
 				t.Fatal(err)
 			}
 			a.start()
-			a.flushed()
+			settled(t, a)
 		}
 	}
 	a.write(rule, "node_modules/\n")
@@ -59,14 +59,14 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 func TestRulesWhileTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{rule: "x\n", "x": "x", "f": "f"})
-	a.flushed()
+	settled(t, a)
 	f, err := os.Create(a.path(rule))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
 	a.write("f", "changed")
-	a.flushed()
+	settled(t, a)
 	a.inLoop(func(r *Replica) { r.look(rule, false) })
 	if got := a.agreed(); slices.Contains(got, "x") {
 		t.Errorf("%q is agreed while the rules are being written", got)
@@ -77,7 +77,7 @@ func TestRulesWhileTheyAreSaved(t *testing.T) {
 	if _, err := f.WriteString("f\n"); err != nil {
 		t.Fatal(err)
 	}
-	a.flushed()
+	settled(t, a)
 	a.inLoop(func(r *Replica) { r.look(rule, false) })
 	f.Close() // of which no event tells
 	until(t, "the new rules count", func() bool { return slices.Contains(a.agreed(), "x") })
@@ -98,7 +98,7 @@ func TestOwnRulesAsTheyAreSaved(t *testing.T) {
 		}
 		a.write("x.tmp", text)
 		a.start()
-		a.flushed()
+		settled(t, a)
 		if got := a.agreed(); !slices.Equal(got, []string{"f"}) {
 			t.Errorf("%q: got %q agreed, want f alone", text, got)
 		}

@@ -96,7 +96,7 @@ func TestPutTogetherOrNot(t *testing.T) {
 			a := newNode(t, "a", ledger)
 			withLocks(a)
 			a.start()
-			a.flushed()
+			settled(t, a)
 			a.on(label, func() error { return syscall.EIO })
 			if err := a.putMany(pay, nil); !errors.Is(err, syscall.EIO) {
 				t.Fatalf("got %v", err)
@@ -106,7 +106,7 @@ func TestPutTogetherOrNot(t *testing.T) {
 			holds(t, ledger, a)
 			a.kill()
 			a.start()
-			a.flushed()
+			settled(t, a)
 			holds(t, ledger, a)
 		})
 	}
@@ -120,15 +120,14 @@ func TestPutTogetherSurvivesAKill(t *testing.T) {
 			a := newNode(t, "a", ledger)
 			withLocks(a)
 			a.start()
-			a.flushed()
-			a.committed()
+			settled(t, a)
 			a.once(label, func() { a.dead.Store(true) })
 			err := a.putMany(pay, nil)
 			a.kill()
 			a.on(label, nil)
 			a.start()
-			a.flushed()
-			got := converged(t, a)
+			settled(t, a)
+			got := sameFolders(t, a)
 			if got.diff(paid) != "" && (err == nil || got.diff(ledger) != "") {
 				t.Errorf("after %v, neither all nor nothing: %v", err, got)
 			}

@@ -58,8 +58,7 @@ func TestPutSurvivesAKill(t *testing.T) {
 	a := newNode(t, "a", tree{"f": "old"})
 	withLocks(a)
 	a.start()
-	a.flushed()
-	a.committed()
+	settled(t, a)
 	want := make(map[string]string)
 	for _, path := range []string{"f", "new/g"} {
 		if _, _, err := a.put(control.FilePut{Path: path}, "content of "+path); err != nil {
@@ -69,7 +68,7 @@ func TestPutSurvivesAKill(t *testing.T) {
 	}
 	a.kill()
 	a.start()
-	a.flushed()
+	settled(t, a)
 	for path, hash := range want {
 		if e := a.entry(path); e == nil || e.Hash().String() != hash {
 			t.Errorf("%s: got %+v, want %s", path, e, hash)
@@ -86,7 +85,7 @@ func TestPutAsksThePeers(t *testing.T) {
 	withLocks(a)
 	a.start()
 	connect(a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	var before, after uint64
 	a.inLoop(func(r *Replica) { before = r.lastBarrier })
 	if _, _, err := a.put(control.FilePut{Path: "f"}, "new"); err != nil {

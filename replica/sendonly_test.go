@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/merkle"
 )
 
@@ -145,7 +146,7 @@ func TestSenderTellsNoMoreThanItsChange(t *testing.T) {
 	connect(a, b)
 	eventually(t, "all is at the peer", func() string { return b.tree().diff(files(200, "content")) })
 	files(200, "by b").write(t, b.dir)
-	b.flushed()
+	settled(t, b)
 	until(t, "the sender knows", func() bool { return len(a.untaken()) == 200 })
 	standStill(t, a, b)
 	announced := func() (n uint64) {
@@ -262,15 +263,14 @@ func TestSenderPassesNothingOn(t *testing.T) {
 // Two nodes edit and meet, while a third one edits and only sends: nobody but its own user changes anything there, the talk comes to an
 // end, and once it takes part again all are equal, and what it had last is not lost.
 func TestRandomEditsAtASender(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
-	seed := rand.Uint64()
-	rng := rand.New(rand.NewPCG(seed, 0))
-	t.Logf("seed %d", seed)
+	rng := rand.New(rand.NewPCG(level.Seed(t), 0))
 	a, b, s := startNode(t, "a", nil), startNode(t, "b", nil), newSender(t, "s", nil)
 	s.start()
 	alone := t.TempDir() // where the same is done as at the sender
 	actAtRandom(rng, a, b, s, alone)
-	agreed(t, a, b)
+	settled(t, a, b)
 	standStill(t, a, b, s)
 	for _, n := range []*node{a, b, s} {
 		until(t, n.name+" is in sync", func() bool { return n.status().State == "in sync" })
@@ -287,7 +287,7 @@ func TestRandomEditsAtASender(t *testing.T) {
 	}
 	s.o.Mode = Both
 	s.start()
-	converged(t, a, b, s)
+	sameFolders(t, a, b, s)
 	for p, c := range last {
 		if strings.HasPrefix(c, "s ") && !s.keeps(c) && !a.keeps(c) && !b.keeps(c) {
 			t.Errorf("%q, which the sender had at %s, is lost", c, p)

@@ -14,6 +14,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/fusefs/foldtest"
+	"resonate/internal/level"
 )
 
 // newFolding makes a node, not started, on a file system that takes FOO and foo for one, and refuses names with a colon.
@@ -88,6 +89,7 @@ var big = strings.Repeat("a long file, which is not sent along but fetched in bl
 // TestTwinsOnAFoldingDisk has names that are one on the disk of the node in the middle go through it: it has one of them, tells the
 // other, and the third node gets both.
 func TestTwinsOnAFoldingDisk(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -139,6 +141,7 @@ func TestTwinsOnAFoldingDisk(t *testing.T) {
 
 // TestTwinGivesWay has the twin that is on disk go, in each way it can: the other one takes its place.
 func TestTwinGivesWay(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -186,6 +189,7 @@ func TestTwinGivesWay(t *testing.T) {
 
 // TestRespelled has a name respelled, on either side: the content stays, under the new spelling.
 func TestRespelled(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	base := tree{"foo": "content", "dir/a": "1", "dir/sub/b": "2"}
 	want := tree{"FOO": "content", "Dir/a": "1", "Dir/sub/b": "2"}
@@ -195,7 +199,7 @@ func TestRespelled(t *testing.T) {
 		do   func(a, b *node)
 	}{
 		{"elsewhere", false, func(a, _ *node) { a.rename("foo", "FOO"); a.rename("dir", "Dir") }},
-		{"elsewhere, while away", true, func(a, _ *node) { a.rename("foo", "FOO"); a.rename("dir", "Dir"); a.flushed() }},
+		{"elsewhere, while away", true, func(a, _ *node) { a.rename("foo", "FOO"); a.rename("dir", "Dir"); settled(t, a) }},
 		{"here", false, func(_, b *node) {
 			for from, to := range map[string]string{"foo": "FOO", "dir": "Dir"} { // rename(2) does nothing where both are one
 				b.rename(from, "through")
@@ -234,6 +238,7 @@ func TestRespelled(t *testing.T) {
 
 // TestRespelledAtACrash has a folding node die in the midst of a case-only rename that a peer has made.
 func TestRespelledAtACrash(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for _, label := range []beneath.Label{"apply.respell", "apply.rename", "commit.sync"} {
 		t.Run(string(label), func(t *testing.T) {
@@ -242,7 +247,6 @@ func TestRespelledAtACrash(t *testing.T) {
 			a, b := startNode(t, "a", base), startFolding(t, "b", nil)
 			w := connect(a, b)
 			holds(t, base, a, b)
-			b.committed()
 			b.on(label, func() error {
 				b.dead.Store(true)
 				return errKilled
@@ -261,6 +265,7 @@ func TestRespelledAtACrash(t *testing.T) {
 
 // TestRefusedNamesAreShelved has names that the disk of the node in the middle refuses go through it.
 func TestRefusedNamesAreShelved(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	base := tree{"a:b": "content", "d:/x": "1", "d:/y/z": big, "fine": "fine"}
 	a, b, c := startNode(t, "a", base), startFolding(t, "b", nil), startNode(t, "c", nil)
@@ -290,6 +295,7 @@ func TestRefusedNamesAreShelved(t *testing.T) {
 
 // TestRefusedDirectoryIsGoneLast is TestDirectoryIsGoneLast where the disk has no such name.
 func TestRefusedDirectoryIsGoneLast(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	goneLast(t, startFolding(t, "a", tree{"stays": "s"}), "d:")
 }
@@ -297,13 +303,14 @@ func TestRefusedDirectoryIsGoneLast(t *testing.T) {
 // TestShelvedOverARestart has a folding node killed and started again: nothing is deleted or overwritten, all is told as before,
 // and what was on the shelf is put in place when it can be.
 func TestShelvedOverARestart(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	base := tree{"FOO": "of FOO", "foo": "of foo", "a:b": "refused", "Dir/a": "1", "dir/a": "2"}
 	a, b, c := startNode(t, "a", base), startFolding(t, "b", nil), newNode(t, "c", nil)
 	w := connect(a, b)
 	until(t, "the trees are equal", func() bool { return a.status().Roots == b.status().Roots && len(b.status().Problems) == 3 })
 	before := b.tree()
-	b.committed()
+	settled(t, b)
 	b.kill()
 	w.cut()
 	a.write("foo", "edited by a")
@@ -333,6 +340,7 @@ func TestShelvedOverARestart(t *testing.T) {
 // TestTwinMadeHere has a user of a folding node make a name that a peer makes otherwise at the same time, and edit through the
 // spelling that is not here.
 func TestTwinMadeHere(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startFolding(t, "b", nil)
 	w := connect(a, b)
@@ -340,8 +348,8 @@ func TestTwinMadeHere(t *testing.T) {
 	w.cut()
 	a.write("Readme", "by a")
 	b.write("README", "by b")
-	a.flushed()
-	b.flushed()
+	settled(t, a)
+	settled(t, b)
 	w.restore()
 	holds(t, tree{"Readme": "by a", "README": "by b"}, a)
 	b.tells("Readme", true)
@@ -365,6 +373,7 @@ func TestTwinMadeHere(t *testing.T) {
 // TestRandomTwins has names that fold written, renamed and removed at random on both sides of a folding node, and on it: the trees become
 // equal, the others hold all, and the folding node, which is killed once, one of each name.
 func TestRandomTwins(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -397,7 +406,7 @@ func TestRandomTwins(t *testing.T) {
 					bc.restore()
 				default:
 					if rnd.IntN(4) == 0 {
-						n.flushed()
+						settled(t, n)
 					}
 				}
 			}

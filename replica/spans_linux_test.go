@@ -80,7 +80,7 @@ func TestMountedWriteIsReadAlone(t *testing.T) {
 	a := startNode(t, "a", nil)
 	data := []byte(noise(1, size))
 	a.write("f", string(data))
-	a.flushed()
+	settled(t, a)
 	until(t, "it was read when nobody wrote to it any more", func() (done bool) {
 		a.inLoop(func(r *Replica) {
 			r.tick = 0 // as if it had been written long before it was read
@@ -96,7 +96,7 @@ func TestMountedWriteIsReadAlone(t *testing.T) {
 		w.close()
 		a.replica().Wrote("f")
 		until(t, "the change is published", func() bool { return a.entry("f").Content != known })
-		a.flushed()
+		settled(t, a)
 		if n := bytesRead(t) - before; n > size/4 {
 			t.Errorf("change %d: %d bytes were read of a file of %d for one that was written", i, n, size)
 		}
@@ -118,7 +118,7 @@ func TestMountAndOthersWrite(t *testing.T) {
 	a := startNode(t, "a", nil)
 	path, r := a.path("f"), a.replica()
 	a.write("f", noise(1, size))
-	a.flushed()
+	settled(t, a)
 	a.inLoop(func(r *Replica) { r.tick = 0 })
 	at := func() int64 { return random.Int64N(size) }
 	others := func() { // by another process, which sees to it that the times are as they were
@@ -192,7 +192,7 @@ func readAsFound(t *testing.T, n *node, path string) merkle.BlockList {
 func TestOpenFileIsKnownForNow(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "0"})
-	a.flushed()
+	settled(t, a)
 	f, err := os.OpenFile(a.path("f"), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)

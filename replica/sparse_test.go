@@ -130,7 +130,7 @@ func TestSparseFile(t *testing.T) {
 	}
 	a.start()
 	connect(a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	if got, want := b.r.Load().receiver.Received.Load(), int64(2*merkle.MaxBlock+some); got > want {
 		t.Errorf("%d bytes came in, want at most %d", got, want)
 	}
@@ -143,7 +143,7 @@ func TestSparseFile(t *testing.T) {
 	if _, err := a.replica().Restore(t.Context(), "sparse", time.Time{}); err != nil {
 		t.Fatal(err)
 	}
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	for _, n := range []*node{a, b} {
 		eventually(t, "the file is at "+n.name, func() string {
 			if info, err := os.Stat(n.path("sparse")); err != nil || info.Size() != size {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 // TestSpecialFiles has what cannot be synchronised in the folder: it is told, stays where it is, and hinders nothing else.
@@ -43,6 +45,7 @@ func TestSpecialFiles(t *testing.T) {
 			l.Close()
 		}},
 		{"device", func(t *testing.T, full string) {
+			level.E2E(t)
 			needsRoot(t)
 			if err := unix.Mknod(full, unix.S_IFCHR|0o600, int(unix.Mkdev(1, 3))); err != nil {
 				skip(t, "no devices here: %v", err)
@@ -118,7 +121,7 @@ func TestPipeWhereADirectoryWas(t *testing.T) {
 		}
 		return len(why.Incoming) > 0 && why.Incoming[0].Waits != ""
 	})
-	a.flushed()
+	a.awaitRead()
 	if err := os.Remove(a.path("d")); err != nil {
 		t.Fatal(err)
 	}

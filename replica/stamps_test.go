@@ -140,7 +140,7 @@ func TestStampsAfterStateWasRestored(t *testing.T) {
 			if row.connected {
 				w.restore()
 				until(t, "connected", func() bool { return len(b.status().Peers) == 1 })
-				tr := converged(t, a, b)
+				tr := sameFolders(t, a, b)
 				if tr["f"] != "3" {
 					t.Errorf("after the restored state met the peer: got %v, want 3", tr)
 				}
@@ -149,16 +149,16 @@ func TestStampsAfterStateWasRestored(t *testing.T) {
 				if e := b.entry("f"); e.Version.Stamp <= seen {
 					t.Errorf("stamp of the edit: got %d, want above %d, which b has seen", e.Version.Stamp, seen)
 				}
-				if got := converged(t, a, b)["f"]; got != "4" {
+				if got := sameFolders(t, a, b)["f"]; got != "4" {
 					t.Errorf("f: got %q, want 4", got)
 				}
 				return
 			}
 			a.write("f", "other")
-			a.flushed()
+			settled(t, a)
 			w.restore()
 			eventually(t, "both are equal", func() string { return b.tree().diff(a.tree()) })
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			for _, c := range []string{"other", "3"} { // one of them may look as if it had seen the other
 				if !a.keeps(c) && !b.keeps(c) {
 					t.Errorf("%q is lost: %v, histories %v and %v", c, a.tree(), a.history(), b.history())

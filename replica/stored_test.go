@@ -14,7 +14,7 @@ import (
 func TestLoadUndoesSave(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
-	n.flushed()
+	settled(t, n)
 	n.inLoop(func(r *Replica) {
 		e, disk := r.tree.Get("f"), r.diskAt("f")
 		for bits := range 1 << 8 {
@@ -83,7 +83,7 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 			until(t, "b knows all files", func() bool { return b.status().Files == 200 && b.status().State == "in sync" })
 			w.cut()
 			row.do(a, b)
-			b.flushed()
+			settled(t, b)
 			var want string
 			answer := func() string { why := b.why(path); return why.State + ": " + why.Next }
 			until(t, "the state is "+row.state, func() bool {
@@ -91,10 +91,10 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 				want = answer()
 				return b.why(path).State == row.state && want == before
 			})
-			for _, stop := range []func(){func() { b.committed(); b.kill() }, func() { _ = b.end() }} {
+			for _, stop := range []func(){func() { settled(t, b); b.kill() }, func() { _ = b.end() }} {
 				stop()
 				b.start()
-				b.flushed()
+				settled(t, b)
 				eventually(t, "the same answer", func() string {
 					if got := answer(); got != want {
 						return fmt.Sprintf("got %q, want %q", got, want)

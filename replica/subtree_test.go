@@ -25,7 +25,7 @@ func TestSubtreeIsPublishedInOneStep(t *testing.T) {
 		a.start()
 		connect(a, b)
 		if !scan {
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			a.moveIn(tr)
 		}
 		holds(t, tr, a, b)
@@ -39,7 +39,7 @@ func TestSubtreeIsPublishedInOneStep(t *testing.T) {
 func TestCheckWhileASubtreeIsRead(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", nil)
-	a.flushed()
+	settled(t, a)
 	a.inLoop(func(r *Replica) { r.eventLane.reading = true })
 	a.moveIn(tree{"d/f": "1"})
 	a.wantCheck(control.CheckOptions{})
@@ -50,7 +50,7 @@ func TestChangesWhileASubtreeIsRead(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	connect(a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	a.inLoop(func(r *Replica) { r.eventLane.reading = true })
 	a.moveIn(tree{"d/stays": "1", "d/edited": "2", "d/deleted": "3", "d/renamed": "4"})
 	var taken []hashJob
@@ -121,7 +121,7 @@ func TestTextsOfASubtreeAreKeptFromMemory(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "first"}), startNode(t, "b", nil)
 	connect(a, b)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	for _, n := range []*node{a, b} {
 		until(t, n.name+" has listed what it keeps", func() (done bool) {
 			n.inLoop(func(r *Replica) {
@@ -133,7 +133,7 @@ func TestTextsOfASubtreeAreKeptFromMemory(t *testing.T) {
 	}
 	tr := tree{"d/one": "a text\n", "d/sub/two": "another\n"}
 	a.moveIn(tr)
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	for _, n := range []*node{a, b} {
 		n.inLoop(func(r *Replica) {
 			if r.at("d/one").is(baseUnkept) || r.at("d/sub/two").is(baseUnkept) {

@@ -76,7 +76,7 @@ func TestUserWritesAtTheSwap(t *testing.T) {
 				}
 				return ""
 			})
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			eventually(t, "no temporary files", func() string { return leftovers(a, b) })
 		})
 	}
@@ -97,12 +97,12 @@ func TestUserWritesInAReadOnlyDirectory(t *testing.T) {
 			w := connect(a, b)
 			holds(t, base, a, b)
 			b.chmod("d", 0o555)
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			w.cut()
 			a.chmod("d", 0o755)
 			peer(a)
 			a.chmod("d", 0o555)
-			a.flushed()
+			settled(t, a)
 			write := sync.OnceFunc(func() { b.write("d/f", "the user's") })
 			asUser := func() error { // root may write anywhere
 				if lstat(t, b.path("d")).Mode().Perm() == 0o555 {
@@ -115,7 +115,7 @@ func TestUserWritesInAReadOnlyDirectory(t *testing.T) {
 			b.on("apply.back", asUser)
 			w.restore()
 			until(t, "the user's text is at the peer", func() bool { return hasContent(a.tree(), "the user's") })
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			a.chmod("d", 0o755) // so that it can be removed
 			b.chmod("d", 0o755)
 		})
@@ -184,7 +184,7 @@ func TestWriterThatEndsLetsTheSwapGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "one copy", func() string { return wantCopies(1, a, b) })
-	tr := converged(t, a, b)
+	tr := sameFolders(t, a, b)
 	if tr["f"] != "the writer's" || !hasContent(tr, "the peer's") {
 		t.Errorf("got %v, want the later writer's under the name and the peer's beside it", tr)
 	}
@@ -244,7 +244,7 @@ func TestUserWritesAtTheSwapAndAfter(t *testing.T) {
 			a.write("f", "the peer's")
 			until(t, "it was put back", func() bool { return swaps.Load() >= 2 })
 			eventually(t, "what came last is at the path", func() string {
-				if got := converged(t, a, b); got["f"] != row.want {
+				if got := sameFolders(t, a, b); got["f"] != row.want {
 					return fmt.Sprintf("the folders hold %v", got)
 				}
 				return ""
@@ -268,7 +268,6 @@ func TestKilledWhileASwapIsUndone(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, tree{"f": "base"}, a, b)
-	b.committed()
 	var swaps atomic.Int32
 	b.on("apply.swap", func() error {
 		switch swaps.Add(1) {

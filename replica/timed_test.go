@@ -18,7 +18,7 @@ func TestBuiltDirectoryIsNotListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.start()
-	a.flushed()
+	settled(t, a)
 	connect(a, b)
 	holds(t, tree{"d/f": "content"}, a, b)
 	b.inLoop(func(r *Replica) {
@@ -46,7 +46,6 @@ func TestGoneBeforeItsDirectoryIsWatched(t *testing.T) {
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, base, a, b)
-	b.flushed()
 	b.inLoop(func(r *Replica) {
 		away := filepath.Join(t.TempDir(), "d")
 		err := errors.Join(os.Rename(b.path("d"), away), os.Remove(filepath.Join(away, "gone")), os.Rename(away, b.path("d")))

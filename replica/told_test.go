@@ -74,7 +74,6 @@ func TestToldIsKnown(t *testing.T) {
 			a, b := startNode(t, "a", base), startNode(t, "b", nil)
 			w := connect(a, b)
 			holds(t, base, a, b)
-			a.committed()
 			a.on("commit.index", func() error { return errKilled })
 			if row.own != nil {
 				row.own(a)
@@ -102,7 +101,6 @@ func TestMetadataThatWereToldAreKnown(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "f", "d/x": "x"}), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, tree{"f": "f", "d/x": "x"}, a, b)
-	a.committed()
 	a.on("commit.index", func() error { return errKilled })
 	was := lstat(t, a.path("f")).Mode()
 	a.chmod("f", 0o600)
@@ -112,7 +110,7 @@ func TestMetadataThatWereToldAreKnown(t *testing.T) {
 	}
 	until(t, "the file's mode is at b", has(b, "f", 0o600))
 	until(t, "the directory's mode is at a", has(a, "d", 0o700))
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	w.cut()
 	a.kill()
 	a.chmod("f", was.Perm())
@@ -122,7 +120,7 @@ func TestMetadataThatWereToldAreKnown(t *testing.T) {
 	w.restore()
 	until(t, "the file's mode is what a's user left", has(b, "f", was.Perm()))
 	until(t, "the directory's mode is what a's user left", has(b, "d", 0o755))
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	if !has(a, "f", was.Perm())() || !has(a, "d", 0o755)() {
 		t.Error("a has not what its user left")
 	}
@@ -143,7 +141,7 @@ func TestImpliedDirectoryThatIsTold(t *testing.T) {
 		r.paths.setChange("d", &change{path: "d", attrs: &attrs, disk: r.diskAt("d"), cause: reconcile.Implied})
 		r.take(&incoming{path: "d", theirs: e})
 	})
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	if e := b.entry("d"); e.Mode != 0o700 {
 		t.Errorf("mode of the directory: got %o, want 700", e.Mode)
 	}
@@ -159,14 +157,14 @@ func TestDeletionsThatAreYetToCome(t *testing.T) {
 	holds(t, base, a, b)
 	w.cut()
 	a.remove("d")
-	a.flushed()
+	settled(t, a)
 	gone := a.entry("d")
 	b.inLoop(func(r *Replica) { r.take(&incoming{path: "d", theirs: gone}) })
 	until(t, "b has the deletion of the directory", func() bool { e := b.entry("d"); return e != nil && !e.Live() })
-	b.committed()
+	settled(t, b)
 	b.kill()
 	b.start()
-	b.flushed()
+	settled(t, b)
 	b.inLoop(func(r *Replica) {
 		r.lastChange = time.Time{} // all has settled
 		r.settleDirs(time.Now())
@@ -206,7 +204,7 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 	holds(t, base, a, b)
 	w.cut()
 	a.remove("d")
-	a.flushed()
+	settled(t, a)
 	gone := a.entry("d")
 	b.inLoop(func(r *Replica) { r.take(&incoming{path: "d", theirs: gone}) })
 	until(t, "b has the deletion of the directory", func() (has bool) {
@@ -235,7 +233,7 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 func TestDirectoryGoesAfterItsContent(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"d/e/x": "x", "d/y": "y"})
-	a.flushed()
+	settled(t, a)
 	a.inLoop(func(r *Replica) {
 		waits := &change{path: "d/e/x"}
 		r.paths.setChange(waits.path, waits)

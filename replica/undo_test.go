@@ -2,12 +2,14 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"os"
+	"testing"
+
 	"resonate/beneath"
 	"resonate/ignore"
-	"testing"
 
 	"resonate/locking"
 	"resonate/merkle"
@@ -55,7 +57,7 @@ func TestUndo(t *testing.T) {
 	holds(t, installed, a, b)
 	before := a.state()
 	id := a.undoable("", a.ruin)
-	a.flushedAll()
+	a.awaitRead()
 	if err := a.replica().UndoBatch(t.Context(), id); err != nil {
 		t.Fatal(err)
 	}
@@ -73,8 +75,8 @@ func TestUndo(t *testing.T) {
 	}
 }
 
-// flushedAll waits until a node has read all that was changed in its folder.
-func (n *node) flushedAll() {
+// awaitRead waits until a node has read all that was changed in its folder. It is for a node that cannot settle yet.
+func (n *node) awaitRead() {
 	n.t.Helper()
 	if err := n.replica().AwaitRead(n.t.Context(), locking.Scope{Kind: locking.Tree}); err != nil {
 		n.t.Fatal(err)
@@ -94,7 +96,7 @@ func TestUndoAwaitsPeers(t *testing.T) {
 	if err := os.Rename(b.path("moved"), b.path("there")); err != nil {
 		t.Fatal(err)
 	}
-	b.flushed()
+	settled(t, b)
 	until(t, "the peer's change waits", func() (waits bool) {
 		a.inLoop(func(r *Replica) { waits = len(r.at("edited").incoming) > 0 })
 		return waits
@@ -120,8 +122,7 @@ func TestUndoSurvivesAKill(t *testing.T) {
 				t.Fatal(err)
 			}
 			a.start()
-			a.flushed()
-			a.committed()
+			settled(t, a)
 			before, want := a.state(), a.tree()
 			id := a.undoable("", a.ruin)
 			killed := a.once(label, func() { a.dead.Store(true) })
@@ -130,7 +131,8 @@ func TestUndoSurvivesAKill(t *testing.T) {
 			a.kill()
 			a.on(label, nil)
 			a.start()
-			if err := a.replica().UndoBatch(t.Context(), id); err != nil {
+			// As an unlock does.
+			if err := errors.Join(a.replica().UndoBatch(t.Context(), id), a.replica().EndBatch(t.Context(), id)); err != nil {
 				t.Fatal(err)
 			}
 			holds(t, want, a)
@@ -153,7 +155,7 @@ func TestUndoRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.start()
-	a.flushed()
+	settled(t, a)
 	hold := func(dir string) error {
 		return a.replica().HoldUndoable(t.Context(), locking.RequestID{3}, locking.Scope{Kind: locking.Tree, Path: dir})
 	}
@@ -175,7 +177,7 @@ func TestUndoableIsOfferedToNobody(t *testing.T) {
 	holds(t, tree{"f": "before"}, a, b)
 	film := strings.Repeat(noise(1, 1<<20), 2*longFile>>20)
 	id := a.undoable("", func() { a.write("film", film) })
-	a.flushedAll()
+	a.awaitRead()
 	a.inLoop(func(r *Replica) {
 		if o := r.offers.earlier; o == nil || len(o.told) > 0 {
 			t.Errorf("got %+v, want an offer that nobody was told of", o)

@@ -34,8 +34,8 @@ func TestWhatComesBackIsLookedAt(t *testing.T) {
 			if row.then != nil {
 				row.then(b)
 			}
-			b.flushed()
-			converged(t, a, b)
+			settled(t, b)
+			sameFolders(t, a, b)
 			if err := os.Rename(outside, b.path(row.path)); err != nil {
 				t.Fatal(err)
 			}

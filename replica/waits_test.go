@@ -50,7 +50,7 @@ func TestFileTakesThePlaceOfItsDirectory(t *testing.T) {
 			holds(t, row.base, a, b)
 			w.cut()
 			row.change(a)
-			a.flushed()
+			settled(t, a)
 			w.restore()
 			eventually(t, "b is as a", func() string {
 				b.inLoop(func(r *Replica) {

@@ -25,25 +25,24 @@ func TestKilledAfterLettingOut(t *testing.T) {
 		{"new file in a new directory", func(a *node) { a.write("e/new", "new") }, "e/new", tree{"f": "base", "e/new": "on top", "d/in": "inside", "rest": "rest"}},
 		{"renamed file", func(a *node) { a.rename("f", "g") }, "g", tree{"g": "on top", "d/in": "inside", "rest": "rest"}},
 		{"renamed directory", func(a *node) { a.rename("d", "e") }, "e/in", tree{"f": "base", "e/in": "on top", "rest": "rest"}},
-		{"edited, and renamed", func(a *node) { a.write("f", "edited"); a.flushed(); a.rename("f", "g") }, "g", tree{"g": "on top", "d/in": "inside", "rest": "rest"}},
+		{"edited, and renamed", func(a *node) { a.write("f", "edited"); settled(t, a); a.rename("f", "g") }, "g", tree{"g": "on top", "d/in": "inside", "rest": "rest"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			a, b := startNode(t, "a", base), startNode(t, "b", nil)
 			w := connect(a, b)
 			holds(t, base, a, b)
-			a.committed()
 			a.on("commit.sync", func() error { return errors.New("not yet") })
 			row.here(a)
 			until(t, "b has it", func() bool { return b.entry(row.path).Live() && b.entry(row.path).Version.Author == a.replica().self })
-			converged(t, a, b)
+			sameFolders(t, a, b)
 			w.cut()
 			a.kill()
 			b.write(row.path, "on top")
-			b.flushed()
+			settled(t, b)
 			a.on("commit.sync", nil)
 			a.start()
-			a.flushed()
+			settled(t, a)
 			w.restore()
 			holds(t, row.want, a, b)
 		})
@@ -72,7 +71,6 @@ func TestPutThatNobodyKnowsOfIsUndone(t *testing.T) {
 			a.start()
 			w := connect(a, b)
 			holds(t, tree{"f": "base"}, a, b)
-			a.committed()
 			w.cut()
 			a.on(row.at, func() error {
 				a.dead.Store(true)
@@ -90,7 +88,7 @@ func TestPutThatNobodyKnowsOfIsUndone(t *testing.T) {
 			}
 			if row.peer {
 				b.write(row.path, "of the peer")
-				b.flushed()
+				settled(t, b)
 				want[row.path] = "of the peer"
 			}
 			a.start()

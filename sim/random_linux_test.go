@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // unsound are the parts of the world in which the product still fails now and then. docs/simulator.md has the seeds.
@@ -100,6 +102,7 @@ func TestRandomClusters(t *testing.T) {
 // TestOneSeedOneRun runs 100 seeds in two processes, in opposite orders. So each seed follows other runs in each, and
 // the first and the last follow none in one of them.
 func TestOneSeedOneRun(t *testing.T) {
+	level.E2E(t)
 	const seeds = 100
 	var forth, back worker
 	defer forth.stop()

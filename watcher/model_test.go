@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // replica is the simplest reader: it keeps what it saw at each path, and looks again only where it is told to.
@@ -157,7 +159,7 @@ func TestModel(t *testing.T) {
 		{"limit and overflows", true, 12},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			seed := rand.Uint64()
+			seed := level.Seed(t)
 			rnd := rand.New(rand.NewPCG(seed, 0))
 			r := newRig(t, nil, func(w *Watcher) {
 				if tt.limit > 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // within bounds everything that is waited for. Only what never comes takes as long.
@@ -24,6 +25,7 @@ const within = 3 * time.Minute
 // TestJourneys goes the ways of a user in Chromium, on the page of a machine that shares a folder with another one: two
 // daemons, and a third one that is invited.
 func TestJourneys(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 func TestParseRefuses(t *testing.T) {
@@ -20,6 +22,7 @@ func TestParseRefuses(t *testing.T) {
 
 // TestCp runs a workload from end to end with the simplest of the tools.
 func TestCp(t *testing.T) {
+	level.E2E(t)
 	o, err := parse([]string{"-tools", "cp", "-cases", "small", "-files", "20000,10000", "-quick"}, os.Stderr)
 	must(t, err)
 	o.work = t.TempDir()

@@ -11,11 +11,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // TestRandomOperationsAlone has one user work on one of three nodes, while a daemon is killed and started again and
 // again. At the end all folders have exactly what that user left: nothing that was deleted or moved comes back.
 func TestRandomOperationsAlone(t *testing.T) {
+	level.Soak(t)
 	if testing.Short() {
 		t.Skip("takes some seconds for each seed")
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // nobody is the user that owns nothing.
@@ -93,6 +94,7 @@ func (d *daemon) noProblems() {
 }
 
 func TestFullDisk(t *testing.T) {
+	level.E2E(t)
 	needRoot(t)
 	c := newCluster(t)
 	a := c.add("a")
@@ -128,6 +130,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 func TestReadOnlyFolder(t *testing.T) {
+	level.E2E(t)
 	needRoot(t)
 	c := newCluster(t)
 	a := c.add("a")
@@ -185,6 +188,7 @@ func commandAs(exe string, uid uint32, args ...string) *exec.Cmd {
 }
 
 func TestUnreadableFile(t *testing.T) {
+	level.E2E(t)
 	needRoot(t)
 	c := newCluster(t)
 	a := c.add("a")
@@ -229,6 +233,7 @@ func TestUnreadableFile(t *testing.T) {
 }
 
 func TestUnreadableFolder(t *testing.T) {
+	level.E2E(t)
 	needRoot(t)
 	c := newCluster(t)
 	a := c.add("a")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/internal/level"
 )
 
 // refuses runs the daemon with the given arguments and wants it to end at once, with code 1 and a message that holds all
@@ -145,6 +146,7 @@ func TestEmptiedFolderIsRefused(t *testing.T) {
 }
 
 func TestPeerThatIsThisNode(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := newCluster(t)
 	a := c.add("a")

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 var cloningMkfs = flag.String("mkfs", "mkfs.xfs", "what makes the file system on which blocks are cloned")
@@ -55,6 +57,7 @@ func writesAt(offset int64, data []byte) func(*os.File) error {
 // TestSmallEditTakesLittleRoom edits a long file in several ways. Each version is in the receiver's history, and takes
 // a small part of the file's size there.
 func TestSmallEditTakesLittleRoom(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	p, first := cloningPair(t)
 	for _, edit := range []struct {
@@ -89,6 +92,7 @@ func TestSmallEditTakesLittleRoom(t *testing.T) {
 // TestChangedFileIsNotCloned changes the receiver's file so that no event tells of it, and puts its date back. What the
 // publisher sends next must not take over these bytes.
 func TestChangedFileIsNotCloned(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	p, _ := cloningPair(t)
 	path, unwatched := filepath.Join(p.receiver.dir, "image"), filepath.Join(p.receiver.dir, ".resonate", "history", "other name")

@@ -18,10 +18,12 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // TestClusterRun runs a cluster by the one command, calls it as a client without a node does, and runs it again.
 func TestClusterRun(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("runs three daemons, twice")
 	}

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 // envQuietNet tells the test binary that it runs in a network of its own, in which nobody else sends.
@@ -28,6 +30,7 @@ const (
 // TestNoEcho has three nodes come to agree, and then listens: no message is sent any more, and what keeps the
 // connections alive is little. It executes this test binary again, in a network namespace of its own.
 func TestNoEcho(t *testing.T) {
+	level.E2E(t)
 	if os.Getenv(envQuietNet) == "1" {
 		listenToSilence(t)
 		return

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // A helper is a command of resonate, or another program, that a test runs beside daemons.
@@ -144,6 +145,7 @@ while :; do sleep 0.02; done`
 // TestElectedCommandMoves has three machines elect one that runs a command. It dies in each way that there is: the command's guard, the
 // daemon, and both. Each time another machine runs it soon, and never do two at a time. Whose daemon dies while it stands by does so still.
 func TestElectedCommandMoves(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
@@ -228,6 +230,7 @@ func TestElectedCommandMoves(t *testing.T) {
 // TestRunOnceOnOneOfThree tells three machines to run a command at the same time: one does. When the command is killed, another machine, which stands by,
 // runs it.
 func TestRunOnceOnOneOfThree(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
@@ -277,6 +280,7 @@ func TestRunOnceOnOneOfThree(t *testing.T) {
 // TestPaymentIsMadeOnce has three clients make one payment, with three daemons. The one that has the lock gets a signal when it has looked at
 // the bank, and the daemon that it asked first is killed with it.
 func TestPaymentIsMadeOnce(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 // changesOfEveryWay is how many changes TestEveryWayToChange makes on each file system.
@@ -23,6 +25,7 @@ const changesOfEveryWay = 500
 // and equal ones among them. After each few changes "wait" returns, and both folders have the same contents. One of the
 // file systems knows whole seconds only.
 func TestEveryWayToChange(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("makes a thousand changes")
 	}

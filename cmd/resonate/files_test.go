@@ -7,10 +7,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // TestFilesSession runs the script whose session docs/rest.md shows, and compares the two.
 func TestFilesSession(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}

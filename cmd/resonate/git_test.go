@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // The repository that TestGitRepository makes.
@@ -23,6 +25,7 @@ const (
 // TestGitRepository switches a repository from branch to branch on one side: after each wait, it is whole and clean on the
 // other.
 func TestGitRepository(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("makes a repository of some thousand files")
 	}

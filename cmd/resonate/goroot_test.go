@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // readAtStart is the most that a daemon may read when it starts on a folder that it knows: state, not content.
@@ -23,6 +24,7 @@ const readAtStart = 40 << 20
 // TestGOROOT has a Go installation go from one folder to the other, and both daemons start again
 // afterwards: they find everything as it was, without reading it.
 func TestGOROOT(t *testing.T) {
+	level.Soak(t)
 	if testing.Short() {
 		t.Skip("copies some hundred megabytes")
 	}
@@ -47,10 +49,7 @@ func TestGOROOT(t *testing.T) {
 		t.Fatal(err)
 	}
 	copied := time.Now()
-	if err := c.converge(5 * time.Minute); err != nil {
-		c.explain()
-		t.Fatalf("no agreement: %v", err)
-	}
+	c.settled()
 	s := mustStatus(t, a)
 	t.Logf("%d files, %d bytes: in sync %v after the copy", s.Files, s.Bytes, time.Since(copied).Round(time.Millisecond))
 	c.mustAgree()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // guarded is a command that waits for another one, which it has started: $1 is what that does on SIGTERM, and $0 gets its process ID.
@@ -18,6 +19,7 @@ const guarded = `sh -c "trap '$1' TERM; echo \$\$ >\$0.new; mv \$0.new \$0; whil
 
 // TestCommandEndsAsAWhole has a command that runs under a lock end before what it has started. The lock is kept until that has ended, too.
 func TestCommandEndsAsAWhole(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	d := newCluster(t).add("a")
 	d.start(envLocks + "=nas")
@@ -61,6 +63,7 @@ func TestCommandEndsAsAWhole(t *testing.T) {
 // TestCommandAsksOnTheTerminal has a command under a lock read from the terminal, as sudo and ssh do, though its input is another: for that, it has to be
 // in the terminal's foreground.
 func TestCommandAsksOnTheTerminal(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	d := newCluster(t).add("a")
 	d.start(envLocks + "=nas")

@@ -20,6 +20,7 @@ import (
 
 	"resonate/control"
 	"resonate/folder"
+	"resonate/internal/settle"
 )
 
 // scratch returns a directory that is removed at the end: in memory where there is such a place, because tests make and
@@ -336,41 +337,41 @@ func eventually(most time.Duration, condition func() error) error {
 	}
 }
 
-// inSync returns nil when all daemons have nothing left to exchange and know it.
-func (c *cluster) inSync() error {
-	var first string
-	for i, d := range c.daemons {
-		s, err := d.status()
-		if err != nil {
-			return fmt.Errorf("ask %s: %w", d.name, err)
-		}
-		if i == 0 {
-			first = s.Roots.State
-		}
-		if s.Roots.State != first || s.State != "in sync" {
-			return fmt.Errorf("%s is %q with root %.8s, the first has %.8s", d.name, s.State, s.Roots.State, first)
-		}
+// nodes returns the daemons for package settle.
+func (c *cluster) nodes() (all []settle.Node) {
+	for _, d := range c.daemons {
+		all = append(all, d.settling)
 	}
-	return nil
+	return all
 }
 
-// converge waits until every daemon has seen all that its user did, and all agree.
-func (c *cluster) converge(most time.Duration) error {
-	turn := 5 * time.Second
-	if c.revive != nil {
-		turn = 200 * time.Millisecond // what dies while another one waits for it is started soon
+// settling is the daemon as a settle.Node.
+func (d *daemon) settling(ctx context.Context) (settle.State, error) {
+	if d.c.revive != nil {
+		d.c.revive()
 	}
-	return eventually(most, func() error {
-		if c.revive != nil {
-			c.revive()
-		}
-		for _, d := range c.daemons {
-			if err := d.wait(turn); err != nil {
-				return fmt.Errorf("wait for %s: %w", d.name, err)
-			}
-		}
-		return c.inSync()
-	})
+	d.mu.Lock()
+	client := d.client
+	d.mu.Unlock()
+	if client == nil {
+		return settle.State{}, fmt.Errorf("%s: %w", d.name, control.ErrNoDaemon)
+	}
+	return settle.Daemon(d.name, client)(ctx)
+}
+
+// settled waits until the daemons are connected, have seen all that their users did, have nothing left to do, and have
+// equal trees. What their folders hold does not count.
+func (c *cluster) settled() { c.t.Helper(); c.settledWithin(agreeWithin) }
+
+func (c *cluster) settledWithin(most time.Duration) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), most)
+	defer cancel()
+	if err := settle.Await(ctx, c.nodes()...); err != nil {
+		c.t.Errorf("the daemons have not settled after %v: %v", most, err)
+		c.explain()
+		c.t.FailNow()
+	}
 }
 
 // dirs are the folders of all daemons.
@@ -389,11 +390,7 @@ const agreeWithin = 5 * time.Minute
 // nothing left over in them.
 func (c *cluster) mustAgree() {
 	c.t.Helper()
-	if err := c.converge(agreeWithin); err != nil {
-		c.t.Errorf("no agreement: %v", err)
-		c.explain()
-		c.t.FailNow()
-	}
+	c.settled()
 	_, differences, err := compareFolders(context.Background(), c.dirs())
 	if err != nil {
 		c.t.Fatal(err)

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // heldSession is short, so that what a node holds that is gone is soon to be had.
@@ -79,6 +81,7 @@ func (h *delegated) signal(d *daemon, s syscall.Signal) {
 
 // TestEditOnAnothersDelegation has a node edit what another has the delegation of.
 func TestEditOnAnothersDelegation(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}

@@ -4,21 +4,39 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // TestThreeHosts pairs three machines, cuts one off, and has one forgotten; TestReadmePairing runs the README's lines on terminals. Both
 // are scripts that anybody can run, in testdata of the repository, and make their machines of network namespaces.
-func TestThreeHosts(t *testing.T)    { runHosts(t, "three-hosts.sh") }
-func TestReadmePairing(t *testing.T) { runHosts(t, "readme-pairing.sh") }
+func TestThreeHosts(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "three-hosts.sh")
+}
+
+func TestReadmePairing(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "readme-pairing.sh")
+}
 
 // TestNetworks does to two machines what networks do.
-func TestNetworks(t *testing.T) { runHosts(t, "network.sh") }
+func TestNetworks(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "network.sh")
+}
 
 // TestLogin reaches a folder through a real sshd.
-func TestLogin(t *testing.T) { runHosts(t, "login.sh", "sshd", "ssh", "ssh-keygen", "ss", "pgrep") }
+func TestLogin(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "login.sh", "sshd", "ssh", "ssh-keygen", "ss", "pgrep")
+}
 
 // TestDiscover has two machines find each other that know no address, and a stranger listen.
-func TestDiscover(t *testing.T) { runHosts(t, "discover.sh", "go") }
+func TestDiscover(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "discover.sh", "go")
+}
 
 func runHosts(t *testing.T, script string, tools ...string) {
 	if testing.Short() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 var interruptions = flag.Int("interruptions", 10, "how often TestInterruptedAtTheGrant ends a command that waits for a lock")
@@ -17,6 +18,7 @@ var interruptions = flag.Int("interruptions", 10, "how often TestInterruptedAtTh
 // TestInterruptedAtTheGrant ends resonate lock and resonate elect within milliseconds of the grant that they wait for.
 // Unless the command has said that it has the lock, that is free again, and not after its hour.
 func TestInterruptedAtTheGrant(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 // A pair is two nodes, of which one is struck, by death or by an error of its file system.
@@ -199,6 +201,7 @@ func labelsReached(t *testing.T, receiver bool) []string {
 // TestKillAtEveryLabel kills each of two nodes at every risky file operation in turn; and fails it at each. Whatever
 // happens, after the next start both folders are equal, with nothing lost, nothing left over, and nothing echoed.
 func TestKillAtEveryLabel(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes a minute")
 	}

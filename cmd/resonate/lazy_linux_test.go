@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 // besideFull starts a full daemon on a folder, and a lazy one on an empty folder beside it. It returns once both agree.
@@ -34,18 +36,8 @@ func besideFull(t *testing.T, fill func(dir string), args ...string) (c *cluster
 	lazy = c.add("lazy", full)
 	lazy.args = append([]string{"-mount", "auto", "-lazy"}, args...)
 	lazy.startMounted()
-	c.mustConverge()
+	c.settled()
 	return c, full, lazy
-}
-
-// mustConverge fails the test unless all daemons come to agree, whatever their folders hold.
-func (c *cluster) mustConverge() {
-	c.t.Helper()
-	if err := c.converge(agreeWithin + time.Duration(*daySize/50_000)*time.Millisecond); err != nil {
-		c.t.Errorf("no agreement: %v", err)
-		c.explain()
-		c.t.FailNow()
-	}
 }
 
 // mustShow fails the test unless directories come to be equal.
@@ -97,6 +89,7 @@ func putFiles(t testing.TB, dir string, files map[string]string) {
 
 // TestLazyReadsWhatIsElsewhere has everything in the mount at once, and in the folder what was read.
 func TestLazyReadsWhatIsElsewhere(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	long := strings.Repeat("\x00", 20<<20) + strings.Repeat("a long file\n", 1<<18)
 	c, full, lazy := besideFull(t, func(dir string) { putFiles(t, dir, map[string]string{"a": "one", "d/b": "two", "d/e/long": long}) })
@@ -153,6 +146,7 @@ func TestLazyReadsWhatIsElsewhere(t *testing.T) {
 
 // TestLazyChangesWhatIsElsewhere changes files in the mount whose content is on the other machine.
 func TestLazyChangesWhatIsElsewhere(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	files := map[string]string{}
 	for _, name := range []string{"renamed", "deleted", "over", "appended", "cut", "mode", "dir/a", "dir/sub/b", "gone/a", "gone/sub/b", "gone/sub/c", "gone/d", "stays", "old/x", "linked", "document", "emptied"} {
@@ -213,7 +207,7 @@ func TestLazyChangesWhatIsElsewhere(t *testing.T) {
 			t.Errorf("%s: %d files came, want %d", step.name, after-before, step.brings)
 		}
 	}
-	c.mustConverge()
+	c.settled()
 	for name, content := range files {
 		if got, err := os.ReadFile(filepath.Join(full.dir, name)); string(got) != content {
 			t.Errorf("%s at the other machine: got %q, %v; want %q", name, got, err, content)
@@ -266,6 +260,7 @@ func saveAsOffice(path, text string) error {
 // TestLazyKilledAtEachStep kills a lazy daemon at each step by which a file makes room, and by which a directory is
 // renamed that is not all here.
 func TestLazyKilledAtEachStep(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for _, label := range []string{"evict.intent", "evict.move", "evict.remove", "ondemand.move", "publish.move"} {
 		t.Run(label, func(t *testing.T) {
@@ -301,7 +296,7 @@ func TestLazyKilledAtEachStep(t *testing.T) {
 			})
 			lazy.kill() // its remains
 			lazy.startMounted()
-			c.mustConverge()
+			c.settled()
 			if _, err := os.Stat(filepath.Join(full.dir, "e")); err == nil {
 				dir = "e"
 			}

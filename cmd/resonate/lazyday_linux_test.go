@@ -17,6 +17,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
+	"resonate/internal/settle"
 )
 
 var (
@@ -67,6 +70,7 @@ func (x text) bytes() []byte {
 // of it here, while files make room for others and the daemon is killed again and again. In the end everything is there
 // that he has left, and nothing was taken for a deletion.
 func TestDevelopersDay(t *testing.T) {
+	level.Soak(t)
 	t.Parallel()
 	d := &workday{t: t, random: rand.New(rand.NewPCG(*daySeed, 0)), files: make(map[string]text)}
 	d.cluster, d.full, d.lazy = besideFull(t, d.begin, "-cache-size", fmt.Sprint(*daySize/50))
@@ -87,8 +91,8 @@ func TestDevelopersDay(t *testing.T) {
 		}
 		return nil
 	})
-	d.again(d.agree)
-	d.mustConverge()
+	d.again(d.checkSettled)
+	d.settledWithin(agreeWithin + time.Duration(*daySize/50_000)*time.Millisecond)
 	d.mustHold(d.full.dir)
 	d.mustHold(d.lazy.mount())
 	d.until(time.Minute, func() error {
@@ -101,7 +105,7 @@ func TestDevelopersDay(t *testing.T) {
 	d.lazy.stop()
 	d.lazy.args = nil
 	d.lazy.start()
-	d.mustConverge()
+	d.settledWithin(agreeWithin + time.Duration(*daySize/50_000)*time.Millisecond)
 	d.mustAgree()
 	d.mustHold(d.lazy.dir)
 }
@@ -227,11 +231,11 @@ func (d *workday) step() {
 		d.builds(strings.Split(name, "/")[0], d.below(dir))
 	case 10: // who works on the other machine changes what may not be here
 		if strings.Contains(name, "/data/") {
-			d.again(d.agree)
+			d.again(d.checkSettled)
 			x := d.text(100_000)
 			putFiles(d.t, d.full.dir, map[string]string{name: string(x.bytes())})
 			d.files[name] = x
-			d.again(d.agree)
+			d.again(d.checkSettled)
 		}
 	case 11: // look at everything
 		d.again(func() error {
@@ -247,12 +251,7 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-func (d *workday) agree() error {
-	if err := d.lazy.wait(5 * time.Second); err != nil {
-		return err
-	}
-	return errors.Join(d.full.wait(5*time.Second), d.inSync())
-}
+func (d *workday) checkSettled() error { return settle.Check(d.t.Context(), d.nodes()...) }
 
 // reads compares a file with what it is to be.
 func (d *workday) reads(name string) {

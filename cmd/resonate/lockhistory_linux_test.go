@@ -19,6 +19,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 var (
@@ -43,6 +44,7 @@ var lockNames = []string{"x", "y"}
 // had by one at a time, with a greater token each time, and in which all who looked saw what was so. Scripts replace files meanwhile, over what they know
 // of them: there has to be an order in which each was put over just that.
 func TestLockHistories(t *testing.T) {
+	level.Soak(t)
 	needsMachines(t)
 	sizes := []int{3, 2, 5}
 	for n := range *lockRuns {

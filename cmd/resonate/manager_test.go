@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/service"
 )
 
@@ -166,6 +167,7 @@ const (
 )
 
 func TestReadyWhenItAnswers(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := newCluster(t)
 	a := c.add("a")
@@ -187,6 +189,7 @@ func TestReadyWhenItAnswers(t *testing.T) {
 
 // TestNotReadyBeforeItAnswers has the replica hang when all else of the daemon is up.
 func TestNotReadyBeforeItAnswers(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := newCluster(t)
 	a := c.add("a")
@@ -205,6 +208,7 @@ func TestNotReadyBeforeItAnswers(t *testing.T) {
 
 // TestWatchdog has a daemon stop as a whole, and its loop alone. Either is killed and started anew; then it goes on.
 func TestWatchdog(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for _, row := range []struct{ name, env string }{{"stopped", ""}, {"stuck", envFault + "=apply.new:1:hang"}} {
 		t.Run(row.name, func(t *testing.T) {
@@ -248,6 +252,7 @@ func TestWatchdog(t *testing.T) {
 
 // TestWorkingDaemonIsLeftAlone has a daemon scan and work for several times the watchdog's time.
 func TestWorkingDaemonIsLeftAlone(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := newCluster(t)
 	a := c.add("a")
@@ -268,6 +273,7 @@ func TestWorkingDaemonIsLeftAlone(t *testing.T) {
 
 // A daemon that cannot start says why, and is not tried again where that is of no use.
 func TestFailureIsTold(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := newCluster(t)
 	a := c.add("a")
@@ -288,6 +294,7 @@ func TestFailureIsTold(t *testing.T) {
 
 // TestReloadRightAfterReady asks for a reload in the instant in which the manager is told that the daemon is ready, again and again.
 func TestReloadRightAfterReady(t *testing.T) {
+	level.E2E(t)
 	socket := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {

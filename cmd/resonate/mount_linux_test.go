@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 var mountFull = flag.Bool("mount-full", false, "the tests of the mount make thousands of changes, not hundreds")
@@ -117,6 +118,7 @@ func (c *cluster) mustLookAlike(dirs ...string) {
 
 // TestMountEqualities copies a real tree into a mount, and changes it through all folders and mounts at random.
 func TestMountEqualities(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := mounted(t, "a", "b")
 	root, err := exec.Command("go", "env", "GOROOT").Output()
@@ -139,8 +141,8 @@ func TestMountEqualities(t *testing.T) {
 		}
 		if i%20 == 0 { // else a view may still have what another is about to replace
 			c.mustLookAlike()
-		} else if err := c.converge(agreeWithin); err != nil {
-			t.Fatal(err)
+		} else {
+			c.settled()
 		}
 	}
 	c.mustLookAlike()
@@ -187,6 +189,7 @@ func changeAtRandom(random *rand.Rand, dir string, number int) error {
 
 // TestMountCounter has programs on two machines raise one counter under flock, and another under fcntl.
 func TestMountCounter(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := mounted(t, "a", "b")
 	times := mountTimes(50, 300, 1000)
@@ -253,6 +256,7 @@ func raise(path string, times int, lock func(fd int, on bool) error) error {
 // TestMountHasOneCreator has programs on three machines race to make the same files. Nobody goes on without locks,
 // however busy the machine is.
 func TestMountHasOneCreator(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := mountedWith(t, []string{"-partition", "readonly"}, "a", "b", "c")
 	names := mountTimes(100, 100, 1000)
@@ -295,6 +299,7 @@ var otherThanPOSIX = map[string]string{
 
 // TestMountAsPOSIXHasIt runs the suite of go-fuse in a mount.
 func TestMountAsPOSIXHasIt(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := mounted(t, "a", "b")
 	for name, test := range posixtest.All {
@@ -315,6 +320,7 @@ func TestMountAsPOSIXHasIt(t *testing.T) {
 // TestMountOfAKilledDaemon kills a daemon while its mount is written to: the next start has the mount again, and what
 // was written.
 func TestMountOfAKilledDaemon(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := mounted(t, "a", "b")
 	a := c.daemons[0]
@@ -347,6 +353,7 @@ func TestMountOfAKilledDaemon(t *testing.T) {
 // TestMountKeepsOtherWritersOut has another machine hold a file: who writes waits for as long as is said, and gets
 // EBUSY.
 func TestMountKeepsOtherWritersOut(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := mounted(t, "a", "b")
 	a, b := c.daemons[0], c.daemons[1]
@@ -389,6 +396,7 @@ func TestMountKeepsOtherWritersOut(t *testing.T) {
 // TestMountWithoutMajority leaves one of three machines alone: with -partition readonly nothing can be changed there,
 // and what is there can be read; without, its user goes on, but for locks.
 func TestMountWithoutMajority(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	for _, row := range []struct {
 		partition string

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 // seen is a daemon's mount as its machine sees it, which has mounts of its own.
@@ -30,6 +32,7 @@ func (d *daemon) flocks(name string) error {
 // TestMountsOfThreeMachines cuts one of three machines off, and stops another: who is with a majority goes on as
 // before, who is not has no locks, and writes all the same. When all are back, nothing is lost.
 func TestMountsOfThreeMachines(t *testing.T) {
+	level.E2E(t)
 	p := newParted(t, map[string]string{"f": "before", "g": "before"}, "-mount", "auto", "-lock-timeout", "2s")
 	write := func(d *daemon, name, text string) {
 		t.Helper()

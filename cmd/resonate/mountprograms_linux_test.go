@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sync/errgroup"
+
+	"resonate/internal/level"
 )
 
 func needsPrograms(t *testing.T, names ...string) {
@@ -42,6 +44,7 @@ func (d *daemon) mustPrint(want, script string) {
 // TestMountSQLite has two machines write to one database at once. Each transaction has a connection of its own: in WAL
 // mode a connection keeps the file for its machine.
 func TestMountSQLite(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	needsPrograms(t, "sqlite3")
 	c, times := mountedWith(t, []string{"-partition", "readonly"}, "a", "b"), mountTimes(10, 30, 500)
@@ -68,6 +71,7 @@ func TestMountSQLite(t *testing.T) {
 
 // TestMountGit has two machines commit to one repository by turns.
 func TestMountGit(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	needsPrograms(t, "git")
 	c, commits := mounted(t, "a", "b"), mountTimes(4, 6, 40)
@@ -86,6 +90,7 @@ func TestMountGit(t *testing.T) {
 
 // TestMountWaysToSave has programs write in one mount, each in its own way, and reads the outcome in the other.
 func TestMountWaysToSave(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	needsPrograms(t, "tar", "rsync")
 	c := mounted(t, "a", "b")

@@ -5,11 +5,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // TestMountUnderStress has the file system stressors of stress-ng at work in a mount, one after the other, and fio
 // write and verify files there, by calls and through memory maps. What they leave is the same everywhere.
 func TestMountUnderStress(t *testing.T) {
+	level.Soak(t)
 	if testing.Short() {
 		t.Skip("takes a minute")
 	}

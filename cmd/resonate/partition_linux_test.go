@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // A parted is three machines of which one is to be cut off from the two others. It is not the one that leads, so that these go on at once.
@@ -127,6 +128,7 @@ func (p *parted) contents(d *daemon) map[string]string {
 
 // With -partition readonly, what is edited on a machine that is cut off waits there, for locks; the others go on. Afterwards all have both.
 func TestPartitionReadOnly(t *testing.T) {
+	level.E2E(t)
 	p := newParted(t, map[string]string{"its": "base\n", "theirs": "base\n"}, "-partition", "readonly")
 	before := p.explained(p.off, "its").Agreed.Entry
 	mend := p.part("what is changed here waits")
@@ -182,6 +184,7 @@ func numbered(others map[int]string) string {
 // By default what is edited on a machine that is cut off goes out without a lock, and is merged with what the others have made meanwhile; where both
 // have changed the same line, both versions are kept.
 func TestPartitionWritable(t *testing.T) {
+	level.E2E(t)
 	p := newParted(t, map[string]string{"apart.txt": numbered(nil), "same.txt": numbered(nil)})
 	mend := p.part("what is changed goes out without")
 

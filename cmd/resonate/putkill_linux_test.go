@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // A putDeath is a moment at which a daemon dies that has the lock of a path, and puts a content there.
@@ -30,6 +32,7 @@ type putDeath struct {
 // at the same path through the others, one succeeds when it is known that the first is dead, and the rest are told
 // which. When it is started again, it agrees.
 func TestPutOfAKilledDaemon(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 var (
@@ -30,6 +32,7 @@ var operations = flag.Int("operations", 5000, "make so many random operations wi
 // TestRandomOperations has three users work on three nodes at once, with the same few names, while one of the daemons
 // is killed and started again and again. At the end all folders are equal, and nothing that a user wrote is lost.
 func TestRandomOperations(t *testing.T) {
+	level.Soak(t)
 	if testing.Short() {
 		t.Skip("takes some seconds for each seed")
 	}

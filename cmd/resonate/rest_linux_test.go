@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // restDoc has the session of testdata/rest.sh in it.
@@ -22,6 +23,7 @@ const restDoc = "../../docs/rest.md"
 
 // TestRESTSession runs the script whose session docs/rest.md shows, and compares the two.
 func TestRESTSession(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
@@ -162,6 +164,7 @@ func (d *daemon) must(t *testing.T, status int, method, path string, body map[st
 // TestRESTOfAnyNode asks three nodes for the same locks, of which the one that leads is killed and started again. Who waits for a lock
 // through that one asks again through another: it is the same request, whether its turn comes before the dead node's session is over, or after.
 func TestRESTOfAnyNode(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}

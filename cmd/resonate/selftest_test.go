@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 	"resonate/selftest"
 )
 
@@ -95,6 +96,7 @@ func (c *cluster) selftestLeft() error {
 
 // TestSelftest has all of a healthy cluster's nodes test it at once.
 func TestSelftest(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := startWithLocks(t, clusterLocks)
 	var runs sync.WaitGroup
@@ -126,6 +128,7 @@ func TestSelftest(t *testing.T) {
 
 // TestSelftestInterrupted ends one in the middle of its edits, and one in the middle of its locks.
 func TestSelftestInterrupted(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := startWithLocks(t, clusterLocks)
 	a, b := c.daemons[0], c.daemons[1]
@@ -167,6 +170,7 @@ func TestSelftestInterrupted(t *testing.T) {
 
 // TestSelftestFindsALockGrantedTwice has a node that grants locks to whoever asks.
 func TestSelftestFindsALockGrantedTwice(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	c := startWithLocks(t, generousLocks)
 	code, out, problems := c.daemons[0].selftest(t.Context(), "-for", "2s")

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
+	"resonate/internal/settle"
 )
 
 // startLockers starts daemons that know each other, with the locks of the cluster, and waits until all have these and as many keep them as
@@ -44,7 +46,7 @@ func startLockers(t *testing.T, count, voters int, args ...string) []*daemon {
 		if leaders != 1 || ready != voters {
 			return fmt.Errorf("%d lead, and %d voters know each other, want 1 and %d", leaders, ready, voters)
 		}
-		return c.inSync()
+		return settle.Check(t.Context(), c.nodes()...)
 	})
 	c.daemons[0], c.daemons[lead] = c.daemons[lead], c.daemons[0]
 	return c.daemons
@@ -70,6 +72,7 @@ func (d *daemon) lock(resource string, wait time.Duration) (control.Lock, error)
 // TestKilledNodesLocksAreFree has a node be killed on a machine whose kernel tells so: nobody waits for the end of its
 // session.
 func TestKilledNodesLocksAreFree(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	nodes := startLockers(t, 2, 1, "-session", "10m")
 	leader, other := nodes[0], nodes[1]
@@ -85,6 +88,7 @@ func TestKilledNodesLocksAreFree(t *testing.T) {
 // TestChangesDoNotWaitForWhoIsAway has a node go away without a word after it has changed a file, with a session that lasts longer than anybody waits. What
 // somebody else has locked by name stays locked all the same.
 func TestChangesDoNotWaitForWhoIsAway(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	nodes := startLockers(t, 3, 3, "-session", "10m")
 	holder, goes, writer := nodes[0], nodes[1], nodes[2]
@@ -120,6 +124,7 @@ func TestChangesDoNotWaitForWhoIsAway(t *testing.T) {
 
 // A daemon that is ended as users do it lets go of its locks: whoever waits does not wait for its session.
 func TestEndedNodesLocksAreFreeAtOnce(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	nodes := startLockers(t, 3, 3)
 	leader, other, third := nodes[0], nodes[1], nodes[2]
@@ -145,6 +150,7 @@ func TestEndedNodesLocksAreFreeAtOnce(t *testing.T) {
 
 // What becomes of locks is in the audit of the nodes that are concerned, and told as events; the chain stays whole.
 func TestLocksAreAudited(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	nodes := startLockers(t, 2, 1)
 	leader, other := nodes[0], nodes[1]

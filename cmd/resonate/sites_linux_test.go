@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 var (
@@ -181,6 +182,7 @@ func (s *siteMap) both() {
 // TestSites has three sites of three machines. What is written on one crosses each line once; who represents a site is killed; and a site is cut off,
 // with edits on both sides. That takes long, and is done when it is asked for: package replica has the tests of what is behind it.
 func TestSites(t *testing.T) {
+	level.Soak(t)
 	for n := range *siteRuns {
 		t.Run(fmt.Sprint(n), siteRun)
 	}

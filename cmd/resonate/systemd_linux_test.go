@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/level"
 	"resonate/service"
 )
 
@@ -166,6 +167,7 @@ func (u *userSession) becomes(unit, name, pattern string) {
 // TestServiceUnderSystemd has a real systemd run the service: what the units say is taken as it is meant, and the daemon
 // can do its work under it.
 func TestServiceUnderSystemd(t *testing.T) {
+	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes half a minute")
 	}

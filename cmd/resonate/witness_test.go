@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/level"
 )
 
 // addWitness adds a witness to a cluster, and starts it.
@@ -59,6 +60,7 @@ func tombstonesGone(t testing.TB, list ...*daemon) error {
 // Two machines and a witness grant locks while one of the machines is away. The witness gets no files, is waited for by nobody, and is
 // listed as what it is.
 func TestWitness(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	nodes := startLockers(t, 2, 1)
 	a, b := nodes[0], nodes[1]

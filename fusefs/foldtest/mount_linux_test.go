@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 func TestMount(t *testing.T) {
+	level.E2E(t)
 	backing, dir := t.TempDir(), t.TempDir()
 	err := Mount(t, backing, dir, Options{Refuse: ":"})
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // full fails writes as a full disk does: the first time at what op names, if anything, and from then on all.
@@ -149,6 +151,7 @@ func TestAnEntryThatCannotBeReadIsTold(t *testing.T) {
 
 // The disk is really full, as only a file system of its own can be.
 func TestAFullFileSystem(t *testing.T) {
+	level.E2E(t)
 	t.Parallel()
 	if os.Getuid() != 0 {
 		skip(t, "mounting a file system needs root")

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 func TestALeaderThatIsCutOffTakesInNothing(t *testing.T) {
@@ -161,11 +163,10 @@ func (n *testNet) setIdle(d time.Duration) {
 // that a command was taken in, was told the truth: all nodes have it, once, in the order of the indices told.
 func TestWhatWasTakenInStays(t *testing.T) {
 	t.Parallel()
-	rounds, seed := 10, rand.Uint64()
+	rounds, seed := 10, level.Seed(t)
 	if testing.Short() {
 		rounds = 3
 	}
-	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	names := []NodeID{"a", "b", "c"}
 	n := newNet(t, names...)

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/internal/level"
 )
 
 var seeds = flag.Uint64("kernel-seeds", 30, "how many runs of random calls to compare with Linux")
@@ -29,6 +31,7 @@ func skip(t *testing.T, reason string) {
 
 // The same random calls give the same results, events and tree on a simulated disk as on ext4.
 func TestSameAsLinux(t *testing.T) {
+	level.E2E(t)
 	var fs unix.Statfs_t
 	if err := unix.Statfs(t.TempDir(), &fs); err != nil || fs.Type != unix.EXT4_SUPER_MAGIC {
 		skip(t, "the temporary directory is not on ext4")

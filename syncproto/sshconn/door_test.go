@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // crowd counts the connections in their handshake.
@@ -221,6 +223,7 @@ func TestFloodDisplacesItself(t *testing.T) {
 // TestFloodFromOneAddress: from an address that is not the machine's loopback, few
 // get in at a time, and not often; a member elsewhere is not kept out.
 func TestFloodFromOneAddress(t *testing.T) {
+	level.E2E(t)
 	outside := outsideAddress(t)
 	a := listenTest(t, newTestIdentity(t), "0.0.0.0:0", trustAll).run(t)
 	port := portOf(t, a.Addr())

@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"resonate/internal/level"
 )
 
 // besieged is set for a process of this test that runs two nodes, which exchange
@@ -237,6 +239,7 @@ func (f *fortress) withstands(t *testing.T, attack func()) {
 // TestHostilePort attacks one of two nodes in all the ways that come to mind,
 // while they go on exchanging messages.
 func TestHostilePort(t *testing.T) {
+	level.Soak(t)
 	if testing.Short() {
 		t.Skip("takes a while")
 	}

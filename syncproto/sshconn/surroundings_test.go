@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"resonate/internal/level"
 )
 
 func TestNewsOfSurroundings(t *testing.T) {
@@ -131,6 +133,7 @@ func TestDeadSessionIsFoundAfterAMove(t *testing.T) {
 }
 
 func TestSessionOfALostAddressEndsAtOnce(t *testing.T) {
+	level.E2E(t)
 	var moved elsewhere
 	a := listenTest(t, newTestIdentity(t), "0.0.0.0:0", trustAll).run(t)
 	addr := net.JoinHostPort(outsideAddress(t), portOf(t, a.Addr()))

@@ -1,0 +1,5 @@
+//go:build e2e
+
+package level
+
+func init() { e2e = true }

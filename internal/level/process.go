@@ -1,0 +1,31 @@
+package level
+
+import (
+	"flag"
+	"os"
+	"runtime"
+	"strconv"
+	"syscall"
+)
+
+// Parallel has at least n tests of the package run at once, unless -parallel is given. TestMain calls it where tests
+// spend most of their time waiting.
+func Parallel(n int) {
+	flag.Parse()
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
+	if !given && runtime.GOMAXPROCS(0) < n {
+		_ = flag.Set("test.parallel", strconv.Itoa(n)) // the flag exists, and takes any positive number
+	}
+}
+
+// InMemory puts the temporary directories of the package's tests on tmpfs, unless TMPDIR is set or there is too little
+// room. TestMain calls it where nodes sync their file system: on a disk they would wait for all that other programs
+// write. .ci/run sets TMPDIR for one of its runs, so these tests meet a real disk too.
+func InMemory() {
+	const dir, room = "/dev/shm", 2 << 30
+	var fs syscall.Statfs_t
+	if os.Getenv("TMPDIR") == "" && syscall.Statfs(dir, &fs) == nil && uint64(fs.Bavail)*uint64(fs.Bsize) >= room {
+		os.Setenv("TMPDIR", dir)
+	}
+}

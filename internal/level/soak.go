@@ -1,0 +1,5 @@
+//go:build soak
+
+package level
+
+func init() { soak = true }
