@@ -1,0 +1,71 @@
+# What .ci/run and .ci/soak share: steps, tools, and the way to run tests. Both source it at the root of the repository.
+
+export RESONATE_CI=1 # tests that skip on a machine without root, FUSE and the like fail instead
+# As on a machine with Go alone, and as for the other systems: so nothing is compiled twice. The race detector needs cgo.
+export CGO_ENABLED=0
+
+work=$(mktemp -d)
+trap 'jobs -p | xargs -r kill 2>/dev/null || true; rm -rf "$work"' EXIT
+PATH=$work/bin:$PATH:/usr/sbin:/sbin
+failed=()
+
+# step NAME COMMAND...: runs a command under a heading, and notes how long it took and whether it failed.
+step() {
+	local name=$1 begin=$SECONDS
+	shift
+	printf '\n=== %s\n' "$name"
+	if "$@"; then
+		printf -- '--- %s: ok, %d s\n' "$name" $((SECONDS - begin))
+	else
+		printf -- '--- %s: FAILED, %d s\n' "$name" $((SECONDS - begin))
+		failed+=("$name")
+	fi
+}
+
+# finish prints the 20 slowest tests and the steps that failed, and exits.
+finish() {
+	if compgen -G "$work/tests.*" >/dev/null; then
+		printf '\n=== the 20 slowest tests\n'
+		cat "$work"/tests.* | grep -v '"Test":"[^"]*/' | gotestsum tool slowest --num 20
+	fi
+	if [ ${#failed[@]} -gt 0 ]; then
+		printf '\nFAILED after %d s:\n' "$SECONDS"
+		printf '  %s\n' "${failed[@]}"
+		exit 1
+	fi
+	printf '\nAll passed in %d s.\n' "$SECONDS"
+	exit
+}
+
+# install_tools gets the programs that the steps need, from Debian's packages and as Go modules.
+install_tools() {
+	local pair packages=() sudo=()
+	for pair in git:git gcc:build-essential ip:iproute2 iptables:iptables script:bsdutils ssh:openssh-client \
+		sftp:openssh-client sshd:openssh-server rsync:rsync pgrep:procps systemd-analyze:systemd mke2fs:e2fsprogs \
+		mkfs.xfs:xfsprogs sqlite3:sqlite3 stress-ng:stress-ng fio:fio chromium:chromium unshare:util-linux; do
+		command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
+	done
+	[ "$(id -u)" = 0 ] || sudo=(sudo)
+	if [ ${#packages[@]} -gt 0 ]; then
+		"${sudo[@]}" apt-get update -q && "${sudo[@]}" apt-get install -q -y --no-install-recommends "${packages[@]}" || return
+	fi
+	go version &&
+		GOBIN=$work/bin go install honnef.co/go/tools/cmd/staticcheck@v0.8.2 &&
+		GOBIN=$work/bin go install gotest.tools/gotestsum@v1.13.0
+}
+
+# report COMMAND...: runs a command that ends in a "go test", and prints a line for each package and the output of each
+# test that fails. No result comes from the cache, and no test runs twice.
+report() {
+	GOFLAGS="${GOFLAGS:-} -count=1 -json" gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
+		--jsonfile "$(mktemp "$work/tests.XXXXXX")" --raw-command -- "$@"
+}
+
+# level LEVEL FLAG...: runs the tests that are marked as e2e or soak, and no others.
+level() {
+	local level=$1 list
+	shift
+	list=$(.ci/levels "$level") || return
+	report go test -vet=off -tags "$level" -timeout 60m -run "^($(cut -d' ' -f2 <<<"$list" | paste -sd'|'))\$" "$@" \
+		$(cut -d' ' -f1 <<<"$list" | uniq)
+}
