@@ -33,7 +33,7 @@ const aloneShare = 5
 func aloneRun(t *testing.T, seed int64) {
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("again: go test ./cmd/resonate -run 'TestRandomOperationsAlone$' -seed %d", seed)
+			t.Logf("again: go test -tags soak ./cmd/resonate -run 'TestRandomOperationsAlone$' -seed %d", seed)
 		}
 	})
 	c := newCluster(t)

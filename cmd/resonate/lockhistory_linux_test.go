@@ -79,7 +79,7 @@ func lockRun(t *testing.T, seed uint64, size int) {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("again: go test ./cmd/resonate -run 'TestLockHistories$' -lock-seed %d -runs 1", seed)
+			t.Logf("again: go test -tags soak ./cmd/resonate -run 'TestLockHistories$' -lock-seed %d -runs 1", seed)
 		}
 	})
 	for i, d := range c.daemons {

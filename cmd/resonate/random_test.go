@@ -60,7 +60,7 @@ func eachSeed(t *testing.T, run func(*testing.T, int64)) {
 func randomRun(t *testing.T, seed int64) {
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("again: go test ./cmd/resonate -race -run 'TestRandomOperations$' -seed %d", seed)
+			t.Logf("again: go test -tags soak ./cmd/resonate -race -run 'TestRandomOperations$' -seed %d", seed)
 		}
 	})
 	c := newCluster(t)
