@@ -11,11 +11,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/internal/level"
 )
 
 // TestRandomOperationsAlone has one user work on one of three nodes, while a daemon is killed and started again and
 // again. At the end all folders have exactly what that user left: nothing that was deleted or moved comes back.
 func TestRandomOperationsAlone(t *testing.T) {
+	level.Soak(t)
 	if testing.Short() {
 		t.Skip("takes some seconds for each seed")
 	}
@@ -30,7 +33,7 @@ const aloneShare = 5
 func aloneRun(t *testing.T, seed int64) {
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("again: go test ./cmd/resonate -run 'TestRandomOperationsAlone$' -seed %d", seed)
+			t.Logf("again: go test -tags soak ./cmd/resonate -run 'TestRandomOperationsAlone$' -seed %d", seed)
 		}
 	})
 	c := newCluster(t)
