@@ -36,7 +36,7 @@ func newBackupScene(t *testing.T) *backupScene {
 	if err := os.Chmod(s.b.path("mode"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.b.flushed()
+	settled(t, s.b)
 	holds(t, thisWeek, s.a, s.b)
 	until(t, "a's generation is synced", func() (synced bool) {
 		s.a.inLoop(func(r *Replica) { synced = r.peers[s.b.replica().Node()].equal })
@@ -48,7 +48,7 @@ func newBackupScene(t *testing.T) *backupScene {
 
 func (s *backupScene) stop() {
 	s.a.t.Helper()
-	s.a.committed()
+	settled(s.a.t, s.a)
 	s.w.cut()
 	if err := s.a.end(); err != nil {
 		s.a.t.Fatal(err)
@@ -84,7 +84,7 @@ func (s *backupScene) asks(want ...string) {
 		}
 		return ""
 	})
-	s.a.flushed()
+	settled(s.a.t, s.a)
 }
 
 func (s *backupScene) revert() {
@@ -164,18 +164,17 @@ func TestRestoredFolderWithoutAPeer(t *testing.T) {
 	s := newBackupScene(t)
 	s.shell(replaceFolder)
 	s.a.start()
-	s.a.flushed()
-	s.a.committed()
+	settled(t, s.a)
 	s.a.kill()
 	s.a.start()
-	s.a.flushed()
+	settled(t, s.a)
 	s.a.write("report", "last week, edited")
-	s.a.flushed()
+	settled(t, s.a)
 	s.w.restore()
 	s.asks("gone", "old", "old/x")
 	s.revert()
 	until(t, "a conflict copy", func() bool { return len(s.b.tree().copies()) == 1 })
-	got := converged(t, s.a, s.b)
+	got := sameFolders(t, s.a, s.b)
 	if got["new"] != "new" || got["report"] != "last week, edited" || got[got.copies()[0]] != "this week" {
 		t.Errorf("got %v, want the peer's new file, and both reports", got)
 	}
@@ -190,7 +189,7 @@ func TestStateFromABackup(t *testing.T) {
 			s := newBackupScene(t)
 			s.b.write("report", "today")
 			s.b.remove("new")
-			s.b.flushed()
+			settled(t, s.b)
 			s.shell(`rm -rf "$state"; cp -a "$saved/state" "$state"; printf edited >"$dir/same"`)
 			s.a.o.BootID = boot
 			s.start()

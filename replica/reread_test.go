@@ -79,7 +79,7 @@ func afterPowerLoss(t *testing.T, base tree) (a, b *node, w *wire) {
 	w = connect(a, b)
 	holds(t, base, a, b)
 	w.cut()
-	a.committed()
+	settled(t, a)
 	a.kill()
 	a.o.BootID = "boot-2"
 	return a, b, w
@@ -114,7 +114,7 @@ func TestWaitDuringReread(t *testing.T) {
 	a.stallReread(0)
 	a.start()
 	w.restore()
-	converged(t, a)
+	sameFolders(t, a)
 	until(t, "connected", func() bool { return len(a.status().Peers) == 1 })
 	if err := a.waitFor("d", patience); err != nil {
 		t.Fatal(err)
@@ -122,7 +122,7 @@ func TestWaitDuringReread(t *testing.T) {
 	if got := b.tree()["d/db"]; got != "NEW content" {
 		t.Errorf("after wait the peer has %q, want the new content", got)
 	}
-	converged(t, a, b)
+	sameFolders(t, a, b)
 	s := a.status()
 	if p := s.Progress; s.State != "syncing" || p == nil || p.What != "reread" || p.Files != 1 || p.FilesTotal != 3 {
 		t.Errorf("got state %q and progress %+v, want syncing, and 1 of 3 files read again", s.State, p)
