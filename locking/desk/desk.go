@@ -62,9 +62,11 @@ type Desk struct {
 	turns    chan struct{} // the loop has something to do
 	quick    quickClock
 	meetings chan meeting
-	verified chan []verifying
-	asking   chan struct{} // one for each question that is carried
-	taking   chan struct{} // held by takeStatus, which may wait for a log to end
+	// cannotFollow is set when the table of a member could not be joined, until the next review. Only conduct uses it.
+	cannotFollow bool
+	verified     chan []verifying
+	asking       chan struct{} // one for each question that is carried
+	taking       chan struct{} // held by takeStatus, which may wait for a log to end
 
 	mu        sync.Mutex // of all below; nothing of quorum is called under it, for that calls the machine
 	table     *locking.Table

@@ -182,9 +182,14 @@ func (d *Desk) meets(m meeting) {
 			err = d.quorum.Share() // it takes the place of one that others use, and has to come before that
 		}
 	case quorum.Follow:
+		if d.cannotFollow {
+			return
+		}
 		if err = d.quorum.Follow(m.theirs.Table, m.theirs.Generation); errors.Is(err, quorum.ErrRaise) {
 			err = nil // its leader raises it when it hears of this node's (see review), and tells
 		}
+		// A failed attempt restarts this node's own table. The member would answer that news at once, and so on.
+		d.cannotFollow = err != nil
 	case quorum.Stay:
 		if err = d.quorum.Note(m.theirs.Standing); err == nil && mine.leads && v.Raise > 0 { // else who leads is told, and raises it
 			err = d.raise(v.Raise)
@@ -216,6 +221,7 @@ func (d *Desk) raise(generation uint64) error {
 // review goes on with meetings that have not made one table of two, founds one where there is none, and, where this node leads, sees to
 // the voters.
 func (d *Desk) review(away absences) {
+	d.cannotFollow = false
 	d.mu.Lock()
 	again := d.retell > 0
 	d.retell = max(d.retell-1, 0)
