@@ -178,6 +178,8 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 	for _, path := range paths {
 		if e := r.tree.Get(path); e.Live() && id.IsZero() && r.diskAt(path).Inode == c.disk.Inode {
 			id = e.Link
+			// A new name gets the agreed mtime too, which this disk may have rounded. Peers link only equal entries.
+			c.attrs.MTime = r.unroundedMTime(&change{path: path, attrs: c.attrs, disk: c.disk})
 		}
 	}
 	if id.IsZero() {
@@ -189,7 +191,7 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 	for _, path := range paths {
 		switch own := r.at(path).change; {
 		case own != nil && own.attrs != nil && own.disk.Inode == c.disk.Inode && fresh[own]:
-			own.attrs.Link = id
+			own.attrs.Link, own.attrs.MTime = id, c.attrs.MTime
 		case own != nil && own.attrs != nil && own.disk.Inode == c.disk.Inode:
 			r.changedAlike(path, c, id)
 		case own == nil && r.at(path).hashing == nil && r.at(path).held == nil:
