@@ -12,10 +12,11 @@ import (
 )
 
 // unread tells whether the attributes of an otherwise unchanged file may have changed since they were last read. An
-// event may report a change within the same clock tick (racy). On a coarse clock, any look may find one.
+// event may report a change within the same clock tick (racy). On a coarse clock, any look may find one. So may the
+// first scan, if the last run did not get to the event or to its change.
 func (r *Replica) unread(d index.Disk, info beneath.Info, event bool) bool {
 	since := d.Looked
-	if event || r.tick >= coarse {
+	if event || r.tick >= coarse || r.interrupted && !r.scanned {
 		since -= int64(max(racy, r.tick))
 	}
 	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order

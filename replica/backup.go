@@ -96,7 +96,9 @@ func (g *backupGuard) write(number uint64, meta *index.Meta) bool {
 }
 
 // judging reports whether each path that the scan finds has to be judged.
-func (g *backupGuard) judging() bool { return g.mismatch.Kind != 0 && !(g.mismatch.Scanned && g.r.scanned) }
+func (g *backupGuard) judging() bool {
+	return g.mismatch.Kind != 0 && !(g.mismatch.Scanned && g.r.scanned)
+}
 
 // takes judges a change, and reports whether it has dealt with it. Otherwise the change is a user's.
 func (g *backupGuard) takes(c *change) bool {

@@ -66,6 +66,7 @@ type publishing struct {
 	drainWait     time.Duration // maxDrain; longer in tests
 	scans         int           // under way
 	scanned       bool          // the first scan has seen the whole folder
+	interrupted   bool          // the last run did not exit cleanly
 	lastScan      time.Time     // when the whole folder was last seen
 	unclean       bool          // after an unclean boot, until the first scan has ended: what it finds differing is suspect
 	before        string        // then: which boot it was

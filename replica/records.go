@@ -73,7 +73,7 @@ func (r *Replica) load() error {
 		r.noteStamps(k.Seen)
 	}
 	r.noteStamps(nil) // the records may know higher ones of this node's own
-	r.othersKnow = r.stamps.last
+	r.othersKnow, r.interrupted = r.stamps.last, !meta.Clean
 	r.unclean = !meta.Clean && !meta.Node.IsZero() && meta.Boot != r.o.BootID
 	r.before = meta.Boot
 	r.reread.begin(meta, r.unclean)
@@ -382,6 +382,12 @@ func (r *Replica) finalCommit(clean bool) error {
 	}
 	for _, c := range r.commit.writing { // nobody has heard whether that was written
 		r.paths.mark(c.Path, dirty)
+	}
+	for path := range r.paths.with(changedHere) { // the times may not show a change of attributes to the next scan
+		if rec := r.recordAt(path); rec != nil && rec.looked > 0 {
+			rec.looked = 1
+			r.paths.mark(path, dirty)
+		}
 	}
 	changes := r.gather()
 	done, err := r.rotate()
