@@ -111,6 +111,16 @@ func (n *node) unlock(path string) {
 	}
 }
 
+// orphanLocks is for a daemon that has ended. An unlock returns before the table has it, so each lock that the node has
+// had in this round may outlast the daemon.
+func (n *node) orphanLocks() {
+	for _, claim := range n.c.ledger.claims {
+		if claim.node == n {
+			n.c.ledger.noteOrphan(n, claim.paths[0])
+		}
+	}
+}
+
 // doLocked takes a step under the lock of its path, as "resonate lock PATH -- COMMAND" does.
 func (n *node) doLocked(s step) {
 	if n.lock(s.arg(0), false) {

@@ -99,6 +99,7 @@ func (n *node) keepUp() {
 			n.kill(time.Second)
 		}
 		d.kill()
+		n.orphanLocks()
 		for time.Now().Before(n.downUntil) && sleep(n.c.ctx.Done(), time.Until(n.downUntil)) {
 		}
 		if n.c.ctx.Err() != nil {
