@@ -110,7 +110,7 @@ type Paused struct {
 // Held is a change that waits for the user's word.
 type Held struct {
 	Path   string    `json:"path"`
-	Kind   string    `json:"kind"` // "deleted", "rewritten", "suspect", "local", "locked"
+	Kind   string    `json:"kind"` // "deleted", "rewritten", "suspect", "local", "locked", "old-copy"
 	Cause  string    `json:"cause"`
 	Remedy string    `json:"remedy"`
 	Since  time.Time `json:"since"`
