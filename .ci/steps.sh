@@ -57,8 +57,8 @@ install_tools() {
 # report COMMAND...: runs a command that ends in a "go test", and prints a line for each package and the output of each
 # test that fails. No result comes from the cache, and no test runs twice.
 report() {
-	GOFLAGS="${GOFLAGS:-} -count=1 -json" gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
-		--jsonfile "$(mktemp "$work/tests.XXXXXX")" --raw-command -- "$@"
+	gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
+		--jsonfile "$(mktemp "$work/tests.XXXXXX")" --raw-command -- "$@" -count=1 -json
 }
 
 # level LEVEL FLAG...: runs the tests that are marked as e2e or soak, and no others.
