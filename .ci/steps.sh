@@ -42,7 +42,8 @@ install_tools() {
 	local pair packages=() sudo=()
 	for pair in git:git gcc:build-essential ip:iproute2 iptables:iptables script:bsdutils ssh:openssh-client \
 		sftp:openssh-client sshd:openssh-server rsync:rsync pgrep:procps systemd-analyze:systemd mke2fs:e2fsprogs \
-		mkfs.xfs:xfsprogs sqlite3:sqlite3 stress-ng:stress-ng fio:fio chromium:chromium unshare:util-linux; do
+		mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs sqlite3:sqlite3 stress-ng:stress-ng fio:fio chromium:chromium \
+		unshare:util-linux; do
 		command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
 	done
 	[ "$(id -u)" = 0 ] || sudo=(sudo)

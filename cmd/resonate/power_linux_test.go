@@ -1,0 +1,239 @@
+package main
+
+import (
+	"bytes"
+	cryptorand "crypto/rand"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"resonate/folder"
+	"resonate/internal/level"
+)
+
+var (
+	powerCuts  = flag.Int("power-cuts", 6, "how many times TestPowerCuts cuts the power; 36 try each combination once")
+	powerFirst = flag.Int("power-first", 0, "the number of the first cut, which decides its disk, its work and its victims")
+)
+
+// envBootFile is set in the process that has a mount namespace for TestPowerCuts. It names the file that is mounted
+// over the kernel's boot ID.
+const envBootFile = "RESONATE_TEST_BOOT_FILE"
+
+// TestPowerCuts cuts the power of real file systems while a user works at one of two machines. Afterwards the machines
+// must agree, and both must have all that the user was told is on the disk.
+func TestPowerCuts(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	if os.Getenv(envBootFile) == "" {
+		runInOwnMounts(t)
+		return
+	}
+	if err := unix.Mount(os.Getenv(envBootFile), "/proc/sys/kernel/random/boot_id", "", unix.MS_BIND, ""); err != nil {
+		t.Fatalf("mount a boot ID: %v", err)
+	}
+	for i := *powerFirst; i < *powerFirst+*powerCuts; i++ {
+		disk, work := []string{"ext4", "xfs", "btrfs"}[i%3], powerWorks[i%4]
+		victims := []string{"sender", "both", "receiver"}[(i/3+i/12)%3]
+		t.Run(fmt.Sprintf("%d-%s-%s-%s", i, disk, work.name, victims), func(t *testing.T) {
+			t.Parallel()
+			o := &outage{cluster: newCluster(t), random: rand.New(rand.NewPCG(level.Seed(t), uint64(i)))}
+			o.sender = o.addComputer("sender", disk)
+			o.receiver = o.addComputer("receiver", disk)
+			o.play(work.new(), victims)
+		})
+	}
+}
+
+// runInOwnMounts runs the test in a process with a mount namespace of its own. Otherwise a namespace that another test
+// makes would copy the mounts, and keep a file system alive through the cut.
+func runInOwnMounts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes some seconds for each cut")
+	}
+	needRoot(t)
+	needsPrograms(t, "sqlite3", "mkfs.ext4", "mkfs.xfs", "mkfs.btrfs")
+	bootFile := filepath.Join(t.TempDir(), "boot_id")
+	exe, err := os.Executable()
+	if err := errors.Join(err, os.WriteFile(bootFile, nil, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(exe, "-test.run=^"+t.Name()+"$", "-test.parallel=3", fmt.Sprint("-test.v=", testing.Verbose()),
+		fmt.Sprint("-power-cuts=", *powerCuts), fmt.Sprint("-power-first=", *powerFirst))
+	cmd.Env = append(os.Environ(), envBootFile+"="+bootFile)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	out, err := cmd.CombinedOutput()
+	if t.Logf("%s", out); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// An outage is two machines, of which one or both lose power while the sender's user works.
+type outage struct {
+	*cluster
+	sender, receiver *computer
+	random           *rand.Rand  // for the user, while the user works
+	cut              atomic.Bool // what a sync confirms from now on may not be on the disk
+}
+
+// play lets the user work, cuts the power of the victims, boots them again, and checks the folders.
+func (o *outage) play(w powerWork, victims string) {
+	down := map[string][]*computer{"sender": {o.sender}, "receiver": {o.receiver}, "both": {o.sender, o.receiver}}[victims]
+	o.must(w.prepare(o))
+	o.must(syncDisk(o.sender.disk))
+	o.must(syncDisk(o.receiver.disk))
+	o.sender.startDaemon()
+	o.receiver.peers = []*daemon{o.sender.daemon}
+	o.receiver.startDaemon()
+	o.sender.peers = []*daemon{o.receiver.daemon}
+
+	late := time.Duration(o.random.IntN(30_000)) * time.Microsecond
+	stopWork := w.start(o)
+	<-time.After(late) // where in a step the power goes
+	o.cut.Store(true)
+	for _, m := range down {
+		m.freeze()
+	}
+	for _, m := range down {
+		m.losePower()
+	}
+	stopWork()
+	for _, m := range down {
+		m.reboot()
+	}
+	before := o.read(o.sender.dir)
+	for _, m := range down {
+		m.startDaemon()
+	}
+	o.settledWithin(2 * time.Minute)
+	o.mustAgree()
+
+	o.wantUsersFiles(before, victims != "receiver")
+	for _, dir := range o.dirs() {
+		if err := w.check(o, dir); err != nil {
+			o.t.Errorf("in %s: %v", dir, err)
+		}
+	}
+	if o.t.Failed() {
+		o.explain()
+	}
+}
+
+// wantUsersFiles checks that the sender's folder still has the files that it had before its daemon started again. If it
+// has lost power, debris may have been replaced, and what the disk lost may have come back from the peer.
+func (o *outage) wantUsersFiles(before map[string][]byte, lostPower bool) {
+	after := o.read(o.sender.dir)
+	for name, was := range before {
+		debris := lostPower && len(bytes.Trim(was, "\x00")) == 0
+		if is, there := after[name]; !debris && (!there || !bytes.Equal(is, was)) {
+			o.t.Errorf("%s had %d bytes, %.20q; now it has %d, %.20q", name, len(was), was, len(is), is)
+		}
+	}
+	for name := range after {
+		if _, was := before[name]; !was && !lostPower {
+			o.t.Errorf("%s has appeared, and no user made it", name)
+		}
+	}
+}
+
+// read returns the contents of a folder's files, by path.
+func (o *outage) read(dir string) map[string][]byte {
+	files := make(map[string][]byte)
+	o.must(fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if name == folder.StateDir {
+			return fs.SkipDir
+		}
+		if err == nil && !e.IsDir() {
+			files[name], err = os.ReadFile(filepath.Join(dir, name))
+		}
+		return err
+	}))
+	return files
+}
+
+func (o *outage) must(err error) {
+	o.t.Helper()
+	if err != nil {
+		o.t.Fatal(err)
+	}
+}
+
+// A computer is a daemon whose folder and state are on a disk image.
+type computer struct {
+	*daemon
+	o           *outage
+	image, disk string // the file, and where it is mounted
+}
+
+func (o *outage) addComputer(name, fileSystem string) *computer {
+	m := &computer{daemon: o.add(name), o: o}
+	m.image, m.disk = m.dir+".image", m.dir
+	m.dir = filepath.Join(m.disk, "folder")
+	o.must(errors.Join(os.WriteFile(m.image, nil, 0o600), os.Truncate(m.image, 1<<30)))
+	m.run("mkfs."+fileSystem, "-q", m.image)
+	m.run("mount", "-o", "loop", m.image, m.disk)
+	o.t.Cleanup(func() {
+		m.kill()
+		_ = unix.Unmount(m.disk, unix.MNT_DETACH) // it is not mounted if the test failed in a reboot
+	})
+	o.must(os.Mkdir(m.dir, 0o755))
+	return m
+}
+
+func (m *computer) run(command ...string) {
+	if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+		m.o.t.Fatalf("%s: %v: %s", strings.Join(command, " "), err, out)
+	}
+}
+
+// startDaemon starts the daemon under a boot ID that is new. A daemon reads the ID once.
+func (m *computer) startDaemon() {
+	f, err := os.OpenFile(os.Getenv(envBootFile), os.O_WRONLY, 0)
+	m.o.must(err)
+	_, err = f.WriteString(cryptorand.Text() + "\n")
+	m.o.must(errors.Join(err, f.Close()))
+	m.start("XDG_STATE_HOME=" + filepath.Join(m.disk, "state"))
+}
+
+// freeze stops all threads of the daemon, so that it does not see its disk fail and report that to its peer.
+func (m *computer) freeze() {
+	m.o.must(m.cmd.Process.Signal(syscall.SIGSTOP))
+	var info unix.Siginfo
+	m.o.must(unix.Waitid(unix.P_PID, m.cmd.Process.Pid, &info, unix.WSTOPPED|unix.WNOWAIT, nil))
+}
+
+// losePower shuts the file system down at once: neither its cache nor its log is written any more.
+func (m *computer) losePower() {
+	const shutdown, noLogFlush = 0x8004587d, 2 // FS_IOC_SHUTDOWN, FS_SHUTDOWN_FLAGS_NOLOGFLUSH
+	f, err := os.Open(m.disk)
+	m.o.must(err)
+	m.o.must(errors.Join(unix.IoctlSetPointerInt(int(f.Fd()), shutdown, noLogFlush), f.Close()))
+	m.kill()
+}
+
+// reboot mounts what has reached the disk.
+func (m *computer) reboot() {
+	// A process that another cut is just starting has this one's descriptors for a moment.
+	m.o.until(time.Minute, func() error { return unix.Unmount(m.disk, 0) })
+	m.run("mount", "-o", "loop", m.image, m.disk)
+}
+
+func syncDisk(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
+}
