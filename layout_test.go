@@ -40,9 +40,12 @@ var imports = map[string][]string{
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking", "locking/desk",
 		"members", "merkle", "reconcile", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
-		"replica/internal/boot", "replica/internal/oldcopy", "replica/internal/reread",
+		"replica/internal/boot", "replica/internal/crash", "replica/internal/flush", "replica/internal/oldcopy",
+		"replica/internal/reread",
 	},
 	"replica/internal/boot":    nil,
+	"replica/internal/crash":   {"beneath", "control", "folder", "index", "merkle", "reconcile"},
+	"replica/internal/flush":   nil,
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle"},
 	"replica/internal/reread":  {"control"},
 

@@ -227,3 +227,7 @@ func freeBytes(st *unix.Statfs_t) uint64 {
 	}
 	return st.Bavail * uint64(size)
 }
+
+func inMemory(st *unix.Statfs_t) bool {
+	return uint32(st.Type) == unix.TMPFS_MAGIC || uint32(st.Type) == unix.RAMFS_MAGIC
+}

@@ -66,3 +66,5 @@ func freeBytes(st *unix.Statfs_t) uint64 {
 	// FreeBSD counts below zero once only the superuser has room left.
 	return uint64(max(int64(st.Bavail), 0)) * uint64(st.Bsize)
 }
+
+func inMemory(st *unix.Statfs_t) bool { return unix.ByteSliceToString(st.Fstypename[:]) == "tmpfs" }

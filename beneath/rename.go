@@ -4,12 +4,16 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
 // holdPrefix begins the name that something bears for an instant while an exchange is emulated. After a crash it may still bear it.
 const holdPrefix = ".resonate-hold-"
+
+// IsHoldingName reports whether a file has its name from an emulated move or exchange that was interrupted.
+func IsHoldingName(name string) bool { return strings.HasPrefix(name, holdPrefix) }
 
 // unsupported tells whether a rename failed because it was asked for in a way that the kernel or the file system does not have.
 // EINVAL also means that a directory would get below itself; the emulations then fail alike.

@@ -41,3 +41,30 @@ func (r *Root) statfs() (unix.Statfs_t, error) {
 	err := again(func() error { return unix.Fstatfs(r.fd, &st) })
 	return st, err
 }
+
+// Sync puts a file or a directory on stable storage. It does nothing if the file system has no such call for it.
+func (r *Root) Sync(path string) error {
+	if path == "" {
+		path = "."
+	}
+	if err := r.At("flush"); err != nil {
+		return pathError("sync", path, err)
+	}
+	fd, err := r.openDir(path)
+	if err == unix.ENOTDIR {
+		fd, err = r.openWaiting(path, unix.O_RDONLY)
+	}
+	if err == nil {
+		if err = again(func() error { return unix.Fsync(fd) }); unsupported(err) {
+			err = nil
+		}
+		unix.Close(fd)
+	}
+	return pathError("sync", path, err)
+}
+
+// InMemory reports whether the root is on a file system that keeps nothing over a power cut, such as tmpfs.
+func (r *Root) InMemory() bool {
+	st, err := r.statfs()
+	return err == nil && inMemory(&st)
+}

@@ -42,6 +42,8 @@ type Status struct {
 	HeldMore     int       `json:"held_more"`
 	Problems     []Problem `json:"problems"`
 	ProblemsMore int       `json:"problems_more"`
+	// Recovered lists what was done to files after a crash or a disk failure, since the daemon started.
+	Recovered []Problem `json:"recovered,omitempty"`
 	// Untaken are the changes of peers that a node which only sends does not take; cut likewise.
 	Untaken     []Untaken `json:"untaken"`
 	UntakenMore int       `json:"untaken_more"`

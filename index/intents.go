@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,9 +26,15 @@ type Intents struct {
 	mu         sync.Mutex
 	file       *os.File
 	generation uint64
-	size       int64 // of file, bytes
-	named      bool  // the directory entry of file is on stable storage
-	torn       error // file ends in a torn record that could not be cut off
+	kept       []keptFile // earlier generations with intents that are still to be synced
+	size       int64      // of file, bytes
+	named      bool       // the directory entry of file is on stable storage
+	torn       error      // file ends in a torn record that could not be cut off
+}
+
+type keptFile struct {
+	*os.File
+	generation uint64
 }
 
 // intentsName comes before the number of a generation.
@@ -160,18 +167,44 @@ func (l *Intents) Append(intents ...Intent) error {
 // would be forgotten. done removes all older generations; it is called after the index transaction that covers them,
 // and what earlier runs left. It may be called again after an error. If Rotate itself fails, the log goes on, and a
 // later Rotate removes what this one would have.
-func (l *Intents) Rotate() (done func() error, err error) {
+func (l *Intents) Rotate() (done func() error, err error) { return l.RotateKeeping(math.MaxUint64) }
+
+// RotateKeeping is Rotate while some swaps are still to happen. The generations from oldest on, which have their
+// intents, stay in the log.
+func (l *Intents) RotateKeeping(oldest uint64) (done func() error, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	old := l.file
+	old := keptFile{l.file, l.generation}
 	if err := l.begin(); err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
 	}
-	if err := old.Close(); err != nil {
+	l.kept = append(l.kept, old)
+	oldest = min(oldest, l.generation)
+	if err := l.closeBefore(oldest); err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
 	}
-	current := l.generation
-	return func() error { return l.removeBefore(current) }, nil
+	return func() error {
+		if err := l.removeBefore(oldest); err != nil {
+			return err
+		}
+		return l.syncNames() // so that the next Sync need not
+	}, nil
+}
+
+// Generation returns the number of the generation to which Append writes.
+func (l *Intents) Generation() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.generation
+}
+
+// closeBefore closes the kept generations before oldest. The caller holds the mutex.
+func (l *Intents) closeBefore(oldest uint64) (err error) {
+	for len(l.kept) > 0 && l.kept[0].generation < oldest {
+		err = errors.Join(err, l.kept[0].Close())
+		l.kept = l.kept[1:]
+	}
+	return err
 }
 
 // removeBefore removes the generations before current, the oldest first: what a crash leaves of them is the newest.
@@ -191,20 +224,34 @@ func (l *Intents) removeBefore(current uint64) error {
 	return nil
 }
 
-// Sync puts what was appended to the current generation on stable storage.
+// Sync puts what was appended to the current and the kept generations on stable storage. It does not block Append.
 func (l *Intents) Sync() error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.file.Sync(); err != nil {
-		return fmt.Errorf("sync intents: %w", err)
+	files := append(slices.Clone(l.kept), keptFile{l.file, l.generation})
+	l.mu.Unlock()
+	for _, f := range files {
+		// A generation that was closed meanwhile has no intent that is still needed.
+		if err := f.Sync(); err != nil && (!errors.Is(err, fs.ErrClosed) || f.generation == l.Generation()) {
+			return fmt.Errorf("sync intents: %w", err)
+		}
 	}
-	if l.named {
+	return l.syncNames()
+}
+
+// syncNames puts the name of the current generation on stable storage, unless it is there.
+func (l *Intents) syncNames() error {
+	l.mu.Lock()
+	generation, named := l.generation, l.named
+	l.mu.Unlock()
+	if named {
 		return nil
 	}
 	if err := durable.SyncDir(l.dir); err != nil {
 		return fmt.Errorf("sync intents: %w", err)
 	}
-	l.named = true
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.named = l.named || l.generation == generation
 	return nil
 }
 
@@ -212,7 +259,7 @@ func (l *Intents) Sync() error {
 func (l *Intents) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.file.Close(); err != nil {
+	if err := errors.Join(l.closeBefore(l.generation), l.file.Close()); err != nil {
 		return fmt.Errorf("close intents: %w", err)
 	}
 	return nil

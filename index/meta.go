@@ -31,6 +31,24 @@ type Meta struct {
 	Generation uint64   // grows with each commit that changes records; the folder stores it, too
 	Synced     int64    // when a peer last had all of this node's changes, nanoseconds since 1970
 	Mismatch   Mismatch // between the folder and this index
+
+	Written int64  // when the records were saved, in nanoseconds since 1970; 0: by an earlier release
+	Crash   *Crash // nil: no peer can have a version that this node has made and lost
+}
+
+// A Crash describes the last time that the machine went down without warning.
+type Crash struct {
+	Committed int64        // the time of the last commit before it, in nanoseconds since 1970
+	Restarted int64        // the time of the first start after it
+	Reserved  merkle.Stamp // no save that the disk has lost has a greater stamp
+	Floor     merkle.Stamp // the stamps since the restart are greater, and no earlier one is
+}
+
+func (k *Crash) fields(c *wire.Codec) {
+	wire.Fixed(c, 1, &k.Committed)
+	wire.Fixed(c, 2, &k.Restarted)
+	wire.Uint(c, 3, &k.Reserved)
+	wire.Uint(c, 4, &k.Floor)
 }
 
 // metaFormat is the field that tells the format. Its number, and where meta lies, stay in every later format.
@@ -51,6 +69,8 @@ func (m *Meta) fields(c *wire.Codec) {
 	wire.Uint(c, 22, &m.Generation)
 	wire.Fixed(c, 23, &m.Synced)
 	wire.Message(c, 24, m.Mismatch.fields)
+	wire.Fixed(c, 9, &m.Written)
+	wire.Optional(c, 10, &m.Crash, (*Crash).fields)
 }
 
 func (k *Known) fields(c *wire.Codec) {

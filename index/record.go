@@ -35,13 +35,15 @@ type Record struct {
 	Entry   *merkle.Entry // what is agreed; nil: nothing
 	Disk    Disk          // zero: nothing on disk
 	Hint    int64         // a directory's mtime, nanoseconds since 1970, beside its entry
-	Suspect bool          // seen differing after an unclean boot, or being undone: not to be published
+	Suspect bool          // what is on disk is damaged, may be, or is being undone: see Unwanted
 	Ignored bool          // ignored when last looked at: that Disk is not so any more is no change
 	Behind  bool          // Disk is of an earlier version than Entry, which came in while the path was ignored
 	Held    bool          // what was done there waits for the user's word: not to be published
 	// Before is what was agreed before Entry, the oldest first, as far as others may have changed the path without having seen
 	// more: the bases of merges. At most MaxBefore.
 	Before []*merkle.Entry
+	// Unwanted identifies, in a suspect record, what Entry is to replace. Zero: a file of the size and mtime in Disk.
+	Unwanted merkle.Hash
 }
 
 // zero tells whether nothing is known.
@@ -94,6 +96,7 @@ func (r *Record) fields(c *wire.Codec, p *place, needed part) {
 	flagField(c, 10, &r.Behind)
 	r.beforeField(c, 11)
 	flagField(c, 12, &r.Held)
+	wire.Array(c, 13, r.Unwanted[:])
 	p.record = c.Seen()&^(1<<recordDir|1<<recordBlock|1<<recordApart) != 0
 }
 

@@ -93,7 +93,7 @@ const maxRests = 1024
 
 // pack returns e in few bytes. It keeps no reference to e itself.
 func (k *packer) pack(e *Entry) packed {
-	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil {
+	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil || e.Version.Doubt != nil {
 		return packed{rest: &rest{kind: e.Kind, whole: new(*e)}, size: e.Size}
 	}
 	if !k.last.fits(e) {

@@ -139,6 +139,7 @@ type Version struct {
 	Stamp   Stamp
 	Token   Token
 	Content Component
+	Doubt   *Doubt // nil for all but the first versions of a path after a crash
 }
 
 // Origin returns the operation that made what the entry holds.
@@ -157,6 +158,7 @@ const (
 	versionGeneration = 4 // varint, absent when 0
 	versionIndex      = 5 // varint, absent when 0
 	versionContent    = 6 // message: a component, absent when zero
+	versionDoubt      = 7 // message, absent when empty
 
 	componentNode  = 1 // bytes
 	componentStamp = 2 // varint
@@ -235,6 +237,9 @@ func appendVersion(b []byte, v Version) []byte {
 	if v.Content.Stamp != 0 {
 		b = AppendVector(b, versionContent, Vector{v.Content})
 	}
+	if v.Doubt != nil {
+		b = wire.AppendBytes(b, versionDoubt, v.Doubt.encode())
+	}
 	return b
 }
 
@@ -259,6 +264,8 @@ func decodeVersion(b []byte) (v Version, err error) {
 			if one, err = AddComponent(nil, f.Bytes); err == nil {
 				v.Content = one[0]
 			}
+		case versionDoubt:
+			v.Doubt, err = decodeDoubt(f.Bytes)
 		}
 		return err
 	})

@@ -14,11 +14,12 @@ type Facts struct {
 	Path string
 	Node Node
 
-	Reading   Reading
-	Change    Change
-	Held      Held
-	Told      Told
-	LockedOut bool // what is held was refused because another node had its lock
+	Reading Reading
+	Change  Change
+	Held    Held
+	Told    Told
+	// Deprecated: Next does not use it.
+	LockedOut bool
 	Undoable  bool // a command runs here, and all that it does may yet be undone
 	Lingers   bool // a peer has deleted this directory, and something lives in it
 	Misfit    bool // what is recorded lacks some of the agreed metadata
@@ -36,7 +37,7 @@ type Node struct {
 	Paused     bool          // nothing is to come in
 	Recovering bool          // the machine has crashed, and the first scan has not found all that the crash left
 	Connected  bool          // to a peer
-	Complete   bool          // to all members
+	Complete   bool          // to all members that are known to have had the version that is told
 	Quiet      time.Duration // since anything was last agreed
 }
 
@@ -68,9 +69,10 @@ type Held uint8
 const (
 	NotHeld     Held = iota
 	HeldForWord      // it is part of a burst: the user decides
-	HeldSuspect      // a crash or a failing disk may have made it
-	HeldLocal        // the node only receives
-	Undoing          // the agreed version is to go in again
+	// Deprecated: a damaged file is Undoing from the start.
+	HeldSuspect
+	HeldLocal // the node only receives
+	Undoing   // the agreed version is to go in again
 )
 
 // A Change is what was found at a path and is not as recorded.
@@ -173,6 +175,7 @@ type Place struct {
 	Bygone    bool          // every member has seen it deleted
 	Put       *merkle.Entry // what a script has put there without getting an answer; nil: nothing
 	Unwanted  bool          // the agreed version does not belong on this disk: it is ignored, or its directory is deleted
+	LostSave  bool          // it was saved here, and the disk lost it in a crash
 	Fits      bool          // the disk has all the agreed metadata that it can have
 	Ignored   bool          // a rule is about it
 	MayLack   bool          // the content need not be here until somebody reads it

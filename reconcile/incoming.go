@@ -27,11 +27,11 @@ func (f *Facts) receive() Step {
 		return wait(ForContent)
 	case t.Batch == BatchPacked:
 		return wait(ForBatch)
-	case f.Node.Recovering && !f.undoes(): // what the crash has left would pass for somebody's change
+	case f.Node.Recovering && !f.undoes(): // what the disk has after the crash is published first
 		return wait(ForScan)
 	case f.Undoable:
 		return wait(ForCommand)
-	case f.undoes() && f.LockedOut && t.Lost && f.Node.Complete: // the lock holder has overwritten it, too
+	case f.undoes() && t.Lost && f.Node.Complete: // no node has the agreed content any more
 		return do(DoRelease)
 	case t.Awaits != "":
 		return waitAt(t.Awaits)
@@ -56,6 +56,8 @@ func (f *Facts) receive() Step {
 		return do(DoDrop)
 	case t.Own && t.Followed && t.Lost && f.Node.Complete && f.Held == NotHeld && f.Place.OnDisk == 0:
 		return do(DoDelete) // no node has it any more, and the version behind it is all that is left
+	case f.keepsAgreed():
+		return do(DoKeep)
 	}
 	plan := f.Plan()
 	s := f.follow(plan)
@@ -63,6 +65,16 @@ func (f *Facts) receive() Step {
 		s.Plan = plan
 	}
 	return s
+}
+
+// keepsAgreed reports whether the path is to stay as it is on the disk, although the announced version may be newer.
+// That version is then a save that the disk has lost, or crash debris.
+func (f *Facts) keepsAgreed() bool {
+	p, theirs := &f.Place, f.Told.Entry
+	if f.Told.Own || f.Held != NotHeld || p.Ignored || p.Agreed.Live() && p.OnDisk == 0 {
+		return false
+	}
+	return p.LostSave || Outranks(p.Agreed, theirs) && !p.Agreed.Version.Vector.Covers(theirs.Version.Vector)
 }
 
 // rulesLast returns for how long the deletion of a rule file still waits.
@@ -88,8 +100,7 @@ func (f *Facts) lacksAgreed() bool {
 
 // restores tells whether the version that is told is the agreed one, and has to be put on disk again.
 func (f *Facts) restores() bool {
-	displaces := f.Held == Undoing || f.Held == HeldSuspect
-	return f.Told.Own || displaces && merkle.SameEntry(f.Place.Agreed, f.Told.Entry)
+	return f.Told.Own || f.Held == Undoing && merkle.SameEntry(f.Place.Agreed, f.Told.Entry)
 }
 
 // Plan returns what follows from the agreed version and the one that is told. It needs Place.Agreed and Place.Put.
@@ -115,8 +126,6 @@ func (f *Facts) follow(plan Plan) Step {
 		return do(DoAgree)
 	case !f.restores() && plan.Copy == nil && f.Held != NotHeld && plan.KeepsContent(p.Agreed):
 		return do(DoAgree) // it says nothing new of what is held
-	case f.Held == HeldSuspect && plan.Copy != nil: // only metadata are in doubt, and the conflict needs the content
-		return do(DoRelease)
 	// From here on, the disk would have to change. It may be that it must not, need not, or cannot.
 	case p.Ignored:
 		return do(DoSkip)
@@ -174,6 +183,8 @@ func (f *Facts) MayMerge(plan Plan) bool {
 	case plan.Copy == nil || f.Told.Unmerged || f.Node.Policy == KeepCopy || !f.Place.Merges || f.Held != NotHeld:
 		return false
 	case f.Place.OnDisk != mine.Kind || mine.IsDir() || theirs.IsDir():
+		return false
+	case Missed(mine, theirs) || Missed(theirs, mine): // the file that the disk had after a crash stays as it is
 		return false
 	}
 	return f.Node.Policy == KeepLatest || mergeable(&mine.Attributes, theirs) && Related(mine, theirs)

@@ -26,7 +26,7 @@ func TestMoved(t *testing.T) {
 			t.Errorf("version against %s: got %v, want after", row.name, got)
 		}
 	}
-	if got, want := e.Version.Origin(), old.Version.Origin(); got != want {
+	if got, want := e.Version.Origin(), (merkle.Component{Node: by.Node, Stamp: by.Stamp}); got != want {
 		t.Errorf("origin of the content: got %v, want %v", got, want)
 	}
 	if e.Version.Author != by.Node || e.Version.Stamp != by.Stamp || e.Version.Token != by.Token {

@@ -44,7 +44,7 @@ func (f *Facts) next() Step {
 		return do(DoExamine)
 	case f.Held == Undoing && f.Place.Agreed.Live():
 		return do(DoRestore)
-	case f.Held == Undoing, f.Held == HeldSuspect:
+	case f.Held == Undoing:
 		return wait(ForWord)
 	case f.Lingers, f.Misfit:
 		return wait(ForSettling)

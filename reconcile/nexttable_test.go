@@ -18,7 +18,6 @@ var nextTable = []struct {
 	{"a O1", "-", "-", "reading", do(DoRead)},
 	{"a O1", "-", "-", "unsteady", wait(ForWriter)},
 	{"a O1", "-", "-", "held", wait(ForWord)},
-	{"-", "-", "-", "suspect", wait(ForWord)},
 	{"a O1", "-", "-", "undoing", do(DoRestore)}, // what was to undo it has gone with its peer
 	{"a O1", "-", "-", "undoing unexamined", do(DoExamine)},
 	{"gone O1", "-", "-", "undoing", wait(ForWord)},
@@ -95,8 +94,10 @@ var nextTable = []struct {
 	{"a O1", "-", "c B2 O1", "held", wait(ForWord)},
 	{"a O1", "-", "c B2 O1", "local fetched", do(DoPut)},
 	{"a O1", "-", "a B2 O1", "local", do(DoAgree)}, // nothing new of what is held
-	{"a O1", "-", "a O1", "suspect", do(DoFetch)},
-	{"b A2 O1", "-", "c B2 O1", "suspect", do(DoRelease)},
+	{"a O1", "-", "a O1", "undoing", do(DoFetch)},
+	{"a O1", "-", "b A2 O1", "lost-save", do(DoKeep)},
+	{"-", "-", "b A2", "lost-save", do(DoKeep)},
+	{"a O1", "-", "b A2 O1", "lost-save absent", do(DoFetch)}, // there is nothing on the disk to keep
 	{"a O1", "-", "a O1", "own undoing reading", do(DoRead)},
 
 	// Versions that are not wanted any more.
@@ -109,9 +110,8 @@ var nextTable = []struct {
 	{"b A2", "-", "a O1", "untold lost pause", do(DoAskAgain)},
 	{"b A2", "-", "a O1", "lost pause", wait(ForRetry)}, // a peer says that it has it
 	{"b A2", "-", "a O1", "followed lost pause", do(DoAskAgain)},
-	{"a O1", "-", "a O1", "own untold lost pause locked-out complete", do(DoRelease)},
-	{"a O1", "-", "a O1", "own untold lost pause locked-out", wait(ForRetry)},
-	{"a O1", "-", "a O1", "own untold lost pause undoing complete", wait(ForRetry)}, // the user decides
+	{"a O1", "-", "a O1", "own untold lost pause undoing complete", do(DoRelease)},
+	{"a O1", "-", "a O1", "own untold lost pause undoing", wait(ForRetry)},
 	{"a O1", "-", "a O1", "own untold absent followed lost complete", do(DoDelete)},
 	{"a O1", "-", "a O1", "own untold absent followed lost", do(DoFetch)}, // a node that is away may have it
 	{"a O1", "-", "a O1", "own untold absent lost complete", do(DoFetch)},

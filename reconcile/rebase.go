@@ -22,7 +22,7 @@ func Base(before []*merkle.Entry, theirs *merkle.Entry) *merkle.Entry {
 			continue
 		}
 		common := before[len(before)-1].Version.Vector.Meet(theirs.Version.Vector)
-		if e.Kind != merkle.File || content.Kind != merkle.File || !content.Version.Vector.Covers(common) {
+		if content == nil || e.Kind != merkle.File || content.Kind != merkle.File || !content.Version.Vector.Covers(common) {
 			return nil
 		}
 		if content == e {

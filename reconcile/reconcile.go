@@ -46,15 +46,15 @@ func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.E
 }
 
 // Moved returns the entry that e, which was agreed at another path, is at the path to which it was moved, where stood (nil:
-// nothing) was agreed before: it has seen both, and its content is as old as it was. Whoever knows the same e and stood derives
-// the same bytes.
+// nothing) was agreed before: it has seen both. Its content is new at this path: a version there that has seen the
+// stamp of the content need not have seen the content. Whoever knows the same e and stood derives the same bytes.
 func Moved(e, stood *merkle.Entry, by Author) *merkle.Entry {
 	seen := e.Version.Vector
 	if stood != nil {
 		seen = seen.Join(stood.Version.Vector)
 	}
 	return e.WithVersion(merkle.Version{
-		Vector: seen.With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token, Content: e.Version.Origin(),
+		Vector: seen.With(by.Node, by.Stamp), Author: by.Node, Stamp: by.Stamp, Token: by.Token,
 	})
 }
 
@@ -86,12 +86,14 @@ func Merge(path string, mine, theirs *merkle.Entry) Plan {
 	switch {
 	case theirs == nil:
 		return Plan{}
-	case mine == nil:
+	case mine == nil, Outranks(theirs, mine):
 		return Plan{Entry: theirs}
 	}
 	switch order := theirs.Version.Vector.Compare(mine.Version.Vector); {
 	case order == merkle.Same && theirs.Hash() == mine.Hash(), order == merkle.Before:
 		return Plan{}
+	case order == merkle.After && Missed(theirs, mine) && needsCopy(theirs, mine):
+		return Plan{Entry: theirs, Copy: mine, CopyPath: ConflictPath(path, mine)}
 	case order == merkle.After:
 		return Plan{Entry: theirs}
 	}
@@ -136,7 +138,7 @@ func knew(a, b *merkle.Entry) bool {
 // knewContent tells whether a was made in knowledge of what b holds, whatever of its metadata changed since.
 func knewContent(a, b *merkle.Entry) bool {
 	origin := b.Version.Origin()
-	return a.Version.Vector.Of(origin.Node) >= origin.Stamp
+	return a.Version.Vector.Of(origin.Node) >= origin.Stamp && !Missed(a, b)
 }
 
 // beats orders concurrent versions: one made in knowledge of the other first; a change before a deletion; a directory

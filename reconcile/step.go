@@ -59,6 +59,7 @@ const (
 	DoMakeWay  // see to it that its directory stands, and ask again
 	DoBuild    // begin to gather what lies in it
 	DoPut      // bring the disk to what the plan says
+	DoKeep     // make a new version that replaces it and leaves the disk as it is
 )
 
 // A Reason is what a step waits or fetches for.
@@ -138,6 +139,7 @@ var actionTexts = [...]string{
 	DoBypass:   "it is about to be put in place",
 	DoMakeWay:  "its directory is about to be made",
 	DoBuild:    "what lies in it is about to be gathered",
+	DoKeep:     "the file here stays as it is, and the peers are about to be told so",
 	DoPut:      "it is about to be put in place",
 }
 

@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/crash"
 	"resonate/transfer"
 )
 
@@ -129,7 +130,8 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			return true
 		case s.Do == reconcile.DoRelease:
 			r.problem(path, "", "")
-			r.release(path)
+			r.crash.Report(path, crash.LostContent)
+			r.release(path).unseen = true
 			r.wakeIn(0)
 			return false
 		case in == nil || f.Change.Found || s.Do == reconcile.DoRead: // the step is about what was changed here
@@ -231,7 +233,9 @@ func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 	case reconcile.DoBuild:
 		r.beginBuild(in, s.Plan)
 	case reconcile.DoPut:
-		return r.apply(in, s.Plan)
+		return r.putDurably(in, func() error { return r.apply(in, s.Plan) })
+	case reconcile.DoKeep:
+		return r.keepAgreed(in)
 	}
 	return nil
 }
@@ -254,8 +258,30 @@ func (r *Replica) deleteForgotten(in *incoming) error {
 	if err != nil {
 		return err
 	}
+	if in.own {
+		r.crash.Report(in.path, crash.LostContent)
+	}
 	in.own = false // what goes in is a new version
+	// A scan that finds the file missing publishes the same, so this needs no flush.
+	in.durability = flushed
 	return r.applyOwn(in, reconcile.Plan{Entry: reconcile.Publish(in.theirs, nil, by)}, by)
+}
+
+// keepAgreed replaces a lost save or debris, which a peer has announced, by a new version of what is on this disk.
+func (r *Replica) keepAgreed(in *incoming) error {
+	if err := r.asRecorded(in); err != nil {
+		return err
+	}
+	by, err := r.author()
+	if err != nil {
+		return err
+	}
+	mine := r.tree.Get(in.path)
+	if r.crash.LostSave(in.path, mine, in.theirs) {
+		r.crash.Report(in.path, crash.LostSave)
+	}
+	r.publishEntry(in.path, r.crash.Mark(reconcile.Keep(mine, in.theirs, by), mine, crash.Found{}, r.horizon), nil, false)
+	return nil
 }
 
 // askPeersAgain has peers that told an older version of a path asked again, if need be.

@@ -12,6 +12,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/crash"
 )
 
 // apply puts a plan into effect: on disk, in the records, in the tree. It returns errChangedHere and changes nothing if
@@ -48,7 +49,11 @@ func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, by reconcile.Autho
 
 // finish makes what was put in place the agreed version.
 func (r *Replica) finish(in *incoming, e *merkle.Entry) {
-	if r.at(in.path).held != nil {
+	h := r.at(in.path).held
+	if h != nil && h.debris && e.Live() || r.crash.Replaces(e, r.tree.Get(in.path)) {
+		r.crash.Report(in.path, crash.Debris)
+	}
+	if h != nil {
 		r.endHeld(in.path)
 		r.paths.setChange(in.path, nil)
 		r.touch(in.path)
@@ -84,6 +89,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 	beside := &incoming{
 		path: plan.CopyPath, theirs: plan.Copy, from: in.from, temp: in.temp, disk: in.disk, fetched: in.fetched,
+		durability: in.durability,
 	}
 	copyPlan := reconcile.Merge(beside.path, r.tree.Get(beside.path), beside.theirs)
 	if copyPlan.Entry != nil {
@@ -181,6 +187,7 @@ type putting struct {
 	copy     *merkle.Entry // what is to be agreed there
 	metadata bool          // content stays, whatever the temporary file of in holds
 	over     *change       // a local change that stands there, and is part of the entry
+	idle     bool          // the disk is already as the entry says
 
 	spare merkle.BlockList // of the displaced file, if a later patch may go on from it
 }
@@ -234,7 +241,14 @@ func (r *Replica) replace(p *putting) error {
 		}
 		r.endLingerBelow(path)
 		r.dismissBelow(path)
-		if err := r.intend(p, "", index.Disk{}); err != nil {
+		temp, disk, err := r.tempFor(p)
+		if err == nil {
+			err = r.intend(p, temp, disk)
+		}
+		if err == nil {
+			err = r.intend(p, "", index.Disk{})
+		}
+		if err != nil {
 			return err
 		}
 		if err := r.removeDir(path); err != nil {
@@ -283,7 +297,8 @@ func (r *Replica) diskNow(path string) index.Disk {
 	return disk
 }
 
-// intend logs what is about to happen to a path, so that recovery after a crash recognises the outcome.
+// intend logs what is about to happen to a path, so that recovery after a crash recognises the outcome. It
+// returns nil when that and the temporary file are on the disk: see durable.go.
 func (r *Replica) intend(p *putting, temp string, disk index.Disk) error {
 	i := index.Intent{Path: p.in.path, Entry: p.entry, Disk: disk, Hint: p.in.hint, Temp: temp, Kept: p.copyPath}
 	if mine := r.tree.Get(p.in.path); mine != nil {
@@ -295,7 +310,13 @@ func (r *Replica) intend(p *putting, temp string, disk index.Disk) error {
 	if len(p.in.fetched) <= maxIntentBlocks {
 		i.Blocks = p.in.fetched
 	}
-	return r.appendIntent(i)
+	switch err := r.appendIntent(i); {
+	case err != nil || p.in.durability == flushed || p.idle:
+		return err
+	case p.in.durability == flushLater:
+		return errUnflushed
+	}
+	return r.flusher.Now(p.in.toFlush()...)
 }
 
 // appendIntent writes intents to the log, all or none.

@@ -38,6 +38,7 @@ type build struct {
 
 	closed  bool // nothing joins it any more
 	spoiled bool // the ignore rules have changed
+	damaged bool // its flush has failed
 	err     error
 }
 
@@ -209,7 +210,7 @@ func (r *Replica) closeBuild(b *build) {
 			return
 		}
 		r.writeBuild(b)
-		r.post(func() { r.landBuild(b) })
+		r.post(func() { r.flushBuild(b) })
 	})
 }
 

@@ -9,16 +9,48 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/flush"
 	"resonate/transfer"
 )
+
+// flushBuild logs the intents of a build that is written, and lands it when both are on the disk.
+func (r *Replica) flushBuild(b *build) {
+	if b.err == nil {
+		b.err = r.landable(b)
+	}
+	if b.err == nil {
+		b.err = r.appendIntent(b.intents()...)
+	}
+	if b.err != nil || r.flusher == nil {
+		r.landBuild(b)
+		return
+	}
+	r.flusher.Add(flush.Request{Paths: b.toFlush(), Bytes: b.bytes, Done: func(err error) {
+		b.err, b.damaged = err, err != nil
+		if err == nil {
+			b.err = r.landable(b)
+		}
+		r.landBuild(b)
+	}})
+}
+
+// toFlush returns the temporary files and directories of a build.
+func (b *build) toFlush() (paths []string) {
+	for _, w := range b.built {
+		if w.err == nil && w.entry.Kind != merkle.Symlink {
+			paths = append(paths, w.temp)
+		}
+		if w.err == nil && w.written != nil {
+			paths = append(paths, w.written.Files.Paths(w.temp)...)
+		}
+	}
+	return paths
+}
 
 // landBuild renames a build into place, and makes its contents agreed. If anything has interfered, it dissolves the
 // build.
 func (r *Replica) landBuild(b *build) {
 	err := b.err
-	if err == nil {
-		err = r.landable(b)
-	}
 	if err == nil {
 		err = r.putBuild(b)
 	}
@@ -51,9 +83,8 @@ func (r *Replica) landable(b *build) error {
 	return nil
 }
 
-// putBuild renames a build into place. It first logs the intents for all its paths at once. After a crash, the rename
-// shows whether they took effect.
-func (r *Replica) putBuild(b *build) error {
+// intents returns the intents for all paths of a build. After a crash, its rename shows whether they took effect.
+func (b *build) intents() []index.Intent {
 	intents := make([]index.Intent, 0, len(b.built))
 	for _, w := range b.built {
 		if w.err != nil {
@@ -67,18 +98,26 @@ func (r *Replica) putBuild(b *build) error {
 			i.Disk = index.Disk{Kind: merkle.Dir}
 		} else {
 			i.Temp = w.temp
-			r.noteOwnWrite(w.in.path, w.disk)
 		}
 		intents = append(intents, i)
 		if done := w.written; done != nil && len(done.Files) > 0 {
 			intents = append(intents, index.Intent{Path: w.in.path, Temp: w.temp, Bundle: done.Bundle})
-			for n, path := range done.paths {
-				r.noteOwnWrite(path, done.Disk(n))
-			}
 		}
 	}
-	if err := r.appendIntent(intents...); err != nil {
-		return err
+	return intents
+}
+
+// putBuild renames a build into place.
+func (r *Replica) putBuild(b *build) error {
+	for _, w := range b.built {
+		if w.err == nil && !w.entry.IsDir() {
+			r.noteOwnWrite(w.in.path, w.disk)
+		}
+		if w.err == nil && w.written != nil {
+			for n, path := range w.written.paths {
+				r.noteOwnWrite(path, w.written.Disk(n))
+			}
+		}
 	}
 	return r.inWritable(b.top, func() error { return r.root.Move("build.land", b.temp, b.top) })
 }
@@ -172,6 +211,10 @@ func (r *Replica) leaveBuild(b *build) {
 func (r *Replica) dismantleBuild(b *build) {
 	for _, w := range b.built {
 		if w.entry.Kind != merkle.File || w.err != nil || w.disk.Kind == 0 {
+			continue
+		}
+		if b.damaged {
+			w.in.temp = ""
 			continue
 		}
 		temp := r.folder.TempName() + folder.Partial

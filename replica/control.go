@@ -62,6 +62,7 @@ func (r *Replica) status(s *control.Status, network []control.Peer) {
 		problems = append(problems, *r.at(path).refusal)
 	}
 	s.Problems, s.ProblemsMore = cutTo(problems, maxListed)
+	s.Recovered = r.crash.Notices()
 	s.Watch = r.watchStatus()
 	s.Progress = r.progress()
 	s.State = r.stateOf(s)

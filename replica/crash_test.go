@@ -2,12 +2,15 @@ package replica
 
 import (
 	"context"
-	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"resonate/control"
+	"resonate/reconcile"
 )
 
 func (n *node) isSuspect(p string) bool {
@@ -19,240 +22,148 @@ func (n *node) isSuspect(p string) bool {
 	return false
 }
 
-// TestUncleanBoot has the machine of a go down, which leaves what disk says; then a starts again, alone at first.
+// crashed returns two nodes that have synced files. The machine of the first is down, and its next start is another boot.
+func crashed(t *testing.T, files tree) (a, b *node, w *wire) {
+	a, b = startNode(t, "a", files), startNode(t, "b", nil)
+	w = connect(a, b)
+	holds(t, files, a, b)
+	w.cut()
+	a.kill()
+	a.o.BootID = "boot-2"
+	return a, b, w
+}
+
+// spoil gives a file other bytes, and keeps its mtime.
+func (n *node) spoil(p, content string) {
+	at := lstat(n.t, n.path(p)).ModTime()
+	n.write(p, content)
+	n.age(p, at)
+}
+
+// withCopies returns a tree in which the name of each conflict copy is that of its file with ".conflict".
+func withCopies(files tree) tree {
+	out := make(tree)
+	for p, content := range files {
+		if c, ok := reconcile.ParseCopy(p); ok {
+			p = c.Path + ".conflict"
+		}
+		out[p] = content
+	}
+	return out
+}
+
+func (n *node) recovered(p, cause string) bool {
+	return slices.ContainsFunc(n.status().Recovered, func(r control.Problem) bool {
+		return r.Path == p && strings.Contains(r.Cause, cause)
+	})
+}
+
+// TestUncleanBoot changes the folder of a node whose machine has crashed, and starts it again, alone at first.
 func TestUncleanBoot(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "agreed", "g": "stays"}
 	for _, row := range []struct {
-		name    string
-		disk    func(a *node) // what the crash did to the folder
-		peer    func(b *node) // what happened at the peer meanwhile
-		suspect string
-		want    tree
-		history map[string]string // at a
+		name   string
+		disk   func(a *node)
+		peer   func(b *node) // what happens at the peer meanwhile
+		want   tree
+		debris string // the path that the status reports
 	}{
+		{name: "edit", disk: func(a *node) { a.write("f", "edited") }, want: tree{"f": "edited", "g": "stays"}},
+		{name: "deletion", disk: func(a *node) { a.remove("f") }, want: tree{"g": "stays"}},
 		{
-			name: "torn file", disk: func(a *node) { a.write("f", "\x00\x00\x00") }, suspect: "f",
-			want: base, history: map[string]string{"f": "\x00\x00\x00"},
+			name: "rename", disk: func(a *node) { a.rename("f", "h") },
+			want: tree{"h": "agreed", "g": "stays"},
 		},
+		{name: "file emptied later", disk: func(a *node) { a.write("f", "") }, want: tree{"f": "", "g": "stays"}},
+		{name: "new empty file", disk: func(a *node) { a.write("h", "") }, want: tree{"f": "agreed", "g": "stays", "h": ""}},
 		{
-			name: "missing file", disk: func(a *node) { a.remove("f") }, suspect: "f", want: base,
-		},
-		{
-			name: "torn file, changed at the peer", disk: func(a *node) { a.write("f", "torn") },
-			peer: func(b *node) { b.write("f", "newer") }, suspect: "f",
-			want: tree{"f": "newer", "g": "stays"}, history: map[string]string{"f": "torn"},
-		},
-		{
-			name: "torn file, deleted at the peer", disk: func(a *node) { a.write("f", "torn") },
-			peer: func(b *node) { b.remove("f") }, suspect: "f",
-			want: tree{"g": "stays"}, history: map[string]string{"f": "torn"},
-		},
-		{
-			name: "missing file, changed at the peer", disk: func(a *node) { a.remove("f") },
-			peer: func(b *node) { b.write("f", "newer") }, suspect: "f",
-			want: tree{"f": "newer", "g": "stays"},
-		},
-		{
-			name: "missing file, deleted at the peer", disk: func(a *node) { a.remove("f") },
-			peer: func(b *node) { b.remove("f") }, suspect: "f", want: tree{"g": "stays"},
-		},
-		{
-			name: "new file", disk: func(a *node) { a.write("new", "unknown") }, suspect: "new",
-			want: tree{"f": "agreed", "g": "stays", "new": "unknown"},
-		},
-		{
-			name: "new file, another at the peer", disk: func(a *node) { a.write("new", "unknown") },
-			peer: func(b *node) { b.write("new", "of the peer") }, suspect: "new",
-			want:    tree{"f": "agreed", "g": "stays", "new": "of the peer"},
-			history: map[string]string{"new": "unknown"},
-		},
-		{
-			name: "file made a directory", disk: func(a *node) { a.remove("f"); a.write("f/in", "in") }, suspect: "f/in",
+			name: "file made a directory", disk: func(a *node) { a.remove("f"); a.write("f/in", "in") },
 			want: tree{"f/in": "in", "g": "stays"},
+		},
+		{
+			name: "edit, deleted at the peer", disk: func(a *node) { a.write("f", "edited") },
+			peer: func(b *node) { b.remove("f") }, want: tree{"f": "edited", "g": "stays"},
+		},
+		{
+			name: "deletion, edited at the peer", disk: func(a *node) { a.remove("f") },
+			peer: func(b *node) { b.write("f", "newer") }, want: tree{"f": "newer", "g": "stays"},
+		},
+		{
+			name: "older file", disk: func(a *node) { a.write("f", "older"); a.age("f", time.Now().Add(-time.Hour)) },
+			want: tree{"f": "older", "f.conflict": "agreed", "g": "stays"},
+		},
+		{name: "empty debris", disk: func(a *node) { a.spoil("f", "") }, want: base, debris: "f"},
+		{name: "zeroed debris", disk: func(a *node) { a.spoil("f", "\x00\x00\x00") }, want: base, debris: "f"},
+		{
+			name: "debris, edited at the peer", disk: func(a *node) { a.spoil("f", "") },
+			peer: func(b *node) { b.write("f", "newer") }, want: tree{"f": "newer", "g": "stays"}, debris: "f",
+		},
+		{
+			name: "debris of a file that only the peer knows", disk: func(a *node) { a.write("h", "") },
+			peer: func(b *node) { b.write("h", "real") }, want: tree{"f": "agreed", "g": "stays", "h": "real"}, debris: "h",
 		},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			a, b := startNode(t, "a", base), startNode(t, "b", nil)
-			w := connect(a, b)
-			holds(t, base, a, b)
-			w.cut()
-			a.kill()
+			a, b, w := crashed(t, base)
+			until(t, "the disk's clock has ticked", func() bool {
+				return time.Since(lstat(t, a.path("f")).ModTime()) > racy
+			})
 			row.disk(a)
 			if row.peer != nil {
 				row.peer(b)
 				settled(t, b)
 			}
-			before := b.tree()
-			a.o.BootID = "boot-2"
 			a.start()
-			until(t, row.suspect+" is suspect", func() bool { return a.isSuspect(row.suspect) })
 			settled(t, a)
-			if e := a.entry(row.suspect); e != nil && e.Hash() != b.entryOrNil(row.suspect, e.Hash()) && row.peer == nil {
-				t.Errorf("%s was published: %v", row.suspect, e)
-			}
-			if d := b.tree().diff(before); d != "" {
-				t.Errorf("at the peer before the meeting: %s", d)
-			}
 			w.restore()
-			if row.name == "file made a directory" {
-				eventually(t, "nothing is lost", func() string {
-					if !hasContent(a.tree(), "agreed") && !a.keeps("in") {
-						return "in is lost"
-					}
-					return b.tree().diff(a.tree())
-				})
-				sameFolders(t, a, b)
-				if !a.keeps("in") || !a.keeps("agreed") && !b.keeps("agreed") {
-					t.Errorf("lost: tree %v, history %v", a.tree(), a.history())
-				}
-				return
+			if d := withCopies(sameFolders(t, a, b)).diff(row.want); d != "" {
+				t.Error(d)
 			}
-			holds(t, row.want, a, b)
-			until(t, "nothing is held", func() bool { return len(a.status().Held) == 0 })
-			history := a.history()
-			for p, c := range row.history {
-				if len(history[p]) != 1 || history[p][0] != c {
-					t.Errorf("history of %s: got %q, want %q", p, history[p], c)
-				}
+			if got := a.status().Recovered; row.debris != "" && !a.recovered(row.debris, "empty") || row.debris == "" && got != nil {
+				t.Errorf("recovered: got %+v, want debris at %q", got, row.debris)
 			}
-			for p, c := range row.history {
-				if list := b.history()[p]; len(list) > 0 && list[0] == c {
-					t.Errorf("%s: the suspect content reached the peer", p)
-				}
-			}
-			a.write("g", "life goes on")
-			until(t, "later edits flow", func() bool { return b.tree()["g"] == "life goes on" })
 		})
 	}
 }
 
-// entryOrNil returns the hash of what n has at p, or other where it has nothing.
-func (n *node) entryOrNil(p string, other [32]byte) [32]byte {
-	if e := n.entry(p); e != nil {
-		return e.Hash()
-	}
-	return other
-}
-
-func TestUncleanBootWithoutSuspects(t *testing.T) {
+// TestDebrisOverRestarts kills and stops a node while debris waits for a peer.
+func TestDebrisOverRestarts(t *testing.T) {
 	t.Parallel()
-	t.Run("lone node", func(t *testing.T) {
-		t.Parallel()
-		a := startNode(t, "a", tree{"f": "1", "gone": "x"})
-		settled(t, a)
-		a.kill()
-		a.write("f", "2")
-		a.remove("gone")
-		a.o.BootID = "boot-2"
-		a.start()
-		until(t, "what is there is accepted", func() bool {
-			e := a.entry("f")
-			return e.Live() && e.Content == file("2").Content && !a.entry("gone").Live()
-		})
-		if held := a.status().Held; len(held) != 0 {
-			t.Errorf("held: got %+v, want none: there is nobody to ask", held)
-		}
-	})
-	t.Run("same content, other mtime", func(t *testing.T) {
-		t.Parallel()
-		a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
-		w := connect(a, b)
-		holds(t, tree{"f": "1"}, a, b)
-		w.cut()
-		a.kill()
-		at := time.Now().Add(-time.Hour).Truncate(time.Second)
-		a.age("f", at)
-		a.o.BootID = "boot-2"
-		a.start()
-		w.restore()
-		until(t, "the mtime is at b", func() bool { return lstat(t, b.path("f")).ModTime().Equal(at) })
-		if held := a.status().Held; len(held) != 0 {
-			t.Errorf("held: got %+v, want none", held)
-		}
-	})
-	t.Run("same boot", func(t *testing.T) {
-		t.Parallel()
-		a, b := startNode(t, "a", tree{"f": "1", "gone": "x"}), startNode(t, "b", nil)
-		w := connect(a, b)
-		holds(t, tree{"f": "1", "gone": "x"}, a, b)
-		w.cut()
-		a.kill()
-		a.write("f", "2")
-		a.remove("gone")
-		a.start()
-		w.restore()
-		holds(t, tree{"f": "2"}, a, b)
-	})
-	t.Run("edit after the scan", func(t *testing.T) {
-		t.Parallel()
-		a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
-		w := connect(a, b)
-		holds(t, tree{"f": "1"}, a, b)
-		w.cut()
-		a.kill()
-		a.o.BootID = "boot-2"
-		a.start()
-		settled(t, a)
-		a.inLoop(func(r *Replica) { // as an overflow of the watcher does
-			if err := os.WriteFile(a.path("f"), []byte("2"), 0o644); err != nil {
-				t.Error(err)
-			}
-			r.startScan("", false)
-		})
-		w.restore()
-		holds(t, tree{"f": "2"}, a, b)
-	})
-}
-
-// TestKilledWhileSuspect has the process killed before the suspects of an unclean boot were dealt with.
-func TestKilledWhileSuspect(t *testing.T) {
-	t.Parallel()
-	a, b := startNode(t, "a", tree{"f": "agreed", "g": "g"}), startNode(t, "b", nil)
-	w := connect(a, b)
-	holds(t, tree{"f": "agreed", "g": "g"}, a, b)
-	w.cut()
-	a.kill()
-	a.write("f", "torn")
-	a.o.BootID = "boot-2"
+	base := tree{"f": "agreed", "g": "g"}
+	a, b, w := crashed(t, base)
+	a.spoil("f", "")
 	a.start()
-	until(t, "f is suspect", func() bool { return a.isSuspect("f") })
+	until(t, "f is held", func() bool { return a.isSuspect("f") })
 	settled(t, a)
 	a.kill()
 	a.start()
-	until(t, "f is still suspect", func() bool { return a.isSuspect("f") })
+	until(t, "f is held after a kill", func() bool { return a.isSuspect("f") })
 	if err := a.end(); err != nil {
 		t.Fatal(err)
 	}
 	a.start()
-	until(t, "f is suspect after a clean end", func() bool { return a.isSuspect("f") })
+	until(t, "f is held after a clean exit", func() bool { return a.isSuspect("f") })
 	w.restore()
-	holds(t, tree{"f": "agreed", "g": "g"}, a, b)
-	if got := a.history()["f"]; len(got) != 1 || got[0] != "torn" {
-		t.Errorf("history of f: got %q, want the torn bytes", got)
-	}
+	holds(t, base, a, b)
 }
 
-// TestKilledBeforeWhatIsSuspectIsWritten is killed after an unclean boot when it has given stamps, and written down nothing else.
-func TestKilledBeforeWhatIsSuspectIsWritten(t *testing.T) {
+// TestDebrisAtBothNodes has no node keep the content. They go on with the empty file, and say so.
+func TestDebrisAtBothNodes(t *testing.T) {
 	t.Parallel()
-	a, b := startNode(t, "a", tree{"f": "agreed"}), startNode(t, "b", nil)
-	w := connect(a, b)
-	holds(t, tree{"f": "agreed"}, a, b)
-	w.cut()
-	a.kill()
-	a.write("f", "torn")
-	a.o.BootID = "boot-2"
-	a.on("commit.sync", func() error { return syscall.ENOSPC })
+	a, b, w := crashed(t, tree{"f": "agreed", "g": "g"})
+	settled(t, b)
+	b.kill()
+	b.o.BootID = "boot-2"
+	a.spoil("f", "")
+	b.spoil("f", "")
 	a.start()
-	until(t, "f is suspect", func() bool { return a.isSuspect("f") })
-	a.write("g", "new")
-	until(t, "g is let out", func() bool { return a.entry("g").Live() })
-	a.kill()
-	a.on("commit.sync", nil)
-	a.start()
-	until(t, "f is suspect again", func() bool { return a.isSuspect("f") })
+	b.start()
+	w.restore()
+	until(t, "a status reports the loss", func() bool { return a.recovered("f", "is lost") || b.recovered("f", "is lost") })
+	until(t, "nothing is held", func() bool { return len(a.status().Held)+len(b.status().Held) == 0 })
+	holds(t, tree{"f": "", "g": "g"}, a, b)
 }
 
 // TestGroupThatFailsAtTheEnd has the last group but one fail when the node is ending already.
@@ -327,33 +238,19 @@ func TestEndDoesNotWaitForASlowDisk(t *testing.T) {
 	holds(t, tree{"f": "x"}, n)
 }
 
-// TestEditOfWhatIsSuspect has a user go on with a file that the crash of the machine has left in doubt, while no peer is there to be asked: what he
-// writes is a change like any other. What he makes where a file is missing has not seen that file, and both stay.
-func TestEditOfWhatIsSuspect(t *testing.T) {
+// TestEditOfDebris has a user write to debris before a peer is back. The user has not seen the synced version, so both
+// stay in the folder.
+func TestEditOfDebris(t *testing.T) {
 	t.Parallel()
-	base := tree{"f": "agreed", "gone": "agreed, too"}
-	a, b := startNode(t, "a", nil), startNode(t, "b", base)
-	w := connect(a, b)
-	holds(t, base, a, b)
-	w.cut()
-	a.kill()
-	a.write("f", "torn")
-	a.remove("gone")
-	a.o.BootID = "boot-2"
+	a, b, w := crashed(t, tree{"f": "agreed", "g": "g"})
+	a.spoil("f", "")
 	a.start()
-	until(t, "both are suspect", func() bool { return a.isSuspect("f") && a.isSuspect("gone") })
+	until(t, "f is held", func() bool { return a.isSuspect("f") })
 	settled(t, a)
 	a.write("f", "written since")
-	a.write("gone", "made since")
 	settled(t, a)
 	w.restore()
-	got := sameFolders(t, a, b)
-	if got["f"] != "written since" {
-		t.Errorf("f holds %q, and not what was written after the crash", got["f"])
-	}
-	for _, content := range []string{"agreed, too", "made since"} {
-		if !hasContent(got, content) {
-			t.Errorf("%q is not in the folder: %q", content, got)
-		}
+	if d := withCopies(sameFolders(t, a, b)).diff(tree{"f": "written since", "f.conflict": "agreed", "g": "g"}); d != "" {
+		t.Error(d)
 	}
 }

@@ -58,14 +58,13 @@ func (r *Replica) lookAtClosed() {
 }
 
 // lookAtWritten looks at a path that may have been written to. Coarse times do not show a write. The file is read like
-// any other change, unless a crash of the machine may have left it: a program that closes a file need not have written
-// to it.
+// any other change, unless it is damaged: a program that closes a file need not have written to it.
 func (r *Replica) lookAtWritten(path string) {
 	if r.tick >= coarse {
 		defer r.vouch(func(string) watcher.Change { return watcher.Content })()
 	}
 	rec := r.recordAt(path)
-	doubted := r.unclean || rec != nil && rec.suspect
+	doubted := rec != nil && rec.suspect
 	r.look(path, doubted && r.tick < coarse)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -207,9 +208,21 @@ func (r *Replica) sample(c *cached) (w syncproto.Want, err error) {
 
 // evictAll evicts the proved files that have not changed since, and returns how many it evicted.
 func (r *Replica) evictAll(list []cached) (gone int) {
-	for _, c := range list {
+	list = slices.DeleteFunc(slices.Clone(list), func(c cached) bool {
 		e := r.tree.Get(c.path)
-		if !c.proved || !r.mayEvict(c.path, e) || e.Content != c.content {
+		return !c.proved || !r.mayEvict(c.path, e) || e.Content != c.content
+	})
+	if len(list) == 0 {
+		return 0
+	}
+	// After a power cut, a file that is missing without such a record counts as deleted.
+	records := make([]index.Intent, len(list))
+	for i, c := range list {
+		records[i] = index.Intent{Path: c.path, Known: &index.Record{Entry: r.tree.Get(c.path)}, KeepBlocks: true}
+	}
+	err := cmp.Or(r.writeDown(records...), r.flusher.Now())
+	for _, c := range list {
+		if r.touch(c.path); err != nil {
 			continue
 		}
 		if err := r.evict(c.path); err != nil {

@@ -183,6 +183,7 @@ func (r *Replica) takeTold(in *incoming) {
 		p.theirs[in.path] = in.theirs.Hash()
 		delete(p.lacking, in.path)
 	}
+	r.crash.Announced(in.path, in.theirs)
 	_ = r.awaitPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
 	r.takeForgotten(in.from[0], in.path, in.theirs)
 	r.take(in)
@@ -252,7 +253,6 @@ func withoutTops(entries, subtrees []string) []string {
 func (r *Replica) talk(now time.Time) {
 	r.passBarriers()
 	r.spreadMembers(now)
-	r.tendSuspects(now)
 	knowledge := sync.OnceValue(r.knowledge) // it grows with the members, and is the same for all peers
 	for _, p := range r.peers {
 		r.pump(p)
@@ -360,8 +360,19 @@ func (r *Replica) hasSeen(p *peer) {
 	}
 	r.seen = r.seen.Join(p.seen)
 	r.countOwn()
-	r.judgeSuspects(time.Now())
 	r.advanceHorizon()
+	if r.crash.Saved() != nil && !r.busy(scanning|unsent|arriving) && r.crash.Settle(r.hasAllOfMembers(), r.horizon) {
+		r.commit.later()
+	}
+}
+
+// hasAllOfMembers reports whether all members with a folder are connected, and this node has all that they announced.
+func (r *Replica) hasAllOfMembers() bool {
+	return !slices.ContainsFunc(r.cluster.List(), func(m members.Member) bool {
+		p := r.peers[merkle.NodeID(m.ID)]
+		has := p != nil && r.compares(p) && (p.root == r.tree.Root().State || p.deaf && p.caught == p.root)
+		return !has && merkle.NodeID(m.ID) != r.self && !m.Witness && !m.Forgotten
+	})
 }
 
 // known returns what every member is known to have seen.

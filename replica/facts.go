@@ -18,7 +18,9 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 	f := r.localFacts(path, p, now)
 	if in := p.first(); in != nil {
 		f.Told = r.toldFacts(p, in, now)
-		f.Node.Complete = f.Told.Lost && !anyKey(r.members, r.isAway)
+		f.Node.Complete = f.Told.Lost && !anyKey(r.members, func(n merkle.NodeID) bool {
+			return r.isAway(n) && (len(r.peers) == 0 || r.members[n].Covers(in.theirs.Version.Vector))
+		})
 	}
 	return f
 }
@@ -26,7 +28,7 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 // localFacts is facts without what peers have told.
 func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := reconcile.Facts{
-		Path: path, Held: p.held.fact(), LockedOut: p.held != nil && p.held.kind == heldLocked,
+		Path: path, Held: p.held.fact(),
 		Undoable: r.mayBeUndone(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
 		Node: reconcile.Node{
 			Policy: r.o.Policy, Locks: r.granting, Paused: r.paused != nil, Recovering: r.unclean && !r.scanned,
@@ -50,18 +52,20 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 
 // toldFacts returns the facts of in, the first version in the queue of a path.
 func (r *Replica) toldFacts(p *pathState, in *incoming, now time.Time) reconcile.Told {
-	connected := func(from *peer) bool { return r.peers[from.id] == from }
+	lost := in.temp == "" && in.tries > triesToTell && in.hinders == reconcile.ForSource
+	// A peer with the same tree as this node no longer has the version.
+	connected := func(from *peer) bool { return r.peers[from.id] == from && !(lost && from.root == r.tree.Root().State) }
 	t := reconcile.Told{
 		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: isRuleFile(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: in.temp == "" && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
-		Untold: len(in.from) == 0, Lost: in.temp == "" && in.tries > triesToTell && in.hinders == reconcile.ForSource,
+		Untold: len(in.from) == 0, Lost: lost,
 		Fetching: in.fetching, Fetched: in.temp != "", Along: int64(len(in.data)) == in.theirs.Size,
 		Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
 		Pause: in.after.Sub(now), Hinders: cmp.Or(in.hinders, reconcile.ForRetry), Failed: in.tries > 0, Known: p.is(troubled),
 	}
 	for _, next := range p.incoming[1:] {
 		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)
-		t.Overtaken = t.Overtaken || order == merkle.After
+		t.Overtaken = t.Overtaken || order == merkle.After && in.durability != flushed // else a busy file never goes in
 		t.Doubled = t.Doubled || order == merkle.Same && in.missed()
 	}
 	switch {
@@ -100,6 +104,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	if p.Ignored = r.ignoresIncoming(in); p.Ignored {
 		return
 	}
+	p.LostSave = r.crash.LostSave(path, mine, in.theirs)
 	dir, _ := merkle.SplitPath(path)
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
 	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.obstacle(path) != nil, r.onShelf[in.theirs.Content]

@@ -2,11 +2,11 @@ package replica
 
 import (
 	"os"
+	"slices"
 	"testing"
 	"time"
 
 	"resonate/reconcile"
-	"resonate/watcher"
 )
 
 // lateScan has the first scan of the next run begin when the function is called that it returns.
@@ -33,19 +33,19 @@ func TestPeersBeforeTheFirstScan(t *testing.T) {
 		want tree
 	}{
 		{
-			name: "torn file, changed at the peer", disk: func(a *node) { a.write("f", "torn") },
+			name: "debris, changed at the peer", disk: func(a *node) { a.spoil("f", "") },
 			peer: func(b *node) { b.write("f", "newer") }, told: "f",
 			want: tree{"f": "newer", "d/x": "x", "d/y": "y", "g": "stays"},
 		},
 		{
-			name: "torn file, deleted at the peer", disk: func(a *node) { a.write("f", "torn") },
+			name: "debris, deleted at the peer", disk: func(a *node) { a.spoil("f", "") },
 			peer: func(b *node) { b.remove("f") }, told: "f",
 			want: tree{"d/x": "x", "d/y": "y", "g": "stays"},
 		},
 		{
 			name: "missing directory, one more in it at the peer", disk: func(a *node) { a.remove("d") },
 			peer: func(b *node) { b.write("d/new", "new") }, told: "d/new",
-			want: tree{"f": "agreed", "d/x": "x", "d/y": "y", "d/new": "new", "g": "stays"},
+			want: tree{"f": "agreed", "d/new": "new", "g": "stays"},
 		},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -68,21 +68,21 @@ func TestPeersBeforeTheFirstScan(t *testing.T) {
 			})
 			scan()
 			holds(t, row.want, a, b)
-			if b.keeps("torn") {
-				t.Error("what the crash has left has reached the peer")
+			if slices.Contains(b.history()["f"], "") {
+				t.Error("the debris has reached the peer")
 			}
 		})
 	}
 }
 
-// TestUserBeforeTheFirstScan has a user at work after a loss of power, before the first scan is over: what he did is a change, and what the crash did is
-// none.
+// TestUserBeforeTheFirstScan has a user at work after a loss of power, before the first scan is over: that is a change, as is what was done before the
+// daemon started.
 func TestUserBeforeTheFirstScan(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "agreed", "d/x": "x", "d/y": "y"}
 	for _, row := range []struct {
 		name string
-		disk func(a *node) // what the crash did
+		disk func(a *node) // before the start
 		user func(a *node)
 		seen func(r *Replica) bool
 		scan string // by which the scan comes long before its end
@@ -96,7 +96,7 @@ func TestUserBeforeTheFirstScan(t *testing.T) {
 		{
 			name: "changes a directory", disk: func(a *node) { a.remove("d/x") }, user: func(a *node) { a.chmod("d", 0o700) },
 			seen: func(r *Replica) bool { return r.diskAt("d").Mode == 0o700 }, scan: "d/x",
-			want: base,
+			want: tree{"f": "agreed", "d/y": "y"},
 		},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -187,57 +187,6 @@ func restartedWithoutScan(t *testing.T, base tree, away func(a *node)) (a, b *no
 func (n *node) has(path, content string) bool {
 	got, err := os.ReadFile(n.path(path))
 	return err == nil && string(got) == content
-}
-
-// TestEventComesAfterTheScan has the first scan after a loss of power find a user's edit before the watcher reports it.
-// The edit is no leftover of the crash.
-func TestEventComesAfterTheScan(t *testing.T) {
-	t.Parallel()
-	edit := watcher.Batch{Paths: []string{"f"}}
-	for _, row := range []struct {
-		name   string
-		during bool // the event comes while the file is read; else when it is held
-		user   func(a *node)
-		event  watcher.Batch
-		want   string
-	}{
-		{name: "while it is read", during: true, event: edit, want: "edited"},
-		{name: "when it is held", event: edit, want: "edited"},
-		{
-			name: "of attributes", want: "agreed",
-			event: watcher.Batch{Paths: edit.Paths, Changes: map[string]watcher.Change{"f": watcher.Attributes}},
-		},
-		{name: "of a later touch", user: func(a *node) { a.age("f", time.Now()) }, event: edit, want: "agreed"},
-	} {
-		t.Run(row.name, func(t *testing.T) {
-			t.Parallel()
-			a, b := startNode(t, "a", tree{"f": "agreed"}), startNode(t, "b", nil)
-			w := connect(a, b)
-			holds(t, tree{"f": "agreed"}, a, b)
-			w.cut()
-			a.kill()
-			a.write("f", "edited") // now, so that the test alone says when its event comes
-			a.o.BootID = "boot-2"
-			scan := a.lateScan()
-			a.start()
-			a.inLoop(func(r *Replica) {
-				if r.look("f", true); row.during {
-					r.observe(row.event)
-				}
-			})
-			a.hasRead()
-			if row.user != nil {
-				row.user(a)
-			}
-			if !row.during {
-				a.inLoop(func(r *Replica) { r.observe(row.event) })
-				a.hasRead()
-			}
-			scan()
-			w.restore()
-			holds(t, tree{"f": row.want}, a, b)
-		})
-	}
 }
 
 // hasRead waits until a node reads no file.

@@ -12,14 +12,14 @@ import (
 	"resonate/reconcile"
 )
 
-// A change that may be a mistake, or damage, waits for the user's word: a burst of deletions and rewrites, or what a
-// crash of the machine left.
+// A change that may be a mistake waits for the user's word: a burst of deletions and rewrites. A change that is being
+// undone is held until the agreed version is back.
 
 // The kinds of held changes, as the user is told them.
 const (
 	heldDeleted   = "deleted"   // by a burst
 	heldRewritten = "rewritten" // by a burst
-	heldSuspect   = "suspect"   // left by a crash of the machine, or found damaged
+	heldSuspect   = "suspect"   // crash debris, found damaged, or being undone since an earlier run
 	heldLocal     = "local"     // made on a node that only receives
 	heldLocked    = "locked"    // made while somebody else holds a lock, and being undone
 	heldCopy      = "old-copy"  // it may come from an older copy of the folder
@@ -33,8 +33,7 @@ type heldChange struct {
 	reinstated bool   // it is being undone
 	cause      string // of heldLocked; of heldLocal on a node that also sends
 	file       bool   // a file was deleted or rewritten: directories that went with it do not count
-
-	over *merkle.Entry // of heldSuspect: what was agreed when it was found
+	debris     bool   // of heldSuspect: a crash has left the file empty or all zeros
 }
 
 // keepBack holds a change until the user decides.
@@ -74,8 +73,6 @@ func (h *heldChange) fact() reconcile.Held {
 		return reconcile.NotHeld
 	case h.reinstated:
 		return reconcile.Undoing
-	case h.kind == heldSuspect:
-		return reconcile.HeldSuspect
 	case h.kind == heldLocal:
 		return reconcile.HeldLocal
 	}
@@ -235,8 +232,11 @@ func (h *heldChange) item(path string) control.Held {
 		item.Cause, item.Remedy = "being undone: "+h.cause, "wait for a peer that has it"
 		return item
 	case heldSuspect:
-		item.Cause = "this is not what was agreed: the machine went down without warning, the disk is failing, or it was being undone when the daemon ended; " +
-			"the peers' version goes in as soon as one is there"
+		item.Cause = "the file is damaged, or a change of it was being undone when the daemon exited"
+		if h.debris {
+			item.Cause = "the crash left this file empty or all zeros"
+		}
+		item.Cause += "; the peers' version replaces it as soon as one is connected"
 		item.Remedy = "wait for a peer, or resonate held approve " + path
 	default:
 		item.Cause = heldAsBurst
@@ -272,9 +272,7 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 func (r *Replica) release(path string) *change {
 	c := r.at(path).held.change
 	c.judged = true
-	r.paths.setHeld(path, nil)
-	r.withdraw(path)
-	r.touch(path)
+	r.leaveToUser(path)
 	r.paths.setChange(path, c)
 	return c
 }

@@ -102,7 +102,8 @@ func (r *Replica) markIgnored(path string) {
 		}
 	}
 	if rec := r.recordAt(path); rec != nil && rec.disk().Kind != 0 && !rec.ignored {
-		rec.ignored, rec.suspect = true, false
+		rec.ignored = true
+		rec.acquit()
 		r.touch(path)
 	}
 }

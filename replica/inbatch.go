@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/flush"
 	"resonate/syncproto"
 )
 
@@ -36,6 +37,8 @@ type inBatch struct {
 	told    bool           // some peer has announced all of it
 	parts   map[*incoming]part
 	landed  bool // or given up
+
+	flushing bool // it is complete, and its intents and contents are being flushed
 }
 
 // A part says how far a version of a batch is.
@@ -79,7 +82,7 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 // governs the other paths in the batch.
 func (r *Replica) addToBatch(p *peer, in *incoming) {
 	b := p.inBatch
-	if b == nil || b.landed || len(b.parts) >= maxBatched || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
+	if b == nil || b.landed || b.flushing || len(b.parts) >= maxBatched || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
 		return
 	}
 	in.inBatch = b
@@ -128,34 +131,70 @@ func (r *Replica) followsAnother(b *inBatch) bool {
 	})
 }
 
-// applyWholeBatch applies one batch that is complete and next in order. It returns false if there is none.
+// applyWholeBatch begins to apply one batch that is complete and next in order. It returns false if there is none.
 func (r *Replica) applyWholeBatch(now time.Time) bool {
 	for _, b := range r.inBatches {
-		if b.told && !r.followsAnother(b) && !anyKey(b.parts, func(in *incoming) bool { return r.holdsUp(in, now) }) {
-			r.applyBatch(b, now)
+		if b.told && !b.flushing && !r.followsAnother(b) && !anyKey(b.parts, func(in *incoming) bool { return r.holdsUp(in, now) }) {
+			r.flushBatch(b, now)
 			return true
 		}
 	}
 	return false
 }
 
-// applyBatch puts all parts of a batch in place in this turn. It announces them to peers as one batch, too.
-func (r *Replica) applyBatch(b *inBatch, now time.Time) {
-	delete(r.inBatches, b.id)
-	b.landed = true
+// packedParts returns the versions of a batch that are ready and still wanted, sorted by path.
+func (b *inBatch) packedParts(r *Replica) []*incoming {
 	parts := make([]*incoming, 0, len(b.parts))
 	for in := range b.parts {
 		if in.packed() && slices.Contains(r.at(in.path).incoming, in) {
 			parts = append(parts, in)
 		}
+	}
+	slices.SortFunc(parts, func(a, b *incoming) int { return cmp.Compare(a.path, b.path) })
+	return parts
+}
+
+// flushBatch logs the intents of a complete batch, and applies it when these and its contents are on the disk.
+func (r *Replica) flushBatch(b *inBatch, now time.Time) {
+	parts := b.packedParts(r)
+	if len(parts) > 0 {
+		if err := r.intendBatch(parts); err != nil {
+			r.log.Debug("if this node is killed now, the rest of a batch comes from a peer", "cause", err)
+		}
+	}
+	if r.flusher == nil || len(parts) == 0 {
+		r.applyBatch(b, now)
+		return
+	}
+	b.flushing = true
+	request := flush.Request{Done: func(err error) {
+		for _, in := range parts {
+			if r.flushEnded(in, err); err != nil {
+				b.parts[in] = partOpen
+			}
+		}
+		if b.flushing = false; err == nil {
+			r.applyBatch(b, time.Now())
+		}
+	}}
+	for _, in := range parts {
+		in.fetching, in.job = true, nil
+		request.Paths = append(request.Paths, in.toFlush()...)
+		request.Bytes += in.disk.Size
+	}
+	r.flusher.Add(request)
+}
+
+// applyBatch puts all parts of a batch in place in this turn. It announces them to peers as one batch, too.
+func (r *Replica) applyBatch(b *inBatch, now time.Time) {
+	delete(r.inBatches, b.id)
+	b.landed = true
+	parts := b.packedParts(r)
+	for in := range b.parts {
 		in.inBatch = nil
 	}
 	if len(parts) == 0 {
 		return
-	}
-	slices.SortFunc(parts, func(a, b *incoming) int { return cmp.Compare(a.path, b.path) })
-	if err := r.intendBatch(parts); err != nil {
-		r.log.Debug("if this node is killed now, the rest of a batch comes from a peer", "cause", err)
 	}
 	for _, in := range parts {
 		in.alone = true // not gathered for its directory, which goes in now
@@ -180,7 +219,7 @@ func (r *Replica) intendBatch(parts []*incoming) error {
 // has the whole batch announces it again.
 func (r *Replica) dropBatchesOf(p *peer) {
 	for id, b := range r.inBatches {
-		if delete(b.tellers, p); len(b.tellers) > 0 {
+		if delete(b.tellers, p); len(b.tellers) > 0 || b.flushing {
 			continue
 		}
 		delete(r.inBatches, id)

@@ -34,13 +34,15 @@ type incoming struct {
 
 	// Its content.
 	detouring
-	fetching bool          // or gathered, to be put in place with its directory
-	job      *transfer.Job // the last one that fetched it
-	temp     string        // whole and checked, once fetched
-	linked   bool          // temp is another name of a file that is here
-	disk     index.Disk
-	fetched  merkle.BlockList
-	onFetch  func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
+	fetching   bool          // or being flushed, or gathered to be put in place with its directory
+	job        *transfer.Job // the last one that fetched it
+	temp       string        // whole and checked, once fetched
+	linked     bool          // temp is another name of a file that is here
+	disk       index.Disk
+	fetched    merkle.BlockList
+	away       string // the temporary name for a file that it removes
+	durability durability
+	onFetch    func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
 
 	// What earlier tries have come to.
 	alone    bool // it cannot go in with its directory
@@ -89,6 +91,7 @@ type applying struct {
 	bundlesIn       map[*incoming]bool       // the versions that have a bundle
 	bundledContents map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
 	received        reception                // since nothing was last under way
+	justFlushed     []*incoming              // in this turn
 }
 
 // A reception counts what comes in, for the progress line.
@@ -173,7 +176,7 @@ func (r *Replica) reinstate(path string) {
 		return
 	}
 	h.reinstated = true
-	r.markFound(path)
+	r.touch(path)
 	r.fetchFirst(path, nil)
 }
 

@@ -152,8 +152,8 @@ func lockedBy(b *locking.Claim) string {
 }
 
 // undoesToo handles a path that has changed again while an earlier change is being undone. It returns false if c has
-// new content to keep. Then c is a change of its own. If nothing stood at the path, c counts as made without having
-// seen the agreed version.
+// new content to keep. Then c is a change of its own. If nothing or debris stood at the path, c counts as made without
+// having seen the agreed version.
 func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 	if !r.holdsNew(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
 		h.note(c)
@@ -161,7 +161,7 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 		return true
 	}
 	r.leaveToUser(c.path)
-	if h.attrs == nil || h.ofCopy() {
+	if h.attrs == nil || h.debris || h.ofCopy() {
 		r.dropDisk(c.path)
 	}
 	return false
@@ -234,6 +234,9 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 		r.unmarkAt(c.path)
 		rec.Other = reconcile.ConflictPath(c.path, reconcile.Publish(mine, c.attrs, by))
 		err = r.appendIntent(index.Intent{Path: c.path, Entry: mine, Disk: c.disk, Kept: rec.Other})
+		if err == nil {
+			err = r.flusher.Now()
+		}
 		if err == nil {
 			err = r.inWritable(c.path, func() error { return r.root.Move("aside.move", c.path, rec.Other) })
 		}

@@ -76,9 +76,6 @@ func (r *Replica) observe(b watcher.Batch) {
 	}
 	r.foundOtherSpellingsGone(b.Paths)
 	for _, s := range r.reportedNew(there) {
-		if b.Change(s.path) >= watcher.Content {
-			r.clearSuspect(s.path, s.info)
-		}
 		r.found(s.path, s.info, false)
 		r.readIfClosed(s.path)
 	}
@@ -240,7 +237,7 @@ func (r *Replica) modeChanged(path string, info beneath.Info) bool {
 func (r *Replica) unchanged(path string) {
 	r.paths.setChange(path, nil)
 	if rec := r.recordAt(path); rec != nil && (rec.suspect || r.at(path).held != nil || r.at(path).is(onHoldBefore)) {
-		rec.suspect = false
+		rec.acquit()
 		r.touch(path)
 	}
 	r.paths.setHeld(path, nil)
@@ -413,7 +410,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	r.dropHashing(job.path)
 	if h != nil {
 		wasRead(h.waiting)
-		job.scan = job.scan && !h.event // somebody did that, and no crash
+		job.scan = job.scan && !h.event
 	}
 	r.vouching.read++
 	r.noteOpen(job.path, res.open)

@@ -58,6 +58,8 @@ func (r *Replica) turn(now time.Time) {
 	r.tidy(now)
 	r.talk(now)
 	r.readSubtrees(now) // when the peers have been sent the last ones
+	r.expireFlushes()
+	r.flusher.Start()
 	r.commitWhenDue(now)
 	r.writeAuditWhenDue(now)
 	r.freeMemory(now)
@@ -84,8 +86,8 @@ func (r *Replica) tendFolder(now time.Time) {
 		r.startScan("", false)
 	}
 	if r.scanned && r.unclean && !r.busy(reconcile.Hashing) {
-		r.unclean = false  // what changes from now on, somebody changed
-		r.commit.due = now // also if the node is killed
+		r.unclean = false
+		r.commit.due = now
 	}
 	r.readUnsteady(now)
 	r.reread.tend(now)

@@ -57,7 +57,7 @@ func (r *Replica) foundGoneIn(dir string) {
 			continue
 		}
 		if _, err := r.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			r.foundMissing(path, r.unclean) // it may have gone with the machine
+			r.foundMissing(path, false)
 		}
 	}
 }

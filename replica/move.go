@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -164,7 +165,7 @@ func (r *Replica) giveChanges(taken map[string]*change) {
 func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	c, e, d := r.at(from).change, r.tree.Get(from), r.diskAt(from)
 	switch {
-	case r.unclean || c == nil || c.attrs != nil || !e.Live() || folder.Below(from)(to) || folder.Below(to)(from):
+	case c == nil || c.attrs != nil || !e.Live() || folder.Below(from)(to) || folder.Below(to)(from):
 		return false
 	case r.inCommand(from) || r.inCommand(to): // that would be an operation of its own
 		return false
@@ -324,7 +325,7 @@ func (r *Replica) move(op *operation) bool {
 	if r.respells(op) {
 		intent.Temp = r.folder.TempName()
 	}
-	if err := r.appendIntent(intent); err != nil {
+	if err := cmp.Or(r.appendIntent(intent), r.flusher.Now()); err != nil {
 		return r.notDoneAsOne(op, err)
 	}
 	r.forgetOwnWrites(op.from)

@@ -268,6 +268,9 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 	}
 	disk = index.Disk{Kind: merkle.File, Mode: disk.Mode, Inode: disk.Inode, Size: e.Size, MTime: e.MTime}
 	if err = r.appendIntent(index.Intent{Path: path, Entry: e, Disk: disk, Temp: temp}); err == nil {
+		err = r.flusher.Now(temp)
+	}
+	if err == nil {
 		err = r.root.Move("ondemand.empty", temp, path)
 	}
 	if err != nil {

@@ -41,7 +41,6 @@ type peering struct {
 	sentBytes atomic.Int64 // of blocks; not the loop's alone
 	past      traffic      // of sessions that have ended
 	claims
-	suspectsDue time.Time // when suspect changes stop waiting for more peers; zero: none waits
 }
 
 type traffic struct {

@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/crash"
 )
 
 // A change is what was found at a path and is not as recorded.
@@ -30,6 +31,7 @@ type change struct {
 	judged   bool // it was found to be no part of a burst, or the user wants it
 	joined   bool // the other names of its file are seen to
 	together bool // a command has made it under its lock, and it is sent with the others
+	unseen   bool // it replaces a version whose content no connected node has
 	waived   bool // the holder of its lock has gone away: it is sent without
 
 	under   *change   // of the directory that it is in, where that has changed, too
@@ -68,7 +70,7 @@ type publishing struct {
 	scanned       bool          // the first scan has seen the whole folder
 	interrupted   bool          // the last run did not exit cleanly
 	lastScan      time.Time     // when the whole folder was last seen
-	unclean       bool          // after an unclean boot, until the first scan has ended: what it finds differing is suspect
+	unclean       bool          // after an unclean boot, until the first scan has ended
 	before        string        // then: which boot it was
 	rescan        map[string]bool
 	missingInodes map[uint64]string // inode -> path, of what changes says to have gone; may be out of date
@@ -97,12 +99,6 @@ func (r *Replica) changed(c *change) {
 		}
 	case r.isBack(h, c):
 		r.paths.setHeld(c.path, nil)
-	case h.kind == heldSuspect && c.attrs != nil && !c.doesAs(h.change) && (!c.scan || c.disk.MTime != h.disk.MTime):
-		// A user has written it since: a failing disk changes no mtime.
-		r.record(c.path).suspect = false
-		r.touch(c.path)
-		r.problem(c.path, "", "")
-		r.paths.setHeld(c.path, nil)
 	default:
 		h.note(c)
 		return
@@ -118,10 +114,7 @@ func (r *Replica) changed(c *change) {
 	if r.backups.takes(c) || r.holdsOn(c) {
 		return
 	}
-	if rec := r.recordAt(c.path); c.scan && (r.unclean || (rec != nil && rec.suspect)) && r.suspect(c) {
-		return
-	}
-	if r.holdLocal(c) {
+	if r.holdDamaged(c) || r.holdLocal(c) {
 		return
 	}
 	if r.guards(c) {
@@ -240,8 +233,8 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if r.publishRebased(c, by) {
 		return
 	}
-	agreed := r.tree.Get(c.path)
-	unseen := r.unseenHere(c)
+	old := r.tree.Get(c.path)
+	agreed, unseen := old, r.unseenHere(c)
 	if unseen {
 		for _, in := range r.at(c.path).incoming {
 			in.own = false
@@ -261,6 +254,9 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	}
 	if e == nil {
 		return
+	}
+	if !isPart { // peers derive the parts of an operation
+		e = r.crash.Mark(e, old, crash.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen}, r.horizon)
 	}
 	r.noteBefore(c.path, agreed, e)
 	r.publishEntry(c.path, e, c.data, isPart)

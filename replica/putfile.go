@@ -11,6 +11,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/reconcile"
 )
 
 // tempFor returns the whole temporary file that is to go in: the fetched one, or a new symlink.
@@ -129,7 +130,11 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 	in := p.in
 	swap := func() error { return r.swapAgain(temp, in.path) }
 	if err := swap(); err != nil {
-		r.keepOrLeave(temp, in.path)
+		if !folder.Absent(err) || r.moveBack(temp, in.path) != nil { // else the user has taken away the file that was put in
+			r.keepBeside(temp, in.path)
+		}
+		in.temp, in.linked = "", false
+		r.look(in.path, false)
 		return err
 	}
 	defer r.look(in.path, false)
@@ -139,12 +144,28 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 	case changedSince(disk, info) || r.busyWriting(temp) || r.editedInItsTick(temp, disk, p.entry):
 		in.temp = ""
 		err = swap()
-		r.keepOrLeave(temp, in.path)
+		r.keepBeside(temp, in.path)
 	case r.redressedSince(temp, disk, info): // it is of no use for the next try
 		r.unneeded(in)
 		in.temp, in.linked = "", false
 	}
 	return err
+}
+
+// keepBeside makes a conflict copy of what a user wrote at path in the instant of a swap, and has not seen replaced.
+func (r *Replica) keepBeside(temp, path string) {
+	info, err := r.root.Lstat(temp)
+	beside := ownCopyPath(path, r.self, info)
+	if err != nil || r.inWritable(beside, func() error { return r.root.Move("apply.beside", temp, beside) }) != nil {
+		r.keepOrLeave(temp, path)
+		return
+	}
+	r.look(beside, false)
+}
+
+// ownCopyPath returns the name for a conflict copy of a file that never was a version.
+func ownCopyPath(path string, self merkle.NodeID, info beneath.Info) string {
+	return reconcile.ConflictPath(path, &merkle.Entry{Version: merkle.Version{Author: self, Stamp: merkle.Stamp(info.CTime / 1000)}})
 }
 
 // swapAgain swaps a temporary file with what stands at path. On a disk that folds names, a user may have saved under
@@ -284,10 +305,14 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 	if err := r.notBusy(p.in, path); err != nil {
 		return err
 	}
-	temp := r.tempAt(path)
+	if p.in.away == "" {
+		p.in.away = r.tempAt(path)
+	}
+	temp := p.in.away
 	if err := r.intend(p, temp, index.Disk{}); err != nil {
 		return err
 	}
+	p.in.away = ""
 	err := r.inWritable(path, func() error { return r.root.Move("apply.away", path, temp) })
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -298,8 +323,7 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 	}
 	if err := r.cameOut(p, temp, have); err != nil {
 		if back := r.moveBack(temp, path); back != nil {
-			r.keepOrLeave(temp, path)
-			return errors.Join(err, back)
+			r.keepBeside(temp, path)
 		}
 		r.look(path, false)
 		return err
@@ -328,6 +352,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	if attributes {
 		goal.XattrHash = merkle.XattrHash(e.Xattrs)
 	}
+	p.idle = goal == have && !attributes
 	if err := r.intend(p, "", goal); err != nil {
 		return err
 	}

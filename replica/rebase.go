@@ -12,6 +12,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/crash"
 	"resonate/textmerge"
 )
 
@@ -118,7 +119,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 	mine := r.tree.Get(c.path)
 	queue := r.at(c.path).incoming
 	if len(queue) == 0 || r.o.Mode != Both || c.attrs == nil || c.links > 1 || !mine.Live() || mine.IsDir() ||
-		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) {
+		r.at(c.path).held != nil || r.unseenHere(c) || token == (merkle.Token{}) || r.crash.IsDebris(c.disk, c.blocks) {
 		return nil
 	}
 	r.completeChange(c)
@@ -450,6 +451,7 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) 
 // agreeRebased makes the result of a rebase agreed, and announces it.
 func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Author) {
 	path := b.c.path
+	e = r.crash.Mark(e, mine, crash.Found{}, r.horizon)
 	r.stamped(by)
 	r.noteBefore(path, mine, e)
 	if b.outcome == reconcile.Merged {

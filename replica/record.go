@@ -28,6 +28,7 @@ type rare struct {
 	hint           int64            // a directory's mtime as announced
 	blocks         merkle.BlockList // of a file; nil where the list lies in the index
 	before         []*merkle.Entry  // as in index.Record
+	unwanted       merkle.Hash      // as in index.Record
 }
 
 // disk returns what the path looks like on disk.
@@ -86,7 +87,8 @@ func (rec *record) more() rare {
 
 func (rec *record) setMore(more rare) {
 	switch {
-	case more.xattrHash.IsZero() && more.refused == "" && more.owner == "" && more.hint == 0 && more.blocks == nil && more.before == nil:
+	case more.xattrHash.IsZero() && more.refused == "" && more.owner == "" && more.hint == 0 && more.blocks == nil && more.before == nil &&
+		more.unwanted.IsZero():
 		rec.rare = nil
 	case rec.rare == nil:
 		rec.rare = new(more) // not its address: every call would allocate

@@ -15,6 +15,7 @@ import (
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
+	"resonate/replica/internal/crash"
 )
 
 // Agreed changes gather before they are written down as a group. They gather for commitRest times as long as the last
@@ -28,13 +29,14 @@ const (
 
 // committing is the state of writing down in groups.
 type committing struct {
-	due     time.Time
-	running bool
-	took    time.Duration            // by the last group
-	failed  error                    // why it could not be written
-	writing []index.Change           // the group that is being written
-	unsaved map[string]*index.Bundle // by directory: the bundles that the index lacks
-	log     logging
+	due      time.Time
+	gathered int64 // when the last group was taken, in nanoseconds since 1970
+	running  bool
+	took     time.Duration            // by the last group
+	failed   error                    // why it could not be written
+	writing  []index.Change           // the group that is being written
+	unsaved  map[string]*index.Bundle // by directory: the bundles that the index lacks
+	log      logging
 	doubting
 }
 
@@ -75,9 +77,15 @@ func (r *Replica) load() error {
 	r.noteStamps(nil) // the records may know higher ones of this node's own
 	r.othersKnow, r.interrupted = r.stamps.last, !meta.Clean
 	r.unclean = !meta.Clean && !meta.Node.IsZero() && meta.Boot != r.o.BootID
-	r.before = meta.Boot
+	r.before, r.commit.gathered = meta.Boot, meta.Written
 	r.reread.begin(meta, r.unclean)
 	r.backups.begin(r, meta)
+	r.crash = crash.New(r.self, r.root, r.log, meta.Crash)
+	// Earlier releases stored all that they found after a crash as suspect, and it is judged again.
+	if (r.unclean || meta.Written == 0 && r.paths.count(inDoubt) > 0) && r.folder.Marker.Folder.Shared {
+		r.stamps.above(r.stamps.floor)
+		r.crash.Begin(meta, r.stamps.last)
+	}
 	r.commit.due = time.Now() // from now on the end is unclean, until it comes
 	dir := filepath.Join(r.folder.State, "intents")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -88,6 +96,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.intents = intents
+	r.flusher = newFlusher(r)
 	if err := r.index.Commit(nil, r.meta(false)); err != nil { // from now on the run has not ended cleanly
 		return err
 	}
@@ -187,12 +196,12 @@ func (r *Replica) noteStamps(v merkle.Vector) {
 // meta returns what is to be kept about the replica as a whole.
 func (r *Replica) meta(clean bool) *index.Meta {
 	boot := r.o.BootID
-	if r.unclean { // until it is known what is suspect, a second crash changes nothing
+	if r.unclean { // until the folder is scanned, a kill must not hide the crash
 		boot, clean = r.before, false
 	}
 	m := &index.Meta{
 		Node: r.self, Boot: boot, Clean: clean, Reserved: r.stamps.reserved,
-		Seen: r.seen, Horizon: r.horizon,
+		Seen: r.seen, Horizon: r.horizon, Written: r.commit.gathered, Crash: r.crash.Saved(),
 	}
 	r.reread.save(m)
 	r.backups.save(m)
@@ -222,7 +231,8 @@ func (r *Replica) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 	}
 	rec.setDisk(d)
 	rec.setBlocks(blocks)
-	rec.suspect, rec.ignored, rec.behind = false, false, false
+	rec.acquit()
+	rec.ignored, rec.behind = false, false
 	r.tellRefused(path, d)
 	r.touch(path)
 }
@@ -271,7 +281,7 @@ func (r *Replica) rotate() (done func() error, err error) {
 		err = r.writeDown()
 	}
 	if err == nil {
-		done, err = r.intents.Rotate()
+		done, err = r.intents.RotateKeeping(r.flusher.Oldest())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("rotate intents: %w", err)
@@ -312,7 +322,7 @@ func (r *Replica) gather() []index.Change {
 		changes = append(changes, c)
 	}
 	r.paths.unmarkAll(dirty)
-	r.commit.due = time.Time{}
+	r.commit.due, r.commit.gathered = time.Time{}, time.Now().UnixNano()
 	return changes
 }
 
@@ -389,6 +399,7 @@ func (r *Replica) finalCommit(clean bool) error {
 			r.paths.mark(path, dirty)
 		}
 	}
+	r.flusher = nil // what waits for it does not go in any more
 	changes := r.gather()
 	done, err := r.rotate()
 	if err != nil {

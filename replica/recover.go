@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -20,14 +21,23 @@ func (r *Replica) recover(intents []index.Intent) error {
 	intents = r.withoutVoid(intents)
 	told := r.takeUp(intents)
 	r.resumeBatch(intents)
+	held := heldFiles(r.root)
 	for n, i := range intents {
-		recover := func() error { return r.recoverIntent(i, intents[n+1:]) }
+		recover := func() error {
+			if err := endSwap(r, i, held); err != nil {
+				return fmt.Errorf("finish the swap of %s: %w", i.Path, err)
+			}
+			return r.recoverIntent(i, intents[n+1:])
+		}
 		if last, ok := told[i.Path]; ok && last > n && !i.Batch { // how that ended is known
 			recover = func() error { return r.recoverLeft(i) }
 		}
 		if err := recover(); err != nil {
 			return err
 		}
+	}
+	if r.unclean {
+		r.takeUpProved(intents)
 	}
 	return r.clearTemporary()
 }
@@ -64,7 +74,13 @@ func (r *Replica) whereNow(path string, later []index.Intent) string {
 
 // recoverIntent takes over what one intent tells; later are those that came after it.
 func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
-	if folder.Allowed(i.Path) != nil || i.Entry == nil || i.Batch {
+	if folder.Allowed(i.Path) != nil || i.Entry == nil {
+		return nil
+	}
+	if i.Batch { // a power cut may have taken the intent of its own swap
+		if info, err := r.root.Lstat(i.Path); r.unclean && i.Temp != "" && err == nil && r.wasPut(i, info) {
+			r.recoverEntry(i, info)
+		}
 		return nil
 	}
 	now := r.whereNow(i.Path, later)
@@ -108,7 +124,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		happened = err == nil
 	}
 	mine, rec := r.tree.Get(i.Path), r.recordAt(i.Path)
-	suspect := r.unclean || rec != nil && rec.suspect
+	suspect := rec != nil && rec.suspect
 	switch {
 	case happened:
 		r.recoverEntry(i, info)
@@ -133,7 +149,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 }
 
 // wasPut tells whether info is of the file or symlink that an intent was to leave at its path. After an unclean boot
-// the inode does not count: a restored backup has other ones, and the file is read again anyway.
+// the content decides if the inode is another: a restored backup has other ones.
 func (r *Replica) wasPut(i index.Intent, info beneath.Info) bool {
 	sameInode := info.Inode == i.Disk.Inode
 	switch {
@@ -142,7 +158,27 @@ func (r *Replica) wasPut(i index.Intent, info beneath.Info) bool {
 	case i.Temp == "": // it was to get other metadata
 		return info.Size == i.Disk.Size && r.keepsMTime(folder.DiskOf(info), i.Entry) && info.Mode == i.Disk.Mode
 	}
-	return sameInode && r.hasLeft(i.Temp, info.Inode) || info.Size == i.Disk.Size && info.MTime == i.Disk.MTime
+	if !sameInode {
+		return info.MTime == i.Disk.MTime && holdsEntry(r, i.Path, info, i.Entry)
+	}
+	born, _ := r.root.Born(i.Path) // a user's file may have got the inode of a temporary file that was removed
+	reused := i.Disk.CTime > 0 && born > i.Disk.CTime
+	return !reused && r.hasLeft(i.Temp, info.Inode) || info.Size == i.Disk.Size && info.MTime == i.Disk.MTime
+}
+
+// holdsEntry reports whether the path that info describes has the kind and the content of e.
+func holdsEntry(r *Replica, path string, info beneath.Info, e *merkle.Entry) bool {
+	switch {
+	case folder.KindOf(info.Kind) != e.Kind:
+		return false
+	case e.Kind == merkle.Symlink:
+		target, err := r.root.Readlink(path)
+		return err == nil && target == e.Target
+	case e.Kind == merkle.File && info.Size == e.Size:
+		content, _, err := r.contentOf(path, nil)
+		return err == nil && content == e.Content
+	}
+	return e.IsDir()
 }
 
 // hasLeft tells whether a file is not at a temporary name any more: it was put in place, whatever a user has written to
@@ -237,7 +273,7 @@ func (r *Replica) recoverLocked(i index.Intent, dir string, info beneath.Info) {
 func (r *Replica) recoverLockedOut(i index.Intent, info beneath.Info) {
 	kept, err := r.root.Lstat(i.Kept)
 	if info.Kind == 0 && err == nil && kept.Inode == i.Disk.Inode && r.tree.Get(i.Path).Live() {
-		r.record(i.Path).suspect = true
+		r.record(i.Path).condemn(new(change).fingerprint())
 		r.touch(i.Path)
 	}
 }
@@ -336,7 +372,7 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 			r.recordOtherNames(i.Path, before) // the scan looks at what it leaves
 		}
 		if r.unclean {
-			r.recordAt(i.Path).inode = 0 // its name may have come to the disk before its content: it is read again
+			r.recordAt(i.Path).inode = 0 // it is read again: earlier releases renamed it before it was on the disk
 		}
 	}
 	r.record(i.Path).setHint(i.Hint)
@@ -356,17 +392,17 @@ func (r *Replica) recoverTemp(i index.Intent, before index.Disk, suspect bool) e
 	}
 	switch {
 	case strings.HasSuffix(i.Temp, folder.Partial), // it was never at the path
-		i.Disk.Inode != 0 && !changedSince(i.Disk, info): // else somebody wrote to it while it was there
+		r.unclean && info.Inode == i.Disk.Inode && info.MTime == i.Disk.MTime, // its flush had not ended
+		i.Disk.Inode != 0 && !changedSince(i.Disk, info):                      // else somebody wrote to it while it was there
 		return r.root.Remove("recover.remove", i.Temp)
 	case before.Kind != 0 && !folder.SameDisk(before, info) && !r.displaces(i):
 		if r.root.Move("recover.back", i.Temp, i.Path) == nil {
 			return nil
 		}
-		own := &merkle.Entry{Version: merkle.Version{Author: r.self, Stamp: merkle.Stamp(info.MTime / 1000)}}
-		if !suspect && r.root.Move("recover.beside", i.Temp, reconcile.ConflictPath(i.Path, own)) == nil {
+		if !suspect && r.root.Move("recover.beside", i.Temp, ownCopyPath(i.Path, r.self, info)) == nil {
 			return nil
 		}
-	case i.Kept != "" && folder.Allowed(i.Kept) == nil && (!suspect || info.Kind != beneath.File || r.holdsOld(i)):
+	case i.Kept != "" && folder.Allowed(i.Kept) == nil && (!suspect || info.Kind != beneath.File || r.holdsOld(i, i.Temp)):
 		if r.root.Move("recover.copy", i.Temp, i.Kept) == nil {
 			return nil
 		}
@@ -381,12 +417,12 @@ func (r *Replica) displaces(i index.Intent) bool {
 	if i.Old.IsZero() || mine.Live() && mine.Content == i.Old {
 		return false
 	}
-	return r.holdsOld(i)
+	return r.holdsOld(i, i.Temp)
 }
 
-// holdsOld tells whether the temporary file of an intent holds the content that stood at the path before.
-func (r *Replica) holdsOld(i index.Intent) bool {
-	hash, _, err := r.contentOf(i.Temp, nil)
+// holdsOld tells whether a temporary file holds the content that was at the path of an intent before.
+func (r *Replica) holdsOld(i index.Intent, temp string) bool {
+	hash, _, err := r.contentOf(temp, nil)
 	return err == nil && hash == i.Old
 }
 

@@ -112,6 +112,9 @@ func (r *Replica) removeWhole(op *operation) bool {
 	}
 	err := r.appendIntent(intent)
 	if err == nil {
+		err = r.flusher.Now()
+	}
+	if err == nil {
 		err = r.root.MkdirAll("history.mkdir", path.Dir(away), 0o700)
 	}
 	if err == nil {

@@ -9,7 +9,7 @@
 // The files by subject, in each line the one to begin with first:
 //
 //	the loop and its state         replica loop pathstate pathtable facts record recordtable freememory
-//	what is written down           records stored writeahead stamps recover suspects syncerror backup
+//	what is written down           records stored writeahead stamps durable recover leftswap damage syncerror backup
 //	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady reread
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
@@ -49,6 +49,8 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/boot"
+	"resonate/replica/internal/crash"
+	"resonate/replica/internal/flush"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -115,6 +117,8 @@ type Replica struct {
 	root     *beneath.Root
 	index    *index.Index
 	intents  *index.Intents
+	flusher  *flush.Flusher // nil: the folder is in memory
+	crash    *crash.Recovery
 	watcher  *watcher.Watcher
 	receiver *transfer.Receiver
 	self     merkle.NodeID

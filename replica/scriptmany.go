@@ -207,7 +207,12 @@ func (r *Replica) putParts(work []*ScriptChange, by reconcile.Author) error {
 	if err := r.intendBatch(parts); err != nil {
 		return ofScript(err)
 	}
+	void := index.Intent{Path: work[0].Path, Batch: true, Hint: int64(by.Stamp)}
+	if err := r.flusher.Now(); err != nil { // the contents were synced when they were received
+		return errors.Join(ofScript(err), r.appendIntent(void))
+	}
 	for n, c := range work {
+		c.in.durability = flushed
 		err := r.put(&putting{in: &c.in, entry: c.entry})
 		if c.File != nil {
 			c.File.temp = c.in.temp
@@ -221,7 +226,7 @@ func (r *Replica) putParts(work []*ScriptChange, by reconcile.Author) error {
 				return r.putRest(work, errors.Join(err, back))
 			}
 		}
-		return errors.Join(err, r.appendIntent(index.Intent{Path: c.Path, Batch: true, Hint: int64(by.Stamp)}))
+		return errors.Join(err, r.appendIntent(void), r.flusher.Now())
 	}
 	return nil
 }

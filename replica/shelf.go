@@ -222,7 +222,8 @@ func (r *Replica) shelve(in *incoming, e *merkle.Entry) error {
 		rec.setBlocks(nil)
 	}
 	rec.setDisk(index.Disk{Refused: refusedName + "\x00"})
-	rec.suspect, rec.ignored, rec.behind = false, false, false
+	rec.acquit()
+	rec.ignored, rec.behind = false, false
 	r.touch(in.path)
 	r.paths.shelve(in.path, o.twin)
 	r.cluttered = true

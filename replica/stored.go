@@ -14,6 +14,9 @@ import (
 func (r *Replica) loadPath(path string, from index.Record) {
 	var rec record
 	rec.suspect, rec.ignored, rec.behind = from.Suspect, from.Ignored, from.Behind
+	if !from.Unwanted.IsZero() {
+		rec.condemn(from.Unwanted)
+	}
 	rec.setDisk(from.Disk)
 	rec.setHint(from.Hint)
 	rec.setBefore(from.Before)
@@ -23,7 +26,7 @@ func (r *Replica) loadPath(path string, from index.Record) {
 		r.branched[path] = true
 	}
 	r.paths.note(path, onHoldBefore, from.Held)
-	if from.Suspect && from.Disk.Kind == merkle.File && from.Disk.Inode != 0 {
+	if from.Suspect && from.Unwanted.IsZero() && from.Disk.Kind == merkle.File && from.Disk.Inode != 0 {
 		r.paths.mark(path, inDoubt)
 	}
 	if from.Entry != nil {
@@ -44,12 +47,16 @@ func (r *Replica) savePath(path string) index.Change {
 		rec = &record{}
 	}
 	blocks := r.unsavedBlocks(path, rec, e)
+	unwanted := rec.more().unwanted
+	if p.held.fact() == reconcile.Undoing {
+		unwanted = p.held.fingerprint()
+	}
 	return index.Change{
 		Path: path,
 		Record: &index.Record{
 			Entry: e, Disk: rec.disk(), Hint: rec.hint(), Ignored: rec.ignored, Behind: rec.behind, Before: rec.before(),
 			Suspect: rec.suspect || p.held.fact() == reconcile.Undoing || p.is(inDoubt),
-			Held:    p.held.ofBurst() || p.held.ofCopy() || p.is(onHoldBefore),
+			Held:    p.held.ofBurst() || p.held.ofCopy() || p.is(onHoldBefore), Unwanted: unwanted,
 		},
 		Blocks:     blocks,
 		KeepBlocks: blocks == nil && e.Live() && e.Kind == merkle.File && e.Size > 0,

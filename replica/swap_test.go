@@ -222,7 +222,7 @@ func TestUserWritesAtTheSwapAndAfter(t *testing.T) {
 	}{
 		{"save again", func(n *node) { n.write("elsewhere", "saved last"); n.rename("elsewhere", "f") }, "saved last"},
 		{"write to the peer's", func(n *node) { n.write("f", "written last") }, "written last"},
-		{"remove", func(n *node) { n.remove("f") }, "the peer's"},
+		{"remove", func(n *node) { n.remove("f") }, "saved"},
 		{"nothing", func(*node) {}, "saved"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -254,8 +254,8 @@ func TestUserWritesAtTheSwapAndAfter(t *testing.T) {
 					t.Errorf("%q is lost", content)
 				}
 			}
-			if tr := a.tree(); row.want != "the peer's" && !hasContent(tr, "the peer's") {
-				t.Errorf("got %v, want the peer's version beside it", tr)
+			if tr := a.tree(); !hasContent(tr, "the peer's") || !hasContent(tr, "saved") {
+				t.Errorf("got %v, want the peer's version and the first save in the folder", tr)
 			}
 			eventually(t, "no temporary files", func() string { return leftovers(a, b) })
 		})

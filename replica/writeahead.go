@@ -126,7 +126,7 @@ func (r *Replica) writeDownSeen() {
 }
 
 // takeUp loads the logged state. It returns for each such path the index of its last intent. After a loss of power the
-// folder may be older than the log, so takeUp skips the paths, and the peers announce them.
+// folder may be older than the log, so takeUp leaves the paths to takeUpProved.
 func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 	l, told := &r.commit.log, make(map[string]int)
 	var seen *index.Meta
@@ -166,6 +166,26 @@ func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 		r.horizon = r.horizon.Join(seen.Horizon)
 	}
 	return told
+}
+
+// takeUpProved loads, after a loss of power, the newest logged state of each path that the disk bears out.
+func (r *Replica) takeUpProved(intents []index.Intent) {
+	done := make(map[string]bool)
+	for _, i := range slices.Backward(intents) {
+		if i.Known == nil || i.Known.Entry == nil || done[i.Path] || folder.Allowed(i.Path) != nil {
+			continue
+		}
+		e, disk := i.Known.Entry, i.Known.Disk
+		if mine := r.tree.Get(i.Path); mine != nil && !e.Version.Vector.Covers(mine.Version.Vector) {
+			continue
+		}
+		info, err := r.root.Lstat(i.Path)
+		absent := folder.Absent(err) && (disk.Kind == 0 || i.Known.Unwanted == new(change).fingerprint())
+		if absent || err == nil && folder.SameDisk(disk, info) && holdsEntry(r, i.Path, info, e) {
+			r.know(i)
+			done[i.Path] = true
+		}
+	}
 }
 
 // know loads the logged state of one path.

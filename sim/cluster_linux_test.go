@@ -43,7 +43,6 @@ type cluster struct {
 // settings are what the step "cluster" says.
 type settings struct {
 	locks     bool
-	strict    bool          // the judge reports the known faults, too
 	chain     bool          // each node is joined to the one before it alone
 	star      bool          // each node is joined to the first alone
 	lag       time.Duration // what a cable adds to its delay at most, as between busy machines
@@ -53,7 +52,7 @@ type settings struct {
 
 func (c *cluster) configure(s step) {
 	c.settings = settings{
-		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"), strict: s.has("strict"),
+		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"),
 		lag: duration(s.option("lag")), lateness: duration(s.option("events")), yieldEach: number(s.option("yield")),
 	}
 }

@@ -47,7 +47,7 @@ var (
 	// labels are where traps lie. A word stands for all labels that begin with it.
 	labels = []string{
 		"apply.", "apply.", "apply.", "apply.swap", "apply.swap", "apply.intent", "apply.back", "apply.r", "history.move",
-		"publish", "fetch.", "build.", "aside.", "commit.", "commit.index", "recover.",
+		"publish", "fetch.", "build.", "aside.", "commit.", "commit.index", "recover.", "flush",
 	}
 )
 

@@ -14,9 +14,8 @@ import (
 )
 
 const (
-	agreeWithin  = 2 * time.Minute  // a few lock sessions
-	restTime     = time.Second      // for how long nodes that agree must send nothing
-	approveAfter = 40 * time.Second // then users approve what a loss of power has left in doubt
+	agreeWithin = 2 * time.Minute // a few lock sessions
+	restTime    = time.Second     // for how long nodes that agree must send nothing
 )
 
 // agree waits until all mishaps are over and all nodes are at rest. Then it holds the product to its promises.
@@ -64,7 +63,7 @@ func (c *cluster) awaitRest() error {
 	var before uint64
 	var since time.Time // all are in sync, and have sent nothing
 	for begun := time.Now(); ; {
-		sent, err := c.inSync(time.Since(begun) > approveAfter)
+		sent, err := c.inSync()
 		switch {
 		case err != nil:
 			since = time.Time{}
@@ -85,16 +84,12 @@ func (c *cluster) awaitRest() error {
 }
 
 // inSync returns how many messages the nodes have sent, and what keeps them from being in sync.
-func (c *cluster) inSync(approve bool) (sent uint64, err error) {
+func (c *cluster) inSync() (sent uint64, err error) {
 	roots, sessions := make(map[string]bool), 0
 	for _, n := range c.nodes {
 		s := n.status()
 		if s.State != "in sync" && (s.State != "alone" || len(c.nodes) > 1) {
 			err = errors.Join(err, fmt.Errorf("%s is %q%s", n.name, s.State, troubles(s)))
-		}
-		if approve && len(s.Held) > 0 && slices.Contains(c.ledger.distrusted, n) {
-			c.note("%s: the user approves what is held", n.name)
-			n.daemon.on(func() { _, _ = n.daemon.replica.Approve(c.ctx, nil) }) // else it stays held, which is a fault
 		}
 		roots[s.Roots.State] = true
 		sessions += len(s.Peers)
@@ -168,18 +163,15 @@ func (c *cluster) checkWhole(folder listing) {
 	}
 }
 
-// checkOwed wants each line in the folder that no user has done away with. After a disk has lost something, what was
-// in doubt may have gone to a history instead.
+// checkOwed wants each line in the folder that no user has done away with. A history is not enough.
 func (c *cluster) checkOwed(folder listing) {
 	l, lines := c.ledger, folder.lines()
 	for _, line := range slices.Sorted(maps.Keys(l.owed)) {
-		wrote := l.owed[line]
-		inDoubt := len(l.distrusted) > 0 && !(wrote.afterRecovery && slices.Contains(l.deeds, wrote))
 		switch {
 		case lines[line]:
 		case !l.keptLines()[line]:
 			c.fail("lost", "the line %q is in no folder and in no history", line)
-		case !inDoubt && !c.moveHasMet() && !c.swapHasMet(wrote):
+		default:
 			c.fail("displaced", "the line %q is only in a history, and no user has done away with it", line)
 		}
 	}

@@ -45,16 +45,15 @@ type round struct {
 
 // A deed is one step of a user that has succeeded.
 type deed struct {
-	node          *node
-	by            *node    // node, or who has gone on from this deed in full knowledge of it
-	paths         []string // in lower case, as some disks fold names
-	at            time.Time
-	spelled       string // its last path, as the user wrote it
-	writes        bool
-	locked        bool // under an explicit lock
-	afterRecovery bool // no disk has lost anything since, and its own daemon knew what was lost before
-	inSwap        bool // it is one of several in the instant of one swap
-	doubtful      bool // it may be undone, or meet an older deed
+	node     *node
+	by       *node    // node, or who has gone on from this deed in full knowledge of it
+	paths    []string // in lower case, as some disks fold names
+	at       time.Time
+	spelled  string // its last path, as the user wrote it
+	writes   bool
+	inPlace  string // the text that an edit has left
+	locked   bool   // under an explicit lock
+	doubtful bool   // it may be undone, or meet an older deed
 }
 
 func newLedger(c *cluster) *ledger {
@@ -81,13 +80,15 @@ func (l *ledger) act(n *node, v verb, s step) {
 	l.c.note("%s: %s", n.name, s)
 	l.linked = l.linked || s.verb == "link"
 	d := l.newDeed(n, paths)
-	d.writes, d.locked, d.afterRecovery = v.writes, n.holds(last), n.hasRecovered()
+	d.writes, d.locked = v.writes, n.holds(last)
 	d.spelled = last
+	if s.verb == "edit" {
+		d.inPlace = n.read(last)
+	}
 	d.doubtful = d.doubtful || n.folds && hasTwin(paths)
 	if v.replaces || v.writes {
 		l.settleDebts(d, s, before.lines(), list(filepath.Join(n.dir, last)).lines())
 	}
-	l.noteSwappedOut(d)
 	if len(paths) == 1 {
 		l.takeOver(d, informed)
 	}
@@ -265,8 +266,7 @@ func (l *ledger) doubtAll(n *node) {
 }
 
 // distrust is for a disk that has lost what was written to it in this round, or may have. The deeds of its user may be
-// undone. With a backup, those that were under way when it was taken may be done again. Lines that no disk has any
-// more are owed no longer.
+// undone. With a backup, those that were under way when it was taken may be done again.
 func (l *ledger) distrust(n *node, underWay ...*deed) {
 	l.distrusted = append(l.distrusted, n)
 	for _, d := range slices.Concat(l.deeds, underWay) {
@@ -274,14 +274,39 @@ func (l *ledger) distrust(n *node, underWay ...*deed) {
 			l.deeds = append(l.deeds, l.newDeed(n, d.paths))
 		}
 	}
-	for _, d := range l.deeds {
-		d.afterRecovery = false
-	}
-	for _, f := range list(n.dir) {
+	for _, f := range n.onDisk() {
 		l.debris[f.content] = true
 	}
-	kept := l.keptLines()
-	maps.DeleteFunc(l.owed, func(line string, _ *deed) bool { return !kept[line] })
+}
+
+// onDisk returns what a node has in its folder, and what its daemon has just taken out of there or is about to put in.
+func (n *node) onDisk() listing {
+	files := list(n.dir)
+	for name, f := range list(filepath.Join(n.dir, folder.TmpDir)) {
+		files[folder.TmpDir+"/"+name] = f
+	}
+	return files
+}
+
+// forgive is for a disk that has lost some of what it had before. A line that it has lost is owed no longer if no other
+// folder has it. Nor is it if the user had rewritten its file in place: that destroys it without a daemon, too.
+func (l *ledger) forgive(n *node, before listing) {
+	after, elsewhere := list(n.dir), make(map[string]bool)
+	for _, other := range l.c.nodes {
+		if other != n {
+			maps.Copy(elsewhere, list(other.dir).lines())
+		}
+	}
+	left, kept := after.lines(), l.keptLines()
+	for path, f := range before {
+		rewritten := slices.ContainsFunc(l.deeds, func(d *deed) bool { return d.node == n && d.inPlace == f.content })
+		for line := range (listing{path: f}).lines() {
+			if !left[line] && (!elsewhere[line] || rewritten) {
+				delete(l.owed, line)
+			}
+		}
+	}
+	maps.DeleteFunc(l.owed, func(line string, _ *deed) bool { return !kept[line] && !n.onDisk().lines()[line] })
 }
 
 // keptLines returns the lines that are in a folder or in a history.

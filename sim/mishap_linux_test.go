@@ -48,16 +48,10 @@ func (n *node) stop(down time.Duration) {
 func (n *node) losePower(down time.Duration) {
 	n.atCables(step{args: []string{min(down, silenceNoticed).String()}}, (*cable).stall)
 	n.kill(down)
+	before := n.onDisk()
 	n.disk.PowerLoss()
 	n.c.ledger.distrust(n)
-}
-
-// recoveryTime is how long a daemon may take to scan its folder on a quick disk.
-const recoveryTime = 500 * time.Millisecond
-
-// hasRecovered tells whether the daemon has had the time to find out what its disk has lost.
-func (n *node) hasRecovered() bool {
-	return n.daemon.serving && n.slow == 0 && n.ailingUntil.IsZero() && time.Since(n.downUntil) > recoveryTime
+	n.c.ledger.forgive(n, before)
 }
 
 // silenceNoticed is how long a session outlasts a peer that says nothing.
@@ -92,11 +86,13 @@ func (n *node) restore(down time.Duration) {
 		return
 	}
 	n.kill(down)
+	before := n.onDisk()
 	n.disk.PowerLoss()
 	n.withSoundDisk(func() { n.c.must(n.c.kernel.Restore(n.backup.tree, n.disk.Path())) })
 	n.disk.Sync()
 	n.c.ledger.noteRestored(n)
 	n.c.ledger.distrust(n, n.backup.underWay...)
+	n.c.ledger.forgive(n, before)
 }
 
 // fill leaves the daemon next to no room on the disk.

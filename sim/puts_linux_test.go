@@ -14,7 +14,7 @@ func (n *node) put(word string) (err error) {
 	d := n.daemon
 	n.c.ledger.distrust(n)
 	deed := n.c.ledger.newDeed(n, []string{"f"})
-	n.c.ledger.deeds, n.c.ledger.owed["0 "+word] = append(n.c.ledger.deeds, deed), deed
+	n.c.ledger.deeds = append(n.c.ledger.deeds, deed)
 	d.on(func() {
 		scopes := []locking.Scope{{Kind: locking.OnePath, Path: "f"}}
 		lock, lockErr := d.desk.Lock(d.ctx, &locking.Acquire{Scopes: scopes, Wait: time.Minute})
@@ -46,6 +46,9 @@ func TestUnansweredPut(t *testing.T) {
 				c.must(b.put(want))
 			}
 			c.play("expect f=" + want)
+			if !c.ledger.keptLines()["0 first"] {
+				t.Error("the first put is in no folder and in no history")
+			}
 		})
 	}
 }

@@ -14,15 +14,12 @@ import (
 	"resonate/internal/level"
 )
 
-// unsound are the parts of the world in which the product still fails now and then. docs/simulator.md has the seeds.
-const unsound = "tick,lock,restore,power"
-
 var (
 	simRuns    = flag.Uint64("sim-runs", 100, "simulate so many clusters")
 	simTime    = flag.Duration("sim-time", 0, "simulate clusters for so long, however many they are")
 	simSeed    = flag.Uint64("sim-seed", 1, "the seed of the first cluster")
 	simWorkers = flag.Int("sim-workers", 1, "simulate in so many processes at once; 0: in this one, for a profile")
-	simWithout = flag.String("sim-without", unsound, `leave these verbs, options and plots out of scripts; "": none`)
+	simWithout = flag.String("sim-without", "", "leave these verbs, options and plots out of scripts, with commas between them")
 	simShrink  = flag.Duration("sim-shrink", 5*time.Second, "look so long for a shorter script of each seed that fails")
 	simFaults  = flag.Int("sim-faults", 3, "stop when so many seeds have failed")
 	simScript  = flag.String("sim-script", "", "have TestScripts run this file alone, with its own seed alone")

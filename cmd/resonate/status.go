@@ -99,7 +99,8 @@ func renderStatus(s control.Status, now time.Time) string {
 	renderPeers(&b, s.Peers, now)
 	renderHeld(&b, s.Held, s.HeldMore)
 	renderUntaken(&b, s.Untaken, s.UntakenMore)
-	renderProblems(&b, s.Problems, s.ProblemsMore)
+	renderProblems(&b, "not synced", s.Problems, s.ProblemsMore)
+	renderProblems(&b, "recovered", s.Recovered, 0)
 	return b.String()
 }
 
@@ -243,11 +244,11 @@ func renderUntaken(b *strings.Builder, untaken []control.Untaken, more int) {
 	renderMore(b, more, "resonate status -json")
 }
 
-func renderProblems(b *strings.Builder, problems []control.Problem, more int) {
+func renderProblems(b *strings.Builder, title string, problems []control.Problem, more int) {
 	if len(problems) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\nnot synced (%s)\n", thousands(len(problems)+more))
+	fmt.Fprintf(b, "\n%s (%s)\n", title, thousands(len(problems)+more))
 	more += max(0, len(problems)-problemsShown)
 	for _, p := range problems[:min(len(problems), problemsShown)] {
 		fmt.Fprintf(b, "  %s: %s\n      %s\n", shown(p.Path), harmless(p.Cause), harmless(p.Remedy))

@@ -1,0 +1,95 @@
+package merkle
+
+import (
+	"fmt"
+
+	"resonate/wire"
+)
+
+// A Doubt qualifies a version that was made after a machine had crashed. It is never changed once made.
+type Doubt struct {
+	// Gaps are operations that the vector covers, but that the version was made without. At most MaxGaps.
+	Gaps []Gap
+	// Debris says that the file was found empty or all zeros after the crash.
+	Debris bool
+}
+
+// A Gap is the stamps of one node that are greater than After, up to and including Last.
+type Gap struct {
+	Node        NodeID
+	After, Last Stamp
+}
+
+// MaxGaps is how many gaps a version has at most.
+const MaxGaps = 8
+
+// Missed reports whether the operation op is in one of the gaps of v.
+func (v Version) Missed(op Component) bool {
+	if v.Doubt == nil {
+		return false
+	}
+	for _, g := range v.Doubt.Gaps {
+		if g.Node == op.Node && g.After < op.Stamp && op.Stamp <= g.Last {
+			return true
+		}
+	}
+	return false
+}
+
+// Field numbers of a doubt and of a gap. They are part of the format.
+const (
+	doubtGap    = 1 // repeated message
+	doubtDebris = 2 // varint
+
+	gapNode  = 1 // bytes
+	gapAfter = 2 // varint
+	gapLast  = 3 // varint
+)
+
+func (d *Doubt) encode() (b []byte) {
+	for _, g := range d.Gaps {
+		m := wire.AppendBytes(nil, gapNode, g.Node[:])
+		m = wire.AppendUint(m, gapAfter, uint64(g.After))
+		b = wire.AppendBytes(b, doubtGap, wire.AppendUint(m, gapLast, uint64(g.Last)))
+	}
+	if d.Debris {
+		b = wire.AppendUint(b, doubtDebris, 1)
+	}
+	return b
+}
+
+func decodeDoubt(b []byte) (*Doubt, error) {
+	d := new(Doubt)
+	return d, Fields(b, func(f Field) error {
+		switch f.Number {
+		case doubtGap:
+			if len(d.Gaps) == MaxGaps {
+				return fmt.Errorf("more than %d gaps: %w", MaxGaps, ErrFormat)
+			}
+			g, err := decodeGap(f.Bytes)
+			d.Gaps = append(d.Gaps, g)
+			return err
+		case doubtDebris:
+			d.Debris = f.Uint != 0
+		}
+		return nil
+	})
+}
+
+func decodeGap(b []byte) (g Gap, err error) {
+	err = Fields(b, func(f Field) error {
+		switch f.Number {
+		case gapNode:
+			if len(f.Bytes) != NodeIDSize {
+				return fmt.Errorf("node ID of %d bytes: %w", len(f.Bytes), ErrFormat)
+			}
+			g.Node = NodeID(f.Bytes)
+		case gapAfter:
+			g.After = Stamp(f.Uint)
+		case gapLast:
+			g.Last = Stamp(f.Uint)
+		}
+		return nil
+	})
+	return g, err
+}

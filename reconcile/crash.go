@@ -1,0 +1,49 @@
+package reconcile
+
+import (
+	"slices"
+
+	"resonate/merkle"
+)
+
+// A node that crashes may lose versions that its peers already have. Its next stamp is greater than theirs, so by its
+// vector the next version of such a path has seen them. That version therefore lists the lost stamps as a gap, and a
+// node that holds a version from the gap keeps it as a conflict copy.
+
+// Missed reports whether a was made without the content of b, although its vector may say otherwise.
+func Missed(a, b *merkle.Entry) bool { return a.Version.Missed(b.Version.Origin()) }
+
+// Outranks reports whether e is a real file, and debris is what a crash has left in its place: an empty or zeroed file
+// that is not dated later. The real file then keeps the name, whatever the vectors say, and there is no conflict copy.
+func Outranks(e, debris *merkle.Entry) bool {
+	return isDebris(debris) && e != nil && e.Kind == merkle.File && e.Size > 0 && !isDebris(e) &&
+		debris.MTime <= e.MTime && e.Content != debris.Content
+}
+
+func isDebris(e *merkle.Entry) bool {
+	return e != nil && e.Version.Doubt != nil && e.Version.Doubt.Debris
+}
+
+// WithDoubt returns e with the given doubt, or e itself if that is empty. Of too many gaps the first ones are dropped.
+func WithDoubt(e *merkle.Entry, d merkle.Doubt) *merkle.Entry {
+	if len(d.Gaps) == 0 && !d.Debris {
+		return e
+	}
+	v := e.Version
+	v.Doubt = &merkle.Doubt{Gaps: slices.Clone(d.Gaps[max(0, len(d.Gaps)-merkle.MaxGaps):]), Debris: d.Debris}
+	return e.WithVersion(v)
+}
+
+// Keep returns a version that leaves the path as mine has it, and replaces theirs. mine may be nil.
+func Keep(mine, theirs *merkle.Entry, by Author) *merkle.Entry {
+	e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}
+	e.Version = merkle.Version{Vector: theirs.Version.Vector, Author: by.Node, Stamp: by.Stamp, Token: theirs.Version.Token}
+	if mine != nil {
+		e.Attributes, e.Version.Vector = mine.Attributes, e.Version.Vector.Join(mine.Version.Vector)
+	}
+	if mine.Live() {
+		e.Version.Content = mine.Version.Origin()
+	}
+	e.Version.Vector = e.Version.Vector.With(by.Node, by.Stamp)
+	return e
+}

@@ -1,0 +1,41 @@
+package crash
+
+import (
+	"slices"
+	"time"
+
+	"resonate/control"
+)
+
+// A Notice is something that happened to a file after a crash or a disk failure, and that its user should know.
+type Notice struct{ cause, remedy string }
+
+// The notices.
+var (
+	Debris = Notice{
+		"the crash left this file empty or all zeros; it was replaced by the peers' version",
+		"no action is needed; the file that was found is in the history",
+	}
+	LostSave = Notice{
+		"the disk lost a save of this file in the crash; the saved version is kept as a conflict copy",
+		"compare the two with resonate conflicts",
+	}
+	LostContent = Notice{
+		"the synced version of this file is lost, because no machine has its content; what is on the disk counts instead",
+		"check the file; resonate history lists earlier versions",
+	}
+)
+
+// maxNotices is how many notices the status lists. The log has all.
+const maxNotices = 1000
+
+// Report logs a notice, and keeps it for the status until the daemon exits.
+func (r *Recovery) Report(path string, n Notice) {
+	r.log.Warn(n.cause, "path", path, "remedy", n.remedy)
+	if len(r.notices) < maxNotices {
+		r.notices = append(r.notices, control.Problem{Path: path, Cause: n.cause, Remedy: n.remedy, Since: time.Now()})
+	}
+}
+
+// Notices returns what was reported, the oldest first.
+func (r *Recovery) Notices() []control.Problem { return slices.Clone(r.notices) }

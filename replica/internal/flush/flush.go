@@ -1,0 +1,182 @@
+// Package flush puts incoming files and their intents on the disk before they are renamed into the folder. After a
+// power cut a path then has its old content or its new one, and the log of intents says what the new one is.
+//
+// Requests that arrive together share one flush. A few files are synced one by one and in parallel with the log, so a
+// single edit never waits for what other programs have written. Many files are synced with one syncfs(2).
+package flush
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"runtime"
+	"sync"
+)
+
+const (
+	fewFiles   = 32      // a group of up to so many files is synced file by file
+	largeBytes = 8 << 20 // a request of more bytes must not delay a small edit
+	parallel   = 16      // syncs at a time; the file system joins them into one commit of its journal
+)
+
+// A Disk is the file system of the folder.
+type Disk interface {
+	Sync(path string) error // of a file or a directory
+	SyncFS() error
+}
+
+// A Log is the log of intents.
+type Log interface {
+	Sync() error
+	Generation() uint64
+}
+
+// Options connect a Flusher with its owner.
+type Options struct {
+	Disk Disk
+	Log  Log
+	Go   func(func()) // starts a goroutine that the owner waits for
+	Post func(func()) // runs a function on the owner's goroutine
+	// Failed is called after a syncfs that failed, because the kernel reports that only once.
+	Failed func()
+}
+
+// A Request asks that some paths, and all intents appended so far, be put on the disk.
+type Request struct {
+	Paths []string
+	Bytes int64
+	Done  func(error) // called on the owner's goroutine
+
+	generation uint64 // of the log, when it was added
+}
+
+// A Flusher flushes requests in groups. It belongs to one goroutine. A nil Flusher is for a folder that does not
+// survive a power cut anyway: Now does nothing, and Add must not be called.
+type Flusher struct {
+	o           Options
+	quick, bulk lane
+}
+
+// A lane flushes one group at a time. Requests gather meanwhile.
+type lane struct{ waiting, running []Request }
+
+// New returns an idle Flusher.
+func New(o Options) *Flusher { return &Flusher{o: o} }
+
+// Add queues a request for the next Start.
+func (f *Flusher) Add(r Request) {
+	l := &f.quick
+	if r.Bytes > largeBytes || len(r.Paths) > fewFiles {
+		l = &f.bulk
+	}
+	r.generation = f.o.Log.Generation()
+	l.waiting = append(l.waiting, r)
+}
+
+// Start begins to flush the queued requests, as far as their lanes are free.
+func (f *Flusher) Start() {
+	if f == nil {
+		return
+	}
+	if countPaths(f.quick.waiting) > fewFiles {
+		f.bulk.waiting, f.quick.waiting = append(f.bulk.waiting, f.quick.waiting...), nil
+	}
+	f.start(&f.quick)
+	f.start(&f.bulk)
+}
+
+func (f *Flusher) start(l *lane) {
+	if l.running != nil || l.waiting == nil {
+		return
+	}
+	group := l.waiting
+	l.running, l.waiting = group, nil
+	f.o.Go(func() {
+		errs, whole := f.flush(group)
+		f.o.Post(func() {
+			l.running = nil
+			if whole != nil {
+				f.o.Failed()
+			}
+			for i, r := range group {
+				r.Done(errs[i])
+			}
+		})
+	})
+}
+
+// Now flushes some paths and the log, and waits for that.
+func (f *Flusher) Now(paths ...string) error {
+	if f == nil {
+		return nil
+	}
+	errs, whole := f.flush([]Request{{Paths: paths}})
+	if whole != nil {
+		f.o.Failed()
+	}
+	return errs[0]
+}
+
+// Oldest returns the oldest generation of the log that has the intents of an unfinished request. It must be kept.
+func (f *Flusher) Oldest() uint64 {
+	oldest := uint64(math.MaxUint64)
+	if f == nil {
+		return oldest
+	}
+	for _, group := range [][]Request{f.quick.running, f.quick.waiting, f.bulk.running, f.bulk.waiting} {
+		for _, r := range group {
+			oldest = min(oldest, r.generation)
+		}
+	}
+	return oldest
+}
+
+func countPaths(group []Request) (n int) {
+	for _, r := range group {
+		n += len(r.Paths)
+	}
+	return n
+}
+
+// flush returns the outcome of each request, and that of syncfs if it was used.
+func (f *Flusher) flush(group []Request) (errs []error, whole error) {
+	var log sync.WaitGroup
+	var logErr error
+	log.Go(func() { logErr = f.o.Log.Sync() })
+	errs = make([]error, len(group))
+	// Only Linux has a call that waits for a whole file system.
+	if countPaths(group) > fewFiles && runtime.GOOS == "linux" || !f.syncEach(group, errs) {
+		whole = f.o.Disk.SyncFS()
+	}
+	log.Wait()
+	for i := range errs {
+		errs[i] = errors.Join(errs[i], whole, logErr)
+	}
+	return errs, whole
+}
+
+// syncEach syncs the paths one by one. It returns false if the mode of one forbids opening it.
+func (f *Flusher) syncEach(group []Request, errs []error) (all bool) {
+	var mu sync.Mutex
+	var syncs sync.WaitGroup
+	slots := make(chan struct{}, parallel)
+	all = true
+	for i, r := range group {
+		for _, path := range r.Paths {
+			slots <- struct{}{}
+			syncs.Go(func() {
+				err := f.o.Disk.Sync(path)
+				<-slots
+				mu.Lock()
+				defer mu.Unlock()
+				if errors.Is(err, fs.ErrPermission) {
+					all = false
+				} else if err != nil {
+					errs[i] = err
+				}
+			})
+		}
+	}
+	syncs.Wait()
+	return all
+}
