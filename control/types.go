@@ -19,6 +19,8 @@ type Status struct {
 	Mode   string  `json:"mode"` // "both", "send", "receive": which way changes go
 	Paused *Paused `json:"paused,omitempty"`
 	Locks  string  `json:"locks,omitempty"` // why none is granted now, and what follows; "": they are
+	// Blocked is the first of the Problems that keep files from being synced; "": none does.
+	Blocked string `json:"blocked,omitempty"`
 
 	Roots       Roots `json:"roots"`
 	Files       int   `json:"files"`

@@ -43,6 +43,7 @@ type Rules struct {
 	matcher *ignore.Matcher
 	ours    ours
 	files   map[string]*ignore.File // by directory, where there is one
+	unread  map[string]bool         // directories in which all is ignored, because their rule file could never be read
 	own     []string                // the lines of that file
 	unsure  error                   // why the meaning of own is unsure; nil: it is sure
 }
@@ -55,6 +56,7 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 		return nil, err
 	}
 	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules), files: make(map[string]*ignore.File)}
+	s.unread = make(map[string]bool)
 	text, err := os.ReadFile(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
@@ -121,9 +123,13 @@ func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
 // unreadable and no earlier rules are known, as after a restart, load ignores everything beside the file.
 func (s *Rules) load(dir string) *ignore.File {
 	file, err := s.read(dir)
+	if file != nil {
+		delete(s.unread, dir)
+	}
 	if path := merkle.Join(dir, ignore.Name); err != nil && file == nil && s.files[dir] == nil {
 		if info, err := s.root.Lstat(path); err == nil && info.Kind == beneath.File {
 			file = ignore.Parse(path, []byte("*\n!/"+ignore.Name+"\n"))
+			s.unread[dir] = true
 		}
 	}
 	if file != nil {
@@ -132,12 +138,29 @@ func (s *Rules) load(dir string) *ignore.File {
 	return s.files[dir]
 }
 
+// UnreadIn tells whether all in a directory is ignored because its rule file could never be read.
+func (s *Rules) UnreadIn(dir string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.unread[dir]
+}
+
+// Unread tells whether a path is ignored by a rule file that could never be read, and not by a pattern.
+func (s *Rules) Unread(path string) bool {
+	rule, ignored := s.Match(path, true)
+	dir, name := merkle.SplitPath(rule.Source)
+	return ignored && name == ignore.Name && s.UnreadIn(dir)
+}
+
 // An unsureError tells why the meaning of a line in a rule file is unsure. The other lines count, and that line ignores
 // all that it may mean.
 type unsureError struct{ error }
 
 // RulesProblem returns the cause and the remedy that the user sees for an error of a rule file.
 func RulesProblem(err error) (cause, remedy string) {
+	if errors.Is(err, ErrBeingWritten) {
+		return "its rules cannot be used: a program has it open for writing", "have the program close it; until then nothing beside it is synced"
+	}
 	if errors.As(err, new(unsureError)) {
 		return "not sure what it leaves out: " + err.Error(), "save it in UTF-8; until then it leaves out all that it may mean"
 	}
@@ -164,15 +187,15 @@ func (s *Rules) read(dir string) (*ignore.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if before.Size > ignore.MaxSize {
+		return nil, errTooLong
+	}
 	text, err := io.ReadAll(io.LimitReader(f, ignore.MaxSize+1))
 	if err != nil {
 		return nil, err
 	}
 	if after, err := f.Stat(); err != nil || s.root.BusyWritingTo(f) || after != before {
 		return nil, ErrBeingWritten
-	}
-	if len(text) > ignore.MaxSize {
-		return nil, errTooLong
 	}
 	file, unsure := ignore.Read(path, text)
 	if unsure != nil {
@@ -204,7 +227,11 @@ func (s *Rules) Refresh(dir string) (changed bool, err error) {
 	}
 	s.matcher.Ignored(merkle.Join(dir, ignore.Name), false) // sees to it that the directory is known
 	file, err := s.read(dir)
-	if err != nil && file == nil || s.files[dir].Equal(file) {
+	if err != nil && file == nil {
+		return false, err
+	}
+	delete(s.unread, dir)
+	if s.files[dir].Equal(file) {
 		return false, err
 	}
 	if file == nil {
@@ -222,6 +249,7 @@ func (s *Rules) Forget(dir string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.files, func(d string, _ *ignore.File) bool { return covers(d) })
+	maps.DeleteFunc(s.unread, func(d string, _ bool) bool { return covers(d) })
 	maps.DeleteFunc(s.mounts, func(d string, _ bool) bool { return covers(d) })
 	s.matcher.Forget(dir)
 }

@@ -221,6 +221,9 @@ func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 	case reconcile.DoAgree:
 		r.agreeInTree(in, s.Plan.Entry)
 	case reconcile.DoSkip:
+		if r.rules.Unread(in.path) { // the peer must not take it for delivered
+			return errRulesUnread
+		}
 		r.agreeUnseen(in, s.Plan)
 	case reconcile.DoShelve:
 		return r.shelve(in, s.Plan.Entry)

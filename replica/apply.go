@@ -346,6 +346,8 @@ func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, errIgnoredInTheWay):
 		return "move what stands there away; it is tried again by itself"
+	case errors.Is(err, errRulesUnread):
+		return "repair the .resonateignore above it; it is tried again by itself"
 	case errors.Is(err, folder.ErrNoSymlinks):
 		return "put a copy of what it leads to in its place, or leave it: everything else is synchronised all the same"
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):

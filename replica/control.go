@@ -43,6 +43,12 @@ func (r *Replica) status(s *control.Status, network []control.Peer) {
 	s.Roots = control.Roots{State: root.State.String(), Content: root.Content.String()}
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
 	s.Peers = r.peerList(network, root.State)
+	if err := blockedAt(r, ""); err != nil {
+		s.Blocked = err.Error()
+		for i := range s.Peers {
+			s.Peers[i].InSync = false
+		}
+	}
 	s.Sites = r.sites()
 	r.traffic(s)
 	if s.Mode = r.o.Mode.String(); r.o.Witness {
@@ -103,7 +109,7 @@ func (r *Replica) stateOf(s *control.Status) string {
 		return "alone"
 	case connected == 0:
 		return "no peer connected"
-	case r.stuck():
+	case r.stuck(), s.Blocked != "" && !r.busy(flowing|comparing):
 		return "waiting"
 	case !inSync || r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld):
 		return "syncing"
@@ -425,6 +431,9 @@ func (r *Replica) missingFor(w *waiter) error {
 		return errors.New("no peer is connected")
 	case len(r.peers) > 0 && !r.anyTakes():
 		return errors.New("no connected peer takes what is changed here: they only send")
+	}
+	if err := blockedAt(r, w.path); err != nil {
+		return fmt.Errorf("sync is blocked: %w", err)
 	}
 	return r.lacking(w, covers)
 }

@@ -208,7 +208,7 @@ func (r *Replica) refreshRules(dir string) {
 	changed, err := r.rules.Refresh(dir)
 	path := merkle.Join(dir, ignore.Name)
 	switch {
-	case errors.Is(err, folder.ErrBeingWritten): // it is read again when that has ended
+	case errors.Is(err, folder.ErrBeingWritten) && !r.rules.UnreadIn(dir): // the known rules count until that has ended
 	case err != nil:
 		cause, remedy := folder.RulesProblem(err)
 		r.paths.mark(path, badRules)
@@ -216,6 +216,7 @@ func (r *Replica) refreshRules(dir string) {
 	case r.at(path).is(badRules):
 		r.paths.unmark(path, badRules)
 		r.problem(path, "", "")
+		r.retryAll()
 	}
 	if dir == "" {
 		r.tellOwnRules()

@@ -242,7 +242,8 @@ func (r *Replica) unchanged(path string) {
 	}
 	r.paths.setHeld(path, nil)
 	r.paths.unmark(path, onHoldBefore)
-	if !r.at(path).is(leftBehind) {
+	unlisted := r.unreadable(path) && r.diskAt(path).Kind == merkle.Dir // only a listing ends that problem
+	if !r.at(path).is(leftBehind) && !unlisted {
 		r.problem(path, "", "")
 	}
 	r.resume(path)

@@ -8,6 +8,7 @@ import (
 
 	"resonate/chores"
 	"resonate/folder"
+	"resonate/merkle"
 	"resonate/reconcile"
 )
 
@@ -79,6 +80,10 @@ func (r *Replica) tendFolder(now time.Time) {
 		}
 		if r.unsaved {
 			r.saveMembers()
+		}
+		for _, path := range r.paths.sorted(badRules) { // no event reports that a writer or a read error has gone
+			dir, _ := merkle.SplitPath(path)
+			r.refreshRules(dir)
 		}
 	}
 	r.wakeIn(r.nextMarker.Sub(now))

@@ -25,7 +25,7 @@
 //	files on demand                ondemand readahead evict pins renames
 //	nodes that differ              mode sendonly receiveonly witness pause
 //	files locked by others         marklocked
-//	what users ask for             control why inspect conflicts resolve
+//	what users ask for             control blocked why inspect conflicts resolve
 //	proofs and records             check checkindex checkmend checkalone audit auditread
 //	what scripts ask for           scriptput scriptmany scriptget received unanswered
 //	names of earlier releases      deprecated

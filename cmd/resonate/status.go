@@ -62,6 +62,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.Paused != nil {
 		line("", "for %s%s", formatSpan(now.Sub(s.Paused.Since)), untilWords(*s.Paused, now.Location()))
 	}
+	if s.Blocked != "" {
+		line("blocked", "%s", harmless(s.Blocked))
+	}
 	if way := modeWord(s.Mode); way != "" {
 		line("mode", "%s", way)
 	}
@@ -96,7 +99,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		line("conflicts", "%s %s conflict copies; see and end them with: resonate conflicts", formatCount(s.Conflicts, "file", "files"), verb)
 	}
 	renderWatch(&b, s.Watch)
-	renderPeers(&b, s.Peers, now)
+	renderPeers(&b, s.Peers, s.Blocked != "", now)
 	renderHeld(&b, s.Held, s.HeldMore)
 	renderUntaken(&b, s.Untaken, s.UntakenMore)
 	renderProblems(&b, "not synced", s.Problems, s.ProblemsMore)
@@ -146,7 +149,7 @@ func renderWatch(b *strings.Builder, w control.Watch) {
 	}
 }
 
-func renderPeers(b *strings.Builder, peers []control.Peer, now time.Time) {
+func renderPeers(b *strings.Builder, peers []control.Peer, blocked bool, now time.Time) {
 	if len(peers) == 0 {
 		fmt.Fprintf(b, "%-10s none\n", "peers")
 		return
@@ -154,7 +157,11 @@ func renderPeers(b *strings.Builder, peers []control.Peer, now time.Time) {
 	fmt.Fprintf(b, "\npeers (%d)\n", len(peers))
 	for _, p := range peers {
 		parts := []string{fmt.Sprintf("%s for %s", harmless(p.State), formatSpan(now.Sub(p.Since)))}
-		if p.State == "connected" {
+		switch {
+		case p.State != "connected":
+		case blocked && p.ToSend.Files+p.ToReceive.Files == 0:
+			parts = append(parts, "sync is blocked here")
+		default:
 			parts = append(parts, peerWork(p))
 		}
 		switch {

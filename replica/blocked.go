@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"resonate/folder"
+	"resonate/merkle"
+)
+
+// Equal trees do not prove equal folders. What cannot be read is in no tree, a rule file that cannot be used leaves out
+// the wrong files, and a peer's version may be unable to come in. Such a problem blocks the sync: status does not say
+// "in sync", and wait does not return. What is left out by design, such as a socket or a mount, blocks nothing.
+
+// errRulesUnread is the error of a peer's version that has to wait for a rule file.
+var errRulesUnread = errors.New("its ignore rules cannot be read")
+
+// blockedAt returns the first problem that blocks the sync at or below at, or nil.
+func blockedAt(r *Replica, at string) error {
+	var first string
+	for path := range r.paths.with(troubled) {
+		if (first == "" || precedes(r, path, first)) && blocks(r, path, at) {
+			first = path
+		}
+	}
+	if first == "" {
+		return nil
+	}
+	p := r.at(first).problem
+	remedy := p.Remedy
+	if remedy == makeReadable {
+		remedy += ", or ignore it"
+	}
+	return fmt.Errorf("%s: %s (%s)", first, p.Cause, remedy)
+}
+
+// precedes orders problems by path. Rule files come first, because they cause other problems.
+func precedes(r *Replica, a, b string) bool {
+	if ruleA, ruleB := r.at(a).is(badRules), r.at(b).is(badRules); ruleA != ruleB {
+		return ruleA
+	}
+	return a < b
+}
+
+// blocks tells whether the problem of path blocks the sync at or below at.
+func blocks(r *Replica, path, at string) bool {
+	overlaps := func(scope string) bool { return folder.Below(at)(scope) || folder.Below(scope)(at) }
+	switch p := r.at(path); {
+	case filepath.IsAbs(path): // this machine's own patterns
+		return true
+	case p.is(badRules):
+		dir, _ := merkle.SplitPath(path)
+		return overlaps(dir)
+	case p.is(inbound):
+		return overlaps(path)
+	case !r.unreadable(path) || !overlaps(path):
+		return false
+	}
+	// An unreadable path has no record. So its problem can outlast a move of its directory, or a new rule above it.
+	_, err := r.root.Lstat(path)
+	return !folder.Absent(err) && !r.rules.Ignored(path, false)
+}
