@@ -39,6 +39,7 @@ var imports = map[string][]string{
 	"locker": {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking", "locking/desk",
+		"replica/internal/history",
 		"members", "merkle", "reconcile", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 		"replica/internal/boot", "replica/internal/crash", "replica/internal/flush", "replica/internal/oldcopy",
 		"replica/internal/reread",
@@ -79,6 +80,8 @@ var imports = map[string][]string{
 	"watcher":           nil,
 	"web":               {"control", "textmerge"},
 	"wire":              nil,
+
+	"replica/internal/history": {"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "wire"},
 }
 
 // libraries says which of our packages may import which library of somebody else, or what lies below it.

@@ -220,12 +220,14 @@ func lease(fd, kind int) error {
 
 func syncFS(fd int) error { return unix.Syncfs(fd) }
 
-func freeBytes(st *unix.Statfs_t) uint64 {
-	size := st.Frsize // the unit of the counts, where the file system tells one of its own
-	if size == 0 {
-		size = st.Bsize
+func freeBytes(st *unix.Statfs_t) uint64 { return st.Bavail * blockSize(st) }
+
+// blockSize returns the unit of the counts, which a file system may report apart from its block size.
+func blockSize(st *unix.Statfs_t) uint64 {
+	if st.Frsize != 0 {
+		return uint64(st.Frsize)
 	}
-	return st.Bavail * uint64(size)
+	return uint64(st.Bsize)
 }
 
 func inMemory(st *unix.Statfs_t) bool {

@@ -64,7 +64,9 @@ func syncFS(fd int) error {
 
 func freeBytes(st *unix.Statfs_t) uint64 {
 	// FreeBSD counts below zero once only the superuser has room left.
-	return uint64(max(int64(st.Bavail), 0)) * uint64(st.Bsize)
+	return uint64(max(int64(st.Bavail), 0)) * blockSize(st)
 }
 
 func inMemory(st *unix.Statfs_t) bool { return unix.ByteSliceToString(st.Fstypename[:]) == "tmpfs" }
+
+func blockSize(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }

@@ -24,6 +24,15 @@ func (r *Root) Free() (bytes uint64, err error) {
 	return freeBytes(&st), nil
 }
 
+// Capacity returns the size in bytes of the root's file system.
+func (r *Root) Capacity() (bytes uint64, err error) {
+	st, err := r.statfs()
+	if err != nil {
+		return 0, pathError("statfs", r.name, err)
+	}
+	return uint64(st.Blocks) * blockSize(&st), nil
+}
+
 // ReadOnly tells whether the root's file system, or its mount, is read-only.
 func (r *Root) ReadOnly() (bool, error) {
 	st, err := r.statfs()

@@ -53,7 +53,8 @@ type Daemon interface {
 	History(ctx context.Context, path string) ([]Kept, error)
 	// Restore puts back the version of path that was there at the given time; the zero time means the
 	// newest kept one, and of a directory what was deleted last in it and is missing now. What it replaces is kept in turn. It returns what it put
-	// back, or ErrNotFound.
+	// back. It takes versions from the peers' histories, too. If any file does not come back, the error is a
+	// *RestoreError; if nothing is kept, it is ErrNotFound.
 	Restore(ctx context.Context, path string, at time.Time) (Kept, error)
 	// Held lists the changes that wait for the user's word.
 	Held(ctx context.Context) ([]Held, error)

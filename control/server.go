@@ -85,7 +85,7 @@ func (s *server) routes() *http.ServeMux {
 	mux.HandleFunc("GET "+routeStatus, s.answer(s.status))
 	mux.HandleFunc("POST "+routeWait, s.answer(s.wait))
 	mux.HandleFunc("GET "+routeHistory, s.answer(s.history))
-	mux.HandleFunc("POST "+routeRestore, s.answer(s.restore))
+	mux.HandleFunc("POST "+routeRestore, s.answer(restoring(s.d.Restore)))
 	mux.HandleFunc("GET "+routeHeld, s.answer(s.held))
 	mux.HandleFunc("POST "+routeApprove, s.answer(s.onPaths(s.d.Approve)))
 	mux.HandleFunc("POST "+routeRevert, s.answer(s.onPaths(s.d.Revert)))
@@ -101,6 +101,9 @@ func (s *server) routes() *http.ServeMux {
 	mux.HandleFunc("POST "+routeUnignore, s.answer(onPatterns(s.d.Unignore)))
 	resolverRoutes(s, mux, s.d)
 	pinRoutes(s, mux, s.d)
+	if d, ok := s.d.(HistoryAsker); ok {
+		historyRoutes(s, mux, d)
+	}
 	if s.c != nil {
 		clusterRoutes(s, mux, s.c)
 	}
@@ -169,20 +172,22 @@ func (s *server) history(r *http.Request) (any, error) {
 	return notNil(kept), err
 }
 
-// restore takes "path" (empty: the whole folder) and "at" (RFC 3339, or absent).
-func (s *server) restore(r *http.Request) (any, error) {
-	path := r.Form.Get("path")
-	if !r.Form.Has("path") {
-		return nil, fmt.Errorf("restore needs a path: %w", ErrBadArgument)
-	}
-	var at time.Time
-	if t := r.Form.Get("at"); t != "" {
-		var err error
-		if at, err = time.Parse(time.RFC3339Nano, t); err != nil {
-			return nil, fmt.Errorf("read time: %w: %w", err, ErrBadArgument)
+// restoring makes a call that takes "path" (empty: the whole folder) and "at" (RFC 3339, or absent).
+func restoring[T any](do func(context.Context, string, time.Time) (T, error)) call {
+	return func(r *http.Request) (any, error) {
+		path := r.Form.Get("path")
+		if !r.Form.Has("path") {
+			return nil, fmt.Errorf("restore needs a path: %w", ErrBadArgument)
 		}
+		var at time.Time
+		if t := r.Form.Get("at"); t != "" {
+			var err error
+			if at, err = time.Parse(time.RFC3339Nano, t); err != nil {
+				return nil, fmt.Errorf("read time: %w: %w", err, ErrBadArgument)
+			}
+		}
+		return orError(do(r.Context(), path, at))
 	}
-	return orError(s.d.Restore(r.Context(), path, at))
 }
 
 func (s *server) held(r *http.Request) (any, error) {

@@ -55,6 +55,8 @@ type Status struct {
 
 	OnDemand *OnDemand `json:"on_demand,omitempty"` // nil: all files are on this disk
 
+	History *HistorySize `json:"history,omitempty"` // nil: it is not measured yet
+
 	Conflicts int `json:"conflicts"` // files of which there are conflict copies
 
 	Watch    Watch     `json:"watch"`
@@ -90,6 +92,9 @@ type Peer struct {
 	ToSend    Work       `json:"to_send"`
 	ToReceive Work       `json:"to_receive"`
 	Error     string     `json:"error,omitempty"` // why it is not connected
+
+	// ClockAheadSeconds is how far its clock is ahead of this machine's; below 0: behind. It is 0 for less than a minute.
+	ClockAheadSeconds int64 `json:"clock_ahead_seconds,omitempty"`
 }
 
 // Site is a place with nodes that are connected with this one, or this one itself.

@@ -45,6 +45,8 @@ type failure struct {
 	Resource *Resource `json:"resource,omitempty"`
 	Holders  []Lock    `json:"holders,omitempty"`
 	Waiting  int       `json:"waiting,omitempty"`
+
+	Restore *RestoreError `json:"restore,omitempty"`
 }
 
 const codeHeld = "held"
@@ -80,6 +82,7 @@ func encodeError(err error) (failure, int) {
 	if held := (*HeldError)(nil); errors.As(err, &held) {
 		f.Resource, f.Holders, f.Waiting = &held.Resource, held.Holders, held.Waiting
 	}
+	errors.As(err, &f.Restore)
 	return f, status
 }
 
@@ -96,6 +99,9 @@ func (e *remoteError) Unwrap() error { return e.kind }
 func decodeError(f failure) error {
 	if f.Code == codeHeld && f.Resource != nil {
 		return &HeldError{*f.Resource, f.Holders, f.Waiting}
+	}
+	if f.Restore != nil && len(f.Restore.Missing) > 0 {
+		return f.Restore
 	}
 	for _, c := range codes {
 		if f.Code == c.code {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"slices"
@@ -13,7 +14,7 @@ import (
 )
 
 // A chain reads the blocks of a kept version: from its own file, and if that is a difference, from the newer versions
-// up to the first whole one. Its user holds Folder.thinning.
+// up to the first whole one. Unless its user holds Folder.thinning, a read may fail.
 type chain struct {
 	fo    *Folder
 	list  merkle.BlockList
@@ -139,25 +140,23 @@ func (c *chain) close() {
 	}
 }
 
-// expand writes the version that a difference stands for into a new file.
-func (fo *Folder) expand(ctx context.Context, to *os.File, difference string) error {
-	_ = fo.lockHistory() // the version may not need what an unfinished patch holds
-	defer fo.thinning.Unlock()
+// openDifference finds all blocks of the version that a difference stands for. The caller holds Folder.thinning.
+func (fo *Folder) openDifference(ctx context.Context, difference string) (*chain, error) {
 	files, err := fo.versions(difference)
 	i := slices.IndexFunc(files, func(f string) bool { return f >= difference })
 	if err != nil || i < 0 || files[i] != difference && files[i] != wholePath(difference) {
-		return errors.Join(err, fmt.Errorf("%s: %w", difference, os.ErrNotExist))
+		return nil, errors.Join(err, fmt.Errorf("%s: %w", difference, os.ErrNotExist))
 	}
 	x, err := fo.indexOf(ctx, files[i])
 	if err != nil {
-		return fmt.Errorf("%s: %w", difference, err)
+		return nil, fmt.Errorf("%s: %w", difference, err)
 	}
-	c, err := fo.openChain(ctx, files[i:], x, nil)
-	if err != nil {
-		return err
-	}
+	return fo.openChain(ctx, files[i:], x, nil)
+}
+
+// writeTo writes all blocks, and closes the chain.
+func (c *chain) writeTo(w io.Writer) error {
 	defer c.close()
-	w := SparseWriter(to)
 	for _, b := range c.list {
 		data, err := c.read(b)
 		if err == nil {
@@ -167,6 +166,19 @@ func (fo *Folder) expand(ctx context.Context, to *os.File, difference string) er
 			return err
 		}
 	}
-	_, err = EndSparse(to, c.list.Size())
+	return nil
+}
+
+// expand writes the version that a difference stands for into a new file.
+func (fo *Folder) expand(ctx context.Context, to *os.File, difference string) error {
+	_ = fo.lockHistory() // the version may not need what an unfinished patch holds
+	defer fo.thinning.Unlock()
+	c, err := fo.openDifference(ctx, difference)
+	if err == nil {
+		err = c.writeTo(SparseWriter(to))
+	}
+	if err == nil {
+		_, err = EndSparse(to, c.list.Size())
+	}
 	return err
 }

@@ -3,6 +3,7 @@ package folder
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"syscall"
 
@@ -21,10 +22,7 @@ func (fo *Folder) CopyKept(ctx context.Context, k control.Kept, temp string) err
 		}
 		return fo.Root.Symlink("restore.symlink", target, temp)
 	}
-	from, err := fo.Root.OpenFile(k.File)
-	if err != nil && isDifference(differencePath(k.File)) { // it may have been thinned or patched since it was listed
-		from, k.File, err = fo.openVersion(k.File)
-	}
+	from, err := fo.openKept(&k)
 	if err != nil {
 		return err
 	}
@@ -50,6 +48,62 @@ func (fo *Folder) CopyKept(ctx context.Context, k control.Kept, temp string) err
 		_ = fo.Root.Remove("restore.remove", temp+Partial)
 	}
 	return err
+}
+
+// openKept opens a kept file. It updates k.File, because a version may have been thinned or patched since it was listed.
+func (fo *Folder) openKept(k *control.Kept) (*os.File, error) {
+	f, err := fo.Root.OpenFile(k.File)
+	if err != nil && isDifference(differencePath(k.File)) {
+		f, k.File, err = fo.openVersion(k.File)
+	}
+	return f, err
+}
+
+// KeptAttributes returns the attributes of a kept file, link or directory, without the hash of its content.
+func (fo *Folder) KeptAttributes(k control.Kept) (a merkle.Attributes, err error) {
+	info, err := fo.Root.Lstat(k.File)
+	if err != nil {
+		return a, err
+	}
+	more, err := fo.AttributesAt(k.File)
+	a = merkle.Attributes{Kind: KindOf(info.Kind), Mode: info.Mode, MTime: info.MTime, Xattrs: more.Xattrs, Owner: more.Name}
+	switch {
+	case err == nil && a.Kind == merkle.Symlink:
+		a.Target, err = fo.Root.Readlink(k.File)
+	case a.Kind == merkle.File:
+		a.Size = k.Size
+	}
+	return a, err
+}
+
+// ReadKept calls begin with the attributes of a version, and then writes its content to w. A slow w holds up no patch.
+func (fo *Folder) ReadKept(ctx context.Context, k control.Kept, begin func(merkle.Attributes) error, w io.Writer) error {
+	var from *os.File
+	var err error
+	if k.Kind == merkle.File.String() {
+		if from, err = fo.openKept(&k); err != nil {
+			return err
+		}
+		defer from.Close()
+	}
+	a, err := fo.KeptAttributes(k)
+	if err == nil {
+		err = begin(a)
+	}
+	switch {
+	case err != nil || from == nil:
+		return err
+	case !isDifference(k.File):
+		_, err = io.CopyN(w, fo.Reader(ctx, from, false), a.Size)
+		return err
+	}
+	_ = fo.lockHistory() // as in expand
+	c, err := fo.openDifference(ctx, k.File)
+	fo.thinning.Unlock()
+	if err != nil {
+		return err
+	}
+	return c.writeTo(w)
 }
 
 // openVersion opens what stands for a kept version once no patch is under way: the whole file, or else its difference.

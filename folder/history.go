@@ -64,86 +64,128 @@ func (fo *Folder) keep(from, p string) (string, error) {
 	fo.spares.forget(p)
 	for at := time.Now(); ; at = at.Add(time.Microsecond) {
 		to := KeptPath(p, at)
-		if err := fo.Root.MkdirAll("history.mkdir", path.Dir(to), 0o700); err != nil {
+		if err := fo.PrepareKept(to, p); err != nil {
 			return "", err
 		}
 		err := fo.Root.Move("history.move", from, to)
-		if !errors.Is(err, fs.ErrExist) {
-			return to, err
+		if errors.Is(err, fs.ErrExist) {
+			continue
 		}
+		if err != nil {
+			_ = fo.dropName(to) // a note without its version does no harm
+		}
+		return to, err
 	}
+}
+
+// PrepareKept makes the history ready for something that is displaced from p to be moved to kept, its KeptPath.
+func (fo *Folder) PrepareKept(kept, p string) error {
+	if err := fo.Root.MkdirAll("history.mkdir", path.Dir(kept), 0o700); err != nil {
+		return err
+	}
+	return fo.NoteName(kept, path.Base(p))
+}
+
+// KeepMode records the mode of a directory that was removed from p, as an empty directory in the history.
+func (fo *Folder) KeepMode(p string, mode uint32) error {
+	kept := KeptPath(p, time.Now())
+	if err := fo.PrepareKept(kept, p); err != nil {
+		return err
+	}
+	return fo.Root.Mkdir("history.mode", kept, mode&0o1777|0o500) // the history must stay readable
+}
+
+// A keptWalk is a walk through the history.
+type keptWalk struct {
+	*Folder
+	each func(control.Kept) error
+	dirs bool // all directories are yielded, and not only the empty ones
 }
 
 // Kept yields the files, links and empty directories that the history keeps of p and below. "" means the whole folder.
 func (fo *Folder) Kept(p string, each func(control.Kept) error) error {
-	dir, name := merkle.SplitPath(p)
-	if p == "" {
-		return fo.keptBelow("", each)
-	}
-	if err := fo.KeptIn(dir, func(k control.Kept) error {
-		base := merkle.Join(dir, KeptName(name))
-		if rest, ok := strings.CutPrefix(k.Path, base); ok && (rest == "" || rest[0] == '/') {
-			k.Path = p + rest // a long name is kept under a shortened one
-			return each(k)
-		}
-		return nil
-	}); err != nil {
-		return err
-	}
-	if err := fo.keptWithin(p, each); err != nil {
-		return err
-	}
-	return fo.keptBelow(p, each)
+	return keptWalk{fo, each, false}.keptAt(p)
 }
 
-// keptWithin yields the files at or below p that went to the history with a directory above p.
-func (fo *Folder) keptWithin(p string, each func(control.Kept) error) error {
-	for above, _ := merkle.SplitPath(p); above != ""; above, _ = merkle.SplitPath(above) {
+// KeptTree is Kept with all kept directories, including those above p.
+func (fo *Folder) KeptTree(p string, each func(control.Kept) error) error {
+	return keptWalk{fo, each, true}.keptAt(p)
+}
+
+// KeptIn yields what was displaced from names in dir.
+func (fo *Folder) KeptIn(dir string, each func(control.Kept) error) error {
+	entries, err := fo.Root.ReadDir(path.Join(HistoryDir, dir))
+	if err != nil {
+		return IgnoreMissing(err)
+	}
+	return keptWalk{fo, each, false}.keptAmong(dir, entries)
+}
+
+// keptAt yields what went to the history from p or below: alone, or with a directory above.
+func (w keptWalk) keptAt(p string) error {
+	for above := p; above != ""; above, _ = merkle.SplitPath(above) {
 		dir, name := merkle.SplitPath(above)
-		entries, err := fo.Root.ReadDir(path.Join(HistoryDir, dir))
-		if err != nil {
-			if Absent(err) {
-				continue
-			}
+		entries, err := w.Root.ReadDir(path.Join(HistoryDir, dir))
+		if IgnoreMissing(err) != nil {
 			return err
 		}
+		name = KeptName(name)
 		for _, e := range entries {
-			if base, at, ok := parseKept(e.Name); ok && base == KeptName(name) {
-				if err := fo.keptWhole(path.Join(HistoryDir, dir, e.Name)+p[len(above):], p, at, each); err != nil {
+			if base, at, ok := parseKept(e.Name); ok && base == name {
+				if err := w.keptWithin(path.Join(HistoryDir, dir, e.Name), above, p, at); err != nil {
 					return err
 				}
 			}
 		}
 	}
-	return nil
+	return w.keptBelow(p)
+}
+
+// keptWithin yields what file has of p. file was displaced from above, which is p or a directory above it.
+func (w keptWalk) keptWithin(file, above, p string, at time.Time) error {
+	for end := len(above); w.dirs && end < len(p); end++ {
+		if p[end] != '/' {
+			continue
+		}
+		dir := file + p[len(above):end]
+		if info, err := w.Root.Lstat(dir); err != nil || info.Kind != beneath.Dir {
+			break
+		}
+		if err := w.each(control.Kept{Path: p[:end], Time: at, Kind: merkle.Dir.String(), File: dir}); err != nil {
+			return err
+		}
+	}
+	return w.keptWhole(file+p[len(above):], p, at)
 }
 
 // keptWhole yields file and all below it. file was displaced from p at the time at.
-func (fo *Folder) keptWhole(file, p string, at time.Time, each func(control.Kept) error) error {
-	info, err := fo.Root.Lstat(file)
+func (w keptWalk) keptWhole(file, p string, at time.Time) error {
+	info, err := w.Root.Lstat(file)
 	if err != nil {
 		return IgnoreMissing(err)
 	}
 	if info.Kind == beneath.File && isDifference(file) {
-		if _, err := fo.Root.Lstat(wholePath(file)); err == nil { // a crash has left both
+		if _, err := w.Root.Lstat(wholePath(file)); err == nil { // a crash has left both
 			return nil
 		}
-		info.Size = fo.sizeBehind(file)
+		info.Size = w.sizeBehind(file)
 	}
 	if info.Kind != beneath.Dir {
-		return each(control.Kept{
+		return w.each(control.Kept{
 			Path: p, Time: at, Size: info.Size, MTime: time.Unix(0, info.MTime), Kind: KindOf(info.Kind).String(), File: file,
 		})
 	}
-	entries, err := fo.Root.ReadDir(file)
+	entries, err := w.Root.ReadDir(file)
 	if err != nil {
 		return IgnoreMissing(err)
 	}
-	if len(entries) == 0 {
-		return each(control.Kept{Path: p, Time: at, Kind: merkle.Dir.String(), File: file})
+	if len(entries) == 0 || w.dirs {
+		if err := w.each(control.Kept{Path: p, Time: at, Kind: merkle.Dir.String(), File: file}); err != nil {
+			return err
+		}
 	}
 	for _, e := range entries {
-		if err := fo.keptWhole(path.Join(file, e.Name), merkle.Join(p, e.Name), at, each); err != nil {
+		if err := w.keptWhole(path.Join(file, e.Name), merkle.Join(p, e.Name), at); err != nil {
 			return err
 		}
 	}
@@ -161,41 +203,36 @@ func (fo *Folder) sizeBehind(difference string) int64 {
 	return size
 }
 
-// KeptIn yields what was displaced from names in dir.
-func (fo *Folder) KeptIn(dir string, each func(control.Kept) error) error {
-	entries, err := fo.Root.ReadDir(path.Join(HistoryDir, dir))
-	if err != nil {
-		return IgnoreMissing(err)
-	}
+// keptAmong yields what was displaced from names in dir. entries are those of its directory in the history.
+func (w keptWalk) keptAmong(dir string, entries []beneath.Entry) error {
 	for _, e := range entries {
-		base, at, ok := parseKept(e.Name)
-		if !ok {
-			continue
-		}
-		if err := fo.keptWhole(path.Join(HistoryDir, dir, e.Name), merkle.Join(dir, base), at, each); err != nil {
-			return err
+		if base, at, ok := parseKept(e.Name); ok {
+			file := path.Join(HistoryDir, dir, e.Name)
+			if err := w.keptWhole(file, merkle.Join(dir, w.wholeName(file, base)), at); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-func (fo *Folder) keptBelow(dir string, each func(control.Kept) error) error {
-	if err := fo.KeptIn(dir, each); err != nil {
-		return err
-	}
-	entries, err := fo.Root.ReadDir(path.Join(HistoryDir, dir))
+func (w keptWalk) keptBelow(dir string) error {
+	entries, err := w.Root.ReadDir(path.Join(HistoryDir, dir))
 	if err != nil {
 		return IgnoreMissing(err)
+	}
+	if err := w.keptAmong(dir, entries); err != nil {
+		return err
 	}
 	for _, e := range entries {
 		sub := merkle.Join(dir, e.Name)
 		if _, _, whole := parseKept(e.Name); whole {
 			continue
 		}
-		if info, err := fo.Root.Lstat(path.Join(HistoryDir, sub)); err != nil || info.Kind != beneath.Dir {
+		if info, err := w.Root.Lstat(path.Join(HistoryDir, sub)); err != nil || info.Kind != beneath.Dir {
 			continue
 		}
-		if err := fo.keptBelow(sub, each); err != nil {
+		if err := w.keptBelow(sub); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/beneath"
 	"resonate/control"
 	"resonate/merkle"
 )
@@ -27,10 +28,7 @@ func (fo *Folder) TrimHistory(ctx context.Context, now time.Time, maxAge time.Du
 			old = append(old, k)
 			return nil
 		}
-		if isDifference(k.File) { // it counts with the room that it takes
-			info, _ := fo.Root.Lstat(k.File)
-			k.Size = info.Size
-		}
+		k.Size = fo.StoredSize(k)
 		all = append(all, k)
 		size += k.Size
 		return nil
@@ -54,6 +52,48 @@ func (fo *Folder) TrimHistory(ctx context.Context, now time.Time, maxAge time.Du
 		}
 	}
 	return failed
+}
+
+// justKept is how long a version stays whatever the space: the step that has displaced it may still take it back.
+const justKept = time.Second
+
+// FreeHistory removes the oldest versions until it has freed some bytes, and returns how many it has freed. A file that
+// has other names stays, because removing it would free nothing. It must not run beside ThinHistory or TrimHistory.
+func (fo *Folder) FreeHistory(ctx context.Context, now time.Time, bytes int64) (freed int64, failed error) {
+	var all []control.Kept
+	if err := fo.Kept("", func(k control.Kept) error {
+		if now.Sub(k.Time).Abs() >= justKept {
+			all = append(all, k)
+		}
+		return nil
+	}); err != nil {
+		return 0, err
+	}
+	slices.SortStableFunc(all, func(a, b control.Kept) int { return a.Time.Compare(b.Time) })
+	for _, k := range all {
+		if freed >= bytes || ctx.Err() != nil {
+			break
+		}
+		info, err := fo.Root.Lstat(k.File)
+		if err != nil || info.Kind != beneath.File || info.Links > 1 {
+			continue
+		}
+		if err := fo.trim(ctx, k); err != nil {
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		freed += info.Size
+	}
+	return freed, failed
+}
+
+// StoredSize returns the bytes with which a version counts: its size, or that of the difference that stands for it.
+func (fo *Folder) StoredSize(k control.Kept) int64 {
+	if !isDifference(k.File) {
+		return k.Size
+	}
+	info, _ := fo.Root.Lstat(k.File) // one that is gone counts nothing
+	return info.Size
 }
 
 // briefly defines a short-lived version: it stood at its path for less than 1/briefly of the time since then.
@@ -112,10 +152,13 @@ func (fo *Folder) trim(ctx context.Context, k control.Kept) error {
 	if err := fo.InWritable(k.File, nil, func() error { return remove("history.trim", k.File) }); err != nil {
 		return IgnoreMissing(err)
 	}
-	for dir := path.Dir(k.File); dir != HistoryDir; dir = path.Dir(dir) {
-		if fo.InWritable(dir, nil, func() error { return fo.Root.RemoveDir("history.trim", dir) }) != nil {
-			break // not empty
+	for gone := k.File; ; gone = path.Dir(gone) {
+		if err := fo.dropName(gone); err != nil {
+			return err
+		}
+		dir := path.Dir(gone)
+		if dir == HistoryDir || fo.InWritable(dir, nil, func() error { return fo.Root.RemoveDir("history.trim", dir) }) != nil {
+			return nil // not empty
 		}
 	}
-	return nil
 }

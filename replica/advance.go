@@ -329,6 +329,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	default:
 		in.tries++
 		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
+		r.keeper.Failed(in.theirs.Size, err)
 		r.problem(in.path, "the peers' version cannot be put in place: "+err.Error(), remedyFor(err))
 	}
 	r.retryAt(in.path, in.after, now)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"resonate/folder"
 	"resonate/merkle"
@@ -60,4 +61,19 @@ func blocks(r *Replica, path, at string) bool {
 	// An unreadable path has no record. So its problem can outlast a move of its directory, or a new rule above it.
 	_, err := r.root.Lstat(path)
 	return !folder.Absent(err) && !r.rules.Ignored(path, false)
+}
+
+// retryBlocked reads again what could not be read, because no event reports that a writer or a read error has gone. It
+// is called every markerInterval. The pauses for a file or directory double, because reading it may take long.
+func retryBlocked(r *Replica, now time.Time) {
+	for _, path := range r.paths.sorted(troubled) {
+		if r.at(path).is(badRules) {
+			dir, _ := merkle.SplitPath(path)
+			r.refreshRules(dir)
+		} else if r.unreadable(path) {
+			if n := now.Sub(r.at(path).problem.Since) / markerInterval; n > 0 && n&(n-1) == 0 {
+				r.look(path, true)
+			}
+		}
+	}
 }

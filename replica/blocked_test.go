@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"resonate/ignore"
 )
@@ -117,6 +118,6 @@ func TestUnreadableBlocksAndPipeDoesNot(t *testing.T) {
 			t.Errorf("got %v and %v, want the directory to block, and not what is gone", blockedAt(r, "d/f"), blockedAt(r, "gone"))
 		}
 	})
-	a.remove("d")
+	a.inLoop(func(r *Replica) { retryBlocked(r, time.Now().Add(markerInterval)) })
 	a.isFree()
 }

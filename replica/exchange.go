@@ -69,6 +69,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 		}
 		r.pump(p)
 	case *syncproto.Root:
+		p.skew.Heard(m.Time, time.Now())
 		p.tells(m.State, m.Members)
 		r.learn(m.Members, m.Horizon, p)
 		if !r.leavesToOthers(p) {
@@ -313,6 +314,7 @@ func (r *Replica) rootNow() *syncproto.Root {
 	r.writeDownSeen()
 	root := r.tree.Root()
 	m := &syncproto.Root{State: root.State, Content: root.Content, Members: r.known(), Horizon: r.horizon}
+	m.Time = time.Now().UnixMicro()
 	m.Fit()
 	return m
 }

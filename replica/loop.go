@@ -8,7 +8,6 @@ import (
 
 	"resonate/chores"
 	"resonate/folder"
-	"resonate/merkle"
 	"resonate/reconcile"
 )
 
@@ -81,10 +80,10 @@ func (r *Replica) tendFolder(now time.Time) {
 		if r.unsaved {
 			r.saveMembers()
 		}
-		for _, path := range r.paths.sorted(badRules) { // no event reports that a writer or a read error has gone
-			dir, _ := merkle.SplitPath(path)
-			r.refreshRules(dir)
+		for _, p := range r.peers {
+			p.checkClock(r.log, now)
 		}
+		retryBlocked(r, now)
 	}
 	r.wakeIn(r.nextMarker.Sub(now))
 	if r.scanned && now.Sub(r.lastScan) >= rescanInterval && r.scans == 0 {

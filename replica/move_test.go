@@ -158,7 +158,6 @@ func TestRemovalIsOneRename(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := some("d")
-	delete(want, "d/empty/") // nothing in it that would be kept
 	for p, content := range tr {
 		if strings.HasPrefix(p, "rest") {
 			want[p] = content

@@ -73,19 +73,17 @@ func TestOddNames(t *testing.T) {
 			delete(tr, last)
 			holds(t, tr, a, b)
 			list, err := b.replica().History(t.Context(), last)
-			if err != nil || !slices.ContainsFunc(list, func(k control.Kept) bool { return k.Path == last }) && len(last) < 200 {
+			if err != nil || !slices.ContainsFunc(list, func(k control.Kept) bool { return k.Path == last }) {
 				t.Fatalf("history of %q = %v, %v, want it", last, list, err)
 			}
-			if len(last) < 200 {
-				if _, err := b.replica().Restore(t.Context(), last, time.Time{}); err != nil {
-					t.Fatal(err)
-				}
-				tr[last] = edited[last]
-				if len(row.names) == 1 {
-					tr[last] = "by a"
-				}
-				holds(t, tr, a, b)
+			if _, err := b.replica().Restore(t.Context(), last, time.Time{}); err != nil {
+				t.Fatal(err)
 			}
+			tr[last] = edited[last]
+			if len(row.names) == 1 {
+				tr[last] = "by a"
+			}
+			holds(t, tr, a, b)
 		})
 	}
 }

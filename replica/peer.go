@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/history"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -67,6 +70,9 @@ type peer struct {
 	first  merkle.Hash // the root in that hello
 	sited
 
+	history bool // it serves history streams
+	skew    history.Skew
+
 	announcing
 	clear  time.Time              // when all that was to be announced had last been dealt with
 	acks   []uint64               // to be sent
@@ -94,6 +100,22 @@ type peer struct {
 func (p *peer) here() bool {
 	at, err := netip.ParseAddrPort(p.link.Addr())
 	return err == nil && at.Addr().Unmap().IsLoopback() && p.link.RTT() < farRTT
+}
+
+// checkClock logs when the peer's clock has come to differ much from this machine's, or no longer does. The peer learns
+// of that from a root.
+func (p *peer) checkClock(log *slog.Logger, now time.Time) {
+	ahead, changed := p.skew.News(now)
+	switch {
+	case !changed:
+		return
+	case ahead == 0:
+		log.Info("the clocks agree again", "peer", p.id.Short(), "name", p.name)
+	default:
+		log.Warn("a peer's clock differs from this machine's: correct the one that is wrong",
+			"peer", p.id.Short(), "name", p.name, "ahead", ahead.Round(time.Second))
+	}
+	p.told = rootKey{}
 }
 
 // errRetry ends a session that is to be tried again at once.
@@ -208,7 +230,14 @@ func (r *Replica) serveBlocks(ctx context.Context, p *peer) {
 			stop := context.AfterFunc(ctx, func() { stream.Close() })
 			defer stop()
 			defer stream.Close()
-			if err := syncproto.Serve(countingStream{stream, &r.sentBytes}, blockSource{r}); err != nil && ctx.Err() == nil {
+			var err error
+			in := bufio.NewReaderSize(stream, 16) // longer reads bypass the buffer
+			if both := (countingStream{in, stream, &r.sentBytes}); history.IsStream(in) {
+				err = r.restorer.Serve(ctx, both)
+			} else {
+				err = syncproto.Serve(both, blockSource{r})
+			}
+			if err != nil && ctx.Err() == nil {
 				r.log.Debug("block stream ended", "peer", p.id.Short(), "cause", err)
 			}
 		})
@@ -217,12 +246,13 @@ func (r *Replica) serveBlocks(ctx context.Context, p *peer) {
 
 // A countingStream counts the bytes written to a block stream.
 type countingStream struct {
-	io.ReadWriter
+	io.Reader
+	w    io.Writer
 	sent *atomic.Int64
 }
 
 func (c countingStream) Write(b []byte) (int, error) {
-	n, err := c.ReadWriter.Write(b)
+	n, err := c.w.Write(b)
 	c.sent.Add(int64(n))
 	return n, err
 }
@@ -298,7 +328,7 @@ func (r *Replica) hello(p *peer) *syncproto.Hello {
 		Protocol: syncproto.Protocol, Node: r.self, Instance: r.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + r.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: r.highest[p.id],
 		Members: r.known(), Horizon: r.horizon, Root: r.tree.Root().State, SendsOnly: r.o.Mode == Send, Lazy: r.o.Lazy, Site: r.o.Site,
-		Bundles: true,
+		Bundles: true, History: true, Time: time.Now().UnixMicro(),
 	}
 	if m.Shared {
 		h.SharedAt = m.Since.Unix()
@@ -319,6 +349,7 @@ func (r *Replica) checkHello(p *peer, h *syncproto.Hello) error {
 		return errors.New("another running instance has this node's key: a node's state was copied; start one of them with -fresh")
 	}
 	p.name = h.Name
+	p.skew.Heard(h.Time, time.Now())
 	return r.forgotten(p.id)
 }
 
@@ -413,6 +444,7 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 	r.peers[p.id] = p
 	r.lingerAgain()
 	p.deaf, p.bundles = h.SendsOnly, h.Bundles
+	p.history = h.History
 	r.lazy[p.id] = h.Lazy
 	if h.Highest > r.stamps.last {
 		r.noteBehind(p, h.Highest)
@@ -422,6 +454,7 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 		r.tellEvent(control.Event{Kind: control.EventPeerUp, Peer: r.nodeName(p.id)})
 	}
 	r.log.Info("connected", "peer", p.id.Short(), "name", h.Name, "address", p.link.Addr())
+	p.checkClock(r.log, time.Now())
 	p.tells(h.Root, h.Members)
 	p.site = h.Site
 	r.placePeer(p)

@@ -12,13 +12,14 @@ type served struct{ *Replica }
 // Served returns what answers the user's commands about the folder.
 func (r *Replica) Served() control.Daemon { return served{r} }
 
-// Status implements control.Daemon. It adds what is left out because it is resonate's own or another folder's, and what
-// is elsewhere.
+// Status implements control.Daemon. It adds what is left out because it is resonate's own or another folder's, what is
+// elsewhere, and the size of the history.
 func (d served) Status(ctx context.Context) (control.Status, error) {
 	s, err := d.Replica.Status(ctx)
 	if err != nil {
 		return s, err
 	}
+	s.History = d.keeper.Size()
 	err = d.do(ctx, func() {
 		s.OnDemand = d.onDemand()
 		problems := append(s.Problems, d.tellOurs(&s)...)

@@ -157,6 +157,11 @@ func (r *Replica) lastToGo(dir string) (last string) {
 
 func (r *Replica) removeDir(path string) error {
 	err := r.inWritable(path, func() error { return r.root.RemoveDir("apply.rmdir", path) })
+	if was := r.diskAt(path); err == nil && was.Kind == merkle.Dir && was.Mode&0o1777 != defaultDirMode {
+		if err := r.folder.KeepMode(path, was.Mode); err != nil {
+			r.log.Warn("the mode of a deleted directory is not in the history", "path", path, "cause", err)
+		}
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -259,12 +259,7 @@ func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 		if p.spare == nil || r.folder.KeepSpare(temp, p.in.path, displaced, p.spare) != nil {
 			r.keepOrLeave(temp, p.in.path)
 		}
-		if displaced.Size >= folder.MinThinned {
-			select {
-			case r.keptLarge <- struct{}{}:
-			default: // one is waiting
-			}
-		}
+		r.keeper.Displaced(displaced.Size)
 		return
 	}
 	var now beneath.Info

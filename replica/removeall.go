@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"path"
 	"slices"
 	"time"
 
@@ -115,7 +114,7 @@ func (r *Replica) removeWhole(op *operation) bool {
 		err = r.flusher.Now()
 	}
 	if err == nil {
-		err = r.root.MkdirAll("history.mkdir", path.Dir(away), 0o700)
+		err = r.folder.PrepareKept(away, dir)
 	}
 	if err == nil {
 		err = r.inWritable(dir, func() error { return r.root.Move("apply.removeall", dir, away) })

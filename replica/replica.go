@@ -51,6 +51,7 @@ import (
 	"resonate/replica/internal/boot"
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/flush"
+	"resonate/replica/internal/history"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -72,6 +73,7 @@ type Options struct {
 	Burst       reconcile.Burst
 	HistoryAge  time.Duration // how long displaced files are kept; 0: for ever
 	HistorySize int64         // how many bytes of them; 0: any
+	DiskReserve int64         // how many bytes of the disk they leave free; 0: they may fill it
 	StateHome   string        // $XDG_STATE_HOME
 	// $XDG_CONFIG_HOME, or "": resonate's files there are not synced
 	ConfigHome string
@@ -137,7 +139,8 @@ type Replica struct {
 	scanJobs  chan []hashJob // of scans: one slot for each reader, so that the rest gathers
 	offers    offers
 	spanned   spanned
-	keptLarge chan struct{} // has a token when a large file has gone to the history
+	keeper    *history.Keeper
+	restorer  *history.Restorer
 	builders  chan struct{} // a token for each new directory that is being written
 	receiving chan struct{} // a token for each content in transit for a script
 	questions chan struct{} // a token for each script that is asking the peers
@@ -215,7 +218,7 @@ func Open(o Options) (*Replica, error) {
 		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
 		calls: make(chan func(), 256), ended: make(chan struct{}),
 		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()),
-		released: released{more: make(chan struct{}, 1)}, keptLarge: make(chan struct{}, 1),
+		released:  released{more: make(chan struct{}, 1)},
 		builders:  make(chan struct{}, buildersMost),
 		receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking),
 	}
@@ -226,6 +229,8 @@ func Open(o Options) (*Replica, error) {
 		Folder: p, Post: r.post, Leave: func(temp string, cause error) { r.leave(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
+	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
+	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive}
 	r.parts = transfer.NewParts(r.root, r.removeOrLeave)
 	r.underway = make(map[merkle.Hash]string)
 	r.offers.pause = offerPause
@@ -297,7 +302,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.workers.Go(r.receiver.WriteSmall)
 	}
 	r.startScan("", true)
-	r.workers.Go(r.tendHistory)
+	r.workers.Go(func() { r.keeper.Run(r.ctx) })
 	r.loop()
 	ended() // from now on no caller waits for the loop
 	r.unmarkAtEnd()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -16,182 +15,117 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/history"
+	"resonate/watcher"
 )
 
-// Restore implements control.Daemon. It copies the file, so the history keeps it too. The file that stands at the path
-// goes to the history, and the restored file is published like any edit. For a directory without a time, Restore brings
-// back only the files of the last deletion. Existing files stay, and the user has not asked for earlier deletions.
+// Restore implements control.Daemon.
 func (r *Replica) Restore(ctx context.Context, p string, at time.Time) (control.Kept, error) {
-	all, err := r.History(ctx, p)
-	if err != nil {
-		return control.Kept{}, err
-	}
-	name := cmp.Or(p, ".")
-	chosen := chooseKept(all, at)
-	begun := at
-	if at.IsZero() {
-		named := len(chosen)
-		chosen = slices.DeleteFunc(chosen, func(k control.Kept) bool { return r.stands(k.Path, k.Path != p) })
-		if len(chosen) == 0 && named > 0 {
-			return control.Kept{}, fmt.Errorf("%s: nothing that is kept of it is missing now; to have an earlier version, name a file, or a time with -at: resonate history %s", name, name)
-		}
-		chosen, begun = deletedLast(chosen)
-	}
-	if chosen, err = r.withoutLater(chosen, p, begun); err != nil {
-		return control.Kept{}, err
-	}
-	if len(chosen) == 0 {
-		return control.Kept{}, fmt.Errorf("%s: no version of that time is kept, unless it is the one that is there now: resonate history %s lists them: %w", name, name, control.ErrNotFound)
-	}
-	return r.restoreAll(ctx, chosen, control.Kept{Path: p, Kind: "directory", Time: at})
+	v, err := served{r}.RestoreVersion(ctx, p, at)
+	return v.Kept, err
 }
 
-// restoreAll restores the chosen files. A failure does not stop the others. It returns the restored file, or a sum if
-// there are several.
-func (r *Replica) restoreAll(ctx context.Context, chosen []control.Kept, sum control.Kept) (control.Kept, error) {
-	var first error
-	failed := 0
-	for _, k := range chosen {
-		if err := r.restore(ctx, k); err != nil {
-			first, failed = cmp.Or(first, fmt.Errorf("restore %s: %w", k.Path, err)), failed+1
-			if ctx.Err() != nil {
-				break
-			}
+// RestoreVersion implements control.HistoryAsker.
+func (d served) RestoreVersion(ctx context.Context, p string, at time.Time) (control.Version, error) {
+	if err := argument(p); err != nil {
+		return control.Version{}, err
+	}
+	return d.restorer.Restore(ctx, p, at)
+}
+
+// History implements control.Daemon.
+func (r *Replica) History(_ context.Context, p string) ([]control.Kept, error) {
+	return r.restorer.Local(p)
+}
+
+// AllHistory implements control.HistoryAsker.
+func (d served) AllHistory(ctx context.Context, p string) (control.AllHistory, error) {
+	if err := argument(p); err != nil {
+		return control.AllHistory{}, err
+	}
+	return d.restorer.All(ctx, p)
+}
+
+// A historyHost is a replica as package history needs it.
+type historyHost struct{ r *Replica }
+
+// Settle implements history.Host.
+func (h historyHost) Settle(ctx context.Context, path string, patience time.Duration) (s history.Settled, err error) {
+	r, covers := h.r, folder.Below(path)
+	var watched *watcher.Watcher
+	if err := r.do(ctx, func() { watched = r.watcher }); err != nil { // it is there once the loop runs
+		return s, err
+	}
+	within, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	// What is left when the time is over is part of the result.
+	if watched.Flush(within) == nil {
+		_ = r.await(within, func() bool {
+			return r.scanned && !r.busyAt(unsent|reconcile.Settling, covers) &&
+				!anyKey(r.peers, func(id merkle.NodeID) bool { return h.lacks(r.peers[id], covers) })
+		})
+	}
+	err = r.do(ctx, func() { s = history.Settled{Peers: h.peers(covers), Unsent: h.unsent(covers)} })
+	return s, err
+}
+
+// lacks tells whether a peer that shares its history has still to take a change at a covered path.
+func (h historyHost) lacks(p *peer, covers func(string) bool) bool {
+	return p.history && !p.deaf && p.root != h.r.tree.Root().State && (!p.equal || h.r.owesAt(p, covers))
+}
+
+func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
+	r := h.r
+	ids := slices.Concat(sortedNodes(r.peers), slices.DeleteFunc(sortedNodes(r.members), func(id merkle.NodeID) bool { return r.peers[id] != nil }))
+	for _, id := range ids {
+		if id == r.self || r.isWitness(id) {
 			continue
 		}
-		sum.Size += k.Size
-		if k.MTime.After(sum.MTime) {
-			sum.MTime = k.MTime
+		one := history.Peer{Name: cmp.Or(r.nameKnown(id), id.Short())}
+		if p := r.peers[id]; p != nil {
+			one.Open, one.Serves, one.Behind, one.Ahead = p.link.OpenBlocks, p.history, h.lacks(p, covers), p.skew.Ahead(time.Now())
 		}
-	}
-	switch {
-	case failed > 0 && len(chosen) > 1:
-		return control.Kept{}, fmt.Errorf("%d of %d files could not be restored; of the first: %w", failed, len(chosen), first)
-	case failed > 0:
-		return control.Kept{}, first
-	case len(chosen) == 1 && chosen[0].Path == sum.Path:
-		return chosen[0], nil
-	}
-	return sum, nil
-}
-
-// chooseKept picks for every path the file that stood there at the given time, which is the first one displaced after
-// it. Without a time it picks the newest. all must be sorted by path, and then newest first.
-func chooseKept(all []control.Kept, at time.Time) (out []control.Kept) {
-	for _, k := range all {
-		last := len(out) - 1
-		switch same := last >= 0 && out[last].Path == k.Path; {
-		case at.IsZero() && !same:
-			out = append(out, k)
-		case at.IsZero() || k.Time.Before(at):
-		case same:
-			out[last] = k
-		default:
-			out = append(out, k)
-		}
+		out = append(out, one)
 	}
 	return out
 }
 
-// pauseOfDeletion is the pause after which a deletion counts as a separate one.
-const pauseOfDeletion = 5 * time.Second
-
-// deletedLast returns the files of the last run of deletions, and when that run began.
-func deletedLast(missing []control.Kept) (last []control.Kept, begun time.Time) {
-	byTime := slices.SortedFunc(slices.Values(missing), func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
-	for _, k := range byTime {
-		if !begun.IsZero() && begun.Sub(k.Time) > pauseOfDeletion {
-			break
+func (h historyHost) unsent(covers func(string) bool) (out []history.Unsent) {
+	for _, path := range h.r.paths.sorted(onHold) {
+		if held := h.r.at(path).held; covers(path) && (held.ofBurst() || held.local() && held.attrs == nil) {
+			out = append(out, history.Unsent{Path: path, Deleted: held.attrs == nil, Held: true})
 		}
-		begun = k.Time
 	}
-	return slices.DeleteFunc(missing, func(k control.Kept) bool { return k.Time.Before(begun) }), begun
+	for p := range h.r.unrest(unsent, covers) {
+		out = append(out, history.Unsent{Path: p.path, Deleted: p.change != nil && p.change.attrs == nil})
+	}
+	return out
 }
 
-// clocksDiffer is the most by which the clocks that set mtimes are assumed to be wrong.
-const clocksDiffer = time.Minute
+// ReadAudit implements history.Host.
+func (h historyHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, error) {
+	if err := h.r.writeAudit(); err != nil {
+		return audit.Verdict{}, fmt.Errorf("write the audit, which shows the versions in their order: %w", err)
+	}
+	return audit.Read(auditDir(h.r.folder.State), each)
+}
 
-// withoutLater drops the chosen files below the directory p that did not exist yet at the given time, such as a lock
-// file that a program has made and deleted since. A file whose mtime is well before that time counts as existing. For
-// the other files the audit decides. A file stays chosen if the audit does not reach back far enough.
-func (r *Replica) withoutLater(chosen []control.Kept, p string, at time.Time) ([]control.Kept, error) {
-	there := make(map[string]bool) // of those in doubt
-	for _, k := range chosen {
-		if k.Path != p && k.MTime.After(at.Add(-clocksDiffer)) {
-			there[k.Path] = true
+// Put implements history.Host.
+func (h historyHost) Put(ctx context.Context, temp, path string) (err error) {
+	doErr := h.r.do(context.WithoutCancel(ctx), func() {
+		if err = h.r.putBack(temp, path); err == nil {
+			h.r.look(path, false)
 		}
-	}
-	if len(there) == 0 {
-		return chosen, nil
-	}
-	if err := r.writeAudit(); err != nil {
-		return nil, err
-	}
-	v, err := audit.Read(auditDir(r.folder.State), func(it audit.Item) error {
-		if it.Time.After(at) {
-			return nil
-		}
-		if it.Number == 1 { // the audit is complete: a path that it does not mention was not there
-			for path := range there {
-				there[path] = false
-			}
-		}
-		wasThere(there, &it.Record)
-		return nil
 	})
-	if errors.Is(err, fs.ErrNotExist) || v.Broken != nil {
-		return chosen, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(chosen, func(k control.Kept) bool {
-		was, doubted := there[k.Path]
-		return doubted && !was
-	}), nil
+	return errors.Join(doErr, err)
 }
 
-// wasThere updates there, which says whether some paths exist, from one record of the audit.
-func wasThere(there map[string]bool, rec *audit.Record) {
-	set := func(path string, is bool) {
-		if _, asked := there[path]; asked {
-			there[path] = is
-		}
-	}
-	switch {
-	case rec.Kind == audit.Conflict:
-		set(rec.Other, true)
-	case rec.Kind != audit.Published && rec.Kind != audit.Applied && rec.Kind != audit.Recovered:
-	case rec.Count == 0:
-		set(rec.Other, false)
-		set(rec.Path, rec.What != merkle.Tombstone)
-	default: // a whole subtree; the record does not list the paths in it
-		for path := range there {
-			switch {
-			case rec.Other != "" && folder.Below(rec.Other)(path):
-				there[path] = false
-			case folder.Below(rec.Path)(path):
-				there[path] = rec.What != merkle.Tombstone
-			}
-		}
-	}
-}
-
-// stands tells whether a directory stands at p. With anything, any kind of file counts.
-func (r *Replica) stands(p string, anything bool) bool {
-	info, err := r.root.Lstat(p)
-	return err == nil && (anything || info.Kind == beneath.Dir)
-}
-
-func (r *Replica) restore(ctx context.Context, k control.Kept) error {
-	temp := r.folder.TempName()
-	if err := r.folder.CopyKept(ctx, k, temp); err != nil {
-		return err
-	}
-	var err error
-	doErr := r.do(ctx, func() {
-		if err = r.putBack(temp, k.Path); err == nil {
-			r.look(k.Path, false)
+// Mkdir implements history.Host.
+func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) (err error) {
+	doErr := h.r.do(ctx, func() {
+		if err = h.r.inWritable(path, func() error { return h.r.root.Mkdir("restore.mkdir", path, mode) }); err == nil {
+			h.r.passGroup(path, nil)
 		}
 	})
 	return errors.Join(doErr, err)
@@ -199,7 +133,7 @@ func (r *Replica) restore(ctx context.Context, k control.Kept) error {
 
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.
 func (r *Replica) putBack(temp, p string) error {
-	err := r.swapBack(temp, p)
+	err := r.inWritable(p, func() error { return r.swapBack(temp, p) })
 	if errors.Is(err, syscall.EXDEV) {
 		dir, _ := merkle.SplitPath(p)
 		r.paths.mark(dir, noRenames)
@@ -257,22 +191,4 @@ func (r *Replica) missingAbove(p string) (missing []string) {
 		missing = append(missing, dir)
 	}
 	return missing
-}
-
-// History implements control.Daemon.
-func (r *Replica) History(_ context.Context, p string) ([]control.Kept, error) {
-	var out []control.Kept
-	err := r.folder.Kept(p, func(k control.Kept) error {
-		if k.Kind != merkle.Dir.String() {
-			out = append(out, k)
-		}
-		return nil
-	})
-	slices.SortFunc(out, func(a, b control.Kept) int {
-		if c := strings.Compare(a.Path, b.Path); c != 0 {
-			return c
-		}
-		return b.Time.Compare(a.Time)
-	})
-	return out, err
 }

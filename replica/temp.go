@@ -85,32 +85,3 @@ func (r *Replica) clearLeftovers(now time.Time) {
 		}
 	}
 }
-
-// trimInterval is how often the history is brought back within its bounds.
-const trimInterval = 10 * time.Minute
-
-// tendHistory thins the history, and keeps it within its bounds of age and size: now and then, and a while after a
-// large file has gone there.
-func (r *Replica) tendHistory() {
-	tick := time.NewTicker(trimInterval)
-	defer tick.Stop()
-	for {
-		if err := r.folder.ThinHistory(r.ctx, time.Now()); err != nil && r.ctx.Err() == nil {
-			r.log.Warn("versions of a large file stay whole in the history", "cause", err)
-		}
-		if err := r.folder.TrimHistory(r.ctx, time.Now(), r.o.HistoryAge, r.o.HistorySize); err != nil && r.ctx.Err() == nil {
-			r.log.Warn("history cannot be trimmed", "cause", err)
-		}
-		select {
-		case <-tick.C:
-		case <-r.keptLarge:
-			select {
-			case <-time.After(folder.ThinAfter):
-			case <-r.ctx.Done():
-				return
-			}
-		case <-r.ctx.Done():
-			return
-		}
-	}
-}

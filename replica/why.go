@@ -30,7 +30,7 @@ func (r *Replica) Why(ctx context.Context, path string) (w control.Why, err erro
 	}
 	dir, name := merkle.SplitPath(path)
 	err = r.folder.KeptIn(dir, func(k control.Kept) error {
-		if k.Path == merkle.Join(dir, folder.KeptName(name)) && k.Kind != merkle.Dir.String() {
+		if (k.Path == path || k.Path == merkle.Join(dir, folder.KeptName(name))) && k.Kind != merkle.Dir.String() {
 			w.Kept++
 		}
 		return nil

@@ -28,6 +28,9 @@ type Hello struct {
 	SendsOnly bool // the sender takes nothing: it need not be told of changes
 	Lazy      bool // the sender has the content of a file when somebody there has read it, and perhaps no more later
 	Bundles   bool // the sender understands announcements of directories that have files with them
+	History   bool // the sender serves history streams
+
+	Time int64 // the sender's clock, in microseconds since 1970; 0: not told
 
 	Site string // where the sender is, at most MaxText bytes; "": it exchanges with everybody
 }
@@ -46,6 +49,7 @@ type Root struct {
 	State, Content merkle.Hash
 	Members        []Known
 	Horizon        merkle.Vector
+	Time           int64 // as in Hello
 }
 
 // A Bye is the last message of a side that leaves. A Reason of more than MaxReason bytes is cut when sent.
@@ -103,6 +107,8 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 14, &m.Lazy)
 	wire.String(c, 15, &m.Site)
 	wire.Bool(c, 16, &m.Bundles)
+	wire.Bool(c, 17, &m.History)
+	wire.Fixed(c, 18, &m.Time)
 }
 
 func (m *Hello) check() error {
@@ -149,6 +155,7 @@ func (m *Root) fields(c *wire.Codec) {
 	wire.Array(c, 2, m.Content[:])
 	wire.CheckedList(c, rootMember, &m.Members, (*Known).fields, (*Known).check)
 	merkle.VectorField(c, 4, &m.Horizon)
+	wire.Fixed(c, 5, &m.Time)
 }
 
 func (m *Root) check() error { return checkKnown(m.Members) }

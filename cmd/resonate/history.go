@@ -14,16 +14,17 @@ import (
 func historyCommand() command {
 	return command{
 		name:     "history",
-		operands: "[list] [PATH] [-json]",
+		operands: "[list] [PATH] [-local] [-json]",
 		verbs:    []string{"list"},
 		short:    "list the earlier versions that are kept, of all or of PATH",
 		example:  "resonate history report.txt",
 		long: `Whatever resonate replaced or deleted in this folder is kept below .resonate in it, as plain files, for as long
 as -history-age and -history-size of the daemon allow. What you changed in this folder yourself, the peers keep:
-ask there. "resonate restore" brings a version back; -at with the time of a line brings back that one.
+their versions are listed with their names. "resonate restore" brings a version back; -at with the time of a line brings back that one.
 A file that is itself called list is "resonate history list list".`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
+			local := set.Bool("local", false, "list only what this folder keeps, and ask no peer")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) > 0 && operands[0] == "list" {
 					operands = operands[1:]
@@ -36,14 +37,21 @@ A file that is itself called list is "resonate history list list".`,
 					if err != nil {
 						return err
 					}
-					kept, err := client.History(ctx, path)
+					list := client.AllHistory
+					if *local {
+						list = client.OwnHistory
+					}
+					all, err := list(ctx, path)
 					if err != nil {
 						return err
 					}
-					if *asJSON {
-						return printJSON(c.Out, kept)
+					for _, why := range all.Unasked {
+						fmt.Fprintf(c.Err, "resonate: the list may be incomplete: %s\n", harmless(why))
 					}
-					_, err = io.WriteString(c.Out, renderHistory(kept, time.Local))
+					if *asJSON {
+						return printJSON(c.Out, all.Versions)
+					}
+					_, err = io.WriteString(c.Out, renderHistory(all.Versions, time.Local))
 					return err
 				})
 			}
@@ -56,13 +64,16 @@ A file that is itself called list is "resonate history list list".`,
 const keptTime = "2006-01-02 15:04:05.000"
 
 // renderHistory writes kept versions for people, one a line, with times in the given zone.
-func renderHistory(kept []control.Kept, zone *time.Location) string {
+func renderHistory(kept []control.Version, zone *time.Location) string {
 	if len(kept) == 0 {
 		return "nothing is kept\n"
 	}
 	var b strings.Builder
 	for _, k := range kept {
 		fmt.Fprintf(&b, "%s  %-10s %10s  %s", k.Time.In(zone).Format(keptTime), k.Kind, formatBytes(k.Size), shown(k.Path))
+		if k.Peer != "" {
+			fmt.Fprintf(&b, "  (on %s)", shown(k.Peer))
+		}
 		b.WriteByte('\n')
 	}
 	return b.String()

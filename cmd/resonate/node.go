@@ -12,6 +12,9 @@ import (
 	"resonate/replica"
 )
 
+// diskReserve is how many bytes of the disk the history leaves free.
+const diskReserve = 1 << 30
+
 // openNode opens the node that the settings describe.
 func openNode(s *settings, h homes, version string, log *slog.Logger) (*node.Node, error) {
 	o := node.Options{
@@ -19,7 +22,7 @@ func openNode(s *settings, h homes, version string, log *slog.Logger) (*node.Nod
 			Dir: s.dir, Mode: s.mode, Partition: s.partition, Policy: s.conflict, KeepOwner: s.keepOwner, Lazy: s.mount.lazy, CacheSize: int64(s.mount.cache), Fresh: s.fresh, Witness: s.witness, Version: version,
 			Site:       string(s.site),
 			Burst:      reconcile.Burst{Files: s.hold.files, Share: s.hold.share},
-			HistoryAge: time.Duration(s.historyAge), HistorySize: int64(s.historySize),
+			HistoryAge: time.Duration(s.historyAge), HistorySize: int64(s.historySize), DiskReserve: diskReserve,
 			StateHome: h.state, RuntimeDir: h.runtime, Log: log,
 		},
 		ConfigHome: h.config, Listen: s.listen.host(), Port: int(s.port), AnyPort: s.anyPort(), Peers: s.peers,

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"resonate/control"
 )
@@ -22,7 +21,7 @@ func TestRestoreWhereItWasDeleted(t *testing.T) {
 	a.start()
 	b.start()
 	c.mustAgree()
-	b.write("g", "two") // a has the first in its history, and nobody's but b's will have this
+	b.write("g", "two") // a has the first in its history, and only b will have this
 	c.mustAgree()
 	for _, name := range []string{"f", "g"} {
 		if err := os.Remove(filepath.Join(a.dir, name)); err != nil {
@@ -43,36 +42,26 @@ func TestRestoreWhereItWasDeleted(t *testing.T) {
 		}
 	}
 	host, _ := os.Hostname()
-	there := fmt.Sprintf("on %s:b", host)
-	say(a, "f", "no earlier version of it is kept here", there, "type there, in that folder: resonate restore f")
-	say(a, "g", "restored g", there, "resonate restore g")
-	say(a, ".", "nothing that is kept of it is missing now")
-	say(b, "f", "restored f")
+	there := fmt.Sprintf("%s:b", host)
+	if out, _ := a.command("history", "g", "-dir", a.dir).CombinedOutput(); !strings.Contains(string(out), "g  (on "+there+")") {
+		t.Errorf("history of g on a: got\n%swant the version that b keeps", out)
+	}
+	say(a, "g", "restored g", "from "+there)
 	c.mustAgree()
-	a.holds("f", "1")
-	say(a, "never", "no earlier version of it is kept here", "see what is kept")
+	b.holds("g", "two")
+	say(a, "never", "no earlier version of it is kept", "see what is kept")
+	b.stop()
+	say(a, "f", "not kept here", there+" ")
 }
 
-func TestFate(t *testing.T) {
-	at := func(s int64) time.Time { return time.Unix(s, 0) }
-	peer := &control.NodeName{ID: "p"}
-	made := control.Event{Time: at(1), Stamp: 1, Path: "d/f", What: "file"}
-	for name, row := range map[string]struct {
-		then control.Event
-		want fate
-	}{
-		"changed":              {control.Event{Time: at(2), Stamp: 2, Path: "d/f", What: "file"}, fate{versions: 2, last: at(2)}},
-		"deleted here":         {control.Event{Time: at(2), Stamp: 2, Path: "d/f", What: "deleted"}, fate{versions: 1, last: at(1), deleted: at(2)}},
-		"deleted with all":     {control.Event{Time: at(2), Stamp: 2, Path: "d", What: "deleted", Count: 2}, fate{versions: 1, last: at(1), deleted: at(2)}},
-		"deleted by a peer":    {control.Event{Time: at(2), Stamp: 2, Path: "d/f", What: "deleted", Peer: peer}, fate{versions: 1, last: at(1)}},
-		"moved":                {control.Event{Time: at(2), Stamp: 2, Path: "g", From: "d/f", What: "file"}, fate{versions: 1, last: at(1), moved: "g"}},
-		"moved with directory": {control.Event{Time: at(2), Stamp: 2, Path: "e", From: "d", What: "directory", Count: 2}, fate{versions: 1, last: at(1), moved: "e/f"}},
-		"locked":               {control.Event{Time: at(2), Path: "d/f"}, fate{versions: 1, last: at(1)}},
-	} {
-		var got fate
-		got.note(made, "d/f")
-		if got.note(row.then, "d/f"); got != row.want {
-			t.Errorf("%s: got %+v, want %+v", name, got, row.want)
-		}
+func TestExplainRestore(t *testing.T) {
+	var out strings.Builder
+	printError(&out, explainRestore(&control.RestoreError{
+		Restored: 1, Unasked: []string{"desk is not connected"},
+		Missing: []control.Problem{{Path: "d/a", Cause: "gone", Remedy: "look"}, {Path: "d/\x1b", Cause: "lost", Remedy: "look"}},
+	}))
+	want := "resonate: 1 file restored, 2 missing:\n  d/a: gone\n  \"d/\\x1b\": lost\n  desk is not connected\n  look\n"
+	if out.String() != want {
+		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 }

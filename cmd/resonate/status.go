@@ -82,6 +82,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.OnDemand != nil {
 		line("here", "%s", onDemandLine(*s.OnDemand, s.Files, s.Bytes))
 	}
+	if h := s.History; h != nil {
+		line("history", "%s, %s", formatCount(h.Versions, "version", "versions"), formatBytes(h.Bytes))
+	}
 	line("roots", "content %s, state %s", brief(s.Roots.Content), brief(s.Roots.State))
 	line("node", "%s at %s, pid %d, up %s, version %s", s.Node, s.Listen, s.PID, formatSpan(now.Sub(s.Started)), s.Version)
 	line("traffic", "sent %s (%s), received %s (%s), keep-alives %s and %s",
@@ -179,6 +182,13 @@ func renderPeers(b *strings.Builder, peers []control.Peer, blocked bool, now tim
 		fmt.Fprintf(b, "  %s  %s\n", peerName(p), strings.Join(parts, ", "))
 		if p.Error != "" {
 			fmt.Fprintf(b, "      %s\n", harmless(p.Error))
+		}
+		if ahead := time.Duration(p.ClockAheadSeconds) * time.Second; ahead != 0 {
+			way := "ahead of"
+			if ahead < 0 {
+				way = "behind"
+			}
+			fmt.Fprintf(b, "      its clock is %s %s this machine's: correct the one that is wrong\n", formatSpan(ahead.Abs()), way)
 		}
 	}
 }

@@ -1,0 +1,128 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+const (
+	routeAllHistory     = "/v1/history/all"
+	routeRestoreVersion = "/v1/history/restore"
+)
+
+// tooOld is the note of a client whose daemon lacks these routes.
+const tooOld = "the running daemon is too old to ask its peers, which may keep newer versions: restart it"
+
+// HistorySize is how much the history of a node holds.
+type HistorySize struct {
+	Versions int   `json:"versions"`
+	Bytes    int64 `json:"bytes"`
+}
+
+// A Version is a version that this node or a peer keeps. Its JSON is that of Kept with two more members.
+type Version struct {
+	Kept
+	Peer string // the name of the peer that keeps it, and File is ""; "": this node does
+	Note string // of what was restored: which peers could not be asked, and why
+}
+
+// versionJSON is a Version without the methods that it would inherit from Kept.
+type versionJSON struct {
+	plainKept
+	Peer string `json:"peer,omitempty"`
+	Note string `json:"note,omitempty"`
+}
+
+type plainKept Kept
+
+// MarshalJSON adds "path_base64" and "file_base64" where that is not UTF-8.
+func (v Version) MarshalJSON() ([]byte, error) {
+	return marshalNames(versionJSON{plainKept(v.Kept), v.Peer, v.Note}, named{"path", &v.Path}, named{"file", &v.File})
+}
+
+// UnmarshalJSON reads what MarshalJSON wrote.
+func (v *Version) UnmarshalJSON(data []byte) error {
+	var j versionJSON
+	err := unmarshalNames(data, &j, named{"path", &j.Path}, named{"file", &j.File})
+	*v = Version{Kept(j.plainKept), j.Peer, j.Note}
+	return err
+}
+
+// AllHistory is what a node and its peers keep.
+type AllHistory struct {
+	Versions []Version `json:"versions"`          // by path, the newest first of each; times are by this node's clock
+	Unasked  []string  `json:"unasked,omitempty"` // a sentence for each peer whose versions may be lacking
+}
+
+// A HistoryAsker is a [Daemon] that says which versions are its peers'.
+type HistoryAsker interface {
+	// AllHistory is History with the versions that connected peers keep.
+	AllHistory(ctx context.Context, path string) (AllHistory, error)
+	// RestoreVersion is Restore, and also says where the version came from.
+	RestoreVersion(ctx context.Context, path string, at time.Time) (Version, error)
+}
+
+// A RestoreError lists what a restore could not bring back. It survives the socket.
+type RestoreError struct {
+	Restored int       `json:"restored"` // how many files and links did come back
+	Missing  []Problem `json:"missing"`  // not empty
+	Unasked  []string  `json:"unasked,omitempty"`
+	NotKept  bool      `json:"not_kept"` // nothing was found to restore: errors.Is finds ErrNotFound
+}
+
+// Error names the first path that is missing.
+func (e *RestoreError) Error() string {
+	first := e.Missing[0]
+	parts := append([]string{first.Path + ": " + first.Cause}, e.Unasked...)
+	if len(e.Missing) > 1 {
+		parts[0] = fmt.Sprintf("%d files could not be restored; the first is %s", len(e.Missing), parts[0])
+	}
+	return strings.Join(append(parts, first.Remedy), "; ")
+}
+
+// Is implements errors.Is.
+func (e *RestoreError) Is(target error) bool { return e.NotKept && target == ErrNotFound }
+
+// AllHistory implements [HistoryAsker]. A daemon of an earlier release lists only its own versions.
+func (c *Client) AllHistory(ctx context.Context, path string) (all AllHistory, err error) {
+	err = c.call(ctx, http.MethodGet, routeAllHistory, url.Values{"path": {path}}, &all)
+	if errors.Is(err, errNoCall) {
+		all, err = c.OwnHistory(ctx, path)
+		all.Unasked = []string{tooOld}
+	}
+	return all, err
+}
+
+// OwnHistory is History in the form of AllHistory.
+func (c *Client) OwnHistory(ctx context.Context, path string) (own AllHistory, err error) {
+	err = c.call(ctx, http.MethodGet, routeHistory, url.Values{"path": {path}}, &own.Versions)
+	return own, err
+}
+
+// RestoreVersion implements [HistoryAsker].
+func (c *Client) RestoreVersion(ctx context.Context, path string, at time.Time) (v Version, err error) {
+	form := url.Values{"path": {path}}
+	if !at.IsZero() {
+		form.Set("at", at.Format(time.RFC3339Nano))
+	}
+	err = c.call(ctx, http.MethodPost, routeRestoreVersion, form, &v)
+	if errors.Is(err, errNoCall) {
+		v.Note = tooOld
+		v.Kept, err = c.Restore(ctx, path, at)
+	}
+	return v, err
+}
+
+func historyRoutes(s *server, mux *http.ServeMux, d HistoryAsker) {
+	mux.HandleFunc("POST "+routeRestoreVersion, s.answer(restoring(d.RestoreVersion)))
+	mux.HandleFunc("GET "+routeAllHistory, s.answer(func(r *http.Request) (any, error) {
+		all, err := d.AllHistory(r.Context(), r.Form.Get("path"))
+		all.Versions = notNil(all.Versions)
+		return all, err
+	}))
+}

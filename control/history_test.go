@@ -1,0 +1,29 @@
+package control
+
+import (
+	"encoding/json"
+	"errors"
+	"reflect"
+	"testing"
+	"time"
+)
+
+func TestVersionKeepsItsBytes(t *testing.T) {
+	at := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
+	sent, got := Version{Kept{Path: "n\xc3", Time: at, MTime: at, Size: 7}, "desk", "note"}, Version{}
+	text, err := json.Marshal(sent)
+	if err = errors.Join(err, json.Unmarshal(text, &got)); err != nil || got != sent {
+		t.Errorf("got %+v, %v, want %+v", got, err, sent)
+	}
+}
+
+func TestRestoreErrorSurvives(t *testing.T) {
+	sent := &RestoreError{Missing: []Problem{{Path: "n\xc3", Cause: "c", Remedy: "r"}}, Unasked: []string{"u"}, NotKept: true}
+	c := start(t, socketName(t), &fake{err: sent})
+	if _, err := c.Restore(t.Context(), "d", time.Time{}); !reflect.DeepEqual(err, error(sent)) || !errors.Is(err, ErrNotFound) {
+		t.Errorf("got %#v, want %#v, which is ErrNotFound", err, sent)
+	}
+	if all, err := c.AllHistory(t.Context(), ""); len(all.Unasked) != 1 || err == nil {
+		t.Errorf("history of a daemon that asks no peers: got %+v, %v, want a note, and its own answer", all, err)
+	}
+}

@@ -1,0 +1,81 @@
+package folder
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"regexp"
+	"strings"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+)
+
+// A name that is too long to take a time is shortened in the history (KeptName). A note beside the version has the whole
+// name. Its own name ends with N in place of Z, so that no release takes it for a version.
+
+// shortened matches the end of a shortened name.
+var shortened = regexp.MustCompile(keptMark + `[0-9a-f]{16}$`)
+
+func notePath(kept string) string { return kept[:len(kept)-1] + "N" }
+
+// isShortened tells whether the name of a kept file may be a shortened one.
+func isShortened(kept string) bool {
+	base, _, ok := parseKept(path.Base(kept))
+	return ok && shortened.MatchString(base)
+}
+
+// NoteName writes down the whole name of a kept file, if its name in the history does not show it.
+func (fo *Folder) NoteName(kept, name string) error {
+	if !isShortened(kept) {
+		return nil
+	}
+	write := func() error {
+		_, err := fo.Root.WriteFile("history.name", notePath(kept), []byte(name), 0o600, time.Now().UnixNano())
+		return err
+	}
+	err := write()
+	if errors.Is(err, fs.ErrExist) { // a loss of power may have left it empty
+		err = errors.Join(fo.dropName(kept), write())
+	}
+	return err
+}
+
+// dropName removes the note of a kept file.
+func (fo *Folder) dropName(kept string) error {
+	if !isShortened(kept) {
+		return nil
+	}
+	return IgnoreMissing(fo.Root.Remove("history.name", notePath(kept)))
+}
+
+// notedName returns the name in the note of a kept file, or "" if it has no valid one. base is its name without the time.
+func (fo *Folder) notedName(kept, base string) string {
+	name, err := readSmall(fo.Root, notePath(kept))
+	if err != nil || KeptName(name) != base || beneath.Valid(name) != nil || strings.Contains(name, "/") {
+		return ""
+	}
+	return name
+}
+
+// wholeName returns the name that a kept file had in the folder, or base if that is not known.
+func (fo *Folder) wholeName(kept, base string) string {
+	if shortened.MatchString(base) {
+		if name := fo.notedName(kept, base); name != "" {
+			return name
+		}
+	}
+	return base
+}
+
+// Unnamed tells whether the path of a version has a shortened name, as earlier releases left it. It returns the path up
+// to that name, and the file or directory in the history that has it.
+func (fo *Folder) Unnamed(k control.Kept) (p, kept string, is bool) {
+	for p, kept = k.Path, k.File; p != "." && kept != "."; p, kept = path.Dir(p), path.Dir(kept) {
+		if base, _, ok := parseKept(path.Base(kept)); ok {
+			return p, kept, base == path.Base(p) && shortened.MatchString(base) && fo.notedName(kept, base) == ""
+		}
+	}
+	return "", "", false
+}

@@ -1,0 +1,183 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"resonate/control"
+	"resonate/folder"
+	"resonate/merkle"
+)
+
+const (
+	// answerTime is how long a peer may be silent. Before a content it has more, to read the file at slowestDisk.
+	answerTime  = 15 * time.Second
+	slowestDisk = 5 << 20 // bytes a second
+	// maxList bounds the memory of one peer's list, in bytes. Each version counts listedBytes more than its message.
+	maxList     = 256 << 20
+	listedBytes = 256
+)
+
+var errSilent = errors.New("it does not answer")
+
+// A client is the asking end of a history stream.
+type client struct {
+	peer   Peer
+	conn   *conn
+	ctx    context.Context // ends the stream, and says why
+	cancel context.CancelCauseFunc
+	closed chan struct{}
+}
+
+func dial(ctx context.Context, peer Peer) (*client, error) {
+	c := &client{peer: peer, closed: make(chan struct{})}
+	c.ctx, c.cancel = context.WithCancelCause(ctx)
+	silent := time.AfterFunc(answerTime, func() { c.cancel(errSilent) })
+	stream, err := peer.Open(c.ctx)
+	if silent.Stop(); err != nil {
+		return nil, c.fail(err)
+	}
+	c.conn = newConn(stream, stream)
+	context.AfterFunc(c.ctx, func() {
+		defer close(c.closed)
+		stream.Close()
+	})
+	return c, nil
+}
+
+func (c *client) close() {
+	c.cancel(nil)
+	<-c.closed
+}
+
+// fail ends the stream, and returns the first reason.
+func (c *client) fail(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		err = errors.New("the connection is lost")
+	}
+	c.cancel(err)
+	return context.Cause(c.ctx)
+}
+
+// ask sends a request, and calls each with the messages of the answer. After an error of each it skips the rest, unless
+// the peer has broken the protocol.
+func (c *client) ask(request message, patience time.Duration, each func(message) error) (failed error) {
+	if err := context.Cause(c.ctx); err != nil {
+		return err
+	}
+	silent := time.AfterFunc(patience, func() { c.cancel(errSilent) })
+	defer silent.Stop()
+	if err := c.conn.send(request); err != nil {
+		return c.fail(err)
+	}
+	for {
+		m, err := c.conn.read()
+		switch {
+		case err != nil:
+			return c.fail(err)
+		case m.failure != "":
+			return fmt.Errorf("it says %q", m.failure)
+		case m.end:
+			return failed
+		}
+		if err := each(m); errors.Is(err, merkle.ErrFormat) {
+			return c.fail(err)
+		} else if failed == nil {
+			failed = err
+		}
+		silent.Reset(patience)
+	}
+}
+
+func malformed(what string) error { return fmt.Errorf("%s: %w", what, merkle.ErrFormat) }
+
+// list returns the peer's versions at and below p, and its directories above p. Their times are by this node's clock.
+func (c *client) list(p string) (out []version, err error) {
+	room := maxList
+	err = c.ask(message{path: p}, answerTime, func(m message) error {
+		a := m.attrs
+		if room -= listedBytes + len(c.conn.in); room < 0 {
+			return malformed("the list is too long, so name a directory or a file")
+		}
+		asked := folder.Below(p)(m.path) || a.Kind == merkle.Dir && folder.Below(m.path)(p)
+		if folder.Allowed(m.path) != nil || !asked || kinds[a.Kind.String()] == 0 {
+			return malformed(fmt.Sprintf("it lists %.200q", m.path))
+		}
+		v := version{kind: a.Kind, from: c, number: uint64(len(out) + 1)}
+		v.Peer, v.Kept = c.peer.Name, control.Kept{
+			Path: m.path, Time: time.UnixMicro(m.time).Add(-c.peer.Ahead), Size: a.Size, MTime: time.Unix(0, a.MTime),
+			Kind: a.Kind.String(),
+		}
+		if year := v.Time.Year(); year < 1 || year > 9998 {
+			return malformed("it lists a time out of range")
+		}
+		if a.Kind == merkle.Dir {
+			v.dir = &a
+		}
+		out = append(out, v)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// fetch writes a listed file or link to temp, with its attributes.
+func (c *client) fetch(fo *folder.Folder, v version, temp string) error {
+	if v.kind == merkle.Symlink {
+		e, err := c.get(v, io.Discard)
+		if err == nil {
+			_, err = fo.WriteLink(temp, e)
+		}
+		return err
+	}
+	f, err := fo.Root.Create("restore.create", temp+folder.Partial, 0o600)
+	if err != nil {
+		return err
+	}
+	e, err := c.get(v, folder.SparseWriter(f))
+	if err == nil {
+		_, err = fo.Dress(f, e)
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = fo.Root.Move("restore.whole", temp+folder.Partial, temp)
+	}
+	if err != nil {
+		_ = fo.Root.Remove("restore.remove", temp+folder.Partial) // else the next start does
+	}
+	return err
+}
+
+// get writes the content of a listed version to w, and returns its attributes.
+func (c *client) get(v version, w io.Writer) (e *merkle.Entry, err error) {
+	var left int64
+	var failed error // of w
+	patience := answerTime + time.Duration(min(v.Size/slowestDisk, 3600))*time.Second
+	err = c.ask(message{get: v.number}, patience, func(m message) error {
+		if e == nil {
+			e, left = &merkle.Entry{Attributes: m.attrs}, m.attrs.Size
+			if e.Kind != v.kind || e.Size > v.Size {
+				return malformed("it sends another version than it has listed")
+			}
+			return nil
+		}
+		if len(m.data) == 0 {
+			m.data = zeros[:m.zeros]
+		}
+		if left -= int64(len(m.data)); left < 0 || len(m.data) == 0 {
+			return malformed("it sends more than it has listed")
+		}
+		if failed == nil {
+			_, failed = w.Write(m.data)
+		}
+		return failed
+	})
+	if err == nil && (e == nil || left > 0) {
+		err = malformed("it sends less than it has listed")
+	}
+	return e, err
+}

@@ -1,0 +1,75 @@
+// Package history makes the kept versions of a folder useful. A [Restorer] lists and restores them, from this node's
+// history and from its peers', and serves them to peers. A [Keeper] holds the history within its bounds of age, size
+// and free space. A [Skew] follows a peer's clock, by which that peer dates its versions.
+//
+// How versions lie on disk is package folder's business. Which version a user means is read from the audit: what a user
+// deletes or overwrites is kept only by the peers, so the newest version at hand need not be the right one.
+package history
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"time"
+
+	"resonate/audit"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/merkle"
+)
+
+// A Host is the running node. Its methods are safe for concurrent use.
+type Host interface {
+	// Settle waits, up to patience, until the connected peers have the changes made here at or below path.
+	Settle(ctx context.Context, path string, patience time.Duration) (Settled, error)
+	// ReadAudit calls each with all records of the audit so far.
+	ReadAudit(each func(audit.Item) error) (audit.Verdict, error)
+	// Put moves the file temp to path, and what is there to the history. It removes temp if it fails.
+	Put(ctx context.Context, temp, path string) error
+	// Mkdir makes a directory whose parent exists.
+	Mkdir(ctx context.Context, path string, mode uint32) error
+}
+
+// Settled is the state of a node after Host.Settle.
+type Settled struct {
+	Peers  []Peer // all other nodes that have a folder
+	Unsent []Unsent
+}
+
+// A Peer is another node.
+type Peer struct {
+	Name   string
+	Open   func(context.Context) (io.ReadWriteCloser, error) // opens a stream to it; nil: it is not connected
+	Serves bool                                              // it knows history streams
+	Behind bool                                              // it still lacks changes made here
+	Ahead  time.Duration                                     // how far its clock is ahead of this machine's
+}
+
+// An Unsent is a change made here that no peer knows.
+type Unsent struct {
+	Path    string
+	Deleted bool
+	Held    bool // it needs approval
+}
+
+// A Restorer lists, restores and serves versions. It is safe for concurrent use.
+type Restorer struct {
+	Folder *folder.Folder
+	Host   Host
+	Log    *slog.Logger
+	// ReceiveOnly says that the history may hold local changes, which must not leave this machine.
+	ReceiveOnly bool
+}
+
+// A version is a file, link or directory in the history of this node or of a peer.
+type version struct {
+	control.Version
+	kind   merkle.Kind
+	dir    *merkle.Attributes // of a peer's directory
+	from   *client            // nil: it is kept here
+	number uint64             // in the peer's list
+}
+
+var kinds = map[string]merkle.Kind{
+	merkle.File.String(): merkle.File, merkle.Dir.String(): merkle.Dir, merkle.Symlink.String(): merkle.Symlink,
+}

@@ -1,0 +1,259 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"resonate/chores"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/merkle"
+)
+
+const (
+	// trimInterval is how often the history is brought back within its bounds of age and size.
+	trimInterval = 10 * time.Minute
+	// spaceInterval is how often the free space is looked at.
+	spaceInterval = 4 * time.Second
+	// calendarFile is in the node's state directory.
+	calendarFile = "history-clock"
+)
+
+// Bounds say how much a history keeps. 0 is no bound.
+type Bounds struct {
+	Age  time.Duration
+	Size int64 // bytes
+	// Reserve is how many bytes of the disk the history leaves free. On a small disk that is a quarter of it.
+	Reserve int64
+}
+
+// A Keeper thins a history, and keeps it within its bounds. Its methods are safe for concurrent use.
+type Keeper struct {
+	folder *folder.Folder
+	bounds Bounds
+	log    *slog.Logger
+	space  func() (free, capacity int64, err error)
+	wake   chan struct{}
+
+	mu     sync.Mutex
+	need   need
+	thinAt time.Time // zero: no large file waits to be thinned
+	size   measure
+
+	// Of Run.
+	calendar calendar
+	enough   int64 // with so many free bytes, the history had no more to give
+}
+
+// A need is what a write that has failed needs.
+type need struct {
+	bytes int64
+	quota bool // the user has no space, whatever the disk has
+}
+
+// NewKeeper returns the keeper of a folder's history. It does nothing until it is Run.
+func NewKeeper(fo *folder.Folder, b Bounds, log *slog.Logger) *Keeper {
+	return &Keeper{folder: fo, bounds: b, log: log, wake: make(chan struct{}, 1), space: func() (int64, int64, error) {
+		free, err := fo.Root.Free()
+		capacity, capErr := fo.Root.Capacity()
+		return int64(free), int64(capacity), errors.Join(err, capErr)
+	}}
+}
+
+// Displaced says that a file of some size has gone to the history.
+func (k *Keeper) Displaced(size int64) {
+	if size < folder.MinThinned {
+		return
+	}
+	k.signal(func() {
+		if k.thinAt.IsZero() {
+			k.thinAt = time.Now().Add(folder.ThinAfter)
+		}
+	})
+}
+
+// Failed says that a file of some size could not be written. If it lacked space, the history gives way.
+func (k *Keeper) Failed(size int64, cause error) {
+	if quota := errors.Is(cause, syscall.EDQUOT); quota || errors.Is(cause, syscall.ENOSPC) {
+		k.signal(func() { k.need = need{max(k.need.bytes, size, 1), k.need.quota || quota} })
+	}
+}
+
+func (k *Keeper) signal(change func()) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	change()
+	select {
+	case k.wake <- struct{}{}:
+	default: // it will look
+	}
+}
+
+// Run does the work until ctx ends.
+func (k *Keeper) Run(ctx context.Context) {
+	k.calendar = loadCalendar(filepath.Join(k.folder.State, calendarFile))
+	timer := time.NewTimer(trimInterval)
+	defer timer.Stop()
+	for trimAt := time.Now(); ; {
+		now := time.Now()
+		k.mu.Lock()
+		need, thinAt, stale := k.need, k.thinAt, k.size.wanted
+		due := !now.Before(trimAt) || !thinAt.IsZero() && !now.Before(thinAt)
+		if k.need.bytes, k.need.quota = 0, false; due {
+			k.thinAt, thinAt = time.Time{}, time.Time{}
+		}
+		k.mu.Unlock()
+		if due {
+			k.trim(ctx, now)
+			trimAt, k.enough = now.Add(trimInterval), 0
+		}
+		if stale {
+			k.measure()
+		}
+		wait := time.Until(trimAt)
+		if !thinAt.IsZero() {
+			wait = min(wait, time.Until(thinAt))
+		}
+		if k.bounds.Reserve > 0 {
+			k.giveWay(ctx, need)
+			wait = min(wait, chores.Next(spaceInterval))
+		}
+		timer.Reset(wait)
+		select {
+		case <-timer.C:
+		case <-k.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// trim thins the history, and brings it within its bounds of age and size.
+func (k *Keeper) trim(ctx context.Context, now time.Time) {
+	if err := k.folder.ThinHistory(ctx, now); err != nil && ctx.Err() == nil {
+		k.log.Warn("versions of a large file stay whole in the history", "cause", err)
+	}
+	if err := k.folder.TrimHistory(ctx, now, k.maxAge(now), k.bounds.Size); err != nil && ctx.Err() == nil {
+		k.log.Warn("history cannot be trimmed", "cause", err)
+	}
+}
+
+// maxAge returns how far back from now a version must be dated to be expired; 0: none is.
+func (k *Keeper) maxAge(now time.Time) time.Duration {
+	if k.bounds.Age == 0 {
+		return 0
+	}
+	if k.calendar.Seen.IsZero() { // the newest version is the last sign of the clock
+		if k.calendar.Seen = k.measure().newest; k.calendar.Seen.IsZero() {
+			return 0
+		}
+	}
+	skipped, changed := k.calendar.look(now, k.bounds.Age)
+	if skipped > 0 {
+		k.log.Warn("the clock has jumped ahead, or the daemon was off for long: the history does not age by that time",
+			"time", skipped.Round(time.Minute))
+	}
+	if changed {
+		if err := k.calendar.save(filepath.Join(k.folder.State, calendarFile)); err != nil {
+			k.log.Warn("the time cannot be written down: the history may keep versions for longer", "cause", err)
+		}
+	}
+	return k.calendar.extend(now, k.bounds.Age)
+}
+
+// giveWay removes the oldest versions if the disk is about to be full, or a write has failed.
+func (k *Keeper) giveWay(ctx context.Context, n need) {
+	free, capacity, err := k.space()
+	if err != nil || capacity == 0 { // some file systems do not know
+		return
+	}
+	reserve := min(k.bounds.Reserve, capacity/4)
+	if n.quota {
+		free = 0
+	}
+	if n.bytes == 0 && (free >= reserve || k.enough > 0 && free >= k.enough-k.enough/16) {
+		return
+	}
+	lack := shortfall(free, k.measure().Bytes, n.bytes, reserve)
+	if lack <= 0 {
+		k.enough = max(free, 1)
+		return
+	}
+	freed, err := k.folder.FreeHistory(ctx, time.Now(), lack)
+	if err != nil && ctx.Err() == nil {
+		k.log.Warn("history cannot be trimmed", "cause", err)
+	}
+	if freed > 0 {
+		k.log.Warn("the disk is nearly full: the oldest versions are removed from the history", "bytes", freed)
+	}
+}
+
+// shortfall returns how many bytes a history of some size is to give up, so that a file of need bytes fits and the
+// reserve stays free. Where other files leave less than the reserve, the history may still take half of what they leave.
+// It gives up nothing for a file that would not fit anyway.
+func shortfall(free, size, need, reserve int64) int64 {
+	room := free + size
+	if need > room {
+		need = 0
+	}
+	return need + min(reserve, (room-need)/2) - free
+}
+
+// A measure is the result of a walk through the history.
+type measure struct {
+	control.HistorySize
+	newest time.Time // the time of the newest version
+	ended  time.Time // zero: there was no walk
+	took   time.Duration
+	wanted bool // Run is to measure again
+}
+
+const (
+	quickWalk = 50 * time.Millisecond // a caller of Size waits for a walk that is about so short
+	walkRest  = 50                    // times its duration: for so long its result is used
+)
+
+// Size returns how much the history holds, or nil if that is not known yet. A large history is measured in the
+// background, so its size may be some seconds old.
+func (k *Keeper) Size() *control.HistorySize {
+	k.mu.Lock()
+	m := k.size
+	k.mu.Unlock()
+	switch {
+	case time.Since(m.ended) < walkRest*m.took:
+	case m.took < quickWalk:
+		m = k.measure()
+	default:
+		k.signal(func() { k.size.wanted = true })
+	}
+	if m.ended.IsZero() {
+		return nil
+	}
+	return &m.HistorySize
+}
+
+func (k *Keeper) measure() (m measure) {
+	begun := time.Now()
+	err := k.folder.Kept("", func(v control.Kept) error {
+		if v.Kind != merkle.Dir.String() {
+			m.Versions++
+			m.Bytes += k.folder.StoredSize(v)
+		}
+		if v.Time.After(m.newest) {
+			m.newest = v.Time
+		}
+		return nil
+	})
+	if m.took = time.Since(begun); err == nil {
+		m.ended = time.Now()
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.size = m
+	return m
+}

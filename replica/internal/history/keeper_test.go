@@ -1,0 +1,127 @@
+package history
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"resonate/control"
+	"resonate/folder"
+)
+
+const day = 24 * time.Hour
+
+func claim(t testing.TB) *folder.Folder {
+	t.Helper()
+	fo, err := folder.Claim(folder.Options{Dir: t.TempDir(), StateHome: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(fo.Close)
+	return fo
+}
+
+// keep puts a version of 100 bytes into the history, and returns its file.
+func keep(t *testing.T, fo *folder.Folder, p string, at time.Time) string {
+	t.Helper()
+	file := filepath.Join(fo.Root.Name(), folder.KeptPath(p, at))
+	if err := os.WriteFile(file, make([]byte, 100), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+func wantKept(t *testing.T, fo *folder.Folder, when string, want ...string) {
+	t.Helper()
+	var got []string
+	err := fo.Kept("", func(k control.Kept) error { got = append(got, k.Path); return nil })
+	if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+		t.Errorf("%s: got %q, %v, want %q", when, got, err, want)
+	}
+}
+
+func TestClockThatJumpsExpiresNothing(t *testing.T) {
+	for name, ranBefore := range map[string]bool{"after a run": true, "at the first start": false} {
+		t.Run(name, func(t *testing.T) {
+			fo, now := claim(t), time.Now()
+			keep(t, fo, "a", now.Add(-25*day))
+			keep(t, fo, "b", now.Add(-time.Hour))
+			run := func(from time.Time, days int) { // a daemon that starts, and runs for some days
+				k := NewKeeper(fo, Bounds{Age: 30 * day}, slog.New(slog.DiscardHandler))
+				k.calendar = loadCalendar(filepath.Join(fo.State, calendarFile))
+				for i := range days + 1 {
+					k.trim(t.Context(), from.Add(time.Duration(i)*day))
+				}
+			}
+			if ranBefore {
+				run(now, 0)
+			}
+			run(now.Add(365*day), 2)
+			wantKept(t, fo, "a year ahead", "a", "b")
+			run(now.Add(368*day), 4)
+			wantKept(t, fo, "a week later", "b")
+			run(now.Add(8*day), 20)
+			wantKept(t, fo, "with the right time", "b")
+			run(now.Add(29*day), 10)
+			wantKept(t, fo, "31 days after the clock was corrected")
+		})
+	}
+}
+
+func TestShortfall(t *testing.T) {
+	for name, row := range map[string]struct{ free, size, need, want int64 }{
+		"enough is free":                 {200, 900, 0, -100},
+		"the reserve is touched":         {60, 900, 0, 40},
+		"others have taken the reserve":  {60, 20, 0, -20},
+		"the disk is full":               {0, 20, 0, 10},
+		"a file needs space":             {150, 900, 300, 250},
+		"a file needs nearly all":        {50, 900, 940, 895},
+		"a file would not fit in anyway": {150, 900, 2000, -50},
+	} {
+		if got := shortfall(row.free, row.size, row.need, 100); got != row.want {
+			t.Errorf("%s: got %d, want %d", name, got, row.want)
+		}
+	}
+}
+
+func TestGivingWayTakesTheOldest(t *testing.T) {
+	fo, now := claim(t), time.Now()
+	for i, p := range []string{"e", "a", "d", "b", "c"} {
+		keep(t, fo, p, now.Add(time.Duration(i-10)*time.Hour))
+	}
+	if err := os.Link(keep(t, fo, "linked", now.Add(-day)), filepath.Join(fo.Root.Name(), "other")); err != nil {
+		t.Fatal(err)
+	}
+	k := NewKeeper(fo, Bounds{Reserve: 1 << 30}, slog.New(slog.DiscardHandler))
+	others := int64(0)
+	k.space = func() (int64, int64, error) { return 1000 - others - k.measure().Bytes, 1000, nil }
+	k.giveWay(t.Context(), need{})
+	wantKept(t, fo, "with 400 bytes free", "a", "b", "c", "d", "e", "linked")
+	others = 300
+	k.giveWay(t.Context(), need{})
+	wantKept(t, fo, "with 100 bytes free", "b", "c", "d", "linked")
+	k.giveWay(t.Context(), need{bytes: 5000})
+	wantKept(t, fo, "for a file that cannot fit", "b", "c", "d", "linked")
+	k.giveWay(t.Context(), need{bytes: 301})
+	wantKept(t, fo, "for a file that can", "c", "linked")
+}
+
+func TestSkew(t *testing.T) {
+	var s Skew
+	now := time.Now()
+	for _, row := range []struct {
+		told, ahead time.Duration
+		news        bool
+	}{
+		{time.Second, 0, false}, {30 * time.Second, 30 * time.Second, false}, {31 * time.Second, 30 * time.Second, false},
+		{365 * day, 365 * day, true}, {365 * day, 365 * day, false}, {0, 0, true},
+	} {
+		s.Heard(now.Add(row.told).UnixMicro(), now)
+		if _, news := s.News(now); s.Ahead(now).Round(time.Second) != row.ahead || news != row.news {
+			t.Errorf("told %v: got %v and %t, want %v and %t", row.told, s.Ahead(now), news, row.ahead, row.news)
+		}
+	}
+}

@@ -1,0 +1,310 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/audit"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// restorePatience is how long a restore waits for peers to take what was just changed here. A change may wait five
+// seconds for its lock.
+const restorePatience = 8 * time.Second
+
+// errNotKept says that no history that could be asked has the wanted version.
+var errNotKept = errors.New("not kept")
+
+// A restoring is one restore.
+type restoring struct {
+	*Restorer
+	top      string
+	at       time.Time
+	versions map[string][]version // by path, the newest first
+	made     []madeDir
+	dirs     map[string]bool // that are known to exist
+	done     []version
+	failed   control.RestoreError
+}
+
+// A madeDir is a directory that gets its attributes when all is in it.
+type madeDir struct {
+	path  string
+	attrs merkle.Attributes
+}
+
+// Restore implements the method of control.Daemon. It copies versions, so the histories keep them, too. What it puts in
+// place is published like any edit.
+func (r *Restorer) Restore(ctx context.Context, p string, at time.Time) (control.Version, error) {
+	settled, err := r.Host.Settle(ctx, p, restorePatience)
+	if err == nil && at.IsZero() {
+		err = refuseUnsent(p, settled.Unsent)
+	}
+	if err != nil {
+		return control.Version{}, err
+	}
+	past, err := readPast(r.Host, p)
+	if err != nil {
+		return control.Version{}, err
+	}
+	s, err := r.survey(ctx, p, settled.Peers, past)
+	defer s.close()
+	if err != nil {
+		return control.Version{}, err
+	}
+	job := &restoring{Restorer: r, top: p, at: at, versions: make(map[string][]version), dirs: map[string]bool{"": true}}
+	job.failed.Unasked = s.unasked
+	slices.SortStableFunc(s.versions, byPathAndAge)
+	for _, v := range s.versions {
+		job.versions[v.Path] = append(job.versions[v.Path], v)
+	}
+	c := chooser{top: p, past: past, versions: job.versions, onDisk: r.onDisk, ignored: r.Folder.Rules.Ignored}
+	if at.IsZero() {
+		return job.run(ctx, c.latest())
+	}
+	return job.run(ctx, c.asOf(at))
+}
+
+// refuseUnsent fails if the change that a restore of p would undo has not reached the peers. Then no history has what it
+// has replaced.
+func refuseUnsent(p string, unsent []Unsent) error {
+	for _, u := range unsent {
+		cause, remedy := "its last change is not sent yet", "see why: resonate why; then try again, or choose a version with -at"
+		if u.Held {
+			cause, remedy = "its last change is held, so the peers have it as it was", "take the change back: resonate held revert"
+		}
+		if u.Deleted || u.Path == p {
+			return &control.RestoreError{Missing: []control.Problem{{Path: u.Path, Cause: cause, Remedy: remedy, Since: time.Now()}}}
+		}
+	}
+	return nil
+}
+
+func (r *Restorer) onDisk(path string) merkle.Kind {
+	info, err := r.Folder.Root.Lstat(path)
+	if err != nil {
+		return 0
+	}
+	return cmp.Or(folder.KindOf(info.Kind), merkle.File)
+}
+
+// run restores all that it can, the files first. A failure does not stop the others.
+func (j *restoring) run(ctx context.Context, wishes []wish) (control.Version, error) {
+	j.failed.NotKept = true
+	if len(wishes) == 0 {
+		return control.Version{}, j.nothingToDo()
+	}
+	for _, dirs := range []bool{false, true} {
+		for _, w := range wishes {
+			switch {
+			case (w.kind == merkle.Dir) != dirs || ctx.Err() != nil:
+			case !dirs:
+				j.note(w, j.restoreFile(ctx, w))
+			case len(w.candidates) > 0 || len(j.failed.Missing) == 0: // else its mode may be with the missing files
+				j.note(w, j.makeDir(ctx, w.path))
+			}
+		}
+	}
+	for _, d := range slices.Backward(j.made) {
+		j.note(wish{path: d.path}, j.Folder.PutAttributes(dirLabels, d.path, &merkle.Entry{Attributes: d.attrs}, new(index.Disk)))
+	}
+	if err := context.Cause(ctx); err != nil {
+		return control.Version{}, err
+	}
+	if j.failed.Restored = len(j.done); len(j.failed.Missing) > 0 {
+		j.failed.NotKept = j.failed.NotKept && len(j.done) == 0
+		return control.Version{}, &j.failed
+	}
+	return j.summary(), nil
+}
+
+var dirLabels = folder.Labels{Owner: "restore.owner", Xattrs: "restore.xattrs", Chmod: "restore.chmod"}
+
+// summary returns the restored file, or a sum if there are several.
+func (j *restoring) summary() control.Version {
+	sum := control.Version{Kept: control.Kept{Path: j.top, Kind: merkle.Dir.String(), Time: j.at}}
+	for _, v := range j.done {
+		if v.Path == j.top {
+			sum = v.Version
+			break
+		}
+		sum.Size, sum.Peer = sum.Size+v.Size, cmp.Or(sum.Peer, v.Peer)
+		if v.MTime.After(sum.MTime) {
+			sum.MTime = v.MTime
+		}
+	}
+	sum.Note = strings.Join(j.failed.Unasked, "; ")
+	return sum
+}
+
+const seeHistory = "see what is kept: resonate history"
+
+// nothingToDo is the error of a restore that has nothing to bring back.
+func (j *restoring) nothingToDo() error {
+	cause, remedy := "no earlier version of it is kept", seeHistory
+	switch {
+	case !j.at.IsZero():
+		cause = "no version of that time is kept, unless it is the one that is there now"
+	case len(j.versions) > 0 && (j.top == "" || j.onDisk(j.top) == merkle.Dir):
+		cause, remedy = "nothing that is kept of it is missing now", "to have an earlier version, name a file, or a time with -at: resonate history"
+		j.failed.NotKept = false
+	}
+	j.miss(cmp.Or(j.top, "."), cause, remedy)
+	return &j.failed
+}
+
+func (j *restoring) miss(path, cause, remedy string) {
+	j.failed.Missing = append(j.failed.Missing, control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
+}
+
+// note lists a wish as missing, unless err is nil.
+func (j *restoring) note(w wish, err error) {
+	remedy := seeHistory
+	if len(j.versions[w.path]) > 0 {
+		remedy = "other versions are kept: choose one with resonate history, and resonate restore -at TIME"
+	}
+	switch {
+	case err == nil:
+	case errors.As(err, new(unnamedError)):
+		j.failed.NotKept = false
+		j.miss(w.path, err.Error(), "restore it by its whole name, or copy it from there")
+	case !errors.Is(err, errNotKept):
+		j.failed.NotKept = false
+		j.miss(w.path, err.Error(), "remove the cause, and restore it again")
+	case w.movedTo != "":
+		j.miss(w.path, "it was not deleted, but moved to "+w.movedTo, "move it back, or copy it")
+	case len(j.failed.Unasked) > 0:
+		j.miss(w.path, "the version to restore is not kept here, and not all peers could be asked", "try again when they can; "+remedy)
+	default:
+		j.miss(w.path, "the version to restore is not kept, here or at any peer", remedy)
+	}
+}
+
+// An unnamedError is about a version whose whole name is not known. It is where that version lies.
+type unnamedError string
+
+func (e unnamedError) Error() string {
+	return "the end of its long name is not known; it is kept as " + string(e)
+}
+
+// restoreFile puts the first candidate in place that proves to be the wanted version.
+func (j *restoring) restoreFile(ctx context.Context, w wish) (failed error) {
+	for _, v := range w.candidates {
+		if _, _, is := j.Folder.Unnamed(v.Kept); is && v.Path != j.top {
+			return unnamedError(v.File)
+		}
+		temp := j.Folder.TempName()
+		accepted, err := j.fetch(ctx, &w, v, temp)
+		if err == nil && accepted {
+			dir, _ := merkle.SplitPath(w.path)
+			if err = j.makeDir(ctx, dir); err == nil {
+				return j.put(ctx, v, temp)
+			}
+		}
+		_ = j.Folder.Root.Remove("restore.remove", temp) // else the next start does
+		if failed = cmp.Or(failed, err); err != nil && w.content == (audit.ContentHash{}) {
+			break // nothing would prove that the next one is no older version
+		}
+	}
+	return cmp.Or(failed, errNotKept)
+}
+
+func (j *restoring) put(ctx context.Context, v version, temp string) error {
+	err := j.Host.Put(ctx, temp, v.Path)
+	if err == nil {
+		j.done = append(j.done, v)
+	}
+	return err
+}
+
+// fetch copies a candidate to temp, and tells whether it is the wanted version.
+func (j *restoring) fetch(ctx context.Context, w *wish, v version, temp string) (accepted bool, err error) {
+	if v.from == nil {
+		err = j.Folder.CopyKept(ctx, v.Kept, temp)
+	} else if err = v.from.fetch(j.Folder, v, temp); err != nil {
+		err = fmt.Errorf("fetch it from %s: %w", v.Peer, err)
+	}
+	var content audit.ContentHash
+	if err == nil && v.kind == merkle.File && w.states != nil {
+		content, err = j.contentOf(ctx, temp)
+	}
+	return err == nil && w.accepts(v, content), err
+}
+
+// contentOf hashes a file as the audit does.
+func (r *Restorer) contentOf(ctx context.Context, file string) (content audit.ContentHash, err error) {
+	f, err := r.Folder.Root.OpenFile(file)
+	if err != nil {
+		return content, err
+	}
+	defer f.Close()
+	list, _, err := merkle.Split(r.Folder.Reader(ctx, f, false), nil)
+	return auditHash(list), err
+}
+
+func auditHash(list merkle.BlockList) (content audit.ContentHash) {
+	root := list.Root()
+	copy(content[:], root[:])
+	return content
+}
+
+// makeDir makes a directory and those above it, as far as they are missing.
+func (j *restoring) makeDir(ctx context.Context, path string) error {
+	if j.dirs[path] {
+		return nil
+	}
+	parent, _ := merkle.SplitPath(path)
+	if err := j.makeDir(ctx, parent); err != nil {
+		return err
+	}
+	switch j.onDisk(path) {
+	case merkle.Dir:
+	case 0:
+		attrs, mode := j.dirAttributes(path), uint32(defaultDirMode)
+		if attrs != nil {
+			mode = attrs.Mode & j.Folder.AppliedMode()
+		}
+		if err := j.Host.Mkdir(ctx, path, mode|0o700); err != nil {
+			return err
+		}
+		if attrs != nil {
+			j.made = append(j.made, madeDir{path, *attrs})
+		}
+	default:
+		return fmt.Errorf("%s is no directory now: move it away first", path)
+	}
+	j.dirs[path] = true
+	return nil
+}
+
+// defaultDirMode is the mode of a directory that no history has.
+const defaultDirMode = 0o755
+
+// dirAttributes returns what a deleted directory had, or nil: at the time of the restore, or else last.
+func (j *restoring) dirAttributes(path string) *merkle.Attributes {
+	var best *version
+	for _, v := range j.versions[path] {
+		if v.kind == merkle.Dir && (best == nil || !j.at.IsZero() && !v.Time.Before(j.at)) {
+			best = &v
+		}
+	}
+	switch {
+	case best == nil:
+		return nil
+	case best.from != nil:
+		return best.dir
+	}
+	attrs, err := j.Folder.KeptAttributes(best.Kept)
+	if err != nil { // it was trimmed meanwhile
+		return nil
+	}
+	return &attrs
+}
