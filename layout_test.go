@@ -47,7 +47,7 @@ var imports = map[string][]string{
 	"replica/internal/boot":    nil,
 	"replica/internal/crash":   {"beneath", "control", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/flush":   nil,
-	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle"},
+	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/reread":  {"control"},
 
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},

@@ -109,6 +109,10 @@ func (f *Facts) Plan() Plan {
 		return Plan{Entry: f.Place.Agreed}
 	}
 	plan := Merge(f.Path, f.Place.Agreed, f.Told.Entry)
+	if mine := f.Place.Agreed; f.Place.Forked && f.Held == NotHeld && plan == (Plan{Entry: f.Told.Entry}) &&
+		!mine.IsDir() && !merkle.SameContent(mine, plan.Entry) {
+		plan.Copy, plan.CopyPath = mine, ConflictPath(f.Path, mine)
+	}
 	put := f.Place.Put != nil && merkle.SameEntry(f.Place.Put, plan.Copy)
 	if put && plan.Entry != nil && plan.Entry.Version.Token.Compare(plan.Copy.Version.Token) > 0 {
 		return Plan{Entry: plan.Entry} // the script got no answer, and a later lock has put something else

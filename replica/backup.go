@@ -22,6 +22,7 @@ type backupGuard struct {
 	r        *Replica
 	mismatch index.Mismatch
 	synced   int64 // when a peer last had all changes of this node
+	lineage  oldcopy.Lineage
 }
 
 // begin takes over what the last run had not finished.
@@ -32,6 +33,10 @@ func (g *backupGuard) begin(r *Replica, meta index.Meta) {
 // detect compares the folder with the recovered records. It commits the result before it overwrites the evidence.
 func (g *backupGuard) detect(meta index.Meta) error {
 	r := g.r
+	g.lineage = oldcopy.Lineage{Self: r.self, Started: r.stamps.last, Merged: meta.Node.IsZero()}
+	for _, seen := range r.members {
+		g.lineage.Sent = max(g.lineage.Sent, seen.Of(r.self))
+	}
 	found, number := oldcopy.Detect(oldcopy.Start{
 		Root: r.root, Meta: meta, Unclean: r.unclean, NewRoot: r.folder.NewRoot, Files: r.tree.Root().Files,
 		Recorded: func(yield func(string, index.Disk) bool) {
@@ -93,6 +98,15 @@ func (g *backupGuard) write(number uint64, meta *index.Meta) bool {
 		g.r.log.Debug("the generation of the folder cannot be written", "cause", err)
 	}
 	return err == nil
+}
+
+// forked reports whether theirs comes from a clone of this node, and was made without mine.
+func (g *backupGuard) forked(mine, theirs *merkle.Entry) bool {
+	var lost merkle.Stamp
+	if c := g.r.crash.Saved(); c != nil {
+		lost = c.Reserved
+	}
+	return g.lineage.Forked(mine, theirs, lost)
 }
 
 // judging reports whether each path that the scan finds has to be judged.

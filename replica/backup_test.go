@@ -213,3 +213,41 @@ func TestWorkThatIsNoBackup(t *testing.T) {
 	delete(want, "new")
 	holds(t, want, s.a, s.b)
 }
+
+// A machine and its clone are used by turns, and each edits the same file. Both edits stay in the folder.
+func TestCloneUsedByTurns(t *testing.T) {
+	t.Parallel()
+	for _, early := range []bool{false, true} {
+		t.Run(fmt.Sprint("the offline edit is published first: ", early), func(t *testing.T) {
+			t.Parallel()
+			s := newBackupScene(t)
+			s.shell(`mkdir "$saved/off"; cp -a "$dir" "$saved/off/folder"; cp -a "$state" "$saved/off/state"`)
+			changeMachines := func() {
+				s.shell(`cd "$saved"; mv off on; mkdir off; mv "$dir" off/folder; mv "$state" off/state
+					mv on/folder "$dir"; mv on/state "$state"; rmdir on`)
+			}
+			s.a.write("report", "offline")
+			if early {
+				s.a.start()
+				s.a.flushed()
+				s.stop()
+			}
+			changeMachines()
+			s.start()
+			until(t, "in sync", func() bool { return s.a.status().State == "in sync" })
+			s.a.write("report", "online")
+			until(t, "the edit is sent", func() bool { return s.b.tree()["report"] == "online" })
+			s.stop()
+			changeMachines()
+			s.start()
+			eventually(t, "both edits", func() string {
+				got := s.b.tree()
+				if c := got.copies(); len(c) == 1 && (got["report"]+got[c[0]] == "onlineoffline" || got["report"]+got[c[0]] == "offlineonline") {
+					return ""
+				}
+				return fmt.Sprint(got)
+			})
+			converged(t, s.a, s.b)
+		})
+	}
+}

@@ -363,7 +363,10 @@ func (r *Replica) hasSeen(p *peer) {
 	r.seen = r.seen.Join(p.seen)
 	r.countOwn()
 	r.advanceHorizon()
-	if r.crash.Saved() != nil && !r.busy(scanning|unsent|arriving) && r.crash.Settle(r.hasAllOfMembers(), r.horizon) {
+	if l := &r.backups.lineage; !l.Merged {
+		l.Merged = r.hasAllOfMembers()
+	}
+	if r.crash.Saved() != nil && r.reread.Len() == 0 && !r.busy(scanning|unsent|arriving) && r.crash.Settle(r.hasAllOfMembers(), r.horizon) {
 		r.commit.later()
 	}
 }

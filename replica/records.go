@@ -78,6 +78,9 @@ func (r *Replica) load() error {
 	r.othersKnow, r.interrupted = r.stamps.last, !meta.Clean
 	r.unclean = !meta.Clean && !meta.Node.IsZero() && meta.Boot != r.o.BootID
 	r.before, r.commit.gathered = meta.Boot, meta.Written
+	if r.unclean {
+		r.stamps.abovePowerLoss()
+	}
 	r.reread.begin(meta, r.unclean)
 	r.backups.begin(r, meta)
 	r.crash = crash.New(r.self, r.root, r.log, meta.Crash)

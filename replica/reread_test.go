@@ -204,3 +204,30 @@ func TestRereadContinuesAfterARestart(t *testing.T) {
 	}
 	a.start()
 }
+
+// Zeros that the re-read finds are crash debris, like those that the first scan finds.
+func TestRereadFindsDebris(t *testing.T) {
+	t.Parallel()
+	base := tree{"f": "content", "g": "g"}
+	a, b, w := afterPowerLoss(t, base)
+	a.overwriteUnseen("f", strings.Repeat("\x00", len(base["f"])))
+	release := make(chan struct{})
+	a.on("reread.open", func() error {
+		select {
+		case <-release:
+		case <-a.replica().ctx.Done():
+		}
+		return nil
+	})
+	a.start()
+	w.restore()
+	a.flushed()
+	b.write("h", "h")
+	until(t, "the peer has had the same tree", func() (equal bool) {
+		a.inLoop(func(r *Replica) { equal = r.tree.Get("h") != nil && r.seen.Covers(r.tree.Get("h").Version.Vector) })
+		return equal
+	})
+	close(release)
+	base["h"] = "h"
+	holds(t, base, a, b)
+}

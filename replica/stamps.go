@@ -72,6 +72,14 @@ func (s *stamps) above(seen merkle.Stamp) {
 	}
 }
 
+// abovePowerLoss makes the next stamp depend on the time, also while the mark is ahead of the clock: a backup that is
+// restored twice must not issue the same stamps twice.
+func (s *stamps) abovePowerLoss() {
+	if now := merkle.Stamp(max(0, s.clock().UnixMicro())); s.reserved > now {
+		s.above(now + reserveAhead)
+	}
+}
+
 // The file of a node's last stamp holds the reserved mark and the stamp, as two big-endian numbers of 64 bits. It is
 // valid while the index has the same mark. A release that does not know the file reserves a new mark before it issues a
 // stamp.

@@ -1,0 +1,47 @@
+package oldcopy
+
+import (
+	"slices"
+
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// A Lineage protects the edits of a node that has a clone, or whose whole machine was restored. Folder and state then
+// match, so nothing shows it. But both lines of work issue stamps under one ID, and by their vectors the later edit of
+// a file has seen the earlier one.
+type Lineage struct {
+	Self    merkle.NodeID
+	Started merkle.Stamp // the last stamp of the earlier runs
+	Sent    merkle.Stamp // at the start, a peer was known to have this node's versions up to here
+	Merged  bool         // all members have had the same tree as this node since the start
+}
+
+// Mark returns e, this node's new version after old, with a gap for the stamps that a clone may have issued in between.
+// A peer that has a version from that gap keeps it as a conflict copy. old may be nil.
+func (l *Lineage) Mark(e, old *merkle.Entry, horizon merkle.Vector) *merkle.Entry {
+	after := horizon.Of(l.Self) // this node has seen the deletions up to there
+	if old != nil {
+		after = old.Version.Vector.Of(l.Self)
+	}
+	if l.Merged || after > l.Started || after+1 >= e.Version.Stamp {
+		return e
+	}
+	var d merkle.Doubt
+	if e.Version.Doubt != nil {
+		d = *e.Version.Doubt
+	}
+	d.Gaps = append(slices.Clip(d.Gaps), merkle.Gap{Node: l.Self, After: after, Last: e.Version.Stamp - 1})
+	return reconcile.WithDoubt(e, d)
+}
+
+// Forked reports whether theirs builds on a clone's version, and no peer is known to have got the content of mine.
+// lost is the greatest stamp that this very node may have issued and lost in a crash.
+func (l *Lineage) Forked(mine, theirs *merkle.Entry, lost merkle.Stamp) bool {
+	if l.Merged || !mine.Live() {
+		return false
+	}
+	origin := mine.Version.Origin()
+	return origin.Node == l.Self && origin.Stamp > l.Sent &&
+		theirs.Version.Vector.Of(l.Self) > max(mine.Version.Vector.Of(l.Self), lost)
+}
