@@ -118,6 +118,9 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	end()
 	disk.Looked = lookedAfter(before)
 	r.leftNow(&disk, now)
+	if h := r.at(path).held; h != nil && h.kind == heldSuspect && !h.debris && p.in.own {
+		keepUsersMetadata(r, temp, path)
+	}
 	r.setDisk(path, disk, p.in.fetched)
 	r.linkedTo(p, disk)
 	r.keepDisplaced(p, temp, have)
@@ -394,4 +397,22 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 		r.look(q, false)
 	}
 	return nil
+}
+
+// keepUsersMetadata gives a repaired file the mode and the attributes that a user has set on the damaged one, which is
+// at temp. The event of that makes them a change like any other.
+func keepUsersMetadata(r *Replica, temp, path string) {
+	recorded, damaged := r.diskAt(path), r.diskNow(temp)
+	if recorded.Kind != merkle.File || damaged.Kind != merkle.File || damaged.MTime != recorded.MTime ||
+		damaged.Mode == recorded.Mode && damaged.XattrHash == recorded.XattrHash {
+		return
+	}
+	r.ownWrites.Drop(path)
+	list, _, err := r.root.Xattrs(temp)
+	if err == nil {
+		_, err = r.root.SetXattrs("apply.xattrs", path, list)
+	}
+	if err = errors.Join(err, r.root.Chmod("apply.chmod", path, damaged.Mode)); err != nil {
+		r.log.Warn("the repaired file has its earlier mode or attributes", "path", path, "cause", err)
+	}
 }
