@@ -87,6 +87,10 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 
 // implyDir makes a directory of which only what lies in it is known.
 func (r *Replica) implyDir(dir string) error {
+	// After a kill it must not pass for a user's: it would be published, and replace the attributes of the real one.
+	if err := r.appendIntent(index.Intent{Path: dir, Disk: index.Disk{Kind: merkle.Dir}}); err != nil {
+		return err
+	}
 	err := r.inWritable(dir, func() error { return r.root.Mkdir("apply.mkdir", dir, defaultDirMode) })
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -107,7 +111,7 @@ func (r *Replica) implyDir(dir string) error {
 	r.setDisk(dir, disk, nil)
 	r.passGroup(dir, nil)
 	r.paths.mark(dir, lingering)
-	_ = r.writeDown() // after a kill it would pass for one that a user has made
+	_ = r.writeDown() // with its attributes
 	return nil
 }
 

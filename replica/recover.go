@@ -74,7 +74,14 @@ func (r *Replica) whereNow(path string, later []index.Intent) string {
 
 // recoverIntent takes over what one intent tells; later are those that came after it.
 func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
-	if folder.Allowed(i.Path) != nil || i.Entry == nil {
+	if folder.Allowed(i.Path) != nil {
+		return nil
+	}
+	if i.Entry == nil {
+		implied := i.Disk.Kind == merkle.Dir && r.leftAt(i.Path).Kind == 0 && !r.tree.Get(i.Path).Live()
+		if implied && r.diskNow(i.Path).Kind == merkle.Dir {
+			r.setDisk(i.Path, r.diskNow(i.Path), nil)
+		}
 		return nil
 	}
 	if i.Batch { // a power cut may have taken the intent of its own swap
