@@ -38,8 +38,9 @@ func (r *Recovery) Begin(last index.Meta, floor merkle.Stamp) {
 	if r.crash != nil {
 		c.Committed = r.crash.Committed
 	}
-	// A folder that was made after its index was written is a backup. What it lacks was not lost by this disk.
-	if born, _ := r.root.Born(folder.StateDir); born > last.Written {
+	// A folder that was made after its index was written is a backup. What it lacks was not lost by this disk. That
+	// holds for a later crash too, until the node has caught up.
+	if born, _ := r.root.Born(folder.StateDir); born > last.Written || r.crash != nil && r.crash.Reserved == 0 {
 		c.Reserved = 0
 	}
 	r.crash = c
