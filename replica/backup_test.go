@@ -229,7 +229,7 @@ func TestCloneUsedByTurns(t *testing.T) {
 			s.a.write("report", "offline")
 			if early {
 				s.a.start()
-				s.a.flushed()
+				settled(t, s.a)
 				s.stop()
 			}
 			changeMachines()
@@ -247,7 +247,7 @@ func TestCloneUsedByTurns(t *testing.T) {
 				}
 				return fmt.Sprint(got)
 			})
-			converged(t, s.a, s.b)
+			sameFolders(t, s.a, s.b)
 		})
 	}
 }

@@ -221,7 +221,7 @@ func TestRereadFindsDebris(t *testing.T) {
 	})
 	a.start()
 	w.restore()
-	a.flushed()
+	settled(t, a)
 	b.write("h", "h")
 	until(t, "the peer has had the same tree", func() (equal bool) {
 		a.inLoop(func(r *Replica) { equal = r.tree.Get("h") != nil && r.seen.Covers(r.tree.Get("h").Version.Vector) })
