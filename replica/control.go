@@ -163,7 +163,7 @@ func (r *Replica) peerList(network []control.Peer, state merkle.Hash) []control.
 		c := &out[at]
 		c.State, c.Name, c.Error = "connected", p.name, ""
 		c.RTTMillis = float64(p.link.RTT().Microseconds()) / 1000
-		c.ClockAheadSeconds = int64(p.skew.Much(time.Now()).Seconds())
+		c.ClockAheadSeconds = int64(p.skew.Much(time.Now()).Round(time.Second).Seconds())
 		c.ToSend, c.ToReceive = r.workFor(p)
 		c.SendsOnly, c.Witness = p.deaf, r.isWitness(p.id)
 		equal := p.root == state || (p.deaf && p.caught == p.root) || (r.o.Mode == Send && p.equal)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -176,12 +177,19 @@ func (k *Keeper) giveWay(ctx context.Context, n need) {
 	if n.quota {
 		free = 0
 	}
-	if n.bytes == 0 && (free >= reserve || k.enough > 0 && free >= k.enough-k.enough/16) {
-		return
+	if n.bytes == 0 {
+		if free < reserve {
+			free += k.downloading()
+		}
+		if free >= reserve || k.enough > 0 && free >= k.enough-k.enough/16 {
+			return
+		}
 	}
 	lack := shortfall(free, k.measure().Bytes, n.bytes, reserve)
 	if lack <= 0 {
-		k.enough = max(free, 1)
+		if n.bytes == 0 {
+			k.enough = max(free, 1)
+		}
 		return
 	}
 	freed, err := k.folder.FreeHistory(ctx, time.Now(), lack)
@@ -193,13 +201,25 @@ func (k *Keeper) giveWay(ctx context.Context, n need) {
 	}
 }
 
+// downloading returns the size of the files that are being fetched. One of them may fill the disk and still not fit, and
+// the history must not go for that. If it does fit, Failed makes room.
+func (k *Keeper) downloading() (bytes int64) {
+	stats, _ := k.folder.Root.StatDir(folder.TmpDir) // what cannot be listed counts as used
+	for _, s := range stats {
+		if s.Err == nil && strings.HasSuffix(s.Name, folder.Partial) && time.Since(time.Unix(0, s.Info.CTime)) < time.Minute {
+			bytes += s.Info.Size
+		}
+	}
+	return bytes
+}
+
 // shortfall returns how many bytes a history of some size is to give up, so that a file of need bytes fits and the
 // reserve stays free. Where other files leave less than the reserve, the history may still take half of what they leave.
 // It gives up nothing for a file that would not fit anyway.
 func shortfall(free, size, need, reserve int64) int64 {
 	room := free + size
 	if need > room {
-		need = 0
+		return 0
 	}
 	return need + min(reserve, (room-need)/2) - free
 }

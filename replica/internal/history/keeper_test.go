@@ -79,7 +79,7 @@ func TestShortfall(t *testing.T) {
 		"the disk is full":               {0, 20, 0, 10},
 		"a file needs space":             {150, 900, 300, 250},
 		"a file needs nearly all":        {50, 900, 940, 895},
-		"a file would not fit in anyway": {150, 900, 2000, -50},
+		"a file would not fit in anyway": {150, 900, 2000, 0},
 	} {
 		if got := shortfall(row.free, row.size, row.need, 100); got != row.want {
 			t.Errorf("%s: got %d, want %d", name, got, row.want)
@@ -101,6 +101,15 @@ func TestGivingWayTakesTheOldest(t *testing.T) {
 	k.giveWay(t.Context(), need{})
 	wantKept(t, fo, "with 400 bytes free", "a", "b", "c", "d", "e", "linked")
 	others = 300
+	part := filepath.Join(fo.Root.Name(), fo.TempName()+folder.Partial)
+	if err := os.WriteFile(part, make([]byte, others), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	k.giveWay(t.Context(), need{})
+	wantKept(t, fo, "while a download takes the space", "a", "b", "c", "d", "e", "linked")
+	if err := os.Remove(part); err != nil {
+		t.Fatal(err)
+	}
 	k.giveWay(t.Context(), need{})
 	wantKept(t, fo, "with 100 bytes free", "b", "c", "d", "linked")
 	k.giveWay(t.Context(), need{bytes: 5000})
