@@ -3,6 +3,7 @@ package beneath
 import (
 	"bytes"
 	"encoding/binary"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -232,4 +233,11 @@ func blockSize(st *unix.Statfs_t) uint64 {
 
 func inMemory(st *unix.Statfs_t) bool {
 	return uint32(st.Type) == unix.TMPFS_MAGIC || uint32(st.Type) == unix.RAMFS_MAGIC
+}
+
+// StartWriting asks the disk to write what is unwritten of a file, and does not wait for that. It is only a hint.
+func StartWriting(f *os.File) {
+	if conn, err := f.SyscallConn(); err == nil {
+		_ = conn.Control(func(fd uintptr) { _ = unix.SyncFileRange(int(fd), 0, 0, unix.SYNC_FILE_RANGE_WRITE) })
+	}
 }

@@ -70,3 +70,6 @@ func freeBytes(st *unix.Statfs_t) uint64 {
 func inMemory(st *unix.Statfs_t) bool { return unix.ByteSliceToString(st.Fstypename[:]) == "tmpfs" }
 
 func blockSize(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }
+
+// StartWriting is a hint that only Linux takes.
+func StartWriting(*os.File) {}

@@ -2,6 +2,8 @@ package replica
 
 import (
 	"context"
+	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/index"
 	"resonate/reconcile"
 )
 
@@ -252,5 +255,42 @@ func TestEditOfDebris(t *testing.T) {
 	w.restore()
 	if d := withCopies(sameFolders(t, a, b)).diff(tree{"f": "written since", "f.conflict": "agreed", "g": "g"}); d != "" {
 		t.Error(d)
+	}
+}
+
+// TestSuspectsOfEarlierReleases opens an index as deaa920 and 291c22e leave it when they are killed after a crash. They
+// mark all that differs as suspect, and a record loses its inode if the file is known to be damaged or newly put.
+func TestSuspectsOfEarlierReleases(t *testing.T) {
+	t.Parallel()
+	files := tree{"edited": "old", "deleted": "old", "empty": "old", "torn": "old", "same": "old"}
+	a, b, w := crashed(t, files)
+	a.write("edited", "a day's work")
+	a.remove("deleted")
+	a.write("new", "new")
+	a.spoil("empty", "")
+	a.spoil("torn", "olx")
+	x, err := index.Open(filepath.Join(a.replica().State(), "index.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	changes := []index.Change{{Path: "new", Record: &index.Record{Suspect: true}}}
+	err = x.Load(func(path string, rec index.Record) error {
+		rec.Entry, rec.Suspect, rec.Disk.Checked = new(*rec.Entry), true, time.Now().UnixNano()
+		if path == "torn" {
+			rec.Disk.Inode = 0
+		}
+		changes = append(changes, index.Change{Path: path, Record: &rec, KeepBlocks: true})
+		return nil
+	})
+	m := x.Meta()
+	old := &index.Meta{Node: m.Node, Boot: a.o.BootID, Reserved: m.Reserved, Seen: m.Seen, Horizon: m.Horizon, Members: m.Members}
+	if err := errors.Join(err, x.Commit(changes, old), x.Close()); err != nil {
+		t.Fatal(err)
+	}
+	a.start()
+	w.restore()
+	holds(t, tree{"edited": "a day's work", "new": "new", "empty": "old", "torn": "old", "same": "old"}, a, b)
+	if held := a.status().Held; len(held) > 0 {
+		t.Errorf("held: got %+v, want nothing", held)
 	}
 }

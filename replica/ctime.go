@@ -66,6 +66,11 @@ func (r *Replica) doubtBelow(dir string) {
 	r.vouching.unseen[dir] = true
 }
 
+// eventsMissing reports whether a scan that makes up for lost events is still to end.
+func (v *vouching) eventsMissing(scanning bool) bool {
+	return scanning && (len(v.unseen) > 0 || v.doubtful != nil)
+}
+
 // scanDoubts makes the scan of dir, which begins now, read the files that may have changed without an event.
 func (r *Replica) scanDoubts(dir string) {
 	covers := folder.Below(dir)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/flush"
 )
@@ -45,7 +45,7 @@ func newFlusher(r *Replica) *flush.Flusher {
 // and is synced with its directory.
 func (in *incoming) toFlush() []string {
 	switch {
-	case in.temp == "" || folder.IsPatched(in.temp): // a patch has synced its file
+	case in.temp == "":
 		return nil
 	case in.disk.Kind == merkle.Symlink:
 		dir, _ := merkle.SplitPath(in.temp)
@@ -94,4 +94,30 @@ func (a *applying) expireFlushes() {
 		in.durability = flushNow
 	}
 	a.justFlushed = nil
+}
+
+// afterIntent has the loop run put when an intent is on the disk, and returns the outcome. It is for other goroutines.
+func afterIntent(r *Replica, i index.Intent, put func() error) error {
+	outcome := make(chan error, 1)
+	ended := func(err error) {
+		if err == nil {
+			err = put()
+		}
+		outcome <- err
+	}
+	r.post(func() {
+		if r.flusher == nil {
+			ended(nil)
+		} else if err := r.appendIntent(i); err != nil {
+			ended(err)
+		} else {
+			r.flusher.Add(flush.Request{Done: ended})
+		}
+	})
+	select {
+	case err := <-outcome:
+		return err
+	case <-r.ended:
+		return ErrStopped
+	}
 }

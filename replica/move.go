@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -20,7 +19,8 @@ type operation struct {
 	from, to     string      // to "": deleted
 	state, stood merkle.Hash // of the subtrees at from and to, before it
 	by           reconcile.Author
-	entries      int // how many live ones it was about, once it is done
+	entries      int           // how many live ones it was about, once it is done
+	flushed      *index.Intent // of a peer's operation: what is on the disk of it already; nil: nothing
 }
 
 func (o *operation) message(seq uint64) syncproto.Message {
@@ -269,7 +269,8 @@ func (r *Replica) handleMove(p *peer, m *syncproto.Move) error {
 	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {
 		return err
 	}
-	op := &operation{from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
+	op := operationOf(p, m)
+	op.flushed = p.operations.current
 	if !r.derivable(op) || !r.move(op) {
 		r.send(p, &syncproto.Expand{Seq: m.Seq})
 		return nil
@@ -320,12 +321,8 @@ func (r *Replica) move(op *operation) bool {
 	if err != nil || folder.KindOf(info.Kind) != rec.disk().Kind || info.Inode != rec.disk().Inode {
 		return false
 	}
-	e := reconcile.Moved(r.tree.Get(op.from), r.tree.Get(op.to), op.by)
-	intent := index.Intent{Path: op.to, Entry: e, Disk: rec.disk(), From: op.from}
-	if r.respells(op) {
-		intent.Temp = r.folder.TempName()
-	}
-	if err := cmp.Or(r.appendIntent(intent), r.flusher.Now()); err != nil {
+	intent, err := op.intend(r)
+	if err != nil {
 		return r.notDoneAsOne(op, err)
 	}
 	r.forgetOwnWrites(op.from)
@@ -340,7 +337,7 @@ func (r *Replica) move(op *operation) bool {
 	}
 	op.entries = r.relocate(op.from, op.to, op.by)
 	r.touchedHere(op.to, info)
-	r.noteStamps(e.Version.Vector)
+	r.noteStamps(intent.Entry.Version.Vector)
 	for _, d := range []string{op.from, op.to} {
 		if dir, _ := merkle.SplitPath(d); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 {
 			r.paths.mark(dir, mtimeDue)

@@ -101,6 +101,10 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 	if err := r.watcher.Flush(ctx); err != nil {
 		return err
 	}
+	// If events were lost, only the scan that follows finds the changes.
+	if err := r.await(ctx, func() bool { return !r.vouching.eventsMissing(r.scans > 0) }); err != nil {
+		return err
+	}
 	most := leastToRead
 	if err := r.do(ctx, func() {
 		for path, h := range r.paths.hashings() {

@@ -39,11 +39,9 @@ func (r *Replica) mayPatch(in *incoming) bool {
 func (r *Replica) patch(in *incoming, j *transfer.Job) {
 	in.fetching = true
 	r.workers.Go(func() {
-		err := r.folder.MakePatch(r.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) (err error) {
-			if stopped := r.do(r.ctx, func() { err = r.putPatched(in, j, temp, disk) }); stopped != nil {
-				return stopped
-			}
-			return err
+		err := r.folder.MakePatch(r.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) error {
+			i := index.Intent{Path: j.Path, Entry: j.Entry, Disk: disk, Temp: temp}
+			return afterIntent(r, i, func() error { return r.putPatched(in, j, temp, disk) })
 		})
 		r.post(func() {
 			if err != nil {
@@ -65,7 +63,9 @@ func (r *Replica) putPatched(in *incoming, j *transfer.Job, temp string, disk in
 	busy := in.busy
 	in.fetching, in.temp, in.disk, in.fetched = false, temp, disk, j.Blocks
 	in.busy = time.Time{} // a file that somebody goes on writing to is no base
-	if err := r.applyPatched(in); err != nil {
+	in.durability = flushed
+	err = r.applyPatched(in)
+	if in.durability = flushNow; err != nil {
 		in.fetching, in.temp, in.busy = true, "", busy // until the patch is undone
 		return err
 	}
@@ -78,7 +78,6 @@ func (r *Replica) putPatched(in *incoming, j *transfer.Job, temp string, disk in
 func (r *Replica) applyPatched(in *incoming) error {
 	now := time.Now()
 	f := r.facts(in.path, r.at(in.path), now)
-	f.Told.Overtaken = false // the later version is patched from this one
 	s := r.decide(&f, now)
 	if s.Do != reconcile.DoPut || s.Plan.Copy != nil || !merkle.SameEntry(s.Plan.Entry, in.theirs) {
 		return errChangedHere

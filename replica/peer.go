@@ -73,6 +73,8 @@ type peer struct {
 	history bool // it serves history streams
 	skew    history.Skew
 
+	operations operationQueue // that it has announced
+
 	announcing
 	clear  time.Time              // when all that was to be announced had last been dealt with
 	acks   []uint64               // to be sent
@@ -211,10 +213,7 @@ func (r *Replica) receive(ctx context.Context, p *peer) error {
 			}
 			return err
 		}
-		if err := r.do(ctx, func() { err = r.handle(p, m) }); err != nil {
-			return err
-		}
-		if err != nil {
+		if err := p.operations.deliver(ctx, r, p, m); err != nil {
 			return err
 		}
 	}

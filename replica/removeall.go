@@ -2,11 +2,9 @@ package replica
 
 import (
 	"slices"
-	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
-	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/syncproto"
@@ -69,7 +67,8 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
 	}
-	op := &operation{from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
+	op := operationOf(p, m)
+	op.flushed = p.operations.current
 	if !r.derivable(op) {
 		r.send(p, &syncproto.Expand{Seq: m.Seq})
 		return nil
@@ -105,14 +104,8 @@ func (r *Replica) removeWhole(op *operation) bool {
 		return false
 	}
 	r.unmarkBelow(dir)
-	away := folder.KeptPath(dir, time.Now())
-	intent := index.Intent{
-		Path: dir, Entry: reconcile.Publish(r.tree.Get(dir), nil, op.by), Disk: r.diskAt(dir), Temp: away,
-	}
-	err := r.appendIntent(intent)
-	if err == nil {
-		err = r.flusher.Now()
-	}
+	intent, err := op.intend(r)
+	away := intent.Temp
 	if err == nil {
 		err = r.folder.PrepareKept(away, dir)
 	}

@@ -17,7 +17,7 @@
 //	under the cluster's locks      locks loans barrier rebase bases lockedout absentholder outbatch mounted locknote
 //	undoing what a command did     undo snapshot
 //	sessions with peers            peer exchange seen members announce serveblocks offer sites
-//	what peers have told           incoming advance fetch prefetch twins
+//	what peers have told           incoming operations advance fetch prefetch twins
 //	putting it in place            apply putfile patch putdir inbatch crossdevice deleteddirs temp restore
 //	new directories of peers       build buildwrite buildput
 //	their small files, as one      bundle outbundle inbundle

@@ -90,3 +90,14 @@ func (f file) String() string {
 	}
 	return strings.TrimSpace(fmt.Sprintf("%s %o %s", f.summary(), f.mode.Perm(), f.tag))
 }
+
+// summaries returns the summary of each entry. A conflict copy has the name of its file with ".conflict".
+func summaries(l listing) map[string]string {
+	all := make(map[string]string)
+	for path, f := range l {
+		if path != "" {
+			all[conflictTag.ReplaceAllString(path, ".conflict")] = f.summary()
+		}
+	}
+	return all
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/syncproto"
@@ -18,8 +19,15 @@ func (j *Job) checkList() error {
 	return nil
 }
 
+// writeBehind is after how many bytes the disk is asked to begin writing a file. The flush at its end then has little
+// left to wait for.
+const writeBehind = 4 << 20
+
 // write writes checked data at an offset. All blocks that are fetched or copied into a temporary file go through it.
 func (j *Job) write(data []byte, offset int64) error {
+	if offset/writeBehind != (offset+int64(len(data)))/writeBehind {
+		defer beneath.StartWriting(j.file)
+	}
 	if j.dense {
 		_, err := j.file.WriteAt(data, offset)
 		return err

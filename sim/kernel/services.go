@@ -138,13 +138,14 @@ func otherServices() map[uintptr]service {
 
 		unix.SYS_UNAME: offer("uname", Looks, nil, (*Kernel).uname),
 
-		unix.SYS_IOCTL:         refuse("ioctl", byFD, unix.ENOTTY),
-		unix.SYS_SENDFILE:      refuse("sendfile", []operand{{1, none}, {0, none}}, unix.EINVAL),
-		unix.SYS_SPLICE:        refuse("splice", []operand{{0, none}, {2, none}}, unix.EINVAL),
-		unix.SYS_EPOLL_CTL:     refuse("epoll_ctl", []operand{{2, none}}, unix.EPERM),
-		unix.SYS_FANOTIFY_INIT: refuse("fanotify_init", nil, unix.ENOSYS),
-		unix.SYS_IOPRIO_GET:    refuse("ioprio_get", nil, unix.ENOSYS),
-		unix.SYS_IOPRIO_SET:    refuse("ioprio_set", nil, unix.ENOSYS),
+		unix.SYS_IOCTL:           refuse("ioctl", byFD, unix.ENOTTY),
+		unix.SYS_SENDFILE:        refuse("sendfile", []operand{{1, none}, {0, none}}, unix.EINVAL),
+		unix.SYS_SPLICE:          refuse("splice", []operand{{0, none}, {2, none}}, unix.EINVAL),
+		unix.SYS_EPOLL_CTL:       refuse("epoll_ctl", []operand{{2, none}}, unix.EPERM),
+		unix.SYS_FANOTIFY_INIT:   refuse("fanotify_init", nil, unix.ENOSYS),
+		unix.SYS_SYNC_FILE_RANGE: refuse("sync_file_range", nil, unix.ENOSYS),
+		unix.SYS_IOPRIO_GET:      refuse("ioprio_get", nil, unix.ENOSYS),
+		unix.SYS_IOPRIO_SET:      refuse("ioprio_set", nil, unix.ENOSYS),
 
 		unix.SYS_SYNC:              guard("sync"),
 		unix.SYS_CHDIR:             guard("chdir", byPath...),

@@ -1,0 +1,109 @@
+package flush
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"runtime"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+)
+
+// A rig is a Flusher whose disk and log count their calls.
+type rig struct {
+	*Flusher
+	posted chan func()
+	slow   chan struct{} // SyncFS waits until it is closed
+	fails  map[string]error
+
+	mu    sync.Mutex
+	calls map[string]int
+	done  map[string]error
+}
+
+type rigLog struct{ *rig }
+
+func (r *rig) call(kind, name string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.calls[kind]++
+	return r.fails[name]
+}
+
+func (r *rig) Sync(path string) error { return r.call("file", path) }
+func (r *rig) SyncFS() error          { <-r.slow; return r.call("all", "all") }
+func (l rigLog) Sync() error          { return l.call("log", "log") }
+func (l rigLog) Generation() uint64   { return 7 }
+
+func newRig(fails map[string]error) *rig {
+	r := &rig{posted: make(chan func(), 8), slow: make(chan struct{}), fails: fails, calls: map[string]int{}, done: map[string]error{}}
+	r.Flusher = New(Options{
+		Disk: r, Log: rigLog{r}, Go: func(f func()) { go f() }, Post: func(f func()) { r.posted <- f },
+		Failed: func() { r.calls["failed"]++ },
+	})
+	return r
+}
+
+func (r *rig) add(paths ...string) {
+	for _, path := range paths {
+		r.Add(Request{Paths: []string{path}, Done: func(err error) { r.done[path] = err }})
+	}
+}
+
+// turn starts what is queued, and takes in the flushes that end.
+func (r *rig) turn() {
+	r.Start()
+	for synctest.Wait(); len(r.posted) > 0; {
+		(<-r.posted)()
+	}
+}
+
+func TestSmallEditPassesALargeGroup(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has syncfs")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(nil)
+		for i := range 100 {
+			r.add(fmt.Sprint(i))
+		}
+		r.turn()
+		r.add("edit")
+		r.turn()
+		if _, done := r.done["edit"]; !done || len(r.done) != 1 || r.Oldest() != 7 {
+			t.Errorf("while syncfs runs: done %v, oldest generation %d; want the edit alone, and 7", r.done, r.Oldest())
+		}
+		close(r.slow)
+		r.turn()
+		if got := []int{len(r.done), r.calls["file"], r.calls["all"], r.calls["log"]}; !slices.Equal(got, []int{101, 1, 1, 2}) {
+			t.Errorf("done, and syncs of files, of all and of the log: got %v, want [101 1 1 2]", got)
+		}
+	})
+}
+
+func TestErrors(t *testing.T) {
+	bad := errors.New("bad")
+	for _, row := range []struct {
+		name   string
+		fails  map[string]error
+		a, b   error
+		failed int
+	}{
+		{"one file", map[string]error{"a": bad}, bad, nil, 0},
+		{"the log", map[string]error{"log": bad}, bad, bad, 0},
+		{"a file that cannot be opened", map[string]error{"a": fs.ErrPermission}, nil, nil, 0},
+		{"syncfs in its place", map[string]error{"a": fs.ErrPermission, "all": bad}, bad, bad, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(row.fails)
+			close(r.slow)
+			r.add("a", "b")
+			r.turn()
+			if len(r.done) != 2 || !errors.Is(r.done["a"], row.a) || !errors.Is(r.done["b"], row.b) || r.calls["failed"] != row.failed {
+				t.Errorf("%s fails: got %v and the calls %v", row.name, r.done, r.calls)
+			}
+		})
+	}
+}

@@ -1,0 +1,133 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/reconcile"
+	"resonate/replica/internal/flush"
+	"resonate/syncproto"
+)
+
+// A peer's move or recursive deletion is carried out when its intent is on the disk. The reader of the session reads on
+// meanwhile, as long as more of these follow, so that a burst of them shares a flush. Any other message waits for them.
+
+// maxOperations is how many operations of one peer may wait for a flush.
+const maxOperations = 1024
+
+// An operationQueue holds these operations in their order.
+type operationQueue struct {
+	waiting []*queuedOperation // the loop's
+	current *index.Intent      // the loop's: the flushed intent of the one that is being carried out, or nil
+
+	unawaited int           // the reader's: how many were added since it last waited
+	last      chan struct{} // the reader's: closed when the last one is done
+}
+
+type queuedOperation struct {
+	message syncproto.Message
+	intent  *index.Intent // nil: none was logged ahead
+	ready   bool
+	done    chan struct{}
+}
+
+// deliver hands a message to the loop. It returns when that is taken in, or queued as an operation.
+func (q *operationQueue) deliver(ctx context.Context, r *Replica, p *peer, m syncproto.Message) (err error) {
+	op := operationOf(p, m)
+	if q.last != nil && (op == nil || q.unawaited == maxOperations) {
+		select {
+		case <-q.last:
+			q.last, q.unawaited = nil, 0
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-r.ended:
+			return ErrStopped
+		}
+	}
+	take := func() { err = r.handle(p, m) }
+	if op != nil {
+		o := &queuedOperation{message: m, done: make(chan struct{})}
+		q.last = o.done
+		q.unawaited++
+		take = func() { q.add(r, p, o, op) }
+	}
+	if stopped := r.do(ctx, take); stopped != nil {
+		return stopped
+	}
+	return err
+}
+
+// operationOf returns the operation that a message is, or nil if it is none or not a valid one.
+func operationOf(p *peer, m syncproto.Message) *operation {
+	switch m := m.(type) {
+	case *syncproto.Move:
+		if folder.Allowed(m.From) == nil && folder.Allowed(m.To) == nil {
+			return &operation{from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
+		}
+	case *syncproto.RemoveAll:
+		if folder.Allowed(m.Path) == nil {
+			return &operation{from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
+		}
+	}
+	return nil
+}
+
+// add queues an operation. One that depends on an earlier one is not known well enough for an intent yet.
+func (q *operationQueue) add(r *Replica, p *peer, o *queuedOperation, op *operation) {
+	q.waiting = append(q.waiting, o)
+	if r.flusher != nil && r.o.Mode != Send && r.derivable(op) {
+		if i := op.intent(r); r.appendIntent(i) == nil {
+			r.flusher.Add(flush.Request{Done: func(err error) {
+				if o.ready = true; err == nil {
+					o.intent = &i
+				}
+				q.run(r, p)
+			}})
+			return
+		}
+	}
+	o.ready = true
+	q.run(r, p)
+}
+
+// run carries out the operations at the front that are ready.
+func (q *operationQueue) run(r *Replica, p *peer) {
+	for len(q.waiting) > 0 && q.waiting[0].ready {
+		o := q.waiting[0]
+		q.waiting, q.current = q.waiting[1:], o.intent
+		if err := r.handle(p, o.message); err != nil {
+			p.cancel(err)
+		}
+		q.current = nil
+		close(o.done)
+	}
+}
+
+// intent returns the intent of an operation that this node can derive.
+func (o *operation) intent(r *Replica) index.Intent {
+	from := r.tree.Get(o.from)
+	if o.to == "" {
+		away := folder.KeptPath(o.from, time.Now())
+		return index.Intent{Path: o.from, Entry: reconcile.Publish(from, nil, o.by), Disk: r.diskAt(o.from), Temp: away}
+	}
+	i := index.Intent{Path: o.to, Entry: reconcile.Moved(from, r.tree.Get(o.to), o.by), Disk: r.leftAt(o.from), From: o.from}
+	if r.respells(o) {
+		i.Temp = r.folder.TempName()
+	}
+	return i
+}
+
+// intend logs the intent of an operation that is about to be carried out, and sees to it that one is on the disk.
+func (o *operation) intend(r *Replica) (index.Intent, error) {
+	i := o.intent(r)
+	ahead := o.flushed != nil && (o.flushed.Temp == "") == (i.Temp == "")
+	if ahead {
+		i.Temp = o.flushed.Temp
+	}
+	if err := r.appendIntent(i); err != nil || ahead {
+		return i, err
+	}
+	return i, r.flusher.Now()
+}
