@@ -23,6 +23,7 @@ type ownFile struct {
 	size, mtime, ctime int64
 	mode               uint32
 	racy               bool
+	renamed            int64 // its ctime after the rename that put it in place; 0: not known
 }
 
 // maxOwn is how many files a generation has; there are two.
@@ -36,13 +37,25 @@ func (o *OwnWrites) Add(path string, disk index.Disk, racy bool) {
 	if o.now == nil || len(o.now) >= maxOwn {
 		o.old, o.now = o.now, make(map[string]ownFile)
 	}
-	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.CTime, disk.Mode, racy}
+	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.CTime, disk.Mode, racy, 0}
+}
+
+// Renamed notes the ctime that a file has got by its rename to path. With another one, a user has moved it away and
+// back, and may have changed its attributes under the other name.
+func (o *OwnWrites) Renamed(path string, ctime int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if f, ok := o.now[path]; ok {
+		f.renamed = ctime
+		o.now[path] = f
+	}
 }
 
 // Has tells the watcher whether the file at path is still the one that the daemon put there.
 func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
 	f, ok := o.at(path)
-	return ok && f.is(inode, fi)
+	st, _ := fi.Sys().(*syscall.Stat_t)
+	return ok && f.is(inode, fi) && (f.renamed == 0 || st == nil || f.renamed == ctimeOf(st))
 }
 
 // Untouched is Has for a file in a directory that was not watched until now. No event tells of new attributes there, so

@@ -71,6 +71,7 @@ func (r *Replica) putNew(p *putting) error {
 		return err
 	}
 	p.in.temp = ""
+	r.ownWrites.Renamed(p.in.path, now.CTime)
 	disk.Looked = lookedAfter(before)
 	r.leftNow(&disk, now)
 	r.setDisk(p.in.path, disk, p.in.fetched)
@@ -113,6 +114,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 		return errors.Join(err, r.undoSwap(p, temp, disk))
 	}
 	p.in.temp = ""
+	r.ownWrites.Renamed(path, now.CTime)
 	end := r.vouchForAll()
 	r.lookAtOtherNames(path)
 	end()
