@@ -50,7 +50,8 @@ func (fo *Folder) CopyKept(ctx context.Context, k control.Kept, temp string) err
 	return err
 }
 
-// openKept opens a kept file. It updates k.File, because a version may have been thinned or patched since it was listed.
+// openKept opens a kept file. It updates k.File, because a version may have been thinned or patched since it was
+// listed.
 func (fo *Folder) openKept(k *control.Kept) (*os.File, error) {
 	f, err := fo.Root.OpenFile(k.File)
 	if err != nil && isDifference(differencePath(k.File)) {

@@ -12,8 +12,8 @@ import (
 	"resonate/control"
 )
 
-// A name that is too long to take a time is shortened in the history (KeptName). A note beside the version has the whole
-// name. Its own name ends with N in place of Z, so that no release takes it for a version.
+// A name that is too long to take a time is shortened in the history (KeptName). A note beside the version has the
+// whole name. Its own name ends with N in place of Z, so that no release takes it for a version.
 
 // shortened matches the end of a shortened name.
 var shortened = regexp.MustCompile(keptMark + `[0-9a-f]{16}$`)
@@ -50,7 +50,8 @@ func (fo *Folder) dropName(kept string) error {
 	return IgnoreMissing(fo.Root.Remove("history.name", notePath(kept)))
 }
 
-// notedName returns the name in the note of a kept file, or "" if it has no valid one. base is its name without the time.
+// notedName returns the name in the note of a kept file, or "" if it has no valid one. base is its name without the
+// time.
 func (fo *Folder) notedName(kept, base string) string {
 	name, err := readSmall(fo.Root, notePath(kept))
 	if err != nil || KeptName(name) != base || beneath.Valid(name) != nil || strings.Contains(name, "/") {

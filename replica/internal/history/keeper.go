@@ -201,8 +201,8 @@ func (k *Keeper) giveWay(ctx context.Context, n need) {
 	}
 }
 
-// downloading returns the size of the files that are being fetched. One of them may fill the disk and still not fit, and
-// the history must not go for that. If it does fit, Failed makes room.
+// downloading returns the size of the files that are being fetched. One of them may fill the disk and still not fit,
+// and the history must not go for that. If it does fit, Failed makes room.
 func (k *Keeper) downloading() (bytes int64) {
 	stats, _ := k.folder.Root.StatDir(folder.TmpDir) // what cannot be listed counts as used
 	for _, s := range stats {
@@ -214,8 +214,8 @@ func (k *Keeper) downloading() (bytes int64) {
 }
 
 // shortfall returns how many bytes a history of some size is to give up, so that a file of need bytes fits and the
-// reserve stays free. Where other files leave less than the reserve, the history may still take half of what they leave.
-// It gives up nothing for a file that would not fit anyway.
+// reserve stays free. Where other files leave less than the reserve, the history may still take half of what they
+// leave. It gives up nothing for a file that would not fit anyway.
 func shortfall(free, size, need, reserve int64) int64 {
 	room := free + size
 	if need > room {

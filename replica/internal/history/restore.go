@@ -73,8 +73,8 @@ func (r *Restorer) Restore(ctx context.Context, p string, at time.Time) (control
 	return job.run(ctx, c.asOf(at))
 }
 
-// refuseUnsent fails if the change that a restore of p would undo has not reached the peers. Then no history has what it
-// has replaced.
+// refuseUnsent fails if the change that a restore of p would undo has not reached the peers. Then no history has what
+// it has replaced.
 func refuseUnsent(p string, unsent []Unsent) error {
 	for _, u := range unsent {
 		cause, remedy := "its last change is not sent yet", "see why: resonate why; then try again, or choose a version with -at"
