@@ -61,11 +61,12 @@ report() {
 		--jsonfile "$(mktemp "$work/tests.XXXXXX")" --raw-command -- "$@" -count=1 -json
 }
 
-# level LEVEL FLAG...: runs the tests that are marked as e2e or soak, and no others.
+# level LEVEL FLAG...: runs the tests that are marked as e2e or soak, and no others. Their files are on a disk: see
+# InMemory in internal/level.
 level() {
 	local level=$1 list
 	shift
 	list=$(.ci/levels "$level") || return
-	report go test -vet=off -tags "$level" -timeout 60m -run "^($(cut -d' ' -f2 <<<"$list" | paste -sd'|'))\$" "$@" \
-		$(cut -d' ' -f1 <<<"$list" | uniq)
+	TMPDIR=${TMPDIR:-/tmp} report go test -vet=off -tags "$level" -timeout 60m \
+		-run "^($(cut -d' ' -f2 <<<"$list" | paste -sd'|'))\$" "$@" $(cut -d' ' -f1 <<<"$list" | uniq)
 }

@@ -12,6 +12,9 @@ import (
 // TestShortCutsKeepHashes changes a tree in runs of neighbours, and sums and compacts it in between. Its root must be
 // that of a tree which got only the last entries.
 func TestShortCutsKeepHashes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	random := rand.New(rand.NewPCG(1, 2))
 	dirs := []string{"", "a", "a/b", "a/b/c", "d"}
 	var tree Tree

@@ -104,6 +104,9 @@ func edit(r *rand.Rand, m model, n int) model {
 }
 
 func TestDiffOfRandomTrees(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	r := rand.New(rand.NewPCG(11, 11))
 	for range 25 {
 		base := randomModel(r, r.IntN(800))

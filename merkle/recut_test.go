@@ -21,6 +21,9 @@ func (c *counted) ReadAt(p []byte, at int64) (int, error) {
 
 // TestRecut changes a file again and again, and compares what is cut anew with what is cut as a whole.
 func TestRecut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	t.Parallel()
 	random, source := rand.New(rand.NewPCG(1, 2)), rand.NewChaCha8([32]byte{1})
 	noise := func(n int) []byte {

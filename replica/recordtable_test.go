@@ -10,6 +10,9 @@ import (
 
 // TestRecordTable does random things to a table and its tree, and compares it with a map after each.
 func TestRecordTable(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for seconds in one goroutine")
+	}
 	var s state
 	random, want := rand.New(rand.NewPCG(1, 2)), make(map[string]int64)
 	paths := []string{"a", "a/b", "a/b/c", "d"}

@@ -21,7 +21,7 @@ func Parallel(n int) {
 
 // InMemory puts the temporary directories of the package's tests on tmpfs, unless TMPDIR is set or there is too little
 // room. TestMain calls it where nodes sync their file system: on a disk they would wait for all that other programs
-// write. .ci/run sets TMPDIR for one of its runs, so these tests meet a real disk too.
+// write. CI sets TMPDIR for the end-to-end tests and the searches, so that nodes meet a real disk too.
 func InMemory() {
 	const dir, room = "/dev/shm", 2 << 30
 	var fs syscall.Statfs_t

@@ -16,10 +16,15 @@ import (
 
 	"go.uber.org/goleak"
 
+	"resonate/internal/level"
 	"resonate/locking"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	level.Parallel(6)
+	level.InMemory()
+	goleak.VerifyTestMain(m)
+}
 
 // A node is a desk of a test, and what runs it.
 type node struct {

@@ -19,9 +19,15 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"resonate/internal/level"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	level.Parallel(6)
+	level.InMemory()
+	goleak.VerifyTestMain(m)
+}
 
 // quick is a pace at which tests do not take long.
 var quick = pace{

@@ -186,6 +186,7 @@ func TestCommandThatEndsLeavesNothing(t *testing.T) {
 
 // TestCommandIsGivenUp: it says nothing, and heeds no SIGTERM.
 func TestCommandIsGivenUp(t *testing.T) {
+	t.Parallel()
 	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, func(n *node) {
 		n.timing.command = 2 * time.Second // in which it has begun, on a busy machine, too
 		n.timing.redial = span{time.Hour, time.Hour}

@@ -16,6 +16,8 @@ import (
 
 	"go.uber.org/goleak"
 	"golang.org/x/crypto/ssh"
+
+	"resonate/internal/level"
 )
 
 // pipeTo is set for a process of this test that is to be what ssh(1) would be: its
@@ -26,6 +28,7 @@ func TestMain(m *testing.M) {
 	if addr := os.Getenv(pipeTo); addr != "" {
 		os.Exit(carry(addr))
 	}
+	level.Parallel(6)
 	if member := os.Getenv(besieged); member != "" {
 		if err := besiege(member); err != nil {
 			fmt.Fprintln(os.Stderr, "besieged:", err)

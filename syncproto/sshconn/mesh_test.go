@@ -94,6 +94,7 @@ func TestRestartReconnects(t *testing.T) {
 // TestRestartBehindDeadConnection: the peer's process was replaced, and nothing
 // told this side that the old connections are dead.
 func TestRestartBehindDeadConnection(t *testing.T) {
+	t.Parallel()
 	small, big := orderedIdentities(t)
 	for name, ids := range map[string][2]*Identity{"greater returns": {small, big}, "smaller returns": {big, small}} {
 		t.Run(name, func(t *testing.T) {

@@ -189,6 +189,7 @@ func testServeErrorIsTold(t *testing.T, end error) {
 }
 
 func TestIdleTraffic(t *testing.T) {
+	t.Parallel()
 	const interval = 500 * time.Millisecond // a busy machine must not look dead
 	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, keepaliveOf(interval)).run(t)
 	p := newProxy(t, a.addr())
@@ -215,6 +216,7 @@ func TestIdleTraffic(t *testing.T) {
 
 // TestOneAsks has who accepted a connection hear the other ask, and ask more and more seldom itself.
 func TestOneAsks(t *testing.T) {
+	t.Parallel()
 	const interval = 500 * time.Millisecond // half of which a busy machine may be late
 	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, keepaliveOf(interval)).run(t)
 	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll, keepaliveOf(interval)).run(t, a.addr())
