@@ -86,6 +86,12 @@ func silent(t testing.TB, nodes ...*node) {
 
 var big = strings.Repeat("a long file, which is not sent along but fetched in blocks. ", 20_000)
 
+// passedOn waits until three nodes in a line have settled, and the outer ones hold the wanted tree.
+func passedOn(t testing.TB, want tree, a, middle, c *node) {
+	t.Helper()
+	settledWith(t, []*node{a, middle, c}, func() string { return differing(want, []*node{a, c}) })
+}
+
 // TestTwinsOnAFoldingDisk has names that are one on the disk of the node in the middle go through it: it has one of them, tells the
 // other, and the third node gets both.
 func TestTwinsOnAFoldingDisk(t *testing.T) {
@@ -109,7 +115,7 @@ func TestTwinsOnAFoldingDisk(t *testing.T) {
 			a, b, c := startNode(t, "a", row.tree), startFolding(t, "b", nil), startNode(t, "c", nil)
 			connect(a, b)
 			connect(b, c)
-			holds(t, row.tree, a, c)
+			passedOn(t, row.tree, a, b, c)
 			eventually(t, "equal trees", func() string {
 				if x, y := a.status().Roots, b.status().Roots; x != y {
 					return "roots differ"
@@ -271,7 +277,7 @@ func TestRefusedNamesAreShelved(t *testing.T) {
 	a, b, c := startNode(t, "a", base), startFolding(t, "b", nil), startNode(t, "c", nil)
 	connect(a, b)
 	connect(b, c)
-	holds(t, base, a, c)
+	passedOn(t, base, a, b, c)
 	b.tells("a:b", true)
 	b.tells("d:", true)
 	until(t, "the rest is there", func() bool { return b.tree().diff(tree{"fine": "fine"}) == "" })
@@ -285,7 +291,7 @@ func TestRefusedNamesAreShelved(t *testing.T) {
 	silent(t, a, b, c)
 	a.write("a:b", "edited")
 	base["a:b"] = "edited"
-	holds(t, base, a, c)
+	passedOn(t, base, a, b, c)
 	a.rename("a:b", "ab")
 	a.rename("d:", "d")
 	holds(t, tree{"ab": "edited", "d/x": "1", "d/y/z": big, "fine": "fine"}, a, b, c)
@@ -325,7 +331,7 @@ func TestShelvedOverARestart(t *testing.T) {
 	holds(t, base, c)
 	connect(a, b)
 	base["foo"], base["FOO"] = "edited by a", "Edited by a"
-	holds(t, base, a, c)
+	passedOn(t, base, a, b, c)
 	silent(t, a, c)
 	for p, content := range b.tree() {
 		if base[p] != content {
