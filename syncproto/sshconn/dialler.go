@@ -182,7 +182,8 @@ func (m *Mesh) note(d *dialler, p PeerState) {
 	if p.State == d.state.State {
 		p.Since = d.state.Since
 	}
-	if p.State == Connecting || p.State == Refused && saysWhy(d.state.Err) && !saysWhy(p.Err) {
+	_, served := errors.AsType[serveError](p.Err) // the peer's reason may have reached serve before its farewell came
+	if p.State == Connecting || p.State == Refused && saysWhy(d.state.Err) && !saysWhy(p.Err) && !served {
 		p.Err = d.state.Err // until it is known better: what a stranger is told says less than what a peer has said
 	}
 	d.state = p

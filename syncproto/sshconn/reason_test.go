@@ -1,0 +1,29 @@
+package sshconn
+
+import (
+	"errors"
+	"testing"
+)
+
+// A peer that refuses a session may give its reason in a farewell, or to the function that serves the session, which
+// returns it. Either replaces an earlier reason; a refusal in the handshake, which has none, does not.
+func TestNewestReasonIsShown(t *testing.T) {
+	earlier := &FarewellError{Reason: "paused", refused: true}
+	for _, row := range []struct {
+		name     string
+		later    error
+		replaces bool
+	}{
+		{"farewell", &FarewellError{Reason: "paused until noon", refused: true}, true},
+		{"returned by serve", serveError{errors.New("paused until noon")}, true},
+		{"handshake", ErrRefused, false},
+	} {
+		m, d := new(Mesh), new(dialler)
+		for _, p := range []PeerState{{State: Refused, Err: earlier}, {State: Connecting}, {State: Refused, Err: row.later}} {
+			m.note(d, p)
+		}
+		if got := d.state.Err; (got == row.later) != row.replaces {
+			t.Errorf("%s: the reason is %q; want it replaced: %v", row.name, got, row.replaces)
+		}
+	}
+}
