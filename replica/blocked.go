@@ -57,6 +57,10 @@ func blocks(r *Replica, path, at string) bool {
 		return overlaps(path)
 	case !r.unreadable(path) || !overlaps(path):
 		return false
+	case path == "lost+found": // of the file system whose root the folder is: only root can read it, and it is no user's
+		return false
+	case path == at && !r.tree.Get(path).Live(): // the wait command reports at once that this path is not synced
+		return false
 	}
 	// An unreadable path has no record. So its problem can outlast a move of its directory, or a new rule above it.
 	_, err := r.root.Lstat(path)

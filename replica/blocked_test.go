@@ -121,3 +121,24 @@ func TestUnreadableBlocksAndPipeDoesNot(t *testing.T) {
 	a.inLoop(func(r *Replica) { retryBlocked(r, time.Now().Add(markerInterval)) })
 	a.isFree()
 }
+
+// The lost+found of a file system blocks nothing, and a wait for a file that was never readable ends at once.
+func TestUnreadableThatDoesNotBlock(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "a", nil)
+	settled(t, a)
+	a.inLoop(func(r *Replica) { // so no event is handled meanwhile
+		for _, row := range []struct {
+			path, at string
+			blocks   bool
+		}{{"lost+found", "", false}, {"secret", "secret", false}, {"secret", "", true}} {
+			if err := os.MkdirAll(a.path(row.path), 0o700); err != nil {
+				t.Error(err)
+			}
+			r.problem(row.path, "permission denied", makeReadable)
+			if err := blockedAt(r, row.at); (err != nil) != row.blocks {
+				t.Errorf("%s is unreadable, and a wait for %q gets %v; want it blocked: %v", row.path, row.at, err, row.blocks)
+			}
+		}
+	})
+}
