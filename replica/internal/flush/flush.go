@@ -15,6 +15,7 @@ import (
 
 const (
 	fewFiles   = 32      // a group of up to so many files is synced file by file
+	editFiles  = 2       // while a bulk flush is under way, no more pass it: each sync of a file commits the journal
 	largeBytes = 8 << 20 // a request of more bytes must not delay a small edit
 	parallel   = 16      // syncs at a time; the file system joins them into one commit of its journal
 )
@@ -78,7 +79,11 @@ func (f *Flusher) Start() {
 	if f == nil {
 		return
 	}
-	if countPaths(f.quick.waiting) > fewFiles {
+	most := fewFiles
+	if f.bulk.running != nil || f.bulk.waiting != nil {
+		most = editFiles
+	}
+	if countPaths(f.quick.waiting) > most {
 		f.bulk.waiting, f.quick.waiting = append(f.bulk.waiting, f.quick.waiting...), nil
 	}
 	f.start(&f.quick)
