@@ -67,6 +67,10 @@ func (c *change) fingerprint() merkle.Hash {
 	return merkle.HashBlock(b)
 }
 
+// needsGaps reports whether a peer may have a save that this node has lost, and no peer has had the same tree since.
+// Moves and recursive deletions are then published path by path: what peers derive from an operation has no gap.
+func needsGaps(r *Replica) bool { return r.crash.Saved() != nil && !r.wasEqual }
+
 // leaveToUser ends the hold on a path that a user has written to. The agreed version does not go in again.
 func (r *Replica) leaveToUser(path string) {
 	r.paths.setHeld(path, nil)

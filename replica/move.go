@@ -167,6 +167,8 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	switch {
 	case c == nil || c.attrs != nil || !e.Live() || folder.Below(from)(to) || folder.Below(to)(from):
 		return false
+	case needsGaps(r) && !r.o.Lazy: // with -lazy, only a move takes along what is not on this disk
+		return false
 	case r.inCommand(from) || r.inCommand(to): // that would be an operation of its own
 		return false
 	case d.Kind != folder.KindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:

@@ -26,7 +26,7 @@ func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*operation
 			}
 		}
 	}
-	if len(gone) < minRemoval {
+	if len(gone) < minRemoval || needsGaps(r) {
 		return nil, nil
 	}
 	inOps = make(map[*change]bool)

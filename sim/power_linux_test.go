@@ -83,6 +83,21 @@ func TestEditOverALostSave(t *testing.T) {
 	})
 }
 
+// TestMoveOverALostSave has the user rename the older file before the daemon runs again. The save must stay.
+func TestMoveOverALostSave(t *testing.T) {
+	const lines = "node A\nnode B\nA: create a old\nagree\nA: save a new\nsleep 30ms\nA: power 1s"
+	afterPowerCuts(t, lines, []string{"old"}, func(c *cluster) string {
+		has := list(c.node("A").dir)["a"].summary()
+		if has == "old" {
+			c.play("A: move a b", "agree")
+			if got := summaries(list(c.node("B").dir)); got["b"] != "old" || got["a.conflict"] != "new" {
+				t.Errorf("got %v, want the old file at its new name, and the lost save as a copy", got)
+			}
+		}
+		return has
+	})
+}
+
 // TestFileThatOnlyAPeerHas cuts the power when a peer has a new file that the disk has not. It gets its name again if
 // the disk has lost it. It must not if it was deleted, as the journal of a database is.
 func TestFileThatOnlyAPeerHas(t *testing.T) {
