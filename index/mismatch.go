@@ -23,6 +23,7 @@ const (
 	OldFolder MismatchKind = iota + 1 // the folder, with resonate's own files in it
 	OldFiles                          // the user's files alone, as it seems
 	OldState                          // the index
+	NewDisk                           // nothing, as it seems: the folder is a current copy
 )
 
 // Undated is Mismatch.Restored for a copy that has not kept the mtimes of its files.

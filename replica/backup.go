@@ -50,7 +50,10 @@ func (g *backupGuard) detect(meta index.Meta) error {
 	unfinished := g.mismatch.Kind != 0 && !g.mismatch.Scanned
 	switch {
 	case found.Kind == 0 || len(r.members) == 0: // without peers, nobody has anything newer
-	case found.Kind == index.OldState && r.o.Mode != Both, found.Kind == index.OldFiles && unfinished:
+	case found.Kind == index.OldState && r.o.Mode != Both:
+	case unfinished && (found.Kind == index.OldFiles || found.Kind == index.NewDisk): // the last run knew more
+	case found.Kind == index.NewDisk:
+		g.mismatch = found
 	case found.Kind == index.OldState:
 		g.mismatch = found
 		r.log.Warn("the state is older than the folder: was it restored from a backup? Files are compared with a peer's before they are sent")

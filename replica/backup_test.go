@@ -26,7 +26,7 @@ func newBackupScene(t *testing.T) *backupScene {
 	s.w = connect(s.a, s.b)
 	holds(t, lastWeek, s.a, s.b)
 	s.stop()
-	s.shell(`cp -a "$dir" "$saved/folder"; cp -a "$state" "$saved/state"`)
+	s.shell(`cp -a "$dir" "$saved/folder"; ln "$dir/.resonate/generation" "$saved"; cp -a "$state" "$saved/state"`)
 	s.start()
 	s.b.write("report", "this week")
 	s.b.write("new", "new")
@@ -106,6 +106,7 @@ func TestFolderFromABackup(t *testing.T) {
 		{"replaced", replaceFolder, []string{"gone", "old", "old/x"}},
 		{"files alone", `rm -rf "$dir"/*; cp -a "$saved"/folder/* "$dir"`, []string{"gone", "old", "old/x"}},
 		{"copied over", `cp -a "$saved"/folder/. "$dir"`, []string{"gone", "old", "old/x"}},
+		{"from hard links", replaceFolder + `; cp -a "$saved/generation" "$dir/.resonate"`, []string{"gone", "old", "old/x"}},
 		{"without its times", `rm -rf "$dir"; cp -R "$saved/folder" "$dir"`, []string{"gone", "old", "old/x", "report"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -250,4 +251,15 @@ func TestCloneUsedByTurns(t *testing.T) {
 			sameFolders(t, s.a, s.b)
 		})
 	}
+}
+
+// A copy to a new disk that was made while the daemon ran may have an outdated file, and a current generation.
+func TestOutdatedFileOnANewDisk(t *testing.T) {
+	t.Parallel()
+	s := newBackupScene(t)
+	s.shell(`cp -a "$dir" "$saved/new"; cp -a "$saved/folder/report" "$saved/new"; rm -rf "$dir"; cp -a "$saved/new" "$dir"`)
+	s.start()
+	s.asks("report")
+	s.revert()
+	holds(t, thisWeek, s.a, s.b)
 }

@@ -38,7 +38,9 @@ func Detect(s Start) (index.Mismatch, uint64) {
 		return g.mismatch(), g.Number
 	case known && (g.Number > number+1 || g.Number > number && s.Meta.Clean): // a crash leaves it one ahead
 		return index.Mismatch{Kind: index.OldState, AsOf: g.Synced}, g.Number
-	case known && g.copied: // the whole folder was copied as it was, as to a new disk
+	case known && g.copied && s.NewRoot:
+		return index.Mismatch{Kind: index.NewDisk}, g.Number
+	case known && g.copied: // folder and state were restored together
 		return index.Mismatch{}, g.Number
 	}
 	return s.compareInodes(), g.Number

@@ -32,6 +32,11 @@ const generationFormat = "%020d %020d %020d %020d\n"
 // Write stores g in the folder. It does not sync: the caller syncs the folder before it commits the index, so the
 // folder is never behind the index after a loss of power.
 func Write(root *beneath.Root, g Generation) error {
+	if info, err := root.Lstat(generationPath); err == nil && info.Links > 1 { // a snapshot by cp -al keeps its own
+		if err := root.Remove("commit.generation", generationPath); err != nil {
+			return err
+		}
+	}
 	f, err := root.Reopen("commit.generation", generationPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		f, err = root.Create("commit.generation", generationPath, 0o600)
@@ -60,7 +65,7 @@ func read(root *beneath.Root) (s stored) {
 	}
 	defer f.Close()
 	var inode uint64
-	if _, err = fmt.Fscanf(io.LimitReader(f, 128), "%d %d %d %d\n", &s.Number, &s.Time, &s.Synced, &inode); err != nil {
+	if s.Generation, inode, err = parse(f); err != nil {
 		return stored{}
 	}
 	if s.info, err = root.Lstat(generationPath); err != nil {
@@ -68,4 +73,9 @@ func read(root *beneath.Root) (s stored) {
 	}
 	s.copied = s.info.Inode != inode || s.info.CTime != s.info.MTime
 	return s
+}
+
+func parse(r io.Reader) (g Generation, inode uint64, err error) {
+	_, err = fmt.Fscanf(io.LimitReader(r, 128), "%d %d %d %d\n", &g.Number, &g.Time, &g.Synced, &inode)
+	return g, inode, err
 }
