@@ -24,6 +24,7 @@ const (
 	OldFiles                          // the user's files alone, as it seems
 	OldState                          // the index
 	NewDisk                           // nothing, as it seems: the folder is a current copy
+	Together                          // the folder and the index, from one backup
 )
 
 // Undated is Mismatch.Restored for a copy that has not kept the mtimes of its files.

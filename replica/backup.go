@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"time"
 
 	"resonate/control"
@@ -49,11 +50,12 @@ func (g *backupGuard) detect(meta index.Meta) error {
 	})
 	unfinished := g.mismatch.Kind != 0 && !g.mismatch.Scanned
 	switch {
-	case found.Kind == 0 || len(r.members) == 0: // without peers, nobody has anything newer
+	case found.Kind == 0:
+	case len(r.members) == 0 && found.Kind != index.Together: // without peers, nobody has anything newer
 	case found.Kind == index.OldState && r.o.Mode != Both:
-	case unfinished && (found.Kind == index.OldFiles || found.Kind == index.NewDisk): // the last run knew more
-	case found.Kind == index.NewDisk:
-		g.mismatch = found
+	case unfinished && found.Kind == index.OldFiles: // the last run knew more
+	case found.Kind == index.NewDisk, found.Kind == index.Together:
+		g.mismatch = cmp.Or(g.mismatch, found)
 	case found.Kind == index.OldState:
 		g.mismatch = found
 		r.log.Warn("the state is older than the folder: was it restored from a backup? Files are compared with a peer's before they are sent")
@@ -101,6 +103,15 @@ func (g *backupGuard) write(number uint64, meta *index.Meta) bool {
 		g.r.log.Debug("the generation of the folder cannot be written", "cause", err)
 	}
 	return err == nil
+}
+
+// markPart is Lineage.Mark for a part of a move or of a recursive deletion. A connected peer derives the parts by
+// itself, so they are marked only while there is none.
+func (g *backupGuard) markPart(e, old *merkle.Entry) *merkle.Entry {
+	if len(g.r.peers) > 0 {
+		return e
+	}
+	return g.lineage.Mark(e, old, g.r.horizon)
 }
 
 // forked reports whether theirs comes from a clone of this node, and was made without mine.

@@ -225,8 +225,9 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 			rec.setBlocks(list)
 		}
 		if e.Live() {
-			r.agreeUntold(there, reconcile.Moved(e, r.tree.Get(there), by))
-			r.agreeUntold(path, reconcile.Publish(e, nil, by))
+			stood := r.tree.Get(there)
+			r.agreeUntold(there, r.backups.markPart(reconcile.Moved(e, stood, by), stood))
+			r.agreeUntold(path, r.backups.markPart(reconcile.Publish(e, nil, by), e))
 			n++
 		}
 		if rec != nil && rec.disk().Kind != 0 {

@@ -258,6 +258,8 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if !isPart { // peers derive the parts of an operation
 		e = r.crash.Mark(e, old, crash.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen}, r.horizon)
 		e = r.backups.lineage.Mark(e, old, r.horizon)
+	} else {
+		e = r.backups.markPart(e, old)
 	}
 	r.noteBefore(c.path, agreed, e)
 	r.publishEntry(c.path, e, c.data, isPart)

@@ -24,14 +24,23 @@ func (l *Lineage) Mark(e, old *merkle.Entry, horizon merkle.Vector) *merkle.Entr
 	if old != nil {
 		after = old.Version.Vector.Of(l.Self)
 	}
-	if l.Merged || after > l.Started || after+1 >= e.Version.Stamp {
+	if l.Merged || e.Version.Author != l.Self || after > l.Started {
 		return e
 	}
 	var d merkle.Doubt
 	if e.Version.Doubt != nil {
 		d = *e.Version.Doubt
 	}
-	d.Gaps = append(slices.Clip(d.Gaps), merkle.Gap{Node: l.Self, After: after, Last: e.Version.Stamp - 1})
+	add := func(last merkle.Stamp) {
+		if last > after {
+			d.Gaps = append(slices.Clip(d.Gaps), merkle.Gap{Node: l.Self, After: after, Last: last})
+		}
+	}
+	if origin := e.Version.Origin(); origin.Node == l.Self && origin.Stamp > after { // a moved content is no gap
+		add(origin.Stamp - 1)
+		after = origin.Stamp
+	}
+	add(e.Version.Stamp - 1)
 	return reconcile.WithDoubt(e, d)
 }
 

@@ -40,7 +40,9 @@ func Detect(s Start) (index.Mismatch, uint64) {
 		return index.Mismatch{Kind: index.OldState, AsOf: g.Synced}, g.Number
 	case known && g.copied && s.NewRoot:
 		return index.Mismatch{Kind: index.NewDisk}, g.Number
-	case known && g.copied: // folder and state were restored together
+	case known && g.copied: // it is stored, because the new inodes must not mislead a restart in the first scan
+		return index.Mismatch{Kind: index.Together}, g.Number
+	case number == 0 && s.Meta.Written != 0: // the index has no records yet
 		return index.Mismatch{}, g.Number
 	}
 	return s.compareInodes(), g.Number

@@ -44,6 +44,9 @@ func Postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
 func Judge(m index.Mismatch, d Difference) Verdict {
 	agreed, have := d.Agreed, d.Have
 	alike := have != nil && agreed.Live() && merkle.SameContent(agreed, &merkle.Entry{Attributes: *have})
+	if m.Kind == index.Together {
+		return Edit
+	}
 	if m.Kind == index.NewDisk { // a file may have been copied before its last change, if the daemon ran meanwhile
 		return choose(false, have != nil && have.Kind == merkle.File && agreed.Live() && !alike && have.MTime < agreed.MTime)
 	}
