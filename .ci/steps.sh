@@ -61,12 +61,14 @@ report() {
 		--jsonfile "$(mktemp "$work/tests.XXXXXX")" --raw-command -- "$@" -count=1 -json
 }
 
-# level LEVEL FLAG...: runs the tests that are marked as e2e or soak, and no others. Their files are on a disk: see
-# InMemory in internal/level.
+# level LEVEL: runs the tests that are marked as e2e or soak, and no others. Their files are on a disk: see InMemory in
+# internal/level. The daemons of cmd/resonate fill the processors and would stall other tests, so it runs alone.
 level() {
-	local level=$1 list
-	shift
-	list=$(.ci/levels "$level") || return
-	TMPDIR=${TMPDIR:-/tmp} report go test -vet=off -tags "$level" -timeout 60m \
-		-run "^($(cut -d' ' -f2 <<<"$list" | paste -sd'|'))\$" "$@" $(cut -d' ' -f1 <<<"$list" | uniq)
+	local list names packages code=0
+	list=$(.ci/levels "$1") || return
+	names=$(cut -d' ' -f2 <<<"$list" | paste -sd'|')
+	for packages in ./cmd/resonate "$(cut -d' ' -f1 <<<"$list" | uniq | grep -vx ./cmd/resonate)"; do
+		TMPDIR=${TMPDIR:-/tmp} report go test -vet=off -tags "$1" -timeout 60m -run "^($names)\$" $packages || code=1
+	done
+	return "$code"
 }
