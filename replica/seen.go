@@ -76,7 +76,9 @@ func (r *Replica) takeForgotten(p *peer, path string, theirs *merkle.Entry) {
 	if !mine.Live() || r.lazy[p.id] || !reconcile.Concurrent(mine, theirs) {
 		return
 	}
-	if reconcile.Forgotten(path, mine, r.seen, p.seen, r.horizon) {
+	// A deletion under a new stamp of this node would also replace what the node made after its backup.
+	lost := theirs.Version.Vector.Of(r.self) > mine.Version.Vector.Of(r.self)
+	if !lost && reconcile.Forgotten(path, mine, r.seen, p.seen, r.horizon) {
 		r.take(&incoming{path: path, theirs: mine, forgottenBy: p})
 	}
 }
