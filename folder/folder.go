@@ -29,6 +29,9 @@ const (
 	PatchDir    = StateDir + "/patch" // versions of the history that are being patched
 	ShelfDir    = StateDir + "/shelf" // agreed contents whose names this disk cannot store, by hash
 
+	// GenerationPath is the file that shows whether the folder or the state is an older copy.
+	GenerationPath = StateDir + "/generation"
+
 	gitIgnorePath = StateDir + "/.gitignore"
 )
 

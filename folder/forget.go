@@ -63,7 +63,7 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 // user. Then it returns the path of StateDir.
 func (fo *Folder) removeOurs() (left string, err error) {
 	err = IgnoreMissing(fo.Root.Remove("forget.remove", MarkerPath))
-	for _, name := range []string{controlPath, lockPath} {
+	for _, name := range []string{controlPath, lockPath, GenerationPath} {
 		err = errors.Join(err, IgnoreMissing(fo.Root.Remove("forget.remove", name)))
 	}
 	// A marks file that is not empty stays: it lists the files that are still marked read-only.

@@ -41,7 +41,8 @@ func (o *OwnWrites) Add(path string, disk index.Disk, racy bool) {
 }
 
 // Renamed notes the ctime that a file has got by its rename to path. With another one, a user has moved it away and
-// back, and may have changed its attributes under the other name.
+// back, and may have changed its attributes under the other name. That does not hold for a file with several names:
+// its ctime changes as the daemon makes each of them.
 func (o *OwnWrites) Renamed(path string, ctime int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -55,7 +56,7 @@ func (o *OwnWrites) Renamed(path string, ctime int64) {
 func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
 	f, ok := o.at(path)
 	st, _ := fi.Sys().(*syscall.Stat_t)
-	return ok && f.is(inode, fi) && (f.renamed == 0 || st == nil || f.renamed == ctimeOf(st))
+	return ok && f.is(inode, fi) && (f.renamed == 0 || st == nil || st.Nlink > 1 || f.renamed == ctimeOf(st))
 }
 
 // Untouched is Has for a file in a directory that was not watched until now. No event tells of new attributes there, so

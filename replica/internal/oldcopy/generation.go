@@ -16,8 +16,6 @@ import (
 	"resonate/folder"
 )
 
-const generationPath = folder.StateDir + "/generation"
-
 // A Generation is what the folder knows of the last commit of the index. Times are in nanoseconds since 1970.
 type Generation struct {
 	Number uint64
@@ -32,19 +30,19 @@ const generationFormat = "%020d %020d %020d %020d\n"
 // Write stores g in the folder. It does not sync: the caller syncs the folder before it commits the index, so the
 // folder is never behind the index after a loss of power.
 func Write(root *beneath.Root, g Generation) error {
-	if info, err := root.Lstat(generationPath); err == nil && info.Links > 1 { // a snapshot by cp -al keeps its own
-		if err := root.Remove("commit.generation", generationPath); err != nil {
+	if info, err := root.Lstat(folder.GenerationPath); err == nil && info.Links > 1 { // a snapshot by cp -al keeps its own
+		if err := root.Remove("commit.generation", folder.GenerationPath); err != nil {
 			return err
 		}
 	}
-	f, err := root.Reopen("commit.generation", generationPath)
+	f, err := root.Reopen("commit.generation", folder.GenerationPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		f, err = root.Create("commit.generation", generationPath, 0o600)
+		f, err = root.Create("commit.generation", folder.GenerationPath, 0o600)
 	}
 	if err != nil {
 		return err
 	}
-	info, err := root.Lstat(generationPath)
+	info, err := root.Lstat(folder.GenerationPath)
 	if err == nil {
 		_, err = fmt.Fprintf(f, generationFormat, g.Number, g.Time, g.Synced, info.Inode)
 	}
@@ -59,7 +57,7 @@ type stored struct {
 }
 
 func read(root *beneath.Root) (s stored) {
-	f, err := root.OpenFile(generationPath)
+	f, err := root.OpenFile(folder.GenerationPath)
 	if err != nil {
 		return stored{}
 	}
@@ -68,7 +66,7 @@ func read(root *beneath.Root) (s stored) {
 	if s.Generation, inode, err = parse(f); err != nil {
 		return stored{}
 	}
-	if s.info, err = root.Lstat(generationPath); err != nil {
+	if s.info, err = root.Lstat(folder.GenerationPath); err != nil {
 		return stored{}
 	}
 	s.copied = s.info.Inode != inode || s.info.CTime != s.info.MTime
