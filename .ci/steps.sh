@@ -26,7 +26,8 @@ step() {
 finish() {
 	if compgen -G "$work/tests.*" >/dev/null; then
 		printf '\n=== the 20 slowest tests\n'
-		cat "$work"/tests.* | grep -v '"Test":"[^"]*/' | gotestsum tool slowest --num 20
+		sed -nE 's/.*"Package":"([^"]*)","Test":"([^"/]*)","Elapsed":([0-9.]+).*/\3 \1 \2/p' "$work"/tests.* | sort -rn |
+			awk '!seen[$2, $3]++ && n++ < 20 { printf "%6.1f s  %s  %s\n", $1, $2, $3 }'
 	fi
 	if [ ${#failed[@]} -gt 0 ]; then
 		printf '\nFAILED after %d s:\n' "$SECONDS"
