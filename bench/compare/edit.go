@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -43,6 +45,27 @@ func edits(ctx context.Context, s *series, p *pair) error {
 	if difference, err := compare(p.a, p.b); err != nil || difference != "" {
 		return fmt.Errorf("after the edits the folders differ: %s%w", difference, err)
 	}
+	return timeFlushes(ctx, s, p)
+}
+
+// timeFlushes reports how long the disk takes to flush a new small file, as the unit for what a safe edit costs. It
+// pauses as the edits do, because a machine that was idle is slower.
+func timeFlushes(ctx context.Context, s *series, p *pair) error {
+	var took []float64
+	for i := range s.size.edits {
+		f, err := os.Create(filepath.Join(p.root, fmt.Sprint("flushed", i)))
+		if err != nil {
+			return err
+		}
+		_, err = f.Write(make([]byte, 1000))
+		begin := time.Now()
+		err = errors.Join(err, f.Sync(), f.Close())
+		took = append(took, time.Since(begin).Seconds()*1000)
+		if err = errors.Join(err, pauseFor(ctx, 100*time.Millisecond)); err != nil {
+			return err
+		}
+	}
+	s.report.add("One fsync of a new small file, without the tool, p50, ms", p.tool.name, percentile(took, 50))
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -134,6 +135,7 @@ func (s *series) step(ctx context.Context, p *pair, row string, bytes bool, act 
 
 // stepResult is step for those who report more of it.
 func (s *series) stepResult(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) (result, error) {
+	syscall.Sync() // a tool that syncs the file system must not pay for what was written in preparation
 	if err := warm(); err != nil {
 		return result{}, err
 	}
