@@ -35,7 +35,7 @@ type Node struct {
 	Locks      Locks
 	Burst      Verdict       // on the deletions and rewrites that wait
 	Paused     bool          // nothing is to come in
-	Recovering bool          // the machine has crashed, and the first scan has not found all that the crash left
+	Recovering bool          // the first scan after a crash or a restored backup has not ended
 	Connected  bool          // to a peer
 	Complete   bool          // to all members that are known to have had the version that is told
 	Quiet      time.Duration // since anything was last agreed

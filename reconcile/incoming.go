@@ -27,7 +27,7 @@ func (f *Facts) receive() Step {
 		return wait(ForContent)
 	case t.Batch == BatchPacked:
 		return wait(ForBatch)
-	case f.Node.Recovering && !f.undoes(): // what the disk has after the crash is published first
+	case f.Node.Recovering && !f.undoes(): // what the disk has is judged first
 		return wait(ForScan)
 	case f.Undoable:
 		return wait(ForCommand)

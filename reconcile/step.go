@@ -83,7 +83,7 @@ const (
 	ForNearer                      // a nearer peer that has it
 	ForMerge                       // a merge, here or on another node
 	ForBatch                       // the rest of its batch
-	ForScan                        // the first scan after a crash
+	ForScan                        // the first scan after a crash or a restored backup
 	ForRules                       // the deletion of the rule file's directory
 	ForRetry                       // the next try
 	ForShelf                       // a name that the disk cannot have
@@ -159,7 +159,7 @@ var reasonTexts = [...]string{
 	ForNearer:    "a nearer peer is to have its content first",
 	ForMerge:     "it waits for a merge with another version",
 	ForBatch:     "it goes in with the rest of its batch, which is being fetched",
-	ForScan:      "the machine went down without warning, and the folder is scanned first",
+	ForScan:      "the folder is scanned first, after a crash or a restored backup",
 	ForRules:     "its directory may be deleted, too: until then its rules count",
 	ForSettling:  "it waits until the peers have told all, and that is in place",
 }

@@ -24,6 +24,10 @@ type backupGuard struct {
 	mismatch index.Mismatch
 	synced   int64 // when a peer last had all changes of this node
 	lineage  oldcopy.Lineage
+
+	// unsynced is the time of the last group with changes, while the folder's generation does not say that a peer has
+	// them; else 0. Whoever writes a group owns it.
+	unsynced int64
 }
 
 // begin takes over what the last run had not finished.
@@ -77,8 +81,8 @@ func (g *backupGuard) detect(meta index.Meta) error {
 	return nil
 }
 
-// save adds to meta what the next run has to know.
-func (g *backupGuard) save(meta *index.Meta) {
+// noteSynced records the time if a peer has all changes of this node.
+func (g *backupGuard) noteSynced() {
 	r := g.r
 	sent := func(id merkle.NodeID) bool {
 		p := r.peers[id]
@@ -87,18 +91,31 @@ func (g *backupGuard) save(meta *index.Meta) {
 	if anyKey(r.peers, sent) && r.paths.count(onHold) == 0 && !r.busy(scanning|unsent) {
 		g.synced = time.Now().UnixNano()
 	}
-	meta.Generation, meta.Synced, meta.Mismatch = r.index.Meta().Generation, g.synced, g.mismatch
 }
 
-// advance gives the folder and meta the next generation, before a group is committed. It runs beside the loop.
-func (g *backupGuard) advance(meta *index.Meta) {
-	if g.write(meta.Generation+1, meta) {
+// save adds to meta what the next run has to know.
+func (g *backupGuard) save(meta *index.Meta) {
+	g.noteSynced()
+	meta.Generation, meta.Synced, meta.Mismatch = g.r.index.Meta().Generation, g.synced, g.mismatch
+}
+
+// advance gives the folder and meta the next generation before a group is committed, if that has changes, or if a peer
+// has got those of earlier groups since. It runs beside the loop.
+func (g *backupGuard) advance(meta *index.Meta, changes bool) {
+	if changes {
+		g.unsynced = meta.Written
+	}
+	caughtUp := g.unsynced != 0 && meta.Synced >= g.unsynced
+	if (changes || caughtUp) && g.write(meta.Generation+1, meta) {
 		meta.Generation++
+		if caughtUp {
+			g.unsynced = 0
+		}
 	}
 }
 
 func (g *backupGuard) write(number uint64, meta *index.Meta) bool {
-	err := oldcopy.Write(g.r.root, oldcopy.Generation{Number: number, Time: time.Now().UnixNano(), Synced: meta.Synced})
+	err := oldcopy.WriteNow(g.r.root, number, meta.Synced)
 	if err != nil {
 		g.r.log.Debug("the generation of the folder cannot be written", "cause", err)
 	}
@@ -203,6 +220,7 @@ func (g *backupGuard) newer(path string) bool {
 // tend ends the judging when the first scan has read all files, and the mismatch when nothing of it is held any more.
 func (g *backupGuard) tend() {
 	r := g.r
+	g.noteSynced()
 	switch m := &g.mismatch; {
 	case m.Kind == 0 || r.busy(scanning|reconcile.Hashing):
 		return

@@ -38,12 +38,21 @@ func newBackupScene(t *testing.T) *backupScene {
 	}
 	settled(t, s.b)
 	holds(t, thisWeek, s.a, s.b)
-	until(t, "a's generation is synced", func() (synced bool) {
-		s.a.inLoop(func(r *Replica) { synced = r.peers[s.b.replica().Node()].equal })
+	s.stopSynced()
+	return s
+}
+
+// stopSynced stops a when it knows that b has the same tree.
+func (s *backupScene) stopSynced() {
+	s.a.t.Helper()
+	until(s.a.t, "a knows that it is synced", func() (synced bool) {
+		s.a.inLoop(func(r *Replica) {
+			p := r.peers[s.b.replica().Node()]
+			synced = p != nil && p.equal && len(p.out)+len(p.unacked) == 0
+		})
 		return synced
 	})
 	s.stop()
-	return s
 }
 
 func (s *backupScene) stop() {
@@ -200,6 +209,24 @@ func TestStateFromABackup(t *testing.T) {
 			holds(t, want, s.a, s.b)
 			until(t, "in sync", func() bool { st := s.a.status(); return st.State == "in sync" && len(st.Held) == 0 })
 		})
+	}
+}
+
+// A file counts as synced although its commit came before a peer had it.
+func TestStateFromABackupAfterALateSync(t *testing.T) {
+	t.Parallel()
+	s := newBackupScene(t)
+	s.a.start()
+	s.a.write("late", "late")
+	settled(t, s.a)
+	s.w.restore()
+	s.stopSynced()
+	s.b.remove("late")
+	settled(t, s.b)
+	s.shell(`rm -rf "$state"; cp -a "$saved/state" "$state"`)
+	s.start()
+	if got := sameFolders(t, s.a, s.b); !maps.Equal(got, thisWeek) {
+		t.Errorf("got %v, want %v", got, thisWeek)
 	}
 }
 

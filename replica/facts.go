@@ -31,8 +31,9 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 		Path: path, Held: p.held.fact(),
 		Undoable: r.mayBeUndone(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
 		Node: reconcile.Node{
-			Policy: r.o.Policy, Locks: r.granting, Paused: r.paused != nil, Recovering: r.unclean && !r.scanned,
-			Connected: len(r.peers) > 0, Quiet: now.Sub(r.lastChange),
+			Policy: r.o.Policy, Locks: r.granting, Paused: r.paused != nil,
+			Recovering: !r.scanned && (r.unclean || r.backups.judging()),
+			Connected:  len(r.peers) > 0, Quiet: now.Sub(r.lastChange),
 		},
 	}
 	switch {

@@ -298,9 +298,7 @@ func (r *Replica) writeGroup(changes []index.Change, meta *index.Meta, done func
 	if err := r.writeAudit(); err != nil {
 		r.log.Debug("the audit is not written before the index", "cause", err)
 	}
-	if len(changes) > 0 {
-		r.backups.advance(meta)
-	}
+	r.backups.advance(meta, len(changes) > 0)
 	if err := r.syncFolder(); err != nil {
 		return err
 	}

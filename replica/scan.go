@@ -71,10 +71,10 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	}
 	r.lookAtHeld(dir)
 	if first {
-		r.scanned = true
-		if r.unclean {
+		if r.unclean || r.backups.judging() {
 			r.retryAll() // incoming versions have waited for this scan
 		}
+		r.scanned = true
 		r.log.Info("folder scanned", "dir", r.root.Name(), "took", time.Since(begun).Round(time.Millisecond))
 	}
 	if len(r.rescan) > 0 {

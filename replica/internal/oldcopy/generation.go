@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"time"
 
 	"resonate/beneath"
 	"resonate/folder"
@@ -26,6 +27,19 @@ type Generation struct {
 // generationFormat has a fixed length, so that the file can be overwritten in place. Its last field is the inode of the
 // file itself, which a copy does not keep.
 const generationFormat = "%020d %020d %020d %020d\n"
+
+// WriteNow is Write for a generation of this moment. It writes again if the machine has stalled meanwhile: a file that
+// is dated much later than its Time passes for a copy that has not kept its dates.
+func WriteNow(root *beneath.Root, number uint64, synced int64) (err error) {
+	for range 4 {
+		now := time.Now()
+		err = Write(root, Generation{Number: number, Time: now.UnixNano(), Synced: synced})
+		if err != nil || time.Since(now) <= writeLag {
+			break
+		}
+	}
+	return err
+}
 
 // Write stores g in the folder. It does not sync: the caller syncs the folder before it commits the index, so the
 // folder is never behind the index after a loss of power.
