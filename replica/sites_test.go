@@ -2,12 +2,16 @@ package replica
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
 
 	"resonate/locking"
+	"resonate/merkle"
+	"resonate/syncproto"
 )
 
 // between are two sites of two nodes each, all of which are connected.
@@ -15,6 +19,8 @@ type between struct {
 	nodes []*node
 	lines []*wire // from site to site
 	wires []*wire // all
+
+	speakers []*node // one for each site
 }
 
 // twoSites starts two sites of two nodes each.
@@ -38,32 +44,40 @@ func twoSites(t *testing.T) *between {
 			w.restore()
 		}
 	}
-	until(t, "one node speaks for each site, and all know", func() bool { return b.spoken() == "1 1" })
+	until(t, "one node speaks for each site, and all know", func() bool {
+		b.speakers = b.finalSpeakers()
+		return b.speakers != nil
+	})
 	return b
 }
 
-// spoken tells how many nodes speak for each site, as all see it; "" where they do not agree.
-func (b *between) spoken() (seen string) {
+// finalSpeakers returns the speaker of each site, or nil while the choice may still change: until each node knows all
+// its lines and the standing of all others, a better node may be about to replace a speaker.
+func (b *between) finalSpeakers() (speakers []*node) {
+	var agreed map[merkle.NodeID]syncproto.Site
 	for _, n := range b.nodes {
-		var at [2]int
+		seen := make(map[merkle.NodeID]syncproto.Site)
+		var own syncproto.Site
+		var stable bool
 		n.inLoop(func(r *Replica) {
-			count := func(site string, speaks bool) {
-				if speaks {
-					at[site[0]-'a']++
-				}
-			}
-			count(r.o.Site, r.siting.standing.Speaks)
+			own = r.siting.standing
+			seen[r.self] = own
 			for _, p := range r.peers {
-				count(p.site, p.standing.Speaks)
+				seen[p.id] = p.standing
 			}
+			stable = own.Nodes == 2 && own.Away > 0 && r.siting.should.IsZero()
 		})
-		here := fmt.Sprint(at[0], at[1])
-		if seen != "" && seen != here {
-			return ""
+		if !stable || agreed != nil && !maps.Equal(agreed, seen) {
+			return nil
 		}
-		seen = here
+		if agreed = seen; own.Speaks {
+			speakers = append(speakers, n)
+		}
 	}
-	return seen
+	if len(speakers) != 2 || speakers[0].o.Site == speakers[1].o.Site {
+		return nil
+	}
+	return speakers
 }
 
 // crossed returns how many bytes of blocks went from site to site.
@@ -110,9 +124,7 @@ func (b *between) of(site string) (speaker, other *node) {
 		if n.o.Site != site {
 			continue
 		}
-		var speaks bool
-		n.inLoop(func(r *Replica) { speaks = r.siting.standing.Speaks })
-		if speaks {
+		if slices.Contains(b.speakers, n) {
 			speaker = n
 		} else {
 			other = n
