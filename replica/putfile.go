@@ -159,18 +159,18 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 
 // keepBeside makes a conflict copy of what a user wrote at path in the instant of a swap, and has not seen replaced.
 func (r *Replica) keepBeside(temp, path string) {
-	info, err := r.root.Lstat(temp)
-	beside := ownCopyPath(path, r.self, info)
-	if err != nil || r.inWritable(beside, func() error { return r.root.Move("apply.beside", temp, beside) }) != nil {
+	beside := ownCopyPath(path, r.self, r.stamps.spend())
+	if r.inWritable(beside, func() error { return r.root.Move("apply.beside", temp, beside) }) != nil {
 		r.keepOrLeave(temp, path)
 		return
 	}
 	r.look(beside, false)
 }
 
-// ownCopyPath returns the name for a conflict copy of a file that never was a version.
-func ownCopyPath(path string, self merkle.NodeID, info beneath.Info) string {
-	return reconcile.ConflictPath(path, &merkle.Entry{Version: merkle.Version{Author: self, Stamp: merkle.Stamp(info.CTime / 1000)}})
+// ownCopyPath returns the name for a conflict copy of a file that never was a version. No version may have the
+// stamp: its conflict copy would get the same name.
+func ownCopyPath(path string, self merkle.NodeID, stamp merkle.Stamp) string {
+	return reconcile.ConflictPath(path, &merkle.Entry{Version: merkle.Version{Author: self, Stamp: stamp}})
 }
 
 // swapAgain swaps a temporary file with what stands at path. On a disk that folds names, a user may have saved under

@@ -406,7 +406,7 @@ func (r *Replica) recoverTemp(i index.Intent, before index.Disk, suspect bool) e
 		if r.root.Move("recover.back", i.Temp, i.Path) == nil {
 			return nil
 		}
-		if !suspect && r.root.Move("recover.beside", i.Temp, ownCopyPath(i.Path, r.self, info)) == nil {
+		if !suspect && r.root.Move("recover.beside", i.Temp, ownCopyPath(i.Path, r.self, r.stamps.spend())) == nil {
 			return nil
 		}
 	case i.Kept != "" && folder.Allowed(i.Kept) == nil && (!suspect || info.Kind != beneath.File || r.holdsOld(i, i.Temp)):

@@ -54,6 +54,12 @@ func (s *stamps) next() (merkle.Stamp, error) {
 	return next, nil
 }
 
+// spend returns a stamp that next will not issue, for the name of a file.
+func (s *stamps) spend() merkle.Stamp {
+	s.last = max(s.last+1, merkle.Stamp(max(0, s.clock().UnixMicro())))
+	return s.last
+}
+
 // gave checks a stamp that is said to be this node's. yes means that this run issued it. perhaps means that an earlier
 // run may have, even one whose state is lost.
 func (s *stamps) gave(stamp merkle.Stamp) (yes, perhaps bool) {

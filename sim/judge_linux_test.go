@@ -63,6 +63,7 @@ func (c *cluster) awaitRest() error {
 	var before uint64
 	var since time.Time // all are in sync, and have sent nothing
 	for begun := time.Now(); ; {
+		c.approveOwnWork()
 		sent, err := c.inSync()
 		switch {
 		case err != nil:
@@ -79,6 +80,22 @@ func (c *cluster) awaitRest() error {
 			time.Sleep(restTime)
 		} else {
 			time.Sleep(restTime/4 + time.Since(begun)/4)
+		}
+	}
+}
+
+// approveOwnWork answers the questions of a node that was restored. Its user approves a change that is held as coming
+// from the backup, if that user has made it. No other question gets an answer.
+func (c *cluster) approveOwnWork() {
+	l := c.ledger
+	for _, n := range l.restored {
+		for _, h := range n.status().Held {
+			held := l.newDeed(n, []string{h.Path})
+			own := func(d *deed) bool { return d.node == n && l.meet(d, held) }
+			if d := n.daemon; h.Kind == "old-copy" && d.serving && slices.ContainsFunc(l.deeds, own) {
+				c.note("%s: held approve %s", n.name, h.Path)
+				d.on(func() { _, _ = d.replica.Approve(d.ctx, []string{h.Path}) }) // else it is asked again
+			}
 		}
 	}
 }

@@ -82,16 +82,16 @@ func (s Start) compareInodes() index.Mismatch {
 	return index.Mismatch{}
 }
 
-// sample returns evenly spaced records, and their inodes.
-func (s Start) sample() (map[string]index.Disk, map[uint64]bool) {
-	sample, inodes := make(map[string]index.Disk), make(map[uint64]bool)
+// sample returns evenly spaced records, and their ctimes by inode.
+func (s Start) sample() (map[string]index.Disk, map[uint64]int64) {
+	sample, inodes := make(map[string]index.Disk), make(map[uint64]int64)
 	n, step := 0, s.Files/sampleSize+1
 	for path, d := range s.Recorded {
 		if d.Kind != merkle.File || d.CTime <= 0 {
 			continue
 		}
 		if n++; n%step == 0 {
-			sample[path], inodes[d.Inode] = d, true
+			sample[path], inodes[d.Inode] = d, d.CTime
 		}
 	}
 	return sample, inodes
@@ -99,15 +99,16 @@ func (s Start) sample() (map[string]index.Disk, map[uint64]bool) {
 
 // isCopy reports whether a file was created since it was recorded, with a date that is no later than the recorded one.
 // Inode numbers are reused, so the time of birth decides where it is known. Some file systems have new numbers at each
-// mount, but they keep the ctime.
-func (s Start) isCopy(path string, d index.Disk, info beneath.Info, recorded map[uint64]bool) bool {
+// mount, but they keep the ctime. A recorded file that was renamed over another one is no copy.
+func (s Start) isCopy(path string, d index.Disk, info beneath.Info, recorded map[uint64]int64) bool {
 	if info.MTime > d.MTime || info.CTime == d.CTime {
 		return false
 	}
+	ctime, known := recorded[info.Inode]
 	if born, err := s.Root.Born(path); err == nil && born > 0 {
-		return born > d.CTime
+		return born > max(d.CTime, ctime)
 	}
-	return !recorded[info.Inode]
+	return !known
 }
 
 // hasNewFiles reports whether no file of the sample has its recorded ctime.
