@@ -104,7 +104,7 @@ var libraries = map[string][]string{
 	"golang.org/x/crypto/ssh":                       {"syncproto/sshconn"},
 	"golang.org/x/net":                              {"discover"},
 	"golang.org/x/sync/errgroup":                    {"cmd/resonate", "node"},
-	"golang.org/x/sys/unix":                         {"beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "locking/desk", "service", "syncproto/sshconn", "watcher"},
+	"golang.org/x/sys/unix":                         {"beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher"},
 	"golang.org/x/term":                             {"cmd/resonate"},
 	"golang.org/x/text":                             {"fusefs/foldtest"},
 	"golang.org/x/time/rate":                        {"syncproto/sshconn"},

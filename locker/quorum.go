@@ -3,6 +3,8 @@ package locker
 import (
 	"cmp"
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"resonate/control"
@@ -44,17 +46,37 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 		q.Line = "locks are granted; who leads is reached through " + called(s.Through)
 	case q.Majority:
 		q.Line = "locks are granted; " + q.Leader + " leads"
+	case s.Restored && !led:
+		q.Line = "no lock is granted: this node's state was restored from a backup, or copied; " + l.meanwhile() + ". " +
+			recoveryWords(s.Awaited, called)
 	default:
 		q.Line = "no lock is granted: no majority of the nodes that keep the locks can be reached; " + l.meanwhile() +
 			". Wait for them, or, if they are lost for good, run resonate cluster take-over"
 		if len(q.Voters) == 0 {
 			q.Line += "; none of them was met since this daemon was started"
 		}
+		if len(q.Voters) <= 1 {
+			q.Line += ". With a third voter, locks survive the loss of one machine: resonate witness"
+		}
 	}
 	if s.Problem != nil {
 		q.Line += "; this node cannot keep the locks: " + s.Problem.Error()
 	}
 	return q, nil
+}
+
+// recoveryWords says what a restored node waits for.
+func recoveryWords(awaited []locking.NodeID, called func(locking.NodeID) string) string {
+	if len(awaited) == 0 {
+		return "It waits until the locks that it may have forgotten have expired, which usually takes 35 seconds"
+	}
+	var names []string
+	for _, id := range awaited {
+		names = append(names, called(id))
+	}
+	slices.Sort(names)
+	return "It waits for " + strings.Join(names, ", ") + ", which may hold or grant locks that it has forgotten. " +
+		"If they are lost for good, run resonate cluster take-over"
 }
 
 // meanwhile tells what becomes of files while no lock is granted.

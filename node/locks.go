@@ -17,11 +17,11 @@ import (
 // openDesk opens this node's access to the cluster's locks.
 func (n *Node) openDesk() (err error) {
 	n.notes = locker.NewNotes(n.replica)
-	n.desk, err = desk.Open(desk.Config{
+	n.desk, err = desk.Open(replica.ForDesk(n.replica, desk.Config{
 		Dir: filepath.Join(n.replica.State(), "locks"), Node: locking.NodeID(n.replica.Node()), Host: members.FitName(n.replica.Name()),
-		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, Leave: n.replica.Left, HandBack: n.handBack,
+		Session: n.o.Session, Mobile: hasBattery(), Witness: n.o.Folder.Witness, HandBack: n.handBack,
 		Lends: n.o.Folder.Site != "", Note: n.notes.Note, Hear: n.notes.Hear, Log: n.o.Folder.Log,
-	})
+	}))
 	if err == nil {
 		n.replica.UseLocks(n.desk)
 	}

@@ -109,6 +109,9 @@ func (r *Replica) Pause(ctx context.Context, length time.Duration) (out control.
 	if length < 0 {
 		return out, fmt.Errorf("pause for %v: %w", length, control.ErrBadArgument)
 	}
+	if r.locks != nil {
+		defer r.locks.StepAside()()
+	}
 	doErr := r.do(ctx, func() {
 		if err = r.pause(length, time.Now()); err == nil {
 			out = *r.paused.forUser()

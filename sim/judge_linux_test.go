@@ -37,6 +37,7 @@ func (c *cluster) agree() {
 	c.checkWhole(folder)
 	c.checkOwed(folder)
 	c.ledger.endRound(first, folder)
+	c.noteJoined()
 	for _, n := range c.nodes {
 		n.disk.Sync() // as the kernel does by itself, sooner or later
 	}

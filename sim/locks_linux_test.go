@@ -60,14 +60,28 @@ func (n *node) lock(path string, batch bool) bool {
 	return true
 }
 
-// checkExclusive wants no other node to count on a lock of the same table that overlaps a new one.
+// checkExclusive wants no other node to count on a lock that overlaps a new one. Only a node that has not joined the
+// others yet may have a table of its own.
 func (c *cluster) checkExclusive(g *grant) {
 	for _, other := range c.grants {
 		overlaps := within(g.scope.Path, other.scope.Path) || within(other.scope.Path, g.scope.Path)
-		if overlaps && other.valid() && g.valid() && other.table == g.table {
+		if overlaps && other.valid() && g.valid() && (other.table == g.table || other.node.joined && g.node.joined) {
 			c.fail("unsafe", "%s has the lock of %s while %s has that of %s",
 				g.node.name, g.scope.Path, other.node.name, other.scope.Path)
 		}
+	}
+}
+
+// noteJoined is called when all nodes agree. If they have one lock table, they must never grant from two again.
+func (c *cluster) noteJoined() {
+	tables := make(map[quorum.TableID]bool)
+	for _, n := range c.nodes {
+		if d := n.daemon; d.desk != nil {
+			tables[d.desk.Status().Table] = true
+		}
+	}
+	for _, n := range c.nodes {
+		n.joined = n.joined || len(tables) == 1 && len(c.nodes) > 1
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 var mishaps = map[string]func(*node, step){
 	"kill":    func(n *node, s step) { n.kill(duration(s.arg(0))) },
 	"stop":    func(n *node, s step) { n.stop(duration(s.arg(0))) },
+	"pause":   func(n *node, s step) { n.pause(duration(s.arg(0))) },
 	"power":   func(n *node, s step) { n.losePower(duration(s.arg(0))) },
 	"restore": func(n *node, s step) { n.restore(duration(s.arg(0))) },
 	"full":    func(n *node, s step) { n.fill(duration(s.arg(0))) },
@@ -44,6 +45,13 @@ func (n *node) stop(down time.Duration) {
 	})
 }
 
+// pause is "resonate pause -for".
+func (n *node) pause(length time.Duration) {
+	if d := n.daemon; d.serving {
+		d.on(func() { _, _ = d.replica.Pause(d.ctx, length) }) // else the daemon has ended
+	}
+}
+
 // losePower takes from the disk what was not synced. The peers hear nothing until the machine is back.
 func (n *node) losePower(down time.Duration) {
 	n.atCables(step{args: []string{min(down, silenceNoticed).String()}}, (*cable).stall)
@@ -72,12 +80,13 @@ func (n *node) atCables(s step, f func(*cable, time.Duration)) {
 type backup struct {
 	tree     *kernel.Tree
 	underWay []*deed
+	joined   bool
 }
 
 func (n *node) backUp() {
 	tree, err := n.c.kernel.Snapshot(n.disk.Path())
 	n.c.must(err)
-	n.backup = &backup{tree, slices.Clone(n.c.ledger.deeds)}
+	n.backup = &backup{tree, slices.Clone(n.c.ledger.deeds), n.joined}
 }
 
 // restore puts the last backup in place, on a machine that is started anew.
@@ -90,6 +99,7 @@ func (n *node) restore(down time.Duration) {
 	n.disk.PowerLoss()
 	n.withSoundDisk(func() { n.c.must(n.c.kernel.Restore(n.backup.tree, n.disk.Path())) })
 	n.disk.Sync()
+	n.joined = n.backup.joined
 	n.c.ledger.noteRestored(n)
 	n.c.ledger.distrust(n, n.backup.underWay...)
 	n.c.ledger.forgive(n, before)

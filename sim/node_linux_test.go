@@ -38,6 +38,7 @@ type node struct {
 	full        bool
 	failing     kernel.Faults
 	backup      *backup
+	joined      bool // its state knows of the other nodes, and of their lock table
 }
 
 // A daemon is one run of the product on a node.
@@ -194,10 +195,10 @@ func (n *node) run(d *daemon) (err error) {
 }
 
 func (n *node) openDesk(r *replica.Replica, log *slog.Logger) (*desk.Desk, error) {
-	return desk.Open(desk.Config{
-		Dir: filepath.Join(r.State(), "locks"), Node: locking.NodeID(r.Node()), Host: n.name, Leave: r.Left, Log: log,
+	return desk.Open(replica.ForDesk(r, desk.Config{
+		Dir: filepath.Join(r.State(), "locks"), Node: locking.NodeID(r.Node()), Host: n.name, Log: log,
 		Lends: n.site != "", Clock: func() (time.Duration, error) { return time.Hour + time.Since(n.c.begun), nil },
-	})
+	}))
 }
 
 func (d *daemon) met(ctx context.Context, l replica.Link) {

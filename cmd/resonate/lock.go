@@ -248,6 +248,9 @@ type worded struct {
 func (e worded) Error() string { return e.text }
 func (e worded) Unwrap() error { return e.err }
 
+const noMajorityRemedy = "see who is missing: resonate cluster; if it is lost for good: resonate cluster take-over; " +
+	"with a third voter, locks survive the loss of one machine: resonate witness"
+
 // lockFailed tells why a resource could not be locked, and what to do about it.
 func lockFailed(on control.Resource, err error, now time.Time) error {
 	what := "lock " + resourceWords(on)
@@ -257,7 +260,7 @@ func lockFailed(on control.Resource, err error, now time.Time) error {
 		return stateError{what, worded{heldWords(held, now), err},
 			"wait for it with -wait 10m; see more with: resonate locks; end it by force with: resonate unlock -force " + resourceOperand(on)}
 	case errors.Is(err, control.ErrNoMajority):
-		return stateError{what, err, "see who is missing: resonate cluster"}
+		return stateError{what, err, noMajorityRemedy}
 	case errors.Is(err, control.ErrQueueFull):
 		return stateError{what, err, "see who waits: resonate locks"}
 	case errors.Is(err, control.ErrNoLocks):

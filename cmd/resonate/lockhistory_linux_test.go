@@ -23,9 +23,10 @@ import (
 )
 
 var (
-	lockRuns  = flag.Int("runs", 3, "runs of locks through daemons with faults; with 2, 3 and 5 of them in turn")
-	lockSites = flag.Bool("lock-sites", false, "all runs have sites, not each fourth")
-	lockSeed  = flag.Uint64("lock-seed", 1, "seed of the first run")
+	lockRuns      = flag.Int("runs", 3, "runs of locks through daemons with faults; with 2, 3 and 5 of them in turn")
+	lockSites     = flag.Bool("lock-sites", false, "all runs have sites, not each fourth")
+	onlyHandOvers = flag.Bool("hand-overs", false, "all runs have two nodes that hand the vote over, and no other faults")
+	lockSeed      = flag.Uint64("lock-seed", 1, "seed of the first run")
 )
 
 // Times of a run. What is held is over lockTTL after it was asked for, unless it is renewed.
@@ -42,7 +43,7 @@ var lockNames = []string{"x", "y"}
 // TestLockHistories has programs take and give back locks through real daemons, each on a machine of its own, while these are killed, stopped for longer
 // than a session, and cut off from each other. What they have seen is then checked: there has to be an order of events in which each lock was
 // had by one at a time, with a greater token each time, and in which all who looked saw what was so. Scripts replace files meanwhile, over what they know
-// of them: there has to be an order in which each was put over just that.
+// of them: there has to be an order in which each was put over just that. Two nodes first hand the vote back and forth.
 func TestLockHistories(t *testing.T) {
 	level.Soak(t)
 	needsMachines(t)
@@ -50,6 +51,9 @@ func TestLockHistories(t *testing.T) {
 	for n := range *lockRuns {
 		seed := *lockSeed + uint64(n)
 		size := sizes[seed%3]
+		if *onlyHandOvers {
+			size = 2
+		}
 		t.Run(fmt.Sprintf("%d-of-%d", seed, size), func(t *testing.T) {
 			t.Parallel() // most of the time is spent waiting
 			lockRun(t, seed, size)
@@ -101,7 +105,12 @@ func lockRun(t *testing.T, seed uint64, size int) {
 		r := mrand.New(mrand.NewPCG(seed, uint64(i+1000)))
 		programs.Go(func() { p.scribe(ctx, r, i) })
 	}
-	p.strike()
+	if size == 2 {
+		p.handOvers()
+	}
+	if !*onlyHandOvers {
+		p.strike()
+	}
 	p.granted(40 * time.Second)
 	p.puts(10)
 	stop()

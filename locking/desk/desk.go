@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,6 +36,11 @@ type Config struct {
 	// Leave returns what is left behind in scopes that are given up, for the next holder to have; nil: nothing ever. It is called
 	// without any lock, and must end soon.
 	Leave func(scopes []locking.Scope) []locking.Left
+	// Members returns the members of the cluster; nil: only those that are connected count. It is called without any lock.
+	Members func() []locking.NodeID
+	// CatchUp waits until a member has this node's changes, or ctx ends, and reports whether the member has all that it needs
+	// to become the only voter; nil: it always has. It is called without any lock.
+	CatchUp func(ctx context.Context, id locking.NodeID) bool
 	// HandBack lets a lock of this node go, as another node was told to, with what was changed under it let out first; nil: that one ends it by itself. It is
 	// called without any lock, and ends soon after ctx.
 	HandBack func(ctx context.Context, id locking.RequestID)
@@ -64,6 +70,7 @@ type Desk struct {
 	meetings chan meeting
 	// cannotFollow is set when the table of a member could not be joined, until the next review. Only conduct uses it.
 	cannotFollow bool
+	recovery     recovery
 	verified     chan []verifying
 	asking       chan struct{} // one for each question that is carried
 	taking       chan struct{} // held by takeStatus, which may wait for a log to end
@@ -93,9 +100,12 @@ type Desk struct {
 	silent    map[locking.NodeID]*silent        // to whom the line has ended
 	processes map[locking.NodeID]string         // which processes the members are
 	hasEnded  func(process string) bool
-	closed    bool      // nothing more is asked for
-	settled   *settling // nil: nobody waits for it
-	retell    int       // reviews in which all members are told again how this node stands
+	closed    bool // nothing more is asked for
+	settled   []*settling
+	leaving   int    // stops and pauses that are under way
+	lastIndex uint64 // the highest index of this table's log that another leader's answer has had
+	copies    copies
+	retell    int // reviews in which all members are told again how this node stands
 	past      locking.Past
 	hearing   hearing
 	hearers   map[locking.NodeID]*hearer // who wants to be told news, where this node leads
@@ -116,7 +126,7 @@ func Open(c Config) (*Desk, error) {
 		lines: make(map[locking.NodeID]*line), early: make(map[locking.NodeID]standing), carries: make(map[locking.NodeID]*line),
 		gone: make(map[locking.NodeID]bool), missed: make(map[locking.NodeID]quorum.TableID),
 		silent: make(map[locking.NodeID]*silent), processes: make(map[locking.NodeID]string), hasEnded: processEnded,
-		hearers: make(map[locking.NodeID]*hearer),
+		hearers: make(map[locking.NodeID]*hearer), copies: copies{arrived: make(chan struct{}, 1)},
 		// by lock
 		waiters: make(map[locking.RequestID]*waiter), ends: make(map[locking.RequestID][]chan locking.Reason),
 		back: make(map[locking.RequestID]time.Time), handing: make(map[locking.RequestID]bool),
@@ -180,6 +190,7 @@ func (d *Desk) Run(ctx context.Context) error {
 	d.outwaitLoans()
 	d.wg.Go(d.conduct)
 	d.wg.Go(d.verify)
+	d.wg.Go(d.storeExtracts)
 	d.wake()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -226,6 +237,7 @@ func (d *Desk) turn() time.Duration {
 	d.mu.Lock()
 	look := d.bury(now)
 	heard, listen := d.hear(now) // before who has a lock is told so: else what happens under it would be told first
+	extract := d.sendExtracts(now)
 	var proposals []locking.Proposal
 	var events []locking.Event
 	for again := true; again; {
@@ -239,12 +251,12 @@ func (d *Desk) turn() time.Duration {
 		again = d.post(now, letters)
 		again = d.toLeader(now, messages) || again
 	}
-	next := min(d.holder.Next()-now, look, listen)
+	next := min(d.holder.Next()-now, look, listen, extract)
 	keeper := d.keeper
 	if keeper != nil {
 		next = min(next, keeper.Next()-now)
 	}
-	d.settled = d.settled.look()
+	d.settled = slices.DeleteFunc(d.settled, (*settling).over)
 	owed := keeper == nil && d.holder.Owed(now)
 	d.mu.Unlock()
 	if owed {
@@ -377,6 +389,7 @@ func (d *Desk) watch(c locking.Change) {
 	if d.keeper != nil {
 		d.keeper.Changed(c)
 	}
+	d.copies.outdated = d.copies.outdated || c.OutdatesExtract()
 	if !c.Claim.Delegation {
 		d.past.Changed(d.table, c, d.now())
 	}

@@ -13,12 +13,14 @@ const (
 )
 
 // LetGo ends this node's session before the node ends, so that what it holds is free at once and not when the session is over, with what
-// is left behind there; and has another voter lead, if this node does. Nothing is granted to this node after it. It returns when that is
-// done, as far as somebody hears it, within about a second. Run, which goes on meanwhile, can be ended then.
+// is left behind there; and has another node lead, if this one does: an only voter hands over its vote. Nothing is
+// granted to this node after it. It returns when that is done, or a node has not answered for about a second.
+// Run, which goes on meanwhile, can be ended then.
 func (d *Desk) LetGo() {
 	ctx, cancel := context.WithTimeout(d.ctx, maxLettingGo)
 	defer cancel()
 	d.refuse()
+	d.setLeaving(+1)
 	d.mu.Lock()
 	heard := d.keeper != nil || d.leader() != nil
 	d.mu.Unlock()
@@ -34,9 +36,7 @@ func (d *Desk) LetGo() {
 	}
 	d.close()
 	d.settle(ctx, d.holder.Settled)
-	if err := d.quorum.HandOver(ctx); err != nil {
-		d.log.Info("the others have to find out that this node does not lead any more", "cause", err)
-	}
+	d.resign(ctx)
 }
 
 // Ends tells whether LetGo was called, or Run has ended.
@@ -106,20 +106,20 @@ type settling struct {
 	done chan struct{}
 }
 
-// look returns s while its condition does not hold.
-func (s *settling) look() *settling {
-	if s == nil || !s.is() {
-		return s
+// over ends the wait if the condition holds, and reports whether it does.
+func (s *settling) over() bool {
+	if !s.is() {
+		return false
 	}
 	close(s.done)
-	return nil
+	return true
 }
 
-// settle waits until a condition holds, or ctx ends. One at a time does.
+// settle waits until a condition holds, or ctx ends.
 func (d *Desk) settle(ctx context.Context, is func() bool) {
-	s := &settling{is, make(chan struct{})}
+	s := &settling{func() bool { return ctx.Err() != nil || is() }, make(chan struct{})}
 	d.mu.Lock()
-	d.settled = s
+	d.settled = append(d.settled, s)
 	d.mu.Unlock()
 	d.wake()
 	select {

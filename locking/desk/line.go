@@ -31,14 +31,23 @@ type line struct {
 	open  Opener
 	out   chan []byte // frames
 	place standing    // what the other tells of itself; of the desk's mutex
+
+	// Of the desk's mutex, too.
+	copied  quorum.Copy      // the latest that was sent, without its state
+	stored  quorum.LogID     // the latest offer of the vote that the other has stored
+	vouches []locking.NodeID // of its last frameVouch
+
+	nextOffer time.Duration // only conduct uses it: see passVote
 }
 
 // standing is what a node tells of itself.
 type standing struct {
 	quorum.Standing
-	leads   bool // it leads the table
-	mobile  bool // it goes away
-	witness bool // it is there to vote
+	leads    bool // it leads the table
+	mobile   bool // it goes away
+	witness  bool // it is there to vote
+	inherits bool // it stores copies of the table, and takes a vote that is handed over
+	leaving  bool // it is about to stop or pause
 }
 
 // Frames: length (4 bytes, big-endian) of what follows, kind (1 byte), content. Kinds that are not known are skipped.
@@ -61,19 +70,27 @@ const (
 	frameHear byte = 13 // number (8 bytes), what is to be told first (1 byte), a place: news are wanted
 	frameNews byte = 14 // number (8 bytes), a report
 
-	flagLeads   = 1
-	flagMobile  = 2
-	flagWitness = 4
+	frameCopy   byte = 15 // a copy of the table: an extract, or an offer of the vote
+	frameStored byte = 16 // ID of an offer: it is on the disk
+	frameVouch  byte = 17 // nodes (16 bytes each) that a restored node need not wait for
+
+	flagLeads    = 1
+	flagMobile   = 2
+	flagWitness  = 4
+	flagInherits = 8
+	flagLeaving  = 16
 
 	maxFrame = locking.MaxMessage + 1 + uint32(len(locking.NodeID{}))
 	maxOut   = 256 // frames that wait to be sent: what is beyond is lost, and said again
 )
 
-// send queues a frame, or loses it.
-func (l *line) send(kind byte, content []byte) {
+// send queues a frame, or loses it and returns false.
+func (l *line) send(kind byte, content []byte) bool {
 	select {
 	case l.out <- frameOf(kind, content):
+		return true
 	default:
+		return false
 	}
 }
 
@@ -180,17 +197,27 @@ func (d *Desk) listen(id locking.NodeID, s io.Reader) error {
 			return ended(err)
 		}
 		n := binary.BigEndian.Uint32(head[:])
-		if n == 0 || n > maxFrame {
+		if n == 0 || n > maxFrame && (head[4] != frameCopy || n > 1+quorum.MaxCopy) {
 			return fmt.Errorf("peer %s: lock frame of %d bytes: %w", nameOf(id), n, locking.ErrFormat)
 		}
-		content := make([]byte, n-1)
-		if _, err := io.ReadFull(r, content); err != nil {
+		content, err := readContent(r, int(n-1))
+		if err != nil {
 			return ended(err)
 		}
 		if err := d.frame(id, head[4], content); err != nil {
 			return fmt.Errorf("peer %s: %w", nameOf(id), err)
 		}
 	}
+}
+
+// readContent reads n bytes. Beyond the size of an ordinary frame, it takes memory only for what has come.
+func readContent(r io.Reader, n int) (content []byte, err error) {
+	for len(content) < n && err == nil {
+		have := len(content)
+		content = append(content, make([]byte, min(n-have, int(maxFrame)))...)
+		_, err = io.ReadFull(r, content[have:])
+	}
+	return content, err
 }
 
 // ended tells why no frame came; nothing, where the stream has ended.
@@ -236,6 +263,12 @@ func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 		return d.wantsNews(id, id, content)
 	case frameNews:
 		return d.newsCame(id, content)
+	case frameCopy:
+		return d.copyCame(id, content)
+	case frameStored:
+		return d.offerStored(id, content)
+	case frameVouch:
+		return d.vouched(id, content)
 	}
 	return nil
 }
@@ -250,6 +283,9 @@ func (d *Desk) message(id locking.NodeID, m locking.Message) {
 	case d.keeper != nil:
 		d.said(now, id, m)
 	case d.speaksFor(id):
+		if a, ok := m.(*locking.Answer); ok {
+			d.lastIndex = max(d.lastIndex, a.Index)
+		}
 		d.holder.Receive(now, m)
 	} // else it is of one that thinks that this node leads, or that it does itself
 }

@@ -36,8 +36,9 @@ func (d *Desk) takeStatus() {
 	d.mu.Lock()
 	before := d.status
 	d.status, d.own = s, own
-	if s.Table != before.Table {
+	if s.Table != before.Table || s.Restored && !before.Restored {
 		d.holder.Doubt()
+		d.lastIndex = 0
 	}
 	d.shared = d.shared && s.Table == before.Table || s.Shared
 	switch {
@@ -68,20 +69,26 @@ func (d *Desk) tellAll() {
 
 // ownStanding returns what to tell a member of this node.
 func (d *Desk) ownStanding() standing {
-	s := standing{Standing: d.quorum.Standing(), mobile: d.c.Mobile, witness: d.c.Witness}
+	s := standing{Standing: d.quorum.Standing(), mobile: d.c.Mobile, witness: d.c.Witness, inherits: true}
 	leading := d.quorum.Status().Leading
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s.leads = leading && d.keeper != nil
+	s.leads, s.leaving = leading && d.keeper != nil, d.leaving > 0
 	if l := d.leader(); !s.Voter && l != nil && l.place.Table == s.Table {
 		s.Index, s.Led = l.place.Index, true
+	}
+	if !s.Voter && d.status.Table == s.Table {
+		s.Heard = d.lastIndex // an only voter that has less was restored
 	}
 	return s
 }
 
 func (d *Desk) tellStanding(l *line) {
 	s := d.ownStanding()
-	var flags byte
+	flags := byte(flagInherits)
+	if s.leaving {
+		flags |= flagLeaving
+	}
 	if s.leads {
 		flags |= flagLeads
 	}
@@ -107,7 +114,7 @@ func (d *Desk) standingOf(id locking.NodeID, content []byte) error {
 		return fmt.Errorf("standing of another node: %w", locking.ErrFormat)
 	}
 	flag := func(f byte) bool { return content[0]&f != 0 }
-	theirs := standing{s, flag(flagLeads), flag(flagMobile), flag(flagWitness)}
+	theirs := standing{s, flag(flagLeads), flag(flagMobile), flag(flagWitness), flag(flagInherits), flag(flagLeaving)}
 	d.mu.Lock()
 	reached := false
 	if l := d.lines[id]; l != nil {
@@ -122,12 +129,16 @@ func (d *Desk) standingOf(id locking.NodeID, content []byte) error {
 	if reached {
 		d.tellAll()
 	}
+	d.wake()
+	d.toConduct(meeting{id, theirs})
+	return nil
+}
+
+func (d *Desk) toConduct(m meeting) {
 	select {
-	case d.meetings <- meeting{id, theirs}:
+	case d.meetings <- m:
 	case <-d.ctx.Done():
 	}
-	d.wake()
-	return nil
 }
 
 const (
@@ -152,6 +163,7 @@ func (d *Desk) conduct() {
 			return
 		case m := <-d.meetings:
 			d.meets(m)
+			d.attendRecovery()
 		case <-timer.C:
 			d.review(away)
 			timer.Reset(d.untilReview())
@@ -163,7 +175,7 @@ func (d *Desk) conduct() {
 func (d *Desk) untilReview() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.retell > 0 || len(d.apart()) > 0 {
+	if d.retell > 0 || len(d.apart()) > 0 || d.own.Restored {
 		return reviewInterval
 	}
 	return chores.Next(restInterval)
@@ -190,6 +202,12 @@ func (d *Desk) meets(m meeting) {
 		}
 		// A failed attempt restarts this node's own table. The member would answer that news at once, and so on.
 		d.cannotFollow = err != nil
+	case quorum.Take, quorum.Withdraw:
+		if d.cannotFollow {
+			return
+		}
+		err = d.changeVote(v, m.theirs.Standing)
+		d.cannotFollow = err != nil
 	case quorum.Stay:
 		if err = d.quorum.Note(m.theirs.Standing); err == nil && mine.leads && v.Raise > 0 { // else who leads is told, and raises it
 			err = d.raise(v.Raise)
@@ -201,6 +219,15 @@ func (d *Desk) meets(m meeting) {
 	if d.quorum.Standing() != before { // else the two would tell each other the same for ever
 		d.standsOtherwise()
 	}
+}
+
+// changeVote takes the vote that a member has given, or gives up what this node has of it.
+func (d *Desk) changeVote(v quorum.Verdict, theirs quorum.Standing) error {
+	if v.Do == quorum.Take {
+		return d.quorum.Take(theirs)
+	}
+	d.log.Warn("the lock state of this node is an older copy: it does not go on with it", "because", v.Why)
+	return d.quorum.Withdraw(theirs)
 }
 
 // raiseAbove raises the table above those that this node, which leads, has heard of: it may have heard before it led.
@@ -225,14 +252,17 @@ func (d *Desk) review(away absences) {
 	d.mu.Lock()
 	again := d.retell > 0
 	d.retell = max(d.retell-1, 0)
-	others := d.apart()
+	ahead, others := d.ahead(), d.apart()
 	d.mu.Unlock()
-	for _, m := range others {
+	for _, m := range append(ahead, others...) {
 		d.meets(m)
 	}
 	if again || len(others) > 0 {
 		d.tellAll()
 	}
+	d.repeatOffer()
+	d.helpRestored()
+	d.attendRecovery()
 	s := d.quorum.Status()
 	if s.Role == quorum.NoTable && s.Problem == nil {
 		if err := d.quorum.Found(); err != nil {
@@ -263,6 +293,16 @@ func (d *Desk) apart() (others []meeting) {
 	return others
 }
 
+// ahead returns the members that know of a later hand-over of the vote than this node. The mutex is held.
+func (d *Desk) ahead() (others []meeting) {
+	for id, l := range d.lines {
+		if l.place.Table == d.own.Table && l.place.Turn > d.own.Turn {
+			others = append(others, meeting{id, l.place})
+		}
+	}
+	return others
+}
+
 // yieldsTo tells whether this node's table is given up for that of a member. The mutex is held.
 func (d *Desk) yieldsTo(m meeting) bool {
 	return quorum.Meet(d.own, m.theirs.Standing).Do == quorum.Follow
@@ -285,6 +325,9 @@ func (d *Desk) TakeOver() error {
 // Status tells how the table stands on this node.
 func (d *Desk) Status() Status {
 	s := Status{Status: d.quorum.Status()}
+	if s.Restored {
+		s.Awaited = d.awaited(d.quorum.Standing())
+	}
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -321,6 +364,9 @@ func (d *Desk) votersMet(table quorum.TableID) (out []VoterState) {
 			out = append(out, VoterState{id, false})
 		}
 	}
+	if heir := nodeOf(d.own.Heir); len(out) == 0 && d.own.Heir != "" && !d.gone[heir] && d.lines[heir] == nil {
+		out = append(out, VoterState{heir, false})
+	}
 	slices.SortFunc(out, func(a, b VoterState) int { return bytes.Compare(a.Node[:], b.Node[:]) })
 	return out
 }
@@ -335,7 +381,8 @@ type VoterState struct {
 type Status struct {
 	Keepers []VoterState // who votes, as far as this node knows
 	quorum.Status
-	Leads   locking.NodeID // who leads the table; zero: it cannot be reached from here
-	Through locking.NodeID // who carries what this node has to say to the leader; zero: nobody has to, or can
-	Sure    bool           // this node's session may be counted on
+	Leads   locking.NodeID   // who leads the table; zero: it cannot be reached from here
+	Through locking.NodeID   // who carries what this node has to say to the leader; zero: nobody has to, or can
+	Awaited []locking.NodeID // the members that a restored node has yet to hear from
+	Sure    bool             // this node's session may be counted on
 }

@@ -38,7 +38,7 @@ type absences map[quorum.NodeID]time.Time
 // seeToVoters has the right nodes vote, where this one leads.
 func (d *Desk) seeToVoters(now []quorum.NodeID, away absences) {
 	want := quorum.Voters(nameOf(d.c.Node), now, d.members(now, away), 0)
-	if slices.Equal(want, now) {
+	if slices.Equal(want, now) || len(want) == 1 && len(now) == 1 && d.passVote(nodeOf(want[0])) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)

@@ -13,7 +13,7 @@ func (q *Quorum) Found() error {
 	return q.change(func(r *record) error {
 		q.drop()
 		r.enter(newID(), r.highest()+1)
-		r.log, r.founded, r.alone = newID(), true, true
+		r.log, r.founded, r.alone, r.restored = newID(), true, true, false
 		return nil
 	}, nil)
 }
@@ -150,7 +150,7 @@ func (q *Quorum) Note(theirs Standing) error {
 	if theirs.Table != r.table || r.table == (TableID{}) {
 		return q.raise(&r.seen, max(theirs.Generation, theirs.Seen))
 	}
-	if err := q.raise(&r.generation, theirs.Generation); err != nil {
+	if err := errors.Join(q.raise(&r.generation, theirs.Generation), q.noteHandOvers(theirs)); err != nil {
 		return err
 	}
 	if err := q.raise(&r.seen, theirs.Seen); err != nil || r.shared || !theirs.Shared {

@@ -132,8 +132,8 @@ func TestALogOnADeviceOfAnotherNumberIsKept(t *testing.T) {
 	n.agree([]string{"1:one", "1:two"}, "a")
 }
 
-// Who votes alone goes on with its log on a new disk. Nobody else has it, and it may be an old copy: so what is granted
-// then is above all before.
+// The log of an only voter on a new disk may be an old copy. Its state is kept for the recovery, and what is granted then
+// is above all before.
 func TestAnOnlyVoterGoesOnWithItsLogElsewhere(t *testing.T) {
 	t.Parallel()
 	n := newNet(t, "a")
@@ -145,6 +145,12 @@ func TestAnOnlyVoterGoesOnWithItsLogElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := n.open("a")
+	if s := a.Status(); !s.Restored || s.Role != Client {
+		t.Fatalf("got %+v, want a restored node without a log", s)
+	}
+	if err := a.Recover(a.Kept()); err != nil {
+		t.Fatal(err)
+	}
 	n.leader("a")
 	propose(t, a, "two")
 	n.agree([]string{"1:one", "2:two"}, "a")
@@ -208,9 +214,8 @@ func TestAnOnlyVoterThatLostItsLogBeginsAbove(t *testing.T) {
 		t.Fatal(err)
 	}
 	a = n.open("a")
-	n.role("a", NoTable)
-	if v := Meet(a.Standing(), b.Standing()); v.Do != Found {
-		t.Fatalf("a does %v, want found", v.Do)
+	if s := a.Standing(); !s.Restored || s.Voter || Awaits(s, b.Standing()) {
+		t.Fatalf("a is at %+v, want it restored, and not to wait for its client", s)
 	}
 	if err := a.Found(); err != nil {
 		t.Fatal(err)

@@ -95,7 +95,7 @@ func (d *drive) StoreConfiguration(_ uint64, c raft.Configuration) {
 
 func (d *drive) Snapshot() (raft.FSMSnapshot, error) {
 	d.grown.Store(0)
-	return snapshot(append(binary.AppendUvarint(nil, d.generation.Load()), d.machine.Snapshot()...)), nil
+	return snapshotOf(d.generation.Load(), d.machine.Snapshot()), nil
 }
 
 func (d *drive) Restore(r io.ReadCloser) error {
@@ -128,6 +128,10 @@ func openSnapshot(b []byte) (uint64, []byte, error) {
 }
 
 type snapshot []byte
+
+func snapshotOf(generation uint64, state []byte) snapshot {
+	return append(binary.AppendUvarint(nil, generation), state...)
+}
 
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	if _, err := sink.Write(s); err != nil {

@@ -17,23 +17,33 @@ type Standing struct {
 	Index      uint64  // how far this node knows the table's log
 	Shared     bool    // others have used the table
 	Voter      bool
-	Alone      bool    // it is the only voter
-	Led        bool    // the table's leader can be reached from there
-	Lapsed     TableID // the table whose only voter this node was, until its log was lost
-	Voters     uint64  // of a voter: how many there are, as far as it knows
+	Alone      bool // it is the only voter
+	Led        bool // the table's leader can be reached from there
+	// Deprecated: Lapsed is zero. An only voter that has lost its log is Restored.
+	Lapsed   TableID
+	Voters   uint64 // of a voter: how many there are, as far as it knows
+	Turn     uint64 // how often the table's only vote has been handed over
+	Heir     NodeID // if the last time was by this node: to whom
+	Offer    LogID  // the copy that the heir is to take, until it is known to have done so
+	Restored bool   // its state is an older copy, and it has not found out yet who votes
+	Heard    uint64 // of a client: the highest index in an answer of any leader of the table
 }
 
 // An Action is what a node does when it has met another.
 type Action int
 
 const (
-	Stay   Action = iota // as things are
-	Found                // call Quorum.Found: there is no table to follow
-	Follow               // call Quorum.Follow: the other's table is to be had, or better
-	Wait                 // the other one founds a table
+	Stay     Action = iota // as things are
+	Found                  // call Quorum.Found: there is no table to follow
+	Follow                 // call Quorum.Follow: the other's table is to be had, or better
+	Wait                   // the other one founds a table
+	Take                   // call Quorum.Take: the other has given its vote to this node
+	Withdraw               // call Quorum.Withdraw: this node has forgotten something
 )
 
-func (a Action) String() string { return [...]string{"stay", "found", "follow", "wait"}[a] }
+func (a Action) String() string {
+	return [...]string{"stay", "found", "follow", "wait", "take", "withdraw"}[a]
+}
 
 // A Verdict is what follows from a meeting.
 type Verdict struct {
@@ -55,20 +65,32 @@ func Meet(mine, theirs Standing) Verdict {
 			return Verdict{Do: Found, Why: "neither node has a lock table, and this one comes first"}
 		}
 		return Verdict{Do: Wait, Why: fmt.Sprintf("node %s founds the lock table", theirs.Node)}
-	case mine.Table == TableID{} && theirs.Table == mine.Lapsed && !theirs.Led:
-		return Verdict{Do: Found, Why: "this node was the table's only voter, and its log is lost or an old copy"}
 	case mine.Table == TableID{}:
 		return follow(mine, theirs, "the other has a lock table")
 	case theirs.Table == TableID{}:
 		return Verdict{Raise: over(mine, theirs)}
-	case mine.Table == theirs.Table && mine.Alone && theirs.Index > mine.Index:
-		return Verdict{Do: Found, Why: fmt.Sprintf("node %s knows entry %d of the log, and this node, the only voter, has %d: its log is an old copy", theirs.Node, theirs.Index, mine.Index)}
-	case mine.Table == theirs.Table: // they may know of another that this one's leader has not met
-		return Verdict{Raise: above(mine.Generation, max(mine.Seen, theirs.Seen))}
+	case mine.Table == theirs.Table:
+		return meetInTable(mine, theirs)
 	case before(theirs, mine):
 		return follow(mine, theirs, "its lock table comes before this one's")
 	}
 	return Verdict{Raise: over(mine, theirs)}
+}
+
+// meetInTable is Meet for two nodes of one table.
+func meetInTable(mine, theirs Standing) Verdict {
+	later, given := theirs.Turn > mine.Turn, theirs.Heir == mine.Node
+	switch {
+	case later && given && theirs.Offer != LogID{} && !mine.Restored:
+		return Verdict{Do: Take, Why: fmt.Sprintf("node %s has handed over its vote", theirs.Node)}
+	case later && (given || mine.Alone):
+		return Verdict{Do: Withdraw, Why: fmt.Sprintf("node %s knows of a hand-over of the vote that this node has forgotten", theirs.Node)}
+	case mine.Alone && max(theirs.Index, theirs.Heard) > mine.Index:
+		return Verdict{Do: Withdraw, Why: fmt.Sprintf("node %s knows entry %d of the log, and this node, the only voter, has %d",
+			theirs.Node, max(theirs.Index, theirs.Heard), mine.Index)}
+	}
+	// They may know of another table that this one's leader has not met.
+	return Verdict{Raise: above(mine.Generation, max(mine.Seen, theirs.Seen))}
 }
 
 // before tells whether a's table is kept where a and b meet.
@@ -107,8 +129,12 @@ func (s *Standing) fields(c *wire.Codec) {
 	wire.Bool(c, 7, &s.Voter)
 	wire.Bool(c, 8, &s.Alone)
 	wire.Bool(c, 9, &s.Led)
-	wire.FullArray(c, 10, s.Lapsed[:])
 	wire.Uint(c, 11, &s.Voters)
+	wire.Uint(c, 12, &s.Turn)
+	wire.String(c, 13, &s.Heir)
+	wire.Array(c, 14, s.Offer[:])
+	wire.Bool(c, 15, &s.Restored)
+	wire.Uint(c, 16, &s.Heard)
 }
 
 // Encode returns the message that DecodeStanding reads.
@@ -121,7 +147,7 @@ func DecodeStanding(b []byte) (Standing, error) {
 		return s, fmt.Errorf("read standing: %w", malformed("%d bytes", len(b)))
 	}
 	err := format.Decode(b, s.fields)
-	if err == nil && (len(s.Node) > maxNodeID || max(s.Generation, s.Seen) >= maxGeneration) {
+	if err == nil && (len(s.Node) > maxNodeID || max(s.Generation, s.Seen, s.Turn) >= maxGeneration) {
 		err = malformed("a node ID or generation")
 	}
 	if err != nil {

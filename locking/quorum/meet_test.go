@@ -32,10 +32,6 @@ func TestMeet(t *testing.T) {
 		{"its client answers alike", lone("a", 1, 7), client(lone("b", 2, 3)), Follow, Stay, 8},
 		{"the same table", lone("a", 1, 1), client(lone("b", 1, 1)), Stay, Stay, 0},
 		{"one that was taken over, and who was away", client(lone("a", 1, 4)), shared(lone("b", 2, 5)), Follow, Stay, 0},
-		{"a founder that lost its log, and its client", Standing{Node: "a", Lapsed: tableOf(1), Seen: 3, Shared: true},
-			Standing{Node: "b", Table: tableOf(1), Generation: 3, Shared: true}, Found, Stay, 0},
-		{"the same, but others have taken it up", Standing{Node: "a", Lapsed: tableOf(1), Seen: 3, Shared: true},
-			Standing{Node: "b", Table: tableOf(1), Generation: 4, Shared: true, Led: true}, Follow, Stay, 0},
 	} {
 		for _, turn := range []bool{false, true} {
 			a, b, doesA, doesB := row.a, row.b, row.doesA, row.doesB
@@ -53,8 +49,8 @@ func TestMeet(t *testing.T) {
 	}
 	old, c := lone("a", 1, 2), client(lone("b", 1, 2))
 	old.Index, c.Index, c.Led = 10, 20, true
-	if v := Meet(old, c); v.Do != Found {
-		t.Errorf("an only voter whose client knows more of its log: got %v, want found", v.Do)
+	if v := Meet(old, c); v.Do != Withdraw {
+		t.Errorf("an only voter whose client knows more of its log: got %v, want withdraw", v.Do)
 	}
 }
 
@@ -174,7 +170,8 @@ func (w *meetings) hears(i int, theirs Standing) {
 }
 
 func TestStandingIsReadAsWritten(t *testing.T) {
-	s := Standing{Node: "n", Table: tableOf(1), Generation: 2, Seen: 3, Index: 4, Shared: true, Voter: true, Alone: true, Led: true, Lapsed: tableOf(5), Voters: 3}
+	s := Standing{Node: "n", Table: tableOf(1), Generation: 2, Seen: 3, Index: 4, Shared: true, Voter: true, Alone: true, Led: true, Voters: 3,
+		Turn: 5, Heir: "h", Offer: LogID{6}, Restored: true, Heard: 7}
 	if got, err := DecodeStanding(s.Encode()); err != nil || got != s {
 		t.Errorf("got %+v, %v, want %+v", got, err, s)
 	}
@@ -185,7 +182,7 @@ func TestStandingIsReadAsWritten(t *testing.T) {
 }
 
 func FuzzDecodeStanding(f *testing.F) {
-	s := Standing{Node: "n", Table: tableOf(1), Generation: 2, Seen: 3, Index: 4, Shared: true, Lapsed: tableOf(5), Voters: 3}
+	s := Standing{Node: "n", Table: tableOf(1), Generation: 2, Seen: 3, Index: 4, Shared: true, Heir: "h", Offer: LogID{5}, Voters: 3}
 	f.Add(s.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := DecodeStanding(b)

@@ -4,7 +4,8 @@
 // A node founds a table, as its only voter; or follows the table of others, as a client that keeps no log, until the leader
 // makes it a voter. Who votes is decided by rule (Voters), and so is which table is kept where two meet (Meet). Nothing
 // depends on a table: one that is given up is dissolved, and each has a generation, which is above those of all tables that
-// its members have seen, so that what was granted by an earlier one is fenced.
+// its members have seen, so that what was granted by an earlier one is fenced. An only voter can hand its vote over
+// (vote.go). One that is restored from a backup does not go on with its log (restored.go).
 //
 // The log is Raft's: the library's is used for elections, replication and the files. The transport is our own, on streams
 // that somebody hands in, for four reasons: what a voter may send is bounded before memory is taken for it, and cannot end
@@ -75,11 +76,15 @@ type Quorum struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
+	copies *copyFile
+
 	current  atomic.Pointer[instance]
 	raisedTo atomic.Uint64 // record.generation
 
 	mu      longMutex // held while a log ends, too
 	record  *record
+	unsaved bool  // the last save has failed, so the disk may have another record
+	sealed  LogID // this log is not to run: see Seal
 	problem error
 	again   time.Time // when a log that failed is to be tried next
 	pause   time.Duration
@@ -112,7 +117,7 @@ func open(c Config, p pace, fault func(string) error) (*Quorum, error) {
 		return nil, err
 	}
 	q := &Quorum{
-		config: c, pace: p, fault: fault, log: c.Log, hclog: logger(c.Log), record: r,
+		config: c, pace: p, fault: fault, log: c.Log, hclog: logger(c.Log), record: r, copies: openCopyFile(c.Dir),
 		changes: make(chan struct{}, 1), look: make(chan struct{}, 1), pause: p.retry, mu: make(longMutex, 1),
 	}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
@@ -120,51 +125,49 @@ func open(c Config, p pace, fault func(string) error) (*Quorum, error) {
 	if err := q.resume(); err != nil {
 		return nil, err
 	}
+	if err := q.saveWithNewStamp(); err != nil {
+		q.log.Debug("the lock table's record cannot be written", "cause", err)
+	}
 	q.wg.Go(q.run)
 	q.wake()
 	return q, nil
 }
 
-// resume begins with what the record says, unless its log is not the one that was written here.
+// resume begins with what the record says, unless the state is a copy, or the log is not the one that was written here.
 func (q *Quorum) resume() error {
-	r := q.record
-	if r.log == (LogID{}) {
-		return sweep(q.config.Dir, r.log)
+	r, dir := q.record, q.config.Dir
+	copied, err := r.stamp.copied(dir)
+	if err != nil {
+		return err
 	}
+	moved := false
 	if r.place != (place{}) {
-		at, err := placeOf(logDir(q.config.Dir, r.log))
+		at, err := placeOf(logDir(dir, r.log))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		if err == nil && r.alone && !at.same(r.place) {
-			return q.moved(at)
-		}
-		if !at.same(r.place) {
-			q.log.Warn("the lock log is lost, or a copy: this node votes again when the leader has taken it in anew", "dir", q.config.Dir)
-			return q.forget()
-		}
+		moved = !at.same(r.place)
 	}
-	return sweep(q.config.Dir, r.log)
-}
-
-// moved goes on with a log that lies elsewhere than before, as on a new disk, and that no other node has. Should it be
-// an old copy, what is granted from now on is above all that was granted before.
-func (q *Quorum) moved(at place) error {
-	q.log.Info("the lock log lies on another disk, or was copied: it goes on", "dir", q.config.Dir)
-	q.record.place = at
-	q.record.generation++
-	if err := q.save(); err != nil {
-		return err
+	switch {
+	case r.alone && (copied || moved):
+		q.log.Warn("the lock log is lost, or a copy: this node grants no locks until it has heard from all members", "dir", dir)
+		if err := q.salvage(); err != nil {
+			q.log.Warn("the locks in that log are known from the other members only", "cause", err)
+		}
+		return q.forget()
+	case moved:
+		q.log.Warn("the lock log is lost, or a copy: this node votes again when the leader has taken it in anew", "dir", dir)
+		return q.forget()
+	case copied && r.log == LogID{} && r.table != TableID{}: // it may have been given the vote since
+		r.restored = true
 	}
-	return sweep(q.config.Dir, q.record.log)
+	return sweep(dir, r.log)
 }
 
 // forget gives up the log, which is not what it was or is needed no more. The caller holds the mutex, or is alone.
 func (q *Quorum) forget() error {
 	r := q.record
-	if r.alone {
-		r.lapsed, r.table = r.table, TableID{}
-	}
+	r.restored = r.restored || r.alone
 	q.drop()
 	if err := q.save(); err != nil {
 		return err
@@ -184,7 +187,9 @@ func (q *Quorum) save() error {
 		r.marks = i.transport.marks()
 	}
 	q.raisedTo.Store(r.generation)
-	return r.save(q.config.Dir, q.config.Node)
+	err := r.save(q.config.Dir, q.config.Node)
+	q.unsaved = err != nil
+	return err
 }
 
 func (q *Quorum) generation() uint64 { return q.raisedTo.Load() }
@@ -198,7 +203,7 @@ func (q *Quorum) Close() error {
 	}
 	q.closed = true
 	q.cancel()
-	err := q.save()
+	err := q.saveWithNewStamp()
 	if i := q.current.Swap(nil); i != nil {
 		err = errors.Join(err, i.stop())
 	}
@@ -243,7 +248,7 @@ func (q *Quorum) attend() (wait time.Duration) {
 	if i := q.current.Load(); i != nil && i.ended.Load() != 0 {
 		q.bury(i)
 	}
-	if q.current.Load() == nil && q.record.log != (LogID{}) {
+	if q.current.Load() == nil && q.record.log != (LogID{}) && q.record.log != q.sealed {
 		if wait = time.Until(q.again); wait <= 0 {
 			wait = q.revive()
 		}
@@ -261,6 +266,11 @@ func (q *Quorum) attend() (wait time.Duration) {
 
 // revive begins an instance; if it cannot, it returns when to try again.
 func (q *Quorum) revive() time.Duration {
+	if q.unsaved { // the disk may say that the vote was given away
+		if err := q.save(); err != nil {
+			return q.defeat(err)
+		}
+	}
 	i, err := q.start()
 	if err == nil {
 		q.current.Store(i)

@@ -21,11 +21,12 @@ type Status struct {
 	Leading    bool   // this node leads, and has applied all that was committed before it did
 	Term       uint64 // Leading again in another term is another reign
 	Voters     []NodeID
+	Restored   bool  // its state is an older copy, and it has not found out yet who votes
 	Problem    error // why this node, though a voter, has no vote: a *DiskError, mostly
 }
 
 func (s Status) equal(o Status) bool {
-	return s.Role == o.Role && s.Table == o.Table && s.Generation == o.Generation && s.Shared == o.Shared &&
+	return s.Role == o.Role && s.Table == o.Table && s.Generation == o.Generation && s.Shared == o.Shared && s.Restored == o.Restored &&
 		s.Leader == o.Leader && s.Leading == o.Leading && s.Term == o.Term && slices.Equal(s.Voters, o.Voters) && s.Problem == o.Problem
 }
 
@@ -38,7 +39,7 @@ func (q *Quorum) Status() Status {
 
 func (q *Quorum) status() Status {
 	r := q.record
-	s := Status{Role: NoTable, Table: r.table, Generation: r.generation, Shared: r.shared, Problem: q.problem}
+	s := Status{Role: NoTable, Table: r.table, Generation: r.generation, Shared: r.shared, Restored: r.restored, Problem: q.problem}
 	switch {
 	case r.log != (LogID{}):
 		s.Role = Voter
@@ -56,14 +57,14 @@ func (q *Quorum) status() Status {
 // Changes is sent to when Status has changed; several changes may be told as one.
 func (q *Quorum) Changes() <-chan struct{} { return q.changes }
 
-// Standing returns what to tell another node when they meet. A client's caller fills in what it knows: Index, and Led.
+// Standing returns what to tell another node when they meet. A client's caller fills in what it knows: Index, Heard and Led.
 func (q *Quorum) Standing() Standing {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	r := q.record
 	s := Standing{
 		Node: q.config.Node, Table: r.table, Generation: r.generation, Seen: r.seen, Shared: r.shared,
-		Voter: r.log != LogID{}, Alone: r.alone, Lapsed: r.lapsed,
+		Voter: r.log != LogID{}, Alone: r.alone, Turn: r.turn, Heir: r.heir, Offer: r.offer, Restored: r.restored,
 	}
 	if i := q.current.Load(); i != nil {
 		_, leader := i.raft.LeaderWithID()

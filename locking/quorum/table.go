@@ -48,9 +48,11 @@ type record struct {
 	founded    bool   // the log was begun here, not by a leader elsewhere
 	alone      bool   // this node was the only voter, by what it last knew
 	shared     bool   // others have used the table
-	lapsed     TableID
+	restored   bool   // the state is an older copy: see restored.go
+	stamp      stamp
 	place      place
 	marks      map[NodeID]known
+	handOvers
 }
 
 // highest returns the highest generation of any table that this node knows of, its own included.
@@ -59,7 +61,7 @@ func (r *record) highest() uint64 { return max(r.seen, r.generation) }
 // enter makes the record that of another table.
 func (r *record) enter(table TableID, generation uint64) {
 	r.seen = r.highest()
-	r.table, r.generation, r.lapsed = table, generation, TableID{}
+	r.table, r.generation, r.handOvers = table, generation, handOvers{}
 }
 
 // known is what this node has seen of another's log.
@@ -86,10 +88,14 @@ func (r *record) fields(c *wire.Codec, node *NodeID) {
 	wire.Bool(c, 6, &r.founded)
 	wire.Bool(c, 7, &r.alone)
 	wire.Bool(c, 8, &r.shared)
-	wire.FullArray(c, 9, r.lapsed[:])
 	wire.Uint(c, 10, &r.place.device)
 	wire.Uint(c, 11, &r.place.inode)
 	wire.Each(c, 12, r.allMarks, (*storedMark).fields, r.takeMark)
+	wire.Uint(c, 13, &r.turn)
+	wire.String(c, 14, &r.heir)
+	wire.Array(c, 15, r.offer[:])
+	wire.Bool(c, 16, &r.restored)
+	wire.Message(c, 17, r.stamp.fields)
 }
 
 // A storedMark is one entry of record.marks.

@@ -1,0 +1,113 @@
+package desk
+
+import (
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/quorum"
+)
+
+// The only voter sends an extract of its table to the connected nodes whenever the long locks change, and they store it.
+// So the voter can learn those locks again if it is restored from a backup: see recovery.go.
+
+const (
+	// extractByteTime paces extracts: after each, the next waits this long for each of its bytes.
+	extractByteTime = time.Microsecond
+	// storePause is the least time between two writes of extracts.
+	storePause = 250 * time.Millisecond
+)
+
+// copies is the state of the extracts that a node sends and receives. The desk's mutex guards it.
+type copies struct {
+	sent     quorum.Copy   // the latest extract of this node's table
+	outdated bool          // the table has changed since
+	next     time.Duration // when another may be made
+
+	received quorum.Copy   // the latest that has come
+	arrived  chan struct{} // it is not stored yet
+}
+
+// sendExtracts sends the extract to the nodes that lack it, and returns when to be called again. It is called before the
+// keeper's answers are sent, so a node has the extract with a lock before it has the lock. The caller holds the mutex.
+func (d *Desk) sendExtracts(now time.Duration) (next time.Duration) {
+	if d.keeper == nil || len(d.status.Voters) != 1 {
+		return mostIdle
+	}
+	c := &d.copies
+	for _, l := range d.lines {
+		if !l.place.inherits || l.place.Table != d.status.Table {
+			continue
+		}
+		if c.outdated || c.sent.Table != d.status.Table {
+			if now < c.next {
+				return c.next - now
+			}
+			c.sent = quorum.Copy{Table: d.status.Table, Generation: d.table.Generation(), Index: d.table.Index(), State: d.table.Extract()}
+			c.outdated, c.next = false, now+time.Duration(len(c.sent.State))*extractByteTime
+		}
+		l.sendCopy(c.sent)
+	}
+	return mostIdle
+}
+
+// sendCopy sends a copy, unless the same or a later one was sent. The caller holds the desk's mutex.
+func (l *line) sendCopy(c quorum.Copy) {
+	if len(c.State) > 0 && c.After(l.copied) && l.send(frameCopy, c.Encode()) {
+		c.State = nil
+		l.copied = c
+	}
+}
+
+// copyCame takes in an extract, or an offer of the vote.
+func (d *Desk) copyCame(id locking.NodeID, content []byte) error {
+	c, err := quorum.DecodeCopy(content)
+	if err == nil {
+		err = locking.NewTable(nil).Restore(c.State)
+	}
+	if err != nil {
+		return err
+	}
+	if c.Offer != (quorum.LogID{}) {
+		d.offered(id, c)
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c.After(d.copies.received) {
+		d.copies.received = c
+		select {
+		case d.copies.arrived <- struct{}{}:
+		default:
+		}
+	}
+	return nil
+}
+
+// storeExtracts stores the extracts that come, until the desk ends. Of several that come quickly it stores the last.
+func (d *Desk) storeExtracts() {
+	for d.ctx.Err() == nil {
+		select {
+		case <-d.copies.arrived:
+			d.storeExtract()
+		case <-d.ctx.Done():
+		}
+		select {
+		case <-time.After(storePause):
+		case <-d.ctx.Done():
+		}
+	}
+	d.storeExtract()
+}
+
+// storeExtract stores the latest extract, unless that is done already.
+func (d *Desk) storeExtract() {
+	d.mu.Lock()
+	c := d.copies.received
+	d.mu.Unlock()
+	if len(c.State) == 0 {
+		return
+	}
+	if err := d.quorum.Keep(c); err != nil {
+		d.log.Warn("the copy of the long locks is not stored", "cause", err)
+	}
+}

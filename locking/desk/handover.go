@@ -1,0 +1,211 @@
+package desk
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/quorum"
+)
+
+// The only voter hands its vote to another node before it stops or pauses. Package quorum has the steps, and why they are
+// safe. Here are the frames and the time limits.
+
+const (
+	// handOverStep bounds each of the two waits for the heir: until it has stored the offer, and until it votes.
+	handOverStep = time.Second
+	// catchUpTime is how much of the first wait the heir has to receive this node's changes.
+	catchUpTime = 500 * time.Millisecond
+	// offerPause is the least time between two offers to the same node, while this one stays. Each interrupts the locks.
+	offerPause = time.Minute
+)
+
+var errBehind = errors.New("it may lack a file that a script has put here")
+
+// StepAside prepares a pause. If this node leads, it gives up its delegations, and has another node lead in its place.
+// Its explicit locks last as long as its session. It takes no vote until paused is called, when its sessions have ended.
+func (d *Desk) StepAside() (paused func()) {
+	d.setLeaving(+1)
+	d.mu.Lock()
+	leads := d.keeper != nil && len(d.lines) > 0
+	d.mu.Unlock()
+	if leads {
+		ctx, cancel := context.WithTimeout(d.ctx, maxLettingGo)
+		defer cancel()
+		d.returnDelegations(ctx)
+		d.resign(ctx)
+	}
+	return func() { d.setLeaving(-1) }
+}
+
+// setLeaving counts the stops and pauses that are under way, and announces them.
+func (d *Desk) setLeaving(n int) {
+	d.mu.Lock()
+	d.leaving += n
+	d.mu.Unlock()
+	d.tellAll()
+}
+
+// returnDelegations gives up this node's delegations as if they were recalled, so each goes when it is out of use.
+func (d *Desk) returnDelegations(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxInUse)
+	defer cancel()
+	now := d.now()
+	d.mu.Lock()
+	held := slices.DeleteFunc(d.holder.Held(), func(h locking.Holding) bool { return !h.Delegation })
+	for _, h := range held {
+		d.holder.Receive(now, &locking.Recall{Request: h.Request, Token: h.Token, Needed: h.Scopes})
+	}
+	d.mu.Unlock()
+	d.settle(ctx, func() bool {
+		return d.holder.Settled() && !slices.ContainsFunc(held, func(h locking.Holding) bool {
+			_, still := d.holder.Holding(h.Request)
+			return still
+		})
+	})
+}
+
+// resign has another node lead, if this one does. ctx bounds the change between several voters.
+func (d *Desk) resign(ctx context.Context) {
+	s := d.quorum.Status()
+	if !s.Leading || len(s.Voters) != 1 {
+		if err := d.quorum.HandOver(ctx); err != nil {
+			d.log.Info("the others have to find out that this node does not lead any more", "cause", err)
+		}
+		return
+	}
+	heir := d.chooseHeir()
+	if heir == nil || !d.handOver(heir) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
+	defer cancel()
+	d.settle(ctx, func() bool { return heir.place.leads || d.lines[heir.id] != heir })
+}
+
+// chooseHeir returns the line to the node that is to get the vote, or nil. One that is always on comes first.
+func (d *Desk) chooseHeir() (heir *line) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, l := range d.lines {
+		switch p := l.place; {
+		case !p.inherits || p.leaving || p.witness || p.Restored || p.Table != d.status.Table:
+		case heir == nil, heir.place.mobile && !p.mobile:
+			heir = l
+		case heir.place.mobile == p.mobile && bytes.Compare(l.id[:], heir.id[:]) < 0:
+			heir = l
+		}
+	}
+	return heir
+}
+
+// passVote moves the only vote to a node that is better suited for it. It reports false if that node cannot take a vote
+// that is handed over, so that Raft has to move it.
+func (d *Desk) passVote(to locking.NodeID) bool {
+	now := d.now()
+	d.mu.Lock()
+	l := d.lines[to]
+	inherits := l != nil && l.place.inherits && !l.place.witness
+	due := inherits && !l.place.leaving && !l.place.Restored && now >= l.nextOffer
+	d.mu.Unlock()
+	if due && d.caughtUp(d.ctx, to) {
+		l.nextOffer = now + offerPause
+		d.handOver(l)
+	}
+	return inherits
+}
+
+// handOver gives the vote to the node at the other end of a line, and reports whether it has.
+func (d *Desk) handOver(heir *line) bool {
+	err := d.offerVote(heir)
+	d.standsOtherwise() // this is what lets the heir take it
+	if err != nil {
+		d.log.Warn("the vote on locks was not handed over: this node keeps it", "peer", nameOf(heir.id), "cause", err)
+		return false
+	}
+	d.log.Info("the vote on locks was handed over", "peer", nameOf(heir.id))
+	return true
+}
+
+func (d *Desk) offerVote(heir *line) error {
+	offer, err := d.quorum.Seal()
+	if err != nil {
+		return err
+	}
+	defer d.quorum.Unseal()
+	d.takeStatus()
+	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
+	defer cancel()
+	heir.send(frameCopy, offer.Encode())
+	caughtUp := d.caughtUp(ctx, heir.id)
+	d.settle(ctx, func() bool { return heir.stored == offer.Offer || d.lines[heir.id] != heir })
+	d.mu.Lock()
+	stored := heir.stored == offer.Offer && d.lines[heir.id] == heir
+	d.mu.Unlock()
+	switch {
+	case !stored:
+		return fmt.Errorf("it has not stored the lock table within %v", handOverStep)
+	case !caughtUp:
+		return errBehind
+	}
+	return d.quorum.Give(nameOf(heir.id), offer)
+}
+
+// caughtUp waits briefly until a node has this node's changes, and reports whether it has all that a voter needs.
+func (d *Desk) caughtUp(ctx context.Context, id locking.NodeID) bool {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
+	defer cancel()
+	return d.c.CatchUp == nil || d.c.CatchUp(ctx, id)
+}
+
+// offered stores an offer of the vote, and confirms that. If the vote has been given already, it is taken.
+func (d *Desk) offered(id locking.NodeID, offer quorum.Copy) {
+	if err := d.quorum.Keep(offer); err != nil {
+		d.log.Warn("this node cannot take over the vote on locks", "peer", nameOf(id), "cause", err)
+	}
+	d.mu.Lock()
+	l := d.lines[id]
+	d.mu.Unlock()
+	if l == nil || d.quorum.Kept().Offer != offer.Offer {
+		return
+	}
+	l.send(frameStored, offer.Offer[:])
+	d.mu.Lock()
+	theirs := l.place
+	d.mu.Unlock()
+	if theirs.Offer == offer.Offer {
+		d.toConduct(meeting{id, theirs})
+	}
+}
+
+// offerStored notes that a node has stored an offer.
+func (d *Desk) offerStored(id locking.NodeID, content []byte) error {
+	if len(content) != len(quorum.LogID{}) {
+		return fmt.Errorf("ID of an offer of %d bytes: %w", len(content), locking.ErrFormat)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if l := d.lines[id]; l != nil {
+		l.stored = quorum.LogID(content)
+	}
+	d.wake()
+	return nil
+}
+
+// repeatOffer sends the offer again to an heir that has not taken the vote, in case it has lost its copy.
+func (d *Desk) repeatOffer() {
+	own := d.quorum.Standing()
+	d.mu.Lock()
+	heir := d.lines[nodeOf(own.Heir)]
+	d.mu.Unlock()
+	if own.Offer == (quorum.LogID{}) || heir == nil {
+		return
+	}
+	if c := d.quorum.Kept(); c.Offer == own.Offer {
+		heir.send(frameCopy, c.Encode())
+	}
+}

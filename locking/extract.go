@@ -1,0 +1,51 @@
+package locking
+
+import (
+	"slices"
+	"time"
+
+	"resonate/wire"
+)
+
+// shortTTL is the longest TTL of a lock that an extract leaves out. Whoever continues a table from an extract waits for
+// LongestLease first, and such locks have ended by then.
+const shortTTL = 30 * time.Second
+
+// Extract returns a snapshot with only those parts of the table that a wait of LongestLease does not make obsolete: the
+// held locks that are bound to no session and have a long TTL. It also has the sessions, for their lengths.
+func (t *Table) Extract() []byte {
+	var claims []*claim
+	holds := make(map[*owner]bool)
+	for _, c := range t.sortedClaims() {
+		if c.outlastsWait() {
+			claims, holds[c.owner] = append(claims, c), true
+		}
+	}
+	owners := slices.DeleteFunc(t.sortedOwners(), func(o *owner) bool { return o.epoch == 0 && !holds[o] })
+	bare := NewTable(nil)
+	bare.generation, bare.index, bare.last, bare.seq = t.generation, t.index, t.last, t.seq
+	s := snapshot{bare, snapshotFormat, owners, claims}
+	return wire.Append(nil, s.fields)
+}
+
+func (c *Claim) outlastsWait() bool { return c.Held && c.Session.Epoch == 0 && c.TTL > shortTTL }
+
+// OutdatesExtract reports whether an extract from before the change is no longer good enough.
+func (c Change) OutdatesExtract() bool {
+	switch c.What {
+	case SessionOpened, TableRestored:
+		return true
+	case ClaimAged: // its TTL may have been long until now
+		return c.Claim.Session.Epoch == 0
+	}
+	return c.Claim.outlastsWait()
+}
+
+// LongestLease returns for how long a holder may count on a lock that Extract leaves out, once the table is silent.
+func (t *Table) LongestLease() time.Duration {
+	longest := shortTTL
+	for _, o := range t.owners {
+		longest = max(longest, o.length)
+	}
+	return grace(longest)
+}

@@ -1,0 +1,67 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+)
+
+// A node whose state comes from a backup has forgotten what it did since. It may have granted locks, handed its vote over,
+// or been given the vote. It is then "restored": it has no log and takes no offer, until it has seen another node lead
+// (Rejoin), or knows that no node votes and no forgotten lease is left (Recover). The same holds for an only voter that has
+// lost its log.
+//
+// The node finds that out at its start, because copied files have another identity: see stamp. A snapshot of a file system
+// or of a machine keeps the identity. It is found out at the first meeting with a node that knows of a later turn, or of a
+// later entry of the log: see Meet.
+
+// Withdraw marks this node as restored, and deletes its log, because theirs knows of something that it has forgotten.
+func (q *Quorum) Withdraw(theirs Standing) error {
+	return q.change(func(r *record) error {
+		if r.table != theirs.Table {
+			return fmt.Errorf("withdraw from table %s: this node has table %s", theirs.Table, r.table)
+		}
+		q.drop()
+		r.restored, r.generation = true, max(r.generation, theirs.Generation)
+		r.handOvers = handOvers{turn: max(r.turn, theirs.Turn)}
+		return nil
+	}, nil)
+}
+
+// Rejoin makes a restored node an ordinary one. The caller has heard from a node that leads the table.
+func (q *Quorum) Rejoin() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.record.restored {
+		return nil
+	}
+	q.record.restored = false
+	err := q.save()
+	q.record.restored = err != nil
+	q.wake()
+	return err
+}
+
+// Awaits reports whether the restored node at mine must not recover its table because of the node at theirs: that one
+// votes, knows a leader, is handing over the vote, has a table to follow, or is the one to recover it.
+func Awaits(mine, theirs Standing) bool {
+	if theirs.Table != mine.Table {
+		return Meet(mine, theirs).Do == Follow
+	}
+	return theirs.Voter || theirs.Led || theirs.Offer != LogID{} || theirs.Restored && theirs.Node < mine.Node
+}
+
+// Recover makes a restored node the only voter of a new table, of a higher generation, that begins with c. The caller has
+// made sure that no member votes, and that no lock is in use which c lacks.
+func (q *Quorum) Recover(c Copy) error {
+	return q.change(func(r *record) error {
+		if !r.restored || r.table != c.Table {
+			return errors.New("recover lock table: it has changed meanwhile")
+		}
+		if err := q.seed(newID(), c); err != nil {
+			return fmt.Errorf("recover lock table: %w", err)
+		}
+		r.enter(newID(), max(r.highest(), c.Generation)+1)
+		r.restored = false
+		return nil
+	}, nil)
+}

@@ -1,0 +1,130 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// The only voter of a table hands its vote to another node, the heir, in four steps:
+//
+//  1. Seal stops the log. The state is final from then on, and is offered to the heir as a Copy.
+//  2. The heir stores the copy (Keep), and confirms that. Without the confirmation, Unseal starts the log again.
+//  3. Give records durably that the vote is the heir's, with the next turn, and deletes the log.
+//  4. The heir sees that in the giver's Standing. Take begins a log with the copy.
+//
+// At most one node votes at any time: the heir begins only after the record of step 3, and the giver never takes that
+// record back. A crash or a cut before step 3 leaves the vote with the giver. After step 3 it is the heir's, which takes
+// it at their next meeting at the latest. An offer is taken once, because the heir records its turn with the new log.
+// Table, generation, sessions and locks stay as they were, so to holders a hand-over is a change of the leader.
+//
+// Raft's own change of voters is not used, because it passes through two voters. If one of them failed then, neither
+// could grant locks alone.
+
+var (
+	errNotSole  = errors.New("this node is not the only voter")
+	errNoOffer  = errors.New("the offer of the vote is no longer valid")
+	errTooLarge = errors.New("the lock table is too large to be sent")
+)
+
+// Seal stops the log of the only voter, and returns its state as an offer. The caller must call Unseal afterwards.
+func (q *Quorum) Seal() (Copy, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	i := q.current.Load()
+	sole := func() bool { return slices.Equal(votersOf(i.configuration()), []NodeID{q.config.Node}) }
+	if i == nil || !i.leads() || !sole() {
+		return Copy{}, errNotSole
+	}
+	defer q.wake()
+	q.record.marks = i.transport.marks()
+	q.current.Store(nil)
+	if err := errors.Join(i.stop(), i.store.problem()); err != nil {
+		return Copy{}, err
+	}
+	// The machine has every command that was answered. The index is one that no entry has had.
+	c := Copy{q.record.table, i.drive.generation.Load(), i.raft.LastIndex() + 1, newID(), q.config.Machine.Snapshot()}
+	switch {
+	case !sole(): // a change of the voters was under way
+		return Copy{}, errNotSole
+	case len(c.State) > MaxCopy-1<<10:
+		return Copy{}, errTooLarge
+	}
+	q.sealed = q.record.log
+	return c, nil
+}
+
+// Unseal starts the log again, unless the vote was given away.
+func (q *Quorum) Unseal() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.sealed = LogID{}
+	q.wake()
+}
+
+// Give gives the vote to heir, for good. offer is what Seal has returned.
+func (q *Quorum) Give(heir NodeID, offer Copy) error {
+	return q.change(func(r *record) error {
+		if r.log == (LogID{}) || r.log != q.sealed || r.table != offer.Table {
+			return errNoOffer
+		}
+		if err := q.copies.put(offer); err != nil { // to offer it again if the heir has lost it
+			return err
+		}
+		q.drop()
+		r.turn, r.heir, r.offer, r.shared = r.turn+1, heir, offer.Offer, true
+		return nil
+	}, nil)
+}
+
+// Take makes this node the only voter, as the giver's standing says. It does nothing until the offer has been kept.
+func (q *Quorum) Take(giver Standing) error {
+	c := q.copies.get(giver.Table)
+	if c.Offer == (LogID{}) || c.Offer != giver.Offer || giver.Heir != q.config.Node {
+		return nil
+	}
+	return q.change(func(r *record) error {
+		if r.table != giver.Table || r.turn >= giver.Turn || r.restored {
+			return errNoOffer
+		}
+		if err := q.seed(c.Offer, c); err != nil {
+			return fmt.Errorf("take the vote of node %s: %w", giver.Node, err)
+		}
+		r.handOvers = handOvers{turn: giver.Turn}
+		r.generation = max(r.generation, giver.Generation)
+		return nil
+	}, nil)
+}
+
+// handOvers is what a node knows of how the vote of its table was handed over.
+type handOvers struct {
+	turn  uint64 // how often
+	heir  NodeID // if the last time was by this node: to whom
+	offer LogID  // until the heir is known to have dealt with it: which copy it is to take
+}
+
+// after returns what is known after a meeting with a node of the same table. A turn is learned from voters only. From
+// others, an heir could learn its turn before it has taken the vote, and would then never take it.
+func (h handOvers) after(theirs Standing) handOvers {
+	switch {
+	case theirs.Voter && theirs.Turn > h.turn:
+		return handOvers{turn: theirs.Turn}
+	case theirs.Node == h.heir && (theirs.Turn >= h.turn || theirs.Restored), theirs.Voter && theirs.Turn == h.turn:
+		h.offer = LogID{}
+	}
+	return h
+}
+
+// noteHandOvers records what a node of the same table knows of hand-overs. The caller holds the mutex.
+func (q *Quorum) noteHandOvers(theirs Standing) error {
+	r := q.record
+	before := r.handOvers
+	if r.handOvers = before.after(theirs); r.handOvers == before {
+		return nil
+	}
+	err := q.save()
+	if err != nil {
+		r.handOvers = before
+	}
+	return err
+}

@@ -1,0 +1,103 @@
+package quorum
+
+import (
+	"errors"
+	"path/filepath"
+	"reflect"
+	"testing"
+)
+
+func TestMeetInOneTable(t *testing.T) {
+	client := Standing{Node: "a", Table: tableOf(1), Generation: 2, Shared: true, Turn: 1}
+	voter, restored := client, client
+	voter.Voter, voter.Alone, voter.Index, restored.Restored = true, true, 10, true
+	for _, row := range []struct {
+		name         string
+		mine, theirs Standing
+		want         Action
+	}{
+		{"the heir takes the vote", client, Standing{Turn: 2, Heir: "a", Offer: LogID{1}}, Take},
+		{"but only once", client, Standing{Turn: 1, Heir: "a", Offer: LogID{1}}, Stay},
+		{"another node does not", client, Standing{Turn: 2, Heir: "c", Offer: LogID{1}}, Stay},
+		{"a restored heir may have taken it before", restored, Standing{Turn: 2, Heir: "a", Offer: LogID{1}}, Withdraw},
+		{"an heir has forgotten that it took it", client, Standing{Turn: 2, Heir: "a"}, Withdraw},
+		{"a voter has forgotten that it gave it", voter, Standing{Turn: 2, Voter: true}, Withdraw},
+		{"a voter has forgotten an entry", voter, Standing{Turn: 1, Heard: 11}, Withdraw},
+		{"a voter has all entries", voter, Standing{Turn: 1, Heard: 10}, Stay},
+	} {
+		row.theirs.Node, row.theirs.Table, row.theirs.Generation = "b", row.mine.Table, row.mine.Generation
+		if got := Meet(row.mine, row.theirs).Do; got != row.want {
+			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
+		}
+	}
+}
+
+// TestVoteIsHandedOver takes the steps with a restart before each, and then adds two voters to the heir's log.
+func TestVoteIsHandedOver(t *testing.T) {
+	t.Parallel()
+	n := newNet(t, "a", "b", "c")
+	a := n.cluster("a")
+	for _, name := range []NodeID{"b", "c"} {
+		if err := n.nodes[name].Follow(a.Status().Table, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	propose(t, a, "one")
+	offer, err := a.Seal()
+	if err == nil {
+		err = errors.Join(n.nodes["b"].Keep(offer), n.nodes["b"].Take(a.Standing()))
+	}
+	if got := n.nodes["b"].Status().Role; err != nil || got != Client {
+		t.Fatalf("before the vote is given, the heir is a %s: %v", got, err)
+	}
+	if err := a.Give("b", offer); err != nil {
+		t.Fatal(err)
+	}
+	n.kill("a")
+	n.kill("b")
+	a, b := n.open("a"), n.open("b")
+	given := a.Standing()
+	if err := b.Take(given); err != nil || given.Voter {
+		t.Fatalf("got %v, and the giver is at %+v", err, given)
+	}
+	propose(t, n.leader("b"), "two")
+	if err := b.Take(given); !errors.Is(err, errNoOffer) {
+		t.Errorf("taking it again: got %v, want %v", err, errNoOffer)
+	}
+	if err := a.Note(b.Standing()); err != nil || a.Standing().Offer != (LogID{}) {
+		t.Errorf("got %v, and the giver is at %+v, want that its offer has ended", err, a.Standing())
+	}
+	n.vote(n.leader("b"), "a", "b", "c")
+	n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
+}
+
+// TestBackupIsNoticedInPlace restores the files of an only voter over the present ones, which keep their inodes.
+func TestBackupIsNoticedInPlace(t *testing.T) {
+	t.Parallel()
+	n := newNet(t, "a")
+	propose(t, n.cluster("a"), "one")
+	backup := filepath.Join(t.TempDir(), "backup")
+	copyTree(t, n.nodes["a"].dir, backup)
+	n.kill("a")
+	if s := n.open("a").Status(); s.Restored {
+		t.Fatalf("after a restart: got %+v", s)
+	}
+	n.kill("a")
+	copyTree(t, backup, n.nodes["a"].dir)
+	if s := n.open("a").Status(); !s.Restored || s.Role != Client {
+		t.Errorf("got %+v, want a restored node without a log", s)
+	}
+}
+
+func FuzzDecodeCopy(f *testing.F) {
+	f.Add(Copy{tableOf(1), 2, 3, LogID{4}, []byte("state")}.Encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		c, err := DecodeCopy(b)
+		if err != nil {
+			return
+		}
+		if again, err := DecodeCopy(c.Encode()); err != nil || !reflect.DeepEqual(again, c) {
+			t.Errorf("read again as %+v, %v, want %+v", again, err, c)
+		}
+	})
+}

@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"time"
+
+	"resonate/folder"
+	"resonate/locking"
+	"resonate/locking/desk"
+	"resonate/merkle"
+)
+
+// ForDesk fills in what the locks need to know of a replica: Leave, Members and CatchUp.
+func ForDesk(r *Replica, c desk.Config) desk.Config {
+	c.Leave = r.Left
+	c.Members = func() (ids []locking.NodeID) {
+		for _, m := range r.cluster.List() {
+			if !m.Forgotten {
+				ids = append(ids, locking.NodeID(m.ID))
+			}
+		}
+		return ids
+	}
+	c.CatchUp = func(ctx context.Context, id locking.NodeID) bool {
+		return awaitPeer(ctx, r, merkle.NodeID(id)) == nil || !servesPuts(r)
+	}
+	return c
+}
+
+// awaitPeer returns when a peer has all that this node has published.
+func awaitPeer(ctx context.Context, r *Replica, id merkle.NodeID) error {
+	all := &waiter{since: time.Now()}
+	return r.await(ctx, func() bool {
+		p := r.peers[id]
+		if p == nil {
+			return false
+		}
+		r.urge(p)
+		r.pump(p)
+		return r.has(p, all, folder.Below(""))
+	})
+}
+
+// servesPuts reports whether a script has ever put a file through this node. A put is confirmed when most voters have it,
+// and the next conditional put relies on that. So a node must not become the only voter while it may lack one.
+func servesPuts(r *Replica) bool {
+	_, err := os.Stat(filepath.Join(r.folder.State, putsDir))
+	return !os.IsNotExist(err)
+}
