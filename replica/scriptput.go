@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"resonate/beneath"
@@ -252,6 +253,11 @@ func (r *Replica) putWhenFree(ctx context.Context, w *Received, q control.FilePu
 // mayPut returns the entry that q replaces, or why q cannot be put now, or at all.
 func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
 	if err := r.takesPart(q.Path); err != nil {
+		return nil, err
+	}
+	// What a voter has announced is forgotten when its session ends, and the newest version may have been among that.
+	compared := slices.DeleteFunc(sortedNodes(r.peers), func(id merkle.NodeID) bool { return !r.peers[id].compared })
+	if err := r.areMost(compared); err != nil {
 		return nil, err
 	}
 	for dir, _ := merkle.SplitPath(q.Path); dir != ""; dir, _ = merkle.SplitPath(dir) {
