@@ -28,17 +28,18 @@ func TestMain(m *testing.M) {
 
 // A node is a desk of a test, and what runs it.
 type node struct {
-	t     *testing.T
-	id    locking.NodeID
-	dir   string
-	d     *Desk
-	long  time.Duration // of its session; 0: 3 s
-	left  func(scopes []locking.Scope) []locking.Left
-	stop  context.CancelFunc
-	seen  notes
-	heard news
-	done  chan struct{}
-	cuts  []func()
+	t      *testing.T
+	id     locking.NodeID
+	dir    string
+	d      *Desk
+	long   time.Duration // of its session; 0: 3 s
+	mobile bool
+	left   func(scopes []locking.Scope) []locking.Left
+	stop   context.CancelFunc
+	seen   notes
+	heard  news
+	done   chan struct{}
+	cuts   []func()
 }
 
 // start runs the desk of the node with that number, on the state in dir.
@@ -53,7 +54,7 @@ func (n *node) run() {
 	n.t.Helper()
 	d, err := Open(Config{
 		Dir: n.dir, Node: n.id, Host: string('a' + rune(n.id[0]) - 1), Session: cmp.Or(n.long, 3*time.Second), Log: slog.New(slog.DiscardHandler),
-		Note: n.seen.add, Hear: n.heard.add,
+		Note: n.seen.add, Hear: n.heard.add, Mobile: n.mobile,
 		Leave: func(scopes []locking.Scope) []locking.Left {
 			if n.left == nil {
 				return nil

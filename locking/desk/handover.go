@@ -113,7 +113,9 @@ func (d *Desk) passVote(to locking.NodeID) bool {
 	due := inherits && !l.place.leaving && !l.place.Restored && now >= l.nextOffer
 	d.mu.Unlock()
 	if due && d.caughtUp(d.ctx, to) {
+		d.mu.Lock()
 		l.nextOffer = now + offerPause
+		d.mu.Unlock()
 		d.handOver(l)
 	}
 	return inherits

@@ -33,11 +33,10 @@ type line struct {
 	place standing    // what the other tells of itself; of the desk's mutex
 
 	// Of the desk's mutex, too.
-	copied  quorum.Copy      // the latest that was sent, without its state
-	stored  quorum.LogID     // the latest offer of the vote that the other has stored
-	vouches []locking.NodeID // of its last frameVouch
-
-	nextOffer time.Duration // only conduct uses it: see passVote
+	copied    quorum.Copy      // the latest that was sent, without its state
+	stored    quorum.LogID     // the latest offer of the vote that the other has stored
+	vouches   []locking.NodeID // of its last frameVouch
+	nextOffer time.Duration    // see passVote
 }
 
 // standing is what a node tells of itself.
