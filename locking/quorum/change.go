@@ -111,7 +111,7 @@ func (q *Quorum) change(f func(*record) error, then func() error) error {
 		q.log.Warn("an earlier lock log cannot be removed", "cause", err)
 	}
 	if q.record.log != (LogID{}) {
-		q.revive()
+		q.revive(nil)
 		return q.problem
 	}
 	return nil
@@ -210,7 +210,7 @@ func (q *Quorum) enlist() (*instance, error) {
 		q.drop()
 		return nil, err
 	}
-	q.revive()
+	q.revive(nil)
 	if q.problem != nil {
 		return nil, q.problem
 	}

@@ -92,7 +92,7 @@ func (t *transport) place() int {
 	return max(0, slices.Index(voters, t.node))
 }
 
-// consider has Raft tell whether it would vote for who asks, unless this node is just helping another.
+// consider tells whether this node would vote for who asks, unless it is just helping another.
 func (t *transport) consider(c *caller, q *request) (answer, error) {
 	t.insist()
 	t.appear(c.id)
@@ -100,15 +100,54 @@ func (t *transport) consider(c *caller, q *request) (answer, error) {
 	if !t.ballot.take(c.id, t.pace.raft/20) {
 		return answer{}, nil
 	}
-	r, err := t.submit(&raft.RequestPreVoteRequest{RPCHeader: t.header(c.id, c.log), Term: q.term, LastLogIndex: q.index, LastLogTerm: q.logTerm}, nil, false)
-	a, ok := r.(*raft.RequestPreVoteResponse)
+	a, err := t.preVote(c, q)
+	if a.granted {
+		t.ballot.take(c.id, t.pace.raft/3)
+	}
+	return a, err
+}
+
+// preVote answers a pre-vote. That changes no state and promises nothing, so the transport may answer in Raft's place.
+func (t *transport) preVote(c *caller, q *request) (answer, error) {
+	if t.isNewVoter(c, q) {
+		return answer{term: q.term, granted: !t.host.led()}, nil
+	}
+	r, err := t.submit(&raft.RequestPreVoteRequest{
+		RPCHeader: t.header(c.id, c.log), Term: q.term, LastLogIndex: q.index, LastLogTerm: q.logTerm,
+	}, nil)
+	if a, ok := r.(*raft.RequestPreVoteResponse); ok {
+		return answer{term: a.Term, granted: a.Granted}, err
+	}
+	return answer{}, err
+}
+
+// vote has Raft answer a request for a vote. The request of a new voter goes without the sender's ID, like those of the
+// library's earlier releases. Raft then applies all its rules for votes, but does not look the sender up.
+func (t *transport) vote(c *caller, q *request) (answer, error) {
+	header := t.header(c.id, c.log)
+	if t.isNewVoter(c, q) {
+		header.ID = nil
+	}
+	r, err := t.submit(&raft.RequestVoteRequest{
+		RPCHeader: header, Term: q.term, LastLogIndex: q.index, LastLogTerm: q.logTerm, LeadershipTransfer: q.flag,
+	}, nil)
+	a, ok := r.(*raft.RequestVoteResponse)
 	if !ok {
 		return answer{}, err
 	}
 	if a.Granted {
-		t.ballot.take(c.id, t.pace.raft/3)
+		t.credit.cut(t.pace.raft) // whoever leads now, it is not who did
 	}
 	return answer{term: a.Term, granted: a.Granted}, err
+}
+
+// isNewVoter tells whether a candidate has got its vote from an entry that this log lacks: it is no voter here, and its
+// log is ahead. The library refuses such a candidate, though it may be the only one that can win. To vote for it is
+// safe, because an election rests on the candidate's configuration alone.
+func (t *transport) isNewVoter(c *caller, q *request) bool {
+	own := t.host.position()
+	ahead := q.term >= own.term && own.behind(mark{logTerm: q.logTerm, index: q.index})
+	return ahead && !slices.Contains(votersOf(t.host.configuration()), c.id)
 }
 
 // ballot is whom this node is helping to lead, itself or another: for the moment that a question takes, and for as long as an election

@@ -52,7 +52,8 @@ type instance struct {
 }
 
 // start runs Raft on the log that the record names. A log that is founded and empty begins with this node as its only voter.
-func (q *Quorum) start() (_ *instance, err error) {
+// If kept is not nil, it has driven the machine to the log's last snapshot, and the machine goes on from there.
+func (q *Quorum) start(kept *drive) (_ *instance, err error) {
 	r := q.record
 	dir := logDir(q.config.Dir, r.log)
 	i := &instance{log: r.log, kick: q.wake, ready: make(chan struct{}), full: make(chan struct{}, 1)}
@@ -72,8 +73,13 @@ func (q *Quorum) start() (_ *instance, err error) {
 		},
 		configured: q.wake,
 	}
-	if err = i.drive.reset(); err == nil {
-		err = i.run(q, dir)
+	if kept == nil {
+		err = i.drive.reset()
+	} else {
+		i.drive.generation.Store(kept.generation.Load())
+	}
+	if err == nil {
+		err = i.run(q, dir, kept != nil)
 	}
 	if err != nil {
 		i.transport.Close()
@@ -94,8 +100,9 @@ func (q *Quorum) start() (_ *instance, err error) {
 	return i, nil
 }
 
-func (i *instance) run(q *Quorum, dir string) error {
+func (i *instance) run(q *Quorum, dir string, resumes bool) error {
 	conf := q.raftConfig()
+	conf.NoSnapshotRestoreOnStart = resumes
 	snaps, err := q.snapshots(dir)
 	if err != nil {
 		return err
@@ -121,10 +128,10 @@ func (i *instance) run(q *Quorum, dir string) error {
 		}
 		return false
 	}))
-	if votes := votersOf(i.configuration()); len(votes) == 1 && votes[0] == q.config.Node {
-		// Who votes alone need not wait whether somebody leads.
+	if resumes || i.votesAlone() {
+		// Who votes alone, or has until now, need not wait whether somebody leads.
 		i.wg.Go(func() {
-			i.transport.submit(&raft.TimeoutNowRequest{RPCHeader: i.transport.header(q.config.Node, i.log)}, nil, false)
+			i.transport.submit(&raft.TimeoutNowRequest{RPCHeader: i.transport.header(q.config.Node, i.log)}, nil)
 		})
 	}
 	i.wg.Go(func() { i.watch(q, events) })
@@ -256,6 +263,9 @@ func (i *instance) accede(generation uint64) error {
 	if err := i.raft.Barrier(0).Error(); err != nil {
 		return err
 	}
+	if err := i.announceVoters(); err != nil {
+		return err
+	}
 	if i.drive.generation.Load() >= generation {
 		return nil
 	}
@@ -314,7 +324,21 @@ func (i *instance) leading() uint64 {
 	return i.reign.Load()
 }
 
-func (i *instance) mark() mark {
+// replicates tells whether this node leads in term, and keeps another node's log up to date.
+func (i *instance) replicates(to NodeID, term uint64) bool {
+	<-i.ready
+	return i.raft.State() == raft.Leader && i.term() == term && lists(i.configuration(), to)
+}
+
+func (i *instance) led() bool {
+	<-i.ready
+	_, leader := i.raft.LeaderWithID()
+	return leader != ""
+}
+
+func (i *instance) mark() mark { return i.position().join(i.store.furthest()) }
+
+func (i *instance) position() mark {
 	<-i.ready
 	stats := i.raft.Stats()
 	number := func(name string) uint64 {
@@ -349,29 +373,3 @@ func (i *instance) forgot(NodeID)  { i.finish(endForgotten) }
 func (i *instance) removed(NodeID) { i.finish(endRemoved) }
 
 var _ host = (*instance)(nil)
-
-// recover makes this node the only voter of the log in dir, whoever else was; Raft does not run on it.
-func (q *Quorum) recover() error {
-	dir := logDir(q.config.Dir, q.record.log)
-	s, err := openStore(dir, q.hclog, q.fault, func() {})
-	if err != nil {
-		return err
-	}
-	defer s.close()
-	s.release() // nothing here is Raft's loop: a failure is looked for at the end
-	snaps, err := q.snapshots(dir)
-	if err != nil {
-		return err
-	}
-	d := &drive{machine: q.config.Machine, full: func() {}, configured: func() {}}
-	if err := d.reset(); err != nil {
-		return err
-	}
-	conf := q.raftConfig()
-	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: conf.LocalID, Address: raft.ServerAddress(q.record.log.String())}}}
-	t := &transport{log: q.record.log} // for its address
-	if err := raft.RecoverCluster(conf, d, s, s, snaps, t, alone); err != nil {
-		return fmt.Errorf("take over lock log: %w", err)
-	}
-	return s.problem()
-}

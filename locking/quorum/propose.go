@@ -153,6 +153,9 @@ func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
 	if len(want) == 0 || len(want) > maxServers {
 		return fmt.Errorf("set %d voters: want 1 to %d", len(want), maxServers)
 	}
+	if i, err = q.expand(ctx, i, want); err != nil {
+		return fmt.Errorf("go from one voter of the lock table to %d: %w", len(want), err)
+	}
 	for _, id := range want {
 		if err := i.enfranchise(ctx, id, want); err != nil {
 			return fmt.Errorf("make node %s a voter of the lock table: %w", id, err)
@@ -204,7 +207,18 @@ func (i *instance) enfranchise(ctx context.Context, id NodeID, want []NodeID) er
 			return err
 		}
 	}
-	if err := i.await(ctx, func() raft.Future { return i.raft.AddNonvoter(sid, address, 0, 0) }); err != nil {
+	if err := i.stage(ctx, id, address); err != nil {
+		return err
+	}
+	if err := i.makeRoom(ctx, want); err != nil {
+		return err
+	}
+	return i.await(ctx, func() raft.Future { return i.raft.AddVoter(sid, address, 0, 0) })
+}
+
+// stage lists a node without a vote, and waits until its log at address has all entries.
+func (i *instance) stage(ctx context.Context, id NodeID, address raft.ServerAddress) error {
+	if err := i.await(ctx, func() raft.Future { return i.raft.AddNonvoter(raft.ServerID(id), address, 0, 0) }); err != nil {
 		return err
 	}
 	tick := time.NewTicker(catchUp)
@@ -219,10 +233,7 @@ func (i *instance) enfranchise(ctx context.Context, id NodeID, want []NodeID) er
 			return i.deposed()
 		}
 	}
-	if err := i.makeRoom(ctx, want); err != nil {
-		return err
-	}
-	return i.await(ctx, func() raft.Future { return i.raft.AddVoter(sid, address, 0, 0) })
+	return nil
 }
 
 // makeRoom takes the vote from one that is not to have it and cannot be reached, before another gets one: with both, a

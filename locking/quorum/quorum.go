@@ -250,7 +250,7 @@ func (q *Quorum) attend() (wait time.Duration) {
 	}
 	if q.current.Load() == nil && q.record.log != (LogID{}) && q.record.log != q.sealed {
 		if wait = time.Until(q.again); wait <= 0 {
-			wait = q.revive()
+			wait = q.revive(nil)
 		}
 	}
 	q.follow()
@@ -264,14 +264,14 @@ func (q *Quorum) attend() (wait time.Duration) {
 	return wait
 }
 
-// revive begins an instance; if it cannot, it returns when to try again.
-func (q *Quorum) revive() time.Duration {
+// revive begins an instance, as start does; if it cannot, it returns when to try again.
+func (q *Quorum) revive(kept *drive) time.Duration {
 	if q.unsaved { // the disk may say that the vote was given away
 		if err := q.save(); err != nil {
 			return q.defeat(err)
 		}
 	}
-	i, err := q.start()
+	i, err := q.start(kept)
 	if err == nil {
 		q.current.Store(i)
 		q.problem, q.pause = nil, q.pace.retry

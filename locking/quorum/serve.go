@@ -130,22 +130,12 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 	case kindPreVote:
 		return t.consider(c, q)
 	case kindVote:
-		r, err := t.submit(&raft.RequestVoteRequest{
-			RPCHeader: t.header(c.id, c.log), Term: q.term,
-			LastLogIndex: q.index, LastLogTerm: q.logTerm, LeadershipTransfer: q.flag,
-		}, nil, false)
-		if a, ok := r.(*raft.RequestVoteResponse); ok {
-			if a.Granted {
-				t.credit.cut(t.pace.raft) // whoever leads now, it is not who did
-			}
-			return answer{term: a.Term, granted: a.Granted}, err
-		}
-		return answer{}, err
+		return t.vote(c, q)
 	case kindSnapshot:
 		r, err := t.submit(&raft.InstallSnapshotRequest{
 			RPCHeader: t.header(c.id, c.log), SnapshotVersion: raft.SnapshotVersionMax, Term: q.term,
 			LastLogIndex: q.index, LastLogTerm: q.logTerm, Configuration: q.config, ConfigurationIndex: q.configIndex, Size: int64(q.size),
-		}, io.LimitReader(c.r, int64(q.size)), false)
+		}, io.LimitReader(c.r, int64(q.size)))
 		if a, ok := r.(*raft.InstallSnapshotResponse); ok {
 			return answer{term: a.Term, granted: a.Success}, err
 		}
@@ -160,7 +150,7 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 		return answer{}, errors.New("you are no voter here")
 	}
 	t.credit.void() // an election that fails is tried again after the usual time
-	_, err := t.submit(&raft.TimeoutNowRequest{RPCHeader: t.header(c.id, c.log)}, nil, false)
+	_, err := t.submit(&raft.TimeoutNowRequest{RPCHeader: t.header(c.id, c.log)}, nil)
 	return answer{}, err
 }
 
@@ -172,7 +162,7 @@ func (t *transport) follow(c *caller, q *request) (answer, error) {
 	r, err := t.submit(&raft.AppendEntriesRequest{
 		RPCHeader: t.header(c.id, c.log), Term: q.term,
 		PrevLogEntry: q.index, PrevLogTerm: q.logTerm, Entries: q.entries, LeaderCommitIndex: q.commit,
-	}, nil, q.heartbeat())
+	}, nil)
 	a, ok := r.(*raft.AppendEntriesResponse)
 	if err != nil || !ok {
 		return answer{}, err
@@ -183,18 +173,13 @@ func (t *transport) follow(c *caller, q *request) (answer, error) {
 	return answer{term: a.Term, lastIndex: a.LastLog, granted: a.Success, noBackoff: a.NoRetryBackoff}, nil
 }
 
-// submit has Raft process a request: at once if it is a heartbeat, which must not wait for the disk.
-func (t *transport) submit(command any, data io.Reader, heartbeat bool) (any, error) {
+// submit has Raft's loop process a request.
+func (t *transport) submit(command any, data io.Reader) (any, error) {
 	done := make(chan raft.RPCResponse, 1)
-	rpc := raft.RPC{Command: command, Reader: data, RespChan: done}
-	if f := t.beaten.Load(); heartbeat && f != nil {
-		(*f)(rpc)
-	} else {
-		select {
-		case t.requests <- rpc:
-		case <-t.ctx.Done():
-			return nil, errStopped
-		}
+	select {
+	case t.requests <- raft.RPC{Command: command, Reader: data, RespChan: done}:
+	case <-t.ctx.Done():
+		return nil, errStopped
 	}
 	select {
 	case r := <-done:

@@ -43,6 +43,7 @@ type store struct {
 
 	mu  sync.Mutex
 	err *DiskError
+	end mark // see furthest
 }
 
 var (
@@ -69,6 +70,9 @@ func openStore(dir string, log hclog.Logger, fault func(string) error, broken fu
 	}
 	if err != nil {
 		return nil, &DiskError{dir, err}
+	}
+	if err := s.loadFurthest(); err != nil {
+		return nil, &DiskError{dir, errors.Join(err, s.wal.Close())}
 	}
 	return s, nil
 }
@@ -157,6 +161,9 @@ func (s *store) StoreLogs(logs []*raft.Log) error {
 }
 
 func (s *store) DeleteRange(from, to uint64) error {
+	if err := s.write("write the end of the log", func() error { return s.keepFurthest(to) }); err != nil {
+		return err
+	}
 	return s.write("drop entries", func() error { return s.wal.DeleteRange(from, to) })
 }
 

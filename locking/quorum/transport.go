@@ -44,7 +44,6 @@ type transport struct {
 	host  host
 
 	requests chan raft.RPC
-	beaten   atomic.Pointer[func(raft.RPC)]
 	credit   credit
 	pulse    pulse
 	ballot   ballot
@@ -62,9 +61,12 @@ type transport struct {
 
 // A host is the log that a transport is for.
 type host interface {
-	mark() mark                        // how far it is
+	position() mark                    // how far it is
+	mark() mark                        // how far it has ever been
 	configuration() raft.Configuration // the latest
 	expelled(NodeID) bool
+	replicates(to NodeID, term uint64) bool
+	led() bool              // a leader is known
 	leading() (term uint64) // 0: this node does not lead
 	forgot(by NodeID)       // a peer has seen more of this log than there is: it is an old copy
 	removed(by NodeID)      // the leader says that this node is no voter
@@ -242,7 +244,10 @@ func (t *transport) retire() {
 func (t *transport) Consumer() <-chan raft.RPC              { return t.requests }
 func (t *transport) LocalAddr() raft.ServerAddress          { return raft.ServerAddress(t.log.String()) }
 func (t *transport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
-func (t *transport) SetHeartbeatHandler(f func(raft.RPC))   { t.beaten.Store(&f) }
+
+// SetHeartbeatHandler ignores the handler, as raft.Transport allows. The handler would run beside Raft's loop without a
+// lock, and could overwrite the term of an election with an older one.
+func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 func (t *transport) EncodePeer(_ raft.ServerID, a raft.ServerAddress) []byte { return []byte(a) }
 
@@ -270,13 +275,13 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	}
 	for {
 		q.entries, entries = part(entries)
-		patience := t.pace.long
+		send, patience := t.deliver, t.pace.long
 		if q.heartbeat() {
-			patience = t.pace.short
+			send, patience = t.call, t.pace.short
 			q.next = uint64(t.interval().Milliseconds())
 		}
 		began := time.Now()
-		a, err := t.call(p, q, nil, patience)
+		a, err := send(p, q, nil, patience)
 		if err != nil {
 			p.doubt()
 			return err
@@ -313,7 +318,11 @@ func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 		config: args.Configuration, configIndex: args.ConfigurationIndex, size: uint64(args.Size),
 	}
 	patience := t.pace.long + time.Duration(args.Size/(256<<10))*time.Second // 256 KiB/s are not too much to ask
-	a, err := t.call(t.peer(NodeID(id)), q, data, patience)
+	snapshot, err := io.ReadAll(io.LimitReader(data, args.Size))
+	if err != nil {
+		return err
+	}
+	a, err := t.deliver(t.peer(NodeID(id)), q, snapshot, patience)
 	*resp = raft.InstallSnapshotResponse{Term: a.term, Success: a.granted}
 	return err
 }
@@ -323,9 +332,24 @@ func (t *transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.T
 	return err
 }
 
+// deliver is call, repeated until the peer answers or needs the request no more. After a failure, Raft would try again
+// only with the next entry, and pause for up to ten seconds before that. A voter that is back may be needed at once.
+func (t *transport) deliver(p *peer, q *request, data []byte, patience time.Duration) (answer, error) {
+	for {
+		a, err := t.call(p, q, data, patience)
+		if err == nil {
+			return a, nil
+		}
+		p.doubt()
+		if !t.sleep(t.pace.raft/2) || !t.host.replicates(p.id, q.term) {
+			return answer{}, err
+		}
+	}
+}
+
 // call sends a request and returns the answer, in time or not at all. A stream that was left from before, and has ended
 // meanwhile, is replaced.
-func (t *transport) call(p *peer, q *request, data io.Reader, patience time.Duration) (answer, error) {
+func (t *transport) call(p *peer, q *request, data []byte, patience time.Duration) (answer, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, patience)
 	defer cancel()
 	type result struct {
@@ -353,7 +377,7 @@ func (t *transport) call(p *peer, q *request, data io.Reader, patience time.Dura
 				return
 			}
 			t.drop(l)
-			if !old || ctx.Err() != nil || data != nil {
+			if !old || ctx.Err() != nil {
 				done <- result{err: err}
 				return
 			}
@@ -393,12 +417,12 @@ type line struct {
 }
 
 // exchange sends a request, and data after it if there is any, and reads the answer.
-func (l *line) exchange(q *request, data io.Reader) (answer, error) {
+func (l *line) exchange(q *request, data []byte) (answer, error) {
 	if err := writeFrame(l, q.encode()); err != nil {
 		return answer{}, err
 	}
-	if data != nil {
-		if _, err := io.Copy(l, io.LimitReader(data, int64(q.size))); err != nil {
+	if len(data) > 0 {
+		if _, err := l.Write(data); err != nil {
 			return answer{}, err
 		}
 	}

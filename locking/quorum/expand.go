@@ -1,0 +1,152 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Raft adds one voter at a time. From one voter to three that leads through two, where the death of either stops the
+// table. So a sole voter goes to three in one step: it fills the others' logs, stops Raft, and has raft.RecoverCluster
+// write the new configuration. That function is unsafe in general for two reasons, of which neither applies here:
+//
+//   - It commits all entries. Those on a sole voter's disk are committed already.
+//   - A majority of the new voters need not overlap with one of the old. But the old majority is this node alone, and
+//     its disk has the new configuration before any other node hears of that.
+
+// votesAlone tells whether this node is the only voter.
+func (i *instance) votesAlone() bool {
+	return slices.Equal(votersOf(i.configuration()), []NodeID{i.transport.node})
+}
+
+// expand gives a vote to all wanted nodes at once, if this node votes alone and two or more are to join it. It returns
+// the instance that leads then.
+func (q *Quorum) expand(ctx context.Context, i *instance, want []NodeID) (*instance, error) {
+	joining := slices.DeleteFunc(slices.Clone(want), func(id NodeID) bool { return id == q.config.Node })
+	if len(joining) < 2 || !i.votesAlone() {
+		return i, nil
+	}
+	for _, id := range joining {
+		address, err := i.reach(ctx, id)
+		if err == nil {
+			err = i.stage(ctx, id, address)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("send the log to node %s: %w", id, err)
+		}
+	}
+	if err := q.restartWith(i, joining); err != nil {
+		return nil, err
+	}
+	tick := time.NewTicker(catchUp)
+	defer tick.Stop()
+	for {
+		var other *NotLeader
+		if next, err := q.leader(); err == nil || errors.As(err, &other) && other.Leader != "" {
+			return next, err
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil, fmt.Errorf("wait for the election: %w", context.Cause(ctx))
+		}
+	}
+}
+
+// restartWith replaces the instance of a sole voter by one in which some of the listed nodes vote, too.
+func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.current.Load() != i {
+		return errStopped
+	}
+	defer q.wake() // after a failure, attend starts the log as it is on disk
+	q.record.alone, q.record.shared = false, true
+	if err := q.save(); err != nil {
+		return err
+	}
+	q.current.Store(nil)
+	if err := errors.Join(i.stop(), i.store.problem()); err != nil {
+		return err
+	}
+	if !i.votesAlone() {
+		return errors.New("the voters have changed meanwhile")
+	}
+	c := raft.Configuration{Servers: slices.Clone(i.configuration().Servers)}
+	for n, s := range c.Servers {
+		if slices.Contains(joining, NodeID(s.ID)) {
+			c.Servers[n].Suffrage = raft.Voter
+		}
+	}
+	if err := q.force(resumed{i.drive}, c); err != nil {
+		return err
+	}
+	q.revive(i.drive)
+	return q.problem
+}
+
+// resumed drives a machine that has applied a part of the log, and applies only the rest. The machine so keeps what a
+// snapshot does not hold, such as the news that its listeners have yet to hear.
+type resumed struct{ *drive }
+
+func (resumed) Restore(io.ReadCloser) error { return nil }
+
+func (r resumed) Apply(l *raft.Log) any {
+	if l.Index <= r.applied.Load() {
+		return nil
+	}
+	return r.drive.Apply(l)
+}
+
+// announceVoters puts the configuration into the log, if this leader has it from a snapshot alone: followers whose logs
+// are up to date are sent no snapshot. To add a voter that is one already does just that.
+func (i *instance) announceVoters() error {
+	if c := i.drive.committed.Load(); c != nil && slices.Equal(votersOf(*c), votersOf(i.configuration())) {
+		return nil
+	}
+	return i.raft.AddVoter(raft.ServerID(i.transport.node), i.transport.LocalAddr(), 0, 0).Error()
+}
+
+// recover makes this node the only voter of its log, whoever else was. Raft must not be running.
+func (q *Quorum) recover() error {
+	d := &drive{machine: q.config.Machine, full: func() {}, configured: func() {}}
+	if err := d.reset(); err != nil {
+		return err
+	}
+	address := raft.ServerAddress(q.record.log.String())
+	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(q.config.Node), Address: address}
+	return q.force(d, raft.Configuration{Servers: []raft.Server{self}})
+}
+
+// force replaces the log by a snapshot of all its entries, with another configuration. Raft must not be running.
+func (q *Quorum) force(fsm raft.FSM, c raft.Configuration) error {
+	dir := logDir(q.config.Dir, q.record.log)
+	s, err := openStore(dir, q.hclog, q.fault, func() {})
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	s.release() // Raft's loop does not run, so no failure has to wait
+	snaps, err := q.snapshots(dir)
+	if err != nil {
+		return err
+	}
+	t := &transport{log: q.record.log} // for its address
+	if err := raft.RecoverCluster(q.raftConfig(), fsm, strictStore{s}, s, snaps, t, c); err != nil {
+		return fmt.Errorf("write the voters into the lock log: %w", cmp.Or(s.problem(), err))
+	}
+	return s.problem()
+}
+
+// A strictStore fails where an entry cannot be read. A snapshot would otherwise lack that entry.
+type strictStore struct{ *store }
+
+func (s strictStore) GetLog(index uint64, l *raft.Log) error {
+	return cmp.Or(s.store.GetLog(index, l), s.problem())
+}
