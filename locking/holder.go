@@ -347,7 +347,7 @@ func (h *Holder) Renew(now time.Duration, id RequestID, ttl time.Duration) {
 }
 
 // Doubt stops counting on the session until the leader has been heard, and has it asked at once: this node's table is another one now.
-func (h *Holder) Doubt() { h.until, h.alive = 0, 0 }
+func (h *Holder) Doubt() { h.until, h.alive, h.unheard = 0, 0, 0 }
 
 // Repeat has all that is not answered said again at the next Tick, and that this node is alive: by now somebody leads who can hear it.
 func (h *Holder) Repeat() {
@@ -380,6 +380,21 @@ func (h *Holder) Owed(now time.Duration) bool {
 		}
 	}
 	return false
+}
+
+// Probe has a KeepAlive sent at the next Tick, unless one is unanswered. Unheard then tells whether a leader is there.
+func (h *Holder) Probe() {
+	if h.unheard == 0 {
+		h.alive = 0
+	}
+}
+
+// Unheard returns for how long no leader has answered a KeepAlive; 0 if none is unanswered.
+func (h *Holder) Unheard(now time.Duration) time.Duration {
+	if h.unheard == 0 || now-h.ticked > h.length/3 {
+		return 0
+	}
+	return now - h.unheard
 }
 
 // InUse tells whether anything is in use under a delegation.
@@ -492,7 +507,7 @@ func (h *Holder) tell(e Event) { h.events = append(h.events, e) }
 func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 	h.now = now
 	if now-h.ticked > h.length/3 {
-		h.until = 0 // this machine has slept, or this process was stopped
+		h.until, h.unheard = 0, 0 // this machine has slept, or this process was stopped
 	}
 	h.ticked = now
 	h.lapseLoans()
@@ -516,10 +531,10 @@ func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 
 // pause returns how long to wait from one KeepAlive to the next.
 func (h *Holder) pause() time.Duration {
-	if h.until == 0 || h.now >= h.until-h.length/4 {
+	if h.until == 0 || h.unheard != 0 || h.now >= h.until-h.length/4 {
 		return min(again, h.length/4)
 	}
-	return h.length / 2 // one that gets lost is said again, in time
+	return h.length / 2
 }
 
 func (h *Holder) sorted() []*outgoing {

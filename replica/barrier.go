@@ -45,6 +45,7 @@ type barrier struct {
 	// them alone. Zero: no scope.
 	about locking.Scope
 	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not ask on
+	hasty bool            // a change waits for it, so it does not wait for absent peers
 }
 
 func (b *barrier) passed() bool { return b == nil || len(b.silent) == 0 }
@@ -80,7 +81,7 @@ func (r *Replica) askOn(about locking.Scope, asked []merkle.NodeID) *barrier {
 	if len(asked) > syncproto.MaxAsked {
 		asked = nil
 	}
-	return r.beginBarrier(barrier{about: about, asked: asked}, peers...)
+	return r.beginBarrier(barrier{about: about, asked: asked, hasty: true}, peers...)
 }
 
 // askAll asks every peer to announce all that it has, and what it is receiving in about. It returns nil if there are no
@@ -91,12 +92,13 @@ func (r *Replica) askAll(about locking.Scope) *barrier {
 
 // beginBarrier starts the barrier b with the given peers.
 func (r *Replica) beginBarrier(b barrier, peers ...*peer) *barrier {
+	now := time.Now()
+	peers = slices.DeleteFunc(peers, func(p *peer) bool { return b.hasty && p.silence.absent(now) })
 	if len(peers) == 0 {
 		return nil
 	}
 	r.countLockRequests(0)
 	r.lastBarrier++
-	now := time.Now()
 	b.id, b.silent, b.since, b.until = r.lastBarrier, make(map[*peer]bool), now, now.Add(newestTime)
 	if r.barriers == nil {
 		r.barriers = make(map[uint64]*barrier)
@@ -106,9 +108,12 @@ func (r *Replica) beginBarrier(b barrier, peers ...*peer) *barrier {
 		if b.silent[p] = false; p.indirect && !p.compared {
 			r.startDiff(p)
 		}
+		if p.diff != nil {
+			p.silence.asked(now)
+		}
 	}
 	r.askCompared(&b)
-	r.wakeIn(newestTime)
+	r.wakeIn(probeAfter) // tendBarriers finds out when it ends
 	return &b
 }
 
@@ -118,6 +123,7 @@ func (r *Replica) askCompared(b *barrier) {
 	for p, asked := range b.silent {
 		if !asked && p.compared {
 			b.silent[p] = true
+			p.silence.asked(time.Now())
 			r.send(p, &syncproto.Barrier{ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked})
 		}
 	}
@@ -227,8 +233,10 @@ func (r *Replica) passBarriers() {
 func (r *Replica) tendBarriers(now time.Time) {
 	for id, b := range r.barriers {
 		for p := range b.silent {
-			if r.peers[p.id] != p || !now.Before(b.until) {
+			if r.peers[p.id] != p || !now.Before(b.until) || b.hasty && p.silence.absent(now) {
 				delete(b.silent, p)
+			} else if b.hasty {
+				p.watchSilence(r, now)
 			}
 		}
 		r.askCompared(b)

@@ -55,6 +55,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	if r.peers[p.id] != p {
 		return errors.New("session is over")
 	}
+	p.silence = silence{}
 	if r.o.Mode == Send && r.turnsAway(p, m) {
 		return nil
 	}

@@ -59,7 +59,7 @@ func (r *Replica) sharesLoans(p *peer) bool {
 func (r *Replica) borrow(p *permit, now time.Time) bool {
 	near := make(map[*peer]bool)
 	for _, other := range r.peers {
-		if r.sharesLoans(other) {
+		if r.sharesLoans(other) && !other.silence.absent(now) {
 			near[other] = true
 		}
 	}
@@ -80,6 +80,7 @@ func (r *Replica) borrow(p *permit, now time.Time) bool {
 	ask := &syncproto.Loan{ID: p.loan.id, Step: syncproto.LoanAsked, Paths: slices.Sorted(maps.Keys(p.paths))}
 	for other := range near {
 		r.send(other, ask)
+		other.silence.asked(now)
 	}
 	r.wakeIn(loanPatience)
 	return true

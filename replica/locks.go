@@ -47,7 +47,7 @@ type lockWaiting struct {
 	asked     time.Time                           // when a lock was last asked for
 	denied    bool                                // and was not had
 	streak    int                                 // how many requests followed each other until then
-	away      map[locking.NodeID]*absentee        // whose delegations are in the way
+	away      map[locking.NodeID]time.Time        // holders that do not answer: since when changes have waited
 }
 
 // A permit is a lock that changes wait for.
@@ -56,6 +56,7 @@ type permit struct {
 	scopes []locking.Scope
 	paths  map[string]bool // of the changes
 	since  time.Time
+	probed time.Time      // when the nodes that it waits for were last probed
 	queued bool           // it is in the table
 	over   bool           // nobody waits for it any more
 	block  *locking.Claim // what it was last told to wait for
@@ -108,7 +109,7 @@ func (r *Replica) lockState(now time.Time) (state reconcile.Locks) {
 	}
 	alone := len(r.peers) == 0 && now.Sub(r.started) > connectPatience
 	// No peer would hear of a change now, or no node grants locks.
-	over := alone || now.Sub(r.unsure) >= lockPatience || r.lockFree.After(now)
+	over := alone || r.leaderAbsent() || now.Sub(r.unsure) >= lockPatience || r.lockFree.After(now)
 	switch {
 	case over && r.o.Partition == ReadOnly:
 		r.wakeIn(time.Second)
@@ -251,6 +252,13 @@ func (r *Replica) askLocks(need []*change, now time.Time) {
 	if len(need) == 0 {
 		return
 	}
+	if r.leaderAbsent() && r.o.Partition != ReadOnly {
+		for _, c := range need {
+			c.waived = true
+		}
+		r.wakeIn(0)
+		return
+	}
 	pending := r.unanswered(now)
 	if wait := lockGather<<min(pending, maxGather) - now.Sub(r.asked); (pending > 0 || r.denied) && wait > 0 || r.crowded() {
 		r.wakeIn(max(wait, time.Millisecond))
@@ -272,7 +280,8 @@ func (r *Replica) askLocks(need []*change, now time.Time) {
 // askMove asks for the locks of a move. All changes below its paths wait for them. If it cannot ask, the move is
 // published in parts, and each part asks for its own lock.
 func (r *Replica) askMove(from, to string, now time.Time) {
-	if r.lockState(now) != reconcile.LocksGranted || r.crowded() || r.awaitsOwnLock(from) || r.awaitsOwnLock(to) {
+	if r.lockState(now) != reconcile.LocksGranted || r.leaderAbsent() || r.crowded() ||
+		r.awaitsOwnLock(from) || r.awaitsOwnLock(to) {
 		return
 	}
 	p := &permit{paths: map[string]bool{from: true, to: true}, scopes: r.movedScopes(from, to), from: from, to: to}
@@ -345,7 +354,7 @@ func (r *Replica) ask(p *permit, now time.Time) {
 		return
 	}
 	r.permits = append(r.permits, p)
-	r.wakeIn(lockPatience)
+	r.wakeIn(probeAfter)
 }
 
 // lockTold takes in what became of a request.
@@ -381,7 +390,7 @@ func (r *Replica) tendPermits(now time.Time) {
 			r.undoMove(p) // otherwise some of its parts may still be published
 			r.cancelPermit(p)
 		case p.grant != nil, p.queued && r.refusesUnder(p, now):
-		case r.awaitsAbsentHolder(p, now):
+		case r.awaitsAbsentNode(p, now):
 			r.waiveLock(p)
 		case p.queued && waited >= lockAgain, !r.locks.Sure() && waited >= lockPatience:
 			r.log.Debug("a lock is asked for anew", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.block)

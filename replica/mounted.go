@@ -279,8 +279,11 @@ func (h *Hold) drop() {
 }
 
 // ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
-// If the lock holder has gone away, it returns true without a lock, unless the hold is to be sure.
+// If the leader or the lock holder has gone away, it returns true without a lock, unless the hold is to be sure.
 func (h *Hold) ask(ctx context.Context) (had bool, err error) {
+	if !h.sure && h.r.o.Partition != ReadOnly && h.r.leaderAbsent() {
+		return true, nil
+	}
 	h.r.countLockRequests(1)
 	defer h.r.countLockRequests(-1)
 	told := make(chan desk.Asked, 1) // the latest word alone
@@ -295,7 +298,7 @@ func (h *Hold) ask(ctx context.Context) (had bool, err error) {
 		return false, err
 	}
 	waiting := &permit{scopes: h.scopes, since: time.Now()}
-	tick := time.NewTicker(awayProbe / 2)
+	tick := time.NewTicker(absentStep)
 	defer tick.Stop()
 	for {
 		select {
@@ -305,19 +308,20 @@ func (h *Hold) ask(ctx context.Context) (had bool, err error) {
 				return h.had(a)
 			}
 		case <-tick.C:
-			var away bool
-			if err := h.r.do(ctx, func() { away = !h.sure && h.r.awaitsAbsentHolder(waiting, time.Now()) }); err != nil && ctx.Err() == nil {
-				return false, err
-			}
-			if away {
-				return h.takeBack(id, told, nil, true)
-			}
 		case <-ctx.Done():
 			err := context.Cause(ctx)
 			if errors.Is(err, context.DeadlineExceeded) {
 				err = ErrHeld
 			}
 			return h.takeBack(id, told, err, false)
+		}
+		var away bool
+		err := h.r.do(ctx, func() { away = !h.sure && h.r.awaitsAbsentNode(waiting, time.Now()) })
+		if err != nil && ctx.Err() == nil {
+			return false, err
+		}
+		if away {
+			return h.takeBack(id, told, nil, true)
 		}
 	}
 }

@@ -72,6 +72,7 @@ type peer struct {
 
 	history bool // it serves history streams
 	skew    history.Skew
+	silence silence
 
 	operations operationQueue // that it has announced
 

@@ -14,7 +14,7 @@
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
 //	changes made here              flush publish graft order newdirs held move removeall prune
-//	under the cluster's locks      locks loans barrier rebase bases lockedout absentholder outbatch mounted locknote
+//	under the cluster's locks      locks loans barrier rebase bases lockedout absent outbatch mounted locknote
 //	                               handover
 //	undoing what a command did     undo snapshot
 //	sessions with peers            peer exchange seen members announce serveblocks offer sites

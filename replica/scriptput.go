@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"time"
 
@@ -185,7 +186,7 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 				r.startDiff(p)
 			}
 		}
-		b = r.askAll(locking.Scope{})
+		b = r.beginBarrier(barrier{hasty: true}, slices.Collect(maps.Values(r.peers))...)
 	}
 	if err := r.do(ctx, ask); err != nil {
 		return nil, err
