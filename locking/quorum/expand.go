@@ -67,10 +67,7 @@ func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
 		return errStopped
 	}
 	defer q.wake() // after a failure, attend starts the log as it is on disk
-	q.record.alone, q.record.shared = false, true
-	if err := q.save(); err != nil {
-		return err
-	}
+	q.record.marks = i.transport.marks()
 	q.current.Store(nil)
 	if err := errors.Join(i.stop(), i.store.problem()); err != nil {
 		return err
@@ -88,6 +85,7 @@ func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
 		return err
 	}
 	q.revive(i.drive)
+	q.follow()
 	return q.problem
 }
 
