@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"resonate/locking"
@@ -82,6 +83,38 @@ func TestCrashedElsewhere(t *testing.T) {
 	b.kill()
 	a.d.Crashed(b.id)
 	a.mustLock(f, time.Minute)
+}
+
+// TestDeadHolderBehindAnOpenLine has the process of a holder end, while the leader's line to it shows nothing. Only the
+// session of that very process ends.
+func TestDeadHolderBehindAnOpenLine(t *testing.T) {
+	for _, sameSession := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			clock := func() (time.Duration, error) { return time.Duration(time.Now().UnixNano()), nil }
+			a := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: usualSession, clock: clock}
+			b := &node{t: t, id: locking.NodeID{2}, dir: t.TempDir(), long: usualSession, clock: clock}
+			a.run()
+			b.run()
+			connect(a, b)
+			if oneTable(t, a, b) == b {
+				a, b = b, a
+			}
+			if _, err := b.d.Ask([]locking.Scope{path("f")}, time.Minute, func(Asked) {}); err != nil {
+				t.Fatal(err)
+			}
+			until(t, "the delegation is in use", func() bool { _, ok := b.d.Use(path("f")); return ok })
+			synctest.Wait()
+			a.d.mu.Lock()
+			a.d.hasEnded = func(string) bool { return true }
+			if !sameSession {
+				a.d.owners[b.id].epoch++
+			}
+			a.d.mu.Unlock()
+			if _, err := a.lock(path("f"), time.Second); (err == nil) != sameSession {
+				t.Errorf("the session is that of the ended process: %v; the lock fails with %v", sameSession, err)
+			}
+		})
+	}
 }
 
 // TestProcessEnded asks the kernel for processes.

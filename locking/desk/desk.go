@@ -99,6 +99,7 @@ type Desk struct {
 	missed    map[locking.NodeID]quorum.TableID // who voted when the line to it ended, and on which table
 	silent    map[locking.NodeID]*silent        // to whom the line has ended
 	processes map[locking.NodeID]string         // which processes the members are
+	owners    map[locking.NodeID]*owner         // which processes own their sessions
 	hasEnded  func(process string) bool
 	closed    bool // nothing more is asked for
 	settled   []*settling
@@ -126,7 +127,7 @@ func Open(c Config) (*Desk, error) {
 		lines: make(map[locking.NodeID]*line), early: make(map[locking.NodeID]standing), carries: make(map[locking.NodeID]*line),
 		gone: make(map[locking.NodeID]bool), missed: make(map[locking.NodeID]quorum.TableID),
 		silent: make(map[locking.NodeID]*silent), processes: make(map[locking.NodeID]string), hasEnded: processEnded,
-		hearers: make(map[locking.NodeID]*hearer), copies: copies{arrived: make(chan struct{}, 1)},
+		hearers: make(map[locking.NodeID]*hearer), owners: make(map[locking.NodeID]*owner), copies: copies{arrived: make(chan struct{}, 1)},
 		// by lock
 		waiters: make(map[locking.RequestID]*waiter), ends: make(map[locking.RequestID][]chan locking.Reason),
 		back: make(map[locking.RequestID]time.Time), handing: make(map[locking.RequestID]bool),
@@ -235,7 +236,7 @@ const mostIdle = time.Minute
 func (d *Desk) turn() time.Duration {
 	now := d.now()
 	d.mu.Lock()
-	look := d.bury(now)
+	look := min(d.bury(now), d.buryOwners(now))
 	heard, listen := d.hear(now) // before who has a lock is told so: else what happens under it would be told first
 	extract := d.sendExtracts(now)
 	var proposals []locking.Proposal
@@ -251,6 +252,7 @@ func (d *Desk) turn() time.Duration {
 		again = d.post(now, letters)
 		again = d.toLeader(now, messages) || again
 	}
+	d.announceSession()
 	next := min(d.holder.Next()-now, look, listen, extract)
 	keeper := d.keeper
 	if keeper != nil {
@@ -300,6 +302,7 @@ func (d *Desk) toLeader(now time.Duration, messages []locking.Message) bool {
 // post sends the keeper's letters, and tells whether any was for this node. Those that need it wait until it is known that this node leads.
 func (d *Desk) post(now time.Duration, letters []locking.Letter) (own bool) {
 	for _, l := range letters {
+		d.checkOwner(now, l)
 		if l.Verify {
 			d.unsure = append(d.unsure, verifying{d.keeper, l})
 			continue

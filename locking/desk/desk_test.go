@@ -34,6 +34,7 @@ type node struct {
 	d      *Desk
 	long   time.Duration // of its session; 0: 3 s
 	mobile bool
+	clock  func() (time.Duration, error) // nil: the kernel's
 	left   func(scopes []locking.Scope) []locking.Left
 	stop   context.CancelFunc
 	seen   notes
@@ -54,7 +55,7 @@ func (n *node) run() {
 	n.t.Helper()
 	d, err := Open(Config{
 		Dir: n.dir, Node: n.id, Host: string('a' + rune(n.id[0]) - 1), Session: cmp.Or(n.long, 3*time.Second), Log: slog.New(slog.DiscardHandler),
-		Note: n.seen.add, Hear: n.heard.add, Mobile: n.mobile,
+		Note: n.seen.add, Hear: n.heard.add, Mobile: n.mobile, Clock: n.clock,
 		Leave: func(scopes []locking.Scope) []locking.Left {
 			if n.left == nil {
 				return nil

@@ -31,6 +31,7 @@ type line struct {
 	open  Opener
 	out   chan []byte // frames
 	place standing    // what the other tells of itself; of the desk's mutex
+	epoch uint64      // of this node's session, as the other was last told; of the desk's mutex
 
 	// Of the desk's mutex, too.
 	copied    quorum.Copy      // the latest that was sent, without its state
@@ -72,6 +73,8 @@ const (
 	frameCopy   byte = 15 // a copy of the table: an extract, or an offer of the vote
 	frameStored byte = 16 // ID of an offer: it is on the disk
 	frameVouch  byte = 17 // nodes (16 bytes each) that a restored node need not wait for
+
+	frameOwner byte = 18 // epoch of the node's session (8 bytes), then which process owns it
 
 	flagLeads    = 1
 	flagMobile   = 2
@@ -258,6 +261,8 @@ func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 		return d.passed(id, content)
 	case frameProcess:
 		d.isProcess(id, content)
+	case frameOwner:
+		return d.ownerCame(id, content)
 	case frameHear:
 		return d.wantsNews(id, id, content)
 	case frameNews:
