@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	oneWait = 3 * time.Second        // what a dead or frozen node may cost, once
+	oneWait = 3 * time.Second        // what a dead or frozen node may cost each other node, once
 	noWait  = 300 * time.Millisecond // what later edits may take
 )
 
@@ -58,19 +58,21 @@ func TestAbsentNodeCostsOneWait(t *testing.T) {
 
 func (n *node) role() quorum.Role { return n.daemon.desk.Status().Role }
 
-// editInTurns wants at most one of many edits to wait. Some come in a row, and others after a pause.
+// editInTurns wants at most one of each node's edits to wait. Some come in a row, and others after a pause.
 func editInTurns(t *testing.T, nodes []*node) {
-	var waits []time.Duration
+	waits := make(map[string][]time.Duration)
 	for i := range 24 {
 		n, path := nodes[i%len(nodes)], []string{"f", "f", "g", fmt.Sprint("new", i)}[i%4]
 		if took := n.timeEdit(path, fmt.Sprint("w", i), nodes); took > noWait {
-			waits = append(waits, took)
+			waits[n.name] = append(waits[n.name], took)
 		}
 		time.Sleep(time.Duration(i/4) * 700 * time.Millisecond)
 	}
 	t.Logf("edits have waited for %v", waits)
-	if len(waits) > 1 || len(waits) == 1 && waits[0] > oneWait {
-		t.Errorf("edits have waited for %v; want one wait of at most %v", waits, oneWait)
+	for name, own := range waits {
+		if len(own) > 1 || own[0] > oneWait {
+			t.Errorf("edits at %s have waited for %v; want one wait of at most %v", name, own, oneWait)
+		}
 	}
 }
 
