@@ -39,7 +39,7 @@ var imports = map[string][]string{
 	"locker": {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking", "locking/desk",
-		"replica/internal/history",
+		"replica/internal/history", "replica/internal/fresh", "replica/internal/inquiry",
 		"members", "merkle", "reconcile", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 		"replica/internal/boot", "replica/internal/crash", "replica/internal/flush", "replica/internal/oldcopy",
 		"replica/internal/reread",
@@ -47,6 +47,8 @@ var imports = map[string][]string{
 	"replica/internal/boot":    nil,
 	"replica/internal/crash":   {"beneath", "control", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/flush":   nil,
+	"replica/internal/fresh":   {"bases", "merkle"},
+	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/reread":  {"control"},
 

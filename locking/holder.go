@@ -226,6 +226,15 @@ func (h *Holder) EndUse(scopes ...Scope) {
 	}
 }
 
+// NarrowUse replaces the uses of some scopes by uses of parts of them. Unlike Use, it also serves while these are asked
+// back.
+func (h *Holder) NarrowUse(scopes, parts []Scope) {
+	for _, s := range parts {
+		h.uses[s]++
+	}
+	h.EndUse(scopes...)
+}
+
 // inUse tells whether anything in s is in use.
 func (h *Holder) inUse(s Scope) bool {
 	for u := range h.uses {

@@ -199,10 +199,18 @@ type Place struct {
 
 // Conflict has what a node needs to know before it asks for a lock to merge two texts.
 type Conflict struct {
-	Base      *merkle.Entry // what both were made of; nil: not known, or this node has made neither
-	Binary    bool          // one of them is no text
-	BaseKept  bool          // the content of Base is at hand
-	StoreOpen bool          // the store of such contents can be asked
+	Base   *merkle.Entry // what both were made of; nil: not known, its content is missing, or this node has made neither
+	Binary bool          // one of them is no text
+	// Deprecated: Next does not use it. A merge finds out whether the content of Base is at hand.
+	BaseKept  bool
+	StoreOpen bool    // the store of the contents of bases can be asked
+	Authors   Inquiry // whether they merge the two, if this node cannot
+}
+
+// An Inquiry is the state of the question whether another node merges two versions. The zero value says that none does.
+type Inquiry struct {
+	Due  bool          // some node is still to be asked
+	Wait time.Duration // how much longer a node that has not answered is waited for
 }
 
 // A Rival is a peer's version that a change has not seen, once that has its lock.

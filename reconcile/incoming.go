@@ -12,7 +12,7 @@ const (
 	rulesLinger = 2 * time.Second
 	rulesWait   = 30 * time.Second
 
-	// mergePatience is how long a node that cannot merge two versions waits for one that can, or for a lock. When a
+	// mergePatience is how long a conflict waits for locks to be available, and for the store of bases to open. When a
 	// network is back, some peers are heard up to 4 seconds before others: TCP tries again 6 seconds after it was gone,
 	// and a session that was tried in vain ends after 10.
 	mergePatience = 5 * time.Second
@@ -194,28 +194,29 @@ func (f *Facts) MayMerge(plan Plan) bool {
 	return f.Node.Policy == KeepLatest || mergeable(&mine.Attributes, theirs) && Related(mine, theirs)
 }
 
-// meet is follow for a conflict. That waits for the lock under which this node ends it, or for a node that can merge
-// the two where this one cannot. waits is false where the two meet as versions, now.
+// meet is follow for a conflict. That waits for the lock under which this node resolves it. If this node cannot merge
+// the two versions, it asks their authors. waits is false where the two meet as versions, now.
 func (f *Facts) meet(plan Plan) (s Step, waits bool) {
 	c, t := &f.Place.Conflict, &f.Told
-	patiently := func(r Reason, again time.Duration) (Step, bool) {
-		delay := min(again, mergePatience-t.Age)
+	patiently := func(r Reason) (Step, bool) {
+		delay := min(mergeAgain, mergePatience-t.Age)
 		return waitUpTo(r, delay), delay > 0
 	}
 	switch {
 	case !f.MayMerge(plan):
 		return s, false
 	case f.Node.Locks != LocksGranted: // a node that was alone until now has none yet
-		return patiently(ForMajority, mergeAgain)
+		return patiently(ForMajority)
 	case f.Node.Policy == KeepLatest:
 	case c.Base != nil && (c.Base.Content == f.Place.Agreed.Content || c.Base.Content == t.Entry.Content):
 	case c.Binary: // no node has kept a base
 		return s, false
-	case c.Base != nil && (c.BaseKept || t.Age > mergePatience): // else in the history, perhaps
-	case !c.StoreOpen:
-		return patiently(ForMerge, mergeAgain)
-	default:
-		return patiently(ForMerge, mergePatience)
+	case c.Base == nil && c.Authors.Due:
+		return do(DoInquire), true
+	case c.Base == nil:
+		return waitUpTo(ForMerge, c.Authors.Wait), c.Authors.Wait > 0
+	case !c.StoreOpen && t.Age < mergePatience:
+		return patiently(ForMerge)
 	}
 	return do(DoMeet), true
 }

@@ -99,16 +99,17 @@ var factWords = map[string]func(*Facts){
 	"vacant":     func(f *Facts) { f.Place.Vacant = true },
 	"few-inside": func(f *Facts) { f.Place.Gathers = true },
 
-	"base":       func(f *Facts) { f.Place.Conflict.Base, f.Rival.Base = baseA, baseA },
-	"base-kept":  func(f *Facts) { f.Place.Conflict.BaseKept = true },
-	"binary":     func(f *Facts) { f.Place.Conflict.Binary = true },
-	"store-open": func(f *Facts) { f.Place.Conflict.StoreOpen = true },
-	"loses":      func(f *Facts) { f.Rival.Loses = true },
-	"merging":    func(f *Facts) { f.Rival.Text = TextMerging },
-	"merged":     func(f *Facts) { f.Rival.Text = TextMerged },
-	"as-found":   func(f *Facts) { f.Rival.Text = TextAsFound },
-	"clashes":    func(f *Facts) { f.Rival.Text = TextClashes },
-	"unreadable": func(f *Facts) { f.Rival.Text = TextFailed },
+	"base":             func(f *Facts) { f.Place.Conflict.Base, f.Rival.Base = baseA, baseA },
+	"unasked":          func(f *Facts) { f.Place.Conflict.Authors.Due = true },
+	"unanswered-query": func(f *Facts) { f.Place.Conflict.Authors.Wait = time.Second },
+	"binary":           func(f *Facts) { f.Place.Conflict.Binary = true },
+	"store-open":       func(f *Facts) { f.Place.Conflict.StoreOpen = true },
+	"loses":            func(f *Facts) { f.Rival.Loses = true },
+	"merging":          func(f *Facts) { f.Rival.Text = TextMerging },
+	"merged":           func(f *Facts) { f.Rival.Text = TextMerged },
+	"as-found":         func(f *Facts) { f.Rival.Text = TextAsFound },
+	"clashes":          func(f *Facts) { f.Rival.Text = TextClashes },
+	"unreadable":       func(f *Facts) { f.Rival.Text = TextFailed },
 }
 
 // baseA is the file "a", of which both sides of a conflict were made.

@@ -163,18 +163,20 @@ var nextTable = []struct {
 	{"b A2 O1", "-", "c B2 O1", "absent unwanted", do(DoFetch)},
 	{"b A2 O1", "-", "dir B2 O1", "absent", do(DoRestore)},
 	{"b A2 O1", "-", "b A2 O1", "own absent lazy followed", do(DoFetch)}, // else the two would take turns for ever
-	{"b A2 O1 #1", "-", "c B2 O1 #2", "locks base base-kept unanswered", do(DoFetch)},
-	{"b A2 O1", "-", "c B2 O1", "locks base base-kept", do(DoMeet)},
-	{"b A2 O1", "-", "c B2 O1", "locks base base-kept copy", do(DoFetch)},
-	{"b A2 O1", "-", "c B2 O1", "locks base base-kept unmerged", do(DoFetch)},
+	{"b A2 O1 #1", "-", "c B2 O1 #2", "locks base store-open unanswered", do(DoFetch)},
+	{"b A2 O1", "-", "c B2 O1", "locks base store-open", do(DoMeet)},
+	{"b A2 O1", "-", "c B2 O1", "locks base store-open copy", do(DoFetch)},
+	{"b A2 O1", "-", "c B2 O1", "locks base store-open unmerged", do(DoFetch)},
 	{"b A2", "-", "c B2", "locks", do(DoFetch)}, // they have nothing in common
 	{"b A2", "-", "c B2", "locks latest", do(DoMeet)},
 	{"b A2 O1", "-", "a! B2 O1", "locks base binary", do(DoMeet)},
 	{"b A2 O1", "-", "c B2 O1", "locks base binary", do(DoFetch)},
 	{"b A2 O1", "-", "c B2 O1", "locks base", wait(ForMerge)},
-	{"b A2 O1", "-", "c B2 O1", "locks base store-open 10s", do(DoMeet)},
-	{"b A2 O1", "-", "c B2 O1", "locks store-open", wait(ForMerge)},
-	{"b A2 O1", "-", "c B2 O1", "locks store-open 10s", do(DoFetch)},
+	{"b A2 O1", "-", "c B2 O1", "locks base 10s", do(DoMeet)},
+	{"b A2 O1", "-", "c B2 O1", "locks unasked", do(DoInquire)},
+	{"b A2 O1", "-", "c B2 O1", "locks unasked binary", do(DoFetch)},
+	{"b A2 O1", "-", "c B2 O1", "locks unanswered-query", wait(ForMerge)},
+	{"b A2 O1", "-", "c B2 O1", "locks", do(DoFetch)}, // no author merges them
 	{"b A2 O1", "-", "c B2 O1", "locks-soon", wait(ForMajority)},
 	{"b A2 O1", "-", "c B2 O1", "locks-soon 10s", do(DoFetch)},
 

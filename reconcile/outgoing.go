@@ -107,9 +107,9 @@ const (
 const (
 	// RebaseTime is how long a change waits under its lock for the content of a rival that it would merge with.
 	RebaseTime = 10 * time.Second
-	// rebaseTries is how often a content is asked for in vain, in half a second. By then its author has changed it again,
-	// and waits for the lock that the rebase has.
-	rebaseTries = 5
+	// rebaseTries is how often a content is asked for in vain under the lock. Its author has then changed it again, waits
+	// for the lock that the rebase has, and merges the two itself.
+	rebaseTries = 1
 )
 
 // rebase is publish for a change that has its lock, and a rival.

@@ -60,6 +60,7 @@ const (
 	DoBuild    // begin to gather what lies in it
 	DoPut      // bring the disk to what the plan says
 	DoKeep     // make a new version that replaces it and leaves the disk as it is
+	DoInquire  // ask the authors of a conflict whether they merge it, and ask again
 )
 
 // A Reason is what a step waits or fetches for.
@@ -140,6 +141,7 @@ var actionTexts = [...]string{
 	DoMakeWay:  "its directory is about to be made",
 	DoBuild:    "what lies in it is about to be gathered",
 	DoKeep:     "the file here stays as it is, and the peers are about to be told so",
+	DoInquire:  "it cannot be merged here, and the nodes that changed it are about to be asked",
 	DoPut:      "it is about to be put in place",
 }
 

@@ -181,6 +181,8 @@ func (r *Replica) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) (a
 	case reconcile.DoMakeWay:
 		err = r.makeWay(in)
 		f.Place.DirReady = true
+	case reconcile.DoInquire:
+		askAuthors(r, in, f)
 	case reconcile.DoFetch:
 		return r.getContent(in, s, f)
 	default:

@@ -47,18 +47,18 @@ type announcing struct {
 }
 
 // outgoing is one item to be sent to a peer: the agreed version of a path, a whole operation, the answer to a barrier,
-// the start or end of a batch, or a step of a loan.
+// the start or end of a batch, or another message that has to follow the announcements before it.
 type outgoing struct {
 	path   string
 	op     *operation
 	passed *syncproto.Barrier
 	batch  *syncproto.Batch
-	loan   *syncproto.Loan
+	other  syncproto.Message
 }
 
 // single tells whether o is a message of its own.
 func (o outgoing) single() bool {
-	return o.op != nil || o.passed != nil || o.batch != nil || o.loan != nil
+	return o.op != nil || o.passed != nil || o.batch != nil || o.other != nil
 }
 
 // covers tells whether o is about a path that covers is true of.
@@ -117,12 +117,13 @@ func (a *announcing) tellPassed(id uint64) {
 	}
 }
 
-// tellLoan queues a step of a loan, behind all that is queued now.
-func (a *announcing) tellLoan(m *syncproto.Loan) { a.out = append(a.out, outgoing{loan: m}) }
+// tellInOrder queues a message behind all that is queued now.
+func (a *announcing) tellInOrder(m syncproto.Message) { a.out = append(a.out, outgoing{other: m}) }
 
-// stuckTime is how long a peer may acknowledge nothing before it counts as stuck, as when its disk is full. This node
-// then sends further announcements: one of them may be the deletion that makes room.
-const stuckTime = 5 * time.Second
+// stuckTime is how long a peer may acknowledge nothing before it counts as stuck, as when its disk is full, or the
+// paths wait for a lock. This node then sends further announcements: other paths must not wait for those, and one of
+// them may be the deletion that makes room.
+const stuckTime = 500 * time.Millisecond
 
 // admits tells whether the peer may be sent more announcements before it acknowledges earlier ones. If not, it returns
 // when to ask again. Announcements in a batch do not count.
@@ -203,8 +204,8 @@ func (r *Replica) pump(p *peer) {
 		case o.batch != nil:
 			p.batch = !o.batch.End
 			r.send(p, o.batch)
-		case o.loan != nil:
-			r.send(p, o.loan)
+		case o.other != nil:
+			r.send(p, o.other)
 		default:
 			p.asks--
 			r.send(p, o.passed)

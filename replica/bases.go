@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -16,30 +15,31 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/fresh"
 	"resonate/textmerge"
 	"resonate/transfer"
 )
 
 // A merge needs the base: the version from which both sides were made. So this node keeps the agreed contents of small
-// text files. Those that pass through memory stay there, up to maxFresh, and are packed when the node is idle. It
-// reads all others then, the most recently changed last. A path's record tells which base a change was made from.
+// text files, from the moment in which they are agreed. Most pass through memory anyway, and the others are read at
+// once. They are packed into the store a moment later. After the start, the node reads those that the store lacks, the
+// most recently changed last. Only a rush of new files, such as a first sync, makes packing and reading wait. A path's
+// record tells which base a change was made from.
 
 const (
-	keepDelay   = 500 * time.Millisecond // the quiet time before files are read to be kept
-	keepFiles   = 64                     // files read at a time
-	keepBytes   = 1 << 20                // bytes read at a time
-	maxFresh    = 32 << 20               // bytes that wait in memory to be kept
-	keptBases   = 2                      // how many of the newest versions in the history are searched for a base
+	keepFiles   = 64      // files read or packed at a time
+	keepBytes   = 1 << 20 // bytes read or packed at a time
+	keptBases   = 2       // how many of the newest versions in the history are searched for a base
 	keptListing = 2 * bases.DefaultMaxTexts
 )
 
 // keeping is the loop's state of what is to be kept.
 type keeping struct {
 	bases      *bases.Store
-	opening    bool                   // the store is about to be opened, or was
-	fresh      map[merkle.Hash][]byte // not in the store yet
-	unpacked   []bases.Text           // the same, the oldest first, but for those that are being packed
-	freshBytes int
+	opening    bool        // the store is about to be opened, or was
+	fresh      fresh.Texts // not in the store yet
+	rush       fresh.Rush
+	merging    int64                // the sum of the sizes of the texts that are being merged
 	noTexts    map[merkle.Hash]bool // contents found not to be text, which no node keeps
 	listed     []string             // the paths that listBases found, in the order to keep them
 	listing    bool                 // listBases runs, or has run
@@ -50,7 +50,6 @@ type keeping struct {
 
 func (k *keeping) init(state string) {
 	k.bases = &bases.Store{Dir: filepath.Join(state, "bases")}
-	k.fresh = make(map[merkle.Hash][]byte)
 	k.noTexts = make(map[merkle.Hash]bool)
 	k.branched = make(map[string]bool)
 }
@@ -65,39 +64,33 @@ func mayBeBase(e *merkle.Entry) bool {
 	return e.Live() && e.Kind == merkle.File && e.Size > 0 && e.Size <= bases.MaxText
 }
 
-// keepFresh keeps a content that is in memory anyway.
-func (r *Replica) keepFresh(h merkle.Hash, data []byte) {
-	if !r.merges() || len(data) == 0 || len(data) > bases.MaxText || r.freshIsFull() || r.fresh[h] != nil {
+// keepFresh keeps a content of a path that is in memory anyway.
+func (r *Replica) keepFresh(path string, h merkle.Hash, data []byte) {
+	if !r.merges() || len(data) == 0 || len(data) > bases.MaxText || r.fresh.Full() || r.fresh.Use(path, h) {
 		return
 	}
 	if textmerge.Check(data) != nil {
 		r.noteNoText(h)
 		return
 	}
-	r.fresh[h] = bytes.Clone(data) // it may be part of a large message
-	r.unpacked = append(r.unpacked, bases.Text{Hash: h, Data: r.fresh[h]})
-	r.freshBytes += len(data)
-}
-
-// freshIsFull tells whether no more texts may wait in memory.
-func (k *keeping) freshIsFull() bool {
-	return k.freshBytes+bases.MaxText > maxFresh || len(k.fresh) >= bases.DefaultMaxTexts
+	r.fresh.Add(path, h, data, time.Now())
 }
 
 // noteNoText remembers that a content is no text.
 func (r *Replica) noteNoText(h merkle.Hash) {
 	if len(r.noTexts) >= bases.DefaultMaxTexts {
-		clear(r.noTexts) // a merge may then wait in vain for one of them
+		clear(r.noTexts) // a conflict may then ask in vain for a merge
 	}
 	r.noTexts[h] = true
 }
 
-// keepLater marks the agreed content at path to be kept when the node is idle.
+// keepLater marks the agreed content at path to be read and kept.
 func (r *Replica) keepLater(path string, e *merkle.Entry) {
 	switch {
-	case !r.listing || !mayBeBase(e): // listBases will find it
-	case r.fresh[e.Content] != nil || r.noTexts[e.Content]: // it was in memory
-	case r.paths.count(baseUnkept) >= keptListing || r.freshIsFull():
+	case !mayBeBase(e):
+	case r.fresh.Use(path, e.Content) || r.noTexts[e.Content]: // it was in memory
+	case !r.listing && (!r.merges() || r.paths.count(baseUnkept) > keepFiles): // listBases will find it
+	case r.paths.count(baseUnkept) >= keptListing || r.fresh.Full():
 		r.paths.unmarkAll(baseUnkept)
 		r.listing, r.listed = false, nil // all are looked through again
 	default:
@@ -172,11 +165,11 @@ func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) er
 		return err
 	}
 	var base *merkle.Entry
-	var fresh []byte
+	var inMemory []byte
 	if err := r.do(ctx, func() {
 		if rec := r.recordAt(c.Copies[0].Path); rec != nil && len(rec.before()) > 0 {
 			base = rec.before()[0]
-			fresh = r.fresh[base.Content]
+			inMemory = r.fresh.Get(base.Content)
 		}
 	}); err != nil {
 		return err
@@ -184,7 +177,7 @@ func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) er
 	if base == nil {
 		return fmt.Errorf("what %s was made of is not known: %w", path, control.ErrNotFound)
 	}
-	text, err := r.baseText(c.Path, base, fresh)
+	text, err := r.baseText(c.Path, base, inMemory)
 	if errors.Is(err, bases.ErrAbsent) {
 		return fmt.Errorf("%s: %w: %w", path, err, control.ErrNotFound)
 	}
@@ -194,9 +187,9 @@ func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) er
 	return err
 }
 
-// keepBases stores the contents that wait to be kept, when the node is idle.
+// keepBases takes the next step in keeping contents: one at a time, beside the loop.
 func (r *Replica) keepBases(now time.Time) {
-	if !r.merges() || r.reading || !r.scanned {
+	if !r.merges() || r.reading {
 		return
 	}
 	if !r.opening {
@@ -204,66 +197,83 @@ func (r *Replica) keepBases(now time.Time) {
 		r.workers.Go(r.openBases)
 		return
 	}
-	if len(r.fresh)+r.paths.count(baseUnkept)+len(r.listed) == 0 && r.listing || r.busy(changing) || !r.bases.Opened() {
+	unkept, unlisted := r.paths.count(baseUnkept), !r.listing || len(r.listed) > 0
+	if unkept+r.fresh.Len() == 0 && !unlisted || !r.bases.Opened() {
 		return
 	}
-	if wait := keepDelay - now.Sub(r.lastChange); wait > 0 {
-		r.wakeIn(wait)
-		return
-	}
-	if r.fetchedFrom(now) { // do not slow the peer down
-		r.wakeIn(keepDelay)
-		return
-	}
-	r.reading = true
+	rush, young := r.rush.Lasts(now), r.fresh.Due(now)
 	switch {
-	case len(r.unpacked) > 0:
-		r.keepSome(r.nextFresh(), nil)
+	case unkept > 0 && (rush <= 0 || unkept <= keepFiles) && !r.fresh.Crowded():
+		r.readBases(r.nextUnkept(false))
+	case rush > 0:
+		r.wakeIn(rush)
+	case r.fresh.Len() > 0 && young <= 0:
+		r.packBases(r.fresh.Take(keepFiles, keepBytes, now, func(path string, h merkle.Hash) bool {
+			return mayNeedBase(r, path, h)
+		}), nil)
+	case !unlisted || !r.scanned || r.fetchedFrom(now): // do not slow a first sync down
+		r.wakeIn(cmp.Or(young, fresh.Delay))
 	case !r.listing:
-		r.listing = true
+		r.listing, r.reading = true, true
 		r.workers.Go(r.listBases)
 	default:
-		r.keepSome(nil, r.nextUnkept())
+		r.packBases(nil, r.nextUnkept(true))
 	}
 }
 
-// keepSome has texts from memory packed, and files read for that.
-func (r *Replica) keepSome(fresh []bases.Text, files []unkept) {
+// mayNeedBase tells whether a content that a path has had can still be the base of a merge. If all contents of a file
+// that changes all the time were stored, they would displace those of all other files.
+func mayNeedBase(r *Replica, path string, content merkle.Hash) bool {
+	has := func(e *merkle.Entry) bool { return e.Content == content }
+	if e := r.tree.Get(path); !e.Live() || has(e) { // it may have moved with its directory
+		return true
+	}
+	if rec := r.recordAt(path); rec != nil && slices.ContainsFunc(rec.before(), has) {
+		return true
+	}
+	return slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return has(in.theirs) })
+}
+
+// readBases has files read into memory that have just been agreed.
+func (r *Replica) readBases(files []unkept) {
+	r.reading = true
 	r.workers.Go(func() {
-		err := r.keepTexts(fresh, files)
+		texts := r.readTexts(files)
 		r.post(func() {
 			r.reading = false
-			if err != nil {
-				r.log.Debug("contents cannot be kept for merges", "cause", err)
+			for i, f := range files {
+				r.keepFresh(f.path, f.content, texts[i])
 			}
-			for _, t := range fresh {
-				r.freshBytes -= len(t.Data)
-				delete(r.fresh, t.Hash)
-			}
-			if len(fresh) > 0 && len(r.fresh) == 0 { // a map keeps its memory
-				r.fresh, r.unpacked = make(map[merkle.Hash][]byte), nil
-			}
-			r.wakeIn(0)
 		})
 	})
 }
 
-// nextFresh takes the next texts in memory that are to be packed.
-func (r *Replica) nextFresh() []bases.Text {
-	n := 0
-	for size := 0; n < min(len(r.unpacked), keepFiles) && size < keepBytes; n++ {
-		size += len(r.unpacked[n].Data)
-	}
-	next := slices.Clone(r.unpacked[:n])
-	r.unpacked = r.unpacked[n:]
-	return next
+// packBases has texts from memory stored, and those of some files that are texts.
+func (r *Replica) packBases(texts []bases.Text, files []unkept) {
+	r.reading = true
+	r.workers.Go(func() {
+		all, end := slices.Clone(texts), r.folder.Turn.Last()
+		for i, data := range r.readTexts(files) {
+			if data != nil {
+				all = append(all, bases.Text{Hash: files[i].content, Data: data})
+			}
+		}
+		err := r.bases.Put(all)
+		end()
+		r.post(func() {
+			if r.reading = false; err != nil {
+				r.log.Debug("contents cannot be kept for merges", "cause", err)
+			}
+			r.fresh.Drop(texts)
+		})
+	})
 }
 
 // fetchedFrom tells whether a peer is working through announcements, and may be fetching content. A stuck peer does not
 // count.
 func (r *Replica) fetchedFrom(now time.Time) bool {
 	for _, p := range r.peers {
-		if len(p.out)+len(p.unacked) > 0 && (now.Sub(p.dealt) < 4*keepDelay || now.Sub(p.since) < 4*keepDelay) {
+		if len(p.out)+len(p.unacked) > 0 && (now.Sub(p.dealt) < 4*fresh.Delay || now.Sub(p.since) < 4*fresh.Delay) {
 			return true
 		}
 	}
@@ -295,51 +305,51 @@ type unkept struct {
 	size    int64
 }
 
-// nextUnkept takes the next files that are to be read.
-func (r *Replica) nextUnkept() (files []unkept) {
+// nextUnkept takes the next files that are to be read: those that listBases has found, or else the marked ones.
+func (r *Replica) nextUnkept(listed bool) (files []unkept) {
 	size := int64(0)
 	take := func(path string) bool {
-		if e := r.tree.Get(path); mayBeBase(e) && r.diskAt(path).Kind == merkle.File && !r.at(path).is(unpublished) {
+		e := r.tree.Get(path)
+		if mayBeBase(e) && r.diskAt(path).Kind == merkle.File && !r.at(path).is(changedHere|onHold) &&
+			!r.fresh.Use(path, e.Content) {
 			files = append(files, unkept{path, e.Content, e.Size})
 			size += e.Size
 		}
 		return len(files) < keepFiles && size < keepBytes
 	}
+	if !listed {
+		for path := range r.paths.with(baseUnkept) {
+			if r.paths.unmark(path, baseUnkept); !take(path) {
+				break
+			}
+		}
+		return files
+	}
 	for len(r.listed) > 0 {
 		path := r.listed[0]
-		if r.listed = r.listed[1:]; !r.at(path).is(baseUnkept) && !take(path) {
+		if r.listed = r.listed[1:]; !take(path) {
 			return files
 		}
 	}
 	r.listed = nil
-	for path := range r.paths.with(baseUnkept) {
-		r.paths.unmark(path, baseUnkept)
-		if !take(path) {
-			break
-		}
-	}
 	return files
 }
 
-// keepTexts keeps texts from memory, and those of some files that are texts.
-func (r *Replica) keepTexts(texts []bases.Text, files []unkept) error {
-	defer r.folder.Turn.Last()()
-	for _, f := range files {
-		if r.bases.Has(f.content) {
+// readTexts returns the content of each file; nil if it is no text, has changed, or is in the store already.
+func (r *Replica) readTexts(files []unkept) [][]byte {
+	texts := make([][]byte, len(files))
+	for i, f := range files {
+		if r.bases.Has(f.content) || r.ctx.Err() != nil {
 			continue
 		}
-		data, err := r.readText(f.path, f.content, f.size)
-		switch {
+		switch data, err := r.readText(f.path, f.content, f.size); {
 		case err == nil:
-			texts = append(texts, bases.Text{Hash: f.content, Data: data})
+			texts[i] = data
 		case errors.Is(err, textmerge.ErrBinary):
 			r.post(func() { r.noteNoText(f.content) })
 		}
-		if r.ctx.Err() != nil {
-			return nil
-		}
 	}
-	return r.bases.Put(texts)
+	return texts
 }
 
 // readText reads a file below the root. It fails unless the file has this content and is text.
@@ -414,11 +424,11 @@ func (r *Replica) listBases() {
 	})
 }
 
-// baseText returns the content of a base: fresh if that is not nil, else from the store or the history. Any goroutine
-// may call it.
-func (r *Replica) baseText(path string, base *merkle.Entry, fresh []byte) ([]byte, error) {
-	if fresh != nil {
-		return fresh, nil
+// baseText returns the content of a base: inMemory if that is not nil, else from the store or the history. Any
+// goroutine may call it.
+func (r *Replica) baseText(path string, base *merkle.Entry, inMemory []byte) ([]byte, error) {
+	if inMemory != nil {
+		return inMemory, nil
 	}
 	if base.Size == 0 {
 		return []byte{}, nil

@@ -37,8 +37,8 @@ func TestOtherBytesAreNotJudged(t *testing.T) {
 	}
 }
 
-// TestTextsAreKeptWhenIdle has nodes keep what small texts they have, and what these were before; nothing else, and nothing when alone.
-func TestTextsAreKeptWhenIdle(t *testing.T) {
+// TestTextsAreKept has nodes keep what small texts they have, and what these were before; nothing else, and nothing when alone.
+func TestTextsAreKept(t *testing.T) {
 	large := strings.Repeat("a line of text\n", bases.MaxText/15+1)
 	files := tree{"f": "first\n", "no text": "first\x00", "large": large, "empty": ""}
 	for i := range 3 * keepFiles {
@@ -70,7 +70,7 @@ func TestTextsAreKeptWhenIdle(t *testing.T) {
 	until(t, "there is nothing more to do", func() bool {
 		done := false
 		b.inLoop(func(r *Replica) {
-			done = r.listing && !r.reading && len(r.fresh)+r.paths.count(baseUnkept)+len(r.listed) == 0
+			done = r.listing && !r.reading && r.fresh.Len()+r.paths.count(baseUnkept)+len(r.listed) == 0
 		})
 		return done
 	})

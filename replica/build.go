@@ -15,12 +15,12 @@ import (
 // work for each file (an intent, a rename, an event) is done once. A directory with more than maxBuild entries is made
 // at once, and its subdirectories are gathered in turn.
 const (
-	maxBuild     = 1000             // entries
-	maxBytes     = 4 << 20          // bytes of the files in it: half of what a near peer sends before it waits
-	maxBuilt     = 1 << 20          // bytes of one file; a longer one comes in by itself, after the directory
-	gatherPause  = time.Second      // a build is written when nothing has arrived for this long
-	gatherTime   = 10 * time.Second // or when it is this old
-	buildersMost = 2                // directories that are written at a time
+	maxBuild     = 1000                   // entries
+	maxBytes     = 4 << 20                // bytes of the files in it: half of what a near peer sends before it waits
+	maxBuilt     = 1 << 20                // bytes of one file; a longer one comes in by itself, after the directory
+	gatherPause  = 700 * time.Millisecond // a build is written when nothing has arrived for this long
+	gatherTime   = 10 * time.Second       // or when it is this old
+	buildersMost = 2                      // directories that are written at a time
 )
 
 // A build is a new directory with what is known to lie in it and below.

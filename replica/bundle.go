@@ -41,7 +41,7 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 		e = b.Files[i].Entry()
 		disk := b.Disk(i)
 		each(path, &e)
-		r.keepFresh(e.Content, b.contents[i])
+		r.keepFresh(path, e.Content, b.contents[i])
 		r.enter(path, &e)
 		var rec record
 		rec.setDisk(disk)
@@ -56,6 +56,7 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 		}
 	}
 	r.worked += len(b.paths)
+	r.rush.Add(len(b.paths), r.lastChange)
 	r.commit.unsaved[dir] = b.Bundle
 	r.commit.log.isNewBundle(dir, b.Bundle)
 	r.touch(dir)

@@ -106,6 +106,8 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 		r.handleSite(p, m)
 	case *syncproto.Loan:
 		r.handleLoan(p, m)
+	case *syncproto.MergeQuery:
+		err = handleMergeQuery(r, p, m)
 	case *syncproto.Bye:
 		return &ByeError{m.Reason}
 	case *syncproto.Unknown:
@@ -254,6 +256,7 @@ func withoutTops(entries, subtrees []string) []string {
 // talk ends a turn of the loop towards the peers: acknowledgements, announcements, and the root when all is quiet.
 func (r *Replica) talk(now time.Time) {
 	r.passBarriers()
+	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return mayResolve(r, m, now) })
 	r.spreadMembers(now)
 	knowledge := sync.OnceValue(r.knowledge) // it grows with the members, and is the same for all peers
 	for _, p := range r.peers {

@@ -159,7 +159,8 @@ func askAgainAfter(tries int, missed time.Duration) time.Duration {
 
 // fetched goes on with a version whose content was fetched, or not.
 func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err error) {
-	in.fetching, in.data = false, nil
+	data := j.Data
+	in.fetching, in.data, j.Data = false, nil, nil
 	if j.IsLong() {
 		r.parts.Keep(j, err)
 		if err != nil {
@@ -175,7 +176,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		return
 	case err == nil:
 		in.temp, in.disk, in.fetched = j.Temp, disk, j.Blocks
-		r.keepFresh(j.Entry.Content, j.Data)
+		r.keepFresh(in.path, j.Entry.Content, data)
 	case errors.Is(err, syncproto.ErrGone) || errors.Is(err, context.Canceled):
 		in.tries++
 		// the peer has another version by now, and will announce it

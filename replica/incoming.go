@@ -7,6 +7,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/inquiry"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -45,8 +46,10 @@ type incoming struct {
 	onFetch    func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
 
 	// What earlier tries have come to.
-	alone    bool // it cannot go in with its directory
-	unmerged bool // it was not merged under a lock, and is reconciled like any other version
+	alone    bool              // it cannot go in with its directory
+	unmerged bool              // it was not merged under a lock, and is reconciled like any other version
+	baseless bool              // a merge has found that this node lacks the content of the base
+	question *inquiry.Question // whether its authors merge it; nil: not asked
 	tries    int
 	local    int              // how often it met a change made here
 	awaits   string           // the path at which something has to happen first

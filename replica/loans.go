@@ -140,7 +140,7 @@ func (r *Replica) loanAnswered(from *peer, m *syncproto.Loan) {
 
 // returnLoan gives a loan back, behind the changes that were made under it.
 func (r *Replica) returnLoan(b *borrowing) {
-	b.lender.tellLoan(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: r.highest[r.self]})
+	b.lender.tellInOrder(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: r.highest[r.self]})
 }
 
 // lend answers a node that asks for a loan.
@@ -158,7 +158,7 @@ func (r *Replica) lend(p *peer, m *syncproto.Loan) {
 		return
 	}
 	r.lent = append(r.lent, &lentPaths{Loan: loan, to: p, id: m.ID, paths: m.Paths})
-	p.tellLoan(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanGranted, Token: merkle.Token(loan.Token)})
+	p.tellInOrder(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanGranted, Token: merkle.Token(loan.Token)})
 }
 
 // hasNewest tells whether this node has the newest versions of paths, given that it has their lock. That is so if it

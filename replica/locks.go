@@ -33,6 +33,9 @@ const (
 	// After so many requests in a row, the node asks for the tree around the paths.
 	maxStreak  = 4
 	streakEnds = 500 * time.Millisecond
+	// After this, a request that waits for another node's use of a path delays no further requests. And a lock that was
+	// granted is kept only for the paths that are still being rebased.
+	shrinkAfter = 100 * time.Millisecond
 )
 
 // lockWaiting is the loop's state of the locks that changes need.
@@ -67,6 +70,7 @@ type permit struct {
 	grant   *locking.Grant // nil: not yet
 	loan    *borrowing     // nil: the table was asked
 	barrier *barrier       // nil: all is here
+	shrunk  time.Time      // when it last released what no rebase needs
 }
 
 // ready tells whether the lock is granted and the newest versions are here.
@@ -298,10 +302,27 @@ func (r *Replica) publishMoves() {
 	}
 }
 
-// unanswered returns how many recent requests are not granted yet. Parked requests do not count.
+// blocked tells whether p waits for a lock that another node does not give up at once.
+func (p *permit) blocked(now time.Time) bool {
+	return p.parked || p.grant == nil && p.block != nil && now.Sub(p.since) >= shrinkAfter
+}
+
+// isNeedless tells whether this node has come to hold the lock of a path of p, as when its user has locked it. The
+// request may then be queued behind one that waits for that very lock.
+func (p *permit) isNeedless(locks *desk.Desk) bool {
+	return !p.moves() && anyKey(p.paths, func(path string) bool {
+		_, ok := locks.Use(onePath(path))
+		if ok {
+			locks.EndUse(onePath(path))
+		}
+		return ok
+	})
+}
+
+// unanswered returns how many recent requests are not granted yet. Blocked requests do not count.
 func (r *Replica) unanswered(now time.Time) (n int) {
 	for _, p := range r.permits {
-		if p.grant == nil && !p.parked && now.Sub(p.since) < lockPatience {
+		if p.grant == nil && !p.blocked(now) && now.Sub(p.since) < lockPatience {
 			n++
 		}
 	}
@@ -390,6 +411,8 @@ func (r *Replica) tendPermits(now time.Time) {
 			r.undoMove(p) // otherwise some of its parts may still be published
 			r.cancelPermit(p)
 		case p.grant != nil, p.queued && r.refusesUnder(p, now):
+		case p.blocked(now) && !p.parked && p.isNeedless(r.locks):
+			r.cancelPermit(p)
 		case r.awaitsAbsentNode(p, now):
 			r.waiveLock(p)
 		case p.queued && waited >= lockAgain, !r.locks.Sure() && waited >= lockPatience:
@@ -399,15 +422,19 @@ func (r *Replica) tendPermits(now time.Time) {
 			r.lockFree = now.Add(lockPatience)
 			r.cancelPermit(p)
 		default:
-			r.wakeIn(min(time.Second, max(lockPatience-waited, 50*time.Millisecond)))
+			r.wakeIn(shrinkAfter)
 		}
 	}
 }
 
 // endPermits releases the locks of changes that are published by now.
-func (r *Replica) endPermits() {
+func (r *Replica) endPermits(now time.Time) {
 	for _, p := range slices.Clone(r.permits) {
-		if !p.ready() || r.rebasingUnder(p) {
+		if !p.ready() {
+			continue
+		}
+		if paths := r.rebasingUnder(p); len(paths) > 0 {
+			r.wakeIn(p.shrink(r.locks, paths, now))
 			continue
 		}
 		if p.loan != nil {
@@ -417,6 +444,29 @@ func (r *Replica) endPermits() {
 		}
 		r.dropPermit(p)
 	}
+}
+
+// shrink releases what p has beyond some paths, so that other nodes do not wait for a slow rebase of another path. It
+// returns when to call it again.
+func (p *permit) shrink(locks *desk.Desk, paths []string, now time.Time) time.Duration {
+	if p.shrunk.IsZero() {
+		p.shrunk = now
+	}
+	if wait := shrinkAfter - now.Sub(p.shrunk); wait > 0 {
+		return wait
+	}
+	p.shrunk = now
+	if p.loan != nil { // it lapses soon
+		return shrinkAfter
+	}
+	scopes := make([]locking.Scope, len(paths))
+	clear(p.paths)
+	for i, path := range paths {
+		scopes[i], p.paths[path] = onePath(path), true
+	}
+	locks.NarrowUse(p.scopes, scopes)
+	p.scopes, p.from, p.to = scopes, "", ""
+	return shrinkAfter
 }
 
 // cancelPermit gives up waiting for p.

@@ -105,7 +105,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.publishMoves() // before flush, which would publish their parts one by one
 	r.flush(now)
 	r.tendRebases()
-	r.endPermits()
+	r.endPermits(now)
 }
 
 // tendIncoming puts in place what peers have told, and what is agreed and not on disk.

@@ -17,6 +17,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/history"
+	"resonate/replica/internal/inquiry"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -38,6 +39,7 @@ type Link interface {
 // peering is the loop's state of all sessions.
 type peering struct {
 	peers      map[merkle.NodeID]*peer
+	inquiries  *inquiry.Sessions
 	adopting   *peer         // the one with which a folder ID is being agreed
 	answerWait time.Duration // answerDelay; never changed while Run goes on
 
@@ -51,7 +53,8 @@ type traffic struct {
 	keepSent, keepReceived uint64
 }
 
-func (p *peering) init() {
+func (p *peering) init(self merkle.NodeID) {
+	p.inquiries = inquiry.New(self)
 	p.peers = make(map[merkle.NodeID]*peer)
 	p.answerWait = answerDelay
 }
@@ -328,7 +331,7 @@ func (r *Replica) hello(p *peer) *syncproto.Hello {
 		Protocol: syncproto.Protocol, Node: r.self, Instance: r.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + r.o.Version,
 		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: r.highest[p.id],
 		Members: r.known(), Horizon: r.horizon, Root: r.tree.Root().State, SendsOnly: r.o.Mode == Send, Lazy: r.o.Lazy, Site: r.o.Site,
-		Bundles: true, History: true, Time: time.Now().UnixMicro(),
+		Bundles: true, History: true, MergeQueries: true, Time: time.Now().UnixMicro(),
 	}
 	if m.Shared {
 		h.SharedAt = m.Since.Unix()
@@ -445,6 +448,7 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 	r.lingerAgain()
 	p.deaf, p.bundles = h.SendsOnly, h.Bundles
 	p.history = h.History
+	r.inquiries.Joined(p.id, querySender(r, p, h))
 	r.lazy[p.id] = h.Lazy
 	if h.Highest > r.stamps.last {
 		r.noteBehind(p, h.Highest)
@@ -507,6 +511,7 @@ func whyParted(l Link, err error) string {
 // parted forgets a peer: what it has announced is not waited for any more.
 func (r *Replica) parted(p *peer) {
 	delete(r.peers, p.id)
+	r.inquiries.Parted(p.id)
 	r.othersKnow = r.stamps.last
 	r.lookAtSites()
 	r.dropBatchesOf(p)

@@ -268,7 +268,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 // publishEntry makes a new version of this node agreed. data is the content of a small file, if that is at hand.
 func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart bool) {
 	r.stamped(reconcile.Author{Node: e.Version.Author, Stamp: e.Version.Stamp})
-	r.keepFresh(e.Content, data)
+	r.keepFresh(path, e.Content, data)
 	if isPart {
 		r.agreeUntold(path, e)
 	} else {
@@ -307,10 +307,14 @@ func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
 
 // agreeUntold makes e what is agreed of path; the peers are told of it as part of something larger.
 func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
-	if old := r.tree.Get(path); old != nil && old.Link != e.Link {
+	old := r.tree.Get(path)
+	if old != nil && old.Link != e.Link {
 		dropLink(r.linked, path, old)
 	}
 	r.enter(path, e)
+	if old == nil {
+		r.rush.Add(1, r.lastChange)
+	}
 	r.touch(path)
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/bases"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/locking"
@@ -23,7 +24,10 @@ import (
 
 const (
 	rebaseAgain = 20 * time.Millisecond // between looks at what a rebase waits for
-	maxMerges   = 2                     // texts that are merged at a time
+
+	// Texts are merged at the same time until their sizes add up to maxMerging. Each counts as minMerging at least.
+	maxMerging = 2 * textmerge.MaxBytes
+	minMerging = maxMerging / 64
 )
 
 // A rebase is a change on its way to be made one with a peer's version, its rival, under a lock.
@@ -33,6 +37,7 @@ type rebase struct {
 	base  *merkle.Entry // what both were made of; nil: not known
 	plan  reconcile.Plan
 	since time.Time
+	tries int  // of the rival, when the rebase began
 	used  bool // a delegation is in use until it is over
 
 	text    reconcile.Text
@@ -53,17 +58,15 @@ func (r *Replica) beginMeeting(path string) {
 // conflictFacts finds out whether this node could merge a peer's version with what is agreed here.
 func (r *Replica) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Conflict {
 	c := reconcile.Conflict{StoreOpen: r.bases.Opened()}
-	if mine.Version.Author == r.self || in.theirs.Version.Author == r.self { // else it cannot know whether it may
+	isAuthor := mine.Version.Author == r.self || in.theirs.Version.Author == r.self // else it cannot know whether it may
+	if isAuthor && !in.baseless {
 		c.Base = r.baseOf(in.path, in.theirs)
 	}
 	c.Binary = c.Base != nil && r.noTexts[c.Base.Content] || r.looksBinary(in.path)
-	c.BaseKept = r.baseThere(c.Base)
+	if r.holdOn(in.path) == nil { // else no other node gets the lock
+		c.Authors = r.inquiries.State(in.question, time.Now())
+	}
 	return c
-}
-
-// baseThere tells whether the content of a base is at hand. In the history it may be, too.
-func (r *Replica) baseThere(base *merkle.Entry) bool {
-	return base != nil && (base.Size == 0 || r.fresh[base.Content] != nil || r.bases.Has(base.Content))
 }
 
 // looksBinary tells whether the file at a path is no text, by its beginning.
@@ -83,8 +86,10 @@ func (r *Replica) endMeeting(c *change) {
 	if r.at(c.path).change == c {
 		r.paths.setChange(c.path, nil)
 	}
-	for _, in := range r.at(c.path).incoming {
-		in.unmerged = true
+	queue := r.at(c.path).incoming
+	baseless := slices.ContainsFunc(queue, func(in *incoming) bool { return in.baseless })
+	for _, in := range queue { // where only the base is missing, another node may have it
+		in.unmerged, in.baseless = in.unmerged || !baseless, baseless
 	}
 	r.resume(c.path)
 }
@@ -136,7 +141,10 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		}
 		if plan := reconcile.Merge(c.path, e, in.theirs); plan.Copy != nil || plan.Entry != nil && r.redressed(c.path, in.theirs) {
 			in.hurry()
-			return &rebase{c: c, in: in, base: r.baseOf(c.path, in.theirs), plan: plan, since: now, attrs: *c.attrs}
+			in.after = time.Time{} // others wait for the lock
+			return &rebase{
+				c: c, in: in, base: r.baseOf(c.path, in.theirs), plan: plan, since: now, tries: in.tries, attrs: *c.attrs,
+			}
 		}
 	}
 	return nil
@@ -157,7 +165,7 @@ func (b *rebase) rival(now time.Time) reconcile.Rival {
 	in := b.in
 	return reconcile.Rival{
 		Entry: in.theirs, Base: b.base, Loses: b.plan.Copy == in.theirs, Age: now.Sub(b.since),
-		Fetching: in.fetching, Fetched: in.temp != "", Tries: in.tries, Pause: in.after.Sub(now), Text: b.text,
+		Fetching: in.fetching, Fetched: in.temp != "", Tries: in.tries - b.tries, Pause: in.after.Sub(now), Text: b.text,
 	}
 }
 
@@ -189,17 +197,21 @@ func (r *Replica) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) re
 
 // startMerge has the texts of a rebase merged beside the loop, unless too many are.
 func (r *Replica) startMerge(b *rebase) {
-	if r.mergers >= maxMerges {
+	size := max(b.c.attrs.Size, b.in.theirs.Size, minMerging)
+	if r.merging+size > maxMerging {
 		return
 	}
-	r.mergers++
+	r.merging += size
 	b.text = reconcile.TextMerging
 	// The temporary file may be handed on meanwhile: then the merge finds it gone or changed.
-	fresh, temp := r.fresh[b.base.Content], b.in.temp
+	fresh, temp := r.fresh.Get(b.base.Content), b.in.temp
 	attrs := *b.c.attrs // another rebase of the change may begin before this is over
 	r.workers.Go(func() {
 		m, err := r.mergeTexts(b, &attrs, fresh, temp)
-		r.post(func() { r.textsMerged(b, m, err) })
+		r.post(func() {
+			r.merging -= size
+			r.textsMerged(b, m, err)
+		})
 	})
 }
 
@@ -263,7 +275,6 @@ func (r *Replica) removeMerged(temp string) {
 
 // textsMerged goes on with a rebase whose texts were merged, or not.
 func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
-	r.mergers--
 	r.wakeIn(0)
 	switch over := r.at(b.c.path).rebase != b; {
 	case over:
@@ -279,12 +290,12 @@ func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
 		r.look(b.c.path, false)
 	case err != nil:
 		r.log.Debug("not merged", "path", b.c.path, "cause", err)
-		b.text = reconcile.TextFailed
+		b.text, b.in.baseless = reconcile.TextFailed, errors.Is(err, bases.ErrAbsent)
 	case m.temp == "":
 		b.attrs, b.text = m.attrs, reconcile.TextAsFound
 	default:
-		r.keepFresh(b.in.theirs.Content, m.theirs)
-		r.keepFresh(m.attrs.Content, m.text)
+		r.keepFresh(b.c.path, b.in.theirs.Content, m.theirs)
+		r.keepFresh(b.c.path, m.attrs.Content, m.text)
 		b.attrs, b.text = m.attrs, reconcile.TextMerged
 		b.made = &incoming{path: b.c.path, temp: m.temp, disk: m.disk, fetched: m.blocks, from: b.in.from, busy: b.in.busy}
 	}
@@ -314,14 +325,14 @@ func (r *Replica) tendRebases() {
 	}
 }
 
-// rebasingUnder tells whether a rebase still needs what p has.
-func (r *Replica) rebasingUnder(p *permit) bool {
+// rebasingUnder returns the paths whose rebases still need what p has.
+func (r *Replica) rebasingUnder(p *permit) (paths []string) {
 	for path, s := range r.paths.with(beingRebased) {
 		if p.covers(path) && s.change == s.rebase.c {
-			return true
+			paths = append(paths, path)
 		}
 	}
-	return false
+	return paths
 }
 
 // publishRebased publishes the result of a change's rebase. It returns false if the change is to be published as it is.

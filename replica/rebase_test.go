@@ -28,7 +28,7 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 			holds(t, a.tree(), a, b)
 			until(t, "what is in the folder was looked through", func() (done bool) {
 				a.inLoop(func(r *Replica) {
-					done = r.listing && !r.reading && len(r.listed)+r.paths.count(baseUnkept)+len(r.fresh) == 0
+					done = r.listing && !r.reading && len(r.listed)+r.paths.count(baseUnkept)+r.fresh.Len() == 0
 				})
 				return done
 			})
@@ -40,7 +40,7 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 			theirs := b.entry("f")
 			a.inLoop(func(r *Replica) {
 				got := r.conflictFacts(&incoming{path: "f", theirs: theirs}, r.tree.Get("f"))
-				if got.BaseKept != row.merges || got.Binary == row.merges {
+				if kept := r.bases.Has(blockOf(row.base)); got.Base == nil || kept != row.merges || got.Binary == row.merges {
 					t.Errorf("got %+v; want a base that is kept: %v, and else one that is known to be no text", got, row.merges)
 				}
 			})
@@ -93,7 +93,7 @@ func TestContentThatIsGoneIsNotWaitedFor(t *testing.T) {
 		base, theirs := r.tree.Get("f"), &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1}}
 		mode := base.Attributes
 		mode.Mode ^= 0o100
-		for tries, want := range map[int]reconcile.Action{0: reconcile.DoWait, 4: reconcile.DoWait, 5: reconcile.DoPublish} {
+		for tries, want := range map[int]reconcile.Action{0: reconcile.DoWait, 1: reconcile.DoPublish} {
 			c := &change{path: "f", attrs: &mode}
 			b := &rebase{c: c, base: base, in: &incoming{path: "f", theirs: theirs, tries: tries, after: now.Add(time.Minute)}, since: now.Add(-time.Hour)}
 			r.paths.setChange("f", c)

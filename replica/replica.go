@@ -14,8 +14,8 @@
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
 //	changes made here              flush publish graft order newdirs held move removeall prune
-//	under the cluster's locks      locks loans barrier rebase bases lockedout absent outbatch mounted locknote
-//	                               handover
+//	under the cluster's locks      locks loans barrier lockedout absent outbatch mounted locknote handover
+//	merges                         rebase bases mergequery
 //	undoing what a command did     undo snapshot
 //	sessions with peers            peer exchange seen members announce serveblocks offer sites
 //	what peers have told           incoming operations advance fetch prefetch twins
@@ -169,7 +169,6 @@ type state struct {
 	lockWaiting
 	lending
 	holding
-	mergers int // goroutines that merge texts
 	keeping
 	knowing
 	applying
@@ -256,7 +255,7 @@ func (r *Replica) initState() {
 	r.applying.init()
 	r.linking.init()
 	r.shelving.init()
-	r.peering.init()
+	r.peering.init(r.self)
 	r.commit.unsaved = make(map[string]*index.Bundle)
 	r.demanding.init()
 }

@@ -125,7 +125,7 @@ func TestTextsOfASubtreeAreKeptFromMemory(t *testing.T) {
 	for _, n := range []*node{a, b} {
 		until(t, n.name+" has listed what it keeps", func() (done bool) {
 			n.inLoop(func(r *Replica) {
-				done = r.listing && !r.reading && len(r.unpacked) == 0
+				done = r.listing && !r.reading && r.fresh.Len() == 0
 				r.reading = r.reading || done
 			})
 			return done

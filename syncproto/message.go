@@ -30,6 +30,7 @@ const (
 	KindBatch         Kind = 17
 	KindSite          Kind = 18
 	KindLoan          Kind = 19
+	KindMergeQuery    Kind = 20
 
 	KindListRequest  Kind = 32
 	KindListReply    Kind = 33
@@ -42,7 +43,7 @@ var kindNames = map[Kind]string{
 	KindRemoveAll: "remove all", KindExpand: "expand", KindAck: "ack", KindRoot: "root", KindAskLevels: "ask levels",
 	KindLevels: "levels", KindAskEntries: "ask entries", KindAskSubtrees: "ask subtrees", KindBye: "bye", KindOffer: "offer",
 	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch", KindSite: "site", KindLoan: "loan",
-	KindListRequest: "list request", KindListReply: "list reply",
+	KindMergeQuery: "merge query", KindListRequest: "list request", KindListReply: "list reply",
 	KindBlockRequest: "block request", KindBlockReply: "block reply",
 }
 
@@ -108,6 +109,8 @@ func newControl(k Kind) Message {
 		return new(Site)
 	case KindLoan:
 		return new(Loan)
+	case KindMergeQuery:
+		return new(MergeQuery)
 	}
 	return &Unknown{k}
 }

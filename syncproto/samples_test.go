@@ -135,6 +135,9 @@ func controlSamples() []sample {
 		{"loan-asked", &Loan{ID: 1, Paths: []string{"a", "d/b"}}},
 		{"loan-granted", &Loan{ID: 1, Step: LoanGranted, Token: merkle.Token{Generation: 2, Index: 300}}},
 		{"loan-returned", &Loan{ID: 1, Step: LoanReturned, Stamp: 7}},
+		{"hello-merge-queries", &Hello{Node: node(1), MergeQueries: true}},
+		{"merge-query", &MergeQuery{ID: 1, Path: "d/a", Author: true}},
+		{"merge-query-done", &MergeQuery{ID: 1, Path: "d/a", Done: true}},
 	}
 }
 

@@ -30,6 +30,8 @@ type Hello struct {
 	Bundles   bool // the sender understands announcements of directories that have files with them
 	History   bool // the sender serves history streams
 
+	MergeQueries bool // the sender answers a MergeQuery
+
 	Time int64 // the sender's clock, in microseconds since 1970; 0: not told
 
 	Site string // where the sender is, at most MaxText bytes; "": it exchanges with everybody
@@ -109,6 +111,7 @@ func (m *Hello) fields(c *wire.Codec) {
 	wire.Bool(c, 16, &m.Bundles)
 	wire.Bool(c, 17, &m.History)
 	wire.Fixed(c, 18, &m.Time)
+	wire.Bool(c, 19, &m.MergeQueries)
 }
 
 func (m *Hello) check() error {

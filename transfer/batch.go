@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"bytes"
 	"cmp"
 
 	"resonate/folder"
@@ -34,6 +35,9 @@ func (r *Receiver) fetchBatch(f *syncproto.Fetcher, batch []*Job) error {
 			if err == nil && failed[j] == nil {
 				err = j.write(data, wants[i].Offset)
 				r.Received.Add(int64(len(data)))
+				if int64(len(data)) == j.Entry.Size && len(data) <= syncproto.MaxInline {
+					j.Data = bytes.Clone(data)
+				}
 			}
 			if err != nil && failed[j] == nil {
 				failed[j] = err

@@ -65,7 +65,7 @@ type Job struct {
 	Blocks     merkle.BlockList      // nil: to be asked for
 	Difference *syncproto.Difference // of that list to an earlier one; nil: not told
 	Count      uint64                // of its blocks; 0: not told
-	Data       []byte                // its bytes, where they came along
+	Data       []byte                // its bytes, where they came along; of a small file, also once it is fetched
 	Temp       string                // the file into which it goes; its name changes until the job has ended
 
 	// Patch is set when a job has ended well with only the blocks that a patch lacks. Temp then has these

@@ -34,6 +34,14 @@ func (d *Desk) EndUse(scopes ...locking.Scope) {
 	}
 }
 
+// NarrowUse replaces the uses of some scopes by uses of parts of them. EndUse has to be called for these.
+func (d *Desk) NarrowUse(scopes, parts []locking.Scope) {
+	d.mu.Lock()
+	d.holder.NarrowUse(scopes, parts)
+	d.mu.Unlock()
+	d.wake()
+}
+
 // Check tells whether what a use of s began under a token is still covered by it.
 func (d *Desk) Check(s locking.Scope, token locking.Token) bool {
 	now := d.useTime()

@@ -1,0 +1,77 @@
+package replica
+
+import (
+	"time"
+
+	"resonate/folder"
+	"resonate/reconcile"
+	"resonate/syncproto"
+)
+
+// This file joins package inquiry to the sessions and to the states of paths.
+
+// maxBeforeQuery is the length of the queue to a peer above which merge queries and their answers are dropped. The asker
+// would give up before they arrive.
+const maxBeforeQuery = 1 << 16
+
+// querySender returns the function that queues merge queries and answers for a peer; nil if it does not know them.
+func querySender(r *Replica, p *peer, h *syncproto.Hello) func(*syncproto.MergeQuery) {
+	if !h.MergeQueries {
+		return nil
+	}
+	return func(m *syncproto.MergeQuery) {
+		if len(p.out) >= maxBeforeQuery {
+			return
+		}
+		if !m.Done { // in a new session the peer may not have asked for this node's version yet
+			p.tell(m.Path, true)
+		}
+		p.tellInOrder(m)
+		r.urge(p)
+	}
+}
+
+// askAuthors asks the authors of two conflicting versions whether they merge them.
+func askAuthors(r *Replica, in *incoming, f *reconcile.Facts) {
+	now := time.Now()
+	if in.question == nil {
+		r.log.Debug("cannot be merged here: the authors are asked", "path", in.path)
+		in.question = r.inquiries.Begin(in.path, f.Place.Agreed, in.theirs, now)
+	}
+	r.inquiries.Ask(in.question)
+	f.Place.Conflict.Authors = r.inquiries.State(in.question, now)
+}
+
+// handleMergeQuery takes in a peer's query, or its answer to one.
+func handleMergeQuery(r *Replica, p *peer, m *syncproto.MergeQuery) error {
+	if err := folder.Allowed(m.Path); err != nil {
+		return err
+	}
+	if !m.Done {
+		r.inquiries.Asked(p.id, m)
+		return nil
+	}
+	for _, in := range r.at(m.Path).incoming {
+		in.question.Answered(p.id, m)
+	}
+	r.resume(m.Path)
+	return nil
+}
+
+// mayResolve reports whether this node is on its way to resolve a conflict at the path of a peer's query. It is not if
+// the path waits for a user.
+func mayResolve(r *Replica, m *syncproto.MergeQuery, now time.Time) bool {
+	p := r.at(m.Path)
+	switch in := p.first(); {
+	case in == nil:
+		return false
+	case p.is(changedHere | beingRead):
+		return !p.is(unsteady) && !r.parkedAt(m.Path) && r.lockAwaited(m.Path) != reconcile.ForCommand
+	case in.fetching:
+		return true
+	case in.question != nil:
+		return in.question.Delays(m) && r.inquiries.State(in.question, now).Wait > 0
+	}
+	waits := r.next(m.Path, now).For
+	return waits == reconcile.ForMajority || waits == reconcile.ForMerge
+}
