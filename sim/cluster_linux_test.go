@@ -28,6 +28,7 @@ const (
 type cluster struct {
 	settings
 	outcome
+	timing
 	ctx     context.Context // ends with the run
 	begun   time.Time
 	kernel  *kernel.Kernel
@@ -45,6 +46,7 @@ type settings struct {
 	locks     bool
 	chain     bool          // each node is joined to the one before it alone
 	star      bool          // each node is joined to the first alone
+	untimed   bool          // the rule of time does not apply
 	lag       time.Duration // what a cable adds to its delay at most, as between busy machines
 	lateness  time.Duration // of the events of inotify, at most
 	yieldEach int           // of so many system calls, one lets other goroutines run first; 0: none
@@ -52,7 +54,7 @@ type settings struct {
 
 func (c *cluster) configure(s step) {
 	c.settings = settings{
-		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"),
+		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"), untimed: s.has("untimed"),
 		lag: duration(s.option("lag")), lateness: duration(s.option("events")), yieldEach: number(s.option("yield")),
 	}
 }
@@ -61,6 +63,7 @@ func (c *cluster) configure(s step) {
 type outcome struct {
 	Faults []fault
 	Played int    // lines of the script; 0 after a crash
+	Timed  int    // changes that were held to the rule of time
 	Log    string // of the steps and of all nodes, if it was asked for
 }
 

@@ -17,6 +17,7 @@ type author struct {
 	without []string // verbs, options and plots that it leaves out
 	lines   []string
 	nodes   []string
+	calm    bool // nothing goes wrong, and users change the same paths at once
 	locks   bool
 	paths   []string
 	verbs   []string // each as many times as it is likely
@@ -51,9 +52,15 @@ var (
 	}
 )
 
+// calmEach is of how many seeds one draws a script without faults. The rule of time holds for all its changes.
+const calmEach = 6
+
 // draw returns the script of a seed. It leaves out the verbs, options and plots that are named.
 func draw(seed uint64, without []string) script {
 	a := &author{Rand: rand.New(rand.NewPCG(seed, 1)), without: without, isDir: make(map[string]bool)}
+	if a.calm = seed%calmEach == 0 && a.allows("calm") || !a.allows("faults"); a.calm {
+		a.without = slices.Concat(without, allMishaps, []string{"absence"})
+	}
 	a.paths = slices.Clone(allPaths[:pick(a, 1, 2, 2, 3, 4, 4, 6, 8, len(allPaths))])
 	a.verbs = append(a.some(otherVerbs, 2), basicVerbs...)
 	a.mishaps = a.some(allMishaps, pick(a, 2, 4, 8))
@@ -109,6 +116,9 @@ func (a *author) upTo(most time.Duration) string {
 
 func (a *author) cluster() {
 	locks := a.maybe(2, "locks")
+	if a.calm && locks == "" { // most waits are for locks
+		locks = a.maybe(2, "locks")
+	}
 	a.locks = locks != ""
 	lag, events := a.maybe(3, "lag=10ms", "lag=100ms"), a.maybe(2, "events=1ms", "events=20ms")
 	options := step{args: []string{lag, events}}
@@ -166,6 +176,9 @@ func (a *author) round() {
 		a.contend()
 	}
 	plots := append(a.some([]string{"mishap", "trap", "ambush", "crash", "lock", "wait", "unpack"}, 2), "deed")
+	if a.calm && a.allows("cross") {
+		plots = append(plots, "cross")
+	}
 	sleepEach := pick(a, 1, 2, 5)
 	for range pick(a, 2, 3, 5, 8) {
 		switch plot, user := pick(a, plots...), pick(a, a.users...); {
@@ -177,6 +190,8 @@ func (a *author) round() {
 			a.ambush(user)
 		case plot == "crash" && a.allows("kill"):
 			a.crash(user)
+		case plot == "cross":
+			a.cross()
 		case plot == "unpack":
 			a.unpack(user)
 		case plot == "lock" && a.locks:

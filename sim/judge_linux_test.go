@@ -36,6 +36,7 @@ func (c *cluster) agree() {
 	c.checkMirror(first, folder, c.ledger.contested())
 	c.checkWhole(folder)
 	c.checkOwed(folder)
+	c.endTimedRound()
 	c.ledger.endRound(first, folder)
 	c.noteJoined()
 	for _, n := range c.nodes {

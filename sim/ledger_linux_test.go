@@ -78,6 +78,7 @@ func (l *ledger) act(n *node, v verb, s step) {
 		return
 	}
 	l.c.note("%s: %s", n.name, s)
+	l.c.timeAction(n.name+": "+s.String(), paths...)
 	l.linked = l.linked || s.verb == "link"
 	d := l.newDeed(n, paths)
 	d.writes, d.locked = v.writes, n.holds(last)

@@ -33,12 +33,14 @@ func (n *node) lock(path string, batch bool) bool {
 	}
 	g := &grant{node: n, daemon: d, scope: locking.Scope{Kind: locking.Tree, Path: path}}
 	n.c.ledger.claim(n, path) // the table has it before the user hears of that
+	n.c.lockAsked(path)
 	var err error
 	d.on(func() {
 		g.lock, err = d.desk.Lock(d.ctx, &locking.Acquire{Scopes: []locking.Scope{g.scope}, Wait: lockWait})
 	})
 	if err != nil {
 		n.c.note("%s gets no lock of %s: %v", n.name, path, err)
+		n.lockEnded(path)
 		if d.ctx.Err() != nil { // it may have been granted
 			n.c.ledger.noteOrphan(n, path)
 		}
@@ -49,6 +51,7 @@ func (n *node) lock(path string, batch bool) bool {
 	n.c.checkExclusive(g)
 	n.c.ledger.noteTable(g.table)
 	n.c.grants = append(n.c.grants, g)
+	defer n.c.timeWait(n.name + " gets the newest version of " + path)()
 	d.on(func() {
 		if d.replica.AwaitNewest(d.ctx, g.scope, g.lock.Grant) != nil {
 			n.c.ledger.disturbed = true
@@ -111,6 +114,7 @@ func (n *node) unlock(path string) {
 	n.c.grants = slices.Delete(n.c.grants, i, i+1)
 	ctx, cancel := context.WithTimeout(d.ctx, publishTime)
 	defer cancel()
+	defer n.c.timeWait(n.name + " unlocks " + path)()
 	d.on(func() {
 		scopes := []locking.Scope{g.scope}
 		if d.replica.AwaitRead(ctx, g.scope) != nil || d.replica.EndBatch(ctx, g.lock.ID) != nil ||
@@ -120,6 +124,7 @@ func (n *node) unlock(path string) {
 		d.replica.DropBatch(g.lock.ID)
 		_ = d.desk.Unlock(g.lock.ID, scopes) // else it is over already
 	})
+	n.lockEnded(path)
 	if d.ctx.Err() != nil {
 		n.c.ledger.noteOrphan(n, path)
 	}

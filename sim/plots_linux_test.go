@@ -17,6 +17,25 @@ func (a *author) contend() {
 	a.say("agree")
 }
 
+// cross has several users change one path within milliseconds, without explicit locks.
+func (a *author) cross() {
+	a.onePath(func() {
+		if _, exists := a.isDir[a.focus]; !exists && a.guess("create", a.focus, "") {
+			a.say(pick(a, a.nodes...)+":", "create", a.focus, a.word(), pick(a, a.sizes...))
+			a.say("sleep", (4 * a.trip).String())
+		}
+		texts, first := a.oneIn(2), a.IntN(len(a.nodes))
+		for i := range 2 + a.IntN(2) {
+			deed := fmt.Sprint("edit ", a.focus, " ", a.word(), " ", a.IntN(3))
+			if !texts {
+				deed = a.deed()
+			}
+			a.say(a.nodes[(first+i)%len(a.nodes)]+":", deed)
+			a.say("sleep", a.upTo(3*time.Millisecond))
+		}
+	})
+}
+
 // blackout has a machine lose power while it is cut off. Its user goes on with the same path before it meets a peer.
 func (a *author) blackout(node string) {
 	a.onePath(func() {

@@ -31,6 +31,7 @@ type search struct {
 	mu     sync.Mutex
 	next   uint64
 	runs   uint64
+	timed  uint64 // runs in which a change was held to the rule of time
 	faults int
 	more   func(*search) bool // whether to go on; called with mu held
 }
@@ -54,6 +55,9 @@ func (s *search) run(w *worker, found func(script, fault)) {
 		if *simLogs {
 			fmt.Printf("%s\n%s", drawn, out.Log)
 		}
+		s.mu.Lock()
+		s.timed += uint64(min(out.Timed, 1))
+		s.mu.Unlock()
 		if faults := out.Faults; len(faults) > 0 {
 			s.mu.Lock()
 			s.faults++
@@ -92,8 +96,11 @@ func TestRandomClusters(t *testing.T) {
 		})
 	}
 	workers.Wait()
-	t.Logf("%d runs from seed %d: %d failed; %.1f s, and %.1f s of a processor",
-		s.runs, *simSeed, s.faults, time.Since(begun).Seconds(), time.Duration(spent.Load()).Seconds())
+	t.Logf("%d runs from seed %d: %d failed, %d were timed; %.1f s, and %.1f s of a processor",
+		s.runs, *simSeed, s.faults, s.timed, time.Since(begun).Seconds(), time.Duration(spent.Load()).Seconds())
+	if s.runs >= 100 && s.timed < s.runs/4 {
+		t.Errorf("%d of %d runs have a change without a fault before it: too few for the rule of time", s.timed, s.runs)
+	}
 }
 
 // TestOneSeedOneRun runs 100 seeds in two processes, in opposite orders. So each seed follows other runs in each, and

@@ -155,6 +155,7 @@ func (n *node) do(s step) {
 	n.c.note("%s: %s", n.name, s)
 	if mishap, ok := mishaps[s.verb]; ok {
 		n.c.ledger.disturbed = true
+		n.c.noteMishap()
 		mishap(n, s)
 		return
 	}
