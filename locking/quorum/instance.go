@@ -27,6 +27,7 @@ const (
 	endForgotten                // its log is an old copy
 	endRemoved                  // this node is no voter any more
 	endUnfilled                 // nor was it to become one
+	endReplaced                 // a snapshot has replaced a longer log
 )
 
 // instance is one run of Raft on one log.
@@ -107,6 +108,10 @@ func (i *instance) run(q *Quorum, dir string, resumes bool) error {
 	if err != nil {
 		return err
 	}
+	snaps = logSnapshots{snaps, i.store}
+	if err := joinLog(i.store, snaps); err != nil {
+		return &DiskError{dir, err}
+	}
 	old, err := raft.HasExistingState(i.store, i.store, snaps)
 	if err == nil && !old && q.record.founded && q.record.place == (place{}) {
 		alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: conf.LocalID, Address: i.transport.LocalAddr()}}}
@@ -148,14 +153,6 @@ func (q *Quorum) raftConfig() *raft.Config {
 	c.NoLegacyTelemetry = true
 	c.Logger = q.hclog
 	return c
-}
-
-func (q *Quorum) snapshots(dir string) (raft.SnapshotStore, error) {
-	s, err := raft.NewFileSnapshotStoreWithLogger(dir, 1, q.hclog)
-	if err != nil {
-		return nil, &DiskError{dir, err}
-	}
-	return s, nil
 }
 
 // finish notes why the instance cannot go on; the Quorum ends it.
@@ -248,7 +245,7 @@ func (i *instance) inquire() {
 		ctx, cancel := context.WithTimeout(i.ctx, i.transport.pace.short)
 		p := i.transport.peer(NodeID(s.ID))
 		if l, err := i.transport.open(ctx, p); err == nil {
-			p.put(l)
+			p.put(i.transport, l)
 		}
 		cancel()
 	}

@@ -51,15 +51,17 @@ func (p *peer) takeAll() []*line {
 
 func newPeer(id NodeID) *peer { return &peer{id: id, hurry: make(chan struct{}, 1)} }
 
-// put keeps a line for the next request.
-func (p *peer) put(l *line) {
+// put keeps a line for the next request, or drops it if enough are kept.
+func (p *peer) put(t *transport, l *line) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.lines) == maxIdle {
-		l.Close()
-		return
+	kept := len(p.lines) < maxIdle
+	if kept {
+		p.lines = append(p.lines, l)
 	}
-	p.lines = append(p.lines, l)
+	p.mu.Unlock()
+	if !kept {
+		t.drop(l)
+	}
 }
 
 // met notes which log the peer says it has.

@@ -267,7 +267,7 @@ func (i *instance) reach(ctx context.Context, id NodeID) (raft.ServerAddress, er
 	if err != nil {
 		return "", err
 	}
-	p.put(l)
+	p.put(i.transport, l)
 	log, _ := p.seen()
 	return raft.ServerAddress(log.String()), nil
 }

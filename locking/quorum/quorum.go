@@ -302,6 +302,8 @@ func (q *Quorum) bury(i *instance) {
 		q.pause = q.pace.retry / 2
 		q.defeat(why)
 		return
+	case endReplaced:
+		return
 	case endForgotten:
 		q.log.Warn("the lock log is an old copy: this node votes again when the leader has taken it in anew", "dir", q.config.Dir)
 	case endRemoved:

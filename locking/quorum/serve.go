@@ -132,14 +132,7 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 	case kindVote:
 		return t.vote(c, q)
 	case kindSnapshot:
-		r, err := t.submit(&raft.InstallSnapshotRequest{
-			RPCHeader: t.header(c.id, c.log), SnapshotVersion: raft.SnapshotVersionMax, Term: q.term,
-			LastLogIndex: q.index, LastLogTerm: q.logTerm, Configuration: q.config, ConfigurationIndex: q.configIndex, Size: int64(q.size),
-		}, io.LimitReader(c.r, int64(q.size)))
-		if a, ok := r.(*raft.InstallSnapshotResponse); ok {
-			return answer{term: a.Term, granted: a.Success}, err
-		}
-		return answer{}, err
+		return t.install(c, q)
 	}
 	if q.kind == kindAlive {
 		t.insist()
@@ -158,6 +151,9 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 func (t *transport) follow(c *caller, q *request) (answer, error) {
 	if len(q.entries) > 0 {
 		t.touch()
+	}
+	if q.index > 0 {
+		q = q.after(t.host.compacted())
 	}
 	r, err := t.submit(&raft.AppendEntriesRequest{
 		RPCHeader: t.header(c.id, c.log), Term: q.term,

@@ -64,6 +64,8 @@ type host interface {
 	position() mark                    // how far it is
 	mark() mark                        // how far it has ever been
 	configuration() raft.Configuration // the latest
+	compacted() uint64                 // up to which index a snapshot stands for its entries
+	replaced()                         // a snapshot has replaced entries beyond its own index
 	expelled(NodeID) bool
 	replicates(to NodeID, term uint64) bool
 	led() bool              // a leader is known
@@ -372,7 +374,7 @@ func (t *transport) call(p *peer, q *request, data []byte, patience time.Duratio
 			current.Store(l)
 			a, err := l.exchange(q, data)
 			if err == nil {
-				p.put(l)
+				p.put(t, l)
 				done <- result{a, nil}
 				return
 			}
