@@ -586,3 +586,11 @@ func (h *Holder) Next() time.Duration {
 	}
 	return max(next, h.now)
 }
+
+// Refresh asks for a waiting claim once more. It keeps its place in the queue, and the answer names what it waits for now.
+func (h *Holder) Refresh(now time.Duration, id RequestID) {
+	h.now = now
+	if k := h.claims[id]; k != nil && k.index != 0 && k.token == (Token{}) && !h.asking(id) {
+		h.request(k.Acquire)
+	}
+}

@@ -312,6 +312,7 @@ func (k *Keeper) Done(now time.Duration, p Proposal, result []byte) {
 	delete(k.pending, p.from)
 	if result != nil {
 		k.send(p.from.node, &Answer{p.from.number, k.table.index, result}, false)
+		k.recallAgain(p.from.node) // a recall may have overtaken this grant, and been ignored
 	}
 }
 

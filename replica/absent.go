@@ -92,6 +92,7 @@ func (r *Replica) awaitsAbsentNode(p *permit, now time.Time) bool {
 		r.wakeIn(early)
 	} else if r.wakeIn(absentStep); now.Sub(p.probed) >= probeAgain {
 		p.probed = now
+		r.locks.Refresh(p.id) // a user may have locked the path meanwhile
 		for _, id := range []locking.NodeID{r.locks.Probe(), holder} {
 			if peer := r.peers[merkle.NodeID(id)]; peer != nil && peer.silence.since.IsZero() {
 				r.beginBarrier(barrier{hasty: true}, peer)

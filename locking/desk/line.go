@@ -345,12 +345,14 @@ func (d *Desk) leader() *line {
 	if d.status.Role == quorum.Voter { // the log knows better than what was told last
 		return d.lines[nodeOf(d.status.Leader)]
 	}
+	var latest *line // a frozen leader still says that it leads, and its successor has the longer log
 	for _, l := range d.lines {
-		if l.place.leads && l.place.Table == d.status.Table && l.place.Table != (quorum.TableID{}) {
-			return l
+		leads := l.place.leads && l.place.Table == d.status.Table && l.place.Table != (quorum.TableID{})
+		if leads && (latest == nil || l.place.Index > latest.place.Index) {
+			latest = l
 		}
 	}
-	return nil
+	return latest
 }
 
 // ErrEnded: this node's locks have been ended.

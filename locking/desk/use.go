@@ -87,6 +87,16 @@ func (d *Desk) Ask(scopes []locking.Scope, wait time.Duration, told func(Asked))
 	return id, nil
 }
 
+// Refresh has a request of Ask that still waits told again what it waits for. The table does not report by itself that
+// this has changed.
+func (d *Desk) Refresh(id locking.RequestID) {
+	now := d.now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.holder.Refresh(now, id)
+	d.wake()
+}
+
 // Cancel takes back what Ask asked for, and nothing more is told of it. It returns false where what has become of it was told, or is being
 // told now: that counts.
 func (d *Desk) Cancel(id locking.RequestID) bool {
