@@ -46,7 +46,6 @@ type settings struct {
 	locks     bool
 	chain     bool          // each node is joined to the one before it alone
 	star      bool          // each node is joined to the first alone
-	untimed   bool          // the rule of time does not apply
 	lag       time.Duration // what a cable adds to its delay at most, as between busy machines
 	lateness  time.Duration // of the events of inotify, at most
 	yieldEach int           // of so many system calls, one lets other goroutines run first; 0: none
@@ -54,7 +53,7 @@ type settings struct {
 
 func (c *cluster) configure(s step) {
 	c.settings = settings{
-		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"), untimed: s.has("untimed"),
+		locks: s.has("locks"), chain: s.has("chain"), star: s.has("star"),
 		lag: duration(s.option("lag")), lateness: duration(s.option("events")), yieldEach: number(s.option("yield")),
 	}
 }

@@ -28,7 +28,7 @@ func (c *cluster) agree() {
 	first := c.nodes[0]
 	folder := list(first.dir)
 	if err != nil {
-		c.fail("restless", "%v", err)
+		c.failAt("restless", c.troubledPath(), "%v", err)
 	}
 	for _, n := range c.nodes[1:] {
 		c.checkEqual(n, first, folder)
@@ -86,11 +86,11 @@ func (c *cluster) awaitRest() error {
 	}
 }
 
-// approveOwnWork answers the questions of a node that was restored. Its user approves a change that is held as coming
-// from the backup, if that user has made it. No other question gets an answer.
+// approveOwnWork answers the questions of a node that was restored, or whose user has set a file's date back. The user
+// approves a change that is held as coming from a backup, if that user has made it. No other question gets an answer.
 func (c *cluster) approveOwnWork() {
 	l := c.ledger
-	for _, n := range l.restored {
+	for _, n := range slices.Concat(l.restored, l.backdated) {
 		for _, h := range n.status().Held {
 			held := l.newDeed(n, []string{h.Path})
 			own := func(d *deed) bool { return d.node == n && l.meet(d, held) }
@@ -125,6 +125,16 @@ func (n *node) status() (s control.Status) {
 		d.on(func() { s, _ = d.replica.Status(d.ctx) }) // without an answer it is in no state
 	}
 	return s
+}
+
+// troubledPath returns a path with which a node has a problem, or "".
+func (c *cluster) troubledPath() string {
+	for _, n := range c.nodes {
+		if problems := n.status().Problems; len(problems) > 0 {
+			return problems[0].Path
+		}
+	}
+	return ""
 }
 
 func troubles(s control.Status) (text string) {
@@ -191,7 +201,7 @@ func (c *cluster) checkOwed(folder listing) {
 		case !l.keptLines()[line]:
 			c.fail("lost", "the line %q is in no folder and in no history", line)
 		default:
-			c.fail("displaced", "the line %q is only in a history, and no user has done away with it", line)
+			c.failAt("displaced", l.owed[line].spelled, "the line %q is only in a history, and no user has done away with it", line)
 		}
 	}
 }

@@ -40,6 +40,7 @@ type round struct {
 	table      quorum.TableID // of the last explicit lock
 	claims     []*deed        // the explicit locks
 	restored   []*node        // they have gone back to a backup
+	backdated  []*node        // their users have set the date of a file back, as a restore does
 	distrusted []*node        // their disks may have lost what was written, or be out of date
 }
 
@@ -80,6 +81,9 @@ func (l *ledger) act(n *node, v verb, s step) {
 	l.c.note("%s: %s", n.name, s)
 	l.c.timeAction(n.name+": "+s.String(), paths...)
 	l.linked = l.linked || s.verb == "link"
+	if s.verb == "touch" {
+		l.backdated = append(l.backdated, n)
+	}
 	d := l.newDeed(n, paths)
 	d.writes, d.locked = v.writes, n.holds(last)
 	d.spelled = last
@@ -120,6 +124,9 @@ func (l *ledger) settleDebts(d *deed, s step, before, after map[string]bool) {
 		if !after[line] {
 			delete(l.owed, line)
 		}
+	}
+	if s.verb == "rm-r" && slices.Contains(l.distrusted, d.node) { // it is meant for the files that the disk has lost, too
+		maps.DeleteFunc(l.owed, func(_ string, e *deed) bool { return e.node == d.node && within(e.spelled, d.spelled) })
 	}
 	for line := range after {
 		if d.writes && line[2:] == s.arg(1) {

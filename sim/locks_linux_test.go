@@ -125,7 +125,7 @@ func (n *node) unlock(path string) {
 		_ = d.desk.Unlock(g.lock.ID, scopes) // else it is over already
 	})
 	n.lockEnded(path)
-	if d.ctx.Err() != nil {
+	if d.ctx.Err() != nil || n.c.ledger.disturbed { // the table may not hear of it for long
 		n.c.ledger.noteOrphan(n, path)
 	}
 }

@@ -25,6 +25,9 @@ func (n *node) kill(down time.Duration) {
 	n.stayDown(down)
 	n.daemon.kill()
 	n.c.ledger.killed = true
+	if n.full { // the daemon could not write down what it has sent
+		n.c.ledger.distrust(n)
+	}
 }
 
 // stayDown has the daemon start no sooner than after a time.
@@ -81,12 +84,13 @@ type backup struct {
 	tree     *kernel.Tree
 	underWay []*deed
 	joined   bool
+	copied   bool // a node had just begun with a copy of a folder, and may tell of all of it again
 }
 
 func (n *node) backUp() {
 	tree, err := n.c.kernel.Snapshot(n.disk.Path())
 	n.c.must(err)
-	n.backup = &backup{tree, slices.Clone(n.c.ledger.deeds), n.joined}
+	n.backup = &backup{tree, slices.Clone(n.c.ledger.deeds), n.joined, n.c.ledger.copied}
 }
 
 // restore puts the last backup in place, on a machine that is started anew.
@@ -100,6 +104,7 @@ func (n *node) restore(down time.Duration) {
 	n.withSoundDisk(func() { n.c.must(n.c.kernel.Restore(n.backup.tree, n.disk.Path())) })
 	n.disk.Sync()
 	n.joined = n.backup.joined
+	n.c.ledger.copied = n.c.ledger.copied || n.backup.copied
 	n.c.ledger.noteRestored(n)
 	n.c.ledger.distrust(n, n.backup.underWay...)
 	n.c.ledger.forgive(n, before)

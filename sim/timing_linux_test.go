@@ -24,6 +24,7 @@ type timing struct {
 	healthyFrom time.Time      // no mishap has an effect after this
 	actions     []*action      // of this round
 	locking     map[string]int // by area: the explicit locks that users hold or wait for
+	expanding   bool           // the round has begun with one voter, and there are to be three
 }
 
 // An action is a deed of a user, or the end of an explicit lock.
@@ -48,6 +49,8 @@ func (c *cluster) endTimedRound() {
 		c.noteMishap()
 	}
 	c.actions = nil
+	settled := func(n *node) bool { return n.daemon.desk == nil || len(n.daemon.desk.Status().Voters) >= 3 }
+	c.expanding = len(c.nodes) >= 3 && !slices.ContainsFunc(c.nodes, settled)
 }
 
 // lockAsked and lockEnded enclose the time in which a user holds a lock or waits for it.
@@ -94,12 +97,12 @@ func (c *cluster) timeWait(what string) (end func()) {
 func (c *cluster) healthy() bool {
 	sites := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.site != "" })
 	mesh := len(c.cables) == len(c.nodes)*(len(c.nodes)-1)/2
-	return mesh && !c.untimed && !c.ledger.disturbed && time.Now().After(c.healthyFrom) &&
+	return mesh && !c.ledger.disturbed && time.Now().After(c.healthyFrom) &&
 		(!sites || time.Since(c.begun) > sitesTime)
 }
 
 // hardwareTime is what slow cables and disks add to the second. A conflict takes a dozen steps, each of which may have
-// to wait for a cable and for a disk.
+// to wait for a cable and for a disk. It takes as many again to make three voters of one.
 func (c *cluster) hardwareTime() time.Duration {
 	const steps, fastCable, fastDisk = 12, 25 * time.Millisecond, 5 * time.Millisecond
 	var cable, disk time.Duration
@@ -111,6 +114,9 @@ func (c *cluster) hardwareTime() time.Duration {
 	}
 	if cable <= fastCable && disk <= fastDisk {
 		return 0
+	}
+	if c.expanding {
+		return 2 * steps * (cable + disk)
 	}
 	return steps * (cable + disk)
 }
