@@ -84,6 +84,9 @@ func (r *Replica) load() error {
 	r.reread.begin(meta, r.unclean)
 	r.backups.begin(r, meta)
 	r.crash = crash.New(r.self, r.root, r.log, meta.Crash)
+	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
+		r.stamps.above(meta.Crash.Floor)
+	}
 	// Earlier releases stored all that they found after a crash as suspect, and it is judged again.
 	if (r.unclean || meta.Written == 0 && r.paths.count(inDoubt) > 0) && r.folder.Marker.Folder.Shared {
 		r.stamps.above(r.stamps.floor)

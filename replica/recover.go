@@ -22,6 +22,10 @@ func (r *Replica) recover(intents []index.Intent) error {
 	told := r.takeUp(intents)
 	r.resumeBatch(intents)
 	held := heldFiles(r.root)
+	lastWith := make(map[string]int) // a swap that has waited for its flush has two intents with one temporary file
+	for n, i := range intents {
+		lastWith[i.Temp] = n
+	}
 	for n, i := range intents {
 		recover := func() error {
 			if err := endSwap(r, i, held); err != nil {
@@ -30,6 +34,9 @@ func (r *Replica) recover(intents []index.Intent) error {
 			return r.recoverIntent(i, intents[n+1:])
 		}
 		if last, ok := told[i.Path]; ok && last > n && !i.Batch { // how that ended is known
+			if lastWith[i.Temp] > n {
+				continue
+			}
 			recover = func() error { return r.recoverLeft(i) }
 		}
 		if err := recover(); err != nil {
@@ -38,6 +45,7 @@ func (r *Replica) recover(intents []index.Intent) error {
 	}
 	if r.unclean {
 		r.takeUpProved(intents)
+		r.crash.Recovered()
 	}
 	return r.clearTemporary()
 }
@@ -400,6 +408,7 @@ func (r *Replica) recoverTemp(i index.Intent, before index.Disk, suspect bool) e
 	switch {
 	case strings.HasSuffix(i.Temp, folder.Partial), // it was never at the path
 		r.unclean && info.Inode == i.Disk.Inode && info.MTime == i.Disk.MTime, // its flush had not ended
+		r.unclean && holdsEntry(r, i.Temp, info, i.Entry),                     // a restored backup has other inodes
 		i.Disk.Inode != 0 && !changedSince(i.Disk, info):                      // else somebody wrote to it while it was there
 		return r.root.Remove("recover.remove", i.Temp)
 	case before.Kind != 0 && !folder.SameDisk(before, info) && !r.displaces(i):
@@ -418,10 +427,10 @@ func (r *Replica) recoverTemp(i index.Intent, before index.Disk, suspect bool) e
 }
 
 // displaces tells whether the temporary file of an intent holds the content that was to be displaced. That is a change
-// which the index did not have yet, and from which the new version was made.
+// which the index did not have yet, and from which the new version was made, or the agreed file in a restored backup.
 func (r *Replica) displaces(i index.Intent) bool {
 	mine := r.tree.Get(i.Path)
-	if i.Old.IsZero() || mine.Live() && mine.Content == i.Old {
+	if i.Old.IsZero() || !r.unclean && mine.Live() && mine.Content == i.Old {
 		return false
 	}
 	return r.holdsOld(i, i.Temp)

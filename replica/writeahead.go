@@ -181,6 +181,7 @@ func (r *Replica) takeUpProved(intents []index.Intent) {
 		}
 		info, err := r.root.Lstat(i.Path)
 		absent := folder.Absent(err) && (disk.Kind == 0 || i.Known.Unwanted == new(change).fingerprint())
+		disk.Inode = info.Inode // a restored backup has other ones
 		if absent || err == nil && folder.SameDisk(disk, info) && holdsEntry(r, i.Path, info, e) {
 			r.know(i)
 			done[i.Path] = true

@@ -46,6 +46,14 @@ func (r *Recovery) Begin(last index.Meta, floor merkle.Stamp) {
 	r.crash = c
 }
 
+// Recovered notes that the interrupted work of the last run is finished. That has changed the ctimes of files, which still
+// count as left by the crash.
+func (r *Recovery) Recovered() {
+	if r.crash != nil {
+		r.crash.Restarted = time.Now().Add(time.Microsecond).UnixNano() // ctimes that must differ may run ahead of the clock
+	}
+}
+
 // Saved returns what the index has to keep, nil if the recovery is over.
 func (r *Recovery) Saved() *index.Crash { return r.crash }
 
@@ -93,13 +101,20 @@ func (r *Recovery) Mark(e, old *merkle.Entry, found Found, horizon merkle.Vector
 		d.Gaps = append(d.Gaps, merkle.Gap{Node: r.self, After: seen.Of(r.self), Last: r.crash.Floor})
 	}
 	if old.Live() && !merkle.SameContent(e, old) {
-		// A file that is older than the synced version shows that the disk has lost that version.
-		if origin := old.Version.Origin(); found.Unseen || r.leftByCrash(found.Disk) && e.MTime < old.MTime {
+		if origin := old.Version.Origin(); found.Unseen || r.leftByCrash(found.Disk) && r.wasLost(old, e.MTime) {
 			d.Gaps = append(d.Gaps, merkle.Gap{Node: origin.Node, After: origin.Stamp - 1, Last: origin.Stamp})
 		}
 	}
 	d.Debris = r.IsDebris(found.Disk, found.Blocks)
 	return reconcile.WithDoubt(e, d)
+}
+
+// wasLost reports whether the disk has lost the synced version of a file that it has with other content. That is so if
+// the file is older. With the same date it is so if the version was saved here, and no commit has flushed it.
+func (r *Recovery) wasLost(synced *merkle.Entry, mtime int64) bool {
+	origin := synced.Version.Origin()
+	unflushed := origin.Node == r.self && time.UnixMicro(int64(origin.Stamp)).UnixNano() > r.crash.Committed
+	return mtime < synced.MTime || mtime == synced.MTime && unflushed
 }
 
 // madeAndLost reports whether this node made an operation after it had synced mine, and before the crash.

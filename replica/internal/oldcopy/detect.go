@@ -74,7 +74,10 @@ func (s Start) compareInodes() index.Mismatch {
 		}
 	}
 	switch {
-	case copies > others && copies+missing > 1:
+	case copies > max(others, 1):
+		return m
+	case copies > others && missing > 0: // or a user has renamed an old file over another one
+		m.Restored = index.Undated
 		return m
 	case s.NewRoot && s.hasNewFiles(sample): // a copy that has not kept the times
 		return index.Mismatch{Kind: index.OldFolder, AsOf: math.MinInt64, Restored: index.Undated}

@@ -58,7 +58,7 @@ func Judge(m index.Mismatch, d Difference) Verdict {
 	}
 	// Without a generation, the replaced files may also be this user's own work, such as an unpacked archive.
 	guess := m.Kind == index.OldFiles
-	sure := !guess || !d.Own
+	sure := !guess || !d.Own && m.Restored != index.Undated
 	fromCopy := have != nil && (m.Restored == index.Undated || d.Disk.MTime < m.Restored)
 	switch {
 	case !agreed.Live():
