@@ -1,7 +1,9 @@
 package folder
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"slices"
@@ -109,9 +111,17 @@ func (fo *Folder) CopyAttributes(to, from *os.File, info beneath.Info) error {
 
 // PutAttributes gives the file at path the attributes of an entry, except its times. It sets the owner first, because
 // that clears other attributes. It sets the mode before the extended attributes, because an ACL refines the mode. It
-// records in disk what the file has then, and what was refused.
+// records in disk what the file has then, and what was refused. If disk names an inode, it changes no other one.
 func (fo *Folder) PutAttributes(l Labels, path string, e *merkle.Entry, disk *index.Disk) error {
-	info, err := fo.Root.Lstat(path)
+	inode := disk.Inode
+	look := func() (beneath.Info, error) {
+		info, err := fo.Root.Lstat(path)
+		if inode = cmp.Or(inode, info.Inode); err == nil && info.Inode != inode {
+			err = fmt.Errorf("set the attributes of %s: %w", path, beneath.ErrOtherInode)
+		}
+		return info, err
+	}
+	info, err := look()
 	if err != nil {
 		return err
 	}
@@ -120,17 +130,20 @@ func (fo *Folder) PutAttributes(l Labels, path string, e *merkle.Entry, disk *in
 		return err
 	}
 	if e.Kind != merkle.Symlink {
-		refused, err := fo.putModeAndXattrs(l, path, e)
+		if info, err = look(); err != nil {
+			return err
+		}
+		refused, err := fo.putModeAndXattrs(l, fo.Root.Expect(path, inode), info, e)
 		if err != nil {
 			return err
 		}
 		disk.Refused += fo.refusals(refused)
 	}
-	if info, err = fo.Root.Lstat(path); err != nil {
-		return err
-	}
 	a, err := fo.AttributesAt(path)
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	if info, err = look(); err != nil {
 		return err
 	}
 	a.On(disk)
@@ -143,24 +156,20 @@ func (fo *Folder) PutAttributes(l Labels, path string, e *merkle.Entry, disk *in
 // Labels name the operations that set attributes, so that a test can fail them for one caller.
 type Labels struct{ Owner, Xattrs, Chmod beneath.Label }
 
-func (fo *Folder) putModeAndXattrs(l Labels, path string, e *merkle.Entry) ([]beneath.RefusedXattr, error) {
-	info, err := fo.Root.Lstat(path)
-	if err != nil {
-		return nil, err
-	}
+func (fo *Folder) putModeAndXattrs(l Labels, file beneath.Inode, info beneath.Info, e *merkle.Entry) ([]beneath.RefusedXattr, error) {
 	if mode := e.Mode & fo.AppliedMode(); info.Mode&fo.AppliedMode() != mode {
-		if err := fo.Root.Chmod(l.Chmod, path, mode); err != nil {
+		if err := file.Chmod(l.Chmod, mode); err != nil {
 			return nil, err
 		}
 		info.Mode = mode
 	}
-	return fo.setXattrs(l, path, info, diskXattrs(e.Xattrs))
+	return setXattrs(l, file, info, diskXattrs(e.Xattrs))
 }
 
 // setXattrs sets extended attributes. Even the owner cannot set user attributes on a read-only file, so setXattrs makes
 // such a file writable for the moment.
-func (fo *Folder) setXattrs(l Labels, path string, info beneath.Info, want []beneath.Xattr) ([]beneath.RefusedXattr, error) {
-	refused, err := fo.Root.SetXattrs(l.Xattrs, path, want)
+func setXattrs(l Labels, file beneath.Inode, info beneath.Info, want []beneath.Xattr) ([]beneath.RefusedXattr, error) {
+	refused, err := file.SetXattrs(l.Xattrs, want)
 	if errors.Is(err, fs.ErrPermission) { // it cannot even be opened
 		refused, err = nil, nil
 		for _, x := range want {
@@ -168,11 +177,11 @@ func (fo *Folder) setXattrs(l Labels, path string, info beneath.Info, want []ben
 		}
 	}
 	locked := slices.ContainsFunc(refused, func(x beneath.RefusedXattr) bool { return errors.Is(x.Err, fs.ErrPermission) })
-	if err != nil || !locked || info.Mode&Unlocked == Unlocked || fo.Root.Chmod(l.Chmod, path, info.Mode|Unlocked) != nil {
+	if err != nil || !locked || info.Mode&Unlocked == Unlocked || file.Chmod(l.Chmod, info.Mode|Unlocked) != nil {
 		return refused, err
 	}
-	refused, err = fo.Root.SetXattrs(l.Xattrs, path, want)
-	return refused, errors.Join(err, fo.Root.Chmod(l.Chmod, path, info.Mode))
+	refused, err = file.SetXattrs(l.Xattrs, want)
+	return refused, errors.Join(err, file.Chmod(l.Chmod, info.Mode))
 }
 
 // Unlocked are the permission bits with which an owner may set user attributes.

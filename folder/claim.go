@@ -195,7 +195,7 @@ func (fo *Folder) settleIdentity(o Options, known bool) error {
 	if err := fo.newIdentity(home); err != nil {
 		return err
 	}
-	fo.Marker.Node = nodeID(fo.Identity.ID())
+	fo.Marker.Node, fo.NewNode = nodeID(fo.Identity.ID()), true
 	fo.Marker.Device, fo.Marker.Inode, fo.Marker.Birth = info.Device, info.Inode, birth
 	return fo.WriteMarker()
 }

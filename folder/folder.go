@@ -59,6 +59,7 @@ type Folder struct {
 	Shown    ShownModes
 	Turn     DiskTurn
 	NewRoot  bool // the root is another directory than at the last start
+	NewNode  bool // the identity was made at this start
 
 	o         Options
 	lock      *os.File     // held

@@ -177,6 +177,7 @@ type Place struct {
 	Unwanted  bool          // the agreed version does not belong on this disk: it is ignored, or its directory is deleted
 	LostSave  bool          // it was saved here, and the disk lost it in a crash
 	Forked    bool          // it comes from a clone of this node, and has not seen the agreed content
+	Resolved  bool          // the agreed version is from a backup, and the conflict between the two was resolved since
 	Fits      bool          // the disk has all the agreed metadata that it can have
 	Ignored   bool          // a rule is about it
 	MayLack   bool          // the content need not be here until somebody reads it

@@ -74,7 +74,8 @@ func (f *Facts) keepsAgreed() bool {
 	if f.Told.Own || f.Held != NotHeld || p.Ignored || p.Agreed.Live() && p.OnDisk == 0 {
 		return false
 	}
-	return p.LostSave || Outranks(p.Agreed, theirs) && !p.Agreed.Version.Vector.Covers(theirs.Version.Vector)
+	undoesDeletion := isDebris(theirs) && p.Agreed != nil && !p.Agreed.Live() && Concurrent(p.Agreed, theirs)
+	return p.LostSave || undoesDeletion || Outranks(p.Agreed, theirs) && !p.Agreed.Version.Vector.Covers(theirs.Version.Vector)
 }
 
 // rulesLast returns for how long the deletion of a rule file still waits.
@@ -109,6 +110,9 @@ func (f *Facts) Plan() Plan {
 		return Plan{Entry: f.Place.Agreed}
 	}
 	plan := Merge(f.Path, f.Place.Agreed, f.Told.Entry)
+	if f.Place.Resolved && plan.Copy != nil {
+		return Plan{Entry: f.Told.Entry}
+	}
 	if mine := f.Place.Agreed; f.Place.Forked && f.Held == NotHeld && plan == (Plan{Entry: f.Told.Entry}) &&
 		!mine.IsDir() && !merkle.SameContent(mine, plan.Entry) {
 		plan.Copy, plan.CopyPath = mine, ConflictPath(f.Path, mine)
@@ -142,6 +146,11 @@ func (f *Facts) follow(plan Plan) Step {
 	case plan.Entry.Live() && p.Refused:
 		return f.shelve(plan)
 	// From here on, the disk changes. A conflict needs both contents, and may need a lock.
+	case f.needsAgreed(plan) && plan.Copy == p.Agreed && f.Told.Entry.Version.Vector.Covers(p.Agreed.Version.Vector):
+		plan = plan.LeftToOthers(f.Told.Entry) // the agreed version cannot be restored: this one would overtake it
+		s := f.put(plan)
+		s.Plan = plan
+		return s
 	case f.needsAgreed(plan) && p.Replaced: // the conflict is one with that version, and peers may have no other
 		return do(DoDefer)
 	case f.needsAgreed(plan):

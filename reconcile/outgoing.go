@@ -7,8 +7,8 @@ import (
 	"resonate/textmerge"
 )
 
-// dirPatience is how long a change waits for a new directory above it that waits for peers' versions. Those may in turn
-// wait for what is in the directory.
+// dirPatience is how long a change waits for a new directory above it that waits for peers' versions, or behind another
+// request for a lock. Those may in turn wait for what is in the directory.
 const dirPatience = 500 * time.Millisecond
 
 // publish is Next for a path with a change: judge, lock, rebase, and then publish in the order of the tree.

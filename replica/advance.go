@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -132,6 +133,8 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			r.problem(path, "", "")
 			r.crash.Report(path, crash.LostContent)
 			r.release(path).unseen = true
+			r.doubtContent(path) // it was read from the disk, and peers are served from the cache
+			r.look(path, false)
 			r.wakeIn(0)
 			return false
 		case in == nil || f.Change.Found || s.Do == reconcile.DoRead: // the step is about what was changed here
@@ -257,11 +260,15 @@ func (r *Replica) agreeInTree(in *incoming, e *merkle.Entry) {
 }
 
 // deleteForgotten deletes, in this node's name, what no peer has any more: the tombstone was dropped everywhere else,
-// or the content is lost.
+// or the content is lost. A version that no peer ever had only seems forgotten: it gets a stamp above the horizon.
 func (r *Replica) deleteForgotten(in *incoming) error {
 	by, err := r.author()
 	if err != nil {
 		return err
+	}
+	if !in.own && r.backups.lineage.Unsent(in.theirs) {
+		r.publishEntry(in.path, reconcile.Keep(in.theirs, in.theirs, by), nil, false)
+		return nil
 	}
 	if in.own {
 		r.crash.Report(in.path, crash.LostContent)
@@ -306,7 +313,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	case errors.As(err, &wait):
 		r.awaitPath(in, wait.path, now)
 		return
-	case folder.Absent(err): // a directory went from under it, or somebody removed the temporary file
+	case folder.Absent(err), errors.Is(err, beneath.ErrOtherInode): // a user has moved it, its directory, or its temporary file
 		dir, _ := merkle.SplitPath(in.path)
 		r.look(dir, false)
 		r.look(in.path, false)

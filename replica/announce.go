@@ -75,6 +75,30 @@ type unacked struct {
 	along  int           // bytes that went with it
 	files  merkle.Bundle // that went with a directory
 	packed bool          // it is part of a batch, which the peer handles only when complete
+	missed bool          // the peer has asked for its content, which a user has overwritten
+}
+
+// noteMissed notes that the peer has asked in vain for the content of a path.
+func (a *announcing) noteMissed(path string) {
+	for seq, u := range a.unacked {
+		if u.path == path {
+			u.missed = true
+			a.unacked[seq] = u
+		}
+	}
+}
+
+// unconfirmed returns the paths that p has not acknowledged, each with whether it has asked for the content in vain.
+// p may be nil.
+func (p *peer) unconfirmed() map[string]bool {
+	if p == nil {
+		return nil
+	}
+	paths := make(map[string]bool, len(p.unacked))
+	for _, u := range p.unacked {
+		paths[u.path] = paths[u.path] || u.missed
+	}
+	return paths
 }
 
 // maxLoading is how many batches may be queued for reading or being read.

@@ -60,7 +60,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	}
 	if !in.own {
 		var from *peer
-		if len(in.from) > 0 && e == in.theirs {
+		if len(in.from) > 0 && e == in.theirs && !in.isCopy {
 			from = in.from[len(in.from)-1]
 		}
 		r.noteTaken(in, e)
@@ -87,10 +87,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 
 // applyCopyOfTheirs handles the conflict that this node's version wins: theirs goes beside it.
 func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
-	beside := &incoming{
-		path: plan.CopyPath, theirs: plan.Copy, from: in.from, temp: in.temp, disk: in.disk, fetched: in.fetched,
-		durability: in.durability,
-	}
+	beside := in.asCopy(plan)
 	copyPlan := reconcile.Merge(beside.path, r.tree.Get(beside.path), beside.theirs)
 	if copyPlan.Entry != nil {
 		if r.publishesFirst(beside.path) {

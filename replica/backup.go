@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"resonate/control"
@@ -9,6 +10,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/oldcopy"
+	"resonate/syncproto"
 )
 
 // What the user is told of changes that are held after a backup was restored.
@@ -38,7 +40,7 @@ func (g *backupGuard) begin(r *Replica, meta index.Meta) {
 // detect compares the folder with the recovered records. It commits the result before it overwrites the evidence.
 func (g *backupGuard) detect(meta index.Meta) error {
 	r := g.r
-	g.lineage = oldcopy.Lineage{Self: r.self, Started: r.stamps.last, Merged: meta.Node.IsZero()}
+	g.lineage = oldcopy.Lineage{Self: r.self, Started: r.stamps.last, Merged: r.folder.NewNode}
 	for _, seen := range r.members {
 		g.lineage.Sent = max(g.lineage.Sent, seen.Of(r.self))
 	}
@@ -138,6 +140,26 @@ func (g *backupGuard) forked(mine, theirs *merkle.Entry) bool {
 		lost = c.Reserved
 	}
 	return g.lineage.Forked(mine, theirs, lost)
+}
+
+// isOutdated reports whether mine comes from an old copy of this node, and every member has long had it. What p has at
+// the path is then all that is left of it. That does not hold for a peer with -lazy, which passes on the winner of a
+// conflict as it is.
+func (g *backupGuard) isOutdated(p *peer, path string, mine *merkle.Entry) bool {
+	r := g.r
+	return mine.Live() && !r.lazy[p.id] && !g.lineage.Unsent(mine) && reconcile.Forgotten(path, mine, r.seen, p.seen, r.horizon)
+}
+
+// resolvedBefore reports whether the conflict between mine and an incoming version was resolved before this node was
+// restored. A conflict copy would bring back what a user has deleted since.
+func (g *backupGuard) resolvedBefore(mine *merkle.Entry, in *incoming) bool {
+	r, theirs := g.r, in.theirs.Version.Vector
+	hadTheirs := func(k syncproto.Known) bool {
+		return k.Node == r.self && k.Seen.Covers(theirs) && r.horizon.Covers(theirs)
+	}
+	return slices.ContainsFunc(in.from, func(p *peer) bool {
+		return g.isOutdated(p, in.path, mine) && (reconcile.Concurrent(mine, in.theirs) || slices.ContainsFunc(p.known, hadTheirs))
+	})
 }
 
 // judging reports whether each path that the scan finds has to be judged.

@@ -206,8 +206,9 @@ func (r *Replica) toldByOthers(p *peer, path string) bool {
 // comesNow tells whether the incoming version at path arrives by itself. A version that waits for anything else may be
 // waiting for the asker's own lock.
 func (r *Replica) comesNow(path string) bool {
-	queue := r.at(path).incoming
-	return len(queue) > 0 && (queue[0].fetching || queue[0].packed() || queue[0].detour) && !r.at(path).is(unpublished)
+	p := r.at(path)
+	in := p.first()
+	return in != nil && (in.fetching || in.packed() || in.detour || p.is(beingRead)) && !p.is(changedHere|onHold|unsteady)
 }
 
 // passBarriers answers the peers' barriers that wait for nothing any more. It runs at the end of a turn.
@@ -278,9 +279,10 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 		return err
 	}
 	inside := func(path string) bool { return s.Covers(onePath(path)) }
+	comes := func(path string) bool { return inside(path) && !r.at(path).first().undoesInVain() }
 	return r.await(ctx, func() bool {
 		r.hurry(inside)
-		return b.passed() && !r.busyAt(arriving, inside)
+		return b.passed() && !r.busyAt(arriving, comes)
 	})
 }
 

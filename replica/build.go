@@ -82,6 +82,7 @@ func (r *Replica) bypassBuild(in *incoming) {
 		return
 	}
 	b.arrived[in.path] = true
+	delete(b.fetch, in.path) // an earlier version may have failed there
 	r.noteArrival(b)
 }
 

@@ -159,6 +159,7 @@ func (r *Replica) landBuilt(b *build) {
 			}
 			r.finish(in, w.entry)
 			r.noteFit(in.path, w.disk, w.entry)
+			readAfterLanding(r, in.path, now)
 			r.landBundle(w)
 			r.endIncoming(in)
 		}
@@ -190,7 +191,9 @@ func (r *Replica) asBuilt(dir string, info beneath.Info) bool {
 func (r *Replica) dissolveBuild(b *build) {
 	r.leaveBuild(b)
 	b.closed = true
-	b.built[0].in.alone = true
+	for _, in := range r.at(b.top).incoming { // a later version of the directory would wait for the same files
+		in.alone = true
+	}
 	for _, w := range b.built {
 		w.in.fetching = false
 		r.resume(w.in.path)

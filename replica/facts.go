@@ -99,6 +99,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
 	p.Fits = in.own && mine != nil && r.asAgreed(r.diskAt(path), mine) && !r.leaves(path)
 	p.Forked = len(in.from) > 0 && r.backups.forked(mine, in.theirs)
+	p.Resolved = r.backups.resolvedBefore(mine, in)
 	plan := f.Plan()
 	if plan == (reconcile.Plan{}) {
 		return

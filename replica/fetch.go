@@ -177,7 +177,8 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	case err == nil:
 		in.temp, in.disk, in.fetched = j.Temp, disk, j.Blocks
 		r.keepFresh(in.path, j.Entry.Content, data)
-	case errors.Is(err, syncproto.ErrGone) || errors.Is(err, context.Canceled):
+	case errors.Is(err, syncproto.ErrGone), errors.Is(err, context.Canceled),
+		errors.Is(err, syncproto.ErrWrongHash) && in.tries < triesOfTellers: // the peer may not have noticed the write yet
 		in.tries++
 		// the peer has another version by now, and will announce it
 		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))

@@ -131,7 +131,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 	}
 	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.jobs[i].path, t.jobs[j].path) })
 	b, first := newBundled(len(jobs)), p.first && len(r.tree.Bundle(dir)) == 0 && r.commit.unsaved[dir] == nil
-	version := &reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by).Version
+	version := &r.backups.lineage.Mark(reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by), nil, r.horizon).Version
 	for _, i := range jobs {
 		path, res := t.jobs[i].path, &t.results[i]
 		if r.at(path).facts != 0 || r.tree.Get(path) != nil {

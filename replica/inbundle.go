@@ -240,6 +240,12 @@ func (r *Replica) landBundle(w *built) {
 		r.noteAgreed(path, nil, e, e, b.from[0])
 		r.resume(path)
 	})
+	now := time.Now()
+	for n, path := range done.paths {
+		if r.withinTick(now.UnixNano(), done.Files[n].MTime) {
+			readAfterLanding(r, path, now)
+		}
+	}
 	r.received.total += len(done.Files)
 	r.received.sum += done.Files.Bytes()
 	r.received.files += len(done.Files)

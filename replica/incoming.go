@@ -33,6 +33,9 @@ type incoming struct {
 	own         bool  // and the disk lacked it, or some of it
 	forgottenBy *peer // and this peer has long deleted it
 
+	// Or it is the conflict copy of a peer's version. That peer is told of it, too: it may never see the conflict.
+	isCopy bool
+
 	// Its content.
 	detouring
 	fetching   bool          // or being flushed, or gathered to be put in place with its directory
@@ -66,6 +69,14 @@ func (p *pathState) first() *incoming {
 	return p.incoming[0]
 }
 
+// asCopy returns the conflict copy that a plan makes of a version.
+func (in *incoming) asCopy(plan reconcile.Plan) *incoming {
+	return &incoming{
+		path: plan.CopyPath, theirs: plan.Copy, from: in.from, isCopy: true,
+		temp: in.temp, disk: in.disk, fetched: in.fetched, durability: in.durability,
+	}
+}
+
 // pause delays the next try of a version until a time.
 func (in *incoming) pause(reason reconcile.Reason, until time.Time) {
 	in.hinders, in.after = reason, until
@@ -78,6 +89,12 @@ func (r *Replica) undoes(in *incoming) bool {
 
 // missed tells whether peers have announced the version, and were asked for its content in vain.
 func (in *incoming) missed() bool { return len(in.from) > 0 && in.tries > 0 && in.temp == "" }
+
+// undoesInVain tells whether in is the agreed version, and the peers have said several times that they lack it. A user
+// has overwritten it there, too. in may be nil.
+func (in *incoming) undoesInVain() bool {
+	return in != nil && in.own && in.temp == "" && in.hinders == reconcile.ForSource && in.tries > triesOfTellers
+}
 
 // An ack answers an announcement, or an operation once all that follows from it is dealt with.
 type ack struct {
@@ -224,6 +241,7 @@ func (r *Replica) endIncoming(in *incoming) {
 		r.unneeded(in)
 	}
 	r.brought(in)
+	unshelveTwins(r, in)
 	for _, a := range in.acks {
 		if a.left != nil {
 			if *a.left--; *a.left > 0 {

@@ -17,6 +17,10 @@ import (
 // This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
 // conflict copy, and puts the agreed version back. It undoes a deletion or a change of metadata. A new path is in
 // nobody's way, so it stays and waits until the lock ends.
+//
+// There is one exception. The change may have overwritten a version that the holder has not fetched yet, and waits for.
+// Nobody can put that version back. So the change waits until the holder has acknowledged the version, or has asked for
+// its content in vain. In that case the change is published, and is the newest version that the lock brings.
 
 // locksMine is what a user can do about a lock of somebody else.
 const locksMine = "wait, or ask its holder; resonate locks tells more, resonate unlock -force ends it"
@@ -29,7 +33,8 @@ func (r *Replica) refusesUnder(p *permit, now time.Time) bool {
 		return p.parked && r.locks.Sure()
 	}
 	var fresh []string
-	touched := false
+	touched, undecided := false, false
+	unconfirmed := r.peers[merkle.NodeID(b.Session.Node)].unconfirmed()
 	for path := range p.paths {
 		if !b.Scopes[0].Overlaps(onePath(path)) {
 			continue
@@ -39,11 +44,16 @@ func (r *Replica) refusesUnder(p *permit, now time.Time) bool {
 		} else if c.cause == reconcile.Meeting {
 			r.endMeeting(c)
 			touched = true
+		} else if missed, ok := unconfirmed[path]; ok && c.destroysContent(r.tree.Get(path)) {
+			c.waived, touched, undecided = missed, touched || missed, undecided || !missed
 		} else if r.tree.Get(path).Live() && r.setAside(c, b) {
 			touched = true
 		} else {
 			fresh = append(fresh, path)
 		}
+	}
+	if undecided && !touched {
+		return false
 	}
 	if !touched && len(fresh) == 0 { // the lock blocks only a part of the scopes that no change needs
 		return r.narrow(p, now)
@@ -58,6 +68,11 @@ func (r *Replica) refusesUnder(p *permit, now time.Time) bool {
 		r.askParked(fresh, b, now)
 	}
 	return true
+}
+
+// destroysContent reports whether the content of the agreed file is no longer at the path of c.
+func (c *change) destroysContent(agreed *merkle.Entry) bool {
+	return agreed.Live() && agreed.Kind == merkle.File && agreed.Size > 0 && !c.doesAs(&change{attrs: &agreed.Attributes})
 }
 
 // maxParked is how many requests of this node wait for the end of one lock. The table limits the requests of a node, so

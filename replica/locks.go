@@ -308,9 +308,9 @@ func (p *permit) blocked(now time.Time) bool {
 }
 
 // isNeedless tells whether this node has come to hold the lock of a path of p, as when its user has locked it. The
-// request may then be queued behind one that waits for that very lock.
+// request may then be queued behind one that waits for that very lock. A move that waits for a holder is not given up.
 func (p *permit) isNeedless(locks *desk.Desk) bool {
-	return !p.moves() && anyKey(p.paths, func(path string) bool {
+	return !(p.moves() && p.block.Held) && anyKey(p.paths, func(path string) bool {
 		_, ok := locks.Use(onePath(path))
 		if ok {
 			locks.EndUse(onePath(path))

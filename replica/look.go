@@ -31,6 +31,8 @@ type hashJob struct {
 	scan bool  // found by a scan, not by an event
 	seen int   // publishing.reports when it was queued
 
+	moved bool // its inode has just gone from another path
+
 	recorded *recordedBlocks // what it held before a mount wrote to it; nil: not known
 
 	subtree *subtree // that it is read with; nil: none
@@ -259,7 +261,8 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 		return
 	}
 	r.paths.setHashing(path, &hashState{info: info, waiting: r.waitsForReading(path, info.Size)})
-	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, recorded: r.recordedFor(path, info)})
+	_, moved := r.missingInodes[info.Inode]
+	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, moved: moved, recorded: r.recordedFor(path, info)})
 }
 
 // queueJobs hands jobs to the readers, or has them wait for these.
@@ -458,7 +461,7 @@ func (r *Replica) foundContent(job hashJob, res *hashResult) {
 	attrs, disk := r.contentRead(job.path, res)
 	c := &change{
 		path: job.path, attrs: &attrs, disk: disk, ctime: res.info.CTime, blocks: res.blocks, data: res.data, scan: job.scan,
-		links: res.info.Links,
+		links: res.info.Links, moved: job.moved,
 	}
 	if c.blocks == nil {
 		c.blocks = merkle.BlockList{}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -41,7 +42,8 @@ func (r *Replica) orderOf(c *change, aboveDeletions func() map[string]bool, now 
 		o.BelowFile = r.belowFile(c.path)
 	}
 	if o.Dir != "" {
-		if c.since.IsZero() || !r.awaitsNewest(o.Dir) {
+		queued := func(p *permit) bool { return p.covers(o.Dir) && p.blocked(now) && !p.block.Held }
+		if c.since.IsZero() || !r.awaitsNewest(o.Dir) && !slices.ContainsFunc(r.permits, queued) {
 			c.since = now
 		}
 		o.DirStuck = now.Sub(c.since)

@@ -238,7 +238,7 @@ func (r *Replica) serveBlocks(ctx context.Context, p *peer) {
 			if both := (countingStream{in, stream, &r.sentBytes}); history.IsStream(in) {
 				err = r.restorer.Serve(ctx, both)
 			} else {
-				err = syncproto.Serve(both, blockSource{r})
+				err = syncproto.Serve(both, blockSource{r, p})
 			}
 			if err != nil && ctx.Err() == nil {
 				r.log.Debug("block stream ended", "peer", p.id.Short(), "cause", err)

@@ -150,7 +150,7 @@ func TestOursWasSentBefore(t *testing.T) {
 	w.restore()
 	a.write("g", "g")
 	until(t, "b has g", func() bool { return b.tree()["g"] == "g" })
-	if _, err := (blockSource{a.replica()}).OpenContent(secret, e.Content); err == nil {
+	if _, err := (blockSource{a.replica(), new(peer)}).OpenContent(secret, e.Content); err == nil {
 		t.Error("the content is still given away")
 	}
 	if data := a.replica().readAlong(secret, 4); data != nil {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +25,7 @@ type change struct {
 	keepBlocks bool // the content is as before
 	data       []byte
 	scan       bool // a scan has found it, and no event has told of it
+	moved      bool // its inode has just gone from another path
 
 	old      bool // it was found in an earlier turn, and may be of how things were then
 	judged   bool // it was found to be no part of a burst, or the user wants it
@@ -109,6 +109,7 @@ func (r *Replica) changed(c *change) {
 	}
 	if before := r.at(c.path).change; before != nil {
 		c.scan = c.scan && before.scan // else an event has told of it: somebody did that
+		c.moved = c.moved || before.moved
 		c.judged = c.judged || before.judged && before.doesAs(c)
 	}
 	if r.backups.takes(c) || r.holdsOn(c) {
@@ -135,6 +136,14 @@ func (r *Replica) guards(c *change) bool { return reconcile.Destroys(r.tree.Get(
 func (c *change) doesAs(d *change) bool {
 	a, b := c.attrs, d.attrs
 	return a == nil && b == nil || a != nil && b != nil && a.Kind == b.Kind && a.Content == b.Content && a.Target == b.Target
+}
+
+// renamedOver tells whether a user may have renamed a synced file over the recorded one. That is new content even if the
+// two are alike. Otherwise a peer's version of this path, with the deletion of the other, would leave no name for it.
+func (c *change) renamedOver(p *pathState, recorded index.Disk) bool {
+	deletion := slices.IndexFunc(p.incoming, func(in *incoming) bool { return !in.theirs.Live() })
+	replaced := recorded.Inode != c.disk.Inode || deletion >= 0 && p.incoming[deletion].local > 0 // and back again
+	return (c.moved || deletion >= 0) && !c.scan && recorded.Kind == merkle.File && recorded.Inode != 0 && replaced
 }
 
 // unjudged tells whether a change may yet turn out to be part of a burst, or lies in a directory that has replaced a
@@ -191,8 +200,6 @@ func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bo
 	switch {
 	case c.cause == reconcile.Meeting, c.cause == reconcile.Implied: // for a meeting, the rebase looks itself
 		return true
-	case r.folds: // what stands there may belong to another name
-		return c.attrs == nil || !folder.Absent(err) || errors.As(err, new(*beneath.OtherSpelling))
 	case c.attrs == nil:
 		// Special files and ignored paths are not synchronised.
 		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir))
@@ -243,6 +250,9 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		agreed = nil
 	}
 	e := reconcile.Publish(agreed, c.attrs, by)
+	if agreed.Live() && c.attrs != nil && c.renamedOver(r.at(c.path), r.diskAt(c.path)) {
+		e = reconcile.Moved(&merkle.Entry{Attributes: *c.attrs}, agreed, by)
+	}
 	if c.attrs == nil {
 		r.dropDisk(c.path)
 	} else {

@@ -41,8 +41,7 @@ func (r *Replica) besideDir(p *putting) error {
 		return r.otherHere(p.in.path)
 	}
 	plan := reconcile.MakeWay(p.in.path, p.entry, r.dirAttributes(p.in.path, &disk), by)
-	beside := &incoming{path: plan.CopyPath, theirs: plan.Copy, from: p.in.from, temp: p.in.temp, disk: p.in.disk, fetched: p.in.fetched}
-	beside.durability = p.in.durability
+	beside := p.in.asCopy(plan)
 	err = r.apply(beside, reconcile.Plan{Entry: plan.Copy})
 	p.in.temp, p.in.disk = beside.temp, beside.disk // a symlink may have been made for it, which the next try takes
 	if err != nil {
@@ -197,7 +196,7 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 	}
 	if mode != have.Mode&applied {
 		mode |= have.Mode &^ applied & folder.SetGroup // it is this machine's
-		if err := r.root.Chmod("apply.chmod", path, mode); err != nil {
+		if err := r.root.Expect(path, have.Inode).Chmod("apply.chmod", mode); err != nil {
 			return err
 		}
 		have.Mode = mode

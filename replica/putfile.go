@@ -366,7 +366,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 		rec.mode = have.Mode
 	}
 	if goal.Mode != have.Mode {
-		if err := r.root.Chmod("apply.chmod", path, goal.Mode&r.folder.AppliedMode()); err != nil {
+		if err := r.root.Expect(path, have.Inode).Chmod("apply.chmod", goal.Mode&r.folder.AppliedMode()); err != nil {
 			return err
 		}
 		r.record(path).mode = goal.Mode

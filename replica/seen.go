@@ -69,16 +69,15 @@ func (r *Replica) deletionUnsaved(seen merkle.Vector) bool {
 }
 
 // takeForgotten deletes the agreed version of a path if a peer has deleted it long ago, and announces a version that was
-// made since. That one has not seen the dropped tombstone, and would conflict. A peer with -lazy also passes on the
-// winner of a true conflict as it is.
+// made since. That one has not seen the dropped tombstone, and would conflict.
 func (r *Replica) takeForgotten(p *peer, path string, theirs *merkle.Entry) {
 	mine := r.tree.Get(path)
-	if !mine.Live() || r.lazy[p.id] || !reconcile.Concurrent(mine, theirs) {
+	if !mine.Live() || !reconcile.Concurrent(mine, theirs) {
 		return
 	}
 	// A deletion under a new stamp of this node would also replace what the node made after its backup.
 	lost := theirs.Version.Vector.Of(r.self) > mine.Version.Vector.Of(r.self)
-	if !lost && reconcile.Forgotten(path, mine, r.seen, p.seen, r.horizon) {
+	if !lost && r.backups.isOutdated(p, path, mine) {
 		r.take(&incoming{path: path, theirs: mine, forgottenBy: p})
 	}
 }

@@ -12,7 +12,10 @@ import (
 )
 
 // A blockSource serves this node's files to a peer.
-type blockSource struct{ r *Replica }
+type blockSource struct {
+	r  *Replica
+	to *peer
+}
 
 // OpenContent implements syncproto.Source. It tracks the peer's progress through a long file.
 func (s blockSource) OpenContent(path string, content merkle.Hash) (syncproto.Content, error) {
@@ -37,6 +40,13 @@ func (s blockSource) find(path string, content merkle.Hash) (syncproto.Content, 
 		e := s.r.tree.Get(path)
 		if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
 			at, has = s.r.contentAt(path, e)
+		}
+		if c := s.r.at(path).change; has && c != nil && c.destroysContent(e) {
+			s.to.noteMissed(path)
+			has = false
+		}
+		if e != nil && e.Content != content { // it may not know that, if the newer version came from itself
+			s.r.askedFor(s.to, path, false)
 		}
 		if !has {
 			s.r.askedInVain(path)

@@ -374,6 +374,22 @@ func (r *Replica) retryShelved() {
 	}
 }
 
+// unshelveTwins queues the shelved entries for which in has made room. The peers get their acknowledgements of in when
+// these are in place, too.
+func unshelveTwins(r *Replica, in *incoming) {
+	if !r.at(in.path).is(vacated) {
+		return
+	}
+	for _, path := range r.paths.sorted(shelvedName) {
+		if p := r.at(path); p.twin == in.path && len(p.incoming) == 0 {
+			r.fetchAbsent(path)
+			if own := r.at(path).first(); own != nil {
+				own.acks = slices.Clone(shareAcks(in.acks, 1))
+			}
+		}
+	}
+}
+
 // clearShelf removes the contents that this node no longer needs from the shelf. The node that wrote such a content has
 // it, or the version that displaced it.
 func (r *Replica) clearShelf() {

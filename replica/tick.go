@@ -80,6 +80,14 @@ func (r *Replica) readOnceMore(path string, d index.Disk) {
 	r.paths.setRereadAt(path, time.Unix(0, max(d.CTime, d.Checked)).Add(r.tick))
 }
 
+// readAfterLanding schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
+// the directory is watched, a write raises no event, and would leave the times as they are.
+func readAfterLanding(r *Replica, path string, now time.Time) {
+	if d := r.diskAt(path); d.Kind == merkle.File && r.withinTick(now.UnixNano(), d.MTime) {
+		r.paths.setRereadAt(path, now.Add(r.tick))
+	}
+}
+
 // readAgain reads what readOnceMore has noted, when nothing else is to be done.
 func (r *Replica) readAgain(now time.Time) {
 	for path, p := range r.paths.with(rereadDue) {

@@ -1,6 +1,7 @@
 package oldcopy
 
 import (
+	"cmp"
 	"slices"
 
 	"resonate/merkle"
@@ -15,6 +16,20 @@ type Lineage struct {
 	Started merkle.Stamp // the last stamp of the earlier runs
 	Sent    merkle.Stamp // at the start, a peer was known to have this node's versions up to here
 	Merged  bool         // all members have had the same tree as this node since the start
+
+	announced map[merkle.Stamp]bool // until then: this node's stamps of the contents that peers have announced
+}
+
+// Announced notes that a peer has e.
+func (l *Lineage) Announced(e *merkle.Entry) {
+	switch {
+	case l.Merged:
+		l.announced = nil
+	case l.Unsent(e) && l.announced == nil:
+		l.announced = map[merkle.Stamp]bool{e.Version.Origin().Stamp: true}
+	case l.Unsent(e):
+		l.announced[e.Version.Origin().Stamp] = true
+	}
 }
 
 // Mark returns e, this node's new version after old, with a gap for the stamps that a clone may have issued in between.
@@ -22,7 +37,7 @@ type Lineage struct {
 func (l *Lineage) Mark(e, old *merkle.Entry, horizon merkle.Vector) *merkle.Entry {
 	after := horizon.Of(l.Self) // this node has seen the deletions up to there
 	if old != nil {
-		after = old.Version.Vector.Of(l.Self)
+		after = cmp.Or(old.Version.Vector.Of(l.Self), min(after, l.Started))
 	}
 	if l.Merged || e.Version.Author != l.Self || after > l.Started {
 		return e
@@ -47,10 +62,15 @@ func (l *Lineage) Mark(e, old *merkle.Entry, horizon merkle.Vector) *merkle.Entr
 // Forked reports whether theirs builds on a clone's version, and no peer is known to have got the content of mine.
 // lost is the greatest stamp that this very node may have issued and lost in a crash.
 func (l *Lineage) Forked(mine, theirs *merkle.Entry, lost merkle.Stamp) bool {
-	if l.Merged || !mine.Live() {
+	return l.Unsent(mine) && theirs.Version.Vector.Of(l.Self) > max(mine.Version.Vector.Of(l.Self), lost)
+}
+
+// Unsent reports whether this node has made the content of e, and no peer is known to have got it. A vector that covers
+// e then proves nothing: it may come from the greater stamps of a clone.
+func (l *Lineage) Unsent(e *merkle.Entry) bool {
+	if l.Merged || !e.Live() {
 		return false
 	}
-	origin := mine.Version.Origin()
-	return origin.Node == l.Self && origin.Stamp > l.Sent &&
-		theirs.Version.Vector.Of(l.Self) > max(mine.Version.Vector.Of(l.Self), lost)
+	origin := e.Version.Origin()
+	return origin.Node == l.Self && origin.Stamp > l.Sent && !l.announced[origin.Stamp]
 }
