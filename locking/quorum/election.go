@@ -69,6 +69,10 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 			*resp = raft.RequestPreVoteResponse{Term: a.term, Granted: true}
 			return nil
 		}
+		if err == nil && a.term > q.term { // Raft adopts that term, or it would ask in vain for ever
+			*resp = raft.RequestPreVoteResponse{Term: a.term}
+			return nil
+		}
 	}
 	return err
 }
@@ -97,6 +101,7 @@ func (t *transport) consider(c *caller, q *request) (answer, error) {
 	t.insist()
 	t.appear(c.id)
 	t.distrust() // the leader may live, and be out of reach for who asks alone
+	t.adoptTerm(c, q)
 	if !t.ballot.take(c.id, t.pace.raft/20) {
 		return answer{}, nil
 	}
@@ -105,6 +110,15 @@ func (t *transport) consider(c *caller, q *request) (answer, error) {
 		t.ballot.take(c.id, t.pace.raft/3)
 	}
 	return a, err
+}
+
+// adoptTerm raises this node's term to that of a candidate whose log is behind. This node may be the only one that can
+// win, and with its old term it would first lose an election. Raft refuses the vote, because of the log.
+func (t *transport) adoptTerm(c *caller, q *request) {
+	own := t.host.position()
+	if q.term > own.term+1 && (mark{own.term, q.logTerm, q.index}).behind(own) && !t.host.led() {
+		_, _ = t.vote(c, &request{term: q.term - 1, index: q.index, logTerm: q.logTerm})
+	}
 }
 
 // preVote answers a pre-vote. That changes no state and promises nothing, so the transport may answer in Raft's place.
