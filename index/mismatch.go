@@ -11,7 +11,7 @@ import (
 type Mismatch struct {
 	Kind     MismatchKind
 	AsOf     int64 // when the copy was made; for OldState, up to when the folder was synced
-	Restored int64 // when the copy was put in place, or Undated
+	Restored int64 // when the copy was put in place, or Undated; for OldState, 0 if the folder is no copy
 	Scanned  bool  // all differences were found, and some are still held
 }
 

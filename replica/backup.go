@@ -69,11 +69,11 @@ func (g *backupGuard) detect(meta index.Meta) error {
 		g.mismatch = found
 		r.log.Warn("the folder is older than its state: was it restored from a backup? Newer versions are fetched, and what is unclear is held")
 	}
-	if g.mismatch == meta.Mismatch && number == meta.Generation {
+	if g.mismatch == meta.Mismatch && number == meta.Generation && number != 0 {
 		return nil
 	}
 	now := r.meta(false)
-	now.Generation = max(number, meta.Generation)
+	now.Generation = max(number, meta.Generation, 1) // so that the earliest backup has one, too
 	if err := r.index.Commit(nil, now); err != nil {
 		return err
 	}

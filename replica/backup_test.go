@@ -212,6 +212,21 @@ func TestStateFromABackup(t *testing.T) {
 	}
 }
 
+// A backup of a running machine may have a folder that is a little newer than the state. Its files are no edits either.
+func TestStateAndFolderFromTwoMoments(t *testing.T) {
+	t.Parallel()
+	s := newBackupScene(t)
+	s.b.write("report", "today")
+	s.b.remove("new")
+	settled(t, s.b)
+	s.shell(`rm -rf "$state"; cp -a "$saved/state" "$state"; mv "$dir" "$saved/later"; cp -a "$saved/later" "$dir"; printf edited >"$dir/same"`)
+	s.start()
+	want := maps.Clone(thisWeek)
+	want["report"], want["same"] = "today", "edited"
+	delete(want, "new")
+	holds(t, want, s.a, s.b)
+}
+
 // A file counts as synced although its commit came before a peer had it.
 func TestStateFromABackupAfterALateSync(t *testing.T) {
 	t.Parallel()

@@ -244,7 +244,7 @@ func (h *heldChange) item(path string) control.Held {
 	}
 	if h.reinstated && h.kind != heldSuspect {
 		item.Cause = "being reverted: waits for a peer that has it"
-		item.Remedy = "wait for a peer"
+		item.Remedy = "wait for one, or send what is here with resonate held approve " + path
 	}
 	return item
 }

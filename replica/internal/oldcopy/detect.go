@@ -37,7 +37,7 @@ func Detect(s Start) (index.Mismatch, uint64) {
 	case known && g.Number < number && !lostWrite:
 		return g.mismatch(), g.Number
 	case known && (g.Number > number+1 || g.Number > number && s.Meta.Clean): // a crash leaves it one ahead
-		return index.Mismatch{Kind: index.OldState, AsOf: g.Synced}, g.Number
+		return g.oldState(), g.Number
 	case known && g.copied && s.NewRoot:
 		return index.Mismatch{Kind: index.NewDisk}, g.Number
 	case known && g.copied: // it is stored, because the new inodes must not mislead a restart in the first scan
@@ -54,6 +54,15 @@ func (g stored) mismatch() index.Mismatch {
 		return index.Mismatch{Kind: index.OldFolder, AsOf: g.Time, Restored: index.Undated}
 	}
 	return index.Mismatch{Kind: index.OldFolder, AsOf: g.Time, Restored: max(g.Time, g.info.CTime)}
+}
+
+// oldState describes the folder in which g was found, for a state that is older. The folder may be a copy, too.
+func (g stored) oldState() index.Mismatch {
+	m := index.Mismatch{Kind: index.OldState, AsOf: g.Synced}
+	if g.copied {
+		m.Restored = g.mismatch().Restored
+	}
+	return m
 }
 
 // compareInodes looks at a sample of the recorded files. They were replaced if most of those that exist are copies. One

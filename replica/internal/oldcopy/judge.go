@@ -51,7 +51,11 @@ func Judge(m index.Mismatch, d Difference) Verdict {
 		return choose(false, have != nil && have.Kind == merkle.File && agreed.Live() && !alike && have.MTime < agreed.MTime)
 	}
 	if m.Kind == index.OldState {
-		if have == nil || alike || have.Kind == merkle.Dir || d.Disk.CTime >= m.AsOf {
+		changed := d.Disk.CTime
+		if m.Restored > 0 { // a copy has new ctimes
+			changed = d.Disk.MTime
+		}
+		if have == nil || alike || have.Kind == merkle.Dir || changed >= m.AsOf {
 			return Edit
 		}
 		return Forgotten
