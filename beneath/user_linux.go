@@ -12,9 +12,13 @@ import (
 
 // A User does to the files of a folder what a user of the mount asks for: unlike the other operations of this package
 // these overwrite and delete, as system calls do. All errors are errnos. They are safe for concurrent use.
+//
+// Deprecated: a path may name another file by the time it is used. Use Ref.
 type User struct{ r *Root }
 
 // User returns the way to the root's files for what users do.
+//
+// Deprecated: use Root.Ref.
 func (r *Root) User() User { return User{r} }
 
 // at does f where a path leads. "." is the root.
