@@ -126,5 +126,5 @@ func (r *rest) fits(e *Entry) bool {
 	}
 	v, w := &r.version, &e.Version
 	return v.Stamp == w.Stamp && v.Author == w.Author && v.Token == w.Token && v.Content == w.Content &&
-		v.Vector.Equal(w.Vector)
+		v.Replaced == w.Replaced && v.Vector.Equal(w.Vector)
 }

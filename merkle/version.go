@@ -140,6 +140,10 @@ type Version struct {
 	Token   Token
 	Content Component
 	Doubt   *Doubt // nil for all but the first versions of a path after a crash
+
+	// Replaced names the last operation that put another file in the place of this path's, instead of editing it. Its zero
+	// value says that there was none, or that every member has seen it.
+	Replaced Component
 }
 
 // Origin returns the operation that made what the entry holds.
@@ -159,6 +163,7 @@ const (
 	versionIndex      = 5 // varint, absent when 0
 	versionContent    = 6 // message: a component, absent when zero
 	versionDoubt      = 7 // message, absent when empty
+	versionReplaced   = 8 // message: a component, absent when zero
 
 	componentNode  = 1 // bytes
 	componentStamp = 2 // varint
@@ -240,7 +245,18 @@ func appendVersion(b []byte, v Version) []byte {
 	if v.Doubt != nil {
 		b = wire.AppendBytes(b, versionDoubt, v.Doubt.encode())
 	}
+	if v.Replaced.Stamp != 0 {
+		b = AppendVector(b, versionReplaced, Vector{v.Replaced})
+	}
 	return b
+}
+
+func decodeComponent(b []byte) (Component, error) {
+	one, err := AddComponent(nil, b)
+	if err != nil {
+		return Component{}, err
+	}
+	return one[0], nil
 }
 
 func decodeVersion(b []byte) (v Version, err error) {
@@ -260,10 +276,9 @@ func decodeVersion(b []byte) (v Version, err error) {
 		case versionIndex:
 			v.Token.Index = f.Uint
 		case versionContent:
-			var one Vector
-			if one, err = AddComponent(nil, f.Bytes); err == nil {
-				v.Content = one[0]
-			}
+			v.Content, err = decodeComponent(f.Bytes)
+		case versionReplaced:
+			v.Replaced, err = decodeComponent(f.Bytes)
 		case versionDoubt:
 			v.Doubt, err = decodeDoubt(f.Bytes)
 		}

@@ -21,6 +21,7 @@ type Facts struct {
 	// Deprecated: Next does not use it.
 	LockedOut bool
 	Undoable  bool // a command runs here, and all that it does may yet be undone
+	Fenced    bool // it was changed under a lock that was lost
 	Lingers   bool // a peer has deleted this directory, and something lives in it
 	Misfit    bool // what is recorded lacks some of the agreed metadata
 
@@ -116,7 +117,7 @@ const (
 // Order has what must be published before a change. A peer makes a directory for whatever it is told lives there, and
 // keeps one that it is told is gone while something lives in it.
 type Order struct {
-	Dir            string        // a new directory above it that waits; "": none
+	Dir            string        // a new directory above it that waits, or the new name of a deleted file; "": none
 	DirStuck       time.Duration // for how long that has waited for peers' versions
 	BelowFile      bool          // a file or a link stands on the way to it
 	DeletionsBelow bool          // deletions wait below it
@@ -178,6 +179,7 @@ type Place struct {
 	LostSave  bool          // it was saved here, and the disk lost it in a crash
 	Forked    bool          // it comes from a clone of this node, and has not seen the agreed content
 	Resolved  bool          // the agreed version is from a backup, and the conflict between the two was resolved since
+	Yields    bool          // the agreed version was made under a lock that was lost, and gives way to any other
 	Fits      bool          // the disk has all the agreed metadata that it can have
 	Ignored   bool          // a rule is about it
 	MayLack   bool          // the content need not be here until somebody reads it

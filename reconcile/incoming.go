@@ -31,6 +31,8 @@ func (f *Facts) receive() Step {
 		return wait(ForScan)
 	case f.Undoable:
 		return wait(ForCommand)
+	case f.Fenced:
+		return wait(ForFence)
 	case f.undoes() && t.Lost && f.Node.Complete: // no node has the agreed content any more
 		return do(DoRelease)
 	case t.Awaits != "":
@@ -71,7 +73,7 @@ func (f *Facts) receive() Step {
 // That version is then a save that the disk has lost, or crash debris.
 func (f *Facts) keepsAgreed() bool {
 	p, theirs := &f.Place, f.Told.Entry
-	if f.Told.Own || f.Held != NotHeld || p.Ignored || p.Agreed.Live() && p.OnDisk == 0 {
+	if f.Told.Own || f.Held != NotHeld || p.Yields || p.Ignored || p.Agreed.Live() && p.OnDisk == 0 {
 		return false
 	}
 	undoesDeletion := isDebris(theirs) && p.Agreed != nil && !p.Agreed.Live() && Concurrent(p.Agreed, theirs)
@@ -110,7 +112,7 @@ func (f *Facts) Plan() Plan {
 		return Plan{Entry: f.Place.Agreed}
 	}
 	plan := Merge(f.Path, f.Place.Agreed, f.Told.Entry)
-	if f.Place.Resolved && plan.Copy != nil {
+	if f.Place.Yields || f.Place.Resolved && plan.Copy != nil {
 		return Plan{Entry: f.Told.Entry}
 	}
 	if mine := f.Place.Agreed; f.Place.Forked && f.Held == NotHeld && plan == (Plan{Entry: f.Told.Entry}) &&

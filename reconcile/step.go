@@ -89,6 +89,7 @@ const (
 	ForRetry                       // the next try
 	ForShelf                       // a name that the disk cannot have
 	ForSettling                    // all else that is on its way
+	ForFence                       // whether another node has gone on after a lock was lost
 )
 
 // Work is a set of kinds of what is left to do at a path.
@@ -151,6 +152,7 @@ var reasonTexts = [...]string{
 	ForWordAbove: "the directory that it lies in was deleted here, and that is held: resonate held",
 	ForDirectory: "it is sent with its new directory, in which files are still being read",
 	ForCommand:   "a command runs there under a lock: all it changes is sent when it has ended",
+	ForFence:     "it was changed under a lock that was lost: it waits until the lock or a peer's later version can be had",
 	ForLock:      "it waits for its lock",
 	ForNewest:    "it has its lock, and waits for the peers to tell their newest version",
 	ForMajority:  "it waits until locks can be had: no majority of the nodes that vote on them answers",
