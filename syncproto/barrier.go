@@ -17,6 +17,14 @@ type Barrier struct {
 	Below  bool   // all below Path is meant, too; below "", everything
 	Comes  bool
 	Asked  []merkle.NodeID // at most MaxAsked; none: the peer answers for itself alone
+
+	// Fence says that the last holder of the lock may have gone without releasing it. The peer first closes its
+	// connections to the nodes that do not answer: what these have sent under the lock must not arrive late.
+	Fence bool
+	// Lost is the token under which the asker has held the lock of Path, if it has lost that lock. Later, in the answer,
+	// says that the peer has lost it under a later token, and still withholds its changes.
+	Lost  merkle.Token
+	Later bool
 }
 
 // MaxAsked is how many nodes a barrier names.
@@ -39,6 +47,10 @@ func (m *Barrier) fields(c *wire.Codec) {
 	for i := 0; c.Writing() && i < len(m.Asked); i++ {
 		wire.FullArray(c, 6, m.Asked[i][:])
 	}
+	wire.Bool(c, 7, &m.Fence)
+	wire.Uint(c, 8, &m.Lost.Generation)
+	wire.Uint(c, 9, &m.Lost.Index)
+	wire.Bool(c, 10, &m.Later)
 }
 
 func (m *Barrier) check() error {

@@ -1,0 +1,290 @@
+// Package fence keeps track of the paths that programs change while they hold a lock in the mount.
+//
+// These changes belong together, like a database and its journal. If the lock is lost before a peer has them, another node
+// may have gone on without them. They are then withheld until that is known. If it has, they become conflict copies.
+package fence
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"resonate/merkle"
+)
+
+// A State says what has become of the lock of a section.
+type State uint8
+
+// The states, in the order in which a section goes through them.
+const (
+	None      State = iota // of a path: it is in no section
+	Held                   // the lock is held
+	Lost                   // it was lost, or the daemon was restarted
+	Overtaken              // and another node has changed one of the paths since
+)
+
+// A Hold is a use of the lock.
+type Hold interface{ Valid() bool }
+
+// A Section is the changes under the lock of one file. Its fields are guarded by the mutex of the table.
+type Section struct {
+	Lock string
+
+	token merkle.Token // of the last hold
+	state State
+	holds map[Hold]bool
+	paths map[string]time.Time // when each was last changed; Lock is among them
+}
+
+// A Table has the sections of a node. It is safe for concurrent use.
+type Table struct {
+	any atomic.Bool
+
+	mu       sync.Mutex
+	sections map[string]*Section // by Lock
+	byPath   map[string][]*Section
+	log      log
+}
+
+// Open returns the table that is stored in a file. All of its sections are lost or overtaken.
+func Open(name string) (*Table, error) {
+	t := &Table{sections: make(map[string]*Section), byPath: make(map[string][]*Section), log: log{name: name}}
+	lines, err := t.log.read()
+	for _, l := range lines {
+		s := t.section(l.lock)
+		s.state = max(s.state, Lost)
+		switch l.kind {
+		case pathLine:
+			t.list(s, l.path, time.Time{})
+		case tokenLine:
+			s.token = l.token
+		case overtakenLine:
+			s.state = Overtaken
+		}
+	}
+	return t, err
+}
+
+// Close drops the sections that have ended from the file.
+func (t *Table) Close() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	defer t.log.close()
+	return t.log.compact(t.lines())
+}
+
+func (t *Table) section(lock string) *Section {
+	s := t.sections[lock]
+	if s == nil {
+		s = &Section{Lock: lock, state: Held, holds: make(map[Hold]bool), paths: make(map[string]time.Time)}
+		t.sections[lock] = s
+		t.list(s, lock, time.Time{})
+		t.any.Store(true)
+	}
+	return s
+}
+
+func (t *Table) list(s *Section, path string, now time.Time) {
+	if _, has := s.paths[path]; !has {
+		t.byPath[path] = append(t.byPath[path], s)
+	}
+	s.paths[path] = now
+}
+
+func (t *Table) unlist(s *Section, path string) {
+	delete(s.paths, path)
+	if t.byPath[path] = slices.DeleteFunc(t.byPath[path], func(o *Section) bool { return o == s }); len(t.byPath[path]) == 0 {
+		delete(t.byPath, path)
+	}
+}
+
+func (t *Table) remove(s *Section) {
+	for path := range s.paths {
+		t.unlist(s, path)
+	}
+	if t.sections[s.Lock] == s {
+		delete(t.sections, s.Lock)
+	}
+	t.any.Store(len(t.sections) > 0)
+}
+
+// check returns the state of a section, and notices if its lock is lost.
+func (s *Section) check() State {
+	for h := range s.holds {
+		if s.state == Held && !h.Valid() {
+			s.state = Lost
+		}
+	}
+	return s.state
+}
+
+// Add notes that paths are about to be changed under a hold of the lock of a file. When it returns, that survives a kill
+// of the daemon. It returns nil if the lock is lost.
+func (t *Table) Add(h Hold, lock string, token merkle.Token, paths []string, now time.Time) (*Section, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.section(lock)
+	if s.holds[h] = true; s.check() != Held {
+		return nil, nil
+	}
+	s.token = token
+	lines := []line{{kind: tokenLine, lock: lock, token: token}}
+	for _, path := range paths {
+		t.list(s, path, now)
+		lines = append(lines, line{kind: pathLine, lock: lock, path: path})
+	}
+	return s, t.log.append(lines, now)
+}
+
+// Sync has all that was added survive a loss of power.
+func (t *Table) Sync() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.log.sync()
+}
+
+// StateOf returns the latest state of the sections that a path is in.
+func (t *Table) StateOf(path string) (state State) {
+	if !t.any.Load() {
+		return None
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range t.byPath[path] {
+		state = max(state, s.check())
+	}
+	return state
+}
+
+// A Snapshot is a section at one moment.
+type Snapshot struct {
+	*Section
+	State State
+	Token merkle.Token
+	Paths []string
+	Holds int
+}
+
+func (s *Section) snapshot() Snapshot {
+	return Snapshot{s, s.check(), s.token, slices.Sorted(maps.Keys(s.paths)), len(s.holds)}
+}
+
+// Of returns the section of the lock of a file. Its state is None if there is none.
+func (t *Table) Of(lock string) Snapshot {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s := t.sections[lock]; s != nil {
+		return s.snapshot()
+	}
+	return Snapshot{}
+}
+
+// State returns the state of a section.
+func (t *Table) State(s *Section) State {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return s.check()
+}
+
+// Unresolved returns the sections that are lost or overtaken.
+func (t *Table) Unresolved() (list []Snapshot) {
+	if !t.any.Load() {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range t.sections {
+		if s.check() != Held {
+			list = append(list, s.snapshot())
+		}
+	}
+	return list
+}
+
+// Release ends a hold. With the last one a section ends, unless its lock was lost.
+func (t *Table) Release(s *Section, h Hold) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.check()
+	if delete(s.holds, h); len(s.holds) == 0 && s.state == Held {
+		t.remove(s)
+	}
+}
+
+// Overtake notes on the disk that another node has gone on without the changes of a section.
+func (t *Table) Overtake(s *Section, now time.Time) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := t.log.append([]line{{kind: overtakenLine, lock: s.Lock}}, now); err != nil {
+		return err
+	}
+	if err := t.log.sync(); err != nil {
+		return err
+	}
+	s.state = Overtaken
+	return nil
+}
+
+// Resolve takes paths out of a section that is lost or overtaken. With the last one the section ends.
+func (t *Table) Resolve(s *Section, paths ...string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, path := range paths {
+		t.unlist(s, path)
+	}
+	if len(s.paths) > 0 {
+		return nil
+	}
+	t.remove(s)
+	return t.log.compact(t.lines())
+}
+
+// keepTime is how long a path stays in a held section after its last change, and an ended section in the file. A program
+// that locks again and again then causes no writes to the file.
+const keepTime = 2 * time.Second
+
+// Tidy forgets the paths that were changed long ago and are delivered. It returns true while there is more to forget.
+func (t *Table) Tidy(now time.Time, delivered func(path string) bool) (more bool, err error) {
+	t.mu.Lock()
+	var old []string
+	due := t.log.isDue(now)
+	for _, s := range t.sections {
+		for path, changed := range s.paths {
+			if due && path != s.Lock && now.Sub(changed) > keepTime {
+				old = append(old, path)
+			}
+		}
+	}
+	more = len(t.log.has) > 0
+	t.mu.Unlock()
+	if !due {
+		return more, nil
+	}
+	old = slices.DeleteFunc(old, func(path string) bool { return !delivered(path) })
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, path := range old {
+		for _, s := range slices.Clone(t.byPath[path]) {
+			if s.check() == Held && path != s.Lock && now.Sub(s.paths[path]) > keepTime {
+				t.unlist(s, path)
+			}
+		}
+	}
+	return more, t.log.tidy(t.lines(), now)
+}
+
+// lines returns what the file has to say.
+func (t *Table) lines() (lines []line) {
+	for _, s := range t.sections {
+		lines = append(lines, line{kind: tokenLine, lock: s.Lock, token: s.token})
+		for path := range s.paths {
+			lines = append(lines, line{kind: pathLine, lock: s.Lock, path: path})
+		}
+		if s.state == Overtaken {
+			lines = append(lines, line{kind: overtakenLine, lock: s.Lock})
+		}
+	}
+	return lines
+}
