@@ -1,120 +1,113 @@
 package fusefs
 
 import (
-	"context"
-	"syscall"
-
-	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
 )
 
-var (
-	_ fs.NodeGetattrer     = (*node)(nil)
-	_ fs.NodeSetattrer     = (*node)(nil)
-	_ fs.NodeGetxattrer    = (*node)(nil)
-	_ fs.NodeListxattrer   = (*node)(nil)
-	_ fs.NodeSetxattrer    = (*node)(nil)
-	_ fs.NodeRemovexattrer = (*node)(nil)
-)
-
-// modeOf is what a listing tells of each kind.
-var modeOf = map[beneath.Kind]uint32{
-	beneath.File: unix.S_IFREG, beneath.Dir: unix.S_IFDIR, beneath.Symlink: unix.S_IFLNK,
-}
-
-func setAttr(out *fuse.Attr, st *unix.Stat_t) {
+func (n *node) setAttr(out *fuse.Attr, st *unix.Statx_t) {
 	*out = fuse.Attr{
-		Size: uint64(st.Size), Blocks: uint64(st.Blocks), Blksize: uint32(st.Blksize), Mode: st.Mode, Nlink: uint32(st.Nlink), Rdev: uint32(st.Rdev),
-		Owner: fuse.Owner{Uid: st.Uid, Gid: st.Gid},
-		Atime: uint64(st.Atim.Sec), Atimensec: uint32(st.Atim.Nsec), Mtime: uint64(st.Mtim.Sec), Mtimensec: uint32(st.Mtim.Nsec),
-		Ctime: uint64(st.Ctim.Sec), Ctimensec: uint32(st.Ctim.Nsec),
+		Ino: n.number, Size: st.Size, Blocks: st.Blocks, Blksize: st.Blksize, Mode: uint32(st.Mode), Nlink: st.Nlink,
+		Rdev: uint32(unix.Mkdev(st.Rdev_major, st.Rdev_minor)), Owner: fuse.Owner{Uid: st.Uid, Gid: st.Gid},
+		Atime: uint64(st.Atime.Sec), Atimensec: st.Atime.Nsec, Mtime: uint64(st.Mtime.Sec), Mtimensec: st.Mtime.Nsec,
+		Ctime: uint64(st.Ctime.Sec), Ctimensec: st.Ctime.Nsec,
 	}
 }
 
-func (n *node) Getattr(_ context.Context, f fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+// GetAttr implements fuse.RawFileSystem.
+func (s *server) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
+	return statusOf(s.node(in.NodeId).getAttr(out))
+}
+
+func (n *node) getAttr(out *fuse.AttrOut) error {
 	kept := n.hears()
-	var st unix.Stat_t
-	if errno := n.stat(f, &st); errno != 0 {
-		return errno
+	var st unix.Statx_t
+	if err := n.stat(&st); err != nil {
+		return err
 	}
-	setAttr(&out.Attr, &st)
-	if kept && n.lasting(&st) {
+	n.setAttr(&out.Attr, &st)
+	switch _, err := n.path(); {
+	case err != errNameless && kept && n.lasting(&st):
 		out.SetTimeout(keepTime)
+	case err == errNameless && n.isDir():
+		out.Nlink = 0
+	case err == errNameless && st.Nlink > 0: // its name in the history does not count
+		out.Nlink--
 	}
-	return 0
+	return nil
 }
 
-// stat tells what stands at the node's path; of a file that has lost its names, what is open.
-func (n *node) stat(f fs.FileHandle, st *unix.Stat_t) syscall.Errno {
-	h, _ := f.(*handle)
-	if h == nil {
-		return errnoOf(n.m.store.Stat(n.path(), st))
-	}
-	h.follow()
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	if h.coming != nil && !n.orphan() {
-		return errnoOf(n.m.store.Stat(n.path(), st))
-	}
-	err := unix.Fstat(h.fd, st)
-	if h.coming != nil {
-		st.Size = h.coming.Size()
-	}
-	return errnoOf(err)
-}
-
-func (n *node) Setattr(ctx context.Context, f fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
-	if n.orphan() {
-		return n.setOpen(f, in, out)
-	}
-	p := n.path()
-	if ours(p) {
-		return syscall.EPERM
-	}
+// SetAttr implements fuse.RawFileSystem.
+func (s *server) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
+	ctx, n := request(cancel, &in.InHeader), s.node(in.NodeId)
 	if size, ok := in.GetSize(); ok {
-		if size == 0 {
-			if errno := n.emptyFar(ctx, p, false); errno != 0 {
-				return errno
-			}
-		}
-		if errno := n.write(ctx, f, truncate(int64(size))); errno != 0 {
-			return errno
+		if err := n.resize(ctx, 0, int64(size)); err != nil {
+			return statusOf(err)
 		}
 	}
-	if in.Valid&(fuse.FATTR_MODE|fuse.FATTR_UID|fuse.FATTR_GID|fuse.FATTR_ATIME|fuse.FATTR_MTIME|fuse.FATTR_ATIME_NOW|fuse.FATTR_MTIME_NOW) != 0 {
-		if errno := n.change(ctx, Claim{Paths: []string{p}}, func() error { return n.setAttributes(p, in) }); errno != 0 {
-			return errno
+	if in.Valid&(fuse.FATTR_MODE|fuse.FATTR_UID|fuse.FATTR_GID) != 0 || timesOf(in) != nil {
+		if err := n.changeAttributes(ctx, func(f *file) error { return n.setAttributes(f, in) }); err != nil {
+			return statusOf(err)
 		}
 	}
-	return n.Getattr(ctx, f, out)
+	if n.paged.Load() && in.Valid&fuse.FATTR_SIZE == 0 {
+		// The file may have changed. The kernel drops its pages when it sees another mtime, but not in this answer.
+		s.ears.later(func() { n.invalidate(true) })
+	}
+	return statusOf(n.getAttr(out))
+}
+
+// resize truncates a file. One that is cut to nothing need not be downloaded.
+func (n *node) resize(ctx *fuse.Context, flags uint32, size int64) error {
+	if size == 0 {
+		if err := n.emptyFar(ctx, flags); err != nil {
+			return err
+		}
+	}
+	return n.write(ctx, flags, truncate(size))
+}
+
+// changeAttributes changes the metadata of a node under its lock.
+func (n *node) changeAttributes(request *fuse.Context, do func(*file) error) error {
+	if n.isLost() {
+		return unix.EIO
+	}
+	ctx, cancel, claim := waiting(request, n.m.o.NameWait)
+	defer cancel()
+	hold, _, err := n.hold(ctx, claim)
+	if err != nil {
+		return err
+	}
+	defer hold.Release()
+	return n.onDownloaded(request, do)
 }
 
 // setAttributes changes owner, mode and times, in that order: a new owner takes bits away.
-func (n *node) setAttributes(p string, in *fuse.SetAttrIn) error {
-	uid, newUID := in.GetUID()
-	gid, newGID := in.GetGID()
-	if newUID || newGID {
-		u, g := -1, -1
-		if newUID {
-			u = int(uid)
-		}
-		if newGID {
-			g = int(gid)
-		}
-		if err := n.m.store.Chown(p, u, g); err != nil {
+func (n *node) setAttributes(f *file, in *fuse.SetAttrIn) error {
+	uid, gid := -1, -1
+	if id, ok := in.GetUID(); ok {
+		uid = int(id)
+	}
+	if id, ok := in.GetGID(); ok {
+		gid = int(id)
+	}
+	if uid >= 0 || gid >= 0 {
+		if err := f.ref.Chown(uid, gid); err != nil {
 			return err
 		}
 	}
 	if mode, ok := in.GetMode(); ok {
-		if err := n.m.store.Chmod(p, mode&0o7777); err != nil {
+		n.mu.Lock()
+		written := n.writers > 0
+		n.mu.Unlock()
+		if err := f.chmod(mode&0o7777, written); err != nil {
 			return err
 		}
 	}
 	if times := timesOf(in); times != nil {
-		return n.m.store.SetTimes(p, *times)
+		return f.ref.SetTimes(*times)
 	}
 	return nil
 }
@@ -140,42 +133,41 @@ func timesOf(in *fuse.SetAttrIn) *[2]unix.Timespec {
 	return &times
 }
 
-// setOpen is Setattr for a file that has lost its names: nobody else has it.
-func (n *node) setOpen(f fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
-	if f == nil {
-		return syscall.ENOENT
+// GetXAttr implements fuse.RawFileSystem.
+func (s *server) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
+	n := s.node(in.NodeId)
+	if s.o.Far != nil && name == stateXattr {
+		return sized(n.farState(dest))
 	}
-	errno := n.write(context.Background(), f, func(fd int) (changed span, err error) {
-		if size, ok := in.GetSize(); ok {
-			changed, err = truncate(int64(size))(fd)
-		}
-		if mode, ok := in.GetMode(); ok && err == nil {
-			err = unix.Fchmod(fd, mode&0o7777)
-		}
-		return changed, err
-	})
-	if errno != 0 {
-		return errno
+	size, err := n.readXattrs(
+		func(ref beneath.Ref) (int, error) { return ref.GetXattr(name, dest) },
+		func(far *FarFile) (int, error) { return far.getXattr(name, dest) })
+	if err == unix.EOPNOTSUPP && (name == accessACL || name == defaultACL) { // else the kernel refuses all access
+		err = unix.ENODATA
 	}
-	return n.Getattr(context.Background(), f, out)
+	return sized(size, err)
 }
 
-func (n *node) Getxattr(_ context.Context, name string, dest []byte) (uint32, syscall.Errno) {
-	size, err := n.m.store.GetXattr(n.path(), name, dest)
-	return uint32(max(size, 0)), errnoOf(err)
+// ListXAttr implements fuse.RawFileSystem.
+func (s *server) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
+	return sized(s.node(in.NodeId).readXattrs(
+		func(ref beneath.Ref) (int, error) { return ref.ListXattrs(dest) },
+		func(far *FarFile) (int, error) { return far.listXattrs(dest) }))
 }
 
-func (n *node) Listxattr(_ context.Context, dest []byte) (uint32, syscall.Errno) {
-	size, err := n.m.store.ListXattrs(n.path(), dest)
-	return uint32(max(size, 0)), errnoOf(err)
+func sized(size int, err error) (uint32, fuse.Status) { return uint32(max(size, 0)), statusOf(err) }
+
+// SetXAttr implements fuse.RawFileSystem.
+func (s *server) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string, value []byte) fuse.Status {
+	if s.o.Far != nil && name == stateXattr {
+		return fuse.EPERM
+	}
+	return statusOf(s.node(in.NodeId).changeAttributes(request(cancel, &in.InHeader), func(f *file) error {
+		return f.ref.SetXattr(name, value, int(in.Flags))
+	}))
 }
 
-func (n *node) Setxattr(ctx context.Context, name string, value []byte, flags uint32) syscall.Errno {
-	p := n.path()
-	return n.change(ctx, Claim{Paths: []string{p}}, func() error { return n.m.store.SetXattr(p, name, value, int(flags)) })
-}
-
-func (n *node) Removexattr(ctx context.Context, name string) syscall.Errno {
-	p := n.path()
-	return n.change(ctx, Claim{Paths: []string{p}}, func() error { return n.m.store.RemoveXattr(p, name) })
+// RemoveXAttr implements fuse.RawFileSystem.
+func (s *server) RemoveXAttr(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	return statusOf(s.node(in.NodeId).changeAttributes(request(cancel, in), func(f *file) error { return f.ref.RemoveXattr(name) }))
 }

@@ -2,116 +2,106 @@ package fusefs
 
 import (
 	"context"
-	"syscall"
 
-	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"resonate/beneath"
 )
 
-// A long file that is elsewhere is read while it comes: the handle has the very file that is put together, and waits
-// for each part that is read.
+// A long file is read while it is downloaded: the node has the very file that is put together, and each read waits for
+// its part.
 
-// come brings here what a program is about to open. Who only reads it need not wait for all of it: he gets what comes.
-// Of who empties it, it is not fetched at all.
-func (n *node) come(ctx context.Context, p string, flags uint32) (Coming, error) {
-	if n.m.store.at(p) == nil {
+// A download is a version of a file that is being fetched.
+type download struct {
+	Coming
+	stat unix.Statx_t
+}
+
+// became reports whether st describes that version. Any other must not be mixed with what was read of it.
+func (d *download) became(st *unix.Statx_t) bool {
+	return st.Size == d.stat.Size && st.Mtime.Sec == d.stat.Mtime.Sec
+}
+
+// openComing opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the store.
+func (n *node) openComing(request *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
+	d := new(download)
+	p, err := n.path()
+	if err != nil || !n.m.statFar(p, &d.stat) {
 		return nil, nil
 	}
-	switch {
-	case flags&unix.O_TRUNC != 0:
-		if errno := n.emptyFar(ctx, p, flags&unix.O_NONBLOCK != 0); errno != 0 {
-			return nil, errno
-		}
-	case flags&unix.O_ACCMODE == unix.O_RDONLY:
-		ctx, cancel := patient(ctx, openTime)
-		defer cancel()
-		c, err := n.m.store.far.FetchAhead(ctx, p)
-		if err != nil {
-			return nil, unix.EIO
-		}
-		return c, nil
-	}
-	_, err := n.m.store.bring(ctx, p)
-	return nil, err
-}
-
-// openComing opens what is there of a file that comes.
-func (n *node) openComing(c Coming, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	fd, err := unix.FcntlInt(c.File().Fd(), unix.F_DUPFD_CLOEXEC, 0)
-	if err != nil {
-		c.Close()
-		return nil, 0, errnoOf(err)
-	}
-	h := n.newHandle(flags)
-	h.fd, h.coming = fd, c
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
-		unix.Close(fd)
-		c.Close()
-		return nil, 0, errnoOf(err)
-	}
-	h.inode = st.Ino
-	return h, n.opens(h, flags), 0
-}
-
-// endComing is called when the handle has another file, or is closed. The caller holds the mutex.
-func (h *handle) endComing() {
-	if h.coming != nil {
-		h.coming.Close()
-		h.coming = nil
-	}
-}
-
-// await returns when a part of the file is here.
-func (h *handle) await(ctx context.Context, off int64, size int) syscall.Errno {
-	h.mu.RLock()
-	c := h.coming
-	h.mu.RUnlock()
-	if c == nil {
-		return 0
-	}
-	ctx, cancel := patient(ctx, openTime)
+	ctx, cancel := patient(request, openTime)
 	defer cancel()
-	if !c.Over() || h.n.orphan() {
-		switch err := c.Await(ctx, off, int64(size)); {
-		case err == nil:
-			return 0
-		case ctx.Err() != nil:
-			return errnoOf(context.Cause(ctx))
-		case h.n.orphan():
-			return syscall.EIO
-		}
+	if d.Coming, err = n.m.o.Far.FetchAhead(ctx, p); err != nil {
+		return nil, unix.EIO
 	}
-	return h.arrive(ctx, c)
+	if d.Coming == nil {
+		return nil, nil
+	}
+	d.stat.Size = uint64(d.Size())
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.file != nil {
+		d.Close()
+		return nil, nil
+	}
+	fd, err := unix.FcntlInt(d.File().Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		d.Close()
+		return nil, err
+	}
+	n.file = newFile(beneath.Ref(fd), true)
+	n.file.coming = d
+	return n.addHandle(request, flags, version{}, out), nil
 }
 
-// arrive has the handle go on with what stands at the path, when its file does not come any more: it is there, or it
-// was changed meanwhile.
-func (h *handle) arrive(ctx context.Context, c Coming) syscall.Errno {
-	p := h.n.path()
-	if _, err := h.n.m.store.bring(ctx, p); err != nil {
-		return errnoOf(err)
+// reachPart returns the file of a node when a part of it can be read.
+func (n *node) reachPart(request *fuse.Context, off int64, size int) (*file, error) {
+	if n.lost.Load() {
+		return nil, unix.EIO
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.coming != c {
-		return 0
+	f, err := n.reach()
+	if err != nil || f.coming == nil {
+		return f, err
 	}
-	old := h.fd
-	if errno := h.openAt(p); errno != 0 {
-		return errno
+	ctx, cancel := patient(request, openTime)
+	defer cancel()
+	if f.coming.Over() && n.endDownload() == nil {
+		f.release()
+		return n.reach()
 	}
-	unix.Close(old)
-	var st unix.Stat_t
-	if err := unix.Fstat(h.fd, &st); err != nil {
-		return errnoOf(err)
+	if f.coming.Await(ctx, off, int64(size)) == nil {
+		return f, nil
 	}
-	h.n.goesOn(&st)
-	return 0
+	f.release()
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	// The download has ended early. It may be begun again, unless the file has changed.
+	if n.onDownloaded(request, func(whole *file) error { f = whole.use(); return nil }) != nil {
+		return nil, unix.EIO
+	}
+	return f, nil
 }
 
-// addHole adds to what was read of a file that comes the zeros behind its last byte so far: a hole there is made at the
-// end.
+// endDownload has the handles of a file that was being downloaded go on with the one in the store.
+func (n *node) endDownload() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.file == nil || n.file.coming == nil {
+		return nil
+	}
+	var st unix.Statx_t
+	ref, err := n.openByName(unix.O_RDONLY, &st)
+	if err != nil {
+		return err
+	}
+	n.file.release()
+	n.file = newFile(ref, true)
+	return nil
+}
+
+// addHole adds to what was read of a download the zeros behind its last byte so far: a hole there is made at the end.
 func addHole(c Coming, dest []byte, off int64, done int) int {
 	end := int(min(int64(len(dest)), c.Size()-off))
 	if done >= end {
@@ -121,13 +111,13 @@ func addHole(c Coming, dest []byte, off int64, done int) int {
 	return end
 }
 
-// seekComing is Lseek for a file that is not all here: which holes it has is not known yet.
-func seekComing(c Coming, off uint64, whence uint32) (uint64, syscall.Errno) {
+// seekComing is Lseek for a download: which holes it has is not known yet.
+func seekComing(c Coming, off uint64, whence uint32) (uint64, error) {
 	switch size := uint64(c.Size()); {
 	case off >= size:
-		return 0, syscall.ENXIO
+		return 0, unix.ENXIO
 	case whence == unix.SEEK_HOLE:
-		return size, 0
+		return size, nil
 	}
-	return off, 0
+	return off, nil
 }

@@ -46,8 +46,9 @@ type ears struct {
 	mu      sync.Mutex
 	dirs    map[int32]*node
 	marks   map[int32]chan struct{} // closed when all is heard that came before
-	telling int                     // directories whose names the kernel is being told of
+	telling int                     // goroutines that tell the kernel of changes
 	quiet   chan struct{}           // closed when there is none; nil: nobody waits for that
+	closed  bool
 }
 
 // A kept says what the kernel keeps of a directory. The mutex of the ears guards it.
@@ -88,6 +89,9 @@ func listen(store string) *ears {
 
 // close returns when the store is looked at no more.
 func (e *ears) close() {
+	e.mu.Lock()
+	e.closed = true
+	e.mu.Unlock()
 	if e.file != nil {
 		e.file.Close()
 	}
@@ -95,30 +99,20 @@ func (e *ears) close() {
 }
 
 // watch has a directory be watched, and tells whether it is.
-func (n *node) watch() bool {
-	e := n.m.ears
+func (d directory) watch() bool {
+	n, e := d.node, d.m.ears
 	e.mu.Lock()
 	watched, full := n.kept.watch != 0, e.file == nil || len(e.dirs) >= e.most
 	e.mu.Unlock()
-	p := n.path()
-	if watched || full || p == marker {
+	if watched || full || d.at == marker {
 		return watched
-	}
-	at := n.m.o.Store
-	if !n.IsRoot() {
-		fd, err := n.m.store.Open(p, unix.O_PATH|unix.O_DIRECTORY, 0)
-		if err != nil {
-			return false
-		}
-		defer unix.Close(fd)
-		at = "/proc/self/fd/" + strconv.Itoa(fd)
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if n.kept.watch != 0 {
 		return true
 	}
-	wd, err := unix.InotifyAddWatch(e.fd, at, earsMask)
+	wd, err := unix.InotifyAddWatch(e.fd, d.ref.ProcPath(), earsMask)
 	if err != nil {
 		return false
 	}
@@ -149,12 +143,14 @@ func (n *node) unwatch() {
 // directory change with what is in it.
 func (n *node) hears() bool {
 	n.known.Store(true)
-	if !n.IsDir() {
-		_, parent := n.Parent()
-		if parent == nil {
-			return false
-		}
-		n = parent.Operations().(*node)
+	n.m.nodes.mu.RLock()
+	parent, linked := n.parent, n.isLinked()
+	n.m.nodes.mu.RUnlock()
+	if !linked && !n.isRoot() {
+		return false
+	}
+	if !n.isDir() {
+		n = parent
 	}
 	n.m.ears.mu.Lock()
 	defer n.m.ears.mu.Unlock()
@@ -163,17 +159,27 @@ func (n *node) hears() bool {
 
 // lasting tells whether attributes last until that is heard: a file with several names may change by one that is
 // elsewhere, and of one that is on other machines alone nothing is heard.
-func (n *node) lasting(st *unix.Stat_t) bool { return n.IsDir() || st.Nlink == 1 && !isFar(st) }
+func (n *node) lasting(st *unix.Statx_t) bool { return n.isDir() || st.Nlink == 1 && !isFar(st) }
 
-// keepEntry has the kernel keep a name in the watched directory n, and what st tells of it.
-func (n *node) keepEntry(out *fuse.EntryOut, child *node, st *unix.Stat_t) {
+// keepEntry has the kernel keep the name of n in a watched directory, and what st tells of it.
+func (n *node) keepEntry(out *fuse.EntryOut, st *unix.Statx_t) {
 	if isFar(st) {
 		return
 	}
 	out.SetEntryTimeout(keepTime)
-	if (!child.IsDir() || child.hears()) && child.lasting(st) {
+	if (!n.isDir() || n.hears()) && n.lasting(st) {
 		out.SetAttrTimeout(keepTime)
 	}
+}
+
+// invalidate has the kernel forget the attributes of n, and with content its pages or its listing. It reports whether the
+// kernel knows n.
+func (n *node) invalidate(content bool) bool {
+	from := int64(-1)
+	if content {
+		from = 0
+	}
+	return n.m.server.InodeNotify(n.id, from, 0).Ok()
 }
 
 // absent notes that the kernel keeps a name as not being there, and tells whether it may.
@@ -297,25 +303,30 @@ func (m *Mount) heard(wd int32, mask uint32, name string) {
 	switch {
 	case n == nil:
 	case name == "":
-		n.NotifyContent(-1, 0)
+		n.invalidate(false)
 	case mask&namesMask == 0 && n.attributesChanged(name):
 	case mask&namesMask == unix.IN_CREATE && n.isOfMaking(name, making{heard: true}):
 	default:
 		n.changes(name)
 	}
+	if mask&unix.IN_MOVED_FROM != 0 && m.lockers.any.Load() && !m.following.Swap(true) {
+		e.work.Go(func() {
+			m.following.Store(false)
+			m.followRenames()
+		})
+	}
 }
 
 // attributesChanged has the kernel forget the attributes of a name, and tells whether it knew any.
 func (n *node) attributesChanged(name string) bool {
-	child := n.GetChild(name)
-	if child == nil {
+	c := n.child(name)
+	if c == nil {
 		return false
 	}
-	c := child.Operations().(*node)
 	if !c.known.Swap(false) {
 		return true // it has forgotten them, and has not asked since
 	}
-	if child.NotifyContent(-1, 0) == 0 {
+	if c.invalidate(false) {
 		return true
 	}
 	c.known.Store(true)
@@ -336,13 +347,8 @@ func (m *Mount) heardNothing() {
 	}
 	e.mu.Unlock()
 	for n, absent := range names {
-		n.NotifyContent(0, 0)
-		for _, name := range absent {
-			n.changes(name)
-		}
-		for name := range n.Children() {
-			n.changes(name)
-		}
+		n.invalidate(true)
+		n.changesAll(absent)
 	}
 }
 
@@ -417,9 +423,32 @@ func (n *node) changes(name string) {
 	n.kept.changed[name] = true
 	if !n.kept.telling {
 		n.kept.telling = true
-		e.telling++
-		e.work.Go(n.tell)
+		e.start(n.tell)
 	}
+}
+
+// later runs f, which tells the kernel of a change, in a goroutine of its own. Settle waits for it.
+func (e *ears) later(f func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.start(f)
+}
+
+// start is later for a caller that holds the mutex.
+func (e *ears) start(f func()) {
+	if e.closed {
+		return
+	}
+	e.telling++
+	e.work.Go(func() {
+		f()
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		if e.telling--; e.telling == 0 && e.quiet != nil {
+			close(e.quiet)
+			e.quiet = nil
+		}
+	})
 }
 
 // tell tells the kernel of names in the directory n, until there are no more.
@@ -430,10 +459,6 @@ func (n *node) tell() {
 		names := n.kept.changed
 		if len(names) == 0 {
 			n.kept.telling = false
-			if e.telling--; e.telling == 0 && e.quiet != nil {
-				close(e.quiet)
-				e.quiet = nil
-			}
 			e.mu.Unlock()
 			return
 		}
@@ -447,17 +472,14 @@ func (n *node) tell() {
 
 // nameChanged has the kernel look at a name again, unless it knows what stands there.
 func (n *node) nameChanged(name string) {
+	var child *node
 	for {
-		var st unix.Stat_t
-		err := n.m.store.Stat(n.below(name), &st)
-		child := n.GetChild(name)
-		if err == nil && child != nil {
-			c := child.Operations().(*node)
-			c.goesOn(&st)
-			if n.m.idOf(st.Ino) == child.StableAttr().Ino && st.Mode&unix.S_IFMT == child.Mode() && child.NotifyContent(-1, 0) == 0 {
-				n.settled(name)
-				return
-			}
+		var st unix.Statx_t
+		child = n.child(name)
+		err := n.in(func(d directory) error { return d.ref.StatName(name, &st) })
+		if err == nil && child != nil && child == n.m.nodes.nodeOf(identityOf(&st)) && child.invalidate(child.isDir()) {
+			n.settled(name)
+			return
 		}
 		if err != nil || !n.isMaking(name) {
 			break
@@ -465,11 +487,29 @@ func (n *node) nameChanged(name string) {
 		time.Sleep(answerStep)
 	}
 	n.settled(name)
-	n.NotifyEntry(name)
-	if child := n.GetChild(name); child != nil {
-		child.NotifyContent(-1, 0)
+	if n.m.o.Far == nil { // else it may have been evicted, and keeps its node
+		n.dropChild(name, child)
 	}
-	n.NotifyContent(0, 0)
+	n.m.server.EntryNotify(n.id, name)
+	if child != nil {
+		child.invalidate(child.isDir())
+	}
+	if child != nil && child.isDir() {
+		if _, err := child.path(); err == errNameless { // it has gone to the history with all that is in it
+			child.changesAll(nil)
+		}
+	}
+	n.invalidate(true)
+}
+
+// changesAll is changes for all known names in the directory n, and for some more.
+func (n *node) changesAll(names []string) {
+	n.m.nodes.mu.RLock()
+	names = slices.AppendSeq(names, maps.Keys(n.children))
+	n.m.nodes.mu.RUnlock()
+	for _, name := range names {
+		n.changes(name)
+	}
 }
 
 // isMaking tells whether the answer may be on its way by which the kernel learns of a name that it has had made.

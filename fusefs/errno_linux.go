@@ -4,30 +4,28 @@ import (
 	"context"
 	"errors"
 	"syscall"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// errnoOf is the one place where errors become what programs see.
-func errnoOf(err error) syscall.Errno {
+// statusOf is the one place where errors become what programs see.
+func statusOf(err error) fuse.Status {
 	var errno syscall.Errno
 	switch {
 	case err == nil:
-		return 0
+		return fuse.OK
 	case errors.As(err, &errno):
-		return errno
+		return fuse.Status(errno)
+	case errors.Is(err, errNameless):
+		return fuse.ENOENT
+	case errors.Is(err, errFar):
+		return fuse.Status(syscall.ESTALE)
 	case errors.Is(err, ErrHeld), errors.Is(err, context.DeadlineExceeded):
-		return syscall.EBUSY
+		return fuse.EBUSY
 	case errors.Is(err, ErrCutOff):
-		return syscall.EROFS
+		return fuse.EROFS
 	case errors.Is(err, context.Canceled):
-		return syscall.EINTR
+		return fuse.EINTR
 	}
-	return syscall.EIO
-}
-
-// lockErrno is errnoOf for the locks of programs.
-func lockErrno(err error) syscall.Errno {
-	if errors.Is(err, ErrCutOff) {
-		return syscall.ENOLCK
-	}
-	return errnoOf(err)
+	return fuse.EIO
 }

@@ -5,251 +5,239 @@ import (
 	"hash/maphash"
 	"maps"
 	"slices"
-	"syscall"
 	"time"
 
+	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"resonate/beneath"
 )
 
-// A store is the plain folder, with the files that are on other machines alone as if they were in it: what needs their
-// content brings it here first.
-type store struct {
-	beneath.User
-	root *beneath.Root
-	far  Far // nil: everything is here
-}
+// With a Far, the mount shows files that are on other machines alone. A request that needs the content downloads it
+// first. The node of such a file stays the same when the file is downloaded or evicted.
 
 // farSeed makes inode numbers from paths, for as long as the mount is there.
 var farSeed = maphash.MakeSeed()
 
-// farBit is in the inode numbers of files that are not here.
+// farBit is in the inode numbers of files that are not downloaded.
 const farBit = 1 << 63
 
-func isFar(st *unix.Stat_t) bool { return st.Ino&farBit != 0 }
+func isFar(st *unix.Statx_t) bool { return st.Ino&farBit != 0 }
 
-// at returns what is known of a file that is not here; nil: there is none, or the store has it.
-func (s store) at(path string) *FarFile {
-	if s.far == nil || path == "." || ours(path) {
-		return nil
-	}
-	return s.far.FarAt(path)
-}
-
-// A change waits for bringTime for the file that it is about to come here, and who opens one for openTime: no longer
-// than somebody can be reached who has it.
 const (
-	bringTime = time.Minute
-	openTime  = 24 * time.Hour
-	moveTime  = 10 * time.Second // for what was changed in a directory to be let out under its old name
+	bringTime = time.Minute      // how long a change of metadata or names waits for a download
+	openTime  = 24 * time.Hour   // how long an open or a read does, as long as a peer has the file
+	moveTime  = 10 * time.Second // for the changes in a directory to be sent under its old name
 )
 
-// bring has a file brought here, and tells whether it was elsewhere.
-func (s store) bring(ctx context.Context, path string) (bool, error) {
-	if s.at(path) == nil {
-		return false, nil
+// farAt returns what is known of a file that is not downloaded; nil: there is none, or the store has it.
+func (m *Mount) farAt(path string) *FarFile {
+	if m.o.Far == nil || path == "." || ours(path) {
+		return nil
 	}
-	ctx, cancel := patient(ctx, openTime)
-	defer cancel()
-	if err := s.far.Fetch(ctx, path); err != nil {
-		return true, unix.EIO
-	}
-	return true, nil
+	return m.o.Far.FarAt(path)
 }
 
-// emptyFar puts an empty file where one is elsewhere, under its lock: what is cut to nothing need not come.
-func (n *node) emptyFar(ctx context.Context, path string, hasty bool) syscall.Errno {
-	if n.m.store.at(path) == nil {
-		return 0
+// used notes that a program has opened a file.
+func (m *Mount) used(path string) {
+	if m.o.Far != nil {
+		m.o.Far.Used(path)
 	}
-	wait := n.m.o.WriteWait
-	if hasty {
-		wait = min(wait, hastyWait)
-	}
-	ctx, cancel := patient(ctx, wait)
-	defer cancel()
-	hold, errno := n.m.hold(ctx, Claim{Paths: []string{path}})
-	if errno != 0 {
-		return errno
-	}
-	defer hold.Release()
-	return errnoOf(n.m.store.far.EmptyFar(path))
 }
 
-// near does f, which needs the file at path, and brings that here if need be.
-func (s store) near(path string, f func() error) error {
-	err := f()
-	if err != unix.ENOENT || s.far == nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), bringTime)
-	defer cancel()
-	if came, failed := s.bring(ctx, path); !came || failed != nil {
-		if failed != nil {
-			err = failed
-		}
-		return err
-	}
-	return f()
-}
-
-// vacant does f, by which a new name comes to be at path, unless a file that is not here has it.
-func (s store) vacant(path string, f func() error) error {
-	if s.at(path) != nil {
-		return unix.EEXIST
-	}
-	return f()
-}
-
-func (s store) Stat(path string, st *unix.Stat_t) error {
-	err := s.User.Stat(path, st)
-	if err != unix.ENOENT {
-		return err
-	}
-	f := s.at(path)
+// statFar describes a file that is not downloaded, and reports whether there is one.
+func (m *Mount) statFar(path string, st *unix.Statx_t) bool {
+	f := m.farAt(path)
 	if f == nil {
-		if s.far != nil { // it may have come in this moment
-			return s.User.Stat(path, st)
-		}
-		return err
+		return false
 	}
-	when := unix.NsecToTimespec(f.MTime)
-	*st = unix.Stat_t{
-		Ino: maphash.String(farSeed, path) | farBit, Nlink: 1, Mode: unix.S_IFREG | f.Mode, Uid: f.UID, Gid: f.GID, Size: f.Size, Blksize: 4096,
-		Atim: when, Mtim: when, Ctim: when,
+	t := unix.NsecToTimespec(f.MTime)
+	when := unix.StatxTimestamp{Sec: int64(t.Sec), Nsec: uint32(t.Nsec)}
+	*st = unix.Statx_t{
+		Ino: maphash.String(farSeed, path) | farBit, Nlink: 1, Mode: uint16(unix.S_IFREG | f.Mode), Uid: f.UID, Gid: f.GID,
+		Size: uint64(f.Size), Blksize: 4096, Atime: when, Mtime: when, Ctime: when,
+	}
+	return true
+}
+
+// statFar is stat for a node that the store does not have under its name.
+func (n *node) statFar(parent *node, name string, st *unix.Statx_t) bool {
+	if n.m.o.Far == nil || parent.in(func(d directory) error { return d.statName(name, st) }) != nil {
+		return false
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	is, _, _ := n.lastSeen()
+	return identityOf(st) == is || n.adopt(is, st)
+}
+
+// adopt has n go on with the file under its name, if that is the same file downloaded or evicted. The caller holds the
+// mutex.
+func (n *node) adopt(is identity, st *unix.Statx_t) bool {
+	switch {
+	case is.number&farBit == 0 && !isFar(st), n.kind != unix.S_IFREG, st.Mode&unix.S_IFMT != unix.S_IFREG:
+		return false
+	case n.file != nil && (n.file.coming == nil || !n.file.coming.became(st)):
+		return false
+	}
+	return n.become(identityOf(st))
+}
+
+// bring downloads a file, if it is elsewhere.
+func (m *Mount) bring(request context.Context, path string, most time.Duration) error {
+	if m.farAt(path) == nil {
+		return nil
+	}
+	ctx, cancel := patient(request, most)
+	defer cancel()
+	if m.o.Far.Fetch(ctx, path) != nil {
+		return unix.EIO
 	}
 	return nil
 }
 
-// ReadDir lists a directory.
-func (s store) ReadDir(dir string) ([]beneath.Entry, error) {
-	entries, err := s.root.ReadDir(dir)
-	if err != nil || s.far == nil || ours(dir) {
-		return entries, err
-	}
-	for _, name := range s.far.FarIn(dir) {
-		if !slices.ContainsFunc(entries, func(e beneath.Entry) bool { return e.Name == name }) { // it may have come meanwhile
-			entries = append(entries, beneath.Entry{Name: name, Kind: beneath.File})
+// mostDownloads is how often a request downloads a file that is evicted again before it can be opened.
+const mostDownloads = 3
+
+// downloaded calls do, and downloads the file for as long as that returns errFar.
+func (n *node) downloaded(ctx context.Context, do func() error) error {
+	for range mostDownloads {
+		if err := do(); err != errFar {
+			return err
 		}
-	}
-	return entries, nil
-}
-
-func (s store) Open(path string, flags int, perm uint32) (fd int, err error) {
-	open := func() error {
-		fd, err = s.User.Open(path, flags, perm)
-		return err
-	}
-	if s.far != nil {
-		s.far.Used(path)
-	}
-	if flags&unix.O_CREAT != 0 {
-		err = s.vacant(path, open)
-	} else {
-		err = s.near(path, open)
-	}
-	if err != nil {
-		return -1, err
-	}
-	return fd, nil
-}
-
-func (s store) Mkdir(path string, perm uint32) error {
-	return s.vacant(path, func() error { return s.User.Mkdir(path, perm) })
-}
-
-func (s store) Mknod(path string, mode uint32) error {
-	return s.vacant(path, func() error { return s.User.Mknod(path, mode) })
-}
-
-func (s store) Symlink(target, path string) error {
-	return s.vacant(path, func() error { return s.User.Symlink(target, path) })
-}
-
-func (s store) Link(from, to string) error {
-	return s.vacant(to, func() error { return s.near(from, func() error { return s.User.Link(from, to) }) })
-}
-
-func (s store) Unlink(path string) error {
-	err := s.User.Unlink(path)
-	if err == unix.ENOENT && s.at(path) != nil {
-		return s.far.RemoveFar(path)
-	}
-	return err
-}
-
-func (s store) Rmdir(path string) error {
-	if s.far != nil && len(s.far.FarIn(path)) > 0 {
-		return unix.ENOTEMPTY
-	}
-	return s.User.Rmdir(path)
-}
-
-// Rename renames without the content, where nothing stands in the new place; else both files are brought here first.
-func (s store) Rename(from, to string, flags uint) error {
-	if s.far == nil {
-		return s.User.Rename(from, to, flags)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), bringTime)
-	defer cancel()
-	var there, st unix.Stat_t
-	taken := s.Stat(to, &there) == nil
-	if !taken && flags&unix.RENAME_EXCHANGE == 0 && s.Stat(from, &st) == nil &&
-		(s.at(from) != nil || st.Mode&unix.S_IFMT == unix.S_IFDIR && s.far.FarBelow(from)) {
-		ctx, cancel := context.WithTimeout(ctx, moveTime)
-		defer cancel()
-		return s.far.Move(ctx, from, to)
-	}
-	if taken && flags&unix.RENAME_NOREPLACE != 0 {
-		return unix.EEXIST
-	}
-	for _, path := range []string{to, from} {
-		if _, err := s.bring(ctx, path); err != nil {
+		p, err := n.path()
+		if err == nil {
+			err = n.m.bring(ctx, p, openTime)
+		}
+		if err == nil {
+			err = n.endDownload()
+		}
+		if err != nil {
 			return err
 		}
 	}
-	return s.User.Rename(from, to, flags)
+	_, _, name := n.lastSeen()
+	return n.m.stale.note(name)
 }
 
-func (s store) Chmod(path string, perm uint32) error {
-	return s.near(path, func() error { return s.User.Chmod(path, perm) })
+// onDownloaded does something to the file of a node, which it downloads first.
+func (n *node) onDownloaded(ctx context.Context, do func(*file) error) error {
+	return n.downloaded(ctx, func() error {
+		f, err := n.reach()
+		if err != nil {
+			return err
+		}
+		defer f.release()
+		if f.coming != nil {
+			return errFar
+		}
+		return do(f)
+	})
 }
 
-func (s store) Chown(path string, uid, gid int) error {
-	return s.near(path, func() error { return s.User.Chown(path, uid, gid) })
+// openWhereItIs opens a file. A program that only reads it does not wait for the whole download. One that empties it
+// waits for none.
+func (n *node) openWhereItIs(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (h *handle, err error) {
+	if n.m.o.Far != nil {
+		if p, err := n.path(); err == nil {
+			n.m.used(p)
+		}
+		if flags&unix.O_TRUNC != 0 {
+			err = n.emptyFar(ctx, flags)
+		} else if flags&unix.O_ACCMODE == unix.O_RDONLY {
+			h, err = n.openComing(ctx, flags, out)
+		}
+		if h != nil || err != nil {
+			return h, err
+		}
+	}
+	err = n.downloaded(ctx, func() error {
+		h, err = n.openHere(ctx, flags, out)
+		return err
+	})
+	return h, err
 }
 
-func (s store) SetTimes(path string, times [2]unix.Timespec) error {
-	return s.near(path, func() error { return s.User.SetTimes(path, times) })
+// emptyFar puts an empty file in the place of one that is not downloaded, under its lock.
+func (n *node) emptyFar(request *fuse.Context, flags uint32) error {
+	if n.m.o.Far == nil {
+		return nil
+	}
+	if p, err := n.path(); err != nil || n.m.farAt(p) == nil {
+		return nil
+	}
+	ctx, cancel, claim := n.m.waitingToWrite(request, flags)
+	defer cancel()
+	hold, p, err := n.hold(ctx, claim)
+	if err != nil || p == "" {
+		return err
+	}
+	defer hold.Release()
+	return n.m.o.Far.EmptyFar(p)
+}
+
+// renameFar renames without the content, where nothing stands in the new place. Otherwise it downloads both files, and
+// leaves the rename to the caller.
+func (d directory) renameFar(request context.Context, name string, to directory, newName string, flags uint) (done bool, err error) {
+	m, from, dest := d.m, d.pathOf(name), to.pathOf(newName)
+	if m.o.Far == nil {
+		return false, nil
+	}
+	var there, st unix.Statx_t
+	taken := to.statName(newName, &there) == nil
+	if !taken && flags&unix.RENAME_EXCHANGE == 0 && d.statName(name, &st) == nil &&
+		(isFar(&st) || st.Mode&unix.S_IFMT == unix.S_IFDIR && m.o.Far.FarBelow(from)) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(request), moveTime)
+		defer cancel()
+		return true, m.o.Far.Move(ctx, from, dest)
+	}
+	if taken && flags&unix.RENAME_NOREPLACE != 0 {
+		return true, unix.EEXIST
+	}
+	for _, path := range []string{dest, from} {
+		if err := m.bring(request, path, bringTime); err != nil {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
 // stateXattr tells where the content of a file is. It is in no list, so that nobody copies it.
 const stateXattr = "user.resonate.state"
 
-func (s store) SetXattr(path, name string, value []byte, flags int) error {
-	if s.far != nil && name == stateXattr {
-		return unix.EPERM
+func (n *node) farState(value []byte) (int, error) {
+	p, err := n.path()
+	if err != nil || ours(p) {
+		return 0, unix.ENODATA
 	}
-	return s.near(path, func() error { return s.User.SetXattr(path, name, value, flags) })
+	return fill(value, []byte(n.m.o.Far.State(p)))
 }
 
-func (s store) RemoveXattr(path, name string) error {
-	return s.near(path, func() error { return s.User.RemoveXattr(path, name) })
+// readXattrs reads extended attributes from the store, or from what is known of a file that is not downloaded.
+func (n *node) readXattrs(here func(beneath.Ref) (int, error), far func(*FarFile) (int, error)) (int, error) {
+	for range 2 { // it may come in this moment
+		f, err := n.reach()
+		if err != nil && err != errFar {
+			return 0, err
+		}
+		if err == nil {
+			defer f.release()
+		}
+		if err != nil || f.coming != nil {
+			if p, err := n.path(); err == nil {
+				if known := n.m.farAt(p); known != nil {
+					return far(known)
+				}
+			}
+		}
+		if err == nil {
+			return here(f.ref)
+		}
+	}
+	return 0, unix.ESTALE
 }
 
-func (s store) GetXattr(path, name string, value []byte) (int, error) {
-	if s.far != nil && name == stateXattr && !ours(path) {
-		return fill(value, []byte(s.far.State(path)))
-	}
-	n, err := s.User.GetXattr(path, name, value)
-	if err != unix.ENOENT {
-		return n, err
-	}
-	f := s.at(path)
-	if f == nil {
-		return n, err
-	}
+func (f *FarFile) getXattr(name string, value []byte) (int, error) {
 	have, ok := f.Xattrs[name]
 	if !ok {
 		return 0, unix.ENODATA
@@ -257,15 +245,7 @@ func (s store) GetXattr(path, name string, value []byte) (int, error) {
 	return fill(value, have)
 }
 
-func (s store) ListXattrs(path string, list []byte) (int, error) {
-	n, err := s.User.ListXattrs(path, list)
-	if err != unix.ENOENT {
-		return n, err
-	}
-	f := s.at(path)
-	if f == nil {
-		return n, err
-	}
+func (f *FarFile) listXattrs(list []byte) (int, error) {
 	var names []byte
 	for _, name := range slices.Sorted(maps.Keys(f.Xattrs)) {
 		names = append(append(names, name...), 0)

@@ -3,7 +3,11 @@
 //
 // The plain folder stays the store. The mount keeps no content of its own: it reads and writes the store's files, and
 // asks a Folder for the right to change them. The kernel keeps names and attributes until it is told that they changed;
-// so what a peer has changed is seen at once, in open files, too.
+// so what a peer has changed is seen at once.
+//
+// A file is known by its identity, not by its path (nodes_linux.go, reach_linux.go). Paths are found when a lock is asked
+// for. Open files follow a peer's edits, and not its replacements (edit_linux.go). A lock that is lost takes with it all
+// that was written under it (fence_linux.go).
 package fusefs
 
 import (
@@ -41,6 +45,16 @@ type View interface {
 	Locks() []Locked
 }
 
+// An Editor is a View in which open files follow edits in place.
+type Editor interface {
+	// Edit is called before the file at path goes, and the one at temp takes its part: that is its next content, or the
+	// same content under a new name. done has to follow at once, and says whether that has happened.
+	Edit(path, temp string) (done func(swapped bool))
+	// CutOff is called when the file at path has become the conflict copy of a lost lock. Programs that have it open
+	// would take it for the file that has its old name, so they get errors from now on.
+	CutOff(path string)
+}
+
 // Locked is a file that a program has locked, or a part of it.
 type Locked struct {
 	Path      string
@@ -55,6 +69,10 @@ type Claim struct {
 	Below bool   // with all that lies below
 	Sure  bool   // never without a lock: where no majority can be reached, the error is ErrCutOff
 	PID   uint32 // of the program
+
+	Shared bool          // with Sure: where no majority can be reached, a Hold that is not sure will do
+	Linked bool          // the file has other hard links, which are claimed with it
+	Wait   time.Duration // how long to wait while another node uses the lock; 0: until ctx ends
 }
 
 // A Hold is the right to change something.
@@ -65,6 +83,16 @@ type Hold interface {
 	Sure() bool
 	// Release ends it once all that was changed is sent to the peers. It does not wait for that.
 	Release()
+}
+
+// A Section is a Hold that fences the changes of a program which has locked a file. If the lock is lost and another node
+// goes on, those changes that no peer has become conflict copies.
+type Section interface {
+	Hold
+	// Add is called before each change that the program makes.
+	Add(paths []string) error
+	// Sync is Folder.Sync for such changes. It fails if they may still become conflict copies because of a lost lock.
+	Sync(ctx context.Context, paths []string) error
 }
 
 // Why a Hold is not to be had.

@@ -1,115 +1,172 @@
 package fusefs
 
 import (
-	"context"
+	"cmp"
 	"hash/maphash"
+	"slices"
 	"sort"
 	"sync"
-	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"resonate/beneath"
 )
 
-// A listing is what is left to be told of a directory. Each name has a place that it keeps, whatever comes and goes
-// beside it: who reads on after a name misses nothing then, and gets nothing twice.
-type listing []fuse.DirEntry
+// Each name has a fixed place in the listing of its directory, whatever comes and goes beside it. So a program that reads
+// on after a name misses nothing and gets nothing twice, and a listing needs no handle.
 
-// placeOf returns the place of a name: above 0, for as long as this process runs.
-func placeOf(name string) uint64 { return maphash.String(placeSeed, name)>>2 + 1 }
+// The places of the first two names.
+const dotPlace, dotDotPlace = 1, 2
+
+func placeOf(name string) uint64 { return maphash.String(placeSeed, name)>>2 + dotDotPlace + 1 }
 
 var placeSeed = maphash.MakeSeed()
 
-func (l *listing) HasNext() bool { return len(*l) > 0 }
-func (l *listing) Close()        {}
+// modeOf is what a listing tells of each kind.
+var modeOf = map[beneath.Kind]uint32{beneath.File: unix.S_IFREG, beneath.Dir: unix.S_IFDIR, beneath.Symlink: unix.S_IFLNK}
 
-func (l *listing) Next() (fuse.DirEntry, syscall.Errno) {
-	first := (*l)[0]
-	*l = (*l)[1:]
-	return first, 0
+// OpenDir implements fuse.RawFileSystem. If it is refused, the kernel opens directories by itself, and caches their
+// listings. That is right only where all changes are heard.
+func (s *server) OpenDir(<-chan struct{}, *fuse.OpenIn, *fuse.OpenOut) fuse.Status {
+	if s.ears.file != nil && s.o.Far == nil {
+		return fuse.ENOSYS
+	}
+	return fuse.OK
 }
 
-// Seekdir goes on behind a place, in a listing that is new.
-func (l *listing) Seekdir(_ context.Context, place uint64) syscall.Errno {
-	*l = (*l)[sort.Search(len(*l), func(i int) bool { return (*l)[i].Off > place }):]
-	return 0
+// FsyncDir implements fuse.RawFileSystem. It makes the names safe on this disk.
+func (s *server) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	return statusOf(s.node(in.NodeId).on(func(ref beneath.Ref) error {
+		dir, err := ref.Reopen(unix.O_RDONLY | unix.O_DIRECTORY)
+		if err != nil {
+			return err
+		}
+		defer dir.Close()
+		return unix.Fsync(int(dir))
+	}))
 }
 
-// mostListings of directories are kept between the requests for their parts.
+// ReadDir implements fuse.RawFileSystem.
+func (s *server) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
+	return s.readDir(in, func(e fuse.DirEntry, _ *fuse.EntryOut) (added, referred bool) { return out.AddDirEntry(e), false })
+}
+
+// ReadDirPlus implements fuse.RawFileSystem.
+func (s *server) ReadDirPlus(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
+	return s.readDir(in, func(e fuse.DirEntry, found *fuse.EntryOut) (added, referred bool) {
+		entry := out.AddDirLookupEntry(e)
+		if entry != nil {
+			*entry = *found
+		}
+		return entry != nil, entry != nil
+	})
+}
+
+// readDir adds names until there is no room. add reports whether the kernel gets the name, and a reference to its node.
+func (s *server) readDir(in *fuse.ReadIn, add func(fuse.DirEntry, *fuse.EntryOut) (added, referred bool)) fuse.Status {
+	return statusOf(s.node(in.NodeId).in(func(d directory) (err error) {
+		rest, ok := s.listings.take(d.id, in.Offset)
+		if !ok {
+			if rest, err = d.list(in.Offset); err != nil {
+				return err
+			}
+		}
+		last := in.Offset
+		for ; len(rest) > 0; rest = rest[1:] {
+			e, found, child := rest[0], fuse.EntryOut{}, (*node)(nil)
+			if e.Off > dotDotPlace {
+				if child, err = d.lookup(e.Name, &found); err == unix.ENOENT {
+					continue
+				} else if err == nil { // else the directory may be read, and not searched
+					e.Ino, e.Mode = child.number, child.kind
+				}
+			}
+			added, referred := add(e, &found)
+			if child != nil && !referred {
+				child.forget(1)
+			}
+			if !added {
+				break
+			}
+			last = e.Off
+		}
+		if last != in.Offset {
+			s.listings.put(part{d.id, last, rest})
+		}
+		return nil
+	}))
+}
+
+// list returns the names behind a place.
+func (d directory) list(after uint64) ([]fuse.DirEntry, error) {
+	d.watch()
+	entries, err := d.ref.List()
+	if err != nil {
+		return nil, err
+	}
+	list := make([]fuse.DirEntry, 0, len(entries)+2)
+	list = append(list,
+		fuse.DirEntry{Name: ".", Mode: unix.S_IFDIR, Ino: d.number, Off: dotPlace},
+		fuse.DirEntry{Name: "..", Mode: unix.S_IFDIR, Ino: d.numberAbove(), Off: dotDotPlace})
+	for _, e := range entries {
+		if !d.isRoot() || e.Name != marker {
+			list = append(list, fuse.DirEntry{Name: e.Name, Mode: modeOf[e.Kind], Off: placeOf(e.Name)})
+		}
+	}
+	if d.m.o.Far != nil && !ours(d.at) {
+		for _, name := range d.m.o.Far.FarIn(d.at) {
+			list = append(list, fuse.DirEntry{Name: name, Mode: unix.S_IFREG, Off: placeOf(name)})
+		}
+	}
+	slices.SortFunc(list, func(a, b fuse.DirEntry) int { return cmp.Compare(a.Off, b.Off) })
+	list = slices.CompactFunc(list, func(a, b fuse.DirEntry) bool { return a.Name == b.Name }) // it has come meanwhile
+	return list[sort.Search(len(list), func(i int) bool { return list[i].Off > after }):], nil
+}
+
+// numberAbove returns the inode number of "..".
+func (d directory) numberAbove() uint64 {
+	var st unix.Statx_t
+	if d.isRoot() || d.ref.StatParent(&st) != nil {
+		return d.number
+	}
+	if above := d.m.nodes.nodeOf(identityOf(&st)); above != nil {
+		return above.number
+	}
+	return st.Ino
+}
+
+// mostListings are kept between the requests for their parts.
 const mostListings = 32
 
-// listings answers requests for what is in directories without their being opened: the kernel asks for less, and keeps
-// what it is told.
+// listings are those that programs are reading.
 type listings struct {
-	fuse.RawFileSystem
-
 	mu    sync.Mutex
 	parts []part // the oldest first
 }
 
-// A part is where the listing of a directory goes on.
-type part struct{ dir, offset, handle uint64 }
-
-// OpenDir says that there is nothing to open.
-func (*listings) OpenDir(<-chan struct{}, *fuse.OpenIn, *fuse.OpenOut) fuse.Status {
-	return fuse.ENOSYS
+// A part is what is left of the listing of a directory, behind a place.
+type part struct {
+	dir, after uint64
+	rest       []fuse.DirEntry
 }
 
-func (l *listings) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return l.read(cancel, in, out, l.RawFileSystem.ReadDir)
-}
-
-func (l *listings) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return l.read(cancel, in, out, l.RawFileSystem.ReadDirPlus)
-}
-
-func (l *listings) read(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList,
-	read func(<-chan struct{}, *fuse.ReadIn, *fuse.DirEntryList) fuse.Status) fuse.Status {
-	handle, going := l.take(in.NodeId, in.Offset)
-	if !going {
-		var opened fuse.OpenOut
-		if status := l.RawFileSystem.OpenDir(cancel, &fuse.OpenIn{InHeader: in.InHeader}, &opened); !status.Ok() {
-			return status
-		}
-		handle = opened.Fh
-	}
-	from := *in
-	from.Fh = handle
-	status := read(cancel, &from, out)
-	if status.Ok() && out.Offset != in.Offset {
-		l.put(part{in.NodeId, out.Offset, handle})
-	} else {
-		l.release(in.NodeId, handle)
-	}
-	return status
-}
-
-func (l *listings) release(dir, handle uint64) {
-	l.RawFileSystem.ReleaseDir(&fuse.ReleaseIn{InHeader: fuse.InHeader{NodeId: dir}, Fh: handle})
-}
-
-// take returns a listing that goes on at an offset.
-func (l *listings) take(dir, offset uint64) (handle uint64, ok bool) {
+func (l *listings) take(dir, after uint64) ([]fuse.DirEntry, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i, p := range l.parts {
-		if offset > 0 && p.dir == dir && p.offset == offset {
-			l.parts = append(l.parts[:i], l.parts[i+1:]...)
-			return p.handle, true
+	for i, p := range slices.Backward(l.parts) {
+		if p.dir == dir && p.after == after {
+			l.parts = slices.Delete(l.parts, i, i+1)
+			return p.rest, true
 		}
 	}
-	return 0, false
+	return nil, false
 }
 
-// put keeps a listing, and ends the oldest if there are many.
 func (l *listings) put(p part) {
 	l.mu.Lock()
-	l.parts = append(l.parts, p)
-	var old part
-	if len(l.parts) > mostListings {
-		old, l.parts = l.parts[0], l.parts[1:]
-	}
-	l.mu.Unlock()
-	if old.handle != 0 {
-		l.release(old.dir, old.handle)
+	defer l.mu.Unlock()
+	if l.parts = append(l.parts, p); len(l.parts) > mostListings {
+		l.parts = slices.Delete(l.parts, 0, 1)
 	}
 }

@@ -2,208 +2,298 @@ package fusefs
 
 import (
 	"context"
-	"maps"
+	"errors"
 	"slices"
 	"strconv"
 	"sync"
-	"syscall"
+	"sync/atomic"
 	"time"
 
-	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 )
 
-// flockFlag says that a lock is one of flock(2).
-const flockFlag = 1
+const (
+	// A program that locks and unlocks a file again and again keeps the cluster's lock for lockRest in between, but no
+	// longer than lockTurn in all: some transactions of a database. Each hand-over costs half of one.
+	lockRest = time.Millisecond
+	lockTurn = 20 * time.Millisecond
 
-// locks are those that programs of this machine have on a file. While there is one, the file is locked for the whole cluster: between machines every lock
-// is exclusive, as what relies on shared locks often relies on shared memory, too.
-type locks struct {
-	mu      sync.Mutex
-	held    rangeLocks
-	claim   *writing      // while something is held
-	changed chan struct{} // closed when something ends
-}
-
-var (
-	_ fs.FileSetlker  = (*handle)(nil)
-	_ fs.FileSetlkwer = (*handle)(nil)
-	_ fs.FileGetlker  = (*handle)(nil)
+	// tryWait is how long a program that does not want to wait for a lock does so at most. Another node may have kept the
+	// lock, and gives it back when it is asked.
+	tryWait = time.Second
+	// releaseWait is how long it waits for a flock of this machine. close does not wait until that has ended.
+	releaseWait = 25 * time.Millisecond
 )
 
+// locks are those that programs of this machine have on a file. While there is one, the file is locked for the whole
+// cluster. Between machines every lock is exclusive: what relies on shared locks often relies on shared memory, too.
+type locks struct {
+	claim   atomic.Pointer[writing] // while something is held
+	showing sync.Mutex              // held while the kernel is told of a new lock
+
+	mu      sync.Mutex
+	held    rangeLocks
+	changed chan struct{} // closed when held changes
+}
+
 // asked turns a request into a lock.
-func (h *handle) asked(id uint64, lk *fuse.FileLock, flags uint32) rangeLock {
-	l := rangeLock{owner: owner{id: id}, start: lk.Start, end: lk.End, exclusive: lk.Typ == unix.F_WRLCK, pid: lk.Pid, by: h.number, since: time.Now()}
-	if flags&flockFlag != 0 {
-		l.owner = owner{whole: true, id: h.number} // the kernel's number may be that of the next open file while the end of this one is still to come
+func (s *server) asked(in *fuse.LkIn) rangeLock {
+	l := rangeLock{
+		owner: owner{id: in.Owner}, start: in.Lk.Start, end: in.Lk.End, exclusive: in.Lk.Typ == unix.F_WRLCK,
+		pid: in.Lk.Pid, by: in.Fh, since: time.Now(),
+	}
+	if in.LkFlags&fuse.FUSE_LK_FLOCK != 0 { // the kernel may use its number again before the release of this file comes
+		l.owner = owner{whole: true, id: in.Fh}
 	}
 	return l
 }
 
-// tryWait is how long a program that does not want to wait for a lock does so at most. Another node may have kept the
-// lock, and gives it back when it is asked.
-const tryWait = time.Second
-
-func (h *handle) Setlk(ctx context.Context, id uint64, lk *fuse.FileLock, flags uint32) syscall.Errno {
-	ctx, cancel := context.WithTimeout(ctx, min(h.n.m.o.NameWait, tryWait))
-	defer cancel()
-	errno := h.setLock(ctx, id, lk, flags, false)
-	if errno == syscall.EBUSY || errno == syscall.EINTR {
-		return syscall.EAGAIN
+// SetLk implements fuse.RawFileSystem.
+func (s *server) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
+	switch status := s.setLock(request(cancel, &in.InHeader), in, false); status {
+	case fuse.EBUSY, fuse.EINTR:
+		return fuse.EAGAIN
+	default:
+		return status
 	}
-	return errno
 }
 
-func (h *handle) Setlkw(ctx context.Context, id uint64, lk *fuse.FileLock, flags uint32) syscall.Errno {
-	return h.setLock(ctx, id, lk, flags, true)
+// SetLkw implements fuse.RawFileSystem.
+func (s *server) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
+	return s.setLock(request(cancel, &in.InHeader), in, true)
 }
 
-func (h *handle) setLock(ctx context.Context, id uint64, lk *fuse.FileLock, flags uint32, wait bool) syscall.Errno {
-	l := h.asked(id, lk, flags)
-	if lk.Typ == unix.F_UNLCK {
-		h.n.unlock(func(r rangeLocks) rangeLocks { return r.without(l) })
-		return 0
+func (s *server) setLock(request *fuse.Context, in *fuse.LkIn, wait bool) fuse.Status {
+	n, l := s.node(in.NodeId), s.asked(in)
+	var unsent error
+	if !l.exclusive { // an exclusive lock may end here
+		unsent = n.sendNames(request)
 	}
-	for {
-		w, errno := h.n.begin(ctx, true, func() (Hold, syscall.Errno) { return h.n.holdForLock(ctx, lk.Pid) })
-		if errno != 0 {
-			return errno
+	if in.Lk.Typ == unix.F_UNLCK {
+		n.unlock(func(r rangeLocks) rangeLocks { return r.without(l) })
+		return statusOf(unsent)
+	}
+	if unsent != nil {
+		return statusOf(unsent)
+	}
+	if l.owner.whole { // flock(1) locks a file that its shell has opened
+		l.opener = s.lockers.lineages.processOf(s.handles.get(in.Fh).opener)
+	} else {
+		n.ranged.Store(true)
+	}
+	ctx, claim := context.Context(request), Claim{Sure: true, Shared: !l.exclusive, PID: l.pid}
+	if !wait {
+		var cancel func()
+		ctx, cancel, claim.Wait = s.trying(request)
+		defer cancel()
+	}
+	err := n.confirmOtherLocks(ctx, l.pid, claim)
+	if err == nil {
+		err = n.lock(ctx, l, claim, wait)
+	}
+	if errors.Is(err, ErrCutOff) {
+		err = unix.ENOLCK
+	}
+	return statusOf(err)
+}
+
+// trying returns the context of a lock that is only tried, and how long it waits for another node.
+func (m *Mount) trying(request *fuse.Context) (context.Context, func(), time.Duration) {
+	wait := max(min(m.o.NameWait, tryWait), time.Nanosecond)
+	ctx, cancel := patient(request, 4*tryWait) // by then an absent leader is known to be so
+	return ctx, cancel, wait
+}
+
+// confirmOtherLocks asks the cluster for the locks that a process was granted without a majority, before it locks n too.
+// Two locks may guard the same data, and a program must not write under one while another machine has the other.
+func (n *node) confirmOtherLocks(ctx context.Context, pid uint32, claim Claim) error {
+	for _, w := range n.m.lockers.of(pid) {
+		if hold, _ := w.held(); hold.Sure() || w.n == n {
+			continue
 		}
-		blocker, changed := h.n.tryLock(l, w)
+		use, err := w.n.beginLock(ctx, true, claim)
+		if errors.Is(err, ErrHeld) { // the holder may be waiting for n
+			w.lose()
+			return unix.EIO
+		}
+		if err != nil {
+			return err
+		}
+		use.end(restTime)
+	}
+	return nil
+}
+
+func (n *node) lock(ctx context.Context, l rangeLock, claim Claim, wait bool) error {
+	var patience <-chan time.Time
+	for {
+		w, err := n.beginLock(ctx, l.exclusive, claim)
+		if err != nil {
+			return err
+		}
+		blocker, changed := n.tryLock(l, w)
 		switch {
 		case blocker == nil:
-			h.follow()
-			return 0
-		case !wait:
-			return syscall.EAGAIN
-		case !h.n.m.waits(l.owner, blocker.owner):
-			return syscall.EDEADLK
+			return nil
+		case !wait && !l.owner.whole:
+			return unix.EAGAIN
+		case !wait && patience == nil:
+			patience = time.After(releaseWait)
+		}
+		if !n.m.waits(l.owner, blocker.owner) {
+			return unix.EDEADLK
 		}
 		select {
 		case <-changed:
-			h.n.m.waitsNoMore(l.owner)
+		case <-patience:
+			err = unix.EAGAIN
 		case <-ctx.Done():
-			h.n.m.waitsNoMore(l.owner)
-			return syscall.EINTR
+			err = unix.EINTR
+		}
+		if n.m.waitsNoMore(l.owner); err != nil {
+			return err
 		}
 	}
 }
 
-// holdForLock asks for the cluster's lock of a file that a program locks. The kernel is to forget what it has of the file: another machine may have
-// changed it.
-func (n *node) holdForLock(ctx context.Context, pid uint32) (Hold, syscall.Errno) {
-	if n.m.o.ReadOnly || n.orphan() {
-		return unshared{}, 0
-	}
-	hold, err := n.m.o.Folder.Hold(ctx, Claim{Paths: []string{n.path()}, Sure: true, PID: pid})
+// beginLock is begin for a program that locks the file. Under a new hold the kernel forgets what it has cached: another
+// machine may have changed the file, and others with it. That comes after begin, because the kernel first writes back
+// what was stored in maps.
+func (n *node) beginLock(ctx context.Context, sure bool, c Claim) (*writing, error) {
+	w, err := n.begin(ctx, sure, func() (Hold, string, error) {
+		if p, err := n.path(); n.m.o.ReadOnly || err == nil && ours(p) {
+			return unshared{}, p, nil
+		}
+		return n.hold(ctx, c)
+	})
 	if err != nil {
-		return nil, lockErrno(err)
+		return nil, err
 	}
-	_ = n.NotifyContent(0, 0)
-	n.m.Settle(ctx) // what belongs to the file has changed with it
-	return hold, 0
+	n.locks.showing.Lock()
+	defer n.locks.showing.Unlock()
+	w.mu.Lock()
+	shown := w.shown
+	w.shown = true
+	w.mu.Unlock()
+	if !shown {
+		n.invalidate(true)
+		n.m.Settle(ctx)
+	}
+	return w, nil
 }
 
-// unshared is the right to change what no other machine knows of.
-type unshared struct{}
+// writeBackMaps has the kernel write what programs have stored in maps of a file that they had locked. It comes before
+// the cluster's lock ends, so that the next holder sees it.
+func (w *writing) writeBackMaps() {
+	w.mu.Lock()
+	locked := w.shown
+	w.mu.Unlock()
+	w.n.mu.Lock()
+	mappable := w.n.writers > 0
+	w.n.mu.Unlock()
+	if locked && mappable {
+		w.n.invalidate(true)
+	}
+}
 
-func (unshared) Valid() bool { return true }
-func (unshared) Sure() bool  { return true }
-func (unshared) Release()    {}
-
-// tryLock takes a lock if nobody is in the way. w is the use of the file that was begun for it. Otherwise changed is closed when that may have changed.
+// tryLock takes a lock if no other is in the way. w is the use of the file that was begun for it. Otherwise changed is
+// closed when that may have changed.
 func (n *node) tryLock(l rangeLock, w *writing) (blocker *rangeLock, changed <-chan struct{}) {
 	k := &n.locks
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.claim.CompareAndSwap(nil, w) {
+		w = nil
+	} else {
+		defer w.end(restTime)
+	}
 	if b := k.held.blocker(l); b != nil {
-		defer n.end(w, restTime)
+		blocker = new(*b)
+		if l.owner.whole && slices.ContainsFunc(k.held, func(o rangeLock) bool { return o.owner == l.owner }) {
+			n.setLocks(k.held.without(l)) // flock gives up the old lock first
+		}
 		if k.changed == nil {
 			k.changed = make(chan struct{})
 		}
-		found := *b
-		return &found, k.changed
+		return blocker, k.changed
 	}
-	k.held = k.held.with(l)
-	if k.claim == nil {
-		k.claim = w
-	} else {
-		n.end(w, restTime)
-	}
+	n.setLocks(k.held.with(l))
 	return nil, nil
+}
+
+// setLocks changes what is held, and wakes the waiters. The caller holds the mutex of the locks.
+func (n *node) setLocks(held rangeLocks) {
+	k := &n.locks
+	k.held = held
+	if k.changed != nil {
+		close(k.changed)
+		k.changed = nil
+	}
+	if w := k.claim.Load(); w != nil {
+		n.m.lockers.set(w, held.processes())
+	}
 }
 
 // unlock takes locks away by f. With the last one the cluster's lock of the file ends.
 func (n *node) unlock(f func(rangeLocks) rangeLocks) {
 	k := &n.locks
 	k.mu.Lock()
-	k.held = f(k.held)
+	n.setLocks(f(k.held))
 	var claim *writing
 	if len(k.held) == 0 {
-		claim, k.claim = k.claim, nil
-	}
-	if k.changed != nil {
-		close(k.changed)
-		k.changed = nil
+		claim = k.claim.Swap(nil)
 	}
 	k.mu.Unlock()
-	if claim != nil {
-		rest := lockRest
-		if time.Since(claim.since) > lockTurn {
-			rest = 0
-		}
-		n.end(claim, rest)
+	if claim == nil {
+		return
 	}
+	rest := lockRest
+	if hold, _ := claim.held(); time.Since(claim.since) > lockTurn || !hold.Sure() {
+		rest = 0
+		claim.writeBackMaps()
+	}
+	claim.end(rest)
 }
 
-// unlockOwner ends the locks that a process had by fcntl: it has closed a descriptor of the file, whichever.
-func (n *node) unlockOwner(id uint64) {
-	n.unlockAll(func(l rangeLock) bool { return l.owner == owner{id: id} })
-}
-
-// unlockHandle ends the locks that were made through an open file, which is closed for good.
-func (n *node) unlockHandle(h *handle) {
-	n.unlockAll(func(l rangeLock) bool { return l.by == h.number })
+func (n *node) hasLock(f func(rangeLock) bool) bool {
+	n.locks.mu.Lock()
+	defer n.locks.mu.Unlock()
+	return slices.ContainsFunc(n.locks.held, f)
 }
 
 func (n *node) unlockAll(f func(rangeLock) bool) {
-	n.locks.mu.Lock()
-	any := false
-	for _, l := range n.locks.held {
-		any = any || f(l)
-	}
-	n.locks.mu.Unlock()
-	if any {
+	if n.hasLock(f) {
 		n.unlock(func(r rangeLocks) rangeLocks { return r.drop(f) })
 	}
 }
 
-func (h *handle) Getlk(_ context.Context, id uint64, lk *fuse.FileLock, flags uint32, out *fuse.FileLock) syscall.Errno {
-	k := &h.n.locks
+// GetLk implements fuse.RawFileSystem.
+func (s *server) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
+	k := &s.node(in.NodeId).locks
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	*out = fuse.FileLock{Typ: unix.F_UNLCK}
-	if b := k.held.blocker(h.asked(id, lk, flags)); b != nil {
-		*out = fuse.FileLock{Start: b.start, End: b.end, Typ: unix.F_RDLCK, Pid: b.pid}
+	out.Lk = fuse.FileLock{Typ: unix.F_UNLCK}
+	if b := k.held.blocker(s.asked(in)); b != nil {
+		out.Lk = fuse.FileLock{Start: b.start, End: b.end, Typ: unix.F_RDLCK, Pid: b.pid}
 		if b.exclusive {
-			out.Typ = unix.F_WRLCK
+			out.Lk.Typ = unix.F_WRLCK
 		}
 	}
-	return 0
+	return fuse.OK
 }
 
 // Locks implements View.
 func (m *Mount) Locks() (out []Locked) {
-	m.mu.Lock()
-	open := slices.Collect(maps.Values(m.open))
-	m.mu.Unlock()
-	for _, n := range open {
-		n.locks.mu.Lock()
-		held := slices.Clone(n.locks.held)
-		n.locks.mu.Unlock()
+	for _, w := range m.lockers.all() {
+		_, path := w.held()
+		w.n.locks.mu.Lock()
+		held := slices.Clone(w.n.locks.held)
+		w.n.locks.mu.Unlock()
 		for _, l := range held {
-			out = append(out, Locked{Path: n.path(), Program: program(strconv.Itoa(int(l.pid))), Exclusive: l.exclusive, Since: l.since})
+			if path != "" && !w.n.lost.Load() {
+				out = append(out, Locked{Path: path, Program: program(strconv.Itoa(int(l.pid))), Exclusive: l.exclusive, Since: l.since})
+			}
 		}
 	}
 	return out

@@ -4,15 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
@@ -22,20 +24,37 @@ import (
 // A Mount is a folder that is mounted.
 type Mount struct {
 	o      Options
+	owner  fuse.Owner // of this process
 	root   *beneath.Root
-	store  store
+	prefix string // the kernel's path of the store, with a slash behind it
 	server *fuse.Server
 	closed chan struct{} // when nobody is served any more
 
-	owners sync.Map // by the channel that cancels a FLUSH, whose locks end with it
+	closing sync.RWMutex // guards root against the folder's calls, which may come after the end
 
-	handles atomic.Uint64 // opened ever
-	ears    *ears
+	nodes      table
+	handles    handles
+	listings   listings
+	stale      staleNames
+	lockers    lockers
+	following  atomic.Bool // followRenames is about to run
+	ears       *ears
+	pinned     atomic.Int64 // directories that have a descriptor
+	mostPinned int64
 
 	mu      sync.Mutex
-	open    map[uint64]*node // by the inode in the store, the files that programs have open
-	away    map[uint64]bool  // numbers of files that were open and went on with another inode
-	waiting waits            // of locks
+	waiting waits // of locks
+}
+
+// A server answers the kernel's requests. It refuses those that it does not know.
+type server struct {
+	fuse.RawFileSystem
+	*Mount
+}
+
+// request returns the context of a request.
+func request(cancel <-chan struct{}, in *fuse.InHeader) *fuse.Context {
+	return &fuse.Context{Caller: in.Caller, Cancel: cancel}
 }
 
 // New mounts a folder. A mountpoint that a dead daemon has left is cleared first.
@@ -43,32 +62,16 @@ func New(o Options) (_ *Mount, err error) {
 	if err := prepare(o.Dir); err != nil {
 		return nil, err
 	}
-	m := &Mount{o: o, closed: make(chan struct{}), open: make(map[uint64]*node), away: make(map[uint64]bool), waiting: make(waits), ears: listen(o.Store)}
-	if m.root, err = beneath.Open(o.Store); err != nil {
+	m := &Mount{
+		o: o, owner: fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}, closed: make(chan struct{}),
+		mostPinned: mostPinned(), waiting: make(waits),
+	}
+	if err := m.openStore(); err != nil {
 		return nil, err
 	}
-	m.store = store{m.root.User(), m.root, o.Far}
-	zero, long := time.Duration(0), keepTime
-	options := &fs.Options{
-		EntryTimeout: &zero, AttrTimeout: &zero, NegativeTimeout: &long, RootStableAttr: &fs.StableAttr{Ino: 1}, // see ears
-		MountOptions: fuse.MountOptions{
-			FsName: "resonate", Name: "resonate", AllowOther: o.AllowOther, Options: []string{"default_permissions"}, EnableLocks: true,
-			MaxWrite: maxRequest, DirectMount: os.Geteuid() == 0,
-			ExtraCapabilities: fuse.CAP_ATOMIC_O_TRUNC | fuse.CAP_HANDLE_KILLPRIV_V2, // see losePrivileges
-		},
-	}
-	if o.ReadOnly {
-		options.Options = append(options.Options, "ro")
-		options.DirectMountFlags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_RDONLY
-	}
-	root := newNode(m)
-	raw := fs.NewNodeFS(root, options)
-	if m.ears.file != nil && o.Far == nil { // else names come and go unheard
-		raw = &listings{RawFileSystem: raw}
-	}
-	if m.server, err = fuse.NewServer(&closings{RawFileSystem: raw, m: m}, o.Dir, &options.MountOptions); err != nil {
-		m.ears.close()
-		m.root.Close()
+	m.ears = listen(o.Store)
+	if m.server, err = fuse.NewServer(&server{fuse.NewDefaultRawFileSystem(), m}, o.Dir, mountOptions(o)); err != nil {
+		m.closeStore()
 		return nil, cannotMount(o.Dir, err)
 	}
 	roomForReaders()
@@ -77,8 +80,7 @@ func New(o Options) (_ *Mount, err error) {
 	go func() {
 		defer close(m.closed)
 		m.server.Serve()
-		m.ears.close()
-		m.root.Close() // not before: somebody may still be served when Close returns
+		m.closeStore() // not before: somebody may still be served when Close returns
 	}()
 	if err := m.server.WaitMount(); err != nil {
 		return nil, cannotMount(o.Dir, errors.Join(err, m.Close()))
@@ -88,6 +90,60 @@ func New(o Options) (_ *Mount, err error) {
 		_ = os.WriteFile(fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", unix.Major(st.Dev), unix.Minor(st.Dev)), []byte("1024"), 0)
 	}
 	return m, nil
+}
+
+func mountOptions(o Options) *fuse.MountOptions {
+	options := &fuse.MountOptions{
+		FsName: "resonate", Name: "resonate", AllowOther: o.AllowOther, Options: []string{"default_permissions"},
+		EnableLocks: true, EnableAcl: true, MaxWrite: maxRequest, DirectMount: os.Geteuid() == 0,
+		ExtraCapabilities: fuse.CAP_ATOMIC_O_TRUNC | fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DONT_MASK, // see owner_linux.go
+	}
+	if o.ReadOnly {
+		options.Options = append(options.Options, "ro")
+		options.DirectMountFlags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_RDONLY
+	}
+	return options
+}
+
+// openStore opens the folder, and makes it the root node.
+func (m *Mount) openStore() (err error) {
+	if m.root, err = beneath.Open(m.o.Store); err != nil {
+		return err
+	}
+	ref, err := m.root.Ref(".")
+	if err != nil {
+		return errors.Join(fmt.Errorf("open %s through /proc/self/fd, which the mount needs: %w", m.o.Store, err), m.root.Close())
+	}
+	var st unix.Statx_t
+	if m.prefix, err = ref.Path(); err == nil {
+		err = ref.Stat(&st)
+	}
+	if err != nil {
+		ref.Close()
+		return errors.Join(fmt.Errorf("look at %s: %w", m.o.Store, err), m.root.Close())
+	}
+	m.prefix = strings.TrimSuffix(m.prefix, "/") + "/"
+	m.nodes.begin(m, identityOf(&st)).file = newFile(ref, false)
+	return nil
+}
+
+// closeStore closes all that is open in the store. The kernel does not release its handles when the mount ends.
+func (m *Mount) closeStore() {
+	m.ears.close()
+	for _, h := range m.handles.all() {
+		h.release()
+	}
+	m.nodes.mu.RLock()
+	nodes := slices.Collect(maps.Values(m.nodes.byID))
+	m.nodes.mu.RUnlock()
+	for _, n := range nodes {
+		if n.isDir() {
+			n.unpin()
+		}
+	}
+	m.closing.Lock()
+	defer m.closing.Unlock()
+	m.root.Close()
 }
 
 // roomForReaders lets Go run more goroutines at once. go-fuse has one reader more than there are processors, up to 17.
@@ -102,7 +158,7 @@ var roomForReaders = sync.OnceFunc(func() {
 func prepare(dir string) error {
 	entries, err := os.ReadDir(dir)
 	switch {
-	case errors.Is(err, unix.ENOTCONN):
+	case unix.Statfs(dir, new(unix.Statfs_t)) == unix.ENOTCONN: // the kernel answers a listing from its cache
 		if err := unmountDead(dir); err != nil {
 			return fmt.Errorf("%s is the mount of a daemon that has died, and cannot be cleared: %w\nClear it by: fusermount3 -uz %s", dir, err, dir)
 		}
@@ -215,60 +271,4 @@ func program(pid string) string {
 		return "process " + pid
 	}
 	return string(name[:len(name)-1]) + " (" + pid + ")"
-}
-
-// idOf returns the number by which the mount knows an inode of the store.
-func (m *Mount) idOf(inode uint64) uint64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if n := m.open[inode]; n != nil {
-		return n.StableAttr().Ino
-	}
-	if m.away[inode] {
-		return inode ^ 1<<62
-	}
-	return inode
-}
-
-// isOpen tells whether a program has an inode of the store open.
-func (m *Mount) isOpen(inode uint64) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.open[inode] != nil
-}
-
-// opens notes that a file is open. The caller holds its mutex, as of those below.
-func (m *Mount) opens(n *node) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.open[n.inode] = n
-}
-
-// closes notes that it is not any more.
-func (m *Mount) closes(n *node) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.open[n.inode] == n {
-		delete(m.open, n.inode)
-	}
-}
-
-// follow has an open file go on with another inode of the store, under its number: programs take a file of another
-// number for another file.
-func (m *Mount) follow(n *node, inode uint64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.open[n.inode] == n {
-		delete(m.open, n.inode)
-	}
-	n.inode = inode
-	m.open[inode] = n
-	m.away[n.StableAttr().Ino] = true
-}
-
-// forget drops what follow has noted of a number.
-func (m *Mount) forget(id uint64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.away, id)
 }

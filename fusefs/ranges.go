@@ -17,6 +17,7 @@ type rangeLock struct {
 	start, end uint64
 	exclusive  bool
 	pid        uint32
+	opener     uint32 // of a flock: the process that has opened the file; 0: not known
 	by         uint64 // the number of the open file that it was made through
 	since      time.Time
 }
@@ -68,6 +69,18 @@ func (r rangeLocks) with(l rangeLock) rangeLocks { return append(r.without(l), l
 
 // drop takes all locks away for which f holds.
 func (r rangeLocks) drop(f func(rangeLock) bool) rangeLocks { return slices.DeleteFunc(r, f) }
+
+// processes returns those that hold the locks.
+func (r rangeLocks) processes() (list []uint32) {
+	for _, l := range r {
+		for _, pid := range [...]uint32{l.pid, l.opener} {
+			if !slices.Contains(list, pid) {
+				list = append(list, pid)
+			}
+		}
+	}
+	return list
+}
 
 // waits says who waits for whom.
 type waits map[owner]owner

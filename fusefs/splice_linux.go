@@ -1,9 +1,6 @@
 package fusefs
 
-import (
-	"github.com/hanwen/go-fuse/v2/fuse"
-	"golang.org/x/sys/unix"
-)
+import "github.com/hanwen/go-fuse/v2/fuse"
 
 const (
 	// maxRequest is how many bytes the kernel reads or writes with one request. With its header, an answer has to fit
@@ -13,30 +10,22 @@ const (
 	minSplice = 128 << 10
 )
 
-// A spliced answer goes from the store's file to the kernel through a pipe, which spares a copy. It has a descriptor of
-// its own, because the handle may follow a peer's version before the answer is sent.
+// A spliced answer goes from the store's file to the kernel through a pipe, which spares a copy. It uses the file until it
+// is sent: the node may go on with a peer's version before.
 type spliced struct {
 	fuse.ReadResult
-	fd     int
+	f      *file
 	offset int64
 }
 
-// splice returns such an answer; nil if the bytes are to be copied.
-func splice(fd int, offset int64, size int) fuse.ReadResult {
-	if size < minSplice {
-		return nil
-	}
-	own, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
-	if err != nil {
-		return nil
-	}
-	return &spliced{fuse.ReadResultFd(uintptr(own), offset, size), own, offset}
+func splice(f *file, offset int64, size int) fuse.ReadResult {
+	return &spliced{fuse.ReadResultFd(uintptr(f.ref), offset, size), f, offset}
 }
 
 // Seekable tells go-fuse where the bytes are.
 func (s *spliced) Seekable() (fd uintptr, offset int64, size int) {
-	return uintptr(s.fd), s.offset, s.Size()
+	return uintptr(s.f.ref), s.offset, s.Size()
 }
 
 // Done implements fuse.ReadResult.
-func (s *spliced) Done() { unix.Close(s.fd) }
+func (s *spliced) Done() { s.f.release() }

@@ -3,167 +3,235 @@ package fusefs
 import (
 	"context"
 	"math"
-	"os"
-	"strconv"
+	"slices"
 	"sync"
-	"syscall"
 	"time"
 
-	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 )
 
-// restTime is how long a file stays locked after it was last written to. Asking for the lock again costs little, and two nodes that write two files in
-// turns do not wait for each other.
-const restTime = 100 * time.Millisecond
-
-// Who locks and unlocks a file again and again has the cluster's lock meanwhile, but not for longer than a turn if another node may want it.
 const (
-	lockRest = time.Millisecond
-	lockTurn = 20 * time.Millisecond // some transactions of a database: each hand-over costs half of one
+	// restTime is how long a file stays locked after a write. Asking for the lock again costs little, and two nodes that
+	// write two files in turns do not wait for each other.
+	restTime = 100 * time.Millisecond
+	// hastyWait is how long a write with O_NONBLOCK waits: what it takes a node to give back a lock that it does not use.
+	hastyWait = 200 * time.Millisecond
+	// absentWait is how long a change waits at least if no node is known to use its lock. The folder goes on without an
+	// absent node well before that.
+	absentWait = 10 * time.Second
 )
-
-// hastyWait is what it takes a node to give back what it does not use.
-const hastyWait = 200 * time.Millisecond
 
 // A writing is the right to change a file, for all who write to it here and for the programs that have locked it.
 type writing struct {
-	hold  Hold
+	n     *node
 	since time.Time
-	users int // changes that are under way, and locks of programs
+	users int // changes that are under way, and locks of programs; guarded by the mutex of n
 	rest  *time.Timer
 
-	mu   sync.Mutex // held to open and close the store's file for writing
-	fd   int        // -1: it is not open
-	busy int        // changes that use it
+	mu    sync.Mutex
+	hold  Hold
+	path  string // that hold is about; "": the file has no name
+	shown bool   // a program has locked the file under hold, and the kernel has no older pages
+	fenced
 }
 
-// hold asks the folder for the right to change something, and waits for it until ctx ends.
-func (m *Mount) hold(ctx context.Context, c Claim) (Hold, syscall.Errno) {
+func newWriting(n *node, hold Hold, path string) *writing {
+	w := &writing{n: n, hold: hold, path: path, since: time.Now()}
+	w.rest = time.AfterFunc(time.Hour, func() {
+		w.writeBackMaps()
+		w.endIfIdle()
+	})
+	w.rest.Stop()
+	return w
+}
+
+func (w *writing) held() (Hold, string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.hold, w.path
+}
+
+// unshared is the right to change what no other machine knows of.
+type unshared struct{}
+
+func (unshared) Valid() bool { return true }
+func (unshared) Sure() bool  { return true }
+func (unshared) Release()    {}
+
+// hold asks the folder for the right to change the paths that find returns, and returns these. The newest version that
+// comes with the lock may be a rename, so it asks until they are the same afterwards.
+func (m *Mount) hold(ctx context.Context, c Claim, find func() ([]string, error)) (Hold, []string, error) {
 	if m.o.ReadOnly {
-		return nil, syscall.EROFS
+		return nil, nil, unix.EROFS
 	}
-	if caller, ok := fuse.FromContext(ctx); ok {
+	if caller, ok := fuse.FromContext(ctx); ok && c.PID == 0 {
 		c.PID = caller.Pid
 	}
-	hold, err := m.o.Folder.Hold(ctx, c)
-	if err != nil {
-		return nil, errnoOf(err)
+	paths, err := find()
+	for err == nil {
+		if slices.ContainsFunc(paths, ours) {
+			return nil, nil, unix.EPERM
+		}
+		if c.Paths = paths; paths[0] == "." { // the attributes of the folder itself are not synced
+			return unshared{}, paths, nil
+		}
+		var hold Hold
+		if hold, err = m.o.Folder.Hold(ctx, c); err != nil {
+			break
+		}
+		if paths, err = find(); err == nil && slices.Equal(paths, c.Paths) {
+			return hold, paths, nil
+		}
+		hold.Release()
 	}
-	return hold, 0
+	return nil, nil, err
 }
 
-// begin has the file be changed, or locked, by one more user; who locks it wants to be sure that nobody else does. Who comes while another waits for the lock waits with him.
-func (n *node) begin(ctx context.Context, sure bool, acquire func() (Hold, syscall.Errno)) (*writing, syscall.Errno) {
+// hold asks for the right to change a node. A file without a name needs none.
+func (n *node) hold(ctx context.Context, c Claim) (Hold, string, error) {
+	var st unix.Statx_t
+	c.Linked = !n.isDir() && n.stat(&st) == nil && st.Nlink > 1
+	hold, paths, err := n.m.hold(ctx, c, func() ([]string, error) {
+		p, err := n.path()
+		return []string{p}, err
+	})
+	switch err {
+	case nil:
+		return hold, paths[0], nil
+	case errNameless:
+		return unshared{}, "", nil
+	}
+	return nil, "", err
+}
+
+// waiting returns the context and the claim of a change that waits for some time for a lock that another node uses.
+func waiting(request context.Context, wait time.Duration) (context.Context, context.CancelFunc, Claim) {
+	ctx, cancel := patient(request, max(wait, absentWait))
+	return ctx, cancel, Claim{Wait: max(wait, time.Nanosecond)}
+}
+
+// waitingToWrite is waiting for a write through a file that was opened with some flags.
+func (m *Mount) waitingToWrite(request context.Context, flags uint32) (context.Context, context.CancelFunc, Claim) {
+	if flags&unix.O_NONBLOCK == 0 {
+		return waiting(request, m.o.WriteWait)
+	}
+	ctx, cancel := patient(request, min(m.o.WriteWait, hastyWait))
+	return ctx, cancel, Claim{}
+}
+
+// begin adds a user who changes or locks the file. With sure, no other node may be doing so. Users who come while the
+// lock is asked for wait for the same answer.
+func (n *node) begin(ctx context.Context, sure bool, acquire func() (Hold, string, error)) (*writing, error) {
 	if err := n.asking.lock(ctx); err != nil {
-		return nil, errnoOf(err)
+		return nil, err
+	}
+	defer n.asking.unlock()
+	if n.isLost() {
+		return nil, unix.EIO
+	}
+	n.mu.Lock()
+	w := n.writes
+	if w != nil {
+		w.users++
+		w.rest.Stop()
+	}
+	n.mu.Unlock()
+	if w != nil {
+		if hold, _ := w.held(); hold.Valid() && (!sure || hold.Sure()) {
+			return w, nil
+		}
+	}
+	hold, path, err := acquire()
+	switch {
+	case err == nil && w == nil:
+		w = newWriting(n, hold, path)
+		w.users = 1
+		n.mu.Lock()
+		n.writes = w
+		n.mu.Unlock()
+	case err == nil:
+		w.replace(hold, path, false)
+	}
+	if err == nil && n.lost.Load() { // the newest version has come under a lock that was granted here alone
+		err = unix.EIO
+	}
+	if err != nil && w != nil {
+		w.end(0)
+	}
+	return w, err
+}
+
+// replace goes on under another hold. With renamed, that is about the same version.
+func (w *writing) replace(hold Hold, path string, renamed bool) {
+	w.mu.Lock()
+	old := w.hold
+	w.hold, w.path, w.shown = hold, path, w.shown && renamed
+	w.mu.Unlock()
+	old.Release()
+}
+
+// writeUnder has a file that was just created be written under the hold that it was created under.
+func (n *node) writeUnder(hold Hold, path string) {
+	if !n.asking.try() {
+		hold.Release()
+		return
 	}
 	defer n.asking.unlock()
 	n.mu.Lock()
-	w := n.writes
-	if w != nil && w.hold.Valid() && (!sure || w.hold.Sure()) {
-		w.users++
-		w.rest.Stop()
-		n.mu.Unlock()
-		return w, 0
-	}
-	n.mu.Unlock()
-	if w != nil && w.users > 0 {
-		return nil, syscall.EIO // it was lost while held
-	}
-	hold, errno := acquire()
-	if errno != 0 {
-		return nil, errno
-	}
-	w = &writing{hold: hold, since: time.Now(), users: 1, fd: -1}
-	w.rest = time.AfterFunc(time.Hour, func() { n.endWriting(w) })
-	w.rest.Stop()
-	n.mu.Lock()
-	old := n.writes
-	n.writes = w
-	n.mu.Unlock()
-	old.close()
-	return w, 0
-}
-
-// writeNew has a file that was just made be written under the hold that it was made under, and by the descriptor: until it is closed, nobody takes it for
-// complete.
-func (n *node) writeNew(hold Hold, fd int) {
-	w := &writing{hold: hold, since: time.Now(), fd: fd}
-	n.mu.Lock()
+	defer n.mu.Unlock()
 	if n.writes != nil {
-		n.mu.Unlock()
-		w.close()
+		hold.Release()
 		return
 	}
-	n.writes = w
-	w.rest = time.AfterFunc(restTime, func() { n.endWriting(w) })
-	n.mu.Unlock()
+	n.writes = newWriting(n, hold, path)
+	n.writes.rest.Reset(restTime)
 }
 
-// end tells that a user of the file has done. Others may have the lock after a rest.
-func (n *node) end(w *writing, rest time.Duration) {
-	n.mu.Lock()
+// end removes a user. Other nodes may have the lock when the last one has been gone for a rest.
+func (w *writing) end(rest time.Duration) {
+	w.n.mu.Lock()
 	w.users--
 	idle := w.users == 0
 	if idle && rest > 0 {
 		w.rest.Reset(rest)
 	}
-	n.mu.Unlock()
+	w.n.mu.Unlock()
 	if idle && rest == 0 {
-		n.endWriting(w)
+		w.endIfIdle()
 	}
 }
 
-// endRest has others have the file now, unless somebody changes it: nobody here has it open any more, or it is gone.
+// endRest lets other nodes have the file now, unless it is being changed or is locked.
 func (n *node) endRest() {
 	n.mu.Lock()
 	w := n.writes
 	n.mu.Unlock()
 	if w != nil {
-		n.endWriting(w)
+		w.endIfIdle()
 	}
 }
 
-// endWriting gives the right to change the file back, unless somebody has come.
-func (n *node) endWriting(w *writing) {
+func (w *writing) endIfIdle() {
+	n := w.n
 	n.mu.Lock()
 	if w.users > 0 || n.writes != w {
 		n.mu.Unlock()
 		return
 	}
 	n.writes = nil
+	w.rest.Stop()
 	n.mu.Unlock()
-	w.close()
+	n.closeWriter()
+	hold, _ := w.held()
+	hold.Release()
 }
 
-func (w *writing) close() {
-	if w == nil {
-		return
-	}
-	w.closeFile()
-	w.hold.Release()
-}
-
-// closeFile closes the store's file, which is sent to the peers then, unless it is being changed. It tells whether it did.
-func (w *writing) closeFile() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.fd < 0 || w.busy > 0 {
-		return false
-	}
-	unix.Close(w.fd)
-	w.fd = -1
-	return true
-}
-
-// closeWriter is closeFile for the node.
+// closeWriter closes the store's file for writing, so that it is sent to the peers. It reports whether it did.
 func (n *node) closeWriter() bool {
 	n.mu.Lock()
-	w := n.writes
-	n.mu.Unlock()
-	return w != nil && w.closeFile()
+	defer n.mu.Unlock()
+	return n.file != nil && n.file.closeWriter(n.writers > 0)
 }
 
 // A span is a part of a file, from start on, up to end.
@@ -171,135 +239,127 @@ type span struct{ start, end int64 }
 
 const toEnd = math.MaxInt64
 
-// An edit does something to what an open file holds, and returns to which part, also if it fails.
+// An edit does something to the content of an open file, and returns to which part, also if it fails.
 type edit func(fd int) (span, error)
 
 func truncate(size int64) edit {
 	return func(fd int) (span, error) { return span{size, toEnd}, unix.Ftruncate(fd, size) }
 }
 
-// write changes a file's content by f, under its lock. open is what it is open by; nil: nothing.
-func (n *node) write(ctx context.Context, open fs.FileHandle, f edit) syscall.Errno {
-	h, _ := open.(*handle)
-	if n.orphan() {
-		return h.writeOpen(f)
-	}
-	if h != nil && h.isLost() {
-		return syscall.EIO
-	}
-	wait := n.m.o.WriteWait
-	if h != nil && h.hasty {
-		wait = min(wait, hastyWait)
-	}
-	ctx, cancel := patient(ctx, wait)
+// write changes the content of a file under its lock. flags are those that it is open with.
+func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
+	ctx, cancel, claim := n.m.waitingToWrite(request, flags)
 	defer cancel()
-	w, errno := n.begin(ctx, false, func() (Hold, syscall.Errno) { return n.m.hold(ctx, Claim{Paths: []string{n.path()}}) })
-	if errno != 0 {
-		if errno == syscall.EIO && h != nil {
-			h.lose()
-		}
-		return errno
-	}
-	defer n.end(w, restTime)
-	fd, errno := w.open(n)
-	if errno != 0 {
-		return errno
-	}
-	defer w.done()
-	changed, err := f(fd)
-	if err == nil {
-		err = losePrivileges(ctx, fd)
-	}
-	n.m.o.Folder.Written(fd, changed.start, changed.end)
-	return errnoOf(err)
-}
-
-// losePrivileges takes the bits from a file that give who executes it another's rights: a user has changed it. The kernel sees to that only where this
-// process is no more than a user, too.
-func losePrivileges(ctx context.Context, fd int) error {
-	caller, ok := fuse.FromContext(ctx)
-	if !ok || caller.Uid == 0 || os.Geteuid() != 0 {
-		return nil
-	}
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
+	w, err := n.begin(ctx, false, func() (Hold, string, error) { return n.hold(ctx, claim) })
+	if err != nil {
 		return err
 	}
-	lost := st.Mode & unix.S_ISUID
-	if st.Mode&unix.S_IXGRP != 0 {
-		lost |= st.Mode & unix.S_ISGID
+	defer w.end(restTime)
+	if _, path := w.held(); path != "" {
+		if err := n.addToSections(request.Pid, path); err != nil {
+			return err
+		}
 	}
-	if lost == 0 {
-		return nil
+	f, fd, err := n.beginWrite(ctx)
+	if err != nil {
+		return err
 	}
-	return unix.Fchmod(fd, st.Mode&0o7777&^lost)
+	defer f.release()
+	defer f.endWrite()
+	changed, err := do(fd)
+	if err == nil {
+		err = n.m.losePrivileges(request, fd)
+	}
+	n.m.o.Folder.Written(fd, changed.start, changed.end)
+	return err
 }
 
-// open returns the store's file, open for writing: what stands at the path now that the lock is had.
-func (w *writing) open(n *node) (int, syscall.Errno) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.fd < 0 {
-		if fd, err := n.m.store.Open(n.path(), unix.O_RDONLY, 0); err == nil {
-			n.m.o.Folder.Opens(fd)
-			unix.Close(fd)
+// beginWrite opens the file for writing. It holds the mutex meanwhile, so the folder either sees the writer, or has
+// finished putting a peer's version in place.
+func (n *node) beginWrite(ctx context.Context) (f *file, fd int, err error) {
+	err = n.downloaded(ctx, func() error {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		var st unix.Statx_t
+		if f = n.file; f != nil {
+			f.use()
+		} else if f, err = n.openFile(&st); err != nil {
+			return err
 		}
-		fd, err := n.m.store.Open(n.path(), unix.O_RDWR, 0)
-		if err == syscall.EACCES {
-			fd, err = n.m.store.Open(n.path(), unix.O_WRONLY, 0)
+		if err = errFar; f.coming == nil {
+			fd, err = f.beginWrite(n.m.o.Folder)
 		}
 		if err != nil {
-			return -1, errnoOf(err)
+			f.release()
 		}
-		w.fd = fd
+		return err
+	})
+	return f, fd, err
+}
+
+// Writev implements fuse.RawFileSystem.
+func (s *server) Writev(cancel <-chan struct{}, in *fuse.WriteIn, data [][]byte) (written uint32, _ fuse.Status) {
+	h, ctx := s.handles.get(in.Fh), request(cancel, &in.InHeader)
+	mapped := in.WriteFlags&fuse.WRITE_CACHE != 0 // the kernel writes pages back through any handle, as no process
+	flags := in.Flags
+	if mapped {
+		ctx.Pid, flags = h.opener, 0
 	}
-	w.busy++
-	return w.fd, 0
+	err := h.n.write(ctx, flags, func(fd int) (_ span, err error) {
+		off := int64(in.Offset)
+		if flags&unix.O_APPEND != 0 { // the kernel's offset is the size that it remembers
+			if off, err = unix.Seek(fd, 0, unix.SEEK_END); err != nil {
+				return span{}, err
+			}
+		}
+		if written, err = writeAt(fd, data, off); written > 0 {
+			err = nil
+		}
+		return span{off, off + int64(in.Size)}, err
+	})
+	return written, statusOf(err)
 }
 
-func (w *writing) done() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.busy--
-}
-
-// writeOpen is write for a file that has lost its names.
-func (h *handle) writeOpen(f edit) syscall.Errno {
-	if h == nil {
-		return syscall.ENOENT
+func writeAt(fd int, data [][]byte, off int64) (written uint32, err error) {
+	for _, part := range data {
+		for len(part) > 0 {
+			n, err := unix.Pwrite(fd, part, off+int64(written))
+			if err == nil {
+				written, part = written+uint32(n), part[n:]
+			} else if err != unix.EINTR {
+				return written, err
+			}
+		}
 	}
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	fd, err := unix.Open("/proc/self/fd/"+strconv.Itoa(h.fd), unix.O_RDWR|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return errnoOf(err)
-	}
-	defer unix.Close(fd)
-	changed, err := f(fd)
-	h.n.m.o.Folder.Written(fd, changed.start, changed.end) // it may have another name elsewhere
-	return errnoOf(err)
+	return written, nil
 }
 
-func (h *handle) isLost() bool {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return h.lost
-}
-
-func (h *handle) lose() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.lost = true
+// Fallocate implements fuse.RawFileSystem.
+func (s *server) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
+	return statusOf(s.node(in.NodeId).write(request(cancel, &in.InHeader), 0, func(fd int) (span, error) {
+		changed := span{int64(in.Offset), int64(in.Offset + in.Length)}
+		if in.Mode&^(unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_ZERO_RANGE) != 0 { // what follows may move
+			changed.end = toEnd
+		}
+		return changed, unix.Fallocate(fd, in.Mode, int64(in.Offset), int64(in.Length))
+	}))
 }
 
 // A turn is a mutex for which one can cease to wait.
 type turn chan struct{}
 
-func (t turn) lock(ctx context.Context) error {
+func (t turn) try() bool {
 	select {
 	case t <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (t turn) lock(ctx context.Context) error {
+	if t.try() { // a context that nobody waits for costs less
 		return nil
-	default: // a context that nobody waits for costs less
 	}
 	select {
 	case t <- struct{}{}:

@@ -35,7 +35,9 @@ func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, 
 		scopes = append(scopes, locking.Scope{Kind: kind, Path: p})
 	}
 	slices.SortFunc(scopes, locking.Scope.Compare)
-	h, err := f.n.replica.Hold(ctx, slices.Compact(scopes), c.Sure)
+	h, err := f.n.replica.HoldWith(ctx, slices.Compact(scopes), replica.HoldOptions{
+		Sure: c.Sure, Shared: c.Shared, Linked: c.Linked, Wait: c.Wait,
+	})
 	switch {
 	case errors.Is(err, replica.ErrHeld):
 		return nil, fusefs.ErrHeld
@@ -44,7 +46,7 @@ func (f *MountedFolder) Hold(ctx context.Context, c fusefs.Claim) (fusefs.Hold, 
 	case err != nil:
 		return nil, err
 	}
-	return mountHold{h}, nil
+	return mountHold{h, f}, nil
 }
 
 // Opens implements fusefs.Folder.
@@ -67,11 +69,27 @@ func (f *MountedFolder) Sync(ctx context.Context, path string) error {
 // Shown implements fusefs.Folder.
 func (f *MountedFolder) Shown(in fusefs.View) {
 	f.n.replica.ShowIn(in.Settle)
+	if editor, ok := in.(fusefs.Editor); ok {
+		f.n.replica.EditIn(editor)
+	}
 	if f.n.locks != nil {
 		f.n.locks.UseMount(in)
 	}
 }
 
-type mountHold struct{ *replica.Hold }
+// A mountHold is a fusefs.Section.
+type mountHold struct {
+	*replica.Hold
+	folder *MountedFolder
+}
+
+var _ fusefs.Section = mountHold{}
 
 func (h mountHold) Release() { h.End() }
+
+func (h mountHold) Sync(ctx context.Context, paths []string) error {
+	if f := h.folder; f.reach != replica.ReachLocal && f.n.replica.Withheld(ctx, paths[0]) {
+		return nil
+	}
+	return h.Hold.Sync(ctx, paths, h.folder.reach)
+}

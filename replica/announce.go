@@ -286,7 +286,7 @@ func (r *Replica) pumpPaths(p *peer) {
 func (o *announceRound) addPath(path string, along bool) *syncproto.Announcement {
 	r, p := o.r, o.p
 	e := r.tree.Get(path)
-	if told, ok := p.theirs[path]; e == nil || ok && told == e.Hash() || r.at(path).isPut(e) {
+	if told, ok := p.theirs[path]; e == nil || ok && told == e.Hash() || r.at(path).isPut(e) || r.fences.withholds(path) {
 		return nil
 	}
 	p.seq++

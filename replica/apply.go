@@ -72,6 +72,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	if dir, name := merkle.SplitPath(in.path); name == ignore.Name {
 		r.refreshRules(dir)
 	}
+	noteArrived(r, in.path, e)
 	if e.IsDir() {
 		r.endLeft(in.path)
 		r.noteVacated(in.path)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -46,6 +47,11 @@ type barrier struct {
 	about locking.Scope
 	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not ask on
 	hasty bool            // a change waits for it, so it does not wait for absent peers
+
+	fence  bool         // the connections to peers that do not answer are closed: see syncproto.Barrier
+	passOn bool         // and the peers are asked to do the same
+	lost   merkle.Token // of a lost section that asks
+	later  bool         // a peer has lost the same lock later
 }
 
 func (b *barrier) passed() bool { return b == nil || len(b.silent) == 0 }
@@ -53,6 +59,7 @@ func (b *barrier) passed() bool { return b == nil || len(b.silent) == 0 }
 // startBarrier asks every peer to announce all that it has, and what it is receiving in about. It returns nil if this
 // node already has the version that the last lock holder left.
 func (r *Replica) startBarrier(g *locking.Grant, about locking.Scope) *barrier {
+	r.dropLostHolds() // each new grant comes by here
 	missing := g.Unknown
 	for _, l := range g.Left {
 		v, err := merkle.DecodeVector([]byte(l.Version))
@@ -62,12 +69,13 @@ func (r *Replica) startBarrier(g *locking.Grant, about locking.Scope) *barrier {
 	if !missing {
 		return nil
 	}
-	return r.askOn(about, nil)
+	fence := g.Unknown && r.inMount.Load() != nil
+	return r.askOn(barrier{about: about, fence: fence, passOn: fence}, nil)
 }
 
 // askOn is askAll for the peers that are not in asked. They ask their own peers in turn: the last lock holder may be
 // connected to only one of them.
-func (r *Replica) askOn(about locking.Scope, asked []merkle.NodeID) *barrier {
+func (r *Replica) askOn(b barrier, asked []merkle.NodeID) *barrier {
 	asked = append(slices.Clone(asked), r.self)
 	var peers []*peer
 	for id, p := range r.peers {
@@ -81,7 +89,8 @@ func (r *Replica) askOn(about locking.Scope, asked []merkle.NodeID) *barrier {
 	if len(asked) > syncproto.MaxAsked {
 		asked = nil
 	}
-	return r.beginBarrier(barrier{about: about, asked: asked, hasty: true}, peers...)
+	b.asked, b.hasty = asked, true
+	return r.beginBarrier(b, peers...)
 }
 
 // askAll asks every peer to announce all that it has, and what it is receiving in about. It returns nil if there are no
@@ -93,7 +102,7 @@ func (r *Replica) askAll(about locking.Scope) *barrier {
 // beginBarrier starts the barrier b with the given peers.
 func (r *Replica) beginBarrier(b barrier, peers ...*peer) *barrier {
 	now := time.Now()
-	peers = slices.DeleteFunc(peers, func(p *peer) bool { return b.hasty && p.silence.absent(now) })
+	peers = slices.DeleteFunc(peers, func(p *peer) bool { return b.hasty && p.silence.absent(now) && b.giveUp(r, p, now) })
 	if len(peers) == 0 {
 		return nil
 	}
@@ -117,6 +126,17 @@ func (r *Replica) beginBarrier(b barrier, peers ...*peer) *barrier {
 	return &b
 }
 
+// errSilent ends the session with a peer that may have lost a lock.
+var errSilent = errors.New("it does not answer, and may have lost a lock")
+
+// giveUp notes that b does not wait for a peer any more. It returns true.
+func (b *barrier) giveUp(r *Replica, p *peer, now time.Time) bool {
+	if b.fence && p.silence.absent(now) && r.peers[p.id] == p {
+		p.cancel(errSilent)
+	}
+	return true
+}
+
 // askCompared sends b to each unasked peer whose tree has been compared with this node's. It must not ask earlier: a
 // peer does not announce by itself what it had before the session.
 func (r *Replica) askCompared(b *barrier) {
@@ -124,7 +144,9 @@ func (r *Replica) askCompared(b *barrier) {
 		if !asked && p.compared {
 			b.silent[p] = true
 			p.silence.asked(time.Now())
-			r.send(p, &syncproto.Barrier{ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked})
+			r.send(p, &syncproto.Barrier{
+				ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked, Fence: b.passOn, Lost: b.lost,
+			})
 		}
 	}
 }
@@ -139,7 +161,7 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	case m.Comes:
 		b.until = b.since.Add(contentTime)
 	default:
-		b.answered = append(b.answered, p.id)
+		b.answered, b.later = append(b.answered, p.id), b.later || m.Later
 		delete(b.silent, p)
 	}
 }
@@ -150,19 +172,31 @@ type passing struct {
 	to    *peer
 	asks  *syncproto.Barrier
 	on    *barrier // the barrier for the other peers; nil: it has passed
+	fence *barrier // the one that finds the absent peers
 	paths []string
 }
 
 // answerBarrier answers p's barrier: at once, or when the versions that other peers announced are in place here.
 func (r *Replica) answerBarrier(p *peer, m *syncproto.Barrier) {
 	r.tellPuts() // the peer counts on having heard of all
+	if r.fences.hasLostLater(m) {
+		r.send(p, &syncproto.Barrier{ID: m.ID, Passed: true, Later: true})
+		return
+	}
 	a := &passing{to: p, asks: m}
+	if m.Fence && len(r.passing) < maxBarriers {
+		others := slices.DeleteFunc(slices.Collect(maps.Values(r.peers)), func(o *peer) bool { return o == p })
+		a.fence = r.beginBarrier(barrier{hasty: true, fence: true}, others...)
+	}
 	if len(m.Asked) > 0 && len(r.passing) < maxBarriers {
 		about := locking.Scope{Kind: locking.OnePath, Path: m.Path}
 		if m.Below {
 			about.Kind = locking.Tree
 		}
-		a.on = r.askOn(about, m.Asked)
+		a.on = r.askOn(barrier{about: about, passOn: m.Fence}, m.Asked)
+	}
+	if a.on == nil {
+		a.on, a.fence = a.fence, nil
 	}
 	if a.on == nil {
 		a.paths = r.pathsToRelay(a)
@@ -214,7 +248,7 @@ func (r *Replica) comesNow(path string) bool {
 // passBarriers answers the peers' barriers that wait for nothing any more. It runs at the end of a turn.
 func (r *Replica) passBarriers() {
 	r.passing = slices.DeleteFunc(r.passing, func(a *passing) bool {
-		if !a.on.passed() {
+		if !a.on.passed() || !a.fence.passed() {
 			return r.peers[a.to.id] != a.to
 		}
 		if a.on != nil {
@@ -235,6 +269,7 @@ func (r *Replica) tendBarriers(now time.Time) {
 	for id, b := range r.barriers {
 		for p := range b.silent {
 			if r.peers[p.id] != p || !now.Before(b.until) || b.hasty && p.silence.absent(now) {
+				b.giveUp(r, p, now)
 				delete(b.silent, p)
 			} else if b.hasty {
 				p.watchSilence(r, now)

@@ -29,7 +29,7 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := reconcile.Facts{
 		Path: path, Held: p.held.fact(),
-		Undoable: r.mayBeUndone(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
+		Undoable: r.mayBeUndone(path), Fenced: r.fences.defers(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
 		Node: reconcile.Node{
 			Policy: r.o.Policy, Locks: r.granting, Paused: r.paused != nil,
 			Recovering: !r.scanned && (r.unclean || r.backups.judging()),
@@ -99,6 +99,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
 	p.Fits = in.own && mine != nil && r.asAgreed(r.diskAt(path), mine) && !r.leaves(path)
 	p.Forked = len(in.from) > 0 && r.backups.forked(mine, in.theirs)
+	p.Yields = r.fences.yielding[path] != nil
 	p.Resolved = r.backups.resolvedBefore(mine, in)
 	plan := f.Plan()
 	if plan == (reconcile.Plan{}) {
@@ -144,11 +145,11 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 	return !here && !r.holdsContent(path, e)
 }
 
-// needsOwnInode tells whether the agreed metadata are to be set again on a file that has other names, which keep
-// theirs.
+// needsOwnInode tells whether a version needs a new file although its content is here: a peer has replaced the file, or
+// the agreed metadata are to be set again on a file that has other names, which keep theirs.
 func (r *Replica) needsOwnInode(in *incoming) bool {
 	if !in.own {
-		return false
+		return replacesInMount(r, in)
 	}
 	info, err := r.root.Lstat(in.path)
 	return err == nil && info.Kind == beneath.File && info.Links > 1

@@ -251,6 +251,7 @@ func (r *Replica) endIncoming(in *incoming) {
 		a.to.acks = append(a.to.acks, a.seq)
 	}
 	r.drop(in)
+	r.fences.ended(in)
 	dir, _ := merkle.SplitPath(in.path)
 	r.notePassedBuild(in)
 	r.resume(in.path)

@@ -149,8 +149,12 @@ func (r *Replica) lockAwaited(path string) reconcile.Reason {
 	switch {
 	case r.mayBeUndone(path), h == nil && r.inCommand(path):
 		return reconcile.ForCommand
+	case r.fences.withholds(path):
+		return reconcile.ForFence
 	case r.isLent(path):
 		return reconcile.ForLock
+	case h != nil && slices.ContainsFunc(r.permits, func(p *permit) bool { return p.moves() && !p.ready() && p.covers(path) }):
+		return reconcile.ForLock // or the move would be sent in parts
 	case h != nil && h.ready():
 		return 0
 	case h != nil:

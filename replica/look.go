@@ -261,7 +261,10 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 		return
 	}
 	r.paths.setHashing(path, &hashState{info: info, waiting: r.waitsForReading(path, info.Size)})
-	_, moved := r.missingInodes[info.Inode]
+	from, moved := r.missingInodes[info.Inode]
+	if c := r.at(from).change; moved && c != nil && c.attrs == nil {
+		c.renamedTo = path
+	}
 	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, moved: moved, recorded: r.recordedFor(path, info)})
 }
 

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"resonate/folder"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/fence"
 	"resonate/watcher"
 )
 
@@ -31,26 +31,45 @@ var ErrCutOff = errors.New("no majority of those who vote on locks can be reache
 // A Hold is the right to change some paths, with the newest version of them in the folder.
 type Hold struct {
 	r       *Replica
+	o       HoldOptions
+	path    string // of the first scope that was asked for
 	scopes  []locking.Scope
 	sure    bool           // it needs a real lock, unless this node is alone
 	alone   bool           // the cluster has no other member
 	grant   *locking.Grant // nil: no lock can be had, and changes are published without one
 	barrier *barrier       // nil: all is here
 	until   time.Time      // when it ends at the latest, once it was released
+
+	lost     atomic.Bool                   // it was dropped while a program still relied on it
+	section  atomic.Pointer[fence.Section] // of the program that has locked the file; nil: it has changed nothing
+	delivery deliveryWait                  // for the changes in section
+}
+
+// HoldOptions say how a Hold is asked for.
+type HoldOptions struct {
+	Sure   bool          // it is for a program's lock: without a majority there is none, unless this node is alone
+	Shared bool          // with Sure: without a majority it is granted all the same, and is not sure
+	Linked bool          // the other hard links of the file are held, too
+	Wait   time.Duration // how long to wait while another node uses the lock; 0: until the context ends
+
+	resolves bool // it is for a lost section, and waits for no version
 }
 
 // holding is what the mount holds.
 type holding struct {
 	inMount atomic.Pointer[func(context.Context)] // see ShowIn; nil: there is no mount
+	editor  atomic.Pointer[Editor]                // see EditIn
 
 	holdsMu    sync.Mutex
 	holds      map[string][]*Hold // by each path that they are about
 	trees      []*Hold            // those that are about all below
+	programs   []*Hold            // those of the locks that programs have now
 	locksAsked int                // requests of which the answer is not taken in yet
 	atRest     bool               // see useNow
 
-	ending    []*Hold // they end when their changes are published; only the loop uses this and endedLast
+	ending    []*Hold // they end when their changes are published; only the loop uses this and what follows
 	endedLast time.Time
+	arrivals  map[arrival]string
 }
 
 // released are the holds that are to end, from whichever goroutine.
@@ -120,38 +139,50 @@ func (h *Hold) ready() bool { return h.barrier.passed() }
 // can be had, or the lock holder has gone away, it returns a Hold without a lock. It does not do so if sure is set, nor
 // if the node is cut off and its Partition is ReadOnly.
 func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (*Hold, error) {
-	h := &Hold{r: r, scopes: scopes, sure: sure}
-	if h.useNow() {
+	return r.HoldWith(ctx, scopes, HoldOptions{Sure: sure})
+}
+
+// HoldWith is Hold with more options.
+func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
+	h, err := r.awaitHold(ctx, scopes, o)
+	if err == nil && o.Sure && !o.resolves && h.grant != nil {
+		r.holdsMu.Lock()
+		defer r.holdsMu.Unlock()
+		r.programs = append(r.programs, h)
+	}
+	return h, err
+}
+
+func (r *Replica) awaitHold(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
+	h := &Hold{r: r, o: o, path: scopes[0].Path, scopes: scopes, sure: o.Sure}
+	if !o.Linked && !o.resolves && h.useNow() {
 		return h, nil
 	}
-	for {
+	for begun := time.Now(); ; {
 		var state reconcile.Locks
-		var cutOff, had, here bool
+		var had, here bool
 		err := r.do(ctx, func() {
 			state = r.lockState(time.Now())
 			h.alone = r.locks == nil || !r.sharesLocks()
-			cutOff = state == reconcile.LocksCutOff || sure && state == reconcile.NoLocks && !h.alone
+			h.addOtherNames()
 			had = state == reconcile.LocksGranted && h.use()
 			here = had && h.here()
 			r.allowFastHolds(here)
 		})
-		switch {
+		if err == nil && !had && state == reconcile.LocksGranted {
+			had, err = h.ask(ctx, begun)
+		}
+		switch cutOff := state == reconcile.LocksCutOff; {
 		case err != nil:
 			return nil, err
 		case here:
 			return h, nil
 		case had:
 			return h, h.arrived(ctx)
-		case cutOff:
+		case cutOff && !o.Shared, state == reconcile.NoLocks && !h.alone && o.Sure && !o.Shared:
 			return nil, ErrCutOff
-		case state == reconcile.NoLocks:
-			return h, nil
-		case state == reconcile.LocksGranted:
-			if had, err := h.ask(ctx); had {
-				return h, h.arrived(ctx)
-			} else if err != nil {
-				return nil, err
-			}
+		case cutOff, state == reconcile.NoLocks:
+			return h, h.arrived(ctx)
 		}
 		select {
 		case <-time.After(holdStep):
@@ -161,10 +192,39 @@ func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (
 	}
 }
 
+// addOtherNames has the hold of a file cover the names that other nodes may know it by: its hard links, and the name
+// that it had before a rename that is not published yet.
+func (h *Hold) addOtherNames() {
+	r := h.r
+	if !h.o.Linked && !h.sure || h.scopes[0].Kind != locking.OnePath {
+		return
+	}
+	var names []string
+	if e := r.tree.Get(h.path); e.Live() && h.o.Linked {
+		names = slices.Collect(maps.Keys(r.linked[e.Link]))
+	}
+	if len(r.missingInodes) > 0 && r.diskAt(h.path).Kind == 0 {
+		if former, ok := r.missingInodes[r.diskNow(h.path).Inode]; ok && r.at(former).is(changedHere) {
+			names = append(names, former)
+		}
+	}
+	scopes := slices.Clone(h.scopes)
+	for _, name := range names {
+		scopes = append(scopes, onePath(name))
+	}
+	slices.SortFunc(scopes, locking.Scope.Compare)
+	if scopes = slices.Compact(scopes); !tooMany(scopes) {
+		h.scopes = scopes
+	}
+}
+
 // useNow is the fast form of use, for when neither a version nor a lock is on its way to this node. It does not ask the
 // loop, which may be busy: a program that makes many files would wait for it each time.
 func (h *Hold) useNow() bool {
 	r := h.r
+	if slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return r.fences.withholds(s.Path) }) {
+		return false
+	}
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
 	return r.atRest && r.ctx.Err() == nil && r.locks.Sure() && h.useAll()
@@ -225,6 +285,9 @@ func (h *Hold) useAll() bool {
 	for i, s := range h.scopes {
 		t, ok := r.locks.Use(s)
 		if !ok {
+			t, ok = h.borrow(s)
+		}
+		if !ok {
 			r.endUses(h.scopes[:i])
 			return false
 		}
@@ -232,6 +295,32 @@ func (h *Hold) useAll() bool {
 	}
 	h.keepUnder(&locking.Grant{Token: locking.Token(token)})
 	return true
+}
+
+// borrow begins a use of a scope that a program of this node has locked, although another node has asked for it. That
+// node waits for the program, and the program may have to rename or delete the file first. The caller holds the mutex.
+func (h *Hold) borrow(s locking.Scope) (locking.Token, bool) {
+	for _, lender := range h.r.programs {
+		if !h.sure && slices.Contains(lender.scopes, s) && lender.Valid() {
+			h.r.locks.NarrowUse(nil, []locking.Scope{s})
+			return lender.grant.Token, true
+		}
+	}
+	return locking.Token{}, false
+}
+
+// borrowAll borrows what it can, and returns that and the other scopes.
+func (h *Hold) borrowAll() (borrowed, others []locking.Scope) {
+	h.r.holdsMu.Lock()
+	defer h.r.holdsMu.Unlock()
+	for _, s := range h.scopes {
+		if _, ok := h.borrow(s); ok {
+			borrowed = append(borrowed, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	return borrowed, others
 }
 
 // keep has changes published under g until the hold ends.
@@ -261,9 +350,31 @@ func (h *Hold) keepUnder(g *locking.Grant) {
 	}
 }
 
+// dropLostHolds drops the holds of programs that have lost their locks. They would keep a later lock of the same file in
+// use, and other nodes waiting, until the program ends.
+func (r *Replica) dropLostHolds() {
+	r.holdsMu.Lock()
+	held := slices.Clone(r.programs)
+	r.holdsMu.Unlock()
+	for _, h := range held {
+		if !h.hasLock() && !h.lost.Swap(true) {
+			h.unlist()
+		}
+	}
+}
+
 // drop ends what keep began.
 func (h *Hold) drop() {
+	if !h.lost.Load() {
+		h.unlist()
+	}
+}
+
+func (h *Hold) unlist() {
 	r, same := h.r, func(o *Hold) bool { return o == h }
+	if s := h.section.Load(); s != nil {
+		r.fences.table.Release(s, validity{h})
+	}
 	r.endUses(h.scopes)
 	r.holdsMu.Lock()
 	r.trees = slices.DeleteFunc(r.trees, same)
@@ -280,14 +391,25 @@ func (h *Hold) drop() {
 
 // ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
 // If the leader or the lock holder has gone away, it returns true without a lock, unless the hold is to be sure.
-func (h *Hold) ask(ctx context.Context) (had bool, err error) {
-	if !h.sure && h.r.o.Partition != ReadOnly && h.r.leaderAbsent() {
+func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
+	if (h.o.Shared || !h.sure && h.r.o.Partition != ReadOnly) && h.r.leaderAbsent() {
 		return true, nil
 	}
+	borrowed, others := h.borrowAll()
+	if len(others) > 0 {
+		had, err = h.askFor(ctx, others, begun)
+	}
+	if h.grant == nil {
+		h.r.endUses(borrowed)
+	}
+	return had, err
+}
+
+func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Time) (had bool, err error) {
 	h.r.countLockRequests(1)
 	defer h.r.countLockRequests(-1)
 	told := make(chan desk.Asked, 1) // the latest word alone
-	id, err := h.r.locks.Ask(h.scopes, locking.MaxWait, func(a desk.Asked) {
+	id, err := h.r.locks.Ask(scopes, locking.MaxWait, func(a desk.Asked) {
 		select {
 		case <-told:
 		default:
@@ -297,7 +419,7 @@ func (h *Hold) ask(ctx context.Context) (had bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	waiting := &permit{scopes: h.scopes, since: time.Now()}
+	waiting := &permit{scopes: scopes, since: time.Now()}
 	tick := time.NewTicker(absentStep)
 	defer tick.Stop()
 	for {
@@ -315,15 +437,39 @@ func (h *Hold) ask(ctx context.Context) (had bool, err error) {
 			}
 			return h.takeBack(id, told, err, false)
 		}
-		var away bool
-		err := h.r.do(ctx, func() { away = !h.sure && h.r.awaitsAbsentNode(waiting, time.Now()) })
-		if err != nil && ctx.Err() == nil {
+		var unlocked, busy bool
+		err := h.r.do(ctx, func() { unlocked, busy = h.judgeWait(waiting, begun, time.Now()) })
+		switch {
+		case err != nil && ctx.Err() == nil:
 			return false, err
-		}
-		if away {
+		case unlocked:
 			return h.takeBack(id, told, nil, true)
+		case busy && h.sure && h.r.leaderAbsent():
+			return h.takeBack(id, told, ErrCutOff, false)
+		case busy:
+			return h.takeBack(id, told, ErrHeld, false)
 		}
 	}
+}
+
+// judgeWait tells whether a hold that waits for its lock goes on without it, or has waited long enough. The time counts
+// only while another node is known to use the lock: an absent one takes longer to find out.
+func (h *Hold) judgeWait(p *permit, begun, now time.Time) (unlocked, busy bool) {
+	r := h.r
+	absent := r.awaitsAbsentNode(p, now)
+	if h.o.Shared && r.leaderAbsent() || absent && !h.sure {
+		return true, false
+	}
+	if h.o.Wait == 0 || now.Sub(begun) < h.o.Wait {
+		return false, false
+	}
+	b := p.block
+	if b == nil || r.locks.Unheard() > probeAfter {
+		return false, r.leaderAbsent() || !h.sure && r.o.Partition == ReadOnly
+	}
+	holder := r.peers[merkle.NodeID(b.Session.Node)]
+	answers := holder != nil && holder.silence.left(now) > silentTime-probeAfter
+	return false, h.sure || answers || !b.Delegation || r.o.Partition == ReadOnly
 }
 
 // takeBack cancels a request, whose lock may have been granted just now. With unlocked, the hold goes on without the
@@ -355,13 +501,26 @@ func (h *Hold) covers(path string) bool {
 
 // here tells whether the newest version is in the folder.
 func (h *Hold) here() bool {
+	if h.o.resolves {
+		return h.ready()
+	}
 	h.r.hurry(h.covers)
-	return h.ready() && !h.awaitsVersion()
+	return h.ready() && !h.r.fences.blocks(h) && (h.grant == nil || !h.awaitsVersion())
 }
 
-// awaitsVersion tells whether a version of a path of the hold is on its way in, and comes by itself.
+// awaitsVersion tells whether a version of a path of the hold is on its way in, and comes by itself. A program's lock
+// waits for one that has to be asked for again, too. If the last holder has gone without releasing the lock, nothing
+// says which files it has changed, so the lock waits some seconds for all.
 func (h *Hold) awaitsVersion() bool {
-	return h.r.paths.any(inbound, func(path string) bool { return h.r.at(path).standsFor(h.covers) && h.r.comesNow(path) })
+	r := h.r
+	all := h.sure && h.barrier != nil && h.barrier.fence && time.Since(h.barrier.since) < 2*newestTime
+	return r.paths.any(inbound, func(path string) bool {
+		p := r.at(path)
+		if !p.standsFor(h.covers) {
+			return all && r.comesNow(path)
+		}
+		return r.comesNow(path) || h.sure && !p.is(changedHere|onHold|troubled|unsteady) && !r.fences.defers(path)
+	})
 }
 
 // arrived returns when the newest version is here. A version that cannot come now is met later, as a conflict.
@@ -379,7 +538,12 @@ func (h *Hold) arrived(ctx context.Context) error {
 
 // Valid tells whether the lock is still held.
 func (h *Hold) Valid() bool {
-	return h.grant == nil || !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.r.locks.Check(s, h.grant.Token) })
+	s := h.section.Load()
+	return h.hasLock() && (s == nil || h.r.fences.table.State(s) == fence.Held)
+}
+
+func (h *Hold) hasLock() bool {
+	return h.grant == nil || !h.lost.Load() && !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.r.locks.Check(s, h.grant.Token) })
 }
 
 // Sure tells whether nobody else may have the lock.
@@ -390,10 +554,15 @@ func (h *Hold) End() {
 	if h.grant == nil {
 		return
 	}
+	if h.sure {
+		h.r.holdsMu.Lock()
+		h.r.programs = slices.DeleteFunc(h.r.programs, func(o *Hold) bool { return o == h })
+		h.r.holdsMu.Unlock()
+	}
 	q := &h.r.released
 	q.mu.Lock()
 	q.list = append(q.list, h)
-	later := q.rushes(h.scopes[0].Path, time.Now()) && !h.sure // another node may wait for what a program has locked
+	later := q.rushes(h.path, time.Now()) && !h.sure && h.section.Load() == nil // another node may wait for what a program has locked
 	gathers := q.gathers
 	q.gathers = gathers || later
 	q.mu.Unlock()
@@ -444,14 +613,14 @@ func (r *Replica) endPublished(now time.Time) {
 		return
 	}
 	r.endedLast = now
-	under := append(r.paths.sorted(beingRead), r.paths.sorted(changedHere)...)
+	under := slices.DeleteFunc(append(r.paths.sorted(beingRead), r.paths.sorted(changedHere)...), r.fences.withholds)
 	slices.Sort(under)
 	r.ending = slices.DeleteFunc(r.ending, func(h *Hold) bool {
 		waits := slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
 			i, _ := slices.BinarySearch(under, s.Path)
 			return i < len(under) && strings.HasPrefix(under[i], s.Path)
 		})
-		if waits && now.Before(h.until) {
+		if waits && now.Before(h.until) || !r.fences.mayEnd(h, now) {
 			return false
 		}
 		h.drop()
@@ -474,40 +643,6 @@ func (r *Replica) Wrote(path string) {
 	case r.calls <- func() { r.observe(watcher.Batch{Paths: []string{path}}) }:
 	default: // there is enough to do until the watcher tells
 	}
-}
-
-// Reach says how far what was written is to have come before fsync returns.
-type Reach int
-
-const (
-	ReachPeer  Reach = iota // a peer has it, if one is connected
-	ReachLocal              // it is on this disk
-	ReachMost               // more than half of the nodes that vote on locks have it
-)
-
-// AwaitReach returns when what stands at a path has come as far as asked.
-func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) error {
-	if reach == ReachLocal {
-		return nil
-	}
-	// The watcher would wait before it reports the file.
-	look := func() { r.observe(watcher.Batch{Paths: []string{path}}) }
-	if err := r.do(ctx, look); err != nil {
-		return err
-	}
-	return r.await(ctx, func() bool {
-		switch {
-		case r.at(path).is(unpublished):
-			return false
-		case reach == ReachMost:
-			return r.sharesLocks() && r.mostHave(path, nil)
-		}
-		// Lazy peers may know only the name.
-		takers := slices.DeleteFunc(slices.Collect(maps.Values(r.peers)), func(p *peer) bool { return r.lazy[p.id] })
-		return len(takers) == 0 || slices.ContainsFunc(takers, func(p *peer) bool {
-			return !p.deaf && r.has(p, &waiter{path: path}, folder.Below(path))
-		})
-	})
 }
 
 // ShowIn makes Wait call settle, which returns when the mount shows all that is in the folder.

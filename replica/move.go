@@ -171,6 +171,8 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	case r.inCommand(from) || r.inCommand(to): // that would be an operation of its own
 		return false
+	case r.fences.withholds(from) || r.fences.withholds(to):
+		return false
 	case d.Kind != folder.KindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:
 		return false
 	case d.Kind != merkle.Dir && (d.Size != info.Size || d.MTime != info.MTime):
@@ -187,9 +189,9 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 }
 
 // hasChildOf tells whether the directory at to holds something that was recorded in from. A new directory may reuse the
-// inode of a removed one. For other kinds, size and mtime have already ruled that out.
+// inode of a removed one. For other kinds, size and mtime have already ruled that out. An empty one loses nothing by it.
 func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
-	if kind != merkle.Dir {
+	if kind != merkle.Dir || !r.tree.HasLive(from) {
 		return true
 	}
 	for name := range r.tree.Children(from) {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -47,6 +48,10 @@ func (r *Replica) orderOf(c *change, aboveDeletions func() map[string]bool, now 
 			c.since = now
 		}
 		o.DirStuck = now.Sub(c.since)
+	}
+	if c.attrs == nil && c.renamedTo != "" && r.at(c.renamedTo).is(changedHere|beingRead) { // the new name goes first
+		c.since = cmp.Or(c.since, now)
+		o.Dir, o.DirStuck = c.renamedTo, now.Sub(c.since)
 	}
 	endsDir := (c.attrs == nil || c.attrs.Kind != merkle.Dir) && r.tree.Get(c.path).IsDir()
 	o.DeletionsBelow = endsDir && aboveDeletions()[c.path]

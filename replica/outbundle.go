@@ -109,7 +109,7 @@ func (o *announceRound) bundleRoom(dir string) int {
 // contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file is to be
 // announced by itself, if at all.
 func (o *announceRound) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
-	if _, told := o.p.theirs[path]; told || o.r.at(path).is(unansweredPut) {
+	if _, told := o.p.theirs[path]; told || o.r.at(path).is(unansweredPut) || o.r.fences.withholds(path) {
 		return nil, false
 	}
 	data = o.r.inline.data[path]

@@ -11,6 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/crash"
+	"resonate/replica/internal/fence"
 )
 
 // A change is what was found at a path and is not as recorded.
@@ -24,8 +25,9 @@ type change struct {
 	blocks     merkle.BlockList
 	keepBlocks bool // the content is as before
 	data       []byte
-	scan       bool // a scan has found it, and no event has told of it
-	moved      bool // its inode has just gone from another path
+	scan       bool   // a scan has found it, and no event has told of it
+	moved      bool   // its inode has just gone from another path
+	renamedTo  string // of a deletion: where its inode was found
 
 	old      bool // it was found in an earlier turn, and may be of how things were then
 	judged   bool // it was found to be no part of a burst, or the user wants it
@@ -91,6 +93,11 @@ func (r *Replica) changed(c *change) {
 		r.resume(c.path)
 		return
 	}
+	if r.fences.table.StateOf(c.path) != fence.None { // the next holder of the lock needs it: it is no part of a burst
+		if c.judged = true; r.at(c.path).held.ofBurst() {
+			r.leaveToUser(c.path)
+		}
+	}
 	switch h := r.at(c.path).held; {
 	case h == nil, h.rests():
 	case h.reinstated:
@@ -109,7 +116,7 @@ func (r *Replica) changed(c *change) {
 	}
 	if before := r.at(c.path).change; before != nil {
 		c.scan = c.scan && before.scan // else an event has told of it: somebody did that
-		c.moved = c.moved || before.moved
+		c.moved, c.renamedTo = c.moved || before.moved, before.renamedTo
 		c.judged = c.judged || before.judged && before.doesAs(c)
 	}
 	if r.backups.takes(c) || r.holdsOn(c) {
@@ -256,6 +263,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if c.attrs == nil {
 		r.dropDisk(c.path)
 	} else {
+		e = markReplaced(r, c, e, agreed)
 		blocks := c.blocks
 		if rec := r.recordAt(c.path); c.keepBlocks && rec != nil {
 			blocks = rec.blocks()

@@ -103,7 +103,9 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	}
 	before := time.Now()
 	r.noteOwnWrite(path, disk)
+	swapped := beginSwap(r, p, temp)
 	if err := r.inWritable(path, swap); err != nil {
+		swapped(false)
 		if errors.Is(err, fs.ErrNotExist) {
 			r.look(path, false)
 			return errChangedHere
@@ -111,8 +113,10 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 		return err
 	}
 	if err := r.cameOut(p, temp, have); err != nil {
+		defer swapped(false)
 		return errors.Join(err, r.undoSwap(p, temp, disk))
 	}
+	swapped(true)
 	p.in.temp = ""
 	r.ownWrites.Renamed(path, now.CTime)
 	end := r.vouchForAll()
@@ -313,8 +317,10 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 		return err
 	}
 	p.in.away = ""
+	removed := beginRemoval(r, p)
 	err := r.inWritable(path, func() error { return r.root.Move("apply.away", path, temp) })
 	if err != nil {
+		removed(false)
 		if errors.Is(err, fs.ErrNotExist) {
 			r.look(path, false)
 			return errChangedHere
@@ -325,9 +331,11 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 		if back := r.moveBack(temp, path); back != nil {
 			r.keepBeside(temp, path)
 		}
+		removed(false)
 		r.look(path, false)
 		return err
 	}
+	removed(true)
 	end := r.vouchForAll()
 	r.lookAtOtherNames(path)
 	end()

@@ -389,6 +389,9 @@ func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 	}
 	attrs := b.attrs
 	e := reconcile.Rebase(mine, in.theirs, &attrs, by)
+	if b.outcome != reconcile.Merged {
+		e = markReplaced(r, c, e, mine)
+	}
 	switch b.outcome {
 	case reconcile.Beside:
 		plan := reconcile.Plan{Copy: in.theirs, CopyPath: b.plan.CopyPath}

@@ -187,6 +187,7 @@ type state struct {
 
 	reread     rereader
 	backups    backupGuard
+	fences     fencer
 	paused     *pause              // nil: not paused
 	leftovers  map[string]leftover // by temporary file
 	commit     committing
@@ -238,7 +239,7 @@ func Open(o Options) (*Replica, error) {
 	r.learnNames()
 	r.learnTick()
 	r.loadBatches()
-	if err := errors.Join(r.loadMembers(), r.loadMarks(), r.load(), r.openShelf(), r.loadPause(), r.loadPins(), r.loadRenames()); err != nil {
+	if err := errors.Join(r.fences.load(r), r.loadMembers(), r.loadMarks(), r.load(), r.openShelf(), r.loadPause(), r.loadPins(), r.loadRenames()); err != nil {
 		r.closeFiles()
 		return nil, err
 	}
@@ -380,6 +381,7 @@ func (r *Replica) giveBack() {
 	r.closeBases()
 	r.closeMarks()
 	r.spanned.end()
+	r.fences.close()
 	r.folder.Close()
 }
 

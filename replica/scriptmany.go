@@ -178,7 +178,7 @@ func (r *Replica) planPut(c *ScriptChange, by reconcile.Author) error {
 		attrs = &c.File.attrs
 		c.in.temp, c.in.disk, c.in.fetched = c.File.temp, c.File.disk, c.File.blocks
 	}
-	if c.entry = reconcile.Publish(c.mine, attrs, by); c.entry == nil {
+	if c.entry = reconcile.MarkReplaced(reconcile.Publish(c.mine, attrs, by), c.mine, true, nil); c.entry == nil {
 		return nil
 	}
 	c.in.theirs, c.was = c.entry, r.leftAt(c.Path)

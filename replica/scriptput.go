@@ -371,7 +371,7 @@ func (r *Replica) putNow(w *Received, q control.FilePut, mine *merkle.Entry, tok
 		return false, ofScript(err)
 	}
 	by.Token = merkle.Token(token)
-	e := reconcile.Publish(mine, &w.attrs, by)
+	e := reconcile.MarkReplaced(reconcile.Publish(mine, &w.attrs, by), mine, true, nil)
 	if e == nil { // to the nanosecond what is there
 		w.version = *r.versionOf(mine)
 		return false, nil

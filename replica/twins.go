@@ -84,7 +84,10 @@ func (r *Replica) awaitedTwin(in *incoming, mine *merkle.Entry) string {
 	if in.theirs.Live() || !mine.Live() || mine.Kind != merkle.File || time.Since(in.came) > maxArrival || r.isAwaitedAbove(in.path) {
 		return ""
 	}
-	if path, ok := r.arrivesElsewhere(in.path, mine.Content); ok || mine.Size == 0 {
+	if mine.Size == 0 {
+		return emptyTwin(r, in, mine)
+	}
+	if path, ok := r.arrivesElsewhere(in.path, mine.Content); ok {
 		return path
 	}
 	return r.bundledElsewhere(mine.Content)

@@ -1,0 +1,120 @@
+package fusefs
+
+import (
+	"golang.org/x/sys/unix"
+
+	"resonate/beneath"
+)
+
+// The folder puts every version from a peer in place by a rename. If the peer has replaced the file, that is all: open
+// handles keep the old inode, as on a disk. If the peer has edited it in place, the folder calls Edit, and the node goes
+// on with the new inode.
+
+var _ Editor = (*Mount)(nil)
+
+// Edit implements Editor.
+func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
+	old, before, ok := m.identify(path)
+	if !ok {
+		return func(bool) {}
+	}
+	old.Close()
+	ref, after, ok := m.identify(temp)
+	if !ok {
+		return func(bool) {}
+	}
+	n := m.nodes.refer(m, before, nil, "") // also if the kernel does not know it: a program may open it right now
+	if other := m.nodes.nodeOf(after); other != nil && n.isOpen() && !other.isOpen() {
+		other.detach() // the peer has renamed the file, and its new name was looked up meanwhile
+	}
+	if n.isLost() || n.isLockedHereAlone() || !m.nodes.alias(n, after) {
+		ref.Close()
+		return func(swapped bool) {
+			if swapped && n.isLockedHereAlone() {
+				n.loseLock()
+			}
+			n.forget(1)
+		}
+	}
+	n.mu.Lock()
+	return func(swapped bool) {
+		open := swapped && n.goOnWith(ref, after)
+		if !swapped {
+			m.nodes.dropAlias(after)
+		}
+		n.mu.Unlock()
+		if !open {
+			ref.Close()
+		}
+		if swapped {
+			m.ears.later(func() { n.invalidate(open) })
+		}
+		n.forget(1)
+	}
+}
+
+// CutOff implements Editor.
+func (m *Mount) CutOff(path string) {
+	ref, is, ok := m.identify(path)
+	if !ok {
+		return
+	}
+	defer ref.Close()
+	if n := m.nodes.nodeOf(is); n != nil {
+		n.loseLock()
+		n.cutOff()
+	}
+}
+
+// identify opens the regular file at a path.
+func (m *Mount) identify(path string) (beneath.Ref, identity, bool) {
+	m.closing.RLock()
+	ref, err := m.root.Ref(path)
+	m.closing.RUnlock()
+	if err != nil {
+		return ref, identity{}, false
+	}
+	var st unix.Statx_t
+	if ref.Stat(&st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
+		ref.Close()
+		return beneath.NoRef, identity{}, false
+	}
+	return ref, identityOf(&st), true
+}
+
+// alias lists n under a second identity, unless another node has that: it is another hard link of a file that has been
+// edited already.
+func (t *table) alias(n *node, is identity) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.find(is) != nil {
+		return false
+	}
+	if deleted := t.byInode[is.inode]; deleted != nil {
+		t.unlist(deleted)
+	}
+	t.byInode[is.inode] = n
+	return true
+}
+
+func (t *table) dropAlias(is identity) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.byInode, is.inode)
+}
+
+// goOnWith gives n another inode. If n is open, it takes over ref and returns true. The caller holds the mutex.
+func (n *node) goOnWith(ref beneath.Ref, is identity) bool {
+	n.become(is)
+	if n.file == nil {
+		return false
+	}
+	n.file.mu.Lock()
+	readable := n.file.readable
+	n.file.mu.Unlock()
+	n.file.release()
+	if n.file = newFile(ref, false); readable {
+		_ = n.file.makeReadable() // else reads fail with EBADF
+	}
+	return true
+}

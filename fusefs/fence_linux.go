@@ -1,0 +1,308 @@
+package fusefs
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// While a program holds flock or fcntl on a file, all that it changes belongs to that lock, whichever file it is in, and
+// so does what its child processes change. The folder is told of each such path (see Section). If the cluster's lock is
+// lost, the locked file and the written ones are cut off from their names: their handles get EIO, and a new open gets a
+// new node. The program can change nothing else either, until it unlocks.
+
+// fenced is the part of a writing that is about a program's lock. The mutex of the writing guards it.
+type fenced struct {
+	written map[*node]bool // the open files that were written under the lock
+	names   []string       // removed or renamed under it, and not known to be at a peer
+	broken  bool           // the lock was lost
+}
+
+// section returns the hold as a Section; nil if the folder has none.
+func (w *writing) section() Section {
+	hold, _ := w.held()
+	s, _ := hold.(Section)
+	return s
+}
+
+// lockers are the processes that hold locks in the mount.
+type lockers struct {
+	any atomic.Bool
+
+	mu        sync.Mutex
+	byProcess map[uint32]map[*writing]bool
+	processes map[*writing][]uint32
+	lineages  lineages
+}
+
+// set notes the processes that hold locks under w; none: w is no program's lock any more.
+func (l *lockers) set(w *writing, processes []uint32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byProcess == nil {
+		l.byProcess, l.processes = make(map[uint32]map[*writing]bool), make(map[*writing][]uint32)
+	}
+	for _, pid := range l.processes[w] {
+		if delete(l.byProcess[pid], w); len(l.byProcess[pid]) == 0 {
+			delete(l.byProcess, pid)
+		}
+	}
+	for _, pid := range processes {
+		if l.byProcess[pid] == nil {
+			l.byProcess[pid] = make(map[*writing]bool)
+		}
+		l.byProcess[pid][w] = true
+	}
+	if l.processes[w] = processes; len(processes) == 0 {
+		delete(l.processes, w)
+	}
+	l.any.Store(len(l.processes) > 0)
+}
+
+// all returns the writings under which programs hold locks.
+func (l *lockers) all() []*writing {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.processes))
+}
+
+// of returns those of a thread's process and of its ancestors.
+func (l *lockers) of(thread uint32) (list []*writing) {
+	if !l.any.Load() {
+		return nil
+	}
+	lineage := l.lineages.of(thread)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, pid := range lineage {
+		for w := range l.byProcess[pid] {
+			if !slices.Contains(list, w) {
+				list = append(list, w)
+			}
+		}
+	}
+	return list
+}
+
+// sections returns the locks that a thread's change of a file belongs to. n is nil for a name. The error is EIO if one of
+// them was lost.
+func (m *Mount) sections(thread uint32, n *node) ([]*writing, error) {
+	list := m.lockers.of(thread)
+	if n != nil {
+		if own := n.locks.claim.Load(); own != nil && !slices.Contains(list, own) {
+			list = append(list, own)
+		}
+	}
+	if slices.ContainsFunc(list, (*writing).isBroken) || n != nil && n.lost.Load() {
+		return nil, unix.EIO
+	}
+	return list, nil
+}
+
+func (n *node) sections(thread uint32) ([]*writing, error) { return n.m.sections(thread, n) }
+
+func (n *node) addToSections(thread uint32, path string) error {
+	return n.m.addToSections(thread, n, path)
+}
+
+// addToSections is called before a thread creates the file at a path, or writes to n there.
+func (m *Mount) addToSections(thread uint32, n *node, path string) error {
+	list, err := m.sections(thread, n)
+	for _, w := range list {
+		if err == nil {
+			err = w.add(n, nil, path)
+		}
+	}
+	return err
+}
+
+// addNamesToSections is called before a thread removes or renames paths.
+func (m *Mount) addNamesToSections(thread uint32, paths ...string) error {
+	list, err := m.sections(thread, nil)
+	for _, w := range list {
+		if err == nil {
+			err = w.add(nil, paths, paths...)
+		}
+	}
+	return err
+}
+
+// manyWritten is the number of written files at which those are forgotten that are not open any more.
+const manyWritten = 1024
+
+func (w *writing) add(n *node, names []string, paths ...string) error {
+	w.mu.Lock()
+	if w.written == nil {
+		w.written = make(map[*node]bool)
+	}
+	var check []*node
+	if n != nil && !w.written[n] {
+		if w.written[n] = true; len(w.written)%manyWritten == 0 {
+			check = slices.Collect(maps.Keys(w.written))
+		}
+	}
+	if w.names = append(w.names, names...); len(w.names) > 2*manyWritten { // the earlier ones have long been sent
+		w.names = slices.Delete(w.names, 0, manyWritten)
+	}
+	w.mu.Unlock()
+	for _, other := range check {
+		if other != n && !other.isOpen() {
+			w.mu.Lock()
+			delete(w.written, other)
+			w.mu.Unlock()
+		}
+	}
+	if s := w.section(); s != nil {
+		return s.Add(paths)
+	}
+	return nil
+}
+
+func (n *node) isOpen() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.opened > 0
+}
+
+// sendNames returns when the names that were removed or renamed under the lock of n are where the folder wants them. It
+// comes before an unlock. Programs commit in this way, and cannot fsync a file that is gone.
+func (n *node) sendNames(request *fuse.Context) error {
+	w := n.locks.claim.Load()
+	if w == nil {
+		return nil
+	}
+	w.mu.Lock()
+	names := w.names
+	w.names = nil
+	w.mu.Unlock()
+	s := w.section()
+	if s == nil || len(names) == 0 {
+		return nil
+	}
+	ctx, cancel := patient(request, max(n.m.o.WriteWait, absentWait))
+	defer cancel()
+	return s.Sync(ctx, names)
+}
+
+// isLost reports whether n was used under a lock that was lost.
+func (n *node) isLost() bool {
+	w := n.locks.claim.Load()
+	return w != nil && w.isBroken() || n.lost.Load()
+}
+
+// isLockedHereAlone reports whether a program has a lock on n that was granted without a majority.
+func (n *node) isLockedHereAlone() bool {
+	w := n.locks.claim.Load()
+	if w == nil {
+		return false
+	}
+	hold, _ := w.held()
+	return !hold.Sure()
+}
+
+// isBroken reports whether the program's lock was lost.
+func (w *writing) isBroken() bool {
+	w.mu.Lock()
+	hold, broken := w.hold, w.broken
+	w.mu.Unlock()
+	if broken || hold.Valid() {
+		return broken
+	}
+	if now, _ := w.held(); now != hold { // it was released after a rename
+		return w.isBroken()
+	}
+	w.lose()
+	return true
+}
+
+func (n *node) loseLock() {
+	if w := n.locks.claim.Load(); w != nil {
+		w.lose()
+	}
+}
+
+func (w *writing) lose() {
+	w.mu.Lock()
+	nodes, before := append(slices.Collect(maps.Keys(w.written)), w.n), w.broken
+	w.broken = true
+	path := w.path
+	w.mu.Unlock()
+	if before {
+		return
+	}
+	w.n.m.o.Log.Warn("a program has lost its lock, and gets I/O errors until it opens the file again", "path", path)
+	for _, n := range nodes {
+		n.cutOff()
+	}
+}
+
+// cutOff has all handles of n fail, and later lookups find a new node.
+func (n *node) cutOff() {
+	if !n.lost.Swap(true) {
+		n.detach()
+	}
+}
+
+// detach has later lookups find another node than n.
+func (n *node) detach() {
+	t := &n.m.nodes
+	t.mu.Lock()
+	t.unlist(n)
+	parent, name := n.parent, n.name
+	t.mu.Unlock()
+	n.m.ears.later(func() { n.invalidate(true) })
+	if parent != nil {
+		parent.changes(name)
+	}
+}
+
+// followRenames moves the cluster's lock of each locked file to the path that it has now. renamed are nodes that are
+// known to have another name: their locks rest no longer.
+func (m *Mount) followRenames(renamed ...*node) {
+	for _, n := range renamed {
+		if n != nil {
+			n.endRest()
+		}
+	}
+	if !m.lockers.any.Load() {
+		return
+	}
+	for _, w := range m.lockers.all() {
+		_, held := w.held()
+		if now, err := w.n.path(); err == nil && now != held && !w.isBroken() {
+			w.follow()
+		}
+	}
+}
+
+func (w *writing) follow() {
+	n := w.n
+	ctx, cancel, claim := waiting(context.Background(), n.m.o.NameWait)
+	defer cancel()
+	if n.asking.lock(ctx) != nil {
+		return // who holds it asks for the lock of the new path
+	}
+	defer n.asking.unlock()
+	n.mu.Lock()
+	current := n.writes == w
+	if current {
+		w.users++
+	}
+	n.mu.Unlock()
+	if !current {
+		return
+	}
+	defer w.end(0)
+	old, _ := w.held()
+	claim.Sure, claim.Shared = true, !old.Sure()
+	if hold, path, err := n.hold(ctx, claim); err == nil {
+		w.replace(hold, path, true)
+	} else {
+		w.lose()
+	}
+}

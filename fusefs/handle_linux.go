@@ -1,0 +1,340 @@
+package fusefs
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"resonate/beneath"
+)
+
+// A handle is a file that a program has open.
+type handle struct {
+	n      *node
+	number uint64 // no other handle of this mount ever has it
+	opener uint32 // the thread that has opened it
+	writes bool
+}
+
+// handles are those that are open.
+type handles struct {
+	mu   sync.RWMutex
+	last uint64
+	open map[uint64]*handle
+}
+
+func (t *handles) add(h *handle) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.open == nil {
+		t.open = make(map[uint64]*handle)
+	}
+	t.last++
+	h.number, t.open[t.last] = t.last, h
+}
+
+func (t *handles) get(number uint64) *handle {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.open[number]
+}
+
+func (t *handles) all() []*handle {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Collect(maps.Values(t.open))
+}
+
+func (t *handles) remove(h *handle) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.open, h.number)
+}
+
+// A version tells contents of a file apart. No program can set the ctime.
+type version struct {
+	inode, size  uint64
+	mtime, ctime unix.StatxTimestamp
+}
+
+// versionTick is longer than a tick of a file system's clock: two changes within it may look alike.
+const versionTick = 50 * time.Millisecond
+
+func versionOf(st *unix.Statx_t) version {
+	if isFar(st) || time.Since(time.Unix(st.Ctime.Sec, int64(st.Ctime.Nsec))) < versionTick {
+		return version{}
+	}
+	return version{st.Ino, st.Size, st.Mtime, st.Ctime}
+}
+
+// Open implements fuse.RawFileSystem. The kernel has checked that the program may open the file.
+func (s *server) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
+	return statusOf(s.node(in.NodeId).open(request(cancel, &in.InHeader), in.Flags, out))
+}
+
+func (n *node) open(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) error {
+	access := flags & unix.O_ACCMODE
+	_, parent, name := n.lastSeen()
+	if access != unix.O_RDONLY && parent != nil && parent.isMarker() {
+		return unix.EPERM
+	}
+	if n.isLost() {
+		return n.m.stale.note(name)
+	}
+	h, err := n.openWhereItIs(ctx, flags, out)
+	if err != nil {
+		return err
+	}
+	if flags&unix.O_TRUNC != 0 {
+		if err := n.write(ctx, flags, truncate(0)); err != nil {
+			h.release()
+			return err
+		}
+	}
+	if access == unix.O_RDONLY && flags&unix.O_TRUNC == 0 && !n.ranged.Load() { // a close has nothing to end
+		out.OpenFlags |= fuse.FOPEN_NOFLUSH
+	}
+	return nil
+}
+
+// openHere opens a file that is in the store, or is being downloaded and is only to be read.
+func (n *node) openHere(ctx *fuse.Context, flags uint32, out *fuse.OpenOut) (*handle, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var st unix.Statx_t
+	f, err := n.openFile(&st)
+	if err != nil {
+		return nil, err
+	}
+	switch access := flags & unix.O_ACCMODE; {
+	case f.coming != nil && (access != unix.O_RDONLY || flags&unix.O_TRUNC != 0):
+		err = errFar
+	case access != unix.O_WRONLY:
+		err = f.makeReadable()
+	}
+	if err != nil {
+		if f != n.file {
+			f.release()
+		}
+		return nil, err
+	}
+	n.file = f
+	return n.addHandle(ctx, flags, versionOf(&st), out), nil
+}
+
+// openFile returns the file that n has, or opens one. The caller holds the mutex.
+func (n *node) openFile(st *unix.Statx_t) (*file, error) {
+	if n.file != nil {
+		return n.file, n.file.stat(st)
+	}
+	ref, err := n.openByName(unix.O_RDONLY, st)
+	readable := err == nil
+	if err == unix.EACCES {
+		ref, err = n.openByName(unix.O_PATH, st)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return newFile(ref, readable), nil
+}
+
+// openCreated takes over the descriptor by which a file was created. Until that is closed, the folder does not take the
+// file for complete.
+func (n *node) openCreated(ctx *fuse.Context, writer beneath.Ref, st *unix.Statx_t, flags uint32, out *fuse.OpenOut) (*handle, error) {
+	ref, err := writer.Reopen(unix.O_RDONLY)
+	readable := err == nil
+	if err == unix.EACCES {
+		ref, err = writer.Reopen(unix.O_PATH)
+	}
+	if err != nil {
+		writer.Close()
+		return nil, err
+	}
+	f := newFile(ref, readable)
+	f.writer, f.keeps = writer, st.Mode&unix.S_IWUSR == 0
+	if flags&unix.O_ACCMODE != unix.O_WRONLY {
+		if err := f.makeReadable(); err != nil {
+			f.release()
+			return nil, err
+		}
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.file != nil { // a request that follows an ESTALE has opened it
+		n.file.release()
+	}
+	n.file = f
+	return n.addHandle(ctx, flags, version{}, out), nil
+}
+
+// addHandle returns a new handle of the file, which has a version now. The caller holds the mutex.
+func (n *node) addHandle(ctx *fuse.Context, flags uint32, now version, out *fuse.OpenOut) *handle {
+	h := &handle{n: n, opener: ctx.Pid, writes: flags&unix.O_ACCMODE != unix.O_RDONLY}
+	n.m.handles.add(h)
+	if n.opened++; h.writes {
+		n.writers++
+	}
+	out.Fh = h.number
+	if n.read == now && now != (version{}) {
+		out.OpenFlags |= fuse.FOPEN_KEEP_CACHE
+	}
+	if flags&unix.O_ACCMODE == unix.O_WRONLY { // nothing is read or mapped through it: no copy, and no look at attributes
+		out.OpenFlags |= fuse.FOPEN_DIRECT_IO
+	} else {
+		n.paged.Store(true)
+	}
+	n.read = now
+	return h
+}
+
+// Release implements fuse.RawFileSystem.
+func (s *server) Release(_ <-chan struct{}, in *fuse.ReleaseIn) { s.handles.get(in.Fh).release() }
+
+func (h *handle) release() {
+	h.n.unlockAll(func(l rangeLock) bool { return l.by == h.number })
+	h.n.m.handles.remove(h)
+	h.n.closed(h.writes)
+}
+
+// closed counts a handle less.
+func (n *node) closed(writer bool) {
+	n.mu.Lock()
+	if n.opened--; writer {
+		n.writers--
+	}
+	last, lastWriter := n.opened == 0, writer && n.writers == 0
+	if last {
+		n.file.release()
+		n.file = nil
+		n.paged.Store(false)
+	}
+	n.mu.Unlock()
+	if lastWriter {
+		n.closeWriter()
+	}
+	if last || lastWriter {
+		n.endRest()
+	}
+}
+
+// Read implements fuse.RawFileSystem.
+func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fuse.ReadResult, fuse.Status) {
+	off := int64(in.Offset)
+	f, err := s.node(in.NodeId).reachPart(request(cancel, &in.InHeader), off, len(dest))
+	if err != nil {
+		return nil, statusOf(err)
+	}
+	if f.coming == nil && len(dest) >= minSplice {
+		return splice(f, off, len(dest)), fuse.OK
+	}
+	defer f.release()
+	done, err := readAt(int(f.ref), dest, off)
+	if err != nil {
+		return nil, statusOf(err)
+	}
+	if f.coming != nil {
+		done = addHole(f.coming, dest, off, done)
+	}
+	return fuse.ReadResultVector([][]byte{dest[:done]}), fuse.OK // for other bytes in memory go-fuse prepares a pipe first
+}
+
+// readAt fills dest, unless the file ends before.
+func readAt(fd int, dest []byte, off int64) (done int, err error) {
+	for done < len(dest) {
+		n, err := unix.Pread(fd, dest[done:], off+int64(done))
+		switch {
+		case err == unix.EINTR:
+		case err != nil || n == 0:
+			return done, err
+		default:
+			done += n
+		}
+	}
+	return done, nil
+}
+
+// Lseek implements fuse.RawFileSystem, for holes.
+func (s *server) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
+	f, err := s.node(in.NodeId).reach()
+	if err != nil {
+		return statusOf(err)
+	}
+	defer f.release()
+	if f.coming != nil {
+		out.Offset, err = seekComing(f.coming, in.Offset, in.Whence)
+		return statusOf(err)
+	}
+	if err := f.makeReadable(); err != nil {
+		return statusOf(err)
+	}
+	at, err := unix.Seek(int(f.ref), int64(in.Offset), int(in.Whence))
+	out.Offset = uint64(max(at, 0))
+	return statusOf(err)
+}
+
+// Flush implements fuse.RawFileSystem. It comes with each close of a descriptor: what was written so far is complete, and
+// the fcntl locks of the process end.
+func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
+	n := s.node(in.NodeId)
+	if n.closeWriter() {
+		if p, err := n.path(); err == nil {
+			s.o.Folder.Wrote(p)
+		}
+	}
+	own := func(l rangeLock) bool { return l.owner == owner{id: in.LockOwner} }
+	if !n.hasLock(own) {
+		return fuse.OK
+	}
+	defer n.unlockAll(own)
+	return statusOf(n.sendNames(request(cancel, &in.InHeader)))
+}
+
+// Fsync implements fuse.RawFileSystem. It returns when what was written is on this disk, and where the folder wants it.
+func (s *server) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	return statusOf(s.node(in.NodeId).sync(request(cancel, &in.InHeader)))
+}
+
+func (n *node) sync(request *fuse.Context) error {
+	sections, err := n.sections(request.Pid)
+	if err != nil {
+		return err
+	}
+	f, err := n.reach()
+	if err != nil {
+		return err
+	}
+	defer f.release()
+	if err := f.sync(n.m.o.Folder); err != nil {
+		return err
+	}
+	n.closeWriter()
+	p, err := n.path()
+	if err != nil || f.coming != nil { // no peer is to have it
+		return nil
+	}
+	ctx, cancel := patient(request, max(n.m.o.WriteWait, absentWait))
+	defer cancel()
+	return n.m.send(ctx, sections, p)
+}
+
+// send returns when a file is where the folder wants it.
+func (m *Mount) send(ctx context.Context, sections []*writing, path string) error {
+	sent := false
+	for _, w := range sections {
+		if s := w.section(); s != nil {
+			if err := s.Sync(ctx, []string{path}); err != nil {
+				return err
+			}
+			sent = true
+		}
+	}
+	if sent {
+		return nil
+	}
+	return m.o.Folder.Sync(ctx, path)
+}

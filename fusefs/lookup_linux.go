@@ -1,0 +1,148 @@
+package fusefs
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"resonate/beneath"
+)
+
+// marker is the directory of resonate's own files. It is in no listing. The mount shows those files in it by which
+// commands find the folder, for reading.
+const marker = ".resonate"
+
+var markerShows = []string{"marker", "control"}
+
+// ours tells whether a path is resonate's own.
+func ours(p string) bool { return p == marker || strings.HasPrefix(p, marker+"/") }
+
+// hidden tells whether a path is not to be seen.
+func hidden(p string) bool {
+	rest, below := strings.CutPrefix(p, marker+"/")
+	return below && !slices.Contains(markerShows, rest)
+}
+
+func (n *node) isMarker() bool {
+	_, parent, name := n.lastSeen()
+	return name == marker && parent != nil && parent.isRoot()
+}
+
+// A directory is a node that is reached for one request.
+type directory struct {
+	*node
+	ref beneath.Ref
+	at  string // its path
+}
+
+// in does something in the directory n. One that was deleted has no names.
+func (n *node) in(do func(d directory) error) error {
+	at, err := n.path()
+	if err != nil {
+		return err
+	}
+	return n.on(func(ref beneath.Ref) error { return do(directory{n, ref, at}) })
+}
+
+func (d directory) pathOf(name string) string { return path.Join(d.at, name) }
+
+// statName describes a name, which may be that of a file that is not downloaded.
+func (d directory) statName(name string, st *unix.Statx_t) error {
+	err := d.ref.StatName(name, st)
+	if err != unix.ENOENT || d.m.o.Far == nil {
+		return err
+	}
+	if d.m.statFar(d.pathOf(name), st) {
+		return nil
+	}
+	return d.ref.StatName(name, st) // it may have come in this moment
+}
+
+// Lookup implements fuse.RawFileSystem.
+func (s *server) Lookup(_ <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
+	n := s.node(in.NodeId)
+	err := n.in(func(d directory) error {
+		_, err := d.lookup(name, out)
+		return err
+	})
+	if err == unix.ENOENT && n.absent(name) {
+		out.SetEntryTimeout(keepTime)
+		return fuse.OK
+	}
+	return statusOf(err)
+}
+
+// lookup returns the node of a name, with a reference for the kernel.
+func (d directory) lookup(name string, out *fuse.EntryOut) (*node, error) {
+	kept := d.watch()
+	if hidden(d.pathOf(name)) {
+		return nil, unix.ENOENT
+	}
+	if child := d.child(name); child != nil {
+		child.known.Store(true)
+	}
+	var st unix.Statx_t
+	if d.m.stale.has(name) {
+		if ref, err := d.ref.Open(name, unix.O_PATH, 0); err == nil {
+			if ref.Stat(&st) == nil && st.Mode&unix.S_IFMT != unix.S_IFDIR {
+				child := d.enter(name, &st, kept, out)
+				child.keepOpen(ref)
+				return child, nil
+			}
+			ref.Close()
+		}
+	}
+	if err := d.statName(name, &st); err != nil {
+		return nil, err
+	}
+	return d.enter(name, &st, kept, out), nil
+}
+
+// enter is lookup for a name that st describes. kept says that the directory was watched before.
+func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.EntryOut) *node {
+	if before := d.child(name); before != nil && d.m.o.Far != nil {
+		before.mu.Lock()
+		is, _, _ := before.lastSeen()
+		before.adopt(is, st)
+		before.mu.Unlock()
+	}
+	child := d.m.nodes.refer(d.m, identityOf(st), d.node, name)
+	if child.isDir() {
+		child.pin(d.ref, name)
+	}
+	child.known.Store(true)
+	child.describe(out, st)
+	if kept {
+		child.keepEntry(out, st)
+	}
+	return child
+}
+
+func (n *node) describe(out *fuse.EntryOut, st *unix.Statx_t) {
+	out.NodeId, out.Generation = n.id, n.generation
+	n.setAttr(&out.Attr, st)
+}
+
+// Readlink implements fuse.RawFileSystem.
+func (s *server) Readlink(_ <-chan struct{}, in *fuse.InHeader) (target []byte, _ fuse.Status) {
+	err := s.node(in.NodeId).on(func(ref beneath.Ref) error {
+		text, err := ref.Target()
+		target = []byte(text)
+		return err
+	})
+	return target, statusOf(err)
+}
+
+// StatFs implements fuse.RawFileSystem.
+func (s *server) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
+	var st unix.Statfs_t
+	err := s.node(fuse.FUSE_ROOT_ID).on(func(ref beneath.Ref) error { return unix.Fstatfs(int(ref), &st) })
+	*out = fuse.StatfsOut{
+		Blocks: st.Blocks, Bfree: st.Bfree, Bavail: st.Bavail, Files: st.Files, Ffree: st.Ffree,
+		Bsize: uint32(st.Bsize), NameLen: uint32(st.Namelen), Frsize: uint32(st.Frsize),
+	}
+	return statusOf(err)
+}

@@ -1,0 +1,248 @@
+package fusefs
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// An inode is the place of a file on a disk. A disk may use it again for another file.
+type inode struct{ device, number uint64 }
+
+// An identity names one file of the store, and never another.
+type identity struct {
+	inode
+	born int64  // nanoseconds since 1970; 0: the file system does not tell
+	kind uint32 // the S_IFMT bits
+}
+
+func identityOf(st *unix.Statx_t) identity {
+	id := identity{inode: inode{unix.Mkdev(st.Dev_major, st.Dev_minor), st.Ino}, kind: uint32(st.Mode) & unix.S_IFMT}
+	if st.Mask&unix.STATX_BTIME != 0 {
+		id.born = st.Btime.Sec*1e9 + int64(st.Btime.Nsec)
+	}
+	return id
+}
+
+// A node is a file, a directory or a link as programs know it. It stays the same when it is renamed. Its identity in the
+// store changes only when a peer edits the file in place, when the file is downloaded, and when it is evicted.
+type node struct {
+	m          *Mount
+	id         uint64 // the kernel's name for it, which is never used again
+	number     uint64 // st_ino
+	generation uint64
+	kind       uint32
+
+	// Guarded by the mutex of the table.
+	is       identity
+	lookups  uint64 // the kernel's references, and the mount's own
+	parent   *node  // where it was last seen; nil: nowhere
+	name     string
+	children map[string]*node // the nodes that the kernel may know by these names
+
+	mu      sync.Mutex
+	file    *file   // of a directory, and of a file while it is open; else nil
+	opened  int     // handles of a file
+	writers int     // those of them that may write
+	read    version // of which the kernel may have cached pages; zero: not known
+	writes  *writing
+
+	locks  locks
+	asking turn // held while the cluster's lock of the file is asked for
+	kept   kept // of a directory
+
+	known  atomic.Bool // the kernel may have its attributes; set before they are read
+	paged  atomic.Bool // it is open, and the kernel may have pages of it
+	lost   atomic.Bool // it was used under a lock that was lost: see fence_linux.go
+	ranged atomic.Bool // a process has locked it by fcntl
+}
+
+func (n *node) isDir() bool  { return n.kind == unix.S_IFDIR }
+func (n *node) isRoot() bool { return n.id == fuse.FUSE_ROOT_ID }
+
+// A table has the nodes that the kernel knows.
+type table struct {
+	mu       sync.RWMutex
+	last     uint64
+	byID     map[uint64]*node
+	byInode  map[inode]*node
+	byNumber map[uint64]*node
+}
+
+// begin creates the root.
+func (t *table) begin(m *Mount, is identity) *node {
+	t.byID, t.byInode, t.byNumber = make(map[uint64]*node), make(map[inode]*node), make(map[uint64]*node)
+	root := t.add(m, is, fuse.FUSE_ROOT_ID)
+	root.lookups = 1
+	return root
+}
+
+// node returns the node of a request. The kernel names only nodes that it holds references to.
+func (m *Mount) node(id uint64) *node {
+	m.nodes.mu.RLock()
+	defer m.nodes.mu.RUnlock()
+	return m.nodes.byID[id]
+}
+
+// refer returns the node of an identity, with one more reference. parent is nil for a file without a name.
+func (t *table) refer(m *Mount, is identity, parent *node, name string) *node {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.find(is)
+	if n == nil {
+		if deleted := t.byInode[is.inode]; deleted != nil {
+			t.unlist(deleted)
+		}
+		n = t.add(m, is, is.number)
+	}
+	n.lookups++
+	if parent != nil {
+		t.link(n, parent, name)
+	}
+	return n
+}
+
+// find returns the node of an identity, or nil. While a file is being swapped, its node is listed under both inodes.
+func (t *table) find(is identity) *node {
+	if n := t.byInode[is.inode]; n != nil && (n.is == is || n.is.inode != is.inode) {
+		return n
+	}
+	return nil
+}
+
+// nodeOf is find for a caller that does not hold the mutex.
+func (t *table) nodeOf(is identity) *node {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.find(is)
+}
+
+// add creates a node. It shows the wanted inode number, unless another node does.
+func (t *table) add(m *Mount, is identity, wanted uint64) *node {
+	t.last++
+	n := &node{m: m, id: t.last, number: wanted, generation: uint64(is.born), kind: is.kind, is: is, asking: make(turn, 1)}
+	for try := uint64(1); t.byNumber[n.number] != nil; try++ {
+		n.number = wanted ^ try<<48
+	}
+	t.byID[n.id], t.byInode[is.inode], t.byNumber[n.number] = n, n, n
+	return n
+}
+
+// unlist has later lookups find another node than n.
+func (t *table) unlist(n *node) {
+	if t.byInode[n.is.inode] == n {
+		delete(t.byInode, n.is.inode)
+	}
+	if t.byNumber[n.number] == n {
+		delete(t.byNumber, n.number)
+	}
+}
+
+// link notes that n was seen under a name.
+func (t *table) link(n, parent *node, name string) {
+	if n.parent != parent || n.name != name {
+		for above := parent; n.isDir() && above != nil; above = above.parent {
+			if above.parent == n { // it has moved out of n unseen
+				t.unlink(above)
+			}
+		}
+		t.unlink(n)
+	}
+	if parent.children == nil {
+		parent.children = make(map[string]*node)
+	}
+	n.parent, n.name, parent.children[name] = parent, name, n
+}
+
+// unlink forgets where n was seen.
+func (t *table) unlink(n *node) {
+	if n.isLinked() {
+		delete(n.parent.children, n.name)
+	}
+	n.parent = nil
+}
+
+func (n *node) isLinked() bool { return n.parent != nil && n.parent.children[n.name] == n }
+
+// child returns the node that the kernel may know by a name in the directory n, or nil.
+func (n *node) child(name string) *node {
+	n.m.nodes.mu.RLock()
+	defer n.m.nodes.mu.RUnlock()
+	return n.children[name]
+}
+
+// dropChild notes that child has lost a name in the directory n.
+func (n *node) dropChild(name string, child *node) {
+	n.m.nodes.mu.Lock()
+	defer n.m.nodes.mu.Unlock()
+	if child != nil && n.children[name] == child {
+		n.m.nodes.unlink(child)
+	}
+}
+
+// renamed moves the child of a name to another directory and name. With exchange, the child there moves the other way.
+func (n *node) renamed(name string, to *node, newName string, exchange bool) {
+	t := &n.m.nodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	moved, other := n.children[name], to.children[newName]
+	if other != nil {
+		t.unlink(other)
+	}
+	if moved != nil {
+		t.link(moved, to, newName)
+	}
+	if other != nil && exchange {
+		t.link(other, n, name)
+	}
+}
+
+// lastSeen returns the identity of n, and where it was last seen.
+func (n *node) lastSeen() (is identity, parent *node, name string) {
+	n.m.nodes.mu.RLock()
+	defer n.m.nodes.mu.RUnlock()
+	return n.is, n.parent, n.name
+}
+
+// become gives n another identity, unless another node has that. The caller holds the mutex of n.
+func (n *node) become(is identity) bool {
+	t := &n.m.nodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if other := t.find(is); other != nil && other != n {
+		return false
+	}
+	if deleted := t.byInode[is.inode]; deleted != nil && deleted != n {
+		t.unlist(deleted)
+	}
+	if t.byInode[n.is.inode] == n {
+		delete(t.byInode, n.is.inode)
+	}
+	n.is, t.byInode[is.inode] = is, n
+	return true
+}
+
+// Forget implements fuse.RawFileSystem.
+func (s *server) Forget(id, lookups uint64) { s.node(id).forget(lookups) }
+
+// forget gives up references. With the last one the node ends.
+func (n *node) forget(lookups uint64) {
+	t := &n.m.nodes
+	t.mu.Lock()
+	n.lookups -= lookups
+	ends := n.lookups == 0 && !n.isRoot()
+	if ends {
+		delete(t.byID, n.id)
+		t.unlist(n)
+		if n.isLinked() { // it keeps its parent: a file in it may be known by another hard link
+			delete(n.parent.children, n.name)
+		}
+	}
+	t.mu.Unlock()
+	if ends && n.isDir() {
+		n.unwatch()
+		n.unpin()
+	}
+}

@@ -1,0 +1,97 @@
+package fusefs
+
+import (
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"resonate/beneath"
+)
+
+// The kernel checks modes and ACLs before it asks the mount. The daemon then acts with its own rights, so this file gives
+// new files the owner, the group and the mode that they would get from the program itself.
+
+const (
+	accessACL  = "system.posix_acl_access"
+	defaultACL = "system.posix_acl_default"
+
+	privileged = unix.S_ISUID | unix.S_ISGID
+)
+
+// A creation is the mode and the owner that a new file is to get.
+type creation struct {
+	perm     uint32
+	inherits bool // the directory has a default ACL, which replaces the umask
+	uid, gid int  // -1: as the store gives it
+}
+
+// creation finds out how a caller's file in a directory is to be created.
+func (m *Mount) creation(dir beneath.Ref, caller fuse.Caller, mode, umask uint32) creation {
+	c := creation{perm: mode & 0o7777, uid: -1, gid: -1}
+	size, err := dir.GetXattr(defaultACL, nil)
+	if c.inherits = err == nil && size > 0; !c.inherits {
+		c.perm &^= umask
+	}
+	var st unix.Statx_t
+	switch {
+	case caller.Owner == m.owner:
+	case m.owner.Uid != 0 && caller.Uid != m.owner.Uid: // it stays the daemon's, whose rights it must not hand out
+		c.perm &^= privileged
+	case dir.Stat(&st) == nil && st.Mode&unix.S_ISGID != 0:
+		c.uid = int(caller.Uid)
+	default:
+		c.uid, c.gid = int(caller.Uid), int(caller.Gid)
+	}
+	return c
+}
+
+// initial is the mode to create the file with. It gets its privileges when it has its owner.
+func (c creation) initial() uint32 { return c.perm &^ privileged }
+
+// finish sets owner and mode of the new file, and describes it.
+func (c creation) finish(ref beneath.Ref, st *unix.Statx_t) error {
+	perm := c.perm
+	if c.uid >= 0 {
+		if err := ref.Chown(c.uid, c.gid); err == unix.EPERM { // a user's daemon is not in that group, or FAT has no owners
+			perm &^= privileged
+		} else if err != nil {
+			return err
+		}
+	}
+	if err := ref.Stat(st); err != nil {
+		return err
+	}
+	have, kind := uint32(st.Mode)&0o7777, uint32(st.Mode)&unix.S_IFMT
+	if c.inherits {
+		perm = perm&^0o777 | have&0o777
+	}
+	if kind == unix.S_IFDIR {
+		perm |= have & unix.S_ISGID
+	}
+	if perm == have || kind == unix.S_IFLNK {
+		return nil
+	}
+	if err := ref.Chmod(perm); err != nil && err != unix.EPERM { // FAT has no such bits
+		return err
+	}
+	return ref.Stat(st)
+}
+
+// losePrivileges takes the setuid and setgid bits from a file that a user has changed. The store does that by itself only
+// if the daemon is not root.
+func (m *Mount) losePrivileges(caller *fuse.Context, fd int) error {
+	if caller.Uid == 0 || m.owner.Uid != 0 {
+		return nil
+	}
+	var st unix.Stat_t
+	if err := unix.Fstat(fd, &st); err != nil {
+		return err
+	}
+	lost := st.Mode & unix.S_ISUID
+	if st.Mode&unix.S_IXGRP != 0 {
+		lost |= st.Mode & unix.S_ISGID
+	}
+	if lost == 0 {
+		return nil
+	}
+	return unix.Fchmod(fd, st.Mode&0o7777&^lost)
+}

@@ -1,0 +1,233 @@
+package fusefs
+
+import (
+	"errors"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"resonate/beneath"
+)
+
+// This file finds a node in the store. A directory and an open file have a descriptor, which follows every rename. Any
+// other node is opened where it was last seen, and must have its identity. If it has not, the answer is ESTALE, and the
+// kernel looks the name up again. So no request ever reaches another file than the one that it is about.
+
+var (
+	errNameless = errors.New("the file has no name in the folder")
+	errFar      = errors.New("the file is not downloaded")
+)
+
+// reach returns the file of a node, which the caller has to release.
+func (n *node) reach() (*file, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.file != nil {
+		return n.file.use(), nil
+	}
+	var st unix.Statx_t
+	ref, err := n.openByName(unix.O_PATH, &st)
+	if err != nil {
+		return nil, err
+	}
+	return newFile(ref, false), nil
+}
+
+// on does something to the file of a node.
+func (n *node) on(do func(beneath.Ref) error) error {
+	f, err := n.reach()
+	if err != nil {
+		return err
+	}
+	defer f.release()
+	return do(f.ref)
+}
+
+// openByName opens a node where it was last seen. The caller holds its mutex.
+func (n *node) openByName(flags int, st *unix.Statx_t) (ref beneath.Ref, err error) {
+	is, parent, name := n.lastSeen()
+	if parent == nil {
+		return beneath.NoRef, n.m.stale.note(name)
+	}
+	err = parent.on(func(dir beneath.Ref) error {
+		ref, err = dir.Open(name, flags, 0)
+		return err
+	})
+	switch {
+	case err == unix.ENOENT && n.m.o.Far != nil && n.kind == unix.S_IFREG:
+		return beneath.NoRef, errFar // or deleted: the caller finds out
+	case err == unix.ENOENT, err == unix.ELOOP, err == unix.ENXIO:
+		return beneath.NoRef, n.m.stale.note(name)
+	case err != nil:
+		return beneath.NoRef, err
+	}
+	if err = ref.Stat(st); err == nil && identityOf(st) != is && !n.adopt(is, st) {
+		err = n.m.stale.note(name)
+	}
+	if err != nil {
+		ref.Close()
+		return beneath.NoRef, err
+	}
+	return ref, nil
+}
+
+// stat describes a node.
+func (n *node) stat(st *unix.Statx_t) error {
+	n.mu.Lock()
+	if f := n.file; f != nil {
+		f.use()
+		n.mu.Unlock()
+		defer f.release()
+		return f.stat(st)
+	}
+	is, parent, name := n.lastSeen()
+	err := error(unix.ENOENT)
+	if parent != nil {
+		err = parent.on(func(dir beneath.Ref) error { return dir.StatName(name, st) })
+	}
+	same := err == nil && (identityOf(st) == is || n.adopt(is, st))
+	n.mu.Unlock()
+	switch {
+	case same, err == unix.ENOENT && parent != nil && n.statFar(parent, name, st):
+		return nil
+	case err == nil, err == unix.ENOENT:
+		return n.m.stale.note(name)
+	}
+	return err
+}
+
+// path returns where a node is in the folder now, "." for the root. The error is errNameless if it was deleted or
+// replaced, or has left the folder.
+func (n *node) path() (string, error) {
+	if n.isRoot() {
+		return ".", nil
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	is, parent, name := n.lastSeen()
+	if f := n.file; f != nil && f.coming == nil {
+		if p, ok := n.m.pathOf(f.ref, is); ok {
+			return p, nil
+		}
+		var st unix.Statx_t // it may have another hard link, or a path too long for the kernel to tell
+		if parent == nil || parent.on(func(dir beneath.Ref) error { return dir.StatName(name, &st) }) != nil || identityOf(&st) != is {
+			return "", errNameless
+		}
+	}
+	if parent == nil && n.file == nil {
+		return "", n.m.stale.note(name)
+	}
+	if parent == nil {
+		return "", errNameless
+	}
+	return parent.below(name)
+}
+
+// below returns the path of a name in the directory n.
+func (n *node) below(name string) (string, error) {
+	dir, err := n.path()
+	return path.Join(dir, name), err
+}
+
+// pathOf returns the path in the folder that the kernel has for a descriptor.
+func (m *Mount) pathOf(ref beneath.Ref, is identity) (string, bool) {
+	whole, err := ref.Path()
+	p, inside := strings.CutPrefix(whole, m.prefix)
+	if err != nil || !inside || hidden(p) { // the folder keeps deleted and replaced files in its history
+		return "", false
+	}
+	if strings.HasSuffix(p, " (deleted)") {
+		info, err := m.root.Lstat(p)
+		return p, err == nil && info.Inode == is.number
+	}
+	return p, true
+}
+
+// pin gives a directory its descriptor, unless too many have one.
+func (n *node) pin(parent beneath.Ref, name string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.file != nil || n.m.pinned.Load() >= n.m.mostPinned {
+		return
+	}
+	ref, err := parent.Open(name, unix.O_PATH, 0)
+	if err != nil {
+		return
+	}
+	var st unix.Statx_t
+	if is, _, _ := n.lastSeen(); ref.Stat(&st) != nil || identityOf(&st) != is {
+		ref.Close()
+		return
+	}
+	n.file = newFile(ref, false)
+	n.m.pinned.Add(1)
+}
+
+func (n *node) unpin() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.file != nil {
+		n.file.release()
+		n.file = nil
+		n.m.pinned.Add(-1)
+	}
+}
+
+// mostPinned returns how many directories may have a descriptor: a quarter of what the process may open.
+func mostPinned() int64 {
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+		return 0
+	}
+	return int64(min(limit.Cur, 1<<20) / 4)
+}
+
+// staleTime is how long a file keeps a descriptor that was looked up again after ESTALE.
+const staleTime = time.Second
+
+// staleNames are the names for which requests have lately failed with ESTALE. The kernel repeats such a request only once,
+// so the file that it then finds must not be lost again, however often it is replaced.
+type staleNames struct {
+	mu    sync.Mutex
+	names map[string]time.Time
+}
+
+// note returns ESTALE.
+func (s *staleNames) note(name string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.names == nil || len(s.names) >= 1000 {
+		s.names = make(map[string]time.Time)
+	}
+	s.names[name] = time.Now()
+	return unix.ESTALE
+}
+
+func (s *staleNames) has(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at, ok := s.names[name]
+	return ok && time.Since(at) < staleTime
+}
+
+// keepOpen takes over a descriptor of n, and keeps the file open for staleTime.
+func (n *node) keepOpen(ref beneath.Ref) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var st unix.Statx_t
+	is, _, _ := n.lastSeen()
+	switch {
+	case n.file == nil && ref.Stat(&st) == nil && identityOf(&st) == is:
+		n.file = newFile(ref, false)
+	case n.file == nil:
+		ref.Close()
+		return
+	default:
+		ref.Close()
+	}
+	n.opened++
+	time.AfterFunc(staleTime, func() { n.closed(false) })
+}

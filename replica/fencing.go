@@ -1,0 +1,378 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"resonate/audit"
+	"resonate/folder"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/replica/internal/fence"
+	"resonate/syncproto"
+)
+
+// This file resolves the sections of package fence whose lock was lost. Until then, nothing at their paths is published,
+// announced or put in place.
+//
+// A section is overtaken as soon as a peer announces a later version of one of its paths. Each path then gets what the
+// peers have, and what no peer has got becomes a conflict copy. Otherwise this node takes the lock again, and asks the
+// peers for their versions. If none is later, the changes are sent like any others.
+
+// fencesFile is in the state directory.
+const fencesFile = "fences"
+
+// askAgainTime is the pause after a round of questions that has decided nothing.
+const askAgainTime = 200 * time.Millisecond
+
+// A fencer resolves the lost sections. The loop owns it, but for table.
+type fencer struct {
+	r        *Replica
+	table    *fence.Table
+	open     map[*fence.Section]*resolution
+	yielding map[string]*fence.Section // the paths that are to get a peer's version, whatever is agreed here
+}
+
+// A resolution is the state of one lost section.
+type resolution struct {
+	locking bool     // the lock is being asked for
+	hold    *Hold    // nil: it is not held
+	asking  bool     // the peers were asked for their versions
+	asked   *barrier // behind these; nil: there is no peer
+	after   time.Time
+}
+
+func (o *resolution) unlock() {
+	if o.hold != nil && o.hold.grant != nil {
+		o.hold.drop()
+	}
+	o.hold = nil
+}
+
+// load takes over the sections of the last run.
+func (f *fencer) load(r *Replica) (err error) {
+	*f = fencer{r: r, open: make(map[*fence.Section]*resolution), yielding: make(map[string]*fence.Section)}
+	f.table, err = fence.Open(filepath.Join(r.folder.State, fencesFile))
+	return err
+}
+
+func (f *fencer) close() {
+	if f.table != nil {
+		_ = f.table.Close() // else the next run resolves more sections than it has to
+	}
+}
+
+// withholds reports whether a path belongs to a lost section.
+func (f *fencer) withholds(path string) bool { return f.table.StateOf(path) >= fence.Lost }
+
+// defers reports whether peers' versions of a path have to wait.
+func (f *fencer) defers(path string) bool { return f.withholds(path) && f.yielding[path] == nil }
+
+// blocks reports whether a hold has to wait for a resolution.
+func (f *fencer) blocks(h *Hold) bool {
+	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
+		state := f.table.StateOf(s.Path)
+		return state == fence.Overtaken || state == fence.Lost && h.sure && h.Sure()
+	})
+}
+
+// tend goes on with all lost sections, and tidies the table.
+func (f *fencer) tend(now time.Time) {
+	r := f.r
+	for _, s := range f.table.Unresolved() {
+		if f.open[s.Section] == nil {
+			f.open[s.Section] = new(resolution)
+		}
+		if r.wakeIn(askAgainTime); r.scanned {
+			f.advance(s, f.open[s.Section], now)
+		}
+	}
+	more, err := f.table.Tidy(now, func(path string) bool {
+		if r.at(path).is(changedHere | beingRead) {
+			return false
+		}
+		some, _ := r.reached(path)
+		return some || len(r.peers) == 0 && r.locks.Status().Leading
+	})
+	if f.failed(err); more {
+		r.wakeIn(time.Second)
+	}
+}
+
+func (f *fencer) failed(err error) bool {
+	if err != nil {
+		f.r.problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+f.r.folder.State)
+	}
+	return err != nil
+}
+
+func (f *fencer) advance(s fence.Snapshot, o *resolution, now time.Time) {
+	if s.State == fence.Lost && f.isOvertaken(s) {
+		if f.failed(f.table.Overtake(s.Section, now)) {
+			return
+		}
+		s.State, o.asking, o.after = fence.Overtaken, false, now
+	}
+	if s.State == fence.Overtaken { // the peers go on meanwhile
+		o.unlock()
+	}
+	switch {
+	case o.asking && !o.asked.passed(), now.Before(o.after):
+	case o.asking:
+		o.asking, o.after = false, now.Add(askAgainTime)
+		f.answered(s, o)
+	case s.State == fence.Overtaken && f.isYielding(s):
+	case s.State == fence.Overtaken, o.hold != nil:
+		f.ask(s, o)
+	case !o.locking:
+		f.lock(s, o)
+	}
+	for _, path := range s.Paths {
+		if c := f.r.at(path).change; c != nil && c.attrs == nil && f.yielding[path] != nil { // it was moved aside
+			f.r.paths.setChange(path, nil)
+			f.r.resume(path)
+		}
+	}
+}
+
+// isOvertaken reports whether a peer has announced a version that was made after the lock was lost, or without a lock.
+func (f *fencer) isOvertaken(s fence.Snapshot) bool {
+	return slices.ContainsFunc(s.Paths, func(path string) bool {
+		agreed := f.r.tree.Get(path)
+		return slices.ContainsFunc(f.r.at(path).incoming, func(in *incoming) bool {
+			v := in.theirs.Version
+			isNew := agreed == nil || agreed.Version.Vector.Of(v.Author) < v.Stamp
+			return isNew && v.Author != f.r.self && (v.Token == merkle.Token{} || v.Token.Compare(s.Token) > 0)
+		})
+	})
+}
+
+// isYielding reports whether a peer's version is on its way to each path.
+func (f *fencer) isYielding(s fence.Snapshot) bool {
+	return !slices.ContainsFunc(s.Paths, func(path string) bool {
+		p := f.r.at(path)
+		return f.yielding[path] == nil || len(p.incoming) == 0 || p.change != nil && p.change.attrs != nil
+	})
+}
+
+// lock asks for the lock of a section, beside the loop.
+func (f *fencer) lock(s fence.Snapshot, o *resolution) {
+	r := f.r
+	o.locking = true
+	r.workers.Go(func() {
+		h, err := r.HoldWith(r.ctx, []locking.Scope{onePath(s.Lock)}, HoldOptions{Sure: true, Wait: time.Second, resolves: true})
+		r.post(func() {
+			switch o.locking = false; {
+			case err != nil:
+				o.after = time.Now().Add(askAgainTime)
+			case f.open[s.Section] == o:
+				o.hold = h
+			default:
+				(&resolution{hold: h}).unlock()
+			}
+		})
+	})
+}
+
+// ask asks the peers for their versions of the paths.
+func (f *fencer) ask(s fence.Snapshot, o *resolution) {
+	r := f.r
+	peers := slices.DeleteFunc(slices.Collect(maps.Values(r.peers)), func(p *peer) bool { return p.deaf })
+	for _, p := range peers {
+		for _, m := range syncproto.Ask(s.Paths, nil) {
+			r.send(p, m)
+		}
+	}
+	o.asking, o.asked = true, r.beginBarrier(barrier{about: onePath(s.Lock), lost: s.Token}, peers...)
+	r.wakeIn(0)
+}
+
+// hasLostLater reports whether this node withholds changes that it has made under a later lock than a peer's lost one.
+func (f *fencer) hasLostLater(m *syncproto.Barrier) bool {
+	if m.Lost == (merkle.Token{}) {
+		return false
+	}
+	s := f.table.Of(m.Path)
+	return s.State >= fence.Lost && s.Token.Compare(m.Lost) > 0
+}
+
+// answered goes on when the peers have announced their versions.
+func (f *fencer) answered(s fence.Snapshot, o *resolution) {
+	b, hold := o.asked, o.hold
+	defer o.unlock()
+	switch {
+	case b != nil && (b.later || len(b.answered) == 0):
+	case s.State == fence.Overtaken && b != nil:
+		for _, path := range s.Paths {
+			f.yield(s.Section, path)
+		}
+	case s.State == fence.Lost && hold != nil && hold.Valid():
+		f.resolve(s.Section, s.Paths...)
+	}
+}
+
+// resolve lets paths be synced again.
+func (f *fencer) resolve(s *fence.Section, paths ...string) {
+	r := f.r
+	f.failed(f.table.Resolve(s, paths...))
+	if o := f.open[s]; o != nil && f.table.Of(s.Lock).Section != s {
+		o.unlock()
+		delete(f.open, s)
+	}
+	for _, path := range paths {
+		delete(f.yielding, path)
+		for _, p := range r.peers {
+			p.tell(path, false)
+		}
+		r.resume(path)
+	}
+	r.wakeIn(0)
+}
+
+// yield has a path of an overtaken section get what the peers have announced.
+func (f *fencer) yield(s *fence.Section, path string) {
+	r := f.r
+	p, agreed := r.at(path), r.tree.Get(path)
+	known := func(in *incoming) bool { return in.theirs.Version.Vector.Covers(agreed.Version.Vector) }
+	delivered := agreed == nil || agreed.Version.Author != r.self || slices.ContainsFunc(p.incoming, known)
+	now, recorded := r.diskNow(path), r.diskAt(path)
+	switch {
+	case p.is(beingRead): // at the next round
+		return
+	case now.Kind == merkle.Dir, delivered && p.change == nil && now.Inode == recorded.Inode && (now.Kind != 0 || !agreed.Live()):
+		f.resolve(s, path)
+		return
+	case now.Kind != 0 && !f.moveAside(path):
+		return
+	}
+	r.paths.setChange(path, nil)
+	r.dropDisk(path)
+	if !delivered && len(p.incoming) == 0 { // no peer has heard of the path
+		r.putEntry(path, nil)
+		r.touch(path)
+	}
+	if r.fetchAbsent(path); len(r.at(path).incoming) == 0 {
+		f.resolve(s, path)
+		return
+	}
+	f.yielding[path] = s
+	r.resume(path)
+}
+
+// moveAside makes a conflict copy of what stands at a path.
+func (f *fencer) moveAside(path string) bool {
+	r := f.r
+	beside := ownCopyPath(path, r.self, r.stamps.spend())
+	if err := r.inWritable(path, func() error { return r.root.Move("fence.aside", path, beside) }); err != nil {
+		r.problem(path, "was written under a lock that was lost, and cannot be kept under another name: "+err.Error(), remedyFor(err))
+		return false
+	}
+	if editor := r.editor.Load(); editor != nil {
+		(*editor).CutOff(beside)
+	}
+	const cause = "written under a lock that was lost, and another machine has gone on since"
+	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
+	r.note(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
+	r.dropDisk(path)
+	r.look(beside, false)
+	return true
+}
+
+// ended is called when an incoming version is dealt with.
+func (f *fencer) ended(in *incoming) {
+	if s := f.yielding[in.path]; s != nil && !f.r.lacksAgreed(in) {
+		f.resolve(s, in.path)
+	}
+}
+
+// lacksAgreed reports whether a version has ended without being agreed and in place.
+func (r *Replica) lacksAgreed(in *incoming) bool {
+	agreed := r.tree.Get(in.path)
+	if !in.theirs.Live() {
+		return agreed.Live()
+	}
+	return !merkle.SameEntry(agreed, in.theirs) || r.diskAt(in.path).Kind == 0 && !r.mayLack(in.path, agreed) && !r.ignoresIncoming(in)
+}
+
+// errUndelivered is what a change under a Hold ends with if the lock was lost, or may be before a peer has the change.
+var errUndelivered = errors.New("the lock was lost before a peer had the changes")
+
+// Add notes that a program which has locked the file of h is about to change paths.
+func (h *Hold) Add(paths []string) error {
+	if h.grant == nil {
+		return nil
+	}
+	s, err := h.r.fences.table.Add(validity{h}, h.path, merkle.Token(h.grant.Token), paths, time.Now())
+	if s == nil {
+		return errUndelivered
+	}
+	h.section.Store(s)
+	return err
+}
+
+// validity is a Hold as its section sees it.
+type validity struct{ h *Hold }
+
+func (v validity) Valid() bool { return v.h.hasLock() }
+
+// confirmTime is how long a node that has reached no peer waits for the lock table to confirm that it is not cut off.
+const confirmTime = 2 * time.Second
+
+// Sync is AwaitReach for paths that were added. Without a peer it succeeds only if no other node can take the lock over.
+func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
+	r := h.r
+	if h.grant == nil {
+		return r.awaitReach(ctx, paths, reach, nil)
+	}
+	if err := r.fences.table.Sync(); err != nil || reach == ReachLocal {
+		return err
+	}
+	reached := false
+	if r.awaitReach(ctx, paths, reach, func(peerHas bool) bool { reached = peerHas; return !h.Valid() }) != nil || !h.Valid() {
+		return errUndelivered
+	}
+	if reached {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTime)
+	defer cancel()
+	if r.leaderAbsent() {
+		return errUndelivered
+	}
+	if _, err := r.locks.Claims(ctx, onePath(h.path)); err != nil {
+		return errUndelivered
+	}
+	return nil
+}
+
+// deliverMost is how long the end of a program's lock waits for peers that answer, and do not take the changes.
+const deliverMost = 10 * time.Second
+
+// mayEnd reports whether the peers have what was changed under a released hold, or waiting for that is of no use.
+func (f *fencer) mayEnd(h *Hold, now time.Time) bool {
+	r, section := f.r, h.section.Load()
+	if section == nil {
+		return true
+	}
+	s := f.table.Of(section.Lock)
+	if s.Section != section || s.State != fence.Held || s.Holds > 1 { // a later hold has the same lock
+		return true
+	}
+	delivered := !slices.ContainsFunc(s.Paths, func(path string) bool {
+		if r.at(path).is(changedHere | beingRead) {
+			return true
+		}
+		some, all := r.reached(path)
+		return !some || !all && !h.covers(path) // the next holder waits only for the paths that its hold covers
+	})
+	if delivered {
+		return true
+	}
+	h.delivery.probe(r, now)
+	waited := now.Sub(h.delivery.since)
+	return (waited > deliverMost || waited > silentTime && len(r.takers(now)) == 0) && r.locks.Unheard() < probeAgain
+}

@@ -1,0 +1,103 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"resonate/folder"
+	"resonate/watcher"
+)
+
+// This file has fsync in a mount wait until peers have a file.
+
+// Reach says how far what was written is to have come before fsync returns.
+type Reach int
+
+const (
+	ReachPeer  Reach = iota // a peer has it, if one is connected and answers
+	ReachLocal              // it is on this disk
+	ReachMost               // more than half of the nodes that vote on locks have it
+)
+
+// AwaitReach returns when what stands at a path has come as far as asked. With ReachPeer, a deadline ends the wait for a
+// slow peer without an error: the file is on this disk.
+func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) error {
+	err := r.awaitReach(ctx, []string{path}, reach, nil)
+	if reach == ReachPeer && errors.Is(err, context.DeadlineExceeded) {
+		return nil
+	}
+	return err
+}
+
+// awaitReach is AwaitReach for several paths. The loop calls stop, if that is not nil, with whether peers have them all.
+func (r *Replica) awaitReach(ctx context.Context, paths []string, reach Reach, stop func(reached bool) bool) error {
+	if reach == ReachLocal {
+		return nil
+	}
+	// The watcher would wait before it reports the files.
+	if err := r.do(ctx, func() { r.observe(watcher.Batch{Paths: paths}) }); err != nil {
+		return err
+	}
+	var w deliveryWait
+	return r.await(ctx, func() bool {
+		now := time.Now()
+		reached := !slices.ContainsFunc(paths, func(path string) bool {
+			if r.at(path).is(unpublished) {
+				return true
+			}
+			if reach == ReachMost {
+				return !r.sharesLocks() || !r.mostHave(path, nil)
+			}
+			some, _ := r.reached(path)
+			return !some
+		})
+		if stop != nil && stop(reached) || reached || reach == ReachMost {
+			return reached || stop != nil && stop(false)
+		}
+		w.probe(r, now)
+		pending := func(path string) bool { return r.at(path).is(changedHere|beingRead) && !r.fences.withholds(path) }
+		kept := func(path string) bool { return r.at(path).is(onHold) || r.fences.withholds(path) }
+		return !slices.ContainsFunc(paths, pending) && (len(r.takers(now)) == 0 || slices.ContainsFunc(paths, kept))
+	})
+}
+
+// takers returns the peers that store contents, and are not absent.
+func (r *Replica) takers(now time.Time) (list []*peer) {
+	for _, p := range r.peers {
+		if !r.lazy[p.id] && !p.deaf && !p.silence.absent(now) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// reached reports whether some of the takers have the agreed version of a path, and whether all have.
+func (r *Replica) reached(path string) (some, all bool) {
+	all = true
+	for _, p := range r.takers(time.Now()) {
+		has := r.has(p, &waiter{path: path}, folder.Below(path))
+		if some, all = some || has, all && has; !has {
+			r.urge(p)
+		}
+	}
+	return some, all
+}
+
+// A deliveryWait finds out whether the peers are absent for which something waits. The zero value has not begun.
+type deliveryWait struct{ since, probed time.Time }
+
+func (w *deliveryWait) probe(r *Replica, now time.Time) {
+	if w.since.IsZero() {
+		w.since = now
+	}
+	if now.Sub(w.since) < probeAfter || now.Sub(w.probed) < probeAgain {
+		return
+	}
+	w.probed = now
+	if r.locks != nil {
+		r.locks.Probe()
+	}
+	r.beginBarrier(barrier{hasty: true}, slices.DeleteFunc(r.takers(now), func(p *peer) bool { return !p.silence.since.IsZero() })...)
+}

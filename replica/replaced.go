@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// A version tells when its file was last replaced by another one, as by a rename over it. A node that has seen that
+// takes the version for an edit in place, and programs that have the file open in its mount see it. Otherwise they keep
+// the old file. Versions of earlier releases do not tell, and pass for edits.
+
+// markReplaced returns e, the new version of a change. agreed is the one before; nil: there is none.
+func markReplaced(r *Replica, c *change, e, agreed *merkle.Entry) *merkle.Entry {
+	recorded := r.diskAt(c.path)
+	other := recorded.Kind != merkle.File || recorded.Inode != c.disk.Inode
+	if !other && !c.keepBlocks && recorded.CTime > 0 { // a new file may have the number of a deleted one
+		born, err := r.root.Born(c.path)
+		other = err == nil && born > recorded.CTime
+	}
+	return reconcile.MarkReplaced(e, agreed, other, r.horizon)
+}
+
+// An Editor is a mount that is told what becomes of files which programs may have open: see fusefs.Editor.
+type Editor interface {
+	Edit(path, temp string) (done func(swapped bool))
+	CutOff(path string)
+}
+
+// EditIn has the node tell an Editor.
+func (r *Replica) EditIn(e Editor) { r.editor.Store(&e) }
+
+// An arrival tells files apart that a peer has sent: a rename keeps both values.
+type arrival struct {
+	content merkle.Hash
+	mtime   int64
+}
+
+// mostArrivals is how many files are remembered that may be renamed ones.
+const mostArrivals = 4096
+
+// noteArrived remembers a file that was put in place. A rename over another file comes as that and a deletion.
+func noteArrived(r *Replica, path string, e *merkle.Entry) {
+	if r.editor.Load() == nil || e.Kind != merkle.File {
+		return
+	}
+	if r.arrivals == nil || len(r.arrivals) >= mostArrivals {
+		r.arrivals = make(map[arrival]string)
+	}
+	r.arrivals[arrival{e.Content, e.MTime}] = path
+}
+
+// beginRemoval tells the mount if the file that a put deletes has just arrived under another name.
+func beginRemoval(r *Replica, p *putting) (done func(removed bool)) {
+	edit, agreed := r.editor.Load(), r.tree.Get(p.in.path)
+	if edit == nil || !agreed.Live() {
+		return func(bool) {}
+	}
+	to := r.arrivals[arrival{agreed.Content, agreed.MTime}]
+	there := r.tree.Get(to)
+	if to == "" || to == p.in.path || !there.Live() || there.Content != agreed.Content || there.Version.Author != p.entry.Version.Author {
+		return func(bool) {}
+	}
+	return (*edit).Edit(p.in.path, to)
+}
+
+// beginSwap tells the mount that the temporary file of a put is about to take the place of the agreed one.
+func beginSwap(r *Replica, p *putting, temp string) (done func(swapped bool)) {
+	edit, agreed := r.editor.Load(), r.tree.Get(p.in.path)
+	if edit == nil || p.copyPath != "" || !reconcile.EditsInPlace(agreed, p.entry) {
+		return func(bool) {}
+	}
+	return (*edit).Edit(p.in.path, temp)
+}
+
+// replacesInMount reports whether a version is of another file than the agreed one, and a mount may have that open.
+func replacesInMount(r *Replica, in *incoming) bool {
+	if r.editor.Load() == nil {
+		return false
+	}
+	agreed := r.tree.Get(in.path)
+	return agreed.Live() && in.theirs.Kind == merkle.File && !reconcile.EditsInPlace(agreed, in.theirs) &&
+		in.theirs.Version.Vector.Covers(agreed.Version.Vector)
+}
+
+// emptyTwin is awaitedTwin for an empty file, which only a mount has to follow. Its date tells it from other empty files.
+func emptyTwin(r *Replica, in *incoming, mine *merkle.Entry) string {
+	if r.editor.Load() == nil || r.paths.count(inbound) > fewChanges {
+		return ""
+	}
+	for path, queue := range r.paths.queues() {
+		if e := queue[0].theirs; path != in.path && e.Kind == merkle.File && e.Size == 0 && e.MTime == mine.MTime {
+			return path
+		}
+	}
+	return ""
+}
