@@ -58,6 +58,8 @@ type daemon struct {
 	in    string   // the network namespace of its machine; "": that of the test
 	host  string   // its address for others; "": loopback
 
+	sharesMounts bool // it has a network of its own, and the mounts of the test
+
 	mu     sync.Mutex // guards what follows: a test may kill a daemon while another goroutine asks it
 	cmd    *exec.Cmd
 	ended  chan struct{} // closed when the process has
@@ -112,7 +114,11 @@ func (d *daemon) launch(env ...string) {
 	}
 	cmd.Args = append(cmd.Args, d.args...)
 	if d.in != "" {
-		cmd = exec.Command("ip", append([]string{"netns", "exec", d.in, d.c.program(exe)}, cmd.Args[1:]...)...)
+		enter := []string{"ip", "netns", "exec", d.in}
+		if d.sharesMounts {
+			enter = []string{"nsenter", "--net=/run/netns/" + d.in}
+		}
+		cmd = exec.Command(enter[0], slices.Concat(enter[1:], []string{d.c.program(exe)}, cmd.Args[1:])...)
 	}
 	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = d.environment(), log, log, detached()
 	if err := cmd.Start(); err != nil {

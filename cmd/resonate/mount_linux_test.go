@@ -42,8 +42,8 @@ func mountTimes(short, usual, full int) int {
 func mounted(t *testing.T, names ...string) *cluster { return mountedWith(t, nil, names...) }
 
 func mountedWith(t *testing.T, args []string, names ...string) *cluster {
-	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
-		skip(t, "needs root and /dev/fuse")
+	if !level.CanMount() {
+		skip(t, "needs /dev/fuse, and root or fusermount3")
 	}
 	c := newCluster(t)
 	for _, name := range names {
@@ -65,7 +65,9 @@ func (d *daemon) startMounted() {
 	if d.port == 0 {
 		d.c.t.Cleanup(func() {
 			d.kill()
-			_ = unix.Unmount(d.mount(), unix.MNT_DETACH)
+			if unix.Unmount(d.mount(), unix.MNT_DETACH) == unix.EPERM {
+				_ = exec.Command("fusermount3", "-uzq", d.mount()).Run() // it may be unmounted already
+			}
 		})
 	}
 	d.start(envLocks + "=" + clusterLocks)
@@ -120,6 +122,9 @@ func (c *cluster) mustLookAlike(dirs ...string) {
 func TestMountEqualities(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	c := mounted(t, "a", "b")
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
@@ -191,6 +196,9 @@ func changeAtRandom(random *rand.Rand, dir string, number int) error {
 func TestMountCounter(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	c := mounted(t, "a", "b")
 	times := mountTimes(50, 300, 1000)
 	for name, lock := range map[string]func(fd int, on bool) error{
@@ -258,6 +266,9 @@ func raise(path string, times int, lock func(fd int, on bool) error) error {
 func TestMountHasOneCreator(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	c := mountedWith(t, []string{"-partition", "readonly"}, "a", "b", "c")
 	names := mountTimes(100, 100, 1000)
 	made := make([]atomic.Int32, names)
@@ -301,6 +312,9 @@ var otherThanPOSIX = map[string]string{
 func TestMountAsPOSIXHasIt(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	c := mounted(t, "a", "b")
 	for name, test := range posixtest.All {
 		if otherThanPOSIX[name] != "" {
@@ -322,6 +336,9 @@ func TestMountAsPOSIXHasIt(t *testing.T) {
 func TestMountOfAKilledDaemon(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	c := mounted(t, "a", "b")
 	a := c.daemons[0]
 	synced := 0
@@ -355,6 +372,9 @@ func TestMountOfAKilledDaemon(t *testing.T) {
 func TestMountKeepsOtherWritersOut(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	c := mounted(t, "a", "b")
 	a, b := c.daemons[0], c.daemons[1]
 	if err := os.WriteFile(filepath.Join(a.mount(), "f"), []byte("old"), 0o644); err != nil {
@@ -398,6 +418,9 @@ func TestMountKeepsOtherWritersOut(t *testing.T) {
 func TestMountWithoutMajority(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	for _, row := range []struct {
 		partition string
 		write     error

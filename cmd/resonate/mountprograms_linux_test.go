@@ -46,6 +46,9 @@ func (d *daemon) mustPrint(want, script string) {
 func TestMountSQLite(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	needsPrograms(t, "sqlite3")
 	c, times := mountedWith(t, []string{"-partition", "readonly"}, "a", "b"), mountTimes(10, 30, 500)
 	for _, mode := range []string{"delete", "wal"} {
@@ -73,6 +76,9 @@ func TestMountSQLite(t *testing.T) {
 func TestMountGit(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	needsPrograms(t, "git")
 	c, commits := mounted(t, "a", "b"), mountTimes(4, 6, 40)
 	const git = "git -C work -c user.name=test -c user.email=test@localhost -c gc.autoDetach=false "
@@ -92,6 +98,9 @@ func TestMountGit(t *testing.T) {
 func TestMountWaysToSave(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
 	needsPrograms(t, "tar", "rsync")
 	c := mounted(t, "a", "b")
 	outside := t.TempDir()

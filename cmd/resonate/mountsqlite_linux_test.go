@@ -1,0 +1,156 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"resonate/internal/level"
+)
+
+var sqliteFaults = flag.Int("sqlite-faults", 25, "TestSQLiteUnderFaults has this `number` of faults in each of its clusters")
+
+// sqliteSession is the shortest session, so that a freeze or a cut loses a lock soon.
+const sqliteSession = 5 * time.Second
+
+// TestSQLiteUnderFaults has all nodes commit to one database, with transactions larger than SQLite's cache, while one node
+// after the other is killed, frozen or cut off. Each commit that was acknowledged has to be on every node.
+func TestSQLiteUnderFaults(t *testing.T) {
+	level.Soak(t)
+	for i := range 12 {
+		nodes, mode := 2+i%2, []string{"delete", "wal"}[i/2%2]
+		t.Run(fmt.Sprintf("%d nodes, %s, %d", nodes, mode, i/4), func(t *testing.T) {
+			needsMachines(t)
+			t.Parallel()
+			s := newSharedDatabase(t, nodes, mode)
+			random := rand.New(rand.NewPCG(level.Seed(t), uint64(i)))
+			for range *sqliteFaults {
+				s.awaitCommits()
+				time.Sleep(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
+				s.fault(random)
+			}
+			s.check()
+		})
+	}
+}
+
+// A sharedDatabase is nodes on machines of their own, each with a program that commits again and again.
+type sharedDatabase struct {
+	*cluster
+	net     *network
+	mode    string
+	stop    context.CancelFunc
+	writers sync.WaitGroup
+
+	mu           sync.Mutex
+	acknowledged []string
+	failed       int
+}
+
+func newSharedDatabase(t *testing.T, nodes int, mode string) *sharedDatabase {
+	needsPrograms(t, "sqlite3")
+	s := &sharedDatabase{mode: mode}
+	s.cluster, s.net = newMachines(t, nodes)
+	for _, d := range s.daemons {
+		d.args = append(d.args, "-mount", "auto", "-session", sqliteSession.String())
+		d.sharesMounts = true
+		d.startMounted()
+	}
+	s.until(2*time.Minute, func() error { return grantsLocks(t.Context(), s.daemons, true) })
+	s.daemons[0].mustPrint(mode, "sqlite3 x.db 'pragma journal_mode="+mode+"; create table t (id, data); create table last (id, data); "+
+		"insert into last select 0, randomblob(1000) from generate_series(1, 100)'")
+	s.mustAgree()
+	var ctx context.Context
+	ctx, s.stop = context.WithCancel(t.Context())
+	t.Cleanup(s.writers.Wait)
+	for _, d := range s.daemons {
+		s.writers.Go(func() { s.write(ctx, d) })
+	}
+	return s
+}
+
+func (s *sharedDatabase) write(ctx context.Context, d *daemon) {
+	for n := 0; ctx.Err() == nil; n++ {
+		id := fmt.Sprint(d.name, "-", n)
+		out, _ := exec.Command("sqlite3", "-bail", "-cmd", ".timeout 2000", "file:"+d.mount()+"/x.db?mode=rw", fmt.Sprintf(
+			"pragma cache_size=10; begin immediate; update last set id='%s', data=randomblob(1000); "+
+				"insert into t select '%[1]s', randomblob(100) from generate_series(1, 3); commit; select 'committed'", id)).Output()
+		s.mu.Lock()
+		if strings.Contains(string(out), "committed") {
+			s.acknowledged = append(s.acknowledged, id)
+		} else {
+			s.failed++
+		}
+		s.mu.Unlock()
+		time.Sleep(rand.N(100 * time.Millisecond))
+	}
+}
+
+// awaitCommits waits until each node has committed once more.
+func (s *sharedDatabase) awaitCommits() {
+	s.mu.Lock()
+	from := len(s.acknowledged)
+	s.mu.Unlock()
+	s.until(2*time.Minute, func() error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, d := range s.daemons {
+			if !slices.ContainsFunc(s.acknowledged[from:], func(id string) bool { return strings.HasPrefix(id, d.name+"-") }) {
+				return fmt.Errorf("%s does not commit", d.name)
+			}
+		}
+		return nil
+	})
+}
+
+// fault takes a node away, for up to twice as long as its locks last.
+func (s *sharedDatabase) fault(random *rand.Rand) {
+	i, length := random.IntN(len(s.daemons)), time.Duration(random.Int64N(int64(2*sqliteSession)))
+	d, kind := s.daemons[i], []string{"kill", "freeze", "cut"}[random.IntN(3)]
+	s.t.Logf("%s: %s %s for %v", time.Now().Format("15:04:05.000"), kind, d.name, length.Round(time.Millisecond))
+	switch kind {
+	case "kill":
+		d.kill()
+		time.Sleep(length)
+		d.startMounted()
+	case "freeze":
+		d.signal(syscall.SIGSTOP)
+		time.Sleep(length)
+		d.signal(syscall.SIGCONT)
+	default:
+		for other := range s.daemons {
+			if other != i {
+				defer s.net.cut(i, other)()
+				defer s.net.cut(other, i)()
+			}
+		}
+		time.Sleep(length)
+	}
+}
+
+func (s *sharedDatabase) check() {
+	s.awaitCommits()
+	s.stop()
+	s.writers.Wait()
+	s.mustAgree()
+	for _, d := range s.daemons {
+		const sqlite = "sqlite3 -bail -cmd '.timeout 60000' x.db "
+		d.mustPrint("ok\n1", sqlite+"'pragma integrity_check; select count(distinct id) from last'")
+		out, err := d.inMount(sqlite + "'select id from t group by id having count(*) = 3'")
+		have := strings.Fields(out)
+		missing := slices.DeleteFunc(slices.Clone(s.acknowledged), func(id string) bool { return slices.Contains(have, id) })
+		if err != nil || len(missing) > 0 {
+			s.t.Errorf("%s lacks these commits: %v %v", d.name, missing, err)
+		}
+	}
+	copies, _ := s.daemons[0].inMount("ls | grep -c conflict || true")
+	s.t.Logf("%d commits, %d failed, %s conflict copies", len(s.acknowledged), s.failed, copies)
+}

@@ -1,0 +1,75 @@
+package level
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// asNobody runs its arguments as the user nobody, with a /dev/fuse that this user may open. $0 is an empty directory.
+const asNobody = `mount -t tmpfs none "$0" && mknod -m 666 "$0/fuse" c 10 229 && mount --bind "$0/fuse" /dev/fuse &&
+	umount -l "$0" && exec setpriv --reuid=65534 --regid=65534 --clear-groups "$@"`
+
+// RanAsUser is for a test of the mount that has to run without the rights of root. Under root it runs the test in another
+// process, as nobody, and returns true: the caller then returns.
+func RanAsUser(t *testing.T) bool {
+	t.Helper()
+	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
+		return false
+	}
+	home, program := usersHome(t)
+	args := []string{"--mount", "sh", "-c", asNobody, t.TempDir(), program}
+	flag.Visit(func(f *flag.Flag) {
+		if !strings.HasPrefix(f.Name, "test.") || f.Name == "test.short" || f.Name == "test.timeout" {
+			args = append(args, "-"+f.Name+"="+f.Value.String())
+		}
+	})
+	cmd := exec.Command("unshare", append(args, "-test.v", "-test.run=^"+t.Name()+"$")...)
+	cmd.Dir, cmd.Env = home, append(os.Environ(), "HOME="+home, "GOCACHE="+home+"/cache", "GOPATH="+home+"/go")
+	out, err := cmd.CombinedOutput()
+	text := "\t" + strings.ReplaceAll(string(out), "\n", "\n\t")
+	switch {
+	case err != nil:
+		t.Errorf("as nobody: %v\n%s", err, text)
+	case !strings.Contains(string(out), "--- PASS: "+t.Name()+" "):
+		t.Skipf("as nobody:\n%s", text)
+	case testing.Verbose():
+		t.Logf("as nobody:\n%s", text)
+	}
+	return true
+}
+
+// usersHome returns a new directory of the user nobody, and this program in it.
+func usersHome(t *testing.T) (home, program string) {
+	t.Helper()
+	must := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	home, err := os.MkdirTemp("", "as-user-")
+	must(err)
+	t.Cleanup(func() { os.RemoveAll(home) })
+	must(os.Chown(home, 65534, 65534))
+	self, err := os.Executable()
+	must(err)
+	program = filepath.Join(home, filepath.Base(self))
+	if os.Link(self, program) != nil { // cp, because a child of this process could inherit a descriptor that writes to it
+		must(exec.Command("cp", self, program).Run())
+	}
+	return home, program
+}
+
+// CanMount reports whether this user can mount a FUSE file system.
+func CanMount() bool {
+	f, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
+	if err != nil {
+		return false
+	}
+	f.Close()
+	_, err = exec.LookPath("fusermount3")
+	return err == nil || os.Geteuid() == 0
+}
