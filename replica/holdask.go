@@ -1,0 +1,118 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/desk"
+	"resonate/merkle"
+)
+
+// This file asks the lock table for the lock of a Hold, and decides how long to wait for it.
+
+// ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
+// If the leader or the lock holder has gone away, it returns true without a lock, unless the hold is to be sure.
+func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
+	if (h.o.Shared || !h.sure && h.r.o.Partition != ReadOnly) && h.r.leaderAbsent() {
+		return true, nil
+	}
+	borrowed, others := h.borrowAll()
+	if len(others) > 0 {
+		had, err = h.askFor(ctx, others, begun)
+	}
+	if h.grant == nil {
+		h.r.endUses(borrowed)
+	}
+	return had, err
+}
+
+func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Time) (had bool, err error) {
+	h.r.countLockRequests(1)
+	defer h.r.countLockRequests(-1)
+	told := make(chan desk.Asked, 1) // the latest word alone
+	id, err := h.r.locks.Ask(scopes, locking.MaxWait, func(a desk.Asked) {
+		select {
+		case <-told:
+		default:
+		}
+		told <- a
+	})
+	if err != nil {
+		return false, err
+	}
+	waiting := &permit{scopes: scopes, since: time.Now()}
+	tick := time.NewTicker(absentStep)
+	defer tick.Stop()
+	for {
+		select {
+		case a := <-told:
+			waiting.block = a.Blocker
+			if a.Over() {
+				return h.had(a)
+			}
+		case <-tick.C:
+		case <-ctx.Done():
+			err := context.Cause(ctx)
+			if errors.Is(err, context.DeadlineExceeded) {
+				err = ErrHeld
+			}
+			return h.takeBack(id, told, err, false)
+		}
+		var unlocked, busy bool
+		err := h.r.do(ctx, func() { unlocked, busy = h.judgeWait(waiting, begun, time.Now()) })
+		switch {
+		case err != nil && ctx.Err() == nil:
+			return false, err
+		case unlocked:
+			return h.takeBack(id, told, nil, true)
+		case busy && h.sure && h.r.leaderAbsent():
+			return h.takeBack(id, told, ErrCutOff, false)
+		case busy:
+			return h.takeBack(id, told, ErrHeld, false)
+		}
+	}
+}
+
+// judgeWait tells whether a hold that waits for its lock goes on without it, or has waited long enough. The time counts
+// only while another node is known to use the lock: an absent one takes longer to find out.
+func (h *Hold) judgeWait(p *permit, begun, now time.Time) (unlocked, busy bool) {
+	r := h.r
+	absent := r.awaitsAbsentNode(p, now)
+	if h.o.Shared && r.leaderAbsent() || absent && !h.sure {
+		return true, false
+	}
+	if h.o.Wait == 0 || now.Sub(begun) < h.o.Wait {
+		return false, false
+	}
+	b := p.block
+	if b == nil || r.locks.Unheard() > probeAfter {
+		return false, r.leaderAbsent() || !h.sure && r.o.Partition == ReadOnly
+	}
+	holder := r.peers[merkle.NodeID(b.Session.Node)]
+	answers := holder != nil && holder.silence.left(now) > silentTime-probeAfter
+	return false, h.sure || answers || !b.Delegation || r.o.Partition == ReadOnly
+}
+
+// takeBack cancels a request, whose lock may have been granted just now. With unlocked, the hold goes on without the
+// lock.
+func (h *Hold) takeBack(id locking.RequestID, told chan desk.Asked, err error, unlocked bool) (bool, error) {
+	if h.r.locks.Cancel(id) {
+		return unlocked, err
+	}
+	for a := range told {
+		if a.Over() {
+			return h.had(a)
+		}
+	}
+	return false, err
+}
+
+// had takes in the last word about a request.
+func (h *Hold) had(a desk.Asked) (bool, error) {
+	if a.Grant == nil {
+		return false, nil // asked for anew: the table may have changed hands
+	}
+	return true, h.r.do(context.Background(), func() { h.keep(a.Grant) })
+}
