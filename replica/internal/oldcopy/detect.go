@@ -36,7 +36,7 @@ func Detect(s Start) (index.Mismatch, uint64) {
 	switch {
 	case known && g.Number < number && !lostWrite:
 		return g.mismatch(), g.Number
-	case known && (g.Number > number+1 || g.Number > number && s.Meta.Clean): // a crash leaves it one ahead
+	case known && (g.Number > number+1 || g.Number > number && (s.Meta.Clean || g.copied)): // a crash leaves it one ahead
 		return g.oldState(), g.Number
 	case known && g.copied && s.NewRoot:
 		return index.Mismatch{Kind: index.NewDisk}, g.Number

@@ -2,9 +2,15 @@ package oldcopy
 
 import (
 	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"resonate/beneath"
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -57,6 +63,33 @@ func TestJudge(t *testing.T) {
 		if got := Judge(row.mismatch, d); got != row.want {
 			t.Errorf("%s: got verdict %d, want %d", row.name, got, row.want)
 		}
+	}
+}
+
+// A crash leaves the folder one generation ahead of the state. So does a backup of a running node, but that is a copy.
+func TestFolderOneGenerationAhead(t *testing.T) {
+	dir := t.TempDir()
+	name := filepath.Join(dir, folder.GenerationPath)
+	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	root, err := beneath.Open(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	start := Start{Root: root, Meta: index.Meta{Generation: 2}, Recorded: maps.All(map[string]index.Disk{})}
+	if err := WriteNow(root, 3, 1); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := Detect(start); got.Kind != 0 {
+		t.Errorf("after a crash: got %+v, want no mismatch", got)
+	}
+	if err := os.Chtimes(name, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := Detect(start); got.Kind != index.OldState || got.Restored <= 0 {
+		t.Errorf("after a restore: got %+v, want an old state and a copied folder", got)
 	}
 }
 
