@@ -30,6 +30,12 @@ func (w *writing) section() Section {
 	return s
 }
 
+func (w *writing) noteLocked() {
+	if s := w.section(); s != nil {
+		s.Locked()
+	}
+}
+
 // lockers are the processes that hold locks in the mount.
 type lockers struct {
 	any atomic.Bool
@@ -302,6 +308,7 @@ func (w *writing) follow() {
 	claim.Sure, claim.Shared = true, !old.Sure()
 	if hold, path, err := n.hold(ctx, claim); err == nil {
 		w.replace(hold, path, true)
+		w.noteLocked()
 	} else {
 		w.lose()
 	}

@@ -89,6 +89,8 @@ type Hold interface {
 // goes on, those changes that no peer has become conflict copies.
 type Section interface {
 	Hold
+	// Locked is called when a program has locked the file under the hold.
+	Locked()
 	// Add is called before each change that the program makes.
 	Add(paths []string) error
 	// Sync is Folder.Sync for such changes. It fails if they may still become conflict copies because of a lost lock.

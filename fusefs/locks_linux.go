@@ -177,6 +177,7 @@ func (n *node) beginLock(ctx context.Context, sure bool, c Claim) (*writing, err
 	w.shown = true
 	w.mu.Unlock()
 	if !shown {
+		w.noteLocked()
 		n.invalidate(true)
 		n.m.Settle(ctx)
 	}

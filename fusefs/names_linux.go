@@ -1,6 +1,7 @@
 package fusefs
 
 import (
+	"errors"
 	"context"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -121,6 +122,9 @@ func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out 
 func (s *server) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
 	ctx, n := request(cancel, &in.InHeader), s.node(in.NodeId)
 	hold, p, err := n.holdName(ctx, name)
+	if errors.Is(err, ErrHeld) {
+		return statusOf(n.in(func(d directory) error { return d.openLocked(ctx, in.Flags, name, out) }))
+	}
 	if err != nil {
 		return statusOf(err)
 	}
@@ -172,6 +176,18 @@ func (c creation) open(ctx *fuse.Context, ref beneath.Ref, flags uint32, out *fu
 		n.forget(1)
 	}
 	return h, err
+}
+
+// openLocked is Create for a name that another node keeps locked. If that has created the file meanwhile, as flock(1)
+// does, opening it needs no lock.
+func (d directory) openLocked(ctx *fuse.Context, flags uint32, name string, out *fuse.CreateOut) error {
+	if d.ref.StatName(name, new(unix.Statx_t)) != nil {
+		return ErrHeld
+	}
+	if flags&unix.O_EXCL != 0 {
+		return unix.EEXIST
+	}
+	return d.openArrived(ctx, flags, name, out)
 }
 
 // openArrived opens a file that has come while its lock was waited for. The kernel has not checked that the caller may

@@ -1,6 +1,7 @@
 package fusefs
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -164,5 +165,29 @@ func TestDirectoryWithoutADescriptorIsNotMixedUp(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(store, "d", "work"), nil, 0o644))
 	if err := unix.Unlinkat(fd, "work", 0); err == nil {
 		t.Error("a file of the new directory was deleted through the old one")
+	}
+}
+
+// A forestalled folder has a peer that creates each file first, and keeps it locked.
+type forestalled struct {
+	shelf
+	store *atomic.Pointer[string]
+}
+
+func (f forestalled) Hold(_ context.Context, c Claim) (Hold, error) {
+	return nil, errors.Join(ErrHeld, os.WriteFile(filepath.Join(*f.store.Load(), c.Paths[0]), nil, 0o644))
+}
+
+// TestCreateOfALockedFile is two machines that run flock(1) on a new file.
+func TestCreateOfALockedFile(t *testing.T) {
+	level.E2E(t)
+	folder := forestalled{store: new(atomic.Pointer[string])}
+	_, store, dir := mounted(t, folder)
+	folder.store.Store(&store)
+	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o644)
+	must(t, err)
+	f.Close()
+	if _, err := os.OpenFile(filepath.Join(dir, "other"), os.O_CREATE|os.O_EXCL, 0o644); !errors.Is(err, unix.EEXIST) {
+		t.Errorf("with O_EXCL: got %v, want %v", err, unix.EEXIST)
 	}
 }

@@ -59,11 +59,9 @@ func (h *Hold) End() {
 	if h.grant == nil {
 		return
 	}
-	if h.sure {
-		h.r.holdsMu.Lock()
-		h.r.programs = slices.DeleteFunc(h.r.programs, func(o *Hold) bool { return o == h })
-		h.r.holdsMu.Unlock()
-	}
+	h.r.holdsMu.Lock()
+	h.r.programs = slices.DeleteFunc(h.r.programs, func(o *Hold) bool { return o == h })
+	h.r.holdsMu.Unlock()
 	q := &h.r.released
 	q.mu.Lock()
 	q.list = append(q.list, h)

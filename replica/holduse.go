@@ -88,6 +88,16 @@ func (h *Hold) useAll() bool {
 	return true
 }
 
+// Locked notes that a program has locked the file under h.
+func (h *Hold) Locked() {
+	r := h.r
+	r.holdsMu.Lock()
+	defer r.holdsMu.Unlock()
+	if h.grant != nil && !slices.Contains(r.programs, h) {
+		r.programs = append(r.programs, h)
+	}
+}
+
 // borrow begins a use of a scope that a program of this node has locked, although another node has asked for it. That
 // node waits for the program, and the program may have to rename or delete the file first. The caller holds the mutex.
 func (h *Hold) borrow(s locking.Scope) (locking.Token, bool) {

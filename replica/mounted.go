@@ -100,16 +100,6 @@ func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (
 
 // HoldWith is Hold with more options.
 func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
-	h, err := r.awaitHold(ctx, scopes, o)
-	if err == nil && o.Sure && !o.resolves && h.grant != nil {
-		r.holdsMu.Lock()
-		defer r.holdsMu.Unlock()
-		r.programs = append(r.programs, h)
-	}
-	return h, err
-}
-
-func (r *Replica) awaitHold(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
 	h := &Hold{r: r, o: o, path: scopes[0].Path, scopes: scopes, sure: o.Sure}
 	if !o.Linked && !o.resolves && h.useNow() {
 		return h, nil
