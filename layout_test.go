@@ -41,7 +41,7 @@ var imports = map[string][]string{
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking", "locking/desk",
 		"replica/internal/history", "replica/internal/fresh", "replica/internal/inquiry",
 		"members", "merkle", "reconcile", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
-		"replica/internal/boot", "replica/internal/crash", "replica/internal/flush", "replica/internal/oldcopy",
+		"replica/internal/boot", "replica/internal/crash", "replica/internal/fence", "replica/internal/flush", "replica/internal/oldcopy",
 		"replica/internal/reread",
 	},
 	"replica/internal/boot":    nil,
@@ -49,6 +49,7 @@ var imports = map[string][]string{
 	"replica/internal/flush":   nil,
 	"replica/internal/fresh":   {"bases", "merkle"},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
+	"replica/internal/fence":   {"durable", "merkle"},
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/reread":  {"control"},
 

@@ -14,7 +14,8 @@
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
 //	changes made here              flush publish graft order newdirs held move removeall prune
-//	under the cluster's locks      locks loans barrier lockedout absent outbatch mounted locknote handover
+//	under the cluster's locks      locks loans barrier lockedout absent outbatch locknote handover
+//	for a mount                    mounted holdask holduse holdend reach fencing replaced
 //	merges                         rebase bases mergequery
 //	undoing what a command did     undo snapshot
 //	sessions with peers            peer exchange seen members announce serveblocks offer sites
