@@ -258,17 +258,17 @@ func TestBothAreRestored(t *testing.T) {
 	})
 }
 
-// TestRestoredVoterInAChain has the voter hear of the third node only through the second.
+// TestRestoredVoterInAChain has the voter hear of the third node only through the second. If that has the vote at first,
+// it hands it over when it stops.
 func TestRestoredVoterInAChain(t *testing.T) {
-	scenario(t, "cluster locks chain\nnode A\nnode B\nagree\nnode C\nagree\nA: stop 1s\nsleep 1s\nB: stop 1s\nagree", func(c *cluster) {
-		for _, n := range c.nodes {
-			if n.votes() && len(n.daemon.desk.Status().Voters) == 1 {
-				n.steps("backup", "restore 1s")
-				n.wantNone("one", 30*time.Second)
-				n.wantGranted("one", 0, 15*time.Second)
-				return
-			}
+	scenario(t, "cluster locks chain\nnode A\nnode B\nagree\nsleep 2s\nB: stop 1s\nsleep 2s\nagree\nnode C\nagree", func(c *cluster) {
+		voter := c.nodes[0]
+		if status := voter.daemon.desk.Status(); !voter.votes() || len(status.Voters) != 1 {
+			t.Errorf("A is not the only voter: %+v", status)
+			return
 		}
-		t.Error("no node is the only voter")
+		voter.steps("backup", "restore 1s")
+		voter.wantNone("one", 30*time.Second)
+		voter.wantGranted("one", 0, 15*time.Second)
 	})
 }
