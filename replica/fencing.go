@@ -95,8 +95,7 @@ func (f *fencer) tend(now time.Time) {
 		if r.at(path).is(changedHere | beingRead) {
 			return false
 		}
-		some, _ := r.reached(path)
-		return some || len(r.peers) == 0 && r.locks.Status().Leading
+		return r.reached(path) || len(r.peers) == 0 && r.locks.Status().Leading
 	})
 	if f.failed(err); more {
 		r.wakeIn(time.Second)
@@ -362,17 +361,22 @@ func (f *fencer) mayEnd(h *Hold, now time.Time) bool {
 	if s.Section != section || s.State != fence.Held || s.Holds > 1 { // a later hold has the same lock
 		return true
 	}
-	delivered := !slices.ContainsFunc(s.Paths, func(path string) bool {
-		if r.at(path).is(changedHere | beingRead) {
-			return true
-		}
-		some, all := r.reached(path)
-		return !some || !all && !h.covers(path) // the next holder waits only for the paths that its hold covers
-	})
-	if delivered {
+	if !slices.ContainsFunc(s.Paths, func(path string) bool { return !f.isDelivered(h, path, now) }) {
 		return true
 	}
 	h.delivery.probe(r, now)
 	waited := now.Sub(h.delivery.since)
 	return (waited > deliverMost || waited > silentTime && len(r.takers(now)) == 0) && r.locks.Unheard() < probeAgain
+}
+
+// isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
+// for the paths that its hold covers. A peer with -lazy has to know of the version, and fetches it when it is read.
+func (f *fencer) isDelivered(h *Hold, path string, now time.Time) bool {
+	r := f.r
+	if r.at(path).is(changedHere | beingRead) {
+		return false
+	}
+	peers := r.presentPeers(now)
+	_, all := r.reachedOf(peers, path)
+	return all && len(peers) > 0 || h.covers(path) && r.reached(path)
 }

@@ -50,8 +50,7 @@ func (r *Replica) awaitReach(ctx context.Context, paths []string, reach Reach, s
 			if reach == ReachMost {
 				return !r.sharesLocks() || !r.mostHave(path, nil)
 			}
-			some, _ := r.reached(path)
-			return !some
+			return !r.reached(path)
 		})
 		if stop != nil && stop(reached) || reached || reach == ReachMost {
 			return reached || stop != nil && stop(false)
@@ -63,20 +62,31 @@ func (r *Replica) awaitReach(ctx context.Context, paths []string, reach Reach, s
 	})
 }
 
-// takers returns the peers that store contents, and are not absent.
-func (r *Replica) takers(now time.Time) (list []*peer) {
+// presentPeers returns the peers that take changes, and are not absent.
+func (r *Replica) presentPeers(now time.Time) (list []*peer) {
 	for _, p := range r.peers {
-		if !r.lazy[p.id] && !p.deaf && !p.silence.absent(now) {
+		if !p.deaf && !p.silence.absent(now) {
 			list = append(list, p)
 		}
 	}
 	return list
 }
 
-// reached reports whether some of the takers have the agreed version of a path, and whether all have.
-func (r *Replica) reached(path string) (some, all bool) {
+// takers returns the present peers that store contents.
+func (r *Replica) takers(now time.Time) []*peer {
+	return slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return r.lazy[p.id] })
+}
+
+// reached reports whether one of the takers has the agreed version of a path.
+func (r *Replica) reached(path string) bool {
+	some, _ := r.reachedOf(r.takers(time.Now()), path)
+	return some
+}
+
+// reachedOf reports whether some of the peers have the agreed version of a path, and whether all have.
+func (r *Replica) reachedOf(peers []*peer, path string) (some, all bool) {
 	all = true
-	for _, p := range r.takers(time.Now()) {
+	for _, p := range peers {
 		has := r.has(p, &waiter{path: path}, folder.Below(path))
 		if some, all = some || has, all && has; !has {
 			r.urge(p)
@@ -99,5 +109,5 @@ func (w *deliveryWait) probe(r *Replica, now time.Time) {
 	if r.locks != nil {
 		r.locks.Probe()
 	}
-	r.beginBarrier(barrier{hasty: true}, slices.DeleteFunc(r.takers(now), func(p *peer) bool { return !p.silence.since.IsZero() })...)
+	r.beginBarrier(barrier{hasty: true}, slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return !p.silence.since.IsZero() })...)
 }
