@@ -82,7 +82,9 @@ func (h *Hold) useAll() bool {
 			r.endUses(h.scopes[:i])
 			return false
 		}
-		token = higher(token, merkle.Token(t))
+		if token = higher(token, merkle.Token(t)); len(h.scopes) > 1 {
+			h.tokens = append(h.tokens, t)
+		}
 	}
 	h.keepUnder(&locking.Grant{Token: locking.Token(token)})
 	return true
@@ -115,8 +117,8 @@ func (h *Hold) borrowAll() (borrowed, others []locking.Scope) {
 	h.r.holdsMu.Lock()
 	defer h.r.holdsMu.Unlock()
 	for _, s := range h.scopes {
-		if _, ok := h.borrow(s); ok {
-			borrowed = append(borrowed, s)
+		if t, ok := h.borrow(s); ok {
+			borrowed, h.tokens = append(borrowed, s), append(h.tokens, t)
 		} else {
 			others = append(others, s)
 		}

@@ -205,7 +205,7 @@ func (r *Replica) lockFor(path string) (token merkle.Token, used, ok bool) {
 // lockOf is lockFor, for a scope about path.
 func (r *Replica) lockOf(s locking.Scope, path string) (token merkle.Token, used, ok bool) {
 	// A hold that has lost its lock delays nothing.
-	if h := r.holdOn(path); h != nil && (!h.ready() || r.locks.Check(s, h.grant.Token)) {
+	if h := r.holdOn(path); h != nil && (!h.ready() || h.check(s)) {
 		return merkle.Token(h.grant.Token), false, h.ready()
 	}
 	for _, p := range r.permits {

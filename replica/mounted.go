@@ -31,11 +31,12 @@ type Hold struct {
 	o       HoldOptions
 	path    string // of the first scope that was asked for
 	scopes  []locking.Scope
-	sure    bool           // it needs a real lock, unless this node is alone
-	alone   bool           // the cluster has no other member
-	grant   *locking.Grant // nil: no lock can be had, and changes are published without one
-	barrier *barrier       // nil: all is here
-	until   time.Time      // when it ends at the latest, once it was released
+	sure    bool            // it needs a real lock, unless this node is alone
+	alone   bool            // the cluster has no other member
+	grant   *locking.Grant  // nil: no lock can be had, and changes are published without one
+	tokens  []locking.Token // of the locks that this node had before, if the hold uses several
+	barrier *barrier        // nil: all is here
+	until   time.Time       // when it ends at the latest, once it was released
 
 	lost     atomic.Bool                   // it was dropped while a program still relied on it
 	section  atomic.Pointer[fence.Section] // of the program that has locked the file; nil: it has changed nothing
@@ -213,7 +214,13 @@ func (h *Hold) Valid() bool {
 }
 
 func (h *Hold) hasLock() bool {
-	return h.grant == nil || !h.lost.Load() && !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.r.locks.Check(s, h.grant.Token) })
+	return h.grant == nil || !h.lost.Load() && !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.check(s) })
+}
+
+// check tells whether one of the hold's locks is still held, and covers s.
+func (h *Hold) check(s locking.Scope) bool {
+	holds := func(t locking.Token) bool { return h.r.locks.Check(s, t) }
+	return holds(h.grant.Token) || slices.ContainsFunc(h.tokens, holds)
 }
 
 // Sure tells whether nobody else may have the lock.

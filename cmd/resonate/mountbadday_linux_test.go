@@ -205,6 +205,49 @@ func TestMountCountsUnderALock(t *testing.T) {
 	}
 }
 
+// TestMountSavesAtOnce has both nodes rename a new file over the same name. Neither uses it for long, so both succeed.
+func TestMountSavesAtOnce(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
+	c, a, _ := mountedPair(t)
+	for i := range 40 {
+		name := fmt.Sprint("f", i)
+		a.mustPrint("", "echo first > "+name)
+		c.mustAgree()
+		var programs sync.WaitGroup
+		for _, d := range c.daemons {
+			programs.Go(func() {
+				if out, err := d.inMount("sed -i s/first/second/ " + name); err != nil {
+					t.Errorf("%s: %v %s", d.name, err, out)
+				}
+			})
+		}
+		programs.Wait()
+	}
+}
+
+// TestMountHandsALockToALazyNode has a node with -lazy try a lock once, which does not wait for long.
+func TestMountHandsALockToALazyNode(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
+	c := mountedWith(t, nil, "full")
+	full := c.daemons[0]
+	lazy := c.add("lazy", full)
+	lazy.args = []string{"-mount", "auto", "-lazy"}
+	lazy.startMounted()
+	c.until(time.Minute, func() error { return grantsLocks(t.Context(), c.daemons, true) })
+	full.mustPrint("", "touch lock")
+	c.settled()
+	full.mustPrint("", "flock lock sh -c 'echo first > data'")
+	lazy.mustPrint("first", "flock -n lock cat data")
+}
+
 // underLock calls f while it has locked the file that has a name.
 func underLock(name string, f func(*os.File) error) error {
 	file, err := os.OpenFile(name, os.O_RDWR, 0)
