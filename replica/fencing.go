@@ -10,6 +10,7 @@ import (
 
 	"resonate/audit"
 	"resonate/folder"
+	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/fence"
@@ -238,11 +239,11 @@ func (f *fencer) yield(s *fence.Section, path string) {
 	p, agreed := r.at(path), r.tree.Get(path)
 	known := func(in *incoming) bool { return in.theirs.Version.Vector.Covers(agreed.Version.Vector) }
 	delivered := agreed == nil || agreed.Version.Author != r.self || slices.ContainsFunc(p.incoming, known)
-	now, recorded := r.diskNow(path), r.diskAt(path)
+	now := r.diskNow(path)
 	switch {
 	case p.is(beingRead): // at the next round
 		return
-	case now.Kind == merkle.Dir, delivered && p.change == nil && now.Inode == recorded.Inode && (now.Kind != 0 || !agreed.Live()):
+	case now.Kind == merkle.Dir, delivered && p.change == nil && f.isRecorded(path, now) && (now.Kind != 0 || !agreed.Live()):
 		f.resolve(s, path)
 		return
 	case now.Kind != 0 && !f.moveAside(path):
@@ -260,6 +261,13 @@ func (f *fencer) yield(s *fence.Section, path string) {
 	}
 	f.yielding[path] = s
 	r.resume(path)
+}
+
+// isRecorded reports whether what stands at a path is surely what was last read there. The watcher may not have reported
+// the last write before the machine slept.
+func (f *fencer) isRecorded(path string, now index.Disk) bool {
+	d := f.r.diskAt(path)
+	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime && d.CTime != written && !f.r.racyTimes(d)
 }
 
 // moveAside makes a conflict copy of what stands at a path.

@@ -125,6 +125,59 @@ func TestMountFencesALostLock(t *testing.T) {
 	}
 }
 
+// TestMountFencesAWriteThatWasNotSeen freezes a node before its watcher reports a write to a file that the peer has. The
+// peer deletes the file under the lock, and it stays deleted.
+func TestMountFencesAWriteThatWasNotSeen(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	if level.RanAsUser(t) {
+		return
+	}
+	c, voter, other := mountedPair(t, "-session", "5s")
+	voter.mustPrint("", "touch lock; echo first > journal")
+	c.mustAgree()
+	t.Cleanup(other.kill)
+	program := voter.shell(t) // a later child of this process would wait for the frozen node, to close the two files
+	program.must("", "true")
+	lock, errLock := os.Open(filepath.Join(other.mount(), "lock"))
+	journal, errJournal := os.OpenFile(filepath.Join(other.mount(), "journal"), os.O_WRONLY|os.O_APPEND, 0)
+	defer lock.Close()
+	defer journal.Close()
+	err := errors.Join(errLock, errJournal, flock(lock))
+	_, errWrite := journal.WriteString("stale\n")
+	if err := errors.Join(err, errWrite); err != nil {
+		t.Fatal(err)
+	}
+	if err := journal.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	other.signal(syscall.SIGSTOP)
+	program.must("", "flock -w 60 lock rm journal || echo not locked")
+	// A map raises no event until it is closed.
+	stored, err := os.OpenFile(filepath.Join(other.dir, "journal"), os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stored.Close()
+	unseen, err := unix.Mmap(int(stored.Fd()), 0, 1, unix.PROT_WRITE, unix.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unseen[0] = 'F'
+	other.signal(syscall.SIGCONT)
+	c.until(time.Minute, func() error {
+		if other.logged("kept as a conflict copy") == 0 {
+			return errors.New("the journal is not fenced")
+		}
+		return nil
+	})
+	if err := errors.Join(unix.Munmap(unseen), stored.Close()); err != nil {
+		t.Fatal(err)
+	}
+	c.mustAgree()
+	program.must("none", "ls journal 2>/dev/null || echo none")
+}
+
 // TestMountKeepsChangesThatNobodyOvertook restarts a daemon while a program holds a lock. No other node takes it meanwhile.
 func TestMountKeepsChangesThatNobodyOvertook(t *testing.T) {
 	level.E2E(t)
@@ -248,6 +301,13 @@ func TestMountHandsALockToALazyNode(t *testing.T) {
 	lazy.mustPrint("first", "flock -n lock cat data")
 }
 
+func flock(f *os.File) (err error) {
+	for err = unix.EINTR; err == unix.EINTR; {
+		err = unix.Flock(int(f.Fd()), unix.LOCK_EX)
+	}
+	return err
+}
+
 // underLock calls f while it has locked the file that has a name.
 func underLock(name string, f func(*os.File) error) error {
 	file, err := os.OpenFile(name, os.O_RDWR, 0)
@@ -255,9 +315,7 @@ func underLock(name string, f func(*os.File) error) error {
 		return err
 	}
 	defer file.Close()
-	for err = unix.EINTR; err == unix.EINTR; {
-		err = unix.Flock(int(file.Fd()), unix.LOCK_EX)
-	}
+	err = flock(file)
 	open, errOpen := file.Stat()
 	named, errNamed := os.Stat(name)
 	if err := errors.Join(err, errOpen, errNamed); err != nil {
@@ -279,10 +337,7 @@ func addInAMap(f *os.File) error {
 	counter[0]++
 	err = unix.Flock(int(f.Fd()), unix.LOCK_UN)
 	time.Sleep(5 * time.Millisecond) // the other node may have its turn
-	for again := unix.EINTR; again == unix.EINTR; {
-		again, _ = unix.Flock(int(f.Fd()), unix.LOCK_EX).(unix.Errno)
-	}
-	return errors.Join(err, unix.Munmap(counter))
+	return errors.Join(err, flock(f), unix.Munmap(counter))
 }
 
 func addByRename(f *os.File) error {
