@@ -62,7 +62,7 @@ func (d *daemon) mount() string { return d.dir + "-resonate" }
 // serves.
 func (d *daemon) startMounted() {
 	d.c.t.Helper()
-	if d.port == 0 {
+	if d.port == 0 || d.sharesMounts {
 		d.c.t.Cleanup(func() {
 			d.kill()
 			if unix.Unmount(d.mount(), unix.MNT_DETACH) == unix.EPERM {
