@@ -1,8 +1,8 @@
 package fusefs
 
 import (
-	"errors"
 	"context"
+	"errors"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
