@@ -263,11 +263,11 @@ func (f *fencer) yield(s *fence.Section, path string) {
 	r.resume(path)
 }
 
-// isRecorded reports whether what stands at a path is surely what was last read there. The watcher may not have reported
+// isRecorded reports whether what stands at a path is what was last read there. The watcher may not have reported
 // the last write before the machine slept.
 func (f *fencer) isRecorded(path string, now index.Disk) bool {
 	d := f.r.diskAt(path)
-	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime && d.CTime != written && !f.r.racyTimes(d)
+	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime
 }
 
 // moveAside makes a conflict copy of what stands at a path.
