@@ -495,11 +495,15 @@ func TestSideWithoutMajorityGrantsNothing(t *testing.T) {
 type notes struct {
 	mu   sync.Mutex
 	list []Note
+	hook func(Note)
 }
 
 func (s *notes) add(n Note) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.hook != nil {
+		s.hook(n)
+	}
 	s.list = append(s.list, n)
 }
 

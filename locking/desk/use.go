@@ -97,13 +97,13 @@ func (d *Desk) Refresh(id locking.RequestID) {
 	d.wake()
 }
 
-// Cancel takes back what Ask asked for, and nothing more is told of it. It returns false where what has become of it was told, or is being
-// told now: that counts.
+// Cancel takes back what Ask asked for. It returns false if the answer has arrived. That is still told, and the caller
+// has to end the uses of a grant, even of one that is lost by now.
 func (d *Desk) Cancel(id locking.RequestID) bool {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.waiters[id] == nil {
+	if d.waiters[id] == nil || !d.holder.Waits(id) {
 		return false
 	}
 	delete(d.waiters, id)
