@@ -160,26 +160,25 @@ func (r *Replica) dropLostHolds() {
 	held := slices.Clone(r.programs)
 	r.holdsMu.Unlock()
 	for _, h := range held {
-		if !h.hasLock() && !h.lost.Swap(true) {
-			h.unlist()
+		if !h.hasLock() {
+			h.drop()
 		}
 	}
 }
 
-// drop ends what keep began.
+// drop ends what keep began, once. The caller is the loop.
 func (h *Hold) drop() {
-	if !h.lost.Load() {
-		h.unlist()
+	if h.dropped.Load() {
+		return
 	}
-}
-
-func (h *Hold) unlist() {
 	r, same := h.r, func(o *Hold) bool { return o == h }
 	if s := h.section.Load(); s != nil {
 		r.fences.table.Release(s, validity{h})
 	}
+	h.dropped.Store(true)
 	r.endUses(h.scopes)
 	r.holdsMu.Lock()
+	r.programs = slices.DeleteFunc(r.programs, same)
 	r.trees = slices.DeleteFunc(r.trees, same)
 	for _, s := range h.scopes {
 		if r.holds[s.Path] = slices.DeleteFunc(r.holds[s.Path], same); len(r.holds[s.Path]) == 0 {

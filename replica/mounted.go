@@ -38,7 +38,7 @@ type Hold struct {
 	barrier *barrier        // nil: all is here
 	until   time.Time       // when it ends at the latest, once it was released
 
-	lost     atomic.Bool                   // it was dropped while a program still relied on it
+	dropped  atomic.Bool                   // it has ended, though a program may still rely on it
 	section  atomic.Pointer[fence.Section] // of the program that has locked the file; nil: it has changed nothing
 	delivery deliveryWait                  // for the changes in section
 }
@@ -214,7 +214,7 @@ func (h *Hold) Valid() bool {
 }
 
 func (h *Hold) hasLock() bool {
-	return h.grant == nil || !h.lost.Load() && !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.check(s) })
+	return h.grant == nil || !h.dropped.Load() && !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.check(s) })
 }
 
 // check tells whether one of the hold's locks is still held, and covers s.
