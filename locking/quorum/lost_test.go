@@ -168,6 +168,20 @@ func (n *testNode) recorded(t *testing.T) *record {
 	return r
 }
 
+// awaitSeen waits until another node knows how long the log of a node is. A follower may apply an entry before its
+// acknowledgement has arrived.
+func (n *testNet) awaitSeen(id NodeID, others ...NodeID) {
+	last := n.nodes[id].current.Load().raft.LastIndex()
+	wait(n.t, func() error {
+		for _, other := range others {
+			if _, seen := n.nodes[other].current.Load().transport.peer(id).seen(); seen.index >= last {
+				return nil
+			}
+		}
+		return fmt.Errorf("no node knows that %s has entry %d", id, last)
+	})
+}
+
 // A log that was restored in place, which the file system does not tell: the others have seen more of it.
 func TestAnOldCopyIsFoundOutByTheOthers(t *testing.T) {
 	t.Parallel()
@@ -181,6 +195,7 @@ func TestAnOldCopyIsFoundOutByTheOthers(t *testing.T) {
 	n.open("c")
 	propose(t, n.leader("a", "b", "c"), "two")
 	n.agree([]string{"1:one", "1:two"}, "a", "b", "c")
+	n.awaitSeen("c", "a", "b")
 	n.kill("c")
 	copyTree(t, old, n.nodes["c"].dir)
 	was := n.nodes["c"].recorded(t).log
