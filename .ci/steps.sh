@@ -22,7 +22,18 @@ step() {
 	fi
 }
 
-# finish prints the 20 slowest tests and the steps that failed, and exits.
+# failed_tests prints each test that failed, with the last of its messages. The end of a long log is all that some show.
+failed_tests() {
+	local package name
+	sed -nE 's/.*"Action":"fail","Package":"([^"]*)","Test":"([^"]*)".*/\1 \2/p' "$work"/tests.* | head -6 |
+		while read -r package name; do
+			printf '  %s  %s\n' "$package" "$name"
+			grep -hF "\"Package\":\"$package\",\"Test\":\"$name\",\"Output\"" "$work"/tests.* | grep -v 'level=' |
+				sed -nE 's/.*"Output":"( |\\t)*([a-z_]*_test\.go:.*)\\n".*/      \2/p' | tail -3 | cut -c1-300 || true
+		done
+}
+
+# finish prints the 20 slowest tests and what failed, and exits.
 finish() {
 	if compgen -G "$work/tests.*" >/dev/null; then
 		printf '\n=== the 20 slowest tests\n'
@@ -32,6 +43,7 @@ finish() {
 	if [ ${#failed[@]} -gt 0 ]; then
 		printf '\nFAILED after %d s:\n' "$SECONDS"
 		printf '  %s\n' "${failed[@]}"
+		! compgen -G "$work/tests.*" >/dev/null || failed_tests
 		exit 1
 	fi
 	printf '\nAll passed in %d s.\n' "$SECONDS"
