@@ -17,18 +17,25 @@ import (
 const comeBack = 5 * time.Second
 
 // TestLocksComeBack kills nodes during elections and changes of the voters.
-func TestLocksComeBack(t *testing.T) { killRounds(t, 9) }
+func TestLocksComeBack(t *testing.T) { killRounds(t, level.Seed(t), 9) }
+
+// In these rounds a node had begun to replace a voter, and the voter came back.
+func TestLocksComeBackForANodeThatIsNotNeeded(t *testing.T) {
+	for _, seed := range []uint64{8566459362563593850, 8566459362563594078} {
+		killRounds(t, seed, 1)
+	}
+}
 
 // TestLocksComeBackAlways is the same with many rounds.
 func TestLocksComeBackAlways(t *testing.T) {
 	level.Soak(t)
-	killRounds(t, 300)
+	killRounds(t, level.Seed(t), 300)
 }
 
 // killRounds runs rounds with consecutive seeds. A round's seed also chooses its kind.
-func killRounds(t *testing.T, rounds uint64) {
+func killRounds(t *testing.T, first, rounds uint64) {
 	kinds := []func(*killing){(*killing).inElections, (*killing).inGrowth, (*killing).inReplacement}
-	first, kills, longest := level.Seed(t), 0, time.Duration(0)
+	kills, longest := 0, time.Duration(0)
 	for i := range rounds {
 		seed, k := first+i, new(killing)
 		o := simulate(t, seed, *simLogs, func(c *cluster) {

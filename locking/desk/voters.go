@@ -52,13 +52,14 @@ func (d *Desk) seeToVoters(now []quorum.NodeID, away absences) {
 	d.log.Info("the voters of the lock table", "voters", want)
 }
 
-// greetNewLeader has a voter ask a leader that its log does not name. The voters have changed while this node was away,
-// and Raft speaks only to those that it knows.
+// greetNewLeader asks the leader whether this node still keeps a log, where Raft would not find out: the log does not
+// name that leader, or this node has no vote and hears no leader.
 func (d *Desk) greetNewLeader(s quorum.Status) {
 	var leader quorum.NodeID
+	leftOut := s.Leader == "" && !slices.Contains(s.Voters, nameOf(d.c.Node))
 	d.mu.Lock()
 	for id, l := range d.lines {
-		if l.place.leads && l.place.Table == s.Table && len(s.Voters) > 0 && !slices.Contains(s.Voters, nameOf(id)) {
+		if l.place.leads && l.place.Table == s.Table && len(s.Voters) > 0 && (leftOut || !slices.Contains(s.Voters, nameOf(id))) {
 			leader = nameOf(id)
 		}
 	}

@@ -243,9 +243,14 @@ func (i *instance) makeRoom(ctx context.Context, want []NodeID) error {
 		if s.Suffrage != raft.Voter || s.ID == raft.ServerID(i.transport.node) || slices.Contains(want, NodeID(s.ID)) {
 			continue
 		}
-		if _, err := i.reach(ctx, NodeID(s.ID)); err != nil {
-			return i.await(ctx, func() raft.Future { return i.raft.RemoveServer(s.ID, 0, 0) })
+		if _, err := i.reach(ctx, NodeID(s.ID)); err == nil {
+			continue
 		}
+		// If another voter has just died, the removal would stand in this log alone, and the return of s be of no use.
+		if err := i.await(ctx, func() raft.Future { return i.raft.Barrier(0) }); err != nil {
+			return err
+		}
+		return i.await(ctx, func() raft.Future { return i.raft.RemoveServer(s.ID, 0, 0) })
 	}
 	return nil
 }
