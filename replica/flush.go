@@ -20,9 +20,10 @@ func (r *Replica) flush(now time.Time) {
 		return
 	}
 	defer r.ageChanges()
-	if r.awaitsVerdict(now) {
+	if r.awaitsVerdict(now) || !r.replacedAt.IsZero() && !r.drained(r.replacedAt) { // see renamedOver
 		return
 	}
+	r.replacedAt = time.Time{}
 	r.joinLinks()
 	guarded := r.changesToDo(reconcile.DoJudge, reconcile.Unjudged, now)
 	verdict, counted := r.judgeBurst(guarded, now)

@@ -75,6 +75,7 @@ type publishing struct {
 	unclean       bool          // after an unclean boot, until the first scan has ended
 	before        string        // then: which boot it was
 	rescan        map[string]bool
+	replacedAt    time.Time         // when a file was found replaced by an equal one; zero: the events up to then are seen
 	missingInodes map[uint64]string // inode -> path, of what changes says to have gone; may be out of date
 	inline        carried
 }
@@ -128,6 +129,9 @@ func (r *Replica) changed(c *change) {
 	if r.guards(c) {
 		r.guarded = time.Now()
 	}
+	if r.replacedAt.IsZero() && c.replacesEqual(r.tree.Get(c.path), r.diskAt(c.path)) {
+		r.replacedAt = time.Now()
+	}
 	dir, _ := merkle.SplitPath(c.path)
 	if c.attrs != nil && r.at(dir).hashing != nil && r.unknown(dir) { // it waits for its files, and has to go before this one
 		r.look(dir, c.scan)
@@ -143,6 +147,12 @@ func (r *Replica) guards(c *change) bool { return reconcile.Destroys(r.tree.Get(
 func (c *change) doesAs(d *change) bool {
 	a, b := c.attrs, d.attrs
 	return a == nil && b == nil || a != nil && b != nil && a.Kind == b.Kind && a.Content == b.Content && a.Target == b.Target
+}
+
+// replacesEqual tells whether c is another file with the agreed content, and no event has said yet where it comes from.
+func (c *change) replacesEqual(agreed *merkle.Entry, recorded index.Disk) bool {
+	return c.attrs != nil && !c.scan && !c.moved && agreed.Live() && recorded.Kind == merkle.File &&
+		c.disk.Inode != recorded.Inode && c.attrs.Content == agreed.Content
 }
 
 // renamedOver tells whether a user may have renamed a synced file over the recorded one. That is new content even if the
