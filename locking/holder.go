@@ -318,12 +318,6 @@ func (h *Holder) Unlock(now time.Duration, id RequestID, left []Left, seen uint6
 	return nil
 }
 
-// Waits reports whether a request is neither granted nor refused yet.
-func (h *Holder) Waits(id RequestID) bool {
-	k := h.claims[id]
-	return k != nil && k.token == (Token{})
-}
-
 // Cancel takes back what Ask asked for. Where it was granted already, its uses end, and the delegation stays.
 func (h *Holder) Cancel(now time.Duration, id RequestID) {
 	k := h.claims[id]

@@ -332,6 +332,12 @@ func (h *Holder) state(m *State) {
 	}
 }
 
+// Waits reports whether a request is neither granted nor refused yet.
+func (h *Holder) Waits(id RequestID) bool {
+	k := h.claims[id]
+	return k != nil && k.token == (Token{})
+}
+
 // asking tells whether a claim is being asked for, or ended.
 func (h *Holder) asking(id RequestID) bool {
 	for _, r := range h.requests {

@@ -119,7 +119,7 @@ func TestBothEditTheSameFiles(t *testing.T) {
 	}
 	wg.Wait()
 	settled(t, a, b)
-	found, locked := make(map[string]int), 0
+	found, locked := make(map[string]int), false
 	for _, path := range a.names() {
 		found[a.read(path)]++
 	}
@@ -127,14 +127,11 @@ func TestBothEditTheSameFiles(t *testing.T) {
 		if found["a's "+path]+found["b's "+path] == 0 || found["a's "+path] > 1 || found["b's "+path] > 1 {
 			t.Errorf("%s: kept %d times as a's, %d times as b's", path, found["a's "+path], found["b's "+path])
 		}
-		if a.agreed(path).Token != "0" {
-			locked++
-		}
+		locked = locked || a.agreed(path).Token != "0"
 	}
-	if locked == 0 { // not each: on a busy machine nobody may grant locks in time
+	if !locked { // not each: on a busy machine nobody may grant locks in time
 		t.Error("no file has a token")
 	}
-	t.Logf("%d files, %d with a token", len(a.names()), locked)
 }
 
 // TestACheckoutAsksSeldom has a machine make 10,000 files at once where another one had all the locks: that takes a handful of requests. What it

@@ -85,6 +85,9 @@ func (p *permit) moves() bool { return p.from != "" }
 
 // granted tells whether s lies in what was granted.
 func (p *permit) granted(s locking.Scope) bool {
+	if p.grant != nil && p.grant.Scopes == nil && len(p.scopes) > 2 && s.Kind == locking.OnePath { // a scope for each path
+		return p.paths[s.Path]
+	}
 	return p.grant != nil && slices.ContainsFunc(grantedScopes(p.grant, p.scopes), s.Overlaps)
 }
 

@@ -19,9 +19,12 @@ const comeBack = 5 * time.Second
 // TestLocksComeBack kills nodes during elections and changes of the voters.
 func TestLocksComeBack(t *testing.T) { killRounds(t, level.Seed(t), 9) }
 
-// In these rounds a node had begun to replace a voter, and the voter came back.
-func TestLocksComeBackForANodeThatIsNotNeeded(t *testing.T) {
-	for _, seed := range []uint64{8566459362563593850, 8566459362563594078} {
+func TestLocksComeBackInRoundsThatFailed(t *testing.T) {
+	for _, seed := range []uint64{
+		8566459362563593850, 8566459362563594078, // a node had begun to replace a voter, and the voter came back
+		1659533514965842432, // a node was killed while it was sent the log
+		1659533514965842413, // a candidate with a shorter log kept the other from asking
+	} {
 		killRounds(t, seed, 1)
 	}
 }

@@ -342,7 +342,8 @@ func (d *Desk) share() {
 
 // leader returns the line to the member that leads this node's table; nil: none is known. The caller holds the mutex.
 func (d *Desk) leader() *line {
-	if d.status.Role == quorum.Voter { // the log knows better than what was told last
+	// The log knows better than what was told last, unless the leader has left it out.
+	if d.status.Role == quorum.Voter && !d.isLeftOut(d.status) {
 		return d.lines[nodeOf(d.status.Leader)]
 	}
 	var latest *line // a frozen leader still says that it leads, and its successor has the longer log

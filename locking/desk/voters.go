@@ -52,11 +52,16 @@ func (d *Desk) seeToVoters(now []quorum.NodeID, away absences) {
 	d.log.Info("the voters of the lock table", "voters", want)
 }
 
+// isLeftOut reports whether this node has no vote and hears no leader, as after a change of the voters that was given up.
+func (d *Desk) isLeftOut(s quorum.Status) bool {
+	return s.Leader == "" && !slices.Contains(s.Voters, nameOf(d.c.Node))
+}
+
 // greetNewLeader asks the leader whether this node still keeps a log, where Raft would not find out: the log does not
-// name that leader, or this node has no vote and hears no leader.
+// name that leader, or this node is left out.
 func (d *Desk) greetNewLeader(s quorum.Status) {
 	var leader quorum.NodeID
-	leftOut := s.Leader == "" && !slices.Contains(s.Voters, nameOf(d.c.Node))
+	leftOut := d.isLeftOut(s)
 	d.mu.Lock()
 	for id, l := range d.lines {
 		if l.place.leads && l.place.Table == s.Table && len(s.Voters) > 0 && (leftOut || !slices.Contains(s.Voters, nameOf(id))) {

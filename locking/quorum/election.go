@@ -102,7 +102,12 @@ func (t *transport) consider(c *caller, q *request) (answer, error) {
 	t.appear(c.id)
 	t.distrust() // the leader may live, and be out of reach for who asks alone
 	t.adoptTerm(c, q)
-	if !t.ballot.take(c.id, t.pace.raft/20) {
+	own, theirs := t.host.position(), mark{logTerm: q.logTerm, index: q.index}
+	own.term = 0
+	if own.behind(theirs) { // this node cannot win against it
+		t.ballot.giveUp(t.node)
+	}
+	if !theirs.behind(own) && !t.ballot.take(c.id, t.pace.raft/20) { // Raft refuses a shorter log, so that takes no turn
 		return answer{}, nil
 	}
 	a, err := t.preVote(c, q)
@@ -184,4 +189,13 @@ func (b *ballot) take(who NodeID, d time.Duration) bool {
 		b.who, b.until = who, until
 	}
 	return true
+}
+
+// giveUp ends the help for a node.
+func (b *ballot) giveUp(who NodeID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.who == who {
+		b.until = time.Time{}
+	}
 }

@@ -27,8 +27,9 @@ type pace struct {
 }
 
 // lan is for nodes whose round trip is far below half a second.
+// Raft waits up to twice its time-out, and two such waits in a row have to stay below 5 s.
 var lan = pace{
-	raft: 1500 * time.Millisecond, beat: 250 * time.Millisecond, idle: 20 * time.Second, calm: 10 * time.Second,
+	raft: 1200 * time.Millisecond, beat: 250 * time.Millisecond, idle: 20 * time.Second, calm: 10 * time.Second,
 	short: 2 * time.Second, long: 10 * time.Second, commit: 5 * time.Second, retry: time.Second,
 }
 
