@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrOtherInode tells that another file or directory stands at a path than the expected one.
+// ErrOtherInode means that a path names another file or directory than the expected one.
 var ErrOtherInode = errors.New("another file has taken its name")
 
 // An Inode is the file or directory that is expected at a path. Its methods change nothing that a program has renamed to

@@ -18,7 +18,7 @@ type Ref int
 // NoRef is no descriptor.
 const NoRef Ref = -1
 
-// Ref returns what stands at a path, "." for the root, opened with O_PATH.
+// Ref opens a path with O_PATH; "." is the root.
 func (r *Root) Ref(path string) (Ref, error) {
 	if r.fd < 0 {
 		return NoRef, unix.ESTALE

@@ -263,14 +263,14 @@ func (f *fencer) yield(s *fence.Section, path string) {
 	r.resume(path)
 }
 
-// isRecorded reports whether what stands at a path is what was last read there. The watcher may not have reported
+// isRecorded reports whether the file at a path is the one that was last read there. The watcher may not have reported
 // the last write before the machine slept.
 func (f *fencer) isRecorded(path string, now index.Disk) bool {
 	d := f.r.diskAt(path)
 	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime
 }
 
-// moveAside makes a conflict copy of what stands at a path.
+// moveAside makes a conflict copy of the file at a path.
 func (f *fencer) moveAside(path string) bool {
 	r := f.r
 	beside := ownCopyPath(path, r.self, r.stamps.spend())

@@ -112,7 +112,7 @@ func (h *Hold) takeBack(id locking.RequestID, told chan desk.Asked, err error, u
 // had takes in the last word about a request.
 func (h *Hold) had(a desk.Asked) (bool, error) {
 	if a.Grant == nil {
-		return false, nil // asked for anew: the table may have changed hands
+		return false, nil // the caller asks again: there may be a new leader
 	}
 	return true, h.r.do(context.Background(), func() { h.keep(a.Grant) })
 }

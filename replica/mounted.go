@@ -46,7 +46,7 @@ type Hold struct {
 // HoldOptions say how a Hold is asked for.
 type HoldOptions struct {
 	Sure   bool          // it is for a program's lock: without a majority there is none, unless this node is alone
-	Shared bool          // with Sure: without a majority it is granted all the same, and is not sure
+	Shared bool          // with Sure: without a majority it is granted on this node alone
 	Linked bool          // the other hard links of the file are held, too
 	Wait   time.Duration // how long to wait while another node uses the lock; 0: until the context ends
 

@@ -21,7 +21,7 @@ const (
 	ReachMost               // more than half of the nodes that vote on locks have it
 )
 
-// AwaitReach returns when what stands at a path has come as far as asked. With ReachPeer, a deadline ends the wait for a
+// AwaitReach returns when the version of a path has come as far as asked. With ReachPeer, a deadline ends the wait for a
 // slow peer without an error: the file is on this disk.
 func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) error {
 	err := r.awaitReach(ctx, []string{path}, reach, nil)

@@ -40,6 +40,7 @@ func main() {
 // options are what the command line says.
 type options struct {
 	work, resonate string
+	before         string
 	size           int // MiB
 	files, runs    int
 	cases          []string
@@ -52,6 +53,7 @@ func parse(args []string, errors io.Writer) (options, error) {
 	flags.SetOutput(errors)
 	flags.StringVar(&o.work, "work", os.TempDir(), "make all folders below `DIR`; a tmpfs leaves the disk out")
 	flags.StringVar(&o.resonate, "resonate", "", "measure this `BINARY`; default: built from the sources")
+	flags.StringVar(&o.before, "before", "", "also measure the mount of this `BINARY`, such as the last release")
 	flags.IntVar(&o.size, "size", 1024, "`MIB` of the large file")
 	flags.IntVar(&o.files, "files", 10000, "the `NUMBER` of small files")
 	flags.IntVar(&o.runs, "runs", 3, "do everything so many times, and print medians")
@@ -65,6 +67,9 @@ func parse(args []string, errors io.Writer) (options, error) {
 		return o, err
 	}
 	o.cases, o.places = strings.Split(*chosen, ","), strings.Split(*places, ",")
+	if o.before != "" {
+		o.places = append(o.places, "before")
+	}
 	for _, c := range o.cases {
 		if !slices.Contains(all, c) {
 			return o, fmt.Errorf("case %q is unknown: there are %s", c, strings.Join(all, ","))
@@ -107,6 +112,7 @@ func run(ctx context.Context, args []string, out, notes io.Writer) (err error) {
 func measureAll(ctx context.Context, o options, places []*place, notes io.Writer) (rows []string, table map[string]map[string][]float64, err error) {
 	table = make(map[string]map[string][]float64)
 	for n := range o.runs {
+		slices.Reverse(places) // no place always comes first
 		for _, c := range cases {
 			if !slices.Contains(o.cases, c.name) {
 				continue

@@ -49,6 +49,8 @@ func makePlaces(ctx context.Context, o options) (places []*place, stop func() er
 			end, err = p.loopback(o)
 		case "mount":
 			end, err = p.mount(ctx, o)
+		case "before":
+			end, err = p.mount(ctx, options{work: filepath.Join(o.work, name), resonate: o.before})
 		default:
 			err = fmt.Errorf("place %q is unknown: there are bare, loopback, mount", name)
 		}

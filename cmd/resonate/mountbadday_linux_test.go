@@ -346,7 +346,7 @@ func addByRename(f *os.File) error {
 	return errors.Join(err, f.Chmod(0o644), os.WriteFile(f.Name()+".new", []byte{counter[0] + 1}, 0o644), os.Rename(f.Name()+".new", f.Name()))
 }
 
-// TestMountWithAnAbsentPeer freezes the voter. The other node saves and reads all the same, and has no exclusive lock.
+// TestMountWithAnAbsentPeer freezes the voter. The other node still saves and reads, and has no exclusive lock.
 func TestMountWithAnAbsentPeer(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

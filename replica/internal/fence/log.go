@@ -124,7 +124,7 @@ func (g *log) sync() (err error) {
 
 func (g *log) isDue(now time.Time) bool { return len(g.has) > 0 && now.Sub(g.tidied) >= keepTime }
 
-// manyTokens is the number of outdated tokens at which the file is written anew.
+// manyTokens is the number of outdated tokens at which the file is rewritten.
 const manyTokens = 10000
 
 // tidy drops the lines that are neither needed now, nor were a moment ago.
