@@ -206,6 +206,9 @@ func (r *Replica) compare(l listing) {
 	r.compareMissing(l, seen) // first: a missing file may turn up under another name
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)
+		if r.interrupted && !r.scanned && e.Info.Kind != beneath.Dir && r.hasLive(path) {
+			r.foundMissingBelow(path, true) // the last run had recorded the file, and not yet the end of the directory
+		}
 		switch rec := r.recordAt(path); {
 		case folder.IsOurs(path):
 		case folder.IsBeside(path):
