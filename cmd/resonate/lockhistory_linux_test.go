@@ -508,6 +508,9 @@ func (p *lockPlay) check(name string, model porcupine.Model, history []porcupine
 		return
 	}
 	p.t.Errorf("%s: no order explains %d events: %v", name, len(history), result)
+	for _, o := range history {
+		p.t.Logf("%v to %v: %s", time.Duration(o.Call), time.Duration(o.Return), model.DescribeOperation(o.Input, o.Output))
+	}
 	if dir := os.Getenv("RESONATE_TEST_KEEP_LOGS"); dir != "" {
 		file := fmt.Sprintf("%s/%s-%s.html", dir, strings.ReplaceAll(p.t.Name(), "/", "_"), name)
 		if err := porcupine.VisualizePath(model, info, file); err != nil {

@@ -56,9 +56,9 @@ func (d *Desk) refuse() {
 	d.closed = true
 	ended := d.waiters
 	d.waiters = make(map[locking.RequestID]*waiter)
-	for id := range ended {
-		if _, held := d.holder.Valid(now, id); !held {
-			_ = d.holder.Unlock(now, id, nil, 0) // an ID alone is always right
+	for id, w := range ended {
+		if d.holder.Waits(id) { // a lock that was granted may have been renewed through another node
+			d.takeBack(now, id, w.named)
 		}
 	}
 	d.mu.Unlock()

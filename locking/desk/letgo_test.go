@@ -147,3 +147,30 @@ func TestHolderIsToldAfterARepeatedRequest(t *testing.T) {
 		t.Error("the holder is not told that the lock has ended")
 	}
 }
+
+// A client that is refused by a stopping node asks again through another one, with the same ID. The first node must not
+// end that lock.
+func TestStopLeavesANamedRequestAlone(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
+	connect(a, b)
+	if oneTable(t, a, b) == b {
+		a, b = b, a
+	}
+	request := func() *locking.Acquire {
+		return &locking.Acquire{Request: locking.RequestID{7}, Scopes: []locking.Scope{name("x")}, Free: true, TTL: time.Hour}
+	}
+	held, err := a.d.Lock(t.Context(), request())
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.d.mu.Lock() // as if b's own request were on its way
+	id, _ := b.d.holder.Lock(b.d.now(), request())
+	b.d.holder.Tick(b.d.now())
+	b.d.waiters[id] = &waiter{named: true}
+	b.d.mu.Unlock()
+	b.d.LetGo()
+	if claim, _, err := a.d.Claim(t.Context(), held.ID); err != nil || claim == nil || !claim.Held {
+		t.Errorf("after the other node has stopped, the lock is %+v (%v), want it held", claim, err)
+	}
+}

@@ -117,6 +117,7 @@ type waiter struct {
 	told    func(Asked)     // of Ask
 	got     chan outcome    // of Lock: cap 1
 	over    *Ended          // of Lock
+	named   bool            // of Lock: the caller has chosen the ID
 	blocker *locking.Claim  // of Lock: what it was told to wait for; nil: nothing yet
 	more    []chan struct{} // of Renew: to be closed when the TTL has begun anew
 }
@@ -182,7 +183,7 @@ func (d *Desk) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
 	defer limit.Stop()
 	named := c.Request != locking.RequestID{}
 	for {
-		id, w, err := d.begin(c)
+		id, w, err := d.begin(c, named)
 		if err != nil {
 			return nil, err
 		}
@@ -230,7 +231,7 @@ func (d *Desk) pause(ctx context.Context) bool {
 }
 
 // begin asks for a lock, or finds that it is held already.
-func (d *Desk) begin(c *locking.Acquire) (locking.RequestID, *waiter, error) {
+func (d *Desk) begin(c *locking.Acquire, named bool) (locking.RequestID, *waiter, error) {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -242,7 +243,7 @@ func (d *Desk) begin(c *locking.Acquire) (locking.RequestID, *waiter, error) {
 		return id, nil, err
 	}
 	before := d.waiters[id]
-	w := &waiter{got: make(chan outcome, 1), over: &Ended{Done: make(chan struct{})}}
+	w := &waiter{got: make(chan outcome, 1), over: &Ended{Done: make(chan struct{})}, named: named}
 	if before != nil && before.over != nil { // an earlier request may hold the lock, and waits for its end
 		w.over = before.over
 	}
@@ -263,13 +264,19 @@ func (d *Desk) giveUp(id locking.RequestID, named bool) {
 	if _, held := d.holder.Holding(id); !named || !held { // else an earlier request may wait for the end of the lock
 		delete(d.waiters, id)
 	}
+	d.takeBack(now, id, named)
+	d.mu.Unlock()
+	d.wake()
+}
+
+// takeBack ends a request in the table, unless the caller has named it: it may be asking through another node by now, and
+// get that very lock. The mutex is held.
+func (d *Desk) takeBack(now time.Duration, id locking.RequestID, named bool) {
 	if named {
 		d.holder.Withdraw(id)
 	} else {
 		_ = d.holder.Unlock(now, id, nil, 0) // an ID alone is always right
 	}
-	d.mu.Unlock()
-	d.wake()
 }
 
 // Unlock ends a lock of this node, or one that is bound to no session, wherever it was made.
