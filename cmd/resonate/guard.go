@@ -104,7 +104,7 @@ func (g *guard) finished(h holding, err error) error {
 	if err == nil || isLost(err) {
 		return err
 	}
-	g.tell("could not let go of %s, which is free in %v at most: %v", resourceWords(h.Resource), h.ttl, err)
+	g.tell("could not release %s; it expires after %v, and that time begins again if the locks get a new leader: %v", resourceWords(h.Resource), h.ttl, err)
 	return nil
 }
 

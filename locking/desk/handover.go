@@ -79,6 +79,9 @@ func (d *Desk) resign(ctx context.Context) {
 		return
 	}
 	heir := d.chooseHeir()
+	if heir == nil && s.Shared {
+		d.log.Info("this node keeps the vote on locks: no other node that can take it is connected")
+	}
 	if heir == nil || !d.handOver(heir) {
 		return
 	}
