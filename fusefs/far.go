@@ -31,6 +31,12 @@ type Far interface {
 	Move(ctx context.Context, from, to string) error
 }
 
+// An Ignorer is a Far that has ignore rules.
+type Ignorer interface {
+	// WouldIgnore reports whether a synced path at or below from would be ignored after a rename.
+	WouldIgnore(from, to string) bool
+}
+
 // A FarFile is what is known of a file that is not in the store.
 type FarFile struct {
 	Mode, UID, GID uint32

@@ -2,6 +2,7 @@ package fusefs
 
 import (
 	"context"
+	"errors"
 	"hash/maphash"
 	"maps"
 	"slices"
@@ -56,6 +57,7 @@ func (m *Mount) statFar(path string, st *unix.Statx_t) bool {
 	*st = unix.Statx_t{
 		Ino: maphash.String(farSeed, path) | farBit, Nlink: 1, Mode: uint16(unix.S_IFREG | f.Mode), Uid: f.UID, Gid: f.GID,
 		Size: uint64(f.Size), Blksize: 4096, Atime: when, Mtime: when, Ctime: when,
+		Blocks: (uint64(f.Size) + 4095) / 4096 * 8, // with none, tar and cp take the file for one hole
 	}
 	return true
 }
@@ -176,30 +178,67 @@ func (n *node) emptyFar(request *fuse.Context, flags uint32) error {
 	return n.m.o.Far.EmptyFar(p)
 }
 
-// renameFar renames without the content, where nothing stands in the new place. Otherwise it downloads both files, and
-// leaves the rename to the caller.
+// renameFar renames what is not downloaded, or has such files in it. It leaves other renames to the caller, when it has
+// cleared their way.
 func (d directory) renameFar(request context.Context, name string, to directory, newName string, flags uint) (done bool, err error) {
 	m, from, dest := d.m, d.pathOf(name), to.pathOf(newName)
 	if m.o.Far == nil {
 		return false, nil
 	}
-	var there, st unix.Statx_t
+	var there unix.Statx_t
 	taken := to.statName(newName, &there) == nil
-	if !taken && flags&unix.RENAME_EXCHANGE == 0 && d.statName(name, &st) == nil &&
-		(isFar(&st) || st.Mode&unix.S_IFMT == unix.S_IFDIR && m.o.Far.FarBelow(from)) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(request), moveTime)
-		defer cancel()
-		return true, m.o.Far.Move(ctx, from, dest)
-	}
-	if taken && flags&unix.RENAME_NOREPLACE != 0 {
+	switch {
+	case flags&unix.RENAME_EXCHANGE != 0:
+		if m.o.Far.FarBelow(from) || m.o.Far.FarBelow(dest) {
+			return true, unix.EXDEV
+		}
+		err = errors.Join(m.bring(request, dest, bringTime), m.bring(request, from, bringTime))
+		return err != nil, err
+	case taken && flags&unix.RENAME_NOREPLACE != 0:
 		return true, unix.EEXIST
+	case taken && m.o.Far.FarBelow(dest):
+		return true, unix.ENOTEMPTY
 	}
-	for _, path := range []string{dest, from} {
-		if err := m.bring(request, path, bringTime); err != nil {
+	far := m.farAt(from) != nil || m.o.Far.FarBelow(from)
+	// A target that is here may be the only copy, so it is replaced in one step.
+	overwrites := taken && !isFar(&there) && there.Mode&unix.S_IFMT != unix.S_IFDIR
+	if far && (overwrites || m.leavesSync(from, dest)) {
+		if m.farAt(from) == nil {
+			return true, unix.EXDEV // mv then copies the directory, file by file
+		}
+		if err := m.bring(request, from, bringTime); err != nil {
 			return true, err
 		}
+		far = false
 	}
-	return false, nil
+	if taken && (far || isFar(&there)) {
+		err = to.clear(newName, &there)
+	}
+	if err != nil || !far {
+		return err != nil, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), moveTime)
+	defer cancel()
+	return true, m.o.Far.Move(ctx, from, dest)
+}
+
+// leavesSync reports whether a rename takes files to ignored names. The other machines delete those.
+func (m *Mount) leavesSync(from, to string) bool {
+	rules, ok := m.o.Far.(Ignorer)
+	return ok && rules.WouldIgnore(from, to)
+}
+
+// clear removes the target of a rename. The kernel lets nobody look into the directory until the rename is done.
+func (d directory) clear(name string, st *unix.Statx_t) error {
+	switch {
+	case st.Mode&unix.S_IFMT == unix.S_IFDIR:
+		return d.ref.Unlink(name, unix.AT_REMOVEDIR)
+	case isFar(st):
+		if err := d.m.o.Far.RemoveFar(d.pathOf(name)); err != unix.ENOENT { // else it has just been downloaded
+			return err
+		}
+	}
+	return d.ref.Unlink(name, 0)
 }
 
 // stateXattr tells where the content of a file is. It is in no list, so that nobody copies it.

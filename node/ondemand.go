@@ -75,6 +75,9 @@ func (f *MountedFolder) RemoveFar(path string) error {
 	return err
 }
 
+// WouldIgnore implements fusefs.Ignorer.
+func (f *MountedFolder) WouldIgnore(from, to string) bool { return f.n.replica.WouldIgnore(from, to) }
+
 // Move implements fusefs.Far.
 func (f *MountedFolder) Move(ctx context.Context, from, to string) error {
 	err := f.n.replica.Rename(ctx, from, to)

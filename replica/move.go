@@ -241,6 +241,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		}
 		r.relocateMarks(path, there)
 	}
+	r.movePins(from, to)
 	r.rules.Forget(from)
 	r.rules.Forget(to)
 	return n

@@ -282,11 +282,26 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 	return nil
 }
 
+// WouldIgnore reports whether a synced path at or below from would be ignored after a rename.
+func (r *Replica) WouldIgnore(from, to string) (would bool) {
+	err := r.do(r.ctx, func() {
+		defer r.rules.Forget(to) // rules come along with what is moved there
+		would = r.rules.Ignored(to, r.tree.Get(from).IsDir())
+		for path, e := range r.tree.All(from) {
+			would = would || e.Live() && !r.ignoresKnown(path) && r.rules.Ignored(to+path[len(from):], e.IsDir())
+		}
+	})
+	return would || err != nil
+}
+
 // Rename renames what stands at a path, or is elsewhere, with all below it. Nothing may stand where it goes. The caller
 // has the locks.
 func (r *Replica) Rename(ctx context.Context, from, to string) error {
 	var done bool
-	var err error
+	err := r.do(ctx, func() { r.look(to, false) }) // the caller may just have removed it
+	if err != nil {
+		return err
+	}
 	wait := r.await(ctx, func() bool {
 		done, err = r.renameNow(from, to)
 		return done || err != nil
@@ -299,7 +314,7 @@ func (r *Replica) Rename(ctx context.Context, from, to string) error {
 
 // renameNow is Rename, unless something must be published first, such as the target directory.
 func (r *Replica) renameNow(from, to string) (bool, error) {
-	if r.precedingDir(to) != "" || r.busyAt(unsent, folder.Below(from)) {
+	if r.precedingDir(to) != "" || r.busyAt(unsent, folder.Below(from, to)) {
 		return false, nil
 	}
 	here := !r.isElsewhere(from)

@@ -14,6 +14,7 @@ import (
 
 	"resonate/control"
 	"resonate/durable"
+	"resonate/folder"
 	"resonate/merkle"
 )
 
@@ -39,6 +40,34 @@ func (r *Replica) loadPins() error {
 		}
 	}
 	return nil
+}
+
+func savePins(state string, pins map[string]bool) error {
+	var text strings.Builder
+	for _, path := range slices.Sorted(maps.Keys(pins)) {
+		text.WriteString(strconv.Quote(path) + "\n")
+	}
+	if err := durable.ReplaceFile(filepath.Join(state, pinsFile), []byte(text.String())); err != nil {
+		return fmt.Errorf("save the pins: %w", err)
+	}
+	return nil
+}
+
+// movePins has the pins at and below from follow a rename. A file's old name stays pinned, too: editors save by renaming
+// the file away, and writing a new one.
+func (r *Replica) movePins(from, to string) {
+	moved := slices.DeleteFunc(slices.Collect(maps.Keys(r.pins)), func(pin string) bool { return !folder.Below(from)(pin) })
+	if len(moved) == 0 {
+		return
+	}
+	for _, pin := range moved {
+		if r.pins[to+pin[len(from):]] = true; r.tree.Get(to).IsDir() {
+			delete(r.pins, pin)
+		}
+	}
+	if err := savePins(r.folder.State, r.pins); err != nil {
+		r.log.Warn("a pin follows a rename only until the next start", "path", to, "cause", err)
+	}
 }
 
 // isPinned tells whether a path is pinned, or a directory above it.
@@ -95,12 +124,7 @@ func (r *Replica) changePins(ctx context.Context, paths []string, change func(pi
 				return
 			}
 		}
-		var text strings.Builder
-		for _, path := range slices.Sorted(maps.Keys(pins)) {
-			text.WriteString(strconv.Quote(path) + "\n")
-		}
-		if err = durable.ReplaceFile(filepath.Join(r.folder.State, pinsFile), []byte(text.String())); err != nil {
-			err = fmt.Errorf("write down what is pinned: %w", err)
+		if err = savePins(r.folder.State, pins); err != nil {
 			return
 		}
 		n = max(len(pins)-len(r.pins), len(r.pins)-len(pins))

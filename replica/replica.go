@@ -240,7 +240,7 @@ func Open(o Options) (*Replica, error) {
 	r.learnNames()
 	r.learnTick()
 	r.loadBatches()
-	if err := errors.Join(r.fences.load(r), r.loadMembers(), r.loadMarks(), r.load(), r.openShelf(), r.loadPause(), r.loadPins(), r.loadRenames()); err != nil {
+	if err := errors.Join(r.fences.load(r), r.loadMembers(), r.loadMarks(), r.loadPins(), r.load(), r.openShelf(), r.loadPause(), r.loadRenames()); err != nil {
 		r.closeFiles()
 		return nil, err
 	}
