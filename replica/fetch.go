@@ -72,7 +72,7 @@ func (r *Replica) newJob(in *incoming, temp string) *transfer.Job {
 // to get the job.
 func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*transfer.Source, error) {
 	e := in.theirs
-	twin := r.twin(e)
+	twin := cmp.Or(r.twin(e), in.kept)
 	if twin == "" && in.tries > 0 {
 		twin = r.doomedTwin(e)
 	}
@@ -180,6 +180,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	case errors.Is(err, syncproto.ErrGone), errors.Is(err, context.Canceled),
 		errors.Is(err, syncproto.ErrWrongHash) && in.tries < triesOfTellers: // the peer may not have noticed the write yet
 		in.tries++
+		r.searchHistory(in)
 		// the peer has another version by now, and will announce it
 		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))
 		if in.tries > triesToTell && r.ctx.Err() == nil {

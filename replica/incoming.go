@@ -19,6 +19,7 @@ type incoming struct {
 	theirs  *merkle.Entry
 	hint    int64
 	blocks  merkle.BlockList // nil: to be asked for
+	kept    string           // a file in the history that has its content; "": none is known
 	data    []byte           // of a small file, where it travelled along
 	count   uint64           // of blocks, as the peer tells; 0: not told
 	differ  *syncproto.Difference

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,7 +22,8 @@ type renaming struct {
 	renames  [][2]string            // from and to, oldest first
 	doomed   map[merkle.Hash]string // by content, files that were about to be deleted
 	doomedAt time.Time              // when doomed was built
-	noDoomed bool                   // for tests: ignore doomed, as earlier releases did
+	noDoomed bool                   // for tests: ignore doomed and the history, as earlier releases did
+	search   folder.HistorySearch
 }
 
 // renamesFile has a line for each: both names, quoted as in Go, with a space between.
@@ -113,4 +115,23 @@ func (r *Replica) doomedTwin(e *merkle.Entry) string {
 		return ""
 	}
 	return path
+}
+
+// searchHistory looks for the content of a version that a node with -lazy has announced and cannot send. It has renamed
+// the file, and the deletion of the old name may have come first.
+func (r *Replica) searchHistory(in *incoming) {
+	due := in.tries > 1 && in.tries&(in.tries-1) == 0 // ever more seldom
+	if !due || r.noDoomed || !slices.ContainsFunc(in.from, func(p *peer) bool { return r.lazy[p.id] }) {
+		return
+	}
+	e := in.theirs
+	r.workers.Go(func() {
+		file, blocks := r.search.Find(r.ctx, r.folder, e.Size, e.Content)
+		r.post(func() {
+			if file != "" && in.theirs == e {
+				in.kept, in.blocks, in.after = file, blocks, time.Time{}
+				r.resume(in.path)
+			}
+		})
+	})
 }

@@ -55,3 +55,25 @@ func TestRenamedElsewhere(t *testing.T) {
 		})
 	}
 }
+
+// The deletion of the old name has come first, so the content of a renamed file is only in the peer's history.
+func TestRenamedElsewhereComesFromTheHistory(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("a long one\n", 20_000)
+	a, b := startNode(t, "a", tree{"f": "one", "g": "two", "long": long}), startLazy(t, "b")
+	w := connect(a, b)
+	until(t, "b knows all names", func() bool { return len(b.elsewhere("")) == 3 })
+	settled(t, a, b)
+	w.cut()
+	for _, name := range []string{"f", "g", "long"} {
+		if err := b.replica().Rename(t.Context(), name, name+"2"); err != nil {
+			t.Fatal(err)
+		}
+		if err := a.replica().folder.Keep(name, name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	settled(t, a)
+	w.restore()
+	holds(t, tree{"f2": "one", "g2": "two", "long2": long}, a)
+}
