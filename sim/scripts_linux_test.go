@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"resonate/internal/level"
 )
 
 // scriptSeeds is how many seeds a script of testdata is run with. A change of the product changes the course of each.
@@ -12,12 +14,26 @@ const scriptSeeds = 10
 
 // TestScripts runs the scripts in testdata.
 func TestScripts(t *testing.T) {
-	pattern, seeds := "testdata/*.txt", uint64(scriptSeeds)
 	if *simScript != "" {
-		pattern, seeds = *simScript, 1
+		runScripts(t, *simScript, 0, 1)
+		return
 	}
+	runScripts(t, "testdata/*.txt", 0, firstSeeds)
+}
+
+func TestScriptsWithMoreSeeds(t *testing.T) {
+	level.E2E(t)
+	runScripts(t, "testdata/*.txt", firstSeeds, scriptSeeds)
+}
+
+// firstSeeds is how many of a script's seeds the first level of tests runs.
+const firstSeeds = 3
+
+// runScripts runs each script with a range of seeds, counted from its own.
+func runScripts(t *testing.T, pattern string, from, to uint64) {
 	eachScript(t, pattern, func(t *testing.T, s script) {
-		for end := s.Seed + seeds; s.Seed < end; s.Seed++ {
+		end := s.Seed + to
+		for s.Seed += from; s.Seed < end; s.Seed++ {
 			if report(t, order{s, *simLogs}.run(t)); t.Failed() {
 				t.Fatalf("with the seed %d", s.Seed)
 			}
