@@ -105,6 +105,9 @@ func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOp
 	if !o.Linked && !o.resolves && h.useNow() {
 		return h, nil
 	}
+	if err := h.awaitRename(ctx); err != nil {
+		return nil, err
+	}
 	for begun := time.Now(); ; {
 		var state reconcile.Locks
 		var had, here bool
@@ -137,6 +140,22 @@ func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOp
 			return nil, context.Cause(ctx)
 		}
 	}
+}
+
+// awaitRename has the lock of a file with an unknown name wait for the watcher. The file may just have been renamed in
+// the plain folder, and another node may have locked it under its old name.
+func (h *Hold) awaitRename(ctx context.Context) error {
+	if !h.sure || h.o.resolves {
+		return nil
+	}
+	var unknown bool
+	if err := h.r.do(ctx, func() { unknown = h.r.diskAt(h.path).Kind == 0 }); err != nil || !unknown {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_ = h.r.flushWatcher(ctx) // without all events, the lock covers the names that are known
+	return nil
 }
 
 // addOtherNames has the hold of a file cover the names that other nodes may know it by: its hard links, and the name
