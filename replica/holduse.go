@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"maps"
 	"slices"
 
+	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 )
@@ -104,12 +106,38 @@ func (h *Hold) Locked() {
 // node waits for the program, and the program may have to rename or delete the file first. The caller holds the mutex.
 func (h *Hold) borrow(s locking.Scope) (locking.Token, bool) {
 	for _, lender := range h.r.programs {
+		if t, ok := lender.reserved[s]; ok && h.r.locks.Check(s, t) {
+			h.r.locks.NarrowUse(nil, []locking.Scope{s})
+			return t, true
+		}
 		if !h.sure && slices.Contains(lender.scopes, s) && lender.Valid() {
 			h.r.locks.NarrowUse(nil, []locking.Scope{s})
 			return lender.grant.Token, true
 		}
 	}
 	return locking.Token{}, false
+}
+
+// reserveNewNames keeps the new names of locked files in use when a move is published. The mount hears of the move by
+// itself, and a peer could lock such a name before the mount has done so.
+func (r *Replica) reserveNewNames(from, to string) {
+	r.holdsMu.Lock()
+	defer r.holdsMu.Unlock()
+	for _, h := range r.programs {
+		if !folder.Below(from)(h.path) || h.dropped.Load() {
+			continue
+		}
+		s := onePath(to + h.path[len(from):])
+		if _, has := h.reserved[s]; has {
+			continue
+		}
+		if t, ok := r.locks.Use(s); ok {
+			if h.reserved == nil {
+				h.reserved = make(map[locking.Scope]locking.Token)
+			}
+			h.reserved[s] = t
+		}
+	}
 }
 
 // borrowAll borrows what it can, and returns that and the other scopes.
@@ -178,6 +206,7 @@ func (h *Hold) drop() {
 	h.dropped.Store(true)
 	r.endUses(h.scopes)
 	r.holdsMu.Lock()
+	r.endUses(slices.Collect(maps.Keys(h.reserved)))
 	r.programs = slices.DeleteFunc(r.programs, same)
 	r.trees = slices.DeleteFunc(r.trees, same)
 	for _, s := range h.scopes {

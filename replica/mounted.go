@@ -38,6 +38,8 @@ type Hold struct {
 	barrier *barrier        // nil: all is here
 	until   time.Time       // when it ends at the latest, once it was released
 
+	reserved map[locking.Scope]locking.Token // see reserveNewNames; guarded by holdsMu
+
 	dropped  atomic.Bool                   // it has ended, though a program may still rely on it
 	section  atomic.Pointer[fence.Section] // of the program that has locked the file; nil: it has changed nothing
 	delivery deliveryWait                  // for the changes in section

@@ -111,6 +111,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	moved := reconcile.Moved(r.tree.Get(from), r.tree.Get(to), by)
 	_ = r.writeDown(index.Intent{Path: to, Entry: moved, Disk: r.diskAt(from), From: from, LetOut: true})
 	r.takeChanges(from)
+	r.reserveNewNames(from, to)
 	r.tellAll(op, nil)
 	for _, p := range r.peers {
 		r.pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
