@@ -269,8 +269,8 @@ func (d *Desk) giveUp(id locking.RequestID, named bool) {
 	d.wake()
 }
 
-// takeBack ends a request in the table, unless the caller has named it: it may be asking through another node by now, and
-// get that very lock. The mutex is held.
+// takeBack ends a request in the table, unless the caller has named it: it may be asking through another node by
+// now, and get that very lock. The mutex is held.
 func (d *Desk) takeBack(now time.Duration, id locking.RequestID, named bool) {
 	if named {
 		d.holder.Withdraw(id)

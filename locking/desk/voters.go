@@ -52,7 +52,7 @@ func (d *Desk) seeToVoters(now []quorum.NodeID, away absences) {
 	d.log.Info("the voters of the lock table", "voters", want)
 }
 
-// isLeftOut reports whether this node has no vote and hears no leader, as after a change of the voters that was given up.
+// isLeftOut reports whether this node has no vote and hears no leader, as after an abandoned change of voters.
 func (d *Desk) isLeftOut(s quorum.Status) bool {
 	return s.Leader == "" && !slices.Contains(s.Voters, nameOf(d.c.Node))
 }
