@@ -61,13 +61,13 @@ func (t *Table) newClaim(c *Acquire, o *owner) *claim {
 	return k
 }
 
-// resize counts n more scopes of k.
+// resize adds n to the scope counts of k's owner and of the table.
 func (t *Table) resize(k *claim, n int) {
 	k.owner.scopes += n
 	t.scopes += n
 }
 
-// refuse remembers that k was refused, so that it is not granted when it is asked for once more, late.
+// refuse denies k and records the refusal, so that a late duplicate of the request is not granted.
 func (t *Table) refuse(k *claim, r Reason, blocker *claim) Result {
 	t.finished.add(k.Request, r)
 	res := deny(r)
@@ -77,7 +77,7 @@ func (t *Table) refuse(k *claim, r Reason, blocker *claim) Result {
 	return res
 }
 
-// crowded tells whether as many wait for one of k's scopes as may.
+// crowded reports whether the wait queue of one of k's scopes is full.
 func (t *Table) crowded(k *claim) bool {
 	for _, s := range k.Scopes {
 		if at := t.places.find(s); at != nil && len(at.waits) >= MaxWaiters {
@@ -87,7 +87,7 @@ func (t *Table) crowded(k *claim) bool {
 	return false
 }
 
-// answer tells what has become of k so far.
+// answer returns the current state of k: granted or queued.
 func (t *Table) answer(k *claim) Result {
 	if k.Held {
 		return Result{Status: Granted, Grant: t.told(k)}
@@ -99,7 +99,7 @@ func (t *Table) answer(k *claim) Result {
 	return r
 }
 
-// told returns the grant of k, which is held.
+// told returns the Grant for k, which must be held.
 func (t *Table) told(k *claim) *Grant {
 	g := &Grant{Token: k.Token, Except: k.Except}
 	if k.changed {
@@ -109,7 +109,7 @@ func (t *Table) told(k *claim) *Grant {
 	return g
 }
 
-// position returns how many wait before k for what overlaps its scopes, at most MaxWaiters.
+// position returns the number of overlapping claims queued ahead of k, at most MaxWaiters.
 func (t *Table) position(k *claim) int {
 	t.searches++
 	n := 0
@@ -125,7 +125,7 @@ func (t *Table) position(k *claim) int {
 	return n
 }
 
-// show returns c as it is told to others: with one scope, the first that overlaps one of scopes.
+// show returns a copy of c for other nodes. It has only one scope: the first that overlaps one of scopes.
 func (c *claim) show(scopes []Scope) *Claim {
 	out := c.Claim
 	out.Scopes, out.Except = nil, nil
@@ -138,7 +138,7 @@ func (c *claim) show(scopes []Scope) *Claim {
 	return &out
 }
 
-// blocker returns a claim for which k has to wait, or nil where it can be granted now.
+// blocker returns a claim that k has to wait for, or nil if k can be granted now.
 func (t *Table) blocker(k *claim) (found *claim) {
 	for _, s := range k.Scopes {
 		found = t.holderOf(s, k, false)
@@ -157,7 +157,7 @@ func (t *Table) blocker(k *claim) (found *claim) {
 	return nil
 }
 
-// holderOf returns a held claim for which k has to wait to have s; with asked only one that somebody asked for, and no delegation.
+// holderOf returns a held claim that blocks k from getting s, or nil. If asked is set, it ignores delegations.
 func (t *Table) holderOf(s Scope, k *claim, asked bool) (found *claim) {
 	permits := uint32(0)
 	t.places.overlapping(s, heldOnes, func(o *claim) bool {
@@ -169,8 +169,8 @@ func (t *Table) holderOf(s Scope, k *claim, asked bool) (found *claim) {
 	return found
 }
 
-// outlasting returns who is to be named where k waits for b, and perhaps for others: a delegation is given up as soon as it is asked back,
-// and what somebody asked for is not.
+// outlasting returns the claim to report as blocking k, given that b blocks it. It prefers an explicit lock to a
+// delegation, because a delegation is released as soon as it is recalled.
 func (t *Table) outlasting(k, b *claim) *claim {
 	for i := 0; b.Delegation && i < len(k.Scopes); i++ {
 		if o := t.holderOf(k.Scopes[i], k, true); o != nil {
@@ -180,7 +180,8 @@ func (t *Table) outlasting(k, b *claim) *claim {
 	return b
 }
 
-// besides tells whether k can be held beside o, which is held and overlaps it; permits counts the holders of permits.
+// besides reports whether k can be held together with o, a held claim that overlaps it. It counts the permit holders in
+// *permits.
 func (k *claim) besides(o *claim, permits *uint32) bool {
 	if k.Mode != o.Mode || k.Mode == Exclusive {
 		return false
@@ -189,9 +190,9 @@ func (k *claim) besides(o *claim, permits *uint32) bool {
 	return k.Mode == Shared || *permits < min(k.Permits, o.Permits)
 }
 
-// grant gives k what it asks for, which nothing stands in the way of.
+// grant grants k. The caller has checked that nothing blocks it.
 func (t *Table) grant(k *claim) {
-	if k.places != nil { // it has waited
+	if k.places != nil { // it was queued
 		t.places.remove(k)
 		t.waiting--
 		k.owner.pending--
@@ -205,7 +206,8 @@ func (t *Table) grant(k *claim) {
 	t.tell(ClaimGranted, k, 0, "")
 }
 
-// widest returns the widest tree that k desires, that covers its scopes, and that nobody else holds or waits for any part of.
+// widest returns the widest tree within k.desired that covers k's scopes and in which no other node holds or waits for
+// anything.
 func (t *Table) widest(k *claim) (Scope, bool) {
 	common, ok := commonTree(k.Scopes)
 	if !ok || k.desired.Kind != Tree || !k.desired.Covers(common) {
@@ -221,7 +223,7 @@ func (t *Table) widest(k *claim) (Scope, bool) {
 	}
 }
 
-// step returns the path one name further down from at on the way to path, which lies below it.
+// step returns the child of at that leads to path, which must be below at.
 func step(at, path string) string {
 	begin := len(at)
 	if begin > 0 {
@@ -231,14 +233,14 @@ func step(at, path string) string {
 	return path[:begin+len(name)]
 }
 
-// alone tells whether nobody but k's node holds or waits for anything in s.
+// alone reports whether no node other than k's holds or waits for anything in s.
 func (t *Table) alone(k *claim, s Scope) bool {
 	return t.places.overlapping(s, allOnes, func(o *claim) bool {
 		return o.owner == k.owner || o.spares(s)
 	})
 }
 
-// promote grants what waits for any of freed and has nothing in its way any more, the oldest first.
+// promote grants the queued claims that overlap freed and are no longer blocked, oldest first.
 func (t *Table) promote(freed []Scope) {
 	if t.waiting == 0 {
 		return
@@ -288,8 +290,8 @@ func (t *Table) narrow(c *Narrow) Result {
 	return Result{Status: Done}
 }
 
-// without takes out of scopes, with what is left out of them already, also those in out. It returns what remains of both, and false where
-// more than MaxExcept would be left out.
+// without subtracts out from scopes, which already exclude except. It returns the remaining scopes and exclusions, and
+// false if that would need more than MaxExcept exclusions.
 func without(scopes, except, out []Scope) (remain, excepted []Scope, ok bool) {
 	for _, s := range scopes {
 		if !slices.ContainsFunc(out, func(o Scope) bool { return o.Covers(s) }) {

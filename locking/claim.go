@@ -7,25 +7,25 @@ import (
 	"resonate/wire"
 )
 
-// A Claim is what somebody holds or waits for. Its slices are not to be changed.
+// A Claim is a lock that is held or queued. Its slices must not be modified.
 type Claim struct {
 	Request    RequestID
-	Session    Session // epoch 0: free, bound to no session; the node is the one that asked
-	Host       string  // what that node is called
+	Session    Session // of the requesting node; epoch 0 for a free claim, which is bound to no session
+	Host       string  // that node's display name
 	Scopes     []Scope
-	Except     []Scope // what a delegation leaves out
+	Except     []Scope // scopes excluded from a delegation
 	Mode       Mode
 	Permits    uint32
 	Delegation bool
-	Held       bool  // or it waits
-	Token      Token // of what is held
+	Held       bool  // false while queued
+	Token      Token // set when held
 	TTL        time.Duration
-	Remaining  time.Duration // what is left of the TTL, as of the last Age
+	Remaining  time.Duration // remaining TTL, as of the last Age command
 	Wait       time.Duration
 	Why, Owner string
 }
 
-// String tells the claim in one line, for logs.
+// String describes the claim in one line, for logs.
 func (c *Claim) String() string {
 	what := "waits for"
 	if c.Held {
@@ -37,37 +37,37 @@ func (c *Claim) String() string {
 	return fmt.Sprintf("%x %s %v (%v, %d in all)", c.Session.Node[:4], what, c.Scopes[0], c.Mode, len(c.Scopes))
 }
 
-// A claim is a Claim as the table has it.
+// A claim is a Claim with the table's bookkeeping.
 type claim struct {
 	Claim
 	owner   *owner
-	seq     uint64 // order of asking
+	seq     uint64 // request order
 	desired Scope
-	changed bool     // Scopes are not those that were asked for
-	places  []*place // of Scopes
-	marked  uint64   // the last search that has met it
+	changed bool     // Scopes differ from the requested scopes
+	places  []*place // one for each of Scopes
+	marked  uint64   // the last search that visited it
 }
 
 // An owner is a node that has a session or claims.
 type owner struct {
 	node    NodeID
 	host    string
-	epoch   uint64 // of the session; 0: none
+	epoch   uint64 // of the session; 0 if there is none
 	length  time.Duration
-	claims  []*claim // by seq
+	claims  []*claim // sorted by seq
 	scopes  int
-	pending int // claims that wait
+	pending int // number of queued claims
 }
 
 func (o *owner) session() Session { return Session{o.node, o.epoch} }
 
-// passes tells whether c and o never stand in each other's way: a delegation, and anything of the same node. Within a node it is
-// the node that keeps order.
+// passes reports whether c and o never block each other: they belong to the same node, and one is a delegation. A node
+// orders its own users itself.
 func (c *claim) passes(o *claim) bool {
 	return c.owner == o.owner && (c.Delegation || o.Delegation)
 }
 
-// spares tells whether s lies in what c leaves out.
+// spares reports whether s is within one of c's exclusions.
 func (c *claim) spares(s Scope) bool {
 	for _, e := range c.Except {
 		if e.Covers(s) {
@@ -77,7 +77,7 @@ func (c *claim) spares(s Scope) bool {
 	return false
 }
 
-// fields names the fields of a claim as it is told. The numbers 13 to 16 and 23 are those of claims in snapshots.
+// fields defines the wire format of a claim. Field numbers 13 to 16 and 23 are reserved for claims in snapshots.
 func (c *Claim) fields(w *wire.Codec) {
 	wire.Array(w, 1, c.Request[:])
 	wire.Always(w, 2, c.Session.fields)

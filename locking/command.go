@@ -7,12 +7,12 @@ import (
 	"resonate/wire"
 )
 
-// A Command is one entry of the log: one of the structs below, as a pointer. It is the field of its kind's number in a
-// protobuf message that has no other.
+// A Command is one log entry: a pointer to one of the structs below. It is encoded as a protobuf message with a single
+// field, whose number is the command's kind.
 type Command interface {
 	kind() commandKind
 	fields(w *wire.Codec)
-	check() error // asked before encoding and after decoding
+	check() error // called before encoding and after decoding
 }
 
 type commandKind wire.Number
@@ -29,79 +29,81 @@ const (
 	kindExtend  commandKind = 8
 )
 
-// An Open begins a session of a node, and ends the one that it had. The result has its epoch.
+// An Open starts a session for a node and ends its previous one. The result contains the new epoch.
 type Open struct {
 	Request RequestID
 	Node    NodeID
-	Host    string        // what the node is called, for people
-	Length  time.Duration // the session is over when nothing was heard for so long
+	Host    string        // the node's display name
+	Length  time.Duration // the session expires after this much silence
 }
 
-// A Close ends a session, and all claims that are bound to it: its node goes in peace, or was not heard.
+// A Close ends a session and all claims bound to it, because its node shut down or stopped responding.
 type Close struct {
 	Session Session
 	Cause   Cause // Closed or Expired
 }
 
-// An Acquire asks for scopes, for all of them at once or none.
+// An Acquire requests scopes. It gets all of them at once, or none.
 type Acquire struct {
 	Request    RequestID
-	Session    Session       // of the node that asks
-	Scopes     []Scope       // sorted, each there once; of Permits exactly one, and no tree
+	Session    Session       // of the requesting node
+	Scopes     []Scope       // sorted and unique; in mode Permits exactly one, and not a tree
 	Mode       Mode          // Exclusive for a delegation
-	Permits    uint32        // of Permits: how many may hold it in all; the smallest number that a holder or the asker says counts
-	Delegation bool          // may be recalled; never stands in the way of its own node's other claims
-	Desired    Scope         // of a delegation: the widest tree that it would like in the place of Scopes; zero: none
-	Wait       time.Duration // how long to queue where it is taken; 0: not at all
-	TTL        time.Duration // how long it may be held at most; 0: as long as the session
-	Free       bool          // not bound to the session: it ends by its TTL, by End, or is forced
-	Why        string        // for people
-	Owner      string        // for people: user, command, process
+	Permits    uint32        // in mode Permits, the most holders; the lowest of the request and the holders applies
+	Delegation bool          // can be recalled; never blocks other claims of the same node
+	Desired    Scope         // for a delegation, the widest tree it would like instead of Scopes; zero for none
+	Wait       time.Duration // how long to queue if the lock is taken; 0 to fail at once
+	TTL        time.Duration // the longest it may be held; 0 for as long as the session
+	Free       bool          // a free claim outlives the session: it ends by its TTL, by End or by force
+	Why        string        // for display
+	Owner      string        // for display: user, command, process
 }
 
-// An End ends claims, whatever their state: what is held is released, what waits no longer does. One that is not known yet
-// will be refused when it comes: so an End may overtake its Acquire.
+// An End ends claims in any state: it releases held ones and cancels queued ones. An unknown request is refused if it
+// arrives later, so an End may overtake its Acquire.
 type End struct {
 	Endings []Ending
 	Cause   Cause
-	By      string // for people: who forced it
+	By      string // for display: who forced it
 	Seen    uint64 // as in Narrow
 }
 
 // An Ending ends one claim.
 type Ending struct {
 	Request RequestID
-	Token   Token  // only if it is held under this token; zero: in any case
-	Left    []Left // what the next holder has to have
+	Token   Token  // end the claim only if it is held under this token; zero for unconditionally
+	Left    []Left // the versions that the next holder needs
 }
 
-// A Narrow takes scopes out of a claim: what its holder gives up when it is recalled, or the first part of a batch whose versions are too
-// many for one End. A part of a tree is taken out of a delegation only.
+// A Narrow removes scopes from a claim. A holder sends it after a recall, or for the first part of a batch with too
+// many versions for one End. Only a delegation can give up part of a tree.
 type Narrow struct {
 	Request RequestID
 	Session Session // must be the holder's
 	Except  []Scope
-	Left    []Left // within Except; others are ignored
-	Seen    uint64 // an index of the log from before it was looked up what is left: what was lost since then is not known
+	Left    []Left // entries outside Except are ignored
+	Seen    uint64 // a log index from before Left was computed; Left does not cover versions lost after it
 }
 
-// An Age tells how much is left of claims' TTLs, so that they do not begin anew with each new leader. What is left is never more than the TTL.
+// An Age records the remaining TTL of claims, so that TTLs do not restart with each new leader. The remaining time is
+// capped at the TTL.
 type Age struct{ Remaining []Remaining }
 
-// A Remaining is what is left of one claim's TTL.
+// A Remaining is the remaining TTL of one claim.
 type Remaining struct {
 	Request RequestID
 	TTL     time.Duration
 }
 
-// A Raise begins a generation of tokens, if it is above the table's: for a table that is new, or was recovered. All sessions end.
+// A Raise starts a new token generation for a new or recovered table, and ends all sessions. It does nothing unless the
+// generation is above the table's.
 type Raise struct{ Generation uint64 }
 
-// A Left is what one who held a scope has left there: the version that the next holder has to have before it goes on.
+// A Left is the version that a holder left in a scope. The next holder must have that version before it proceeds.
 type Left struct {
 	Scope   Scope
-	Version string // opaque: a version, or the state hash of a tree; empty: it cannot be told, and who comes next asks every member
-	Token   Token  // of the one who left it; told in a grant, ignored in a command
+	Version string // opaque: a version, or a tree's state hash; if empty, the next holder asks every member
+	Token   Token  // of the holder that left it; set in a grant, ignored in a command
 }
 
 // A Cause says why a claim or a session ended.
@@ -109,12 +111,12 @@ type Cause uint8
 
 // The causes. Their numbers are part of the format.
 const (
-	Released  Cause = 0 // by its holder, or cancelled while it waited
-	Forced    Cause = 1 // by somebody else, with force
-	Expired   Cause = 2 // its TTL is over, or its session, of which nothing was heard
-	TimedOut  Cause = 3 // it has waited long enough; what is held by now stays
-	Closed    Cause = 4 // its node went, or began another session
-	Abandoned Cause = 5 // by its holder, who does not say what is left behind
+	Released  Cause = 0 // released by its holder, or cancelled while queued
+	Forced    Cause = 1 // forcibly released by someone else
+	Expired   Cause = 2 // its TTL or its session expired
+	TimedOut  Cause = 3 // its wait timed out; ignored if the claim has been granted meanwhile
+	Closed    Cause = 4 // its node shut down or opened another session
+	Abandoned Cause = 5 // released by its holder without reporting the versions it left
 )
 
 var causeNames = [...]string{"released", "forced", "expired", "timed out", "closed", "abandoned"}
@@ -148,7 +150,7 @@ func newCommand(k commandKind) Command {
 	return nil
 }
 
-// Encode returns the bytes of c for the log, at most MaxCommand, or an error where c asks for what no table would grant.
+// Encode encodes c for the log in at most MaxCommand bytes. It returns an error if c is invalid.
 func Encode(c Command) ([]byte, error) {
 	if err := c.check(); err != nil {
 		return nil, fmt.Errorf("encode lock command: %w", err)

@@ -6,7 +6,7 @@ import (
 	"resonate/wire"
 )
 
-// An Extend gives a claim another TTL, all of which is left.
+// An Extend sets a new TTL for a claim and restarts it.
 type Extend struct {
 	Request RequestID
 	TTL     time.Duration
@@ -26,7 +26,7 @@ func (c *Extend) check() error {
 	return nil
 }
 
-// extend changes the TTL of a claim that is held, and has one.
+// extend changes the TTL of a held claim that has one.
 func (t *Table) extend(c *Extend) Result {
 	k := t.claims[c.Request]
 	if k == nil || !k.Held || k.TTL == 0 {
@@ -37,16 +37,16 @@ func (t *Table) extend(c *Extend) Result {
 	return Result{Status: Done}
 }
 
-// Raise begins a generation of tokens, as the command of that name does: for whoever keeps generations in a log of its own, and calls this
-// in the log's order.
+// Raise starts a new token generation, like the Raise command. It is for callers that record generations in their own
+// log, and must be called in log order.
 func (t *Table) Raise(generation uint64) { t.raise(&Raise{generation}) }
 
-// A claimList is a message that holds claims alone.
+// A claimList is a message that contains only claims.
 type claimList []Claim
 
 func (l *claimList) fields(c *wire.Codec) { wire.List(c, 1, (*[]Claim)(l), maxClaims, (*Claim).fields) }
 
-// EncodeClaims returns the bytes of as many of claims as have room in a message.
+// EncodeClaims encodes as many of claims as fit in one message.
 func EncodeClaims(claims []Claim) []byte {
 	var out []byte
 	for i := range claims {

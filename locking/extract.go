@@ -7,8 +7,8 @@ import (
 	"resonate/wire"
 )
 
-// shortTTL is the longest TTL of a lock that an extract leaves out. Whoever continues a table from an extract waits for
-// LongestLease first, and such locks have ended by then.
+// shortTTL is the longest TTL of a lock that an extract omits. A node that continues a table from an extract first
+// waits for LongestLease, and such locks have expired by then.
 const shortTTL = 30 * time.Second
 
 // Extract returns a snapshot with only those parts of the table that a wait of LongestLease does not make obsolete: the
@@ -30,7 +30,7 @@ func (t *Table) Extract() []byte {
 
 func (c *Claim) outlastsWait() bool { return c.Held && c.Session.Epoch == 0 && c.TTL > shortTTL }
 
-// OutdatesExtract reports whether an extract from before the change is no longer good enough.
+// OutdatesExtract reports whether the change makes an earlier extract stale.
 func (c Change) OutdatesExtract() bool {
 	switch c.What {
 	case SessionOpened, TableRestored:
@@ -41,7 +41,7 @@ func (c Change) OutdatesExtract() bool {
 	return c.Claim.outlastsWait()
 }
 
-// LongestLease returns for how long a holder may count on a lock that Extract leaves out, once the table is silent.
+// LongestLease returns how long a holder may rely on a lock that Extract omits, after the table stops responding.
 func (t *Table) LongestLease() time.Duration {
 	longest := shortTTL
 	for _, o := range t.owners {

@@ -1,10 +1,11 @@
 package locking
 
-// finished remembers the requests that are over, so that one that comes once more, late, does nothing. Of more than maxFinished the
-// oldest are forgotten: such a request makes a claim that nobody wants, which whoever asked gives back when it is told of it.
+// finished records the requests that have ended, so that a late duplicate has no effect. Beyond maxFinished, the oldest
+// are forgotten. A duplicate of a forgotten request creates an unwanted claim, which its node releases when it learns
+// of it.
 type finished struct {
 	reasons map[RequestID]Reason
-	order   []RequestID // oldest first, from begin on
+	order   []RequestID // oldest first, starting at begin
 	begin   int
 }
 

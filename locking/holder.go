@@ -7,20 +7,20 @@ import (
 )
 
 const (
-	// hysteresis is for how long, after it had to give something up, a node asks for no more of it than it needs: or two who edit
-	// in one directory would ask all of it back from each other at every turn.
+	// hysteresis is how long after a recall a node requests only what it needs there. Otherwise two nodes that edit in
+	// one directory would keep recalling all of it from each other.
 	hysteresis = 30 * time.Second
 
-	maxRecent      = 64  // scopes that had to be given up
-	maxDelegations = 512 // that a node keeps after use
-	sentKept       = 256 // messages of which it is known when they were sent
+	maxRecent      = 64  // recalled scopes to remember
+	maxDelegations = 512 // delegations that a node keeps after use
+	sentKept       = 256 // messages whose send time is remembered
 )
 
-// A Holder is one node's side: its session, what it holds, and who uses it. It says what to send to the leader, whoever that is, and
-// what has happened. It is not safe for concurrent use: its owner serialises calls, also those of Use.
+// A Holder is one node's side of the protocol: its session, its claims and their uses. It produces messages for the
+// current leader and events for its caller. It is not safe for concurrent use, and that includes Use.
 //
-// Times are of a clock that does not stand still while the machine sleeps (CLOCK_BOOTTIME). The session is counted from before it was asked
-// for; after a gap in which Tick was not called, nothing is trusted until the leader has been heard again.
+// Times must come from a clock that keeps running during suspend (CLOCK_BOOTTIME). A lease is counted from before it
+// was requested. After a gap between calls of Tick, nothing is trusted until the leader answers again.
 type Holder struct {
 	node   NodeID
 	host   string
@@ -29,32 +29,32 @@ type Holder struct {
 
 	now    time.Duration
 	ticked time.Duration
-	until  time.Duration // the session is sure until then; 0: it is not
+	until  time.Duration // end of the session's lease; 0 if there is none
 
-	session Session // epoch 0: none
-	opening uint64  // the request that opens one; 0: none
-	closed  bool    // no other is opened
+	session Session // epoch 0 if there is none
+	opening uint64  // number of the pending Open request, or 0
+	closed  bool    // no further session is opened
 
 	number   uint64
 	sent     [sentKept]sending
 	alive    time.Duration // when a KeepAlive was last sent
-	unheard  time.Duration // when the first of those was sent that have no answer; 0: all have
+	unheard  time.Duration // when the oldest unanswered KeepAlive was sent, or 0
 	requests map[uint64]*outgoing
 	claims   map[RequestID]*holding
-	at       map[Scope]*holding // what may be used
+	at       map[Scope]*holding // granted claims by scope
 	uses     map[Scope]int
 	recent   []recalled
-	heard    uint64 // the highest index of the log that was heard of
-	recalled int    // holdings of which something is asked back
+	heard    uint64 // the highest log index seen
+	recalled int    // number of holdings that are being recalled
 
-	loans        []*Loan       // the oldest first
-	unknownUntil time.Duration // since a loan has lapsed: until then this node may lack the newest versions
+	loans        []*Loan       // oldest first
+	unknownUntil time.Duration // after a loan expired, this node may lack the newest versions until then
 
 	out    []Message
 	events []Event
 }
 
-// sending is when a message was sent.
+// sending records when a message was sent.
 type sending struct {
 	number uint64
 	at     time.Duration
@@ -65,40 +65,40 @@ type outgoing struct {
 	number      uint64
 	first, last time.Duration // when it was sent
 	command     Command
-	left        []Left // what the command tells of versions left behind
+	left        []Left // the versions that the command reports
 	sent        bool
 }
 
-// recalled is a scope that was asked back.
+// recalled is a scope that was recently recalled.
 type recalled struct {
 	scope Scope
 	until time.Duration
 }
 
-// A holding is a claim of this node, as far as it knows.
+// A holding is this node's view of one of its claims.
 type holding struct {
 	*Acquire
 	scopes, except []Scope
-	token          Token         // zero: not held
-	index          uint64        // of the log, at which this was so; 0: not answered yet
-	asked          time.Duration // when it was first asked for in this session
-	deadline       time.Duration // of its TTL; 0: none is known
-	needed         []Scope       // asked back: no new uses
-	give           []Scope       // those of needed for which Give is awaited
-	absorbed       []Token       // of delegations that have become part of this one
-	whole          bool          // all of it is to be given
-	free           bool          // survives the session, and has a deadline that is known
+	token          Token         // zero if not held
+	index          uint64        // log index of this state; 0 until the first answer
+	asked          time.Duration // when it was first requested in this session
+	deadline       time.Duration // end of its TTL; 0 if none is known
+	needed         []Scope       // recalled scopes, which allow no new uses
+	give           []Scope       // the part of needed that awaits a call of Give
+	absorbed       []Token       // tokens of delegations that were merged into this one
+	whole          bool          // the whole claim is to be released
+	free           bool          // survives the session, and has a known deadline
 }
 
-// An Event is something that whoever runs a Holder has to know.
+// An Event is a notification from a Holder to its caller.
 type Event struct {
 	What    EventKind
 	Request RequestID
-	Result  *Result // of Got, Waiting, Refusal and Ended
-	Cause   Cause   // of Lost
-	Scopes  []Scope // of Give: what is given up
-	Holding Holding // of Got, Give and Lost: what is held, or was
-	By      string  // of Lost: who forced it, and why
+	Result  *Result // for Got, Waiting, Refusal and Ended
+	Cause   Cause   // for Lost
+	Scopes  []Scope // for Give: the scopes to release
+	Holding Holding // for Got, Give and Lost: the claim concerned
+	By      string  // for Lost: who forced it, and why
 }
 
 // An EventKind says what happened to a request or to the session.
@@ -106,18 +106,18 @@ type EventKind uint8
 
 // The kinds of events.
 const (
-	Got         EventKind = iota // it was granted, and Valid and Check tell whether it is still; of an Ask, its scopes are in use: EndUse has to be called for each
-	Waiting                      // it is queued
-	Refusal                      // it is not held, and not queued any more
-	Lost                         // it was held, and is not any more: what is changed under it is fenced
-	Give                         // its scopes are asked back, and not in use: Give is to be called with what is left behind
-	SessionSure                  // the leader was heard: what is held may be counted on
-	SessionLost                  // the session is over, and with it what was bound to it
-	Ended                        // what was asked for, to end it, is answered: Result tells how it was over already, if it was
-	Extended                     // its TTL has begun anew, also of a free one of another node that was to be renewed; or it is Lost
+	Got         EventKind = iota // granted (see Valid and Check); after Ask, call EndUse for each scope
+	Waiting                      // queued
+	Refusal                      // neither held nor queued any more
+	Lost                         // no longer held: changes made under it are fenced
+	Give                         // recalled scopes are out of use: call Give with their versions
+	SessionSure                  // the leader answered: held claims are valid
+	SessionLost                  // the session ended, with the claims bound to it
+	Ended                        // an End was answered; if the claim had already ended, Result says how
+	Extended                     // a Renew restarted the TTL, also of another node's free claim; otherwise Lost
 )
 
-// NewHolder returns the holder of a node that has no session yet. newID makes IDs that nobody else makes.
+// NewHolder returns a holder without a session. newID must return globally unique IDs.
 func NewHolder(node NodeID, host string, length time.Duration, now time.Duration, newID func() RequestID) *Holder {
 	first := newID()
 	h := &Holder{
@@ -127,20 +127,20 @@ func NewHolder(node NodeID, host string, length time.Duration, now time.Duration
 	for _, b := range first[:4] {
 		h.number = h.number<<8 | uint64(b)
 	}
-	// A process that was started anew takes no answer to one of its predecessor's messages for its own.
+	// Start at a random number, so that answers to an earlier process are not mistaken for answers to this one.
 	h.number <<= 31
 	return h
 }
 
-// Sure tells whether the session may be counted on now.
+// Sure reports whether the session's lease is valid now.
 func (h *Holder) Sure(now time.Duration) bool {
 	return now < h.until && now-h.ticked <= h.length/3
 }
 
-// Session returns the session; of epoch 0: there is none.
+// Session returns the session. Its epoch is 0 if there is none.
 func (h *Holder) Session() Session { return h.session }
 
-// valid tells whether k may be counted on.
+// valid reports whether k is held and has not expired.
 func (h *Holder) valid(k *holding, now time.Duration) bool {
 	if k.token == (Token{}) || k.deadline != 0 && now >= k.deadline {
 		return false
@@ -148,7 +148,7 @@ func (h *Holder) valid(k *holding, now time.Duration) bool {
 	return k.free || h.Sure(now)
 }
 
-// Valid tells whether the request holds what it asked for, and under which token.
+// Valid returns the token of a request's claim, and reports whether the claim is held and valid.
 func (h *Holder) Valid(now time.Duration, id RequestID) (Token, bool) {
 	k := h.claims[id]
 	if k == nil || !h.valid(k, now) {
@@ -157,8 +157,8 @@ func (h *Holder) Valid(now time.Duration, id RequestID) (Token, bool) {
 	return k.token, true
 }
 
-// Use begins a use of a path or a tree under what this node holds, without a message. It returns false where that is nothing, or is being
-// given up: then Ask. Otherwise EndUse has to be called.
+// Use starts a use of a path or tree under a claim that this node holds, without sending a message. If it succeeds, the
+// caller must call EndUse. If no claim covers s, or s is being recalled, it returns false: call Ask then.
 func (h *Holder) Use(now time.Duration, s Scope) (Token, bool) {
 	k := h.usable(now, s)
 	if k == nil {
@@ -203,7 +203,7 @@ func (h *Holder) lets(now time.Duration, k *holding, s Scope) bool {
 	return true
 }
 
-// Check tells whether what a use of s began under a token is still covered by it: what is published has not been fenced so far.
+// Check reports whether token, under which a use of s began, still covers s, so that the change is not fenced yet.
 func (h *Holder) Check(now time.Duration, s Scope, token Token) bool {
 	for _, k := range h.claims {
 		if (k.token == token || slices.Contains(k.absorbed, token)) && h.valid(k, now) && slices.ContainsFunc(k.scopes, func(o Scope) bool { return o.Covers(s) }) &&
@@ -214,7 +214,7 @@ func (h *Holder) Check(now time.Duration, s Scope, token Token) bool {
 	return false
 }
 
-// EndUse ends uses that Use began, or that Got came with.
+// EndUse ends uses started by Use or by a Got event.
 func (h *Holder) EndUse(scopes ...Scope) {
 	for _, s := range scopes {
 		if h.uses[s]--; h.uses[s] <= 0 {
@@ -226,8 +226,7 @@ func (h *Holder) EndUse(scopes ...Scope) {
 	}
 }
 
-// NarrowUse replaces the uses of some scopes by uses of parts of them. Unlike Use, it also serves while these are asked
-// back.
+// NarrowUse replaces uses of scopes by uses of parts of them. Unlike Use, it also works during a recall.
 func (h *Holder) NarrowUse(scopes, parts []Scope) {
 	for _, s := range parts {
 		h.uses[s]++
@@ -235,7 +234,7 @@ func (h *Holder) NarrowUse(scopes, parts []Scope) {
 	h.EndUse(scopes...)
 }
 
-// inUse tells whether anything in s is in use.
+// inUse reports whether anything in s is in use.
 func (h *Holder) inUse(s Scope) bool {
 	for u := range h.uses {
 		if u.Overlaps(s) {
@@ -245,14 +244,14 @@ func (h *Holder) inUse(s Scope) bool {
 	return false
 }
 
-// Ask asks for a delegation over scopes, which are sorted, and as wide as it can be. Got tells that they are in use.
+// Ask requests the widest possible delegation around the sorted scopes. The Got event starts a use of each scope.
 func (h *Holder) Ask(now time.Duration, scopes []Scope, wait time.Duration) (RequestID, error) {
 	c := &Acquire{Scopes: scopes, Delegation: true, Wait: wait}
 	c.Desired = h.desired(now, scopes)
 	return h.Lock(now, c)
 }
 
-// desired returns the widest tree around scopes in which nothing had to be given up lately, or none.
+// desired returns the widest tree around scopes that contains no recently recalled scope, or the zero Scope.
 func (h *Holder) desired(now time.Duration, scopes []Scope) Scope {
 	common, ok := commonTree(scopes)
 	if !ok {
@@ -270,8 +269,8 @@ func (h *Holder) desired(now time.Duration, scopes []Scope) Scope {
 	}
 }
 
-// Lock asks for c, of which Request and Session are filled in; a Request that is given stays, so that who asks again after a restart
-// means the same. What became of it, events tell.
+// Lock requests c, and reports the outcome by events. It fills in c.Session, and c.Request if that is zero. A caller
+// can set Request to repeat a request after a restart.
 func (h *Holder) Lock(now time.Duration, c *Acquire) (RequestID, error) {
 	h.now = now
 	if c.Request == (RequestID{}) {
@@ -294,17 +293,17 @@ func (h *Holder) Lock(now time.Duration, c *Acquire) (RequestID, error) {
 	return c.Request, nil
 }
 
-// askFor asks for k in the present session.
+// askFor requests k in the current session.
 func (h *Holder) askFor(k *holding) {
 	k.Session, k.asked = h.session, h.now
 	h.request(k.Acquire)
 }
 
-// Heard returns the highest index of the log that was heard of. It is to be asked for before it is looked up what is left behind.
+// Heard returns the highest log index seen. Call it before looking up the versions to pass to Unlock or Give.
 func (h *Holder) Heard() uint64 { return h.heard }
 
-// Unlock ends a claim of this node, or a free one of any node: what is held is released, what waits does not any more. seen is what Heard
-// returned before left was looked up. Without left, nothing was changed under the claim.
+// Unlock releases or cancels a claim of this node, or a free claim of any node. seen is what Heard returned before left
+// was computed. An empty left means that nothing was changed under the claim.
 func (h *Holder) Unlock(now time.Duration, id RequestID, left []Left, seen uint64) error {
 	h.now = now
 	e := &End{Endings: []Ending{{Request: id, Left: h.vouched(left)}}, Seen: seen}
@@ -318,26 +317,26 @@ func (h *Holder) Unlock(now time.Duration, id RequestID, left []Left, seen uint6
 	return nil
 }
 
-// Cancel takes back what Ask asked for. Where it was granted already, its uses end, and the delegation stays.
+// Cancel cancels a request made by Ask. If it was already granted, its uses end and the delegation is kept.
 func (h *Holder) Cancel(now time.Duration, id RequestID) {
 	k := h.claims[id]
 	if k == nil || k.token == (Token{}) {
-		_ = h.Unlock(now, id, nil, 0) // an ID alone is always right
+		_ = h.Unlock(now, id, nil, 0) // cannot fail with only an ID
 		return
 	}
 	h.now = now
 	h.EndUse(k.Acquire.Scopes...)
 }
 
-// Withdraw says no more of a claim that is not held, as far as this node knows. What the table may have of it stays there: who knows the
-// Request may have it by now, through another node.
+// Withdraw forgets a claim that this node does not know to be held. The claim stays in the table, because a client that
+// knows the request ID may have acquired it through another node.
 func (h *Holder) Withdraw(id RequestID) {
 	if k := h.claims[id]; k != nil && k.token == (Token{}) {
 		h.drop(k)
 	}
 }
 
-// Force ends what somebody else holds under a token.
+// Force forcibly releases another holder's claim, if it is held under token.
 func (h *Holder) Force(now time.Duration, id RequestID, token Token, by string) error {
 	h.now = now
 	e := &End{Endings: []Ending{{Request: id, Token: token}}, Cause: Forced, By: by}
@@ -348,17 +347,17 @@ func (h *Holder) Force(now time.Duration, id RequestID, token Token, by string) 
 	return nil
 }
 
-// Renew asks that the TTL of a claim of this node, or of a free one of any node, begin anew, or another one, unless ttl is 0; Extended tells
-// that it has. It is not repeated by itself.
+// Renew asks to restart the TTL of a claim of this node, or of a free claim of any node. A nonzero ttl replaces the
+// TTL. An Extended event reports success. The request is not retried.
 func (h *Holder) Renew(now time.Duration, id RequestID, ttl time.Duration) {
 	h.now = now
 	h.send(&Renew{h.next(), id, ttl})
 }
 
-// Doubt stops counting on the session until the leader has been heard, and has it asked at once: this node's table is another one now.
+// Doubt drops the lease and sends a KeepAlive at the next Tick. Call it when this node changes to another table.
 func (h *Holder) Doubt() { h.until, h.alive, h.unheard = 0, 0, 0 }
 
-// Repeat has all that is not answered said again at the next Tick, and that this node is alive: by now somebody leads who can hear it.
+// Repeat makes the next Tick send a KeepAlive and all unanswered requests. Call it when a leader becomes reachable.
 func (h *Holder) Repeat() {
 	h.alive = 0
 	for _, r := range h.requests {
@@ -366,7 +365,7 @@ func (h *Holder) Repeat() {
 	}
 }
 
-// Close ends the session, and opens no other. What is held should have been unlocked, with what it leaves behind.
+// Close ends the session for good. Unlock held claims first, so that their versions are recorded.
 func (h *Holder) Close(now time.Duration) {
 	h.now, h.closed = now, true
 	if h.session.Epoch != 0 {
@@ -375,10 +374,10 @@ func (h *Holder) Close(now time.Duration) {
 	h.forget(Closed)
 }
 
-// Settled tells whether all that this node has asked of the table is answered.
+// Settled reports whether all of this node's requests have been answered.
 func (h *Holder) Settled() bool { return len(h.requests) == 0 }
 
-// Owed tells whether the leader has left something unanswered for longer than it takes.
+// Owed reports whether an answer from the leader is overdue.
 func (h *Holder) Owed(now time.Duration) bool {
 	if h.unheard != 0 && now >= h.unheard+again {
 		return true
@@ -391,14 +390,14 @@ func (h *Holder) Owed(now time.Duration) bool {
 	return false
 }
 
-// Probe has a KeepAlive sent at the next Tick, unless one is unanswered. Unheard then tells whether a leader is there.
+// Probe makes the next Tick send a KeepAlive, unless one is unanswered. Unheard then shows whether a leader responds.
 func (h *Holder) Probe() {
 	if h.unheard == 0 {
 		h.alive = 0
 	}
 }
 
-// Unheard returns for how long no leader has answered a KeepAlive; 0 if none is unanswered.
+// Unheard returns how long the oldest unanswered KeepAlive has been waiting, or 0 if there is none.
 func (h *Holder) Unheard(now time.Duration) time.Duration {
 	if h.unheard == 0 || now-h.ticked > h.length/3 {
 		return 0
@@ -406,10 +405,10 @@ func (h *Holder) Unheard(now time.Duration) time.Duration {
 	return now - h.unheard
 }
 
-// InUse tells whether anything is in use under a delegation.
+// InUse reports whether anything is in use under a delegation.
 func (h *Holder) InUse() bool { return len(h.uses) > 0 }
 
-// Held returns what this node holds within its session.
+// Held returns the held claims that are bound to this node's session.
 func (h *Holder) Held() []Holding {
 	var out []Holding
 	for _, id := range h.sortedClaims() {
@@ -420,7 +419,7 @@ func (h *Holder) Held() []Holding {
 	return out
 }
 
-// Holding returns what this node holds by a request; false: nothing.
+// Holding returns the claim of a request, or false if this node does not hold it.
 func (h *Holder) Holding(id RequestID) (Holding, bool) {
 	if k := h.claims[id]; k != nil && k.token != (Token{}) {
 		return k.holding(), true
@@ -435,21 +434,21 @@ type Holding struct {
 	Mode       Mode
 	Token      Token
 	Delegation bool
-	Owner, Why string // of a claim from before the node was started anew: not known
+	Owner, Why string // empty for a claim made before the node restarted
 }
 
 func (k *holding) holding() Holding {
 	return Holding{k.Request, k.scopes, k.Mode, k.token, k.Delegation, k.Owner, k.Why}
 }
 
-// next returns the number of a message that is sent now.
+// next allocates a message number and records the send time.
 func (h *Holder) next() uint64 {
 	h.number++
 	h.sent[h.number%sentKept] = sending{h.number, h.now}
 	return h.number
 }
 
-// sentAt returns when a message was sent, and false where that is not known any more.
+// sentAt returns when a message was sent, or false if that has been forgotten.
 func (h *Holder) sentAt(number uint64) (time.Duration, bool) {
 	s := h.sent[number%sentKept]
 	return s.at, s.number == number && number != 0
@@ -457,7 +456,7 @@ func (h *Holder) sentAt(number uint64) (time.Duration, bool) {
 
 func (h *Holder) send(m Message) { h.out = append(h.out, m) }
 
-// request sends c, and again until it is answered.
+// request sends c, and resends it until it is answered.
 func (h *Holder) request(c Command) uint64 {
 	r := &outgoing{number: h.next(), first: h.now, last: h.now, command: c}
 	switch c := c.(type) {
@@ -471,8 +470,8 @@ func (h *Holder) request(c Command) uint64 {
 	return r.number
 }
 
-// late tells whether an earlier request that tells what was left in the same scope is not answered yet: should that come into the log
-// after r, it would take an older version for the newest. A request for what is lent is late, too.
+// late reports whether r has to wait for an earlier, unanswered request that reports a version in the same scope. If
+// that one reached the log after r, its older version would count as the newest. An Acquire of lent scopes also waits.
 func (h *Holder) late(r *outgoing) bool {
 	if c, ok := r.command.(*Acquire); ok {
 		return slices.ContainsFunc(c.Scopes, h.lent)
@@ -500,23 +499,23 @@ func (h *Holder) sendRequest(r *outgoing) {
 	r.sent = true
 	b, err := Encode(r.command)
 	if err != nil {
-		delete(h.requests, r.number) // of our own making: it would be wrong each time
+		delete(h.requests, r.number) // we built it, so a retry would fail too
 		return
 	}
 	h.send(&Request{r.number, b})
 }
 
-// Due tells whether Tick has something to say.
+// Due reports whether Tick has messages or events to return.
 func (h *Holder) Due() bool { return len(h.out)+len(h.events) > 0 }
 
 func (h *Holder) tell(e Event) { h.events = append(h.events, e) }
 
-// Tick does what is due, and returns the messages for the leader and the events since it was called last. It is to be called after other
-// calls, and when Next says.
+// Tick does the work that is due, and returns the messages for the leader and the events since the last call. Call it
+// after the other methods, and at the time that Next returns.
 func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 	h.now = now
 	if now-h.ticked > h.length/3 {
-		h.until, h.unheard = 0, 0 // this machine has slept, or this process was stopped
+		h.until, h.unheard = 0, 0 // the machine was suspended, or the process was stopped
 	}
 	h.ticked = now
 	h.lapseLoans()
@@ -538,7 +537,7 @@ func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 	return out, events
 }
 
-// pause returns how long to wait from one KeepAlive to the next.
+// pause returns the interval between KeepAlives.
 func (h *Holder) pause() time.Duration {
 	if h.until == 0 || h.unheard != 0 || h.now >= h.until-h.length/4 {
 		return min(again, h.length/4)
@@ -569,13 +568,13 @@ func (h *Holder) keepAlive() {
 	h.send(&KeepAlive{h.next(), h.session, d})
 }
 
-// Next returns when Tick is to be called at the latest.
+// Next returns the latest time at which Tick must be called.
 func (h *Holder) Next() time.Duration {
-	next := h.ticked + h.length/6 // so that a gap is seen
+	next := h.ticked + h.length/6 // often enough to detect a gap
 	if h.session.Epoch != 0 {
 		next = min(next, h.alive+h.pause())
 	}
-	if owed := h.unheard + again; h.unheard != 0 && owed > h.now { // Owed is to be asked then
+	if owed := h.unheard + again; h.unheard != 0 && owed > h.now { // Owed becomes true then
 		next = min(next, owed)
 	}
 	for _, r := range h.requests {
@@ -587,7 +586,7 @@ func (h *Holder) Next() time.Duration {
 	return max(next, h.now)
 }
 
-// Refresh asks for a waiting claim once more. It keeps its place in the queue, and the answer names what it waits for now.
+// Refresh repeats the request for a queued claim. The claim keeps its place, and the answer names its current blocker.
 func (h *Holder) Refresh(now time.Duration, id RequestID) {
 	h.now = now
 	if k := h.claims[id]; k != nil && k.index != 0 && k.token == (Token{}) && !h.asking(id) {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Receive takes in a message of the leader, or of one that was. Messages that only holders send are nothing to it.
+// Receive handles a message from the current or a former leader. It ignores messages that only holders send.
 func (h *Holder) Receive(now time.Duration, m Message) {
 	h.now = now
 	switch m := m.(type) {
@@ -35,9 +35,9 @@ func (h *Holder) answer(m *Answer) {
 	}
 	res, err := DecodeResult(m.Result)
 	if err != nil {
-		return // it is asked again
+		return // the request will be resent
 	}
-	delete(h.requests, m.Number) // what has waited for it is sent by Tick
+	delete(h.requests, m.Number) // Tick sends the requests that waited for this one
 	switch c := r.command.(type) {
 	case *Open:
 		h.opened(c, m.Number, res)
@@ -48,7 +48,7 @@ func (h *Holder) answer(m *Answer) {
 		}
 		if k := h.claims[c.Request]; k != nil && k.Session == c.Session {
 			since := k.asked
-			if res.Grant != nil && res.Grant.Again { // perhaps to this node before it was started anew
+			if res.Grant != nil && res.Grant.Again { // possibly granted before this node restarted
 				since = h.now - k.TTL
 			}
 			h.became(k, m.Index, res, since)
@@ -88,7 +88,7 @@ func (h *Holder) sortedClaims() []RequestID {
 	return out
 }
 
-// became notes what the table says of k. Of a TTL it is known that it began after since.
+// became records the table's result for k. The TTL is known to have started no earlier than since.
 func (h *Holder) became(k *holding, index uint64, res *Result, since time.Duration) {
 	if index < k.index {
 		return
@@ -109,7 +109,7 @@ func (h *Holder) became(k *holding, index uint64, res *Result, since time.Durati
 	}
 }
 
-// abandon ends a claim of this node that it does not know, or not any more.
+// abandon ends a claim of this node that the holder does not track.
 func (h *Holder) abandon(id RequestID, token Token) {
 	h.request(&End{Endings: []Ending{{Request: id, Token: token}}, Cause: Abandoned})
 }
@@ -124,7 +124,7 @@ func (h *Holder) granted(k *holding, res *Result, deadline time.Duration) {
 	if k.TTL > 0 {
 		k.deadline, k.free = max(deadline, 1), k.Free
 		if deadline < h.now+k.TTL/2 {
-			h.Renew(h.now, k.Request, 0) // it has waited: its time begins when this node knows of it
+			h.Renew(h.now, k.Request, 0) // it was queued for a while: restart the TTL from now
 		}
 	}
 	if k.Delegation {
@@ -139,7 +139,7 @@ func (h *Holder) granted(k *holding, res *Result, deadline time.Duration) {
 	h.tell(Event{What: Got, Request: k.Request, Result: res, Holding: k.holding()})
 }
 
-// absorb lets go of the delegations that lie in k: nobody else can get at them while k is held.
+// absorb releases the delegations that k covers. No other node can get their scopes while k is held.
 func (h *Holder) absorb(k *holding) {
 	if len(k.scopes) != 1 || k.scopes[0].Kind != Tree || len(k.except) > 0 {
 		return
@@ -171,7 +171,7 @@ func (h *Holder) drop(k *holding) {
 	}
 }
 
-// calm ends the recall of k.
+// calm clears the recall state of k.
 func (h *Holder) calm(k *holding) {
 	if k.needed != nil {
 		h.recalled--
@@ -189,14 +189,14 @@ func (h *Holder) aliveCame(m *Alive) {
 		h.over()
 		return
 	}
-	// A KeepAlive from before a gap proves nothing about the time since; one that would end before it came, neither.
+	// A KeepAlive sent before a gap says nothing about the time since. Nor does one whose lease has already run out.
 	until := at + lease(h.length)
 	if until <= h.until || h.now >= until {
 		return
 	}
 	was := h.Sure(h.now)
 	if h.now-h.ticked > h.length/3 {
-		return // Tick has to see the gap first
+		return // Tick has to detect the gap first
 	}
 	h.until = until
 	if !was {
@@ -204,25 +204,26 @@ func (h *Holder) aliveCame(m *Alive) {
 	}
 }
 
-// over takes note that the table has no such session. What it has never heard of is asked for in the next one.
+// over handles the news that the table has no such session. Claims that the table never answered are requested again in
+// the next session.
 func (h *Holder) over() {
 	h.forget(Expired)
 	h.tell(Event{What: SessionLost})
 }
 
-// forget ends the session on this side, and what is bound to it, for a cause.
+// forget ends the session locally, with the claims bound to it.
 func (h *Holder) forget(cause Cause) {
 	h.session, h.until, h.alive, h.unheard, h.heard = Session{}, 0, 0, 0, 0
 	for _, id := range h.sortedClaims() {
 		k := h.claims[id]
 		switch {
 		case k.token != (Token{}) && k.Free:
-			k.index = 1 // the next session may be in another table, whose log counts from the beginning
+			k.index = 1 // the next session may use another table, whose log indexes start again
 			continue
 		case k.token != (Token{}):
 			h.tell(Event{What: Lost, Request: id, Cause: cause, Holding: k.holding()})
 		case k.index == 0:
-			continue // not in the table yet: it is asked for in the next session
+			continue // not in the table yet: it is requested in the next session
 		default:
 			h.tell(Event{What: Refusal, Request: id, Result: &Result{Status: Denied, Reason: NoSession}})
 		}
@@ -258,7 +259,7 @@ func (h *Holder) renewed(m *Renewed) {
 	}
 	if m.TTL == k.TTL {
 		k.deadline = max(k.deadline, at+m.TTL)
-	} else { // there may be less of it now
+	} else { // the new TTL may be shorter
 		k.deadline, k.TTL = at+m.TTL, m.TTL
 	}
 	k.free = k.Free
@@ -277,9 +278,9 @@ func (h *Holder) told(m *Told) {
 	}
 	k := h.claims[m.Request]
 	if k == nil {
-		return // it is on its way out of the table, or another node's users know it: the next State tells
+		return // it is being ended, or is used through another node; the next State resolves it
 	}
-	since := h.now - k.TTL // nothing is known of the TTL but that it may be over
+	since := h.now - k.TTL // unless we learn more, assume that the TTL has run out
 	if at, ok := h.sentAt(m.Number); ok {
 		since = min(at, at+m.Remaining-k.TTL)
 	}
@@ -299,10 +300,10 @@ func (h *Holder) gone(m *Gone) {
 	}
 }
 
-// state compares what the table has with what is known here.
+// state reconciles the local claims with the table's list of them.
 func (h *Holder) state(m *State) {
 	if m.Session != h.session || m.Index < h.heard {
-		return // it comes late: what it lists may have been ended since
+		return // stale: the listed claims may have ended since
 	}
 	h.heard = m.Index
 	listed := make(map[RequestID]bool, len(m.Claims))
@@ -315,7 +316,7 @@ func (h *Holder) state(m *State) {
 		case k == nil && len(c.Free) == 0 && !h.asking(c.Request):
 			h.abandon(c.Request, c.Token)
 		case k != nil && k.token != c.Token && m.Index >= k.index && !h.asking(c.Request):
-			h.request(k.Acquire) // the answer tells the grant
+			h.request(k.Acquire) // the answer contains the grant
 		}
 	}
 	for _, id := range h.sortedClaims() {
@@ -338,7 +339,7 @@ func (h *Holder) Waits(id RequestID) bool {
 	return k != nil && k.token == (Token{})
 }
 
-// asking tells whether a claim is being asked for, or ended.
+// asking reports whether an Acquire or End for the claim is unanswered.
 func (h *Holder) asking(id RequestID) bool {
 	for _, r := range h.requests {
 		switch c := r.command.(type) {
@@ -355,8 +356,8 @@ func (h *Holder) asking(id RequestID) bool {
 	return false
 }
 
-// adopt takes over a free claim of this node from before it was started anew. How long it lasts is not known: it is counted on
-// within the session only.
+// adopt takes over a free claim that this node made before it restarted. Its deadline is unknown, so it is valid only
+// while the session is.
 func (h *Holder) adopt(c ClaimState, index uint64) {
 	k := &holding{
 		Acquire: &Acquire{Request: c.Request, Session: h.session, Scopes: c.Free, Mode: c.Mode, Free: true},

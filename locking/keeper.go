@@ -8,93 +8,94 @@ import (
 )
 
 const (
-	// again is how long the keeper and the holder wait for an answer before they say a thing once more.
+	// again is how long the keeper and the holder wait for an answer before they resend a message.
 	again = time.Second
-	// Claims with a TTL above agedTTL have what is left of it logged, each sixteenth of it, but not more often than minAge and not more seldom
-	// than maxAge: a claim ends in spite of leaders that come and go, unless each of them leads for less than that.
+	// For a claim with a TTL above agedTTL, the remaining time is logged every sixteenth of the TTL, clamped to between
+	// minAge and maxAge. The claim thus expires despite leader changes, unless every leader lasts less than that
+	// interval.
 	agedTTL = 2 * time.Minute
 	minAge  = time.Minute
 	maxAge  = 10 * time.Minute
 )
 
-// lease returns for how long the holder may count on a session of the given length from before it asked; grace, after how long the keeper
-// ends one. What is between them is for clocks that do not run alike.
+// lease returns how long a holder may rely on a session of the given length, counted from before its request. grace
+// returns how long the keeper waits before it expires the session. The difference allows for clock drift.
 func lease(length time.Duration) time.Duration { return length - length/8 }
 func grace(length time.Duration) time.Duration { return length + length/8 }
 
-// full is for how long a claim of the given TTL is held at most, by the keeper's clock.
+// full returns how long the keeper lets a claim with the given TTL last, by its own clock.
 func full(ttl time.Duration) time.Duration { return ttl + ttl/100 }
 
-// A Keeper is the leader's side of the sessions: it hears the nodes, knows what is over, and says which commands to put into the log and
-// what to tell whom. All it knows beyond the table is lost with it: one that begins anew gives every session and every claim all of
-// its time once more. It is not safe for concurrent use.
+// A Keeper is the leader's side of the protocol. It receives the nodes' messages, detects expiry, and produces commands
+// for the log and messages for the nodes. Its state is not replicated: a new Keeper restarts the timer of every session
+// and claim. It is not safe for concurrent use.
 //
-// Whoever runs it makes one when it has become leader and its table has all that was committed before; hands in every change of the
-// table, every message and every result; and calls Tick after these, and when Next says. Times are of a clock that does not stand
-// still while the machine sleeps.
+// Create one when the node has become leader and its table has applied all earlier commits. Pass it every table change,
+// message and result. Call Tick after these, and at the time that Next returns. Times must come from a clock that keeps
+// running during suspend.
 type Keeper struct {
 	table    *Table
 	now      time.Duration
 	sessions map[NodeID]*heard
 	timers   map[RequestID]*timer
-	recalls  map[RequestID]recalling // delegations in somebody's way
-	waits    map[RequestID]bool      // claims that wait
-	pending  map[asked]bool          // requests that are in the log, or on their way there
-	renewals map[RequestID]asked     // to be answered when the log has the new TTL
+	recalls  map[RequestID]recalling // delegations that block another claim
+	waits    map[RequestID]bool      // queued claims
+	pending  map[asked]bool          // requests that were proposed and are not answered yet
+	renewals map[RequestID]asked     // to be answered once the new TTL is in the log
 	changes  []Change
 	out      Out
 }
 
-// An Out is what a Keeper wants done.
+// An Out is the work that a Keeper asks its caller to do.
 type Out struct {
 	Propose []Proposal
 	Send    []Letter
 }
 
-// A Proposal is a command for the log. When it is known what became of it, Done is to be told.
+// A Proposal is a command for the log. Pass its outcome to Keeper.Done.
 type Proposal struct {
 	Command []byte
 	from    asked
 }
 
-// A Letter is a message to a node. With Verify it may be sent only when it was found, in a round that began after the message came
-// in that it answers, that this node is the leader still.
+// A Letter is a message to a node. If Verify is set, it may be sent only after a quorum has confirmed that this node is
+// still the leader, in a round that began after the request arrived.
 type Letter struct {
 	To      NodeID
 	Message Message
 	Verify  bool
 }
 
-// asked names a message of a holder.
+// asked identifies a holder's message.
 type asked struct {
 	node   NodeID
 	number uint64
 }
 
-// heard is a session as the keeper knows it.
+// heard is the keeper's state for one session.
 type heard struct {
 	epoch   uint64
 	length  time.Duration
-	last    time.Duration // when something was heard
-	number  uint64        // of the last message
-	closing time.Duration // when its end was last put into the log; 0: not yet
+	last    time.Duration // when it was last kept alive
+	number  uint64        // of the last message received
+	closing time.Duration // when its Close was last proposed, or 0
 }
 
-// A timer is the TTL of a claim that is held, or the wait of one that waits.
+// A timer tracks the TTL of a held claim, or the wait limit of a queued one.
 type timer struct {
 	cause    Cause
 	deadline time.Duration
-	proposed time.Duration // when its end was last put into the log; 0: not yet
-	aged     time.Duration // when what is left was last put into the log, or its time began
+	proposed time.Duration // when its End was last proposed, or 0
+	aged     time.Duration // when its remaining time was last proposed in an Age, or 0
 }
 
-// A recalling is what was last asked back of a delegation; nothing yet, if it was never.
+// A recalling is the last recall sent for a delegation. needed is empty if none was sent yet.
 type recalling struct {
 	at     time.Duration
 	needed []Scope // sorted
 }
 
-// asks tells whether all of needed was asked back.
+// asks reports whether the recall included all of needed.
 func (r recalling) asks(needed []Scope) bool {
 	return !slices.ContainsFunc(needed, func(n Scope) bool {
 		_, found := slices.BinarySearchFunc(r.needed, n, Scope.Compare)
@@ -109,7 +110,7 @@ func NewKeeper(t *Table, now time.Duration) *Keeper {
 	return k
 }
 
-// begin gives everybody all of their time.
+// begin resets the keeper and restarts all timers.
 func (k *Keeper) begin() {
 	k.sessions = make(map[NodeID]*heard)
 	k.timers = make(map[RequestID]*timer)
@@ -133,7 +134,7 @@ func (k *Keeper) begin() {
 	}
 }
 
-// arm starts the time of a claim.
+// arm starts the timer of a claim.
 func (k *Keeper) arm(c *Claim) {
 	switch {
 	case c.Held && c.TTL > 0:
@@ -145,7 +146,7 @@ func (k *Keeper) arm(c *Claim) {
 	}
 }
 
-// recall notes that c is to be recalled, if it is a delegation; whether it is in anybody's way, Tick sees.
+// recall marks c as a candidate for recall if it is a held delegation. Tick checks whether it blocks another claim.
 func (k *Keeper) recall(c *claim) {
 	if c.Held && c.Delegation {
 		if _, ok := k.recalls[c.Request]; !ok {
@@ -154,7 +155,7 @@ func (k *Keeper) recall(c *claim) {
 	}
 }
 
-// recallAgain has a node told at once what is asked back of it: it may just have come into reach.
+// recallAgain makes the next Tick resend a node's recalls, because the node may just have become reachable.
 func (k *Keeper) recallAgain(from NodeID) {
 	for id := range k.recalls {
 		if c := k.table.claims[id]; c != nil && c.Session.Node == from {
@@ -163,10 +164,10 @@ func (k *Keeper) recallAgain(from NodeID) {
 	}
 }
 
-// Changed takes note of a change of the table. It is called inside of Table.Apply, and does not look at the table yet.
+// Changed queues a table change for the next Tick. It is called inside Table.Apply, so it does not read the table.
 func (k *Keeper) Changed(c Change) { k.changes = append(k.changes, c) }
 
-// Receive takes in a message of a node. Messages of kinds that only keepers send are nothing to it.
+// Receive handles a message from a node. It ignores messages that only keepers send.
 func (k *Keeper) Receive(now time.Duration, from NodeID, m Message) {
 	k.now = now
 	switch m := m.(type) {
@@ -195,7 +196,7 @@ func (k *Keeper) send(to NodeID, m Message, verify bool) {
 func (k *Keeper) propose(c Command, from asked) {
 	b, err := Encode(c)
 	if err != nil {
-		return // of our own making: it would be wrong each time
+		return // we built it, so a retry would fail too
 	}
 	k.out.Propose = append(k.out.Propose, Proposal{b, from})
 }
@@ -215,7 +216,8 @@ func (k *Keeper) request(from NodeID, m *Request) {
 	k.out.Propose = append(k.out.Propose, Proposal{m.Command, key})
 }
 
-// may tells whether a node may ask for c: about itself, to end free claims, and to force.
+// may reports whether a node is allowed to request c. It may act on its own session and claims, end free claims, and
+// force the release of any claim.
 func (k *Keeper) may(from NodeID, c Command) bool {
 	switch c := c.(type) {
 	case *Open:
@@ -248,7 +250,7 @@ func (k *Keeper) keepAlive(from NodeID, m *KeepAlive) {
 		return
 	}
 	if s.closing != 0 {
-		return // its end is on the way into the log: nothing may be promised any more
+		return // its Close has been proposed, so the lease must not be extended
 	}
 	s.last = k.now
 	k.recallAgain(from)
@@ -298,12 +300,12 @@ func (k *Keeper) renew(from NodeID, m *Renew) {
 		k.send(from, &Renewed{m.Number, m.Request, c.TTL}, true)
 		return
 	}
-	// The next leader would begin with less: that has to be put right before more is promised.
+	// The next leader would start with the lower remaining time in the log. Log the full TTL before confirming it.
 	k.renewals[m.Request] = asked{from, m.Number}
 	k.propose(&Age{[]Remaining{{m.Request, c.TTL}}}, asked{})
 }
 
-// Done takes note of what the table answered to a proposal; nil: it is not known.
+// Done passes the table's result for a proposal to the keeper. result is nil if the outcome is unknown.
 func (k *Keeper) Done(now time.Duration, p Proposal, result []byte) {
 	k.now = now
 	if p.from == (asked{}) {
@@ -312,11 +314,11 @@ func (k *Keeper) Done(now time.Duration, p Proposal, result []byte) {
 	delete(k.pending, p.from)
 	if result != nil {
 		k.send(p.from.node, &Answer{p.from.number, k.table.index, result}, false)
-		k.recallAgain(p.from.node) // a recall may have overtaken this grant, and been ignored
+		k.recallAgain(p.from.node) // a recall may have overtaken this grant and been ignored
 	}
 }
 
-// Tick does what is due, and returns all that is to be done since it was called last.
+// Tick does the work that is due, and returns the output collected since the last call.
 func (k *Keeper) Tick(now time.Duration) Out {
 	k.now = now
 	changes := k.changes
@@ -332,7 +334,7 @@ func (k *Keeper) Tick(now time.Duration) Out {
 	return out
 }
 
-// follow does what follows from a change of the table.
+// follow updates the keeper for a change of the table.
 func (k *Keeper) follow(c Change) {
 	id, node := c.Claim.Request, c.Claim.Session.Node
 	switch c.What {
@@ -372,7 +374,7 @@ func (k *Keeper) follow(c Change) {
 	}
 }
 
-// told tells the node of c, which has waited, that it is granted.
+// told notifies c's node that c, which was queued, is now granted.
 func (k *Keeper) told(c *claim) {
 	m := &Told{Request: c.Request, Index: k.table.index}
 	if s := k.sessions[c.Session.Node]; s != nil {
@@ -386,7 +388,7 @@ func (k *Keeper) told(c *claim) {
 	k.send(c.Session.Node, m, false)
 }
 
-// recallFor notes which delegations are in the way of c, which waits.
+// recallFor marks the delegations that overlap the queued claim c for recall.
 func (k *Keeper) recallFor(c *Claim) {
 	for _, s := range c.Scopes {
 		k.table.places.overlapping(s, heldOnes, func(o *claim) bool {
@@ -396,7 +398,7 @@ func (k *Keeper) recallFor(c *Claim) {
 	}
 }
 
-// aged answers the renewal that has waited for this.
+// aged answers the renewal that was waiting for the claim's TTL to be logged.
 func (k *Keeper) aged(id RequestID) {
 	a, ok := k.renewals[id]
 	c, t := k.table.claims[id], k.timers[id]
@@ -410,7 +412,7 @@ func (k *Keeper) aged(id RequestID) {
 	}
 }
 
-// Died has the session of a node end that is known to hold nothing any more: its process has ended.
+// Died expires the session of a node whose process is known to have exited.
 func (k *Keeper) Died(now time.Duration, node NodeID) {
 	k.now = now
 	if s := k.sessions[node]; s != nil && s.closing == 0 {
@@ -418,8 +420,8 @@ func (k *Keeper) Died(now time.Duration, node NodeID) {
 	}
 }
 
-// Crashed ends the delegations of a node whose process has ended, by all that the network tells. Its explicit locks
-// last as long as its session: programs rely on them for more than files, where no token may fence them.
+// Crashed ends the delegations of a node whose process appears, from the network, to have exited. Its explicit locks
+// last until its session expires, because programs use them to protect more than files, where no token may fence them.
 func (k *Keeper) Crashed(now time.Duration, node NodeID) {
 	k.now = now
 	for _, id := range slices.SortedFunc(maps.Keys(k.table.claims), compareIDs) {
@@ -461,7 +463,8 @@ func (k *Keeper) endClaims() {
 	}
 }
 
-// ageAt returns when it is to be logged again how much is left of c's TTL; never, where that is short.
+// ageAt returns when c's remaining TTL should next be logged. For a short TTL it returns the deadline, which means
+// never.
 func (k *Keeper) ageAt(c *claim, t *timer) time.Duration {
 	if !c.Held || c.TTL <= agedTTL {
 		return t.deadline
@@ -487,8 +490,8 @@ func (k *Keeper) sendRecalls() {
 	}
 }
 
-// needed returns what others wait for of c, which is a delegation. Of more than maxNeeded scopes it names the tree of all: c has to be
-// let go as a whole.
+// needed returns the scopes of the delegation c that other claims wait for. If there are more than maxNeeded, it
+// returns the whole folder, so that all of c is released.
 func (t *Table) needed(c *claim) []Scope {
 	var out []Scope
 	t.searches++
@@ -514,7 +517,7 @@ func (t *Table) needed(c *claim) []Scope {
 	return out
 }
 
-// Next returns when Tick is to be called at the latest.
+// Next returns the latest time at which Tick must be called.
 func (k *Keeper) Next() time.Duration {
 	next := k.now + MaxLength
 	for _, s := range k.sessions {

@@ -5,25 +5,25 @@ import (
 	"slices"
 )
 
-// A left is a version that was left behind, or, without one, that nobody can say.
+// A left records the version that a holder left in a scope. An empty version means that it was lost: nobody knows it.
 //
-// Invariant: what is known of a part of a left's scope, outside of except, is newer. As the oldest are forgotten first, forgetting never
-// makes an old version pass for the newest.
+// Invariant: a record for part of a left's scope, outside except, is newer than the left. The oldest records are
+// evicted first, so eviction never makes an old version look like the newest.
 type left struct {
 	Left
-	except []Scope // parts of the scope that it says nothing about
+	except []Scope // parts of the scope that the record does not apply to
 	place  *place
 	item   *list.Element
-	index  uint64 // of the log, at which it was noted
-	marked uint64 // the last grant that has been told it
+	index  uint64 // log index at which it was recorded
+	marked uint64 // the last grant that included it
 }
 
-// lefts are the versions left behind that are remembered.
+// lefts is the bounded set of left records.
 type lefts struct {
 	places *places
 	order  *list.List // of *left, oldest first
-	bytes  int        // of scopes and versions
-	grants uint64     // how often told was asked
+	bytes  int        // total size of scopes and versions
+	grants uint64     // number of calls of tell
 }
 
 func (l *Left) size() int { return len(l.Scope.Path) + len(l.Version) }
@@ -35,7 +35,7 @@ func slot(k ScopeKind) int {
 	return 0
 }
 
-// lostSince tells whether something of which s is a part was lost after an index of the log.
+// lostSince reports whether the version of a scope that covers s was lost after the given log index.
 func (ls *lefts) lostSince(s Scope, index uint64) (lost bool) {
 	consider := func(l *left) {
 		lost = lost || l != nil && l.Version == "" && l.index > index && l.covers(s)
@@ -44,8 +44,8 @@ func (ls *lefts) lostSince(s Scope, index uint64) (lost bool) {
 	return lost
 }
 
-// note remembers l, at an index of the log, in the place of all that was known of its scope but for the parts in except, and for what was
-// lost after the index seen, of which l cannot tell.
+// note records l at a log index, replacing the records within its scope. It keeps those that overlap except, and the
+// losses after the index seen, which l cannot account for.
 func (ls *lefts) note(l Left, except []Scope, index, seen uint64) {
 	var kept []*left
 	if at := ls.places.find(l.Scope); at != nil {
@@ -56,8 +56,8 @@ func (ls *lefts) note(l Left, except []Scope, index, seen uint64) {
 			ls.forget(old)
 		}
 	}
-	at := ls.places.make(l.Scope) // only now: forgetting drops places
-	// A copy, so that the version does not keep the whole command in memory that it came in.
+	at := ls.places.make(l.Scope) // only now, because forget drops places
+	// Copy the strings, so that they do not keep the whole command in memory.
 	l.Scope.Path, l.Version = clone(l.Scope.Path), clone(l.Version)
 	n := &left{Left: l, except: except, place: at, index: index}
 	n.item = ls.order.PushBack(n)
@@ -71,7 +71,7 @@ func (ls *lefts) note(l Left, except []Scope, index, seen uint64) {
 	}
 }
 
-// covers tells whether l is about all of s, save parts of it.
+// covers reports whether l applies to s, apart from exclusions inside s.
 func (l *left) covers(s Scope) bool {
 	return l.Scope.Covers(s) && !slices.ContainsFunc(l.except, func(e Scope) bool { return e.Covers(s) })
 }
@@ -86,8 +86,8 @@ func (ls *lefts) forget(l *left) {
 	ls.places.drop(l.place)
 }
 
-// forgetBelow forgets what is known of at's path and of all below it, but for what overlaps except. It returns what it kept because it was lost
-// after the index seen.
+// forgetBelow drops the records at and below at, unless they overlap except. It also keeps the losses after the index
+// seen, and returns those.
 func (ls *lefts) forgetBelow(at *place, except []Scope, seen uint64) (lost []*left) {
 	var all []*left
 	at.lefts(func(l *left) { all = append(all, l) })
@@ -107,7 +107,7 @@ func (ls *lefts) forgetBelow(at *place, except []Scope, seen uint64) (lost []*le
 	return lost
 }
 
-// lefts calls each with what is known of this place and of all below it, the wider scope first.
+// lefts calls each for the records at and below this place, wider scopes first.
 func (at *place) lefts(each func(*left)) {
 	if at.leftBelow == 0 {
 		return
@@ -122,7 +122,7 @@ func (at *place) lefts(each func(*left)) {
 	}
 }
 
-// tell fills in what g has to say of the versions left behind in scopes.
+// tell adds to g the versions that earlier holders left in scopes.
 func (ls *lefts) tell(g *Grant, scopes, except []Scope) {
 	ls.grants++
 	t := &telling{Grant: g, mark: ls.grants}
@@ -146,7 +146,7 @@ func (ls *lefts) tell(g *Grant, scopes, except []Scope) {
 	}
 }
 
-// tellCover tells the newest that is known of all of s, and of the parts of s that this leaves out.
+// tellCover adds the newest record that covers s, and the records for the parts of s that it excludes.
 func (ls *lefts) tellCover(t *telling, s Scope) {
 	l := ls.cover(s)
 	if l == nil {
@@ -161,18 +161,18 @@ func (ls *lefts) tellCover(t *telling, s Scope) {
 	}
 }
 
-// cover returns the newest left that is about all of s, save parts of it; nil: none.
+// cover returns the newest record that covers s, or nil.
 func (ls *lefts) cover(s Scope) (found *left) {
 	consider := func(l *left) {
 		if l != nil && l.covers(s) {
-			found = l // the deeper, the newer
+			found = l // deeper records are newer
 		}
 	}
 	ls.above(s, consider)
 	return found
 }
 
-// above calls each with what is known of the scope s and of the trees around it, the outermost first; nil among them is nothing known.
+// above calls each for the records of s and its enclosing trees, outermost first. It passes nil for a missing record.
 func (ls *lefts) above(s Scope, each func(*left)) {
 	if s.Kind == Name {
 		if at := ls.places.find(s); at != nil {

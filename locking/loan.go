@@ -5,25 +5,26 @@ import (
 	"time"
 )
 
-// A node may lend paths of its delegations to a near node, for one change. The table knows nothing of that: for it the
-// lender uses the paths, so it grants them to nobody else. The lender itself neither uses nor asks for them meanwhile.
+// A node may lend paths of its delegations to a nearby node for one change. The table does not know about loans: the
+// paths count as in use by the lender, so no other node is granted them. The lender neither uses nor requests them
+// during the loan.
 
 const (
-	// LoanLength is for how long a borrower may count on a loan, from before it asked. Whoever ends the session of a
-	// process that has died waits so long first.
+	// LoanLength is how long a borrower may rely on a loan, counted from before its request. The leader waits this long
+	// before it ends the session of a dead process.
 	LoanLength = 250 * time.Millisecond
-	// loanWait is how long a lender waits for a loan to come back.
+	// loanWait is how long a lender waits for a loan to be returned.
 	loanWait = 4 * LoanLength
 )
 
-// A Loan is scopes that another node may change under a token of this one.
+// A Loan is a set of scopes that another node may change under this node's token.
 type Loan struct {
 	Scopes []Scope
 	Token  Token
 	until  time.Duration
 }
 
-// Lend returns a loan of scopes; nil unless delegations cover all of them, and nobody here uses or wants any.
+// Lend lends scopes. It returns nil unless delegations cover all of them, and this node neither uses nor wants any.
 func (h *Holder) Lend(now time.Duration, scopes []Scope) *Loan {
 	l := &Loan{Scopes: scopes, until: now + loanWait}
 	if l.until >= h.until {
@@ -45,7 +46,7 @@ func (h *Holder) Lend(now time.Duration, scopes []Scope) *Loan {
 	return l
 }
 
-// wanted tells whether this node has an explicit lock in s, or has asked for any lock there.
+// wanted reports whether this node has an explicit lock or a pending request that overlaps s.
 func (h *Holder) wanted(s Scope) bool {
 	for _, k := range h.claims {
 		if (!k.Delegation || k.token == Token{}) && slices.ContainsFunc(k.scopes, s.Overlaps) {
@@ -55,15 +56,15 @@ func (h *Holder) wanted(s Scope) bool {
 	return false
 }
 
-// lent tells whether anything in s is lent.
+// lent reports whether anything in s is lent.
 func (h *Holder) lent(s Scope) bool {
 	return slices.ContainsFunc(h.loans, func(l *Loan) bool { return slices.ContainsFunc(l.Scopes, s.Overlaps) })
 }
 
-// Lends tells whether a loan has neither come back nor lapsed.
+// Lends reports whether a loan is still active: neither returned nor expired.
 func (h *Holder) Lends(l *Loan) bool { return slices.Contains(h.loans, l) }
 
-// EndLoan ends a loan that has come back, with the versions that were made under it.
+// EndLoan ends a loan. Call it when the loan has been returned with the versions made under it.
 func (h *Holder) EndLoan(l *Loan) {
 	if i := slices.Index(h.loans, l); i >= 0 {
 		h.loans = slices.Delete(h.loans, i, i+1)
@@ -71,8 +72,8 @@ func (h *Holder) EndLoan(l *Loan) {
 	}
 }
 
-// lapseLoans gives the scopes of overdue loans back to the table. So the next change there has a higher token, which
-// fences the borrower. What the borrower has left is not known here: for a while, the next holders ask all peers.
+// lapseLoans releases the scopes of overdue loans to the table, so that the next change there gets a higher token,
+// which fences the borrower. The borrower's versions are unknown here, so for a while the next holders ask all peers.
 func (h *Holder) lapseLoans() {
 	for len(h.loans) > 0 && h.now >= h.loans[0].until {
 		l := h.loans[0]
@@ -89,7 +90,7 @@ func (h *Holder) lapseLoans() {
 	}
 }
 
-// vouched returns what this node can say of the versions that it leaves behind.
+// vouched returns left, with the versions blanked if a loan expired recently and they may not be the newest.
 func (h *Holder) vouched(left []Left) []Left {
 	if h.now >= h.unknownUntil {
 		return left

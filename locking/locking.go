@@ -1,10 +1,10 @@
-// Package locking decides who may change what: a table of locks that is the same on every voter, the leader's keeper of time
-// beside it, and each node's own side. Nothing here reads a clock, starts a goroutine or touches a file; commands, messages and
-// the time come in, answers go out.
+// Package locking implements the logic of the cluster's locks: the Table, which is replicated on every voter; the
+// Keeper, which tracks expiry on the leader; and the Holder, which is each node's client. The package reads no clock,
+// starts no goroutine and touches no file. Callers pass in commands, messages and the time, and get the output back.
 //
-// The table moves only by commands from a log. It knows sessions, claims (what somebody holds or waits for), the versions that
-// were left behind, and durations, but no time: that a session, a lock or a wait is over is a command as well, which the
-// keeper on the leader proposes.
+// Only commands from a log change the table. It stores sessions, claims (held or queued locks), the versions that
+// holders left for their successors, and durations, but no timestamps. The expiry of a session, a lock or a wait is a
+// command too, which the keeper proposes.
 package locking
 
 import (
@@ -14,31 +14,31 @@ import (
 	"time"
 )
 
-// ErrFormat is wrapped by every error about bytes that are no command, result, message or snapshot of this package.
+// ErrFormat is wrapped by every error about a malformed command, result, message or snapshot.
 var ErrFormat = errors.New("malformed")
 
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrFormat, fmt.Sprintf(format, args...))
 }
 
-// A NodeID names a node: the first 16 bytes of its key's SHA-256 fingerprint.
+// A NodeID identifies a node: it is the first 16 bytes of its key's SHA-256 fingerprint.
 type NodeID [16]byte
 
-// A RequestID names one request for ever, and the claim that it made: who asks chooses it at random, and asks again
-// with the same one where the answer did not come.
+// A RequestID permanently identifies a request and the claim that it creates. The requester chooses it at random, and
+// reuses it for retries.
 type RequestID [16]byte
 
-// A Session is one span of time in which a node is known to be alive. A node that comes back has a new epoch.
+// A Session is a period during which a node is known to be alive. Each new session of a node has a new epoch.
 type Session struct {
 	Node  NodeID
 	Epoch uint64
 }
 
-// A Token is the fencing token of a grant. No two grants share one, and of two grants the later has the greater. Its zero value is
-// that of no grant.
+// A Token is the fencing token of a grant. Tokens are unique, and a later grant has a greater token. The zero value
+// means no grant.
 type Token struct {
 	Generation uint64 // of the table
-	Index      uint64 // of the log; more, where one command of the log grants more than one claim
+	Index      uint64 // the log index, or higher if one command grants several claims
 }
 
 // Compare orders tokens by the order of their grants.
@@ -46,14 +46,14 @@ func (t Token) Compare(u Token) int {
 	return cmp.Or(cmp.Compare(t.Generation, u.Generation), cmp.Compare(t.Index, u.Index))
 }
 
-// A Mode says whom a claim lets in beside itself.
+// A Mode says which other claims may be held at the same time as a claim.
 type Mode uint8
 
 // The modes. Their numbers are part of the format.
 const (
-	Exclusive Mode = 0 // nobody
-	Shared    Mode = 1 // those who share
-	Permits   Mode = 2 // others with permits, up to a number in all
+	Exclusive Mode = 0 // none
+	Shared    Mode = 1 // other shared claims
+	Permits   Mode = 2 // other permit claims, up to a limit
 )
 
 var modeNames = [...]string{"exclusive", "shared", "permits"}
@@ -65,21 +65,21 @@ func (m Mode) String() string {
 	return fmt.Sprintf("mode %d", uint8(m))
 }
 
-// What one command, message, claim or table may hold. Who needs more splits it, or is refused.
+// Limits on commands, messages, claims and the table. A larger request must be split, or it is refused.
 const (
-	MaxCommand = 512 << 10 // bytes: the replication of one entry must not hold up heartbeats
+	MaxCommand = 512 << 10 // bytes; replicating one entry must not delay heartbeats
 	MaxScopes  = 16384     // in one command
 	MaxPath    = 4096      // bytes
-	MaxName    = 256       // bytes, of a name that is locked
-	MaxText    = 256       // bytes: an owner, a host, a reason
-	MaxVersion = 4096      // bytes of one version left behind
+	MaxName    = 256       // bytes in the name of a named lock
+	MaxText    = 256       // bytes in an owner, a host or a reason
+	MaxVersion = 4096      // bytes in Left.Version
 	MaxPermits = 10000
 	MaxWaiters = 100 // on one path or name
-	MaxExcept  = 16  // scopes that a delegation leaves out: with one more it is let go
+	MaxExcept  = 16  // exclusions in a delegation; if it needs more, it is released
 
 	MinTTL     = time.Second
 	MaxTTL     = 24 * time.Hour
-	MaxOffline = 90 * 24 * time.Hour // of a free lock
+	MaxOffline = 90 * 24 * time.Hour // TTL of a free claim
 	MaxWait    = 10 * time.Minute
 	MinLength  = time.Second // of a session
 	MaxLength  = 10 * time.Minute

@@ -7,9 +7,9 @@ import (
 	"resonate/wire"
 )
 
-// A Message goes between a node's Holder and the leader's Keeper: one of the structs below, as a pointer. It is the field of its
-// kind's number in a protobuf message that has no other. Messages may be lost, come twice or come late; what has to arrive is said
-// again until it is answered.
+// A Message is sent between a node's Holder and the leader's Keeper. It is a pointer to one of the structs below, and
+// is encoded as a protobuf message with a single field, whose number is the message's kind. Messages may be lost,
+// duplicated or delayed; those that must arrive are resent until they are answered.
 type Message interface {
 	messageKind() messageKind
 	fields(c *wire.Codec)
@@ -32,75 +32,75 @@ const (
 	kindState   messageKind = 22
 )
 
-// MaxMessage is the longest message in bytes.
+// MaxMessage is the maximum size of a message in bytes.
 const MaxMessage = MaxResult + 4096
 
-// A Request asks the leader to put a command into the log.
+// A Request asks the leader to append a command to the log.
 type Request struct {
-	Number  uint64 // of the holder's messages; the same when it is sent again
+	Number  uint64 // the holder's message number; unchanged when resent
 	Command []byte
 }
 
-// An Answer is what came of a Request.
+// An Answer is the reply to a Request.
 type Answer struct {
 	Number uint64
-	Index  uint64 // of the log, at which this was so
+	Index  uint64 // log index at which Result was true
 	Result []byte
 }
 
-// A KeepAlive says that a node is there.
+// A KeepAlive asks to extend a node's session.
 type KeepAlive struct {
 	Number  uint64
 	Session Session
-	Digest  uint64 // over the claims that the node believes it has
+	Digest  uint64 // of the claims that the node believes it has
 }
 
-// An Alive answers a KeepAlive: from when that was sent, the session will not be ended for its length.
+// An Alive answers a KeepAlive. It promises that the session lasts for its length from when the KeepAlive was sent.
 type Alive struct {
 	Number  uint64
 	Session Session
 	Over    bool // there is no such session
 }
 
-// A Renew begins a claim's TTL anew, or another one.
+// A Renew restarts a claim's TTL, and optionally changes it.
 type Renew struct {
 	Number  uint64
 	Request RequestID
-	TTL     time.Duration // 0: as it was
+	TTL     time.Duration // 0 keeps the current TTL
 }
 
 // A Renewed answers a Renew.
 type Renewed struct {
 	Number  uint64
 	Request RequestID
-	TTL     time.Duration // from when the Renew was sent; 0: it is not held
+	TTL     time.Duration // counted from when the Renew was sent; 0 if the claim is not held
 }
 
-// A Told says that a claim was granted after a wait, or begins to wait, or is so still.
+// A Told notifies a node of the state of a queued claim: it has been granted, or it is waiting.
 type Told struct {
 	Request   RequestID
-	Index     uint64 // of the log, at which this was so
-	Number    uint64 // the last message of the holder that came before
+	Index     uint64 // log index at which Result was true
+	Number    uint64 // the last message received from the holder
 	Remaining time.Duration
 	Result    []byte
 }
 
-// A Gone says that a claim ended otherwise than by its holder's End.
+// A Gone reports that a claim ended other than by its holder's End.
 type Gone struct {
 	Request RequestID
-	Token   Token // of what was held; zero: it waited
+	Token   Token // zero if the claim was queued
 	Cause   Cause
-	By      string // of Forced: who did it, and why
+	By      string // for Forced: who did it, and why
 }
 
-// A Recall asks for parts of a delegation back.
+// A Recall asks a holder to release parts of a delegation.
 type Recall struct {
 	Request RequestID
 	Token   Token
 	Needed  []Scope
 }
 
-// A State lists all claims of a node, for one whose digest differs.
+// A State lists all claims of a node. It is sent when the digest in a KeepAlive does not match.
 type State struct {
 	Session Session
 	Index   uint64
@@ -110,14 +110,14 @@ type State struct {
 // A ClaimState is one claim in a State.
 type ClaimState struct {
 	Request RequestID
-	Token   Token   // zero: it waits
-	Free    []Scope // the scopes of a free claim, which the node may not know any more; as many as have room
+	Token   Token   // zero if the claim is queued
+	Free    []Scope // scopes of a free claim, which the node may have forgotten; as many as fit
 	Mode    Mode    // of a free claim
 }
 
 const (
 	maxNeeded     = 64
-	maxStateBytes = 256 << 10 // of the scopes of free claims
+	maxStateBytes = 256 << 10 // limit for the scopes of free claims in a State
 )
 
 func newMessage(k messageKind) Message {
@@ -146,12 +146,12 @@ func newMessage(k messageKind) Message {
 	return nil
 }
 
-// EncodeMessage returns the bytes of m, without a length in front.
+// EncodeMessage encodes m, without a length prefix.
 func EncodeMessage(m Message) []byte {
 	return wire.AppendEnvelope(nil, wire.Number(m.messageKind()), m.fields)
 }
 
-// DecodeMessage reads what EncodeMessage wrote. A kind that is not known gives nil and no error: it is skipped.
+// DecodeMessage reads what EncodeMessage wrote. For an unknown kind it returns nil and no error.
 func DecodeMessage(b []byte) (Message, error) {
 	f, err := openEnvelope(b, MaxMessage)
 	m := newMessage(messageKind(f.Number))
@@ -248,7 +248,7 @@ func (s *ClaimState) fields(c *wire.Codec) {
 	wire.Uint(c, 6, &s.Mode)
 }
 
-// digest is one claim's part of the digest over a node's claims: these parts are joined by exclusive or.
+// digest hashes one claim. The digest of a node's claims is the XOR of these hashes.
 func digest(id RequestID, t Token) uint64 {
 	h := uint64(14695981039346656037) // FNV-1a
 	mix := func(v uint64) {

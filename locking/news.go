@@ -9,10 +9,10 @@ import (
 	"resonate/wire"
 )
 
-// A Place is where a piece of news stands in the order that is the same for all: in the table's log.
+// A Place is a position in the table's log. It orders News the same way on all nodes.
 type Place struct {
 	Generation, Index uint64
-	Nth               uint64 // of what happened at that index
+	Nth               uint64 // orders the events at one index
 }
 
 // Compare orders places.
@@ -20,29 +20,29 @@ func (p Place) Compare(q Place) int {
 	return cmp.Or(cmp.Compare(p.Generation, q.Generation), cmp.Compare(p.Index, q.Index), cmp.Compare(p.Nth, q.Nth))
 }
 
-// News tell what became of a lock that somebody has asked for. What nodes keep after use goes to and fro with their
-// edits, and is none.
+// News reports that an explicit lock was granted or ended. Delegations produce no News, because they move between nodes
+// with every edit.
 type News struct {
 	At    Place
-	Ago   time.Duration // how long ago it was, when it is told
-	Over  bool          // it is not held any more; else it was granted
-	Claim Claim         // as it was then
-	Cause Cause         // of what is over
+	Ago   time.Duration // age of the event when it is reported
+	Over  bool          // the lock ended; otherwise it was granted
+	Claim Claim         // at the time of the event
+	Cause Cause         // set if Over
 	By    string        // who forced it, and why
 }
 
-// A Report is what is told to who listens.
+// A Report is a batch of News for a listener.
 type Report struct {
-	After, Upto Place // it tells all that was between these
-	Gap         bool  // what was before Upto is not known any more: News are the locks that are held, as of then
+	After, Upto Place // the report has all news between these places
+	Gap         bool  // news before Upto was dropped; News lists the locks held at Upto instead
 	News        []News
 }
 
-// Past remembers the latest news of a table, in the order of its log. Its zero value is that of a new table. It is not
-// safe for concurrent use.
+// Past stores the recent news of a table, in log order. The zero value is valid for a new table. It is not safe for
+// concurrent use.
 type Past struct {
 	news  []pastNews
-	after Place // the news are all that there were after it
+	after Place // news is complete after this place
 }
 
 type pastNews struct {
@@ -51,12 +51,12 @@ type pastNews struct {
 }
 
 const (
-	maxPast   = 4096 // news that are remembered
-	maxReport = 256  // told at a time
-	maxGap    = 1024 // locks that are told after a gap
+	maxPast   = 4096 // news items that are stored
+	maxReport = 256  // news items in one report
+	maxGap    = 1024 // locks listed after a gap
 )
 
-// Changed takes in a change of t.
+// Changed records a change of t.
 func (p *Past) Changed(t *Table, c Change, now time.Duration) {
 	if c.What == TableRestored {
 		p.news, p.after = nil, t.place()
@@ -74,18 +74,18 @@ func (p *Past) Changed(t *Table, c Change, now time.Duration) {
 		p.after = p.news[gone-1].At
 		p.news = slices.Delete(p.news, 0, gone)
 	}
-	// By is a copy, so that it does not keep the whole command in memory that it came in.
+	// Copy By, so that it does not keep the whole command in memory.
 	n := News{At: at, Over: c.What == ClaimEnded, Claim: c.Claim, Cause: c.Cause, By: strings.Clone(c.By)}
 	p.news = append(p.news, pastNews{n, now})
 }
 
-// place returns where the table stands: after all that has happened to it.
+// place returns the table's current position, which is after all of its events.
 func (t *Table) place() Place { return Place{t.generation, t.index, ^uint64(0)} }
 
-// Begin is the report to who wants to know what happens from now on.
+// Begin returns the first report for a listener that wants only future news.
 func (p *Past) Begin(t *Table) Report { return Report{After: t.place(), Upto: t.place()} }
 
-// Report tells what was after a place, or begins to, where that is much.
+// Report returns the news after a place, at most maxReport items.
 func (p *Past) Report(t *Table, after Place, now time.Duration) Report {
 	if after.Compare(p.after) < 0 {
 		return p.Held(t)
@@ -108,7 +108,7 @@ func (p *Past) Report(t *Table, after Place, now time.Duration) Report {
 	return r
 }
 
-// Held is the report to who has missed more than is remembered.
+// Held returns the report for a listener that missed more news than is stored. It lists the held locks.
 func (p *Past) Held(t *Table) Report {
 	r := Report{Upto: t.place(), Gap: true}
 	for _, s := range []Scope{{Kind: Tree}, {Kind: Name}} {
@@ -143,7 +143,7 @@ func (n *News) fields(c *wire.Codec) {
 	wire.String(c, 6, &n.By)
 }
 
-// EncodePlace returns the bytes of a place.
+// EncodePlace encodes a place.
 func EncodePlace(p Place) []byte { return wire.Append(nil, p.fields) }
 
 // DecodePlace reads what EncodePlace wrote.
@@ -152,15 +152,15 @@ func DecodePlace(b []byte) (p Place, err error) {
 	return p, err
 }
 
-// EncodeReport returns the bytes of a report. What has no room in it is taken out, to be told with the next; after a
-// gap it is never told.
+// EncodeReport encodes a report. News that does not fit is removed from r and left for the next report; if r.Gap is
+// set, it is never reported.
 func EncodeReport(r *Report) []byte {
 	news := []byte(nil)
 	for i := range r.News {
 		b := wire.Append(news, (&Report{News: r.News[i : i+1]}).fields)
 		if len(b) > MaxMessage/2 {
 			if !r.Gap {
-				r.Upto = r.News[i-1].At // one has room
+				r.Upto = r.News[i-1].At // the first item always fits
 			}
 			r.News = r.News[:i]
 			break

@@ -5,37 +5,37 @@ import (
 	"strings"
 )
 
-// A place is one path or name, with the claims and the versions left behind that are about it or about its tree. Places form the tree
-// of paths, so that what overlaps a scope is found without a look at what lies elsewhere.
+// A place is one path or name, with the claims and left records for it or for its tree. Places form a tree of paths, so
+// that a search for overlaps visits only the relevant branch.
 //
-// Children are a sorted slice and no map: every walk over them has the same order on all voters.
+// The children are a sorted slice, not a map, so that walks have the same order on all voters.
 type place struct {
 	up       *place
 	name     string
 	children []*place
-	held     []entry // by token
-	waits    []entry // by seq
+	held     []entry // sorted by token
+	waits    []entry // sorted by seq
 	left     [2]*left
-	// Here and below: what a walk has to look for.
+	// Counts for this place and its descendants, so that walks can skip empty branches.
 	heldBelow, waitsBelow, leftBelow int
 }
 
-// An entry says that a claim has the place, or all of its tree, among its scopes.
+// An entry says that a claim has the place, or its whole tree, among its scopes.
 type entry struct {
 	c    *claim
 	tree bool
 }
 
-// places are all places that anything is known of.
+// places is the index of all places that have a claim or a left record.
 type places struct {
 	root  place
 	names map[string]*place
-	// The last directory in which a place was looked for: a batch is sorted.
+	// Cache of the last directory looked up. It is effective because batches are sorted.
 	lastDir   string
 	lastPlace *place
 }
 
-// find returns the place of s, or nil where there is none.
+// find returns the place of s, or nil if there is none.
 func (p *places) find(s Scope) *place {
 	if s.Kind == Name {
 		return p.names[s.Path]
@@ -47,7 +47,7 @@ func (p *places) find(s Scope) *place {
 	return at
 }
 
-// make returns the place of s, new where there was none. Who puts nothing there has to drop it.
+// make returns the place of s, creating it if needed. A caller that stores nothing there must drop it.
 func (p *places) make(s Scope) *place {
 	if s.Kind == Name {
 		at := p.names[s.Path]
@@ -73,7 +73,7 @@ func (p *places) make(s Scope) *place {
 	return at
 }
 
-// cutName cuts the first name off a path.
+// cutName splits the first element off a path.
 func cutName(path string) (name, rest string) {
 	if i := strings.IndexByte(path, '/'); i >= 0 {
 		return path[:i], path[i+1:]
@@ -98,13 +98,13 @@ func (at *place) child(name string) *place {
 func (at *place) makeChild(name string) *place {
 	i, ok := at.search(name)
 	if !ok {
-		// A clone, so that one name does not keep the whole command in memory that it came in.
+		// Clone the name, so that it does not keep the whole command in memory.
 		at.children = slices.Insert(at.children, i, &place{up: at, name: strings.Clone(name)})
 	}
 	return at.children[i]
 }
 
-// drop forgets at, and what is above it, as far as nothing is known of them.
+// drop removes at and its ancestors, as far as they are empty.
 func (p *places) drop(at *place) {
 	for at.heldBelow == 0 && at.waitsBelow == 0 && at.leftBelow == 0 && at != &p.root {
 		p.lastPlace = nil
@@ -127,7 +127,7 @@ func (at *place) count(held, waits, lefts int) {
 	}
 }
 
-// insert enters c at the places of its scopes.
+// insert adds c to the places of its scopes.
 func (p *places) insert(c *claim) {
 	c.places = make([]*place, len(c.Scopes))
 	for i, s := range c.Scopes {
@@ -155,7 +155,8 @@ func (at *place) enter(c *claim, s Scope) {
 	at.count(0, 1, 0)
 }
 
-// remove takes c away from all its places. It begins with the last: the end of a long list of children is the cheap one.
+// remove removes c from all its places. It goes backwards, because deleting from the end of a slice of children is
+// cheap.
 func (p *places) remove(c *claim) {
 	for i := len(c.places) - 1; i >= 0; i-- {
 		p.leave(c.places[i], entry{c, c.Scopes[i].Kind == Tree})
@@ -163,7 +164,7 @@ func (p *places) remove(c *claim) {
 	c.places = nil
 }
 
-// leave takes one entry away from at.
+// leave removes one entry from at.
 func (p *places) leave(at *place, e entry) {
 	if i := slices.Index(at.held, e); e.c.Held && i >= 0 {
 		at.held = slices.Delete(at.held, i, i+1)
@@ -175,7 +176,7 @@ func (p *places) leave(at *place, e entry) {
 	p.drop(at)
 }
 
-// Which entries a walk is about.
+// which selects the entries that a walk visits.
 type which uint8
 
 const (
@@ -195,8 +196,8 @@ func (at *place) below(w which) int {
 	return n
 }
 
-// overlapping calls each with every claim that has a scope which overlaps s, once for each such scope, until each returns false. What
-// a claim leaves out is not looked at.
+// overlapping calls each for every claim with a scope that overlaps s, once per such scope, until each returns false.
+// It ignores the claims' exclusions.
 func (p *places) overlapping(s Scope, w which, each func(*claim) bool) bool {
 	if s.Kind == Name {
 		at := p.names[s.Path]
@@ -220,7 +221,7 @@ func (p *places) overlapping(s Scope, w which, each func(*claim) bool) bool {
 	return at.each(w, true, each)
 }
 
-// each calls f with the claims at this place: all, or those on its tree.
+// each calls f for the claims at this place. Unless all is set, it visits only claims on the place's whole tree.
 func (at *place) each(w which, all bool, f func(*claim) bool) bool {
 	if w&heldOnes != 0 {
 		for _, e := range at.held {

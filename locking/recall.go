@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// recall notes what is asked back of a delegation. From now on nothing of it is used anew.
+// recall records the recalled scopes of a delegation. No new use of them can start from now on.
 func (h *Holder) recall(m *Recall) {
 	k := h.claims[m.Request]
 	if k == nil || k.token == (Token{}) || k.token != m.Token || !k.Delegation || k.whole {
@@ -23,7 +23,7 @@ func (h *Holder) recall(m *Recall) {
 	if k.needed == nil {
 		h.recalled++
 	}
-	k.needed = slices.Concat(needed, k.give) // which is asked back until it is given
+	k.needed = slices.Concat(needed, k.give) // k.give stays recalled until Give is called
 	for _, n := range needed {
 		h.recent = append(h.recent, recalled{n, h.now + hysteresis})
 	}
@@ -33,7 +33,7 @@ func (h *Holder) recall(m *Recall) {
 	h.giveUp()
 }
 
-// giveUp has given what is asked back and not in use.
+// giveUp emits Give events for the recalled scopes that are not in use.
 func (h *Holder) giveUp() {
 	for _, id := range h.sortedClaims() {
 		if k := h.claims[id]; k.needed != nil && k.give == nil {
@@ -56,7 +56,7 @@ func (h *Holder) giveUpOf(k *holding) {
 	out = slices.Compact(out)
 	remain, _, ok := without(k.scopes, k.except, out)
 	if !ok {
-		k.needed = k.scopes // there is no room to leave out more: all of it goes, once it is out of use
+		k.needed = k.scopes // too many exclusions: release the whole claim once it is out of use
 	}
 	if !ok || len(remain) == 0 {
 		if slices.ContainsFunc(k.scopes, h.inUse) {
@@ -69,8 +69,8 @@ func (h *Holder) giveUpOf(k *holding) {
 	h.tell(Event{What: Give, Request: k.Request, Scopes: out, Holding: k.holding()})
 }
 
-// roomy returns what to give when n is asked back: the directory around a path, where nothing in it is in use and it is not all there
-// is; else n itself.
+// roomy returns what to release when n is recalled. For a path, that is its directory, if the directory is not in use
+// and is only part of k. Otherwise it is n.
 func (h *Holder) roomy(k *holding, n Scope) Scope {
 	if n.Kind != OnePath {
 		return n
@@ -83,8 +83,8 @@ func (h *Holder) roomy(k *holding, n Scope) Scope {
 	return dir
 }
 
-// Give gives up what a Give has told, and says what is left behind there: all that was changed since this node holds any of it, also under other
-// claims. seen is what Heard returned before that was looked up.
+// Give releases the scopes of a Give event. left must cover all changes since this node has held any of them, including
+// changes under other claims. seen is what Heard returned before left was computed.
 func (h *Holder) Give(now time.Duration, id RequestID, left []Left, seen uint64) error {
 	h.now = now
 	k := h.claims[id]
@@ -100,7 +100,8 @@ func (h *Holder) Give(now time.Duration, id RequestID, left []Left, seen uint64)
 		if !k.whole {
 			return err
 		}
-		// What is left in so many scopes has no room: nobody can say it then, and the next holder asks all.
+		// The versions of so many scopes do not fit in a command. Abandon the claim, so that the next holder asks
+		// everyone.
 		c = &End{Endings: []Ending{{Request: id, Token: k.token}}, Cause: Abandoned}
 	}
 	if k.whole {
@@ -122,17 +123,17 @@ func (h *Holder) Give(now time.Duration, id RequestID, left []Left, seen uint64)
 		}
 	}
 	h.request(c)
-	h.giveUp() // what was asked back meanwhile, or has gone out of use
+	h.giveUp() // for scopes that were recalled or went out of use meanwhile
 	return nil
 }
 
-// narrowed takes note of what the table answered to a Narrow.
+// narrowed handles the table's answer to a Narrow.
 func (h *Holder) narrowed(c *Narrow, res *Result) {
 	k := h.claims[c.Request]
 	switch {
 	case k == nil || res.Status == Done:
 	case res.Reason == NoRoom:
-		// The table counts otherwise than this side: let go of all.
+		// The table counts more exclusions than this node does. Release the whole claim.
 		h.drop(k)
 		h.abandon(c.Request, k.token)
 		h.tell(Event{What: Lost, Request: c.Request, Cause: Released, Holding: k.holding()})
@@ -141,7 +142,7 @@ func (h *Holder) narrowed(c *Narrow, res *Result) {
 	}
 }
 
-// trim gives up the delegation that was had first and is not in use, where there are too many.
+// trim releases the oldest unused delegation if there are too many.
 func (h *Holder) trim() {
 	if len(h.claims) <= maxDelegations {
 		return

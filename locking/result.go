@@ -10,19 +10,19 @@ import (
 // A Result is the table's answer to a command.
 type Result struct {
 	Status   Status
-	Reason   Reason // of a refusal; of an End, how the last of its requests that were over before was so
-	Epoch    uint64 // of an Open
-	Grant    *Grant // of Granted
-	Position int    // of Queued: how many wait before it for the same, at most MaxWaiters
-	Blocker  *Claim // of Queued, and of a refusal because it is taken: one that stands in the way, as Claims tells it
+	Reason   Reason // why it was denied; for an End, how the last already finished request had ended
+	Epoch    uint64 // for an Open
+	Grant    *Grant // for Granted
+	Position int    // for Queued: the number of overlapping claims ahead of it, at most MaxWaiters
+	Blocker  *Claim // for Queued, or a denial because the lock is taken: one blocking claim
 }
 
-// A Status says what became of a command.
+// A Status is the outcome of a command.
 type Status uint8
 
 // The statuses. Their numbers are part of the format.
 const (
-	Done    Status = 1 // of all but Acquire
+	Done    Status = 1 // success of any command but Acquire
 	Granted Status = 2
 	Queued  Status = 3
 	Denied  Status = 4
@@ -34,17 +34,17 @@ type Reason uint8
 // The reasons. Their numbers are part of the format.
 const (
 	NoReason   Reason = 0
-	Taken      Reason = 1  // somebody else holds it or waits for it, and the request does not wait
-	QueueFull  Reason = 2  // MaxWaiters wait for one of the scopes
-	NoSession  Reason = 3  // the session is over
-	Over       Reason = 4  // the request with this ID was granted or refused, and is over
-	Invalid    Reason = 5  // no command that this table knows
-	TableFull  Reason = 6  // the node, or all, have too many claims
+	Taken      Reason = 1  // another claim holds or waits for it, and the request does not wait
+	QueueFull  Reason = 2  // MaxWaiters claims already wait for one of the scopes
+	NoSession  Reason = 3  // the session has ended
+	Over       Reason = 4  // the request with this ID was granted or refused, and has ended
+	Invalid    Reason = 5  // the command is unknown or malformed
+	TableFull  Reason = 6  // the node or the table has too many claims
 	NotHeld    Reason = 7  // no such claim, or not under this token, or not in this session
-	NoRoom     Reason = 8  // no more can be left out of it: it has to be let go
-	OutOfOrder Reason = 9  // the index of the log is not above the last one
-	Elsewhere  Reason = 10 // the request with this ID was made through another node, and is not over: that one is told what becomes of it
-	Freed      Reason = 11 // as Over: its holder has let it go
+	NoRoom     Reason = 8  // the claim would have too many exclusions, and must be released
+	OutOfOrder Reason = 9  // the log index is not above the last one
+	Elsewhere  Reason = 10 // the request with this ID is active through another node, which gets its outcome
+	Freed      Reason = 11 // like Over, but its holder released it
 )
 
 var reasonNames = [...]string{
@@ -60,19 +60,19 @@ func (r Reason) String() string {
 	return fmt.Sprintf("reason %d", uint8(r))
 }
 
-// A Grant is what one who asked has got. While the claim is held, it is told again to who asks again.
+// A Grant describes a granted claim. While the claim is held, repeating the request returns the grant again.
 type Grant struct {
 	Token  Token
-	Scopes []Scope // in the place of those that were asked for; nil: just these
-	Except []Scope // what is left out of them
-	Left   []Left  // what former holders have left there
-	// Unknown: for some of it nobody can say who left what. The newest version is with some member, and each that can be reached
-	// is to be asked.
+	Scopes []Scope // replaces the requested scopes, unless it is nil
+	Except []Scope // exclusions from the scopes
+	Left   []Left  // the versions that earlier holders left there
+	// Unknown means that Left is incomplete. The newest version may be on any member, so the holder must ask all that
+	// it can reach.
 	Unknown bool
-	Again   bool // it was granted before this was asked: its TTL has begun then
+	Again   bool // it was granted before this request, and its TTL started then
 }
 
-// MaxResult is the longest result in bytes.
+// MaxResult is the maximum size of a result in bytes.
 const MaxResult = 1 << 20
 
 func (r *Result) encode() []byte { return wire.Append(nil, r.fields) }

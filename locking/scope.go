@@ -5,23 +5,23 @@ import (
 	"strings"
 )
 
-// A ScopeKind says what a scope is made of.
+// A ScopeKind is the type of a scope.
 type ScopeKind uint8
 
 // The kinds of scopes. Their numbers are part of the format.
 const (
 	OnePath ScopeKind = 1 // one path, and nothing below it
-	Tree    ScopeKind = 2 // a path and everything below it; the empty path: the whole folder
-	Name    ScopeKind = 3 // a name that scripts have agreed on; it has nothing to do with paths
+	Tree    ScopeKind = 2 // a path and everything below it; the empty path is the whole folder
+	Name    ScopeKind = 3 // a name chosen by scripts, unrelated to paths
 )
 
-// A Scope is what a lock is about.
+// A Scope is what a lock covers.
 type Scope struct {
 	Kind ScopeKind
-	Path string // names joined by "/", relative to the folder; of a Name, the name
+	Path string // slash-separated and relative to the folder; for kind Name, the name
 }
 
-// String returns s for people and logs.
+// String formats s for messages and logs.
 func (s Scope) String() string {
 	switch s.Kind {
 	case Tree:
@@ -32,7 +32,7 @@ func (s Scope) String() string {
 	return s.Path
 }
 
-// below tells whether path lies strictly below the directory dir.
+// below reports whether path is strictly below the directory dir.
 func below(path, dir string) bool {
 	if dir == "" {
 		return path != ""
@@ -40,7 +40,7 @@ func below(path, dir string) bool {
 	return len(path) > len(dir) && path[len(dir)] == '/' && path[:len(dir)] == dir
 }
 
-// Covers tells whether all of o lies in s.
+// Covers reports whether s contains all of o.
 func (s Scope) Covers(o Scope) bool {
 	switch {
 	case s.Kind == Name || o.Kind == Name:
@@ -51,7 +51,7 @@ func (s Scope) Covers(o Scope) bool {
 	return s.Path == o.Path || below(o.Path, s.Path)
 }
 
-// Overlaps tells whether anything lies in both s and o.
+// Overlaps reports whether s and o have anything in common.
 func (s Scope) Overlaps(o Scope) bool {
 	if s.Kind == Name || o.Kind == Name {
 		return s == o
@@ -59,8 +59,8 @@ func (s Scope) Overlaps(o Scope) bool {
 	return s.Path == o.Path || s.Kind == Tree && below(o.Path, s.Path) || o.Kind == Tree && below(s.Path, o.Path)
 }
 
-// Compare orders scopes: paths before names, a directory before what lies in it and that before its next sibling, a path before the
-// tree of the same path. Who locks several scopes one by one does it in this order.
+// Compare orders scopes: paths before names, directories in depth-first order, and a path before the tree of the same
+// path. Callers that lock several scopes one by one must use this order.
 func (s Scope) Compare(o Scope) int {
 	if s.Kind == Name || o.Kind == Name {
 		return cmp.Or(cmp.Compare(s.Kind/Name, o.Kind/Name), cmp.Compare(s.Path, o.Path))
@@ -68,7 +68,7 @@ func (s Scope) Compare(o Scope) int {
 	return cmp.Or(comparePaths(s.Path, o.Path), cmp.Compare(s.Kind, o.Kind))
 }
 
-// comparePaths orders paths name by name.
+// comparePaths compares paths element by element.
 func comparePaths(a, b string) int {
 	n := min(len(a), len(b))
 	i := 0
@@ -87,7 +87,7 @@ func comparePaths(a, b string) int {
 	return cmp.Compare(a[i], b[i])
 }
 
-// check tells whether s can be locked at all.
+// check returns an error if s is not a valid scope.
 func (s Scope) check() error {
 	switch s.Kind {
 	case Name:
@@ -122,7 +122,7 @@ func (s Scope) check() error {
 	return nil
 }
 
-// checkScopes tells whether scopes are at most limit, right, in order, and each there once.
+// checkScopes checks that scopes are valid, sorted and unique, and that there are at most limit of them.
 func checkScopes(scopes []Scope, limit int) error {
 	if len(scopes) > limit {
 		return malformed("%d scopes", len(scopes))
@@ -138,12 +138,12 @@ func checkScopes(scopes []Scope, limit int) error {
 	return nil
 }
 
-// parentDir returns the directory in which path lies; the folder itself is "".
+// parentDir returns the parent directory of path. The folder itself is "".
 func parentDir(path string) string {
 	return path[:max(strings.LastIndexByte(path, '/'), 0)]
 }
 
-// commonTree returns the narrowest tree that covers all of the sorted scopes, and false where there is none.
+// commonTree returns the narrowest tree that covers all of the sorted scopes, or false if there is none.
 func commonTree(scopes []Scope) (Scope, bool) {
 	if len(scopes) == 0 || scopes[0].Kind == Name || scopes[len(scopes)-1].Kind == Name {
 		return Scope{}, false
@@ -160,14 +160,14 @@ func commonTree(scopes []Scope) (Scope, bool) {
 	return Scope{Tree, dir}, true
 }
 
-// Around returns the narrowest tree that covers all of the sorted scopes, of which there is one, and none is a name.
+// Around returns the narrowest tree that covers all of scopes, which must be sorted, not empty, and contain no name.
 func Around(scopes []Scope) Scope {
 	s, _ := commonTree(scopes)
 	return s
 }
 
-// SplitScopes cuts sorted scopes into batches, each of which fits one Acquire. They are to be locked in this order, each when the
-// one before is held: as everybody does that, nobody waits in a circle.
+// SplitScopes splits sorted scopes into batches that each fit in one Acquire. To avoid deadlock, callers must lock the
+// batches in order, each after the previous one is held.
 func SplitScopes(scopes []Scope) [][]Scope {
 	const room = MaxCommand - 4096 // for the other fields
 	var out [][]Scope

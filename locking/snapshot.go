@@ -11,24 +11,24 @@ import (
 // snapshotFormat is the version of the format, in its first field.
 const snapshotFormat = 1
 
-// maxSnapshot bounds a snapshot in bytes: as much as a full table could have.
+// maxSnapshot limits the size of a snapshot in bytes. It is enough for a full table.
 const maxSnapshot = 1 << 30
 
-// A snapshot is a table while it is written or read.
+// A snapshot is a table that is being encoded or decoded.
 type snapshot struct {
 	*Table
 	format uint64
-	byNode []*owner // only while it is written
+	byNode []*owner // only for encoding
 	bySeq  []*claim
 }
 
-// Snapshot returns all of the table: the same bytes on every machine that has taken the same commands.
+// Snapshot encodes the whole table. The bytes are identical on all machines that have applied the same commands.
 func (t *Table) Snapshot() []byte {
 	s := snapshot{t, snapshotFormat, t.sortedOwners(), t.sortedClaims()}
 	return wire.Append(nil, s.fields)
 }
 
-// Restore replaces all of the table by what Snapshot wrote. After an error the table is as it was.
+// Restore replaces the table with a snapshot. On error, the table is unchanged.
 func (t *Table) Restore(b []byte) error {
 	s := snapshot{Table: NewTable(nil)}
 	err := decode(b, maxSnapshot, s.fields)
@@ -89,7 +89,7 @@ func (s *snapshot) takeClaim(c *claim) error {
 	return nil
 }
 
-// A storedLeft is a version that a holder has left behind, as a snapshot has it.
+// A storedLeft is the snapshot form of a left record.
 type storedLeft struct {
 	left   []Left // exactly one
 	except []Scope
@@ -102,7 +102,7 @@ func (l *storedLeft) fields(c *wire.Codec) {
 	wire.Uint(c, 5, &l.index)
 }
 
-// allLefts yields the versions that were left behind, the oldest first.
+// allLefts yields the left records, oldest first.
 func (s *snapshot) allLefts(yield func(*storedLeft) bool) {
 	stored := storedLeft{left: make([]Left, 1)}
 	for at := s.lefts.order.Front(); at != nil; at = at.Next() {
@@ -124,7 +124,7 @@ func (s *snapshot) takeLeft(l *storedLeft) error {
 	return nil
 }
 
-// A storedEnd is a request that is over, as a snapshot has it.
+// A storedEnd is the snapshot form of a finished request.
 type storedEnd struct {
 	request RequestID
 	reason  Reason
@@ -135,7 +135,7 @@ func (e *storedEnd) fields(c *wire.Codec) {
 	wire.Uint(c, 2, &e.reason)
 }
 
-// allFinished yields the requests that are over, the oldest first.
+// allFinished yields the finished requests, oldest first.
 func (s *snapshot) allFinished(yield func(*storedEnd) bool) {
 	var stored storedEnd
 	for _, id := range s.finished.order[s.finished.begin:] {
@@ -150,7 +150,7 @@ func (s *snapshot) takeFinished(e *storedEnd) error {
 	return nil
 }
 
-// build enters the claims.
+// build validates the decoded claims and adds them to the table.
 func (s *snapshot) build() error {
 	if s.format != snapshotFormat {
 		return malformed("empty snapshot")

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// A Table is the replicated state: sessions, claims, and what was left behind. It is moved by Apply alone, and the same commands
-// make the same table, with the same Snapshot, on every machine. It is not safe for concurrent use.
+// A Table is the replicated state: sessions, claims, and the versions that holders left. Only Apply changes it, and the
+// same commands produce the same table and Snapshot on every machine. It is not safe for concurrent use.
 //
-// Who asked first is served first: a claim is granted when nothing that is held stands in its way, and no claim that was there before it
-// and waits for any of the same. A claim on several scopes is granted whole or waits whole.
+// Claims are served in request order: a claim is granted when it conflicts with no held claim and no earlier queued
+// claim. A claim on several scopes is granted or queued as a whole.
 type Table struct {
 	watch func(Change)
 
@@ -25,17 +25,17 @@ type Table struct {
 	places   *places
 	lefts    *lefts
 	finished *finished
-	waiting  int // claims that wait
-	scopes   int // of all claims
+	waiting  int // number of queued claims
+	scopes   int // total of all claims
 	searches uint64
 }
 
-// A Change is something that happened to the table, for those who watch it.
+// A Change describes a change of the table to its watcher.
 type Change struct {
 	Index uint64
 	What  ChangeKind
-	Claim Claim // as it is now, or was last; of a session just its session and host
-	Cause Cause // of an end
+	Claim Claim // its current or final state; for a session, only Session and Host are set
+	Cause Cause // for SessionEnded and ClaimEnded
 	By    string
 }
 
@@ -46,16 +46,16 @@ type ChangeKind uint8
 const (
 	SessionOpened ChangeKind = iota
 	SessionEnded             // its claims end after it
-	ClaimQueued              // it waits
+	ClaimQueued              // the claim has to wait
 	ClaimGranted             // at once, or after a wait
-	ClaimNarrowed            // a delegation leaves out more
+	ClaimNarrowed            // scopes were removed from the claim
 	ClaimEnded
-	ClaimAged     // what is left of its TTL was told
-	TableRestored // all of it was replaced
+	ClaimAged     // its remaining TTL was updated
+	TableRestored // the whole table was replaced
 )
 
-// NewTable returns an empty table. watch, unless it is nil, is called for each change inside of Apply and Restore; it may look at
-// the table, which is whole whenever it is called for the last change of a command.
+// NewTable returns an empty table. If watch is not nil, Apply and Restore call it for each change. It may read the
+// table, which is consistent during the call for the last change of a command.
 func NewTable(watch func(Change)) *Table {
 	t := &Table{watch: watch}
 	t.clear()
@@ -78,8 +78,8 @@ func (t *Table) Index() uint64 { return t.index }
 // Generation returns the generation of the tokens that are granted.
 func (t *Table) Generation() uint64 { return t.generation }
 
-// Apply takes the command at an index of the log, and returns the encoded Result. Whatever the bytes are, the table takes note of the
-// index; what cannot be done is told in the result.
+// Apply applies the command at a log index and returns the encoded Result. The table's index advances even if the
+// command is malformed. Failures are reported in the result.
 func (t *Table) Apply(index uint64, command []byte) (result []byte) {
 	r := t.apply(index, command)
 	return r.encode()
@@ -115,8 +115,8 @@ func (t *Table) apply(index uint64, command []byte) Result {
 	return deny(Invalid)
 }
 
-// raise begins a generation. What the table says may be older than what its nodes have seen, where it was recovered: so all sessions begin
-// anew, and nobody knows what was left behind. Free claims stay, as old as their tokens.
+// raise starts a new generation. A recovered table may be older than what its nodes have seen, so all sessions end and
+// all left records are dropped. Free claims stay, with their old tokens.
 func (t *Table) raise(c *Raise) Result {
 	if c.Generation <= t.generation {
 		return Result{Status: Done}
@@ -154,7 +154,7 @@ func (t *Table) tellSession(what ChangeKind, o *owner, cause Cause) {
 }
 
 func (t *Table) open(c *Open) Result {
-	// Taken from the request, an epoch is new wherever it meets another: also in a table that takes the place of this one.
+	// The epoch derives from the random request ID, so it is unique even in a table that replaces this one.
 	epoch := c.epoch()
 	o := t.owners[c.Node]
 	if o != nil && o.epoch == epoch {
@@ -169,7 +169,7 @@ func (t *Table) open(c *Open) Result {
 	if o != nil && o.epoch != 0 {
 		t.endSession(o, Closed)
 	}
-	if o = t.owners[c.Node]; o == nil { // else it has free claims, which outlive sessions
+	if o = t.owners[c.Node]; o == nil { // otherwise it has free claims, which outlive sessions
 		o = &owner{node: c.Node}
 		t.owners[c.Node] = o
 	}
@@ -179,7 +179,7 @@ func (t *Table) open(c *Open) Result {
 	return Result{Status: Done, Epoch: epoch}
 }
 
-// epoch returns the epoch of the session that c opens, wherever that is done.
+// epoch returns the epoch of the session that c opens. It is the same in every table.
 func (c *Open) epoch() uint64 {
 	epoch := uint64(1)
 	for i, b := range c.Request[:8] {
@@ -197,7 +197,8 @@ func (t *Table) close(c *Close) Result {
 	return Result{Status: Done}
 }
 
-// endSession ends o's session, the claims that are bound to it, and all for which it waits: nobody would hear of them.
+// endSession ends o's session and the claims bound to it. It also ends o's queued free claims, because nobody would
+// receive their grants.
 func (t *Table) endSession(o *owner, cause Cause) {
 	session := o.session()
 	t.tellSession(SessionEnded, o, cause)
@@ -225,7 +226,7 @@ func (t *Table) end(c *End) Result {
 	for _, e := range c.Endings {
 		k := t.claims[e.Request]
 		if k == nil {
-			r.Reason = t.finished.reasons[e.Request] // how it was over already, if it was
+			r.Reason = t.finished.reasons[e.Request] // how it ended earlier, if it did
 			t.finished.add(e.Request, Over)
 			continue
 		}
@@ -242,7 +243,7 @@ func (t *Table) end(c *End) Result {
 	return r
 }
 
-// leave notes what the holder of c leaves behind, as of an index that it had seen.
+// leave records the versions that the holder of c left, which it computed after the log index seen.
 func (t *Table) leave(c *claim, left []Left, seen uint64) {
 	if !c.Held || c.Mode != Exclusive {
 		return
@@ -253,13 +254,13 @@ func (t *Table) leave(c *claim, left []Left, seen uint64) {
 		}
 		l.Token = c.Token
 		if t.lefts.lostSince(l.Scope, seen) {
-			l.Version = "" // what was lost may be newer
+			l.Version = "" // the lost version may be newer
 		}
 		t.lefts.note(l, within(c.Except, l.Scope), t.index, seen)
 	}
 }
 
-// covers tells whether c is about all of s, save what it leaves out.
+// covers reports whether c covers s, apart from exclusions inside s.
 func (c *claim) covers(s Scope) bool {
 	if c.spares(s) {
 		return false
@@ -283,7 +284,7 @@ func within(scopes []Scope, s Scope) []Scope {
 	return out
 }
 
-// finish takes c out of the table. What it held goes on to others only by promote.
+// finish removes c from the table. The caller must call promote to grant its scopes to queued claims.
 func (t *Table) finish(c *claim, cause Cause, by string) {
 	t.places.remove(c)
 	delete(t.claims, c.Request)
@@ -302,8 +303,8 @@ func (t *Table) finish(c *claim, cause Cause, by string) {
 			t.lefts.note(Left{Scope: s, Token: c.Token}, within(c.Except, s), t.index, t.index)
 		}
 	}
-	// What has waited when its node went can be asked for again, by that one in another session or through another node; what was asked for
-	// in the old one, and comes late, is refused with it.
+	// A claim that was queued when its session ended is not recorded as finished: it may be requested again in another
+	// session or through another node. A late duplicate from the old session is refused with NoSession.
 	switch {
 	case c.Held && cause == Released:
 		t.finished.add(c.Request, Freed)

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Claims returns what is held and waited for in s, in the order in which it was asked for; all of paths for the tree of the
-// empty path, all of names for the name "".
+// Claims returns the held and queued claims in s, in request order. The tree of the empty path selects all path claims,
+// and the name "" selects all named claims.
 func (t *Table) Claims(s Scope) []Claim {
 	t.searches++
 	var found []*claim
@@ -33,7 +33,7 @@ func (t *Table) Claims(s Scope) []Claim {
 	return out
 }
 
-// Claim returns the claim that a request made, and false where there is none any more.
+// Claim returns the claim of a request, or false if there is none.
 func (t *Table) Claim(id RequestID) (Claim, bool) {
 	c := t.claims[id]
 	if c == nil {
@@ -42,7 +42,7 @@ func (t *Table) Claim(id RequestID) (Claim, bool) {
 	return c.Claim, true
 }
 
-// Fate returns why there is no claim of a request, as far as that is remembered; NoReason: nothing is known of it, or there is one.
+// Fate returns why a request has no claim. It returns NoReason if the request is unknown, forgotten or still active.
 func (t *Table) Fate(id RequestID) Reason { return t.finished.reasons[id] }
 
 func (t *Table) sortedOwners() []*owner {

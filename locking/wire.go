@@ -7,8 +7,8 @@ import (
 	"resonate/wire"
 )
 
-// format is that of commands, results, messages and snapshots. The numbers in all methods named fields are part of it.
-// Strings share one copy of the message, because a batch has thousands of paths.
+// format is the wire format of commands, results, messages and snapshots. The field numbers in the fields methods are
+// part of it. Decoded strings share one copy of the message, because a batch has thousands of paths.
 var format = wire.Format{Err: ErrFormat, SharedText: true, LowNumbers: true}
 
 // decode reads a message of at most limit bytes.
@@ -37,7 +37,7 @@ func decodeContent(f wire.Field, fields func(*wire.Codec)) error {
 
 const maxMillis = uint64(1 << 62 / time.Millisecond)
 
-// durationField names a field of milliseconds.
+// durationField defines a duration field, stored in milliseconds.
 func durationField(c *wire.Codec, n wire.Number, d *time.Duration) {
 	if ms, read := c.Varint(n, uint64(max(*d, 0)/time.Millisecond)); ms > maxMillis {
 		c.Fail(malformed("field %d: %d ms", n, ms))
@@ -46,8 +46,8 @@ func durationField(c *wire.Codec, n wire.Number, d *time.Duration) {
 	}
 }
 
-// scopeField names a scope. The number of its field tells its kind: first is one path, the next a tree, the third a
-// name. It is written even if its path is empty.
+// scopeField defines a scope field. The field number encodes the kind: first for a path, first+1 for a tree, first+2
+// for a name. The field is written even if the path is empty.
 func scopeField(c *wire.Codec, first wire.Number, s *Scope) {
 	if c.Writing() {
 		c.Write(first+wire.Number(s.Kind)-1, func(b []byte) []byte { return append(b, s.Path...) })
@@ -59,7 +59,7 @@ func scopeField(c *wire.Codec, first wire.Number, s *Scope) {
 
 func atScope(c *wire.Codec, first wire.Number) bool { return first <= c.Next() && c.Next() < first+3 }
 
-// scopesField names a list of at most limit scopes, each as in scopeField.
+// scopesField defines a list of at most limit scopes, each as in scopeField.
 func scopesField(c *wire.Codec, first wire.Number, scopes *[]Scope, limit int) {
 	for i := 0; c.Writing() && i < len(*scopes); i++ {
 		scopeField(c, first, &(*scopes)[i])
@@ -71,14 +71,14 @@ func scopesField(c *wire.Codec, first wire.Number, scopes *[]Scope, limit int) {
 			return
 		}
 		if n == cap(*scopes) {
-			*scopes = slices.Grow(*scopes, n+1) // a batch has thousands, and append would copy each of them four times
+			*scopes = slices.Grow(*scopes, n+1) // batches have thousands; append would copy each four times
 		}
 		*scopes = append(*scopes, Scope{})
 		scopeField(c, first, &(*scopes)[n])
 	}
 }
 
-// desiredField names the tree that a delegation would like, if there is one. The decoder skips other kinds of scopes.
+// desiredField defines the optional field for a delegation's desired tree. The decoder skips other kinds of scopes.
 func desiredField(c *wire.Codec, first wire.Number, s *Scope) {
 	if c.Writing() && *s != (Scope{}) || c.Next() == first+wire.Number(Tree)-1 {
 		scopeField(c, first, s)

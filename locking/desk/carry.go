@@ -9,18 +9,20 @@ import (
 	"resonate/locking/quorum"
 )
 
-// A node that has no session with the leader, as in a star, says what it has to say to a member that has one: that carries it there,
-// and the leader's words back. One hop, no more. The leader takes the carrier's word for whose message it is: members trust each other
-// so far, each of them can end a lock by force.
+// A node that has no connection to the leader, as in a star topology, sends its messages through a member that has one.
+// That member, the carrier, relays them in both directions, over one hop only. The leader trusts the carrier to name
+// the sender; any member can forcibly release a lock anyway.
 
 const (
 	maxCarried     = 1024 // nodes whose carrier is remembered
-	maxCarriedAsks = 16   // questions under way to the leader for others
+	maxCarriedAsks = 16   // concurrent queries relayed to the leader
 )
 
-// carrier returns the line to a member that has one to the leader, where this node has none; nil: nobody is known to. The caller holds the mutex.
+// carrier returns the line to a member that can relay to the leader. It returns nil if this node needs no carrier or
+// knows none. The caller holds the mutex.
 func (d *Desk) carrier() (found *line) {
-	if d.keeper != nil || d.leader() != nil || d.status.Role == quorum.Voter { // the log's streams are not carried, so a voter waits for them
+	// Raft streams are not relayed, so a voter waits for a direct connection.
+	if d.keeper != nil || d.leader() != nil || d.status.Role == quorum.Voter {
 		return nil
 	}
 	for _, l := range d.lines {
@@ -32,7 +34,7 @@ func (d *Desk) carrier() (found *line) {
 	return found
 }
 
-// towardsLeader returns the line to the leader, or to who carries what is for it. The caller holds the mutex.
+// towardsLeader returns the line to the leader, or else to a carrier. The caller holds the mutex.
 func (d *Desk) towardsLeader() *line {
 	if l := d.leader(); l != nil {
 		return l
@@ -40,13 +42,13 @@ func (d *Desk) towardsLeader() *line {
 	return d.carrier()
 }
 
-// speaksFor tells whether what comes from a member is what the leader says. The caller holds the mutex.
+// speaksFor reports whether a member is the leader or this node's carrier. The caller holds the mutex.
 func (d *Desk) speaksFor(id locking.NodeID) bool {
 	l := d.towardsLeader()
 	return l != nil && l.id == id
 }
 
-// carry takes a message of a member to the leader.
+// carry relays a member's message to the leader.
 func (d *Desk) carry(id locking.NodeID, content []byte) error {
 	m, err := locking.DecodeMessage(content)
 	if err != nil {
@@ -64,7 +66,7 @@ func (d *Desk) carry(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// carried takes in a message that a member has carried here.
+// carried handles a message that a carrier has relayed to this node.
 func (d *Desk) carried(by locking.NodeID, content []byte) error {
 	id, content, err := addressed(content)
 	if err != nil {
@@ -81,7 +83,7 @@ func (d *Desk) carried(by locking.NodeID, content []byte) error {
 		return nil
 	}
 	if d.carries[id] == nil && len(d.carries) >= maxCarried {
-		clear(d.carries) // who is still there is heard again
+		clear(d.carries) // active nodes are added again by their next message
 	}
 	d.carries[id] = d.lines[by]
 	delete(d.silent, id)
@@ -90,14 +92,14 @@ func (d *Desk) carried(by locking.NodeID, content []byte) error {
 	return nil
 }
 
-// sendBack sends a letter by the way on which its addressee was last heard. The caller holds the mutex.
+// sendBack sends a letter through the carrier that last relayed for its recipient. The caller holds the mutex.
 func (d *Desk) sendBack(l locking.Letter) {
 	if by := d.carries[l.To]; by != nil && d.lines[by.id] == by {
 		by.send(frameReturn, append(l.To[:], locking.EncodeMessage(l.Message)...))
 	}
 }
 
-// returned hands a message of the leader to whom it is for.
+// returned relays a message from the leader to its recipient.
 func (d *Desk) returned(from locking.NodeID, content []byte) error {
 	id, content, err := addressed(content)
 	if err != nil {
@@ -114,7 +116,7 @@ func (d *Desk) returned(from locking.NodeID, content []byte) error {
 	return nil
 }
 
-// addressed splits a message from the node that it is of or for.
+// addressed splits a relayed frame into the ID of its sender or recipient, and the message.
 func addressed(content []byte) (id locking.NodeID, message []byte, err error) {
 	if len(content) < len(id) {
 		return id, nil, fmt.Errorf("carried message of %d bytes: %w", len(content), locking.ErrFormat)
@@ -123,7 +125,8 @@ func addressed(content []byte) (id locking.NodeID, message []byte, err error) {
 	return id, content[n:], nil
 }
 
-// carriesQuestion asks the leader what a member wants to know, where that is not this node. It returns false where nobody is to be asked.
+// carriesQuestion relays a member's query to the leader. It returns false if this node leads, has no line to the
+// leader, or is closed.
 func (d *Desk) carriesQuestion(id locking.NodeID, number uint64, question []byte) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -134,7 +137,7 @@ func (d *Desk) carriesQuestion(id locking.NodeID, number uint64, question []byte
 	select {
 	case d.asking <- struct{}{}:
 	default:
-		return true // it is asked again
+		return true // the member will retry
 	}
 	d.wg.Go(func() {
 		defer func() { <-d.asking }()

@@ -11,18 +11,18 @@ import (
 	"resonate/locking"
 )
 
-// maxListed bounds how many claims are told at a time.
+// maxListed limits the number of claims in one answer.
 const maxListed = 1000
 
-// Claims returns what is held and waited for in s, as the leader knows it, and all names for the name "": at most maxListed, and of a delegation one
-// scope. It is ErrNoLeader where no majority can be asked.
+// Claims asks the leader for the held and queued claims in s; the name "" selects all named claims. It returns at most
+// maxListed claims, and only one scope of each delegation. The error is ErrNoLeader if no majority is reachable.
 func (d *Desk) Claims(ctx context.Context, s locking.Scope) ([]locking.Claim, error) {
 	a, err := d.ask(ctx, append([]byte{byte(s.Kind)}, s.Path...))
 	return a.claims, err
 }
 
-// Claim returns what a request has made, whichever node it was made through; nil: nothing, or that is over, and then it tells how, as far as
-// that is known. It is ErrNoLeader where no majority can be asked.
+// Claim returns the claim of a request, whichever node made it. If there is none, it returns nil and, if known, how the
+// request ended. The error is ErrNoLeader if no majority is reachable.
 func (d *Desk) Claim(ctx context.Context, id locking.RequestID) (*locking.Claim, locking.Reason, error) {
 	a, err := d.ask(ctx, append([]byte{askRequest}, id[:]...))
 	if err != nil || len(a.claims) == 0 {
@@ -31,16 +31,16 @@ func (d *Desk) Claim(ctx context.Context, id locking.RequestID) (*locking.Claim,
 	return &a.claims[0], locking.NoReason, nil
 }
 
-// An answer is what the leader says to a question.
+// An answer is the leader's reply to a query.
 type answer struct {
 	claims []locking.Claim
-	fate   locking.Reason // of a request without a claim
+	fate   locking.Reason // for a request without a claim
 }
 
-// askRequest stands in a question where the kind of a scope does: what follows is the ID of a request.
+// askRequest takes the place of the scope kind in a query, and means that a request ID follows.
 const askRequest byte = 0
 
-// ask has the leader answer a question: a scope, or the ID of a request. While there is none, as when one has died, it is waited for.
+// ask sends the leader a query, which is a scope or a request ID. If there is no leader, it waits for one for a while.
 func (d *Desk) ask(ctx context.Context, question []byte) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -65,7 +65,7 @@ func (d *Desk) askOnce(ctx context.Context, question []byte) (answer, error) {
 	return d.claimsOf(ctx, l, question)
 }
 
-// ownClaims answers from the own table, when it is known that this node leads.
+// ownClaims answers a query from the local table, after verifying that this node is the leader.
 func (d *Desk) ownClaims(ctx context.Context, question []byte) (answer, error) {
 	if err := d.quorum.Verify(ctx); err != nil {
 		return answer{}, fmt.Errorf("%w: %w", ErrNoLeader, err)
@@ -83,8 +83,8 @@ func (d *Desk) ownClaims(ctx context.Context, question []byte) (answer, error) {
 	return answer{claims: listed(d.table.Claims(s), s)}, nil
 }
 
-// listed returns those of the claims in s that are told. What nodes keep after use may be more than there is room for, in number and in scopes: of that
-// no more is told than beside what somebody asked for, and of each just one scope.
+// listed selects the claims in s to put in an answer. Delegations can exceed the size limit, in number and in scopes,
+// so they get only the room that explicit locks leave, and one scope each.
 func listed(claims []locking.Claim, s locking.Scope) []locking.Claim {
 	room := maxListed
 	for _, c := range claims {
@@ -106,7 +106,7 @@ func listed(claims []locking.Claim, s locking.Scope) []locking.Claim {
 	return claims[:min(len(claims), maxListed)]
 }
 
-// claimsOf asks the leader.
+// claimsOf sends a query over l and waits for the answer.
 func (d *Desk) claimsOf(ctx context.Context, l *line, question []byte) (answer, error) {
 	came := make(chan answer, 1)
 	d.mu.Lock()
@@ -144,13 +144,13 @@ func (d *Desk) claimsOf(ctx context.Context, l *line, question []byte) (answer, 
 	}
 }
 
-// How often who waits for an answer looks whether the leader is the same, and after how many of these looks it asks again.
+// How often a pending query checks that the leader is unchanged, and after how many checks it is resent.
 const (
 	lookInterval    = 100 * time.Millisecond
 	looksToAskAgain = 20
 )
 
-// numbered splits what frameAsk and frameClaims hold.
+// numbered splits the content of a frameAsk or frameClaims into the query number and the rest.
 func numbered(content []byte) (number uint64, rest []byte, err error) {
 	if len(content) < 8 {
 		return 0, nil, fmt.Errorf("question of %d bytes: %w", len(content), locking.ErrFormat)
@@ -168,7 +168,7 @@ func isQuestion(b []byte) bool {
 	return true
 }
 
-// askedFor answers a member that asks what is held. While that is done, its stream is not read: so one question at a time.
+// askedFor answers a member's query. The member's stream is not read meanwhile, so it gets one answer at a time.
 func (d *Desk) askedFor(id locking.NodeID, content []byte) error {
 	number, rest, err := numbered(content)
 	if err == nil && !isQuestion(rest) {
@@ -182,7 +182,7 @@ func (d *Desk) askedFor(id locking.NodeID, content []byte) error {
 	if d.carriesQuestion(id, number, rest) {
 		return nil
 	}
-	if a, err := d.ownClaims(ctx, rest); err == nil { // else who asks gives up, or asks another leader
+	if a, err := d.ownClaims(ctx, rest); err == nil { // otherwise the member gives up, or asks another leader
 		d.answerTo(id, number, a)
 	}
 	return nil
@@ -198,7 +198,7 @@ func (d *Desk) answerTo(id locking.NodeID, number uint64, a answer) {
 	}
 }
 
-// claimsCame hands an answer to who has asked.
+// claimsCame passes an answer to the query that waits for it.
 func (d *Desk) claimsCame(id locking.NodeID, content []byte) error {
 	number, rest, err := numbered(content)
 	if err == nil && len(rest) == 0 {

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootTime returns the time since the machine was started, sleep included (CLOCK_BOOTTIME, clock_gettime(2)): Go's own monotonic clock stands
-// still while the machine sleeps, and a lease would be counted on that others have long seen end.
+// bootTime returns the time since boot, including suspend (CLOCK_BOOTTIME, clock_gettime(2)). Go's monotonic clock
+// stops during suspend, so with it a node would rely on a lease that has long expired for the others.
 func bootTime() (time.Duration, error) {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {

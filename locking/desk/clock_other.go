@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootTime returns the time of a clock that goes on while the machine sleeps: CLOCK_MONOTONIC, clock_gettime(2), does on FreeBSD and macOS.
+// bootTime reads a clock that keeps running during suspend. On FreeBSD and macOS, CLOCK_MONOTONIC does; see
+// clock_gettime(2).
 func bootTime() (time.Duration, error) {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {

@@ -7,13 +7,13 @@ import (
 	"resonate/locking/quorum"
 )
 
-// The only voter sends an extract of its table to the connected nodes whenever the long locks change, and they store it.
-// So the voter can learn those locks again if it is restored from a backup: see recovery.go.
+// A sole voter sends an extract of its table to the connected nodes whenever its long-lived locks change, and they
+// store it. The voter can thus recover those locks if it is restored from a backup: see recovery.go.
 
 const (
 	// extractByteTime paces extracts: after each, the next waits this long for each of its bytes.
 	extractByteTime = time.Microsecond
-	// storePause is the least time between two writes of extracts.
+	// storePause is the minimum time between two writes of extracts.
 	storePause = 250 * time.Millisecond
 )
 
@@ -21,14 +21,15 @@ const (
 type copies struct {
 	sent     quorum.Copy   // the latest extract of this node's table
 	outdated bool          // the table has changed since
-	next     time.Duration // when another may be made
+	next     time.Duration // when the next extract may be made
 
-	received quorum.Copy   // the latest that has come
-	arrived  chan struct{} // it is not stored yet
+	received quorum.Copy   // the latest extract received
+	arrived  chan struct{} // signals that received needs to be stored
 }
 
-// sendExtracts sends the extract to the nodes that lack it, and returns when to be called again. It is called before the
-// keeper's answers are sent, so a node has the extract with a lock before it has the lock. The caller holds the mutex.
+// sendExtracts sends the extract to the nodes that lack it, and returns the time until the next call. It is called
+// before the keeper's answers are sent, so a node gets the extract with a lock before it gets the lock. The caller
+// holds the mutex.
 func (d *Desk) sendExtracts(now time.Duration) (next time.Duration) {
 	if d.keeper == nil || len(d.status.Voters) != 1 {
 		return mostIdle
@@ -58,7 +59,7 @@ func (l *line) sendCopy(c quorum.Copy) {
 	}
 }
 
-// copyCame takes in an extract, or an offer of the vote.
+// copyCame handles an extract, or an offer of the vote.
 func (d *Desk) copyCame(id locking.NodeID, content []byte) error {
 	c, err := quorum.DecodeCopy(content)
 	if err == nil {
@@ -83,7 +84,7 @@ func (d *Desk) copyCame(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// storeExtracts stores the extracts that come, until the desk ends. Of several that come quickly it stores the last.
+// storeExtracts stores received extracts until the desk stops. Of several in quick succession, it stores the last.
 func (d *Desk) storeExtracts() {
 	for d.ctx.Err() == nil {
 		select {

@@ -6,47 +6,47 @@ import (
 	"resonate/locking"
 )
 
-// A node of which nothing is heard any more keeps what it has until its session is over, because it may be alive beyond
-// a cut line. Of a process on this very machine the kernel knows more: when the line to it has ended, and the process
-// has, too, the leader ends its session. Of a process elsewhere the network may tell: see Crashed.
+// A silent node keeps its claims until its session expires, because it may be alive behind a partition. For a process
+// on the same machine, the kernel can confirm that it exited, and the leader then ends its session early. For a remote
+// process, the network may give a hint: see Crashed.
 
 const (
-	deathTime = 2 * time.Second       // how long after its line a process is seen to end
-	crashTime = 5 * time.Second       // how long a crash is remembered: the others may have to elect a leader
-	deathStep = 20 * time.Millisecond // how often it is looked whether it has
+	deathTime = 2 * time.Second       // how long after a disconnect to watch for the process to exit
+	crashTime = 5 * time.Second       // how long a crash is remembered; the others may have to elect a leader
+	deathStep = 20 * time.Millisecond // polling interval for the exit
 )
 
-// A silent node is one to which the line has ended.
+// A silent is a node whose line has closed.
 type silent struct {
-	process string        // as it has told: ownProcess
-	since   time.Duration // the line's end; then when it was found dead or crashed
-	dead    bool          // the kernel says so
-	crashed bool          // the network says so
+	process string        // its ownProcess string
+	since   time.Duration // when the line closed, or when it was found dead or crashed
+	dead    bool          // according to the kernel
+	crashed bool          // according to the network
 }
 
-// tellProcess is the frame that a stream begins with: which process this node is.
+// tellProcess returns the first frame of a stream, which identifies this node's process.
 func tellProcess() []byte { return frameOf(frameProcess, []byte(ownProcess())) }
 
-// comes notes that a node opens a stream: whatever process it was before, it is there. The caller holds the mutex.
+// comes records that a node has opened a stream, and forgets its previous process. The caller holds the mutex.
 func (d *Desk) comes(id locking.NodeID) {
 	delete(d.silent, id)
 	delete(d.processes, id)
 }
 
-// isProcess notes which process a node is.
+// isProcess records a node's process identity.
 func (d *Desk) isProcess(id locking.NodeID, content []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.processes[id] = string(content)
 }
 
-// fallsSilent notes that the line to a node has ended. The caller holds the mutex.
+// fallsSilent records that the line to a node has closed. The caller holds the mutex.
 func (d *Desk) fallsSilent(id locking.NodeID) {
 	d.silent[id] = &silent{process: d.processes[id], since: d.now()}
 }
 
-// Crashed tells that a member's machine has closed the session without a farewell, and refuses another. Unless the
-// member is back by then, the leader ends its delegations.
+// Crashed reports that a member's machine closed the connection without a clean shutdown, and refuses a new one. The
+// leader then ends the member's delegations, unless it reconnects first.
 func (d *Desk) Crashed(id locking.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -56,8 +56,8 @@ func (d *Desk) Crashed(id locking.NodeID) {
 	}
 }
 
-// bury ends the sessions of processes that have ended, where this node leads, and returns after how long it is to be
-// looked again. The caller holds the mutex.
+// bury ends the sessions of exited processes if this node is the leader. It returns the time until the next check. The
+// caller holds the mutex.
 func (d *Desk) bury(now time.Duration) (next time.Duration) {
 	next = mostIdle
 	for id, s := range d.silent {
@@ -65,7 +65,7 @@ func (d *Desk) bury(now time.Duration) (next time.Duration) {
 			s.dead, s.since = true, now
 		}
 		switch past := now - s.since; {
-		case past < locking.LoanLength: // what it has lent may be in use
+		case past < locking.LoanLength: // its loans may still be in use
 			next = deathStep
 		case s.dead && d.keeper != nil:
 			d.keeper.Died(now, id)
@@ -73,7 +73,7 @@ func (d *Desk) bury(now time.Duration) (next time.Duration) {
 		case s.crashed && d.keeper != nil:
 			d.keeper.Crashed(now, id)
 			delete(d.silent, id)
-		case past > crashTime, past > deathTime && !s.crashed: // the line was cut, or another node leads
+		case past > crashTime, past > deathTime && !s.crashed: // a network failure, or another node leads
 			delete(d.silent, id)
 		default:
 			next = deathStep

@@ -1,10 +1,11 @@
-// Package desk runs the cluster's locks on one node: it brings the lock table (locking), the log that a majority agrees on
-// (locking/quorum) and the streams to the other members together.
+// Package desk runs the cluster's lock service on one node. It connects the lock table (package locking), the
+// replicated log (package locking/quorum) and the streams to the other members.
 //
-// Each node has a holder, its own side; the node that leads the log has a keeper beside its table. What the holder has to say goes to
-// the leader, over the stream to it or directly where this node leads, and answers come back the same way. Beside that, the nodes
-// tell each other which table they have: where two meet, all end in the same one, by rule. Everything that decides is in
-// those packages; here are the goroutines, the clock and the streams. Messages may be lost: what has to arrive is said again.
+// Every node has a locking.Holder, and the leader also has a locking.Keeper. The holder's messages go to the leader
+// over a stream, or directly if this node leads, and answers return the same way. Nodes also announce which table they
+// use, so that when two tables meet, all nodes converge on one by a fixed rule. The decisions are made in those two
+// packages; this one has the goroutines, the clock and the streams. Messages may be lost, and those that must arrive
+// are resent.
 package desk
 
 import (
@@ -24,95 +25,98 @@ import (
 	"resonate/locking/quorum"
 )
 
-// Config says whose locks. Dir, Node and Log must be set.
+// Config configures a Desk. Dir, Node and Log must be set.
 type Config struct {
-	Dir     string // of the node alone, for the log
+	Dir     string // the node's private directory for the Raft log
 	Node    locking.NodeID
-	Host    string        // what the node is called, for people
-	Session time.Duration // how long the node may be silent until it loses what it holds; 0: 30 s
-	Mobile  bool          // it goes away, as a laptop does: others vote
-	Witness bool          // it is there to vote, and has no folder
-	Lends   bool          // it has a site, to whose nodes it may lend its delegations
-	// Leave returns what is left behind in scopes that are given up, for the next holder to have; nil: nothing ever. It is called
-	// without any lock, and must end soon.
+	Host    string        // the node's display name
+	Session time.Duration // how long the node may be silent before it loses its locks; 0 means 30 s
+	Mobile  bool          // the node is often offline, like a laptop, so others should vote
+	Witness bool          // the node only votes, and has no folder
+	Lends   bool          // the node has a site, and may lend its delegations to nodes there
+	// Leave returns the versions that the next holder needs for scopes that are being released. If Leave is nil, no
+	// versions are recorded. It is called without any lock, and must return quickly.
 	Leave func(scopes []locking.Scope) []locking.Left
-	// Members returns the members of the cluster; nil: only those that are connected count. It is called without any lock.
+	// Members returns the members of the cluster. If it is nil, only connected nodes count. It is called without any
+	// lock.
 	Members func() []locking.NodeID
-	// CatchUp waits until a member has this node's changes, or ctx ends, and reports whether the member has all that it needs
-	// to become the only voter; nil: it always has. It is called without any lock.
+	// CatchUp waits until a member has this node's changes, or ctx ends, and reports whether the member has all that it
+	// needs to become the only voter. If CatchUp is nil, every member qualifies. It is called without any lock.
 	CatchUp func(ctx context.Context, id locking.NodeID) bool
-	// HandBack lets a lock of this node go, as another node was told to, with what was changed under it let out first; nil: that one ends it by itself. It is
-	// called without any lock, and ends soon after ctx.
+	// HandBack runs when a user unlocks this node's lock through another node. It publishes the changes made under the
+	// lock, then releases it. If HandBack is nil, the other node ends the lock. It is called without any lock, and must
+	// return soon after ctx ends.
 	HandBack func(ctx context.Context, id locking.RequestID)
-	// Note is told what becomes of this node's locks and delegations, each in its order; nil: nobody. It is called without any lock, and must not block.
+	// Note, if not nil, receives the events of this node's locks and delegations, in order for each of them. It is
+	// called without any lock, and must not block.
 	Note func(Note)
-	// Hear is told the news of all nodes' locks while somebody listens (see Listen), in their order; it may be nil if
-	// nobody ever does. It is called without any lock, and must not block.
+	// Hear receives the lock events of all nodes, in order, while there is a listener (see Listen). It may be nil if
+	// Listen is never called. It is called without any lock, and must not block.
 	Hear func(Heard)
 	Log  *slog.Logger
-	// Clock is for the simulator: it returns the time since the machine was started. nil: the kernel's.
+	// Clock returns the time since boot. The simulator sets it; nil means the kernel's clock.
 	Clock func() (time.Duration, error)
 }
 
-// usualSession is how long a node may be silent.
+// usualSession is the default of Config.Session.
 const usualSession = 30 * time.Second
 
-// A Desk is one node's access to the locks. It is safe for concurrent use. Make it with Open, and Run it once.
+// A Desk is one node's access to the locks. It is safe for concurrent use. Create it with Open, and call Run once.
 type Desk struct {
 	c        Config
 	log      *slog.Logger
 	quorum   *quorum.Quorum
-	ctx      context.Context // ends with Run
+	ctx      context.Context // cancelled when Run ends
 	end      context.CancelFunc
 	wg       sync.WaitGroup
-	turns    chan struct{} // the loop has something to do
+	turns    chan struct{} // wakes the loop
 	quick    quickClock
 	meetings chan meeting
-	// cannotFollow is set when the table of a member could not be joined, until the next review. Only conduct uses it.
+	// cannotFollow is set when joining a member's table failed, until the next review. Only conduct uses it.
 	cannotFollow bool
 	recovery     recovery
 	verified     chan []verifying
-	asking       chan struct{} // one for each question that is carried
-	taking       chan struct{} // held by takeStatus, which may wait for a log to end
+	asking       chan struct{} // semaphore for relayed queries
+	taking       chan struct{} // held by takeStatus, which may wait for a log to shut down
 
-	mu        sync.Mutex // of all below; nothing of quorum is called under it, for that calls the machine
+	mu        sync.Mutex // guards all below; never call quorum under it, because quorum calls machine
 	table     *locking.Table
 	holder    *locking.Holder
-	keeper    *locking.Keeper // nil: this node does not lead
-	term      uint64          // in which it leads
-	shared    bool            // others may be granted something
+	keeper    *locking.Keeper // nil unless this node is the leader
+	term      uint64          // the term in which it leads
+	shared    bool            // the table is marked as shared, so other nodes may get grants
 	sharing   bool
-	unheard   []letter // until that is written down
+	unheard   []letter // messages deferred until the shared mark is stored
 	lines     map[locking.NodeID]*line
-	early     map[locking.NodeID]standing // what members have told of themselves before there was a line to them
-	carries   map[locking.NodeID]*line    // who carries the messages of a node that this one, which leads, has no line to
+	early     map[locking.NodeID]standing // states that members announced before their line existed
+	carries   map[locking.NodeID]*line    // on the leader: the carrier of each node that it has no line to
 	waiters   map[locking.RequestID]*waiter
 	status    quorum.Status
-	own       quorum.Standing // from the same moment: quorum's mutex may be held while a log is ended
+	own       quorum.Standing // read with status; cached because quorum's mutex may be held during a shutdown
 	queries   map[uint64]chan answer
-	ends      map[locking.RequestID][]chan locking.Reason // of Free: cap 1, told once
-	back      map[locking.RequestID]time.Time             // locks that others are to let go: when they last said that they see to it
-	handing   map[locking.RequestID]bool                  // those that this node lets go for others
+	ends      map[locking.RequestID][]chan locking.Reason // callers of Free; capacity 1, sent to once
+	back      map[locking.RequestID]time.Time             // locks that others will release: their last confirmation
+	handing   map[locking.RequestID]bool                  // locks that this node is releasing for others
 	asked     uint64
-	unsure    []verifying                       // letters to be sent when it is known that this node leads
-	gone      map[locking.NodeID]bool           // who is no member any more
-	missed    map[locking.NodeID]quorum.TableID // who voted when the line to it ended, and on which table
-	silent    map[locking.NodeID]*silent        // to whom the line has ended
-	processes map[locking.NodeID]string         // which processes the members are
-	owners    map[locking.NodeID]*owner         // which processes own their sessions
+	unsure    []verifying                       // letters that wait for a leadership check
+	gone      map[locking.NodeID]bool           // removed members
+	missed    map[locking.NodeID]quorum.TableID // nodes that were voters when their line closed, with their table
+	silent    map[locking.NodeID]*silent        // nodes whose line has closed
+	processes map[locking.NodeID]string         // the members' process identities
+	owners    map[locking.NodeID]*owner         // the processes that own the members' sessions
 	hasEnded  func(process string) bool
-	closed    bool // nothing more is asked for
+	closed    bool // no more requests are accepted
 	settled   []*settling
-	leaving   int    // stops and pauses that are under way
-	lastIndex uint64 // the highest index of this table's log that another leader's answer has had
+	leaving   int    // number of stops and pauses in progress
+	lastIndex uint64 // the highest index of this table's log in an answer from another leader
 	copies    copies
-	retell    int // reviews in which all members are told again how this node stands
+	retell    int // number of further reviews that resend this node's state to all members
 	past      locking.Past
 	hearing   hearing
-	hearers   map[locking.NodeID]*hearer // who wants to be told news, where this node leads
+	hearers   map[locking.NodeID]*hearer // on the leader: the subscribers to lock events
 }
 
-// Open reads what is on disk.
+// Open loads the stored lock table and returns a Desk for it.
 func Open(c Config) (*Desk, error) {
 	if c.Session == 0 {
 		c.Session = usualSession
@@ -147,10 +151,10 @@ func Open(c Config) (*Desk, error) {
 	return d, nil
 }
 
-// nameOf returns how the log names a node.
+// nameOf returns a node's name in the Raft log.
 func nameOf(id locking.NodeID) quorum.NodeID { return quorum.NodeID(hex.EncodeToString(id[:])) }
 
-// nodeOf returns which node the log names; the zero one where it is none.
+// nodeOf is the inverse of nameOf. It returns the zero ID for an invalid name.
 func nodeOf(name quorum.NodeID) (id locking.NodeID) {
 	if b, err := hex.DecodeString(string(name)); err == nil && len(b) == len(id) {
 		copy(id[:], b)
@@ -158,13 +162,13 @@ func nodeOf(name quorum.NodeID) (id locking.NodeID) {
 	return id
 }
 
-// newRequest makes an ID that nobody else makes.
+// newRequest returns a random request ID.
 func newRequest() (id locking.RequestID) {
-	_, _ = rand.Read(id[:]) // never fails: crypto/rand
+	_, _ = rand.Read(id[:]) // crypto/rand never fails
 	return id
 }
 
-// now returns the time since the machine was started, sleep included.
+// now returns the time since boot, including suspend.
 func (d *Desk) now() time.Duration {
 	now, err := d.c.Clock()
 	if err != nil { // it worked in Open
@@ -174,7 +178,7 @@ func (d *Desk) now() time.Duration {
 	return now
 }
 
-// useTime is now for uses under what is held: there are many, and a lease has room for a millisecond.
+// useTime is a cheaper now for uses of held claims. They are frequent, and a lease tolerates an error of a millisecond.
 func (d *Desk) useTime() time.Duration {
 	now, err := d.quick.now(d.c.Clock)
 	if err != nil {
@@ -183,7 +187,8 @@ func (d *Desk) useTime() time.Duration {
 	return now
 }
 
-// Run serves the locks until ctx ends. A node without a table founds one: it dissolves into that of others when it meets them.
+// Run runs the lock service until ctx ends. A node without a table creates one, which is merged into the table of other
+// nodes when it meets them.
 func (d *Desk) Run(ctx context.Context) error {
 	defer d.end()
 	stop := context.AfterFunc(ctx, d.end)
@@ -208,20 +213,20 @@ func (d *Desk) Run(ctx context.Context) error {
 	return d.finish()
 }
 
-// finish ends all goroutines, and the log.
+// finish stops all goroutines and closes the log.
 func (d *Desk) finish() error {
 	d.refuse()
 	d.wg.Wait()
 	return d.quorum.Close()
 }
 
-// Close gives back what Open took, where Run is never called.
+// Close frees the resources of a Desk on which Run is never called.
 func (d *Desk) Close() error {
 	d.end()
 	return d.quorum.Close()
 }
 
-// wake has the loop turn. It does not block.
+// wake wakes the loop. It does not block.
 func (d *Desk) wake() {
 	select {
 	case d.turns <- struct{}{}:
@@ -229,15 +234,15 @@ func (d *Desk) wake() {
 	}
 }
 
-// mostIdle bounds how long the loop sleeps.
+// mostIdle limits how long the loop sleeps.
 const mostIdle = time.Minute
 
-// turn does what is due, and returns when to turn again.
+// turn runs one iteration of the loop, and returns the time until the next.
 func (d *Desk) turn() time.Duration {
 	now := d.now()
 	d.mu.Lock()
 	look := min(d.bury(now), d.buryOwners(now))
-	heard, listen := d.hear(now) // before who has a lock is told so: else what happens under it would be told first
+	heard, listen := d.hear(now) // before grants are delivered, so that a lock's event precedes changes made under it
 	extract := d.sendExtracts(now)
 	var proposals []locking.Proposal
 	var events []locking.Event
@@ -262,7 +267,7 @@ func (d *Desk) turn() time.Duration {
 	owed := keeper == nil && d.holder.Owed(now)
 	d.mu.Unlock()
 	if owed {
-		d.quorum.Suspect() // a leader that died without a word is missed at once, and not when its next sign of life is due
+		d.quorum.Suspect() // detect a dead leader now, instead of when its next heartbeat is due
 	}
 	for _, p := range proposals {
 		d.wg.Go(func() { d.propose(keeper, p) })
@@ -276,7 +281,8 @@ func (d *Desk) turn() time.Duration {
 	return chores.Before(min(max(next, time.Millisecond), mostIdle), restInterval)
 }
 
-// toLeader brings what the holder says to the leader, and tells whether that is this node. Where there is none, it is lost, and said again.
+// toLeader delivers the holder's messages to the leader, and reports whether they went to this node's own keeper.
+// Without a leader they are dropped, and the holder resends them.
 func (d *Desk) toLeader(now time.Duration, messages []locking.Message) bool {
 	if len(messages) == 0 {
 		return false
@@ -299,7 +305,8 @@ func (d *Desk) toLeader(now time.Duration, messages []locking.Message) bool {
 	return false
 }
 
-// post sends the keeper's letters, and tells whether any was for this node. Those that need it wait until it is known that this node leads.
+// post sends the keeper's letters, and reports whether any was for this node. Letters with Verify wait for a leadership
+// check.
 func (d *Desk) post(now time.Duration, letters []locking.Letter) (own bool) {
 	for _, l := range letters {
 		d.checkOwner(now, l)
@@ -313,7 +320,7 @@ func (d *Desk) post(now time.Duration, letters []locking.Letter) (own bool) {
 		select {
 		case d.verified <- d.unsure:
 			d.unsure = nil
-		default: // a round is under way: they go with the next
+		default: // a check is in progress; they go with the next one
 		}
 	}
 	return own
@@ -332,10 +339,10 @@ func (d *Desk) deliver(now time.Duration, l locking.Letter) (own bool) {
 	return false
 }
 
-// maxProposing bounds how long a command is waited for: who asked asks again.
+// maxProposing limits the wait for a command to commit. After that, the requester retries.
 const maxProposing = 10 * time.Second
 
-// propose puts a command into the log, and tells the keeper what became of it.
+// propose appends a command to the log and passes the result to the keeper.
 func (d *Desk) propose(k *locking.Keeper, p locking.Proposal) {
 	ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
 	defer cancel()
@@ -353,13 +360,13 @@ func (d *Desk) propose(k *locking.Keeper, p locking.Proposal) {
 	d.wake()
 }
 
-// A verifying is a letter of a keeper that waits for a round.
+// A verifying is a keeper's letter that waits for a leadership check.
 type verifying struct {
 	keeper *locking.Keeper
 	letter locking.Letter
 }
 
-// verify sends letters when it is known that this node leads. All that have gathered go with one round.
+// verify sends pending replies once a quorum confirms that this node is the leader. One round covers a whole batch.
 func (d *Desk) verify() {
 	for {
 		select {
@@ -387,7 +394,7 @@ func (d *Desk) verify() {
 	}
 }
 
-// watch takes note of a change of the table. It is called inside of Apply, with the mutex held.
+// watch records a change of the table. It is called inside Apply, with the mutex held.
 func (d *Desk) watch(c locking.Change) {
 	if d.keeper != nil {
 		d.keeper.Changed(c)
@@ -398,12 +405,12 @@ func (d *Desk) watch(c locking.Change) {
 	}
 }
 
-// machine is the Desk as the log drives it.
+// machine adapts a Desk to quorum.Machine.
 type machine Desk
 
 var _ quorum.Machine = (*machine)(nil)
 
-// Apply is for the log to call.
+// Apply implements quorum.Machine.
 func (m *machine) Apply(index uint64, command []byte) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -412,7 +419,7 @@ func (m *machine) Apply(index uint64, command []byte) []byte {
 	return result
 }
 
-// Raise is for the log to call.
+// Raise implements quorum.Machine.
 func (m *machine) Raise(generation uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -420,14 +427,14 @@ func (m *machine) Raise(generation uint64) {
 	(*Desk)(m).wake()
 }
 
-// Snapshot is for the log to call.
+// Snapshot implements quorum.Machine.
 func (m *machine) Snapshot() []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.table.Snapshot()
 }
 
-// Restore is for the log to call.
+// Restore implements quorum.Machine.
 func (m *machine) Restore(snapshot []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -438,7 +445,7 @@ func (m *machine) Restore(snapshot []byte) error {
 	return m.table.Restore(snapshot)
 }
 
-// dial opens a stream for the log to another voter.
+// dial opens a Raft stream to another voter.
 func (d *Desk) dial(ctx context.Context, peer quorum.NodeID) (io.ReadWriteCloser, error) {
 	d.mu.Lock()
 	l := d.lines[nodeOf(peer)]

@@ -6,8 +6,9 @@ import (
 	"resonate/locking"
 )
 
-// Free is Unlock, and waits until the table has no claim of that request any more. It returns how it was over already: Freed, Over, or NoReason,
-// if it was not. The error is ErrNoLeader where that is not known in time: it is ended when a leader is heard.
+// Free is like Unlock, but waits until the table has no claim for the request. If the claim had already ended, it
+// returns Freed or Over, and otherwise NoReason. If no answer arrives in time, the error is ErrNoLeader, and the claim
+// is ended once a leader is reachable.
 func (d *Desk) Free(ctx context.Context, id locking.RequestID, scopes []locking.Scope) (locking.Reason, error) {
 	ctx, cancel := context.WithTimeout(ctx, maxProposing)
 	defer cancel()
@@ -28,7 +29,7 @@ func (d *Desk) Free(ctx context.Context, id locking.RequestID, scopes []locking.
 	}
 }
 
-// freed tells who waits for it that a claim is not in the table any more.
+// freed notifies the callers of Free that a claim has left the table.
 func (d *Desk) freed(e locking.Event) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

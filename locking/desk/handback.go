@@ -9,17 +9,19 @@ import (
 	"resonate/locking"
 )
 
-// A free lock can be let go through any node. But only its holder's can let out first what was changed under it, and so that one is told to let it go. While it
-// does, it says so as often as it is told. Where there is no session with it, as in a star, a member that has one passes on what is said: one hop, no more.
+// A free lock can be released through any node, but only the holder's node can first publish the changes made under it.
+// So that node is asked to release it, and confirms each repeated request while it works. If there is no connection to
+// it, as in a star topology, another member relays the frames, over one hop only.
 
 const (
-	backPatience = 3 * time.Second       // how long nothing is heard of that until it is not waited for any more
-	passPatience = time.Second           // the same, before anything is heard, where others are to pass it on: mostly it is gone
-	backStep     = 10 * time.Millisecond // from one word to the next, at first; then twice as long
+	backPatience = 3 * time.Second       // how long to wait without a confirmation
+	passPatience = time.Second           // the same before the first relayed one; usually the holder is gone
+	backStep     = 10 * time.Millisecond // first interval between requests; it doubles each time
 	maxBackStep  = 500 * time.Millisecond
 )
 
-// HandBack has the node that holds c let it go, and returns when that is done. It returns false where that node cannot be told, or does not see to it.
+// HandBack asks the node that holds c to release it, and waits until it has. It returns false if that node is
+// unreachable or does not confirm.
 func (d *Desk) HandBack(ctx context.Context, c *locking.Claim) bool {
 	defer func() {
 		d.mu.Lock()
@@ -56,7 +58,7 @@ func (d *Desk) HandBack(ctx context.Context, c *locking.Claim) bool {
 	return false
 }
 
-// toHandBack has a lock of this node let go, as a member says, and tells that one so.
+// toHandBack releases a lock of this node at a member's request, and confirms the request.
 func (d *Desk) toHandBack(from locking.NodeID, content []byte) error {
 	id, err := requestIn(content)
 	if err != nil {
@@ -80,8 +82,8 @@ func (d *Desk) toHandBack(from locking.NodeID, content []byte) error {
 	return nil
 }
 
-// sayTo sends a frame about handing back to a member; where there is no line to it, by way of all to whom there is one. there is false where there is
-// nobody. The caller holds the mutex.
+// sayTo sends a hand-back frame to a member. Without a line to it, the frame is relayed through all connected members;
+// there is false if there are none. The caller holds the mutex.
 func (d *Desk) sayTo(id locking.NodeID, kind byte, content []byte) (there, direct bool) {
 	if l := d.lines[id]; l != nil {
 		l.send(kind, content)
@@ -93,7 +95,7 @@ func (d *Desk) sayTo(id locking.NodeID, kind byte, content []byte) (there, direc
 	return len(d.lines) > 0, false
 }
 
-// pass passes on what a member has to say to another one.
+// pass relays a frame from one member to another.
 func (d *Desk) pass(from locking.NodeID, content []byte) error {
 	to, frame, err := addressed(content)
 	if err != nil {
@@ -107,7 +109,7 @@ func (d *Desk) pass(from locking.NodeID, content []byte) error {
 	return nil
 }
 
-// passed takes in what a member has passed on.
+// passed handles a frame that a member has relayed.
 func (d *Desk) passed(by locking.NodeID, content []byte) error {
 	from, frame, err := addressed(content)
 	switch {
@@ -125,7 +127,7 @@ func (d *Desk) passed(by locking.NodeID, content []byte) error {
 	return nil
 }
 
-// handedBack takes in that a member lets a lock go.
+// handedBack records a member's confirmation that it is releasing a lock.
 func (d *Desk) handedBack(content []byte) error {
 	id, err := requestIn(content)
 	if err != nil {

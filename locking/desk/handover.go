@@ -12,22 +12,24 @@ import (
 	"resonate/locking/quorum"
 )
 
-// The only voter hands its vote to another node before it stops or pauses. Package quorum has the steps, and why they are
-// safe. Here are the frames and the time limits.
+// A sole voter hands its vote to another node, the heir, before it stops or pauses. Package quorum describes the steps
+// and why they are safe. This file has the frames and the time limits.
 
 const (
 	// handOverStep bounds each of the two waits for the heir: until it has stored the offer, and until it votes.
 	handOverStep = time.Second
 	// catchUpTime is how much of the first wait the heir has to receive this node's changes.
 	catchUpTime = 500 * time.Millisecond
-	// offerPause is the least time between two offers to the same node, while this one stays. Each interrupts the locks.
+	// offerPause is the minimum time between two offers to the same node while this node keeps running. Each offer
+	// interrupts the lock service.
 	offerPause = time.Minute
 )
 
 var errBehind = errors.New("it may lack a file that a script has put here")
 
-// StepAside prepares a pause. If this node leads, it gives up its delegations, and has another node lead in its place.
-// Its explicit locks last as long as its session. It takes no vote until paused is called, when its sessions have ended.
+// StepAside prepares for a pause. If this node is the leader, it releases its delegations and transfers the leadership.
+// Its explicit locks last as long as its session. It accepts no vote until the caller calls paused, after the node's
+// connections have closed.
 func (d *Desk) StepAside() (paused func()) {
 	d.setLeaving(+1)
 	d.mu.Lock()
@@ -42,7 +44,7 @@ func (d *Desk) StepAside() (paused func()) {
 	return func() { d.setLeaving(-1) }
 }
 
-// setLeaving counts the stops and pauses that are under way, and announces them.
+// setLeaving adds n to the number of stops and pauses in progress, and announces the new state.
 func (d *Desk) setLeaving(n int) {
 	d.mu.Lock()
 	d.leaving += n
@@ -50,7 +52,7 @@ func (d *Desk) setLeaving(n int) {
 	d.tellAll()
 }
 
-// returnDelegations gives up this node's delegations as if they were recalled, so each goes when it is out of use.
+// returnDelegations releases this node's delegations as if they were recalled: each as soon as it is out of use.
 func (d *Desk) returnDelegations(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxInUse)
 	defer cancel()
@@ -69,7 +71,7 @@ func (d *Desk) returnDelegations(ctx context.Context) {
 	})
 }
 
-// resign has another node lead, if this one does. ctx bounds the change between several voters.
+// resign transfers the leadership to another node, if this one leads. ctx limits a transfer among several voters.
 func (d *Desk) resign(ctx context.Context) {
 	s := d.quorum.Status()
 	if !s.Leading || len(s.Voters) != 1 {
@@ -90,7 +92,7 @@ func (d *Desk) resign(ctx context.Context) {
 	d.settle(ctx, func() bool { return heir.place.leads || d.lines[heir.id] != heir })
 }
 
-// chooseHeir returns the line to the node that is to get the vote, or nil. One that is always on comes first.
+// chooseHeir returns the line to the node that should get the vote, or nil. It prefers nodes that are always on.
 func (d *Desk) chooseHeir() (heir *line) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -106,8 +108,8 @@ func (d *Desk) chooseHeir() (heir *line) {
 	return heir
 }
 
-// passVote moves the only vote to a node that is better suited for it. It reports false if that node cannot take a vote
-// that is handed over, so that Raft has to move it.
+// passVote hands the only vote to a better suited node. It returns false if that node cannot accept a hand-over, so
+// that Raft has to move the vote.
 func (d *Desk) passVote(to locking.NodeID) bool {
 	now := d.now()
 	d.mu.Lock()
@@ -127,7 +129,7 @@ func (d *Desk) passVote(to locking.NodeID) bool {
 // handOver gives the vote to the node at the other end of a line, and reports whether it has.
 func (d *Desk) handOver(heir *line) bool {
 	err := d.offerVote(heir)
-	d.standsOtherwise() // this is what lets the heir take it
+	d.standsOtherwise() // the announcement lets the heir take the vote
 	if err != nil {
 		d.log.Warn("the vote on locks was not handed over: this node keeps it", "peer", nameOf(heir.id), "cause", err)
 		return false
@@ -167,7 +169,7 @@ func (d *Desk) caughtUp(ctx context.Context, id locking.NodeID) bool {
 	return d.c.CatchUp == nil || d.c.CatchUp(ctx, id)
 }
 
-// offered stores an offer of the vote, and confirms that. If the vote has been given already, it is taken.
+// offered stores and confirms an offer of the vote. If the vote has already been given, this node takes it.
 func (d *Desk) offered(id locking.NodeID, offer quorum.Copy) {
 	if err := d.quorum.Keep(offer); err != nil {
 		d.log.Warn("this node cannot take over the vote on locks", "peer", nameOf(id), "cause", err)

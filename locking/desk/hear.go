@@ -11,61 +11,61 @@ import (
 	"resonate/locking/quorum"
 )
 
-// News of the locks of all nodes are told to nodes where somebody listens. Such a node says to the leader, every now
-// and then, up to where it has heard all; the leader tells what came after that, and from then on what happens as it
-// does. So it does not matter what gets lost on the way, and another leader goes on where the one before has ended:
-// each voter remembers the same. Where there is no line between the two, a member that has both passes on what is said.
+// A node with listeners subscribes to the lock events of all nodes. It periodically sends the leader the log position
+// up to which it has all events. The leader replies with the later ones, and then sends new ones as they happen. Lost
+// frames thus do no harm, and a new leader continues where the old one stopped, because all voters store the same
+// events. If there is no line to the leader, another member relays the frames.
 
-// Heard is what a node hears of the locks of all.
+// Heard is a batch of lock events from all nodes.
 type Heard struct {
 	locking.Report
-	Last time.Time // of a gap: until when all was heard
+	Last time.Time // after a gap: the time up to which events were complete
 }
 
-// hearing is what this node has heard, while somebody listens here. The desk's mutex guards it.
+// A hearing is the state of the lock events that this node receives while it has listeners. The desk's mutex guards it.
 type hearing struct {
 	listeners int
-	ready     chan struct{}  // closed when begun
+	ready     chan struct{}  // closed when begun is set
 	begun     bool           // at is known
-	late      bool           // listeners have been told to have begun before that
-	table     quorum.TableID // that at is of
-	at        locking.Place  // up to which all was heard
-	last      time.Time      // when that was so
-	number    uint64         // of the question
-	of        *line          // to whom that was put
-	about     quorum.TableID // and about which table
-	again     time.Duration  // when the next one is due
-	pause     time.Duration  // from question to question, while there is no answer
-	told      []Heard        // on the way to Config.Hear
+	late      bool           // Listen returned before begun was set
+	table     quorum.TableID // the table that at refers to
+	at        locking.Place  // all events up to here were received
+	last      time.Time      // when at was last confirmed
+	number    uint64         // of the last request
+	of        *line          // where that request was sent
+	about     quorum.TableID // the table that it was about
+	again     time.Duration  // when the next request is due
+	pause     time.Duration  // the retry interval while there is no answer
+	told      []Heard        // events not yet passed to Config.Hear
 }
 
-// hearer is a node that wants to be told news, where this node leads.
+// A hearer is the leader's record of a node that wants lock events.
 type hearer struct {
 	number uint64
-	how    byte          // what is to be told first
-	at     locking.Place // up to which all was told
-	due    bool          // it is to be answered, whether there are news or not
+	how    byte          // where the next report starts: one of the hear constants
+	at     locking.Place // all events up to here were sent
+	due    bool          // send a report even if there are no events
 	by     locking.NodeID
-	until  time.Duration // it has to ask again until then
+	until  time.Duration // the subscription expires then, unless it is renewed
 }
 
-// What a question for news says of what is to be told first.
+// Where a request for events asks the report to start.
 const (
-	hearAfter byte = 0 // all after a place
-	hearBegin byte = 1 // what happens from now on
-	hearHeld  byte = 2 // what is held
+	hearAfter byte = 0 // after a given place
+	hearBegin byte = 1 // from now on
+	hearHeld  byte = 2 // with the list of held locks
 )
 
 const (
-	hearRetry    = 250 * time.Millisecond // until a question is put again that has no answer; then twice as long each time
-	hearInterval = 10 * time.Second       // until another is put after an answer
-	hearPatience = 4 * hearInterval       // how long a node is told news that does not ask again
-	leaderless   = time.Second            // how long who listens waits for a leader, as after the start
+	hearRetry    = 250 * time.Millisecond // first retry interval of an unanswered request; it doubles
+	hearInterval = 10 * time.Second       // interval until the next request after an answer
+	hearPatience = 4 * hearInterval       // how long a subscription lasts without renewal
+	leaderless   = time.Second            // how long Listen waits if no leader is known, as after startup
 )
 
-// Listen has Config.Hear be told the news of all nodes' locks, until stop is called. It returns when it is known from
-// where on; where no leader says so for a while, and soon where there is none, before that: then what was missed is told
-// as a gap.
+// Listen delivers the lock events of all nodes to Config.Hear until stop is called. It returns once the leader has
+// confirmed the starting position. It also returns after a timeout, which is short if there is no leader; the missed
+// events are then reported as a gap.
 func (d *Desk) Listen(ctx context.Context) (stop func()) {
 	d.mu.Lock()
 	h := &d.hearing
@@ -100,8 +100,8 @@ func (d *Desk) Listen(ctx context.Context) (stop func()) {
 	}
 }
 
-// hear hears what there is to hear, tells others what they want to hear, and returns what this node has heard, and when
-// to look again. The caller holds the mutex.
+// hear serves the subscribers and maintains this node's own subscription. It returns the events for this node and the
+// time until the next call. The caller holds the mutex.
 func (d *Desk) hear(now time.Duration) (told []Heard, next time.Duration) {
 	h := &d.hearing
 	d.tellNews(now)
@@ -132,7 +132,7 @@ func (d *Desk) hear(now time.Duration) (told []Heard, next time.Duration) {
 	return told, next
 }
 
-// askForNews tells the leader up to where this node has heard all. The caller holds the mutex.
+// askForNews sends the leader the position up to which this node has all events. The caller holds the mutex.
 func (d *Desk) askForNews(now time.Duration) {
 	h := &d.hearing
 	d.asked++
@@ -141,7 +141,7 @@ func (d *Desk) askForNews(now time.Duration) {
 	h.of.send(frameHear, append(append(binary.BigEndian.AppendUint64(nil, h.number), how), locking.EncodePlace(at)...))
 }
 
-// wants returns what is to be heard next, from who leads a table.
+// wants returns where the next report from the leader of table should start.
 func (h *hearing) wants(table quorum.TableID) (how byte, at locking.Place) {
 	switch {
 	case !h.begun && !h.late:
@@ -152,7 +152,7 @@ func (h *hearing) wants(table quorum.TableID) (how byte, at locking.Place) {
 	return hearAfter, h.at
 }
 
-// take takes in news. It returns false where some before them are missing.
+// take adds a report. It returns false if earlier events are missing.
 func (h *hearing) take(table quorum.TableID, r locking.Report) bool {
 	last := h.last
 	switch {
@@ -176,7 +176,7 @@ func (h *hearing) take(table quorum.TableID, r locking.Report) bool {
 	return true
 }
 
-// report tells news of this node's table. The caller holds the mutex.
+// report builds a report from this node's table. The caller holds the mutex.
 func (d *Desk) report(how byte, at locking.Place, now time.Duration) locking.Report {
 	switch how {
 	case hearBegin:
@@ -187,7 +187,7 @@ func (d *Desk) report(how byte, at locking.Place, now time.Duration) locking.Rep
 	return d.past.Report(d.table, at, now)
 }
 
-// tellNews tells other nodes what they want to hear, where this node leads. The caller holds the mutex.
+// tellNews sends pending events to the subscribers, if this node is the leader. The caller holds the mutex.
 func (d *Desk) tellNews(now time.Duration) {
 	if d.keeper == nil {
 		clear(d.hearers)
@@ -214,7 +214,7 @@ func (d *Desk) tellNews(now time.Duration) {
 	}
 }
 
-// wantsNews takes in that a node wants to be told news, which it says itself or by way of another.
+// wantsNews handles a node's subscription request, which came directly or was relayed by the member by.
 func (d *Desk) wantsNews(id, by locking.NodeID, content []byte) error {
 	number, rest, err := numbered(content)
 	if err == nil && len(rest) == 0 {
@@ -240,7 +240,7 @@ func (d *Desk) wantsNews(id, by locking.NodeID, content []byte) error {
 	return nil
 }
 
-// newsCame takes in what the leader tells, itself or by way of another.
+// newsCame handles a report from the leader, which came directly or was relayed.
 func (d *Desk) newsCame(by locking.NodeID, content []byte) error {
 	number, rest, err := numbered(content)
 	if err != nil {

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	maxLettingGo = time.Second            // who ends a node waits for it
-	maxInUse     = 500 * time.Millisecond // of that, until what is in use is not any more
+	maxLettingGo = time.Second            // limit for LetGo, which delays shutdown
+	maxInUse     = 500 * time.Millisecond // the part of it spent waiting for uses to end
 )
 
-// LetGo ends this node's session before the node ends, so that what it holds is free at once and not when the session is over, with what
-// is left behind there; and has another node lead, if this one does: an only voter hands over its vote. Nothing is
-// granted to this node after it. It returns when that is done, or a node has not answered for about a second.
-// Run, which goes on meanwhile, can be ended then.
+// LetGo closes this node's session before shutdown. That releases its claims at once, with their versions, instead of
+// when the session expires. If this node is the leader, it transfers the leadership; a sole voter hands over its vote.
+// Nothing is granted to this node afterwards. LetGo returns when it is done, or when another node has not answered for
+// about a second. Run must keep running until then.
 func (d *Desk) LetGo() {
 	ctx, cancel := context.WithTimeout(d.ctx, maxLettingGo)
 	defer cancel()
@@ -39,17 +39,17 @@ func (d *Desk) LetGo() {
 	d.resign(ctx)
 }
 
-// Ends tells whether LetGo was called, or Run has ended.
+// Ends reports whether LetGo was called or Run has ended.
 func (d *Desk) Ends() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.closed
 }
 
-// Done is closed when the desk has stopped its work.
+// Done returns a channel that is closed when the desk has stopped.
 func (d *Desk) Done() <-chan struct{} { return d.ctx.Done() }
 
-// refuse begins nothing more, and ends who waits or holds.
+// refuse rejects new requests, and notifies everyone who waits for or holds a lock that the desk is closing.
 func (d *Desk) refuse() {
 	now := d.now()
 	d.mu.Lock()
@@ -72,7 +72,7 @@ func (d *Desk) refuse() {
 	}
 }
 
-// leaveAll gives up all that is held within the session, with what is left behind.
+// leaveAll releases all claims bound to the session, and reports their versions.
 func (d *Desk) leaveAll() {
 	d.mu.Lock()
 	held, seen := d.holder.Held(), d.holder.Heard()
@@ -88,7 +88,7 @@ func (d *Desk) leaveAll() {
 	}
 }
 
-// close ends the session, and notes what ends with it.
+// close closes the session, and reports the claims that end with it.
 func (d *Desk) close() {
 	now := d.now()
 	d.mu.Lock()
@@ -100,7 +100,7 @@ func (d *Desk) close() {
 	}
 }
 
-// A settling is a condition that somebody waits for.
+// A settling is a condition that a goroutine waits for.
 type settling struct {
 	is   func() bool // called with the desk's mutex held
 	done chan struct{}

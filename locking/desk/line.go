@@ -18,63 +18,64 @@ type Kind uint8
 
 // The kinds of streams.
 const (
-	Locks Kind = iota // what is asked of the leader, and told by it
-	Log               // of the voters
+	Locks Kind = iota // lock requests to the leader, and its messages
+	Log               // Raft traffic between voters
 )
 
-// Opener opens a stream to a member. Closing the stream ends what reads or writes it, and so does the end of the session.
+// An Opener opens a stream to a member. Closing the stream or the peer session must interrupt its reads and writes.
 type Opener func(ctx context.Context, kind Kind) (io.ReadWriteCloser, error)
 
-// A line leads to one member: what is sent goes over a stream that this node has opened, what comes over one that the other has.
+// A line is the link to one member. This node sends on a stream that it opened, and receives on one that the member
+// opened.
 type line struct {
 	id    locking.NodeID
 	open  Opener
 	out   chan []byte // frames
-	place standing    // what the other tells of itself; of the desk's mutex
-	epoch uint64      // of this node's session, as the other was last told; of the desk's mutex
+	place standing    // the state that the member last announced; guarded by the desk's mutex
+	epoch uint64      // this node's session epoch as last sent; guarded by the desk's mutex
 
-	// Of the desk's mutex, too.
+	// These are also guarded by the desk's mutex.
 	copied    quorum.Copy      // the latest that was sent, without its state
 	stored    quorum.LogID     // the latest offer of the vote that the other has stored
-	vouches   []locking.NodeID // of its last frameVouch
+	vouches   []locking.NodeID // the nodes in its last frameVouch
 	nextOffer time.Duration    // see passVote
 }
 
-// standing is what a node tells of itself.
+// standing is the state that a node announces about itself.
 type standing struct {
 	quorum.Standing
-	leads    bool // it leads the table
-	mobile   bool // it goes away
-	witness  bool // it is there to vote
-	inherits bool // it stores copies of the table, and takes a vote that is handed over
+	leads    bool // it is the table's leader
+	mobile   bool // it is often offline
+	witness  bool // it only votes
+	inherits bool // it stores copies of the table, and can accept a hand-over of the vote
 	leaving  bool // it is about to stop or pause
 }
 
-// Frames: length (4 bytes, big-endian) of what follows, kind (1 byte), content. Kinds that are not known are skipped.
+// A frame is the length of the rest (4 bytes, big-endian), a kind (1 byte) and the content. Unknown kinds are skipped.
 const (
 	frameStanding byte = 1 // flags (1 byte), then the standing
 	frameMessage  byte = 2
-	frameAsk      byte = 3 // number (8 bytes), kind of a scope (1 byte), its path; or 0 and the ID of a request
+	frameAsk      byte = 3 // number (8 bytes); scope kind (1 byte) and path, or 0 and a request ID
 	frameClaims   byte = 4 // number (8 bytes), fate of the request (1 byte), then claims
-	frameCarry    byte = 5 // a message for the leader, from a node that has no line to it
-	frameCarried  byte = 6 // its node (16 bytes), the message: from who carries it
-	frameReturn   byte = 7 // the node that it is for (16 bytes), a message of the leader's: to who carries it
-	frameHandBack byte = 8 // ID of a request: who holds that is to let it go
-	frameHanding  byte = 9 // the same: its holder sees to that
+	frameCarry    byte = 5 // to a carrier: a message for the leader
+	frameCarried  byte = 6 // from a carrier: the sender (16 bytes), the message
+	frameReturn   byte = 7 // to a carrier: the recipient (16 bytes), the leader's message
+	frameHandBack byte = 8 // a request ID: asks the holder to release that lock
+	frameHanding  byte = 9 // a request ID: the holder confirms that it is releasing it
 
-	framePass   byte = 10 // the node that it is for (16 bytes), kind (1 byte), content of one of the last two, or of frameNews: to who may have a line there
-	framePassed byte = 11 // the node that it is of (16 bytes), the same
+	framePass   byte = 10 // to a relay: recipient (16 bytes), kind (1 byte), content of a hand-back or news frame
+	framePassed byte = 11 // from a relay: sender (16 bytes), kind, content
 
-	frameProcess byte = 12 // which process the node is: text, see ownProcess
+	frameProcess byte = 12 // the node's process identity as text; see ownProcess
 
-	frameHear byte = 13 // number (8 bytes), what is to be told first (1 byte), a place: news are wanted
+	frameHear byte = 13 // subscribes to events: number (8 bytes), where to start (1 byte), a place
 	frameNews byte = 14 // number (8 bytes), a report
 
 	frameCopy   byte = 15 // a copy of the table: an extract, or an offer of the vote
-	frameStored byte = 16 // ID of an offer: it is on the disk
+	frameStored byte = 16 // the ID of an offer that is now on disk
 	frameVouch  byte = 17 // nodes (16 bytes each) that a restored node need not wait for
 
-	frameOwner byte = 18 // epoch of the node's session (8 bytes), then which process owns it
+	frameOwner byte = 18 // the node's session epoch (8 bytes), the identity of the process that owns it
 
 	flagLeads    = 1
 	flagMobile   = 2
@@ -83,10 +84,10 @@ const (
 	flagLeaving  = 16
 
 	maxFrame = locking.MaxMessage + 1 + uint32(len(locking.NodeID{}))
-	maxOut   = 256 // frames that wait to be sent: what is beyond is lost, and said again
+	maxOut   = 256 // length of the send queue; further frames are dropped, and resent later
 )
 
-// send queues a frame, or loses it and returns false.
+// send queues a frame. If the queue is full, it drops the frame and returns false.
 func (l *line) send(kind byte, content []byte) bool {
 	select {
 	case l.out <- frameOf(kind, content):
@@ -102,14 +103,14 @@ func frameOf(kind byte, content []byte) []byte {
 	return append(append(f, kind), content...)
 }
 
-// firstRetry and lastRetry are how long to wait before a stream is opened again; each time twice as long. Where two nodes have just met, one of them may not
-// serve locks yet, and until they have said what tables they have, changes wait.
+// firstRetry and lastRetry bound the exponential backoff for reopening a stream. It starts short because a peer that
+// has just connected may not serve locks yet, and changes wait until both nodes have announced their tables.
 const (
 	firstRetry = 10 * time.Millisecond
 	lastRetry  = time.Second
 )
 
-// Meet keeps up a line to a member while a session with it lasts, which ctx tells.
+// Meet maintains a line to a member until ctx, the context of the peer session, ends.
 func (d *Desk) Meet(ctx context.Context, id locking.NodeID, open Opener) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -132,7 +133,7 @@ func (d *Desk) Meet(ctx context.Context, id locking.NodeID, open Opener) {
 	}
 }
 
-// part forgets a line, unless another has taken its place.
+// part removes a line, unless another has replaced it.
 func (d *Desk) part(l *line) {
 	d.mu.Lock()
 	if d.lines[l.id] == l {
@@ -147,7 +148,7 @@ func (d *Desk) part(l *line) {
 	d.standsOtherwise()
 }
 
-// speak writes frames to a stream of its own until that ends.
+// speak opens a stream and writes the line's frames to it, until that fails or ctx ends.
 func (d *Desk) speak(ctx context.Context, l *line) error {
 	s, err := l.open(ctx, Locks)
 	if err != nil {
@@ -172,7 +173,8 @@ func (d *Desk) speak(ctx context.Context, l *line) error {
 	}
 }
 
-// Accept takes in a stream that a member has opened, and returns when it has ended; one of the log it hands on.
+// Accept serves a stream that a member has opened, until the stream ends. A Raft stream is passed to the quorum, and
+// Accept returns at once.
 func (d *Desk) Accept(ctx context.Context, id locking.NodeID, kind Kind, s io.ReadWriteCloser) error {
 	if kind == Log {
 		if err := d.quorum.Accept(nameOf(id), s); err != nil {
@@ -190,7 +192,7 @@ func (d *Desk) Accept(ctx context.Context, id locking.NodeID, kind Kind, s io.Re
 	return d.listen(id, s)
 }
 
-// listen takes in the frames of a member.
+// listen reads and handles a member's frames.
 func (d *Desk) listen(id locking.NodeID, s io.Reader) error {
 	r := bufio.NewReader(s)
 	var head [5]byte
@@ -212,7 +214,7 @@ func (d *Desk) listen(id locking.NodeID, s io.Reader) error {
 	}
 }
 
-// readContent reads n bytes. Beyond the size of an ordinary frame, it takes memory only for what has come.
+// readContent reads n bytes. Beyond the size of an ordinary frame, it allocates memory only as data arrives.
 func readContent(r io.Reader, n int) (content []byte, err error) {
 	for len(content) < n && err == nil {
 		have := len(content)
@@ -222,7 +224,7 @@ func readContent(r io.Reader, n int) (content []byte, err error) {
 	return content, err
 }
 
-// ended tells why no frame came; nothing, where the stream has ended.
+// ended returns err, or nil if err only means that the stream has ended.
 func ended(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil
@@ -230,7 +232,7 @@ func ended(err error) error {
 	return err
 }
 
-// frame takes in one frame.
+// frame handles one frame.
 func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 	switch kind {
 	case frameStanding:
@@ -277,7 +279,7 @@ func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 	return nil
 }
 
-// message takes in what a member's holder says, where this node leads, or what the leader says.
+// message handles a holder's message if this node is the leader, and otherwise a message from the leader.
 func (d *Desk) message(id locking.NodeID, m locking.Message) {
 	now := d.now()
 	d.mu.Lock()
@@ -291,31 +293,31 @@ func (d *Desk) message(id locking.NodeID, m locking.Message) {
 			d.lastIndex = max(d.lastIndex, a.Index)
 		}
 		d.holder.Receive(now, m)
-	} // else it is of one that thinks that this node leads, or that it does itself
+	} // otherwise the sender is mistaken about who leads
 }
 
-// said takes in what a node's holder says, where this node leads. The caller holds the mutex.
+// said passes a holder's message to this node's keeper. The caller holds the mutex.
 func (d *Desk) said(now time.Duration, id locking.NodeID, m locking.Message) {
 	if d.shared {
 		d.keeper.Receive(now, id, m)
 		return
 	}
-	if len(d.unheard) < maxUnheard { // else it is said again
+	if len(d.unheard) < maxUnheard { // otherwise the holder resends it
 		d.unheard = append(d.unheard, letter{id, m})
 	}
 	d.share()
 }
 
-// A letter is what a node's holder has said to this one, which leads.
+// A letter is a message from a node's holder to this node as the leader.
 type letter struct {
 	from    locking.NodeID
 	message locking.Message
 }
 
-// maxUnheard is how many letters wait until it is written down that others use the table.
+// maxUnheard is how many requests can wait while the table is being marked as shared.
 const maxUnheard = 64
 
-// share notes that others use the table. The caller holds the mutex.
+// share marks the table as shared in the background, then handles the deferred requests. The caller holds the mutex.
 func (d *Desk) share() {
 	if d.sharing || d.closed {
 		return
@@ -340,13 +342,13 @@ func (d *Desk) share() {
 	})
 }
 
-// leader returns the line to the member that leads this node's table; nil: none is known. The caller holds the mutex.
+// leader returns the line to the leader of this node's table, or nil if none is known. The caller holds the mutex.
 func (d *Desk) leader() *line {
-	// The log knows better than what was told last, unless the leader has left it out.
+	// Raft's view is more current than the announcements, unless the leader has removed this node.
 	if d.status.Role == quorum.Voter && !d.isLeftOut(d.status) {
 		return d.lines[nodeOf(d.status.Leader)]
 	}
-	var latest *line // a frozen leader still says that it leads, and its successor has the longer log
+	var latest *line // a frozen leader still claims to lead, but its successor has the longer log
 	for _, l := range d.lines {
 		leads := l.place.leads && l.place.Table == d.status.Table && l.place.Table != (quorum.TableID{})
 		if leads && (latest == nil || l.place.Index > latest.place.Index) {
@@ -356,5 +358,5 @@ func (d *Desk) leader() *line {
 	return latest
 }
 
-// ErrEnded: this node's locks have been ended.
+// ErrEnded is returned after this node's lock service has shut down.
 var ErrEnded = errors.New("this node is ending")

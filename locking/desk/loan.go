@@ -6,7 +6,7 @@ import (
 	"resonate/locking"
 )
 
-// Lend lends scopes of this node's delegations to a near node; nil: they are not to be had here.
+// Lend lends scopes of this node's delegations to a nearby node. It returns nil if they are not available here.
 func (d *Desk) Lend(scopes []locking.Scope) *locking.Loan {
 	now := d.now()
 	d.mu.Lock()
@@ -14,18 +14,18 @@ func (d *Desk) Lend(scopes []locking.Scope) *locking.Loan {
 	if d.closed || !d.c.Lends {
 		return nil
 	}
-	defer d.wake() // the loan may have to lapse
+	defer d.wake() // so that the loop schedules the loan's expiry
 	return d.holder.Lend(now, scopes)
 }
 
-// Lends tells whether a loan has neither come back nor lapsed.
+// Lends reports whether a loan is still active: neither returned nor expired.
 func (d *Desk) Lends(l *locking.Loan) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.holder.Lends(l)
 }
 
-// EndLoan ends a loan that has come back.
+// EndLoan ends a loan that has been returned.
 func (d *Desk) EndLoan(l *locking.Loan) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -33,13 +33,15 @@ func (d *Desk) EndLoan(l *locking.Loan) {
 	d.wake()
 }
 
-// Borrow is called before a near node is asked for a loan. What it returns tells whether that may still be counted on.
+// Borrow must be called before asking a nearby node for a loan. The returned function reports whether the loan is still
+// valid.
 func (d *Desk) Borrow() (valid func() bool) {
 	until := d.now() + locking.LoanLength
 	return func() bool { return d.now() < until }
 }
 
-// outwaitLoans waits until the loans of this node's last run are over: its new session frees what the old one held.
+// outwaitLoans waits until the loans of this node's previous run have expired, because its new session releases what
+// the old one held.
 func (d *Desk) outwaitLoans() {
 	if !d.c.Lends {
 		return

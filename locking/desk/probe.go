@@ -6,7 +6,7 @@ import (
 	"resonate/locking"
 )
 
-// Probe asks the leader for a sign of life, for Unheard to tell of. It returns the other node that leads; zero if this
+// Probe sends the leader a keep-alive, whose delay Unheard then reports. It returns the leader, or the zero ID if this
 // node has no line to one.
 func (d *Desk) Probe() (leader locking.NodeID) {
 	d.mu.Lock()
@@ -19,8 +19,8 @@ func (d *Desk) Probe() (leader locking.NodeID) {
 	return leader
 }
 
-// Unheard returns for how long this node has waited for a sign of life from a leader; 0 if it waits for none. Unlike
-// the answer to a request, that sign does not wait for the leader's disk.
+// Unheard returns how long the oldest keep-alive has been unanswered, or 0 if none is. Unlike the answer to a request,
+// that answer does not wait for the leader's disk.
 func (d *Desk) Unheard() time.Duration {
 	now := d.now()
 	d.mu.Lock()

@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// ownProcess names this process for others on the same machine: the boot, the namespace of process IDs, the ID, and
-// when the process began. It is empty where that is not known.
+// ownProcess identifies this process to others on the same machine: boot ID, PID namespace, PID and start time. It is
+// empty if these are not available.
 var ownProcess = sync.OnceValue(func() string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	space, linkErr := os.Readlink("/proc/self/ns/pid")
@@ -22,7 +22,7 @@ var ownProcess = sync.OnceValue(func() string {
 	return fmt.Sprintf("%s %s %d %s", strings.TrimSpace(string(boot)), space, os.Getpid(), began)
 })
 
-// processEnded tells whether a process of this machine is known to have ended. Of others nothing is known.
+// processEnded reports whether the named process is known to have exited. It is false for other machines' processes.
 func processEnded(name string) bool {
 	own, other := strings.Fields(ownProcess()), strings.Fields(name)
 	if len(own) != 4 || len(other) != 4 || own[0] != other[0] || own[1] != other[1] {
@@ -35,11 +35,11 @@ func processEnded(name string) bool {
 	if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
 		return true
 	}
-	state, began, err := processState(pid) // it may be hidden, or wait for its parent, or be a later one
+	state, began, err := processState(pid) // it may be hidden, a zombie, or a reuse of the PID
 	return err == nil && (state == "Z" || state == "X" || began != other[3])
 }
 
-// processState returns a process's state and when it began, of proc_pid_stat(5).
+// processState returns a process's state and start time; see proc_pid_stat(5).
 func processState(pid int) (state, began string, err error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -2,7 +2,7 @@
 
 package desk
 
-// ownProcess is empty: nothing tells here for sure that a process has ended.
+// ownProcess is empty, because this system has no reliable way to tell that a process has exited.
 func ownProcess() string { return "" }
 
 func processEnded(string) bool { return false }

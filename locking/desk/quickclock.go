@@ -5,19 +5,20 @@ import (
 	"time"
 )
 
-// How long a reading of the clock serves, how long one may take to serve at all, and by how much the time of day may have gone otherwise meanwhile.
+// How long a clock reading stays valid, how long taking it may last for it to be cached, and how far the wall clock may
+// drift from the monotonic clock meanwhile.
 const (
 	readingServes = 100 * time.Millisecond
 	readingTakes  = time.Millisecond
 	wallMayDiffer = time.Millisecond
 )
 
-// A quickClock tells the time of bootTime, a millisecond too early at most, mostly without a system call, which costs more than all else
-// that a use does: as a reading of a moment ago and what Go's monotonic clock has gone since. That one stands still while the machine
-// sleeps, but then the time of day has gone further: by as much as CLOCK_BOOTTIME, for the kernel adds the same to both.
+// A quickClock returns bootTime, at most a millisecond behind, usually without a system call, which would cost more
+// than the rest of a Use. It adds Go's monotonic time to a recent reading. The monotonic clock stops during suspend,
+// but the wall clock then jumps ahead by as much as CLOCK_BOOTTIME does, which invalidates the reading.
 type quickClock struct{ last atomic.Pointer[reading] }
 
-// A reading is a time of bootTime, and when that was read by Go's clock and by the time of day.
+// A reading is a value of bootTime, with the monotonic and wall-clock times at which it was read.
 type reading struct {
 	boot     time.Duration
 	at, wall time.Time

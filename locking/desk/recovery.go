@@ -9,21 +9,21 @@ import (
 	"resonate/locking/quorum"
 )
 
-// A node that is restored from a backup grants nothing by its old table. If another node leads, it becomes a client of
-// that one. Otherwise it recovers the table, in three steps:
+// A node that is restored from a backup grants nothing from its old table. If another node leads, it becomes that
+// node's client. Otherwise it recovers the table in three steps:
 //
-//  1. It hears from every member that it does not vote, directly or through one other node. No wait can replace that: a
-//     member may have been given the vote since the backup, and would go on granting locks beyond a cut line.
-//  2. While that stays so, it waits out the longest lease. Then all sessions and all short locks have ended.
-//  3. It begins a new generation with the long locks of the latest copy that it or a member has: see copies.go.
+//  1. Every member confirms that it does not vote, directly or through one other node. No timeout can replace this:
+//     a member may have been given the vote since the backup, and would keep granting locks behind a partition.
+//  2. While that stays true, the node waits for the longest lease. Then all sessions and short locks have expired.
+//  3. It starts a new generation with the long-lived locks of the latest copy that it or a member has: see copies.go.
 
 // A recovery is the progress of a restored node. Only conduct uses it.
 type recovery struct {
-	waiting bool          // step 1 holds
-	since   time.Duration // from when on
+	waiting bool          // step 1 is satisfied
+	since   time.Duration // since when
 }
 
-// attendRecovery takes the next step, if this node is restored.
+// attendRecovery takes the next recovery step, if this node was restored.
 func (d *Desk) attendRecovery() {
 	own, now := d.quorum.Standing(), d.now()
 	d.mu.Lock()
@@ -82,7 +82,7 @@ func (d *Desk) recoverAfter(own quorum.Standing, waited time.Duration) error {
 	return err
 }
 
-// awaited returns the members of which the restored node at own does not know that they leave the table to it.
+// awaited returns the members that have not yet confirmed that the restored node, in state own, may recover the table.
 func (d *Desk) awaited(own quorum.Standing) []locking.NodeID {
 	var members []locking.NodeID
 	if d.c.Members != nil {
@@ -112,7 +112,7 @@ func (l *line) leavesTableTo(restored quorum.Standing) bool {
 // maxVouches bounds the nodes in a frameVouch.
 const maxVouches = 1024
 
-// helpRestored sends each restored node this node's copy of the table, and which of its other peers it need not wait for.
+// helpRestored sends each restored node this node's copy of the table, and the other peers that it need not wait for.
 func (d *Desk) helpRestored() {
 	kept := d.quorum.Kept()
 	kept.Offer = quorum.LogID{}
@@ -135,7 +135,7 @@ func (d *Desk) helpRestored() {
 	}
 }
 
-// vouched takes in a frameVouch.
+// vouched handles a frameVouch.
 func (d *Desk) vouched(by locking.NodeID, content []byte) error {
 	if len(content)%len(by) != 0 || len(content) > maxVouches*len(by) {
 		return fmt.Errorf("list of nodes of %d bytes: %w", len(content), locking.ErrFormat)

@@ -14,22 +14,22 @@ import (
 	"resonate/locking/quorum"
 )
 
-// A meeting is what a member has told of its table.
+// A meeting is a member's announcement of its table.
 type meeting struct {
 	id     locking.NodeID
 	theirs standing
 }
 
-// standsOtherwise takes note of what became of this node's table, and tells the members.
+// standsOtherwise reloads the state of this node's table and announces it to the members.
 func (d *Desk) standsOtherwise() {
 	d.takeStatus()
 	d.tellAll()
 	d.wake()
 }
 
-// takeStatus takes in how the table stands on this node.
+// takeStatus copies the quorum's status into the desk, and starts or stops the keeper.
 func (d *Desk) takeStatus() {
-	d.taking <- struct{}{} // what was read first is taken in first: else this node would not know that it leads
+	d.taking <- struct{}{} // keep reads in order, or a stale status could hide that this node leads
 	defer func() { <-d.taking }()
 	s, own := d.quorum.Status(), d.quorum.Standing()
 	now := d.now()
@@ -57,7 +57,7 @@ func (d *Desk) takeStatus() {
 	}
 }
 
-// tellAll tells all members how this node stands.
+// tellAll sends this node's state to all members.
 func (d *Desk) tellAll() {
 	d.mu.Lock()
 	lines := slices.Collect(maps.Values(d.lines))
@@ -67,7 +67,7 @@ func (d *Desk) tellAll() {
 	}
 }
 
-// ownStanding returns what to tell a member of this node.
+// ownStanding returns the state that this node announces.
 func (d *Desk) ownStanding() standing {
 	s := standing{Standing: d.quorum.Standing(), mobile: d.c.Mobile, witness: d.c.Witness, inherits: true}
 	leading := d.quorum.Status().Leading
@@ -78,7 +78,7 @@ func (d *Desk) ownStanding() standing {
 		s.Index, s.Led = l.place.Index, true
 	}
 	if !s.Voter && d.status.Table == s.Table {
-		s.Heard = d.lastIndex // an only voter that has less was restored
+		s.Heard = d.lastIndex // a sole voter with a shorter log must have been restored
 	}
 	return s
 }
@@ -101,7 +101,7 @@ func (d *Desk) tellStanding(l *line) {
 	l.send(frameStanding, append([]byte{flags}, s.Encode()...))
 }
 
-// standingOf takes in what a member tells of its table.
+// standingOf handles a member's announcement of its state.
 func (d *Desk) standingOf(id locking.NodeID, content []byte) error {
 	if len(content) == 0 {
 		return fmt.Errorf("standing: %w", locking.ErrFormat)
@@ -118,7 +118,7 @@ func (d *Desk) standingOf(id locking.NodeID, content []byte) error {
 	d.mu.Lock()
 	reached := false
 	if l := d.lines[id]; l != nil {
-		reached = l.place.leads != theirs.leads // others may want to know whether the leader can be reached through this node
+		reached = l.place.leads != theirs.leads // others may want to reach the leader through this node
 		if l.place = theirs; reached {
 			d.holder.Repeat()
 		}
@@ -142,16 +142,17 @@ func (d *Desk) toConduct(m meeting) {
 }
 
 const (
-	// reviewInterval is how often it is looked whether a table is there at all, the same as the members', and the voters are the right ones.
+	// reviewInterval is how often the desk checks that it has a table, that the members have the same one, and that the
+	// right nodes vote.
 	reviewInterval = 2 * time.Second
-	// restInterval is the same while nothing is expected to follow, and how often the loop turns then.
+	// restInterval replaces reviewInterval while no change is expected. It is also the idle interval of the loop.
 	restInterval = 4 * time.Second
-	// retellings is how many reviews after a change all members are told again: what was told may have got lost, or come before
-	// its time.
+	// retellings is the number of reviews after a change that resend this node's state, because an announcement may
+	// have been lost or have arrived too early.
 	retellings = 3
 )
 
-// conduct does what follows from meetings: one after the other, for all of it changes this node's table.
+// conduct handles meetings and periodic reviews. They run one at a time, because each may change this node's table.
 func (d *Desk) conduct() {
 	timer := time.NewTimer(reviewInterval)
 	defer timer.Stop()
@@ -171,7 +172,7 @@ func (d *Desk) conduct() {
 	}
 }
 
-// untilReview returns after what time there is to be another review.
+// untilReview returns the time until the next review.
 func (d *Desk) untilReview() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -181,7 +182,7 @@ func (d *Desk) untilReview() time.Duration {
 	return chores.Next(restInterval)
 }
 
-// meets does what follows from one meeting.
+// meets acts on one member's announcement.
 func (d *Desk) meets(m meeting) {
 	mine := d.ownStanding()
 	v := quorum.Meet(mine.Standing, m.theirs.Standing)
@@ -191,16 +192,17 @@ func (d *Desk) meets(m meeting) {
 	case quorum.Found:
 		err = d.quorum.Found()
 		if err == nil && m.theirs.Table != (quorum.TableID{}) {
-			err = d.quorum.Share() // it takes the place of one that others use, and has to come before that
+			err = d.quorum.Share() // it replaces a shared table, so it has to rank above that
 		}
 	case quorum.Follow:
 		if d.cannotFollow {
 			return
 		}
 		if err = d.quorum.Follow(m.theirs.Table, m.theirs.Generation); errors.Is(err, quorum.ErrRaise) {
-			err = nil // its leader raises it when it hears of this node's (see review), and tells
+			err = nil // its leader raises it once it learns of this node's table (see review), and announces that
 		}
-		// A failed attempt restarts this node's own table. The member would answer that news at once, and so on.
+		// A failed attempt restarts this node's own table and announces it. The member would answer at once, and the
+		// two would loop.
 		d.cannotFollow = err != nil
 	case quorum.Take, quorum.Withdraw:
 		if d.cannotFollow {
@@ -209,19 +211,20 @@ func (d *Desk) meets(m meeting) {
 		err = d.changeVote(v, m.theirs.Standing)
 		d.cannotFollow = err != nil
 	case quorum.Stay:
-		if err = d.quorum.Note(m.theirs.Standing); err == nil && mine.leads && v.Raise > 0 { // else who leads is told, and raises it
+		// If this node is not the leader, the leader learns the generation and raises it.
+		if err = d.quorum.Note(m.theirs.Standing); err == nil && mine.leads && v.Raise > 0 {
 			err = d.raise(v.Raise)
 		}
 	}
 	if err != nil && d.ctx.Err() == nil {
 		d.log.Warn("the lock tables of two nodes cannot become one yet", "peer", m.theirs.Node, "because", v.Why, "cause", err)
 	}
-	if d.quorum.Standing() != before { // else the two would tell each other the same for ever
+	if d.quorum.Standing() != before { // announce only changes, or the two would answer each other forever
 		d.standsOtherwise()
 	}
 }
 
-// changeVote takes the vote that a member has given, or gives up what this node has of it.
+// changeVote takes a vote that a member has handed over, or withdraws this node's outdated vote.
 func (d *Desk) changeVote(v quorum.Verdict, theirs quorum.Standing) error {
 	if v.Do == quorum.Take {
 		return d.quorum.Take(theirs)
@@ -230,7 +233,8 @@ func (d *Desk) changeVote(v quorum.Verdict, theirs quorum.Standing) error {
 	return d.quorum.Withdraw(theirs)
 }
 
-// raiseAbove raises the table above those that this node, which leads, has heard of: it may have heard before it led.
+// raiseAbove raises the generation above those of the other tables that this node has seen, possibly before it became
+// the leader.
 func (d *Desk) raiseAbove() error {
 	own := d.quorum.Standing()
 	if v := quorum.Meet(own, own); v.Raise > 0 {
@@ -245,8 +249,8 @@ func (d *Desk) raise(generation uint64) error {
 	return d.quorum.Raise(ctx, generation)
 }
 
-// review goes on with meetings that have not made one table of two, founds one where there is none, and, where this node leads, sees to
-// the voters.
+// review retries meetings that have not merged two tables, and creates a table if there is none. On the leader, it also
+// adjusts the voters.
 func (d *Desk) review(away absences) {
 	d.cannotFollow = false
 	d.mu.Lock()
@@ -283,7 +287,7 @@ func (d *Desk) review(away absences) {
 	d.seeToVoters(s.Voters, away)
 }
 
-// apart returns the members that were met and have another table. The mutex is held.
+// apart returns the connected members that have a different table. The caller holds the mutex.
 func (d *Desk) apart() (others []meeting) {
 	for id, l := range d.lines {
 		if l.place.Node != "" && l.place.Table != d.status.Table {
@@ -293,7 +297,7 @@ func (d *Desk) apart() (others []meeting) {
 	return others
 }
 
-// ahead returns the members that know of a later hand-over of the vote than this node. The mutex is held.
+// ahead returns the members that know of a later hand-over of the vote than this node. The caller holds the mutex.
 func (d *Desk) ahead() (others []meeting) {
 	for id, l := range d.lines {
 		if l.place.Table == d.own.Table && l.place.Turn > d.own.Turn {
@@ -303,26 +307,26 @@ func (d *Desk) ahead() (others []meeting) {
 	return others
 }
 
-// yieldsTo tells whether this node's table is given up for that of a member. The mutex is held.
+// yieldsTo reports whether this node will give up its table for a member's. The caller holds the mutex.
 func (d *Desk) yieldsTo(m meeting) bool {
 	return quorum.Meet(d.own, m.theirs.Standing).Do == quorum.Follow
 }
 
-// Forget has a node vote no more: it is no member any longer.
+// Forget records that a node is no longer a member, so that it loses its vote.
 func (d *Desk) Forget(id locking.NodeID) {
 	d.mu.Lock()
 	d.gone[id] = true
 	d.mu.Unlock()
 }
 
-// TakeOver makes this node the only voter, by hand: for when the others are lost for good.
+// TakeOver makes this node the only voter. It is a manual step for when the other voters are permanently lost.
 func (d *Desk) TakeOver() error {
 	err := d.quorum.TakeOver()
 	d.standsOtherwise()
 	return err
 }
 
-// Status tells how the table stands on this node.
+// Status returns the state of the lock table on this node.
 func (d *Desk) Status() Status {
 	s := Status{Status: d.quorum.Status()}
 	if s.Restored {
@@ -352,7 +356,7 @@ func (d *Desk) Status() Status {
 	return s
 }
 
-// votersMet returns who votes on a table, as far as a client knows that: those that told so. The caller holds the mutex.
+// votersMet returns the voters of a table as a client knows them, from their announcements. The caller holds the mutex.
 func (d *Desk) votersMet(table quorum.TableID) (out []VoterState) {
 	for id, l := range d.lines {
 		if l.place.Voter && l.place.Table == table {
@@ -371,18 +375,18 @@ func (d *Desk) votersMet(table quorum.TableID) (out []VoterState) {
 	return out
 }
 
-// A VoterState is one of the nodes that keep the table, as another sees it.
+// A VoterState is a voter as this node sees it.
 type VoterState struct {
 	Node      locking.NodeID
-	Connected bool // or this node
+	Connected bool // also true for this node itself
 }
 
-// Status is how the lock table stands on one node.
+// Status is the state of the lock table on one node.
 type Status struct {
-	Keepers []VoterState // who votes, as far as this node knows
+	Keepers []VoterState // the voters that this node knows of
 	quorum.Status
-	Leads   locking.NodeID   // who leads the table; zero: it cannot be reached from here
-	Through locking.NodeID   // who carries what this node has to say to the leader; zero: nobody has to, or can
+	Leads   locking.NodeID   // the leader; zero if it is not reachable from here
+	Through locking.NodeID   // the member that relays to the leader; zero if none is needed or available
 	Awaited []locking.NodeID // the members that a restored node has yet to hear from
-	Sure    bool             // this node's session may be counted on
+	Sure    bool             // this node's lease is valid
 }

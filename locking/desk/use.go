@@ -11,8 +11,8 @@ import (
 	"resonate/locking"
 )
 
-// Use begins a use of a path or a tree under a delegation that this node holds already, without a message. It returns false where there is none:
-// then Ask. Otherwise EndUse has to be called.
+// Use starts a use of a path or tree under a delegation that this node already holds, without sending a message. If it
+// succeeds, the caller must call EndUse. If there is no such delegation, it returns false: call Ask then.
 func (d *Desk) Use(s locking.Scope) (locking.Token, bool) {
 	now := d.useTime()
 	d.mu.Lock()
@@ -23,18 +23,18 @@ func (d *Desk) Use(s locking.Scope) (locking.Token, bool) {
 	return d.holder.Use(now, s)
 }
 
-// EndUse ends uses that Use began, or that Ask was granted with.
+// EndUse ends uses started by Use or by a grant of Ask.
 func (d *Desk) EndUse(scopes ...locking.Scope) {
 	d.mu.Lock()
 	d.holder.EndUse(scopes...)
 	due := d.holder.Due()
 	d.mu.Unlock()
-	if due { // mostly nothing follows from it
+	if due { // usually false
 		d.wake()
 	}
 }
 
-// NarrowUse replaces the uses of some scopes by uses of parts of them. EndUse has to be called for these.
+// NarrowUse replaces uses of scopes by uses of parts of them. The caller must call EndUse for the parts.
 func (d *Desk) NarrowUse(scopes, parts []locking.Scope) {
 	d.mu.Lock()
 	d.holder.NarrowUse(scopes, parts)
@@ -42,7 +42,7 @@ func (d *Desk) NarrowUse(scopes, parts []locking.Scope) {
 	d.wake()
 }
 
-// Check tells whether what a use of s began under a token is still covered by it.
+// Check reports whether token, under which a use of s began, still covers s.
 func (d *Desk) Check(s locking.Scope, token locking.Token) bool {
 	now := d.useTime()
 	d.mu.Lock()
@@ -50,8 +50,8 @@ func (d *Desk) Check(s locking.Scope, token locking.Token) bool {
 	return d.holder.Check(now, s, token)
 }
 
-// Sure tells whether this node's session may be counted on: else no lock is to be had now. In a table that is about to be given up for
-// that of a node that it has met, a lock would keep off nobody there.
+// Sure reports whether this node's lease is valid, which every lock needs. It is false if this node is about to give up
+// its table for another node's, because a lock in it would not exclude anyone there.
 func (d *Desk) Sure() bool {
 	now := d.now()
 	d.mu.Lock()
@@ -59,18 +59,18 @@ func (d *Desk) Sure() bool {
 	return d.holder.Sure(now) && !slices.ContainsFunc(d.apart(), d.yieldsTo)
 }
 
-// Asked is what becomes of a request for a delegation.
+// Asked is an update on a request for a delegation.
 type Asked struct {
-	Grant   *locking.Grant // all scopes are in use until EndUse was called for each
-	Err     error          // there is none
-	Blocker *locking.Claim // neither yet: it waits for this one, nil if that is not known
+	Grant   *locking.Grant // granted: each scope is in use until EndUse is called for it
+	Err     error          // failed
+	Blocker *locking.Claim // if neither is set: the claim that it waits for, or nil if unknown
 }
 
-// Over tells whether nothing more will be told.
+// Over reports whether this is the final update.
 func (a Asked) Over() bool { return a.Grant != nil || a.Err != nil }
 
-// Ask asks for a delegation over scopes, which are sorted, and as wide as it can be. told is called with what becomes of it until that is
-// Over, without any lock, and must not block.
+// Ask requests the widest possible delegation around the sorted scopes. It calls told with each update, until one is
+// Over. told is called without any lock, and must not block.
 func (d *Desk) Ask(scopes []locking.Scope, wait time.Duration, told func(Asked)) (locking.RequestID, error) {
 	now := d.now()
 	d.mu.Lock()
@@ -87,8 +87,8 @@ func (d *Desk) Ask(scopes []locking.Scope, wait time.Duration, told func(Asked))
 	return id, nil
 }
 
-// Refresh has a request of Ask that still waits told again what it waits for. The table does not report by itself that
-// this has changed.
+// Refresh makes a queued request of Ask report its current blocker. The table does not report a change of blocker by
+// itself.
 func (d *Desk) Refresh(id locking.RequestID) {
 	now := d.now()
 	d.mu.Lock()
@@ -97,8 +97,8 @@ func (d *Desk) Refresh(id locking.RequestID) {
 	d.wake()
 }
 
-// Cancel takes back what Ask asked for. It returns false if the answer has arrived. That is still told, and the caller
-// has to end the uses of a grant, even of one that is lost by now.
+// Cancel cancels a request made by Ask. It returns false if the answer has already arrived. That answer is still
+// delivered, and the caller must end the uses of a grant, even if the grant has been lost since.
 func (d *Desk) Cancel(id locking.RequestID) bool {
 	now := d.now()
 	d.mu.Lock()
@@ -112,30 +112,30 @@ func (d *Desk) Cancel(id locking.RequestID) bool {
 	return true
 }
 
-// A waiter waits for what becomes of a claim.
+// A waiter waits for the outcome of a claim.
 type waiter struct {
-	told    func(Asked)     // of Ask
-	got     chan outcome    // of Lock: cap 1
-	over    *Ended          // of Lock
-	named   bool            // of Lock: the caller has chosen the ID
-	blocker *locking.Claim  // of Lock: what it was told to wait for; nil: nothing yet
-	more    []chan struct{} // of Renew: to be closed when the TTL has begun anew
+	told    func(Asked)     // for Ask
+	got     chan outcome    // for Lock; capacity 1
+	over    *Ended          // for Lock
+	named   bool            // for Lock: the caller chose the request ID
+	blocker *locking.Claim  // for Lock: the last reported blocker, or nil
+	more    []chan struct{} // for Renew: closed when the TTL has restarted
 }
 
-// Ended tells when and why a lock is not held any more, other than by Unlock.
+// Ended signals that a lock has ended other than by Unlock, and says why.
 type Ended struct {
-	Done  chan struct{} // closed then
+	Done  chan struct{} // closed when the lock ends
 	Cause locking.Cause // valid when Done is closed
-	By    string        // of a lock that was forced: who did it, and why
+	By    string        // for a forced release: who did it, and why
 }
 
-// An outcome is what became of a claim.
+// An outcome is the grant or the failure of a claim.
 type outcome struct {
 	grant *locking.Grant
 	err   error
 }
 
-// end tells an outcome, once.
+// end delivers an outcome, once.
 func (w *waiter) end(o outcome) {
 	if w.told != nil {
 		w.told(Asked{Grant: o.grant, Err: o.err})
@@ -147,11 +147,11 @@ func (w *waiter) end(o outcome) {
 	}
 }
 
-// A RefusedError tells why a lock was not had.
+// A RefusedError says why a lock was refused.
 type RefusedError struct {
 	Reason  locking.Reason
-	Cause   locking.Cause  // TimedOut: it has waited long enough
-	Blocker *locking.Claim // who stands in the way; nil: it is not known, or nobody
+	Cause   locking.Cause  // TimedOut if the wait expired
+	Blocker *locking.Claim // the blocking claim; nil if there is none, or it is unknown
 }
 
 func (e *RefusedError) Error() string {
@@ -161,7 +161,7 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("lock refused: %v", e.Reason)
 }
 
-// ErrNoLeader: nobody who grants locks can be reached, so none are to be had.
+// ErrNoLeader means that no leader is reachable, so no lock can be granted.
 var ErrNoLeader = errors.New("no majority of the lock table's voters can be reached: no lock is granted")
 
 // A Lock is an explicit lock that this node holds.
@@ -171,13 +171,13 @@ type Lock struct {
 	Ended *Ended
 }
 
-// patience is how long a leader is waited for before a lock that must not wait is given up.
+// patience is how long a request waits for a leader, even one that must not queue for its lock.
 const patience = 5 * time.Second
 
-// Lock asks for c, of which Session is filled in, and Request where it is zero, and waits for it: as long as c says, and until ctx ends. Then it
-// is taken back, unless the Request was given: whoever knows that may have asked for it through another node. Asked for
-// again with the same Request while it is held, it is the same lock. The error is a *RefusedError, ErrNoLeader, that of ctx, or tells what is
-// wrong with c.
+// Lock requests c, and waits for the grant until c.Wait has passed or ctx ends. It fills in c.Session, and c.Request if
+// that is zero. When it gives up, it cancels the request, unless the caller set c.Request: a client that knows the ID
+// may have repeated the request through another node. Repeating the Request of a held lock returns the same lock. The
+// error is a *RefusedError, ErrNoLeader, the error of ctx, or says why c is invalid.
 func (d *Desk) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
 	limit := time.NewTimer(c.Wait + patience)
 	defer limit.Stop()
@@ -192,7 +192,7 @@ func (d *Desk) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
 			var refused *RefusedError
 			switch {
 			case errors.As(o.err, &refused) && refused.Reason == locking.NoSession && d.pause(ctx):
-				continue // the table has changed hands, and this node learns of it: there is a new session soon
+				continue // the table has changed; this node will open a new session soon
 			case o.err != nil:
 				return nil, o.err
 			}
@@ -207,8 +207,8 @@ func (d *Desk) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
 	}
 }
 
-// outwaited is the error for who has waited longer than was asked for, and is not told that: nobody is there to do so; or there is another leader than
-// at first, who gives all that wait all of their time once more.
+// outwaited returns the error for a request whose wait has expired without an answer. Either there is no leader, or a
+// new leader has restarted the timers of all queued claims.
 func (d *Desk) outwaited(w *waiter) error {
 	now := d.now()
 	d.mu.Lock()
@@ -219,7 +219,7 @@ func (d *Desk) outwaited(w *waiter) error {
 	return &RefusedError{Reason: locking.Over, Cause: locking.TimedOut, Blocker: w.blocker}
 }
 
-// pause waits a little, and tells whether it is worth going on.
+// pause sleeps briefly. It returns false if ctx or the desk has ended.
 func (d *Desk) pause(ctx context.Context) bool {
 	select {
 	case <-time.After(50 * time.Millisecond):
@@ -230,7 +230,7 @@ func (d *Desk) pause(ctx context.Context) bool {
 	return false
 }
 
-// begin asks for a lock, or finds that it is held already.
+// begin requests a lock, or finds that it is already held.
 func (d *Desk) begin(c *locking.Acquire, named bool) (locking.RequestID, *waiter, error) {
 	now := d.now()
 	d.mu.Lock()
@@ -257,11 +257,11 @@ func (d *Desk) begin(c *locking.Acquire, named bool) (locking.RequestID, *waiter
 	return id, w, nil
 }
 
-// giveUp takes back a request that nobody waits for here any more; of one that others may know, just what this node has still to say.
+// giveUp drops a request that nobody here waits for any more. See takeBack for what happens in the table.
 func (d *Desk) giveUp(id locking.RequestID, named bool) {
 	now := d.now()
 	d.mu.Lock()
-	if _, held := d.holder.Holding(id); !named || !held { // else an earlier request may wait for the end of the lock
+	if _, held := d.holder.Holding(id); !named || !held { // otherwise an earlier request may wait for the lock's end
 		delete(d.waiters, id)
 	}
 	d.takeBack(now, id, named)
@@ -269,17 +269,17 @@ func (d *Desk) giveUp(id locking.RequestID, named bool) {
 	d.wake()
 }
 
-// takeBack ends a request in the table, unless the caller has named it: it may be asking through another node by
-// now, and get that very lock. The mutex is held.
+// takeBack cancels a request in the table. If the caller chose the ID, it only forgets the request locally: the caller
+// may be repeating it through another node, and get that same lock. The mutex must be held.
 func (d *Desk) takeBack(now time.Duration, id locking.RequestID, named bool) {
 	if named {
 		d.holder.Withdraw(id)
 	} else {
-		_ = d.holder.Unlock(now, id, nil, 0) // an ID alone is always right
+		_ = d.holder.Unlock(now, id, nil, 0) // cannot fail with only an ID
 	}
 }
 
-// Unlock ends a lock of this node, or one that is bound to no session, wherever it was made.
+// Unlock releases a lock of this node, or a free lock made through any node.
 func (d *Desk) Unlock(id locking.RequestID, scopes []locking.Scope) error {
 	d.mu.Lock()
 	seen := d.holder.Heard()
@@ -298,7 +298,8 @@ func (d *Desk) Unlock(id locking.RequestID, scopes []locking.Scope) error {
 	return d.release(id, left, seen, locking.Released)
 }
 
-// unknown is what is left behind in scopes that another node held: only that one can say what it has changed, so the next holder is to ask all.
+// unknown returns empty versions for scopes that another node held. Only that node knows what it changed, so the next
+// holder has to ask all members.
 func unknown(scopes []locking.Scope) (left []locking.Left) {
 	for _, s := range scopes {
 		if s.Kind != locking.Name {
@@ -308,7 +309,7 @@ func unknown(scopes []locking.Scope) (left []locking.Left) {
 	return left
 }
 
-// release gives up a claim, for a cause that this node's records tell. seen is what Heard returned before left was looked up.
+// release releases a claim, and reports cause to Config.Note. seen is what Heard returned before left was computed.
 func (d *Desk) release(id locking.RequestID, left []locking.Left, seen uint64, cause locking.Cause) error {
 	now := d.now()
 	d.mu.Lock()
@@ -325,8 +326,8 @@ func (d *Desk) release(id locking.RequestID, left []locking.Left, seen uint64, c
 	return nil
 }
 
-// Renew has the TTL of a lock of this node, or of one that is bound to no session, begin anew, or another one. The error is ErrLost where it
-// is not held any more.
+// Renew restarts the TTL of a lock of this node, or of a free lock. A nonzero ttl replaces the TTL. The error is
+// ErrLost if the lock is no longer held.
 func (d *Desk) Renew(ctx context.Context, id locking.RequestID, ttl time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, maxProposing)
 	defer cancel()
@@ -335,7 +336,7 @@ func (d *Desk) Renew(ctx context.Context, id locking.RequestID, ttl time.Duratio
 		more := make(chan struct{})
 		d.mu.Lock()
 		w := d.waiters[id]
-		if w == nil || w.over == nil { // another node's, unless the leader says that it is nobody's
+		if w == nil || w.over == nil { // another node's lock, unless the leader says that it is not held
 			w = &waiter{over: &Ended{Done: make(chan struct{})}}
 			d.waiters[id] = w
 			defer d.stopWaiting(id, w)
@@ -351,12 +352,12 @@ func (d *Desk) Renew(ctx context.Context, id locking.RequestID, ttl time.Duratio
 			return ErrLost
 		case <-ctx.Done():
 			return ErrNoLeader
-		case <-time.After(time.Second): // it may have got lost
+		case <-time.After(time.Second): // the message may have been lost
 		}
 	}
 }
 
-// stopWaiting forgets a waiter, unless another has taken its place.
+// stopWaiting removes a waiter, unless another has replaced it.
 func (d *Desk) stopWaiting(id locking.RequestID, w *waiter) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -365,10 +366,10 @@ func (d *Desk) stopWaiting(id locking.RequestID, w *waiter) {
 	}
 }
 
-// ErrLost: the lock is not held any more.
+// ErrLost means that the lock is no longer held.
 var ErrLost = errors.New("the lock is not held any more")
 
-// Force ends what somebody else holds under a token: its holder is fenced.
+// Force forcibly releases another holder's claim, if it is still held under c.Token. The holder is fenced.
 func (d *Desk) Force(c locking.Claim, by string) error {
 	now := d.now()
 	d.mu.Lock()
@@ -380,7 +381,7 @@ func (d *Desk) Force(c locking.Claim, by string) error {
 	return nil
 }
 
-// happened takes in an event of the holder.
+// happened handles an event of the holder.
 func (d *Desk) happened(e locking.Event) {
 	switch e.What {
 	case locking.Got:
@@ -405,7 +406,8 @@ func (d *Desk) happened(e locking.Event) {
 	}
 }
 
-// granted tells who waits for a claim that it has it. One of before this node was started anew nobody waits for, and it is known.
+// granted delivers a grant to its waiter. A claim from before a restart has no waiter, and was already reported to
+// Config.Note.
 func (d *Desk) granted(e locking.Event) {
 	d.mu.Lock()
 	known := d.waiters[e.Request] != nil
@@ -416,7 +418,7 @@ func (d *Desk) granted(e locking.Event) {
 	d.answered(e.Request, outcome{grant: e.Result.Grant}, true)
 }
 
-// answered tells who waits for a claim what became of it.
+// answered delivers the outcome of a claim to its waiter.
 func (d *Desk) answered(id locking.RequestID, o outcome, stays bool) {
 	d.mu.Lock()
 	w := d.waiters[id]
@@ -429,7 +431,7 @@ func (d *Desk) answered(id locking.RequestID, o outcome, stays bool) {
 	}
 }
 
-// waits tells who asked for a delegation that it has to wait, and notes it for who asked for a lock.
+// waits reports to the caller of Ask that its request is queued. For Lock, it only records the blocker.
 func (d *Desk) waits(e locking.Event) {
 	d.mu.Lock()
 	w := d.waiters[e.Request]
@@ -448,9 +450,9 @@ func (d *Desk) lost(e locking.Event) {
 	delete(d.waiters, e.Request)
 	closed := d.closed
 	d.mu.Unlock()
-	if !closed { // else LetGo notes it
+	if !closed { // otherwise LetGo reports it
 		n := Note{Holding: e.Holding, What: NoteEnded, Cause: e.Cause, By: e.By}
-		if n.Cause == locking.Closed { // the table has begun anew
+		if n.Cause == locking.Closed { // the table has started a new generation
 			n.Cause = locking.Expired
 		}
 		d.note(n)
@@ -469,7 +471,7 @@ func (d *Desk) lost(e locking.Event) {
 	}
 }
 
-// extended tells who renews a lock that its TTL has begun anew.
+// extended notifies the callers of Renew that the TTL has restarted.
 func (d *Desk) extended(id locking.RequestID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -481,7 +483,7 @@ func (d *Desk) extended(id locking.RequestID) {
 	}
 }
 
-// give gives up what was asked back, with what is left behind there.
+// give releases recalled scopes, and reports their versions.
 func (d *Desk) give(e locking.Event) {
 	d.mu.Lock()
 	seen := d.holder.Heard()

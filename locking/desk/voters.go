@@ -10,8 +10,8 @@ import (
 	"resonate/locking/quorum"
 )
 
-// Voters returns those who keep the table and can be reached from here, this node included where it is one, and how many keep it; 0: that is
-// not known.
+// Voters returns the reachable voters, including this node if it votes, and the total number of voters, or 0 if that is
+// unknown.
 func (d *Desk) Voters() (reached []locking.NodeID, all int) {
 	s := d.Status()
 	d.mu.Lock()
@@ -22,20 +22,20 @@ func (d *Desk) Voters() (reached []locking.NodeID, all int) {
 			continue
 		}
 		reached = append(reached, v.Node)
-		if l := d.lines[v.Node]; l != nil && len(s.Voters) == 0 { // a client is told by them
+		if l := d.lines[v.Node]; l != nil && len(s.Voters) == 0 { // a client learns the number from the voters
 			all = max(all, int(min(l.place.Voters, maxVoters)))
 		}
 	}
 	return reached, all
 }
 
-// maxVoters is more than there ever are, whatever a member says.
+// maxVoters caps the number of voters that a member may claim. No real cluster reaches it.
 const maxVoters = 1 << 10
 
-// absences tells since when voters are missed, by the node that leads.
+// absences is the leader's record of when each unreachable voter went missing.
 type absences map[quorum.NodeID]time.Time
 
-// seeToVoters has the right nodes vote, where this one leads.
+// seeToVoters changes the set of voters to the desired one. Only the leader calls it.
 func (d *Desk) seeToVoters(now []quorum.NodeID, away absences) {
 	want := quorum.Voters(nameOf(d.c.Node), now, d.members(now, away), 0)
 	if slices.Equal(want, now) || len(want) == 1 && len(now) == 1 && d.passVote(nodeOf(want[0])) {
@@ -57,8 +57,8 @@ func (d *Desk) isLeftOut(s quorum.Status) bool {
 	return s.Leader == "" && !slices.Contains(s.Voters, nameOf(d.c.Node))
 }
 
-// greetNewLeader asks the leader whether this node still keeps a log, where Raft would not find out: the log does not
-// name that leader, or this node is left out.
+// greetNewLeader asks the leader whether this node is still a voter, in the cases where Raft would not find out: the
+// log does not name that leader, or this node is left out.
 func (d *Desk) greetNewLeader(s quorum.Status) {
 	var leader quorum.NodeID
 	leftOut := d.isLeftOut(s)
@@ -74,7 +74,7 @@ func (d *Desk) greetNewLeader(s quorum.Status) {
 	}
 }
 
-// members returns who may vote, and takes note of which voters are away.
+// members returns the candidates for voting, and records which voters are unreachable.
 func (d *Desk) members(voters []quorum.NodeID, away absences) []quorum.Member {
 	table := d.quorum.Status().Table
 	d.mu.Lock()

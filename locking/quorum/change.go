@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Found makes this node the only voter of a new table, whose generation is above all that it has seen. What it had before is
-// dissolved. It leads a moment later: see Status.
+// Found makes this node the only voter of a new table, whose generation is above all that it has seen. The node's
+// previous table is discarded. It becomes the leader shortly afterwards: see Status.
 func (q *Quorum) Found() error {
 	return q.change(func(r *record) error {
 		q.drop()
@@ -18,9 +18,9 @@ func (q *Quorum) Found() error {
 	}, nil)
 }
 
-// Follow makes this node a client of the others' table, at the generation that it has there. What this node had before is
-// dissolved. Whoever leads the table may make the node a voter later, which needs nothing here. It fails with ErrRaise
-// while the generation is not above all that this node has seen.
+// Follow makes this node a client of another node's table, which has the given generation. The node's previous table is
+// discarded. The leader may later make the node a voter, without a further call. Follow fails with ErrRaise unless the
+// generation is above all that this node has seen.
 func (q *Quorum) Follow(table TableID, generation uint64) error {
 	if table == (TableID{}) || generation == 0 || generation >= maxGeneration {
 		return fmt.Errorf("follow table %s of generation %d: %w", table, generation, ErrFormat)
@@ -37,7 +37,7 @@ func (q *Quorum) Follow(table TableID, generation uint64) error {
 	if same {
 		return nil
 	}
-	if early != nil { // what runs here goes on meanwhile: others may wait for its leader, too
+	if early != nil { // keep the current log running, because others may depend on its leader
 		return early
 	}
 	return q.change(func(r *record) error {
@@ -52,13 +52,14 @@ func (q *Quorum) Follow(table TableID, generation uint64) error {
 	}, nil)
 }
 
-// TakeOver makes this node the only voter, by hand: for when the others are lost for good. A voter's log is kept, a client
-// begins an empty one; either is a new table, of a higher generation, which the others follow if they return after all.
+// TakeOver makes this node the only voter. It is a manual step for when the other voters are permanently lost. A voter
+// keeps its log, and a client starts an empty one. Either way the result is a new table with a higher generation, which
+// the others follow if they do return.
 func (q *Quorum) TakeOver() error {
 	q.mu.Lock()
 	voter := q.record.log != LogID{} && q.record.place != place{}
 	if i := q.current.Load(); i != nil && len(i.configuration().Servers) == 0 {
-		voter = false // a leader was about to give it the log, and has not
+		voter = false // a leader was about to send it the log, but has not
 	}
 	q.mu.Unlock()
 	if !voter {
@@ -67,7 +68,7 @@ func (q *Quorum) TakeOver() error {
 		}
 		return q.Share()
 	}
-	// The record goes first: a log that only this node votes in must not be of the table that the others have.
+	// Save the record first: a log in which only this node votes must not have the ID of the others' table.
 	return q.change(func(r *record) error {
 		r.enter(newID(), r.highest()+1)
 		r.shared, r.alone, r.founded = true, true, true
@@ -75,8 +76,8 @@ func (q *Quorum) TakeOver() error {
 	}, q.recover)
 }
 
-// change ends what runs, has f change the record, runs then, if it is given, and begins what the record says. If f or the saving
-// fails, what was there goes on.
+// change stops the running log, calls f to modify the record, saves it, calls then if it is not nil, and starts the log
+// that the record names. If f or the save fails, the previous state continues.
 func (q *Quorum) change(f func(*record) error, then func() error) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -117,8 +118,8 @@ func (q *Quorum) change(f func(*record) error, then func() error) error {
 	return nil
 }
 
-// Share notes that others use the table, which therefore comes before a lone node's: before anything is granted to another
-// node. It costs nothing when that is known.
+// Share marks the table as used by other nodes, which ranks it above a lone node's table. Call it before granting
+// anything to another node. It costs nothing if the table is already marked.
 func (q *Quorum) Share() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -138,8 +139,9 @@ func (q *Quorum) share() error {
 	return nil
 }
 
-// Note notes what generations another node knows of: of this node's table, which a client hears of in no other way, and whether others
-// use it; and of other tables, above which who leads this one raises it (see Meet), and one that is founded here later comes.
+// Note records the generations that another node knows of. For this node's own table, that is how a client learns the
+// generation and whether the table is shared. For other tables, it lets the leader raise this table above them (see
+// Meet), and makes a table founded here later start above them.
 func (q *Quorum) Note(theirs Standing) error {
 	if highest := max(theirs.Generation, theirs.Seen); highest >= maxGeneration {
 		return fmt.Errorf("note generation %d: %w", highest, ErrFormat)
@@ -156,10 +158,10 @@ func (q *Quorum) Note(theirs Standing) error {
 	if err := q.raise(&r.seen, theirs.Seen); err != nil || r.shared || !theirs.Shared {
 		return err
 	}
-	return q.share() // else its nodes would not agree on which table comes before which
+	return q.share() // otherwise the table's nodes would rank tables differently
 }
 
-// raise raises a number of the record, on disk as well. The caller holds the mutex.
+// raise increases a number in the record and saves it. The caller holds the mutex.
 func (q *Quorum) raise(number *uint64, to uint64) error {
 	before := *number
 	if to <= before {
@@ -174,9 +176,9 @@ func (q *Quorum) raise(number *uint64, to uint64) error {
 	return nil
 }
 
-// Accept takes in a stream that a peer opened with its Dial, and closes it in the end; whether the peer is a member the caller
-// has checked. A client of the table that the stream is about becomes a voter to be. On error the stream is still the
-// caller's, to refuse.
+// Accept serves a stream that a peer opened with its Dial, and eventually closes it. The caller must have checked that
+// the peer is a member. If this node is a client, it starts a log and becomes a prospective voter. On error, the caller
+// still owns the stream and should refuse it.
 func (q *Quorum) Accept(peer NodeID, s io.ReadWriteCloser) error {
 	i := q.current.Load()
 	if i == nil {
@@ -188,7 +190,7 @@ func (q *Quorum) Accept(peer NodeID, s io.ReadWriteCloser) error {
 	return i.transport.accept(peer, s)
 }
 
-// enlist begins a log for a leader to fill.
+// enlist starts an empty log for a leader to fill.
 func (q *Quorum) enlist() (*instance, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -218,7 +220,8 @@ func (q *Quorum) enlist() (*instance, error) {
 	return q.current.Load(), nil
 }
 
-// Suspect is told when the leader owes an answer for long: it is not taken for alive any more until it is heard.
+// Suspect reports that an answer from the leader is overdue. The leader is no longer presumed alive until it is heard
+// from again.
 func (q *Quorum) Suspect() {
 	if i := q.current.Load(); i != nil {
 		i.transport.suspect()

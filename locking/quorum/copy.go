@@ -15,19 +15,19 @@ import (
 	"resonate/wire"
 )
 
-// A Copy is the state of a table outside of a log. A new log can begin with it.
+// A Copy is the state of a table outside of a log. A new log can start from it.
 type Copy struct {
 	Table      TableID
 	Generation uint64
 	Index      uint64 // no entry of the log after this one is in State
-	Offer      LogID  // if the copy comes with the vote: the log that is to begin with it
+	Offer      LogID  // if the copy comes with the vote: the ID of the log to start from it
 	State      []byte // for Machine.Restore
 }
 
 // MaxCopy bounds an encoded Copy, in bytes.
 const MaxCopy = maxSnapshot
 
-// maxIndex bounds the index that a peer may name, so that a log which begins there has room.
+// maxIndex limits the index that a peer may send, so that a log which starts there cannot overflow.
 const maxIndex = 1 << 62
 
 // After reports whether c shows a later state than other does, or another table.
@@ -67,7 +67,7 @@ const (
 	copyName  = "copy"
 )
 
-// A copyFile holds the latest copy that this node has got. It has its own mutex, so that writing it delays nothing else.
+// A copyFile stores the latest copy that this node has. It has its own mutex, so that writing it delays nothing else.
 type copyFile struct {
 	path string
 	mu   longMutex
@@ -123,11 +123,11 @@ func (q *Quorum) Keep(c Copy) error {
 // Kept returns the latest copy of this node's table, or the zero Copy.
 func (q *Quorum) Kept() Copy { return q.copies.get(q.Status().Table) }
 
-// seed creates a log that begins with a copy and has this node as its only voter, and names it in the record. The caller
+// seed creates a log that starts from a copy, with this node as its only voter, and puts it in the record. The caller
 // holds the mutex, and saves the record.
 func (q *Quorum) seed(log LogID, c Copy) error {
 	dir := logDir(q.config.Dir, log)
-	if err := os.RemoveAll(dir); err != nil { // of an attempt that was interrupted
+	if err := os.RemoveAll(dir); err != nil { // left by an interrupted attempt
 		return err
 	}
 	snaps, err := q.snapshots(dir)
@@ -149,9 +149,9 @@ func (q *Quorum) seed(log LogID, c Copy) error {
 	return nil
 }
 
-// salvage keeps the state of the log as a copy. Raft does not run on the log, and must not do so later.
+// salvage saves the state of the log as a copy. Raft must not be running on the log, now or later.
 func (q *Quorum) salvage() error {
-	if err := q.recover(); err != nil { // it leaves all of the log in one snapshot
+	if err := q.recover(); err != nil { // compacts the whole log into one snapshot
 		return err
 	}
 	snaps, err := q.snapshots(logDir(q.config.Dir, q.record.log))

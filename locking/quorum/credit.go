@@ -5,26 +5,27 @@ import (
 	"time"
 )
 
-// credit lets a follower's Raft wait for its leader without hearing it all the time: a heartbeat says within what time the next
-// will come, and until then, and while the stream it came on is open, the leader is taken for alive. Raft's clock is set to
-// that, so an idle table costs one message in seconds, and Raft nothing in between. When the credit ends, the clock is set back to
-// usual, which has Raft look at it at once: so a leader that dies is missed as soon as it has been silent for the usual time,
-// which it mostly has been by then. One that falls silent without a word (the power went) is missed when the time is over, or
-// soon after it is suspected.
+// credit lets a follower trust its leader without frequent heartbeats. Each heartbeat promises when the next will
+// arrive. Until then, and while its stream stays open, the leader is presumed alive, and Raft's timeout is extended to
+// match. An idle table thus costs one message every few seconds, and no Raft work in between.
+//
+// When the credit ends, the timeout is reset to the usual one, and Raft checks it at once. A leader whose stream closes
+// is thus detected as soon as it has been silent for the usual timeout, which it usually has by then. One that just
+// goes silent, as in a power cut, is detected when the credit expires, or soon after Suspect.
 type credit struct {
-	usual time.Duration       // for which a leader may be silent without credit
-	clock func(time.Duration) // sets for how long it may as Raft sees it, and has Raft look at once
+	usual time.Duration       // Raft's timeout without credit
+	clock func(time.Duration) // sets Raft's timeout, and makes Raft check it at once
 
 	mu    sync.Mutex
-	from  *caller // whose it is; nil: nobody's
-	last  NodeID  // whose it was last
+	from  *caller // the leader that has credit, or nil
+	last  NodeID  // the last leader that had credit
 	heard time.Time
 	until time.Time
-	timer *time.Timer // runs expire, at until or before; nil: there was no credit yet
+	timer *time.Timer // runs expire no later than until; nil before the first credit
 }
 
-// give takes the leader at the other end of a stream for alive until its next heartbeat is overdue. 0: it was no heartbeat, and what the last
-// one promised stands.
+// give presumes the leader on a stream alive until its next heartbeat is overdue. If next is 0, the message was not a
+// heartbeat, and the last promise still applies.
 func (c *credit) give(from *caller, next time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,7 +43,7 @@ func (c *credit) give(from *caller, next time.Duration) {
 	c.timer.Reset(next + c.usual)
 }
 
-// cut ends the credit in d at the latest, and returns whose it is, nil if there is none.
+// cut ends the credit after at most d. It returns the leader that has it, or nil.
 func (c *credit) cut(d time.Duration) *caller {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,7 +51,7 @@ func (c *credit) cut(d time.Duration) *caller {
 	return c.from
 }
 
-// lost ends the credit of what was at the other end of a stream, and tells whether there was any.
+// lost ends the credit of the leader on a closed stream, and reports whether it had any.
 func (c *credit) lost(from *caller) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,7 +69,8 @@ func (c *credit) shorten(until time.Time) {
 	}
 }
 
-// expire ends the credit when it is over, and Raft, which looks then, would not find that the leader was there a moment ago.
+// expire ends the credit once it has run out and the leader has also been silent for the usual timeout, so that Raft's
+// immediate check finds the leader missing.
 func (c *credit) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +85,7 @@ func (c *credit) expire() {
 	c.clock(c.usual)
 }
 
-// void ends the credit at once, as this node follows nobody.
+// void ends the credit at once, because this node is not following a leader.
 func (c *credit) void() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,21 +95,21 @@ func (c *credit) void() {
 	}
 }
 
-// leader returns who was the last to have any.
+// leader returns the last leader that had credit.
 func (c *credit) leader() NodeID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.last
 }
 
-// heardSince tells whether a leader was heard after t.
+// heardSince reports whether a leader was heard from after t.
 func (c *credit) heardSince(t time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.heard.After(t)
 }
 
-// stop has nothing happen any more.
+// stop ends the credit and stops its timer.
 func (c *credit) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// mayStand tells whether this log is the one that the voters have taken in. One that began anew in place of one that was lost
-// has no vote until the leader takes it in again, as it may have voted before: neither for itself, nor for another, who
-// counts only the votes of the logs that it knows of.
+// mayStand returns an error unless the configuration lists this log as a voter. A log that replaces a lost one has no
+// vote until the leader adds it again, because the node may have voted before. It cannot vote for itself, and other
+// candidates count only the votes of logs that they know.
 func (t *transport) mayStand() error {
 	for _, s := range t.host.configuration().Servers {
 		if s.ID == raft.ServerID(t.node) && s.Suffrage == raft.Voter && s.Address == t.LocalAddr() {
@@ -23,7 +23,7 @@ func (t *transport) mayStand() error {
 	return errors.New("this log has no vote (yet)")
 }
 
-// poll asks for a vote, of the log at address.
+// poll requests a vote from the log at address.
 func (t *transport) poll(id raft.ServerID, address raft.ServerAddress, q *request) (answer, error) {
 	if err := t.mayStand(); err != nil {
 		return answer{}, err
@@ -46,9 +46,9 @@ func (t *transport) RequestVote(id raft.ServerID, address raft.ServerAddress, ar
 	return err
 }
 
-// RequestPreVote asks whether a node would vote for this one. Voters miss a dead leader at the same moment, when its streams end: so
-// they ask in turn, lest each votes for itself. And they ask again: who is asked may miss the leader a moment later, and Raft
-// would let a whole election's time pass.
+// RequestPreVote asks whether a node would vote for this one. All voters detect a dead leader at the same moment, when
+// its streams close, so they take turns to avoid a split vote. They also retry: the other node may detect the loss a
+// moment later, and Raft would wait for a whole election timeout.
 func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	q := &request{kind: kindPreVote, term: args.Term, index: args.LastLogIndex, logTerm: args.LastLogTerm}
 	began, step := time.Now(), t.pace.raft/10
@@ -69,7 +69,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 			*resp = raft.RequestPreVoteResponse{Term: a.term, Granted: true}
 			return nil
 		}
-		if err == nil && a.term > q.term { // Raft adopts that term, or it would ask in vain for ever
+		if err == nil && a.term > q.term { // Raft must adopt that term, or it would keep asking in vain
 			*resp = raft.RequestPreVoteResponse{Term: a.term}
 			return nil
 		}
@@ -77,7 +77,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 	return err
 }
 
-// sleep lets d pass; false: the transport is closed.
+// sleep waits for d. It returns false if the transport is closed.
 func (t *transport) sleep(d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -89,25 +89,25 @@ func (t *transport) sleep(d time.Duration) bool {
 	}
 }
 
-// place returns which turn is this node's when the voters ask for votes: by name, without the leader that is missed.
+// place returns this node's turn in requesting votes: its rank by name among the voters, without the lost leader.
 func (t *transport) place() int {
 	gone := t.credit.leader()
 	voters := slices.DeleteFunc(votersOf(t.host.configuration()), func(id NodeID) bool { return id == gone })
 	return max(0, slices.Index(voters, t.node))
 }
 
-// consider tells whether this node would vote for who asks, unless it is just helping another.
+// consider answers a pre-vote. It refuses while this node is supporting another candidate.
 func (t *transport) consider(c *caller, q *request) (answer, error) {
 	t.insist()
 	t.appear(c.id)
-	t.distrust() // the leader may live, and be out of reach for who asks alone
+	t.distrust() // the leader may be alive, and unreachable only for the candidate
 	t.adoptTerm(c, q)
 	own, theirs := t.host.position(), mark{logTerm: q.logTerm, index: q.index}
 	own.term = 0
 	if own.behind(theirs) { // this node cannot win against it
 		t.ballot.giveUp(t.node)
 	}
-	if !theirs.behind(own) && !t.ballot.take(c.id, t.pace.raft/20) { // Raft refuses a shorter log, so that takes no turn
+	if !theirs.behind(own) && !t.ballot.take(c.id, t.pace.raft/20) { // Raft refuses a shorter log: it needs no ballot
 		return answer{}, nil
 	}
 	a, err := t.preVote(c, q)
@@ -140,8 +140,8 @@ func (t *transport) preVote(c *caller, q *request) (answer, error) {
 	return answer{}, err
 }
 
-// vote has Raft answer a request for a vote. The request of a new voter goes without the sender's ID, like those of the
-// library's earlier releases. Raft then applies all its rules for votes, but does not look the sender up.
+// vote passes a vote request to Raft. A new voter's request is passed without the sender's ID, as in the library's
+// earlier releases. Raft then applies all its rules for votes, but does not look the sender up.
 func (t *transport) vote(c *caller, q *request) (answer, error) {
 	header := t.header(c.id, c.log)
 	if t.isNewVoter(c, q) {
@@ -155,29 +155,29 @@ func (t *transport) vote(c *caller, q *request) (answer, error) {
 		return answer{}, err
 	}
 	if a.Granted {
-		t.credit.cut(t.pace.raft) // whoever leads now, it is not who did
+		t.credit.cut(t.pace.raft) // a new leader is being elected
 	}
 	return answer{term: a.Term, granted: a.Granted}, err
 }
 
-// isNewVoter tells whether a candidate has got its vote from an entry that this log lacks: it is no voter here, and its
-// log is ahead. The library refuses such a candidate, though it may be the only one that can win. To vote for it is
-// safe, because an election rests on the candidate's configuration alone.
+// isNewVoter reports whether a candidate became a voter by an entry that this log lacks: it is not a voter here, and
+// its log is ahead. The library refuses such a candidate, though it may be the only one that can win. Voting for it is
+// safe, because an election depends only on the candidate's configuration.
 func (t *transport) isNewVoter(c *caller, q *request) bool {
 	own := t.host.position()
 	ahead := q.term >= own.term && own.behind(mark{logTerm: q.logTerm, index: q.index})
 	return ahead && !slices.Contains(votersOf(t.host.configuration()), c.id)
 }
 
-// ballot is whom this node is helping to lead, itself or another: for the moment that a question takes, and for as long as an election
-// may where the answer was yes, nobody else gets its help. It keeps votes from being split; nothing else depends on it.
+// ballot records which candidate this node supports, possibly itself. It supports no other during a pre-vote or, after
+// a yes, for the length of an election. This only avoids split votes; nothing else depends on it.
 type ballot struct {
 	mu    sync.Mutex
 	who   NodeID
 	until time.Time
 }
 
-// take helps a node for d, unless another is being helped.
+// take supports a candidate for d. It returns false if another one is being supported.
 func (b *ballot) take(who NodeID, d time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -191,7 +191,7 @@ func (b *ballot) take(who NodeID, d time.Duration) bool {
 	return true
 }
 
-// giveUp ends the help for a node.
+// giveUp ends the support for a candidate.
 func (b *ballot) giveUp(who NodeID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -12,15 +12,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft adds one voter at a time. From one voter to three that leads through two, where the death of either stops the
-// table. So a sole voter goes to three in one step: it fills the others' logs, stops Raft, and has raft.RecoverCluster
-// write the new configuration. That function is unsafe in general for two reasons, of which neither applies here:
+// Raft adds one voter at a time. Going from one voter to three thus passes through two, when the death of either stops
+// the table. So a sole voter goes to three in one step: it fills the others' logs, stops Raft, and calls
+// raft.RecoverCluster to write the new configuration. That function is unsafe in general for two reasons, neither of
+// which applies here:
 //
-//   - It commits all entries. Those on a sole voter's disk are committed already.
+//   - It commits all entries. Those on a sole voter's disk are already committed.
 //   - A majority of the new voters need not overlap with one of the old. But the old majority is this node alone, and
-//     its disk has the new configuration before any other node hears of that.
+//     its disk has the new configuration before any other node learns of it.
 
-// votesAlone tells whether this node is the only voter.
+// votesAlone reports whether this node is the only voter.
 func (i *instance) votesAlone() bool {
 	return slices.Equal(votersOf(i.configuration()), []NodeID{i.transport.node})
 }
@@ -66,7 +67,7 @@ func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
 	if q.current.Load() != i {
 		return errStopped
 	}
-	defer q.wake() // after a failure, attend starts the log as it is on disk
+	defer q.wake() // after a failure, attend restarts the log from disk
 	q.record.marks = i.transport.marks()
 	q.current.Store(nil)
 	if err := errors.Join(i.stop(), i.store.problem()); err != nil {
@@ -89,8 +90,8 @@ func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
 	return q.problem
 }
 
-// resumed drives a machine that has applied a part of the log, and applies only the rest. The machine so keeps what a
-// snapshot does not hold, such as the news that its listeners have yet to hear.
+// resumed drives a machine that has already applied part of the log, and applies only the rest. The machine thus keeps
+// state that is not in a snapshot, such as events that its listeners have not received yet.
 type resumed struct{ *drive }
 
 func (resumed) Restore(io.ReadCloser) error { return nil }
@@ -102,8 +103,8 @@ func (r resumed) Apply(l *raft.Log) any {
 	return r.drive.Apply(l)
 }
 
-// announceVoters puts the configuration into the log, if this leader has it from a snapshot alone: followers whose logs
-// are up to date are sent no snapshot. To add a voter that is one already does just that.
+// announceVoters appends the configuration to the log if this leader has it only from a snapshot, because up-to-date
+// followers are not sent snapshots. Adding an existing voter has exactly that effect.
 func (i *instance) announceVoters() error {
 	if c := i.drive.committed.Load(); c != nil && slices.Equal(votersOf(*c), votersOf(i.configuration())) {
 		return nil
@@ -111,7 +112,7 @@ func (i *instance) announceVoters() error {
 	return i.raft.AddVoter(raft.ServerID(i.transport.node), i.transport.LocalAddr(), 0, 0).Error()
 }
 
-// recover makes this node the only voter of its log, whoever else was. Raft must not be running.
+// recover makes this node the only voter of its log, whatever the configuration was. Raft must not be running.
 func (q *Quorum) recover() error {
 	d := &drive{machine: q.config.Machine, full: func() {}, configured: func() {}}
 	if err := d.reset(); err != nil {

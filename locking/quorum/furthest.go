@@ -8,14 +8,14 @@ import (
 	"resonate/wire"
 )
 
-// A log that is shorter than a peer has seen it counts as an old copy. But a sound log can get shorter, too: Raft drops
-// entries that conflict with the leader's, and stores the leader's in a second step. So the store records its last
-// entry before it drops that. A copy from before then lacks the record as well, and is still found out.
+// A log that is shorter than a peer has seen it counts as an old copy. But a healthy log can get shorter, too: Raft
+// drops entries that conflict with the leader's, and stores the leader's in a second step. So the store records its
+// last entry before it drops it. An old copy also lacks that record, and is still detected.
 
 // furthestKey names the record in the stable store.
 var furthestKey = []byte("FurthestEntry")
 
-// furthest returns the last entry that the log has had before it got shorter; zero: it never did.
+// furthest returns the last entry that the log had before it was truncated, or zero if it never was.
 func (s *store) furthest() mark {
 	s.mu.Lock()
 	defer s.mu.Unlock()

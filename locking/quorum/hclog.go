@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// logger gives the libraries a log that ends in ours. All they say is for who looks into them: what a user has to know, Status
-// tells.
+// logger adapts our logger for the Raft libraries. Their output is logged at debug level; Status reports what users
+// need to know.
 func logger(to *slog.Logger) hclog.Logger {
 	if !to.Enabled(context.Background(), slog.LevelDebug) {
 		return hclog.NewNullLogger()

@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	snapshotEvery = time.Minute // how often it is looked whether one is due
+	snapshotEvery = time.Minute // how often Raft checks whether a snapshot is due
 	snapshotAfter = 1024        // entries
-	trailing      = 64          // entries that stay behind a snapshot, for who is a little late
+	trailing      = 64          // entries kept after a snapshot, for followers that lag slightly
 )
 
-// An end says why an instance cannot go on.
+// An end is the reason why an instance has to stop.
 type end int
 
 const (
 	endDisk      end = iota + 1 // its log failed
 	endForgotten                // its log is an old copy
-	endRemoved                  // this node is no voter any more
-	endUnfilled                 // nor was it to become one
+	endRemoved                  // this node is no longer a voter
+	endUnfilled                 // no leader filled its new log
 	endReplaced                 // a snapshot has replaced a longer log
 )
 
@@ -37,23 +37,24 @@ type instance struct {
 	transport *transport
 	drive     *drive
 	raft      *raft.Raft
-	kick      func() // the Quorum is to look
+	kick      func() // wakes the Quorum
 
 	ready  chan struct{} // closed when raft is set
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu      sync.Mutex     // held to begin something pending, and to end that
-	pending sync.WaitGroup // who waits for an answer of Raft's, which gives none once it is shut down
+	mu      sync.Mutex     // guards adding to pending against stop
+	pending sync.WaitGroup // goroutines that wait for Raft, which does not answer after shutdown
 
 	full  chan struct{} // a snapshot is due
-	ended atomic.Int32  // an end, the first
-	reign atomic.Uint64 // the term in which this node leads, and has applied all that was committed before; 0: it does not
+	ended atomic.Int32  // the first end that occurred
+	reign atomic.Uint64 // the term in which this node leads and has applied all earlier commits, or 0
 }
 
-// start runs Raft on the log that the record names. A log that is founded and empty begins with this node as its only voter.
-// If kept is not nil, it has driven the machine to the log's last snapshot, and the machine goes on from there.
+// start runs Raft on the log that the record names. An empty log that this node founded starts with this node as its
+// only voter. If kept is not nil, it has already driven the machine to the log's last snapshot, and the machine
+// continues from there.
 func (q *Quorum) start(kept *drive) (_ *instance, err error) {
 	r := q.record
 	dir := logDir(q.config.Dir, r.log)
@@ -134,7 +135,7 @@ func (i *instance) run(q *Quorum, dir string, resumes bool) error {
 		return false
 	}))
 	if resumes || i.votesAlone() {
-		// Who votes alone, or has until now, need not wait whether somebody leads.
+		// A node that is the only voter, or was until now, need not wait for an election timeout.
 		i.wg.Go(func() {
 			i.transport.submit(&raft.TimeoutNowRequest{RPCHeader: i.transport.header(q.config.Node, i.log)}, nil)
 		})
@@ -155,37 +156,38 @@ func (q *Quorum) raftConfig() *raft.Config {
 	return c
 }
 
-// finish notes why the instance cannot go on; the Quorum ends it.
+// finish records why the instance has to stop. The Quorum then stops it.
 func (i *instance) finish(why end) {
 	if i.ended.CompareAndSwap(0, int32(why)) {
 		i.kick()
 	}
 }
 
-// fail is told that the log on disk has failed.
+// fail is called when the log on disk has failed.
 func (i *instance) fail() {
 	i.finish(endDisk)
 	select {
 	case <-i.ready:
 	default:
-		i.store.release() // start waits for the library, which writes before it is ready; then it looks whether that went well
+		i.store.release() // start is blocked in a write by the library; it checks for errors afterwards
 	}
 }
 
-// stop ends the instance, and waits for all of it. Its streams are cut first, so that nothing it does at the end counts.
+// stop shuts the instance down and waits for it. It closes the streams first, so that nothing that Raft does during
+// shutdown reaches other nodes.
 func (i *instance) stop() error {
 	i.mu.Lock()
 	i.cancel()
 	i.mu.Unlock()
 	i.transport.Close()
 	i.store.release()
-	i.pending.Wait() // without streams, a leader of several ceases to be one
+	i.pending.Wait() // without streams, a leader of several voters steps down
 	err := i.raft.Shutdown().Error()
 	i.wg.Wait()
 	return errors.Join(err, i.store.close())
 }
 
-// watch follows who leads, until the instance is stopped.
+// watch tracks the leadership until the instance is stopped.
 func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 	begun := time.Now()
 	for {
@@ -224,22 +226,23 @@ func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 	}
 }
 
-// left tells whether this log has no place in the table, by what it holds itself, and nobody leads it: it may have been taken
-// out, or be about to be taken in.
+// left reports whether this log's configuration omits this node, and it has no leader. The node may have been removed,
+// or be about to be added.
 func (i *instance) left() bool {
 	_, leader := i.raft.LeaderWithID()
 	c := i.configuration()
 	return leader == "" && len(c.Servers) > 0 && !lists(c, i.transport.node)
 }
 
-// unfilled tells whether nobody has put anything into this log: it was begun for one who opened a stream, and was no leader.
+// unfilled reports whether this log is still empty and has no leader: it was started for a peer that opened a stream
+// but was not the leader.
 func (i *instance) unfilled() bool {
 	_, leader := i.raft.LeaderWithID()
 	return leader == "" && len(i.configuration().Servers) == 0
 }
 
-// inquire asks those in the table, of whom the leader tells whether this node was taken out: what the log says may not have
-// been written by a majority, and then it counts on this log.
+// inquire contacts the nodes in the configuration, so that the leader can confirm whether this node was removed. The
+// local configuration may be uncommitted, and then the cluster still relies on this log.
 func (i *instance) inquire() {
 	for _, s := range i.configuration().Servers {
 		ctx, cancel := context.WithTimeout(i.ctx, i.transport.pace.short)
@@ -251,7 +254,7 @@ func (i *instance) inquire() {
 	}
 }
 
-// accede waits until all that was committed before is applied here, and raises the generation to what this node was told.
+// accede waits until all earlier commits are applied here, then raises the table to the given generation.
 func (i *instance) accede(generation uint64) error {
 	if !i.begin() {
 		return errStopped
@@ -275,7 +278,7 @@ func (i *instance) trim() {
 		select {
 		case <-i.full:
 			if i.begin() {
-				i.raft.Snapshot().Error() // the library tries again by itself, too
+				i.raft.Snapshot().Error() // the library also retries by itself
 				i.pending.Done()
 			}
 		case <-i.ctx.Done():
@@ -284,20 +287,20 @@ func (i *instance) trim() {
 	}
 }
 
-// patience sets for how long Raft takes a silent leader for alive, and has it look at once whether it has been silent for so long.
+// patience sets Raft's heartbeat and election timeouts, and makes Raft check them at once.
 func (i *instance) patience(d time.Duration) {
 	<-i.ready
 	if i.raft.State() != raft.Follower {
-		d = i.transport.pace.raft // it has been a follower until a moment ago
+		d = i.transport.pace.raft // it has just stopped being a follower
 	}
 	c := i.raft.ReloadableConfig()
-	for _, d := range []time.Duration{d + 1, d} { // it looks when the time becomes shorter
+	for _, d := range []time.Duration{d + 1, d} { // Raft checks when the timeout gets shorter
 		c.HeartbeatTimeout, c.ElectionTimeout = d, d
 		_ = i.raft.ReloadConfig(c) // never fails: d is not below the leader's lease
 	}
 }
 
-// press has Raft ask for heartbeats at once, if it leads, as it does when they are to come more quickly.
+// press makes a leading Raft send heartbeats at once, which it does when its timeout gets shorter.
 func (i *instance) press() {
 	<-i.ready
 	if i.raft.State() == raft.Leader {
@@ -307,12 +310,12 @@ func (i *instance) press() {
 
 func (i *instance) term() uint64 { return i.raft.CurrentTerm() }
 
-// leads tells whether this node leads, and has applied all that was committed before it did.
+// leads reports whether this node is the leader and has applied all commits of earlier terms.
 func (i *instance) leads() bool {
 	return i.reign.Load() != 0 && i.raft.State() == raft.Leader && i.reign.Load() == i.term()
 }
 
-// leading returns the term in which this node leads, 0 if it does not.
+// leading returns the term in which this node leads, or 0.
 func (i *instance) leading() uint64 {
 	<-i.ready
 	if !i.leads() {
@@ -321,7 +324,7 @@ func (i *instance) leading() uint64 {
 	return i.reign.Load()
 }
 
-// replicates tells whether this node leads in term, and keeps another node's log up to date.
+// replicates reports whether this node leads in term and replicates its log to the given node.
 func (i *instance) replicates(to NodeID, term uint64) bool {
 	<-i.ready
 	return i.raft.State() == raft.Leader && i.term() == term && lists(i.configuration(), to)
@@ -355,7 +358,8 @@ func (i *instance) configuration() raft.Configuration {
 	return f.Configuration()
 }
 
-// expelled tells whether this node leads, and another is no voter of the table, nor about to be one: as a majority has written.
+// expelled reports whether this node leads and a committed configuration omits the given node, which is also not being
+// added.
 func (i *instance) expelled(id NodeID) bool {
 	<-i.ready
 	c := i.drive.committed.Load()

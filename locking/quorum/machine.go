@@ -9,23 +9,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A Machine is what the log drives: the same commands, in the same order, on every voter. Its calls never overlap, and must
-// not call the Quorum.
+// A Machine is the state machine that the log drives. It gets the same commands, in the same order, on every voter. Its
+// methods are never called concurrently, and must not call the Quorum.
 type Machine interface {
-	// Apply takes in the command at index; what it returns is for who proposed it. It may keep command. An index is greater
-	// than those before, and not always the next.
+	// Apply applies the command at index, and returns the reply for its proposer. It may retain command. Indexes
+	// increase, but may have gaps.
 	Apply(index uint64, command []byte) (reply []byte)
-	// Raise tells the generation that what is applied from now on belongs to. It is told in the order of the log, and again
-	// after Restore.
+	// Raise sets the generation for the commands that follow. It is called in log order, and again after Restore.
 	Raise(generation uint64)
-	// Snapshot returns the whole state, in memory that is not changed any more.
+	// Snapshot returns the whole state, in memory that is not modified afterwards.
 	Snapshot() []byte
-	// Restore replaces the whole state by that of a snapshot, or, for nil, by that of a new table. It may keep snapshot.
+	// Restore replaces the whole state with a snapshot, or with an empty table if snapshot is nil. It may retain
+	// snapshot.
 	Restore(snapshot []byte) error
 }
 
-// What an entry of the log holds: a byte that tells which, then a command, or a generation as a uvarint. A snapshot is the
-// generation as a uvarint, then the machine's.
+// A log entry is one of these bytes, followed by a command or by a generation as a uvarint. A snapshot is the
+// generation as a uvarint, followed by the machine's snapshot.
 const (
 	entryCommand = 1
 	entryRaise   = 2
@@ -37,15 +37,15 @@ func raiseEntry(generation uint64) []byte {
 	return binary.AppendUvarint([]byte{entryRaise}, generation)
 }
 
-// drive lets Raft drive a machine.
+// drive adapts a Machine to raft.FSM.
 type drive struct {
 	machine    Machine
 	generation atomic.Uint64
 	applied    atomic.Uint64 // index
 	grown      atomic.Int64  // bytes of entries since the last snapshot
-	full       func()        // it is time for one
+	full       func()        // called when a snapshot is due
 	committed  atomic.Pointer[raft.Configuration]
-	configured func() // there is another
+	configured func() // called when a configuration is committed
 }
 
 var (
@@ -56,7 +56,7 @@ var (
 // maxGrown is how much is logged between snapshots, in bytes.
 const maxGrown = 8 << 20
 
-// reset lets the machine begin with an empty table.
+// reset restores the machine to an empty table.
 func (d *drive) reset() error {
 	if err := d.machine.Restore(nil); err != nil {
 		return fmt.Errorf("begin an empty table: %w", err)
@@ -64,7 +64,7 @@ func (d *drive) reset() error {
 	return nil
 }
 
-// Apply returns a []byte, nil where the entry is no command.
+// Apply returns the command's reply as a []byte, or nil if the entry is not a command.
 func (d *drive) Apply(l *raft.Log) any {
 	defer d.applied.Store(l.Index)
 	if d.grown.Add(int64(len(l.Data))) > maxGrown {
@@ -84,10 +84,10 @@ func (d *drive) Apply(l *raft.Log) any {
 			d.machine.Raise(g)
 		}
 	}
-	return nil // an entry of a later version changes nothing: all nodes of this version agree on that
+	return nil // all nodes of this version ignore entry types of later versions alike
 }
 
-// StoreConfiguration hears of configurations that are committed.
+// StoreConfiguration receives each committed configuration.
 func (d *drive) StoreConfiguration(_ uint64, c raft.Configuration) {
 	d.committed.Store(&c)
 	d.configured()

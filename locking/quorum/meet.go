@@ -8,56 +8,56 @@ import (
 	"resonate/wire"
 )
 
-// A Standing is what a node tells another of its table when they meet.
+// A Standing is the state of a node's table, as it announces it to other nodes.
 type Standing struct {
 	Node       NodeID
-	Table      TableID // zero: none
+	Table      TableID // zero if it has none
 	Generation uint64  // of the table
-	Seen       uint64  // the highest of any other
-	Index      uint64  // how far this node knows the table's log
-	Shared     bool    // others have used the table
+	Seen       uint64  // the highest generation seen of any other table
+	Index      uint64  // the last index of the table's log that the node knows of
+	Shared     bool    // other nodes have used the table
 	Voter      bool
 	Alone      bool // it is the only voter
-	Led        bool // the table's leader can be reached from there
+	Led        bool // the node can reach the table's leader
 	// Deprecated: Lapsed is zero. An only voter that has lost its log is Restored.
 	Lapsed   TableID
-	Voters   uint64 // of a voter: how many there are, as far as it knows
+	Voters   uint64 // from a voter: the number of voters that it knows of
 	Turn     uint64 // how often the table's only vote has been handed over
-	Heir     NodeID // if the last time was by this node: to whom
+	Heir     NodeID // the recipient, if this node made the last hand-over
 	Offer    LogID  // the copy that the heir is to take, until it is known to have done so
-	Restored bool   // its state is an older copy, and it has not found out yet who votes
-	Heard    uint64 // of a client: the highest index in an answer of any leader of the table
+	Restored bool   // its state is an old copy, and it has not yet learned who votes
+	Heard    uint64 // from a client: the highest index in an answer of any leader of the table
 }
 
-// An Action is what a node does when it has met another.
+// An Action is what a node should do after it has met another.
 type Action int
 
 const (
-	Stay     Action = iota // as things are
+	Stay     Action = iota // change nothing
 	Found                  // call Quorum.Found: there is no table to follow
-	Follow                 // call Quorum.Follow: the other's table is to be had, or better
-	Wait                   // the other one founds a table
+	Follow                 // call Quorum.Follow: only the other node has a table, or its table ranks higher
+	Wait                   // the other node founds a table
 	Take                   // call Quorum.Take: the other has given its vote to this node
-	Withdraw               // call Quorum.Withdraw: this node has forgotten something
+	Withdraw               // call Quorum.Withdraw: this node's state is outdated
 )
 
 func (a Action) String() string {
 	return [...]string{"stay", "found", "follow", "wait", "take", "withdraw"}[a]
 }
 
-// A Verdict is what follows from a meeting.
+// A Verdict is the result of Meet.
 type Verdict struct {
 	Do  Action
 	Why string
-	// Raise is the generation to which the leader of the table is to raise it, 0: none. What follows the table waits for
-	// that: its own tokens were of that generation or lower.
+	// Raise is the generation to which the table's leader should raise it, or 0. A node that is to follow the table
+	// waits for that, because its own tokens must rank below the table's new ones.
 	Raise uint64
 }
 
-// Meet decides what the node at mine does about the one at theirs. Both decide alike, each for itself, and in whatever order
-// tables meet, all end in the same one: a table that others have used comes before one of a lone node; then the higher
-// generation, which one that was taken over has; then the smaller ID. Nothing depends on a table that is given up: what was
-// locked in it is fenced, as the other's generation is raised above it.
+// Meet decides what the node in state mine does about the node in state theirs. Both decide independently and
+// consistently, and all nodes end up in one table, whatever the order of meetings. A shared table ranks above a lone
+// node's; then the higher generation wins, which favors a table that was taken over; then the smaller ID. Giving up a
+// table is safe: its locks are fenced, because the winner's generation is raised above it.
 func Meet(mine, theirs Standing) Verdict {
 	switch {
 	case mine.Table == TableID{} && theirs.Table == TableID{}:
@@ -89,11 +89,11 @@ func meetInTable(mine, theirs Standing) Verdict {
 		return Verdict{Do: Withdraw, Why: fmt.Sprintf("node %s knows entry %d of the log, and this node, the only voter, has %d",
 			theirs.Node, max(theirs.Index, theirs.Heard), mine.Index)}
 	}
-	// They may know of another table that this one's leader has not met.
+	// The other node may know of a table that this table's leader has not met.
 	return Verdict{Raise: above(mine.Generation, max(mine.Seen, theirs.Seen))}
 }
 
-// before tells whether a's table is kept where a and b meet.
+// before reports whether a's table ranks above b's, and so is kept when they meet.
 func before(a, b Standing) bool {
 	if a.Shared != b.Shared {
 		return a.Shared
@@ -105,7 +105,7 @@ func follow(mine, theirs Standing, why string) Verdict {
 	return Verdict{Do: Follow, Why: why, Raise: over(theirs, mine)}
 }
 
-// over returns the generation that winner's table needs to be above all that loser has seen, 0: it is.
+// over returns the generation that winner's table needs to be above all that loser has seen, or 0 if it already is.
 func over(winner, loser Standing) uint64 {
 	return above(winner.Generation, max(loser.Seen, loser.Generation))
 }
@@ -140,7 +140,7 @@ func (s *Standing) fields(c *wire.Codec) {
 // Encode returns the message that DecodeStanding reads.
 func (s *Standing) Encode() []byte { return wire.Append(nil, s.fields) }
 
-// DecodeStanding reads a message from a peer. Whose it is, the caller checks.
+// DecodeStanding reads a message from a peer. The caller checks that Node is the sender.
 func DecodeStanding(b []byte) (Standing, error) {
 	var s Standing
 	if len(b) > maxStanding {

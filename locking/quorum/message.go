@@ -14,16 +14,16 @@ import (
 const MaxCommand = 1 << 20
 
 const (
-	maxEntries  = 64                           // of one message
-	maxPart     = 256 << 10                    // of the entries of one message, but for the last: heartbeats wait behind it
-	maxRequest  = maxPart + MaxCommand + 8<<10 // the rest: 100 bytes for each entry, and what frames them
+	maxEntries  = 64                           // in one message
+	maxPart     = 256 << 10                    // entry bytes per message, without the last; heartbeats wait behind them
+	maxRequest  = maxPart + MaxCommand + 8<<10 // the extra is for 100 bytes per entry, and framing
 	maxAnswer   = 1 << 10
 	maxGreeting = 1 << 10
 	maxReason   = 300
 	maxNodeID   = 128
 	maxSnapshot = 64 << 20
-	maxServers  = 64       // of a configuration
-	maxConfig   = 64 << 10 // the same, in bytes
+	maxServers  = 64       // in a configuration
+	maxConfig   = 64 << 10 // bytes in a configuration
 )
 
 // A kind says what a request asks for.
@@ -34,38 +34,38 @@ const (
 	kindPreVote
 	kindVote
 	kindSnapshot
-	kindNow   // lead now: the leader hands over
-	kindAlive // somebody doubts that the leader lives: it is to say so, to all
+	kindNow   // start an election now: the leader is transferring its leadership
+	kindAlive // the sender doubts that the leader is alive; it should send heartbeats to all
 )
 
-// A request is one of Raft's, as it crosses a stream. Who asks is not in it: the stream says that.
+// A request is the wire form of a Raft RPC. It does not name the sender, which is known from the stream.
 type request struct {
 	kind    kind
 	term    uint64
-	index   uint64 // of the entry before, or the last that the candidate or the snapshot has
+	index   uint64 // of the previous entry, or the last entry of the candidate or snapshot
 	logTerm uint64 // of that entry
 	commit  uint64
 	entries []*raft.Log
-	flag    bool   // of a vote: the leader hands over
-	next    uint64 // of a heartbeat: the next comes within so many milliseconds
+	flag    bool   // in a vote request: this is a leadership transfer
+	next    uint64 // in a heartbeat: milliseconds until the next one, at most
 
 	config      []byte // of a snapshot
 	configIndex uint64
 	size        uint64
 }
 
-// heartbeat tells whether it only says that the leader lives.
+// heartbeat reports whether q only says that the leader is alive.
 func (q *request) heartbeat() bool {
 	return q.kind == kindAppend && q.index == 0 && q.logTerm == 0 && q.commit == 0 && len(q.entries) == 0
 }
 
-// An answer is the answer to a request.
+// An answer is the reply to a request.
 type answer struct {
 	term      uint64
 	lastIndex uint64
-	granted   bool // or success
+	granted   bool // the vote was granted, or the request succeeded
 	noBackoff bool
-	reason    string // why nothing was done
+	reason    string // why the request failed
 }
 
 func (q *request) fields(c *wire.Codec) {
@@ -108,8 +108,8 @@ func entryFields(e *raft.Log, c *wire.Codec) {
 	}
 }
 
-// decodeRequest reads a request. What Raft would end the program for (an unknown type of entry, a configuration that cannot
-// be read) is an error here.
+// decodeRequest reads a request. It rejects input that would make Raft panic, such as an unknown entry type or an
+// undecodable configuration.
 func decodeRequest(b []byte) (*request, error) {
 	q := new(request)
 	err := format.Decode(b, q.fields)
@@ -122,7 +122,7 @@ func decodeRequest(b []byte) (*request, error) {
 	return q, nil
 }
 
-// check tells what of a request Raft must not be shown.
+// check returns an error if the request must not be passed to Raft.
 func (q *request) check() error {
 	switch {
 	case q.kind < kindAppend || q.kind > kindAlive:
@@ -143,7 +143,7 @@ func (q *request) check() error {
 	return nil
 }
 
-// checkEntry tells what of an entry, of a peer or of the disk, Raft must not be shown, as it would end the program.
+// checkEntry returns an error if an entry, from a peer or from disk, would make Raft panic.
 func checkEntry(e *raft.Log) error {
 	switch e.Type {
 	case raft.LogCommand:
@@ -159,7 +159,7 @@ func checkEntry(e *raft.Log) error {
 	return nil
 }
 
-// checkConfiguration tells whether raft.DecodeConfiguration, which panics, can be trusted with b.
+// checkConfiguration returns an error if b is too large, or would make raft.DecodeConfiguration panic.
 func checkConfiguration(b []byte) (err error) {
 	if len(b) > maxConfig {
 		return malformed("a configuration of %d bytes, at most %d are taken", len(b), maxConfig)
@@ -195,19 +195,19 @@ func decodeAnswer(b []byte) (answer, error) {
 
 func clip(s string, n int) string { return s[:min(len(s), n)] }
 
-// A mark is how far a log has come: neither number ever falls, of one log.
+// A mark is the progress of a log. For any one log, it never goes backwards.
 type mark struct {
-	term    uint64 // the highest it has voted or followed in
+	term    uint64 // the highest term in which it has voted or followed
 	logTerm uint64 // of its last entry
 	index   uint64 // of its last entry
 }
 
-// behind tells whether a log at m cannot have been at other: it has forgotten something.
+// behind reports whether m is before other. A log at m that was earlier seen at other has lost data.
 func (m mark) behind(other mark) bool {
 	return m.term < other.term || m.logTerm < other.logTerm || m.logTerm == other.logTerm && m.index < other.index
 }
 
-// join returns what is known of a log of which both are known.
+// join combines two marks of one log into the furthest known.
 func (m mark) join(other mark) mark {
 	m.term = max(m.term, other.term)
 	if other.logTerm > m.logTerm || other.logTerm == m.logTerm && other.index > m.index {
@@ -216,16 +216,16 @@ func (m mark) join(other mark) mark {
 	return m
 }
 
-// A greeting is the first message in both directions of a stream: which table and log it is about, and what the one has seen
-// of the other's log, so that a log restored from an old copy is found out before it votes.
+// A greeting is the first message in each direction of a stream. It names the table and the sender's log, and says what
+// the sender has seen of the receiver's log, so that a log restored from an old copy is detected before it votes.
 type greeting struct {
 	table   TableID
 	log     LogID
-	seenLog LogID // of the other, zero: nothing
+	seenLog LogID // the receiver's log as last seen, or zero
 	seen    mark
 
-	refusal string // nothing else follows
-	removed bool   // the refusal is the leader's: the other is no voter any more
+	refusal string // if set, nothing else follows
+	removed bool   // the leader refuses because the receiver is no longer a voter
 }
 
 func (g *greeting) fields(c *wire.Codec) {
@@ -255,7 +255,7 @@ func (m *mark) fields(c *wire.Codec) {
 	wire.Uint(c, 3, &m.index)
 }
 
-// markField names a field that holds a mark. If it comes twice, the second one replaces all of the first.
+// markField defines a field that holds a mark. If it occurs twice, the second replaces all of the first.
 func markField(c *wire.Codec, n wire.Number, m *mark) {
 	if c.Next() == n {
 		*m = mark{}

@@ -7,25 +7,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxIdle bounds the streams to a peer that wait for the next request: entries, heartbeats and votes go beside one another.
+// maxIdle limits the idle streams kept to a peer. Entries, heartbeats and votes are sent concurrently.
 const maxIdle = 3
 
 // peer is another voter, as a transport sees it.
 type peer struct {
 	id    NodeID
-	hurry chan struct{} // a heartbeat on credit is not to wait
-	waits rounds        // who wants to know whether it follows
+	hurry chan struct{} // wakes a heartbeat that is waiting on credit
+	waits rounds        // pending checks of whether it follows this leader
 
 	mu      sync.Mutex
 	callers int // streams that it has open to this node
 	lines   []*line
-	log     LogID // as it last said
-	mark    mark  // what was seen of that log
+	log     LogID // the log that it last announced
+	mark    mark  // the furthest position seen of that log
 
-	// What it has answered as a follower of term.
+	// What it has acknowledged as a follower in term.
 	term  uint64
-	beat  time.Time     // when the heartbeat was sent that it last answered
-	next  time.Duration // within which it was promised another then
+	beat  time.Time     // when its last acknowledged heartbeat was sent
+	next  time.Duration // the interval that this heartbeat promised
 	index uint64
 	told  uint64 // the commit index that it knows
 }
@@ -64,7 +64,7 @@ func (p *peer) put(t *transport, l *line) {
 	}
 }
 
-// met notes which log the peer says it has.
+// met records the log that the peer announced.
 func (p *peer) met(log LogID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -74,7 +74,7 @@ func (p *peer) met(log LogID) {
 	}
 }
 
-// seen returns what was seen of the peer's log.
+// seen returns the peer's log and its furthest known position.
 func (p *peer) seen() (LogID, mark) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,8 +87,8 @@ func (p *peer) note(m mark) {
 	p.mark = p.mark.join(m)
 }
 
-// learnt notes what an answer tells of the peer's log: what it has acknowledged is on its disk. An answer about a vote that is
-// not real names a term that is none yet.
+// learnt updates the peer's mark from an answer: what it acknowledges is on its disk. Pre-votes are ignored, because
+// their term has not begun yet.
 func (p *peer) learnt(q *request, a answer) {
 	switch {
 	case q.kind == kindVote:
@@ -106,7 +106,7 @@ func (p *peer) learnt(q *request, a answer) {
 	}
 }
 
-// asked notes what a request tells of the peer's log: a candidate and a leader have written what they say they have.
+// asked updates the peer's mark from a request: candidates and leaders have stored the entries that they cite.
 func (p *peer) asked(q *request) {
 	switch q.kind {
 	case kindVote:
@@ -120,7 +120,7 @@ func (p *peer) asked(q *request) {
 	}
 }
 
-// heard notes that the peer has answered, as a follower, a request that was sent at began.
+// heard records that the peer, as a follower, answered a request that was sent at began.
 func (p *peer) heard(q *request, began time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -135,7 +135,7 @@ func (p *peer) heard(q *request, began time.Time) {
 	p.told = max(p.told, q.commit)
 }
 
-// doubt has the next heartbeat really sent, and soon.
+// doubt makes sure that the next heartbeat is really sent, and soon.
 func (p *peer) doubt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -146,8 +146,8 @@ func (p *peer) doubt() {
 	}
 }
 
-// onCredit tells for how long a request without entries need not be sent: the peer has lately answered, in this term, and knows
-// all that it says. 0: it must be sent.
+// onCredit returns for how long a request without entries can be skipped, because the peer has recently answered in
+// this term and already knows its content. It returns 0 if the request must be sent.
 func (p *peer) onCredit(q *request, interval time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -157,7 +157,7 @@ func (p *peer) onCredit(q *request, interval time.Duration) time.Duration {
 	return max(0, min(interval, p.next)-time.Since(p.beat))
 }
 
-// has tells whether the peer's log, known by address, holds the entry at index.
+// has reports whether the peer's log is the one at address, and contains the entry at index.
 func (p *peer) has(address raft.ServerAddress, index uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,12 +8,12 @@ import (
 	"syscall"
 )
 
-// place is where a log lies: a copy of it lies elsewhere. The file is the one that holds the votes.
+// place identifies the file in which a log stores its votes. A copy of the log has a different place.
 type place struct{ device, inode uint64 }
 
-// same tells whether two places are the same. The device may get another number at each mount, so it tells nothing; a
-// copy that has the inode number of its original by chance, on another disk, is found out by the others as any that was
-// put back in place.
+// same reports whether two places are the same. It ignores the device number, which may change with each mount. A copy
+// that happens to get its original's inode number on another disk is detected by the peers, like one that was restored
+// in place.
 func (p place) same(q place) bool { return p.inode == q.inode }
 
 const (
@@ -23,7 +23,7 @@ const (
 
 func logDir(dir string, id LogID) string { return filepath.Join(dir, logPrefix+id.String()) }
 
-// placeOf returns where the log in dir lies.
+// placeOf returns the place of the log in dir.
 func placeOf(dir string) (place, error) {
 	info, err := os.Stat(filepath.Join(dir, votesFile))
 	if err != nil {
@@ -33,7 +33,7 @@ func placeOf(dir string) (place, error) {
 	return place{uint64(st.Dev), uint64(st.Ino)}, nil
 }
 
-// sweep removes the logs in dir but the one to keep: those that dissolved, or were found to be old copies.
+// sweep removes all logs in dir except keep. They belong to discarded tables, or are old copies.
 func sweep(dir string, keep LogID) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// begin counts something that waits for Raft, which stop waits for; false: the instance is being stopped.
+// begin registers an operation that waits for Raft, so that stop waits for it. It returns false if the instance is
+// stopping.
 func (i *instance) begin() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -21,9 +22,9 @@ func (i *instance) begin() bool {
 	return true
 }
 
-// Propose has a command taken in, here where this node leads, and returns the index at which it was and what the machine gave
-// for it. It may also fail with *NotLeader, ErrNoMajority, ErrNoTable or *DiskError, and was not taken in then; with
-// ErrUnknown, and may have been or be yet: also when ctx has ended.
+// Propose commits a command, and returns its log index and the machine's reply. This node must be the leader. After
+// *NotLeader, ErrNoMajority, ErrNoTable or *DiskError, the command was not committed. After ErrUnknown, which includes
+// the end of ctx, it may have been committed or may still be.
 func (q *Quorum) Propose(ctx context.Context, command []byte) (index uint64, reply []byte, err error) {
 	if len(command) > MaxCommand {
 		return 0, nil, fmt.Errorf("propose command of %d bytes: at most %d are taken: split it", len(command), MaxCommand)
@@ -35,7 +36,7 @@ func (q *Quorum) Propose(ctx context.Context, command []byte) (index uint64, rep
 	return i.propose(ctx, commandEntry(command))
 }
 
-// Raise raises the table's generation, so that the tokens of others are below it; it is the leader's to do.
+// Raise raises the table's generation, so that the tokens of other tables rank below it. Only the leader can do that.
 func (q *Quorum) Raise(ctx context.Context, generation uint64) error {
 	if generation >= maxGeneration {
 		return fmt.Errorf("raise generation to %d: %w", generation, ErrFormat)
@@ -48,7 +49,7 @@ func (q *Quorum) Raise(ctx context.Context, generation uint64) error {
 	return err
 }
 
-// leader returns the instance if it leads, and has applied what was committed before.
+// leader returns the instance if it is the leader and has applied all earlier commits.
 func (q *Quorum) leader() (*instance, error) {
 	i := q.current.Load()
 	if i == nil {
@@ -68,12 +69,12 @@ func (q *Quorum) leader() (*instance, error) {
 	return i, nil
 }
 
-// deposed tells who leads instead.
+// deposed returns the error that says who leads instead of this node.
 func (i *instance) deposed() error {
 	_, id := i.raft.LeaderWithID()
 	switch {
 	case id == raft.ServerID(i.transport.node):
-		return &NotLeader{} // not ready, or not any more
+		return &NotLeader{} // not ready yet, or no longer the leader
 	case id != "":
 		return &NotLeader{NodeID(id)}
 	case i.raft.State() == raft.Candidate:
@@ -92,7 +93,7 @@ func (i *instance) propose(ctx context.Context, entry []byte) (index uint64, rep
 		err   error
 	}
 	done := make(chan result, 1)
-	go func() { // ends, at the latest, when this node leads no more: see stop
+	go func() { // ends at the latest when this node loses the leadership: see stop
 		defer i.pending.Done()
 		f := i.raft.Apply(entry, 0)
 		r := result{err: f.Error(), index: f.Index()}
@@ -109,7 +110,7 @@ func (i *instance) propose(ctx context.Context, entry []byte) (index uint64, rep
 	}
 }
 
-// explain turns an error of Raft's into ours.
+// explain converts a Raft error into one of this package.
 func (i *instance) explain(err error) error {
 	var disk *DiskError
 	switch {
@@ -123,8 +124,8 @@ func (i *instance) explain(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
-// Verify tells whether this node leads, as a majority confirms after the call; nothing is written for it. What a leader tells
-// from the machine's state, and the lease that it lets a client count on, is true only then.
+// Verify returns nil if a majority confirms, after the call began, that this node is the leader. It writes nothing to
+// disk. A leader must call it before it answers from the machine's state or extends a client's lease.
 func (q *Quorum) Verify(ctx context.Context) error {
 	i, err := q.leader()
 	if err != nil {
@@ -140,11 +141,12 @@ func (q *Quorum) Verify(ctx context.Context) error {
 	return nil
 }
 
-// catchUp is how often it is looked whether a voter to be has what the leader has.
+// catchUp is how often the leader checks whether a new voter has caught up.
 const catchUp = 20 * time.Millisecond
 
-// SetVoters makes these nodes the voters, as far as they can be reached: who is new gets the log first, and votes then; who is
-// to go, goes last, the leader itself after all others. It is the leader's to call, and to call again when it failed.
+// SetVoters makes the given nodes the voters, as far as they are reachable. New voters get the log before their vote.
+// Removals come last, and the leader's own after all others. Only the leader can call it, and it should retry on
+// failure.
 func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
 	i, err := q.leader()
 	if err != nil {
@@ -186,7 +188,7 @@ func boolInt(b bool) int {
 	return 0
 }
 
-// enfranchise makes a node one of the voters that are wanted, with the log that it has now.
+// enfranchise makes a node, one of want, a voter with its current log.
 func (i *instance) enfranchise(ctx context.Context, id NodeID, want []NodeID) error {
 	if id == i.transport.node {
 		return nil
@@ -194,7 +196,7 @@ func (i *instance) enfranchise(ctx context.Context, id NodeID, want []NodeID) er
 	address, err := i.reach(ctx, id)
 	if err != nil {
 		if i.votes(id, "") {
-			return nil // it is away, and stays
+			return nil // an unreachable voter keeps its vote
 		}
 		return err
 	}
@@ -202,7 +204,7 @@ func (i *instance) enfranchise(ctx context.Context, id NodeID, want []NodeID) er
 		return nil
 	}
 	sid := raft.ServerID(id)
-	if i.votes(id, "") { // with a log that it lost: the new one counts from here on, and not for the old
+	if i.votes(id, "") { // it lost the log that it voted with; the new log must not count as the old one
 		if err := i.await(ctx, func() raft.Future { return i.raft.RemoveServer(sid, 0, 0) }); err != nil {
 			return err
 		}
@@ -216,7 +218,7 @@ func (i *instance) enfranchise(ctx context.Context, id NodeID, want []NodeID) er
 	return i.await(ctx, func() raft.Future { return i.raft.AddVoter(sid, address, 0, 0) })
 }
 
-// stage lists a node without a vote, and waits until its log at address has all entries.
+// stage adds a node as a non-voter, and waits until its log at address has all entries.
 func (i *instance) stage(ctx context.Context, id NodeID, address raft.ServerAddress) error {
 	if err := i.await(ctx, func() raft.Future { return i.raft.AddNonvoter(raft.ServerID(id), address, 0, 0) }); err != nil {
 		return err
@@ -236,8 +238,8 @@ func (i *instance) stage(ctx context.Context, id NodeID, address raft.ServerAddr
 	return nil
 }
 
-// makeRoom takes the vote from one that is not to have it and cannot be reached, before another gets one: with both, a
-// majority would need one more of those who are there.
+// makeRoom removes an unwanted, unreachable voter before another is added. With both, a majority would need one more of
+// the reachable nodes.
 func (i *instance) makeRoom(ctx context.Context, want []NodeID) error {
 	for _, s := range i.configuration().Servers {
 		if s.Suffrage != raft.Voter || s.ID == raft.ServerID(i.transport.node) || slices.Contains(want, NodeID(s.ID)) {
@@ -246,7 +248,8 @@ func (i *instance) makeRoom(ctx context.Context, want []NodeID) error {
 		if _, err := i.reach(ctx, NodeID(s.ID)); err == nil {
 			continue
 		}
-		// If another voter has just died, the removal would stand in this log alone, and the return of s be of no use.
+		// If another voter has just died, the removal would exist only in this log, and s could not restore the
+		// majority by returning.
 		if err := i.await(ctx, func() raft.Future { return i.raft.Barrier(0) }); err != nil {
 			return err
 		}
@@ -255,15 +258,15 @@ func (i *instance) makeRoom(ctx context.Context, want []NodeID) error {
 	return nil
 }
 
-// Greet opens a stream of the log to a node that says that it leads. If this node has lost its vote, it learns so from
+// Greet opens a Raft stream to a node that claims to be the leader. If this node has lost its vote, it learns that from
 // the answer, and becomes a client.
 func (q *Quorum) Greet(ctx context.Context, leader NodeID) {
 	if i := q.current.Load(); i != nil {
-		_, _ = i.reach(ctx, leader) // a refusal has had its effect by then
+		_, _ = i.reach(ctx, leader) // a refusal has already taken effect
 	}
 }
 
-// reach learns which log a node has, by a stream to it.
+// reach opens a stream to a node, and returns the address of its log.
 func (i *instance) reach(ctx context.Context, id NodeID) (raft.ServerAddress, error) {
 	ctx, cancel := context.WithTimeout(ctx, i.transport.pace.short)
 	defer cancel()
@@ -277,8 +280,8 @@ func (i *instance) reach(ctx context.Context, id NodeID) (raft.ServerAddress, er
 	return raft.ServerAddress(log.String()), nil
 }
 
-// HandOver has another voter lead in this node's place, if it leads and there is one that can be reached. It is for a node that is about
-// to end: the others would have to notice first that it is gone.
+// HandOver transfers the leadership to another reachable voter, if this node is the leader. Call it before shutdown, so
+// that the others need not detect the loss first.
 func (q *Quorum) HandOver(ctx context.Context) error {
 	i := q.current.Load()
 	if i == nil || !i.leads() || len(votersOf(i.configuration())) < 2 {
@@ -290,14 +293,14 @@ func (q *Quorum) HandOver(ctx context.Context) error {
 	return nil
 }
 
-// votes tells whether a node votes, with the log at address, or, without one, any.
+// votes reports whether a node is a voter with the log at address. An empty address matches any log.
 func (i *instance) votes(id NodeID, address raft.ServerAddress) bool {
 	return slices.ContainsFunc(i.configuration().Servers, func(s raft.Server) bool {
 		return s.ID == raft.ServerID(id) && s.Suffrage == raft.Voter && (address == "" || s.Address == address)
 	})
 }
 
-// await waits for what Raft was asked to do, such as a change of the configuration.
+// await starts a Raft operation, such as a configuration change, and waits for it.
 func (i *instance) await(ctx context.Context, begun func() raft.Future) error {
 	if !i.begin() {
 		return errStopped

@@ -7,26 +7,27 @@ import (
 	"resonate/chores"
 )
 
-// pulse has a leader's idle heartbeats go together. Raft has a goroutine for each follower that asks for a heartbeat, and again a tenth of
-// its time-out after it has got the answer; what need not be sent is answered here (see credit). Turning each by itself, they would be
-// most of what an idle leader does. So all of them wait for the same moment, and then Raft is made to have them ask again at once.
+// pulse synchronizes an idle leader's heartbeats. Raft runs a goroutine per follower that sends a heartbeat a tenth of
+// its timeout after each answer, and the transport answers those that need not be sent (see credit). If these
+// goroutines woke independently, they would be most of an idle leader's work. So they all wait for the same tick, and
+// Raft is then made to send again at once.
 type pulse struct {
-	every time.Duration // half of what a leader may go without its followers: one turn may come late by as much
-	press func()        // has Raft ask for heartbeats at once
+	every time.Duration // half of the leader's lease, so that a tick may be that much late
+	press func()        // makes Raft send heartbeats at once
 
 	mu   sync.Mutex
-	next chan struct{} // closed at the next beat; nil: nobody waits for it
+	next chan struct{} // closed at the next beat; nil if nobody waits
 }
 
-// beat returns what is closed at the next beat.
+// beat returns a channel that is closed at the next beat.
 func (u *pulse) beat() <-chan struct{} {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.next == nil {
 		next := make(chan struct{})
 		u.next = next
-		// By the clock, lest each beat is later than the one before by what that was: Raft looks a whole time-out after the last answers whether it
-		// still leads, which then falls together with every second beat.
+		// Align to the clock, so that delays do not accumulate. Raft checks its lease one timeout after the last
+		// answers, which then coincides with every second beat.
 		time.AfterFunc(chores.Next(u.every), func() {
 			u.mu.Lock()
 			u.next = nil
@@ -38,7 +39,7 @@ func (u *pulse) beat() <-chan struct{} {
 	return u.next
 }
 
-// rest has a heartbeat that need not be sent before the next beat wait for that, and tells whether it was one.
+// rest blocks until the next beat if q is a heartbeat that need not be sent before then, and reports whether it did.
 func (t *transport) rest(p *peer, q *request) bool {
 	if !q.heartbeat() || p.onCredit(q, t.interval()) <= t.pulse.every {
 		return false

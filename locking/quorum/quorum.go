@@ -1,16 +1,16 @@
-// Package quorum keeps a log that a majority of a few nodes agrees on, and drives a state machine with it: the lock table, of
-// which it knows nothing.
+// Package quorum keeps a replicated log on a few nodes, and drives a state machine with it. That machine is the lock
+// table, which this package treats as opaque.
 //
-// A node founds a table, as its only voter; or follows the table of others, as a client that keeps no log, until the leader
-// makes it a voter. Who votes is decided by rule (Voters), and so is which table is kept where two meet (Meet). Nothing
-// depends on a table: one that is given up is dissolved, and each has a generation, which is above those of all tables that
-// its members have seen, so that what was granted by an earlier one is fenced. An only voter can hand its vote over
-// (vote.go). One that is restored from a backup does not go on with its log (restored.go).
+// A node either founds a table as its only voter, or follows another node's table as a client, which keeps no log until
+// the leader makes it a voter. Fixed rules decide who votes (Voters), and which table is kept when two meet (Meet).
+// Tables are disposable. Each has a generation above those of all tables that its members have seen, which fences the
+// grants of earlier tables. A sole voter can hand over its vote (vote.go). One that is restored from a backup does not
+// continue its log (restored.go).
 //
-// The log is Raft's: the library's is used for elections, replication and the files. The transport is our own, on streams
-// that somebody hands in, for four reasons: what a voter may send is bounded before memory is taken for it, and cannot end
-// the program; who sends is known from the stream; a log that is restored from an old copy, or began anew, is found out
-// before it votes; and an idle table's heartbeats cost next to nothing (see credit).
+// The Raft library provides elections, replication and storage. The transport is our own, over streams that the caller
+// supplies, for four reasons: messages are size-checked before allocation and cannot crash the program; the stream
+// identifies the sender; a log that was restored from an old copy, or recreated, is detected before it votes; and the
+// heartbeats of an idle table cost almost nothing (see credit).
 package quorum
 
 import (
@@ -29,31 +29,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Config says whose log it is, and what it drives. All but Log must be set.
+// Config configures a Quorum. All fields but Log must be set.
 type Config struct {
-	Dir     string // of the node alone, for the log and what belongs to it; made if it is not there
+	Dir     string // the node's private directory for the log and related files; created if missing
 	Node    NodeID // this node
 	Machine Machine
-	// Dial opens a stream to another member for Accept to be given there, until ctx ends. Closing the stream ends what reads
-	// or writes it, by then the session's end; it is called at once from several goroutines.
+	// Dial opens a stream to another member, which passes it to Accept. It gives up when ctx ends. Closing the stream
+	// must interrupt its reads and writes, at the latest when the peer session ends. Dial is called concurrently.
 	Dial func(ctx context.Context, peer NodeID) (io.ReadWriteCloser, error)
-	Log  *slog.Logger // nil: discard
+	Log  *slog.Logger // nil discards the output
 }
 
 var (
-	// ErrNoMajority: no majority of the voters can be reached. What was asked for was not done.
+	// ErrNoMajority means that no majority of the voters is reachable. The operation had no effect.
 	ErrNoMajority = errors.New("no majority of the voters can be reached")
-	// ErrUnknown: a command may have been taken in, or may be yet. Propose it again, with the same request ID.
+	// ErrUnknown means that a command may have been committed, or may still be. Propose it again with the same request
+	// ID.
 	ErrUnknown = errors.New("it is not known whether the command was taken in")
-	// ErrNoTable: this node has no log: it is a client of a table, or has none.
+	// ErrNoTable means that this node has no log: it is a client of a table, or has no table.
 	ErrNoTable = errors.New("this node keeps no lock log")
-	// ErrRaise: the table's generation must be raised by its leader before this node follows it.
+	// ErrRaise means that the table's leader must raise its generation before this node can follow it.
 	ErrRaise = errors.New("the table's generation is not above what this node has seen")
 
 	errStopped = errors.New("the lock log has been stopped")
 )
 
-// NotLeader tells that another node leads, or none that is known of: then Leader is empty, and there may be one soon.
+// NotLeader is the error of a node that is not the leader. Leader is empty if none is known; one may be elected soon.
 type NotLeader struct{ Leader NodeID }
 
 func (e *NotLeader) Error() string {
@@ -67,7 +68,7 @@ func (e *NotLeader) Error() string {
 type Quorum struct {
 	config  Config
 	pace    pace
-	fault   func(op string) error // of tests
+	fault   func(op string) error // for tests
 	log     *slog.Logger
 	hclog   hclog.Logger
 	changes chan struct{}
@@ -81,25 +82,26 @@ type Quorum struct {
 	current  atomic.Pointer[instance]
 	raisedTo atomic.Uint64 // record.generation
 
-	mu      longMutex // held while a log ends, too
+	mu      longMutex // also held while a log shuts down
 	record  *record
 	unsaved bool  // the last save has failed, so the disk may have another record
-	sealed  LogID // this log is not to run: see Seal
+	sealed  LogID // this log must not be started: see Seal
 	problem error
-	again   time.Time // when a log that failed is to be tried next
+	again   time.Time // when to retry a log that failed
 	pause   time.Duration
 	last    Status
 	closed  bool
 }
 
-// A longMutex may be held while time passes. Simulated time stands still while a goroutine waits for a sync.Mutex.
+// A longMutex is a mutex that may be held during a wait. A sync.Mutex would not do, because simulated time stops while
+// a goroutine waits for one.
 type longMutex chan struct{}
 
 func (m longMutex) Lock()   { m <- struct{}{} }
 func (m longMutex) Unlock() { <-m }
 
-// Open reads what is on disk, and takes part in the table as before. A log that cannot be read or written is no error: Status
-// tells it, and it is tried again.
+// Open loads the stored state and rejoins the table. A log that cannot be read or written is not an error here: Status
+// reports it, and it is retried.
 func Open(c Config) (*Quorum, error) { return open(c, lan, nil) }
 
 func open(c Config, p pace, fault func(string) error) (*Quorum, error) {
@@ -133,7 +135,8 @@ func open(c Config, p pace, fault func(string) error) (*Quorum, error) {
 	return q, nil
 }
 
-// resume begins with what the record says, unless the state is a copy, or the log is not the one that was written here.
+// resume checks the stored state at startup. It gives up the log if that is not the one written here, or if it is a
+// sole voter's and the state is a copy.
 func (q *Quorum) resume() error {
 	r, dir := q.record, q.config.Dir
 	copied, err := r.stamp.copied(dir)
@@ -164,7 +167,7 @@ func (q *Quorum) resume() error {
 	return sweep(dir, r.log)
 }
 
-// forget gives up the log, which is not what it was or is needed no more. The caller holds the mutex, or is alone.
+// forget discards a log that is outdated or no longer needed. The caller holds the mutex, or has exclusive access.
 func (q *Quorum) forget() error {
 	r := q.record
 	r.restored = r.restored || r.alone
@@ -175,7 +178,7 @@ func (q *Quorum) forget() error {
 	return sweep(q.config.Dir, r.log)
 }
 
-// drop makes the record that of a node without a log.
+// drop removes the log from the record.
 func (q *Quorum) drop() {
 	r := q.record
 	r.log, r.place, r.founded, r.alone = LogID{}, place{}, false, false
@@ -194,7 +197,7 @@ func (q *Quorum) save() error {
 
 func (q *Quorum) generation() uint64 { return q.raisedTo.Load() }
 
-// Close ends it, and waits for all of it.
+// Close shuts the Quorum down and waits for its goroutines.
 func (q *Quorum) Close() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -213,7 +216,7 @@ func (q *Quorum) Close() error {
 	return err
 }
 
-// wake has run look around. It does not block.
+// wake wakes run. It does not block.
 func (q *Quorum) wake() {
 	select {
 	case q.look <- struct{}{}:
@@ -221,7 +224,7 @@ func (q *Quorum) wake() {
 	}
 }
 
-// run ends instances that cannot go on, begins those that can, and tells what has changed.
+// run stops failed instances, starts new ones, and signals changes of the status.
 func (q *Quorum) run() {
 	for {
 		wait := q.attend()
@@ -238,7 +241,7 @@ func (q *Quorum) run() {
 	}
 }
 
-// attend does what there is to do, and returns when to look again, 0: when woken.
+// attend runs one iteration of run. It returns the time until the next, or 0 to wait for wake.
 func (q *Quorum) attend() (wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -264,7 +267,7 @@ func (q *Quorum) attend() (wait time.Duration) {
 	return wait
 }
 
-// revive begins an instance, as start does; if it cannot, it returns when to try again.
+// revive starts an instance, like start. If that fails, it returns the time until the next attempt.
 func (q *Quorum) revive(kept *drive) time.Duration {
 	if q.unsaved { // the disk may say that the vote was given away
 		if err := q.save(); err != nil {
@@ -280,7 +283,7 @@ func (q *Quorum) revive(kept *drive) time.Duration {
 	return q.defeat(err)
 }
 
-// defeat notes why there is no instance, and returns when to try again.
+// defeat records why there is no instance, and returns the time until the next attempt.
 func (q *Quorum) defeat(err error) time.Duration {
 	if q.problem == nil || q.problem.Error() != err.Error() {
 		q.log.Warn("the lock log cannot be used; trying again", "cause", err)
@@ -291,7 +294,7 @@ func (q *Quorum) defeat(err error) time.Duration {
 	return q.pause
 }
 
-// bury ends an instance that cannot go on.
+// bury stops an instance that cannot continue, and acts on the reason.
 func (q *Quorum) bury(i *instance) {
 	why := i.store.problem()
 	q.current.Store(nil)
@@ -316,7 +319,7 @@ func (q *Quorum) bury(i *instance) {
 	}
 }
 
-// follow keeps the record in step with the log.
+// follow updates the record from the log.
 func (q *Quorum) follow() {
 	i := q.current.Load()
 	if i == nil {
@@ -334,7 +337,7 @@ func (q *Quorum) follow() {
 	}
 	if err := q.save(); err != nil {
 		q.log.Warn("the lock table's record cannot be written", "cause", err)
-		r.generation, r.alone, r.shared = before.generation, before.alone, before.shared // tried again when something changes
+		r.generation, r.alone, r.shared = before.generation, before.alone, before.shared // retried at the next change
 	}
 }
 

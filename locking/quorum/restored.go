@@ -5,16 +5,16 @@ import (
 	"fmt"
 )
 
-// A node whose state comes from a backup has forgotten what it did since. It may have granted locks, handed its vote over,
-// or been given the vote. It is then "restored": it has no log and takes no offer, until it has seen another node lead
-// (Rejoin), or knows that no node votes and no forgotten lease is left (Recover). The same holds for an only voter that has
-// lost its log.
+// A node whose state comes from a backup has forgotten what it did since. It may have granted locks, handed over its
+// vote, or been given the vote. Such a node is "restored": it has no log and accepts no offer, until it has seen
+// another node lead (Rejoin), or knows that no node votes and all forgotten leases have expired (Recover). The same
+// applies to a sole voter that has lost its log.
 //
-// The node finds that out at its start, because copied files have another identity: see stamp. A snapshot of a file system
-// or of a machine keeps the identity. It is found out at the first meeting with a node that knows of a later turn, or of a
-// later entry of the log: see Meet.
+// The node detects this at startup, because copied files have a different identity: see stamp. A snapshot of a file
+// system or a machine keeps the identity. That case is detected at the first meeting with a node that knows of a later
+// turn or log entry: see Meet.
 
-// Withdraw marks this node as restored, and deletes its log, because theirs knows of something that it has forgotten.
+// Withdraw marks this node as restored and deletes its log, because theirs shows that its state is outdated.
 func (q *Quorum) Withdraw(theirs Standing) error {
 	return q.change(func(r *record) error {
 		if r.table != theirs.Table {
@@ -41,8 +41,8 @@ func (q *Quorum) Rejoin() error {
 	return err
 }
 
-// Awaits reports whether the restored node at mine must not recover its table because of the node at theirs: that one
-// votes, knows a leader, is handing over the vote, has a table to follow, or is the one to recover it.
+// Awaits reports whether the restored node in state mine must not recover its table because of the node in state
+// theirs: that one votes, knows a leader, is handing over the vote, has a table to follow, or should recover it itself.
 func Awaits(mine, theirs Standing) bool {
 	if theirs.Table != mine.Table {
 		return Meet(mine, theirs).Do == Follow
@@ -50,8 +50,8 @@ func Awaits(mine, theirs Standing) bool {
 	return theirs.Voter || theirs.Led || theirs.Offer != LogID{} || theirs.Restored && theirs.Node < mine.Node
 }
 
-// Recover makes a restored node the only voter of a new table, of a higher generation, that begins with c. The caller has
-// made sure that no member votes, and that no lock is in use which c lacks.
+// Recover makes a restored node the only voter of a new table, with a higher generation, that starts from c. The caller
+// has made sure that no member votes, and that c contains every lock still in use.
 func (q *Quorum) Recover(c Copy) error {
 	return q.change(func(r *record) error {
 		if !r.restored || r.table != c.Table {

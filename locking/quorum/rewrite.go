@@ -9,14 +9,15 @@ import (
 	"path/filepath"
 )
 
-// A disk tells of a failed write once. From then on the memory of the kernel has what the disk may not have, and every
-// later sync goes well: an entry that is read from there, and counted as written, is gone after a loss of power, though
-// the others rely on this vote. So a log that was not closed in good order is written once more before it is used.
+// The kernel reports a failed write only once. After that, the page cache has data that the disk may lack, and later
+// syncs succeed. An entry read from the cache would count as stored, yet vanish in a power cut, while the other nodes
+// rely on this vote. So a log that was not closed cleanly is rewritten before it is used.
 
-// inUse stands in the directory of a log from before it is opened until it is closed, when all writes went well.
+// inUse names a marker file in a log's directory. It is created before the log is opened, and removed when the log is
+// closed after all writes succeeded.
 const inUse = "in-use"
 
-// beginUse notes that the log in dir is in use, and writes it once more if the last use did not end well.
+// beginUse marks the log in dir as in use, and rewrites it if it was not closed cleanly.
 func beginUse(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, inUse), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	switch {
@@ -30,7 +31,7 @@ func beginUse(dir string) error {
 		return err
 	}
 	for _, e := range files {
-		if !e.Type().IsRegular() { // snapshots count only when they were synced
+		if !e.Type().IsRegular() { // snapshots count only once they are synced
 			continue
 		}
 		if err := rewrite(filepath.Join(dir, e.Name())); err != nil {
@@ -40,10 +41,10 @@ func beginUse(dir string) error {
 	return nil
 }
 
-// endUse notes that all that was written to the log in dir is on disk.
+// endUse records that all writes to the log in dir are on disk.
 func endUse(dir string) error { return os.Remove(filepath.Join(dir, inUse)) }
 
-// rewrite writes to a file what it holds, in place, and has it synced.
+// rewrite overwrites a file in place with its own contents, and syncs it.
 func rewrite(name string) error {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {

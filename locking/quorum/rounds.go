@@ -5,22 +5,23 @@ import (
 	"time"
 )
 
-// rounds have all who want to know at once whether a peer follows ask it once. There are only so many streams to a peer, and one that is not
-// to be had would look like a peer that does not follow.
+// rounds merges concurrent checks of whether a peer follows this leader into one request. Streams to a peer are
+// limited, and failing to get one would look as if the peer did not follow.
 type rounds struct {
 	mu      sync.Mutex
 	running bool
-	next    *round // of who has come since the last one began; nil: nobody
+	next    *round // for callers that arrived since the last round began, or nil
 }
 
-// A round tells whoever waits for it whether the peer follows the leader of its term, as of when it began or later.
+// A round checks whether the peer follows the leader of term, at some moment after the round began.
 type round struct {
 	term    uint64
 	done    chan struct{}
 	follows bool // valid when done is closed
 }
 
-// join returns a round that has not begun, and whether the caller is to see to it that it does. Its term is the latest of those who join.
+// join returns a round that has not begun yet, and whether the caller must run it. The round's term is the highest of
+// those who joined.
 func (c *rounds) join(term uint64) (r *round, run bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -32,7 +33,7 @@ func (c *rounds) join(term uint64) (r *round, run bool) {
 	return c.next, run
 }
 
-// take returns the round that begins now; nil: nobody waits for one, and none is running any more.
+// take returns the next round to run. If nobody waits for one, it returns nil and clears running.
 func (c *rounds) take() *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,8 +42,8 @@ func (c *rounds) take() *round {
 	return r
 }
 
-// appear has a node that misses its leader hear it at once, if that is this node. It may have been out of reach, and Raft waits longer each time
-// before it tries again.
+// appear sends a heartbeat at once to a node that has lost its leader, if this node leads. The node may have been
+// unreachable, and Raft backs off between retries.
 func (t *transport) appear(id NodeID) {
 	term := t.host.leading()
 	if term == 0 {
@@ -54,7 +55,7 @@ func (t *transport) appear(id NodeID) {
 	}
 }
 
-// goRounds asks p, again and again for as long as anybody comes.
+// goRounds runs rounds with p for as long as callers keep joining.
 func (t *transport) goRounds(p *peer) {
 	for r := p.waits.take(); r != nil; r = p.waits.take() {
 		q := &request{kind: kindAppend, term: r.term, next: uint64(t.interval().Milliseconds())}

@@ -41,7 +41,8 @@ func (t *transport) accept(id NodeID, s io.ReadWriteCloser) error {
 	return nil
 }
 
-// miss takes note of the end of a caller's stream: if it came from the leader, that has died, or tells so.
+// miss handles the end of a caller's stream. If it was the leader's, the leader has died or must prove that it is
+// alive.
 func (t *transport) miss(c *caller) {
 	if t.credit.lost(c) {
 		t.ask(c.id)
@@ -64,7 +65,7 @@ func (p *peer) leave() {
 	p.callers--
 }
 
-// serve answers a caller's requests. What is malformed ends the stream.
+// serve answers a caller's requests. A malformed request closes the stream.
 func (t *transport) serve(p *peer, c *caller) {
 	if !t.welcome(p, c) {
 		return
@@ -80,7 +81,7 @@ func (t *transport) serve(p *peer, c *caller) {
 			return
 		}
 		if (q.kind == kindVote || q.kind == kindPreVote) && t.host.expelled(c.id) {
-			return // it opens another stream, and is told why it gets no votes
+			return // it reconnects, and the greeting says why it gets no votes
 		}
 		p.asked(q)
 		a, err := t.answer(c, q)
@@ -91,12 +92,12 @@ func (t *transport) serve(p *peer, c *caller) {
 			return
 		}
 		if q.kind == kindSnapshot && err != nil {
-			return // what follows is not known to be a request
+			return // the rest of the stream may be snapshot data
 		}
 	}
 }
 
-// welcome exchanges greetings, within the time that a short answer may take.
+// welcome exchanges greetings, within the short timeout.
 func (t *transport) welcome(p *peer, c *caller) bool {
 	late := time.AfterFunc(t.pace.short, func() { c.s.Close() })
 	defer late.Stop()
@@ -122,7 +123,7 @@ func (t *transport) welcome(p *peer, c *caller) bool {
 	return writeFrame(c.s, own.encode()) == nil && own.refusal == ""
 }
 
-// answer has Raft answer a request.
+// answer dispatches a request and returns its answer.
 func (t *transport) answer(c *caller, q *request) (answer, error) {
 	switch q.kind {
 	case kindAppend:
@@ -142,12 +143,12 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 	if !lists(t.host.configuration(), c.id) {
 		return answer{}, errors.New("you are no voter here")
 	}
-	t.credit.void() // an election that fails is tried again after the usual time
+	t.credit.void() // so that a failed election is retried after the usual timeout
 	_, err := t.submit(&raft.TimeoutNowRequest{RPCHeader: t.header(c.id, c.log)}, nil)
 	return answer{}, err
 }
 
-// follow has Raft take in what a leader says.
+// follow passes a leader's AppendEntries request to Raft.
 func (t *transport) follow(c *caller, q *request) (answer, error) {
 	if len(q.entries) > 0 {
 		t.touch()
@@ -169,7 +170,7 @@ func (t *transport) follow(c *caller, q *request) (answer, error) {
 	return answer{term: a.Term, lastIndex: a.LastLog, granted: a.Success, noBackoff: a.NoRetryBackoff}, nil
 }
 
-// submit has Raft's loop process a request.
+// submit passes a request to Raft's loop and waits for the response.
 func (t *transport) submit(command any, data io.Reader) (any, error) {
 	done := make(chan raft.RPCResponse, 1)
 	select {
@@ -185,8 +186,8 @@ func (t *transport) submit(command any, data io.Reader) (any, error) {
 	}
 }
 
-// confirm tells whether a majority of the voters follows this leader of term, as of some moment after the call. Who asks at once with others
-// for a later term may be told of that.
+// confirm returns nil if a majority of the voters follows this leader in term, at some moment after the call began. If
+// a concurrent caller asks for a later term, the result may be for that term.
 func (t *transport) confirm(ctx context.Context, term uint64) error {
 	var others []NodeID
 	voters := 0
@@ -218,7 +219,7 @@ func (t *transport) confirm(ctx context.Context, term uint64) error {
 			return errStopped
 		}
 	}
-	need, left := voters/2, len(others) // beside this node
+	need, left := voters/2, len(others) // not counting this node
 	for need > 0 && left >= need {
 		select {
 		case ok := <-follows:

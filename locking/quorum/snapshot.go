@@ -11,11 +11,12 @@ import (
 	"resonate/durable"
 )
 
-// The library (1.7.3) mishandles a follower whose log goes beyond a snapshot of the leader. It refuses entries that
-// follow its own snapshot directly. When it is sent the snapshot then, it deletes entries that it has acknowledged, still
-// counts them as there, and panics when they are committed. The transport keeps those requests from it.
+// The library (1.7.3) mishandles a follower whose log extends beyond a snapshot of the leader. It refuses entries that
+// directly follow its own snapshot. When it is then sent the snapshot, it deletes entries that it has acknowledged,
+// still counts them as present, and panics when they are committed. The transport shields it from those requests.
 
-// after returns a request for entries without those up to an index. These are committed, so they match any leader's.
+// after returns the append request without the entries up to compacted. Those are committed, so they match any
+// leader's.
 func (q *request) after(compacted uint64) *request {
 	if q.index > compacted {
 		return q
@@ -27,7 +28,7 @@ func (q *request) after(compacted uint64) *request {
 	return &rest
 }
 
-// install has Raft install a leader's snapshot, unless this log has the snapshot's last entry.
+// install makes Raft install a leader's snapshot, unless this log already has the snapshot's last entry.
 func (t *transport) install(c *caller, q *request) (answer, error) {
 	data := io.LimitReader(c.r, int64(q.size))
 	a, err := t.follow(c, &request{kind: kindAppend, term: q.term, index: q.index, logTerm: q.logTerm})
@@ -63,11 +64,11 @@ func (i *instance) compacted() uint64 {
 	return i.position().index
 }
 
-// replaced has Raft started again, so that it forgets the entries that were deleted.
+// replaced restarts Raft, so that it forgets the deleted entries.
 func (i *instance) replaced() { i.finish(endReplaced) }
 
-// joinLog makes the entries follow the latest snapshot. A crash may have come between the writing of a leader's snapshot
-// and the deletion of the older entries, behind which no entry can be stored any more.
+// joinLog deletes entries that end before the latest snapshot. They remain after a crash between writing a leader's
+// snapshot and deleting the older entries, and no new entry could be appended to them.
 func joinLog(s *store, snaps raft.SnapshotStore) error {
 	list, err := snaps.List()
 	first, firstErr := s.FirstIndex()
@@ -84,8 +85,8 @@ type logSnapshots struct {
 	log raft.LogStore
 }
 
-// List fails if the snapshot that the log follows is missing. The library skips a snapshot that it cannot read, and then
-// panics for lack of the entries in it.
+// List fails if the snapshot that the log follows is missing. The library skips a snapshot that it cannot read, and
+// then panics for lack of the entries in it.
 func (s logSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	first, firstErr := s.log.FirstIndex()
 	list, err := s.SnapshotStore.List()

@@ -15,11 +15,11 @@ import (
 	"resonate/wire"
 )
 
-// A stamp is an empty file that the record names, with its inode and ctime. No copy of a file has the ctime of the
-// original, so a record that was restored from a backup does not fit its stamp. Each start and each stop makes a new stamp:
-// a program that restores only the files that differ then has to create it.
+// A stamp is an empty file whose name, inode and ctime are stored in the record. A copy of a file never has the
+// original's ctime, so a record restored from a backup does not match its stamp. Each start and stop creates a new
+// stamp, so that a tool which restores only the files that differ has to recreate it.
 type stamp struct {
-	id    [idSize]byte // zero: there is none
+	id    [idSize]byte // zero if there is no stamp
 	inode uint64
 	ctime int64
 }
@@ -34,7 +34,7 @@ func (s *stamp) fields(c *wire.Codec) {
 
 func (s stamp) name() string { return stampPrefix + hex.EncodeToString(s.id[:]) }
 
-// look returns s as it is in dir now.
+// look returns s with the current inode and ctime of its file in dir.
 func (s stamp) look(dir string) (stamp, error) {
 	var st unix.Stat_t
 	path := filepath.Join(dir, s.name())
@@ -69,8 +69,8 @@ func newStamp(dir string) (stamp, error) {
 	return s.look(dir)
 }
 
-// saveWithNewStamp saves the record with a new stamp, or with the old one if none can be made. The caller holds the mutex,
-// or is alone.
+// saveWithNewStamp saves the record with a new stamp, or with the old one if none can be created. The caller holds the
+// mutex, or has exclusive access.
 func (q *Quorum) saveWithNewStamp() error {
 	dir := q.config.Dir
 	if s, err := newStamp(dir); err == nil {
@@ -79,7 +79,7 @@ func (q *Quorum) saveWithNewStamp() error {
 	if err := q.save(); err != nil {
 		return err
 	}
-	entries, _ := os.ReadDir(dir) // what stays is removed the next time
+	entries, _ := os.ReadDir(dir) // leftovers are removed the next time
 	for _, e := range entries {
 		if name := e.Name(); strings.HasPrefix(name, stampPrefix) && name != q.record.stamp.name() {
 			_ = os.Remove(filepath.Join(dir, name))

@@ -8,21 +8,21 @@ type Role string
 const (
 	NoTable Role = "none"   // it knows of no table
 	Client  Role = "client" // it keeps no log
-	Voter   Role = "voter"  // it keeps the log, or is about to be given it
+	Voter   Role = "voter"  // it keeps the log, or is about to receive it
 )
 
-// Status tells how things stand.
+// Status is the state of a node's part in its table.
 type Status struct {
 	Role       Role
 	Table      TableID
-	Generation uint64 // the highest of the table that is known here
+	Generation uint64 // the highest generation of the table known here
 	Shared     bool
-	Leader     NodeID // "": none is known, or this node is a client
-	Leading    bool   // this node leads, and has applied all that was committed before it did
-	Term       uint64 // Leading again in another term is another reign
+	Leader     NodeID // empty if none is known, or this node is a client
+	Leading    bool   // this node is the leader, and has applied all commits of earlier terms
+	Term       uint64 // if it changes while Leading, the leadership was lost and regained
 	Voters     []NodeID
-	Restored   bool  // its state is an older copy, and it has not found out yet who votes
-	Problem    error // why this node, though a voter, has no vote: a *DiskError, mostly
+	Restored   bool  // its state is an old copy, and it has not yet learned who votes
+	Problem    error // why this voter cannot vote; usually a *DiskError
 }
 
 func (s Status) equal(o Status) bool {
@@ -30,7 +30,7 @@ func (s Status) equal(o Status) bool {
 		s.Leader == o.Leader && s.Leading == o.Leading && s.Term == o.Term && slices.Equal(s.Voters, o.Voters) && s.Problem == o.Problem
 }
 
-// Status returns how things stand now.
+// Status returns the current status.
 func (q *Quorum) Status() Status {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -54,10 +54,10 @@ func (q *Quorum) status() Status {
 	return s
 }
 
-// Changes is sent to when Status has changed; several changes may be told as one.
+// Changes returns a channel that signals changes of Status. Several changes may be merged into one signal.
 func (q *Quorum) Changes() <-chan struct{} { return q.changes }
 
-// Standing returns what to tell another node when they meet. A client's caller fills in what it knows: Index, Heard and Led.
+// Standing returns the state to announce to other nodes. On a client, the caller fills in Index, Heard and Led.
 func (q *Quorum) Standing() Standing {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -70,7 +70,7 @@ func (q *Quorum) Standing() Standing {
 		_, leader := i.raft.LeaderWithID()
 		s.Index, s.Led, s.Voters = i.raft.LastIndex(), leader != "", uint64(len(votersOf(i.configuration())))
 	} else {
-		s.Alone = false // it is not known how far the log goes: nothing follows from what others know of it
+		s.Alone = false // the log's length is unknown, so it cannot be compared with what others have seen
 	}
 	return s
 }

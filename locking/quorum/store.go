@@ -15,10 +15,10 @@ import (
 	"resonate/durable"
 )
 
-// segmentSize is what a file of the log takes of the disk from its beginning, in bytes. The library's 64 MiB are for servers.
+// segmentSize is the preallocated size of a log file, in bytes. The library's default of 64 MiB is meant for servers.
 const segmentSize = 2 << 20
 
-// A DiskError tells that the log cannot be written or read. The node votes for nothing meanwhile, and tries again by itself.
+// A DiskError means that the log cannot be written or read. The node does not vote meanwhile, and retries by itself.
 type DiskError struct {
 	Dir string
 	Err error
@@ -30,13 +30,13 @@ func (e *DiskError) Error() string {
 
 func (e *DiskError) Unwrap() error { return e.Err }
 
-// store is the log and the votes on disk. Raft ends the program where the term cannot be written, or an entry not be read; so
-// the first failure is the last: nothing is written any more, what Raft would not survive waits, and who owns the store is
-// told. He cuts the streams, lets go with release, and ends Raft, which has promised nothing to anybody meanwhile.
+// store keeps the log and the votes on disk. Raft panics if it cannot write the term or read an entry. So the first
+// failure is final: nothing more is written, calls whose failure Raft would not survive block, and the store's owner is
+// notified. The owner closes the streams, calls release, and shuts Raft down, which has promised nothing meanwhile.
 type store struct {
 	dir      string
 	wal      *wal.WAL
-	fault    func(op string) error // of tests: fails an operation before it is tried
+	fault    func(op string) error // for tests: fails an operation before it is tried
 	broken   func()                // called once
 	released chan struct{}
 	once     sync.Once
@@ -52,7 +52,7 @@ var (
 	_ raft.MonotonicLogStore = (*store)(nil)
 )
 
-// openStore opens the log in dir, which is made if need be.
+// openStore opens the log in dir, creating it if needed.
 func openStore(dir string, log hclog.Logger, fault func(string) error, broken func()) (*store, error) {
 	s := &store{dir: dir, fault: fault, broken: broken, released: make(chan struct{})}
 	err := s.try("open")
@@ -77,8 +77,8 @@ func openStore(dir string, log hclog.Logger, fault func(string) error, broken fu
 	return s, nil
 }
 
-// openWAL opens the log's files. If raft-wal fails, it leaves its database open and locked, and the next try would wait
-// for that lock for ever.
+// openWAL opens the log's files. If raft-wal fails, it leaves its database open and locked, so openWAL closes that.
+// Otherwise the next attempt would wait for the lock forever.
 func openWAL(dir string, log hclog.Logger) (*wal.WAL, error) {
 	meta := new(metadb.BoltMetaDB)
 	w, err := wal.Open(dir, wal.WithLogger(log), wal.WithSegmentSize(segmentSize), wal.WithMetaStore(meta))
@@ -95,7 +95,7 @@ func (s *store) try(op string) error {
 	return s.fault(op)
 }
 
-// release lets Raft end: what waits returns. It may be called again.
+// release unblocks the calls that wait after a failure, so that Raft can shut down. It may be called more than once.
 func (s *store) release() { s.once.Do(func() { close(s.released) }) }
 
 func (s *store) close() error {
@@ -106,7 +106,7 @@ func (s *store) close() error {
 	return err
 }
 
-// failed notes a failure, and returns it as what the store fails with from now on.
+// failed records a failure, and returns the error that the store returns from now on.
 func (s *store) failed(err error) error {
 	s.mu.Lock()
 	first := s.err == nil
@@ -121,7 +121,7 @@ func (s *store) failed(err error) error {
 	return err
 }
 
-// problem returns what the store has failed with, nil if it has not.
+// problem returns the store's failure, or nil.
 func (s *store) problem() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +131,7 @@ func (s *store) problem() error {
 	return s.err
 }
 
-// write does a write, unless one has failed before.
+// write runs a write operation, unless the store has failed.
 func (s *store) write(op string, do func() error) error {
 	if err := s.problem(); err != nil {
 		return err
@@ -171,8 +171,8 @@ func (s *store) Set(key, value []byte) error {
 	return s.write("write vote", func() error { return s.wal.Set(key, value) })
 }
 
-// SetUint64 never fails, as Raft would end the program: it waits for release. What is done about the term after that reaches
-// nobody, and no vote of it can be written.
+// SetUint64 never returns an error, because Raft would panic. On failure it blocks until release. After that, nothing
+// that Raft does in the term reaches another node, and no vote can be written.
 func (s *store) SetUint64(key []byte, value uint64) error {
 	if s.write("write term", func() error { return s.wal.SetUint64(key, value) }) != nil {
 		<-s.released
@@ -180,8 +180,8 @@ func (s *store) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
-// GetLog fails only with raft.ErrLogNotFound: whatever else befalls it waits for release, and then gives an entry that
-// changes nothing.
+// GetLog returns no error other than raft.ErrLogNotFound. On any other failure it blocks until release, and then
+// returns a no-op entry.
 func (s *store) GetLog(index uint64, l *raft.Log) error {
 	err := s.problem()
 	if err == nil {

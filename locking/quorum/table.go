@@ -18,37 +18,37 @@ import (
 
 const idSize = 16
 
-// NodeID names a node, as the network does. It is at most 128 bytes long.
+// A NodeID is a node's name in the network layer. It is at most 128 bytes long.
 type NodeID string
 
-// TableID names a table; it is drawn when the table is founded or taken over. Zero: none.
+// A TableID identifies a table. It is chosen at random when the table is founded or taken over. Zero means none.
 type TableID [idSize]byte
 
-// LogID names one node's log on disk; it is drawn when the log begins. In Raft it is the node's address: so a node whose log
-// was lost is not taken for the voter that it was.
+// A LogID identifies one node's log on disk. It is chosen at random when the log is created. Raft uses it as the node's
+// address, so that a node that has lost its log is not mistaken for the voter that it was.
 type LogID [idSize]byte
 
 func (id TableID) String() string { return hex.EncodeToString(id[:4]) }
 func (id LogID) String() string   { return hex.EncodeToString(id[:]) }
 
 func newID() (id [idSize]byte) {
-	rand.Read(id[:]) // never fails, says crypto/rand
+	rand.Read(id[:]) // crypto/rand never fails
 	return id
 }
 
-// maxGeneration bounds what others may name, so that none can use the numbers up.
+// maxGeneration limits the generations that peers may send, so that none can exhaust the numbers.
 const maxGeneration = 1 << 48
 
-// record is what a node keeps of tables, beside the log.
+// record is a node's persistent state about tables, apart from the log.
 type record struct {
 	table      TableID
-	generation uint64 // of the table: the highest that this node knows of
-	seen       uint64 // the highest of any other table that this node knows of
-	log        LogID  // zero: this node has no log, it is a client of the table
-	founded    bool   // the log was begun here, not by a leader elsewhere
-	alone      bool   // this node was the only voter, by what it last knew
-	shared     bool   // others have used the table
-	restored   bool   // the state is an older copy: see restored.go
+	generation uint64 // the highest known generation of the table
+	seen       uint64 // the highest known generation of any other table
+	log        LogID  // zero if this node is a client, and has no log
+	founded    bool   // the log was started here, not by a remote leader
+	alone      bool   // this node was the only voter, as far as it last knew
+	shared     bool   // other nodes have used the table
+	restored   bool   // the state is an old copy: see restored.go
 	stamp      stamp
 	place      place
 	marks      map[NodeID]known
@@ -58,13 +58,13 @@ type record struct {
 // highest returns the highest generation of any table that this node knows of, its own included.
 func (r *record) highest() uint64 { return max(r.seen, r.generation) }
 
-// enter makes the record that of another table.
+// enter switches the record to another table.
 func (r *record) enter(table TableID, generation uint64) {
 	r.seen = r.highest()
 	r.table, r.generation, r.handOvers = table, generation, handOvers{}
 }
 
-// known is what this node has seen of another's log.
+// known is what this node has seen of another node's log.
 type known struct {
 	log  LogID
 	mark mark
@@ -78,7 +78,7 @@ const (
 	maxRecord = 1 << 16
 )
 
-// fields names the fields of the record of a node.
+// fields defines the stored format of a node's record.
 func (r *record) fields(c *wire.Codec, node *NodeID) {
 	wire.String(c, 1, node)
 	wire.FullArray(c, 2, r.table[:])
@@ -132,7 +132,7 @@ func (r *record) encode(node NodeID) []byte {
 	return append(append([]byte(recordMagic), sum[:]...), b...)
 }
 
-// decodeRecord reads what encode gave, of the same node.
+// decodeRecord reads what encode wrote for the same node.
 func decodeRecord(b []byte, node NodeID) (*record, error) {
 	rest, ok := bytes.CutPrefix(b, []byte(recordMagic))
 	if !ok || len(b) > maxRecord || len(rest) < sha256.Size {
@@ -156,8 +156,8 @@ func decodeRecord(b []byte, node NodeID) (*record, error) {
 	return r, nil
 }
 
-// loadRecord reads the record in dir; without one, it is that of a node that knows of no table. A damaged one is an error with
-// the remedy: generations would be forgotten.
+// loadRecord reads the record in dir. Without a file, it returns the record of a node with no table. A damaged file is
+// an error that names the remedy, because ignoring it would lose the generations.
 func loadRecord(dir string, node NodeID) (*record, error) {
 	path := filepath.Join(dir, recordName)
 	f, err := os.Open(path)
@@ -179,7 +179,7 @@ func loadRecord(dir string, node NodeID) (*record, error) {
 	return r, nil
 }
 
-// save writes the record: whole, in place of the one that was there, and safe from a loss of power when it returns.
+// save replaces the record's file atomically and durably.
 func (r *record) save(dir string, node NodeID) error {
 	if err := durable.ReplaceFile(filepath.Join(dir, recordName), r.encode(node)); err != nil {
 		return fmt.Errorf("write lock table's record in %s: %w", dir, err)

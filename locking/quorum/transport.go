@@ -14,28 +14,28 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pace says how long things may take.
+// pace holds the timeouts and intervals.
 type pace struct {
-	raft   time.Duration // without a sign of the leader's life, or an election's end
-	beat   time.Duration // between heartbeats while the log is in use
-	idle   time.Duration // the same, when it is not
-	calm   time.Duration // for which the log is in use after its last entry
-	short  time.Duration // for an answer that needs one write to disk at most
-	long   time.Duration // for an answer that may need many
-	commit time.Duration // for followers to be told what is committed, while nothing follows
-	retry  time.Duration // between tries of a disk that failed, at first
+	raft   time.Duration // Raft's heartbeat, election and lease timeout
+	beat   time.Duration // heartbeat interval while the log is active
+	idle   time.Duration // heartbeat interval while it is idle
+	calm   time.Duration // how long the log counts as active after its last entry
+	short  time.Duration // timeout for an answer that needs at most one disk write
+	long   time.Duration // timeout for an answer that may need many
+	commit time.Duration // delay before followers learn of a commit, if no entry follows
+	retry  time.Duration // first retry interval after a disk failure
 }
 
-// lan is for nodes whose round trip is far below half a second.
-// Raft waits up to twice its time-out, and two such waits in a row have to stay below 5 s.
+// lan is the pace for nodes whose round trip is far below half a second. Raft waits up to twice its timeout, and two
+// such waits in a row have to stay below 5 s.
 var lan = pace{
 	raft: 1200 * time.Millisecond, beat: 250 * time.Millisecond, idle: 20 * time.Second, calm: 10 * time.Second,
 	short: 2 * time.Second, long: 10 * time.Second, commit: 5 * time.Second, retry: time.Second,
 }
 
-// transport carries Raft's requests between this node's log and those of the other voters. Requests of one stream follow one
-// another; so a peer has a few streams in each direction. Who is at the other end is known from whom the stream was dialled
-// to or accepted from, never from what it says.
+// transport carries Raft's requests between this node and the other voters. A stream carries one request at a time, so
+// each peer has a few streams in each direction. The peer's identity comes from dialing or accepting the stream, never
+// from its messages.
 type transport struct {
 	node  NodeID
 	table TableID
@@ -48,8 +48,8 @@ type transport struct {
 	credit   credit
 	pulse    pulse
 	ballot   ballot
-	active   atomic.Int64 // when the log was last in use, in Unix nanoseconds
-	asking   atomic.Bool  // whether the leader lives
+	active   atomic.Int64 // when the log was last active, in Unix nanoseconds
+	asking   atomic.Bool  // an ask is in progress
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -57,24 +57,24 @@ type transport struct {
 
 	mu      sync.Mutex
 	peers   map[NodeID]*peer
-	streams map[io.Closer]struct{} // all that are open
+	streams map[io.Closer]struct{} // all open streams
 }
 
-// A host is the log that a transport is for.
+// A host is the Raft instance that a transport serves.
 type host interface {
-	position() mark                    // how far it is
-	mark() mark                        // how far it has ever been
+	position() mark                    // the log's current position
+	mark() mark                        // the furthest position that it has ever had
 	configuration() raft.Configuration // the latest
-	compacted() uint64                 // up to which index a snapshot stands for its entries
+	compacted() uint64                 // the last index that a snapshot has replaced
 	replaced()                         // a snapshot has replaced entries beyond its own index
 	expelled(NodeID) bool
 	replicates(to NodeID, term uint64) bool
 	led() bool              // a leader is known
-	leading() (term uint64) // 0: this node does not lead
-	forgot(by NodeID)       // a peer has seen more of this log than there is: it is an old copy
-	removed(by NodeID)      // the leader says that this node is no voter
-	patience(time.Duration) // sets for how long Raft takes a silent leader for alive, and has it look at once
-	press()                 // has Raft ask for heartbeats at once, if it leads
+	leading() (term uint64) // 0 unless this node leads
+	forgot(by NodeID)       // a peer has seen more of this log than it contains: it is an old copy
+	removed(by NodeID)      // the leader says that this node is not a voter
+	patience(time.Duration) // sets Raft's timeout, and makes Raft check it at once
+	press()                 // makes a leading Raft send heartbeats at once
 }
 
 var (
@@ -98,10 +98,10 @@ func newTransport(c *Config, p pace, r *record, h host) *transport {
 	return t
 }
 
-// closing is how long Close waits for streams to notice: those of a peer that does not answer end with its session.
+// closing is how long Close waits for its goroutines. The streams of an unresponsive peer end only with its session.
 const closing = time.Second
 
-// Close cuts all streams. Nothing that Raft does after it reaches anybody.
+// Close closes all streams. Nothing that Raft does afterwards reaches another node.
 func (t *transport) Close() error {
 	t.cancel()
 	t.credit.stop()
@@ -124,7 +124,7 @@ func (t *transport) Close() error {
 	return nil
 }
 
-// spawn runs f, and lets Close wait for it, unless the transport is closed.
+// spawn runs f in a goroutine that Close waits for. It returns false if the transport is closed.
 func (t *transport) spawn(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -135,7 +135,7 @@ func (t *transport) spawn(f func()) bool {
 	return true
 }
 
-// keep notes a stream, so that Close cuts it; false: it is closed already.
+// keep registers a stream for Close. If the transport is already closed, it closes the stream and returns false.
 func (t *transport) keep(s io.Closer) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -154,7 +154,7 @@ func (t *transport) drop(s io.Closer) {
 	delete(t.streams, s)
 }
 
-// marks returns what is known of the others' logs.
+// marks returns what is known of the other nodes' logs.
 func (t *transport) marks() map[NodeID]known {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -178,10 +178,10 @@ func (t *transport) peer(id NodeID) *peer {
 	return p
 }
 
-// touch notes that the log is in use.
+// touch marks the log as active.
 func (t *transport) touch() { t.active.Store(time.Now().UnixNano()) }
 
-// interval returns how long the next heartbeat may take.
+// interval returns the current heartbeat interval.
 func (t *transport) interval() time.Duration {
 	if time.Since(time.Unix(0, t.active.Load())) < t.pace.calm {
 		return t.pace.beat
@@ -189,7 +189,7 @@ func (t *transport) interval() time.Duration {
 	return t.pace.idle
 }
 
-// distrust stops taking the leader for alive, if it is not heard soon, and asks it to be.
+// distrust asks the leader for a heartbeat, and ends its credit unless one arrives soon.
 func (t *transport) distrust() {
 	t.touch()
 	if leader := t.credit.cut(t.pace.raft / 2); leader != nil {
@@ -197,7 +197,7 @@ func (t *transport) distrust() {
 	}
 }
 
-// suspect has all voters distrust the leader, who would have to miss it, too, for another to be elected.
+// suspect makes all voters distrust the leader. A new one can be elected only if they time out, too.
 func (t *transport) suspect() {
 	t.touch()
 	if t.credit.cut(t.pace.raft/2) != nil {
@@ -205,7 +205,7 @@ func (t *transport) suspect() {
 	}
 }
 
-// ask asks nodes for a sign of life, or of the leader's, unless that is being done. What comes of it are heartbeats, or none.
+// ask sends kindAlive to nodes, unless that is already in progress. A live leader responds with heartbeats.
 func (t *transport) ask(nodes ...NodeID) {
 	if !t.asking.CompareAndSwap(false, true) {
 		return
@@ -222,7 +222,7 @@ func (t *transport) ask(nodes ...NodeID) {
 	}
 }
 
-// insist has the next heartbeat to every peer really sent.
+// insist makes sure that the next heartbeat to every peer is really sent.
 func (t *transport) insist() {
 	t.touch()
 	t.mu.Lock()
@@ -232,7 +232,8 @@ func (t *transport) insist() {
 	}
 }
 
-// retire ends what was promised as leader: who was told to expect a heartbeat notices at once that none will come.
+// retire closes the idle streams after this node lost the leadership, so that its followers notice at once that the
+// promised heartbeats will not come.
 func (t *transport) retire() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -254,7 +255,7 @@ func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 func (t *transport) EncodePeer(_ raft.ServerID, a raft.ServerAddress) []byte { return []byte(a) }
 
-// AppendEntriesPipeline: a lock table's entries are few, and batched before they come here.
+// AppendEntriesPipeline is not supported: a lock table has few entries, and they are batched earlier.
 func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
@@ -304,7 +305,7 @@ func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	}
 }
 
-// part takes from entries as many as one message may have.
+// part splits off as many entries as fit in one message.
 func part(entries []*raft.Log) (first, rest []*raft.Log) {
 	size := 0
 	for n, e := range entries {
@@ -320,7 +321,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 		kind: kindSnapshot, term: args.Term, index: args.LastLogIndex, logTerm: args.LastLogTerm,
 		config: args.Configuration, configIndex: args.ConfigurationIndex, size: uint64(args.Size),
 	}
-	patience := t.pace.long + time.Duration(args.Size/(256<<10))*time.Second // 256 KiB/s are not too much to ask
+	patience := t.pace.long + time.Duration(args.Size/(256<<10))*time.Second // assumes at least 256 KiB/s
 	snapshot, err := io.ReadAll(io.LimitReader(data, args.Size))
 	if err != nil {
 		return err
@@ -335,8 +336,8 @@ func (t *transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.T
 	return err
 }
 
-// deliver is call, repeated until the peer answers or needs the request no more. After a failure, Raft would try again
-// only with the next entry, and pause for up to ten seconds before that. A voter that is back may be needed at once.
+// deliver repeats call until the peer answers or no longer needs the request. After a failure, Raft would retry only
+// with the next entry, and after a pause of up to ten seconds. But a returning voter may be needed at once.
 func (t *transport) deliver(p *peer, q *request, data []byte, patience time.Duration) (answer, error) {
 	for {
 		a, err := t.call(p, q, data, patience)
@@ -350,8 +351,8 @@ func (t *transport) deliver(p *peer, q *request, data []byte, patience time.Dura
 	}
 }
 
-// call sends a request and returns the answer, in time or not at all. A stream that was left from before, and has ended
-// meanwhile, is replaced.
+// call sends a request and returns the answer, or fails after the timeout. If a reused stream turns out to be closed,
+// it opens a new one.
 func (t *transport) call(p *peer, q *request, data []byte, patience time.Duration) (answer, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, patience)
 	defer cancel()
@@ -401,7 +402,7 @@ func (t *transport) call(p *peer, q *request, data []byte, patience time.Duratio
 	}
 }
 
-// judge looks at what came of a request.
+// judge turns a refusal into an error, and otherwise records what the answer shows about the peer's log.
 func (t *transport) judge(p *peer, q *request, a answer, err error) (answer, error) {
 	if err != nil {
 		return answer{}, fmt.Errorf("ask node %s: %w", p.id, err)
@@ -478,7 +479,7 @@ func (t *transport) greet(p *peer, l *line) error {
 	return t.compare(p, &g)
 }
 
-// compare looks at a greeting that is no refusal: whether it is about the same table, and whether this log is still what it was.
+// compare checks an accepted greeting: it must be about the same table, and must not show that this log is an old copy.
 func (t *transport) compare(p *peer, g *greeting) error {
 	if g.table != t.table {
 		return fmt.Errorf("its table is %s, this node's is %s", g.table, t.table)

@@ -9,14 +9,14 @@ import (
 // The only voter of a table hands its vote to another node, the heir, in four steps:
 //
 //  1. Seal stops the log. The state is final from then on, and is offered to the heir as a Copy.
-//  2. The heir stores the copy (Keep), and confirms that. Without the confirmation, Unseal starts the log again.
+//  2. The heir stores the copy (Keep), and confirms that. Without the confirmation, Unseal restarts the log.
 //  3. Give records durably that the vote is the heir's, with the next turn, and deletes the log.
-//  4. The heir sees that in the giver's Standing. Take begins a log with the copy.
+//  4. The heir sees that in the giver's Standing. Take starts a log from the copy.
 //
-// At most one node votes at any time: the heir begins only after the record of step 3, and the giver never takes that
-// record back. A crash or a cut before step 3 leaves the vote with the giver. After step 3 it is the heir's, which takes
-// it at their next meeting at the latest. An offer is taken once, because the heir records its turn with the new log.
-// Table, generation, sessions and locks stay as they were, so to holders a hand-over is a change of the leader.
+// At most one node votes at any time: the heir starts only after the record of step 3, and the giver never reverts that
+// record. A crash or a partition before step 3 leaves the vote with the giver. After step 3 it belongs to the heir,
+// which takes it at their next meeting at the latest. An offer is taken only once, because the heir records its turn
+// with the new log. Table, generation, sessions and locks are unchanged, so holders see only a change of leader.
 //
 // Raft's own change of voters is not used, because it passes through two voters. If one of them failed then, neither
 // could grant locks alone.
@@ -42,7 +42,7 @@ func (q *Quorum) Seal() (Copy, error) {
 	if err := errors.Join(i.stop(), i.store.problem()); err != nil {
 		return Copy{}, err
 	}
-	// The machine has every command that was answered. The index is one that no entry has had.
+	// The machine has applied every command that was answered. The index has never been used for an entry.
 	c := Copy{q.record.table, i.drive.generation.Load(), i.raft.LastIndex() + 1, newID(), q.config.Machine.Snapshot()}
 	switch {
 	case !sole(): // a change of the voters was under way
@@ -54,7 +54,7 @@ func (q *Quorum) Seal() (Copy, error) {
 	return c, nil
 }
 
-// Unseal starts the log again, unless the vote was given away.
+// Unseal restarts the log, unless the vote was given away.
 func (q *Quorum) Unseal() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -62,7 +62,7 @@ func (q *Quorum) Unseal() {
 	q.wake()
 }
 
-// Give gives the vote to heir, for good. offer is what Seal has returned.
+// Give permanently gives the vote to heir. offer is the result of Seal.
 func (q *Quorum) Give(heir NodeID, offer Copy) error {
 	return q.change(func(r *record) error {
 		if r.log == (LogID{}) || r.log != q.sealed || r.table != offer.Table {
@@ -77,7 +77,7 @@ func (q *Quorum) Give(heir NodeID, offer Copy) error {
 	}, nil)
 }
 
-// Take makes this node the only voter, as the giver's standing says. It does nothing until the offer has been kept.
+// Take makes this node the only voter, as the giver's standing says. It does nothing until Keep has stored the offer.
 func (q *Quorum) Take(giver Standing) error {
 	c := q.copies.get(giver.Table)
 	if c.Offer == (LogID{}) || c.Offer != giver.Offer || giver.Heir != q.config.Node {
@@ -98,9 +98,9 @@ func (q *Quorum) Take(giver Standing) error {
 
 // handOvers is what a node knows of how the vote of its table was handed over.
 type handOvers struct {
-	turn  uint64 // how often
-	heir  NodeID // if the last time was by this node: to whom
-	offer LogID  // until the heir is known to have dealt with it: which copy it is to take
+	turn  uint64 // number of hand-overs
+	heir  NodeID // the recipient, if this node made the last one
+	offer LogID  // the copy that the heir is to take, until it is known to have handled it
 }
 
 // after returns what is known after a meeting with a node of the same table. A turn is learned from voters only. From

@@ -9,28 +9,29 @@ import (
 // A Member is a node that may be a voter.
 type Member struct {
 	ID       NodeID
-	AlwaysOn bool          // it is not a laptop
-	Witness  bool          // it has no folder, and is there to vote; always on by that
+	AlwaysOn bool          // it stays online, unlike a laptop
+	Witness  bool          // it only votes and has no folder; implies AlwaysOn
 	Up       bool          // it is connected now
 	Gone     bool          // it was forgotten, or has left
-	Away     time.Duration // for how long the leader has missed it
+	Away     time.Duration // how long the leader has not been able to reach it
 }
 
-// longAway is how long a voter may be missed until another node takes its place. Most restarts are over by then,
-// and until then one more failure ends all locks.
-// A machine that sleeps at night is replaced in the evening, by one that does not: else a table whose voters all sleep
-// would have no majority until the morning. Nothing is lost by that: it has locks as a client when it is back.
+// longAway is how long a voter may be unreachable before another node replaces it. Most restarts finish sooner, and
+// meanwhile one more failure stops all locks. A machine that sleeps at night is replaced in the evening by one that
+// does not; otherwise a table whose voters all sleep would have no majority until the morning. The replaced machine
+// loses nothing: it gets locks as a client when it returns.
 const longAway = 90 * time.Second
 
-// Voters says who shall vote: one of one or two nodes, three from three on that are always on, five when that many are wanted
-// (want: 5) and there; never two or four, which would survive no more than one or three. self leads now.
+// Voters returns the nodes that should vote: one of one or two nodes, three if at least three are always on, and five
+// if want is 5 and that many are available. It never returns two or four, which survive no more failures than one or
+// three. self is the current leader.
 //
-// Who votes already goes on doing so, also while away, until it is gone, or has been away for long and another is there.
-// Else a witness comes before others, and who is up is needed to begin. When there are not enough for three, self alone
-// remains, or who is always on takes over from it.
+// A current voter keeps its vote, even while unreachable, until it is gone, or has been away for long and can be
+// replaced. New voters must be up, and witnesses are preferred. If there are not enough for three, self remains the
+// only voter, or an always-on node takes over from it.
 func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID {
 	votes := func(m Member) bool { return slices.Contains(current, m.ID) }
-	var fit []Member // who may be one of several
+	var fit []Member // the eligible members
 	for _, m := range members {
 		if !m.Gone && (m.AlwaysOn || m.Witness) && (m.Up || votes(m) || m.ID == self) {
 			fit = append(fit, m)
@@ -58,7 +59,7 @@ func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID 
 	return []NodeID{single(self, fit)}
 }
 
-// single chooses the only voter: who leads, unless it is one that may go away, and another is up that is not.
+// single chooses the only voter: the leader, unless it is not always on and an always-on node is up.
 func single(self NodeID, fit []Member) NodeID {
 	if slices.ContainsFunc(fit, func(m Member) bool { return m.ID == self }) {
 		return self

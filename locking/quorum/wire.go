@@ -11,17 +11,17 @@ import (
 	"resonate/wire"
 )
 
-// ErrFormat is what errors.Is finds where bytes of a peer or of the disk are not what they should be.
+// ErrFormat is wrapped by every error about malformed bytes from a peer or from disk.
 var ErrFormat = errors.New("malformed")
 
 func malformed(what string, args ...any) error {
 	return fmt.Errorf("%w: "+what, append([]any{ErrFormat}, args...)...)
 }
 
-// format is that of all messages of this package. The numbers in all methods named fields are part of it.
+// format is the wire format of this package's messages. The field numbers in the fields methods are part of it.
 var format = wire.Format{Err: ErrFormat, Lenient: true}
 
-// reasonField names a text for people, which both sides cut to maxReason bytes.
+// reasonField defines a human-readable text field, which both sides truncate to maxReason bytes.
 func reasonField(c *wire.Codec, n wire.Number, reason *string) {
 	if b, read := c.Read(n); read {
 		*reason = string(b[:min(len(b), maxReason)])
@@ -31,18 +31,18 @@ func reasonField(c *wire.Codec, n wire.Number, reason *string) {
 	}
 }
 
-// writeFrame writes a message with its length before it, in one call.
+// writeFrame writes a length-prefixed message with a single Write.
 func writeFrame(w io.Writer, message []byte) error {
 	frame := binary.AppendUvarint(make([]byte, 0, len(message)+5), uint64(len(message)))
 	_, err := w.Write(append(frame, message...))
 	return err
 }
 
-// growth is by how much a frame's buffer grows at least, in bytes.
+// growth is the minimum step by which a frame's buffer grows, in bytes.
 const growth = 16 << 10
 
-// readFrame reads a message of at most limit bytes; its buffer at most doubles with what has really come. At the end of the
-// stream before its first byte, the error is io.EOF.
+// readFrame reads a message of at most limit bytes. Its buffer grows with the data that has arrived, at most doubling
+// each time. The error is io.EOF if the stream ends before the first byte.
 func readFrame(r *bufio.Reader, limit int) ([]byte, error) {
 	size, err := readLength(r)
 	if err != nil {
