@@ -15,7 +15,8 @@ import (
 	"resonate/replica"
 )
 
-// Lock acquires: see control.Locker. Who locks a name that is a path of the folder, too, may have meant that.
+// Lock implements control.Locker. It adds a warning if a locked name is also a path in the folder, because the caller
+// may have meant the path.
 func (l *Locker) Lock(ctx context.Context, q control.LockRequest) (control.Lock, error) {
 	lock, err := l.take(ctx, q)
 	if err == nil && q.Resource.Name != "" && l.files != nil && l.files.StandsAt(q.Resource.Name) {
@@ -25,7 +26,7 @@ func (l *Locker) Lock(ctx context.Context, q control.LockRequest) (control.Lock,
 	return lock, err
 }
 
-// take is Lock, without a warning.
+// take is Lock without the warning.
 func (l *Locker) take(ctx context.Context, q control.LockRequest) (control.Lock, error) {
 	if err := q.Check(); err != nil {
 		return control.Lock{}, err
@@ -49,7 +50,7 @@ func (l *Locker) take(ctx context.Context, q control.LockRequest) (control.Lock,
 		err  error
 	}
 	got := make(chan answer, 1)
-	go func() { // ends when the wait does, at the latest: who asked may have gone, and asks again
+	go func() { // ends with the wait at the latest; it outlives the caller, who may retry
 		lock, err := l.acquire(context.WithoutCancel(ctx), id, q)
 		got <- answer{lock, err}
 	}()
@@ -61,14 +62,14 @@ func (l *Locker) take(ctx context.Context, q control.LockRequest) (control.Lock,
 	}
 }
 
-// requestOf names a request: the same text is the same request, through whatever node.
+// requestOf derives a request ID from a client's text. The same text gives the same ID on every node.
 func requestOf(text string) (id locking.RequestID) {
 	sum := sha256.Sum256([]byte("resonate lock request\n" + text))
 	copy(id[:], sum[:])
 	return id
 }
 
-// again tells whether this node has the lock of that request already; ErrNotHeld, if it has had it.
+// again reports whether this node holds the lock of that request. The error is ErrNotHeld if the lock has ended.
 func (l *Locker) again(id locking.RequestID, q control.LockRequest) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,11 +98,11 @@ func modeOf(q control.LockRequest) string {
 	return "exclusive"
 }
 
-// recallWait is how long who does not want to wait does so all the same, for what another node only keeps ready.
+// recallWait is how long a request waits for another node's delegation to be recalled, even if it asked not to wait.
 const recallWait = 3 * time.Second
 
-// acquire asks the cluster, again and again where a wait is longer than the table lets one be. id is zero for a request
-// that nobody else knows.
+// acquire requests the lock from the cluster, repeatedly if the wait is longer than the table allows. id is zero unless
+// the client chose one.
 func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.LockRequest) (control.Lock, error) {
 	begun := time.Now()
 	c := &locking.Acquire{
@@ -115,9 +116,9 @@ func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.Lo
 		c.Mode = locking.Permits
 	}
 	if q.Session {
-		c.TTL = min(c.TTL, locking.MaxTTL) // the rest comes by a renewal
+		c.TTL = min(c.TTL, locking.MaxTTL) // a renewal adds the rest
 	}
-	if q.RequestID != "" { // of which a refusal would be remembered
+	if q.RequestID != "" { // a refusal would be final for this ID
 		q.Wait = max(q.Wait, recallWait)
 	}
 	for left := q.Wait; ; left = q.Wait - time.Since(begun) {
@@ -147,7 +148,7 @@ func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.Lo
 			return lock, err
 		}
 		if errors.As(err, &refused) && refused.Reason == locking.Taken && refused.Blocker != nil && refused.Blocker.Delegation && q.Wait < recallWait {
-			q.Wait = time.Since(begun) + recallWait // nobody holds it: it is given up when somebody waits for it
+			q.Wait = time.Since(begun) + recallWait // only a delegation blocks it, and waiting recalls that
 			c.Request = locking.RequestID{}
 			continue
 		}
@@ -159,8 +160,8 @@ func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.Lo
 	}
 }
 
-// timed returns from when on the TTL of a lock counts that is had now. Where the request may be one of before this
-// daemon was started, and was granted then, nobody here knows how much of it is left: it begins anew.
+// timed returns when the TTL of a newly acquired lock began. If the lock may have been granted before this daemon
+// started, the remaining time is unknown, so it restarts the TTL.
 func (l *Locker) timed(ctx context.Context, q control.LockRequest, held *desk.Lock, asked time.Time) (time.Time, error) {
 	now := time.Now()
 	if q.RequestID == "" || !held.Grant.Again {
@@ -173,9 +174,8 @@ func (l *Locker) timed(ctx context.Context, q control.LockRequest, held *desk.Lo
 	return now, err
 }
 
-// timeBegun returns from when on the TTL of a lock counts, of which it is known now that it was granted. From when it
-// was asked for, to be safe; but where half of the TTL went by with waiting, it has begun only now: see locking.Holder,
-// which has it begin anew if need be.
+// timeBegun returns when the TTL of a lock began whose grant arrived at now. To be safe, that is when it was requested.
+// But if the wait took more than half of the TTL, it is now: locking.Holder restarts the TTL if needed.
 func timeBegun(asked, now time.Time, ttl time.Duration) time.Time {
 	if now.Sub(asked) > ttl/2 {
 		return now
@@ -183,7 +183,7 @@ func timeBegun(asked, now time.Time, ttl time.Duration) time.Time {
 	return asked
 }
 
-// keep remembers a lock that was granted. It was asked for when begun, and its TTL counts from granted on.
+// keep records a granted lock. It was requested at begun, and its TTL counts from granted.
 func (l *Locker) keep(q control.LockRequest, held *desk.Lock, begun, granted time.Time) control.Lock {
 	o := &ownLock{ended: held.Ended, done: make(chan struct{}), lock: control.Lock{
 		ID: hex.EncodeToString(held.ID[:]), Resource: q.Resource, Mode: modeOf(q), Permits: q.Permits, Token: control.Token(held.Grant.Token),
@@ -205,7 +205,7 @@ func (l *Locker) keep(q control.LockRequest, held *desk.Lock, begun, granted tim
 	return o.lock
 }
 
-// explain turns an error of the desk into one of the API.
+// explain converts an error of the desk into one of the API.
 func (l *Locker) explain(ctx context.Context, q control.LockRequest, err error) error {
 	var refused *desk.RefusedError
 	switch {
@@ -239,7 +239,7 @@ func (l *Locker) whoHas(ctx context.Context, r control.Resource, blocker *lockin
 		switch {
 		case lock.State == "waiting":
 			e.Waiting++
-		case !lock.Delegated && len(e.Holders) < maxHolders: // a delegation is given up when somebody asks
+		case !lock.Delegated && len(e.Holders) < maxHolders: // a delegation is released on request
 			e.Holders = append(e.Holders, lock)
 		}
 	}

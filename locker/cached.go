@@ -7,7 +7,7 @@ import (
 	"resonate/control"
 )
 
-// Cached takes the lock of a path under a delegation: see control.Locker.
+// Cached implements control.Locker. It measures how long it takes to lock a path under a delegation.
 func (l *Locker) Cached(ctx context.Context, path string, times int) ([]time.Duration, error) {
 	r := control.Resource{Path: path}
 	if err := r.Check(); err != nil {

@@ -11,9 +11,9 @@ import (
 	"resonate/locking/desk"
 )
 
-// bringNewest has the newest version of what was locked come in. What cannot come is met later, as versions meet. That
-// may take longer than the lock lasts, so it is renewed meanwhile. Its TTL counts from granted on, and then from what
-// is returned.
+// bringNewest fetches the newest version of the locked scope. A version that cannot be fetched is reconciled later, as
+// usual. Fetching may outlast the TTL, so the lock is renewed meanwhile. granted is when the TTL began, and the result
+// is when it last restarted.
 func (l *Locker) bringNewest(ctx context.Context, held *desk.Lock, s locking.Scope, ttl time.Duration, granted time.Time) time.Time {
 	if l.files == nil || s.Kind == locking.Name {
 		return granted
@@ -25,8 +25,8 @@ func (l *Locker) bringNewest(ctx context.Context, held *desk.Lock, s locking.Sco
 	return granted
 }
 
-// awaitRead waits until what was changed under a lock is read, before that is let go: who has it next would otherwise
-// not have it, and it would be set aside. The error is for who lets it go.
+// awaitRead waits until the changes made under a lock have been scanned. If the lock were released earlier, the next
+// holder would lack them, and they would be set aside as conflicts. The error is meant for the caller of Unlock.
 func (l *Locker) awaitRead(ctx context.Context, s locking.Scope) error {
 	if l.files == nil || s.Kind == locking.Name {
 		return nil
@@ -37,10 +37,10 @@ func (l *Locker) awaitRead(ctx context.Context, s locking.Scope) error {
 	return nil
 }
 
-// PublishTime bounds how long letting a lock go waits for what was changed under it, and is read, to be let out.
+// PublishTime limits how long an unlock waits for the scanned changes under the lock to be published.
 const PublishTime = 5 * time.Second
 
-// letOut has what was changed under a lock let out before it is let go.
+// letOut publishes the changes made under a lock, before it is released.
 func (l *Locker) letOut(ctx context.Context, id locking.RequestID, s locking.Scope) {
 	if l.files == nil || s.Kind == locking.Name {
 		return
@@ -55,12 +55,12 @@ func (l *Locker) letOut(ctx context.Context, id locking.RequestID, s locking.Sco
 	}
 }
 
-// lastMoments is how long before the end of a lock what gathers under it is let out.
+// lastMoments is how long before a lock expires its batch is published.
 const lastMoments = PublishTime + 2*time.Second
 
-// letOutInTime has what gathers under a lock let out while that is still held, where nobody renews it any more: its
-// command was killed. When it is over another node may have the lock at once, and what was changed here would be set
-// aside. It ends then, or with the lock.
+// letOutInTime publishes a lock's batch while the lock is still held, if it is no longer renewed because its command
+// was killed. After expiry another node may get the lock at once, and the changes made here would be set aside as
+// conflicts. It returns after publishing, or when the lock ends.
 func (l *Locker) letOutInTime(id locking.RequestID, o *ownLock) {
 	for {
 		l.mu.Lock()

@@ -9,20 +9,21 @@ import (
 	"resonate/replica"
 )
 
-// The news of a lock and what was changed under it come here by different ways. Who listens is to hear that a path is
-// free after what was changed there: so news wait until the peers have told all, as for who takes the lock next.
+// A lock's events and the changes made under it reach this node by different routes. Listeners should learn that a path
+// is free only after its changes have arrived. So the events wait until the peers have announced everything, as the
+// next holder of the lock would.
 
-// changesPatience is how long news wait for changes at most: long files come later.
+// changesPatience is the longest that events wait for changes. Large files may arrive later.
 const changesPatience = 10 * time.Second
 
-// Hear takes in news of the locks of all nodes.
+// Hear queues lock events of all nodes.
 func (n *Notes) Hear(h desk.Heard) {
 	note := lockNote{news: &h}
 	note.Time = time.Now()
 	n.news.add(note)
 }
 
-// handNewsOn has news of locks join the notes, until ctx ends.
+// handNewsOn moves cluster events to the queue of notes once their changes have arrived, until ctx ends.
 func (n *Notes) handNewsOn(ctx context.Context) {
 	for {
 		list := n.news.next()
@@ -36,11 +37,11 @@ func (n *Notes) handNewsOn(ctx context.Context) {
 		}
 		if s, free := freed(list, locking.NodeID(n.replica.Node())); free {
 			within, cancel := context.WithTimeout(ctx, changesPatience)
-			_ = n.replica.AwaitNewest(within, s, &locking.Grant{Unknown: true}) // else they are told all the same
+			_ = n.replica.AwaitNewest(within, s, &locking.Grant{Unknown: true}) // on timeout, report them anyway
 			cancel()
 		}
 		for _, note := range list {
-			if note.news == nil { // that some were lost, which the audit does not miss
+			if note.news == nil { // a note about lost events, which the audit log does not need
 				note.Only = replica.ToListeners
 			}
 			n.own.add(note)
@@ -48,7 +49,7 @@ func (n *Notes) handNewsOn(ctx context.Context) {
 	}
 }
 
-// freed returns what lies around all paths that other nodes than self have unlocked, and whether there are any.
+// freed returns a scope that covers all paths unlocked by nodes other than self, and whether there are any.
 func freed(list []lockNote, self locking.NodeID) (s locking.Scope, free bool) {
 	for _, note := range list {
 		if note.news == nil {

@@ -10,7 +10,7 @@ import (
 	"resonate/locking"
 )
 
-// follow notes how a lock ends. It ends with it, or with the desk, which ends all.
+// follow waits for a lock to end, and records how. It also returns when the desk stops, which ends all locks.
 func (l *Locker) follow(id locking.RequestID, o *ownLock) {
 	select {
 	case <-o.ended.Done:
@@ -25,7 +25,7 @@ func (l *Locker) follow(id locking.RequestID, o *ownLock) {
 	case <-o.done:
 	}
 	switch {
-	case l.files == nil || l.desk.Ends(): // a command goes on under it when the node is started anew
+	case l.files == nil || l.desk.Ends(): // its command continues after the node restarts
 	case o.lock.Undo:
 		l.undoLater(id, undoGrace)
 	default:
@@ -33,7 +33,7 @@ func (l *Locker) follow(id locking.RequestID, o *ownLock) {
 	}
 }
 
-// end notes that a lock is over.
+// end records that a lock has ended.
 func (l *Locker) end(id locking.RequestID, freed bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,7 +55,7 @@ func (l *Locker) end(id locking.RequestID, freed bool, err error) {
 	}
 }
 
-// Watch returns when a lock is over: see control.Locker.
+// Watch implements control.Locker. It returns when the lock ends.
 func (l *Locker) Watch(ctx context.Context, id string) error {
 	key, o, err := l.find(id)
 	switch {
@@ -65,7 +65,7 @@ func (l *Locker) Watch(ctx context.Context, id string) error {
 			return o.err
 		case <-ctx.Done():
 			if o.lock.Undo {
-				go l.unwatched(key, o) // ends soon
+				go l.unwatched(key, o) // returns after silenceLong
 			}
 			return context.Cause(ctx)
 		}
@@ -75,8 +75,7 @@ func (l *Locker) Watch(ctx context.Context, id string) error {
 	return err
 }
 
-// unwatched has a lock end under which a command may have to be undone, where its runner, which has watched it until
-// now, is not heard of any more.
+// unwatched releases an undoable lock if its runner, which has just stopped watching it, stays silent.
 func (l *Locker) unwatched(id locking.RequestID, o *ownLock) {
 	l.mu.Lock()
 	heard := o.heard

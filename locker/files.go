@@ -14,7 +14,7 @@ import (
 	"resonate/replica"
 )
 
-// Files are the folder's files as scripts see them. It is safe for concurrent use.
+// Files gives scripts access to the folder's files. It is safe for concurrent use.
 type Files struct {
 	locks *Locker
 	files *replica.Replica
@@ -25,8 +25,8 @@ var _ control.Files = (*Files)(nil)
 // Files returns the folder's files, which scripts change under these locks.
 func (l *Locker) Files() *Files { return &Files{l, l.files} }
 
-// Put makes a content the newest version at a path: see control.Files. The content is received before anything is
-// locked, so that who sends slowly, or goes away half-way, is in nobody's way.
+// Put implements control.Files. It makes content the newest version of a path. It receives the content before it locks
+// anything, so that a slow or aborted upload blocks nobody.
 func (f *Files) Put(ctx context.Context, q control.FilePut, content io.Reader) (v control.FileVersion, created bool, err error) {
 	if err := replica.ScriptPath(q.Path); err != nil {
 		return v, false, err
@@ -47,8 +47,8 @@ func (f *Files) Put(ctx context.Context, q control.FilePut, content io.Reader) (
 	return v, created, err
 }
 
-// under makes a change under the locks of some paths, which are sorted: again, if they are lost before anything is
-// done.
+// under calls change while holding the locks of the sorted scopes. It retries if they are lost before anything was
+// changed.
 func (f *Files) under(ctx context.Context, scopes []locking.Scope, wait time.Duration, change func(tokens map[string]locking.Token) error) error {
 	for end := time.Now().Add(wait); ; {
 		tokens, done, err := f.hold(ctx, scopes, time.Until(end))
@@ -67,13 +67,13 @@ func (f *Files) under(ctx context.Context, scopes []locking.Scope, wait time.Dur
 	}
 }
 
-// Open returns what is agreed at a path: see control.Files.
+// Open implements control.Files. It opens the synced version of a path.
 func (f *Files) Open(ctx context.Context, path string) (*control.OpenFile, error) {
 	file, err := f.files.OpenAgreed(ctx, path)
 	return file, ended(err)
 }
 
-// ended has a node that ends fail as others that do.
+// ended wraps the error of a stopped replica in context.Canceled, like other errors during shutdown.
 func ended(err error) error {
 	if errors.Is(err, replica.ErrStopped) {
 		return fmt.Errorf("%w: %w", context.Canceled, err)
@@ -82,13 +82,13 @@ func ended(err error) error {
 }
 
 const (
-	surePatience = 8 * time.Second // how long it is waited that locks are to be had at all: who leads may dial a node that is back only after 6 s
+	surePatience = 8 * time.Second // wait for the lock service; a leader may take 6 s to redial a node
 	sureStep     = 100 * time.Millisecond
 )
 
-// hold has the locks of some paths, which are sorted, until done is called: under delegations that this node has, or
-// one that is asked for. So a put is like what somebody changes in the folder: another node's explicit lock keeps it
-// off, and this node's does not. It returns the token of each path.
+// hold holds the locks of the sorted scopes until done is called, using this node's delegations or requesting one. A
+// put thus behaves like an edit in the folder: another node's explicit lock blocks it, and this node's does not. It
+// returns the token of each path.
 func (f *Files) hold(ctx context.Context, scopes []locking.Scope, wait time.Duration) (tokens map[string]locking.Token, done func(), err error) {
 	d := f.locks.desk
 	tokens = make(map[string]locking.Token, len(scopes))
@@ -131,7 +131,7 @@ func (f *Files) useAll(scopes []locking.Scope, tokens map[string]locking.Token) 
 	return true
 }
 
-// blockedOf is the path that somebody else has, or the first.
+// blockedOf returns the path that another claim blocks, or else the first path.
 func blockedOf(scopes []locking.Scope, refused *desk.RefusedError) control.Resource {
 	for _, s := range scopes {
 		if refused != nil && refused.Blocker != nil && slices.ContainsFunc(refused.Blocker.Scopes, s.Overlaps) {
@@ -141,13 +141,13 @@ func blockedOf(scopes []locking.Scope, refused *desk.RefusedError) control.Resou
 	return control.Resource{Path: scopes[0].Path}
 }
 
-// endedEarly tells whether a request was not refused, but is over before its time: the table has changed hands, or its
-// turn came and went while nothing was heard of this node, or somebody has ended it.
+// endedEarly reports whether a request ended early without a real refusal: the table changed, the grant came and
+// expired while this node was unreachable, or someone ended the request.
 func endedEarly(r *desk.RefusedError) bool {
 	return r.Reason == locking.NoSession || r.Cause != locking.TimedOut && (r.Reason == locking.Over || r.Reason == locking.Freed)
 }
 
-// ask asks for a delegation that covers scopes, which are sorted, and waits for it.
+// ask requests a delegation that covers the sorted scopes, and waits for it.
 func (f *Files) ask(ctx context.Context, scopes []locking.Scope, wait time.Duration) desk.Asked {
 	d := f.locks.desk
 	told := make(chan desk.Asked, 1)

@@ -11,7 +11,7 @@ import (
 	"resonate/replica"
 )
 
-// PutAll makes several changes as one: see control.Files.
+// PutAll implements control.Files. It makes several changes atomically.
 func (f *Files) PutAll(ctx context.Context, wanted []control.FileChange, wait time.Duration, read func()) (versions []control.FileVersion, err error) {
 	changes := make([]*replica.ScriptChange, len(wanted))
 	var scopes []locking.Scope

@@ -12,19 +12,18 @@ import (
 	"resonate/locking/desk"
 )
 
-// elsewherePause is how long is waited at most until it is looked again what became of a request that was made through
-// another node.
+// elsewherePause is the longest interval for polling a request that was made through another node.
 const elsewherePause = 100 * time.Millisecond
 
-// elsewhere is the answer to a request that was made through another node before: it waits for what becomes of it
-// there. over is true when that is over, and so whoever asks again learns how.
+// elsewhere waits for the outcome of a request that was first made through another node. over is true if the request
+// has ended; repeating it then shows how.
 func (l *Locker) elsewhere(ctx context.Context, id locking.RequestID, q control.LockRequest, asked time.Time) (lock control.Lock, over bool, err error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, elsewherePause) {
 		c, _, err := l.desk.Claim(ctx, id)
 		switch {
 		case errors.Is(err, desk.ErrEnded), err != nil && time.Since(asked) > q.Wait:
 			return lock, false, l.explain(ctx, q, err)
-		case err != nil: // a leader may be there soon
+		case err != nil: // a leader may be elected soon
 		case c == nil:
 			return lock, true, nil
 		case len(c.Scopes) != 1 || c.Scopes[0] != scopeOf(q.Resource):
@@ -40,8 +39,8 @@ func (l *Locker) elsewhere(ctx context.Context, id locking.RequestID, q control.
 	}
 }
 
-// stillHeld returns a lock of this node that was held when it was last heard of: it may have been let go through
-// another node, or be over while this one was cut off.
+// stillHeld checks with the leader that a lock of this node is still held, and returns it. It may have been released
+// through another node, or have expired while this one was disconnected.
 func (l *Locker) stillHeld(ctx context.Context, id locking.RequestID) (control.Lock, error) {
 	switch c, fate, err := l.desk.Claim(ctx, id); {
 	case err != nil:
@@ -53,8 +52,8 @@ func (l *Locker) stillHeld(ctx context.Context, id locking.RequestID) (control.L
 	}
 }
 
-// foreign returns a lock that this node does not remember, and that is bound to none. ErrNotHeld: it is over. notFound
-// is the error where nothing is known of it.
+// foreign returns a free lock, one bound to no session, that this node has no record of. The error is ErrNotHeld if the
+// lock has ended, and notFound if it is unknown.
 func (l *Locker) foreign(ctx context.Context, key locking.RequestID, notFound error) (c *locking.Claim, freed bool, err error) {
 	c, fate, err := l.desk.Claim(ctx, key)
 	switch {
@@ -68,8 +67,8 @@ func (l *Locker) foreign(ctx context.Context, key locking.RequestID, notFound er
 	return c, false, nil
 }
 
-// unlockForeign is Unlock, for a lock that this node does not remember: another one's, or one of its own from before it
-// was started anew, under which it may have changed something.
+// unlockForeign is Unlock for a lock that this node has no record of: another node's, or its own from before a restart,
+// under which it may have made changes.
 func (l *Locker) unlockForeign(ctx context.Context, key locking.RequestID, notFound error) error {
 	c, freed, err := l.foreign(ctx, key, notFound)
 	switch {
@@ -115,16 +114,16 @@ func (l *Locker) renewForeign(ctx context.Context, key locking.RequestID, ttl ti
 	return lock, nil
 }
 
-// watchInterval is how often a lock of another node is looked at.
+// watchInterval is how often another node's lock is polled.
 const watchInterval = time.Second
 
-// watchForeign is Watch, for a lock that this node does not remember.
+// watchForeign is Watch for a lock that this node has no record of.
 func (l *Locker) watchForeign(ctx context.Context, key locking.RequestID, notFound error) error {
 	seen := false
 	for {
 		c, fate, err := l.desk.Claim(ctx, key)
 		switch {
-		case err != nil: // a leader may be there soon
+		case err != nil: // a leader may be elected soon
 		case c != nil:
 			seen = true
 		case seen || fate == locking.Freed || fate == locking.Over:

@@ -15,7 +15,7 @@ import (
 	"resonate/merkle"
 )
 
-// Locks lists what overlaps r: see control.Locker.
+// Locks implements control.Locker. It lists the locks that overlap r.
 func (l *Locker) Locks(ctx context.Context, r control.Resource) ([]control.Lock, error) {
 	scopes := []locking.Scope{{Kind: locking.Tree}, {Kind: locking.Name}} // all paths, and all names
 	if r != (control.Resource{}) {
@@ -43,11 +43,11 @@ func (l *Locker) Locks(ctx context.Context, r control.Resource) ([]control.Lock,
 	return out, nil
 }
 
-// UseMount has Locks list what programs have locked in a mount, too.
+// UseMount makes Locks include the locks that programs hold in a mount.
 func (l *Locker) UseMount(view fusefs.View) { l.mount.Store(&view) }
 
-// inMount lists what programs have locked in the mount of this node, as far as it overlaps r; zero: all. The cluster
-// knows of the files alone, which this node has for them.
+// inMount lists the locks that programs hold in this node's mount and that overlap r, or all if r is zero. The cluster
+// knows only the file locks that this node holds on their behalf.
 func (l *Locker) inMount(r control.Resource) (out []control.Lock) {
 	view := l.mount.Load()
 	if view == nil {
@@ -70,7 +70,7 @@ func (l *Locker) inMount(r control.Resource) (out []control.Lock) {
 	return out
 }
 
-// lockOf is a claim as people see it.
+// lockOf converts a claim to its API form.
 func (l *Locker) lockOf(c locking.Claim) control.Lock {
 	since, owner := unstamped(c.Owner)
 	lock := control.Lock{
@@ -88,7 +88,7 @@ func (l *Locker) lockOf(c locking.Claim) control.Lock {
 	if !c.Held {
 		lock.State, end = "waiting", since.Add(c.Wait)
 	}
-	if !since.IsZero() && (!c.Held || c.TTL > 0 && time.Now().Before(end)) { // of a delegation it is not known
+	if !since.IsZero() && (!c.Held || c.TTL > 0 && time.Now().Before(end)) { // unknown for a delegation
 		lock.Expires = &end
 	}
 	l.mu.Lock()
@@ -116,7 +116,7 @@ func resourceOf(s locking.Scope) control.Resource {
 	return control.Resource{Path: s.Path, Below: s.Kind == locking.Tree}
 }
 
-// cut shortens a text to what the table takes.
+// cut truncates a text to the table's limit.
 func cut(s string) string {
 	if len(s) <= locking.MaxText {
 		return s
@@ -124,7 +124,7 @@ func cut(s string) string {
 	return strings.ToValidUTF8(s[:locking.MaxText], "")
 }
 
-// stamped puts when a lock was asked for before who asks: the table has no clock, and people want to know since when.
+// stamped prefixes the owner with the time of the request. The table has no clock, and users want to see a lock's age.
 func stamped(at time.Time, owner string) string {
 	return cut(strconv.FormatInt(at.UnixMilli(), 36) + " " + owner)
 }

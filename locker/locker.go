@@ -1,10 +1,10 @@
-// Package locker is the cluster's locks as people and scripts see them. Package locking decides who holds a lock, and
-// locking/desk reaches that decision from one node. This package adds what a lock means for the folder.
+// Package locker is the interface of users and scripts to the cluster's locks. Package locking decides who holds a
+// lock, and locking/desk connects a node to that service. This package adds what a lock means for the folder.
 //
-//   - [Locker] serves control.Locker. It brings the newest version when a lock is granted, and publishes what was
-//     changed before the lock is released.
-//   - [Files] serves control.Files. It puts the files of scripts, under locks.
-//   - [Notes] tells the audit and the listeners what became of each lock, once.
+//   - [Locker] implements control.Locker. It fetches the newest version when a lock is granted, and publishes the
+//     changes before the lock is released.
+//   - [Files] implements control.Files. It writes the files that scripts upload, under locks.
+//   - [Notes] reports each lock event to the audit log and to listeners, once.
 package locker
 
 import (
@@ -26,49 +26,49 @@ import (
 	"resonate/replica"
 )
 
-// A Locker is the cluster's locks as people and scripts see them. It remembers the locks that were asked for through
-// this node, and how they ended. It is safe for concurrent use.
+// A Locker gives users and scripts access to the cluster's locks. It records the locks that were requested through this
+// node, and how they ended. It is safe for concurrent use.
 type Locker struct {
 	desk    *desk.Desk
 	self    locking.NodeID
 	host    string
 	members func() map[merkle.NodeID]members.Member
 	log     *slog.Logger
-	files   *replica.Replica                   // nil: there are no files that paths are of
-	note    func(c *locking.Claim, why string) // is told which lock of another node was ended by force
-	holds   bool                               // without locks, changes wait in the folder: -partition readonly
+	files   *replica.Replica                   // nil if the node has no folder
+	note    func(c *locking.Claim, why string) // records the forced release of another node's lock
+	holds   bool                               // -partition readonly: changes wait while there are no locks
 
 	mu   sync.Mutex
 	own  map[locking.RequestID]*ownLock
-	over []locking.RequestID // of own: those that have ended, the first first
+	over []locking.RequestID // the keys of own that have ended, oldest first
 
-	mount atomic.Pointer[fusefs.View] // nil: there is none
+	mount atomic.Pointer[fusefs.View] // nil if there is no mount
 }
 
 var _ control.Locker = (*Locker)(nil)
 
-// maxOver is how many locks that have ended are remembered.
+// maxOver is how many ended locks are remembered.
 const maxOver = 4096
 
-// An ownLock is one that was asked for through this node.
+// An ownLock is a lock that was requested through this node.
 type ownLock struct {
 	lock  control.Lock
 	ended *desk.Ended
-	done  chan struct{} // closed when it is over
-	err   error         // why: valid then; ErrNotHeld
-	freed bool          // by its holder
-	heard time.Time     // when somebody last asked something about it
+	done  chan struct{} // closed when the lock ends
+	err   error         // why it ended; wraps ErrNotHeld; valid after done is closed
+	freed bool          // its holder released it
+	heard time.Time     // when a client last referred to it
 
-	abandoned time.Time // unless renewed until then, its end is prepared for: letOutInTime
+	abandoned time.Time // when letOutInTime acts, unless the lock is renewed
 }
 
-// lasts notes the time that a lock has from begun on.
+// lasts records that the lock lasts for ttl from begun.
 func (o *ownLock) lasts(begun time.Time, ttl time.Duration) {
 	expires := begun.Add(ttl)
 	o.lock.Expires, o.abandoned = &expires, expires.Add(-min(lastMoments, ttl/3))
 }
 
-// Config holds the parts that a Locker puts together.
+// Config holds the dependencies of a Locker.
 type Config struct {
 	Desk     *desk.Desk
 	Replica  *replica.Replica
@@ -77,7 +77,7 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// New returns the locks of one node.
+// New returns the Locker of one node.
 func New(c Config) *Locker {
 	return &Locker{
 		desk: c.Desk, self: locking.NodeID(c.Replica.Node()), host: c.Replica.Name(), log: c.Log, files: c.Replica,
@@ -94,7 +94,7 @@ func byNode(list []members.Member) map[merkle.NodeID]members.Member {
 	return out
 }
 
-// Renew gives a lock another TTL: see control.Locker.
+// Renew implements control.Locker. It gives a lock a new TTL.
 func (l *Locker) Renew(ctx context.Context, id string, ttl time.Duration) (control.Lock, error) {
 	key, o, err := l.find(id)
 	switch {
@@ -117,7 +117,7 @@ func (l *Locker) Renew(ctx context.Context, id string, ttl time.Duration) (contr
 	return o.lock, nil
 }
 
-// find returns a lock of this node that is held; ErrNotHeld or ErrNotFound where there is none.
+// find returns a held lock of this node. The error wraps ErrNotHeld or ErrNotFound if there is none.
 func (l *Locker) find(id string) (key locking.RequestID, o *ownLock, err error) {
 	b, err := hex.DecodeString(id)
 	if err != nil || len(b) != len(key) {

@@ -8,13 +8,13 @@ import (
 	"resonate/locking"
 )
 
-// Times of marking what others hold.
+// Timing of MarkLocked.
 const (
-	markInterval = 2 * time.Second  // between questions who holds what: nobody tells it unasked
-	markPatience = 30 * time.Second // without an answer, after which nothing counts as held
+	markInterval = 2 * time.Second  // polling interval; the leader does not push the list
+	markPatience = 30 * time.Second // after this long without an answer, nothing counts as held
 )
 
-// MarkLocked has the folder show what others hold, until ctx ends.
+// MarkLocked marks the files in the folder that other nodes have locked, until ctx ends.
 func (l *Locker) MarkLocked(ctx context.Context) error {
 	tick := time.NewTicker(markInterval)
 	defer tick.Stop()
@@ -40,7 +40,7 @@ func (l *Locker) MarkLocked(ctx context.Context) error {
 	}
 }
 
-// heldElsewhere returns what other nodes hold of the folder by a lock of somebody's, in order.
+// heldElsewhere returns the sorted path scopes of other nodes' explicit locks.
 func (l *Locker) heldElsewhere(ctx context.Context) ([]locking.Scope, error) {
 	claims, err := l.desk.Claims(ctx, locking.Scope{Kind: locking.Tree})
 	if err != nil {

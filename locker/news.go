@@ -11,29 +11,29 @@ import (
 	"resonate/replica"
 )
 
-// What becomes of a lock of this node is known here twice: by the node's own notes, which are for its audit, and by the
-// news of all nodes' locks, which have one order everywhere and are for who listens. The news tell it, then; a note
-// does where no news come, as when the node is cut off.
+// This node learns of each event of its own locks twice: from its local notes, which feed the audit log, and from the
+// cluster's news, which have the same order on all nodes and feed the listeners. Listeners normally get the news. They
+// get the local note only if no news arrive, as when the node is disconnected.
 
-// lockEvent is what is told once by a note and once by news: that a lock is granted, or that it is over.
+// lockEvent identifies the grant or the end of a lock, which arrives once as a note and once as news.
 type lockEvent struct {
 	lock locking.RequestID
-	over bool // else it is granted
+	over bool // false for a grant
 }
 
-// lockTeller has everything be told once. One goroutine uses it.
+// lockTeller merges notes and news, so that each event is reported once. Only one goroutine uses it.
 type lockTeller struct {
 	self    merkle.NodeID
 	name    string
-	told    map[lockEvent]bool // true: because of a note, and its news are to come; false: the other way round
-	waiting []waitingNote      // that no news have told yet, the first first
+	told    map[lockEvent]bool // true: reported from a note, news to come; false: the reverse
+	waiting []waitingNote      // notes whose news have not arrived yet, oldest first
 }
 
-// waitingNote is a note that is told then, if no news have done so.
+// waitingNote is a note that is reported at due, unless its news arrive first.
 type waitingNote struct {
 	replica.LockNote
 	lockEvent
-	last bool // the node ends: no news are waited for
+	last bool // the node is stopping, so do not wait for news
 	due  time.Time
 }
 
@@ -42,7 +42,7 @@ const (
 	maxTold      = 4096
 )
 
-// noted takes in a note of this node's, and returns what follows.
+// noted handles a local note, and returns what to report now.
 func (t *lockTeller) noted(n lockNote, listened bool, now time.Time) replica.LockNote {
 	if n.Delegated || !listened {
 		return n.LockNote
@@ -61,7 +61,7 @@ func (t *lockTeller) noted(n lockNote, listened bool, now time.Time) replica.Loc
 	return n.LockNote
 }
 
-// overdue returns notes that are to be told now, and when to look again; zero: there is no need. While news are held
+// overdue returns the notes that are due, and when to call it again, or zero if there is no need. While news are held
 // back, so are the notes.
 func (t *lockTeller) overdue(now time.Time, held bool) (out []replica.LockNote, next time.Time) {
 	if held && len(t.waiting) > 0 && !t.waiting[0].last {
@@ -85,7 +85,7 @@ func (t *lockTeller) tell(what lockEvent, byNote bool) {
 	t.told[what] = byNote
 }
 
-// heard takes in news, and returns what is to be told of them.
+// heard handles news, and returns what to report.
 func (t *lockTeller) heard(h desk.Heard, now time.Time) (out []replica.LockNote) {
 	if h.Gap {
 		missed := audit.Record{
@@ -113,12 +113,12 @@ func (t *lockTeller) heard(h desk.Heard, now time.Time) (out []replica.LockNote)
 	return out
 }
 
-// notedHere tells whether this node notes itself what news tell: of its own locks, and of those that it ends by force.
+// notedHere reports whether this node also has a local note for the news: for its own locks, and those that it forces.
 func (t *lockTeller) notedHere(n *locking.News, rec audit.Record) bool {
 	return merkle.NodeID(n.Claim.Session.Node) == t.self || rec.Peer == t.self
 }
 
-// settle drops a note that has waited for news, and tells whether there was one.
+// settle drops the note that waits for an event's news, and reports whether there was one.
 func (t *lockTeller) settle(what lockEvent) bool {
 	for i, w := range t.waiting {
 		if w.lockEvent == what {
@@ -129,7 +129,7 @@ func (t *lockTeller) settle(what lockEvent) bool {
 	return false
 }
 
-// recordOf returns news as a record.
+// recordOf converts news to an audit record.
 func (t *lockTeller) recordOf(n *locking.News) audit.Record {
 	rec := lockRecord(n.Claim.Scopes, n.Claim.Mode, n.Claim.Token)
 	rec.Author = merkle.NodeID(n.Claim.Session.Node)

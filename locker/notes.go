@@ -14,21 +14,21 @@ import (
 	"resonate/replica"
 )
 
-// Notes hands what became of locks to the replica's audit and events. It is safe for concurrent use.
+// Notes passes lock events to the replica's audit log and event feed. It is safe for concurrent use.
 type Notes struct {
 	replica *replica.Replica
-	own     noteQueue // notes of this node's locks, and the news that are ready to be told
-	news    noteQueue // news of all locks, which wait for what was changed under them
+	own     noteQueue // notes of this node's locks, and news that are ready to report
+	news    noteQueue // news of all locks, waiting for the changes made under them
 }
 
-// NewNotes returns the notes of one node. They wait until Run is called.
+// NewNotes returns the Notes of one node. Events are queued until Run is called.
 func NewNotes(r *replica.Replica) *Notes {
 	n := &Notes{replica: r}
 	n.own.more, n.news.more = make(chan struct{}, 1), make(chan struct{}, 1)
 	return n
 }
 
-// Run hands notes and news on until ctx ends.
+// Run forwards notes and news until ctx ends.
 func (n *Notes) Run(ctx context.Context) error {
 	var relay sync.WaitGroup
 	relay.Go(func() { n.handNewsOn(ctx) })
@@ -37,27 +37,27 @@ func (n *Notes) Run(ctx context.Context) error {
 	return nil
 }
 
-// Flush hands on the notes that still wait when the node ends.
+// Flush forwards the notes that are still queued at shutdown.
 func (n *Notes) Flush() { n.replica.NoteLocks(n.own.take()) }
 
-// A noteQueue holds notes, so that the desk does not wait for the replica.
+// A noteQueue buffers notes, so that the desk does not wait for the replica.
 type noteQueue struct {
 	mu   sync.Mutex
 	list []lockNote
 	lost uint64
-	more chan struct{} // holds a token when there is something
-	busy bool          // with what next returned last
+	more chan struct{} // signals that there are notes
+	busy bool          // the last result of next is still being processed
 }
 
-// A lockNote is what became of a lock of this node, or news of those of all.
+// A lockNote is an event of one of this node's locks, or news of all nodes' locks.
 type lockNote struct {
 	replica.LockNote
 	lockEvent
-	last bool        // the node ends: no news are to be waited for
-	news *desk.Heard // in place of all else but the time
+	last bool        // the node is stopping, so do not wait for news
+	news *desk.Heard // if set, the only other valid field is Time
 }
 
-// maxLockNotes bounds how many wait.
+// maxLockNotes limits the length of a noteQueue.
 const maxLockNotes = 1 << 14
 
 func (q *noteQueue) add(n lockNote) {
@@ -74,7 +74,7 @@ func (q *noteQueue) add(n lockNote) {
 	}
 }
 
-// take returns what waits as the node ends, when no news are listened to any more.
+// take returns the queued local notes at shutdown. It drops the news, which no longer have listeners.
 func (q *noteQueue) take() (list []replica.LockNote) {
 	for _, n := range q.next() {
 		if n.news == nil {
@@ -84,14 +84,15 @@ func (q *noteQueue) take() (list []replica.LockNote) {
 	return list
 }
 
-// waits tells whether there is something that is not dealt with yet.
+// waits reports whether any note is queued or being processed.
 func (q *noteQueue) waits() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.busy || len(q.list) > 0
 }
 
-// next returns what waits, and how much was lost after it. Who calls it has dealt with what it returned before.
+// next returns the queued notes, followed by a count of those that were dropped. Calling it means that the previous
+// result has been processed.
 func (q *noteQueue) next() []lockNote {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -104,7 +105,7 @@ func (q *noteQueue) next() []lockNote {
 	return list
 }
 
-// handNotesOn hands on what became of locks until ctx ends.
+// handNotesOn passes lock events to the replica until ctx ends.
 func (n *Notes) handNotesOn(ctx context.Context) {
 	t := lockTeller{self: n.replica.Node(), name: n.replica.Name()}
 	timer := time.NewTimer(0)
@@ -136,7 +137,7 @@ func (n *Notes) handNotesOn(ctx context.Context) {
 	}
 }
 
-// Note takes in what became of a lock of this node.
+// Note queues an event of one of this node's locks.
 func (n *Notes) Note(what desk.Note) {
 	rec := lockRecord(what.Scopes, what.Mode, what.Token)
 	switch {
@@ -160,7 +161,7 @@ func (n *Notes) Note(what desk.Note) {
 	})
 }
 
-// noteForced notes that this node has ended a lock of another one.
+// noteForced records that this node has forcibly released another node's lock.
 func (n *Notes) noteForced(c *locking.Claim, why string) {
 	rec := lockRecord(c.Scopes, c.Mode, c.Token)
 	rec.Kind, rec.Cause = audit.Forced, why
@@ -168,8 +169,8 @@ func (n *Notes) noteForced(c *locking.Claim, why string) {
 	n.own.add(lockNote{LockNote: replica.LockNote{Record: rec}, lockEvent: lockEvent{c.Request, true}})
 }
 
-// lockRecord returns a record of a lock on scopes: of several, it names the directory around all, and how many they
-// are.
+// lockRecord returns the audit record of a lock on scopes. For several scopes, it gives their common directory and
+// their number.
 func lockRecord(scopes []locking.Scope, mode locking.Mode, token locking.Token) audit.Record {
 	rec := audit.Record{Mode: uint8(mode), Token: merkle.Token(token)}
 	if len(scopes) == 0 {
@@ -191,7 +192,7 @@ func lockRecord(scopes []locking.Scope, mode locking.Mode, token locking.Token) 
 	return rec
 }
 
-// around returns the deepest directory that all scopes lie in.
+// around returns the deepest directory that contains all scopes.
 func around(scopes []locking.Scope) string {
 	dir := path.Dir(scopes[0].Path)
 	for _, s := range scopes {
@@ -205,7 +206,7 @@ func around(scopes []locking.Scope) string {
 	return dir
 }
 
-// lockReason says for people who holds a lock and what for.
+// lockReason formats a lock's owner and purpose for display.
 func lockReason(owner, why string) string {
 	_, who := unstamped(owner)
 	if who != "" && why != "" {

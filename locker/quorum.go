@@ -12,14 +12,14 @@ import (
 	"resonate/merkle"
 )
 
-// Quorum tells how it stands with the nodes that keep the locks: see control.Locker.
+// Quorum implements control.Locker. It returns the state of the lock service and its voters.
 func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 	s := l.desk.Status()
 	known := l.members()
 	called := func(id locking.NodeID) string {
 		return cmp.Or(known[merkle.NodeID(id)].Name, merkle.NodeID(id).Short())
 	}
-	led := s.Leads != (locking.NodeID{}) || s.Through != (locking.NodeID{}) // else a session that is sure yet is no help
+	led := s.Leads != (locking.NodeID{}) || s.Through != (locking.NodeID{}) // a valid lease is useless without it
 	q := control.Quorum{Majority: s.Sure && led, Generation: s.Generation, Voters: []control.Voter{}}
 	if s.Leads != (locking.NodeID{}) {
 		q.Leader = called(s.Leads)
@@ -30,7 +30,7 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 			Witness: known[merkle.NodeID(v.Node)].Witness,
 		})
 	}
-	if q.Majority { // else it would be waited for
+	if q.Majority { // otherwise Locks would wait for a leader
 		list, _ := l.Locks(ctx, control.Resource{})
 		for _, lock := range list {
 			switch {
@@ -79,7 +79,7 @@ func recoveryWords(awaited []locking.NodeID, called func(locking.NodeID) string)
 		"If they are lost for good, run resonate cluster take-over"
 }
 
-// meanwhile tells what becomes of files while no lock is granted.
+// meanwhile says what happens to changes while locks are unavailable.
 func (l *Locker) meanwhile() string {
 	if l.holds {
 		return "what is changed here waits until then, as -partition readonly says"
@@ -87,7 +87,7 @@ func (l *Locker) meanwhile() string {
 	return "files are synchronised all the same"
 }
 
-// TakeOver makes this node the only voter: see control.Locker.
+// TakeOver implements control.Locker. It makes this node the only voter.
 func (l *Locker) TakeOver(ctx context.Context) (control.Quorum, error) {
 	if err := l.desk.TakeOver(); err != nil {
 		return control.Quorum{}, err

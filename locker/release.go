@@ -12,10 +12,10 @@ import (
 	"resonate/locking/desk"
 )
 
-// Unlock lets go of a lock: see control.Locker.
+// Unlock implements control.Locker. It releases a lock.
 func (l *Locker) Unlock(ctx context.Context, id string) error {
 	done := make(chan error, 1)
-	go func() { done <- l.unlock(context.WithoutCancel(ctx), id) }() // ends with the node, at the latest
+	go func() { done <- l.unlock(context.WithoutCancel(ctx), id) }() // ends with the node at the latest
 	select {
 	case err := <-done:
 		return err
@@ -26,8 +26,8 @@ func (l *Locker) Unlock(ctx context.Context, id string) error {
 
 func (l *Locker) unlock(ctx context.Context, id string) error {
 	key, o, err := l.find(id)
-	if l.files != nil && (o == nil || o.lock.Undo) { // of a lock of an earlier run, only the files know
-		if undoErr := l.files.UndoBatch(ctx, key); undoErr != nil { // nothing, if it was said that it stays
+	if l.files != nil && (o == nil || o.lock.Undo) { // only the replica knows locks of an earlier run
+		if undoErr := l.files.UndoBatch(ctx, key); undoErr != nil { // a no-op if Settle kept the changes
 			l.log.Warn("what a command did is not undone in all", "cause", undoErr)
 		}
 	}
@@ -47,7 +47,7 @@ func (l *Locker) unlock(ctx context.Context, id string) error {
 	return cmp.Or(err, late)
 }
 
-// free has the table end a claim. ErrNotHeld: it was over before.
+// free ends a claim in the table. The error wraps ErrNotHeld if it had already ended.
 func (l *Locker) free(ctx context.Context, key locking.RequestID, scopes []locking.Scope) error {
 	switch fate, err := l.desk.Free(ctx, key, scopes); {
 	case errors.Is(err, desk.ErrEnded):
@@ -60,7 +60,8 @@ func (l *Locker) free(ctx context.Context, key locking.RequestID, scopes []locki
 	return nil
 }
 
-// gone waits until the table has no claim of that request any more. ErrNotHeld: it was over before it could be let go.
+// gone waits until the table has no claim for the request. The error wraps ErrNotHeld if the claim ended other than by
+// a release.
 func (l *Locker) gone(ctx context.Context, key locking.RequestID) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		switch c, fate, err := l.desk.Claim(ctx, key); {
@@ -79,7 +80,7 @@ func (l *Locker) gone(ctx context.Context, key locking.RequestID) error {
 	}
 }
 
-// Force ends all locks that overlap r: see control.Locker.
+// Force implements control.Locker. It forcibly releases all locks that overlap r.
 func (l *Locker) Force(ctx context.Context, r control.Resource, why string) ([]control.Lock, error) {
 	scope := scopeOf(r)
 	claims, err := l.desk.Claims(ctx, scope)
@@ -95,7 +96,8 @@ func (l *Locker) Force(ctx context.Context, r control.Resource, why string) ([]c
 			return out, err
 		}
 		out = append(out, l.lockOf(c))
-		if err := l.gone(ctx, c.Request); err != nil && !errors.Is(err, control.ErrNotHeld) { // by force, it is over
+		// ErrNotHeld is the expected result of a forced release.
+		if err := l.gone(ctx, c.Request); err != nil && !errors.Is(err, control.ErrNotHeld) {
 			return out, err
 		}
 		if c.Session.Node != l.self {

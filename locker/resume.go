@@ -8,20 +8,20 @@ import (
 	"resonate/locking"
 )
 
-// resumePatience is how long it is waited for somebody who knows of a lock from before this node was started: a command
-// under it has been ended by then.
+// resumePatience is how long to wait for a leader that knows about a lock from before a restart. After that, the
+// command under the lock has been stopped.
 const resumePatience = 30 * time.Second
 
-// ResumeBatches takes up the locks under which commands were running when this node ended, for as long as ctx lasts:
-// they may run still, and what they change is to go out as one.
+// ResumeBatches resumes the locks under which commands were running when this node stopped, and runs until ctx ends.
+// The commands may still be running, and their changes must be published as one batch.
 func (l *Locker) ResumeBatches(ctx context.Context) error {
-	held, _ := l.files.Batches(ctx) // else the node ends
+	held, _ := l.files.Batches(ctx) // fails only during shutdown
 	for id, s := range held {
 		if l.files.Undoable(ctx, id) {
 			go l.endInterrupted(ctx, id, s)
 			continue
 		}
-		go func() { // ends with the node, at the latest
+		go func() { // ends with the node at the latest
 			if !l.resumeBatch(ctx, id, s) && ctx.Err() == nil {
 				l.files.DropBatch(id)
 			}
@@ -31,7 +31,7 @@ func (l *Locker) ResumeBatches(ctx context.Context) error {
 	return nil
 }
 
-// resumeBatch returns false where a lock is over, or nobody knows.
+// resumeBatch resumes one lock. It returns false if the lock has ended, or its state cannot be determined.
 func (l *Locker) resumeBatch(ctx context.Context, id locking.RequestID, s locking.Scope) bool {
 	c, _, err := l.desk.Claim(ctx, id)
 	for end := time.Now().Add(resumePatience); err != nil && time.Now().Before(end) && ctx.Err() == nil; {
@@ -45,7 +45,7 @@ func (l *Locker) resumeBatch(ctx context.Context, id locking.RequestID, s lockin
 		return false
 	}
 	begun := time.Now()
-	if l.desk.Renew(ctx, id, c.TTL) != nil { // it is not known how much of its time is left
+	if l.desk.Renew(ctx, id, c.TTL) != nil { // its remaining TTL is unknown
 		return false
 	}
 	since, owner := unstamped(c.Owner)

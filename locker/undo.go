@@ -12,18 +12,18 @@ import (
 	"resonate/locking/desk"
 )
 
-// What a command did under its lock is undone unless its runner says, when it has ended well, that it stays. Where
-// nobody says anything any more, as the runner was killed, or the lock was lost and the command is being ended for
-// that, it is undone a while later: the command may write until then.
+// A command's changes under an undoable lock are undone, unless its runner confirms them after the command succeeds. If
+// the runner stays silent, because it was killed or is stopping the command after losing the lock, they are undone
+// after a delay, during which the command may still write.
 
 const (
-	undoGrace   = 15 * time.Second // a runner that learns that its lock is lost gives its command 10 s to end
-	silenceLong = 5 * time.Second  // and a runner that watched its lock is taken to be dead
+	undoGrace   = 15 * time.Second // a runner that loses its lock gives its command 10 s to exit
+	silenceLong = 5 * time.Second  // a runner that stops watching its lock counts as dead after this
 	undoStep    = 200 * time.Millisecond
 )
 
-// gather has what is changed in s gather from now on. Where it may have to be undone, all there is copied first: for
-// that the lock, whose TTL counts from granted on, is renewed, and let go where it cannot be done.
+// gather starts collecting the changes in s as a batch. For an undoable batch, it first copies everything in s,
+// renewing the lock meanwhile, and releases the lock if that fails. granted and the result are as in renewing.
 func (l *Locker) gather(ctx context.Context, q control.LockRequest, held *desk.Lock, s locking.Scope, granted time.Time) (time.Time, error) {
 	switch {
 	case !q.Batch:
@@ -38,14 +38,14 @@ func (l *Locker) gather(ctx context.Context, q control.LockRequest, held *desk.L
 	}
 	granted, err := l.renewing(ctx, held, q.TTL, granted, func() error { return l.files.HoldUndoable(ctx, held.ID, s) })
 	if err != nil {
-		_ = l.free(context.WithoutCancel(ctx), held.ID, []locking.Scope{s}) // else it is over with its TTL
+		_ = l.free(context.WithoutCancel(ctx), held.ID, []locking.Scope{s}) // otherwise its TTL ends it
 		return granted, fmt.Errorf("nothing was begun, for it could not be undone: %w", err)
 	}
 	return granted, nil
 }
 
-// renewing does something that may take long while a lock is held, whose TTL counts from granted on, and then from what
-// is returned.
+// renewing calls do, which may take long, and renews the lock meanwhile. granted is when the TTL began, and the result
+// is when it last restarted.
 func (l *Locker) renewing(ctx context.Context, held *desk.Lock, ttl time.Duration, granted time.Time, do func() error) (time.Time, error) {
 	done := make(chan error, 1)
 	go func() { done <- do() }()
@@ -61,7 +61,7 @@ func (l *Locker) renewing(ctx context.Context, held *desk.Lock, ttl time.Duratio
 	}
 }
 
-// Settle says whether what a command did stays: see control.Locker.
+// Settle implements control.Locker. It keeps or undoes a command's changes.
 func (l *Locker) Settle(ctx context.Context, id string, stays bool) error {
 	key, _, err := l.find(id)
 	switch {
@@ -73,7 +73,7 @@ func (l *Locker) Settle(ctx context.Context, id string, stays bool) error {
 	return cmp.Or(l.files.UndoBatch(ctx, key), err)
 }
 
-// undoLater undoes what a command did whose lock is over, if its runner does not have it undone before.
+// undoLater undoes the changes of a command whose lock has ended, unless its runner does so first.
 func (l *Locker) undoLater(id locking.RequestID, after time.Duration) {
 	ctx := context.Background() // it ends with the node
 	for end := time.Now().Add(after); time.Now().Before(end); time.Sleep(undoStep) {
@@ -86,8 +86,8 @@ func (l *Locker) undoLater(id locking.RequestID, after time.Duration) {
 	}
 }
 
-// endInterrupted has a command end that ran, and could be undone, when this node ended: its lock is let go, which has
-// its runner end it.
+// endInterrupted stops an undoable command that was running when this node stopped. It releases the lock, which makes
+// the runner stop the command.
 func (l *Locker) endInterrupted(ctx context.Context, id locking.RequestID, s locking.Scope) {
 	err := l.free(ctx, id, []locking.Scope{s})
 	for end := time.Now().Add(resumePatience); err != nil && !errors.Is(err, control.ErrNotHeld) && time.Now().Before(end) && ctx.Err() == nil; {
