@@ -8,29 +8,29 @@ import (
 )
 
 const (
-	fingerprintSize = 10 // bytes of a code that tell the inviter's key
-	secretSize      = 10 // bytes of a code that only who was given it knows
+	fingerprintSize = 10 // bytes of a code that identify the inviter's key
+	secretSize      = 10 // bytes of a code that are secret
 
 	codeLetters = (fingerprintSize + secretSize) * 8 / 5
 	codeGroup   = 4
-	maxCodeText = 1024 // bytes of what is read as a code
+	maxCodeText = 1024 // the longest input that ParseCode accepts, in bytes
 )
 
-// A Secret is the part of a code that serves once.
+// A Secret is the single-use part of a code.
 type Secret [secretSize]byte
 
-// A Code is what the user of one machine reads out to the user of another. Its text is 32 letters and digits of Crockford's
-// base32 (https://www.crockford.com/base32.html) in groups of four.
+// A Code is an invitation code, which the user of one machine reads out to the user of another. Its text is 32 letters
+// and digits of Crockford's base32 (https://www.crockford.com/base32.html) in groups of four.
 //
-// There is no check letter: Crockford's is one of 37, five of them signs that are hard to read out and to paste into a
-// shell, and what it would find is found anyway. A wrong fingerprint is refused by whoever dials, before anything is sent,
-// and a wrong secret by the inviter, at the price of a short pause.
+// There is no check symbol. Crockford's is one of 37 characters, five of which are hard to read out and to paste into a
+// shell, and typos are detected anyway: the dialing node refuses a wrong fingerprint before it sends anything, and the
+// inviter refuses a wrong secret after a short pause.
 type Code struct {
 	fingerprint [fingerprintSize]byte
 	Secret      Secret
 }
 
-// newCode returns a code with a secret of its own, by which the node whose key that is invites.
+// newCode returns a code with a new secret for the inviter with the given key.
 func newCode(key Key) (c Code) {
 	sum := key.fingerprint()
 	c.fingerprint = [fingerprintSize]byte(sum[:])
@@ -38,7 +38,7 @@ func newCode(key Key) (c Code) {
 	return c
 }
 
-// Of tells whether the node whose key that is has made the code. Only then may it be told the secret.
+// Of reports whether the node with the given key made the code. Only that node may be sent the secret.
 func (c Code) Of(key Key) bool {
 	sum := key.fingerprint()
 	return c.fingerprint == [fingerprintSize]byte(sum[:])
@@ -62,8 +62,8 @@ func (c Code) String() string {
 	return b.String()
 }
 
-// ParseCode reads a code as people write it: in either case, with or without spaces and dashes, with O for 0, and I or L
-// for 1.
+// ParseCode parses a code as people type it: in either case, with or without spaces and dashes, with O for 0, and I or
+// L for 1.
 func ParseCode(text string) (c Code, err error) {
 	if len(text) > maxCodeText {
 		return Code{}, fmt.Errorf("code of %d bytes, want %d letters and digits", len(text), codeLetters)
@@ -92,7 +92,7 @@ func ParseCode(text string) (c Code, err error) {
 	return c, nil
 }
 
-// digitOf returns the digit that a person meant.
+// digitOf normalizes a typed character to its base32 digit.
 func digitOf(r rune) rune {
 	switch r = unicode.ToUpper(r); r {
 	case 'O':

@@ -2,7 +2,7 @@ package members
 
 import "resonate/durable"
 
-// ReplaceFile replaces a small file, whole and durably.
+// ReplaceFile replaces a small file atomically and durably.
 //
 // Deprecated: Use [durable.ReplaceFile].
 func ReplaceFile(path string, data []byte) error { return durable.ReplaceFile(path, data) }

@@ -15,11 +15,12 @@ import (
 	"resonate/wire"
 )
 
-// A File keeps a Set in the node's state directory. It is safe for concurrent use within one process; a folder has one.
+// A File stores a Set in the node's state directory. It is safe for concurrent use within one process; each folder has
+// only one.
 type File struct {
 	Path string
 
-	mu sync.Mutex // held while it is written, so that an older set never replaces a newer one
+	mu sync.Mutex // held while writing, so that an older set never replaces a newer one
 }
 
 const (
@@ -30,7 +31,7 @@ const (
 
 // stored is the message in the file.
 type stored struct {
-	key Key // the own
+	key Key // this node's key
 	set []byte
 }
 
@@ -39,9 +40,9 @@ func (s *stored) fields(c *wire.Codec) {
 	wire.Alias(c, 2, &s.set)
 }
 
-// Load reads the set of the node whose key private is. Without a file, that is one that knows nobody else. A file that is
-// damaged, of another node, or that others can write is an error with the remedy, never an empty set: who was forgotten
-// would be forgotten no more.
+// Load reads the set of the node with the given private key. Without a file, the set contains only that node. If the
+// file is damaged, belongs to another node, or is writable by others, Load returns an error that names the remedy. It
+// never falls back to an empty set, which would lose the record of forgotten nodes.
 func (f *File) Load(private ed25519.PrivateKey) (*Set, error) {
 	s := New(private)
 	b, err := f.read()
@@ -78,8 +79,7 @@ func (f *File) read() ([]byte, error) {
 	return b, nil
 }
 
-// Save writes the set as it is by then: whole, in place of the file that was there, and safe from a loss of power when it
-// returns.
+// Save writes the current state of s, replacing the file atomically and durably.
 func (f *File) Save(s *Set) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -89,7 +89,7 @@ func (f *File) Save(s *Set) error {
 	return nil
 }
 
-// store returns what a file of s holds.
+// store returns the file contents for s.
 func (s *Set) store() []byte {
 	v := s.current.Load()
 	return sealed(wire.Append(nil, (&stored{v.self, v.kept.encode()}).fields))
@@ -100,7 +100,7 @@ func sealed(message []byte) []byte {
 	return append(append([]byte(fileMagic), sum[:]...), message...)
 }
 
-// restore takes in what store gave. The set is new.
+// restore loads the output of store into a new set.
 func (s *Set) restore(b []byte) error {
 	rest, ok := bytes.CutPrefix(b, []byte(fileMagic))
 	if !ok || len(b) > maxFile || len(rest) < sha256.Size {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// DefaultTTL is how long a code serves, where nothing else is said.
+// DefaultTTL is how long a code is valid by default.
 const DefaultTTL = 10 * time.Minute
 
 const (
@@ -15,22 +15,23 @@ const (
 	lastPause  = 5 * time.Second
 )
 
-// An Invitation is what the inviter keeps of the one code that it has given out. The zero value is none. It is safe for
-// concurrent use, and keeps nothing on disk: it ends with the daemon.
+// An Invitation is the inviter's state for its one outstanding code. The zero value has no code. It is safe for
+// concurrent use. It is not stored on disk, so it ends with the daemon.
 type Invitation struct {
 	mu    sync.Mutex
 	open  bool
-	taken Ticket            // of who has shown the secret, and has not joined yet
-	last  Ticket            // that was given out
-	hash  [sha256.Size]byte // of the secret: a core dump does not tell the code
+	taken Ticket            // of the node that presented the secret and has not joined yet
+	last  Ticket            // the last ticket issued
+	hash  [sha256.Size]byte // of the secret, so that a core dump does not reveal the code
 	until time.Time
-	wrong int // guesses since the last New
+	wrong int // wrong guesses since the last New
 }
 
-// A Ticket stands for one showing of the secret: who has shown it again, over another connection, has another one. Zero is none.
+// A Ticket identifies one presentation of the secret. Presenting it again, over another connection, yields another
+// ticket. Zero means none.
 type Ticket uint64
 
-// New makes the code by which the node whose key that is invites for ttl from now on. Any earlier one serves no more.
+// New creates a code for the inviter with the given key, valid for ttl from now. It invalidates any earlier code.
 func (i *Invitation) New(key Key, ttl time.Duration, now time.Time) Code {
 	code := newCode(key)
 	i.mu.Lock()
@@ -39,9 +40,9 @@ func (i *Invitation) New(key Key, ttl time.Duration, now time.Time) Code {
 	return code
 }
 
-// Take returns a ticket if a secret is that of the open invitation, which is then closed for others. The caller answers,
-// whatever the answer is, after the pause: with each wrong guess the next answer comes later, up to five seconds. Whoever
-// guesses learns nothing from the time that it takes, nor whether there is an invitation.
+// Take returns a ticket if secret matches the open invitation, which is then closed to others. The caller must wait for
+// pause before it answers, whatever the answer. Each wrong guess lengthens the pause, up to five seconds. The timing
+// reveals nothing to a guesser, not even whether there is an invitation.
 func (i *Invitation) Take(secret Secret, now time.Time) (ticket Ticket, pause time.Duration) {
 	hash := sha256.Sum256(secret[:])
 	i.mu.Lock()
@@ -57,8 +58,9 @@ func (i *Invitation) Take(secret Secret, now time.Time) (ticket Ticket, pause ti
 	return i.taken, pause
 }
 
-// Use ends the invitation for good, for who has taken it and now joins, and tells whether the ticket still stands: the invitation may
-// have been cancelled meanwhile, replaced, or taken anew. That its time is over does not matter any more.
+// Use consumes the invitation for the ticket's holder, who is now joining. It reports whether the ticket is still
+// valid: the invitation may have been cancelled, replaced or taken again meanwhile. Expiry no longer matters at this
+// point.
 func (i *Invitation) Use(ticket Ticket) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -69,8 +71,8 @@ func (i *Invitation) Use(ticket Ticket) bool {
 	return was
 }
 
-// GiveBack has the code serve again, for as long as it would have: who has taken it does not join. A ticket that does not stand any
-// more changes nothing.
+// GiveBack reopens the invitation until its original expiry, because the ticket's holder is not joining. It ignores a
+// ticket that is no longer valid.
 func (i *Invitation) GiveBack(ticket Ticket) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -81,7 +83,7 @@ func (i *Invitation) GiveBack(ticket Ticket) {
 
 func (i *Invitation) isTaken(ticket Ticket) bool { return ticket != 0 && i.taken == ticket }
 
-// pauseAfter returns how long the answer to a guess is kept back that comes after so many wrong ones.
+// pauseAfter returns how long to delay the answer to a guess, after the given number of wrong ones.
 func pauseAfter(wrong int) time.Duration {
 	if wrong == 0 {
 		return 0
@@ -93,7 +95,7 @@ func pauseAfter(wrong int) time.Duration {
 	return min(pause, lastPause)
 }
 
-// Cancel ends the invitation, and tells whether there was one.
+// Cancel cancels the invitation, and reports whether there was one.
 func (i *Invitation) Cancel(now time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -102,8 +104,8 @@ func (i *Invitation) Cancel(now time.Time) bool {
 	return was
 }
 
-// Open returns until when the code serves; the zero time if none does. One that was taken counts: whose connection broke
-// comes again.
+// Open returns when the code expires, or the zero time if there is no valid code. A taken code counts, because a node
+// whose connection broke will retry.
 func (i *Invitation) Open(now time.Time) (until time.Time) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// A slot is the place of a statement: of those that would stand in one slot, one is kept.
+// A slot is the key of a statement. Of the statements with the same slot, only one is kept.
 type slot struct {
 	signer Key
 	kind   kind
@@ -28,8 +28,8 @@ func (s *Statement) slot() slot {
 	return at
 }
 
-// replaces tells whether s is kept rather than other, which would stand in the same slot. It is a total order, so that all
-// nodes keep the same one: the newest profile and name, but the first admission and forgetting.
+// replaces reports whether s is kept instead of other, which has the same slot. The newest profile and rename win, but
+// the first admit and forget. The order is total, so that all nodes keep the same statement.
 func (s *Statement) replaces(other *Statement) bool {
 	order := cmp.Compare(s.seq, other.seq)
 	if s.kind == kindProfile || s.kind == kindRename {
@@ -38,11 +38,11 @@ func (s *Statement) replaces(other *Statement) bool {
 	return order < 0 || order == 0 && s.hash.less(other.hash)
 }
 
-// kept are the statements of a set. It is never changed once it is in a view.
+// kept holds the statements of a set. It is immutable once it is part of a view.
 type kept map[slot]*Statement
 
-// take returns k with what is to be kept of in: statements of known signers, and of those whom they admit there, about
-// known nodes. A wrong signature of one of these is an error. Neither k nor known is changed.
+// take returns k merged with the acceptable statements of in: those about known nodes by known signers, including
+// signers admitted within in. A bad signature from such a signer is an error. It modifies neither k nor known.
 func (k kept) take(known map[ID]Key, in []*Statement) (kept, error) {
 	waiting := make(map[ID][]*Statement) // by signer
 	for _, s := range in {
@@ -77,8 +77,8 @@ func (k kept) take(known map[ID]Key, in []*Statement) (kept, error) {
 	return out, out.fits()
 }
 
-// dropUnknown drops all but the newest statements of unknown kinds, of each signer. What is left is the same in whatever
-// order they came.
+// dropUnknown keeps only each signer's newest statements of unknown kinds. The result does not depend on the order of
+// arrival.
 func (k kept) dropUnknown() {
 	unknown := make(map[Key][]*Statement)
 	for at, s := range k {
@@ -99,7 +99,7 @@ func (k kept) dropUnknown() {
 	}
 }
 
-// fits returns ErrFull where k is too much for a set.
+// fits returns ErrFull if k exceeds the limits of a set.
 func (k kept) fits() error {
 	var count, size, forgets, forgetSize int
 	for _, s := range k {
@@ -121,7 +121,7 @@ func (k kept) sorted() []*Statement {
 	return slices.SortedFunc(maps.Values(k), func(a, b *Statement) int { return slices.Compare(a.hash[:], b.hash[:]) })
 }
 
-// encode returns the bytes that Decode reads: the same for all nodes that keep the same.
+// encode returns the bytes that Decode reads. They are identical on all nodes with the same statements.
 func (k kept) encode() []byte {
 	var b []byte
 	for _, s := range k.sorted() {

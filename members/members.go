@@ -1,25 +1,26 @@
-// Package members tells who belongs to a folder's cluster: a set of statements that members sign and tell each other,
-// the codes by which a machine is invited, and the file that keeps the set. All but file.go decides and does not act:
-// the clock is handed in.
+// Package members tracks which nodes belong to a folder's cluster. It has the set of statements that members sign and
+// exchange, the invitation codes, and the file that stores the set. Only file.go does I/O, and callers pass in the
+// time.
 //
-// A Statement is signed by a node's key. It admits a key, forgets a node, tells what the signer is called and where it
-// listens, or names a member. Nothing in it says which folder it is about: a node's key belongs to one copy of one
-// folder and to nothing else, so that the key says it, also while the folder's ID is not final.
+// A Statement is signed with a node's key. It admits a key, forgets (removes) a node, gives the signer's name and
+// addresses, or renames a member. It does not name its folder: a node's key belongs to one copy of one folder only, so
+// the key identifies the folder, even while the folder's ID is not final.
 //
-// Trust begins at the own key. Three rules make members of statements:
+// Trust starts at the node's own key. Three rules derive the members from the statements:
 //
-//   - Known is who can be reached from the own key through any admissions. Statements are kept of known signers alone.
-//   - Forgotten is whom a known node has forgotten. That is never taken back, whatever arrives later and whatever becomes of
-//     the forgetter: others may have dropped tombstones that the forgotten node has not seen. It comes back with a new key.
-//   - A member is who can be reached through admissions that count, and is not forgotten. All admissions count save those
-//     of a forgotten node: of these only the ones that each of its forgetters knew, and therefore names. So whom it had
-//     brought in stays, and a stolen key brings in nobody, not even with a number or a time of long ago.
+//   - A node is known if a chain of admissions leads to it from the own key. Only known signers' statements are kept.
+//   - A node is forgotten if a known node has forgotten it. That is permanent, whatever arrives later and whatever
+//     happens to the signer, because others may have dropped tombstones that the forgotten node has not seen. It can
+//     rejoin only with a new key.
+//   - A node is a member if a chain of valid admissions leads to it, and it is not forgotten. An admission by a
+//     forgotten node is valid only if every statement that forgets that node lists it. So the nodes that it had already
+//     admitted stay, and a stolen key can admit nobody, not even with a backdated number or time.
 //
-// What is kept only grows, or is replaced by what is newer in an order that all agree on. So nodes that admitted each
-// other and told each other everything keep the same statements, and know the same members, in whatever order they heard.
+// Statements are only added, or replaced in an order that all nodes agree on. So nodes that have admitted each other
+// and exchanged all statements have the same statements and members, whatever the order of arrival.
 //
-// The price of the second rule: who holds a stolen key can forget members for as long as one of them has not heard that
-// this key is forgotten, and listens to it. Two nodes that forget each other are both forgotten.
+// The second rule has a price: the holder of a stolen key can forget members for as long as one of them has not learned
+// that the key is forgotten, and still accepts it. Two nodes that forget each other are both forgotten.
 package members
 
 import (
@@ -33,7 +34,7 @@ import (
 	"time"
 )
 
-// Bounds of what is taken from others and what is said. A set always fits into one message.
+// Limits on received and created statements. A set always fits into one message.
 const (
 	MaxMessage    = 1 << 20 // bytes of an encoded set
 	MaxName       = 64      // bytes of a name
@@ -41,29 +42,30 @@ const (
 	MaxAddress    = 255     // bytes of an address
 	maxStatement  = 2 << 10 // bytes of a statement with its signature
 	maxStatements = 8192    // statements in a set
-	maxAdmits     = 100     // that count, of an honest node: as many as one forgetting can name
-	maxUnknown    = 32      // statements of unknown kinds, of one signer
+	maxAdmits     = 100     // valid admissions by an honest node: as many as a forget statement can list
+	maxUnknown    = 32      // statements of unknown kinds, per signer
 
-	// What is left of a set for forgetting alone, so that who fills it can be forgotten.
+	// Room that is reserved for forget statements, so that a node that fills the set can still be forgotten.
 	reservedStatements = 512
 	reservedBytes      = 128 << 10
 )
 
 var (
-	// ErrFormat is wrapped by every error about bytes that are not what they should be.
+	// ErrFormat is wrapped by every error about malformed bytes.
 	ErrFormat = errors.New("malformed bytes")
-	// ErrForgotten is wrapped where a forgotten node is to be admitted, or the own node is forgotten and is to say something.
+	// ErrForgotten is wrapped by errors from admitting a forgotten node, or from making a statement after this node was
+	// forgotten.
 	ErrForgotten = errors.New("forgotten")
-	// ErrFull is wrapped where a set can take no more statements, save such that forget somebody.
+	// ErrFull is wrapped when a set has no room for more statements, except those that forget a node.
 	ErrFull = errors.New("set of members is full")
-	// ErrUnknown is wrapped where a statement is to be made about a node that was never heard of.
+	// ErrUnknown is wrapped by errors from making a statement about an unknown node.
 	ErrUnknown = errors.New("no such member")
 )
 
 // IDSize is the length of an ID in bytes.
 const IDSize = 16
 
-// An ID names a node: the first 128 bits of the SHA-256 fingerprint of its SSH key (docs/formats.md, "Node IDs").
+// An ID identifies a node: the first 128 bits of the SHA-256 fingerprint of its SSH key (docs/formats.md, "Node IDs").
 type ID [IDSize]byte
 
 var idAlphabet = base32.StdEncoding.WithPadding(base32.NoPadding)
@@ -71,7 +73,7 @@ var idAlphabet = base32.StdEncoding.WithPadding(base32.NoPadding)
 // String returns the ID in 26 letters and digits.
 func (id ID) String() string { return strings.ToLower(idAlphabet.EncodeToString(id[:])) }
 
-// IsZero tells whether id names no node.
+// IsZero reports whether id is the zero ID, which no node has.
 func (id ID) IsZero() bool { return id == ID{} }
 
 // A Key is a node's public Ed25519 key.
@@ -98,7 +100,7 @@ func ParseKey(wire []byte) (k Key, err error) {
 	return k, nil
 }
 
-// ID returns the ID of the node whose key k is.
+// ID returns the ID of the node with key k.
 func (k Key) ID() ID {
 	sum := k.fingerprint()
 	return ID(sum[:IDSize])
@@ -106,16 +108,16 @@ func (k Key) ID() ID {
 
 func (k Key) fingerprint() [sha256.Size]byte { return sha256.Sum256(k.Wire()) }
 
-// A Member is what the set knows of a node that is a member, or was one.
+// A Member describes a current or former member.
 type Member struct {
 	ID        ID
 	Key       Key
-	Name      string   // the name that the cluster gave it, or its own, or the one at its admission; may be empty
-	Addresses []string // HOST:PORT, as the node itself tells; none where it cannot be dialled
-	Witness   bool     // it has no folder, as it tells itself: nobody waits for it to have seen a change
+	Name      string   // from a rename, else from its profile, else from its admission; may be empty
+	Addresses []string // HOST:PORT, from its profile; empty if it cannot be dialed
+	Witness   bool     // from its profile: it has no folder, so nobody waits for it to see a change
 
-	AdmittedBy ID        // who admitted it first, as the clocks say; of the first node of a cluster: who came next
-	Since      time.Time // when that was; both are zero for the own node as long as nobody else admitted it
+	AdmittedBy ID        // its first admitter, by the signers' clocks; for a cluster's first node, the second
+	Since      time.Time // when that was; both are zero for this node until another admits it
 
 	Forgotten   bool
 	ForgottenBy ID

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// Admit makes the node whose key that is a member, with the name that it has by then, which may be empty. It returns
-// whether anything changed: nothing does if this node has admitted it before. A forgotten node is refused: ErrForgotten.
+// Admit makes the node with the given key a member. name is its current name, and may be empty. Admit reports whether
+// the set changed, which it does not if this node has admitted that one before. It refuses a forgotten node with
+// ErrForgotten.
 func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,9 +30,10 @@ func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err erro
 	return s.say(kindAdmit, about{key: key, name: name}, now)
 }
 
-// Forget makes a node that was ever heard of no member any more, for good: ErrUnknown for any other. It returns whether
-// anything changed: nothing does if the node is forgotten already. Whom it has brought in, as far as this node knows,
-// stays. To forget the own node is to leave: what others said is kept, so that they can be told.
+// Forget permanently removes a known node, and fails with ErrUnknown for any other. It reports whether the set changed,
+// which it does not if the node is already forgotten. The nodes that it admitted, as far as this node knows, stay
+// members. Forgetting the own node means leaving the cluster; the other nodes' statements are kept, so that they can be
+// notified.
 func (s *Set) Forget(id ID, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,11 +47,11 @@ func (s *Set) Forget(id ID, now time.Time) (changed bool, err error) {
 	return s.say(kindForget, about{whom: id, brought: v.broughtBy(id)}, now)
 }
 
-// broughtBy returns whom a node that is not forgotten has brought in, as far as somebody is a member by that: of more than can be named,
-// the first.
+// broughtBy returns the nodes admitted by id, which is not forgotten, as far as some membership depends on those
+// admissions. If there are more than a statement can list, it returns the earliest.
 func (v *view) broughtBy(id ID) []ID {
 	if _, ok := v.reached[id]; !ok {
-		return nil // nobody: its own admission does not count
+		return nil // its own admission is not valid
 	}
 	admits := slices.DeleteFunc(slices.Clone(v.admits[id]), func(st *Statement) bool { return v.leadsNowhere(st) })
 	slices.SortFunc(admits, func(a, b *Statement) int {
@@ -62,8 +64,8 @@ func (v *view) broughtBy(id ID) []ID {
 	return ids
 }
 
-// leadsNowhere tells whether nobody is a member by an admission: who was admitted is forgotten, and had brought in nobody but, as everybody who joins
-// does, the one who admitted him.
+// leadsNowhere reports whether no membership depends on an admission: the admitted node is forgotten, and had admitted
+// nobody except its own inviter, as every joining node does.
 func (v *view) leadsNowhere(admission *Statement) bool {
 	if v.forgotten[admission.whom] == nil {
 		return false
@@ -76,8 +78,9 @@ func (v *view) leadsNowhere(admission *Statement) bool {
 	return true
 }
 
-// Rename has the whole cluster call a member, or the own node, by a name: before its own name, until somebody gives
-// another. An empty one takes that back. It returns whether anything changed; for a node that is no member it is ErrUnknown.
+// Rename gives a member, or this node, a cluster-wide name. That overrides the node's own name until the next rename;
+// an empty name removes the override. Rename reports whether the set changed. It fails with ErrUnknown for a node that
+// is not a member.
 func (s *Set) Rename(id ID, name string, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,10 +92,10 @@ func (s *Set) Rename(id ID, name string, now time.Time) (changed bool, err error
 	switch {
 	case old == nil && name == "", old != nil && old.name == name:
 		return false, nil
-	case old == nil || v.forgotten[old.by] != nil: // any name counts more
+	case old == nil || v.forgotten[old.by] != nil: // any new name takes precedence
 	case old.time >= maxNumber:
 		return false, fmt.Errorf("rename node %s: node %s has named it for all times: forget that node first", id, old.by)
-	default: // whatever the clocks say, who has seen a name replaces it
+	default: // a rename must beat the one that it has seen, whatever the clocks say
 		if next := timeOf(old).Add(time.Microsecond); now.Before(next) {
 			now = next
 		}
@@ -100,8 +103,8 @@ func (s *Set) Rename(id ID, name string, now time.Time) (changed bool, err error
 	return s.say(kindRename, about{whom: id, name: name}, now)
 }
 
-// Profile tells others what this node is called, and at which addresses (HOST:PORT) it can be dialled: none if it cannot; and whether it
-// is a witness, which has no folder. It returns whether anything changed.
+// Profile states this node's name, the addresses (HOST:PORT) at which it can be dialed, if any, and whether it is a
+// witness, which has no folder. It reports whether the set changed.
 func (s *Set) Profile(name string, addresses []string, witness bool, now time.Time) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,10 +116,10 @@ func (s *Set) Profile(name string, addresses []string, witness bool, now time.Ti
 	return s.say(kindProfile, about{name: name, addresses: addresses, witness: witness}, now)
 }
 
-// say signs a statement and takes it in; without an error, that is a change. The caller holds mu.
+// say signs a statement and adds it to the set, which always changes unless there is an error. The caller holds mu.
 //
-// Its number is above all that this node is known to have used, and the clock's microseconds, so that it is above those
-// that a restored backup does not know of.
+// The statement's number is above all that this node is known to have used. It is also at least the time in
+// microseconds, which puts it above numbers that a restored backup lacks.
 func (s *Set) say(k kind, a about, now time.Time) (changed bool, err error) {
 	v := s.current.Load()
 	if f := v.forgotten[v.self.ID()]; f != nil {

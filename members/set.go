@@ -10,16 +10,16 @@ import (
 	"sync/atomic"
 )
 
-// A Set is what a node knows of the members of its cluster, itself among them. It is safe for concurrent use; questions
-// never wait for a change. Make one with New, or have a File read it.
+// A Set is a node's knowledge of the members of its cluster, including itself. It is safe for concurrent use, and reads
+// never wait for writes. Create one with New or File.Load.
 type Set struct {
 	private ed25519.PrivateKey
 	current atomic.Pointer[view]
 
-	mu sync.Mutex // held by whoever changes the set
+	mu sync.Mutex // held while changing the set
 }
 
-// New returns the set of the node whose key private is, which knows nobody else yet. It panics if private has not the
+// New returns a set that contains only the node with the given private key. It panics if private does not have the
 // length of an Ed25519 key.
 func New(private ed25519.PrivateKey) *Set {
 	s := &Set{private: private}
@@ -27,13 +27,12 @@ func New(private ed25519.PrivateKey) *Set {
 	return s
 }
 
-// Merge takes in what others say, and returns whether there was anything new. Statements of signers that are not known,
-// also not through others of in, are passed over, and so are those that forget or name unknown nodes: as long as a peer
-// keeps what this node does not, the digests differ, and it comes again. In whatever order and however often statements
-// are merged, the set becomes the same.
+// Merge adds other nodes' statements, and reports whether any was new. It skips statements whose signer is unknown,
+// even through the others of in, and those that forget or rename unknown nodes. A skipped statement is sent again,
+// because the digests keep differing. The result does not depend on the order or repetition of merges.
 //
-// A wrong signature of a known signer is ErrFormat, and nothing of in is taken. If the set is full, the error is ErrFull,
-// and what forgets nodes is taken nevertheless, if there is room for that.
+// A bad signature from a known signer is ErrFormat, and nothing is added. If the set is full, the error is ErrFull, but
+// statements that forget nodes are still added if they fit.
 func (s *Set) Merge(in []*Statement) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,7 +50,7 @@ func (s *Set) Merge(in []*Statement) (changed bool, err error) {
 	return s.set(all), err
 }
 
-// set makes k the statements of the set, and returns whether they are others than before. The caller holds mu.
+// set replaces the set's statements with k, and reports whether they changed. The caller holds mu.
 func (s *Set) set(k kept) (changed bool) {
 	v := s.current.Load()
 	if maps.Equal(k, v.kept) {
@@ -61,20 +60,19 @@ func (s *Set) set(k kept) (changed bool) {
 	return true
 }
 
-// Key returns the own key.
+// Key returns this node's key.
 func (s *Set) Key() Key { return s.current.Load().self }
 
-// Digest returns a hash over all statements that are kept. Where it is equal on two nodes, they have nothing to tell each
-// other.
+// Digest returns a hash of all statements. Two nodes with the same digest have nothing to exchange.
 func (s *Set) Digest() [sha256.Size]byte { return s.current.Load().digest }
 
-// Encode returns all statements as Decode reads them: at most MaxMessage bytes, the same for all nodes of one Digest.
+// Encode encodes all statements for Decode, in at most MaxMessage bytes. Equal digests give equal bytes.
 func (s *Set) Encode() []byte { return slices.Clone(s.current.Load().encoded()) }
 
-// A Mark stands for the statements that a set had at one time. The zero Mark stands for none.
+// A Mark identifies the statements that a set had at some time. The zero Mark means none.
 type Mark struct{ kept kept }
 
-// EncodeSince is Encode for the statements that are new since a mark. It also returns the mark of the set as it is.
+// EncodeSince is like Encode for the statements added since m. It also returns the set's current mark.
 func (s *Set) EncodeSince(m Mark) ([]byte, Mark) {
 	all := s.current.Load().kept
 	news := maps.Clone(all)
@@ -82,11 +80,11 @@ func (s *Set) EncodeSince(m Mark) ([]byte, Mark) {
 	return news.encode(), Mark{all}
 }
 
-// Is tells whether the node whose key that is is a member. The own node is, until it is forgotten.
+// Is reports whether the node with the given key is a member. This node is one until it is forgotten.
 func (s *Set) Is(key Key) bool { return s.current.Load().isMember(key.ID()) }
 
-// Forgotten tells whether a node is forgotten; if so, it never becomes a member again. Asked about the own node, it tells
-// whether this node may still take part. Who did it, Member tells.
+// Forgotten reports whether a node is forgotten, which is permanent. For this node's own ID, that means that it may no
+// longer take part. Member says who forgot it.
 func (s *Set) Forgotten(id ID) bool { return s.current.Load().forgotten[id] != nil }
 
 // Member returns what is known of a node, and whether it is a member or was one.
@@ -98,8 +96,7 @@ func (s *Set) Member(id ID) (m Member, ok bool) {
 	return v.member(id), true
 }
 
-// List returns the members, the own node among them, and the forgotten ones, which Member.Forgotten tells apart: in the
-// order in which they came.
+// List returns the members, including this node, and the forgotten nodes (see Member.Forgotten), in order of admission.
 func (s *Set) List() []Member {
 	v := s.current.Load()
 	return v.list(func(id ID) bool { return v.isMember(id) || v.forgotten[id] != nil })

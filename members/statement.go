@@ -15,20 +15,21 @@ import (
 	"resonate/wire"
 )
 
-// A kind is what a statement does; part of the format. Those above kindRename are kept and relayed, and mean nothing yet.
+// A kind is the type of a statement. The numbers are part of the format. Kinds above kindRename are stored and relayed,
+// but have no meaning yet.
 type kind uint64
 
 const (
 	kindAdmit   kind = 1 // a key becomes a member
-	kindForget  kind = 2 // a node is no member any more
-	kindProfile kind = 3 // what the signer is called, and where it listens
-	kindRename  kind = 4 // what the cluster calls a member
+	kindForget  kind = 2 // a node is removed
+	kindProfile kind = 3 // the signer's name and addresses
+	kindRename  kind = 4 // a cluster-wide name for a member
 )
 
-// format is that of statements, sets and the file. The numbers in all methods named fields are part of it.
+// format is the wire format of statements, sets and the file. The field numbers in the fields methods are part of it.
 var format = wire.Format{Err: ErrFormat, Once: true}
 
-// The numbers of the fields that are needed beside the methods that name them.
+// Field numbers that are also needed outside the fields methods.
 const (
 	setStatement = 1
 
@@ -37,7 +38,7 @@ const (
 	aboutWhom, aboutName, aboutAddress, aboutBrought, aboutWitness = 1, 2, 3, 4, 5
 )
 
-// aboutFields are those that a kind may have.
+// aboutFields has a bit mask of the fields that each kind may have.
 var aboutFields = map[kind]uint64{
 	kindAdmit:   1<<aboutWhom | 1<<aboutName,
 	kindForget:  1<<aboutWhom | 1<<aboutBrought,
@@ -49,37 +50,37 @@ const (
 	statementDomain = "resonate 2026 member statement\x00"
 	setDomain       = "resonate 2026 member set\x00"
 
-	maxNumber = 1 << 57 // of a seq or a time: microseconds until the year 6537, which every format of a date can write
+	maxNumber = 1 << 57 // limit of a seq or time: microseconds until the year 6537, valid in any date format
 )
 
-// A hash is the SHA-256 over a statement's domain and body: what is signed, and what names the statement.
+// A hash is the SHA-256 of a statement's domain and body. It is what is signed, and it identifies the statement.
 type hash [sha256.Size]byte
 
 func (h hash) less(other hash) bool { return bytes.Compare(h[:], other[:]) < 0 }
 
-// A Statement is what one node says about members, with its signature. It is well formed, and never changed once made;
-// whether the signature is right, Set.Merge tells.
+// A Statement is one node's signed assertion about members. It is well formed and immutable. Its signature is checked
+// by Set.Merge.
 type Statement struct {
-	body      []byte // canonical bytes: relayed as they came
+	body      []byte // canonical bytes, relayed as received
 	signature [ed25519.SignatureSize]byte
 	hash      hash
 
 	kind   kind
 	signer Key
 	by     ID     // the signer's
-	seq    uint64 // the signer's number for it
+	seq    uint64 // the signer's sequence number
 	time   uint64 // microseconds since 1970, by the signer's clock
 	about
 }
 
-// An about is what a statement of a known kind says.
+// An about is the content of a statement of a known kind.
 type about struct {
-	key       Key // that is admitted
-	whom      ID  // of key; or that is forgotten or named
+	key       Key // the admitted key
+	whom      ID  // the ID of key, or the node that is forgotten or renamed
 	name      string
 	addresses []string
 	witness   bool // the signer has no folder
-	brought   []ID // whom the forgotten node had admitted, as far as the forgetter knew
+	brought   []ID // the nodes that the forgotten node had admitted, as far as the signer knew
 }
 
 // size is the length in bytes of what append appends.
@@ -94,7 +95,7 @@ func (s *Statement) append(b []byte) []byte {
 	return wire.AppendEnvelope(b, setStatement, (&signed{s.body, s.signature[:]}).fields)
 }
 
-// A signed is a statement as it is relayed.
+// A signed is the wire form of a statement.
 type signed struct{ body, signature []byte }
 
 func (s *signed) fields(c *wire.Codec) {
@@ -102,7 +103,7 @@ func (s *signed) fields(c *wire.Codec) {
 	wire.Alias(c, signedSignature, &s.signature)
 }
 
-// bodyFields names the fields of the body. What is inside the last one depends on the kind.
+// bodyFields defines the fields of the body. The content of the last one depends on the kind.
 func (s *Statement) bodyFields(c *wire.Codec, inside *[]byte) {
 	wire.Uint(c, 1, &s.kind)
 	wire.FullArray(c, 2, s.signer[:])
@@ -111,7 +112,7 @@ func (s *Statement) bodyFields(c *wire.Codec, inside *[]byte) {
 	wire.Alias(c, 5, inside)
 }
 
-// fields names the fields of what a statement of kind k is about.
+// fields defines the content fields of a statement of kind k.
 func (a *about) fields(c *wire.Codec, k kind) {
 	if k == kindAdmit {
 		wire.FullArray(c, aboutWhom, a.key[:])
@@ -130,7 +131,7 @@ func (a *about) fields(c *wire.Codec, k kind) {
 	}
 }
 
-// verify tells whether the signer signed s.
+// verify checks the signature of s.
 func (s *Statement) verify() error {
 	if !ed25519.Verify(s.signer[:], s.hash[:], s.signature[:]) {
 		return fmt.Errorf("statement %d of node %s: wrong signature: %w", s.seq, s.by, ErrFormat)
@@ -138,7 +139,7 @@ func (s *Statement) verify() error {
 	return nil
 }
 
-// newStatement makes the statement that private signs. What a is about is checked as if it came from elsewhere.
+// newStatement creates a statement and signs it with private. It validates a like a received statement.
 func newStatement(private ed25519.PrivateKey, k kind, seq, time uint64, a about) (*Statement, error) {
 	s := Statement{kind: k, signer: Key(private.Public().(ed25519.PublicKey)), seq: seq, time: time}
 	inside := appendAbout(nil, k, a)
@@ -158,8 +159,8 @@ func hashOf(body []byte) hash {
 	return hash(h.Sum(nil))
 }
 
-// Decode reads the statements of an encoded set, at most MaxMessage bytes, which it does not keep. It checks their form, not
-// their signatures.
+// Decode reads the statements of an encoded set of at most MaxMessage bytes. It does not retain b. It checks their
+// form, but not their signatures.
 func Decode(b []byte) ([]*Statement, error) {
 	if len(b) > MaxMessage {
 		return nil, fmt.Errorf("set of members of %d bytes, want at most %d: %w", len(b), MaxMessage, ErrFormat)
@@ -237,7 +238,7 @@ func parseAbout(k kind, may uint64, b []byte) (a about, err error) {
 	return a, err
 }
 
-// idsField names a field of node IDs in a row.
+// idsField defines a field of concatenated node IDs.
 func idsField(c *wire.Codec, n wire.Number, ids *[]ID) {
 	if len(*ids) > 0 {
 		c.Write(n, func(b []byte) []byte {
@@ -257,7 +258,7 @@ func idsField(c *wire.Codec, n wire.Number, ids *[]ID) {
 	}
 }
 
-// checkName tells what is wrong with a name.
+// checkName validates a name.
 func checkName(name string) error {
 	switch {
 	case len(name) > MaxName:
@@ -268,7 +269,7 @@ func checkName(name string) error {
 	return nil
 }
 
-// FitName makes a name of any text: what cannot be printed becomes a space, what is too long is cut.
+// FitName turns any text into a valid name. It replaces unprintable characters with spaces, and truncates the result.
 func FitName(text string) string {
 	name := strings.TrimSpace(strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
@@ -285,7 +286,7 @@ func FitName(text string) string {
 
 var errAddress = errors.New("want HOST:PORT, in printable ASCII")
 
-// checkAddress tells what is wrong with an address. Whether there is such a host is left to whoever dials.
+// checkAddress validates the form of an address. It does not check that the host exists.
 func checkAddress(address string) error {
 	if len(address) > MaxAddress {
 		return fmt.Errorf("address of %d bytes, want at most %d: %w", len(address), MaxAddress, ErrFormat)

@@ -9,24 +9,24 @@ import (
 	"time"
 )
 
-// A view is all that follows from the statements of a set, as one node sees it. It is immutable.
+// A view is the state that one node derives from the statements of a set. It is immutable.
 type view struct {
 	self      Key
 	kept      kept
 	encoded   func() []byte // of kept
 	digest    [sha256.Size]byte
-	last      uint64              // the highest number of the own statements: what replaces one has a higher
-	known     map[ID]Key          // reached through any admissions
-	reached   map[ID]Key          // reached through admissions that count
-	forgotten map[ID]*Statement   // by the first that did
-	admitted  map[ID]*Statement   // by the first admission that counts
+	last      uint64              // the highest seq of this node's statements; a replacement has a higher one
+	known     map[ID]Key          // reachable through any admissions
+	reached   map[ID]Key          // reachable through valid admissions
+	forgotten map[ID]*Statement   // the first statement that forgot each node
+	admitted  map[ID]*Statement   // the first valid admission of each node
 	profiles  map[ID]*Statement   // by signer
-	names     map[ID]*Statement   // the renaming that counts, by whom it names
-	brought   map[ID]map[ID]bool  // of the forgotten: whom all that forgot it name
+	names     map[ID]*Statement   // the winning rename of each node
+	brought   map[ID]map[ID]bool  // for each forgotten node: the admissions that all its forgetters list
 	admits    map[ID][]*Statement // by signer
 }
 
-// derive tells what follows from k for the node whose key self is.
+// derive computes the view of k for the node with key self.
 func derive(self Key, k kept) *view {
 	v := &view{
 		self: self, kept: k, encoded: sync.OnceValue(k.encode),
@@ -62,7 +62,7 @@ func derive(self Key, k kept) *view {
 			}
 		}
 	}
-	for _, s := range renames { // the forgotten are known by now
+	for _, s := range renames { // v.forgotten is complete by now
 		if old := v.names[s.whom]; old == nil || v.outnames(s, old) {
 			v.names[s.whom] = s
 		}
@@ -70,7 +70,7 @@ func derive(self Key, k kept) *view {
 	return v
 }
 
-// forget enters a forgetting. What several forgetters of one node do not all name was not brought in.
+// forget applies a forget statement. If several forget the same node, only the admissions that all list stay valid.
 func (v *view) forget(s *Statement) {
 	brought := make(map[ID]bool, len(s.brought))
 	before := v.brought[s.whom]
@@ -83,12 +83,12 @@ func (v *view) forget(s *Statement) {
 	}
 }
 
-// counts tells whether an admission by a node that was reached brings anyone in.
+// counts reports whether an admission by a reachable node is valid.
 func (v *view) counts(s *Statement) bool {
 	return v.forgotten[s.by] == nil || v.brought[s.by][s.whom]
 }
 
-// reach returns the nodes to which admissions lead from the own key.
+// reach returns the nodes that a chain of admissions leads to from this node's key.
 func (v *view) reach(counts func(*Statement) bool) map[ID]Key {
 	reached := map[ID]Key{v.self.ID(): v.self}
 	for queue := []ID{v.self.ID()}; len(queue) > 0; queue = queue[1:] {
@@ -102,13 +102,13 @@ func (v *view) reach(counts func(*Statement) bool) map[ID]Key {
 	return reached
 }
 
-// before orders statements by their signers' clocks; a total order.
+// before orders statements by their signers' clocks. The order is total.
 func (s *Statement) before(other *Statement) bool {
 	return cmp.Or(cmp.Compare(s.time, other.time), bytes.Compare(s.hash[:], other.hash[:])) < 0
 }
 
-// outnames tells whether s counts rather than other, which names the same node: a name that a member gave counts more than
-// one by a node that is forgotten, whose clock may tell anything.
+// outnames reports whether the rename s wins over other, which renames the same node. A rename by a member wins over
+// one by a forgotten node, whose clock cannot be trusted.
 func (v *view) outnames(s, other *Statement) bool {
 	if gone, otherGone := v.forgotten[s.by] != nil, v.forgotten[other.by] != nil; gone != otherGone {
 		return otherGone
@@ -121,7 +121,7 @@ func (v *view) isMember(id ID) bool {
 	return ok && v.forgotten[id] == nil
 }
 
-// member returns what is known of the node id, which is known.
+// member describes the known node id.
 func (v *view) member(id ID) Member {
 	m := Member{ID: id, Key: v.known[id]}
 	if s := v.admitted[id]; s != nil {
@@ -140,7 +140,7 @@ func (v *view) member(id ID) Member {
 	return m
 }
 
-// list returns the known nodes that are chosen, in the order in which they came, then of ID.
+// list returns the known nodes that choose selects, in order of admission and then of ID.
 func (v *view) list(choose func(ID) bool) []Member {
 	var out []Member
 	for id := range v.known {
