@@ -1,13 +1,13 @@
-// Package audit keeps a node's own record of what has changed and who held which lock: files to which is only appended,
-// each record with a hash over itself and all before it, so that nothing in it can be changed or taken out unnoticed. A
-// [Log] gathers records in memory and writes them in groups; [Read] walks the files, with or without a daemon, and tells
-// where the chain breaks. docs/formats.md describes the bytes.
+// Package audit keeps a node's own log of changes and locks. The files are append-only, and each record has a hash over
+// itself and all earlier records, so that none can be changed or removed unnoticed. A [Log] buffers records in memory
+// and writes them in groups. [Read] reads the files, with or without a daemon, and reports where the chain breaks.
+// docs/formats.md describes the format.
 //
-// A record says what this node knows, and no more. It knows what it did itself, and which peer handed a version on: that
-// peer's key opened the session. Who made the version is what the peer said; versions are not signed.
+// A record contains only what this node knows. It knows what it did itself, and which peer sent a version, because that
+// peer's key opened the session. The author of a version is whoever the peer named; versions are not signed.
 //
-// What the chain cannot show: that records were cut off at its end, or that all of it was written anew by somebody who can
-// write the files. For that, the hash of its head is to be kept elsewhere.
+// The chain cannot show that records were cut off at its end, or that someone with write access rewrote all of it. To
+// detect that, store the hash of its head elsewhere.
 package audit
 
 import (
@@ -19,29 +19,29 @@ import (
 	"resonate/merkle"
 )
 
-// A Kind is what a record tells.
+// A Kind is the type of a record.
 type Kind uint8
 
-// The kinds. Their numbers are part of the format, their names of the commands.
+// The kinds. Their numbers are part of the format, and their names are part of the command-line interface.
 const (
-	Published Kind = 1 // this node let out a change that was made here
-	Applied   Kind = 2 // a version that a peer handed on became what is agreed
-	Recovered Kind = 3 // a start found a change in place that had come in before a crash; who handed it on may have been lost
-	Conflict  Kind = 4 // of two versions that had not seen each other, both are kept
-	Behind    Kind = 5 // a peer says that it has seen a later operation of this node than this node knows
+	Published Kind = 1 // this node published a local change
+	Applied   Kind = 2 // a version from a peer became the synced version
+	Recovered Kind = 3 // startup found a change that was applied before a crash; its sender may be unknown
+	Conflict  Kind = 4 // two concurrent versions were both kept
+	Behind    Kind = 5 // a peer has seen a later operation of this node than this node knows of
 
 	Granted  Kind = 16 // a lock was granted
-	Recalled Kind = 17 // its holder was asked to give it back
-	Expired  Kind = 18 // it ended with its time, or with its holder's session
-	Forced   Kind = 19 // somebody ended it in its holder's place
-	Released Kind = 20 // its holder gave it back
-	Held     Kind = 21 // it is held, and may have been granted long ago; events alone tell so
+	Recalled Kind = 17 // its holder was asked to release it
+	Expired  Kind = 18 // its TTL or its holder's session expired
+	Forced   Kind = 19 // someone else forcibly released it
+	Released Kind = 20 // its holder released it
+	Held     Kind = 21 // it is held, and may have been granted long ago; only used in events
 
-	Started Kind = 32 // the daemon began
-	Ended   Kind = 33 // it ended cleanly: where that is missing, what came last before the next start may be, too
-	Dropped Kind = 34 // older records were dropped for their age or size
+	Started Kind = 32 // the daemon started
+	Ended   Kind = 33 // it stopped cleanly; if this is missing, the run's last records may be, too
+	Dropped Kind = 34 // older records were dropped because of the age or size limit
 	Lost    Kind = 35 // records could not be written
-	Missed  Kind = 36 // what became of locks meanwhile was not heard; events alone tell so
+	Missed  Kind = 36 // some lock events were missed; only used in events
 )
 
 var kindNames = map[Kind]string{
@@ -51,7 +51,7 @@ var kindNames = map[Kind]string{
 	Started: "started", Ended: "ended", Dropped: "dropped", Lost: "lost", Missed: "missed",
 }
 
-// String returns the name of k, for people and scripts.
+// String returns the name of k, for users and scripts.
 func (k Kind) String() string {
 	if name, ok := kindNames[k]; ok {
 		return name
@@ -59,20 +59,20 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Lock tells whether it is about a lock.
+// Lock reports whether k is about a lock.
 func (k Kind) Lock() bool { return k >= Granted && k <= Held }
 
-// A Claim is what a node knows of a version that is said to be its own.
+// A Claim says what a node knows about a version that a peer attributes to it.
 type Claim uint8
 
 // The claims. Their numbers are part of the format.
 const (
-	NoClaim  Claim = 0 // it made it; or it is said to be another's
-	Earlier  Claim = 1 // of before this run, or so: it may have made it and forgotten that in a crash, or with a backup that was restored
-	Disowned Claim = 2 // it never made it
+	NoClaim  Claim = 0 // the node made it, or it is attributed to another node
+	Earlier  Claim = 1 // it may be from an earlier run, forgotten in a crash or a restore from backup
+	Disowned Claim = 2 // the node never made it
 )
 
-// String returns the name of c, for people and scripts; "" of NoClaim.
+// String returns the name of c, for users and scripts. It is empty for NoClaim.
 func (c Claim) String() string {
 	switch c {
 	case NoClaim:
@@ -85,33 +85,35 @@ func (c Claim) String() string {
 	return fmt.Sprintf("claim %d", uint8(c))
 }
 
-// A Record is one thing that happened. Which fields mean something depends on its kind.
+// A Record is one event. Which fields are meaningful depends on its kind.
 type Record struct {
 	Kind Kind
-	Time time.Time // by this node's clock, in microseconds; zero: Add sets it
+	Time time.Time // by this node's clock, to the microsecond; Add sets it if it is zero
 
-	Path    string      // of a lock on a path: its scope
-	Other   string      // of a move: whence; of a conflict: where the other version is kept
-	What    merkle.Kind // what stands there now; of a lock: merkle.Dir, where it is on a directory with all in it
-	Content ContentHash // of a file; zero of others
-	Count   uint64      // of a move or removal of a whole directory: of how many entries; of a lock: on how many paths in Path, where it is not on Path itself; Dropped: up to which record; Lost: how many
+	Path    string      // for a path lock: its scope
+	Other   string      // for a move: the old path; for a conflict: the path of the other version
+	What    merkle.Kind // the entry's new kind; merkle.Dir for a lock on a whole directory
+	Content ContentHash // zero unless it is a file
+	// Count is the number of entries for a move or removal of a whole directory; the number of paths within Path for a
+	// lock on several; the last dropped record for Dropped; and the number of records for Lost.
+	Count uint64
 
-	Author merkle.NodeID // who made it, as Peer says; zero: Peer itself, or without one this node. Of a lock: its holder
+	Author merkle.NodeID // according to Peer; zero means Peer, or this node if none. For a lock: its holder
 	Stamp  merkle.Stamp  // the author's
-	Token  merkle.Token  // of the lock, or under which the change was made
-	Peer   merkle.NodeID // who handed it on, by the key of its session. Of a lock: who forced it, or for whom it was recalled
+	Token  merkle.Token  // of the lock, or of the lock under which the change was made
+	Peer   merkle.NodeID // the authenticated sender. For a lock: who forced it, or for whom it was recalled
 	Claim  Claim
 
-	Name   string // of a lock on a name, in place of Path
-	Mode   uint8  // of a lock: 0 exclusive, 1 shared, 2 one of several permits
-	Cause  string // in words; Started: the version of the program
-	Anchor Hash   // Dropped: the hash of the last record that was
+	Name   string // for a named lock, instead of Path
+	Mode   uint8  // for a lock: 0 exclusive, 1 shared, 2 one of several permits
+	Cause  string // free text; for Started, the program's version
+	Anchor Hash   // for Dropped: the hash of the last dropped record
 }
 
-// ContentHash is the beginning of the hash of a file's content.
+// ContentHash is a prefix of the hash of a file's content.
 type ContentHash [8]byte
 
-// String returns h in hexadecimal, or "" of no hash.
+// String returns h in hexadecimal, or "" if h is zero.
 func (h ContentHash) String() string {
 	if h == (ContentHash{}) {
 		return ""
@@ -119,7 +121,7 @@ func (h ContentHash) String() string {
 	return hex.EncodeToString(h[:])
 }
 
-// Covers tells whether a record is about path: about it, what lies below it, or a directory above it as a whole.
+// Covers reports whether a record concerns path: the path itself, something below it, or a whole directory above it.
 func (r *Record) Covers(path string) bool {
 	if r.Kind.Lock() && r.What == merkle.Dir && within(path, r.Path) {
 		return true
@@ -132,21 +134,22 @@ func (r *Record) Covers(path string) bool {
 	return path == ""
 }
 
-// within tells whether path is dir, or lies below it.
+// within reports whether path is dir or is below it.
 func within(path, dir string) bool {
 	return dir == "" || path == dir || len(path) > len(dir) && path[:len(dir)] == dir && path[len(dir)] == '/'
 }
 
-// A Hash is the hash of a record and, by that of the one before, of all before it.
+// A Hash is the hash of a record and of the previous hash, so it covers all earlier records.
 type Hash [sha256.Size]byte
 
 // String returns h in hexadecimal.
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
-// context begins what is hashed, so that no hash of something else can pass for that of a record.
+// context is a prefix for hashing, so that no hash of other data can be mistaken for that of a record.
 const context = "resonate 2026 audit record\x00"
 
-// next returns the hash of the record with the given message after one of hash h. Of nothing, h is zero.
+// next returns the hash of the record with the given message, which follows the record with hash h. For the first
+// record, h is zero.
 func (h Hash) next(message []byte) Hash {
 	var small [512]byte // most records fit
 	b := append(small[:0], context...)

@@ -11,39 +11,39 @@ import (
 	"time"
 )
 
-// The bounds of a Log that sets none.
+// The default limits of a Log.
 const (
 	DefaultMaxAge      = 365 * 24 * time.Hour
 	DefaultMaxSize     = 128 << 20
 	DefaultSegmentSize = 8 << 20
 )
 
-// maxPending is how many records are kept in memory while they cannot be written; those beyond are counted, and told as lost.
+// maxPending is how many unwritten records are kept in memory. Further ones are counted and reported as lost.
 const maxPending = 1 << 16
 
 // maxWrite is about how many bytes are written at once.
 const maxWrite = 1 << 20
 
-// A Log gathers records, and appends them to the files in Dir when it is told to. Its methods are safe for concurrent use. Only
-// one Log may write to a directory at a time. It is opened by the first Flush: what is wrong with the files keeps nobody
-// from adding records.
+// A Log buffers records, and appends them to the files in Dir when Flush is called. Its methods are safe for concurrent
+// use. Only one Log may write to a directory at a time. The first Flush opens the files, so a problem with them never
+// prevents adding records.
 type Log struct {
-	Dir         string           // made where it is missing
-	MaxAge      time.Duration    // how long records are kept, about; 0: DefaultMaxAge
-	MaxSize     int64            // how many bytes of them, about; 0: DefaultMaxSize
-	SegmentSize int64            // how much is dropped at a time; 0: DefaultSegmentSize
-	Clock       func() time.Time // nil: time.Now
+	Dir         string           // created if missing
+	MaxAge      time.Duration    // roughly how long records are kept; 0 means DefaultMaxAge
+	MaxSize     int64            // roughly how many bytes are kept; 0 means DefaultMaxSize
+	SegmentSize int64            // how many bytes are dropped at a time; 0 means DefaultSegmentSize
+	Clock       func() time.Time // nil means time.Now
 
 	mu      sync.Mutex
 	pending []Record
-	lost    uint64 // records that were not taken
+	lost    uint64 // records that did not fit in pending
 
 	writing sync.Mutex // guards what follows
-	file    *os.File   // nil: not open yet
+	file    *os.File   // nil until it is opened
 	number  uint64     // of the segment
-	size    int64      // of file, bytes; what lies behind is to be cut off
-	torn    bool       // something may lie behind
-	begun   time.Time  // when the segment was
+	size    int64      // valid bytes in file; anything after them must be truncated
+	torn    bool       // there may be bytes after size
+	begun   time.Time  // when the segment was started
 	count   uint64     // number of the last record written
 	head    Hash       // its hash
 }
@@ -55,7 +55,7 @@ func (l *Log) now() time.Time {
 	return time.Now()
 }
 
-// Add takes a record, to be written by the next Flush. It does not wait for the disk.
+// Add queues a record for the next Flush. It does not wait for the disk.
 func (l *Log) Add(r Record) {
 	if r.Time.IsZero() {
 		r.Time = l.now()
@@ -67,7 +67,7 @@ func (l *Log) Add(r Record) {
 		return
 	}
 	if n := len(l.pending); n == cap(l.pending) {
-		l.pending = slices.Grow(l.pending, 3*n) // thousands come at once, which append would move a dozen times
+		l.pending = slices.Grow(l.pending, 3*n) // thousands come at once; append would copy them a dozen times
 	}
 	l.pending = append(l.pending, r)
 }
@@ -79,9 +79,9 @@ func (l *Log) Waiting() int {
 	return len(l.pending)
 }
 
-// Flush appends what was added so far, with few calls of write(2), so that it survives the death of the process once Flush has
-// returned. It survives a loss of power a while later, when the system has written it to the disk. After an error the
-// records wait for the next Flush.
+// Flush appends the queued records with few calls of write(2). Once it returns, they survive a crash of the process.
+// They survive a power loss only after the system has written them to disk. After an error, the records stay queued for
+// the next Flush.
 func (l *Log) Flush() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -102,7 +102,7 @@ func (l *Log) Flush() error {
 	return nil
 }
 
-// take returns what waits, with a record of what was lost after it.
+// take returns the queued records, followed by a record of any that were lost.
 func (l *Log) take() []Record {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,25 +115,25 @@ func (l *Log) take() []Record {
 	return batch
 }
 
-// giveBack has records written by the next Flush, ahead of what was added since.
+// giveBack puts records back at the front of the queue.
 func (l *Log) giveBack(batch []Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pending = append(batch, l.pending...)
 }
 
-// write appends as many of the records as go into one call of write(2) and into the segment, and returns how many.
+// write appends as many records as fit in one call of write(2) and in the segment, and returns their number.
 func (l *Log) write(batch []Record) (int, error) {
 	if err := l.cutTail(); err != nil {
 		return 0, err
 	}
-	if l.size >= l.segmentSize() || l.now().Sub(l.begun) > l.maxAge()/12 { // so that age, too, drops a part at a time
+	if l.size >= l.segmentSize() || l.now().Sub(l.begun) > l.maxAge()/12 { // so that old records go a part at a time
 		if err := l.rotate(); err != nil {
 			return 0, err
 		}
 	}
 	var message []byte
-	frames := make([]byte, 0, min(maxWrite, 200*len(batch))) // about what most take
+	frames := make([]byte, 0, min(maxWrite, 200*len(batch))) // a typical record size
 	hash, n := l.head, 0
 	for n == 0 || n < len(batch) && len(frames) < maxWrite && l.size+int64(len(frames)) < l.segmentSize() {
 		message = appendRecord(message[:0], &batch[n])
@@ -158,7 +158,7 @@ func (l *Log) append(b []byte) error {
 	return nil
 }
 
-// cutTail cuts off what a failed write has left.
+// cutTail truncates the remains of a failed write.
 func (l *Log) cutTail() error {
 	if !l.torn {
 		return nil
@@ -173,8 +173,8 @@ func (l *Log) cutTail() error {
 func (l *Log) segmentSize() int64    { return cmp.Or(l.SegmentSize, DefaultSegmentSize) }
 func (l *Log) maxAge() time.Duration { return cmp.Or(l.MaxAge, DefaultMaxAge) }
 
-// open goes on where an earlier run has ended, unless that is done. What a crash has torn at the end is cut off. A last segment
-// that is damaged stays as it is, and another is begun.
+// open resumes the log of an earlier run, unless it is already open. A record torn by a crash is truncated. If the last
+// segment is damaged, it is left as it is, and a new one is started.
 func (l *Log) open() error {
 	if l.file != nil {
 		return nil
@@ -193,7 +193,7 @@ func (l *Log) open() error {
 		switch {
 		case err != nil:
 			return err
-		case last && e.good == 0 && e.broken == nil: // a crash came before its head was written: there is nothing in it
+		case last && e.good == 0 && e.broken == nil: // a crash before its head was written: it is empty
 			if err := os.Remove(segmentPath(l.Dir, n)); err != nil {
 				return err
 			}
@@ -202,7 +202,7 @@ func (l *Log) open() error {
 		}
 		l.number = max(l.number, n)
 		if e.good == 0 {
-			continue // of its head nothing can be read: what came before it tells
+			continue // its head is unreadable: use the previous segment
 		}
 		l.count, l.head = e.last, e.head
 		if !last || e.broken != nil {
@@ -218,14 +218,14 @@ func (l *Log) open() error {
 	return l.begin()
 }
 
-// An end is what the end of a segment is.
+// An end describes the end of a segment.
 type end struct {
 	walk
 	good  int64 // bytes that are whole records
 	begun time.Time
 }
 
-// endOf walks along a segment, to its end.
+// endOf reads a segment to its end.
 func endOf(name string) (e end, err error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -243,8 +243,8 @@ func endOf(name string) (e end, err error) {
 	return e, err
 }
 
-// rotate ends the segment and begins another. What the old one holds is on stable storage before there is a new one: of the
-// files of a log, only the last can be torn.
+// rotate ends the segment and starts another. It syncs the old one first, so that only the last file of a log can be
+// torn.
 func (l *Log) rotate() error {
 	if err := l.file.Sync(); err != nil {
 		return err
@@ -257,7 +257,7 @@ func (l *Log) rotate() error {
 	return l.drop()
 }
 
-// begin makes the next segment. After an error the last one goes on.
+// begin creates the next segment. After an error, the current one stays in use.
 func (l *Log) begin() error {
 	name := segmentPath(l.Dir, l.number+1)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
@@ -272,8 +272,8 @@ func (l *Log) begin() error {
 	return nil
 }
 
-// drop removes the oldest segments where there is too much, or they are too old. That they went is told by a record which is on
-// stable storage before they go: else it would look as if somebody else had taken them.
+// drop removes the oldest segments if they exceed the size or age limit. It first writes and syncs a Dropped record, or
+// their removal would look like tampering.
 func (l *Log) drop() error {
 	segments, err := listSegments(l.Dir)
 	if err != nil {
@@ -284,7 +284,7 @@ func (l *Log) drop() error {
 		return nil
 	}
 	first, err := headOf(segmentPath(l.Dir, segments[gone]))
-	if err != nil { // it is damaged, which Read tells; what is behind it is not known to be dropped
+	if err != nil { // it is damaged, which Read reports, so the Dropped record cannot be built
 		return nil
 	}
 	r := Record{Kind: Dropped, Time: l.now(), Count: first.first - 1, Anchor: first.before}
@@ -304,7 +304,7 @@ func (l *Log) drop() error {
 	return nil
 }
 
-// tooMuch returns how many of the segments, from the oldest on, are to go. The last stays.
+// tooMuch returns how many of the oldest segments should be removed. The last one always stays.
 func (l *Log) tooMuch(segments []uint64) (gone int) {
 	var total int64
 	oldest := l.now().Add(-l.maxAge())

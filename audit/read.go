@@ -9,34 +9,33 @@ import (
 	"time"
 )
 
-// An Item is a record as it lies in the files.
+// An Item is a record as read from the files.
 type Item struct {
 	Record
-	Number uint64 // from 1, for all that were ever written
+	Number uint64 // counts from 1 over all records ever written
 	Hash   Hash
-	Broken bool // it is not as it was written
+	Broken bool // it was altered after it was written
 }
 
-// A Verdict is what a walk along the chain has found.
+// A Verdict is the result of verifying the chain.
 type Verdict struct {
-	First, Last uint64 // numbers of the records that are there; 0: none. Those before First were dropped
-	Head        Hash   // of Last: it stands for all before it
-	Torn        int64  // bytes at the end that are no whole record: being written just now, or torn by a crash
-	Broken      *Break // the first place where the chain breaks; nil: nowhere
+	First, Last uint64 // range of record numbers, or 0 if there are none; those before First were dropped
+	Head        Hash   // hash of Last, which covers all earlier records
+	Torn        int64  // trailing bytes of an incomplete record: still being written, or torn by a crash
+	Broken      *Break // the first break in the chain, or nil
 }
 
-// A Break is a place where the files are not as they were written.
+// A Break is a place where the files were altered or damaged.
 type Break struct {
 	File   string // name in the directory
-	Record uint64 // the first record of which nothing is proven
+	Record uint64 // the first record that cannot be verified
 	Cause  string
 }
 
 func (b *Break) Error() string { return fmt.Sprintf("%s: record %d: %s", b.File, b.Record, b.Cause) }
 
-// Read walks along all that is in dir, the oldest first, and calls each with every record. It goes on after a break with what can
-// still be read. Another process may write meanwhile. An error is one of reading, or of each; that there is no such
-// directory is fs.ErrNotExist.
+// Read calls each for every record in dir, oldest first. After a break it continues with what is still readable.
+// Another process may write meanwhile. Errors come from reading or from each; a missing directory is fs.ErrNotExist.
 func Read(dir string, each func(Item) error) (Verdict, error) {
 	segments, err := listSegments(dir)
 	if err != nil {
@@ -57,10 +56,10 @@ func Read(dir string, each func(Item) error) (Verdict, error) {
 	return v, nil
 }
 
-// A walk is how far a reader has come.
+// A walk is the state of a reader.
 type walk struct {
 	name   string // of the segment
-	final  bool   // it is the last
+	final  bool   // it is the last segment
 	first  uint64
 	last   uint64
 	head   Hash
@@ -68,11 +67,11 @@ type walk struct {
 	broken *Break
 
 	oldest  string // name of the first segment
-	before  Hash   // that of the record before first
-	dropped bool   // a record tells that what was before first was dropped
+	before  Hash   // hash of the record before first
+	dropped bool   // a Dropped record accounts for the records before first
 }
 
-// breaks notes that the chain breaks before a record.
+// breaks records that the chain breaks before a record.
 func (w *walk) breaks(record uint64, cause string) {
 	if w.broken == nil {
 		w.broken = &Break{File: w.name, Record: record, Cause: cause}
@@ -97,8 +96,8 @@ func (w *walk) file(path string, each func(Item) error) error {
 	return err
 }
 
-// segment walks along one segment of size bytes. It returns how many of them are whole records that continue the chain, and the
-// time of the first. An error is one of reading, or of each.
+// segment reads one segment of size bytes. It returns how many of them are whole records that continue the chain, and
+// the time of the first record. Errors come from reading or from each.
 func (w *walk) segment(r io.ReaderAt, size int64, each func(Item) error) (good int64, begun time.Time, err error) {
 	s, h, err := readSegment(r, size)
 	if errors.Is(err, errTorn) {
@@ -139,8 +138,7 @@ func (w *walk) segment(r io.ReaderAt, size int64, each func(Item) error) (good i
 	}
 }
 
-// tear notes that the end of a segment is no whole record. That is so after a crash, and nothing to be proven by; but
-// only at the end of all.
+// tear records that a segment ends in an incomplete record. That is normal after a crash, but only in the last segment.
 func (w *walk) tear(bytes int64, cause error) {
 	w.torn = bytes
 	if w.name != "" && !w.final {
@@ -148,7 +146,7 @@ func (w *walk) tear(bytes int64, cause error) {
 	}
 }
 
-// enter goes on with a segment that has the head h.
+// enter starts reading a segment with the head h.
 func (w *walk) enter(h head) {
 	switch {
 	case w.oldest == "" && w.first == 0:
@@ -161,7 +159,8 @@ func (w *walk) enter(h head) {
 	w.last, w.head, w.torn = h.first-1, h.before, 0
 }
 
-// take goes on with a record. One that was changed breaks the chain; what follows it was written after the record as it was.
+// take verifies the next record. An altered record breaks the chain; the following ones are checked against its stored
+// hash.
 func (w *walk) take(f frame, whole bool) Item {
 	item := Item{Number: w.last + 1, Hash: f.hash}
 	record, err := decodeRecord(f.message)
@@ -180,7 +179,7 @@ func (w *walk) take(f frame, whole bool) Item {
 	return item
 }
 
-// proveDropped sees to it that what is missing at the beginning was dropped, and not taken out.
+// proveDropped checks that a Dropped record accounts for the records missing at the start.
 func (w *walk) proveDropped() {
 	if w.first > 1 && !w.dropped {
 		w.broken = &Break{File: w.oldest, Record: 1, Cause: fmt.Sprintf("records 1 to %d are missing, and none tells that they were dropped for their age or size", w.first-1)}

@@ -8,7 +8,7 @@ import (
 	"resonate/merkle"
 )
 
-// ErrFormat is wrapped by every error about bytes that are no record.
+// ErrFormat is wrapped by every error about a malformed record.
 var ErrFormat = errors.New("malformed audit record")
 
 // Bounds of a record.
@@ -18,7 +18,7 @@ const (
 	maxCause  = 1 << 10   // bytes
 )
 
-// Field numbers; part of the format. All are left out where they are zero.
+// Field numbers, which are part of the format. Fields with a zero value are omitted.
 const (
 	fieldKind       = 1 // varint
 	fieldTime       = 2 // varint: microseconds since 1970
@@ -69,12 +69,12 @@ func appendRecord(b []byte, r *Record) []byte {
 	return b
 }
 
-// cut bounds what a record holds of a text: the rest of a record that nobody could read would be worth less.
+// cut truncates a text, because an oversized record could not be read at all.
 func cut(s string, most int) string { return s[:min(len(s), most)] }
 
-// decodeRecord reads what appendRecord wrote. It keeps no reference to b. Fields and kinds that it does not know are no error.
+// decodeRecord reads what appendRecord wrote. It keeps no reference to b. Unknown fields and kinds are not an error.
 func decodeRecord(b []byte) (r Record, err error) {
-	r.Time = time.UnixMicro(0) // left out where it is that
+	r.Time = time.UnixMicro(0) // the value if the field is omitted
 	err = merkle.Fields(b, func(f merkle.Field) error { return r.set(f) })
 	switch {
 	case err != nil:

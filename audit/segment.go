@@ -14,21 +14,21 @@ import (
 	"strings"
 )
 
-// The log is cut into segments, files of the names audit.1, audit.2 and so on, of which only the newest is written to and
-// the oldest are dropped as a whole. A segment is a head and frames, one for each record: the length of the message in 4
-// bytes, the message, its hash. The head tells what went before, so that what is left after a drop proves itself.
+// The log is split into segments: files named audit.1, audit.2 and so on. Only the newest is written to, and the oldest
+// are dropped whole. A segment is a head followed by one frame per record: the length of the message in 4 bytes, the
+// message, and its hash. The head links to the previous record, so that the rest can be verified after a drop.
 
 const (
 	segmentName = "audit."
 	magic       = "resonate audit 1\n"
 	headSize    = len(magic) + 8 + len(Hash{})
-	frameSize   = 4 + len(Hash{}) // beside the message
+	frameSize   = 4 + len(Hash{}) // overhead per message
 )
 
 // A head begins a segment.
 type head struct {
 	first  uint64 // number of the first record in it; the first of all is 1
-	before Hash   // hash of the record before that; zero: there was none
+	before Hash   // hash of the record before that, or zero if there is none
 }
 
 func (h head) append(b []byte) []byte {
@@ -51,14 +51,14 @@ func decodeHead(b []byte) (h head, err error) {
 	return h, nil
 }
 
-// appendFrame appends the frame of a message after a record of hash before, and returns the hash of its own.
+// appendFrame appends the frame of a message that follows the record with hash before, and returns the new hash.
 func appendFrame(b, message []byte, before Hash) ([]byte, Hash) {
 	hash := before.next(message)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(message)))
 	return append(append(b, message...), hash[:]...), hash
 }
 
-// listSegments returns the numbers of the segments in dir, in ascending order. Other files are none of ours.
+// listSegments returns the numbers of the segments in dir, in ascending order. It ignores other files.
 func listSegments(dir string) ([]uint64, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -85,10 +85,10 @@ type segmentReader struct {
 	in   *bufio.Reader
 	left int64 // bytes not read yet
 	buf  []byte
-	tail func() bool // tells whether the segment ends in zeros
+	tail func() bool // reports whether the segment ends in zeros
 }
 
-// readSegment begins with a segment of size bytes, and reads its head.
+// readSegment starts reading a segment of size bytes, and returns its head.
 func readSegment(r io.ReaderAt, size int64) (*segmentReader, head, error) {
 	s := &segmentReader{in: bufio.NewReaderSize(io.NewSectionReader(r, 0, size), 64<<10), left: size}
 	s.tail = func() bool { return endsInZeros(r, size) }
@@ -106,24 +106,25 @@ func readSegment(r io.ReaderAt, size int64) (*segmentReader, head, error) {
 	return s, h, err
 }
 
-// endsInZeros tells whether a file ends in more zeros than a hash does: as a loss of power leaves what was not written yet.
+// endsInZeros reports whether a file ends in more zeros than a hash plausibly would. A power loss leaves zeros in place
+// of unwritten data.
 func endsInZeros(r io.ReaderAt, size int64) bool {
 	b := make([]byte, min(16, size))
 	_, err := r.ReadAt(b, size-int64(len(b)))
 	return (err == nil || errors.Is(err, io.EOF)) && len(b) == 16 && len(bytes.Trim(b, "\x00")) == 0
 }
 
-// errTorn tells that a segment ends in the middle of something, as after a crash.
+// errTorn means that a segment ends in an incomplete head or record, as after a crash.
 var errTorn = errors.New("it ends in the middle of a record")
 
-// A frame is a record as it lies in a segment. Its message is valid until the next one is read.
+// A frame is a record as stored in a segment. Its message is valid until the next frame is read.
 type frame struct {
 	message []byte
 	hash    Hash
-	size    int64 // of all of it
+	size    int64 // of the whole frame
 }
 
-// next returns the next frame; io.EOF after the last; errTorn where the rest is a beginning of one, or zeros.
+// next returns the next frame. The error is io.EOF after the last, and errTorn if the rest is a partial frame or zeros.
 func (s *segmentReader) next() (f frame, err error) {
 	if s.left == 0 {
 		return f, io.EOF
