@@ -1,11 +1,11 @@
-// Package chores has what is done now and then done at the same moments, in all parts of the program and in all programs of the machine: to wake
-// a processor costs more than most of what there is to do.
+// Package chores aligns periodic timers to the wall clock, so that an idle machine wakes once for all of them, in all
+// processes. Waking a processor costs more than most periodic work does.
 package chores
 
 import "time"
 
-// Next returns how long it is until the next moment for what is done at an interval, by the time of day. It may be an eighth more than the
-// interval: a timer that comes a little early is not to come again at once.
+// Next returns the time until the wall clock reaches the next multiple of interval. The result may exceed interval by
+// an eighth, so that a timer that fires slightly early does not fire again at once.
 func Next(interval time.Duration) time.Duration {
 	left := interval - time.Duration(time.Now().UnixNano())%interval
 	if left < interval/8 {
@@ -14,7 +14,7 @@ func Next(interval time.Duration) time.Duration {
 	return left
 }
 
-// Before returns how long to wait where it may be d at most: until the last such moment before that, if there is any.
+// Before returns a wait of at most d that ends at the last tick of interval within d, or d if there is no such tick.
 func Before(d, interval time.Duration) time.Duration {
 	if first := Next(interval); d > first {
 		return first + (d-first)/interval*interval

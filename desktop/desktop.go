@@ -1,5 +1,5 @@
-// Package desktop tells the user of a desktop what should not wait until somebody looks: files that were changed on two
-// machines at once, changes that are held, and a full disk.
+// Package desktop shows desktop notifications for problems that need prompt attention: conflicts, changes that are held
+// for approval, and a full disk.
 package desktop
 
 import (
@@ -18,16 +18,17 @@ import (
 
 const (
 	lookInterval = 10 * time.Second
-	tellTimeout  = 10 * time.Second // for the desktop to take a notification
+	tellTimeout  = 10 * time.Second // for the desktop to accept a notification
 )
 
-// A Source is a daemon as far as it is asked.
+// A Source is the part of a daemon that Watch polls.
 type Source interface {
 	Status(ctx context.Context) (control.Status, error)
 	CountConflicts(ctx context.Context) (int, error)
 }
 
-// Watch tells what is new in the folder called name until ctx ends. bus is the address of the session's message bus.
+// Watch shows notifications for new problems in the folder called name, until ctx ends. bus is the address of the D-Bus
+// session bus.
 func Watch(ctx context.Context, bus, name string, d Source, log *slog.Logger) {
 	var before *state
 	timer := time.NewTimer(0)
@@ -39,7 +40,7 @@ func Watch(ctx context.Context, bus, name string, d Source, log *slog.Logger) {
 		case <-timer.C:
 		}
 		if now, err := look(ctx, d); err == nil {
-			if before != nil { // what was there at the start was told before
+			if before != nil { // problems present at startup were reported earlier
 				for _, n := range news(*before, now) {
 					if err := tell(ctx, bus, name+": "+n.title, n.text); err != nil {
 						log.Debug("the desktop takes no notification", "err", err)
@@ -52,7 +53,7 @@ func Watch(ctx context.Context, bus, name string, d Source, log *slog.Logger) {
 	}
 }
 
-// A state is what somebody may have to do something about.
+// A state summarizes the problems that may need the user's attention.
 type state struct {
 	conflicts, held int
 	full            bool
@@ -73,8 +74,8 @@ func look(ctx context.Context, d Source) (s state, err error) {
 
 type note struct{ title, text string }
 
-// news are what the user has to know of now who knew how it was before. The texts are without names: some desktops read
-// markup in them.
+// news returns the notifications for the change from before to now. The texts contain no file names, because some
+// desktops interpret markup in them.
 func news(before, now state) (list []note) {
 	if more := now.conflicts - before.conflicts; more > 0 {
 		title := "a file was changed on two machines at once"
@@ -92,8 +93,8 @@ func news(before, now state) (list []note) {
 	return list
 }
 
-// tell shows a notification, as the Desktop Notifications Specification 1.2 has it. There is a connection for as long
-// as that takes.
+// tell shows a notification according to the Desktop Notifications Specification 1.2. It connects to the bus only for
+// that call.
 func tell(ctx context.Context, bus, title, text string) error {
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()

@@ -1,5 +1,4 @@
-// Package durable writes small files that a loss of power must not harm: afterwards each is the old one or the new one,
-// whole.
+// Package durable replaces small files atomically: after a power loss, a file has either its old or its new contents.
 package durable
 
 import (
@@ -8,8 +7,7 @@ import (
 	"path/filepath"
 )
 
-// ReplaceFile puts a file (0600) in the place of the one that was there, if there was one. It is on the disk when
-// ReplaceFile returns.
+// ReplaceFile creates or replaces a file, with mode 0600. The file is on disk when ReplaceFile returns.
 func ReplaceFile(path string, data []byte) error {
 	dir := filepath.Dir(path)
 	f, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*") // mode 0600
@@ -30,7 +28,7 @@ func ReplaceFile(path string, data []byte) error {
 	return SyncDir(dir)
 }
 
-// SyncDir puts the names in a directory on the disk.
+// SyncDir flushes a directory's entries to disk.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

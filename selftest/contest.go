@@ -11,36 +11,36 @@ import (
 	"resonate/control"
 )
 
-// 14 workers want 10 names: 1.4 times more than there are, so that some always wait.
+// 14 workers compete for 10 names, so that some always wait.
 const (
 	contestWorkers = 14
 	contestNames   = 10
-	// contestHold is how long a worker holds a lock: long enough for another to be seen who should not have it.
+	// contestHold is how long a worker holds a lock: long enough to detect a second holder.
 	contestHold = time.Millisecond
 )
 
-// Contest is how many locks so many workers have taken of so many names.
+// Contest is the size of the contention test: its workers, names and granted locks.
 type Contest struct {
 	Workers int `json:"workers"`
 	Names   int `json:"names"`
 	Locks   int `json:"locks"`
 }
 
-// A prize is a name that workers contend for. Whoever holds it writes himself in.
+// A prize is a name that workers contend for. Its holder registers itself here.
 type prize struct {
 	on control.Resource
 
 	mu     sync.Mutex
-	holder int           // the worker who is in; 0: nobody
-	asked  time.Time     // when he did
-	last   control.Token // the highest of all who were
-	left   time.Time     // when the last one began to let it go
+	holder int           // the registered worker, or 0
+	asked  time.Time     // when that worker requested the lock
+	last   control.Token // the highest token so far
+	left   time.Time     // when the last holder began to release it
 	locks  int
-	waits  []time.Duration // from there until the next one had it, who had asked before
+	waits  []time.Duration // times from a release to the grant for a worker that was already waiting
 }
 
-// enter writes a worker in who was granted the lock, and returns what is broken, and who is in already. One who is in for longer than his lock
-// lasts has been stopped meanwhile: then nothing is broken.
+// enter registers a worker that was granted the lock. It returns the violations, and the worker that is still
+// registered. A worker that is registered for longer than its TTL was suspended, which is not a violation.
 func (p *prize) enter(worker int, l taken) (broken Flags, other int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -60,7 +60,7 @@ func (p *prize) enter(worker int, l taken) (broken Flags, other int) {
 	return broken, other
 }
 
-// leave writes the worker out, who is about to let the lock go at that moment, unless another has come in.
+// leave unregisters a worker that is about to release the lock, unless another has registered since.
 func (p *prize) leave(worker int, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -69,8 +69,8 @@ func (p *prize) leave(worker int, now time.Time) {
 	}
 }
 
-// contest has workers take locks at random, sees that there never are two holders, and that tokens rise; and measures how long it takes from
-// when one begins to let go until the next has the lock.
+// contest makes workers take locks at random, and checks that there are never two holders and that tokens increase. It
+// also measures the time from the start of a release to the next grant.
 func (t *Tester) contest(ctx context.Context, end time.Time) (Contest, Latency, error) {
 	prizes := make([]*prize, contestNames)
 	for i := range prizes {
@@ -93,7 +93,7 @@ func (t *Tester) contest(ctx context.Context, end time.Time) (Contest, Latency, 
 	return c, latencyOf(waits), err
 }
 
-// compete takes a lock, holds it for a moment, and lets it go.
+// compete takes a lock, holds it briefly, and releases it.
 func (t *Tester) compete(ctx context.Context, worker int, p *prize) error {
 	l, err := t.lock(ctx, t.request(p.on))
 	if err != nil {

@@ -16,27 +16,27 @@ import (
 const (
 	// editedFiles is how many files are edited, in turn.
 	editedFiles = 4
-	// editPause lies between two edits, so that each is measured by itself, and so that there are not as many within some seconds as a node
-	// holds back, which in a small folder are 100.
+	// editPause is the pause between edits. It lets each be measured separately, and keeps their rate below the burst
+	// limit at which a node holds changes back: 100 within a few seconds, in a small folder.
 	editPause = 200 * time.Millisecond
-	// editPoll is how often it is asked who has an edit: the resolution of what is measured.
+	// editPoll is how often the daemon is asked which peers have an edit. It is the resolution of the measurement.
 	editPoll = 500 * time.Microsecond
-	// editPatience is when an edit counts as not arrived.
+	// editPatience is how long an edit may take to arrive.
 	editPatience = 10 * time.Second
-	// draftName is where a file is written that is to replace another.
+	// draftName is the temporary name of a file that will replace another.
 	draftName = "draft"
 )
 
 // fileName is the name of one of the edited files.
 func fileName(i int) string { return fmt.Sprintf("file%d.txt", i) }
 
-// path is where a file of the run lies in the folder, with slashes.
+// path returns the slash-separated path of a test file, relative to the folder.
 func (t *Tester) path(name string) string { return t.name + "/" + name }
 
-// onDisk is where it lies on disk.
+// onDisk returns the file system path of a test file.
 func (t *Tester) onDisk(name string) string { return filepath.Join(t.c.Folder, t.name, name) }
 
-// content is that of a file that was edited so many times: each edit adds a line, so that it has another size.
+// content returns a file's content after the given number of edits. Each edit adds a line, so that the size changes.
 func content(name string, edits int) []byte {
 	var b bytes.Buffer
 	for i := range edits + 1 {
@@ -61,13 +61,13 @@ func (t *Tester) makeFiles(ctx context.Context) error {
 	}
 	for i := range editedFiles {
 		if arrived, err := t.arrives(ctx, fileName(i)); err != nil || !arrived {
-			return err // that it has not arrived is noted
+			return err // arrives has recorded the failure
 		}
 	}
 	return nil
 }
 
-// ignored fails if a rule keeps the directory from being synchronised.
+// ignored returns an error if an ignore rule excludes the test directory.
 func (t *Tester) ignored(ctx context.Context) error {
 	w, err := t.c.Daemon.Why(ctx, t.name)
 	if err == nil && w.State == "ignored" {
@@ -76,8 +76,8 @@ func (t *Tester) ignored(ctx context.Context) error {
 	return err
 }
 
-// edits edits the files in turn until the end, and tells how long that took to be visible: until this node knows that every connected peer has
-// the edit in its folder, the way of that word back included.
+// edits edits the files in turn until end. It measures the time until this node knows that every connected peer has the
+// edit in its folder, which includes the acknowledgment's way back.
 func (t *Tester) edits(ctx context.Context, end time.Time) (Latency, error) {
 	var took []time.Duration
 	for i := 0; i == 0 || time.Now().Before(end); i++ {
@@ -101,8 +101,8 @@ func (t *Tester) edits(ctx context.Context, end time.Time) (Latency, error) {
 	return latencyOf(took), nil
 }
 
-// edit edits a file, by writing another and renaming it over the first, as editors do, or in place; and returns the moment just before it could be
-// seen.
+// edit edits a file, either in place or by renaming a new file over it, as editors do. It returns the time just before
+// the edit became visible.
 func (t *Tester) edit(name string, rename bool) (began time.Time, err error) {
 	before := content(name, t.made[name])
 	t.made[name]++
@@ -123,7 +123,7 @@ func (t *Tester) edit(name string, rename bool) (began time.Time, err error) {
 	return began, errors.Join(err, f.Close())
 }
 
-// arrives waits until every connected peer has the last edit of a file. That it does not come about in time is noted, and no error.
+// arrives waits until every connected peer has the last edit of a file. A timeout is a finding, not an error.
 func (t *Tester) arrives(ctx context.Context, name string) (bool, error) {
 	size := int64(len(content(name, t.made[name])))
 	late := time.Now().Add(editPatience)
@@ -150,7 +150,7 @@ func (t *Tester) arrives(ctx context.Context, name string) (bool, error) {
 	}
 }
 
-// lacking tells why not every connected peer has the version of a file that has this size; "": every one has.
+// lacking says why some connected peer lacks the version of a file with the given size. It returns "" if all have it.
 func (t *Tester) lacking(w control.Why, size int64) string {
 	if w.Agreed == nil || w.Agreed.Kind != "file" || w.Agreed.Size != size {
 		return strings.TrimSpace("it is not let out here: " + w.Cause)

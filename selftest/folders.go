@@ -12,24 +12,24 @@ import (
 )
 
 const (
-	// rootsPatience is how long a moment is waited for in which a peer's tree and this node's are equal.
+	// rootsPatience is how long to wait for a moment at which a peer's tree equals this node's.
 	rootsPatience = 15 * time.Second
-	// rootsStill is how long this node's tree must not have changed for a difference to count.
+	// rootsStill is how long this node's tree must be unchanged before a difference counts.
 	rootsStill = 5 * time.Second
 	rootsPoll  = 20 * time.Millisecond
 )
 
-// A FolderOutcome tells what became of the comparison of the folders.
+// A FolderOutcome is the result of comparing the folders.
 type FolderOutcome struct {
-	Files int `json:"files"` // of the tester, that were compared
-	// Equal is how many peers had the same tree as this node at some moment after the last edit. Where others change the folder all
-	// the time, there may be no such moment.
+	Files int `json:"files"` // test files that were compared
+	// Equal is how many peers had the same tree as this node at some moment after the last edit. If others change the
+	// folder all the time, there may be no such moment.
 	Equal int `json:"equal_trees"`
-	Peers int `json:"peers"` // that are connected and take changes
+	Peers int `json:"peers"` // connected peers that accept changes
 }
 
-// compare tells whether the peers have what is here, in three ways: they say so of each file; their trees as a whole are equal to
-// this node's; and what is here is what was written, and nothing else.
+// compare checks in three ways that the peers have the same files: they confirm each file; their whole trees equal this
+// node's; and the local directory contains exactly what was written.
 func (t *Tester) compare(ctx context.Context) (o FolderOutcome, err error) {
 	for i := range editedFiles {
 		o.Files++
@@ -44,7 +44,7 @@ func (t *Tester) compare(ctx context.Context) (o FolderOutcome, err error) {
 	return o, err
 }
 
-// compareFile holds a file on disk to what was written, and asks whether the peers have it.
+// compareFile checks a file on disk against what was written, and that the peers have it.
 func (t *Tester) compareFile(ctx context.Context, name string) error {
 	got, err := os.ReadFile(t.onDisk(name))
 	if err != nil {
@@ -59,7 +59,7 @@ func (t *Tester) compareFile(ctx context.Context, name string) error {
 	return err
 }
 
-// compareNames sees that nothing is agreed of the directory but the files.
+// compareNames checks that the synced directory contains exactly the test files.
 func (t *Tester) compareNames(ctx context.Context) error {
 	page, err := t.c.Daemon.Tree(ctx, control.TreeQuery{Path: t.name})
 	if err != nil {
@@ -79,8 +79,8 @@ func (t *Tester) compareNames(ctx context.Context) error {
 	return nil
 }
 
-// compareRoots waits until each peer's tree was equal to this node's at some moment, and tells of how many that is so, and how many there
-// are. One that is never equal though nothing changes here is noted.
+// compareRoots waits until each peer's tree has equaled this node's at some moment. It returns the number of such
+// peers, and of all peers. A peer that stays different although nothing changes is a finding.
 func (t *Tester) compareRoots(ctx context.Context) (equal, peers int, err error) {
 	seen := make(map[string]bool)
 	begun := time.Now()
@@ -102,7 +102,7 @@ func (t *Tester) compareRoots(ctx context.Context) (equal, peers int, err error)
 			}
 			peers++
 			if p.ToSend != (control.Work{}) || p.ToReceive != (control.Work{}) {
-				still = now // there is something on its way
+				still = now // a transfer is in progress
 			}
 			if seen[p.ID] = seen[p.ID] || p.InSync; seen[p.ID] {
 				equal++

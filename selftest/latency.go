@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Latency sums up how long something took, each time that it was done. Times are in milliseconds.
+// Latency summarizes the durations of a repeated operation, in milliseconds.
 type Latency struct {
 	Count int     `json:"count"`
 	P50   float64 `json:"p50_ms"`
@@ -13,7 +13,7 @@ type Latency struct {
 	P99   float64 `json:"p99_ms"`
 }
 
-// latencyOf sums up what took so long. It sorts took.
+// latencyOf summarizes took, which it sorts.
 func latencyOf(took []time.Duration) Latency {
 	if len(took) == 0 {
 		return Latency{}
@@ -22,7 +22,7 @@ func latencyOf(took []time.Duration) Latency {
 	return Latency{Count: len(took), P50: millis(percentile(took, 50)), P95: millis(percentile(took, 95)), P99: millis(percentile(took, 99))}
 }
 
-// percentile returns the shortest time that at least p of 100 do not exceed. The times are sorted, and at least one.
+// percentile returns the smallest duration that at least p percent do not exceed. sorted must not be empty.
 func percentile(sorted []time.Duration, p int) time.Duration {
 	return sorted[(len(sorted)*p+99)/100-1]
 }

@@ -13,51 +13,51 @@ import (
 )
 
 const (
-	// lockTTL is how long a lock of the tester is held unless it is let go: what is left over after a kill is gone then.
+	// lockTTL is the TTL of the tester's locks. Locks left by a killed tester expire after it.
 	lockTTL = 30 * time.Second
-	// lockPatience is how long a lock is waited for. Nobody keeps one for more than some milliseconds.
+	// lockPatience is how long to wait for a lock. Nobody holds one for more than a few milliseconds.
 	lockPatience = 30 * time.Second
-	// unlockPatience bounds how long it takes to let a lock go.
+	// unlockPatience is the timeout for releasing a lock.
 	unlockPatience = 10 * time.Second
-	// afterFailure lies between a call that failed and the next one.
+	// afterFailure is the pause after a failed call.
 	afterFailure = 100 * time.Millisecond
 	gonePoll     = 50 * time.Millisecond
 
-	// cachedBatch is how often the lock of a file is taken at a time, and mostCached in all.
+	// cachedBatch is how many times a file's lock is taken in one call, and mostCached is the limit in total.
 	cachedBatch = 1000
 	mostCached  = 100_000
 
-	// rateClients is how many take locks at once where their number is counted, each on a name of its own.
+	// rateClients is the number of concurrent clients in the throughput test. Each locks its own name.
 	rateClients = 64
 )
 
-// Rate is how many locks were taken and let go, by so many at once, each on a name of its own.
+// Rate is the result of the throughput test, in which concurrent clients each lock and release their own name.
 type Rate struct {
 	Clients   int     `json:"clients"`
 	Locks     int     `json:"locks"`
 	PerSecond float64 `json:"per_second"`
 }
 
-// lockName is a name to be locked, which is of this run alone.
+// lockName returns a lock name that is unique to this run.
 func (t *Tester) lockName(name string) control.Resource {
 	return control.Resource{Name: strings.TrimPrefix(t.name, ".") + "/" + name}
 }
 
-// request asks for a name. A lock is bound to no session: nothing but its TTL may end it.
+// request returns a request for a name. The lock is bound to no session, so that only its TTL may end it early.
 func (t *Tester) request(on control.Resource) control.LockRequest {
 	return control.LockRequest{Resource: on, TTL: lockTTL, Wait: lockPatience, Owner: t.c.Owner, Why: "resonate selftest"}
 }
 
-// A taken lock is one that is held since some moment after asked.
+// A taken is a held lock. It was granted at some time between asked and got.
 type taken struct {
 	control.Lock
 	asked, got time.Time
 }
 
-// errSkipped: this call has failed, which is noted; others may succeed.
+// errSkipped means that a call failed and was recorded as a finding. Later calls may succeed.
 var errSkipped = errors.New("a call failed")
 
-// lock takes a lock. The error is errSkipped, or ends the run.
+// lock takes a lock. Any error other than errSkipped ends the run.
 func (t *Tester) lock(ctx context.Context, q control.LockRequest) (taken, error) {
 	l := taken{asked: time.Now()}
 	var err error
@@ -81,7 +81,7 @@ func (t *Tester) lock(ctx context.Context, q control.LockRequest) (taken, error)
 	return l, errSkipped
 }
 
-// unlock lets a lock go, whatever has become of ctx. That it was lost before is noted, and so is any other failure.
+// unlock releases a lock, even if ctx has ended. A lost lock or any other failure is a finding.
 func (t *Tester) unlock(ctx context.Context, l taken) {
 	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockPatience)
 	defer cancel()
@@ -96,11 +96,11 @@ func (t *Tester) unlock(ctx context.Context, l taken) {
 	}
 }
 
-// elapsed is the time from a to b by the clock that went further: the monotonic one of Go stops while the machine is suspended, and that
-// of the day may be set back.
+// elapsed returns the time from a to b by whichever clock advanced more. Go's monotonic clock stops during suspend, and
+// the wall clock may be set back.
 func elapsed(a, b time.Time) time.Duration { return max(b.Sub(a), b.Round(0).Sub(a.Round(0))) }
 
-// uncached measures how long a lock takes on a name that nobody has, or ever had.
+// uncached measures how long it takes to lock a name that was never locked before.
 func (t *Tester) uncached(ctx context.Context, end time.Time) (Latency, error) {
 	var took []time.Duration
 	for i := 0; i == 0 || time.Now().Before(end); i++ {
@@ -117,11 +117,11 @@ func (t *Tester) uncached(ctx context.Context, end time.Time) (Latency, error) {
 	return latencyOf(took), nil
 }
 
-// cachedTries is how often a file is edited anew for its lock to be kept: somebody may have asked for it in between.
+// cachedTries is how often a file is edited to get a delegation for it. Another node may recall that in between.
 const cachedTries = 5
 
-// cached measures how long a lock takes that this node keeps after use, in the daemon itself: nobody is asked, nothing is sent. It is that of a
-// file that was just edited. There is none where changes are let out without locks.
+// cached measures, inside the daemon, how long it takes to lock a just-edited file under this node's delegation, which
+// needs no message. There is no result if changes are published without locks.
 func (t *Tester) cached(ctx context.Context, end time.Time) (Latency, error) {
 	name := fileName(0)
 	var took []time.Duration
@@ -152,7 +152,7 @@ func (t *Tester) cached(ctx context.Context, end time.Time) (Latency, error) {
 	return latencyOf(took), nil
 }
 
-// rate counts how many locks can be taken and let go.
+// rate measures how many locks can be taken and released.
 func (t *Tester) rate(ctx context.Context, end time.Time) (Rate, error) {
 	var locks atomic.Int64
 	begun := time.Now()
@@ -175,7 +175,7 @@ func (t *Tester) rate(ctx context.Context, end time.Time) (Rate, error) {
 	return Rate{Clients: rateClients, Locks: n, PerSecond: float64(n) / time.Since(begun).Seconds()}, err
 }
 
-// together has n workers work at once, from 1, and waits for all. The first error of one ends the others, and is returned.
+// together runs n workers, numbered from 1, and waits for all. The first error cancels the others, and is returned.
 func (t *Tester) together(ctx context.Context, n int, work func(ctx context.Context, worker int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -191,8 +191,9 @@ func (t *Tester) together(ctx context.Context, n int, work func(ctx context.Cont
 	return context.Cause(ctx)
 }
 
-// letGo lets go of what is left of this run's locks, and waits until nobody holds or wants one. That is so where the run was interrupted: a
-// request that was given up is withdrawn by the daemon, in a moment; but one may have been granted whose answer nobody was there to take.
+// letGo releases this run's remaining locks, and waits until none is held or queued. Locks remain after an interrupted
+// run: the daemon soon withdraws an abandoned request, but one may have been granted with nobody left to receive the
+// answer.
 func (t *Tester) letGo(ctx context.Context) error {
 	prefix := t.lockName("").Name
 	for {
@@ -207,7 +208,7 @@ func (t *Tester) letGo(ctx context.Context) error {
 			}
 			left = l.Resource.Name
 			if l.State == "held" {
-				_ = t.c.Locker.Unlock(ctx, l.ID) // whether it is gone is looked at
+				_ = t.c.Locker.Unlock(ctx, l.ID) // the next iteration checks the result
 			}
 		}
 		if left == "" {

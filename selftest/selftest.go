@@ -1,9 +1,9 @@
-// Package selftest tests a cluster that runs, beside its daemons, through the control API of one of them: how long an edit takes until
-// the peers have it, how long locks take, whether they exclude each other when more workers want them than there are, and whether all
-// nodes hold the same in the end. What it finds broken it tells in a word of flags, of which each byte is about something else.
+// Package selftest tests a running cluster through the control API of one of its daemons. It measures how long edits
+// take to reach the peers and how long locks take, checks that locks exclude each other under contention, and checks
+// that all nodes end up with the same files. It reports failures as Flags.
 //
-// It works in a directory of its own in the folder and on lock names of its own, both with a random part, so that any number of runs may
-// go on at once, on one node or on several. All of it is removed in the end, however that comes about, short of a kill.
+// Each run uses its own directory in the folder and its own lock names, both with a random part, so any number of runs
+// can be active at once, on one node or on several. A run removes all of them when it ends, unless it is killed.
 package selftest
 
 import (
@@ -20,17 +20,17 @@ import (
 	"resonate/control"
 )
 
-// DirPrefix is what the name of a run's directory, which lies at the top of the folder, begins with.
+// DirPrefix is the prefix of the name of a run's directory, which is at the top of the folder.
 const DirPrefix = ".resonate-selftest-"
 
 const (
 	// cleanupTime bounds each part of cleaning up.
 	cleanupTime = 10 * time.Second
-	// mostAlike is how many findings with the same flags are told in words.
+	// mostAlike is how many findings with the same flags are described in the report.
 	mostAlike = 3
 )
 
-// ErrNoPeer: no peer that takes changes is connected, so that there is nothing to test.
+// ErrNoPeer means that no peer that accepts changes is connected, so there is nothing to test.
 var ErrNoPeer = errors.New("no peer that takes changes is connected")
 
 // A Config says what is tested, and for how long. All must be set.
@@ -38,28 +38,28 @@ type Config struct {
 	Folder string // its path
 	Daemon control.Daemon
 	Locker control.Locker
-	Owner  string // who asks for the locks, for those who look at them meanwhile
+	Owner  string // the owner that is shown for the test's locks
 	Length time.Duration
 }
 
-// A Tester is one run. Make it with Open.
+// A Tester is one run. Create it with Open.
 type Tester struct {
 	c    Config
 	name string          // of the directory
-	deaf map[string]bool // the peers that take nothing, by ID
-	// Peers is how many peers are connected and take changes.
+	deaf map[string]bool // the peers that accept no changes, by ID
+	// Peers is how many peers are connected and accept changes.
 	Peers int
 	made  map[string]int // how many edits each file has had
 
 	mu       sync.Mutex
 	flags    Flags
-	alike    map[Flags]int // findings
+	alike    map[Flags]int // number of findings of each kind
 	findings []string
 }
 
 // A Report is what a run has found.
 type Report struct {
-	Peers    int           `json:"peers"` // that were connected when it began
+	Peers    int           `json:"peers"` // connected when the run began
 	Edit     Latency       `json:"edit_to_visible"`
 	Cached   Latency       `json:"lock_cached"`
 	Uncached Latency       `json:"lock_uncached"`
@@ -68,11 +68,11 @@ type Report struct {
 	Rate     Rate          `json:"throughput"`
 	Folders  FolderOutcome `json:"folders"`
 	Flags    Flags         `json:"error_flags"`
-	Findings []string      `json:"errors"` // what the flags stand for, in words; a few of each kind
+	Findings []string      `json:"errors"` // descriptions of the failures; a few of each kind
 }
 
-// Open sees whether there is something to test. It changes nothing. The error is ErrNoPeer, control.ErrPaused, control.ErrNoMajority or
-// control.ErrNoLocks, among others.
+// Open checks that the cluster can be tested. It changes nothing. Its errors include ErrNoPeer, control.ErrPaused,
+// control.ErrNoMajority and control.ErrNoLocks.
 func Open(ctx context.Context, c Config) (*Tester, error) {
 	t := &Tester{c: c, name: DirPrefix + strings.ToLower(rand.Text()[:10]), deaf: make(map[string]bool), made: make(map[string]int), alike: make(map[Flags]int)}
 	st, err := c.Daemon.Status(ctx)
@@ -112,8 +112,8 @@ const (
 	rateShare     = 0.15
 )
 
-// Run tests, once, and cleans up, also when ctx ends before its time, which is an error. Errors are what keeps the test from being made; what
-// it finds wrong is in the report, until then.
+// Run runs the test once and cleans up, even if ctx ends early, which is an error. An error means that the test could
+// not be completed. The failures found until then are in the report.
 func (t *Tester) Run(ctx context.Context) (r Report, err error) {
 	err = t.measure(ctx, &r)
 	t.cleanUp(context.WithoutCancel(ctx))
@@ -124,7 +124,7 @@ func (t *Tester) Run(ctx context.Context) (r Report, err error) {
 	return r, err
 }
 
-// measure goes through the parts.
+// measure runs the parts of the test.
 func (t *Tester) measure(ctx context.Context, r *Report) error {
 	if err := t.makeFiles(ctx); err != nil {
 		return err
@@ -163,7 +163,7 @@ func (t *Tester) measure(ctx context.Context, r *Report) error {
 	return err
 }
 
-// found notes what is wrong.
+// found records a finding.
 func (t *Tester) found(f Flags, format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -194,7 +194,7 @@ func (t *Tester) cleanUp(ctx context.Context) {
 	}
 }
 
-// pause returns after a time, or when ctx ends, with why.
+// pause sleeps for d. If ctx ends first, it returns the cause.
 func pause(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

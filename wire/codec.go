@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A Codec is handed to the method that names the fields of a message. It either writes or reads them. It is valid
+// A Codec is passed to the method that defines the fields of a message. It either writes or reads them. It is valid
 // until that method returns.
 type Codec struct {
-	buf     []byte // what is written so far, or all that is to be read
+	buf     []byte // the output so far, or the whole input
 	writing bool
 
 	format *Format
@@ -26,7 +26,7 @@ type Codec struct {
 	number      Number
 	typ         protowire.Type
 	uint        uint64
-	start, stop int // where in buf its bytes lie; it ends at stop
+	start, stop int // the range of its bytes in buf; the field ends at stop
 }
 
 // codecs saves an allocation for each message: a Codec escapes to the heap, because it is passed to a function value.
@@ -65,7 +65,7 @@ func (f *Format) Decode(b []byte, fields func(*Codec)) error {
 	return err
 }
 
-// Writing tells whether c encodes.
+// Writing reports whether c encodes.
 func (c *Codec) Writing() bool { return c.writing }
 
 // Next returns the number of the field that is to be read next, or 0 if there is none.
@@ -74,11 +74,11 @@ func (c *Codec) Next() Number { return c.number }
 // Seen returns a bit for each known field of the current message that was read so far: bit n for field n.
 func (c *Codec) Seen() uint64 { return c.seen }
 
-// Skim says whether the decoder passes over the values of the fields that are named from now on. It still checks their
-// wire types, and that they come once.
+// Skim sets whether the decoder skips the values of the fields that are defined from now on. It still checks their wire
+// types, and that they occur once.
 func (c *Codec) Skim(on bool) { c.skim = on }
 
-// Fail ends the decoding with err, unless err is nil. The first error counts.
+// Fail ends the decoding with err, unless err is nil. Only the first error is kept.
 func (c *Codec) Fail(err error) {
 	if err != nil && c.err == nil {
 		c.err, c.number = err, 0
@@ -100,7 +100,7 @@ func (c *Codec) Varint(n Number, u uint64) (value uint64, read bool) {
 	return value, read
 }
 
-// Write writes the field n with the bytes that body appends, even if these are none. It does nothing while decoding.
+// Write writes the field n with the bytes that body appends, even if there are none. It does nothing while decoding.
 func (c *Codec) Write(n Number, body func([]byte) []byte) {
 	if c.writing {
 		start := c.open(n)
@@ -117,7 +117,7 @@ func (c *Codec) Read(n Number) (b []byte, read bool) {
 	return c.read(false)
 }
 
-// ReadItem is Read for a field that may come many times.
+// ReadItem is Read for a repeated field.
 func (c *Codec) ReadItem(n Number) (b []byte, read bool) {
 	if c.number != n {
 		return nil, false
@@ -150,7 +150,7 @@ func (c *Codec) close(start int) {
 	binary.PutUvarint(c.buf[start-1:], uint64(size))
 }
 
-// readFields reads from stop to end. A field is unknown if a whole call of fields does not take it.
+// readFields reads from stop to end. A field is unknown if a whole call of fields does not consume it.
 func (c *Codec) readFields(fields func(*Codec)) {
 	for c.advance(); c.number != 0; {
 		at := c.stop
@@ -169,7 +169,7 @@ func (c *Codec) readMessage(fields func(*Codec)) {
 	c.advance()
 }
 
-// accept checks the next field against the wire type t, and tells whether its value is to be taken.
+// accept checks the next field against the wire type t, and reports whether its value should be read.
 func (c *Codec) accept(t protowire.Type, repeated bool) bool {
 	bit := uint64(1) << uint(c.number)
 	if c.typ != t && !c.format.Lenient || c.seen&bit != 0 && c.format.Once && !repeated {

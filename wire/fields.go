@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Uint names a varint field. The decoder refuses a value that T cannot hold.
+// Uint defines a varint field. The decoder refuses a value that T cannot hold.
 func Uint[T ~uint8 | ~uint32 | ~uint64 | ~int64](c *Codec, n Number, v *T) {
 	if c.writing {
 		c.buf = AppendUint(c.buf, n, uint64(*v))
@@ -19,14 +19,14 @@ func Uint[T ~uint8 | ~uint32 | ~uint64 | ~int64](c *Codec, n Number, v *T) {
 	}
 }
 
-// Bool names a varint field that is written as 1. The decoder takes any value but 0 for true.
+// Bool defines a varint field that is written as 1. The decoder reads any nonzero value as true.
 func Bool(c *Codec, n Number, v *bool) {
 	if u, read := c.Varint(n, protowire.EncodeBool(*v)); read {
 		*v = u != 0
 	}
 }
 
-// Fixed names a fixed64 field in two's complement. It is not for a lenient format, which skips such fields.
+// Fixed defines a fixed64 field in two's complement. It is not for a lenient format, which skips such fields.
 func Fixed(c *Codec, n Number, v *int64) {
 	if c.writing {
 		c.buf = AppendFixed(c.buf, n, *v)
@@ -36,7 +36,7 @@ func Fixed(c *Codec, n Number, v *int64) {
 	}
 }
 
-// String names a field of bytes that is kept as a string.
+// String defines a bytes field that is stored in a string.
 func String[T ~string](c *Codec, n Number, v *T) {
 	if c.writing {
 		c.buf = AppendBytes(c.buf, n, *v)
@@ -45,7 +45,7 @@ func String[T ~string](c *Codec, n Number, v *T) {
 	}
 }
 
-// Strings names a repeated field of at most limit strings. Empty ones are not written.
+// Strings defines a repeated field of at most limit strings. Empty ones are not written.
 func Strings(c *Codec, n Number, list *[]string, limit int) {
 	if c.writing {
 		for _, s := range *list {
@@ -67,7 +67,7 @@ func (c *Codec) readString() (s string) {
 	return s
 }
 
-// Bytes names a field of bytes. The decoder copies them; it gives nil for none.
+// Bytes defines a bytes field. The decoder copies the value, and yields nil for an empty one.
 func Bytes(c *Codec, n Number, v *[]byte) {
 	if c.writing {
 		c.buf = AppendBytes(c.buf, n, *v)
@@ -85,7 +85,7 @@ func Alias(c *Codec, n Number, v *[]byte) {
 	}
 }
 
-// Array names a field of exactly len(v) bytes, such as an ID or a hash. It is left out if all of them are 0.
+// Array defines a field of exactly len(v) bytes, such as an ID or a hash. It is omitted if all of them are 0.
 func Array(c *Codec, n Number, v []byte) {
 	if c.number == n || c.writing && !allZero(v) {
 		FullArray(c, n, v)
@@ -111,7 +111,7 @@ func FullArray(c *Codec, n Number, v []byte) {
 	}
 }
 
-// Message names a field that holds a message. It is left out if the message is empty.
+// Message defines a field that holds a message. It is omitted if the message is empty.
 func Message(c *Codec, n Number, fields func(*Codec)) {
 	before := len(c.buf)
 	if Always(c, n, fields); c.writing && len(c.buf) == before+Size(n, 0) {
@@ -130,7 +130,7 @@ func Always(c *Codec, n Number, fields func(*Codec)) {
 	}
 }
 
-// Optional names a field that holds a message, and is there unless the pointer is nil.
+// Optional defines a field that holds a message, and is present unless the pointer is nil.
 func Optional[T any](c *Codec, n Number, v **T, fields func(*T, *Codec)) {
 	if c.number == n {
 		*v = new(T)
@@ -140,7 +140,7 @@ func Optional[T any](c *Codec, n Number, v **T, fields func(*T, *Codec)) {
 	}
 }
 
-// List names a repeated field of at most limit messages.
+// List defines a repeated field of at most limit messages.
 func List[T any](c *Codec, n Number, list *[]T, limit int, fields func(*T, *Codec)) {
 	writeList(c, n, *list, fields)
 	for c.number == n && c.accept(protowire.BytesType, true) && c.hasRoom(len(*list), limit) {
@@ -148,7 +148,7 @@ func List[T any](c *Codec, n Number, list *[]T, limit int, fields func(*T, *Code
 	}
 }
 
-// CheckedList names a repeated field of any number of messages. The decoder checks each one as it comes, so that
+// CheckedList defines a repeated field of any number of messages. The decoder checks each one as it is read, so that
 // empty messages cannot grow the list.
 func CheckedList[T any](c *Codec, n Number, list *[]T, fields func(*T, *Codec), check func(*T) error) {
 	writeList(c, n, *list, fields)
@@ -159,8 +159,8 @@ func CheckedList[T any](c *Codec, n Number, list *[]T, fields func(*T, *Codec), 
 	}
 }
 
-// Each names a repeated field of messages that do not lie in a slice. The encoder writes items. The decoder hands
-// each message to take, which has to bound what it keeps.
+// Each defines a repeated field of messages that are not stored in a slice. The encoder writes items. The decoder
+// passes each message to take, which must limit what it keeps.
 func Each[T any](c *Codec, n Number, items iter.Seq[*T], fields func(*T, *Codec), take func(*T) error) {
 	if c.writing {
 		for item := range items {

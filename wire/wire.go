@@ -1,6 +1,6 @@
 // Package wire reads and writes the fields of protobuf messages (https://protobuf.dev/programming-guides/encoding).
 //
-// A message has one method that names its fields, in the order in which they are written:
+// A message has one method that defines its fields, in the order in which they are written:
 //
 //	func (m *Renew) fields(c *wire.Codec) {
 //		wire.Uint(c, 1, &m.Number)
@@ -8,14 +8,13 @@
 //	}
 //
 // [Append] calls that method to encode the message, and [Format.Decode] calls it to decode one. A field that is 0 or
-// empty is left out, unless its function says otherwise. Unknown fields are skipped.
+// empty is omitted, unless its function says otherwise. Unknown fields are skipped.
 //
-// The decoder takes the fields in the order in which they come. One call of the method reads all that come in the
-// method's order. The decoder calls it again for those that remain, so the method must not count its calls, and must
-// do no work for a field that is not there. While it writes, the method must not change the message: other goroutines
-// may read it.
+// The decoder reads the fields in their order on the wire. One call of the method reads all that appear in the method's
+// order. The decoder calls it again for the rest, so the method must not depend on the number of calls, and must do no
+// work for an absent field. While it writes, the method must not change the message: other goroutines may read it.
 //
-// A codec that is written by hand uses [Format.Fields] and the Append functions.
+// A hand-written codec uses [Format.Fields] and the Append functions.
 package wire
 
 import (
@@ -24,7 +23,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A Number names a field within its message.
+// A Number identifies a field within its message.
 type Number = protowire.Number
 
 // A Format says what the decoder of one family of messages accepts. Every decoder refuses truncated fields and the
@@ -32,9 +31,9 @@ type Number = protowire.Number
 type Format struct {
 	Err error // every error of the decoder wraps it
 
-	Once       bool // a known field that is no list may come only once; otherwise the last one counts
+	Once       bool // a known, non-repeated field may occur only once; otherwise the last one wins
 	SharedText bool // strings are parts of one copy of the message, which saves an allocation for each
-	LowNumbers bool // numbers end at 2^29-1, as protobuf has it; otherwise at 2^31-1
+	LowNumbers bool // field numbers end at 2^29-1, as in protobuf; otherwise at 2^31-1
 	// Lenient skips groups and fields of fixed size. It reads a varint in the place of bytes as no bytes, and bytes in
 	// the place of a varint as 0.
 	Lenient bool
@@ -49,7 +48,7 @@ type Field struct {
 	Raw    []byte // the whole field, with its tag
 }
 
-// HasBytes tells whether f is of the wire type that has a length.
+// HasBytes reports whether f has the length-delimited wire type.
 func (f Field) HasBytes() bool { return f.Type == protowire.BytesType }
 
 // Fields calls each with every field of the message b, in order, until it returns an error.
@@ -65,8 +64,8 @@ func (f *Format) Fields(b []byte, each func(Field) error) error {
 	}
 }
 
-// Envelope returns the field of a message that must have exactly one. The field's number tells what kind of message
-// is in it.
+// Envelope returns the field of a message that must have exactly one. The field's number identifies the kind of message
+// in it.
 func (f *Format) Envelope(b []byte) (Field, error) {
 	c := Codec{format: f, buf: b, end: len(b)}
 	if c.advance(); c.number == 0 || c.stop != len(b) {

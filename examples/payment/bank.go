@@ -15,8 +15,9 @@ type entry struct {
 	Token   string `json:"token"`
 }
 
-// bank makes every payment it is asked for, and would make one twice. What it refuses is a token lower than the highest it has seen for that
-// payment, also where somebody only looks: who has looked can then rely on it that nobody with a lower one pays after that.
+// bank makes every payment it is asked for, even a duplicate. It refuses only a token lower than the highest it has
+// seen for that payment, including in lookups. So after a lookup, a client knows that nobody with a lower token can
+// pay.
 type bank struct {
 	mux *http.ServeMux
 
@@ -35,7 +36,7 @@ func newBank() *bank {
 
 func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) { b.mux.ServeHTTP(w, r) }
 
-// entries returns what was made of a payment, or of all with none named.
+// entries returns the ledger entries of a payment, or all entries if payment is empty.
 func (b *bank) entries(payment string) []entry {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -48,10 +49,10 @@ func (b *bank) entries(payment string) []entry {
 	return list
 }
 
-// tokenLength is that of all of resonate's tokens, which therefore can be compared as text.
+// tokenLength is the length of every resonate token. Tokens can therefore be compared as strings.
 const tokenLength = 33
 
-// admit takes the token into account, and tells whether it is high enough. It is called with the mutex held.
+// admit records the token, or returns an error if it is too low. It is called with the mutex held.
 func (b *bank) admit(payment, token string) error {
 	switch highest := b.highest[payment]; {
 	case len(token) != tokenLength:
@@ -63,7 +64,7 @@ func (b *bank) admit(payment, token string) error {
 	return nil
 }
 
-// look tells what was made of a payment.
+// look returns the ledger entries of a payment.
 func (b *bank) look(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
 	b.mu.Lock()
@@ -97,7 +98,7 @@ func (b *bank) pay(w http.ResponseWriter, r *http.Request) {
 	reply(w, http.StatusOK, e)
 }
 
-// refusal is why the bank did nothing.
+// refusal says why the bank refused a request.
 type refusal struct {
 	Error string `json:"error"`
 }
@@ -105,5 +106,5 @@ type refusal struct {
 func reply(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(v) // who is gone does not need it
+	_ = json.NewEncoder(w).Encode(v) // fails only if the client is gone
 }

@@ -14,11 +14,11 @@ import (
 	"strings"
 )
 
-// node is a node of resonate that answers scripts: see docs/rest.md.
+// node is a client for the REST API of a resonate node: see docs/rest.md.
 type node struct {
 	client http.Client
 	base   string
-	auth   string // a header; "": none is needed
+	auth   string // the Authorization header, or "" if none is needed
 }
 
 // newNode returns the node at http://HOST:PORT, or that of a folder on this machine.
@@ -42,14 +42,14 @@ func newNode(where, tokenFile string) (*node, error) {
 	return n, nil
 }
 
-// lock is what is needed of one.
+// lock is the part of a lock response that this program needs.
 type lock struct {
 	ID    string `json:"lock_id"`
 	Token string `json:"token"`
 }
 
-// lock waits for the payment's lock. A node that goes away in between is asked no more; the request ID has the next one go on with the same
-// request.
+// lock waits for the payment's lock. If a node fails meanwhile, it tries the next, with the same request ID so that the
+// request continues.
 func (p *payment) lock(ctx context.Context) (l lock, err error) {
 	body := map[string]any{
 		"resource": "payment-" + p.ID, "ttl": p.TTL.Seconds(), "wait": p.Wait.Seconds(), "owner": p.Client, "request_id": rand.Text(),
@@ -66,7 +66,7 @@ func (p *payment) unlock(ctx context.Context, id string) error {
 	return p.onAny(func(n *node) error { return call(ctx, &n.client, http.MethodPost, n.base+"/unlock", n.auth, body, nil) })
 }
 
-// statusError is an answer that says no.
+// statusError is an HTTP response with an error status.
 type statusError struct {
 	status string
 	text   string
@@ -74,10 +74,10 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.status + ": " + e.text }
 
-// maxAnswer bounds what is read of an answer.
+// maxAnswer limits the size of a response body.
 const maxAnswer = 1 << 20
 
-// call sends in, unless it is nil, as JSON, and reads the answer into out, unless that is nil.
+// call sends in as JSON, and decodes the response into out. Either may be nil.
 func call(ctx context.Context, client *http.Client, method, at, auth string, in, out any) error {
 	var body bytes.Buffer
 	if in != nil {

@@ -1,6 +1,7 @@
-// Command payment is an example of work that must be done once, whoever does it: several clients are told to make the same payment, and take
-// turns by one of resonate's locks. The bank does not know of the lock. It makes every payment it is asked for, save that it refuses a token
-// that is lower than the highest it has seen: so a client that had the lock, was stopped, and goes on when another has had it, pays nothing.
+// Command payment is an example of work that must be done exactly once. Several clients are asked to make the same
+// payment, and take turns using a resonate lock. The bank does not know about the lock. It makes every payment it is
+// asked for, but refuses a token lower than the highest it has seen. So a client that was suspended while it held the
+// lock, and resumes after another has held it, pays nothing.
 //
 //	payment bank -listen localhost:8080
 //	payment pay -payment 42 -client a -amount 100 -servers DIR -bank http://localhost:8080

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// payment is one that several clients are told to make, and one of them makes.
+// payment is a payment that several clients attempt, and only one makes.
 type payment struct {
 	ID     string
 	Client string
@@ -22,14 +22,14 @@ type payment struct {
 	Out    io.Writer
 }
 
-// make makes the payment, unless it was made.
+// make makes the payment, unless it was already made.
 func (p *payment) make(ctx context.Context) error {
 	l, err := p.lock(ctx)
 	if err != nil {
 		return err
 	}
 	err = p.payUnderLock(ctx, l.Token)
-	// Not with ctx: the next one need not wait until our time is over.
+	// Unlock even if ctx has ended, so that the next client need not wait for our TTL.
 	done, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if e := p.unlock(done, l.ID); e != nil && err == nil {
@@ -38,8 +38,8 @@ func (p *payment) make(ctx context.Context) error {
 	return err
 }
 
-// payUnderLock looks whether the payment was made, and makes it otherwise. Between the two anything may happen to us: the bank judges by
-// the token whether we still are the one whose turn it is.
+// payUnderLock checks whether the payment was made, and makes it if not. The lock may be lost between the two steps, so
+// the bank uses the token to decide whether it is still our turn.
 func (p *payment) payUnderLock(ctx context.Context, token string) error {
 	at := p.Bank + "/payments/" + url.PathEscape(p.ID)
 	who := url.Values{"client": {p.Client}, "token": {token}}
@@ -58,7 +58,7 @@ func (p *payment) payUnderLock(ctx context.Context, token string) error {
 	return nil
 }
 
-// onAny does something with the first node that can be reached.
+// onAny calls do with the first node that is reachable.
 func (p *payment) onAny(do func(*node) error) error {
 	var problems []error
 	for _, n := range p.Nodes {

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// Parallel has at least n tests of the package run at once, unless -parallel is given. TestMain calls it where tests
-// spend most of their time waiting.
+// Parallel lets at least n tests of the package run at once, unless -parallel is given. TestMain calls it in packages
+// whose tests spend most of their time waiting.
 func Parallel(n int) {
 	flag.Parse()
 	given := false
@@ -20,8 +20,8 @@ func Parallel(n int) {
 }
 
 // InMemory puts the temporary directories of the package's tests on tmpfs, unless TMPDIR is set or there is too little
-// room. TestMain calls it where nodes sync their file system: on a disk they would wait for all that other programs
-// write. CI sets TMPDIR for the end-to-end tests and the searches, so that nodes meet a real disk too.
+// room. TestMain calls it in packages whose nodes sync their file system: on a disk they would wait for the writes of
+// all other programs. CI sets TMPDIR for the end-to-end tests and the searches, so that a real disk is tested too.
 func InMemory() {
 	const dir, room = "/dev/shm", 2 << 30
 	var fs syscall.Statfs_t

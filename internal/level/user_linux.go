@@ -13,8 +13,8 @@ import (
 const asNobody = `mount -t tmpfs none "$0" && mknod -m 666 "$0/fuse" c 10 229 && mount --bind "$0/fuse" /dev/fuse &&
 	umount -l "$0" && exec setpriv --reuid=65534 --regid=65534 --clear-groups "$@"`
 
-// RanAsUser is for a test of the mount that has to run without the rights of root. Under root it runs the test in another
-// process, as nobody, and returns true: the caller then returns.
+// RanAsUser is for a mount test that must run without root privileges. Under root it runs the test in another process,
+// as nobody, and returns true; the caller should then return.
 func RanAsUser(t *testing.T) bool {
 	t.Helper()
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
@@ -57,7 +57,7 @@ func usersHome(t *testing.T) (home, program string) {
 	self, err := os.Executable()
 	must(err)
 	program = filepath.Join(home, filepath.Base(self))
-	if os.Link(self, program) != nil { // cp, because a child of this process could inherit a descriptor that writes to it
+	if os.Link(self, program) != nil { // use cp: a child of this process could inherit our descriptor for writing
 		must(exec.Command("cp", self, program).Run())
 	}
 	return home, program

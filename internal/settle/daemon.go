@@ -14,7 +14,7 @@ type API interface {
 	Status(ctx context.Context) (control.Status, error)
 }
 
-// turn is how long one node is waited for before the others are asked again: one of them may have to be restarted.
+// turn is how long to wait for one node before asking the others again, because one of them may have to be restarted.
 const turn = time.Second
 
 // Daemon returns the Node of a daemon that a test sees from outside, as its user does.

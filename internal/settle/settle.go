@@ -1,7 +1,7 @@
-// Package settle is how tests that run in real time wait for their nodes to settle.
+// Package settle lets tests that run in real time wait for their nodes to settle.
 //
-// Nodes have settled when they are connected with each other, each has seen all that was done in its folder and has
-// nothing left to do or to send, and all have the same root and know that.
+// Nodes have settled when they are connected with each other, each has seen all changes in its folder and has nothing
+// left to do or to send, and all have the same root and know that.
 package settle
 
 import (
@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Patience is how long a test waits for what must come. It only bounds the time that a failure takes.
+// Patience is how long a test waits for an expected event. It only limits the time that a failure takes.
 const Patience = 3 * time.Minute
 
 // State is what one node is doing at one moment.
@@ -20,13 +20,13 @@ type State struct {
 	Name string // for messages
 	ID   string
 	Root string // the state hash of its tree
-	Busy string // what it still has to do by itself; "": nothing
+	Busy string // its pending work; empty if there is none
 	// Peers has the connected peers by ID: true if the peer has reported the same root, and nothing is left to send to
 	// it or to receive from it.
 	Peers map[string]bool
 }
 
-// A Node returns its state, after it has seen all that was done in its folder before the call.
+// A Node returns a node's state, after the node has seen all changes made in its folder before the call.
 type Node func(context.Context) (State, error)
 
 // Wait returns when the nodes have settled. It fails the test with the cause if they have not after Patience.
