@@ -43,7 +43,7 @@ func (t *Table) acquire(c *Acquire) Result {
 		t.waiting++
 		o.pending++
 		t.places.insert(k)
-		t.tell(ClaimQueued, k, 0, "")
+		t.notify(ClaimQueued, k, 0, "")
 		return t.answer(k)
 	}
 	t.grant(k)
@@ -90,7 +90,7 @@ func (t *Table) crowded(k *claim) bool {
 // answer returns the current state of k: granted or queued.
 func (t *Table) answer(k *claim) Result {
 	if k.Held {
-		return Result{Status: Granted, Grant: t.told(k)}
+		return Result{Status: Granted, Grant: t.grantOf(k)}
 	}
 	r := Result{Status: Queued, Position: t.position(k)}
 	if b := t.blocker(k); b != nil {
@@ -99,13 +99,13 @@ func (t *Table) answer(k *claim) Result {
 	return r
 }
 
-// told returns the Grant for k, which must be held.
-func (t *Table) told(k *claim) *Grant {
+// grantOf returns the Grant for k, which must be held.
+func (t *Table) grantOf(k *claim) *Grant {
 	g := &Grant{Token: k.Token, Except: k.Except}
 	if k.changed {
 		g.Scopes = k.Scopes
 	}
-	t.lefts.tell(g, k.Scopes, k.Except)
+	t.lefts.fillGrant(g, k.Scopes, k.Except)
 	return g
 }
 
@@ -161,7 +161,7 @@ func (t *Table) blocker(k *claim) (found *claim) {
 func (t *Table) holderOf(s Scope, k *claim, asked bool) (found *claim) {
 	permits := uint32(0)
 	t.places.overlapping(s, heldOnes, func(o *claim) bool {
-		if !(asked && o.Delegation) && o != k && !k.passes(o) && !o.spares(s) && !k.besides(o, &permits) {
+		if !(asked && o.Delegation) && o != k && !k.passes(o) && !o.excludes(s) && !k.compatible(o, &permits) {
 			found = o
 		}
 		return found == nil
@@ -180,9 +180,9 @@ func (t *Table) outlasting(k, b *claim) *claim {
 	return b
 }
 
-// besides reports whether k can be held together with o, a held claim that overlaps it. It counts the permit holders in
-// *permits.
-func (k *claim) besides(o *claim, permits *uint32) bool {
+// compatible reports whether k can be held together with o, a held claim that overlaps it. It counts the permit holders
+// in *permits.
+func (k *claim) compatible(o *claim, permits *uint32) bool {
 	if k.Mode != o.Mode || k.Mode == Exclusive {
 		return false
 	}
@@ -203,7 +203,7 @@ func (t *Table) grant(k *claim) {
 	}
 	k.Held, k.Token = true, t.token()
 	t.places.insert(k)
-	t.tell(ClaimGranted, k, 0, "")
+	t.notify(ClaimGranted, k, 0, "")
 }
 
 // widest returns the widest tree within k.desired that covers k's scopes and in which no other node holds or waits for
@@ -236,7 +236,7 @@ func step(at, path string) string {
 // alone reports whether no node other than k's holds or waits for anything in s.
 func (t *Table) alone(k *claim, s Scope) bool {
 	return t.places.overlapping(s, allOnes, func(o *claim) bool {
-		return o.owner == k.owner || o.spares(s)
+		return o.owner == k.owner || o.excludes(s)
 	})
 }
 
@@ -284,7 +284,7 @@ func (t *Table) narrow(c *Narrow) Result {
 		t.dropOwner(k.owner)
 	} else {
 		t.places.insert(k)
-		t.tell(ClaimNarrowed, k, 0, "")
+		t.notify(ClaimNarrowed, k, 0, "")
 	}
 	t.promote(c.Except)
 	return Result{Status: Done}

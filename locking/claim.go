@@ -67,8 +67,8 @@ func (c *claim) passes(o *claim) bool {
 	return c.owner == o.owner && (c.Delegation || o.Delegation)
 }
 
-// spares reports whether s is within one of c's exclusions.
-func (c *claim) spares(s Scope) bool {
+// excludes reports whether s is within one of c's exclusions.
+func (c *claim) excludes(s Scope) bool {
 	for _, e := range c.Except {
 		if e.Covers(s) {
 			return true

@@ -33,7 +33,7 @@ func (t *Table) extend(c *Extend) Result {
 		return deny(NotHeld)
 	}
 	k.TTL, k.Remaining = c.TTL, c.TTL
-	t.tell(ClaimAged, k, 0, "")
+	t.notify(ClaimAged, k, 0, "")
 	return Result{Status: Done}
 }
 

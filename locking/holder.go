@@ -170,14 +170,14 @@ func (h *Holder) Use(now time.Duration, s Scope) (Token, bool) {
 
 // usable returns a holding under which s may be used.
 func (h *Holder) usable(now time.Duration, s Scope) *holding {
-	if k := h.at[s]; k != nil && h.lets(now, k, s) {
+	if k := h.at[s]; k != nil && h.allows(now, k, s) {
 		return k
 	}
 	if s.Kind == Name {
 		return nil
 	}
 	for path := s.Path; ; path = parentDir(path) {
-		if k := h.at[Scope{Tree, path}]; k != nil && h.lets(now, k, s) {
+		if k := h.at[Scope{Tree, path}]; k != nil && h.allows(now, k, s) {
 			return k
 		}
 		if path == "" {
@@ -186,7 +186,7 @@ func (h *Holder) usable(now time.Duration, s Scope) *holding {
 	}
 }
 
-func (h *Holder) lets(now time.Duration, k *holding, s Scope) bool {
+func (h *Holder) allows(now time.Duration, k *holding, s Scope) bool {
 	if !h.valid(k, now) || k.Mode != Exclusive || h.lent(s) {
 		return false
 	}
@@ -306,7 +306,7 @@ func (h *Holder) Heard() uint64 { return h.heard }
 // was computed. An empty left means that nothing was changed under the claim.
 func (h *Holder) Unlock(now time.Duration, id RequestID, left []Left, seen uint64) error {
 	h.now = now
-	e := &End{Endings: []Ending{{Request: id, Left: h.vouched(left)}}, Seen: seen}
+	e := &End{Endings: []Ending{{Request: id, Left: h.trustedLeft(left)}}, Seen: seen}
 	if _, err := Encode(e); err != nil {
 		return err
 	}
@@ -361,7 +361,7 @@ func (h *Holder) Doubt() { h.until, h.alive, h.unheard = 0, 0, 0 }
 func (h *Holder) Repeat() {
 	h.alive = 0
 	for _, r := range h.requests {
-		r.last = min(r.last, h.now-again)
+		r.last = min(r.last, h.now-resendInterval)
 	}
 }
 
@@ -379,11 +379,11 @@ func (h *Holder) Settled() bool { return len(h.requests) == 0 }
 
 // Owed reports whether an answer from the leader is overdue.
 func (h *Holder) Owed(now time.Duration) bool {
-	if h.unheard != 0 && now >= h.unheard+again {
+	if h.unheard != 0 && now >= h.unheard+resendInterval {
 		return true
 	}
 	for _, r := range h.requests {
-		if r.sent && now >= r.first+again {
+		if r.sent && now >= r.first+resendInterval {
 			return true
 		}
 	}
@@ -470,9 +470,10 @@ func (h *Holder) request(c Command) uint64 {
 	return r.number
 }
 
-// late reports whether r has to wait for an earlier, unanswered request that reports a version in the same scope. If
-// that one reached the log after r, its older version would count as the newest. An Acquire of lent scopes also waits.
-func (h *Holder) late(r *outgoing) bool {
+// mustWait reports whether r has to wait for an earlier, unanswered request that reports a version in the same scope.
+// If that one reached the log after r, its older version would count as the newest. An Acquire of lent scopes also
+// waits.
+func (h *Holder) mustWait(r *outgoing) bool {
 	if c, ok := r.command.(*Acquire); ok {
 		return slices.ContainsFunc(c.Scopes, h.lent)
 	}
@@ -493,7 +494,7 @@ func (h *Holder) late(r *outgoing) bool {
 }
 
 func (h *Holder) sendRequest(r *outgoing) {
-	if !r.sent && h.late(r) {
+	if !r.sent && h.mustWait(r) {
 		return
 	}
 	r.sent = true
@@ -508,7 +509,7 @@ func (h *Holder) sendRequest(r *outgoing) {
 // Due reports whether Tick has messages or events to return.
 func (h *Holder) Due() bool { return len(h.out)+len(h.events) > 0 }
 
-func (h *Holder) tell(e Event) { h.events = append(h.events, e) }
+func (h *Holder) emit(e Event) { h.events = append(h.events, e) }
 
 // Tick does the work that is due, and returns the messages for the leader and the events since the last call. Call it
 // after the other methods, and at the time that Next returns.
@@ -526,7 +527,7 @@ func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 		h.keepAlive()
 	}
 	for _, r := range h.sorted() {
-		if now >= r.last+again || !r.sent {
+		if now >= r.last+resendInterval || !r.sent {
 			r.last = now
 			h.sendRequest(r)
 		}
@@ -540,7 +541,7 @@ func (h *Holder) Tick(now time.Duration) ([]Message, []Event) {
 // pause returns the interval between KeepAlives.
 func (h *Holder) pause() time.Duration {
 	if h.until == 0 || h.unheard != 0 || h.now >= h.until-h.length/4 {
-		return min(again, h.length/4)
+		return min(resendInterval, h.length/4)
 	}
 	return h.length / 2
 }
@@ -574,11 +575,11 @@ func (h *Holder) Next() time.Duration {
 	if h.session.Epoch != 0 {
 		next = min(next, h.alive+h.pause())
 	}
-	if owed := h.unheard + again; h.unheard != 0 && owed > h.now { // Owed becomes true then
+	if owed := h.unheard + resendInterval; h.unheard != 0 && owed > h.now { // Owed becomes true then
 		next = min(next, owed)
 	}
 	for _, r := range h.requests {
-		next = min(next, r.last+again)
+		next = min(next, r.last+resendInterval)
 	}
 	if len(h.loans) > 0 {
 		next = min(next, h.loans[0].until)

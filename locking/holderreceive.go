@@ -13,14 +13,14 @@ func (h *Holder) Receive(now time.Duration, m Message) {
 		h.heard = max(h.heard, m.Index)
 		h.answer(m)
 	case *Alive:
-		h.aliveCame(m)
+		h.handleAlive(m)
 	case *Renewed:
 		h.renewed(m)
 	case *Told:
 		h.heard = max(h.heard, m.Index)
-		h.told(m)
+		h.handleTold(m)
 	case *Gone:
-		h.gone(m)
+		h.handleGone(m)
 	case *Recall:
 		h.recall(m)
 	case *State:
@@ -43,7 +43,7 @@ func (h *Holder) answer(m *Answer) {
 		h.opened(c, m.Number, res)
 	case *Acquire:
 		if res.Reason == NoSession && c.Session == h.session {
-			h.over()
+			h.sessionLost()
 			return
 		}
 		if k := h.claims[c.Request]; k != nil && k.Session == c.Session {
@@ -51,14 +51,14 @@ func (h *Holder) answer(m *Answer) {
 			if res.Grant != nil && res.Grant.Again { // possibly granted before this node restarted
 				since = h.now - k.TTL
 			}
-			h.became(k, m.Index, res, since)
+			h.applyResult(k, m.Index, res, since)
 		} else if k == nil && res.Status == Granted {
 			h.abandon(c.Request, Token{})
 		}
 	case *Narrow:
 		h.narrowed(c, res)
 	case *End:
-		h.tell(Event{What: Ended, Request: c.Endings[0].Request, Result: res})
+		h.emit(Event{What: Ended, Request: c.Endings[0].Request, Result: res})
 	}
 }
 
@@ -88,8 +88,8 @@ func (h *Holder) sortedClaims() []RequestID {
 	return out
 }
 
-// became records the table's result for k. The TTL is known to have started no earlier than since.
-func (h *Holder) became(k *holding, index uint64, res *Result, since time.Duration) {
+// applyResult records the table's result for k. The TTL is known to have started no earlier than since.
+func (h *Holder) applyResult(k *holding, index uint64, res *Result, since time.Duration) {
 	if index < k.index {
 		return
 	}
@@ -100,11 +100,11 @@ func (h *Holder) became(k *holding, index uint64, res *Result, since time.Durati
 			h.granted(k, res, since+k.TTL)
 		}
 	case Queued:
-		h.tell(Event{What: Waiting, Request: k.Request, Result: res})
+		h.emit(Event{What: Waiting, Request: k.Request, Result: res})
 	default:
 		if k.token == (Token{}) {
 			h.drop(k)
-			h.tell(Event{What: Refusal, Request: k.Request, Result: res})
+			h.emit(Event{What: Refusal, Request: k.Request, Result: res})
 		}
 	}
 }
@@ -136,7 +136,7 @@ func (h *Holder) granted(k *holding, res *Result, deadline time.Duration) {
 	for _, s := range k.scopes {
 		h.at[s] = k
 	}
-	h.tell(Event{What: Got, Request: k.Request, Result: res, Holding: k.holding()})
+	h.emit(Event{What: Got, Request: k.Request, Result: res, Holding: k.holding()})
 }
 
 // absorb releases the delegations that k covers. No other node can get their scopes while k is held.
@@ -163,7 +163,7 @@ func (h *Holder) drop(k *holding) {
 			delete(h.at, s)
 		}
 	}
-	h.calm(k)
+	h.clearRecall(k)
 	for _, r := range h.requests {
 		if c, ok := r.command.(*Acquire); ok && c.Request == k.Request {
 			delete(h.requests, r.number)
@@ -171,22 +171,22 @@ func (h *Holder) drop(k *holding) {
 	}
 }
 
-// calm clears the recall state of k.
-func (h *Holder) calm(k *holding) {
+// clearRecall clears the recall state of k.
+func (h *Holder) clearRecall(k *holding) {
 	if k.needed != nil {
 		h.recalled--
 	}
 	k.needed, k.give, k.whole = nil, nil, false
 }
 
-func (h *Holder) aliveCame(m *Alive) {
+func (h *Holder) handleAlive(m *Alive) {
 	at, ok := h.sentAt(m.Number)
 	if !ok || m.Session != h.session || h.session.Epoch == 0 {
 		return
 	}
 	h.unheard = 0
 	if m.Over {
-		h.over()
+		h.sessionLost()
 		return
 	}
 	// A KeepAlive sent before a gap says nothing about the time since. Nor does one whose lease has already run out.
@@ -200,15 +200,15 @@ func (h *Holder) aliveCame(m *Alive) {
 	}
 	h.until = until
 	if !was {
-		h.tell(Event{What: SessionSure})
+		h.emit(Event{What: SessionSure})
 	}
 }
 
-// over handles the news that the table has no such session. Claims that the table never answered are requested again in
-// the next session.
-func (h *Holder) over() {
+// sessionLost handles the news that the table has no such session. Claims that the table never answered are requested
+// again in the next session.
+func (h *Holder) sessionLost() {
 	h.forget(Expired)
-	h.tell(Event{What: SessionLost})
+	h.emit(Event{What: SessionLost})
 }
 
 // forget ends the session locally, with the claims bound to it.
@@ -221,11 +221,11 @@ func (h *Holder) forget(cause Cause) {
 			k.index = 1 // the next session may use another table, whose log indexes start again
 			continue
 		case k.token != (Token{}):
-			h.tell(Event{What: Lost, Request: id, Cause: cause, Holding: k.holding()})
+			h.emit(Event{What: Lost, Request: id, Cause: cause, Holding: k.holding()})
 		case k.index == 0:
 			continue // not in the table yet: it is requested in the next session
 		default:
-			h.tell(Event{What: Refusal, Request: id, Result: &Result{Status: Denied, Reason: NoSession}})
+			h.emit(Event{What: Refusal, Request: id, Result: &Result{Status: Denied, Reason: NoSession}})
 		}
 		h.drop(k)
 	}
@@ -245,10 +245,10 @@ func (h *Holder) renewed(m *Renewed) {
 	case !ok:
 		return
 	case k == nil && m.TTL == 0:
-		h.tell(Event{What: Lost, Request: m.Request, Cause: Expired})
+		h.emit(Event{What: Lost, Request: m.Request, Cause: Expired})
 		return
 	case k == nil:
-		h.tell(Event{What: Extended, Request: m.Request})
+		h.emit(Event{What: Extended, Request: m.Request})
 		return
 	case k.token == (Token{}):
 		return
@@ -263,15 +263,15 @@ func (h *Holder) renewed(m *Renewed) {
 		k.deadline, k.TTL = at+m.TTL, m.TTL
 	}
 	k.free = k.Free
-	h.tell(Event{What: Extended, Request: k.Request})
+	h.emit(Event{What: Extended, Request: k.Request})
 }
 
 func (h *Holder) lose(k *holding, cause Cause) {
 	h.drop(k)
-	h.tell(Event{What: Lost, Request: k.Request, Cause: cause, Holding: k.holding()})
+	h.emit(Event{What: Lost, Request: k.Request, Cause: cause, Holding: k.holding()})
 }
 
-func (h *Holder) told(m *Told) {
+func (h *Holder) handleTold(m *Told) {
 	res, err := DecodeResult(m.Result)
 	if err != nil {
 		return
@@ -284,10 +284,10 @@ func (h *Holder) told(m *Told) {
 	if at, ok := h.sentAt(m.Number); ok {
 		since = min(at, at+m.Remaining-k.TTL)
 	}
-	h.became(k, m.Index, res, since)
+	h.applyResult(k, m.Index, res, since)
 }
 
-func (h *Holder) gone(m *Gone) {
+func (h *Holder) handleGone(m *Gone) {
 	k := h.claims[m.Request]
 	switch {
 	case k == nil:
@@ -296,7 +296,7 @@ func (h *Holder) gone(m *Gone) {
 		h.events[len(h.events)-1].By = m.By
 	case k.token == (Token{}):
 		h.drop(k)
-		h.tell(Event{What: Refusal, Request: k.Request, Result: &Result{Status: Denied, Reason: Over}, Cause: m.Cause})
+		h.emit(Event{What: Refusal, Request: k.Request, Result: &Result{Status: Denied, Reason: Over}, Cause: m.Cause})
 	}
 }
 
@@ -329,7 +329,7 @@ func (h *Holder) state(m *State) {
 			continue
 		}
 		h.drop(k)
-		h.tell(Event{What: Refusal, Request: id, Result: &Result{Status: Denied, Reason: Over}, Cause: TimedOut})
+		h.emit(Event{What: Refusal, Request: id, Result: &Result{Status: Denied, Reason: Over}, Cause: TimedOut})
 	}
 }
 
@@ -368,5 +368,5 @@ func (h *Holder) adopt(c ClaimState, index uint64) {
 		h.at[s] = k
 	}
 	res := &Result{Status: Granted, Grant: &Grant{Token: c.Token, Scopes: c.Free, Unknown: true}}
-	h.tell(Event{What: Got, Request: c.Request, Result: res, Holding: k.holding()})
+	h.emit(Event{What: Got, Request: c.Request, Result: res, Holding: k.holding()})
 }

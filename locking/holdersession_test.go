@@ -16,7 +16,7 @@ func TestASessionOfAnotherTableIsOver(t *testing.T) {
 	asked := sent[*Request](s)
 	s.answer(asked, deny(NoSession))
 	s.begin()
-	s.now += again // it is said again
+	s.now += resendInterval // it is said again
 	anew, ok := s.command(sent[*Request](s)).(*Acquire)
 	if !ok || anew.Request != id || anew.Session != s.Session() {
 		t.Errorf("got %+v, want the same in the session %v", anew, s.Session())
@@ -87,12 +87,12 @@ func TestAnAnswerThatIsOwed(t *testing.T) {
 		t.Fatal(err)
 	}
 	asked := sent[*Request](s)
-	for later, want := range map[time.Duration]bool{0: false, again - 1: false, again: true} {
+	for later, want := range map[time.Duration]bool{0: false, resendInterval - 1: false, resendInterval: true} {
 		if got := s.Owed(s.now + later); got != want {
 			t.Errorf("after %v: got %v, want %v", later, got, want)
 		}
 	}
-	s.now += 3 * again / 2
+	s.now += 3 * resendInterval / 2
 	s.Tick(s.now) // it is said again, and owed all the same
 	if !s.Owed(s.now) {
 		t.Error("what was said again is not owed")
@@ -108,8 +108,8 @@ func TestAnAnswerThatIsOwed(t *testing.T) {
 		s.now = s.Next()
 	}
 	alive := sent[*KeepAlive](s)
-	if next := s.Next(); next > s.now+again || !s.Owed(s.now+again) || s.Owed(s.now) {
-		t.Errorf("of a KeepAlive at %v: Next is %v, owed %v", s.now, next, s.Owed(s.now+again))
+	if next := s.Next(); next > s.now+resendInterval || !s.Owed(s.now+resendInterval) || s.Owed(s.now) {
+		t.Errorf("of a KeepAlive at %v: Next is %v, owed %v", s.now, next, s.Owed(s.now+resendInterval))
 	}
 	s.Receive(s.now, &Alive{Number: alive.Number, Session: alive.Session})
 	if s.Owed(s.now + time.Hour) {

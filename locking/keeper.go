@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// again is how long the keeper and the holder wait for an answer before they resend a message.
-	again = time.Second
+	// resendInterval is how long the keeper and the holder wait for an answer before they resend a message.
+	resendInterval = time.Second
 	// For a claim with a TTL above agedTTL, the remaining time is logged every sixteenth of the TTL, clamped to between
 	// minAge and maxAge. The claim thus expires despite leader changes, unless every leader lasts less than that
 	// interval.
@@ -23,8 +23,8 @@ const (
 func lease(length time.Duration) time.Duration { return length - length/8 }
 func grace(length time.Duration) time.Duration { return length + length/8 }
 
-// full returns how long the keeper lets a claim with the given TTL last, by its own clock.
-func full(ttl time.Duration) time.Duration { return ttl + ttl/100 }
+// paddedTTL returns how long the keeper lets a claim with the given TTL last, by its own clock.
+func paddedTTL(ttl time.Duration) time.Duration { return ttl + ttl/100 }
 
 // A Keeper is the leader's side of the protocol. It receives the nodes' messages, detects expiry, and produces commands
 // for the log and messages for the nodes. Its state is not replicated: a new Keeper restarts the timer of every session
@@ -36,12 +36,12 @@ func full(ttl time.Duration) time.Duration { return ttl + ttl/100 }
 type Keeper struct {
 	table    *Table
 	now      time.Duration
-	sessions map[NodeID]*heard
+	sessions map[NodeID]*sessionState
 	timers   map[RequestID]*timer
-	recalls  map[RequestID]recalling // delegations that block another claim
-	waits    map[RequestID]bool      // queued claims
-	pending  map[asked]bool          // requests that were proposed and are not answered yet
-	renewals map[RequestID]asked     // to be answered once the new TTL is in the log
+	recalls  map[RequestID]recalling  // delegations that block another claim
+	waits    map[RequestID]bool       // queued claims
+	pending  map[requestKey]bool      // requests that were proposed and are not answered yet
+	renewals map[RequestID]requestKey // to be answered once the new TTL is in the log
 	changes  []Change
 	out      Out
 }
@@ -55,7 +55,7 @@ type Out struct {
 // A Proposal is a command for the log. Pass its outcome to Keeper.Done.
 type Proposal struct {
 	Command []byte
-	from    asked
+	from    requestKey
 }
 
 // A Letter is a message to a node. If Verify is set, it may be sent only after a quorum has confirmed that this node is
@@ -66,14 +66,14 @@ type Letter struct {
 	Verify  bool
 }
 
-// asked identifies a holder's message.
-type asked struct {
+// requestKey identifies a holder's message.
+type requestKey struct {
 	node   NodeID
 	number uint64
 }
 
-// heard is the keeper's state for one session.
-type heard struct {
+// sessionState is the keeper's state for one session.
+type sessionState struct {
 	epoch   uint64
 	length  time.Duration
 	last    time.Duration // when it was last kept alive
@@ -112,16 +112,16 @@ func NewKeeper(t *Table, now time.Duration) *Keeper {
 
 // begin resets the keeper and restarts all timers.
 func (k *Keeper) begin() {
-	k.sessions = make(map[NodeID]*heard)
+	k.sessions = make(map[NodeID]*sessionState)
 	k.timers = make(map[RequestID]*timer)
 	k.recalls = make(map[RequestID]recalling)
 	k.waits = make(map[RequestID]bool)
-	k.pending = make(map[asked]bool)
-	k.renewals = make(map[RequestID]asked)
+	k.pending = make(map[requestKey]bool)
+	k.renewals = make(map[RequestID]requestKey)
 	k.changes = nil
 	for _, o := range k.table.owners {
 		if o.epoch != 0 {
-			k.sessions[o.node] = &heard{epoch: o.epoch, length: o.length, last: k.now}
+			k.sessions[o.node] = &sessionState{epoch: o.epoch, length: o.length, last: k.now}
 		}
 	}
 	for _, c := range k.table.claims {
@@ -138,7 +138,7 @@ func (k *Keeper) begin() {
 func (k *Keeper) arm(c *Claim) {
 	switch {
 	case c.Held && c.TTL > 0:
-		k.timers[c.Request] = &timer{cause: Expired, deadline: k.now + full(c.Remaining)}
+		k.timers[c.Request] = &timer{cause: Expired, deadline: k.now + paddedTTL(c.Remaining)}
 	case !c.Held && c.Wait > 0:
 		k.timers[c.Request] = &timer{cause: TimedOut, deadline: k.now + c.Wait}
 	default:
@@ -193,7 +193,7 @@ func (k *Keeper) send(to NodeID, m Message, verify bool) {
 	k.out.Send = append(k.out.Send, Letter{to, m, verify})
 }
 
-func (k *Keeper) propose(c Command, from asked) {
+func (k *Keeper) propose(c Command, from requestKey) {
 	b, err := Encode(c)
 	if err != nil {
 		return // we built it, so a retry would fail too
@@ -202,7 +202,7 @@ func (k *Keeper) propose(c Command, from asked) {
 }
 
 func (k *Keeper) request(from NodeID, m *Request) {
-	key := asked{from, m.Number}
+	key := requestKey{from, m.Number}
 	if k.pending[key] {
 		return
 	}
@@ -290,25 +290,25 @@ func (k *Keeper) renew(from NodeID, m *Renew) {
 		return
 	}
 	if m.TTL != 0 && m.TTL != c.TTL {
-		t.deadline = max(t.deadline, k.now+full(m.TTL))
-		k.renewals[m.Request] = asked{from, m.Number}
-		k.propose(&Extend{m.Request, m.TTL}, asked{})
+		t.deadline = max(t.deadline, k.now+paddedTTL(m.TTL))
+		k.renewals[m.Request] = requestKey{from, m.Number}
+		k.propose(&Extend{m.Request, m.TTL}, requestKey{})
 		return
 	}
-	t.deadline = k.now + full(c.TTL)
+	t.deadline = k.now + paddedTTL(c.TTL)
 	if c.Remaining == c.TTL {
 		k.send(from, &Renewed{m.Number, m.Request, c.TTL}, true)
 		return
 	}
 	// The next leader would start with the lower remaining time in the log. Log the full TTL before confirming it.
-	k.renewals[m.Request] = asked{from, m.Number}
-	k.propose(&Age{[]Remaining{{m.Request, c.TTL}}}, asked{})
+	k.renewals[m.Request] = requestKey{from, m.Number}
+	k.propose(&Age{[]Remaining{{m.Request, c.TTL}}}, requestKey{})
 }
 
 // Done passes the table's result for a proposal to the keeper. result is nil if the outcome is unknown.
 func (k *Keeper) Done(now time.Duration, p Proposal, result []byte) {
 	k.now = now
-	if p.from == (asked{}) {
+	if p.from == (requestKey{}) {
 		return
 	}
 	delete(k.pending, p.from)
@@ -342,7 +342,7 @@ func (k *Keeper) follow(c Change) {
 		k.begin()
 	case SessionOpened:
 		if o := k.table.owners[node]; o != nil {
-			k.sessions[node] = &heard{epoch: o.epoch, length: o.length, last: k.now}
+			k.sessions[node] = &sessionState{epoch: o.epoch, length: o.length, last: k.now}
 		}
 	case SessionEnded:
 		if s := k.sessions[node]; s != nil && s.epoch == c.Claim.Session.Epoch {
@@ -357,7 +357,7 @@ func (k *Keeper) follow(c Change) {
 		if o := k.table.claims[id]; o != nil {
 			k.recall(o)
 			if k.waits[id] {
-				k.told(o)
+				k.sendGrant(o)
 			}
 		}
 		delete(k.waits, id)
@@ -374,14 +374,14 @@ func (k *Keeper) follow(c Change) {
 	}
 }
 
-// told notifies c's node that c, which was queued, is now granted.
-func (k *Keeper) told(c *claim) {
+// sendGrant notifies c's node that c, which was queued, is now granted.
+func (k *Keeper) sendGrant(c *claim) {
 	m := &Told{Request: c.Request, Index: k.table.index}
 	if s := k.sessions[c.Session.Node]; s != nil {
 		m.Number = s.number
 	}
 	if t := k.timers[c.Request]; t != nil && c.TTL > 0 {
-		m.Remaining = max(t.deadline-k.now-(full(c.TTL)-c.TTL), 0)
+		m.Remaining = max(t.deadline-k.now-(paddedTTL(c.TTL)-c.TTL), 0)
 	}
 	r := k.table.answer(c)
 	m.Result = r.encode()
@@ -407,7 +407,7 @@ func (k *Keeper) aged(id RequestID) {
 	}
 	delete(k.renewals, id)
 	if t != nil && t.proposed == 0 {
-		t.deadline = k.now + full(c.TTL)
+		t.deadline = k.now + paddedTTL(c.TTL)
 		k.send(a.node, &Renewed{a.number, id, c.TTL}, true)
 	}
 }
@@ -426,7 +426,7 @@ func (k *Keeper) Crashed(now time.Duration, node NodeID) {
 	k.now = now
 	for _, id := range slices.SortedFunc(maps.Keys(k.table.claims), compareIDs) {
 		if c := k.table.claims[id]; c.Delegation && c.Session.Node == node {
-			k.propose(&End{Endings: []Ending{{Request: id}}, Cause: Expired}, asked{})
+			k.propose(&End{Endings: []Ending{{Request: id}}, Cause: Expired}, requestKey{})
 		}
 	}
 }
@@ -434,11 +434,11 @@ func (k *Keeper) Crashed(now time.Duration, node NodeID) {
 func (k *Keeper) endSessions() {
 	for _, node := range slices.SortedFunc(maps.Keys(k.sessions), func(a, b NodeID) int { return bytes.Compare(a[:], b[:]) }) {
 		s := k.sessions[node]
-		if k.now < s.last+grace(s.length) || s.closing != 0 && k.now < s.closing+again {
+		if k.now < s.last+grace(s.length) || s.closing != 0 && k.now < s.closing+resendInterval {
 			continue
 		}
 		s.closing = max(k.now, 1)
-		k.propose(&Close{Session{node, s.epoch}, Expired}, asked{})
+		k.propose(&Close{Session{node, s.epoch}, Expired}, requestKey{})
 	}
 }
 
@@ -449,17 +449,17 @@ func (k *Keeper) endClaims() {
 	for _, id := range slices.SortedFunc(maps.Keys(k.timers), compareIDs) {
 		t, c := k.timers[id], k.table.claims[id]
 		switch {
-		case c == nil || t.proposed != 0 && k.now < t.proposed+again:
+		case c == nil || t.proposed != 0 && k.now < t.proposed+resendInterval:
 		case k.now >= t.deadline:
 			t.proposed = max(k.now, 1)
-			k.propose(&End{Endings: []Ending{{Request: id, Token: c.Token}}, Cause: t.cause}, asked{})
+			k.propose(&End{Endings: []Ending{{Request: id, Token: c.Token}}, Cause: t.cause}, requestKey{})
 		case k.now >= k.ageAt(c, t) && len(age.Remaining) < MaxScopes:
 			t.aged = k.now
 			age.Remaining = append(age.Remaining, Remaining{id, t.deadline - k.now})
 		}
 	}
 	if len(age.Remaining) > 0 {
-		k.propose(age, asked{})
+		k.propose(age, requestKey{})
 	}
 }
 
@@ -469,7 +469,7 @@ func (k *Keeper) ageAt(c *claim, t *timer) time.Duration {
 	if !c.Held || c.TTL <= agedTTL {
 		return t.deadline
 	}
-	return max(t.aged, t.deadline-full(c.Remaining)) + min(max(c.TTL/16, minAge), maxAge)
+	return max(t.aged, t.deadline-paddedTTL(c.Remaining)) + min(max(c.TTL/16, minAge), maxAge)
 }
 
 func (k *Keeper) sendRecalls() {
@@ -483,7 +483,7 @@ func (k *Keeper) sendRecalls() {
 		switch {
 		case len(needed) == 0:
 			delete(k.recalls, id)
-		case k.now >= k.recalls[id].at+again || !k.recalls[id].asks(needed):
+		case k.now >= k.recalls[id].at+resendInterval || !k.recalls[id].asks(needed):
 			k.recalls[id] = recalling{k.now, needed}
 			k.send(c.Session.Node, &Recall{id, c.Token, needed}, false)
 		}
@@ -503,7 +503,7 @@ func (t *Table) needed(c *claim) []Scope {
 			}
 			o.marked = search
 			for _, u := range o.Scopes {
-				if !c.spares(u) && slices.ContainsFunc(c.Scopes, u.Overlaps) {
+				if !c.excludes(u) && slices.ContainsFunc(c.Scopes, u.Overlaps) {
 					out = append(out, u)
 				}
 			}
@@ -521,7 +521,7 @@ func (t *Table) needed(c *claim) []Scope {
 func (k *Keeper) Next() time.Duration {
 	next := k.now + MaxLength
 	for _, s := range k.sessions {
-		next = min(next, max(s.last+grace(s.length), s.closing+again))
+		next = min(next, max(s.last+grace(s.length), s.closing+resendInterval))
 	}
 	for id, t := range k.timers {
 		due := t.deadline
@@ -529,12 +529,12 @@ func (k *Keeper) Next() time.Duration {
 			due = min(due, k.ageAt(c, t))
 		}
 		if t.proposed != 0 {
-			due = t.proposed + again
+			due = t.proposed + resendInterval
 		}
 		next = min(next, due)
 	}
 	for _, r := range k.recalls {
-		next = min(next, r.at+again)
+		next = min(next, r.at+resendInterval)
 	}
 	return max(next, k.now)
 }

@@ -23,7 +23,7 @@ type lefts struct {
 	places *places
 	order  *list.List // of *left, oldest first
 	bytes  int        // total size of scopes and versions
-	grants uint64     // number of calls of tell
+	grants uint64     // number of calls of fillGrant
 }
 
 func (l *Left) size() int { return len(l.Scope.Path) + len(l.Version) }
@@ -122,12 +122,12 @@ func (at *place) lefts(each func(*left)) {
 	}
 }
 
-// tell adds to g the versions that earlier holders left in scopes.
-func (ls *lefts) tell(g *Grant, scopes, except []Scope) {
+// fillGrant adds to g the versions that earlier holders left in scopes.
+func (ls *lefts) fillGrant(g *Grant, scopes, except []Scope) {
 	ls.grants++
-	t := &telling{Grant: g, mark: ls.grants}
+	t := &grantBuilder{Grant: g, mark: ls.grants}
 	for _, s := range scopes {
-		ls.tellCover(t, s)
+		ls.addCover(t, s)
 		if s.Kind != Tree {
 			continue
 		}
@@ -146,8 +146,8 @@ func (ls *lefts) tell(g *Grant, scopes, except []Scope) {
 	}
 }
 
-// tellCover adds the newest record that covers s, and the records for the parts of s that it excludes.
-func (ls *lefts) tellCover(t *telling, s Scope) {
+// addCover adds the newest record that covers s, and the records for the parts of s that it excludes.
+func (ls *lefts) addCover(t *grantBuilder, s Scope) {
 	l := ls.cover(s)
 	if l == nil {
 		t.Unknown = true
@@ -156,7 +156,7 @@ func (ls *lefts) tellCover(t *telling, s Scope) {
 	t.add(l)
 	for _, e := range l.except {
 		if s.Covers(e) {
-			ls.tellCover(t, e)
+			ls.addCover(t, e)
 		}
 	}
 }
@@ -191,14 +191,14 @@ func (ls *lefts) above(s Scope, each func(*left)) {
 	}
 }
 
-// A telling is a grant that is being filled in.
-type telling struct {
+// A grantBuilder is a grant that is being filled in.
+type grantBuilder struct {
 	*Grant
 	mark uint64
 	size int
 }
 
-func (t *telling) add(l *left) {
+func (t *grantBuilder) add(l *left) {
 	if l.marked == t.mark {
 		return
 	}

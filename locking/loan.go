@@ -90,8 +90,8 @@ func (h *Holder) lapseLoans() {
 	}
 }
 
-// vouched returns left, with the versions blanked if a loan expired recently and they may not be the newest.
-func (h *Holder) vouched(left []Left) []Left {
+// trustedLeft returns left, with the versions blanked if a loan expired recently and they may not be the newest.
+func (h *Holder) trustedLeft(left []Left) []Left {
 	if h.now >= h.unknownUntil {
 		return left
 	}

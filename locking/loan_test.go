@@ -35,7 +35,7 @@ func TestLoanIsExclusive(t *testing.T) {
 			t.Fatalf("node %d has got a path that is lent", asker)
 		}
 		s.holder.EndLoan(l)
-		q.run(again + 100*time.Millisecond)
+		q.run(resendInterval + 100*time.Millisecond)
 		if asker != 0 {
 			q.give(0, "v")
 			q.run(100 * time.Millisecond)

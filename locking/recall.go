@@ -46,7 +46,7 @@ func (h *Holder) giveUpOf(k *holding) {
 	var out []Scope
 	for _, n := range k.needed {
 		if !h.inUse(n) {
-			out = append(out, h.roomy(k, n))
+			out = append(out, h.scopeToGive(k, n))
 		}
 	}
 	if len(out) == 0 {
@@ -66,12 +66,12 @@ func (h *Holder) giveUpOf(k *holding) {
 	}
 	k.give = out
 	k.needed = slices.Concat(k.needed, out)
-	h.tell(Event{What: Give, Request: k.Request, Scopes: out, Holding: k.holding()})
+	h.emit(Event{What: Give, Request: k.Request, Scopes: out, Holding: k.holding()})
 }
 
-// roomy returns what to release when n is recalled. For a path, that is its directory, if the directory is not in use
-// and is only part of k. Otherwise it is n.
-func (h *Holder) roomy(k *holding, n Scope) Scope {
+// scopeToGive returns what to release when n is recalled. For a path, that is its directory, if the directory is not in
+// use and is only part of k. Otherwise it is n.
+func (h *Holder) scopeToGive(k *holding, n Scope) Scope {
 	if n.Kind != OnePath {
 		return n
 	}
@@ -91,7 +91,7 @@ func (h *Holder) Give(now time.Duration, id RequestID, left []Left, seen uint64)
 	if k == nil || k.give == nil {
 		return nil // it was lost meanwhile
 	}
-	left = h.vouched(left)
+	left = h.trustedLeft(left)
 	var c Command = &Narrow{Request: id, Session: k.Session, Except: k.give, Left: left, Seen: seen}
 	if k.whole {
 		c = &End{Endings: []Ending{{Request: id, Token: k.token, Left: left}}, Seen: seen}
@@ -119,7 +119,7 @@ func (h *Holder) Give(now time.Duration, id RequestID, left []Left, seen uint64)
 			return slices.ContainsFunc(given, func(g Scope) bool { return g.Covers(n) })
 		})
 		if len(k.needed) == 0 {
-			h.calm(k)
+			h.clearRecall(k)
 		}
 	}
 	h.request(c)
@@ -136,7 +136,7 @@ func (h *Holder) narrowed(c *Narrow, res *Result) {
 		// The table counts more exclusions than this node does. Release the whole claim.
 		h.drop(k)
 		h.abandon(c.Request, k.token)
-		h.tell(Event{What: Lost, Request: c.Request, Cause: Released, Holding: k.holding()})
+		h.emit(Event{What: Lost, Request: c.Request, Cause: Released, Holding: k.holding()})
 	default:
 		h.lose(k, Expired)
 	}
@@ -161,7 +161,7 @@ func (h *Holder) trim() {
 		if !slices.ContainsFunc(k.scopes, h.inUse) {
 			k.needed, k.give, k.whole = k.scopes, k.scopes, true
 			h.recalled++
-			h.tell(Event{What: Give, Request: k.Request, Scopes: k.scopes, Holding: k.holding()})
+			h.emit(Event{What: Give, Request: k.Request, Scopes: k.scopes, Holding: k.holding()})
 			return
 		}
 	}

@@ -141,13 +141,13 @@ func (t *Table) token() Token {
 	return Token{t.generation, t.last}
 }
 
-func (t *Table) tell(what ChangeKind, c *claim, cause Cause, by string) {
+func (t *Table) notify(what ChangeKind, c *claim, cause Cause, by string) {
 	if t.watch != nil {
 		t.watch(Change{Index: t.index, What: what, Claim: c.Claim, Cause: cause, By: by})
 	}
 }
 
-func (t *Table) tellSession(what ChangeKind, o *owner, cause Cause) {
+func (t *Table) notifySession(what ChangeKind, o *owner, cause Cause) {
 	if t.watch != nil {
 		t.watch(Change{Index: t.index, What: what, Claim: Claim{Session: o.session(), Host: o.host}, Cause: cause})
 	}
@@ -175,7 +175,7 @@ func (t *Table) open(c *Open) Result {
 	}
 	o.host, o.epoch, o.length = strings.Clone(c.Host), epoch, c.Length
 	t.finished.add(c.Request, Over)
-	t.tellSession(SessionOpened, o, 0)
+	t.notifySession(SessionOpened, o, 0)
 	return Result{Status: Done, Epoch: epoch}
 }
 
@@ -201,7 +201,7 @@ func (t *Table) close(c *Close) Result {
 // receive their grants.
 func (t *Table) endSession(o *owner, cause Cause) {
 	session := o.session()
-	t.tellSession(SessionEnded, o, cause)
+	t.notifySession(SessionEnded, o, cause)
 	o.epoch, o.length = 0, 0
 	var freed []Scope
 	for _, c := range slices.Clone(o.claims) {
@@ -262,7 +262,7 @@ func (t *Table) leave(c *claim, left []Left, seen uint64) {
 
 // covers reports whether c covers s, apart from exclusions inside s.
 func (c *claim) covers(s Scope) bool {
-	if c.spares(s) {
+	if c.excludes(s) {
 		return false
 	}
 	for _, own := range c.Scopes {
@@ -311,7 +311,7 @@ func (t *Table) finish(c *claim, cause Cause, by string) {
 	case c.Held || cause != Expired && cause != Closed:
 		t.finished.add(c.Request, Over)
 	}
-	t.tell(ClaimEnded, c, cause, by)
+	t.notify(ClaimEnded, c, cause, by)
 }
 
 func (t *Table) age(c *Age) Result {
@@ -319,7 +319,7 @@ func (t *Table) age(c *Age) Result {
 		k := t.claims[r.Request]
 		if k != nil && k.Held && k.TTL > 0 {
 			k.Remaining = min(max(r.TTL, time.Millisecond), k.TTL)
-			t.tell(ClaimAged, k, 0, "")
+			t.notify(ClaimAged, k, 0, "")
 		}
 	}
 	return Result{Status: Done}

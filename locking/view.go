@@ -12,7 +12,7 @@ func (t *Table) Claims(s Scope) []Claim {
 	t.searches++
 	var found []*claim
 	add := func(c *claim) bool {
-		if c.marked != t.searches && !c.spares(s) {
+		if c.marked != t.searches && !c.excludes(s) {
 			c.marked = t.searches
 			found = append(found, c)
 		}

@@ -26,7 +26,7 @@ func (d *Desk) carrier() (found *line) {
 		return nil
 	}
 	for _, l := range d.lines {
-		if l.place.Led && l.place.Table == d.status.Table && l.place.Table != (quorum.TableID{}) &&
+		if l.announced.Led && l.announced.Table == d.status.Table && l.announced.Table != (quorum.TableID{}) &&
 			(found == nil || bytes.Compare(l.id[:], found.id[:]) < 0) {
 			found = l
 		}
@@ -58,7 +58,7 @@ func (d *Desk) carry(id locking.NodeID, content []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.keeper != nil {
-		d.said(now, id, m)
+		d.toKeeper(now, id, m)
 		d.wake()
 	} else if l := d.leader(); l != nil {
 		l.send(frameCarried, append(id[:], content...))
@@ -87,7 +87,7 @@ func (d *Desk) carried(by locking.NodeID, content []byte) error {
 	}
 	d.carries[id] = d.lines[by]
 	delete(d.silent, id)
-	d.said(now, id, m)
+	d.toKeeper(now, id, m)
 	d.wake()
 	return nil
 }

@@ -168,8 +168,8 @@ func isQuestion(b []byte) bool {
 	return true
 }
 
-// askedFor answers a member's query. The member's stream is not read meanwhile, so it gets one answer at a time.
-func (d *Desk) askedFor(id locking.NodeID, content []byte) error {
+// handleQuery answers a member's query. The member's stream is not read meanwhile, so it gets one answer at a time.
+func (d *Desk) handleQuery(id locking.NodeID, content []byte) error {
 	number, rest, err := numbered(content)
 	if err == nil && !isQuestion(rest) {
 		err = fmt.Errorf("question of %d bytes: %w", len(rest), locking.ErrFormat)
@@ -198,8 +198,8 @@ func (d *Desk) answerTo(id locking.NodeID, number uint64, a answer) {
 	}
 }
 
-// claimsCame passes an answer to the query that waits for it.
-func (d *Desk) claimsCame(id locking.NodeID, content []byte) error {
+// handleClaims passes an answer to the query that waits for it.
+func (d *Desk) handleClaims(id locking.NodeID, content []byte) error {
 	number, rest, err := numbered(content)
 	if err == nil && len(rest) == 0 {
 		err = fmt.Errorf("answer of %d bytes: %w", len(content), locking.ErrFormat)

@@ -32,11 +32,11 @@ type copies struct {
 // holds the mutex.
 func (d *Desk) sendExtracts(now time.Duration) (next time.Duration) {
 	if d.keeper == nil || len(d.status.Voters) != 1 {
-		return mostIdle
+		return maxIdle
 	}
 	c := &d.copies
 	for _, l := range d.lines {
-		if !l.place.inherits || l.place.Table != d.status.Table {
+		if !l.announced.inherits || l.announced.Table != d.status.Table {
 			continue
 		}
 		if c.outdated || c.sent.Table != d.status.Table {
@@ -48,7 +48,7 @@ func (d *Desk) sendExtracts(now time.Duration) (next time.Duration) {
 		}
 		l.sendCopy(c.sent)
 	}
-	return mostIdle
+	return maxIdle
 }
 
 // sendCopy sends a copy, unless the same or a later one was sent. The caller holds the desk's mutex.
@@ -59,8 +59,8 @@ func (l *line) sendCopy(c quorum.Copy) {
 	}
 }
 
-// copyCame handles an extract, or an offer of the vote.
-func (d *Desk) copyCame(id locking.NodeID, content []byte) error {
+// handleCopy handles an extract, or an offer of the vote.
+func (d *Desk) handleCopy(id locking.NodeID, content []byte) error {
 	c, err := quorum.DecodeCopy(content)
 	if err == nil {
 		err = locking.NewTable(nil).Restore(c.State)

@@ -24,24 +24,24 @@ type silent struct {
 	crashed bool          // according to the network
 }
 
-// tellProcess returns the first frame of a stream, which identifies this node's process.
-func tellProcess() []byte { return frameOf(frameProcess, []byte(ownProcess())) }
+// processFrame returns the first frame of a stream, which identifies this node's process.
+func processFrame() []byte { return frameOf(frameProcess, []byte(ownProcess())) }
 
-// comes records that a node has opened a stream, and forgets its previous process. The caller holds the mutex.
-func (d *Desk) comes(id locking.NodeID) {
+// markAlive records that a node has opened a stream, and forgets its previous process. The caller holds the mutex.
+func (d *Desk) markAlive(id locking.NodeID) {
 	delete(d.silent, id)
 	delete(d.processes, id)
 }
 
-// isProcess records a node's process identity.
-func (d *Desk) isProcess(id locking.NodeID, content []byte) {
+// setProcess records a node's process identity.
+func (d *Desk) setProcess(id locking.NodeID, content []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.processes[id] = string(content)
 }
 
-// fallsSilent records that the line to a node has closed. The caller holds the mutex.
-func (d *Desk) fallsSilent(id locking.NodeID) {
+// markSilent records that the line to a node has closed. The caller holds the mutex.
+func (d *Desk) markSilent(id locking.NodeID) {
 	d.silent[id] = &silent{process: d.processes[id], since: d.now()}
 }
 
@@ -56,10 +56,10 @@ func (d *Desk) Crashed(id locking.NodeID) {
 	}
 }
 
-// bury ends the sessions of exited processes if this node is the leader. It returns the time until the next check. The
-// caller holds the mutex.
-func (d *Desk) bury(now time.Duration) (next time.Duration) {
-	next = mostIdle
+// expireDead ends the sessions of exited processes if this node is the leader. It returns the time until the next
+// check. The caller holds the mutex.
+func (d *Desk) expireDead(now time.Duration) (next time.Duration) {
+	next = maxIdle
 	for id, s := range d.silent {
 		if !s.dead && d.hasEnded(s.process) {
 			s.dead, s.since = true, now

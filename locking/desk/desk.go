@@ -72,48 +72,48 @@ type Desk struct {
 	turns    chan struct{} // wakes the loop
 	quick    quickClock
 	meetings chan meeting
-	// cannotFollow is set when joining a member's table failed, until the next review. Only conduct uses it.
+	// cannotFollow is set when joining a member's table failed, until the next review. Only manageTables uses it.
 	cannotFollow bool
 	recovery     recovery
-	verified     chan []verifying
+	verified     chan []pendingReply
 	asking       chan struct{} // semaphore for relayed queries
 	taking       chan struct{} // held by takeStatus, which may wait for a log to shut down
 
-	mu        sync.Mutex // guards all below; never call quorum under it, because quorum calls machine
-	table     *locking.Table
-	holder    *locking.Holder
-	keeper    *locking.Keeper // nil unless this node is the leader
-	term      uint64          // the term in which it leads
-	shared    bool            // the table is marked as shared, so other nodes may get grants
-	sharing   bool
-	unheard   []letter // messages deferred until the shared mark is stored
-	lines     map[locking.NodeID]*line
-	early     map[locking.NodeID]standing // states that members announced before their line existed
-	carries   map[locking.NodeID]*line    // on the leader: the carrier of each node that it has no line to
-	waiters   map[locking.RequestID]*waiter
-	status    quorum.Status
-	own       quorum.Standing // read with status; cached because quorum's mutex may be held during a shutdown
-	queries   map[uint64]chan answer
-	ends      map[locking.RequestID][]chan locking.Reason // callers of Free; capacity 1, sent to once
-	back      map[locking.RequestID]time.Time             // locks that others will release: their last confirmation
-	handing   map[locking.RequestID]bool                  // locks that this node is releasing for others
-	asked     uint64
-	unsure    []verifying                       // letters that wait for a leadership check
-	gone      map[locking.NodeID]bool           // removed members
-	missed    map[locking.NodeID]quorum.TableID // nodes that were voters when their line closed, with their table
-	silent    map[locking.NodeID]*silent        // nodes whose line has closed
-	processes map[locking.NodeID]string         // the members' process identities
-	owners    map[locking.NodeID]*owner         // the processes that own the members' sessions
-	hasEnded  func(process string) bool
-	closed    bool // no more requests are accepted
-	settled   []*settling
-	leaving   int    // number of stops and pauses in progress
-	lastIndex uint64 // the highest index of this table's log in an answer from another leader
-	copies    copies
-	retell    int // number of further reviews that resend this node's state to all members
-	past      locking.Past
-	hearing   hearing
-	hearers   map[locking.NodeID]*hearer // on the leader: the subscribers to lock events
+	mu           sync.Mutex // guards all below; never call quorum under it, because quorum calls machine
+	table        *locking.Table
+	holder       *locking.Holder
+	keeper       *locking.Keeper // nil unless this node is the leader
+	term         uint64          // the term in which it leads
+	shared       bool            // the table is marked as shared, so other nodes may get grants
+	sharing      bool
+	deferred     []request // messages deferred until the shared mark is stored
+	lines        map[locking.NodeID]*line
+	early        map[locking.NodeID]standing // states that members announced before their line existed
+	carries      map[locking.NodeID]*line    // on the leader: the carrier of each node that it has no line to
+	waiters      map[locking.RequestID]*waiter
+	status       quorum.Status
+	own          quorum.Standing // read with status; cached because quorum's mutex may be held during a shutdown
+	queries      map[uint64]chan answer
+	ends         map[locking.RequestID][]chan locking.Reason // callers of Free; capacity 1, sent to once
+	back         map[locking.RequestID]time.Time             // locks that others will release: their last confirmation
+	handing      map[locking.RequestID]bool                  // locks that this node is releasing for others
+	asked        uint64
+	unverified   []pendingReply                    // letters that wait for a leadership check
+	gone         map[locking.NodeID]bool           // removed members
+	missed       map[locking.NodeID]quorum.TableID // nodes that were voters when their line closed, with their table
+	silent       map[locking.NodeID]*silent        // nodes whose line has closed
+	processes    map[locking.NodeID]string         // the members' process identities
+	owners       map[locking.NodeID]*owner         // the processes that own the members' sessions
+	hasEnded     func(process string) bool
+	closed       bool // no more requests are accepted
+	settled      []*settling
+	leaving      int    // number of stops and pauses in progress
+	lastIndex    uint64 // the highest index of this table's log in an answer from another leader
+	copies       copies
+	reannounce   int // number of further reviews that resend this node's state to all members
+	past         locking.Past
+	subscription subscription
+	subscribers  map[locking.NodeID]*subscriber // on the leader: the subscribers to lock events
 }
 
 // Open loads the stored lock table and returns a Desk for it.
@@ -125,13 +125,13 @@ func Open(c Config) (*Desk, error) {
 		c.Clock = bootTime
 	}
 	d := &Desk{
-		c: c, log: c.Log, turns: make(chan struct{}, 1), meetings: make(chan meeting, 64), verified: make(chan []verifying, 1),
+		c: c, log: c.Log, turns: make(chan struct{}, 1), meetings: make(chan meeting, 64), verified: make(chan []pendingReply, 1),
 		taking: make(chan struct{}, 1), asking: make(chan struct{}, maxCarriedAsks), queries: make(map[uint64]chan answer),
 		// by node
 		lines: make(map[locking.NodeID]*line), early: make(map[locking.NodeID]standing), carries: make(map[locking.NodeID]*line),
 		gone: make(map[locking.NodeID]bool), missed: make(map[locking.NodeID]quorum.TableID),
 		silent: make(map[locking.NodeID]*silent), processes: make(map[locking.NodeID]string), hasEnded: processEnded,
-		hearers: make(map[locking.NodeID]*hearer), owners: make(map[locking.NodeID]*owner), copies: copies{arrived: make(chan struct{}, 1)},
+		subscribers: make(map[locking.NodeID]*subscriber), owners: make(map[locking.NodeID]*owner), copies: copies{arrived: make(chan struct{}, 1)},
 		// by lock
 		waiters: make(map[locking.RequestID]*waiter), ends: make(map[locking.RequestID][]chan locking.Reason),
 		back: make(map[locking.RequestID]time.Time), handing: make(map[locking.RequestID]bool),
@@ -194,7 +194,7 @@ func (d *Desk) Run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, d.end)
 	defer stop()
 	d.outwaitLoans()
-	d.wg.Go(d.conduct)
+	d.wg.Go(d.manageTables)
 	d.wg.Go(d.verify)
 	d.wg.Go(d.storeExtracts)
 	d.wake()
@@ -206,7 +206,7 @@ func (d *Desk) Run(ctx context.Context) error {
 		case <-d.turns:
 		case <-timer.C:
 		case <-d.quorum.Changes():
-			d.standsOtherwise()
+			d.statusChanged()
 		}
 		timer.Reset(d.turn())
 	}
@@ -234,14 +234,14 @@ func (d *Desk) wake() {
 	}
 }
 
-// mostIdle limits how long the loop sleeps.
-const mostIdle = time.Minute
+// maxIdle limits how long the loop sleeps.
+const maxIdle = time.Minute
 
 // turn runs one iteration of the loop, and returns the time until the next.
 func (d *Desk) turn() time.Duration {
 	now := d.now()
 	d.mu.Lock()
-	look := min(d.bury(now), d.buryOwners(now))
+	look := min(d.expireDead(now), d.expireOwners(now))
 	heard, listen := d.hear(now) // before grants are delivered, so that a lock's event precedes changes made under it
 	extract := d.sendExtracts(now)
 	var proposals []locking.Proposal
@@ -276,9 +276,9 @@ func (d *Desk) turn() time.Duration {
 		d.c.Hear(h)
 	}
 	for _, e := range events {
-		d.happened(e)
+		d.handleEvent(e)
 	}
-	return chores.Before(min(max(next, time.Millisecond), mostIdle), restInterval)
+	return chores.Before(min(max(next, time.Millisecond), maxIdle), restInterval)
 }
 
 // toLeader delivers the holder's messages to the leader, and reports whether they went to this node's own keeper.
@@ -311,15 +311,15 @@ func (d *Desk) post(now time.Duration, letters []locking.Letter) (own bool) {
 	for _, l := range letters {
 		d.checkOwner(now, l)
 		if l.Verify {
-			d.unsure = append(d.unsure, verifying{d.keeper, l})
+			d.unverified = append(d.unverified, pendingReply{d.keeper, l})
 			continue
 		}
 		own = d.deliver(now, l) || own
 	}
-	if len(d.unsure) > 0 {
+	if len(d.unverified) > 0 {
 		select {
-		case d.verified <- d.unsure:
-			d.unsure = nil
+		case d.verified <- d.unverified:
+			d.unverified = nil
 		default: // a check is in progress; they go with the next one
 		}
 	}
@@ -360,8 +360,8 @@ func (d *Desk) propose(k *locking.Keeper, p locking.Proposal) {
 	d.wake()
 }
 
-// A verifying is a keeper's letter that waits for a leadership check.
-type verifying struct {
+// A pendingReply is a keeper's letter that waits for a leadership check.
+type pendingReply struct {
 	keeper *locking.Keeper
 	letter locking.Letter
 }

@@ -58,8 +58,8 @@ func (d *Desk) HandBack(ctx context.Context, c *locking.Claim) bool {
 	return false
 }
 
-// toHandBack releases a lock of this node at a member's request, and confirms the request.
-func (d *Desk) toHandBack(from locking.NodeID, content []byte) error {
+// handleHandBack releases a lock of this node at a member's request, and confirms the request.
+func (d *Desk) handleHandBack(from locking.NodeID, content []byte) error {
 	id, err := requestIn(content)
 	if err != nil {
 		return err
@@ -116,13 +116,13 @@ func (d *Desk) passed(by locking.NodeID, content []byte) error {
 	case err != nil:
 		return err
 	case len(frame) > 0 && frame[0] == frameHandBack:
-		return d.toHandBack(from, frame[1:])
+		return d.handleHandBack(from, frame[1:])
 	case len(frame) > 0 && frame[0] == frameHanding:
 		return d.handedBack(frame[1:])
 	case len(frame) > 0 && frame[0] == frameHear:
 		return d.wantsNews(from, by, frame[1:])
 	case len(frame) > 0 && frame[0] == frameNews:
-		return d.newsCame(by, frame[1:])
+		return d.handleNews(by, frame[1:])
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (d *Desk) setLeaving(n int) {
 	d.mu.Lock()
 	d.leaving += n
 	d.mu.Unlock()
-	d.tellAll()
+	d.announceAll()
 }
 
 // returnDelegations releases this node's delegations as if they were recalled: each as soon as it is out of use.
@@ -89,7 +89,7 @@ func (d *Desk) resign(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, handOverStep)
 	defer cancel()
-	d.settle(ctx, func() bool { return heir.place.leads || d.lines[heir.id] != heir })
+	d.settle(ctx, func() bool { return heir.announced.leads || d.lines[heir.id] != heir })
 }
 
 // chooseHeir returns the line to the node that should get the vote, or nil. It prefers nodes that are always on.
@@ -97,11 +97,11 @@ func (d *Desk) chooseHeir() (heir *line) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range d.lines {
-		switch p := l.place; {
+		switch p := l.announced; {
 		case !p.inherits || p.leaving || p.witness || p.Restored || p.Table != d.status.Table:
-		case heir == nil, heir.place.mobile && !p.mobile:
+		case heir == nil, heir.announced.mobile && !p.mobile:
 			heir = l
-		case heir.place.mobile == p.mobile && bytes.Compare(l.id[:], heir.id[:]) < 0:
+		case heir.announced.mobile == p.mobile && bytes.Compare(l.id[:], heir.id[:]) < 0:
 			heir = l
 		}
 	}
@@ -114,8 +114,8 @@ func (d *Desk) passVote(to locking.NodeID) bool {
 	now := d.now()
 	d.mu.Lock()
 	l := d.lines[to]
-	inherits := l != nil && l.place.inherits && !l.place.witness
-	due := inherits && !l.place.leaving && !l.place.Restored && now >= l.nextOffer
+	inherits := l != nil && l.announced.inherits && !l.announced.witness
+	due := inherits && !l.announced.leaving && !l.announced.Restored && now >= l.nextOffer
 	d.mu.Unlock()
 	if due && d.caughtUp(d.ctx, to) {
 		d.mu.Lock()
@@ -129,7 +129,7 @@ func (d *Desk) passVote(to locking.NodeID) bool {
 // handOver gives the vote to the node at the other end of a line, and reports whether it has.
 func (d *Desk) handOver(heir *line) bool {
 	err := d.offerVote(heir)
-	d.standsOtherwise() // the announcement lets the heir take the vote
+	d.statusChanged() // the announcement lets the heir take the vote
 	if err != nil {
 		d.log.Warn("the vote on locks was not handed over: this node keeps it", "peer", nameOf(heir.id), "cause", err)
 		return false
@@ -182,10 +182,10 @@ func (d *Desk) offered(id locking.NodeID, offer quorum.Copy) {
 	}
 	l.send(frameStored, offer.Offer[:])
 	d.mu.Lock()
-	theirs := l.place
+	theirs := l.announced
 	d.mu.Unlock()
 	if theirs.Offer == offer.Offer {
-		d.toConduct(meeting{id, theirs})
+		d.queueMeeting(meeting{id, theirs})
 	}
 }
 

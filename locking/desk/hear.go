@@ -22,8 +22,9 @@ type Heard struct {
 	Last time.Time // after a gap: the time up to which events were complete
 }
 
-// A hearing is the state of the lock events that this node receives while it has listeners. The desk's mutex guards it.
-type hearing struct {
+// A subscription is the state of the lock events that this node receives while it has listeners. The desk's mutex
+// guards it.
+type subscription struct {
 	listeners int
 	ready     chan struct{}  // closed when begun is set
 	begun     bool           // at is known
@@ -36,11 +37,11 @@ type hearing struct {
 	about     quorum.TableID // the table that it was about
 	again     time.Duration  // when the next request is due
 	pause     time.Duration  // the retry interval while there is no answer
-	told      []Heard        // events not yet passed to Config.Hear
+	pending   []Heard        // events not yet passed to Config.Hear
 }
 
-// A hearer is the leader's record of a node that wants lock events.
-type hearer struct {
+// A subscriber is the leader's record of a node that wants lock events.
+type subscriber struct {
 	number uint64
 	how    byte          // where the next report starts: one of the hear constants
 	at     locking.Place // all events up to here were sent
@@ -68,7 +69,7 @@ const (
 // events are then reported as a gap.
 func (d *Desk) Listen(ctx context.Context) (stop func()) {
 	d.mu.Lock()
-	h := &d.hearing
+	h := &d.subscription
 	if h.listeners++; h.listeners == 1 {
 		h.ready = make(chan struct{})
 	}
@@ -95,7 +96,7 @@ func (d *Desk) Listen(ctx context.Context) (stop func()) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if h.listeners--; h.listeners == 0 {
-			*h = hearing{}
+			*h = subscription{}
 		}
 	}
 }
@@ -103,10 +104,10 @@ func (d *Desk) Listen(ctx context.Context) (stop func()) {
 // hear serves the subscribers and maintains this node's own subscription. It returns the events for this node and the
 // time until the next call. The caller holds the mutex.
 func (d *Desk) hear(now time.Duration) (told []Heard, next time.Duration) {
-	h := &d.hearing
-	d.tellNews(now)
+	h := &d.subscription
+	d.sendNews(now)
 	if h.listeners == 0 {
-		return nil, mostIdle
+		return nil, maxIdle
 	}
 	table, l := d.status.Table, d.towardsLeader()
 	next = hearInterval
@@ -128,13 +129,13 @@ func (d *Desk) hear(now time.Duration) (told []Heard, next time.Duration) {
 		}
 		next = h.again - now
 	}
-	told, h.told = h.told, nil
+	told, h.pending = h.pending, nil
 	return told, next
 }
 
 // askForNews sends the leader the position up to which this node has all events. The caller holds the mutex.
 func (d *Desk) askForNews(now time.Duration) {
-	h := &d.hearing
+	h := &d.subscription
 	d.asked++
 	h.number, h.again, h.pause = d.asked, now+h.pause, min(2*h.pause, hearInterval)
 	how, at := h.wants(h.about)
@@ -142,7 +143,7 @@ func (d *Desk) askForNews(now time.Duration) {
 }
 
 // wants returns where the next report from the leader of table should start.
-func (h *hearing) wants(table quorum.TableID) (how byte, at locking.Place) {
+func (h *subscription) wants(table quorum.TableID) (how byte, at locking.Place) {
 	switch {
 	case !h.begun && !h.late:
 		return hearBegin, at
@@ -153,7 +154,7 @@ func (h *hearing) wants(table quorum.TableID) (how byte, at locking.Place) {
 }
 
 // take adds a report. It returns false if earlier events are missing.
-func (h *hearing) take(table quorum.TableID, r locking.Report) bool {
+func (h *subscription) take(table quorum.TableID, r locking.Report) bool {
 	last := h.last
 	switch {
 	case r.Gap || !h.begun:
@@ -171,7 +172,7 @@ func (h *hearing) take(table quorum.TableID, r locking.Report) bool {
 		close(h.ready)
 	}
 	if r.Gap || len(r.News) > 0 {
-		h.told = append(h.told, Heard{r, last})
+		h.pending = append(h.pending, Heard{r, last})
 	}
 	return true
 }
@@ -187,15 +188,15 @@ func (d *Desk) report(how byte, at locking.Place, now time.Duration) locking.Rep
 	return d.past.Report(d.table, at, now)
 }
 
-// tellNews sends pending events to the subscribers, if this node is the leader. The caller holds the mutex.
-func (d *Desk) tellNews(now time.Duration) {
+// sendNews sends pending events to the subscribers, if this node is the leader. The caller holds the mutex.
+func (d *Desk) sendNews(now time.Duration) {
 	if d.keeper == nil {
-		clear(d.hearers)
+		clear(d.subscribers)
 	}
-	for id, x := range d.hearers {
+	for id, x := range d.subscribers {
 		by := d.lines[x.by]
 		if by == nil || now > x.until {
-			delete(d.hearers, id)
+			delete(d.subscribers, id)
 			continue
 		}
 		for {
@@ -231,8 +232,8 @@ func (d *Desk) wantsNews(id, by locking.NodeID, content []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch l := d.leader(); {
-	case d.keeper != nil && (d.hearers[id] != nil || len(d.hearers) < maxCarried):
-		d.hearers[id] = &hearer{number: number, how: rest[0], at: at, due: true, by: by, until: now + hearPatience}
+	case d.keeper != nil && (d.subscribers[id] != nil || len(d.subscribers) < maxCarried):
+		d.subscribers[id] = &subscriber{number: number, how: rest[0], at: at, due: true, by: by, until: now + hearPatience}
 		d.wake()
 	case d.keeper == nil && l != nil && id == by:
 		l.send(framePassed, slices.Concat(id[:], []byte{frameHear}, content))
@@ -240,8 +241,8 @@ func (d *Desk) wantsNews(id, by locking.NodeID, content []byte) error {
 	return nil
 }
 
-// newsCame handles a report from the leader, which came directly or was relayed.
-func (d *Desk) newsCame(by locking.NodeID, content []byte) error {
+// handleNews handles a report from the leader, which came directly or was relayed.
+func (d *Desk) handleNews(by locking.NodeID, content []byte) error {
 	number, rest, err := numbered(content)
 	if err != nil {
 		return err
@@ -252,7 +253,7 @@ func (d *Desk) newsCame(by locking.NodeID, content []byte) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	h := &d.hearing
+	h := &d.subscription
 	if h.listeners == 0 || number != h.number || h.of == nil || h.of.id != by || h.about != d.status.Table {
 		return nil
 	}

@@ -28,11 +28,11 @@ type Opener func(ctx context.Context, kind Kind) (io.ReadWriteCloser, error)
 // A line is the link to one member. This node sends on a stream that it opened, and receives on one that the member
 // opened.
 type line struct {
-	id    locking.NodeID
-	open  Opener
-	out   chan []byte // frames
-	place standing    // the state that the member last announced; guarded by the desk's mutex
-	epoch uint64      // this node's session epoch as last sent; guarded by the desk's mutex
+	id        locking.NodeID
+	open      Opener
+	out       chan []byte // frames
+	announced standing    // the state that the member last announced; guarded by the desk's mutex
+	epoch     uint64      // this node's session epoch as last sent; guarded by the desk's mutex
 
 	// These are also guarded by the desk's mutex.
 	copied    quorum.Copy      // the latest that was sent, without its state
@@ -117,13 +117,13 @@ func (d *Desk) Meet(ctx context.Context, id locking.NodeID, open Opener) {
 	defer context.AfterFunc(d.ctx, cancel)()
 	l := &line{id: id, open: open, out: make(chan []byte, maxOut)}
 	d.mu.Lock()
-	l.place = d.early[id]
+	l.announced = d.early[id]
 	delete(d.early, id)
 	d.lines[id] = l
 	d.mu.Unlock()
-	defer d.part(l)
+	defer d.removeLine(l)
 	for retry := firstRetry; ctx.Err() == nil; retry = min(2*retry, lastRetry) {
-		if err := d.speak(ctx, l); err != nil && ctx.Err() == nil {
+		if err := d.writeFrames(ctx, l); err != nil && ctx.Err() == nil {
 			d.log.Debug("nothing can be said to a member about locks", "peer", nameOf(id), "cause", err)
 		}
 		select {
@@ -133,33 +133,33 @@ func (d *Desk) Meet(ctx context.Context, id locking.NodeID, open Opener) {
 	}
 }
 
-// part removes a line, unless another has replaced it.
-func (d *Desk) part(l *line) {
+// removeLine removes a line, unless another has replaced it.
+func (d *Desk) removeLine(l *line) {
 	d.mu.Lock()
 	if d.lines[l.id] == l {
 		delete(d.lines, l.id)
-		if delete(d.missed, l.id); l.place.Voter {
-			d.missed[l.id] = l.place.Table
+		if delete(d.missed, l.id); l.announced.Voter {
+			d.missed[l.id] = l.announced.Table
 		}
-		d.fallsSilent(l.id)
+		d.markSilent(l.id)
 	}
 	delete(d.early, l.id)
 	d.mu.Unlock()
-	d.standsOtherwise()
+	d.statusChanged()
 }
 
-// speak opens a stream and writes the line's frames to it, until that fails or ctx ends.
-func (d *Desk) speak(ctx context.Context, l *line) error {
+// writeFrames opens a stream and writes the line's frames to it, until that fails or ctx ends.
+func (d *Desk) writeFrames(ctx context.Context, l *line) error {
 	s, err := l.open(ctx, Locks)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	defer s.Close()
-	if _, err := s.Write(tellProcess()); err != nil {
+	if _, err := s.Write(processFrame()); err != nil {
 		return err
 	}
-	d.tellStanding(l)
+	d.announceTo(l)
 	d.wake()
 	for {
 		select {
@@ -187,13 +187,13 @@ func (d *Desk) Accept(ctx context.Context, id locking.NodeID, kind Kind, s io.Re
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	defer context.AfterFunc(d.ctx, func() { s.Close() })()
 	d.mu.Lock()
-	d.comes(id)
+	d.markAlive(id)
 	d.mu.Unlock()
-	return d.listen(id, s)
+	return d.readFrames(id, s)
 }
 
-// listen reads and handles a member's frames.
-func (d *Desk) listen(id locking.NodeID, s io.Reader) error {
+// readFrames reads and handles a member's frames.
+func (d *Desk) readFrames(id locking.NodeID, s io.Reader) error {
 	r := bufio.NewReader(s)
 	var head [5]byte
 	for {
@@ -236,7 +236,7 @@ func ended(err error) error {
 func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 	switch kind {
 	case frameStanding:
-		return d.standingOf(id, content)
+		return d.handleStanding(id, content)
 	case frameMessage:
 		m, err := locking.DecodeMessage(content)
 		if err != nil {
@@ -244,9 +244,9 @@ func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 		}
 		d.message(id, m)
 	case frameAsk:
-		return d.askedFor(id, content)
+		return d.handleQuery(id, content)
 	case frameClaims:
-		return d.claimsCame(id, content)
+		return d.handleClaims(id, content)
 	case frameCarry:
 		return d.carry(id, content)
 	case frameCarried:
@@ -254,7 +254,7 @@ func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 	case frameReturn:
 		return d.returned(id, content)
 	case frameHandBack:
-		return d.toHandBack(id, content)
+		return d.handleHandBack(id, content)
 	case frameHanding:
 		return d.handedBack(content)
 	case framePass:
@@ -262,19 +262,19 @@ func (d *Desk) frame(id locking.NodeID, kind byte, content []byte) error {
 	case framePassed:
 		return d.passed(id, content)
 	case frameProcess:
-		d.isProcess(id, content)
+		d.setProcess(id, content)
 	case frameOwner:
-		return d.ownerCame(id, content)
+		return d.handleOwner(id, content)
 	case frameHear:
 		return d.wantsNews(id, id, content)
 	case frameNews:
-		return d.newsCame(id, content)
+		return d.handleNews(id, content)
 	case frameCopy:
-		return d.copyCame(id, content)
+		return d.handleCopy(id, content)
 	case frameStored:
 		return d.offerStored(id, content)
 	case frameVouch:
-		return d.vouched(id, content)
+		return d.handleVouch(id, content)
 	}
 	return nil
 }
@@ -287,7 +287,7 @@ func (d *Desk) message(id locking.NodeID, m locking.Message) {
 	defer d.wake()
 	switch {
 	case d.keeper != nil:
-		d.said(now, id, m)
+		d.toKeeper(now, id, m)
 	case d.speaksFor(id):
 		if a, ok := m.(*locking.Answer); ok {
 			d.lastIndex = max(d.lastIndex, a.Index)
@@ -296,26 +296,26 @@ func (d *Desk) message(id locking.NodeID, m locking.Message) {
 	} // otherwise the sender is mistaken about who leads
 }
 
-// said passes a holder's message to this node's keeper. The caller holds the mutex.
-func (d *Desk) said(now time.Duration, id locking.NodeID, m locking.Message) {
+// toKeeper passes a holder's message to this node's keeper. The caller holds the mutex.
+func (d *Desk) toKeeper(now time.Duration, id locking.NodeID, m locking.Message) {
 	if d.shared {
 		d.keeper.Receive(now, id, m)
 		return
 	}
-	if len(d.unheard) < maxUnheard { // otherwise the holder resends it
-		d.unheard = append(d.unheard, letter{id, m})
+	if len(d.deferred) < maxDeferred { // otherwise the holder resends it
+		d.deferred = append(d.deferred, request{id, m})
 	}
 	d.share()
 }
 
-// A letter is a message from a node's holder to this node as the leader.
-type letter struct {
+// A request is a message from a node's holder to this node as the leader.
+type request struct {
 	from    locking.NodeID
 	message locking.Message
 }
 
-// maxUnheard is how many requests can wait while the table is being marked as shared.
-const maxUnheard = 64
+// maxDeferred is how many requests can wait while the table is being marked as shared.
+const maxDeferred = 64
 
 // share marks the table as shared in the background, then handles the deferred requests. The caller holds the mutex.
 func (d *Desk) share() {
@@ -327,8 +327,8 @@ func (d *Desk) share() {
 		err := d.quorum.Share()
 		d.mu.Lock()
 		d.sharing, d.shared = false, err == nil
-		now, letters := d.now(), d.unheard
-		d.unheard = nil
+		now, letters := d.now(), d.deferred
+		d.deferred = nil
 		for _, l := range letters {
 			if err == nil && d.keeper != nil {
 				d.keeper.Receive(now, l.from, l.message)
@@ -350,8 +350,8 @@ func (d *Desk) leader() *line {
 	}
 	var latest *line // a frozen leader still claims to lead, but its successor has the longer log
 	for _, l := range d.lines {
-		leads := l.place.leads && l.place.Table == d.status.Table && l.place.Table != (quorum.TableID{})
-		if leads && (latest == nil || l.place.Index > latest.place.Index) {
+		leads := l.announced.leads && l.announced.Table == d.status.Table && l.announced.Table != (quorum.TableID{})
+		if leads && (latest == nil || l.announced.Index > latest.announced.Index) {
 			latest = l
 		}
 	}

@@ -35,8 +35,8 @@ func (d *Desk) announceSession() {
 	}
 }
 
-// ownerCame records which process owns a member's session.
-func (d *Desk) ownerCame(id locking.NodeID, content []byte) error {
+// handleOwner records which process owns a member's session.
+func (d *Desk) handleOwner(id locking.NodeID, content []byte) error {
 	if len(content) < 8 || len(content) > 8+maxProcess {
 		return fmt.Errorf("owner of a session in %d bytes: %w", len(content), locking.ErrFormat)
 	}
@@ -55,10 +55,10 @@ func (d *Desk) checkOwner(now time.Duration, l locking.Letter) {
 	}
 }
 
-// buryOwners ends the sessions whose owners have exited, and returns the time until the next call. It does not touch a
-// later session of the same node. The caller holds the mutex.
-func (d *Desk) buryOwners(now time.Duration) (next time.Duration) {
-	next = mostIdle
+// expireOwners ends the sessions whose owners have exited, and returns the time until the next call. It does not touch
+// a later session of the same node. The caller holds the mutex.
+func (d *Desk) expireOwners(now time.Duration) (next time.Duration) {
+	next = maxIdle
 	for id, o := range d.owners {
 		switch {
 		case o.ended == 0:

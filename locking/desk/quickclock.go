@@ -8,7 +8,7 @@ import (
 // How long a clock reading stays valid, how long taking it may last for it to be cached, and how far the wall clock may
 // drift from the monotonic clock meanwhile.
 const (
-	readingServes = 100 * time.Millisecond
+	readingValid  = 100 * time.Millisecond
 	readingTakes  = time.Millisecond
 	wallMayDiffer = time.Millisecond
 )
@@ -28,7 +28,7 @@ func (c *quickClock) now(clock func() (time.Duration, error)) (time.Duration, er
 	t := time.Now()
 	if r := c.last.Load(); r != nil {
 		since, wall := t.Sub(r.at), t.Round(0).Sub(r.wall)
-		if since >= 0 && since < readingServes && (wall-since).Abs() < wallMayDiffer {
+		if since >= 0 && since < readingValid && (wall-since).Abs() < wallMayDiffer {
 			return r.boot + since, nil
 		}
 	}

@@ -17,14 +17,14 @@ import (
 //  2. While that stays true, the node waits for the longest lease. Then all sessions and short locks have expired.
 //  3. It starts a new generation with the long-lived locks of the latest copy that it or a member has: see copies.go.
 
-// A recovery is the progress of a restored node. Only conduct uses it.
+// A recovery is the progress of a restored node. Only manageTables uses it.
 type recovery struct {
 	waiting bool          // step 1 is satisfied
 	since   time.Duration // since when
 }
 
-// attendRecovery takes the next recovery step, if this node was restored.
-func (d *Desk) attendRecovery() {
+// advanceRecovery takes the next recovery step, if this node was restored.
+func (d *Desk) advanceRecovery() {
 	own, now := d.quorum.Standing(), d.now()
 	d.mu.Lock()
 	led := d.leader() != nil || d.holder.Sure(now)
@@ -51,7 +51,7 @@ func (d *Desk) attendRecovery() {
 		d.log.Warn("there are no locks: the lock table cannot be recovered", "cause", err)
 	}
 	if d.quorum.Standing() != own {
-		d.standsOtherwise()
+		d.statusChanged()
 	}
 }
 
@@ -106,7 +106,7 @@ func (d *Desk) awaited(own quorum.Standing) []locking.NodeID {
 
 // leavesTableTo reports whether a restored node need not wait for the node at the other end of the line.
 func (l *line) leavesTableTo(restored quorum.Standing) bool {
-	return l.place.Node != "" && !quorum.Awaits(restored, l.place.Standing)
+	return l.announced.Node != "" && !quorum.Awaits(restored, l.announced.Standing)
 }
 
 // maxVouches bounds the nodes in a frameVouch.
@@ -119,15 +119,15 @@ func (d *Desk) helpRestored() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, to := range d.lines {
-		if !to.place.Restored {
+		if !to.announced.Restored {
 			continue
 		}
-		if to.place.Table == kept.Table && to.place.Offer == (quorum.LogID{}) && d.own.Offer == (quorum.LogID{}) {
+		if to.announced.Table == kept.Table && to.announced.Offer == (quorum.LogID{}) && d.own.Offer == (quorum.LogID{}) {
 			to.sendCopy(kept)
 		}
 		var ids []byte
 		for id, l := range d.lines {
-			if l != to && l.leavesTableTo(to.place.Standing) && len(ids) < maxVouches*len(id) {
+			if l != to && l.leavesTableTo(to.announced.Standing) && len(ids) < maxVouches*len(id) {
 				ids = append(ids, id[:]...)
 			}
 		}
@@ -135,8 +135,8 @@ func (d *Desk) helpRestored() {
 	}
 }
 
-// vouched handles a frameVouch.
-func (d *Desk) vouched(by locking.NodeID, content []byte) error {
+// handleVouch handles a frameVouch.
+func (d *Desk) handleVouch(by locking.NodeID, content []byte) error {
 	if len(content)%len(by) != 0 || len(content) > maxVouches*len(by) {
 		return fmt.Errorf("list of nodes of %d bytes: %w", len(content), locking.ErrFormat)
 	}

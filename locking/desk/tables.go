@@ -20,10 +20,10 @@ type meeting struct {
 	theirs standing
 }
 
-// standsOtherwise reloads the state of this node's table and announces it to the members.
-func (d *Desk) standsOtherwise() {
+// statusChanged reloads the state of this node's table and announces it to the members.
+func (d *Desk) statusChanged() {
 	d.takeStatus()
-	d.tellAll()
+	d.announceAll()
 	d.wake()
 }
 
@@ -50,20 +50,20 @@ func (d *Desk) takeStatus() {
 		d.keeper, d.term = locking.NewKeeper(d.table, now), s.Term
 		d.holder.Repeat()
 	}
-	d.retell = retellings
+	d.reannounce = reannouncements
 	d.mu.Unlock()
 	if s.Leading != before.Leading || s.Table != before.Table {
 		d.log.Debug("the lock table", "table", s.Table.String(), "generation", s.Generation, "role", string(s.Role), "leads", s.Leading)
 	}
 }
 
-// tellAll sends this node's state to all members.
-func (d *Desk) tellAll() {
+// announceAll sends this node's state to all members.
+func (d *Desk) announceAll() {
 	d.mu.Lock()
 	lines := slices.Collect(maps.Values(d.lines))
 	d.mu.Unlock()
 	for _, l := range lines {
-		d.tellStanding(l)
+		d.announceTo(l)
 	}
 }
 
@@ -74,8 +74,8 @@ func (d *Desk) ownStanding() standing {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s.leads, s.leaving = leading && d.keeper != nil, d.leaving > 0
-	if l := d.leader(); !s.Voter && l != nil && l.place.Table == s.Table {
-		s.Index, s.Led = l.place.Index, true
+	if l := d.leader(); !s.Voter && l != nil && l.announced.Table == s.Table {
+		s.Index, s.Led = l.announced.Index, true
 	}
 	if !s.Voter && d.status.Table == s.Table {
 		s.Heard = d.lastIndex // a sole voter with a shorter log must have been restored
@@ -83,7 +83,7 @@ func (d *Desk) ownStanding() standing {
 	return s
 }
 
-func (d *Desk) tellStanding(l *line) {
+func (d *Desk) announceTo(l *line) {
 	s := d.ownStanding()
 	flags := byte(flagInherits)
 	if s.leaving {
@@ -101,8 +101,8 @@ func (d *Desk) tellStanding(l *line) {
 	l.send(frameStanding, append([]byte{flags}, s.Encode()...))
 }
 
-// standingOf handles a member's announcement of its state.
-func (d *Desk) standingOf(id locking.NodeID, content []byte) error {
+// handleStanding handles a member's announcement of its state.
+func (d *Desk) handleStanding(id locking.NodeID, content []byte) error {
 	if len(content) == 0 {
 		return fmt.Errorf("standing: %w", locking.ErrFormat)
 	}
@@ -118,8 +118,8 @@ func (d *Desk) standingOf(id locking.NodeID, content []byte) error {
 	d.mu.Lock()
 	reached := false
 	if l := d.lines[id]; l != nil {
-		reached = l.place.leads != theirs.leads // others may want to reach the leader through this node
-		if l.place = theirs; reached {
+		reached = l.announced.leads != theirs.leads // others may want to reach the leader through this node
+		if l.announced = theirs; reached {
 			d.holder.Repeat()
 		}
 	} else {
@@ -127,14 +127,14 @@ func (d *Desk) standingOf(id locking.NodeID, content []byte) error {
 	}
 	d.mu.Unlock()
 	if reached {
-		d.tellAll()
+		d.announceAll()
 	}
 	d.wake()
-	d.toConduct(meeting{id, theirs})
+	d.queueMeeting(meeting{id, theirs})
 	return nil
 }
 
-func (d *Desk) toConduct(m meeting) {
+func (d *Desk) queueMeeting(m meeting) {
 	select {
 	case d.meetings <- m:
 	case <-d.ctx.Done():
@@ -147,13 +147,14 @@ const (
 	reviewInterval = 2 * time.Second
 	// restInterval replaces reviewInterval while no change is expected. It is also the idle interval of the loop.
 	restInterval = 4 * time.Second
-	// retellings is the number of reviews after a change that resend this node's state, because an announcement may
-	// have been lost or have arrived too early.
-	retellings = 3
+	// reannouncements is the number of reviews after a change that resend this node's state, because an announcement
+	// may have been lost or have arrived too early.
+	reannouncements = 3
 )
 
-// conduct handles meetings and periodic reviews. They run one at a time, because each may change this node's table.
-func (d *Desk) conduct() {
+// manageTables handles meetings and periodic reviews. They run one at a time, because each may change this node's
+// table.
+func (d *Desk) manageTables() {
 	timer := time.NewTimer(reviewInterval)
 	defer timer.Stop()
 	away := make(absences)
@@ -163,8 +164,8 @@ func (d *Desk) conduct() {
 		case <-d.ctx.Done():
 			return
 		case m := <-d.meetings:
-			d.meets(m)
-			d.attendRecovery()
+			d.handleMeeting(m)
+			d.advanceRecovery()
 		case <-timer.C:
 			d.review(away)
 			timer.Reset(d.untilReview())
@@ -176,14 +177,14 @@ func (d *Desk) conduct() {
 func (d *Desk) untilReview() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.retell > 0 || len(d.apart()) > 0 || d.own.Restored {
+	if d.reannounce > 0 || len(d.apart()) > 0 || d.own.Restored {
 		return reviewInterval
 	}
 	return chores.Next(restInterval)
 }
 
-// meets acts on one member's announcement.
-func (d *Desk) meets(m meeting) {
+// handleMeeting acts on one member's announcement.
+func (d *Desk) handleMeeting(m meeting) {
 	mine := d.ownStanding()
 	v := quorum.Meet(mine.Standing, m.theirs.Standing)
 	var err error
@@ -220,7 +221,7 @@ func (d *Desk) meets(m meeting) {
 		d.log.Warn("the lock tables of two nodes cannot become one yet", "peer", m.theirs.Node, "because", v.Why, "cause", err)
 	}
 	if d.quorum.Standing() != before { // announce only changes, or the two would answer each other forever
-		d.standsOtherwise()
+		d.statusChanged()
 	}
 }
 
@@ -254,25 +255,25 @@ func (d *Desk) raise(generation uint64) error {
 func (d *Desk) review(away absences) {
 	d.cannotFollow = false
 	d.mu.Lock()
-	again := d.retell > 0
-	d.retell = max(d.retell-1, 0)
+	again := d.reannounce > 0
+	d.reannounce = max(d.reannounce-1, 0)
 	ahead, others := d.ahead(), d.apart()
 	d.mu.Unlock()
 	for _, m := range append(ahead, others...) {
-		d.meets(m)
+		d.handleMeeting(m)
 	}
 	if again || len(others) > 0 {
-		d.tellAll()
+		d.announceAll()
 	}
 	d.repeatOffer()
 	d.helpRestored()
-	d.attendRecovery()
+	d.advanceRecovery()
 	s := d.quorum.Status()
 	if s.Role == quorum.NoTable && s.Problem == nil {
 		if err := d.quorum.Found(); err != nil {
 			d.log.Warn("there are no locks: the lock table cannot be made", "cause", err)
 		}
-		d.standsOtherwise()
+		d.statusChanged()
 		return
 	}
 	if !s.Leading {
@@ -284,14 +285,14 @@ func (d *Desk) review(away absences) {
 		d.log.Debug("the lock table cannot be raised yet", "cause", err)
 		return
 	}
-	d.seeToVoters(s.Voters, away)
+	d.adjustVoters(s.Voters, away)
 }
 
 // apart returns the connected members that have a different table. The caller holds the mutex.
 func (d *Desk) apart() (others []meeting) {
 	for id, l := range d.lines {
-		if l.place.Node != "" && l.place.Table != d.status.Table {
-			others = append(others, meeting{id, l.place})
+		if l.announced.Node != "" && l.announced.Table != d.status.Table {
+			others = append(others, meeting{id, l.announced})
 		}
 	}
 	return others
@@ -300,8 +301,8 @@ func (d *Desk) apart() (others []meeting) {
 // ahead returns the members that know of a later hand-over of the vote than this node. The caller holds the mutex.
 func (d *Desk) ahead() (others []meeting) {
 	for id, l := range d.lines {
-		if l.place.Table == d.own.Table && l.place.Turn > d.own.Turn {
-			others = append(others, meeting{id, l.place})
+		if l.announced.Table == d.own.Table && l.announced.Turn > d.own.Turn {
+			others = append(others, meeting{id, l.announced})
 		}
 	}
 	return others
@@ -322,7 +323,7 @@ func (d *Desk) Forget(id locking.NodeID) {
 // TakeOver makes this node the only voter. It is a manual step for when the other voters are permanently lost.
 func (d *Desk) TakeOver() error {
 	err := d.quorum.TakeOver()
-	d.standsOtherwise()
+	d.statusChanged()
 	return err
 }
 
@@ -359,7 +360,7 @@ func (d *Desk) Status() Status {
 // votersMet returns the voters of a table as a client knows them, from their announcements. The caller holds the mutex.
 func (d *Desk) votersMet(table quorum.TableID) (out []VoterState) {
 	for id, l := range d.lines {
-		if l.place.Voter && l.place.Table == table {
+		if l.announced.Voter && l.announced.Table == table {
 			out = append(out, VoterState{id, true})
 		}
 	}

@@ -24,7 +24,7 @@ func TestLeadsWhateverTheOrder(t *testing.T) {
 		for range 8 {
 			wg.Go(func() {
 				for !n.d.quorum.Status().Leading && n.d.ctx.Err() == nil {
-					n.d.standsOtherwise()
+					n.d.statusChanged()
 				}
 			})
 		}
@@ -51,7 +51,7 @@ func TestATableThatIsGivenUpGrantsNothing(t *testing.T) {
 	} {
 		id := locking.NodeID{2}
 		n.d.mu.Lock()
-		n.d.lines[id] = &line{id: id, out: make(chan []byte, 16), place: standing{Standing: row.theirs}}
+		n.d.lines[id] = &line{id: id, out: make(chan []byte, 16), announced: standing{Standing: row.theirs}}
 		n.d.mu.Unlock()
 		if got := n.d.Sure(); got != row.sure {
 			t.Errorf("the other's table comes %s: sure is %v, want %v", row.name, got, row.sure)
@@ -70,7 +70,7 @@ func TestAStandingThatComesEarlyCounts(t *testing.T) {
 	theirs := n.d.quorum.Standing()
 	id := locking.NodeID{2}
 	theirs.Node, theirs.Table, theirs.Shared = nameOf(id), quorum.TableID{0xff}, true
-	if err := n.d.standingOf(id, append([]byte{0}, theirs.Encode()...)); err != nil {
+	if err := n.d.handleStanding(id, append([]byte{0}, theirs.Encode()...)); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -84,7 +84,7 @@ func TestAStandingThatComesEarlyCounts(t *testing.T) {
 		n.d.mu.Lock()
 		defer n.d.mu.Unlock()
 		l := n.d.lines[id]
-		return l != nil && l.place.Table == theirs.Table
+		return l != nil && l.announced.Table == theirs.Table
 	})
 }
 
@@ -143,7 +143,7 @@ func TestAVoterThatIsAwayForLongIsReplaced(t *testing.T) {
 	long := absences{nameOf(away.id): time.Now().Add(-24 * time.Hour)}
 	until(t, "the fourth votes in its place", func() bool {
 		leader = oneTable(t, rest...)
-		leader.d.seeToVoters(leader.d.Status().Voters, maps.Clone(long))
+		leader.d.adjustVoters(leader.d.Status().Voters, maps.Clone(long))
 		return votes(client) && !votes(away) && len(leader.d.Status().Voters) == 3
 	})
 	table := leader.d.Status().Table

@@ -82,7 +82,7 @@ func (d *Desk) Ask(scopes []locking.Scope, wait time.Duration, told func(Asked))
 	if err != nil {
 		return id, err
 	}
-	d.waiters[id] = &waiter{told: told}
+	d.waiters[id] = &waiter{notify: told}
 	d.wake()
 	return id, nil
 }
@@ -114,7 +114,7 @@ func (d *Desk) Cancel(id locking.RequestID) bool {
 
 // A waiter waits for the outcome of a claim.
 type waiter struct {
-	told    func(Asked)     // for Ask
+	notify  func(Asked)     // for Ask
 	got     chan outcome    // for Lock; capacity 1
 	over    *Ended          // for Lock
 	named   bool            // for Lock: the caller chose the request ID
@@ -137,8 +137,8 @@ type outcome struct {
 
 // end delivers an outcome, once.
 func (w *waiter) end(o outcome) {
-	if w.told != nil {
-		w.told(Asked{Grant: o.grant, Err: o.err})
+	if w.notify != nil {
+		w.notify(Asked{Grant: o.grant, Err: o.err})
 		return
 	}
 	select {
@@ -200,16 +200,16 @@ func (d *Desk) Lock(ctx context.Context, c *locking.Acquire) (*Lock, error) {
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		case <-limit.C:
-			err = d.outwaited(w)
+			err = d.timeoutError(w)
 		}
 		d.giveUp(id, named)
 		return nil, err
 	}
 }
 
-// outwaited returns the error for a request whose wait has expired without an answer. Either there is no leader, or a
-// new leader has restarted the timers of all queued claims.
-func (d *Desk) outwaited(w *waiter) error {
+// timeoutError returns the error for a request whose wait has expired without an answer. Either there is no leader, or
+// a new leader has restarted the timers of all queued claims.
+func (d *Desk) timeoutError(w *waiter) error {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -249,7 +249,7 @@ func (d *Desk) begin(c *locking.Acquire, named bool) (locking.RequestID, *waiter
 	}
 	if token, held := d.holder.Valid(now, id); held {
 		w.got <- outcome{grant: &locking.Grant{Token: token, Again: true}}
-	} else if before != nil && before.told == nil {
+	} else if before != nil && before.notify == nil {
 		before.end(outcome{err: errors.New("asked for again by somebody else with the same request ID")})
 	}
 	d.waiters[id] = w
@@ -381,8 +381,8 @@ func (d *Desk) Force(c locking.Claim, by string) error {
 	return nil
 }
 
-// happened handles an event of the holder.
-func (d *Desk) happened(e locking.Event) {
+// handleEvent handles an event of the holder.
+func (d *Desk) handleEvent(e locking.Event) {
 	switch e.What {
 	case locking.Got:
 		d.granted(e)
@@ -422,7 +422,7 @@ func (d *Desk) granted(e locking.Event) {
 func (d *Desk) answered(id locking.RequestID, o outcome, stays bool) {
 	d.mu.Lock()
 	w := d.waiters[id]
-	if w != nil && (w.told != nil || !stays) {
+	if w != nil && (w.notify != nil || !stays) {
 		delete(d.waiters, id)
 	}
 	d.mu.Unlock()
@@ -439,8 +439,8 @@ func (d *Desk) waits(e locking.Event) {
 		w.blocker = e.Result.Blocker
 	}
 	d.mu.Unlock()
-	if w != nil && w.told != nil {
-		w.told(Asked{Blocker: e.Result.Blocker})
+	if w != nil && w.notify != nil {
+		w.notify(Asked{Blocker: e.Result.Blocker})
 	}
 }
 

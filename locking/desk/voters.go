@@ -23,7 +23,7 @@ func (d *Desk) Voters() (reached []locking.NodeID, all int) {
 		}
 		reached = append(reached, v.Node)
 		if l := d.lines[v.Node]; l != nil && len(s.Voters) == 0 { // a client learns the number from the voters
-			all = max(all, int(min(l.place.Voters, maxVoters)))
+			all = max(all, int(min(l.announced.Voters, maxVoters)))
 		}
 	}
 	return reached, all
@@ -35,8 +35,8 @@ const maxVoters = 1 << 10
 // absences is the leader's record of when each unreachable voter went missing.
 type absences map[quorum.NodeID]time.Time
 
-// seeToVoters changes the set of voters to the desired one. Only the leader calls it.
-func (d *Desk) seeToVoters(now []quorum.NodeID, away absences) {
+// adjustVoters changes the set of voters to the desired one. Only the leader calls it.
+func (d *Desk) adjustVoters(now []quorum.NodeID, away absences) {
 	want := quorum.Voters(nameOf(d.c.Node), now, d.members(now, away), 0)
 	if slices.Equal(want, now) || len(want) == 1 && len(now) == 1 && d.passVote(nodeOf(want[0])) {
 		return
@@ -64,7 +64,7 @@ func (d *Desk) greetNewLeader(s quorum.Status) {
 	leftOut := d.isLeftOut(s)
 	d.mu.Lock()
 	for id, l := range d.lines {
-		if l.place.leads && l.place.Table == s.Table && len(s.Voters) > 0 && (leftOut || !slices.Contains(s.Voters, nameOf(id))) {
+		if l.announced.leads && l.announced.Table == s.Table && len(s.Voters) > 0 && (leftOut || !slices.Contains(s.Voters, nameOf(id))) {
 			leader = nameOf(id)
 		}
 	}
@@ -81,8 +81,8 @@ func (d *Desk) members(voters []quorum.NodeID, away absences) []quorum.Member {
 	defer d.mu.Unlock()
 	out := []quorum.Member{{ID: nameOf(d.c.Node), AlwaysOn: !d.c.Mobile, Witness: d.c.Witness, Up: true}}
 	for id, l := range d.lines {
-		if l.place.Table == table {
-			out = append(out, quorum.Member{ID: nameOf(id), AlwaysOn: !l.place.mobile, Witness: l.place.witness, Up: true})
+		if l.announced.Table == table {
+			out = append(out, quorum.Member{ID: nameOf(id), AlwaysOn: !l.announced.mobile, Witness: l.announced.witness, Up: true})
 		}
 	}
 	missed := slices.DeleteFunc(slices.Clone(voters), func(v quorum.NodeID) bool {

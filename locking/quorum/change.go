@@ -112,7 +112,7 @@ func (q *Quorum) change(f func(*record) error, then func() error) error {
 		q.log.Warn("an earlier lock log cannot be removed", "cause", err)
 	}
 	if q.record.log != (LogID{}) {
-		q.revive(nil)
+		q.tryStart(nil)
 		return q.problem
 	}
 	return nil
@@ -212,7 +212,7 @@ func (q *Quorum) enlist() (*instance, error) {
 		q.drop()
 		return nil, err
 	}
-	q.revive(nil)
+	q.tryStart(nil)
 	if q.problem != nil {
 		return nil, q.problem
 	}

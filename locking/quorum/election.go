@@ -98,8 +98,8 @@ func (t *transport) place() int {
 
 // consider answers a pre-vote. It refuses while this node is supporting another candidate.
 func (t *transport) consider(c *caller, q *request) (answer, error) {
-	t.insist()
-	t.appear(c.id)
+	t.forceHeartbeats()
+	t.heartbeatNow(c.id)
 	t.distrust() // the leader may be alive, and unreachable only for the candidate
 	t.adoptTerm(c, q)
 	own, theirs := t.host.position(), mark{logTerm: q.logTerm, index: q.index}

@@ -67,7 +67,7 @@ func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
 	if q.current.Load() != i {
 		return errStopped
 	}
-	defer q.wake() // after a failure, attend restarts the log from disk
+	defer q.wake() // after a failure, step restarts the log from disk
 	q.record.marks = i.transport.marks()
 	q.current.Store(nil)
 	if err := errors.Join(i.stop(), i.store.problem()); err != nil {
@@ -85,7 +85,7 @@ func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
 	if err := q.force(resumed{i.drive}, c); err != nil {
 		return err
 	}
-	q.revive(i.drive)
+	q.tryStart(i.drive)
 	q.follow()
 	return q.problem
 }

@@ -47,9 +47,9 @@ type instance struct {
 	mu      sync.Mutex     // guards adding to pending against stop
 	pending sync.WaitGroup // goroutines that wait for Raft, which does not answer after shutdown
 
-	full  chan struct{} // a snapshot is due
-	ended atomic.Int32  // the first end that occurred
-	reign atomic.Uint64 // the term in which this node leads and has applied all earlier commits, or 0
+	full     chan struct{} // a snapshot is due
+	ended    atomic.Int32  // the first end that occurred
+	leadTerm atomic.Uint64 // the term in which this node leads and has applied all earlier commits, or 0
 }
 
 // start runs Raft on the log that the record names. An empty log that this node founded starts with this node as its
@@ -191,12 +191,12 @@ func (i *instance) stop() error {
 func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 	begun := time.Now()
 	for {
-		if term := i.term(); i.raft.State() == raft.Leader && i.reign.Load() != term {
-			if i.accede(q.generation()) == nil && i.term() == term {
-				i.reign.Store(term)
+		if term := i.term(); i.raft.State() == raft.Leader && i.leadTerm.Load() != term {
+			if i.takeLead(q.generation()) == nil && i.term() == term {
+				i.leadTerm.Store(term)
 			}
 		}
-		if i.raft.State() != raft.Leader && i.reign.Swap(0) != 0 {
+		if i.raft.State() != raft.Leader && i.leadTerm.Swap(0) != 0 {
 			i.transport.retire()
 		}
 		if i.raft.State() != raft.Follower {
@@ -205,7 +205,7 @@ func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 		i.kick()
 		var again <-chan time.Time
 		switch {
-		case i.raft.State() == raft.Leader && i.reign.Load() != i.term():
+		case i.raft.State() == raft.Leader && i.leadTerm.Load() != i.term():
 			again = time.After(q.pace.raft)
 		case i.left():
 			i.inquire()
@@ -254,8 +254,8 @@ func (i *instance) inquire() {
 	}
 }
 
-// accede waits until all earlier commits are applied here, then raises the table to the given generation.
-func (i *instance) accede(generation uint64) error {
+// takeLead waits until all earlier commits are applied here, then raises the table to the given generation.
+func (i *instance) takeLead(generation uint64) error {
 	if !i.begin() {
 		return errStopped
 	}
@@ -287,8 +287,8 @@ func (i *instance) trim() {
 	}
 }
 
-// patience sets Raft's heartbeat and election timeouts, and makes Raft check them at once.
-func (i *instance) patience(d time.Duration) {
+// setTimeout sets Raft's heartbeat and election timeouts, and makes Raft check them at once.
+func (i *instance) setTimeout(d time.Duration) {
 	<-i.ready
 	if i.raft.State() != raft.Follower {
 		d = i.transport.pace.raft // it has just stopped being a follower
@@ -304,7 +304,7 @@ func (i *instance) patience(d time.Duration) {
 func (i *instance) press() {
 	<-i.ready
 	if i.raft.State() == raft.Leader {
-		i.patience(i.transport.pace.raft)
+		i.setTimeout(i.transport.pace.raft)
 	}
 }
 
@@ -312,7 +312,7 @@ func (i *instance) term() uint64 { return i.raft.CurrentTerm() }
 
 // leads reports whether this node is the leader and has applied all commits of earlier terms.
 func (i *instance) leads() bool {
-	return i.reign.Load() != 0 && i.raft.State() == raft.Leader && i.reign.Load() == i.term()
+	return i.leadTerm.Load() != 0 && i.raft.State() == raft.Leader && i.leadTerm.Load() == i.term()
 }
 
 // leading returns the term in which this node leads, or 0.
@@ -321,7 +321,7 @@ func (i *instance) leading() uint64 {
 	if !i.leads() {
 		return 0
 	}
-	return i.reign.Load()
+	return i.leadTerm.Load()
 }
 
 // replicates reports whether this node leads in term and replicates its log to the given node.

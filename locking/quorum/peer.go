@@ -87,9 +87,9 @@ func (p *peer) note(m mark) {
 	p.mark = p.mark.join(m)
 }
 
-// learnt updates the peer's mark from an answer: what it acknowledges is on its disk. Pre-votes are ignored, because
-// their term has not begun yet.
-func (p *peer) learnt(q *request, a answer) {
+// noteAnswer updates the peer's mark from an answer: what it acknowledges is on its disk. Pre-votes are ignored,
+// because their term has not begun yet.
+func (p *peer) noteAnswer(q *request, a answer) {
 	switch {
 	case q.kind == kindVote:
 		p.note(mark{term: a.term})
@@ -106,8 +106,8 @@ func (p *peer) learnt(q *request, a answer) {
 	}
 }
 
-// asked updates the peer's mark from a request: candidates and leaders have stored the entries that they cite.
-func (p *peer) asked(q *request) {
+// noteRequest updates the peer's mark from a request: candidates and leaders have stored the entries that they cite.
+func (p *peer) noteRequest(q *request) {
 	switch q.kind {
 	case kindVote:
 		p.note(mark{q.term, q.logTerm, q.index})

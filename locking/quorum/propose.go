@@ -64,13 +64,13 @@ func (q *Quorum) leader() (*instance, error) {
 		return nil, err
 	}
 	if !i.leads() {
-		return nil, i.deposed()
+		return nil, i.notLeaderError()
 	}
 	return i, nil
 }
 
-// deposed returns the error that says who leads instead of this node.
-func (i *instance) deposed() error {
+// notLeaderError returns the error that says who leads instead of this node.
+func (i *instance) notLeaderError() error {
 	_, id := i.raft.LeaderWithID()
 	switch {
 	case id == raft.ServerID(i.transport.node):
@@ -117,7 +117,7 @@ func (i *instance) explain(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return i.deposed()
+		return i.notLeaderError()
 	case errors.As(err, &disk):
 		return fmt.Errorf("%w: %w", ErrUnknown, disk)
 	}
@@ -131,12 +131,12 @@ func (q *Quorum) Verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	term := i.reign.Load()
+	term := i.leadTerm.Load()
 	if err := i.transport.confirm(ctx, term); err != nil {
 		return fmt.Errorf("confirm that this node leads: %w", err)
 	}
-	if !i.leads() || i.reign.Load() != term {
-		return i.deposed()
+	if !i.leads() || i.leadTerm.Load() != term {
+		return i.notLeaderError()
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
 		return fmt.Errorf("go from one voter of the lock table to %d: %w", len(want), err)
 	}
 	for _, id := range want {
-		if err := i.enfranchise(ctx, id, want); err != nil {
+		if err := i.addVoter(ctx, id, want); err != nil {
 			return fmt.Errorf("make node %s a voter of the lock table: %w", id, err)
 		}
 	}
@@ -188,8 +188,8 @@ func boolInt(b bool) int {
 	return 0
 }
 
-// enfranchise makes a node, one of want, a voter with its current log.
-func (i *instance) enfranchise(ctx context.Context, id NodeID, want []NodeID) error {
+// addVoter makes a node, one of want, a voter with its current log.
+func (i *instance) addVoter(ctx context.Context, id NodeID, want []NodeID) error {
 	if id == i.transport.node {
 		return nil
 	}
@@ -232,7 +232,7 @@ func (i *instance) stage(ctx context.Context, id NodeID, address raft.ServerAddr
 			return fmt.Errorf("wait until it has the log: %w", context.Cause(ctx))
 		}
 		if !i.leads() {
-			return i.deposed()
+			return i.notLeaderError()
 		}
 	}
 	return nil

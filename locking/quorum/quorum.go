@@ -72,7 +72,7 @@ type Quorum struct {
 	log     *slog.Logger
 	hclog   hclog.Logger
 	changes chan struct{}
-	look    chan struct{}
+	wakeup  chan struct{}
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
@@ -120,7 +120,7 @@ func open(c Config, p pace, fault func(string) error) (*Quorum, error) {
 	}
 	q := &Quorum{
 		config: c, pace: p, fault: fault, log: c.Log, hclog: logger(c.Log), record: r, copies: openCopyFile(c.Dir),
-		changes: make(chan struct{}, 1), look: make(chan struct{}, 1), pause: p.retry, mu: make(longMutex, 1),
+		changes: make(chan struct{}, 1), wakeup: make(chan struct{}, 1), pause: p.retry, mu: make(longMutex, 1),
 	}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q.raisedTo.Store(r.generation)
@@ -219,7 +219,7 @@ func (q *Quorum) Close() error {
 // wake wakes run. It does not block.
 func (q *Quorum) wake() {
 	select {
-	case q.look <- struct{}{}:
+	case q.wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -227,13 +227,13 @@ func (q *Quorum) wake() {
 // run stops failed instances, starts new ones, and signals changes of the status.
 func (q *Quorum) run() {
 	for {
-		wait := q.attend()
+		wait := q.step()
 		var soon <-chan time.Time
 		if wait > 0 {
 			soon = time.After(wait)
 		}
 		select {
-		case <-q.look:
+		case <-q.wakeup:
 		case <-soon:
 		case <-q.ctx.Done():
 			return
@@ -241,19 +241,19 @@ func (q *Quorum) run() {
 	}
 }
 
-// attend runs one iteration of run. It returns the time until the next, or 0 to wait for wake.
-func (q *Quorum) attend() (wait time.Duration) {
+// step runs one iteration of run. It returns the time until the next, or 0 to wait for wake.
+func (q *Quorum) step() (wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
 		return 0
 	}
 	if i := q.current.Load(); i != nil && i.ended.Load() != 0 {
-		q.bury(i)
+		q.stopEnded(i)
 	}
 	if q.current.Load() == nil && q.record.log != (LogID{}) && q.record.log != q.sealed {
 		if wait = time.Until(q.again); wait <= 0 {
-			wait = q.revive(nil)
+			wait = q.tryStart(nil)
 		}
 	}
 	q.follow()
@@ -267,11 +267,11 @@ func (q *Quorum) attend() (wait time.Duration) {
 	return wait
 }
 
-// revive starts an instance, like start. If that fails, it returns the time until the next attempt.
-func (q *Quorum) revive(kept *drive) time.Duration {
+// tryStart starts an instance, like start. If that fails, it returns the time until the next attempt.
+func (q *Quorum) tryStart(kept *drive) time.Duration {
 	if q.unsaved { // the disk may say that the vote was given away
 		if err := q.save(); err != nil {
-			return q.defeat(err)
+			return q.backOff(err)
 		}
 	}
 	i, err := q.start(kept)
@@ -280,11 +280,11 @@ func (q *Quorum) revive(kept *drive) time.Duration {
 		q.problem, q.pause = nil, q.pace.retry
 		return 0
 	}
-	return q.defeat(err)
+	return q.backOff(err)
 }
 
-// defeat records why there is no instance, and returns the time until the next attempt.
-func (q *Quorum) defeat(err error) time.Duration {
+// backOff records why there is no instance, and returns the time until the next attempt.
+func (q *Quorum) backOff(err error) time.Duration {
 	if q.problem == nil || q.problem.Error() != err.Error() {
 		q.log.Warn("the lock log cannot be used; trying again", "cause", err)
 	}
@@ -294,8 +294,8 @@ func (q *Quorum) defeat(err error) time.Duration {
 	return q.pause
 }
 
-// bury stops an instance that cannot continue, and acts on the reason.
-func (q *Quorum) bury(i *instance) {
+// stopEnded stops an instance that cannot continue, and acts on the reason.
+func (q *Quorum) stopEnded(i *instance) {
 	why := i.store.problem()
 	q.current.Store(nil)
 	q.record.marks = i.transport.marks()
@@ -303,7 +303,7 @@ func (q *Quorum) bury(i *instance) {
 	switch end(i.ended.Load()) {
 	case endDisk:
 		q.pause = q.pace.retry / 2
-		q.defeat(why)
+		q.backOff(why)
 		return
 	case endReplaced:
 		return
@@ -315,7 +315,7 @@ func (q *Quorum) bury(i *instance) {
 		q.log.Debug("no leader has filled the lock log that was begun for one: this node is a client again", "table", q.record.table)
 	}
 	if err := q.forget(); err != nil {
-		q.defeat(err)
+		q.backOff(err)
 	}
 }
 

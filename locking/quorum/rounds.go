@@ -42,21 +42,21 @@ func (c *rounds) take() *round {
 	return r
 }
 
-// appear sends a heartbeat at once to a node that has lost its leader, if this node leads. The node may have been
+// heartbeatNow sends a heartbeat at once to a node that has lost its leader, if this node leads. The node may have been
 // unreachable, and Raft backs off between retries.
-func (t *transport) appear(id NodeID) {
+func (t *transport) heartbeatNow(id NodeID) {
 	term := t.host.leading()
 	if term == 0 {
 		return
 	}
 	p := t.peer(id)
 	if _, run := p.waits.join(term); run {
-		t.spawn(func() { t.goRounds(p) })
+		t.spawn(func() { t.runRounds(p) })
 	}
 }
 
-// goRounds runs rounds with p for as long as callers keep joining.
-func (t *transport) goRounds(p *peer) {
+// runRounds runs rounds with p for as long as callers keep joining.
+func (t *transport) runRounds(p *peer) {
 	for r := p.waits.take(); r != nil; r = p.waits.take() {
 		q := &request{kind: kindAppend, term: r.term, next: uint64(t.interval().Milliseconds())}
 		began := time.Now()

@@ -29,10 +29,10 @@ func (t *transport) accept(id NodeID, s io.ReadWriteCloser) error {
 	if !p.enter() {
 		return fmt.Errorf("node %s has %d streams open already", id, maxCallers)
 	}
-	if !t.keep(s) || !t.spawn(func() {
+	if !t.track(s) || !t.spawn(func() {
 		defer p.leave()
 		defer t.drop(s)
-		defer t.miss(c)
+		defer t.callerClosed(c)
 		t.serve(p, c)
 	}) {
 		p.leave()
@@ -41,9 +41,9 @@ func (t *transport) accept(id NodeID, s io.ReadWriteCloser) error {
 	return nil
 }
 
-// miss handles the end of a caller's stream. If it was the leader's, the leader has died or must prove that it is
-// alive.
-func (t *transport) miss(c *caller) {
+// callerClosed handles the end of a caller's stream. If it was the leader's, the leader has died or must prove that it
+// is alive.
+func (t *transport) callerClosed(c *caller) {
 	if t.credit.lost(c) {
 		t.ask(c.id)
 	}
@@ -83,7 +83,7 @@ func (t *transport) serve(p *peer, c *caller) {
 		if (q.kind == kindVote || q.kind == kindPreVote) && t.host.expelled(c.id) {
 			return // it reconnects, and the greeting says why it gets no votes
 		}
-		p.asked(q)
+		p.noteRequest(q)
 		a, err := t.answer(c, q)
 		if err != nil {
 			a = answer{reason: err.Error()}
@@ -136,7 +136,7 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 		return t.install(c, q)
 	}
 	if q.kind == kindAlive {
-		t.insist()
+		t.forceHeartbeats()
 		t.distrust()
 		return answer{}, nil
 	}
@@ -206,7 +206,7 @@ func (t *transport) confirm(ctx context.Context, term uint64) error {
 	for _, id := range others {
 		p := t.peer(id)
 		r, run := p.waits.join(term)
-		if run && !t.spawn(func() { t.goRounds(p) }) {
+		if run && !t.spawn(func() { t.runRounds(p) }) {
 			return errStopped
 		}
 		if !t.spawn(func() {

@@ -34,8 +34,8 @@ func (s *stamp) fields(c *wire.Codec) {
 
 func (s stamp) name() string { return stampPrefix + hex.EncodeToString(s.id[:]) }
 
-// look returns s with the current inode and ctime of its file in dir.
-func (s stamp) look(dir string) (stamp, error) {
+// stat returns s with the current inode and ctime of its file in dir.
+func (s stamp) stat(dir string) (stamp, error) {
 	var st unix.Stat_t
 	path := filepath.Join(dir, s.name())
 	if err := unix.Stat(path, &st); err != nil {
@@ -49,7 +49,7 @@ func (s stamp) copied(dir string) (bool, error) {
 	if s == (stamp{}) {
 		return false, nil
 	}
-	now, err := s.look(dir)
+	now, err := s.stat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
@@ -66,7 +66,7 @@ func newStamp(dir string) (stamp, error) {
 	if err := cmp.Or(f.Sync(), f.Close(), durable.SyncDir(dir)); err != nil {
 		return stamp{}, err
 	}
-	return s.look(dir)
+	return s.stat(dir)
 }
 
 // saveWithNewStamp saves the record with a new stamp, or with the old one if none can be created. The caller holds the

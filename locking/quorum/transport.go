@@ -69,12 +69,12 @@ type host interface {
 	replaced()                         // a snapshot has replaced entries beyond its own index
 	expelled(NodeID) bool
 	replicates(to NodeID, term uint64) bool
-	led() bool              // a leader is known
-	leading() (term uint64) // 0 unless this node leads
-	forgot(by NodeID)       // a peer has seen more of this log than it contains: it is an old copy
-	removed(by NodeID)      // the leader says that this node is not a voter
-	patience(time.Duration) // sets Raft's timeout, and makes Raft check it at once
-	press()                 // makes a leading Raft send heartbeats at once
+	led() bool                // a leader is known
+	leading() (term uint64)   // 0 unless this node leads
+	forgot(by NodeID)         // a peer has seen more of this log than it contains: it is an old copy
+	removed(by NodeID)        // the leader says that this node is not a voter
+	setTimeout(time.Duration) // sets Raft's timeout, and makes Raft check it at once
+	press()                   // makes a leading Raft send heartbeats at once
 }
 
 var (
@@ -86,7 +86,7 @@ var (
 func newTransport(c *Config, p pace, r *record, h host) *transport {
 	t := &transport{
 		node: c.Node, table: r.table, log: r.log, pace: p, dial: c.Dial, host: h,
-		requests: make(chan raft.RPC), credit: credit{usual: p.raft, clock: h.patience}, pulse: pulse{every: p.raft / 2, press: h.press},
+		requests: make(chan raft.RPC), credit: credit{usual: p.raft, clock: h.setTimeout}, pulse: pulse{every: p.raft / 2, press: h.press},
 		peers: make(map[NodeID]*peer), streams: make(map[io.Closer]struct{}),
 	}
 	for id, k := range r.marks {
@@ -135,8 +135,8 @@ func (t *transport) spawn(f func()) bool {
 	return true
 }
 
-// keep registers a stream for Close. If the transport is already closed, it closes the stream and returns false.
-func (t *transport) keep(s io.Closer) bool {
+// track registers a stream for Close. If the transport is already closed, it closes the stream and returns false.
+func (t *transport) track(s io.Closer) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ctx.Err() != nil {
@@ -222,8 +222,8 @@ func (t *transport) ask(nodes ...NodeID) {
 	}
 }
 
-// insist makes sure that the next heartbeat to every peer is really sent.
-func (t *transport) insist() {
+// forceHeartbeats makes sure that the next heartbeat to every peer is really sent.
+func (t *transport) forceHeartbeats() {
 	t.touch()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -393,7 +393,7 @@ func (t *transport) call(p *peer, q *request, data []byte, patience time.Duratio
 	}
 	select {
 	case r := <-done:
-		return t.judge(p, q, r.answer, r.err)
+		return t.checkAnswer(p, q, r.answer, r.err)
 	case <-ctx.Done():
 		if l := current.Load(); l != nil {
 			l.Close()
@@ -402,15 +402,15 @@ func (t *transport) call(p *peer, q *request, data []byte, patience time.Duratio
 	}
 }
 
-// judge turns a refusal into an error, and otherwise records what the answer shows about the peer's log.
-func (t *transport) judge(p *peer, q *request, a answer, err error) (answer, error) {
+// checkAnswer turns a refusal into an error, and otherwise records what the answer shows about the peer's log.
+func (t *transport) checkAnswer(p *peer, q *request, a answer, err error) (answer, error) {
 	if err != nil {
 		return answer{}, fmt.Errorf("ask node %s: %w", p.id, err)
 	}
 	if a.reason != "" {
 		return answer{}, fmt.Errorf("node %s refuses: %s", p.id, a.reason)
 	}
-	p.learnt(q, a)
+	p.noteAnswer(q, a)
 	return a, nil
 }
 
@@ -444,7 +444,7 @@ func (t *transport) open(ctx context.Context, p *peer) (*line, error) {
 		return nil, err
 	}
 	l := &line{s, bufio.NewReader(s)}
-	if !t.keep(l) {
+	if !t.track(l) {
 		return nil, raft.ErrTransportShutdown
 	}
 	stop := context.AfterFunc(ctx, func() { l.Close() })
