@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	lookInterval = 10 * time.Second
-	tellTimeout  = 10 * time.Second // for the desktop to accept a notification
+	pollInterval  = 10 * time.Second
+	notifyTimeout = 10 * time.Second // for the desktop to accept a notification
 )
 
 // A Source is the part of a daemon that Watch polls.
@@ -39,17 +39,17 @@ func Watch(ctx context.Context, bus, name string, d Source, log *slog.Logger) {
 			return
 		case <-timer.C:
 		}
-		if now, err := look(ctx, d); err == nil {
+		if now, err := poll(ctx, d); err == nil {
 			if before != nil { // problems present at startup were reported earlier
 				for _, n := range news(*before, now) {
-					if err := tell(ctx, bus, name+": "+n.title, n.text); err != nil {
+					if err := notify(ctx, bus, name+": "+n.title, n.text); err != nil {
 						log.Debug("the desktop takes no notification", "err", err)
 					}
 				}
 			}
 			before = &now
 		}
-		timer.Reset(chores.Next(lookInterval))
+		timer.Reset(chores.Next(pollInterval))
 	}
 }
 
@@ -59,7 +59,7 @@ type state struct {
 	full            bool
 }
 
-func look(ctx context.Context, d Source) (s state, err error) {
+func poll(ctx context.Context, d Source) (s state, err error) {
 	st, err := d.Status(ctx)
 	if err != nil {
 		return s, err
@@ -93,10 +93,10 @@ func news(before, now state) (list []note) {
 	return list
 }
 
-// tell shows a notification according to the Desktop Notifications Specification 1.2. It connects to the bus only for
+// notify shows a notification according to the Desktop Notifications Specification 1.2. It connects to the bus only for
 // that call.
-func tell(ctx context.Context, bus, title, text string) error {
-	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
+func notify(ctx context.Context, bus, title, text string) error {
+	ctx, cancel := context.WithTimeout(ctx, notifyTimeout)
 	defer cancel()
 	conn, err := dbus.Connect(bus, dbus.WithContext(ctx))
 	if err != nil {

@@ -56,7 +56,7 @@ func TestTell(t *testing.T) {
 		defer conn.Close()
 		serveBus(conn, notified)
 	}()
-	if err := tell(context.Background(), "unix:path="+ln.Addr().String(), "shared: changes are held", "Look."); err != nil {
+	if err := notify(context.Background(), "unix:path="+ln.Addr().String(), "shared: changes are held", "Look."); err != nil {
 		t.Fatal(err)
 	}
 	body := <-notified

@@ -40,7 +40,7 @@ func (l *Locker) take(ctx context.Context, q control.LockRequest) (control.Lock,
 		return l.acquire(ctx, locking.RequestID{}, q)
 	}
 	id := requestOf(q.RequestID)
-	if known, err := l.again(id, q); err != nil {
+	if known, err := l.alreadyHeld(id, q); err != nil {
 		return control.Lock{}, err
 	} else if known {
 		return l.stillHeld(ctx, id)
@@ -69,8 +69,8 @@ func requestOf(text string) (id locking.RequestID) {
 	return id
 }
 
-// again reports whether this node holds the lock of that request. The error is ErrNotHeld if the lock has ended.
-func (l *Locker) again(id locking.RequestID, q control.LockRequest) (bool, error) {
+// alreadyHeld reports whether this node holds the lock of that request. The error is ErrNotHeld if the lock has ended.
+func (l *Locker) alreadyHeld(id locking.RequestID, q control.LockRequest) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o := l.own[id]
@@ -126,15 +126,15 @@ func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.Lo
 		asked := time.Now()
 		held, err := l.desk.Lock(ctx, c)
 		if err == nil {
-			granted, err := l.timed(ctx, q, held, asked)
+			granted, err := l.ttlStart(ctx, q, held, asked)
 			if err != nil {
 				return control.Lock{}, l.explain(ctx, q, err)
 			}
 			if q.Session && q.TTL > locking.MaxTTL && l.desk.Renew(ctx, held.ID, q.TTL) != nil {
 				q.TTL = locking.MaxTTL
 			}
-			granted = l.bringNewest(ctx, held, c.Scopes[0], q.TTL, granted)
-			if granted, err = l.gather(ctx, q, held, c.Scopes[0], granted); err != nil {
+			granted = l.fetchNewest(ctx, held, c.Scopes[0], q.TTL, granted)
+			if granted, err = l.startBatch(ctx, q, held, c.Scopes[0], granted); err != nil {
 				return control.Lock{}, err
 			}
 			return l.keep(q, held, begun, granted), nil
@@ -160,9 +160,9 @@ func (l *Locker) acquire(ctx context.Context, id locking.RequestID, q control.Lo
 	}
 }
 
-// timed returns when the TTL of a newly acquired lock began. If the lock may have been granted before this daemon
+// ttlStart returns when the TTL of a newly acquired lock began. If the lock may have been granted before this daemon
 // started, the remaining time is unknown, so it restarts the TTL.
-func (l *Locker) timed(ctx context.Context, q control.LockRequest, held *desk.Lock, asked time.Time) (time.Time, error) {
+func (l *Locker) ttlStart(ctx context.Context, q control.LockRequest, held *desk.Lock, asked time.Time) (time.Time, error) {
 	now := time.Now()
 	if q.RequestID == "" || !held.Grant.Again {
 		return timeBegun(asked, now, q.TTL), nil
@@ -190,7 +190,7 @@ func (l *Locker) keep(q control.LockRequest, held *desk.Lock, begun, granted tim
 		Node: merkle.NodeID(l.self).String(), Host: l.host, Mine: true, Owner: q.Owner, Why: q.Why, Since: begun,
 		Session: q.Session, State: "held", Undo: q.Undo,
 	}}
-	o.lasts(granted, q.TTL)
+	o.setExpiry(granted, q.TTL)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if old := l.own[held.ID]; old != nil {
@@ -199,7 +199,7 @@ func (l *Locker) keep(q control.LockRequest, held *desk.Lock, begun, granted tim
 		l.own[held.ID] = o
 		go l.follow(held.ID, o)
 		if q.Batch && !q.Undo && l.files != nil {
-			go l.letOutInTime(held.ID, o)
+			go l.publishBeforeExpiry(held.ID, o)
 		}
 	}
 	return o.lock
@@ -218,7 +218,7 @@ func (l *Locker) explain(ctx context.Context, q control.LockRequest, err error) 
 	case refused.Reason == locking.QueueFull || refused.Reason == locking.TableFull:
 		return fmt.Errorf("%w: %v", control.ErrQueueFull, refused.Reason)
 	case refused.Reason == locking.Taken || refused.Cause == locking.TimedOut:
-		return l.whoHas(ctx, q.Resource, refused.Blocker)
+		return l.heldError(ctx, q.Resource, refused.Blocker)
 	case (refused.Reason == locking.Over || refused.Reason == locking.Freed) && q.RequestID == "":
 		return fmt.Errorf("%s: its turn came while nothing was heard of this node, or somebody has ended the request: %w", q.Resource, control.ErrNotHeld)
 	case refused.Reason == locking.Over || refused.Reason == locking.Freed:
@@ -232,7 +232,7 @@ func (l *Locker) explain(ctx context.Context, q control.LockRequest, err error) 
 // maxHolders is how many holders a HeldError names.
 const maxHolders = 8
 
-func (l *Locker) whoHas(ctx context.Context, r control.Resource, blocker *locking.Claim) error {
+func (l *Locker) heldError(ctx context.Context, r control.Resource, blocker *locking.Claim) error {
 	e := &control.HeldError{Resource: r}
 	list, err := l.Locks(ctx, r)
 	for _, lock := range list {

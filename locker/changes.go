@@ -11,10 +11,10 @@ import (
 	"resonate/locking/desk"
 )
 
-// bringNewest fetches the newest version of the locked scope. A version that cannot be fetched is reconciled later, as
+// fetchNewest fetches the newest version of the locked scope. A version that cannot be fetched is reconciled later, as
 // usual. Fetching may outlast the TTL, so the lock is renewed meanwhile. granted is when the TTL began, and the result
 // is when it last restarted.
-func (l *Locker) bringNewest(ctx context.Context, held *desk.Lock, s locking.Scope, ttl time.Duration, granted time.Time) time.Time {
+func (l *Locker) fetchNewest(ctx context.Context, held *desk.Lock, s locking.Scope, ttl time.Duration, granted time.Time) time.Time {
 	if l.files == nil || s.Kind == locking.Name {
 		return granted
 	}
@@ -40,8 +40,8 @@ func (l *Locker) awaitRead(ctx context.Context, s locking.Scope) error {
 // PublishTime limits how long an unlock waits for the scanned changes under the lock to be published.
 const PublishTime = 5 * time.Second
 
-// letOut publishes the changes made under a lock, before it is released.
-func (l *Locker) letOut(ctx context.Context, id locking.RequestID, s locking.Scope) {
+// publish publishes the changes made under a lock, before it is released.
+func (l *Locker) publish(ctx context.Context, id locking.RequestID, s locking.Scope) {
 	if l.files == nil || s.Kind == locking.Name {
 		return
 	}
@@ -58,16 +58,16 @@ func (l *Locker) letOut(ctx context.Context, id locking.RequestID, s locking.Sco
 // lastMoments is how long before a lock expires its batch is published.
 const lastMoments = PublishTime + 2*time.Second
 
-// letOutInTime publishes a lock's batch while the lock is still held, if it is no longer renewed because its command
-// was killed. After expiry another node may get the lock at once, and the changes made here would be set aside as
-// conflicts. It returns after publishing, or when the lock ends.
-func (l *Locker) letOutInTime(id locking.RequestID, o *ownLock) {
+// publishBeforeExpiry publishes a lock's batch while the lock is still held, if it is no longer renewed because its
+// command was killed. After expiry another node may get the lock at once, and the changes made here would be set aside
+// as conflicts. It returns after publishing, or when the lock ends.
+func (l *Locker) publishBeforeExpiry(id locking.RequestID, o *ownLock) {
 	for {
 		l.mu.Lock()
 		left := time.Until(o.abandoned)
 		l.mu.Unlock()
 		if left <= 0 {
-			l.letOut(context.Background(), id, scopeOf(o.lock.Resource))
+			l.publish(context.Background(), id, scopeOf(o.lock.Resource))
 			return
 		}
 		select {

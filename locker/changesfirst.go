@@ -23,8 +23,8 @@ func (n *Notes) Hear(h desk.Heard) {
 	n.news.add(note)
 }
 
-// handNewsOn moves cluster events to the queue of notes once their changes have arrived, until ctx ends.
-func (n *Notes) handNewsOn(ctx context.Context) {
+// forwardNews moves cluster events to the queue of notes once their changes have arrived, until ctx ends.
+func (n *Notes) forwardNews(ctx context.Context) {
 	for {
 		list := n.news.next()
 		if len(list) == 0 {

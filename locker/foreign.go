@@ -87,7 +87,7 @@ func (l *Locker) unlockForeign(ctx context.Context, key locking.RequestID, notFo
 	default:
 		for _, s := range c.Scopes {
 			late = cmp.Or(late, l.awaitRead(ctx, s))
-			l.letOut(ctx, key, s)
+			l.publish(ctx, key, s)
 		}
 	}
 	return cmp.Or(l.free(ctx, key, c.Scopes), late)

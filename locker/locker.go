@@ -29,14 +29,14 @@ import (
 // A Locker gives users and scripts access to the cluster's locks. It records the locks that were requested through this
 // node, and how they ended. It is safe for concurrent use.
 type Locker struct {
-	desk    *desk.Desk
-	self    locking.NodeID
-	host    string
-	members func() map[merkle.NodeID]members.Member
-	log     *slog.Logger
-	files   *replica.Replica                   // nil if the node has no folder
-	note    func(c *locking.Claim, why string) // records the forced release of another node's lock
-	holds   bool                               // -partition readonly: changes wait while there are no locks
+	desk     *desk.Desk
+	self     locking.NodeID
+	host     string
+	members  func() map[merkle.NodeID]members.Member
+	log      *slog.Logger
+	files    *replica.Replica                   // nil if the node has no folder
+	note     func(c *locking.Claim, why string) // records the forced release of another node's lock
+	readOnly bool                               // -partition readonly: changes wait while there are no locks
 
 	mu   sync.Mutex
 	own  map[locking.RequestID]*ownLock
@@ -59,11 +59,11 @@ type ownLock struct {
 	freed bool          // its holder released it
 	heard time.Time     // when a client last referred to it
 
-	abandoned time.Time // when letOutInTime acts, unless the lock is renewed
+	abandoned time.Time // when publishBeforeExpiry acts, unless the lock is renewed
 }
 
-// lasts records that the lock lasts for ttl from begun.
-func (o *ownLock) lasts(begun time.Time, ttl time.Duration) {
+// setExpiry records that the lock lasts for ttl from begun.
+func (o *ownLock) setExpiry(begun time.Time, ttl time.Duration) {
 	expires := begun.Add(ttl)
 	o.lock.Expires, o.abandoned = &expires, expires.Add(-min(lastMoments, ttl/3))
 }
@@ -82,7 +82,7 @@ func New(c Config) *Locker {
 	return &Locker{
 		desk: c.Desk, self: locking.NodeID(c.Replica.Node()), host: c.Replica.Name(), log: c.Log, files: c.Replica,
 		members: func() map[merkle.NodeID]members.Member { return byNode(c.Replica.Members().List()) },
-		note:    c.Notes.noteForced, holds: c.ReadOnly, own: make(map[locking.RequestID]*ownLock),
+		note:    c.Notes.noteForced, readOnly: c.ReadOnly, own: make(map[locking.RequestID]*ownLock),
 	}
 }
 
@@ -113,7 +113,7 @@ func (l *Locker) Renew(ctx context.Context, id string, ttl time.Duration) (contr
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	o.lasts(begun, ttl)
+	o.setExpiry(begun, ttl)
 	return o.lock, nil
 }
 

@@ -265,7 +265,7 @@ func TestWithoutLocks(t *testing.T) {
 	}
 	defer d.Close()
 	for holds, want := range map[bool]string{false: "files are synchronised all the same", true: "what is changed here waits until then"} {
-		l := &Locker{desk: d, members: func() map[merkle.NodeID]members.Member { return nil }, holds: holds}
+		l := &Locker{desk: d, members: func() map[merkle.NodeID]members.Member { return nil }, readOnly: holds}
 		if q, err := l.Quorum(t.Context()); err != nil || !strings.Contains(q.Line, want) {
 			t.Errorf("changes wait: %v: got %q, %v", holds, q.Line, err)
 		}

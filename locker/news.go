@@ -21,12 +21,12 @@ type lockEvent struct {
 	over bool // false for a grant
 }
 
-// lockTeller merges notes and news, so that each event is reported once. Only one goroutine uses it.
-type lockTeller struct {
-	self    merkle.NodeID
-	name    string
-	told    map[lockEvent]bool // true: reported from a note, news to come; false: the reverse
-	waiting []waitingNote      // notes whose news have not arrived yet, oldest first
+// lockReporter merges notes and news, so that each event is reported once. Only one goroutine uses it.
+type lockReporter struct {
+	self     merkle.NodeID
+	name     string
+	reported map[lockEvent]bool // true: reported from a note, news to come; false: the reverse
+	waiting  []waitingNote      // notes whose news have not arrived yet, oldest first
 }
 
 // waitingNote is a note that is reported at due, unless its news arrive first.
@@ -39,16 +39,16 @@ type waitingNote struct {
 
 const (
 	newsPatience = 10 * time.Second
-	maxTold      = 4096
+	maxReported  = 4096
 )
 
 // noted handles a local note, and returns what to report now.
-func (t *lockTeller) noted(n lockNote, listened bool, now time.Time) replica.LockNote {
+func (t *lockReporter) noted(n lockNote, listened bool, now time.Time) replica.LockNote {
 	if n.Delegated || !listened {
 		return n.LockNote
 	}
-	if byNote, told := t.told[n.lockEvent]; told && !byNote {
-		delete(t.told, n.lockEvent)
+	if byNote, told := t.reported[n.lockEvent]; told && !byNote {
+		delete(t.reported, n.lockEvent)
 	} else {
 		w := waitingNote{n.LockNote, n.lockEvent, n.last, now.Add(newsPatience)}
 		if n.last {
@@ -63,13 +63,13 @@ func (t *lockTeller) noted(n lockNote, listened bool, now time.Time) replica.Loc
 
 // overdue returns the notes that are due, and when to call it again, or zero if there is no need. While news are held
 // back, so are the notes.
-func (t *lockTeller) overdue(now time.Time, held bool) (out []replica.LockNote, next time.Time) {
+func (t *lockReporter) overdue(now time.Time, held bool) (out []replica.LockNote, next time.Time) {
 	if held && len(t.waiting) > 0 && !t.waiting[0].last {
 		return nil, now.Add(newsPatience / 10)
 	}
 	for len(t.waiting) > 0 && !t.waiting[0].due.After(now) {
 		out = append(out, t.waiting[0].LockNote)
-		t.tell(t.waiting[0].lockEvent, true)
+		t.markReported(t.waiting[0].lockEvent, true)
 		t.waiting = t.waiting[1:]
 	}
 	if len(t.waiting) > 0 {
@@ -78,15 +78,15 @@ func (t *lockTeller) overdue(now time.Time, held bool) (out []replica.LockNote, 
 	return out, next
 }
 
-func (t *lockTeller) tell(what lockEvent, byNote bool) {
-	if t.told == nil || len(t.told) == maxTold {
-		t.told = make(map[lockEvent]bool)
+func (t *lockReporter) markReported(what lockEvent, byNote bool) {
+	if t.reported == nil || len(t.reported) == maxReported {
+		t.reported = make(map[lockEvent]bool)
 	}
-	t.told[what] = byNote
+	t.reported[what] = byNote
 }
 
 // heard handles news, and returns what to report.
-func (t *lockTeller) heard(h desk.Heard, now time.Time) (out []replica.LockNote) {
+func (t *lockReporter) heard(h desk.Heard, now time.Time) (out []replica.LockNote) {
 	if h.Gap {
 		missed := audit.Record{
 			Kind: audit.Missed, Count: uint64(len(h.News)),
@@ -96,13 +96,13 @@ func (t *lockTeller) heard(h desk.Heard, now time.Time) (out []replica.LockNote)
 	}
 	for _, n := range h.News {
 		what := lockEvent{n.Claim.Request, n.Over}
-		byNote, told := t.told[what]
-		if delete(t.told, what); told && byNote && !h.Gap {
+		byNote, told := t.reported[what]
+		if delete(t.reported, what); told && byNote && !h.Gap {
 			continue
 		}
 		rec := t.recordOf(&n)
 		if t.notedHere(&n, rec) && !t.settle(what) && !byNote {
-			t.tell(what, false)
+			t.markReported(what, false)
 		}
 		if h.Gap {
 			rec.Kind = audit.Held
@@ -114,12 +114,12 @@ func (t *lockTeller) heard(h desk.Heard, now time.Time) (out []replica.LockNote)
 }
 
 // notedHere reports whether this node also has a local note for the news: for its own locks, and those that it forces.
-func (t *lockTeller) notedHere(n *locking.News, rec audit.Record) bool {
+func (t *lockReporter) notedHere(n *locking.News, rec audit.Record) bool {
 	return merkle.NodeID(n.Claim.Session.Node) == t.self || rec.Peer == t.self
 }
 
 // settle drops the note that waits for an event's news, and reports whether there was one.
-func (t *lockTeller) settle(what lockEvent) bool {
+func (t *lockReporter) settle(what lockEvent) bool {
 	for i, w := range t.waiting {
 		if w.lockEvent == what {
 			t.waiting = append(t.waiting[:i:i], t.waiting[i+1:]...)
@@ -130,7 +130,7 @@ func (t *lockTeller) settle(what lockEvent) bool {
 }
 
 // recordOf converts news to an audit record.
-func (t *lockTeller) recordOf(n *locking.News) audit.Record {
+func (t *lockReporter) recordOf(n *locking.News) audit.Record {
 	rec := lockRecord(n.Claim.Scopes, n.Claim.Mode, n.Claim.Token)
 	rec.Author = merkle.NodeID(n.Claim.Session.Node)
 	switch {

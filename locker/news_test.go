@@ -39,7 +39,7 @@ func TestLockIsToldOnce(t *testing.T) {
 		{"late news", "nwhnwh", "[] [lock-granted] [] [] [lock-released] []"},
 		{"no news", "nnw", "[] [] [lock-granted lock-released]"},
 	} {
-		tell := lockTeller{self: self}
+		tell := lockReporter{self: self}
 		now, got := begun, []string{}
 		notes, heard := 0, 0
 		for _, step := range row.steps {

@@ -31,8 +31,8 @@ func NewNotes(r *replica.Replica) *Notes {
 // Run forwards notes and news until ctx ends.
 func (n *Notes) Run(ctx context.Context) error {
 	var relay sync.WaitGroup
-	relay.Go(func() { n.handNewsOn(ctx) })
-	n.handNotesOn(ctx)
+	relay.Go(func() { n.forwardNews(ctx) })
+	n.forwardNotes(ctx)
 	relay.Wait()
 	return nil
 }
@@ -105,9 +105,9 @@ func (q *noteQueue) next() []lockNote {
 	return list
 }
 
-// handNotesOn passes lock events to the replica until ctx ends.
-func (n *Notes) handNotesOn(ctx context.Context) {
-	t := lockTeller{self: n.replica.Node(), name: n.replica.Name()}
+// forwardNotes passes lock events to the replica until ctx ends.
+func (n *Notes) forwardNotes(ctx context.Context) {
+	t := lockReporter{self: n.replica.Node(), name: n.replica.Name()}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {

@@ -81,7 +81,7 @@ func recoveryWords(awaited []locking.NodeID, called func(locking.NodeID) string)
 
 // meanwhile says what happens to changes while locks are unavailable.
 func (l *Locker) meanwhile() string {
-	if l.holds {
+	if l.readOnly {
 		return "what is changed here waits until then, as -partition readonly says"
 	}
 	return "files are synchronised all the same"

@@ -33,7 +33,7 @@ func (l *Locker) unlock(ctx context.Context, id string) error {
 	}
 	switch {
 	case o != nil && err != nil && o.freed:
-		return l.gone(ctx, key)
+		return l.awaitGone(ctx, key)
 	case errors.Is(err, control.ErrNotFound):
 		return l.unlockForeign(ctx, key, err)
 	case err != nil:
@@ -41,7 +41,7 @@ func (l *Locker) unlock(ctx context.Context, id string) error {
 	}
 	scope := scopeOf(o.lock.Resource)
 	late := l.awaitRead(ctx, scope)
-	l.letOut(ctx, key, scope)
+	l.publish(ctx, key, scope)
 	err = l.free(ctx, key, []locking.Scope{scope})
 	l.end(key, !errors.Is(err, control.ErrNotHeld), fmt.Errorf("%s: %w", locking.Released, control.ErrNotHeld))
 	return cmp.Or(err, late)
@@ -60,9 +60,9 @@ func (l *Locker) free(ctx context.Context, key locking.RequestID, scopes []locki
 	return nil
 }
 
-// gone waits until the table has no claim for the request. The error wraps ErrNotHeld if the claim ended other than by
-// a release.
-func (l *Locker) gone(ctx context.Context, key locking.RequestID) error {
+// awaitGone waits until the table has no claim for the request. The error wraps ErrNotHeld if the claim ended other
+// than by a release.
+func (l *Locker) awaitGone(ctx context.Context, key locking.RequestID) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		switch c, fate, err := l.desk.Claim(ctx, key); {
 		case err != nil:
@@ -97,7 +97,7 @@ func (l *Locker) Force(ctx context.Context, r control.Resource, why string) ([]c
 		}
 		out = append(out, l.lockOf(c))
 		// ErrNotHeld is the expected result of a forced release.
-		if err := l.gone(ctx, c.Request); err != nil && !errors.Is(err, control.ErrNotHeld) {
+		if err := l.awaitGone(ctx, c.Request); err != nil && !errors.Is(err, control.ErrNotHeld) {
 			return out, err
 		}
 		if c.Session.Node != l.self {

@@ -22,9 +22,9 @@ const (
 	undoStep    = 200 * time.Millisecond
 )
 
-// gather starts collecting the changes in s as a batch. For an undoable batch, it first copies everything in s,
+// startBatch starts collecting the changes in s as a batch. For an undoable batch, it first copies everything in s,
 // renewing the lock meanwhile, and releases the lock if that fails. granted and the result are as in renewing.
-func (l *Locker) gather(ctx context.Context, q control.LockRequest, held *desk.Lock, s locking.Scope, granted time.Time) (time.Time, error) {
+func (l *Locker) startBatch(ctx context.Context, q control.LockRequest, held *desk.Lock, s locking.Scope, granted time.Time) (time.Time, error) {
 	switch {
 	case !q.Batch:
 		return granted, nil

@@ -27,7 +27,7 @@ func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err erro
 	case len(v.broughtBy(v.self.ID())) >= maxAdmits:
 		return false, fmt.Errorf("admit node %s: this node has admitted %d already: forget those that are gone, or invite from another member", id, maxAdmits)
 	}
-	return s.say(kindAdmit, about{key: key, name: name}, now)
+	return s.addStatement(kindAdmit, about{key: key, name: name}, now)
 }
 
 // Forget permanently removes a known node, and fails with ErrUnknown for any other. It reports whether the set changed,
@@ -44,7 +44,7 @@ func (s *Set) Forget(id ID, now time.Time) (changed bool, err error) {
 	if _, ok := v.known[id]; !ok {
 		return false, fmt.Errorf("forget node %s: %w", id, ErrUnknown)
 	}
-	return s.say(kindForget, about{whom: id, brought: v.broughtBy(id)}, now)
+	return s.addStatement(kindForget, about{whom: id, brought: v.broughtBy(id)}, now)
 }
 
 // broughtBy returns the nodes admitted by id, which is not forgotten, as far as some membership depends on those
@@ -100,7 +100,7 @@ func (s *Set) Rename(id ID, name string, now time.Time) (changed bool, err error
 			now = next
 		}
 	}
-	return s.say(kindRename, about{whom: id, name: name}, now)
+	return s.addStatement(kindRename, about{whom: id, name: name}, now)
 }
 
 // Profile states this node's name, the addresses (HOST:PORT) at which it can be dialed, if any, and whether it is a
@@ -113,14 +113,15 @@ func (s *Set) Profile(name string, addresses []string, witness bool, now time.Ti
 	if old != nil && old.name == name && slices.Equal(old.addresses, addresses) && old.witness == witness {
 		return false, nil
 	}
-	return s.say(kindProfile, about{name: name, addresses: addresses, witness: witness}, now)
+	return s.addStatement(kindProfile, about{name: name, addresses: addresses, witness: witness}, now)
 }
 
-// say signs a statement and adds it to the set, which always changes unless there is an error. The caller holds mu.
+// addStatement signs a statement and adds it to the set, which always changes unless there is an error. The caller
+// holds mu.
 //
 // The statement's number is above all that this node is known to have used. It is also at least the time in
 // microseconds, which puts it above numbers that a restored backup lacks.
-func (s *Set) say(k kind, a about, now time.Time) (changed bool, err error) {
+func (s *Set) addStatement(k kind, a about, now time.Time) (changed bool, err error) {
 	v := s.current.Load()
 	if f := v.forgotten[v.self.ID()]; f != nil {
 		return false, fmt.Errorf("this node is %w by node %s: nobody takes its word any more: join again as a new node", ErrForgotten, f.by)

@@ -63,7 +63,7 @@ func derive(self Key, k kept) *view {
 		}
 	}
 	for _, s := range renames { // v.forgotten is complete by now
-		if old := v.names[s.whom]; old == nil || v.outnames(s, old) {
+		if old := v.names[s.whom]; old == nil || v.overridesName(s, old) {
 			v.names[s.whom] = s
 		}
 	}
@@ -107,9 +107,9 @@ func (s *Statement) before(other *Statement) bool {
 	return cmp.Or(cmp.Compare(s.time, other.time), bytes.Compare(s.hash[:], other.hash[:])) < 0
 }
 
-// outnames reports whether the rename s wins over other, which renames the same node. A rename by a member wins over
-// one by a forgotten node, whose clock cannot be trusted.
-func (v *view) outnames(s, other *Statement) bool {
+// overridesName reports whether the rename s wins over other, which renames the same node. A rename by a member wins
+// over one by a forgotten node, whose clock cannot be trusted.
+func (v *view) overridesName(s, other *Statement) bool {
 	if gone, otherGone := v.forgotten[s.by] != nil, v.forgotten[other.by] != nil; gone != otherGone {
 		return otherGone
 	}

@@ -158,7 +158,7 @@ func (t *Tester) lacking(w control.Why, size int64) string {
 	count := 0
 	for _, p := range w.Peers {
 		switch {
-		case !p.Connected || t.deaf[p.ID]:
+		case !p.Connected || t.sendOnly[p.ID]:
 		case p.Has != "yes":
 			return fmt.Sprintf("peer %s (%.7s): %s", p.Name, p.ID, p.Cause)
 		default:

@@ -191,10 +191,10 @@ func (t *Tester) together(ctx context.Context, n int, work func(ctx context.Cont
 	return context.Cause(ctx)
 }
 
-// letGo releases this run's remaining locks, and waits until none is held or queued. Locks remain after an interrupted
-// run: the daemon soon withdraws an abandoned request, but one may have been granted with nobody left to receive the
-// answer.
-func (t *Tester) letGo(ctx context.Context) error {
+// releaseAll releases this run's remaining locks, and waits until none is held or queued. Locks remain after an
+// interrupted run: the daemon soon withdraws an abandoned request, but one may have been granted with nobody left to
+// receive the answer.
+func (t *Tester) releaseAll(ctx context.Context) error {
 	prefix := t.lockName("").Name
 	for {
 		list, err := t.c.Locker.Locks(ctx, control.Resource{})

@@ -44,9 +44,9 @@ type Config struct {
 
 // A Tester is one run. Create it with Open.
 type Tester struct {
-	c    Config
-	name string          // of the directory
-	deaf map[string]bool // the peers that accept no changes, by ID
+	c        Config
+	name     string          // of the directory
+	sendOnly map[string]bool // the peers that accept no changes, by ID
 	// Peers is how many peers are connected and accept changes.
 	Peers int
 	made  map[string]int // how many edits each file has had
@@ -74,7 +74,7 @@ type Report struct {
 // Open checks that the cluster can be tested. It changes nothing. Its errors include ErrNoPeer, control.ErrPaused,
 // control.ErrNoMajority and control.ErrNoLocks.
 func Open(ctx context.Context, c Config) (*Tester, error) {
-	t := &Tester{c: c, name: DirPrefix + strings.ToLower(rand.Text()[:10]), deaf: make(map[string]bool), made: make(map[string]int), alike: make(map[Flags]int)}
+	t := &Tester{c: c, name: DirPrefix + strings.ToLower(rand.Text()[:10]), sendOnly: make(map[string]bool), made: make(map[string]int), alike: make(map[Flags]int)}
 	st, err := c.Daemon.Status(ctx)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func Open(ctx context.Context, c Config) (*Tester, error) {
 	for _, p := range st.Peers {
 		switch {
 		case p.SendsOnly:
-			t.deaf[p.ID] = true
+			t.sendOnly[p.ID] = true
 		case p.State == "connected":
 			t.Peers++
 		}
@@ -189,7 +189,7 @@ func (t *Tester) cleanUp(ctx context.Context) {
 	}
 	within, cancel := context.WithTimeout(ctx, cleanupTime)
 	defer cancel()
-	if err := t.letGo(within); err != nil {
+	if err := t.releaseAll(within); err != nil {
 		t.found(LeftOver, "locks are left over for %v at most: %v", lockTTL, err)
 	}
 }

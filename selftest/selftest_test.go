@@ -279,7 +279,7 @@ func TestLocksAreLetGo(t *testing.T) {
 			}
 		}
 		begun := time.Now()
-		if err := s.letGo(t.Context()); err != nil || time.Since(begun) >= lockTTL {
+		if err := s.releaseAll(t.Context()); err != nil || time.Since(begun) >= lockTTL {
 			t.Errorf("got %v after %v, want nothing of this run before %v", err, time.Since(begun), lockTTL)
 		}
 		list, err := table.Locks(t.Context(), control.Resource{})
