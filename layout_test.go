@@ -60,7 +60,7 @@ var imports = map[string][]string{
 	"syncproto":         {"merkle", "wire"},
 	"syncproto/sshconn": {"chores", "durable"},
 	"beneath":           nil,
-	"fusefs":            {"beneath"},
+	"fusefs":            {"beneath", "fusefs/internal/shown"},
 	"fusefs/foldtest":   nil, // for tests alone: no other package may import it
 	"ignore":            nil,
 	"chores":            nil,
@@ -84,6 +84,7 @@ var imports = map[string][]string{
 	"web":               {"control", "textmerge"},
 	"wire":              nil,
 
+	"fusefs/internal/shown":    {"durable"},
 	"replica/internal/history": {"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "wire"},
 }
 

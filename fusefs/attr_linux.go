@@ -8,6 +8,9 @@ import (
 )
 
 func (n *node) setAttr(out *fuse.Attr, st *unix.Statx_t) {
+	if n.m.o.Far != nil {
+		st = new(n.steadied(*st))
+	}
 	*out = fuse.Attr{
 		Ino: n.number, Size: st.Size, Blocks: st.Blocks, Blksize: st.Blksize, Mode: uint32(st.Mode), Nlink: st.Nlink,
 		Rdev: uint32(unix.Mkdev(st.Rdev_major, st.Rdev_minor)), Owner: fuse.Owner{Uid: st.Uid, Gid: st.Gid},
@@ -76,11 +79,15 @@ func (n *node) changeAttributes(request *fuse.Context, do func(*file) error) err
 	}
 	ctx, cancel, claim := waiting(request, n.m.o.NameWait)
 	defer cancel()
-	hold, _, err := n.hold(ctx, claim)
+	hold, p, err := n.hold(ctx, claim)
 	if err != nil {
 		return err
 	}
 	defer hold.Release()
+	if n.isDir() {
+		return n.onDownloaded(request, func(f *file) error { return n.m.visibly(func() error { return do(f) }) })
+	}
+	defer n.m.keepHere(p)()
 	return n.onDownloaded(request, do)
 }
 
@@ -99,10 +106,7 @@ func (n *node) setAttributes(f *file, in *fuse.SetAttrIn) error {
 		}
 	}
 	if mode, ok := in.GetMode(); ok {
-		n.mu.Lock()
-		written := n.writers > 0
-		n.mu.Unlock()
-		if err := f.chmod(mode&0o7777, written); err != nil {
+		if err := f.chmod(mode&0o7777, !n.isDir() && n.hasWriters()); err != nil {
 			return err
 		}
 	}
@@ -110,6 +114,12 @@ func (n *node) setAttributes(f *file, in *fuse.SetAttrIn) error {
 		return f.ref.SetTimes(*times)
 	}
 	return nil
+}
+
+func (n *node) hasWriters() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.writers > 0
 }
 
 // timesOf returns the times to be set; nil: none.

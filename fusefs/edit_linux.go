@@ -14,7 +14,8 @@ var _ Editor = (*Mount)(nil)
 
 // Edit implements Editor.
 func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
-	old, before, ok := m.identify(path)
+	var st unix.Statx_t
+	old, ok := m.openKind(path, unix.S_IFREG, &st)
 	if !ok {
 		return func(bool) {}
 	}
@@ -23,7 +24,7 @@ func (m *Mount) Edit(path, temp string) (done func(swapped bool)) {
 	if !ok {
 		return func(bool) {}
 	}
-	n := m.nodes.refer(m, before, nil, "") // also if the kernel does not know it: a program may open it right now
+	n := m.nodes.refer(m, identityOf(&st), m.numberOf(&st), nil, "") // also if the kernel does not know it: a program may open it right now
 	if other := m.nodes.nodeOf(after); other != nil && n.isOpen() && !other.isOpen() {
 		other.detach() // the peer has renamed the file, and its new name was looked up meanwhile
 	}
@@ -68,18 +69,24 @@ func (m *Mount) CutOff(path string) {
 
 // identify opens the regular file at a path.
 func (m *Mount) identify(path string) (beneath.Ref, identity, bool) {
+	var st unix.Statx_t
+	ref, ok := m.openKind(path, unix.S_IFREG, &st)
+	return ref, identityOf(&st), ok
+}
+
+// openKind opens and describes a path, if it has the given S_IFMT bits.
+func (m *Mount) openKind(path string, kind uint16, st *unix.Statx_t) (beneath.Ref, bool) {
 	m.closing.RLock()
 	ref, err := m.root.Ref(path)
 	m.closing.RUnlock()
 	if err != nil {
-		return ref, identity{}, false
+		return ref, false
 	}
-	var st unix.Statx_t
-	if ref.Stat(&st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
+	if ref.Stat(st) != nil || st.Mode&unix.S_IFMT != kind {
 		ref.Close()
-		return beneath.NoRef, identity{}, false
+		return beneath.NoRef, false
 	}
-	return ref, identityOf(&st), true
+	return ref, true
 }
 
 // alias lists n under a second identity, unless another node has that: it is another hard link of a file that has been

@@ -37,6 +37,17 @@ type Ignorer interface {
 	WouldIgnore(from, to string) bool
 }
 
+// A Cache is a View that hides downloads and evictions from programs. Its methods never call the folder.
+type Cache interface {
+	// Download is called before a file that is not downloaded is put into the store. done has to follow at once.
+	Download(path string) (done func(placed bool))
+	// Evict calls evict, which takes the file out of the store, unless a program needs the file. Both report whether it is
+	// gone.
+	Evict(path string, evict func() bool) bool
+	// MovedFar is called when a file that is not downloaded has been renamed, here or by a peer.
+	MovedFar(from, to string, mode uint32, size, mtime int64)
+}
+
 // A FarFile is what is known of a file that is not in the store.
 type FarFile struct {
 	Mode, UID, GID uint32

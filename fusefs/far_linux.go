@@ -3,8 +3,8 @@ package fusefs
 import (
 	"context"
 	"errors"
-	"hash/maphash"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -16,14 +16,6 @@ import (
 
 // With a Far, the mount shows files that are on other machines alone. A request that needs the content downloads it
 // first. The node of such a file stays the same when the file is downloaded or evicted.
-
-// farSeed makes inode numbers from paths, for as long as the mount is there.
-var farSeed = maphash.MakeSeed()
-
-// farBit is in the inode numbers of files that are not downloaded.
-const farBit = 1 << 63
-
-func isFar(st *unix.Statx_t) bool { return st.Ino&farBit != 0 }
 
 const (
 	bringTime = time.Minute      // how long a change of metadata or names waits for a download
@@ -47,19 +39,14 @@ func (m *Mount) used(path string) {
 }
 
 // statFar describes a file that is not downloaded, and reports whether there is one.
-func (m *Mount) statFar(path string, st *unix.Statx_t) bool {
-	f := m.farAt(path)
+func (m *Mount) statFar(p string, st *unix.Statx_t) bool {
+	f := m.farAt(p)
 	if f == nil {
 		return false
 	}
-	t := unix.NsecToTimespec(f.MTime)
-	when := unix.StatxTimestamp{Sec: int64(t.Sec), Nsec: uint32(t.Nsec)}
-	*st = unix.Statx_t{
-		Ino: maphash.String(farSeed, path) | farBit, Nlink: 1, Mode: uint16(unix.S_IFREG | f.Mode), Uid: f.UID, Gid: f.GID,
-		Size: uint64(f.Size), Blksize: 4096, Atime: when, Mtime: when, Ctime: when,
-		Blocks: (uint64(f.Size) + 4095) / 4096 * 8, // with none, tar and cp take the file for one hole
-	}
-	return true
+	dir, ok := m.identityAbove(p)
+	*st = describeFar(dir, path.Base(p), f)
+	return ok
 }
 
 // statFar is stat for a node that the store does not have under its name.
@@ -176,6 +163,19 @@ func (n *node) emptyFar(request *fuse.Context, flags uint32) error {
 	}
 	defer hold.Release()
 	return n.m.o.Far.EmptyFar(p)
+}
+
+// unlinkFar deletes a file that the store did not have a moment ago.
+func (d directory) unlinkFar(name string) error {
+	defer d.m.keepHere(d.pathOf(name))()
+	err := d.m.o.Far.RemoveFar(d.pathOf(name))
+	switch err {
+	case nil:
+		d.touch()
+	case unix.ENOENT: // it may just have been downloaded
+		err = d.unlink(name, 0)
+	}
+	return err
 }
 
 // renameFar renames what is not downloaded, or has such files in it. It leaves other renames to the caller, when it has

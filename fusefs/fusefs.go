@@ -108,7 +108,8 @@ type Options struct {
 	Dir        string // the mountpoint
 	Store      string // the plain folder
 	Folder     Folder
-	Far        Far // nil: all files are in Store
+	Far        Far    // nil: all files are in Store
+	Inodes     string // with Far: the file that keeps inode numbers and ctimes between mounts; "": none
 	ReadOnly   bool
 	AllowOther bool
 	WriteWait  time.Duration // how long a write waits for another node's lock

@@ -55,7 +55,9 @@ func (d directory) statName(name string, st *unix.Statx_t) error {
 	if err != unix.ENOENT || d.m.o.Far == nil {
 		return err
 	}
-	if d.m.statFar(d.pathOf(name), st) {
+	if f := d.m.farAt(d.pathOf(name)); f != nil {
+		is, _, _ := d.lastSeen()
+		*st = describeFar(is, name, f)
 		return nil
 	}
 	return d.ref.StatName(name, st) // it may have come in this moment
@@ -109,7 +111,7 @@ func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.Ent
 		before.adopt(is, st)
 		before.mu.Unlock()
 	}
-	child := d.m.nodes.refer(d.m, identityOf(st), d.node, name)
+	child := d.m.nodes.refer(d.m, identityOf(st), d.m.numberOf(st), d.node, name)
 	if child.isDir() {
 		child.pin(d.ref, name)
 	}

@@ -36,6 +36,7 @@ type Mount struct {
 	handles    handles
 	listings   listings
 	stale      staleNames
+	steady     steady
 	lockers    lockers
 	following  atomic.Bool // followRenames is about to run
 	ears       *ears
@@ -68,6 +69,9 @@ func New(o Options) (_ *Mount, err error) {
 	}
 	if err := m.openStore(); err != nil {
 		return nil, err
+	}
+	if o.Far != nil && o.Inodes != "" {
+		m.steady.table.Load(o.Inodes)
 	}
 	m.ears = listen(o.Store)
 	if m.server, err = fuse.NewServer(&server{fuse.NewDefaultRawFileSystem(), m}, o.Dir, mountOptions(o)); err != nil {
@@ -212,6 +216,7 @@ const unmountTime = 3 * time.Second
 
 // Close unmounts. Programs that still use the mount get errors from now on; they are named in the log.
 func (m *Mount) Close() error {
+	defer m.saveInodes()
 	select {
 	case <-m.closed:
 		return nil

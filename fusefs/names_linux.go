@@ -52,7 +52,7 @@ func (n *node) make(ctx *fuse.Context, name string, mode, umask uint32, out *fus
 		}
 		kept, c := d.watch(), n.m.creation(d.ref, ctx.Caller, mode, umask)
 		n.makes(name)
-		if err := create(d.ref, c.initial()); err != nil {
+		if err := n.m.visibly(func() error { return create(d.ref, c.initial()) }); err != nil {
 			return err
 		}
 		ref, err := d.ref.Open(name, unix.O_PATH, 0)
@@ -94,9 +94,11 @@ func (s *server) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name
 // Link implements fuse.RawFileSystem.
 func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
 	ctx, target := request(cancel, &in.InHeader), s.node(in.Oldnodeid)
-	if p, err := target.path(); err == nil && ours(p) {
+	p, err := target.path()
+	if err == nil && ours(p) {
 		return fuse.EPERM
 	}
+	defer s.keepHere(p)()
 	return statusOf(s.node(in.NodeId).change(ctx, name, func(d directory) error {
 		if err := d.admit(ctx, name); err != nil {
 			return err
@@ -104,7 +106,7 @@ func (s *server) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out 
 		return target.onDownloaded(ctx, func(f *file) error {
 			kept := d.watch()
 			d.makes(name)
-			if err := d.ref.Link(name, f.ref); err != nil {
+			if err := s.visibly(func() error { return d.ref.Link(name, f.ref) }); err != nil {
 				return err
 			}
 			var st unix.Statx_t
@@ -155,7 +157,11 @@ func (d directory) create(ctx *fuse.Context, in *fuse.CreateIn, name string, out
 		return nil, err
 	}
 	c := d.m.creation(d.ref, ctx.Caller, in.Mode, in.Umask)
-	ref, err := d.ref.Open(name, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY, c.initial())
+	var ref beneath.Ref
+	err = d.m.visibly(func() (err error) {
+		ref, err = d.ref.Open(name, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY, c.initial())
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +227,7 @@ func (s *server) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.Cr
 			return err
 		}
 		_, err = c.open(request(cancel, &in.InHeader), ref, in.Flags, out, func(st *unix.Statx_t) *node {
-			n := s.nodes.refer(s.Mount, identityOf(st), nil, "")
+			n := s.nodes.refer(s.Mount, identityOf(st), s.numberOf(st), nil, "")
 			n.describe(&out.EntryOut, st)
 			out.Nlink = 1 // the kernel takes one away
 			return n
@@ -237,9 +243,9 @@ func (s *server) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) 
 		if err := s.addNamesToSections(in.Pid, p); err != nil {
 			return err
 		}
-		err := d.ref.Unlink(name, 0)
-		if err == unix.ENOENT && s.farAt(p) != nil {
-			err = s.o.Far.RemoveFar(p)
+		err := d.unlink(name, 0)
+		if err == unix.ENOENT && s.o.Far != nil {
+			err = d.unlinkFar(name)
 		}
 		if err == nil && child != nil {
 			d.dropChild(name, child)
@@ -249,13 +255,17 @@ func (s *server) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) 
 	}))
 }
 
+func (d directory) unlink(name string, flags int) error {
+	return d.m.visibly(func() error { return d.ref.Unlink(name, flags) })
+}
+
 // Rmdir implements fuse.RawFileSystem.
 func (s *server) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	return statusOf(s.node(in.NodeId).change(request(cancel, in), name, func(d directory) error {
 		if s.o.Far != nil && len(s.o.Far.FarIn(d.pathOf(name))) > 0 {
 			return unix.ENOTEMPTY
 		}
-		err := d.ref.Unlink(name, unix.AT_REMOVEDIR)
+		err := d.unlink(name, unix.AT_REMOVEDIR)
 		if err == nil {
 			d.dropChild(name, d.child(name))
 		}
@@ -284,6 +294,7 @@ func (s *server) Rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName
 		return statusOf(err)
 	}
 	defer hold.Release()
+	defer s.keepHere(paths...)()
 	if err := s.addNamesToSections(in.Pid, paths...); err != nil {
 		return statusOf(err)
 	}
@@ -296,12 +307,15 @@ func (d directory) rename(ctx context.Context, name string, to directory, newNam
 	moved, other := d.child(name), to.child(newName)
 	done, err := d.renameFar(ctx, name, to, newName, flags)
 	if !done {
-		err = d.ref.Rename(name, to.ref, newName, flags)
+		err = d.m.visibly(func() error { return d.ref.Rename(name, to.ref, newName, flags) })
+	} else if err == nil {
+		d.touch()
+		to.touch()
 	}
 	if err != nil {
 		return err
 	}
-	d.renamed(name, to.node, newName, flags&unix.RENAME_EXCHANGE != 0)
+	d.renamed(moved, name, to.node, other, newName, flags&unix.RENAME_EXCHANGE != 0)
 	d.m.followRenames(moved, other)
 	return nil
 }

@@ -86,8 +86,9 @@ func (m *Mount) node(id uint64) *node {
 	return m.nodes.byID[id]
 }
 
-// refer returns the node of an identity, with one more reference. parent is nil for a file without a name.
-func (t *table) refer(m *Mount, is identity, parent *node, name string) *node {
+// refer returns the node of an identity, with one more reference. number is for a new node. parent is nil for a
+// file without a name.
+func (t *table) refer(m *Mount, is identity, number uint64, parent *node, name string) *node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.find(is)
@@ -95,7 +96,7 @@ func (t *table) refer(m *Mount, is identity, parent *node, name string) *node {
 		if deleted := t.byInode[is.inode]; deleted != nil {
 			t.unlist(deleted)
 		}
-		n = t.add(m, is, is.number)
+		n = t.add(m, is, number)
 	}
 	n.lookups++
 	if parent != nil {
@@ -182,12 +183,12 @@ func (n *node) dropChild(name string, child *node) {
 	}
 }
 
-// renamed moves the child of a name to another directory and name. With exchange, the child there moves the other way.
-func (n *node) renamed(name string, to *node, newName string, exchange bool) {
+// renamed notes that moved, a child of n, has another directory and name, which other has had. With exchange, other
+// moves the other way. Each of the two may be nil.
+func (n *node) renamed(moved *node, name string, to, other *node, newName string, exchange bool) {
 	t := &n.m.nodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	moved, other := n.children[name], to.children[newName]
 	if other != nil {
 		t.unlink(other)
 	}

@@ -72,6 +72,9 @@ func (f *MountedFolder) Shown(in fusefs.View) {
 	if editor, ok := in.(fusefs.Editor); ok {
 		f.n.replica.EditIn(editor)
 	}
+	if cache, ok := in.(fusefs.Cache); ok {
+		f.n.replica.CacheIn(cache)
+	}
 	if f.n.locks != nil {
 		f.n.locks.UseMount(in)
 	}

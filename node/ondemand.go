@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"syscall"
 
 	"resonate/fusefs"
@@ -10,6 +11,9 @@ import (
 )
 
 var _ fusefs.Far = (*MountedFolder)(nil)
+
+// InodesFile returns the path for fusefs.Options.Inodes.
+func (f *MountedFolder) InodesFile() string { return filepath.Join(f.n.replica.State(), "inodes") }
 
 // FarAt implements fusefs.Far.
 func (f *MountedFolder) FarAt(path string) *fusefs.FarFile {

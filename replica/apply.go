@@ -81,7 +81,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.noteBase(in.path, c.Path, e)
 	}
 	r.log.Debug("applied", "path", in.path, "kind", e.Kind.String())
-	if dir, _ := merkle.SplitPath(in.path); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 {
+	if dir, _ := merkle.SplitPath(in.path); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 && !isHiddenDownload(r, in) {
 		r.paths.mark(dir, mtimeDue)
 	}
 }
@@ -194,6 +194,10 @@ type putting struct {
 // its directory passes on.
 func (r *Replica) put(p *putting) error {
 	before := r.leftAt(p.in.path).Inode
+	if isHiddenDownload(r, p.in) && p.over == nil {
+		done := beginDownload(r, p.in.path)
+		defer func() { done(r.leftAt(p.in.path).Kind == merkle.File) }()
+	}
 	err := r.replace(p)
 	if errors.Is(err, syscall.EXDEV) {
 		err = r.putAcrossDevices(p, err)
@@ -218,6 +222,7 @@ func (r *Replica) replace(p *putting) error {
 		if r.hasLive(path) { // a directory that this disk has no name for
 			r.paths.mark(path, lingering)
 		}
+		noteMovedFar(r, path, arrivedAs(r, path, e))
 		if r.isShelved(path) || r.diskAt(path).Kind != 0 { // it had gone already
 			r.dropDisk(path)
 		}

@@ -225,7 +225,7 @@ func (r *Replica) evictAll(list []cached) (gone int) {
 		if r.touch(c.path); err != nil {
 			continue
 		}
-		if err := r.evict(c.path); err != nil {
+		if err := evictHidden(r, c.path); err != nil {
 			r.log.Debug("a file stays though there is no room for it", "path", c.path, "cause", err)
 			continue
 		}
@@ -277,7 +277,7 @@ func (r *Replica) evict(path string) error {
 		return errInUse
 	}
 	r.removeOrLeave("evict.remove", temp)
-	if dir, _ := merkle.SplitPath(path); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 {
+	if dir, _ := merkle.SplitPath(path); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 && r.cacheMount.Load() == nil {
 		r.paths.mark(dir, mtimeDue)
 	}
 	r.uses.mu.Lock()

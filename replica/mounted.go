@@ -60,6 +60,8 @@ type holding struct {
 	inMount atomic.Pointer[func(context.Context)] // see ShowIn; nil: there is no mount
 	editor  atomic.Pointer[Editor]                // see EditIn
 
+	cacheMount atomic.Pointer[Cache] // see CacheIn
+
 	holdsMu    sync.Mutex
 	holds      map[string][]*Hold // by each path that they are about
 	trees      []*Hold            // those that are about all below

@@ -243,6 +243,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		r.relocateMarks(path, there)
 	}
 	r.movePins(from, to)
+	noteMovedFar(r, from, to)
 	r.rules.Forget(from)
 	r.rules.Forget(to)
 	return n

@@ -271,7 +271,9 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 		err = r.flusher.Now(temp)
 	}
 	if err == nil {
+		done := beginDownload(r, path)
 		err = r.root.Move("ondemand.empty", temp, path)
+		done(err == nil)
 	}
 	if err != nil {
 		return errors.Join(err, r.root.Remove("ondemand.remove", temp))

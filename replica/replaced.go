@@ -51,16 +51,24 @@ func noteArrived(r *Replica, path string, e *merkle.Entry) {
 
 // beginRemoval tells the mount if the file that a put deletes has just arrived under another name.
 func beginRemoval(r *Replica, p *putting) (done func(removed bool)) {
-	edit, agreed := r.editor.Load(), r.tree.Get(p.in.path)
-	if edit == nil || !agreed.Live() {
-		return func(bool) {}
+	if edit, to := r.editor.Load(), arrivedAs(r, p.in.path, p.entry); edit != nil && to != "" {
+		return (*edit).Edit(p.in.path, to)
+	}
+	return func(bool) {}
+}
+
+// arrivedAs returns the name under which the file at path has just arrived from the author of its deletion, or "".
+func arrivedAs(r *Replica, path string, deletion *merkle.Entry) string {
+	agreed := r.tree.Get(path)
+	if !agreed.Live() {
+		return ""
 	}
 	to := r.arrivals[arrival{agreed.Content, agreed.MTime}]
 	there := r.tree.Get(to)
-	if to == "" || to == p.in.path || !there.Live() || there.Content != agreed.Content || there.Version.Author != p.entry.Version.Author {
-		return func(bool) {}
+	if to == "" || to == path || !there.Live() || there.Content != agreed.Content || there.Version.Author != deletion.Version.Author {
+		return ""
 	}
-	return (*edit).Edit(p.in.path, to)
+	return to
 }
 
 // beginSwap tells the mount that the temporary file of a put is about to take the place of the agreed one.

@@ -109,7 +109,8 @@ func serveMount(ctx context.Context, s *settings, n *node.Node, log *slog.Logger
 		far = folder
 	}
 	m, err := fusefs.New(fusefs.Options{
-		Dir: at, Store: s.dir, Folder: folder, Far: far, ReadOnly: s.mount.readOnly, AllowOther: s.mount.allowOther,
+		Dir: at, Store: s.dir, Folder: folder, Far: far, Inodes: folder.InodesFile(),
+		ReadOnly: s.mount.readOnly, AllowOther: s.mount.allowOther,
 		WriteWait: time.Duration(s.mount.wait), NameWait: cmp.Or(min(nameWait, time.Duration(s.mount.wait)), nameWait), Log: log,
 	})
 	if err != nil {
