@@ -1,10 +1,11 @@
-// Package bases keeps the contents of small text files as they were agreed, each under its hash, so that later, when two
-// nodes have changed one of them at once, it is there as the common base of a merge. It is a cache of bounded size: what is
-// in it is the better for it, and what is not, or was damaged, is only not merged. So nothing is synced to the disk, and what
-// is read is believed only where its hash is the one that it was asked for by.
+// Package bases stores the synced contents of small text files by hash. When two nodes change the same file at once,
+// the stored content is the common base of the merge.
 //
-// The contents are appended, compressed, to the newest of a few files (segments); when all are too large, the oldest of these
-// goes. docs/formats.md has the format.
+// The store is only a cache, of bounded size. If a base is missing or damaged, the two versions are not merged. So the
+// store never calls fsync, and verifies the hash of everything it reads.
+//
+// Contents are compressed and appended to the newest of a few segment files. When the store is too large, the oldest
+// segment is deleted. docs/formats.md describes the format.
 package bases
 
 import (
@@ -25,59 +26,59 @@ import (
 // MaxText is the size in bytes of the largest content that is kept.
 const MaxText = 256 << 10
 
-// The bounds of a Store that sets none.
+// Default limits of a Store.
 const (
 	DefaultMaxSize     = 64 << 20
 	DefaultSegmentSize = 8 << 20
 	DefaultMaxTexts    = 1 << 15
 )
 
-// ErrAbsent tells that a content is not kept, or not any more, or is damaged.
+// ErrAbsent means that a content was never stored, was evicted, or is damaged.
 var ErrAbsent = errors.New("this content is not kept")
 
-// A Text is a content and the hash of it, as an entry has it.
+// A Text is a file's content together with its content hash.
 type Text struct {
 	Hash merkle.Hash
 	Data []byte
 }
 
-// A Store keeps texts in the files of Dir, which is made where it is missing. Its methods are safe for concurrent use. Only one
+// A Store keeps texts in files in Dir, which it creates if necessary. Its methods are safe for concurrent use. Only one
 // Store may write to a directory at a time.
 type Store struct {
 	Dir         string
-	MaxSize     int64 // how many bytes the files have together, at most; 0: DefaultMaxSize
-	SegmentSize int64 // how much is dropped at a time, about; 0: DefaultSegmentSize
-	MaxTexts    int   // how many are kept, at most; 0: DefaultMaxTexts
+	MaxSize     int64 // limit of the total size of the files; 0 means DefaultMaxSize
+	SegmentSize int64 // roughly how much is evicted at a time; 0 means DefaultSegmentSize
+	MaxTexts    int   // limit of the number of texts; 0 means DefaultMaxTexts
 
-	writing sync.Mutex // held by who writes; guards what follows
-	file    *os.File   // the newest segment; nil: there is none yet
+	writing sync.Mutex // held while writing; guards file and enc
+	file    *os.File   // the newest segment, or nil if there is none yet
 	enc     *zstd.Encoder
 
 	mu       sync.Mutex // guards what follows
 	opened   bool
 	at       map[key]place
-	segments []segment // the oldest first
+	segments []segment // oldest first
 }
 
-// A key is the beginning of a hash: enough to find by, since what is found is checked by all of it.
+// A key is a prefix of a hash. It is enough for lookups, because Get verifies the full hash.
 type key [8]byte
 
 func keyOf(h merkle.Hash) key { return key(h[:len(key{})]) }
 
-// A place is where a text lies.
+// A place is the location of a text on disk.
 type place struct {
 	segment uint32
-	offset  uint32 // of its head
-	packed  uint32 // bytes
+	offset  uint32 // of the text's header
+	packed  uint32 // compressed size in bytes
 }
 
-// A segment is one of the files.
+// A segment is one file of the store.
 type segment struct {
 	number uint32
 	size   int64
 }
 
-// Open reads what is kept. Until it has returned nil nothing is, or will be.
+// Open indexes the existing segments. Until it succeeds, the store is empty and Put fails.
 func (s *Store) Open() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -104,7 +105,7 @@ func (s *Store) Open() error {
 		if s.file, err = os.OpenFile(segmentPath(s.Dir, last.number), os.O_WRONLY, 0o600); err != nil {
 			return err
 		}
-		if err := s.file.Truncate(last.size); err != nil { // what a crash has cut off
+		if err := s.file.Truncate(last.size); err != nil { // remove a record truncated by a crash
 			return errors.Join(err, s.file.Close())
 		}
 	}
@@ -114,14 +115,14 @@ func (s *Store) Open() error {
 	return nil
 }
 
-// Opened tells whether Open has come to its end.
+// Opened reports whether Open has succeeded and the store is not closed.
 func (s *Store) Opened() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.opened
 }
 
-// Has tells whether a text is kept, as far as that is known without reading it. It does not wait for the disk.
+// Has reports whether a text is in the store's index. It does no I/O, so it does not detect damage.
 func (s *Store) Has(h merkle.Hash) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +130,7 @@ func (s *Store) Has(h merkle.Hash) bool {
 	return ok
 }
 
-// Get returns the text of a hash. The error wraps ErrAbsent where it is not kept.
+// Get returns the text with hash h. The error wraps ErrAbsent if the text is not stored.
 func (s *Store) Get(h merkle.Hash) ([]byte, error) {
 	s.mu.Lock()
 	p, ok := s.at[keyOf(h)]
@@ -138,7 +139,7 @@ func (s *Store) Get(h merkle.Hash) ([]byte, error) {
 		return nil, ErrAbsent
 	}
 	f, err := os.Open(segmentPath(s.Dir, p.segment))
-	if errors.Is(err, fs.ErrNotExist) { // dropped since
+	if errors.Is(err, fs.ErrNotExist) { // evicted since the lookup
 		return nil, ErrAbsent
 	}
 	if err != nil {
@@ -153,7 +154,7 @@ func (s *Store) Get(h merkle.Hash) ([]byte, error) {
 	return text, nil
 }
 
-// forget drops a damaged text, so that it is kept anew when it is met again.
+// forget drops a damaged text from the index, so that the next Put stores it again.
 func (s *Store) forget(h merkle.Hash, p place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,11 +163,11 @@ func (s *Store) forget(h merkle.Hash, p place) {
 	}
 }
 
-// frameRoom is about how many bytes zstd adds to a text that it cannot pack.
+// frameRoom is roughly how many bytes zstd adds to an incompressible text.
 const frameRoom = 16
 
-// Put keeps texts, the last one longest. Those that are kept already, and those that are too large, are left out. The hashes
-// are the caller's word.
+// Put stores texts in order, so the last is evicted last. It skips texts that are already stored or too large. It does
+// not verify the hashes.
 func (s *Store) Put(texts []Text) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -198,7 +199,7 @@ func (s *Store) Put(texts []Text) error {
 	return s.append(out, heads)
 }
 
-// append writes what Put has packed behind the newest segment, or begins another one.
+// append writes the records encoded by Put to the newest segment, or to a new one if that is full.
 func (s *Store) append(out []byte, heads []head) error {
 	last := segment{}
 	if n := len(s.segments); n > 0 {
@@ -212,7 +213,7 @@ func (s *Store) append(out []byte, heads []head) error {
 		last = next
 	}
 	if _, err := s.file.WriteAt(out, last.size); err != nil {
-		return err // what there is of it is written over by the next, or cut off by Open
+		return err // the next append overwrites a partial write, or Open truncates it
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,7 +224,7 @@ func (s *Store) append(out []byte, heads []head) error {
 	return s.drop()
 }
 
-// begin makes a new segment.
+// begin creates a new segment.
 func (s *Store) begin(number uint32) (segment, error) {
 	f, err := os.OpenFile(segmentPath(s.Dir, number), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -243,7 +244,7 @@ func (s *Store) begin(number uint32) (segment, error) {
 	return begun, err
 }
 
-// drop removes the oldest segments while there is too much, but for the newest. s.mu is held.
+// drop removes the oldest segments, but never the newest, until the store is within its limits. s.mu must be held.
 func (s *Store) drop() error {
 	for len(s.segments) > 1 {
 		size := int64(0)
@@ -267,7 +268,7 @@ func (s *Store) drop() error {
 	return nil
 }
 
-// Close ends writing. What is kept can still be read.
+// Close stops writing. Stored texts can still be read.
 func (s *Store) Close() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -282,7 +283,7 @@ func (s *Store) Close() error {
 	return err
 }
 
-// hashOf returns the hash of a content, as an entry has it.
+// hashOf returns the content hash of data, as used in a merkle.Entry.
 func hashOf(data []byte) (merkle.Hash, error) {
 	if len(data) <= merkle.MinBlock {
 		if len(data) == 0 {

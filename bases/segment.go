@@ -16,20 +16,20 @@ import (
 	"resonate/merkle"
 )
 
-// A segment is its magic, then texts, each of which is a head and the packed bytes.
+// A segment file is the magic string followed by records. Each record is a header and the compressed text.
 const (
 	magic      = "resonate bases 1\n"
 	headSize   = 4 + 4 + merkle.HashSize
-	maxPacked  = MaxText + MaxText/8 + 64 // of a text that cannot be compressed
+	maxPacked  = MaxText + MaxText/8 + 64 // worst case, for an incompressible text
 	namePrefix = "texts."
 )
 
-// A head stands before the packed bytes of a text.
+// A head is the header of a record.
 type head struct {
-	packed uint32 // bytes that follow
-	size   uint32 // of the text
+	packed uint32 // compressed size
+	size   uint32 // uncompressed size
 	hash   merkle.Hash
-	offset int64 // of the head in its file
+	offset int64 // of the header in its file
 }
 
 func (h head) put(b []byte) {
@@ -38,7 +38,7 @@ func (h head) put(b []byte) {
 	copy(b[8:headSize], h.hash[:])
 }
 
-// headOf reads a head. It is false where none can be.
+// headOf decodes a header. ok is false if its sizes are out of range.
 func headOf(b []byte) (h head, ok bool) {
 	h = head{packed: binary.BigEndian.Uint32(b), size: binary.BigEndian.Uint32(b[4:]), hash: merkle.Hash(b[8:headSize])}
 	return h, h.size <= MaxText && h.packed <= maxPacked
@@ -62,8 +62,8 @@ func segmentsIn(dir string) (numbers []uint32, err error) {
 	return numbers, err
 }
 
-// scan calls each with the heads of the texts in a segment, and returns up to where they go. Where something else stands, it ends:
-// a crash may have cut off the last one. A file that does not begin as a segment does has nothing in it.
+// scan calls each for every record header in a segment, and returns the offset at which the valid records end. It stops
+// at the first invalid record, since a crash may have truncated the last one. A file without the magic string is empty.
 func scan(name string, each func(head)) (size int64, err error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -83,7 +83,7 @@ func scan(name string, each func(head)) (size int64, err error) {
 	}
 	size = int64(len(magic))
 	var b [headSize]byte
-	for { // the texts themselves are not read: a start is to cost what there is of them, not their size
+	for { // read only the headers, so that startup time depends on the number of texts, not their size
 		if _, err := f.ReadAt(b[:], size); err != nil {
 			return size, nil
 		}
@@ -98,7 +98,7 @@ func scan(name string, each func(head)) (size int64, err error) {
 	}
 }
 
-// readAt reads the text at an offset and checks that it is that of the hash.
+// readAt reads the text at offset and verifies that it has the hash want.
 func readAt(f *os.File, offset int64, want merkle.Hash) ([]byte, error) {
 	var b [headSize]byte
 	if _, err := f.ReadAt(b[:], offset); err != nil {
@@ -132,12 +132,12 @@ func damaged(cause error) error {
 	return fmt.Errorf("damaged, and as if it were not kept: %w: %w", cause, ErrAbsent)
 }
 
-// newEncoder returns an encoder of whole texts, which has no goroutine.
+// newEncoder returns an encoder for whole texts. It starts no goroutine.
 func newEncoder() *zstd.Encoder {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 		zstd.WithWindowSize(MaxText), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
 	if err != nil {
-		panic(err) // of options that are constant
+		panic(err) // impossible: the options are constant
 	}
 	return enc
 }

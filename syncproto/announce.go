@@ -10,38 +10,39 @@ import (
 	"resonate/wire"
 )
 
-// Announcements tell entries to a peer.
+// Announcements is a message that sends entries to a peer.
 type Announcements struct{ List []Announcement }
 
-// An Announcement tells the entry at a path, and perhaps more about it, to spare the receiver a round trip. What goes
-// beyond the entry is not checked against it here: the receiver does.
+// An Announcement carries the entry at a path, and optional details that save the receiver a round trip. This package
+// does not verify the details against the entry; the receiver must.
 type Announcement struct {
-	Seq        uint64 // the sender's number, for Ack
+	Seq        uint64 // the sender's sequence number, for Ack
 	Path       string
 	Entry      *merkle.Entry
 	Hint       int64            // a directory's mtime, nanoseconds since 1970
 	Blocks     merkle.BlockList // of a file; at most MaxBlocks
-	BlockCount uint64           // length of the list, for where it is left out; 0: not told
-	Data       []byte           // all of a small file; at most MaxInline
-	Below      uint64           // of a directory: how many entries live below it; 0: not told
-	Difference *Difference      // of a file whose list is left out; nil: not told
+	BlockCount uint64           // length of the block list, even if Blocks is omitted; 0 if not sent
+	Data       []byte           // the whole content of a small file; at most MaxInline
+	Below      uint64           // number of live entries below a directory; 0 if not sent
+	Difference *Difference      // optional, for a file whose block list is omitted
 
-	// Files in a directory that are announced with it, to a peer whose hello allows that. An Ack stands for them, too.
+	// Files are announced together with their directory, if the peer's Hello has Bundles set. The directory's Ack
+	// covers them too.
 	Files    merkle.Bundle
-	Contents [][]byte // of each of Files, with its size; nil: none goes along
+	Contents [][]byte // the content of each of Files, or nil if no contents are sent
 }
 
-// Bounds of an announcement that has files with it.
+// Limits of an announcement with Files.
 const (
-	MaxBundleBytes = 1 << 20 // of all contents
+	MaxBundleBytes = 1 << 20 // total size of the contents
 	MaxBundlePath  = 1024    // bytes of the directory's path, which the receiver repeats for each file
 )
 
-// announcedBlocks is how many blocks a list that is announced has at most, and the difference that is told of a longer one. What is
-// longer is asked for: whoever has another version of the file is told the difference alone.
+// announcedBlocks is the most blocks in an announced list or Difference. The receiver has to request a longer list, and
+// gets only the difference if it has another version of the file.
 const announcedBlocks = 64
 
-// SetBlocks puts the block list of the file into a, or, where it is long, only its length.
+// SetBlocks puts the file's block list into a. If the list is long, it sets only the length.
 func (a *Announcement) SetBlocks(list merkle.BlockList) {
 	a.BlockCount = uint64(len(list))
 	if len(list) <= announcedBlocks {
@@ -49,8 +50,8 @@ func (a *Announcement) SetBlocks(list merkle.BlockList) {
 	}
 }
 
-// SetDifference tells the block list of the file, which SetBlocks has left out, as the difference to that of the content base, unless much
-// is new: who has that content need not ask for the list.
+// SetDifference encodes list, which SetBlocks omitted, as a difference from the content base, whose block list is from.
+// A peer that has base then need not request the list. If too much is new, SetDifference does nothing.
 func (a *Announcement) SetDifference(base merkle.Hash, from, list merkle.BlockList) {
 	d, blocks := &Difference{Base: base}, 0
 	for e := range edits(from, list) {
@@ -62,32 +63,32 @@ func (a *Announcement) SetDifference(base merkle.Hash, from, list merkle.BlockLi
 	a.Difference = d
 }
 
-// A Move tells that a path and all below it is now elsewhere, by one operation. A receiver whose subtrees have the hashes
-// State and Stood derives every entry and tombstone; another answers with Expand.
+// A Move announces that one operation moved a path and everything below it. A receiver whose subtrees have the hashes
+// State and Stood derives all entries and tombstones itself. Any other receiver replies with Expand.
 type Move struct {
 	Seq      uint64
 	From, To string
-	State    merkle.Hash   // over the subtree at From, its own entry included
-	Stood    merkle.Hash   // the same at To, before the move; zero: nothing was known there
-	Author   merkle.NodeID // whose operation it is; zero: the sender's
+	State    merkle.Hash   // hash of the subtree at From, including its own entry
+	Stood    merkle.Hash   // the same for To before the move; zero if nothing was known there
+	Author   merkle.NodeID // who made the move; zero means the sender
 	Stamp    merkle.Stamp
 	Token    merkle.Token
 }
 
-// A RemoveAll tells that a path and all below it was deleted by one operation, as Move does of a move.
+// A RemoveAll announces that one operation deleted a path and everything below it. It works like Move.
 type RemoveAll struct {
 	Seq    uint64
 	Path   string
-	State  merkle.Hash   // over the subtree, its own entry included
-	Author merkle.NodeID // whose operation it is; zero: the sender's
+	State  merkle.Hash   // hash of the subtree, including its own entry
+	Author merkle.NodeID // who made the deletion; zero means the sender
 	Stamp  merkle.Stamp
 	Token  merkle.Token
 }
 
-// An Expand asks for the announcements that the Move or RemoveAll of number Seq stands for.
+// An Expand requests individual announcements in place of the Move or RemoveAll numbered Seq.
 type Expand struct{ Seq uint64 }
 
-// An Ack says that everything announced under these numbers has been dealt with. At most MaxAcks of them.
+// An Ack confirms that the announcements with these sequence numbers were processed. It holds at most MaxAcks.
 type Ack struct{ Seqs []uint64 }
 
 func (m *Announcements) kind() Kind { return KindAnnouncements }
@@ -131,7 +132,7 @@ func (a *Announcement) appendContents(b []byte) []byte {
 	return b
 }
 
-// cutContents takes the contents of Files from a copy of all.
+// cutContents splits a copy of all into the contents of Files.
 func (a *Announcement) cutContents(all []byte) error {
 	if int64(len(all)) != a.Files.Bytes() || len(all) > MaxBundleBytes {
 		return malformed("%d bytes with the files in %.200q, which have %d", len(all), a.Path, a.Files.Bytes())
@@ -145,7 +146,7 @@ func (a *Announcement) cutContents(all []byte) error {
 	return nil
 }
 
-// checkFiles checks the files that go with a directory.
+// checkFiles validates the files announced with a directory.
 func (a *Announcement) checkFiles() error {
 	switch {
 	case a.Entry.Kind != merkle.Dir || len(a.Path) > MaxBundlePath:
@@ -165,7 +166,8 @@ func (a *Announcement) check() error {
 	switch {
 	case a.Entry == nil:
 		return malformed("announcement of %.200q without entry", a.Path)
-	case len(a.Entry.Xattrs) > 0 && len(a.Entry.Append(nil)) > merkle.MaxEntry: // nothing else makes it so large
+	// Only xattrs can make an entry this large.
+	case len(a.Entry.Xattrs) > 0 && len(a.Entry.Append(nil)) > merkle.MaxEntry:
 		return malformed("entry of %.200q larger than %d bytes", a.Path, merkle.MaxEntry)
 	case len(a.Blocks) > MaxBlocks:
 		return malformed("%d blocks in the announcement of %.200q", len(a.Blocks), a.Path)
@@ -183,16 +185,16 @@ func (a *Announcement) check() error {
 	return nil
 }
 
-// SplitAnnouncements yields list in messages whose frames have at most maxBytes, save where one announcement alone has
-// more. The messages alias list.
+// SplitAnnouncements splits list into messages whose frames have at most maxBytes, unless a single announcement is
+// larger. The messages alias list.
 func SplitAnnouncements(list []Announcement, maxBytes int) iter.Seq[*Announcements] {
-	const envelope = 16 // bytes around the messages and around each, at most
+	const envelope = 16 // upper bound of the overhead of the frame, and of each announcement
 	return func(yield func(*Announcements) bool) {
 		var scratch []byte
 		start, size := 0, envelope
 		for i := range list {
 			bare := list[i]
-			bare.Contents = nil // which need not be copied to be counted
+			bare.Contents = nil // counted below, to avoid copying them
 			scratch = wire.Append(scratch[:0], bare.fields)
 			n := len(scratch) + envelope
 			if list[i].Contents != nil {
@@ -263,7 +265,7 @@ func (m *Expand) check() error { return nil }
 
 func (m *Ack) kind() Kind { return KindAck }
 
-// fields names one field, in which the numbers are packed: varints in a row.
+// fields encodes the sequence numbers as one field of packed varints.
 func (m *Ack) fields(c *wire.Codec) {
 	if len(m.Seqs) > 0 {
 		c.Write(1, func(b []byte) []byte {

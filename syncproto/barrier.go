@@ -5,29 +5,31 @@ import (
 	"resonate/wire"
 )
 
-// Barrier asks the peer to say when all that it has agreed by now has been announced on this stream: the answer is the
-// same message, as Passed. Who was granted a lock asks so, to have the newest version of what it changes. Where it
-// names a path, what is on its way to the peer there is to have been announced, too: then an answer that has to wait
-// for that is said to come, at once. Where it names who is asked already, the peer asks the others that it is connected
-// with first.
+// Barrier asks the peer to reply once it has announced, on this stream, everything that it has synced so far. The reply
+// is the same message with Passed set. A node sends a barrier after it is granted a lock, to be sure that it changes
+// the newest version.
+//
+// If the barrier names a path, the peer also waits for versions of that path that it is still receiving. In that case
+// it first sends an interim reply with Comes set. If Asked is not empty, the peer first forwards the barrier to its own
+// peers that are not in Asked.
 type Barrier struct {
-	ID     uint64 // the asker's
+	ID     uint64 // chosen by the requester
 	Passed bool
-	Path   string // "", unless Below: nothing is waited for
-	Below  bool   // all below Path is meant, too; below "", everything
+	Path   string // if "" and Below is false, the peer waits for nothing
+	Below  bool   // include everything below Path; with Path "", the whole folder
 	Comes  bool
-	Asked  []merkle.NodeID // at most MaxAsked; none: the peer answers for itself alone
+	Asked  []merkle.NodeID // at most MaxAsked; if empty, the peer answers only for itself
 
-	// Fence says that the last holder of the lock may have gone without releasing it. The peer first closes its
-	// connections to the nodes that do not answer: what these have sent under the lock must not arrive late.
+	// Fence means that the lock's last holder may have vanished without releasing it. The peer first disconnects from
+	// nodes that do not answer, so that changes which they sent under the lock cannot arrive late.
 	Fence bool
-	// Lost is the token under which the asker has held the lock of Path, if it has lost that lock. Later, in the answer,
-	// says that the peer has lost it under a later token, and still withholds its changes.
+	// Lost is the token under which the requester held the lock on Path, if it has lost that lock. Later, in the reply,
+	// means that the peer lost the lock under a later token, and still withholds its changes.
 	Lost  merkle.Token
 	Later bool
 }
 
-// MaxAsked is how many nodes a barrier names.
+// MaxAsked is the most nodes in Barrier.Asked.
 const MaxAsked = 256
 
 func (m *Barrier) kind() Kind { return KindBarrier }

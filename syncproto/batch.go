@@ -5,10 +5,10 @@ import (
 	"resonate/wire"
 )
 
-// Batch tells that what is announced from here on, up to the Batch that ends it, was let out as one operation: nothing of it is to go in before
-// all of it is there. In between, others may be announced, too; they come in with it.
+// Batch marks the start or end of announcements that were published as one operation. The receiver must apply none of
+// them until it has all. Unrelated announcements between the two marks are applied with the batch.
 type Batch struct {
-	Author merkle.NodeID // whose operation it is; zero: the sender's
+	Author merkle.NodeID // who made the operation; zero means the sender
 	Stamp  merkle.Stamp
 	End    bool
 }

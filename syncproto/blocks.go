@@ -5,17 +5,17 @@ import (
 	"resonate/wire"
 )
 
-// A Status is how a request fared.
+// A Status is the outcome of a request.
 type Status uint8
 
-// The statuses. Part of the format; unknown ones count as Failed.
+// The statuses are part of the wire format. Unknown values count as Failed.
 const (
 	OK     Status = 1
 	Gone   Status = 2 // the path no longer has that content
 	Failed Status = 3
 )
 
-// err returns the error that a status of a reply stands for.
+// err returns the error that corresponds to s.
 func (s Status) err() error {
 	switch s {
 	case OK:
@@ -30,10 +30,10 @@ func (s Status) err() error {
 type ListRequest struct {
 	Path    string
 	Content merkle.Hash // of the file
-	Base    merkle.Hash // the file whose list the asker has, and to which the reply may refer; zero: none
+	Base    merkle.Hash // a content whose list the requester has, and to which the reply may refer; or zero
 }
 
-// A ListReply is a piece of a block list. Pieces follow each other without gap until Last.
+// A ListReply is one piece of a block list. Pieces are consecutive, and the final one has Last set.
 type ListReply struct {
 	Status Status
 	Total  uint64 // blocks in the whole list
@@ -42,8 +42,7 @@ type ListReply struct {
 	Last   bool
 }
 
-// An Edit is either a run of blocks kept from the list that the asker has, Count of them from Index on, or, where
-// Count is 0, new ones.
+// An Edit copies Count blocks, starting at Index, from the requester's list. If Count is 0, it adds New instead.
 type Edit struct {
 	Index, Count uint64
 	New          merkle.BlockList
@@ -52,7 +51,7 @@ type Edit struct {
 // A BlockRequest asks for at most MaxWants blocks. It is answered by one BlockReply for each, in order.
 type BlockRequest struct {
 	Wants []Want
-	Codec uint32 // which the replies may have, beside 0
+	Codec uint32 // a codec that the replies may use, besides 0
 }
 
 // A Want names a block of a file.
@@ -63,11 +62,11 @@ type Want struct {
 	Block   merkle.Block
 }
 
-// A BlockReply is one block. Decoded, its Data aliases the frame.
+// A BlockReply carries one block. After decoding, Data aliases the frame.
 type BlockReply struct {
 	Status Status
 	Data   []byte
-	Codec  uint32 // of Data; 0: as it is, 1: zstd
+	Codec  uint32 // of Data: 0 is uncompressed, 1 is zstd
 }
 
 func (m *ListRequest) kind() Kind { return KindListRequest }

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	maxQueued = 64 << 20  // bytes waiting to be written, beyond which the peer is too slow
-	lowQueued = 256 << 10 // bytes waiting, below which the owner should send more
+	maxQueued = 64 << 20  // queued bytes above which the peer counts as too slow
+	lowQueued = 256 << 10 // queued bytes below which the owner should send more
 
-	// closeWait bounds how long Close waits for the peer to take what is queued, and how long what the peer said
-	// last can still be read after writing to it has failed.
+	// closeWait limits how long Close waits for the queue to drain, and how long the peer's last messages can still be
+	// read after a write has failed.
 	closeWait = time.Second
 )
 
@@ -25,32 +25,31 @@ const (
 type Conn struct {
 	stream  io.ReadWriteCloser
 	reader  *frameReader
-	greeted bool // the first frame has come; only Receive looks at it
+	greeted bool // the first frame was received; used only by Receive
 
 	drained   chan struct{}
 	closing   chan struct{} // Close was called
-	done      chan struct{} // the writer has ended, and the stream is closed
+	done      chan struct{} // the writer has exited, and the stream is closed
 	running   sync.WaitGroup
-	closeOnce sync.Once // of stream
+	closeOnce sync.Once // closes stream
 
 	messagesSent, bytesSent, messagesReceived, bytesReceived atomic.Uint64
 
 	mu      sync.Mutex
-	ready   sync.Cond // chunks or err have changed
-	chunks  [][]byte  // frames to be written, packed
+	ready   sync.Cond // signals a change of chunks or err
+	chunks  [][]byte  // frames waiting to be written, concatenated
 	scratch []byte    // for encoding
-	queued  int       // bytes in chunks and in the writer's hand
+	queued  int       // bytes in chunks or being written
 	begun   bool      // something was sent
 	err     error     // why nothing more can be sent
 }
 
-// Counts are what went over a Conn so far. What is sent counts as a message when queued, in bytes when written.
+// Counts are the traffic totals of a Conn. Messages count as sent when queued, bytes when written.
 type Counts struct {
 	MessagesSent, BytesSent, MessagesReceived, BytesReceived uint64
 }
 
-// NewConn returns a Conn over stream, which it closes in the end. Closing the stream must end its reads and
-// writes, though not at once.
+// NewConn returns a Conn that owns stream. Closing the stream must eventually unblock its reads and writes.
 func NewConn(stream io.ReadWriteCloser) *Conn {
 	c := &Conn{
 		stream:  stream,
@@ -75,9 +74,9 @@ func (r countingReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Send queues m and returns at once. The first message sent should be the Hello: its frame is bounded more tightly. A
-// message that no peer would take, malformed or too long (TooLong), is refused and changes nothing. Other errors are
-// final: ErrSlow when more than 64 MiB would be queued, ErrClosed after Close, or why writing has failed.
+// Send queues m and returns at once. The first message should be the Hello, since the first frame has a lower size
+// limit. A malformed or oversized (TooLong) message is rejected, and c stays usable. Other errors are final: ErrSlow if
+// more than 64 MiB would be queued, ErrClosed after Close, or the error of a failed write.
 func (c *Conn) Send(m Message) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,12 +94,12 @@ func (c *Conn) Send(m Message) error {
 	if err != nil {
 		return fmt.Errorf("send: %w", err)
 	}
-	if cap(frame) <= maxBlockFrame { // a rare giant is not kept
+	if cap(frame) <= maxBlockFrame { // do not retain an unusually large buffer
 		c.scratch = frame
 	}
 	if c.queued+len(frame) > maxQueued {
 		c.err = ErrSlow
-		c.running.Go(c.closeStream) // which may take its time, and ends the writer
+		c.running.Go(c.closeStream) // may block; stops the writer
 		return c.err
 	}
 	c.begun = true
@@ -109,7 +108,7 @@ func (c *Conn) Send(m Message) error {
 	return nil
 }
 
-// enqueue copies frame to the end of the queue, where small ones share a chunk, and so a write.
+// enqueue appends a copy of frame to the queue. Small frames share a chunk, and so a single write.
 func (c *Conn) enqueue(frame []byte) {
 	last := len(c.chunks) - 1
 	if last >= 0 && len(c.chunks[last])+len(frame) <= streamBuffer {
@@ -121,7 +120,7 @@ func (c *Conn) enqueue(frame []byte) {
 	c.ready.Signal()
 }
 
-// write is the writer. Whatever is queued while it writes goes out with the next write.
+// write is the writer goroutine. Frames queued during one write go out together with the next.
 func (c *Conn) write() {
 	defer close(c.done)
 	defer c.closeStream()
@@ -170,7 +169,7 @@ func (c *Conn) wrote(n int) {
 	}
 }
 
-// failed keeps the stream open for a moment, because a peer that hangs up may have said why.
+// failed records a write error. It keeps the stream open briefly, because a peer that hung up may have sent a reason.
 func (c *Conn) failed(err error) {
 	c.mu.Lock()
 	if c.err == nil {
@@ -184,7 +183,7 @@ func (c *Conn) failed(err error) {
 }
 
 func (c *Conn) closeStream() {
-	c.closeOnce.Do(func() { _ = c.stream.Close() }) // nothing is left to be done about an error
+	c.closeOnce.Do(func() { _ = c.stream.Close() }) // an error cannot be handled here
 }
 
 // Queued returns how many bytes are not yet written.
@@ -194,10 +193,10 @@ func (c *Conn) Queued() int {
 	return c.queued
 }
 
-// Drained returns a channel on which a value waits whenever Queued has fallen below 256 KiB since the last one.
+// Drained returns a channel that receives a value when Queued falls below 256 KiB. It buffers one value.
 func (c *Conn) Drained() <-chan struct{} { return c.drained }
 
-// Counts returns what went over c so far.
+// Counts returns the traffic totals of c.
 func (c *Conn) Counts() Counts {
 	return Counts{
 		c.messagesSent.Load(), c.bytesSent.Load(),
@@ -205,8 +204,8 @@ func (c *Conn) Counts() Counts {
 	}
 }
 
-// Receive returns the next message, which may be an *Unknown. The error is io.EOF where the peer has ended the stream
-// between two messages, and what Send would return where this side ended it. After any error c is to be closed.
+// Receive returns the next message, which may be an *Unknown. The error is io.EOF if the peer closed the stream between
+// two messages. If this side closed it, the error is the one that Send would return. Close c after any error.
 func (c *Conn) Receive() (Message, error) {
 	limit := MaxFrame
 	if !c.greeted {
@@ -225,7 +224,7 @@ func (c *Conn) Receive() (Message, error) {
 	return m, nil
 }
 
-// cause returns why reading has ended with err: this side may have closed the stream for another reason.
+// cause returns the underlying reason for the read error err: this side may have closed the stream itself.
 func (c *Conn) cause(err error) error {
 	var long *TooLong
 	if errors.As(err, &long) || errors.Is(err, merkle.ErrFormat) {
@@ -240,8 +239,8 @@ func (c *Conn) cause(err error) error {
 	return err
 }
 
-// Close ends c: the writer, the stream, and a Receive that waits. It gives what is queued, such as a last Bye, up to a
-// second to go out. It returns nil; to close again does nothing more.
+// Close stops the writer, closes the stream and unblocks Receive. It waits up to a second for queued messages, such as
+// a final Bye, to be written. It always returns nil, and may be called more than once.
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	if c.err == nil {

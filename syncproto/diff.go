@@ -7,30 +7,31 @@ import (
 	"resonate/merkle"
 )
 
-// A Diff finds what a peer's tree has otherwise than the own one, by asking for levels of it where hashes differ. It is
-// the asking side; Answer is the other. It does no I/O and is not safe for concurrent use.
+// A Diff finds where a peer's tree differs from the local one, by requesting the levels whose hashes differ. The peer
+// replies with Answer. A Diff does no I/O and is not safe for concurrent use.
 //
-// Both trees may change meanwhile: what is then missed or found too much shows in the roots, which are compared again.
+// Both trees may change meanwhile, so a Diff may miss differences or report stale ones. The next comparison of the
+// roots reveals that.
 type Diff struct {
-	asked   map[merkle.Place]bool // and not yet answered
-	pending []merkle.Place        // to be asked; a stack, so that it grows with the depth of the trees, not their size
+	asked   map[merkle.Place]bool // requested and not yet answered
+	pending []merkle.Place        // still to request; a stack, so it grows with the trees' depth, not their size
 }
 
-// Found is what came of some levels.
+// Found is the result of comparing some levels.
 type Found struct {
-	Ask      *AskLevels // to be sent next; nil: nothing now
-	Entries  []string   // paths whose entries differ: to be had from the peer
-	Subtrees []string   // directories of which nothing is known here: all below them is to be had from the peer
-	Absent   []string   // paths with an entry here of which the peer knows nothing, and nothing below
-	Done     bool       // every difference was found
+	Ask      *AskLevels // the next request to send, or nil
+	Entries  []string   // paths whose entries differ; request them from the peer
+	Subtrees []string   // directories unknown here; request everything below them
+	Absent   []string   // local paths at and below which the peer has no entry
+	Done     bool       // the comparison is complete
 }
 
-// NewDiff returns a Diff that has yet to ask.
+// NewDiff returns a Diff that has sent no request yet.
 func NewDiff() *Diff {
 	return &Diff{asked: make(map[merkle.Place]bool), pending: []merkle.Place{{}}}
 }
 
-// Start returns the first question: about the folder itself.
+// Start returns the first request, which is for the root of the folder.
 func (d *Diff) Start() *AskLevels { return d.ask() }
 
 // Take compares levels from the peer with t. Every difference is reported once, in one of the calls. Levels that were
@@ -56,7 +57,7 @@ func (d *Diff) Take(t *merkle.Tree, levels *Levels) (Found, error) {
 	return found, nil
 }
 
-// ask takes as many pending places as may be outstanding and fit a frame; nil: none.
+// ask returns a request for as many pending places as MaxPlaces and the frame size allow, or nil if there are none.
 func (d *Diff) ask() *AskLevels {
 	var m AskLevels
 	size := 0
@@ -65,7 +66,7 @@ func (d *Diff) ask() *AskLevels {
 		p := d.pending[last]
 		d.pending = d.pending[:last]
 		if d.asked[p] {
-			continue // only a peer that tells a name in two branches leads here twice
+			continue // happens only if the peer lists a name in two branches
 		}
 		d.asked[p] = true
 		m.Places = append(m.Places, p)
@@ -94,9 +95,9 @@ func Answer(t *merkle.Tree, m *AskLevels) []*Levels {
 	return out
 }
 
-// levelSize returns at least the encoded size of l.
+// levelSize returns an upper bound of the encoded size of l.
 func levelSize(l *merkle.Level) int {
-	const tags = 16 // bytes around a message and its fields
+	const tags = 16 // overhead of a message and its fields
 	size := tags + len(l.Dir) + len(l.Prefix) + 16*merkle.HashSize
 	for i := range l.Items {
 		size += tags + len(l.Items[i].Name) + 2*merkle.HashSize

@@ -7,20 +7,20 @@ import (
 	"resonate/wire"
 )
 
-// A Difference is a block list as it is told to who may have that of another content.
+// A Difference encodes a block list as edits to the list of another content, which the receiver may have.
 type Difference struct {
 	Base  merkle.Hash // the file hash of that content
 	Edits []Edit      // at least one
 }
 
-// List returns the list that d makes out of base: count blocks, of a file of size bytes. That it has the file's hash remains to be
-// checked.
+// List applies d to base. The result must have count blocks, for a file of size bytes. The caller must verify that it
+// has the file's hash.
 func (d *Difference) List(base merkle.BlockList, count uint64, size int64) (merkle.BlockList, error) {
 	whole := ListReply{Total: count, Edits: d.Edits, Last: true}
 	return whole.extend(nil, base, mostBlocks(size))
 }
 
-// mostBlocks is how many blocks a file of size bytes has at most: all but the last are longer than MinBlock.
+// mostBlocks returns the most blocks that a file of size bytes can have: all but the last are longer than MinBlock.
 func mostBlocks(size int64) uint64 { return uint64(max(size, 0))/merkle.MinBlock + 1 }
 
 func (d *Difference) fields(c *wire.Codec) {
@@ -49,7 +49,7 @@ func checkEdits(list []Edit) error {
 	return nil
 }
 
-// edits yields the edits that make list out of base. They alias list.
+// edits yields the edits that turn base into list. They alias list.
 func edits(base, list merkle.BlockList) iter.Seq[Edit] {
 	at := make(map[merkle.Hash]int, len(base))
 	for i, b := range base {
@@ -76,7 +76,7 @@ func edits(base, list merkle.BlockList) iter.Seq[Edit] {
 	}
 }
 
-// sameBlocks returns how many blocks a and b, whose first blocks are equal, have in common from there.
+// sameBlocks returns the length of the common prefix of a and b, whose first blocks must be equal.
 func sameBlocks(a, b merkle.BlockList) int {
 	n := 1
 	for n < len(a) && n < len(b) && a[n] == b[n] {
@@ -85,8 +85,7 @@ func sameBlocks(a, b merkle.BlockList) int {
 	return n
 }
 
-// newBlocks returns how many blocks at the beginning of list, the first being one, are not in the base; one ListReply
-// has room for them.
+// newBlocks counts the leading blocks of list that are not in the base, up to MaxBlocks. The first block must be new.
 func newBlocks(at map[merkle.Hash]int, list merkle.BlockList) int {
 	n := 1
 	for n < len(list) && n < MaxBlocks {
@@ -98,7 +97,7 @@ func newBlocks(at map[merkle.Hash]int, list merkle.BlockList) int {
 	return n
 }
 
-// extend appends what r tells to list, which the pieces before r gave. The whole has at most most blocks.
+// extend appends the piece r to list, which holds the earlier pieces. The total must not exceed most blocks.
 func (r *ListReply) extend(list, base merkle.BlockList, most uint64) (merkle.BlockList, error) {
 	if r.From != uint64(len(list)) || r.Total > most {
 		return nil, malformed("piece from %d of %d blocks where %d of at most %d were due", r.From, r.Total, len(list), most)

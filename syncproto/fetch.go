@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	maxOutstanding = 4 << 20   // bytes of blocks asked for and not yet come: SSH's window, twice
-	maxRequest     = 512 << 10 // bytes of blocks asked for in one request of several
+	maxOutstanding = 4 << 20   // bytes requested and not yet received: twice SSH's window
+	maxRequest     = 512 << 10 // total bytes of a request for several blocks
 )
 
-// A Fetcher is the asking side of a block stream. Its methods are for one goroutine at a time, save Close. There are no
-// timeouts here: who waits too long closes it. A Fetcher must be closed.
+// A Fetcher is the client side of a block stream. Except for Close, its methods are for one goroutine at a time. It has
+// no timeouts: close it to stop waiting. A Fetcher must be closed.
 type Fetcher struct {
-	Plain bool // blocks are to come as they are, never compressed; not to be changed while one is asked for
+	Plain bool // request uncompressed blocks; do not change it during a call
 
 	stream io.ReadWriteCloser
 	reader *frameReader
@@ -27,30 +27,29 @@ type Fetcher struct {
 	err error // why the stream is closed
 }
 
-// NewFetcher returns a Fetcher over stream, which it closes in the end. Closing the stream must end its reads and
-// writes.
+// NewFetcher returns a Fetcher that owns stream. Closing the stream must unblock its reads and writes.
 func NewFetcher(stream io.ReadWriteCloser) *Fetcher {
 	return &Fetcher{stream: stream, reader: newFrameReader(stream)}
 }
 
-// Close closes the stream and ends calls that wait, which return ErrClosed. To close again does nothing more.
+// Close closes the stream, and makes blocked calls return ErrClosed. It may be called more than once.
 func (f *Fetcher) Close() error {
 	_ = f.fail(ErrClosed)
 	return nil
 }
 
-// fail closes the stream because of err, and returns why it was closed first.
+// fail closes the stream because of err, and returns the first error for which it was closed.
 func (f *Fetcher) fail(err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.err == nil {
 		f.err = err
-		_ = f.stream.Close() // nothing is left to be done about an error
+		_ = f.stream.Close() // an error cannot be handled here
 	}
 	return f.err
 }
 
-// start tells whether a new request can be made: with none open, nothing may have come.
+// start checks that a new request can be made: the stream is open, and no unsolicited data has arrived.
 func (f *Fetcher) start() error {
 	f.mu.Lock()
 	err := f.err
@@ -61,7 +60,7 @@ func (f *Fetcher) start() error {
 	return err
 }
 
-// send writes a request in one piece.
+// send writes a request with a single Write.
 func (f *Fetcher) send(m Message) error {
 	frame, err := appendFrame(nil, m, maxBlockFrame)
 	if err != nil {
@@ -83,10 +82,10 @@ func (f *Fetcher) receive() (Message, error) {
 	return decode(frame, newBlock)
 }
 
-// List returns the block list of the file at path with the given content and size in bytes. base is the list of
-// another version of that file, to which the peer may refer to save bytes; nil: none. That the list has this root and
-// size is checked: if not, the error is ErrWrongHash. ErrGone and ErrFailed are the peer's. After these three f can be
-// used on; after any other it is closed.
+// List returns the block list of the file at path, which has the given content hash and size. base is the list of
+// another version of the file, or nil; the peer may refer to it to save bytes. If the list does not match the hash and
+// size, the error is ErrWrongHash. ErrGone and ErrFailed come from the peer. After these three errors f is still
+// usable; after any other it is closed.
 func (f *Fetcher) List(path string, content merkle.Hash, size int64, base merkle.BlockList) (merkle.BlockList, error) {
 	list, err := f.list(path, content, size, base)
 	switch {
@@ -136,11 +135,12 @@ func (f *Fetcher) list(path string, content merkle.Hash, size int64, base merkle
 	}
 }
 
-// Blocks fetches wants and calls got for each, in order: with its data, checked for size and hash and valid during the
-// call, or with the error that this want alone met: ErrGone, ErrFailed or ErrWrongHash, which name the path. Requests
-// are made ahead of the replies, for up to 4 MiB of data.
+// Blocks fetches wants and calls got for each, in order. got receives either the data, verified by size and hash and
+// valid only during the call, or that want's error: ErrGone, ErrFailed or ErrWrongHash, wrapped with the path. Requests
+// are pipelined, for up to 4 MiB of data.
 //
-// An error of got, or of the stream, ends the call and closes f. Malformed wants are refused before anything is sent.
+// An error from got or from the stream aborts the call and closes f. Malformed wants are rejected before anything is
+// sent.
 func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) error) error {
 	for i := range wants {
 		if err := wants[i].check(); err != nil {
@@ -158,7 +158,7 @@ func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) e
 	go func() {
 		defer close(asked)
 		if err := f.ask(wants, w); err != nil {
-			_ = f.fail(err) // which ends the reading below
+			_ = f.fail(err) // also aborts the reading below
 		}
 	}()
 	err := f.take(wants, w, got)
@@ -173,7 +173,7 @@ func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) e
 	return nil
 }
 
-// ask sends requests for wants as w has room.
+// ask sends the requests for wants, waiting for room in w.
 func (f *Fetcher) ask(wants []Want, w *window) error {
 	for len(wants) > 0 {
 		n, size := request(wants)
@@ -192,7 +192,7 @@ func (f *Fetcher) ask(wants []Want, w *window) error {
 	return nil
 }
 
-// request returns how many of wants go into the next request, at least one, and the bytes that they ask for.
+// request returns how many of wants go into the next request, at least one, and their total size.
 func request(wants []Want) (n, size int) {
 	bytes := 0
 	for _, w := range wants[:min(len(wants), MaxWants)] {
@@ -226,7 +226,7 @@ func (f *Fetcher) take(wants []Want, w *window, got func(i int, data []byte, err
 	return nil
 }
 
-// verify returns the data of r if it is what w asked for. It is valid until the next call.
+// verify returns the data of r if it matches w. The data is valid until the next call.
 func (f *Fetcher) verify(r *BlockReply, w *Want) ([]byte, error) {
 	data, err := r.Data, r.Status.err()
 	switch {
@@ -245,7 +245,7 @@ func (f *Fetcher) verify(r *BlockReply, w *Want) ([]byte, error) {
 	return nil, fmt.Errorf("fetch block at %d of %.200q: %w", w.Offset, w.Path, err)
 }
 
-// A window bounds what is outstanding.
+// A window limits the bytes that are requested and not yet received.
 type window struct {
 	mu     sync.Mutex
 	cond   sync.Cond

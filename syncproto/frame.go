@@ -10,7 +10,7 @@ import (
 	"resonate/wire"
 )
 
-// streamBuffer is the size of read and write buffers, in bytes: two of SSH's packets.
+// streamBuffer is the size of read and write buffers, in bytes: two SSH packets.
 const streamBuffer = 64 << 10
 
 // A frameReader reads frames.
@@ -36,7 +36,7 @@ func (r *frameReader) next(limit int) ([]byte, error) {
 		return nil, &TooLong{r.peekKind(), size, uint64(limit)}
 	}
 	if cap(r.buf) > maxBlockFrame {
-		r.buf = nil // a rare giant is not kept
+		r.buf = nil // do not retain an unusually large buffer
 	}
 	if err := r.fill(int(size)); err != nil {
 		return nil, fmt.Errorf("read frame of %d bytes: %w", size, err)
@@ -62,7 +62,7 @@ func (r *frameReader) length() (size uint64, err error) {
 	return 0, malformed("uvarint without end")
 }
 
-// fill reads size bytes into r.buf, which at most doubles with what has really come.
+// fill reads size bytes into r.buf. The buffer at most doubles per step, so it grows only as data really arrives.
 func (r *frameReader) fill(size int) error {
 	r.buf = r.buf[:0]
 	for len(r.buf) < size {
@@ -79,7 +79,7 @@ func (r *frameReader) fill(size int) error {
 	return nil
 }
 
-// peekKind tells the kind of the frame that begins here, 0 where it has not come yet.
+// peekKind returns the kind of the next frame, or 0 if it is not buffered yet.
 func (r *frameReader) peekKind() Kind {
 	b, _ := r.r.Peek(min(r.r.Buffered(), binary.MaxVarintLen32))
 	return Kind(wire.FirstNumber(b))

@@ -5,16 +5,17 @@ import (
 	"resonate/wire"
 )
 
-// AskLevels asks for the levels of the peer's tree at at most MaxPlaces places.
+// AskLevels requests levels of the peer's tree, for up to MaxPlaces places.
 type AskLevels struct{ Places []merkle.Place }
 
-// Levels are answers to AskLevels, in the order asked, over as many messages as it takes; at most MaxPlaces in each.
+// Levels answers AskLevels, in the order of the request. An answer may span several messages, each with up to MaxPlaces
+// levels.
 type Levels struct{ List []merkle.Level }
 
-// AskEntries asks for the announcements of entries at at most MaxPaths paths.
+// AskEntries requests announcements of the entries at up to MaxPaths paths.
 type AskEntries struct{ Paths []string }
 
-// AskSubtrees asks for the announcements of all entries below at most MaxPaths paths.
+// AskSubtrees requests announcements of all entries below up to MaxPaths paths.
 type AskSubtrees struct{ Paths []string }
 
 func (m *AskLevels) kind() Kind { return KindAskLevels }
@@ -50,7 +51,7 @@ func levelFields(l *merkle.Level, c *wire.Codec) {
 	}
 }
 
-// branchesField names a field of sixteen hashes in a row.
+// branchesField encodes or decodes a field of sixteen concatenated hashes.
 func branchesField(c *wire.Codec, n wire.Number, l *merkle.Level) {
 	var row [16 * merkle.HashSize]byte
 	if c.Writing() {
@@ -84,8 +85,8 @@ func (m *Levels) check() error {
 	return nil
 }
 
-// checkLevel adds to merkle's own check what bounds the exchange: paths that still fit with a name behind them, and a
-// trie that ends where the hashes of names do.
+// checkLevel adds the protocol's limits to merkle's own check: each item's full path must fit MaxPath, and the trie
+// must not be deeper than a name's hash is long.
 func checkLevel(l merkle.Level) error {
 	if err := l.Check(); err != nil {
 		return err

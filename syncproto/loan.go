@@ -5,13 +5,13 @@ import (
 	"resonate/wire"
 )
 
-// A Loan is one step of lending the lock of some paths, between two nodes of a site.
+// A Loan is one step in lending the lock on some paths to another node of the same site.
 type Loan struct {
-	ID    uint64 // the borrower's
+	ID    uint64 // chosen by the borrower
 	Step  LoanStep
-	Paths []string     // of LoanAsked: at most MaxLoanPaths
-	Token merkle.Token // of LoanGranted
-	Stamp merkle.Stamp // of LoanReturned: that of the borrower's last change
+	Paths []string     // for LoanAsked; at most MaxLoanPaths
+	Token merkle.Token // for LoanGranted
+	Stamp merkle.Stamp // for LoanReturned: the stamp of the borrower's last change
 }
 
 // A LoanStep says what a Loan message is for. The numbers are part of the format.
@@ -20,11 +20,11 @@ type LoanStep uint8
 const (
 	LoanAsked    LoanStep = 0
 	LoanRefused  LoanStep = 1
-	LoanGranted  LoanStep = 2 // all that the lender has agreed was announced before
-	LoanReturned LoanStep = 3 // all that the borrower has changed was announced before
+	LoanGranted  LoanStep = 2 // sent after the lender has announced all its synced versions
+	LoanReturned LoanStep = 3 // sent after the borrower has announced all its changes
 )
 
-// MaxLoanPaths is how many paths a loan is about at most.
+// MaxLoanPaths is the most paths in one loan.
 const MaxLoanPaths = 64
 
 func (m *Loan) kind() Kind { return KindLoan }

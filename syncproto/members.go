@@ -2,11 +2,11 @@ package syncproto
 
 import "resonate/wire"
 
-// Members tells who belongs to the cluster, as far as the sender knows: what members.Set.Encode gives. It is told after the hellos,
-// and again whenever it changes.
+// Members carries the sender's view of the cluster's membership, as encoded by members.Set.Encode. It is sent after the
+// hellos, and again whenever it changes.
 type Members struct{ Set []byte }
 
-// MaxMembers is the longest set in bytes.
+// MaxMembers is the size limit of Members.Set in bytes.
 const MaxMembers = 1 << 20
 
 func (m *Members) kind() Kind { return KindMembers }

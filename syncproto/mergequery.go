@@ -2,13 +2,13 @@ package syncproto
 
 import "resonate/wire"
 
-// A MergeQuery asks the author of one of two conflicting versions whether it merges them. The sender cannot, and has
-// announced its own version before. The answer is the same message with Done, behind the announcement of the result, if
-// there is one. Only a peer whose hello has MergeQueries is asked.
+// A MergeQuery asks the author of one of two conflicting versions to merge them. The sender cannot merge them, and has
+// already announced its own version. The reply is the same message with Done set. It follows the announcement of the
+// merged version, if there is one. Only peers whose Hello has MergeQueries are asked.
 type MergeQuery struct {
-	ID   uint64 // the asker's
+	ID   uint64 // chosen by the requester
 	Path string
-	// Author is set if the asker has made one of the two versions. The peer may be asking it in turn, and so answers
+	// Author is set if the requester made one of the two versions. The peer may be asking it in turn, and so answers
 	// without waiting for answers of its own.
 	Author bool
 	Done   bool

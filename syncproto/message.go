@@ -47,7 +47,7 @@ var kindNames = map[Kind]string{
 	KindBlockRequest: "block request", KindBlockReply: "block reply",
 }
 
-// String returns the name of k for people.
+// String returns a readable name for k.
 func (k Kind) String() string {
 	if name, ok := kindNames[k]; ok {
 		return name
@@ -55,14 +55,15 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", int32(k))
 }
 
-// A Message is one of the structs of this package, as a pointer. It is not to be changed once sent.
+// A Message is a pointer to one of this package's message structs. It must not be modified after it is sent.
 type Message interface {
 	kind() Kind
-	fields(c *wire.Codec) // names the fields; their numbers are part of the format
-	check() error         // whether a peer may say so: asked before sending and after decoding
+	fields(c *wire.Codec) // encodes or decodes the fields; their numbers are part of the format
+	check() error         // validates the message; called before sending and after decoding
 }
 
-// An Unknown is a message of a kind that is not known here, or not on this sort of stream. It can be told and skipped.
+// An Unknown is a message whose kind is unknown, or does not belong on this type of stream. The receiver can log and
+// skip it.
 type Unknown struct{ Kind Kind }
 
 func (m *Unknown) kind() Kind         { return m.Kind }
@@ -129,7 +130,7 @@ func newBlock(k Kind) Message {
 	return &Unknown{k}
 }
 
-// appendFrame appends m as a frame, which may have limit bytes behind its length.
+// appendFrame appends m as a frame of at most limit bytes, not counting the length prefix.
 func appendFrame(b []byte, m Message, limit int) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return b, fmt.Errorf("encode %v: %w", m.kind(), err)
@@ -142,7 +143,7 @@ func appendFrame(b []byte, m Message, limit int) ([]byte, error) {
 	return insertUvarint(b, start), nil
 }
 
-// decode reads the envelope of a frame and the message in it, which fresh makes for a kind.
+// decode decodes the message in a frame. fresh returns an empty message of a kind.
 func decode(frame []byte, fresh func(Kind) Message) (Message, error) {
 	f, err := format.Envelope(frame)
 	if err == nil && !f.HasBytes() {

@@ -5,17 +5,17 @@ import (
 	"resonate/wire"
 )
 
-// An Offer tells the blocks of a long file while it is still being read, so that they can be fetched before the file is
-// announced. It may be passed over, and nothing follows from it: the file may change before it is announced, or never be.
+// An Offer lists blocks of a large file that the sender is still hashing, so that the peer can fetch them before the
+// file is announced. It is only a hint and may be ignored: the file may change first, or never be announced.
 type Offer struct {
 	Path   string
-	Name   merkle.Hash // drawn for this reading of the file; stands for the file hash in a Want
-	Size   int64       // of the file in bytes, when the reading began
+	Name   merkle.Hash // random ID of this pass over the file; replaces the file hash in a Want
+	Size   int64       // file size in bytes when hashing began
 	From   uint64      // the index of the first of Blocks in the file
 	Blocks merkle.BlockList
 }
 
-// MaxOffered is how many blocks one Offer has at most.
+// MaxOffered is the most blocks in one Offer.
 const MaxOffered = 1024
 
 func (m *Offer) kind() Kind { return KindOffer }

@@ -15,18 +15,18 @@ const (
 	codecZstd = 1
 )
 
-// A block is compressed where the stream is slow, and only while that makes the blocks of the file smaller by an eighth.
-// A stream of less than 50 MB/s is slow, if packing is twice as fast at least: on faster ones, four of which are in use at
-// once, it would be the processor that is short.
+// Blocks are compressed only on a slow stream, and only while that shrinks the file's blocks by an eighth. A stream is
+// slow if it carries less than 50 MB/s, and compression is at least twice as fast. On faster streams, four of which run
+// at once, the CPU would become the bottleneck.
 const (
-	slowStream = 20        // nanoseconds a byte
-	packGain   = 8         // a block must get smaller by one part in so many
-	packTries  = 2         // blocks in a row that do not, before a file is given up
-	meterStart = 512 << 10 // bytes that tell nothing yet: they went into buffers
-	meterSpan  = 4 << 20   // bytes over which speed is taken
+	slowStream = 20        // nanoseconds per byte
+	packGain   = 8         // a block must shrink by 1/packGain
+	packTries  = 2         // consecutive incompressible blocks after which a file is sent as it is
+	meterStart = 512 << 10 // too few bytes to judge by: they may only have filled buffers
+	meterSpan  = 4 << 20   // bytes over which speed is averaged
 )
 
-// A meter tells how long bytes take, lately.
+// A meter keeps a moving average of the time per byte.
 type meter struct {
 	bytes int64
 	took  time.Duration
@@ -44,10 +44,10 @@ func (m *meter) add(n int, d time.Duration) {
 // perByte returns how many nanoseconds a byte takes.
 func (m *meter) perByte() float64 { return float64(m.took) / float64(max(m.bytes, 1)) }
 
-// slow tells whether what was written tells of a slow stream.
+// slow reports whether the measurements show a slow stream.
 func (m *meter) slow() bool { return m.bytes >= meterStart && m.perByte() > slowStream }
 
-// A timedWriter measures what is written.
+// A timedWriter measures the speed of writes.
 type timedWriter struct {
 	w     io.Writer
 	meter meter
@@ -60,15 +60,15 @@ func (t *timedWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// A packer compresses the blocks of one file after another, where it pays. Its zero value is ready.
+// A packer compresses the blocks of one file at a time, if that pays off. The zero value is ready to use.
 type packer struct {
 	enc     *zstd.Encoder
 	packing meter
-	useless int // blocks of this file in a row that it was no use to compress
+	useless int // consecutive incompressible blocks of this file
 	out     []byte
 }
 
-// reset begins another file.
+// reset prepares p for the next file.
 func (p *packer) reset() { p.useless = 0 }
 
 // pack returns the bytes to send for data, and their codec. They are valid until the next call.
@@ -90,30 +90,30 @@ func (p *packer) pack(data []byte, stream *meter) ([]byte, uint32) {
 	return p.out, codecZstd
 }
 
-// newEncoder returns an encoder of whole blocks. It has no goroutine, and takes 1.3 MB from its first use on.
+// newEncoder returns an encoder for whole blocks. It starts no goroutine, and allocates 1.3 MB on first use.
 func newEncoder() *zstd.Encoder {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 		zstd.WithWindowSize(merkle.MaxBlock), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
 	if err != nil {
-		panic(err) // of options that are constant
+		panic(err) // impossible: the options are constant
 	}
 	return enc
 }
 
 // An unpacker decompresses blocks. Its zero value is ready.
 type unpacker struct {
-	dec *zstd.Decoder // has no goroutine, for whole blocks are decoded
+	dec *zstd.Decoder // starts no goroutine, because it decodes whole blocks
 	buf []byte
 }
 
-// unpack decompresses a block of size bytes. The result has exactly that many, and is valid until the next call;
-// otherwise the error is ErrWrongHash. No more memory is taken than for a block and a window of one.
+// unpack decompresses a block of exactly size bytes, or returns ErrWrongHash. The result is valid until the next call.
+// Memory use is limited to one block plus a window of the same size.
 func (u *unpacker) unpack(packed []byte, size int) ([]byte, error) {
 	if u.dec == nil {
 		dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 			zstd.WithDecoderMaxMemory(merkle.MaxBlock), zstd.WithDecoderMaxWindow(merkle.MaxBlock), zstd.WithDecodeAllCapLimit(true))
 		if err != nil {
-			panic(err) // of options that are constant
+			panic(err) // impossible: the options are constant
 		}
 		u.dec = dec
 	}

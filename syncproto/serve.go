@@ -17,8 +17,8 @@ type Content interface {
 	io.Closer
 }
 
-// A Source is where Serve takes files from. Paths come from the peer as they are: a Source looks nowhere but below its
-// root. Errors that are ErrGone say that the path does not have that content, or no longer.
+// A Source provides the files for Serve. Paths come from the peer unchecked, so a Source must confine them to its root.
+// It returns ErrGone if the path does not have the requested content.
 type Source interface {
 	OpenContent(path string, content merkle.Hash) (Content, error)
 	List(path string, content merkle.Hash) (merkle.BlockList, error)
@@ -27,12 +27,12 @@ type Source interface {
 // A server answers one block stream.
 type server struct {
 	w   *bufio.Writer
-	out timedWriter // below w
+	out timedWriter // the writer underlying w
 	src Source
 
-	mu      sync.Mutex  // held while a request is answered, or the last file closed
-	idle    *time.Timer // closes it
-	open    Content     // the last file, since the next want is mostly of the same one; nil: none
+	mu      sync.Mutex  // held while answering a request or closing the cached file
+	idle    *time.Timer // closes the cached file
+	open    Content     // the last file read, or nil; the next want is usually for the same one
 	path    string
 	content merkle.Hash
 
@@ -40,12 +40,12 @@ type server struct {
 	data, frame []byte // scratch
 }
 
-// keepOpen is how long a file stays open after the last request: one that was deleted meanwhile takes up its room until
-// it is closed.
+// keepOpen is how long a file stays open after the last request. It is short, because a deleted file occupies disk
+// space until it is closed.
 const keepOpen = 2 * time.Second
 
-// Serve answers the requests on stream from src until the peer ends the stream, which is no error. It does not check
-// that data is what its hash says: the peer does. The stream remains the caller's to close; to close it ends Serve.
+// Serve answers the requests on stream from src. It returns nil when the peer closes the stream. It does not verify
+// data against its hash; the peer does. The caller must close the stream, which also stops Serve.
 func Serve(stream io.ReadWriter, src Source) error {
 	s := &server{out: timedWriter{w: stream}, src: src}
 	s.w = bufio.NewWriterSize(&s.out, streamBuffer)
@@ -67,7 +67,7 @@ func Serve(stream io.ReadWriter, src Source) error {
 	}
 }
 
-// answer answers one request. It leaves nothing unwritten, for the next request may depend on it.
+// answer answers one request. It flushes the reply, because the next request may depend on it.
 func (s *server) answer(frame []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +82,7 @@ func (s *server) answer(frame []byte) error {
 	case *BlockRequest:
 		err = s.blocks(m)
 	default:
-		err = malformed("%v is no request", m.kind()) // to skip it would put the replies out of order
+		err = malformed("%v is no request", m.kind()) // skipping it would put the replies out of order
 	}
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s *server) answer(frame []byte) error {
 	return s.w.Flush()
 }
 
-// rest gives back what is open while nothing is asked for.
+// rest closes the cached file when the stream is idle.
 func (s *server) rest() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +99,7 @@ func (s *server) rest() {
 
 func (s *server) close() {
 	if s.open != nil {
-		_ = s.open.Close() // was only read
+		_ = s.open.Close() // read-only
 		s.open = nil
 	}
 }
@@ -155,13 +155,13 @@ func (s *server) read(w *Want) ([]byte, error) {
 	switch {
 	case n == size:
 		return s.data[:size], nil
-	case err == io.EOF: // shorter than it was: another content
+	case err == io.EOF: // the file shrank, so its content has changed
 		return nil, ErrGone
 	}
 	return nil, err
 }
 
-// list answers with the list, told as the difference to the asker's where the source still knows that one.
+// list replies with a block list. If the source still has the requester's base, the list is sent as edits to that.
 func (s *server) list(m *ListRequest) error {
 	list, err := s.src.List(m.Path, m.Content)
 	if err != nil {

@@ -14,30 +14,30 @@ type FolderID [16]byte
 type Hello struct {
 	Protocol uint32
 	Node     merkle.NodeID
-	Instance [16]byte // drawn at every start: two of one node are two live instances of one key
-	Name     string   // for people, at most MaxText bytes
-	Software string   // for people, at most MaxText bytes
+	Instance [16]byte // random per start; tells apart two running processes with the same key
+	Name     string   // for display, at most MaxText bytes
+	Software string   // for display, at most MaxText bytes
 	Folder   FolderID
 	Shared   bool         // whether Folder is final
 	SharedAt int64        // seconds since 1970
-	Highest  merkle.Stamp // the highest stamp seen of the receiver
+	Highest  merkle.Stamp // the receiver's highest stamp that the sender has seen
 	Members  []Known
 	Horizon  merkle.Vector
 	Root     merkle.Hash
 
-	SendsOnly bool // the sender takes nothing: it need not be told of changes
-	Lazy      bool // the sender has the content of a file when somebody there has read it, and perhaps no more later
-	Bundles   bool // the sender understands announcements of directories that have files with them
+	SendsOnly bool // the sender accepts no changes, so none need be announced to it
+	Lazy      bool // the sender fetches contents on demand, and may evict them again
+	Bundles   bool // the sender understands Announcement.Files
 	History   bool // the sender serves history streams
 
 	MergeQueries bool // the sender answers a MergeQuery
 
-	Time int64 // the sender's clock, in microseconds since 1970; 0: not told
+	Time int64 // the sender's clock, in microseconds since 1970; 0 if not sent
 
-	Site string // where the sender is, at most MaxText bytes; "": it exchanges with everybody
+	Site string // the sender's site, at most MaxText bytes; "" means it syncs with every node
 }
 
-// A Known is what a member is known to have seen.
+// A Known lists the stamps that a member is known to have seen.
 type Known struct {
 	Node merkle.NodeID
 	Seen merkle.Vector
@@ -46,7 +46,7 @@ type Known struct {
 // An Accept confirms the folder ID that follows from both hellos.
 type Accept struct{ Folder FolderID }
 
-// A Root tells what the tree of the sender has come to, and what the members have seen.
+// A Root carries the sender's current root hashes, and the stamps that each member has seen.
 type Root struct {
 	State, Content merkle.Hash
 	Members        []Known
@@ -54,14 +54,14 @@ type Root struct {
 	Time           int64 // as in Hello
 }
 
-// A Bye is the last message of a side that leaves. A Reason of more than MaxReason bytes is cut when sent.
+// A Bye is the last message before a side disconnects. Reason is truncated to MaxReason bytes when sent.
 type Bye struct{ Reason string }
 
-// frameAround is more than is around a message in its frame, in bytes.
+// frameAround is an upper bound of a frame's overhead in bytes.
 const frameAround = 16
 
-// Fit leaves out what the last members have seen, as far as the hello would be too long with it. Where what the sender alone has seen is too much, that and
-// the horizon are left out, and Fit returns false: a Root, which has room for all, is to follow at once.
+// Fit drops Members from the end until the hello fits MaxHello. If even the sender's own vector is too large, Fit drops
+// that and the horizon too, and returns false. The caller must then send a Root at once, which has room for them.
 func (m *Hello) Fit() bool {
 	members, size := fitting(m.Members, helloMember, len(wire.Append(nil, m.fields)), MaxHello)
 	if m.Members = members; size <= MaxHello {
@@ -71,12 +71,14 @@ func (m *Hello) Fit() bool {
 	return false
 }
 
-// Fit leaves out what the last members have seen, as far as the message would be too long with it. They tell it themselves, the sender's own comes first.
+// Fit drops Members from the end until the message fits a frame. The sender's own vector comes first, and the other
+// members send theirs themselves.
 func (m *Root) Fit() {
 	m.Members, _ = fitting(m.Members, rootMember, len(wire.Append(nil, m.fields)), MaxFrame)
 }
 
-// fitting returns as many members, but at least one, as leave a message that has size bytes with all of them within the limit, and the size of its frame then.
+// fitting returns the longest prefix of members, at least one, with which a message fits limit, and the resulting frame
+// size. size is the message's size with all members.
 func fitting(members []Known, number wire.Number, size, limit int) ([]Known, int) {
 	size += frameAround
 	for size > limit && len(members) > 1 {
@@ -87,7 +89,7 @@ func fitting(members []Known, number wire.Number, size, limit int) ([]Known, int
 	return members, size
 }
 
-// The fields in which a hello and a root tell what the members have seen.
+// Field numbers of Members in Hello and Root.
 const helloMember, rootMember = 10, 3
 
 func (m *Hello) kind() Kind { return KindHello }

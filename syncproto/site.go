@@ -2,14 +2,14 @@ package syncproto
 
 import "resonate/wire"
 
-// A Site tells a node of another site, or of the same, how the sender stands between sites. It is told after the hellos
-// where both have named their sites, and when it changes.
+// A Site describes the sender's role in the exchange between sites. It goes to nodes of any site, after the hellos if
+// both name a site, and again whenever it changes.
 type Site struct {
-	Speaks bool   // it exchanges with other sites what is new, for its own
-	Relays bool   // it could: it takes and passes on all that there is
-	Sites  uint32 // how many other sites it is connected with
-	Nodes  uint32 // with how many nodes there
-	Away   uint32 // how far these sites are: the bits of the mean round trip in units of 8 ms
+	Speaks bool   // the sender represents its site: it exchanges changes with other sites
+	Relays bool   // the sender could represent it: it accepts and forwards everything
+	Sites  uint32 // number of other sites that it is connected to
+	Nodes  uint32 // number of nodes in those sites that it is connected to
+	Away   uint32 // distance to those sites: the bit length of the mean round trip in units of 8 ms
 }
 
 func (m *Site) kind() Kind { return KindSite }

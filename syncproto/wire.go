@@ -11,7 +11,7 @@ import (
 
 var format = wire.Format{Err: merkle.ErrFormat}
 
-// insertUvarint puts the number of bytes that follow start in front of them.
+// insertUvarint inserts the length of b[start:] at start, as a uvarint.
 func insertUvarint(b []byte, start int) []byte {
 	var size [binary.MaxVarintLen64]byte
 	n := binary.PutUvarint(size[:], uint64(len(b)-start))

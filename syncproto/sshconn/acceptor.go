@@ -13,11 +13,10 @@ import (
 // rejectDuplicate is from the range that RFC 4254 section 5.1 leaves for private use.
 const rejectDuplicate ssh.RejectionReason = 0xFE000001
 
-// maxLoose bounds the connections of one member that are not part of a session:
-// who makes more loses the latest.
+// maxLoose limits a member's connections that are not part of a session. Further ones are closed.
 const maxLoose = 8
 
-// admit takes in a connection, unless its source makes too many.
+// admit starts the handshake of an incoming connection, unless its source exceeds the rate limit.
 func (m *Mesh) admit(ctx context.Context, conn net.Conn) {
 	e := m.endpoint
 	ctx, cancel := context.WithCancel(ctx)
@@ -44,11 +43,9 @@ func (m *Mesh) admit(ctx context.Context, conn net.Conn) {
 	})
 }
 
-// Accept takes in a connection that came by other means than the endpoint's
-// addresses, such as the standard input and output of a process that sshd has
-// started: from then on it is the mesh's, which closes it. Who is at its other end
-// is checked as always; its number is for the caller to bound. It fails, and
-// closes the connection, where Run is not under way.
+// Accept takes ownership of a connection that did not arrive through a listener, such as the standard input and output
+// of a process started by sshd. The peer is authenticated as usual, but the caller must limit the number of such
+// connections. If Run is not running, Accept closes the connection and fails.
 func (m *Mesh) Accept(conn net.Conn) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -65,8 +62,8 @@ func (m *Mesh) Accept(conn net.Conn) error {
 	return nil
 }
 
-// receive takes a connection from its first byte until it is part of a
-// session, or has not become so in time; an invited stranger's, to its end.
+// receive handles an incoming connection until it becomes part of a session or times out. It serves the connection of
+// an invited stranger until that closes.
 func (m *Mesh) receive(ctx context.Context, g *guest) {
 	a, err := m.endpoint.accept(ctx, g)
 	if err != nil {
@@ -103,7 +100,7 @@ func (m *Mesh) receive(ctx context.Context, g *guest) {
 	}
 }
 
-// loosen counts the connections of a member that are not part of a session.
+// loosen adjusts and returns the number of a member's connections that are not part of a session.
 func (m *Mesh) loosen(l *link, by int) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -115,8 +112,7 @@ func (m *Mesh) loosen(l *link, by int) int {
 	return n
 }
 
-// abandon keeps a link from becoming part of a session; false: it just has. It
-// gives the claim that the link holds, if any.
+// abandon prevents l from joining a session, and returns its claim, if any. It returns false if l has already joined.
 func (m *Mesh) abandon(l *link) (*claim, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -127,7 +123,7 @@ func (m *Mesh) abandon(l *link) (*claim, bool) {
 	return l.claim, true
 }
 
-// acceptControl answers the peer's wish for a session.
+// acceptControl handles the peer's request for a session.
 func (m *Mesh) acceptControl(l *link, c ssh.NewChannel) {
 	h, ok := parseHello(c.ExtraData())
 	if !ok {
@@ -146,7 +142,7 @@ func (m *Mesh) acceptControl(l *link, c ssh.NewChannel) {
 		c.Reject(rejectDuplicate, err.Error())
 		return
 	}
-	if err := m.endpoint.permit(l.key); err != nil { // still: see Drop
+	if err := m.endpoint.permit(l.key); err != nil { // check again: see Drop
 		c.Reject(ssh.Prohibited, trustRefusal)
 		l.close()
 		return
@@ -176,8 +172,8 @@ func (m *Mesh) takeAccepted(l *link, h hello) (*claim, error) {
 	return c, nil
 }
 
-// acceptPair ties a second connection to the first, and starts the session; or a
-// further one to the session.
+// acceptPair pairs a second connection with the control connection and starts the session. If the session exists, it
+// adds the connection to it.
 func (m *Mesh) acceptPair(l *link, payload []byte) ([]byte, bool) {
 	m.mu.Lock()
 	c := m.claims[l.peer]
@@ -203,7 +199,7 @@ func (m *Mesh) acceptPair(l *link, payload []byte) ([]byte, bool) {
 		return m.endpoint.instance[:], true
 	}
 	c.session = m.newSession(m.ctx, c, l)
-	m.wg.Go(func() { m.hold(c) }) // receive still counts, so Run has not returned
+	m.wg.Go(func() { m.hold(c) }) // safe: receive is still in m.wg, so Run has not returned
 	close(c.control.joined)
 	close(l.joined)
 	return m.endpoint.instance[:], true
@@ -221,6 +217,6 @@ func pause(ctx context.Context, d time.Duration) {
 
 func newToken() token {
 	var t token
-	rand.Read(t[:]) // never fails, says crypto/rand
+	rand.Read(t[:]) // documented never to fail
 	return t
 }

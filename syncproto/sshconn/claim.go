@@ -6,11 +6,10 @@ import (
 	"time"
 )
 
-// errDuplicate: another connection with the same peer is kept.
+// errDuplicate means that another connection with the same peer takes precedence.
 var errDuplicate = errors.New("already connected, or about to be")
 
-// errCopied: the other connection with the same peer is that of another process,
-// which lives.
+// errCopied means that another live process with the peer's key is already connected.
 var errCopied = errors.New("another running instance has this node's key: a node's state was copied; start one of them with -fresh")
 
 const tokenSize = 16
@@ -18,20 +17,18 @@ const tokenSize = 16
 // token ties the second connection of a pair to the first.
 type token [tokenSize]byte
 
-// claim is the right to be the one session with a peer. It is taken when the
-// control connection is up, by the side that dials before it asks, by the side
-// that accepts when it is asked. Invariant: a node holds at most one claim for a
-// peer, and dials a peer only without one.
+// claim is the right to be the only session with a peer. It is taken once the control connection is up: by the dialling
+// side before it requests a session, by the accepting side when it gets the request. Invariant: a node holds at most
+// one claim per peer, and dials a peer only while it holds none.
 //
-// When both dial at once, the node with the smaller ID decides, since it alone
-// sees both: it refuses the other's connection while its own is under way, and
-// drops its own when it has accepted the other's. So the other node may always
-// give way to it: if the smaller one asks, it holds nothing else. No connection
-// that serves is ever given up for an equal one; but who asks twice knows nothing
-// of the first any more, so that is made to prove that it lives. Another process
-// with the same key has mostly taken the place of the first, and gets its session as
-// soon as that is known to be dead; while it answers, the node was copied, and the
-// two would drive each other out for ever.
+// When both nodes dial at once, the one with the smaller ID decides. It refuses the other's connection while its own is
+// in progress, and drops its own if it has already accepted the other's. So the node with the larger ID can always
+// yield: when the smaller one requests a session, it holds no other claim.
+//
+// A working connection is never replaced by an equivalent one. But a peer that asks again has evidently lost the first
+// connection, so that one is probed. Another process with the same key is usually a restart, and gets its session as
+// soon as the old one is known to be dead. If the old one still answers, the node was copied, and the newcomer is
+// refused; otherwise the two would displace each other forever.
 type claim struct {
 	id       NodeID
 	dialled  bool
@@ -39,24 +36,24 @@ type claim struct {
 	token    token
 	control  *link
 	stream   *stream
-	ready    chan struct{} // of an accepted claim: closed when stream is there
+	ready    chan struct{} // for an accepted claim: closed when stream is set
 	session  *Session      // nil while only half of the pair is up
 	since    time.Time
-	before   *claim   // what it replaced, to be gone before this one serves
-	rival    instance // that has asked for the session last; guarded by the mesh's mutex
-	dropped  bool     // by Drop; guarded by the mesh's mutex
+	before   *claim   // the claim it replaced, which must be gone before this one is served
+	rival    instance // the last other instance that requested a session; guarded by Mesh.mu
+	dropped  bool     // by Drop; guarded by Mesh.mu
 
 	// Set before gone is closed.
 	lasted time.Duration
 	err    error
-	gone   chan struct{} // closed when nothing of it is left
+	gone   chan struct{} // closed when the claim is released
 }
 
 func newClaim(l *link, dialled bool) *claim {
 	return &claim{id: l.peer, dialled: dialled, control: l, since: time.Now(), ready: make(chan struct{}), gone: make(chan struct{})}
 }
 
-// ended tells whether the claim is on its way out.
+// ended reports whether the claim's session or control connection has ended.
 func (c *claim) ended() bool {
 	if c.session != nil {
 		return c.session.ctx.Err() != nil
@@ -69,31 +66,30 @@ func (c *claim) ended() bool {
 	}
 }
 
-// abort ends what a claim stands for, without waiting. The caller holds the mutex.
+// abort ends the claim's session or control connection, without waiting. The caller holds m.mu.
 func (m *Mesh) abort(c *claim, cause error) {
 	if c.session != nil {
 		c.session.end(cause)
 		return
 	}
-	m.wg.Go(c.control.close) // somebody serves the claim, so Run has not returned
+	m.wg.Go(c.control.close) // safe: the claim's goroutine is still in m.wg
 }
 
-// standing is what matters of a claim when another one comes.
+// standing is the state of an existing claim, as far as givesWay needs it.
 type standing struct {
 	ended    bool
 	pending  bool // no session yet
 	dialled  bool
-	mute     bool // gives no sign of life, though it was asked for one
+	mute     bool // does not answer a keep-alive
 	instance instance
 }
 
-// muteAfter is how long a connection that still stands here, and of which the
-// peer does not know any more, may take to prove that it lives. It must be above
-// the round trip of any line.
+// muteAfter is how long a connection that the peer seems to have lost may take to answer a probe. It must exceed the
+// round trip of any network.
 const muteAfter = 2 * time.Second
 
-// mute tells whether the claim gives no sign of life; half a pair ought to do so
-// unasked.
+// mute reports whether the claim's peer has been silent for too long. An accepted claim without a session is not
+// probed, since the peer should be sending anyway.
 func (c *claim) mute() bool {
 	if c.session == nil {
 		return !c.dialled && c.control.wire.silence() >= muteAfter
@@ -101,20 +97,19 @@ func (c *claim) mute() bool {
 	return c.session.unanswered() >= muteAfter
 }
 
-// givesWay tells whether a node lets a connection that its peer dialled replace
-// the claim that stands.
+// givesWay reports whether a connection dialled by the peer replaces the existing claim.
 func givesWay(own, peer NodeID, have standing, peerInstance instance) bool {
 	switch {
 	case have.ended, have.mute:
 		return true
-	case !have.pending && have.instance != peerInstance: // it may live: see against
+	case !have.pending && have.instance != peerInstance: // the old instance may be alive: see against
 		return false
 	case peer.compare(own) < 0:
 		return true
 	case have.pending && have.dialled:
 		return false
 	}
-	return have.instance != peerInstance // the peer has started again
+	return have.instance != peerInstance // the peer has restarted
 }
 
 // take makes c the claim for its peer, or fails with errDuplicate. The caller
@@ -136,15 +131,14 @@ func (m *Mesh) take(c *claim) error {
 	return nil
 }
 
-// against tells why another connection does not replace the claim, and has that
-// prove that it lives. The caller holds the mesh's mutex.
+// against returns the reason why c does not replace have, and probes have's session. The caller holds Mesh.mu.
 func (have *claim) against(c *claim) error {
 	if have.session == nil {
 		return errDuplicate
 	}
 	err := errDuplicate
 	if !c.dialled && c.instance != have.instance {
-		if have.rival == c.instance && have.session.unanswered() == 0 { // it has, since the other asked before
+		if have.rival == c.instance && have.session.unanswered() == 0 { // it has answered since c's last attempt
 			err = errCopied
 		}
 		have.rival = c.instance
@@ -153,7 +147,7 @@ func (have *claim) against(c *claim) error {
 	return err
 }
 
-// release ends a claim of which nothing is left.
+// release removes a claim whose connections are closed.
 func (m *Mesh) release(c *claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -168,8 +162,7 @@ func (m *Mesh) release(c *claim) {
 	})
 }
 
-// hello is the extra data of the control channel: token and instance; what a
-// later version appends is ignored.
+// hello is the extra data of the control channel: token and instance. Bytes appended by later versions are ignored.
 type hello struct {
 	token    token
 	instance instance

@@ -16,17 +16,15 @@ import (
 )
 
 const (
-	maxComplaint  = 4 << 10                // of what a command writes to its standard error, the last
-	commandGrace  = 250 * time.Millisecond // between asking a command to end and ending it
-	commandReaped = time.Second            // after the end of its output
+	maxComplaint  = 4 << 10                // how much of the end of a command's standard error is kept
+	commandGrace  = 250 * time.Millisecond // between SIGTERM and SIGKILL
+	commandReaped = time.Second            // how long to wait for the exit after the output ends
 )
 
-// DialCommand starts a command and gives what it reads and writes, its standard
-// input and output, as a connection: such as ssh(1), that leads to a node's.
-// It runs in a session of its own, so that it can ask nobody anything, and a
-// terminal's interrupt does not reach it. ctx bounds the start alone. When the
-// command ends, reads fail with its last words on standard error. Close ends it,
-// and what it has started, within a second, and waits for that.
+// DialCommand starts a command, such as ssh(1), and returns its standard input and output as a connection. The command
+// runs in a new session, so it cannot prompt the user, and Ctrl-C in the terminal does not reach it. ctx applies only
+// to starting it. When the command exits, reads fail with the last line of its standard error. Close terminates the
+// command and its children within a second, and waits for that.
 func DialCommand(ctx context.Context, argv []string) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -37,15 +35,15 @@ func DialCommand(ctx context.Context, argv []string) (net.Conn, error) {
 	c := &commandConn{cmd: exec.Command(argv[0], argv[1:]...), reaped: make(chan struct{})}
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	c.cmd.Stderr = &c.complaint
-	c.cmd.WaitDelay = commandGrace // what it started may hold standard error open
+	c.cmd.WaitDelay = commandGrace // its children may hold standard error open
 	if err := c.start(); err != nil {
 		return nil, fmt.Errorf("start command %s: %w", argv[0], err)
 	}
-	go c.reap() // ends with the command, for which Close waits
+	go c.reap() // exits with the command, for which Close waits
 	return c, nil
 }
 
-// commandConn is the connection that a command carries.
+// commandConn is a connection over a command's standard input and output.
 type commandConn struct {
 	cmd       *exec.Cmd
 	in, out   *os.File // our ends: in is written, out is read
@@ -53,11 +51,10 @@ type commandConn struct {
 	closing   sync.Once
 
 	reaped chan struct{}
-	ended  error // read it after reaped
+	ended  error // valid once reaped is closed
 }
 
-// start makes the pipes and starts the command. They are the system's, because
-// these have deadlines.
+// start creates the pipes and starts the command. It uses os.Pipe, because those pipes support deadlines.
 func (c *commandConn) start() error {
 	theirIn, in, err := os.Pipe()
 	if err != nil {
@@ -80,10 +77,10 @@ func (c *commandConn) start() error {
 	return nil
 }
 
-// reap waits for the command, and ends what it leaves behind in its process group.
+// reap waits for the command, and kills any processes left in its process group.
 func (c *commandConn) reap() {
 	c.ended = c.cmd.Wait()
-	syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL) // the number is not given again so soon
+	syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL) // the PID is not reused this soon
 	close(c.reaped)
 }
 
@@ -103,7 +100,7 @@ func (c *commandConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// lastWords tells why there is no more output: the command has ended, or is about to.
+// lastWords returns the reason why the output ended, waiting briefly for the command to exit.
 func (c *commandConn) lastWords() error {
 	timer := time.NewTimer(commandReaped)
 	defer timer.Stop()
@@ -129,7 +126,7 @@ func (c *commandConn) Close() error {
 		for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 			select {
 			case <-c.reaped:
-				return // its number may be another's
+				return // its PID may have been reused
 			default:
 				syscall.Kill(-c.cmd.Process.Pid, signal) // the process group of its session
 			}
@@ -175,8 +172,7 @@ func (t *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lastLine gives the last line that says something, and the one before where it is indented: then it goes on with that
-// one.
+// lastLine returns the last non-empty line. An indented line is a continuation, and is joined to the one before.
 func (t *tail) lastLine() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 // crashProbe bounds the wait for a refusal from the port of a peer that may have crashed.
 const crashProbe = 400 * time.Millisecond
 
-// Crashed waits for the end of the session, and tells whether the peer's machine says that its process has ended: it
-// has closed the connection without a farewell, and refuses another. listens are the addresses of the peer's own
-// interfaces. If the session came from none of them, a tunnel or a router has spoken, and that proves nothing.
+// Crashed waits for the session to end, and reports whether the peer's process is known to be dead: its machine closed
+// the connection without a farewell, and refuses a new one. listens are the addresses of the peer's own interfaces. If
+// the session came from none of them, a tunnel or router is in between, which proves nothing, and the result is false.
 func (s *Session) Crashed(ctx context.Context, listens []string) bool {
 	from, _ := netip.ParseAddrPort(s.Addr())
 	i := slices.IndexFunc(listens, func(addr string) bool {

@@ -12,13 +12,13 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// dialler keeps one peer connected: whatever node is behind a configured
-// address, or a member, wherever it is.
+// dialler keeps one peer connected: either whichever node answers at a configured address, or a given member at any of
+// its addresses.
 type dialler struct {
 	name   string // the configured address, or the member's ID
 	member bool
 	wake   chan struct{}
-	pause  backoff // of keepDialling alone
+	pause  backoff // used only by keepDialling
 
 	// Guarded by the mesh's mutex.
 	cancel context.CancelFunc // nil until it is launched
@@ -32,8 +32,7 @@ func newDialler(name string, addrs ...Address) *dialler {
 	return &dialler{name: name, addrs: addrs, wake: make(chan struct{}, 1), state: PeerState{State: Connecting, Since: time.Now()}}
 }
 
-// stop ends the dialler; its session, if it has one, goes on. The caller holds
-// the mesh's mutex.
+// stop stops the dialler, but not its session. The caller holds Mesh.mu.
 func (d *dialler) stop() {
 	if d.cancel != nil {
 		d.cancel()
@@ -48,11 +47,10 @@ func (d *dialler) hurry() {
 	}
 }
 
-// errNoAddress: a member told nobody where it is.
+// errNoAddress means that a member has published no address.
 var errNoAddress = errors.New("no address of it is known: it has to dial")
 
-// keepDialling dials whenever there is no session with the peer, whoever dialled
-// it.
+// keepDialling dials whenever there is no session with the peer, in either direction.
 func (m *Mesh) keepDialling(ctx context.Context, d *dialler) {
 	for ctx.Err() == nil {
 		err := m.connect(ctx, d)
@@ -62,7 +60,7 @@ func (m *Mesh) keepDialling(ctx context.Context, d *dialler) {
 			}
 			m.note(d, PeerState{State: Self, ID: m.endpoint.identity.id, Err: err})
 			select {
-			case <-d.wake: // in another network it may be the peer's
+			case <-d.wake: // on another network, the address may be the peer's
 			case <-ctx.Done():
 			}
 			continue
@@ -74,8 +72,8 @@ func (m *Mesh) keepDialling(ctx context.Context, d *dialler) {
 	}
 }
 
-// connect has one session with the peer, or waits for the end of the one there
-// is. It returns nil after a session that lasted.
+// connect dials the peer unless a session exists, and waits for the session to end. It returns nil if the session
+// lasted long enough to count as a success.
 func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 	c := m.standing(d)
 	if c == nil {
@@ -85,7 +83,7 @@ func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 			m.tell(ctx, d, err)
 			return err
 		}
-		m.wg.Go(func() { m.hold(c) }) // not here: the session outlives a dialler that is stopped
+		m.wg.Go(func() { m.hold(c) }) // in its own goroutine: the session outlives a stopped dialler
 	}
 	select {
 	case <-c.gone:
@@ -102,13 +100,13 @@ func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 	return c.err
 }
 
-// tell logs why a dial failed, unless that is well known.
+// tell logs why a dial failed, unless the error is expected or was logged recently.
 func (m *Mesh) tell(ctx context.Context, d *dialler, err error) {
 	if ctx.Err() != nil || errors.Is(err, errDuplicate) || errors.Is(err, errSelf) || errors.Is(err, errNoAddress) {
 		return
 	}
 	if m.endpoint.notices.due(d.notice(), kindOf(err), time.Now()) {
-		level := slog.LevelInfo // it may just not be there yet
+		level := slog.LevelInfo // the peer may simply not be up yet
 		if stateAfter(err) == Refused {
 			level = slog.LevelWarn
 		}
@@ -121,11 +119,10 @@ func (m *Mesh) tell(ctx context.Context, d *dialler, err error) {
 	}
 }
 
-// notice names the dialler for notices: how dialling a member goes is another
-// matter than how its sessions end.
+// notice returns the dialler's key in notices. It differs from the key for the same member's sessions.
 func (d *dialler) notice() string { return "dial " + d.name }
 
-// attr names the dialler in a log.
+// attr returns the log attribute that identifies the dialler.
 func (d *dialler) attr() slog.Attr {
 	if d.member {
 		return slog.String("peer", d.name)
@@ -133,9 +130,8 @@ func (d *dialler) attr() slog.Attr {
 	return slog.String("addr", d.name)
 }
 
-// pauses gives the range of the pauses after an attempt that ended so. A node on
-// the same machine is told of no address of this one that it could dial itself when
-// it starts again, and asking for it costs next to nothing.
+// pauses returns the backoff range after an attempt that ended in state. Loopback addresses are retried sooner: that is
+// nearly free, and a restarted node on this machine knows no address at which to dial us.
 func (d *dialler) pauses(t timing, state State) span {
 	switch {
 	case state == Refused:
@@ -146,7 +142,7 @@ func (d *dialler) pauses(t timing, state State) span {
 	return t.redial
 }
 
-// rest waits until the peer is to be dialled again.
+// rest waits until the next dial is due.
 func (m *Mesh) rest(ctx context.Context, d *dialler, err error) {
 	if err == nil || errors.Is(err, errDuplicate) && m.standing(d) != nil {
 		return
@@ -154,7 +150,7 @@ func (m *Mesh) rest(ctx context.Context, d *dialler, err error) {
 	state := stateAfter(err)
 	within := d.pauses(m.endpoint.timing, state)
 	if errors.Is(err, errDuplicate) {
-		state, err = Connecting, nil // the peer is at it
+		state, err = Connecting, nil // the peer is dialling us
 	}
 	var over <-chan time.Time
 	p := PeerState{State: state, Err: err}
@@ -182,20 +178,20 @@ func (m *Mesh) note(d *dialler, p PeerState) {
 	if p.State == d.state.State {
 		p.Since = d.state.Since
 	}
-	_, served := errors.AsType[serveError](p.Err) // the peer's reason may have reached serve before its farewell came
+	_, served := errors.AsType[serveError](p.Err) // the peer's reason may have reached serve before its farewell did
 	if p.State == Connecting || p.State == Refused && saysWhy(d.state.Err) && !saysWhy(p.Err) && !served {
-		p.Err = d.state.Err // until it is known better: what a stranger is told says less than what a peer has said
+		p.Err = d.state.Err // keep the earlier error: a refused handshake says less than a farewell did
 	}
 	d.state = p
 }
 
-// saysWhy tells whether an error is what a peer said, in a session, of why it wants none.
+// saysWhy reports whether err is a farewell in which the peer explained why it refuses a session.
 func saysWhy(err error) bool {
 	var theirs *FarewellError
 	return errors.As(err, &theirs) && theirs.refused
 }
 
-// standing gives the claim for the dialler's node, nil if there is none.
+// standing returns the current claim for the dialler's node, or nil.
 func (m *Mesh) standing(d *dialler) *claim {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -205,8 +201,7 @@ func (m *Mesh) standing(d *dialler) *claim {
 	return m.claims[d.id]
 }
 
-// dialSession makes both connections, to the first of the addresses that leads to
-// the peer; the session is not started.
+// dialSession opens both connections to the first address that reaches the peer. It does not start the session.
 func (m *Mesh) dialSession(ctx context.Context, d *dialler) (*claim, error) {
 	m.mu.Lock()
 	addrs := slices.Clone(d.addrs)
@@ -232,7 +227,7 @@ func (m *Mesh) dialSession(ctx context.Context, d *dialler) (*claim, error) {
 	return nil, failed
 }
 
-// attempts is why each of several addresses did not do.
+// attempts holds the error for each address that was tried.
 type attempts []error
 
 func (a attempts) Error() string {
@@ -245,7 +240,7 @@ func (a attempts) Error() string {
 
 func (a attempts) Unwrap() []error { return a }
 
-// prefer lets the address that led to the peer be the first to be tried.
+// prefer moves the address that reached the peer to the front of the list.
 func (m *Mesh) prefer(d *dialler, addr Address) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -282,7 +277,7 @@ func (m *Mesh) dialAt(ctx context.Context, d *dialler, addr Address) (*claim, er
 		l.shut()
 		return nil, err
 	}
-	if err = m.endpoint.permit(l.key); err == nil { // still: see Drop
+	if err = m.endpoint.permit(l.key); err == nil { // check again: see Drop
 		err = m.pair(soon, c, addr)
 	}
 	if err != nil {
@@ -294,8 +289,8 @@ func (m *Mesh) dialAt(ctx context.Context, d *dialler, addr Address) (*claim, er
 	return c, nil
 }
 
-// pair asks for the session and adds the second connection, until soon ends, and
-// further ones where the peer is far.
+// pair requests the session and adds the second connection, plus extra ones if the round trip is long. It gives up when
+// soon is done.
 func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 	greeting := hello{token: c.token, instance: m.endpoint.instance}
 	began := time.Now()
@@ -304,7 +299,7 @@ func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 		return m.whyRefused(c, err)
 	}
 	c.stream = &stream{Channel: channel}
-	if addr.Dial == nil { // the very machine that answered: a name may lead to several
+	if addr.Dial == nil { // dial the same IP address: a name may resolve to several machines
 		addr = TCP(c.control.conn.RemoteAddr().String())
 	}
 	var more *further
@@ -317,7 +312,7 @@ func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 	case err != nil:
 		more.close()
 	default:
-		more.join(c.session, c.token, time.Since(began)+joinGrace) // as long again, and some
+		more.join(c.session, c.token, time.Since(began)+joinGrace) // as long again, plus a margin
 	}
 	return err
 }
@@ -328,8 +323,7 @@ func (m *Mesh) pairBlocks(soon context.Context, c *claim, addr Address) error {
 	if err != nil {
 		return err
 	}
-	// The session comes before the request, as the peer may open block channels
-	// as soon as it has answered.
+	// Create the session before sending the request: the peer may open block channels as soon as it has replied.
 	s := m.newSession(m.ctx, c, blocks)
 	blocks.start(nil)
 	stop := context.AfterFunc(soon, blocks.close)
@@ -349,8 +343,7 @@ func (m *Mesh) pairBlocks(soon context.Context, c *claim, addr Address) error {
 	return nil
 }
 
-// complete makes the pair the session of its claim, unless another connection
-// has replaced it meanwhile.
+// complete attaches s to its claim, unless another connection has replaced the claim meanwhile.
 func (m *Mesh) complete(c *claim, s *Session, answer []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -362,7 +355,7 @@ func (m *Mesh) complete(c *claim, s *Session, answer []byte) error {
 	return nil
 }
 
-// whyRefused finds the reason for which a half-made session failed.
+// whyRefused returns the reason why setting up a session failed.
 func (m *Mesh) whyRefused(c *claim, err error) error {
 	m.mu.Lock()
 	replaced := m.claims[c.id] != c

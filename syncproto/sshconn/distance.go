@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// A busy peer answers late, however near it is. The kernel knows the round trip of the line itself, but only up to the
-// other end of the TCP connection, which may be a tunnel. So the answer to a keep-alive names the address from which
-// that came: if this is the asker's own, nothing stands between the two.
+// A busy peer answers late, however near it is. The kernel knows the network's own round trip, but only to the other
+// end of the TCP connection, which may be a tunnel. So the reply to a keep-alive carries the address that the request
+// came from. If that is the requester's own address, the connection is direct and the kernel's value can be used.
 
-// roundTrip asks for a sign of life, and returns how far the peer is.
+// roundTrip sends a keep-alive, and returns the round-trip time to the peer.
 func (l *link) roundTrip() (time.Duration, error) {
 	began := time.Now()
 	_, seenAs, err := l.conn.SendRequest(keepaliveRequest, true, nil)
@@ -19,7 +19,7 @@ func (l *link) roundTrip() (time.Duration, error) {
 	return time.Since(began), err
 }
 
-// isFar tells whether a peer whose answer was late is at least so far away, and not merely busy.
+// isFar reports whether a peer that answered late has a round trip of at least far, and is not merely busy.
 func (l *link) isFar(ctx context.Context, far time.Duration) bool {
 	if leastRTT(l.wire.Conn) >= far {
 		return true

@@ -12,34 +12,30 @@ import (
 )
 
 const (
-	maxHandshakes  = 32 // in all
+	maxHandshakes  = 32 // in total
 	maxOfOneSource = 8
 	newRate        = 5 // connections a second from one source, after a burst
 	newBurst       = 20
 	maxSources     = 1024
 	sourcesLooked  = 8
-	leastStay      = 100 * time.Millisecond // of one of this machine, before another one may displace it
+	leastStay      = 100 * time.Millisecond // time before a loopback connection may be evicted by another
 )
 
-// door bounds the connections that have not authenticated yet: in number, and for
-// each source in number and rate.
+// door limits the connections that have not authenticated yet: their total number, and their number and rate per
+// source.
 //
-// When there are too many, one that is inside goes and the newcomer stays: of the
-// source that has the most, the one that has come least far with its handshake; of
-// these the oldest. So a flood from one address displaces itself alone, and one of
-// silent or slow connections, whatever their number, never a peer that is at its
-// handshake: that has come further within a round trip. To refuse the newcomer
-// instead would leave the door to whoever holds it; to drop one at random
-// (MaxStartups of OpenSSH) loses peers in proportion to the flood.
+// When there are too many, the new connection stays and an older one is evicted. The victim is from the source with the
+// most connections, and has made the least progress in its handshake; ties go to the oldest. So a flood from one
+// address evicts only itself. A flood of silent or slow connections, however large, never evicts a real peer, which
+// gets further within one round trip. Refusing new connections instead would let an attacker occupy all slots. Dropping
+// one at random (OpenSSH's MaxStartups) would lose peers in proportion to the flood.
 //
-// The loopback interface, from which all daemons of a machine come, has no limits
-// of its own, only the one in all. There, newcomers wait for a moment, in the
-// kernel's queue, rather than displace one that has just come in: whoever gets its
-// turn has the time for a handshake, and with 300 others before it, it gets it
-// within a second.
+// Loopback, which all daemons of a machine share, is subject only to the total limit. A new loopback connection waits
+// briefly in the kernel's queue rather than evict one that has just arrived. So each has time for its handshake, and
+// even with 300 ahead of it, is admitted within a second.
 type door struct {
 	mu      sync.Mutex
-	inside  []*guest // in the order in which they came
+	inside  []*guest // in order of arrival
 	sources map[netip.Prefix]*rate.Limiter
 }
 
@@ -47,21 +43,20 @@ type door struct {
 type guest struct {
 	wire      *wire
 	source    netip.Prefix
-	uncounted bool // it came by another door
+	uncounted bool // passed to Mesh.Accept, so exempt from the limits
 	came      time.Time
 	evict     context.CancelFunc // closes the connection
 }
 
-// progress tells how far a guest has come, coarsely: its version, whatever that
-// is, is one step beyond silence, and the key exchange is more.
+// progress roughly measures how far the handshake has got: 0 for silence, 1 for a version line, more for the key
+// exchange.
 func (g *guest) progress() int64 { return (g.wire.heard() + 255) / 256 }
 
-// loopback is the source of all that comes from this machine.
+// loopback is the source of all connections from this machine.
 var loopback = netip.MustParsePrefix("127.0.0.0/8")
 
-// sourceOf gives what counts as one source: an IPv4 address, or the 64 bits of an
-// IPv6 address that name a network, in which a host can have any address; on a
-// link, where all hosts have the same network, the whole address.
+// sourceOf returns the prefix that counts as one source: an IPv4 address, or the /64 of an IPv6 address, because a host
+// can use any address in its /64. All link-local hosts share one /64, so there the whole address counts.
 func sourceOf(addr net.Addr) netip.Prefix {
 	tcp, ok := addr.(*net.TCPAddr)
 	if !ok {
@@ -75,18 +70,18 @@ func sourceOf(addr net.Addr) netip.Prefix {
 	if ip.Is6() && !ip.IsLinkLocalUnicast() {
 		bits = 64
 	}
-	p, _ := ip.Prefix(bits) // fails for no address alone
+	p, _ := ip.Prefix(bits) // fails only for an invalid address
 	return p
 }
 
-// admission is what becomes of a guest.
+// admission is the decision about a new connection.
 type admission struct {
-	refused bool          // its source comes too often
-	wait    time.Duration // 0: it is in; else it is to ask again after that
-	crowded bool          // somebody was let out for it
+	refused bool          // its source exceeded the rate limit
+	wait    time.Duration // if positive, it is not admitted yet, and should retry after this long
+	crowded bool          // another connection was evicted for it
 }
 
-// enter lets a guest in, and another one out where there are too many.
+// enter admits g, and evicts another connection if there are too many.
 func (d *door) enter(g *guest, now time.Time) (a admission) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -110,7 +105,7 @@ func (d *door) enter(g *guest, now time.Time) (a admission) {
 	return admission{crowded: true}
 }
 
-// leave tells that a guest is done with its handshake; false: it was let out.
+// leave records that g has finished its handshake. It returns false if g was evicted.
 func (d *door) leave(g *guest) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -133,9 +128,9 @@ func (d *door) count(source netip.Prefix) int {
 	return n
 }
 
-// victim chooses who is let out, among those before the last, which has just come:
-// of its source, or of whichever has the most. Whoever had the time for a
-// handshake goes first; if nobody had, the oldest.
+// victim chooses the connection to evict, never the newest. It chooses within the newest one's source if ofItsSource is
+// set, and otherwise within the largest source. It prefers one that has had time for its handshake and made the least
+// progress, and otherwise takes the oldest.
 func (d *door) victim(ofItsSource bool, now time.Time) *guest {
 	last := d.inside[len(d.inside)-1]
 	most := 0
@@ -157,9 +152,8 @@ func (d *door) victim(ofItsSource bool, now time.Time) *guest {
 	return out
 }
 
-// limiter gives the token bucket of a source. Where there are too many sources one
-// is forgotten, of a few at random that which is least in want of it: the buckets
-// are for the many connections of few, the number of all is bounded anyway.
+// limiter returns the token bucket of a source. If there are too many sources, it forgets the fullest of a few random
+// buckets. That is safe: the buckets guard against many connections from few sources, and the total is limited anyway.
 func (d *door) limiter(source netip.Prefix) *rate.Limiter {
 	if l := d.sources[source]; l != nil {
 		return l
@@ -170,7 +164,7 @@ func (d *door) limiter(source netip.Prefix) *rate.Limiter {
 	if len(d.sources) >= maxSources {
 		var fullest netip.Prefix
 		most, looked := -1.0, 0
-		for s, l := range d.sources { // in random order, says the language
+		for s, l := range d.sources { // map order is random
 			if tokens := l.Tokens(); tokens > most {
 				fullest, most = s, tokens
 			}

@@ -1,24 +1,20 @@
-// Package sshconn gives streams between two nodes over SSH, with both keys checked.
+// Package sshconn provides streams between two nodes over mutually authenticated SSH.
 //
-// Each pair of nodes keeps one Session: two SSH connections, dialled by the same
-// side. The control connection carries small messages; the blocks connection
-// carries bulk, on any number of channels, so that bulk never delays a message. Where
-// an answer takes long, there are several connections for blocks.
-// A Mesh keeps exactly one session with each peer: it listens, dials, dials
-// again, and settles what happens when both sides dial at once. An SSH client
-// that is not a node gets nothing: no shell, no command, no forwarding.
+// Each pair of nodes keeps one Session: two SSH connections, dialled by the same side. The control connection carries
+// small messages; the blocks connection carries bulk, on any number of channels, so that bulk never delays a message.
+// If the round trip is long, there are several connections for blocks. A Mesh keeps exactly one session with each peer:
+// it listens, dials, redials, and resolves simultaneous dials. An SSH client that is not a node gets nothing: no shell,
+// no command, no forwarding.
 //
-// On the wire (RFC 4250 to 4254, names in the form of RFC 4251 section 6): the
-// dialler opens a channel "control@resonate" whose extra data is a random token
-// and the instance of its process, 16 bytes each; on a second connection it sends
-// the global request "blocks@resonate" with the token, whose answer carries the
-// acceptor's instance; on a far line, on some more with the same token. Then either
-// side opens "block@resonate" channels, and on the control connection
-// "raft@resonate" and "locks@resonate"; it sends
+// On the wire (RFC 4250 to 4254, names in the form of RFC 4251 section 6): the dialler opens a channel
+// "control@resonate" whose extra data is a random token and the instance of its process, 16 bytes each; on a second
+// connection it sends the global request "blocks@resonate" with the token, whose answer carries the acceptor's
+// instance; if the round trip is long, it repeats that on a few more connections. Then either side opens
+// "block@resonate" channels, and on the control connection "raft@resonate" and "locks@resonate"; it sends
 // "keepalive@resonate" and, before it closes, "bye@resonate" with the reason.
 //
-// A stranger that was invited authenticates with its key and the secret of its
-// invitation, under a user name of its own, and gets one channel, "join@resonate".
+// A stranger that was invited authenticates with its key and the secret of its invitation, under a user name of its
+// own, and gets one channel, "join@resonate".
 package sshconn
 
 import (
@@ -34,12 +30,12 @@ import (
 )
 
 var (
-	// ErrRefused is what errors.Is finds where the peer does not want this node.
+	// ErrRefused is wrapped by errors for a peer that rejects this node.
 	ErrRefused = errors.New("refused by the peer")
-	// ErrForgotten is what errors.Is finds in an error of Config.Trusted where the key was a member's, and never serves again. Its owner
-	// is told so: to pair the two again would be in vain.
+	// ErrForgotten is wrapped by errors of Config.Trusted for the key of a former member, which is never valid again.
+	// The key's owner is notified, since pairing again would not help.
 	ErrForgotten = errors.New("node was forgotten")
-	// errSelf: the other end has this node's own key.
+	// errSelf means that the other end has this node's own key.
 	errSelf = errors.New("that is this node itself, or another process with the same key")
 )
 
@@ -62,30 +58,29 @@ const (
 	networkKeepaliveNone = -1
 )
 
-// Config is what an Endpoint needs to know. Identity and Trusted must be set.
+// Config configures an Endpoint. Identity and Trusted must be set.
 type Config struct {
 	Identity  *Identity
-	Trusted   func(ssh.PublicKey) error // called at once from several goroutines, for each key offered
+	Trusted   func(ssh.PublicKey) error // called concurrently, for each key offered
 	Joining   *Joining                  // nil: nobody can join
 	Log       *slog.Logger              // nil: discard
-	Keepalive time.Duration             // how often each side asks for a sign of life; 0: 15 s
+	Keepalive time.Duration             // interval of keep-alives; 0 means 15 s
 
-	// MaxSend and MaxRecv bound what all sessions send and receive together, in
-	// bytes a second, at least 16 KiB; 0: no limit. Bulk waits for it; messages do
-	// not. SetRates changes them.
+	// MaxSend and MaxRecv limit the total rate of all sessions, in bytes per second. The lowest limit is 16 KiB, and 0
+	// means none. Bulk data is throttled; messages are not. SetRates changes them.
 	MaxSend, MaxRecv int64
 }
 
 // timing holds the durations that tests shorten.
 type timing struct {
 	connect   time.Duration // for a TCP connection to one address
-	handshake time.Duration // from TCP connection to session, for each step of the way
-	command   time.Duration // the same, where something else makes the connection: it may ask others, and hop
-	settled   time.Duration // a session that lasted this long is a success: back-off starts anew
-	join      time.Duration // for all that an invited stranger has to say
-	answer    time.Duration // to a probe
-	look      time.Duration // how often the machine's surroundings are looked at
-	far       time.Duration // from what round trip on blocks go over several connections
+	handshake time.Duration // for each step from TCP connection to session
+	command   time.Duration // the same with Address.Dial, which may use agents and jump hosts
+	settled   time.Duration // a session that lasted this long resets the backoff
+	join      time.Duration // for the whole exchange with an invited stranger
+	answer    time.Duration // for the reply to a probe
+	look      time.Duration // interval of the checks for network changes
+	far       time.Duration // round trip above which blocks use several connections
 	redial    span
 	refused   span
 }
@@ -97,10 +92,10 @@ type Endpoint struct {
 	log       *slog.Logger
 	keepalive time.Duration
 	joining   *Joining
-	instance  instance // of this process, told to peers
+	instance  instance // identifies this process to peers
 	door      door
 	rates     rates
-	joins     chan struct{} // one for each stranger that joins
+	joins     chan struct{} // semaphore for joining strangers
 	notices   notices
 	timing    timing
 
@@ -112,17 +107,15 @@ type Endpoint struct {
 
 	mu        sync.Mutex
 	listeners []*listener
-	handle    func(net.Conn) // of the mesh that runs
+	handle    func(net.Conn) // set by the running mesh
 	isClosed  bool
 }
 
-// instance is drawn at random by each process, and tells a node that started
-// again from one that dials a second time.
+// instance is a random ID of a process. It distinguishes a node that restarted from one that dials a second time.
 type instance [instanceSize]byte
 
-// Listen opens addrs (HOST:PORT) over TCP. Port 0 is any free one, the same at
-// all of them; [::] and no host stand for all addresses of the machine; without
-// addresses, only Mesh.Accept brings connections in.
+// Listen listens on the TCP addresses addrs (HOST:PORT). Port 0 picks one free port for all of them. [::] or an empty
+// host means all addresses of the machine. Without addresses, connections arrive only through Mesh.Accept.
 func Listen(addrs []string, c Config) (*Endpoint, error) {
 	at, err := places(addrs, "")
 	if err != nil {
@@ -151,7 +144,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 		},
 	}
 	e.SetRates(c.MaxSend, c.MaxRecv)
-	rand.Read(e.instance[:]) // never fails, says crypto/rand
+	rand.Read(e.instance[:]) // documented never to fail
 	if e.log == nil {
 		e.log = slog.New(slog.DiscardHandler)
 	}
@@ -161,8 +154,8 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	return e, nil
 }
 
-// algorithms: AES-128-GCM is the fastest where the processor helps (2.5 times
-// ChaCha20); everything that is weak, or that no node needs, is off.
+// algorithms returns the allowed SSH algorithms; weak and unneeded ones are off. AES-128-GCM comes first, because with
+// hardware support it is 2.5 times as fast as ChaCha20.
 func algorithms() ssh.Config {
 	return ssh.Config{
 		KeyExchanges: []string{ssh.KeyExchangeMLKEM768X25519, ssh.KeyExchangeCurve25519},

@@ -9,20 +9,21 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Kind names a kind of streams that peers may have on the control connection, beside the one for messages: they carry little,
-// and wait for no bulk.
+// Kind names a type of extra stream on the control connection, besides the message stream. Such streams carry little
+// data, and never wait behind bulk transfers.
 type Kind string
 
 const (
-	RaftStream  Kind = "raft@resonate"  // the log of the lock table, between its voters
-	LocksStream Kind = "locks@resonate" // what is asked of the lock table, and told by it
+	RaftStream  Kind = "raft@resonate"  // the Raft log of the lock table, between voters
+	LocksStream Kind = "locks@resonate" // requests to the lock table, and its replies and notifications
 )
 
-// maxInbound bounds the streams of a kind that a peer has open at a time, those included whose handler has not decided yet.
+// maxInbound limits how many streams of each kind a peer may have open, including those that await their handler.
 var maxInbound = map[Kind]int{RaftStream: 8, LocksStream: 4}
 
-// Handler decides on a stream that the peer wants to open. It calls accept at most once, and then the stream is its to close;
-// if it does not, the peer is refused, and told the error that the handler returns. It must return when the session ends.
+// Handler decides whether to accept a stream that the peer opens. It calls accept at most once, and must then close the
+// stream. If it does not call accept, the peer is refused with the returned error. It must return when the session
+// ends.
 type Handler func(accept func() (Stream, error)) error
 
 // extras are a session's streams beside those for messages and blocks.
@@ -32,7 +33,7 @@ type extras struct {
 	open     map[Kind]int
 }
 
-// Handle sets who decides on the streams of a kind that the peer opens from now on; before, all are refused.
+// Handle sets the handler for incoming streams of a kind. Until then, they are refused.
 func (s *Session) Handle(kind Kind, h Handler) {
 	s.extras.mu.Lock()
 	defer s.extras.mu.Unlock()
@@ -42,8 +43,7 @@ func (s *Session) Handle(kind Kind, h Handler) {
 	s.extras.handlers[kind] = h
 }
 
-// Open opens a stream of a kind towards the peer. If the peer does not want it, errors.Is finds ErrRefused, and the text is
-// the peer's reason.
+// Open opens a stream of a kind to the peer. If the peer refuses, the error wraps ErrRefused and includes its reason.
 func (s *Session) Open(ctx context.Context, kind Kind) (Stream, error) {
 	c, err := s.control.open(ctx, string(kind), nil)
 	if err == nil {
@@ -59,7 +59,7 @@ func (s *Session) Open(ctx context.Context, kind Kind) (Stream, error) {
 	return nil, fmt.Errorf("open %s: %w", kind, err)
 }
 
-// enter counts a stream of a kind, and gives who decides on it.
+// enter counts an incoming stream of a kind, and returns its handler.
 func (x *extras) enter(kind Kind) (Handler, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -80,14 +80,14 @@ func (x *extras) leave(kind Kind) {
 	x.open[kind]--
 }
 
-// offer has a stream that the peer wants decided on, without holding up the connection.
+// offer passes an incoming stream to its handler, without blocking the connection.
 func (s *Session) offer(kind Kind, c ssh.NewChannel) {
 	h, err := s.extras.enter(kind)
 	if err != nil {
 		c.Reject(ssh.ResourceShortage, err.Error())
 		return
 	}
-	s.control.wg.Go(func() { s.decide(kind, h, c) }) // who calls counts there, too, so nobody has waited for all yet
+	s.control.wg.Go(func() { s.decide(kind, h, c) }) // safe: the caller is in the same WaitGroup
 }
 
 func (s *Session) decide(kind Kind, h Handler, c ssh.NewChannel) {

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	// ErrGone is what errors.Is finds where a peer gave no sign of life in time.
+	// ErrGone is wrapped by errors for a peer that did not answer in time.
 	ErrGone = errors.New("peer does not answer")
 
 	errClosed   = errors.New("session was closed")
@@ -24,23 +24,23 @@ type FarewellError struct {
 
 func (e *FarewellError) Error() string { return "peer ended the session: " + e.Reason }
 
-// Is makes a farewell after an error of the peer's an ErrRefused.
+// Is matches ErrRefused if the peer ended the session because of an error.
 func (e *FarewellError) Is(target error) bool { return target == ErrRefused && e.refused }
 
-// serveError marks a cause as the error of the session's own service.
+// serveError marks an error as returned by the local serve function.
 type serveError struct{ error }
 
 func (e serveError) Unwrap() error { return e.error }
 
 // farewell is the payload of byeRequest.
 type farewell struct {
-	Refused bool // the sender cannot work with this peer, as opposed to: it leaves
+	Refused bool // the sender cannot work with this peer, rather than just leaving
 	Reason  string
 }
 
 const maxReasonSize = 1000
 
-// farewellFor gives what to tell the peer; false where there is nobody to tell.
+// farewellFor returns the farewell payload for cause, or false if the peer is already gone.
 func farewellFor(cause error) ([]byte, bool) {
 	var theirs *FarewellError
 	var ours serveError

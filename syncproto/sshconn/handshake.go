@@ -10,19 +10,19 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// peerKey and joinerKey are where the server side's checks leave the key that
-// they permitted, of a member or of an invited stranger.
+// peerKey and joinerKey are the keys in ssh.Permissions.ExtraData for the accepted public key of a member and of an
+// invited stranger.
 type (
 	peerKey   struct{}
 	joinerKey struct{}
 )
 
-// visitor is who comes in on a connection, before it is known who that is.
+// visitor is the state of an incoming connection during authentication.
 type visitor struct {
 	endpoint *Endpoint
 	ctx      context.Context // ends with the mesh
 	joins    bool            // it holds a slot of Endpoint.joins
-	told     bool            // it was turned away with a reason
+	told     bool            // it was refused with a reason
 }
 
 func (v *visitor) serverConfig() *ssh.ServerConfig {
@@ -38,7 +38,7 @@ func (v *visitor) serverConfig() *ssh.ServerConfig {
 	return c
 }
 
-// offer decides on a key that the visitor says is its own.
+// offer checks a key that the client offers, before the client has proved that it owns it.
 func (v *visitor) offer(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
 	if meta.User() == joinUser {
 		return v.offerJoin(meta, key)
@@ -49,8 +49,8 @@ func (v *visitor) offer(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissi
 	return &ssh.Permissions{ExtraData: map[any]any{peerKey{}: key}}, nil
 }
 
-// verified decides on a key that was offered and proved to be the visitor's: it
-// is enough for a member, and half for a stranger.
+// verified runs once the client has proved that it owns the key. That authenticates a member; a stranger must also
+// present a secret.
 func (v *visitor) verified(_ ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Permissions, _ string) (*ssh.Permissions, error) {
 	if p.ExtraData[peerKey{}] != nil {
 		return p, nil
@@ -61,8 +61,8 @@ func (v *visitor) verified(_ ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Permiss
 	return nil, &ssh.PartialSuccessError{Next: ssh.ServerAuthCallbacks{PasswordCallback: check}}
 }
 
-// refuse turns a key away: a person here may have to act on it, so it is logged;
-// the banner tells the other side why, and nothing about this one.
+// refuse rejects a key and logs that, since the user may have to act. The banner gives the client the reason, but
+// reveals nothing about this node.
 func (v *visitor) refuse(meta ssh.ConnMetadata, key ssh.PublicKey, err error) error {
 	v.told = true
 	v.endpoint.refuse(meta.RemoteAddr(), key, err)
@@ -73,7 +73,7 @@ func (v *visitor) refuse(meta ssh.ConnMetadata, key ssh.PublicKey, err error) er
 	return &ssh.BannerError{Err: err, Message: message}
 }
 
-// refuse logs that a key was turned away: a person may have to act on it.
+// refuse logs that a key was rejected, since the user may have to act.
 func (e *Endpoint) refuse(remote net.Addr, key ssh.PublicKey, err error) {
 	host, _, _ := net.SplitHostPort(remote.String())
 	fingerprint := ssh.FingerprintSHA256(key)
@@ -82,8 +82,8 @@ func (e *Endpoint) refuse(remote net.Addr, key ssh.PublicKey, err error) {
 	}
 }
 
-// unauthenticated logs that somebody came and did not show a key that is
-// trusted here: a stranger's daemon, say, which hangs up as soon as it sees ours.
+// unauthenticated logs a connection that presented no trusted key, such as a stranger's daemon that hangs up as soon as
+// it sees our key.
 func (e *Endpoint) unauthenticated(remote net.Addr, err error) {
 	host, _, _ := net.SplitHostPort(remote.String())
 	if e.notices.due(host, "", time.Now()) {
@@ -91,12 +91,12 @@ func (e *Endpoint) unauthenticated(remote net.Addr, err error) {
 	}
 }
 
-// arrival is a connection that came in, whose other end has authenticated.
+// arrival is an authenticated incoming connection.
 type arrival struct {
 	conn     ssh.Conn
 	wire     *wire
 	key      ssh.PublicKey
-	joins    bool // an invited stranger, who holds a slot of Endpoint.joins; else a member
+	joins    bool // an invited stranger, holding a slot of Endpoint.joins, rather than a member
 	channels <-chan ssh.NewChannel
 	requests <-chan *ssh.Request
 }
@@ -107,7 +107,7 @@ func (e *Endpoint) accept(ctx context.Context, g *guest) (*arrival, error) {
 	w := g.wire
 	stop := context.AfterFunc(ctx, func() { w.Close() })
 	defer stop()
-	if w.SetDeadline(time.Now().Add(e.timing.handshake)) != nil { // it has no deadlines
+	if w.SetDeadline(time.Now().Add(e.timing.handshake)) != nil { // the connection does not support deadlines
 		late := time.AfterFunc(e.timing.handshake, func() { w.Close() })
 		defer late.Stop()
 	}
@@ -138,7 +138,7 @@ func (e *Endpoint) accept(ctx context.Context, g *guest) (*arrival, error) {
 
 // hostCheck is the client's check of the host key, and what it found.
 type hostCheck struct {
-	want   *NodeID // nil: any that is permitted
+	want   *NodeID // nil accepts any permitted key
 	permit func(ssh.PublicKey) error
 	got    ssh.PublicKey
 	err    error
@@ -160,14 +160,14 @@ type unpairedError struct{ error }
 
 func (e unpairedError) Unwrap() error { return e.error }
 
-// unpaired tells whether an error says that one of two nodes does not know the other.
+// unpaired reports whether err means that one of the two nodes does not trust the other.
 func unpaired(err error) bool {
 	var theirs unpairedError
 	return errors.Is(err, ErrUntrusted) || errors.As(err, &theirs)
 }
 
-// dial connects to addr and does the client's half of the handshake, until ctx
-// ends. If want is given, only that node will do. The link is not started.
+// dial connects to addr and does the client's half of the handshake, until ctx ends. If want is not nil, only that node
+// is accepted. The link is not started.
 func (e *Endpoint) dial(ctx context.Context, addr Address, want *NodeID) (*link, error) {
 	conn, err := e.open(ctx, addr)
 	if err != nil {
@@ -203,15 +203,15 @@ func (e *Endpoint) open(ctx context.Context, addr Address) (net.Conn, error) {
 	return conn, nil
 }
 
-// dialTCP connects to addr, until ctx ends or within the limit, so that another
-// address can be tried; names with several addresses have them raced (RFC 8305).
+// dialTCP connects to addr. It gives up when ctx is done or after limit, so that another address can be tried. The
+// addresses of one name are raced (RFC 8305).
 func dialTCP(ctx context.Context, addr string, limit time.Duration) (net.Conn, error) {
 	dialer := net.Dialer{KeepAlive: networkKeepaliveNone, Timeout: limit}
 	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		var op *net.OpError
 		if errors.As(err, &op) {
-			err = op.Err // the address is told once
+			err = op.Err // avoid repeating the address
 		}
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
@@ -250,7 +250,7 @@ func shake(ctx context.Context, w *wire, addr string, host *hostCheck, config *s
 	return newLink(c, w, host.got, channels, requests), nil
 }
 
-// explain turns the library's error of a failed handshake into what the user can act on.
+// explain turns the SSH library's handshake error into one that the user can act on.
 func explain(ctx context.Context, host *hostCheck, err error) error {
 	var timeout net.Error
 	switch {

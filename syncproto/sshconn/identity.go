@@ -21,7 +21,7 @@ import (
 	"resonate/durable"
 )
 
-// PublicKey is a key as SSH has it; other packages need not know the library for that.
+// PublicKey is an SSH public key. The alias saves other packages from importing the SSH library.
 type PublicKey = ssh.PublicKey
 
 // NodeID names a node: the SHA-256 of its public key in SSH's wire form
@@ -30,18 +30,18 @@ type NodeID [sha256.Size]byte
 
 func idOf(key ssh.PublicKey) NodeID { return sha256.Sum256(key.Marshal()) }
 
-// String gives the fingerprint as OpenSSH writes it: "SHA256:" and unpadded base64.
+// String returns the fingerprint as OpenSSH writes it: "SHA256:" and unpadded base64.
 func (id NodeID) String() string {
 	return "SHA256:" + base64.RawStdEncoding.EncodeToString(id[:])
 }
 
-// Short gives 7 characters of lower case base32, fit for file names and for
-// telling a handful of nodes apart; it identifies nothing by itself.
+// Short returns 7 characters of lower-case base32, for file names and for distinguishing a handful of nodes. It is too
+// short to identify a node securely.
 func (id NodeID) Short() string {
 	return strings.ToLower(base32.StdEncoding.EncodeToString(id[:5]))[:7]
 }
 
-// MarshalText gives what String gives, for JSON and structured logs.
+// MarshalText returns the same text as String, for JSON and structured logs.
 func (id NodeID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
 
 // compare orders node IDs; the smaller of two decides which of their
@@ -61,10 +61,9 @@ const (
 	maxKeyFileSize = 64 << 10
 )
 
-// LoadOrCreateIdentity reads the private key at path, in OpenSSH's format, and
-// creates it (mode 0600, its folder 0700) where there is none. Of several
-// processes that create it at once, all get the same key. A file that others
-// can read is refused: its key may already be known to them.
+// LoadOrCreateIdentity reads the private key at path, in OpenSSH's format, and creates it (mode 0600, its folder 0700)
+// if it does not exist. Of several processes that create it at once, all get the same key. A file that others can read
+// is refused: its key may already be known to them.
 func LoadOrCreateIdentity(path string) (*Identity, error) {
 	id, err := loadIdentity(path)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -136,17 +135,17 @@ func newIdentity(private ed25519.PrivateKey) (*Identity, error) {
 	return &Identity{private: private, signer: signer, id: idOf(signer.PublicKey())}, nil
 }
 
-// Private gives the private half, to sign other things than SSH's with it.
+// Private returns the private key, for signatures outside of SSH.
 func (i *Identity) Private() ed25519.PrivateKey { return i.private }
 
-// ID gives the node's ID.
+// ID returns the node's ID.
 func (i *Identity) ID() NodeID { return i.id }
 
-// PublicKey gives the public half, as TrustFile.Add takes it.
+// PublicKey returns the public key, in the form that TrustFile.Add takes.
 func (i *Identity) PublicKey() ssh.PublicKey { return i.signer.PublicKey() }
 
-// AuthorizedKey gives the public key as one line of an authorized_keys file,
-// without the newline (sshd(8), AUTHORIZED_KEYS FILE FORMAT).
+// AuthorizedKey returns the public key as one line of an authorized_keys file, without the newline (sshd(8),
+// AUTHORIZED_KEYS FILE FORMAT).
 func (i *Identity) AuthorizedKey() string {
 	return strings.TrimSuffix(string(ssh.MarshalAuthorizedKey(i.signer.PublicKey())), "\n")
 }

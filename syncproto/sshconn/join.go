@@ -10,8 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// ErrMember is what errors.Is finds where a node joins that is a member already:
-// it can connect as one.
+// ErrMember is wrapped by the error for a joining node that is already a member, and can simply connect.
 var ErrMember = errors.New("this node is a member there already")
 
 const (
@@ -25,28 +24,26 @@ const (
 	maxSecretSize = 256
 	maxGuessPause = 5 * time.Second
 
-	// What a joiner is told, in a banner.
+	// Banners sent to a refused joiner.
 	memberRefusal = "its key is a member's already"
 	guessRefusal  = "the code is wrong, has expired or was used"
 	crowdRefusal  = "too many are joining at once: try again in a moment"
 )
 
-// Joining lets strangers in who show the secret of an invitation: to one stream,
-// and nothing else. Its functions are called from several goroutines at once.
+// Joining admits strangers that present the secret of an invitation. They get one stream and nothing else. Its
+// functions are called concurrently.
 type Joining struct {
-	// Open tells whether an invitation is. While none is, whoever would join is
-	// told what any stranger is.
+	// Open reports whether an invitation is open. If none is, a joiner is refused like any other stranger.
 	Open func() bool
-	// Check checks the secret that the owner of the key has shown. A nil error
-	// lets it in; it may then not serve again. A *GuessError delays the answer.
+	// Check verifies the secret presented by the owner of key. A nil error admits the joiner, and may use up the
+	// secret. A *GuessError delays the reply.
 	Check func(key ssh.PublicKey, secret []byte, remote net.Addr) error
-	// Serve speaks with the stranger on the one stream it has. ctx ends with the
-	// connection, 15 minutes later, or with the mesh; Serve must then return.
-	// The stream ends when Serve returns.
+	// Serve talks to the stranger on its stream. ctx is done when the connection closes, when the mesh stops, or after
+	// 15 minutes; Serve must then return. The stream is closed when Serve returns.
 	Serve func(ctx context.Context, key ssh.PublicKey, remote net.Addr, s Stream) error
 }
 
-// GuessError is an error of Joining.Check that slows down who is guessing.
+// GuessError is an error of Joining.Check that delays the reply, to slow down guessing.
 type GuessError struct {
 	Err   error
 	Pause time.Duration // before the answer; at most 5 s
@@ -55,8 +52,7 @@ type GuessError struct {
 func (e *GuessError) Error() string { return e.Err.Error() }
 func (e *GuessError) Unwrap() error { return e.Err }
 
-// offerJoin decides on the key of somebody who would join. That it is the
-// stranger's own is proved afterwards.
+// offerJoin checks the key that a joiner offers. The joiner proves afterwards that it owns the key.
 func (v *visitor) offerJoin(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
 	e := v.endpoint
 	err := e.permit(key)
@@ -70,8 +66,7 @@ func (v *visitor) offerJoin(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Perm
 	return &ssh.Permissions{ExtraData: map[any]any{joinerKey{}: key}}, nil
 }
 
-// checkSecret decides on the secret of a stranger whose key is proved. What it
-// answers to a wrong one is the same whatever is wrong with it.
+// checkSecret checks the secret of a stranger whose key is verified. All wrong secrets get the same reply.
 func (v *visitor) checkSecret(key ssh.PublicKey, meta ssh.ConnMetadata, secret []byte) (*ssh.Permissions, error) {
 	e := v.endpoint
 	select {
@@ -108,7 +103,7 @@ func (e *Endpoint) serveJoin(ctx context.Context, a *arrival) {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { a.conn.Close() })
 	defer stop()
-	late := time.AfterFunc(e.timing.handshake, cancel) // without a channel
+	late := time.AfterFunc(e.timing.handshake, cancel) // if no channel is opened
 	defer late.Stop()
 	e.log.Info("a stranger joins with a code", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key))
 	var wg sync.WaitGroup
@@ -140,15 +135,14 @@ func (e *Endpoint) serveJoin(ctx context.Context, a *arrival) {
 	wg.Wait()
 }
 
-// heed asks the other end of a joiner's connection for signs of life, and closes
-// the connection when none comes for two intervals: a joiner that has vanished
-// keeps its place no longer, and one whose inviter has does not wait for ever. It
-// returns when ctx has ended, which it must when the connection does.
+// heed sends keep-alives on a join connection, and closes it after two intervals of silence. So a vanished joiner frees
+// its slot, and a joiner does not wait forever for a vanished inviter. ctx must be done when the connection closes;
+// heed then returns.
 func heed(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration) {
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		for ctx.Err() == nil {
-			conn.SendRequest(keepaliveRequest, true, nil) // refused, mostly: that is a sign, too
+			conn.SendRequest(keepaliveRequest, true, nil) // usually refused, which also shows life
 			pause(ctx, every)
 		}
 	})
@@ -159,7 +153,7 @@ func heed(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration) {
 	asking.Wait()
 }
 
-// speak has the stream served, and gives the stranger time to hear the end.
+// speak runs Joining.Serve on the stream, and then gives the stranger time to read to the end.
 func (e *Endpoint) speak(ctx context.Context, a *arrival, s *stream) {
 	if err := e.joining.Serve(ctx, a.key, a.conn.RemoteAddr(), s); err != nil && ctx.Err() == nil {
 		e.log.Warn("a stranger did not join", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key), "err", err)

@@ -10,17 +10,13 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// DialJoin connects to the node at addr (HOST:PORT) as a stranger that was
-// invited, and gives the one stream that it gets there, and the node's key. check
-// is called with that key first: unless it returns nil, nothing is sent but what
-// the key exchange of SSH needs, which tells nothing of this node. secret is the
-// invitation's. Dialling ends with ctx, or after 20 seconds; the stream lasts
-// until it is closed, which closes the connection at once: write the end with
-// CloseWrite and read to the peer's first.
+// DialJoin connects to the node at addr (HOST:PORT) with the secret of an invitation, and returns the join stream and
+// the node's key. It first calls check with that key. Unless check returns nil, only the SSH key exchange is sent,
+// which reveals nothing about this node. Dialling stops when ctx is done, or after 20 seconds. Closing the stream
+// closes the connection at once, so call CloseWrite and read to EOF first.
 //
-// errors.Is finds ErrMember where the node is a member there already, and
-// ErrRefused where it is not let in: with ErrUninvited because the secret does not
-// serve, or no invitation is open.
+// The error wraps ErrMember if this node is already a member there, and ErrRefused if it is not admitted. It also wraps
+// ErrUninvited if the secret is invalid or no invitation is open.
 func DialJoin(ctx context.Context, addr string, id *Identity, check func(host ssh.PublicKey) error, secret []byte) (Stream, ssh.PublicKey, error) {
 	return dialJoin(ctx, addr, id, check, secret, defaultKeepalive)
 }
@@ -59,8 +55,7 @@ func (l *link) heed(every time.Duration) {
 	l.wg.Go(func() { heed(ctx, l.conn, l.wire, every) })
 }
 
-// explainJoin turns the library's error of a failed handshake into what the user
-// can act on.
+// explainJoin turns the SSH library's handshake error into one that the user can act on.
 func explainJoin(ctx context.Context, host *hostCheck, err error) error {
 	switch host.banner {
 	case "":
@@ -77,16 +72,16 @@ func explainJoin(ctx context.Context, host *hostCheck, err error) error {
 	return fmt.Errorf("%w: %s", ErrRefused, host.banner)
 }
 
-// ErrUninvited is what errors.Is finds where another invitation helps.
+// ErrUninvited is wrapped by errors that a new invitation would fix.
 var ErrUninvited = errors.New("not invited")
 
-// uninvited is ErrUninvited in the words that fit.
+// uninvited is an ErrUninvited with a specific message.
 type uninvited string
 
 func (u uninvited) Error() string        { return string(u) }
 func (u uninvited) Is(target error) bool { return target == ErrUninvited }
 
-// joinStream is the stream of a joiner, and all its connection is for.
+// joinStream is a joiner's stream. Closing it closes the connection.
 type joinStream struct {
 	stream
 	link *link

@@ -28,15 +28,15 @@ type link struct {
 	channels <-chan ssh.NewChannel
 	requests <-chan *ssh.Request
 
-	session atomic.Pointer[Session] // once it belongs to one
-	heard   atomic.Uint64           // keep-alives of the peer
+	session atomic.Pointer[Session] // set once the link belongs to a session
+	heard   atomic.Uint64           // keep-alives received
 	opened  atomic.Int32            // block channels that this side has open
-	kick    chan struct{}           // asks for a keep-alive now
-	probed  chan struct{}           // tells that its answer is waited for
+	kick    chan struct{}           // triggers a keep-alive now
+	probed  chan struct{}           // starts the timeout for its reply
 
 	wg    sync.WaitGroup
 	gone  chan struct{} // closed when the connection has ended and its requests are served
-	cause error         // why; read it after gone
+	cause error         // why it ended; valid once gone is closed
 
 	// For an accepted link, guarded by the mesh's mutex.
 	joined    chan struct{} // closed when it has become part of a session
@@ -44,8 +44,8 @@ type link struct {
 	claim     *claim
 }
 
-// pairing decides on the links that were accepted. Links that this side dialled
-// have none: there, the peer has nothing to ask for.
+// pairing holds the handlers for session requests on an accepted link. A dialled link has none, because the peer makes
+// no such requests there.
 type pairing struct {
 	control func(*link, ssh.NewChannel)
 	blocks  func(*link, []byte) ([]byte, bool)
@@ -119,7 +119,7 @@ func (l *link) serveRequests(p *pairing) {
 	}
 }
 
-// dismissed acts on the peer's farewell.
+// dismissed handles the peer's farewell.
 func (l *link) dismissed(payload []byte) {
 	if s := l.session.Load(); s != nil {
 		s.end(parseFarewell(payload))
@@ -127,18 +127,16 @@ func (l *link) dismissed(payload []byte) {
 	l.close()
 }
 
-// discard answers the requests on an open channel: all are refused.
+// discard refuses all requests on an open channel.
 func (l *link) discard(requests <-chan *ssh.Request) {
 	l.wg.Go(func() { ssh.DiscardRequests(requests) })
 }
 
 var errLinkLost = errors.New("connection lost")
 
-// open opens a channel, until ctx or the link ends. Its goroutine serves the
-// channel's requests and ends with the channel. It is not waited for: a channel
-// that is opened in the very moment in which the library tears the connection
-// down may never hear of it (mux.loop drops the channels before it fails
-// writers), and must hold up nobody.
+// open opens a channel, unless ctx or the link ends first. Its goroutine serves the channel's requests, and exits with
+// the channel. Nothing waits for that goroutine: a channel opened just as the library tears down the connection may
+// never be notified (mux.loop drops the channels before it fails writers), and must not block shutdown.
 func (l *link) open(ctx context.Context, kind string, extra []byte) (ssh.Channel, error) {
 	type result struct {
 		channel ssh.Channel
@@ -169,10 +167,10 @@ func (l *link) open(ctx context.Context, kind string, extra []byte) (ssh.Channel
 	}
 }
 
-// probe asks for a keep-alive now: a connection that the peer's machine has
-// forgotten is reset by it, and one that leads nowhere is given up soon.
+// probe sends a keep-alive now. If the peer's machine has forgotten the connection, it resets it. If there is no reply,
+// the connection is soon closed.
 func (l *link) probe() {
-	l.wire.ask() // an earlier request may still be out, and the answer to that will do
+	l.wire.ask() // the reply to an outstanding earlier request counts too
 	for _, c := range []chan struct{}{l.kick, l.probed} {
 		select {
 		case c <- struct{}{}:

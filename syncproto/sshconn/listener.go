@@ -12,20 +12,19 @@ import (
 	"time"
 )
 
-// portTries bounds how often a free port is looked for that is free at each of
-// several addresses.
+// portTries limits the attempts to find a port that is free on all of several addresses.
 const portTries = 20
 
-// listener is one address that is listened on.
+// listener listens on one address.
 type listener struct {
 	net.Listener
 	place place
 }
 
-// place is what to listen on, in the terms of package net.
+// place is a listen address, in the terms of package net.
 type place struct{ network, host, port string }
 
-// places reads addresses (HOST:PORT) to listen on; port stands for port 0.
+// places parses listen addresses (HOST:PORT). A non-empty port replaces port 0.
 func places(addrs []string, port string) ([]place, error) {
 	var out []place
 	for _, addr := range addrs {
@@ -43,7 +42,7 @@ func places(addrs []string, port string) ([]place, error) {
 			out = append(out, at)
 		}
 	}
-	// A wildcard stands for its own family; [::] alone, and no host, for both.
+	// A wildcard covers its own family. An empty host, or [::] without any IPv4 address, covers both.
 	v4 := slices.ContainsFunc(out, place.isV4)
 	for i, at := range out {
 		switch ip, err := netip.ParseAddr(at.host); {
@@ -63,7 +62,7 @@ func (p place) isV4() bool {
 }
 
 func (p place) bind() (*listener, error) {
-	// The sessions' own keep-alives do what TCP's would, for less traffic.
+	// Sessions send their own keep-alives, which cost less traffic than TCP's.
 	lc := net.ListenConfig{KeepAlive: networkKeepaliveNone}
 	addr := net.JoinHostPort(p.host, p.port)
 	l, err := lc.Listen(context.Background(), p.network, addr)
@@ -72,7 +71,7 @@ func (p place) bind() (*listener, error) {
 	}
 	var op *net.OpError
 	if errors.As(err, &op) {
-		err = op.Err // the address is told once
+		err = op.Err // avoid repeating the address
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
@@ -81,13 +80,13 @@ func (p place) bind() (*listener, error) {
 	return &listener{l, p}, nil
 }
 
-// portInUse is EADDRINUSE, in words that name the port.
+// portInUse is EADDRINUSE with a message that names the port.
 type portInUse string
 
 func (p portInUse) Error() string { return "port " + string(p) + " is in use" }
 func (p portInUse) Unwrap() error { return syscall.EADDRINUSE }
 
-// bindAll listens on all places or none; of port 0, on the same free port.
+// bindAll listens on all places or none. Those with port 0 get the same free port.
 func bindAll(at []place) ([]*listener, error) {
 	for try := 1; ; try++ {
 		bound, err := bindOnce(at)
@@ -125,12 +124,10 @@ func closeAll(ls []*listener) error {
 	return all
 }
 
-// ListenOn replaces the addresses that are listened on; with port 0, the port
-// stays. Sessions stay. What is listened on already is left alone, and the rest
-// is opened before the old is closed, where the system allows: a wildcard cannot
-// be bound while one of its addresses is, so that is closed for a moment. On
-// error the old addresses are listened on as before; should they not be to be
-// had again, the error tells that, too. It may be called at any time.
+// ListenOn replaces the listen addresses; port 0 keeps the current port. Sessions and unchanged listeners are not
+// affected. New listeners are opened before old ones are closed, if possible: a wildcard conflicts with the specific
+// addresses, so those are closed first. On error the old addresses are restored, and the error says if that fails too.
+// ListenOn may be called at any time.
 func (e *Endpoint) ListenOn(addrs []string) error {
 	e.moving.Lock()
 	defer e.moving.Unlock()
@@ -172,7 +169,7 @@ func (e *Endpoint) ListenOn(addrs []string) error {
 	return err
 }
 
-// rebind opens again, as far as it can, what was closed.
+// rebind reopens as many of the closed listeners as it can.
 func rebind(old []*listener) (again []*listener, err error) {
 	for _, l := range old {
 		if l, failed := l.place.bind(); failed != nil {
@@ -186,7 +183,7 @@ func rebind(old []*listener) (again []*listener, err error) {
 
 var errEndpointClosed = errors.New("endpoint is closed")
 
-// hear makes the listeners those of the endpoint.
+// hear replaces the endpoint's listeners, and starts accepting on the new ones.
 func (e *Endpoint) hear(now []*listener) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -202,8 +199,8 @@ func (e *Endpoint) hear(now []*listener) {
 	e.listeners = now
 }
 
-// accepting has handle called for each connection until the endpoint is closed.
-// It is called once.
+// accepting starts the accept loops, which call handle for each connection until the endpoint is closed. It is called
+// once.
 func (e *Endpoint) accepting(handle func(net.Conn)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -222,7 +219,7 @@ func (e *Endpoint) acceptOn(l *listener) {
 			e.handle(conn)
 		case errors.Is(err, net.ErrClosed):
 			return
-		default: // such as too many open files, which passes
+		default: // temporary, such as too many open files
 			if e.notices.due("listener", "accept", time.Now()) {
 				e.log.Warn("cannot accept a connection", "err", err)
 			}
@@ -236,7 +233,7 @@ func (e *Endpoint) acceptOn(l *listener) {
 	}
 }
 
-// Addr gives the first address that is listened on, nil if there is none.
+// Addr returns the first listen address, or nil.
 func (e *Endpoint) Addr() net.Addr {
 	if all := e.Addrs(); len(all) > 0 {
 		return all[0]
@@ -244,7 +241,7 @@ func (e *Endpoint) Addr() net.Addr {
 	return nil
 }
 
-// Addrs gives the addresses that are listened on, with their ports.
+// Addrs returns the listen addresses, with their actual ports.
 func (e *Endpoint) Addrs() []net.Addr {
 	e.mu.Lock()
 	defer e.mu.Unlock()

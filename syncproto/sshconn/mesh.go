@@ -18,7 +18,7 @@ type Mesh struct {
 	wg       sync.WaitGroup
 
 	mu       sync.Mutex
-	ctx      context.Context // of Run; nil before
+	ctx      context.Context // passed to Run; nil until then
 	peers    []*dialler      // one for each configured address, in their order
 	members  map[NodeID]*dialler
 	claims   map[NodeID]*claim
@@ -26,10 +26,9 @@ type Mesh struct {
 	departed map[NodeID]PeerState // peers that dialled this node and left
 }
 
-// NewMesh prepares a mesh of the configured peers and of those that dial this
-// node; SetPeers and SetMembers change whom it dials. serve is called for each
-// session, once for a peer at a time; its ctx ends with the session, and it must
-// then return. The session ends when serve returns; the peer is told its error.
+// NewMesh returns a mesh that dials peers and accepts incoming connections. SetPeers and SetMembers change whom it
+// dials. serve is called for each session, never twice at once for the same peer. Its ctx is done when the session
+// ends, and it must then return. When serve returns, the session ends, and the error is sent to the peer.
 func NewMesh(e *Endpoint, peers []Address, serve func(ctx context.Context, s *Session) error) (*Mesh, error) {
 	m := &Mesh{
 		endpoint: e, serve: serve,
@@ -41,10 +40,9 @@ func NewMesh(e *Endpoint, peers []Address, serve func(ctx context.Context, s *Se
 	return m, nil
 }
 
-// Run accepts and dials until ctx ends, then closes the endpoint and returns
-// nil when all sessions and goroutines are gone, which takes no longer than
-// serve does, and half a second. It returns an error if the endpoint is closed
-// before. It is called once.
+// Run accepts and dials until ctx is done. It then closes the endpoint, waits for all sessions and goroutines, and
+// returns nil. That takes at most half a second longer than serve needs to return. Run returns an error if the endpoint
+// is closed first. Call it only once.
 func (m *Mesh) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -60,7 +58,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 	case <-m.endpoint.closed:
 		err = fmt.Errorf("accept connections: %w", errEndpointClosed)
 	}
-	m.mu.Lock() // nothing is launched any more
+	m.mu.Lock() // so that launch starts nothing after this
 	cancel()
 	m.mu.Unlock()
 	m.endpoint.Close()
@@ -89,7 +87,7 @@ func (m *Mesh) hold(c *claim) {
 		m.endpoint.notices.forget(c.id.String())
 	}
 	if m.endpoint.notices.due(c.id.String(), kindOf(c.err), time.Now()) {
-		level := slog.LevelDebug // what it served tells of it, too
+		level := slog.LevelDebug // serve logs it too
 		if stateAfter(c.err) == Refused {
 			level = slog.LevelWarn
 		}
@@ -99,10 +97,9 @@ func (m *Mesh) hold(c *claim) {
 	m.release(c)
 }
 
-// endServed ends a session whose serve has returned. What it returned may only be
-// the echo of a connection that broke, or of a farewell: these get a moment to be
-// noticed first, as they are the better reason. A serve that has come to the end of
-// its stream saw the peer's end: that lets such a moment pass, too, before it says why.
+// endServed ends a session whose serve function has returned. Its error may only be a symptom of a broken connection or
+// a farewell, which are better reasons, so endServed waits briefly for one of them. After nil or io.EOF it waits twice
+// as long, because the peer has ended the stream, and makes the same pause before it sends its reason.
 func (m *Mesh) endServed(s *Session, err error) {
 	wait, cause := lossNoticeTime, error(serveError{err})
 	if err == nil {
@@ -120,7 +117,7 @@ func (m *Mesh) endServed(s *Session, err error) {
 	}
 }
 
-// depart remembers how a session with a peer ended that dialled this node.
+// depart records how the session with a peer that dialled this node ended.
 func (m *Mesh) depart(c *claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -130,7 +127,7 @@ func (m *Mesh) depart(c *claim) {
 	m.departed[c.id] = PeerState{Address: c.session.Addr(), ID: c.id, State: stateAfter(c.err), Since: time.Now(), Err: c.err}
 }
 
-// stateAfter gives the state of a peer after an attempt or session failed.
+// stateAfter returns the state of a peer after an attempt or session failed.
 func stateAfter(err error) State {
 	var ours serveError
 	switch {
@@ -142,8 +139,8 @@ func stateAfter(err error) State {
 	return Away
 }
 
-// kindOf names the cause of an error for notices. Errors of the network are one
-// kind, since their texts hold port numbers that never come again.
+// kindOf classifies an error for notices. All network errors are one kind, because their texts contain ephemeral port
+// numbers.
 func kindOf(err error) string {
 	var ours serveError
 	var theirs *FarewellError

@@ -19,10 +19,9 @@ type notice struct {
 	pause time.Duration
 }
 
-// notices decides which of many equal events are worth a log line: the first,
-// then one after a minute, two, four, up to hourly. It remembers a bounded
-// number of parties; past that, new ones are not logged, so that strangers
-// cannot fill a disk. The zero value is ready; it is safe for concurrent use.
+// notices rate-limits repeated log lines. It allows the first, then one after a minute, two, four, and so on up to an
+// hour. It remembers a limited number of parties and logs nothing for further ones, so that strangers cannot fill the
+// disk. The zero value is ready to use, and safe for concurrent use.
 type notices struct {
 	mu   sync.Mutex
 	seen map[noticeKey]notice
@@ -50,7 +49,7 @@ func (n *notices) due(who, what string, now time.Time) bool {
 	return true
 }
 
-// sweep forgets what has not been due for as long as its pause.
+// sweep forgets events that have not recurred for one more pause after they became due.
 func (n *notices) sweep(now time.Time) {
 	for key, have := range n.seen {
 		if now.After(have.next.Add(have.pause)) {
@@ -59,7 +58,7 @@ func (n *notices) sweep(now time.Time) {
 	}
 }
 
-// forget makes the next event of a party news again: things went well since.
+// forget resets the limits for a party after a success, so that its next event is logged.
 func (n *notices) forget(who string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -6,22 +6,21 @@ import (
 	"time"
 )
 
-// State is how things stand with a peer.
+// State is the connection state of a peer.
 type State string
 
 const (
 	Connecting State = "connecting" // being dialled
 	Connected  State = "connected"
-	Refused    State = "refused" // one side does not want the other; see Err
+	Refused    State = "refused" // one side rejects the other; see Err
 	Away       State = "away"    // not reached; dialled again at NextTry
-	Self       State = "self"    // the address leads to this node; not dialled until the network may be another one
+	Self       State = "self"    // the address is this node's; not dialled until the network changes
 )
 
-// PeerState tells about one configured address, about a member, or about a peer
-// that only ever dialled this node.
+// PeerState describes a configured address, a member, or a peer that has only dialled this node.
 type PeerState struct {
-	Address   string   // as configured; else where it is connected, was last, or will be tried first
-	Addresses []string // all at which it is dialled, Address first if it is one of them
+	Address   string   // as configured; otherwise the current, last or first-tried address
+	Addresses []string // all addresses that are dialled; Address is first if it is among them
 	ID        NodeID   // zero if not known
 	State     State
 	Since     time.Time
@@ -30,9 +29,8 @@ type PeerState struct {
 	Session   *Session  // nil unless connected
 }
 
-// Peers tells how things stand: with the configured addresses, in their order;
-// then, by their IDs, with the members to which none of these is known to lead,
-// and with peers that only dialled this node.
+// Peers returns the state of all peers. The configured addresses come first, in order. Then follow, sorted by ID, the
+// members not known to be at one of these addresses, and the peers that have only dialled this node.
 func (m *Mesh) Peers() []PeerState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -52,7 +50,7 @@ func (m *Mesh) Peers() []PeerState {
 			told[id] = true
 			p := m.peerState(d)
 			if left, was := m.departed[id]; was && p.Session == nil && len(d.addrs) == 0 {
-				p = left // why it is not there tells more than that it cannot be dialled
+				p = left // why it left is more useful than errNoAddress
 			}
 			p.Addresses = names(d.addrs)
 			if p.Session == nil && len(d.addrs) > 0 {
@@ -78,8 +76,7 @@ func (m *Mesh) Peers() []PeerState {
 	return append(list, others...)
 }
 
-// peerState tells about the peer of a dialler, without its addresses. The caller
-// holds the mutex.
+// peerState returns the state of a dialler's peer, without its addresses. The caller holds m.mu.
 func (m *Mesh) peerState(d *dialler) PeerState {
 	p := d.state
 	if !d.known {

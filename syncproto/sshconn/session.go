@@ -18,23 +18,22 @@ import (
 // each may hold a window of 2 MiB here.
 const maxInboundBlocks = 16
 
-// Stream is a channel between two nodes. Reads and writes may run at once, but
-// one of each; Close may be called at any time and ends both, as soon as the peer
-// has answered. It has no deadlines: close it, or let the session end. Once the
-// control stream is closed, the session ends soon.
+// Stream is a channel between two nodes. One read and one write may run concurrently. Close may be called at any time,
+// and unblocks both once the peer has replied. There are no deadlines: close the stream, or end the session. Closing
+// the control stream soon ends the session.
 type Stream interface {
 	io.ReadWriteCloser
 	CloseWrite() error // the peer reads io.EOF
 }
 
-// Session is the pair of connections with one peer, and with a far one a few more
-// for blocks. It is safe for concurrent use. It ends when either connection of the
-// pair does, and then all its streams fail; with a further one, the streams on that.
+// Session is the pair of connections to one peer, plus extra block connections if the round trip is long. It is safe
+// for concurrent use. If either connection of the pair is lost, the session ends and all its streams fail. If an extra
+// connection is lost, only the streams on it fail.
 type Session struct {
 	peer      NodeID
 	dialled   bool // by this side
 	keepalive time.Duration
-	answer    time.Duration // within which a probe is to be answered
+	answer    time.Duration // timeout for the reply to a probe
 	control   *link
 	stream    Stream
 
@@ -45,16 +44,15 @@ type Session struct {
 	extras  extras
 
 	mu     sync.Mutex
-	blocks []*link // the pair's first; none is added when ctx has ended
+	blocks []*link // blocks[0] belongs to the pair; none is added once ctx is done
 
 	ctx    context.Context // ends with the session; its cause is the reason
 	cancel context.CancelCauseFunc
 	wg     sync.WaitGroup
-	closed chan struct{} // closed when nothing of the session is left
+	closed chan struct{} // closed when the session is fully shut down
 }
 
-// newSession ties two links together: from now on, what comes in on them is the
-// session's. It must be started.
+// newSession pairs two links, and routes their incoming channels to the new session. The caller must start it.
 func (m *Mesh) newSession(ctx context.Context, c *claim, blocks *link) *Session {
 	s := &Session{
 		peer: c.id, dialled: c.dialled, keepalive: m.endpoint.keepalive, answer: m.endpoint.timing.answer,
@@ -74,39 +72,38 @@ func (m *Mesh) newSession(ctx context.Context, c *claim, blocks *link) *Session 
 func (s *Session) start() {
 	s.mu.Lock()
 	s.tend(s.control)
-	s.tend(s.blocks[0]) // those that were added are tended
+	s.tend(s.blocks[0]) // add does this for extra links
 	s.mu.Unlock()
 	go s.finish()
 }
 
-// tend begins to see to a connection. The caller holds the mutex.
+// tend starts the goroutines that monitor a link. The caller holds s.mu.
 func (s *Session) tend(l *link) {
 	s.wg.Go(func() { s.watch(l) })
 	s.wg.Go(func() { s.ping(l) })
 	s.wg.Go(func() { s.listen(l) })
 }
 
-// Peer gives the peer's ID.
+// Peer returns the peer's ID.
 func (s *Session) Peer() NodeID { return s.peer }
 
-// PeerKey gives the peer's key.
+// PeerKey returns the peer's key.
 func (s *Session) PeerKey() ssh.PublicKey { return s.control.key }
 
-// Addr gives the peer's network address.
+// Addr returns the peer's network address.
 func (s *Session) Addr() string { return s.control.conn.RemoteAddr().String() }
 
-// Control gives the one message stream.
+// Control returns the one message stream.
 func (s *Session) Control() Stream { return s.stream }
 
-// RTT gives the round trip of the control connection as of the last keep-alive, 0 before the first.
+// RTT returns the round trip of the control connection as of the last keep-alive, 0 before the first.
 func (s *Session) RTT() time.Duration { return time.Duration(s.rtt.Load()) }
 
-// Room gives the number of bytes that can be sent now without going beyond
-// Config.MaxSend. What is sent on the control stream does not wait for that: it is
-// for its owner to send there only what cannot wait.
+// Room returns how many bytes can be sent now without exceeding Config.MaxSend. The control stream is not throttled, so
+// its owner should send only urgent data beyond that.
 func (s *Session) Room() int { return s.control.wire.rates.send.room() }
 
-// Keepalives counts those sent, and those of the peer's received.
+// Keepalives returns the numbers of keep-alives sent and received.
 func (s *Session) Keepalives() (sent, received uint64) {
 	for _, l := range s.links() {
 		received += l.heard.Load()
@@ -117,24 +114,22 @@ func (s *Session) Keepalives() (sent, received uint64) {
 // Done is closed when the session has ended or is ending.
 func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
 
-// Err gives the reason once Done is closed: ErrGone, a *FarewellError, the error
-// of this side's service, context.Canceled when this node shuts down, or how
-// the connection broke; nil before.
+// Err returns nil until Done is closed, and then the reason: ErrGone, a *FarewellError, the error of the serve
+// function, context.Canceled if this node is shutting down, or the connection's error.
 func (s *Session) Err() error { return context.Cause(s.ctx) }
 
-// Close ends the session, tells the peer, and waits for all of it to be gone: a
-// quarter of a second at most.
+// Close ends the session, notifies the peer, and waits up to a quarter of a second for the shutdown.
 func (s *Session) Close() error {
 	s.end(errClosed)
 	<-s.closed
 	return nil
 }
 
-// end sets the reason, unless there is one, and lets the session end.
+// end ends the session. The first cause is kept.
 func (s *Session) end(cause error) { s.cancel(cause) }
 
-// finishSoon ends the session, unless something else does: the control stream was
-// closed, and the library lets go of who reads it only when the peer has answered.
+// finishSoon ends the session after a timeout. It runs when the control stream is closed, because the SSH library
+// unblocks the stream's reader only once the peer has replied.
 func (s *Session) finishSoon() {
 	time.AfterFunc(s.answer, func() { s.end(fmt.Errorf("%w: the messages have ended", ErrGone)) })
 }
@@ -153,8 +148,7 @@ func (s *Session) OpenBlocks(ctx context.Context) (Stream, error) {
 	return &stream{Channel: c, release: func() { l.opened.Add(-1) }}, nil
 }
 
-// AcceptBlocks gives the next block channel that the peer has opened. More than
-// 16 that are not closed are refused to the peer.
+// AcceptBlocks returns the next block channel that the peer has opened. The peer may have at most 16 open at a time.
 func (s *Session) AcceptBlocks(ctx context.Context) (Stream, error) {
 	select {
 	case c := <-s.inbound:
@@ -179,10 +173,10 @@ func (s *Session) acceptBlocks(l *link, c ssh.NewChannel) {
 		return
 	}
 	l.discard(requests)
-	s.inbound <- &stream{Channel: channel, release: func() { <-s.slots }} // has room for as many as there are slots
+	s.inbound <- &stream{Channel: channel, release: func() { <-s.slots }} // never blocks: one place per slot
 }
 
-// watch ends the session when a link of the pair ends, and does without a further one.
+// watch waits for l to close. It then ends the session, or only removes l if that is an extra link.
 func (s *Session) watch(l *link) {
 	<-l.gone
 	if !s.narrow(l) {
@@ -190,9 +184,8 @@ func (s *Session) watch(l *link) {
 	}
 }
 
-// interval tells how often a link is to give a sign of life. What the peer's machine
-// is worth is seen at the control connection: the others are only kept from being
-// forgotten on the way.
+// interval returns the keep-alive interval of a link. The control connection detects a dead peer; the others need only
+// enough traffic to keep routers from dropping them.
 func (s *Session) interval(l *link) time.Duration {
 	if l == s.control {
 		return s.keepalive
@@ -200,13 +193,12 @@ func (s *Session) interval(l *link) time.Duration {
 	return 4 * s.keepalive
 }
 
-// ping asks for a sign of life at once and then regularly, unless something came in
-// anyway. Who dialled asks first, which is a sign for the other, too. More and more
-// seldom each asks all the same, to know the round trip. A request that gets no
-// answer returns when the link is closed, which listen sees to.
+// ping sends a keep-alive at once, and then periodically unless data has arrived anyway. The dialling side sends first,
+// which usually saves the other side from sending. Each side still sends one at growing intervals, to measure the round
+// trip. An unanswered request returns when listen closes the link.
 func (s *Session) ping(l *link) {
 	every := s.interval(l)
-	turn, silent := every/8, every/2 // after whatever else is said at such moments
+	turn, silent := every/8, every/2 // turn: run after other periodic traffic on the same tick
 	if !s.dialled {
 		turn, silent = every/4, every*3/4
 	}
@@ -238,9 +230,8 @@ func (s *Session) ping(l *link) {
 	}
 }
 
-// listen ends the session, or a further link alone, when nothing came in for two
-// intervals, in which the peer had at least one keep-alive to answer; after a
-// probe, when that is not answered soon.
+// listen ends the session, or closes an extra link, after two intervals of silence, in which the peer had at least one
+// keep-alive to answer. After a probe, the shorter timeout s.answer applies.
 func (s *Session) listen(l *link) {
 	limit := 2 * s.interval(l)
 	timer := time.NewTimer(limit)
@@ -250,7 +241,7 @@ func (s *Session) listen(l *link) {
 		select {
 		case <-timer.C:
 		case <-l.probed:
-			if !probed { // else the earlier one is still waited for
+			if !probed { // otherwise the earlier probe's timer is running
 				probed = true
 				timer.Reset(s.answer)
 			}
@@ -267,7 +258,7 @@ func (s *Session) listen(l *link) {
 			}
 			s.end(fmt.Errorf("%w: nothing heard for %v", ErrGone, silence.Round(time.Millisecond)))
 			return
-		case probed && since > 0: // a later one
+		case probed && since > 0: // a later keep-alive is unanswered
 			timer.Reset(s.answer - since)
 		default:
 			probed = false
@@ -276,14 +267,14 @@ func (s *Session) listen(l *link) {
 	}
 }
 
-// probe makes sure, soon, that all connections live.
+// probe checks now whether all connections are alive.
 func (s *Session) probe() {
 	for _, l := range s.links() {
 		l.probe()
 	}
 }
 
-// unanswered tells for how long the peer has owed a sign of life, 0 if it does not.
+// unanswered returns the age of the oldest unanswered keep-alive, or 0.
 func (s *Session) unanswered() (longest time.Duration) {
 	for _, l := range s.links() {
 		longest = max(longest, l.wire.unanswered())
@@ -291,14 +282,14 @@ func (s *Session) unanswered() (longest time.Duration) {
 	return longest
 }
 
-// finish takes the session down when it ends, in order: the reason, the
-// connections, the goroutines.
+// finish waits for the session to end. It then sends the farewell, closes the connections, and waits for the
+// goroutines.
 func (s *Session) finish() {
 	<-s.ctx.Done()
 	if reason, ok := farewellFor(s.Err()); ok {
 		s.sayGoodbye(reason)
 	}
-	links := s.links() // all there will be
+	links := s.links() // complete, since add now refuses links
 	for _, l := range links {
 		l.close()
 	}
@@ -309,8 +300,8 @@ func (s *Session) finish() {
 	close(s.closed)
 }
 
-// sayGoodbye sends the reason and waits for the peer to close, so that the
-// reason is not lost with our end of the connection; both for a short time.
+// sayGoodbye sends the reason and waits for the peer to close, so that closing our end does not discard the reason.
+// Both steps have a short timeout.
 func (s *Session) sayGoodbye(reason []byte) {
 	s.control.wire.SetWriteDeadline(time.Now().Add(goodbyeTime))
 	s.wg.Go(func() { s.control.conn.SendRequest(byeRequest, false, reason) })
@@ -322,7 +313,7 @@ func (s *Session) sayGoodbye(reason []byte) {
 	}
 }
 
-// stream is a channel that can be closed twice, and gives its slot back.
+// stream is a channel that may be closed twice, and releases its slot when closed.
 type stream struct {
 	ssh.Channel
 	once    sync.Once

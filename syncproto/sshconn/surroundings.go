@@ -11,11 +11,11 @@ import (
 
 const (
 	lookInterval = 4 * time.Second
-	sleptLeast   = 2 * time.Second // below, it may be the clocks' own doing
+	sleptLeast   = 2 * time.Second // a smaller difference may be clock drift
 )
 
-// surroundings is what tells that a machine's network may be another one than
-// before: its addresses, and how long it has been up, and awake.
+// surroundings is a snapshot for detecting network changes: the machine's addresses, and its uptime with and without
+// sleep.
 type surroundings struct {
 	addrs     map[string]bool
 	up, awake time.Duration
@@ -24,15 +24,15 @@ type surroundings struct {
 func lookAround() surroundings {
 	s := surroundings{addrs: make(map[string]bool)}
 	s.up, s.awake = uptime()
-	all, _ := net.InterfaceAddrs() // none known, none appeared
+	all, _ := net.InterfaceAddrs() // on error, no address counts as new
 	for _, a := range all {
 		s.addrs[a.String()] = true
 	}
 	return s
 }
 
-// news tells what has happened since then, "" if nothing that matters: an
-// address that went leaves connections to notice it by themselves.
+// news describes a relevant change since then, or returns "". A removed address is not relevant: its connections notice
+// that themselves.
 func (now surroundings) news(then surroundings) string {
 	if slept := (now.up - then.up) - (now.awake - then.awake); slept >= sleptLeast {
 		return "the machine slept for " + slept.Round(time.Second).String()
@@ -45,10 +45,10 @@ func (now surroundings) news(then surroundings) string {
 	return ""
 }
 
-// lost tells whether an address that was this machine's is so no longer.
+// lost reports whether the machine no longer has the local address addr.
 func (now surroundings) lost(addr net.Addr) bool {
 	tcp, ok := addr.(*net.TCPAddr)
-	if !ok || tcp.IP.IsLoopback() { // of which all belong to the machine, and one is listed
+	if !ok || tcp.IP.IsLoopback() { // all loopback addresses are local, but only one is listed
 		return false
 	}
 	for a := range now.addrs {
@@ -59,9 +59,8 @@ func (now surroundings) lost(addr net.Addr) bool {
 	return true
 }
 
-// watchSurroundings has the network tried anew, as soon as it may be another one:
-// what is not connected is dialled, and sessions must show that they live. One
-// whose own address has gone, while another came, cannot.
+// watchSurroundings polls for network changes. After one, it dials disconnected peers and probes all sessions. A
+// session whose local address has gone is ended at once.
 func (m *Mesh) watchSurroundings(ctx context.Context) {
 	e := m.endpoint
 	timer := time.NewTimer(e.timing.look)

@@ -8,19 +8,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unackedLimit is for how long sent data may go without an acknowledgement before
-// the connection counts as broken. Linux alone would try for a quarter of an hour.
+// unackedLimit is for how long sent data may go without an acknowledgement before the connection counts as broken. By
+// default, Linux retries for a quarter of an hour.
 const unackedLimit = 10 * time.Second
 
-// limitUnacked bounds how long a TCP connection waits for acknowledgements
-// (RFC 5482). Beware: the kernel counts a window that the peer keeps shut, too.
+// limitUnacked bounds how long a TCP connection waits for acknowledgements (RFC 5482). The kernel also applies the
+// limit while the peer's receive window is zero.
 func limitUnacked(conn net.Conn) {
 	onSocket(conn, func(fd int) {
 		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedLimit.Milliseconds()))
 	})
 }
 
-// leastRTT returns the shortest round trip that the kernel has seen lately on a TCP connection; 0: it is not known.
+// leastRTT returns the shortest round trip that the kernel has seen lately on a TCP connection, or 0 if unknown.
 func leastRTT(conn net.Conn) (rtt time.Duration) {
 	onSocket(conn, func(fd int) {
 		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && info.Min_rtt != math.MaxUint32 {
@@ -30,7 +30,7 @@ func leastRTT(conn net.Conn) (rtt time.Duration) {
 	return rtt
 }
 
-// onSocket calls f with the descriptor of a connection, if that is one of TCP and open.
+// onSocket calls f with the descriptor of conn, if it is an open TCP connection.
 func onSocket(conn net.Conn, f func(fd int)) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
@@ -39,14 +39,13 @@ func onSocket(conn net.Conn, f func(fd int)) {
 	}
 }
 
-// uptime tells how long the machine has been up, with and without the time that
-// it slept.
+// uptime returns how long the machine has been up, with and without the time that it slept.
 func uptime() (up, awake time.Duration) {
 	return clock(unix.CLOCK_BOOTTIME), clock(unix.CLOCK_MONOTONIC)
 }
 
 func clock(id int32) time.Duration {
 	var t unix.Timespec
-	unix.ClockGettime(id, &t) // fails for unknown clocks alone
+	unix.ClockGettime(id, &t) // fails only for unknown clocks
 	return time.Duration(t.Nano())
 }

@@ -7,19 +7,17 @@ import (
 	"time"
 )
 
-// limitUnacked does nothing where the system has no such limit: keep-alives find
-// a broken connection, later.
+// limitUnacked does nothing on systems without such a limit. Keep-alives detect a broken connection, though later.
 func limitUnacked(net.Conn) {}
 
 var started = time.Now()
 
-// uptime tells how long the process has been up, by the wall clock, and awake, by
-// the clock that stands still while the machine sleeps. A wall clock that is set
-// passes for sleep: the network is tried anew without need, no more.
+// uptime returns the age of the process by the wall clock, and by the monotonic clock, which stops during sleep.
+// Setting the wall clock looks like sleep, which only causes a needless check of the connections.
 func uptime() (up, awake time.Duration) {
 	now := time.Now()
 	return now.Round(0).Sub(started.Round(0)), now.Sub(started)
 }
 
-// leastRTT returns 0: the kernel is asked on Linux alone.
+// leastRTT returns 0: the value is only available on Linux.
 func leastRTT(net.Conn) time.Duration { return 0 }

@@ -12,31 +12,28 @@ import (
 
 // Address is where a peer is reached.
 type Address struct {
-	Name string // HOST:PORT, an IPv6 address in brackets; with Dial, what the user calls it
-	// Dial, if set, makes each connection, instead of TCP: such as DialCommand.
-	// It is called at once from several goroutines.
+	Name string // HOST:PORT, with an IPv6 address in brackets; with Dial, a name for display
+	// Dial, if set, replaces TCP for each connection; see DialCommand. It is called concurrently.
 	Dial func(ctx context.Context) (net.Conn, error)
-	// Met is who answered there when it was named, zero if that is not known: while
-	// there is a session with that node, however it came about, the address is not
-	// dialled. Whoever answers next takes its place.
+	// Met is the node that answered at this address when it was configured, or zero if unknown. The address is not
+	// dialled while there is any session with that node. The next node to answer there replaces it.
 	Met NodeID
 }
 
-// TCP gives the address HOST:PORT, as NewMesh and SetPeers take it.
+// TCP returns the address HOST:PORT, as NewMesh and SetPeers take it.
 func TCP(hostPort string) Address { return Address{Name: hostPort} }
 
-// Target is a member of the mesh: which node it is, and at which addresses
-// (HOST:PORT) it may be found.
+// Target is a member to dial: its ID and its possible addresses (HOST:PORT).
 type Target struct {
 	ID        NodeID
 	Addresses []string
 }
 
-// maxAddresses bounds how many addresses of a member are tried, since they come
-// from others: at several seconds for each, later ones would never be of use.
+// maxAddresses limits how many addresses of a member are tried, since other nodes supply them. Each may take several
+// seconds, so further ones would be useless.
 const maxAddresses = 16
 
-// check tells what is wrong with an address.
+// check validates the address.
 func (a Address) check() error {
 	if a.Dial != nil {
 		return nil
@@ -56,7 +53,7 @@ func (a Address) check() error {
 	return nil
 }
 
-// here tells whether an address is one of this machine that nobody else has.
+// here reports whether a is a loopback address.
 func (a Address) here() bool {
 	host, _, err := net.SplitHostPort(a.Name)
 	if err != nil || a.Dial != nil {
@@ -74,10 +71,9 @@ func names(addrs []Address) []string {
 	return out
 }
 
-// SetPeers replaces the addresses that a person configured; whatever trusted node
-// answers there is a peer. An address that stays, by its name, is left alone. One that goes is
-// not dialled any more, but a session with its node goes on: Drop ends that. On
-// error, nothing has changed.
+// SetPeers replaces the addresses that the user configured. Any trusted node that answers there is a peer. An address
+// whose name stays in the list is not affected. A removed address is no longer dialled, but its session continues; use
+// Drop to end it. On error, nothing changes.
 func (m *Mesh) SetPeers(addrs []Address) error {
 	for _, a := range addrs {
 		if err := a.check(); err != nil {
@@ -109,12 +105,10 @@ func (m *Mesh) SetPeers(addrs []Address) error {
 	return nil
 }
 
-// SetMembers replaces the members that are dialled besides the configured
-// addresses: each at its addresses in turn, until that very node answers, and
-// whenever there is no session with it, whoever dialled. This node itself is
-// skipped, and so are addresses that are none, as they come from others. A member
-// without addresses has to dial. One that is taken out is not dialled any more;
-// Drop ends its session.
+// SetMembers replaces the members that are dialled in addition to the configured addresses. Whenever there is no
+// session with a member, its addresses are tried in turn until that node answers. This node itself is skipped, and so
+// are invalid addresses, since other nodes supply them. A member without addresses has to dial us. A removed member is
+// no longer dialled; use Drop to end its session.
 func (m *Mesh) SetMembers(targets []Target) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -132,7 +126,7 @@ func (m *Mesh) SetMembers(targets []Target) {
 			d = newDialler(t.ID.String(), addrs...)
 			d.member, d.id, d.known = true, t.ID, true
 			m.launch(d)
-		case !sameNames(d.addrs, addrs): // in whatever order: see prefer
+		case !sameNames(d.addrs, addrs): // ignoring order: see prefer
 			d.addrs = addrs
 			d.hurry()
 		}
@@ -157,10 +151,8 @@ func (t Target) usable() []Address {
 	return out
 }
 
-// Drop ends the session with a node at once: it is told the reason, and its
-// connections are closed within half a second. Drop does not wait for that. Let
-// Config.Trusted refuse the node's key before: then no connection that is being
-// made comes through, either.
+// Drop ends the session with a node: it sends the reason, and closes the connections within half a second. Drop does
+// not wait for that. Make Config.Trusted reject the node's key first, so that connections in progress fail too.
 func (m *Mesh) Drop(id NodeID, reason error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -171,8 +163,7 @@ func (m *Mesh) Drop(id NodeID, reason error) {
 	}
 }
 
-// DialNow has every peer dialled that is not connected, without waiting for the
-// pause after the last attempt.
+// DialNow dials all disconnected peers without waiting for their backoff.
 func (m *Mesh) DialNow() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -189,8 +180,8 @@ func (m *Mesh) eachDialler(f func(*dialler)) {
 	}
 }
 
-// launch lets a dialler dial, if the mesh runs; if not yet, Run does it. The
-// caller holds the mutex, so that Run waits for what is launched.
+// launch starts a dialler if the mesh is running; otherwise Run starts it later. The caller holds m.mu, so that Run
+// waits for every dialler that was started.
 func (m *Mesh) launch(d *dialler) {
 	if m.ctx == nil || m.ctx.Err() != nil {
 		return

@@ -9,23 +9,20 @@ import (
 )
 
 const (
-	// leastRate is the lowest limit: below, a connection of many that share it
-	// would look dead to its peer.
+	// leastRate is the lowest limit. Below it, one of many connections that share it would look dead to its peer.
 	leastRate = 16 << 10
-	// atOnce is the share of a second in which a limit is kept: what may go at
-	// once, and how long one piece of bulk waits for the next.
+	// atOnce sets the granularity of throttling: a burst is the data of 1/atOnce seconds.
 	atOnce = 20
-	// maxDebt is how far small messages may get ahead of a limit that they do not
-	// keep, in seconds: bulk never waits for longer on their behalf.
+	// maxDebt is how many seconds small messages, which are not throttled, may run ahead of the limit. Bulk data never
+	// waits longer than that because of them.
 	maxDebt = 3
 )
 
-// throttle bounds what all connections of an endpoint send, or receive, together.
-// Bulk waits; small messages are counted, so that bulk waits for longer, and never
-// wait themselves. It is safe for concurrent use.
+// throttle limits the total rate of an endpoint's connections in one direction. Bulk data waits. Small messages never
+// wait, but count against the limit. It is safe for concurrent use.
 type throttle struct{ limiter rate.Limiter }
 
-// set gives the limit, in bytes a second; 0: none.
+// set sets the limit in bytes per second; 0 means none.
 func (t *throttle) set(limit int64) {
 	if limit <= 0 {
 		t.limiter.SetLimit(rate.Inf)
@@ -36,7 +33,7 @@ func (t *throttle) set(limit int64) {
 	t.limiter.SetLimit(rate.Limit(limit))
 }
 
-// piece tells how much of n bytes may go at once.
+// piece returns how many of n bytes fit into one burst.
 func (t *throttle) piece(n int) int {
 	if t.limiter.Limit() == rate.Inf {
 		return n
@@ -44,8 +41,7 @@ func (t *throttle) piece(n int) int {
 	return min(n, t.limiter.Burst())
 }
 
-// wait waits until some of n bytes may go, and tells how many; an error tells
-// that ctx has ended.
+// wait blocks until some of n bytes may pass, and returns how many. It fails only if ctx is done.
 func (t *throttle) wait(ctx context.Context, n int) (int, error) {
 	for {
 		k := t.piece(n)
@@ -56,11 +52,11 @@ func (t *throttle) wait(ctx context.Context, n int) (int, error) {
 		if ctx.Err() != nil {
 			return 0, context.Cause(ctx)
 		}
-		// The limit was lowered in between: less may go at once.
+		// The limit was lowered meanwhile, so retry with a smaller piece.
 	}
 }
 
-// count counts n bytes that did not wait.
+// count charges n unthrottled bytes against the limit.
 func (t *throttle) count(n int) {
 	for now := time.Now(); n > 0; {
 		if limit := t.limiter.Limit(); limit == rate.Inf || t.limiter.TokensAt(now) < -maxDebt*float64(limit) {
@@ -72,7 +68,7 @@ func (t *throttle) count(n int) {
 	}
 }
 
-// room tells how many bytes may go now, if they go at once.
+// room returns how many bytes may pass now without waiting.
 func (t *throttle) room() int {
 	if t.limiter.Limit() == rate.Inf {
 		return math.MaxInt

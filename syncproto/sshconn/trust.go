@@ -17,18 +17,17 @@ import (
 	"resonate/durable"
 )
 
-// ErrUntrusted is what errors.Is finds where a key is not among the trusted ones.
+// ErrUntrusted is wrapped by errors for a key that is not trusted.
 var ErrUntrusted = errors.New("key is not trusted")
 
 const maxTrustFileSize = 1 << 20
 
-// TrustedKeys is what a TrustFile is called.
+// TrustedKeys is the file name of a TrustFile.
 const TrustedKeys = "trusted_keys"
 
-// TrustFile is a file of trusted keys in OpenSSH's authorized_keys format, by
-// which the daemons of one user on one machine know each other. A line with
-// options grants nothing, since what its options ask for is not done here.
-// It is used by several processes at once.
+// TrustFile is a file of trusted keys in OpenSSH's authorized_keys format, by which the daemons of one user on one
+// machine recognize each other. A line with options grants nothing, since options are not enforced here. It is used by
+// several processes at once.
 type TrustFile struct{ Path string }
 
 // Add appends a key unless it is there, and creates the file (0600) and its
@@ -39,7 +38,7 @@ func (t TrustFile) Add(key ssh.PublicKey, comment string) error {
 	}
 	path := t.Path
 	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target // replace what a link leads to, not the link
+		path = target // replace the link's target, not the link
 	}
 	unlock, err := lockFolder(filepath.Dir(path))
 	if err != nil {
@@ -67,10 +66,9 @@ func (t TrustFile) Add(key ssh.PublicKey, comment string) error {
 	return nil
 }
 
-// Check returns nil if the file has the key. Otherwise the error is
-// ErrUntrusted, with the fingerprint and the remedy, or tells why the file
-// cannot be used. The file is read each time, so that a key added by another
-// process serves at once.
+// Check returns nil if the file has the key. Otherwise the error is ErrUntrusted, with the fingerprint and the remedy,
+// or says why the file cannot be used. The file is read each time, so that a key added by another process is valid at
+// once.
 func (t TrustFile) Check(key ssh.PublicKey) error {
 	data, err := t.read()
 	if err != nil {
@@ -109,14 +107,14 @@ func (t TrustFile) read() ([]byte, error) {
 	return data, nil
 }
 
-// A NamedKey is a key with what its file says of it.
+// A NamedKey is a key with its comment.
 type NamedKey struct {
 	Key     PublicKey
 	Comment string
 }
 
-// ParseAuthorizedKeys reads Ed25519 keys, a line each, as sshd(8) and `ssh-keygen` write them. Empty lines and comments are passed
-// over; anything else that is no such key is an error.
+// ParseAuthorizedKeys reads Ed25519 keys, a line each, as sshd(8) and `ssh-keygen` write them. Empty lines and comments
+// are skipped; any other line is an error.
 func ParseAuthorizedKeys(text []byte) ([]NamedKey, error) {
 	var out []NamedKey
 	for line := range bytes.Lines(text) {
@@ -141,17 +139,17 @@ func ParseAuthorizedKeys(text []byte) ([]NamedKey, error) {
 	return out, nil
 }
 
-// AuthorizedKey gives a raw Ed25519 key as one line of an authorized_keys file, without the newline.
+// AuthorizedKey returns a raw Ed25519 key as one line of an authorized_keys file, without the newline.
 func AuthorizedKey(key [ed25519.PublicKeySize]byte) string {
 	public, err := ssh.NewPublicKey(ed25519.PublicKey(key[:]))
 	if err != nil {
-		return "" // the library knows the type
+		return "" // impossible: Ed25519 is supported
 	}
 	return strings.TrimSuffix(string(ssh.MarshalAuthorizedKey(public)), "\n")
 }
 
-// trusts tells whether an authorized_keys text grants a key. Lines that cannot
-// be read are skipped, as sshd skips them.
+// trusts reports whether an authorized_keys text grants a key. Lines that cannot be read are skipped, as sshd skips
+// them.
 func trusts(text []byte, key ssh.PublicKey) bool {
 	want := key.Marshal()
 	for len(text) > 0 {
@@ -167,8 +165,8 @@ func trusts(text []byte, key ssh.PublicKey) bool {
 	return false
 }
 
-// printable makes a text from elsewhere fit for one line of a log or a file: at
-// most limit bytes, anything that could steer a terminal replaced by a space.
+// printable makes untrusted text safe for one line of a log or file. It truncates it to limit bytes, and replaces
+// non-printable characters with spaces.
 func printable(s string, limit int) string {
 	if len(s) > limit {
 		s = s[:limit]

@@ -7,37 +7,33 @@ import (
 	"time"
 )
 
-// A TCP connection has no more under way than its window, some megabytes on most
-// systems: that fills no fast line over which an answer takes long. So with a far
-// peer blocks go over several connections, which the dialling side adds to the pair.
-// A peer that knows nothing of this refuses them, and serves with the pair.
+// A TCP connection has at most one window in flight, a few megabytes on most systems. That cannot fill a fast network
+// with a long round trip. So the dialling side adds extra block connections to a distant peer. A peer that does not
+// support them refuses them, and the session uses only the pair.
 const (
 	farRTT     = 30 * time.Millisecond
-	wideBlocks = 4           // connections for blocks with a far peer, with that of the pair
-	joinGrace  = time.Second // how much longer than the pair the others may take, where machines are busy
+	wideBlocks = 4           // block connections to a distant peer, including the pair's
+	joinGrace  = time.Second // extra time for the extra connections, for busy machines
 )
 
-// further is the connections for blocks beyond the pair, while they are being
-// dialled.
+// further holds the extra block connections while they are being dialled.
 type further struct {
 	cancel   context.CancelFunc
 	dialling sync.WaitGroup
-	links    [wideBlocks - 1]*link // nil: could not be made; to be read when dialling is over
+	links    [wideBlocks - 1]*link // nil if the dial failed; valid once dialling is done
 }
 
-// dialFurther begins to dial further connections, until ctx ends. They must be joined
-// or dropped.
+// dialFurther starts dialling the extra connections, until ctx is done. The caller must join or close them.
 func (m *Mesh) dialFurther(ctx context.Context, id NodeID, addr Address) *further {
 	f := &further{}
 	ctx, f.cancel = context.WithCancel(ctx)
 	for i := range f.links {
-		f.dialling.Go(func() { f.links[i], _ = m.endpoint.dial(ctx, addr, &id) }) // without it, there is one fewer
+		f.dialling.Go(func() { f.links[i], _ = m.endpoint.dial(ctx, addr, &id) }) // a failed dial is skipped
 	}
 	return f
 }
 
-// join makes what was dialled part of the session, before it starts, and waits no
-// longer for that than the limit.
+// join adds the dialled connections to the session before it starts. Dialling and pairing each time out after limit.
 func (f *further) join(s *Session, t token, limit time.Duration) {
 	late := time.AfterFunc(limit, f.cancel)
 	defer late.Stop()
@@ -52,7 +48,7 @@ func (f *further) join(s *Session, t token, limit time.Duration) {
 	f.cancel()
 }
 
-// close ends what was dialled, and waits for that.
+// close closes the dialled connections, and waits for that.
 func (f *further) close() {
 	f.cancel()
 	f.dialling.Wait()
@@ -64,8 +60,8 @@ func (f *further) close() {
 	}
 }
 
-// widen asks the peer to have a connection that was dialled to it as one more for
-// blocks. The peer may open channels on it as soon as it has answered.
+// widen asks the peer to accept l as an extra block connection. The peer may open channels on it as soon as it has
+// replied.
 func (s *Session) widen(l *link, t token, limit time.Duration) {
 	l.session.Store(s)
 	l.start(nil)
@@ -76,7 +72,7 @@ func (s *Session) widen(l *link, t token, limit time.Duration) {
 	}
 }
 
-// add makes a link one more for blocks; false: there are enough, or the session ends.
+// add adds l as an extra block connection. It returns false if there are enough, or the session is ending.
 func (s *Session) add(l *link) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,8 +86,8 @@ func (s *Session) add(l *link) bool {
 	return true
 }
 
-// narrow does without a link from now on; false: it is one of the pair. Its goroutines
-// end with the link, and the session waits for them.
+// narrow removes an extra link from the session. It returns false if l belongs to the pair. The link's goroutines exit
+// when it closes, and the session waits for them.
 func (s *Session) narrow(l *link) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,15 +101,14 @@ func (s *Session) narrow(l *link) bool {
 	return true
 }
 
-// links gives all connections, that for messages first.
+// links returns all connections, the control connection first.
 func (s *Session) links() []*link {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]*link{s.control}, s.blocks...)
 }
 
-// leastUsed gives the connection for blocks that has the fewest channels of this
-// side, and counts one more.
+// leastUsed returns the block connection on which this side has the fewest channels open, and increments its count.
 func (s *Session) leastUsed() *link {
 	s.mu.Lock()
 	defer s.mu.Unlock()

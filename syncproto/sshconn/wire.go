@@ -8,24 +8,23 @@ import (
 	"time"
 )
 
-// wire is a connection that remembers when it last brought something: any byte is
-// a sign of life, so that an answer stuck behind bulk on a slow line is not taken
-// for death. It keeps the endpoint's limits, if it has one.
+// wire is a connection that records when it last received data. Any byte shows that the peer is alive, so a keep-alive
+// reply that is stuck behind bulk data on a slow network does no harm. It also enforces the endpoint's rate limits.
 type wire struct {
 	net.Conn
-	reader *bufio.Reader // since the other end's version is read byte by byte, whatever it says
+	reader *bufio.Reader // buffered, because the SSH library reads the version line byte by byte
 	rates  *rates        // nil: none
-	bulk   atomic.Bool   // it waits for the limits; else what it carries is only counted
+	bulk   atomic.Bool   // throttled; otherwise its traffic is only counted
 	ctx    context.Context
-	cancel context.CancelFunc // by Close
+	cancel context.CancelFunc // called by Close
 
 	began time.Time
-	last  atomic.Int64 // nanoseconds since began
-	bytes atomic.Int64 // that came in
-	asked atomic.Int64 // when the last sign of life was asked for, as last
+	last  atomic.Int64 // time of the last read, in nanoseconds since began
+	bytes atomic.Int64 // received
+	asked atomic.Int64 // time of the last keep-alive request, in nanoseconds since began
 }
 
-// versionBuffer is enough for the line that tells a version; longer reads pass it by.
+// versionBuffer is large enough for the SSH version line. Larger reads bypass the buffer.
 const versionBuffer = 256
 
 func newWire(conn net.Conn, r *rates) *wire {
@@ -48,7 +47,7 @@ func (w *wire) Read(p []byte) (int, error) {
 	w.bytes.Add(int64(n))
 	switch {
 	case bulk:
-		for got := 0; got < n; { // what has come, has: the next has to wait
+		for got := 0; got < n; { // the data is already here, so this delays the next read
 			k, closed := w.rates.recv.wait(w.ctx, n-got)
 			if closed != nil {
 				break
@@ -84,29 +83,28 @@ func (w *wire) Write(p []byte) (int, error) {
 	return sent, nil
 }
 
-// Close ends reads and writes that wait for a limit, too.
+// Close also unblocks reads and writes that are waiting for the rate limit.
 func (w *wire) Close() error {
 	w.cancel()
 	return w.Conn.Close()
 }
 
-// heard tells how many bytes have come in.
+// heard returns how many bytes have come in.
 func (w *wire) heard() int64 { return w.bytes.Load() }
 
-// silence tells how long nothing has come in.
+// silence returns how long nothing has come in.
 func (w *wire) silence() time.Duration {
 	return time.Since(w.began) - time.Duration(w.last.Load())
 }
 
-// ask notes that a sign of life is being asked for, unless one is owed already.
+// ask records that a keep-alive is being sent, unless an earlier one is still unanswered.
 func (w *wire) ask() {
 	if w.unanswered() == 0 {
 		w.asked.Store(int64(time.Since(w.began)))
 	}
 }
 
-// unanswered tells how long nothing has come in since a sign of life was asked
-// for; 0: something has.
+// unanswered returns the time since a keep-alive was sent, or 0 if any data has arrived since.
 func (w *wire) unanswered() time.Duration {
 	asked := w.asked.Load()
 	if asked <= w.last.Load() {
