@@ -1,22 +1,23 @@
-// Package beneath is the one door to the files of a folder: no path, symbolic link or race leads outside its root.
+// Package beneath provides all access to the files of a folder, and guarantees that no path, symbolic link or race
+// leads outside its root.
 //
-// A Root holds the directory open, and every operation starts from that descriptor, never from a path of the process. A path
-// is resolved without following any symbolic link: on Linux by openat2(2) with RESOLVE_BENEATH, RESOLVE_NO_SYMLINKS and
-// RESOLVE_NO_MAGICLINKS, elsewhere by a walk that opens one element at a time with O_NOFOLLOW. The operation itself is then one
-// *at call on the parent directory that was found, so whoever swaps a directory for a link in between gains nothing. What stays
-// possible: a directory that somebody moves out of the root while an operation is under way is still the directory that was
-// found. Mounts below the root are crossed.
+// A Root holds the directory open, and every operation starts from that descriptor, never from a path of the process. A
+// path is resolved without following any symbolic link: on Linux by openat2(2) with RESOLVE_BENEATH,
+// RESOLVE_NO_SYMLINKS and RESOLVE_NO_MAGICLINKS, elsewhere by a walk that opens one element at a time with O_NOFOLLOW.
+// The operation itself is then one *at call on the parent directory that was found, so swapping a directory for a link
+// in between has no effect. One race remains: if a directory is moved out of the root during an operation, the
+// operation still acts on it. Mounts below the root are crossed.
 //
-// os.Root is not used, even where openat2 is lacking: it follows links inside the root, has neither exchange nor no-replace, and
-// cannot set the times of a link.
+// os.Root is not used, even where openat2 is lacking: it follows links inside the root, has neither exchange nor
+// no-replace, and cannot set the times of a link.
 //
-// Every operation that could lose data takes a Label, at which a test can make it fail or stop the process; the operation has done
-// nothing then. Such an operation is not repeated after EINTR (some network and FUSE file systems give it): whether it was
-// done is for the caller to look at.
+// Every operation that could lose data takes a Label, at which a test can make it fail or stop the process; the
+// operation has done nothing then. Such an operation is not repeated after EINTR (which some network and FUSE file
+// systems return): the caller must check whether it took effect.
 //
-// Paths are relative, separated by slashes, and follow the rule of Valid; "." names the root where a directory is meant. Errors
-// are *fs.PathError, or *os.LinkError where two paths take part. All methods of Root may be called at the same time, except
-// Close and SetFault.
+// Paths are relative, separated by slashes, and follow the rule of Valid; "." names the root where a directory is
+// meant. Errors are *fs.PathError, or *os.LinkError where two paths take part. All methods of Root are safe for
+// concurrent use, except Close and SetFault.
 package beneath
 
 import (
@@ -32,10 +33,10 @@ import (
 // Label names a risky operation in its context, such as "apply.swap".
 type Label string
 
-// Kind is what a name stands for. The zero Kind means that it is not known.
+// Kind is the type of a file. The zero Kind means unknown.
 type Kind uint8
 
-// The kinds of names. Other is a socket, a pipe or a device.
+// The file types. Other is a socket, a pipe or a device.
 const (
 	File Kind = iota + 1
 	Dir
@@ -57,12 +58,12 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Info is what lstat(2) tells of a name, as far as it is of use.
+// Info holds the relevant results of lstat(2).
 type Info struct {
 	Kind   Kind
 	Mode   uint32 // permission bits with setuid, setgid and sticky: 07777
 	Size   int64  // bytes
-	MTime  int64  // nanoseconds since 1970; a date that is Far is cut to what they can tell
+	MTime  int64  // nanoseconds since 1970, clamped to the range of int64: see Far
 	CTime  int64  // when content, attributes or links last changed; as MTime
 	UID    uint32
 	GID    uint32
@@ -71,39 +72,41 @@ type Info struct {
 	Links  uint64
 }
 
-// Entry is a name in a directory. Kind is zero where the file system or the platform does not tell.
+// Entry is a name in a directory. Kind is zero if the file system or the platform does not report it.
 type Entry struct {
 	Name string
 	Kind Kind
 }
 
-// opener opens path, which is valid, below the directory root without following a symbolic link, and returns a descriptor with
-// close-on-exec. The links are ErrOutside; other errors are an errno.
+// opener opens the valid path below the directory root without following symbolic links, and returns a descriptor with
+// close-on-exec. A link in the path gives ErrOutside; other errors are errnos.
 type opener func(root int, path string, flags int, perm uint32) (int, error)
 
-// Root is a directory, and the way to everything below it.
+// Root is an open directory, through which everything below it is accessed.
 type Root struct {
 	name  string // as given to Open
-	abs   string // where it led then, should the process change its directory
+	abs   string // absolute, in case the process changes its working directory
 	fd    int    // -1 once closed
 	open  opener
 	fault func(Label) error
 	pins  pins
 
-	spelled *spellings // nil: names are as the file system has them
+	spelled *spellings // nil unless ExactNames was called
 
-	noLeases bool // that one is refused says nothing
+	noLeases bool // a refused lease means nothing on this file system
 
-	// Seen, where it is not nil, gets what was found, and returns what Lstat and StatDir tell in its place. It must be safe for concurrent use. Set
-	// it before use.
+	// Seen, if not nil, may modify each Info that Lstat and StatDir return. It must be safe for concurrent use. Set it
+	// before using the Root.
 	Seen func(Info) Info
 
-	// Capabilities says whether XattrCapability is set where it is wanted, or refused with ErrPrivilege. Set it before use.
+	// Capabilities allows setting XattrCapability, which is otherwise refused with ErrPrivilege. Set it before using
+	// the Root.
 	Capabilities bool
 }
 
-// Open opens the directory dir as a root. The path to it may lead through symbolic links. On Linux it needs openat2(2), and
-// fails with an error that is errors.ErrUnsupported where the kernel (before 5.6) or a container's filter does not have it.
+// Open opens the directory dir as a root. The path to it may lead through symbolic links. On Linux it needs openat2(2),
+// and fails with an error that is errors.ErrUnsupported where the kernel (before 5.6) or a container's filter does not
+// have it.
 func Open(dir string) (*Root, error) {
 	return openRoot(dir, openBeneath)
 }
@@ -150,7 +153,7 @@ func (r *Root) Close() error {
 // Name returns the path that was given to Open.
 func (r *Root) Name() string { return r.name }
 
-// Info tells of the root itself.
+// Info describes the root directory.
 func (r *Root) Info() (Info, error) {
 	info, err := r.info()
 	return info, pathError("stat", r.name, err)
@@ -163,7 +166,7 @@ func (r *Root) info() (Info, error) {
 	return fstat(r.fd)
 }
 
-// InPlace tells whether the path given to Open still leads to this very directory, by device and inode. Otherwise, if it leads
+// InPlace checks that the path given to Open still leads to the same directory, by device and inode. If it leads
 // elsewhere or nowhere, the error is ErrReplaced.
 func (r *Root) InPlace() error {
 	here, err := r.info()
@@ -184,11 +187,11 @@ func (r *Root) InPlace() error {
 	return nil
 }
 
-// SetFault makes f be called before every labelled operation; an error that it returns is the operation's error, and the
-// operation does nothing. nil takes it away. It is for tests, and to be set before the Root is used.
+// SetFault installs a test hook that runs before every labelled operation. If f returns an error, the operation does
+// nothing and returns that error. nil removes the hook. Call it before using the Root.
 func (r *Root) SetFault(f func(Label) error) { r.fault = f }
 
-// At is a labelled point that is no file operation of its own, such as one between two steps that must survive a crash.
+// At runs the fault hook at a point that is not a file operation, such as between two steps that must survive a crash.
 func (r *Root) At(l Label) error {
 	if r.fault == nil {
 		return nil
@@ -196,7 +199,7 @@ func (r *Root) At(l Label) error {
 	return r.fault(l)
 }
 
-// risk is what every labelled operation on one path begins with.
+// risk validates path and runs the fault hook. Every labelled operation on one path starts with it.
 func (r *Root) risk(l Label, path string) error {
 	if err := Valid(path); err != nil {
 		return err

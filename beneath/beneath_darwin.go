@@ -13,7 +13,8 @@ func renameExchange(a, b place) error {
 	return unix.RenameatxNp(a.fd, a.name, b.fd, b.name, unix.RENAME_SWAP)
 }
 
-// futimens keeps microseconds only, for want of the call in x/sys; so the time of last access is read and set again.
+// futimens sets the mtime in microseconds only, because x/sys lacks the real call. It has to read and restore the
+// atime.
 func futimens(fd int, ns int64) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {

@@ -18,14 +18,15 @@ const (
 	mountReadOnly = unix.MS_RDONLY // ST_RDONLY of statfs(2) is the same bit
 )
 
-// openTries bounds how often openat2 is repeated after EAGAIN. It gives that when it lost a race with a rename, which passes, and
-// for a file on which another process holds a write lease, which may last.
+// openTries limits the retries of openat2 after EAGAIN. That means either a lost race with a rename, which is
+// transient, or another process's write lease on the file, which may last.
 const openTries = 16
 
-// pathMax is PATH_MAX: the kernel takes no path as long or longer in one call.
+// pathMax is PATH_MAX. The kernel accepts only shorter paths.
 const pathMax = 4096
 
-// openBeneath is the opener by openat2(2), a longer path in pieces: what was found so far is held open, and the way goes on from there.
+// openBeneath is the opener that uses openat2(2). It opens a path of pathMax or more in pieces, each relative to the
+// last.
 func openBeneath(root int, path string, flags int, perm uint32) (int, error) {
 	if len(path) < pathMax {
 		return openat2(root, path, flags, perm)
@@ -34,7 +35,7 @@ func openBeneath(root int, path string, flags int, perm uint32) (int, error) {
 		piece := len(path)
 		how, mode := flags, perm
 		if piece >= pathMax {
-			piece = strings.LastIndexByte(path[:pathMax], '/') // there is one: no element is as long
+			piece = strings.LastIndexByte(path[:pathMax], '/') // always found: no element is this long
 			how, mode = dirFlags, 0
 		}
 		fd, err := openat2(dir, path[:piece], how, mode)
@@ -96,7 +97,8 @@ func readEntries(fd int) ([]Entry, error) {
 	}
 }
 
-// appendEntries reads the struct linux_dirent64 of getdents64(2): inode 8 bytes, offset 8, length of the record 2, kind 1, name.
+// appendEntries reads the struct linux_dirent64 of getdents64(2): inode 8 bytes, offset 8, length of the record 2, kind
+// 1, name.
 func appendEntries(entries []Entry, b []byte) []Entry {
 	const nameAt = 19
 	for len(b) > nameAt {
@@ -117,7 +119,7 @@ func kindOfDirent(t byte) Kind {
 	if t == unix.DT_UNKNOWN {
 		return 0
 	}
-	return kindOf(uint32(t) << 12) // DT_ values are the S_IF values without their zeros
+	return kindOf(uint32(t) << 12) // DT_ values are the S_IF values shifted right
 }
 
 func renameNoReplace(from, to place) error {
@@ -130,20 +132,20 @@ func renameExchange(a, b place) error {
 
 func (p place) unlink() error { return unix.Unlinkat(p.fd, p.name, 0) }
 
-// chmod uses fchmodat2(2), of Linux 6.6. Without it (EOPNOTSUPP from x/sys, EPERM from the filters of some containers) the way is
-// chmodByProc; that one gives the same error if the error was meant.
+// chmod uses fchmodat2(2), from Linux 6.6. If that is unavailable (EOPNOTSUPP from x/sys, EPERM from some container
+// filters), it falls back to chmodByProc, which returns the same error if the error was genuine.
 func (p place) chmod(perm uint32) error {
 	err := again(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
 	if err != unix.EOPNOTSUPP && err != unix.EPERM {
 		return err
 	}
-	if byProc := p.chmodByProc(perm); byProc != unix.ENOENT { // which it is without /proc
+	if byProc := p.chmodByProc(perm); byProc != unix.ENOENT { // ENOENT means that /proc is not mounted
 		return byProc
 	}
 	return err
 }
 
-// chmodByProc holds the very inode, sees that it is no link, and reaches it through /proc/self/fd.
+// chmodByProc opens the inode, checks that it is not a link, and changes it through /proc/self/fd.
 func (p place) chmodByProc(perm uint32) error {
 	fd, err := openAgain(func() (int, error) {
 		return unix.Openat(p.fd, p.name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
@@ -172,9 +174,10 @@ func futimens(fd int, ns int64) error {
 	return nil
 }
 
-// BusyWriting tells whether anyone has the regular file at path open for writing. It asks for a read lease (F_SETLEASE of fcntl(2)) and
-// gives it back at once. The error says that this could not be asked: there is no such file, the caller does not own it (EACCES), or the
-// file system has no leases, or none that tell (TryLeases). Elsewhere than on Linux the answer is always no.
+// BusyWriting reports whether any process has the regular file at path open for writing. It takes a read lease
+// (F_SETLEASE of fcntl(2)) and releases it at once. An error means that the check was impossible: the file does not
+// exist, the caller does not own it (EACCES), or the file system has no usable leases (see TryLeases). On other systems
+// than Linux it always returns false.
 func (r *Root) BusyWriting(path string) (bool, error) {
 	busy, err := r.busyWriting(path)
 	return busy, pathError("lease", path, err)
@@ -201,12 +204,12 @@ func (r *Root) openForWriting(fd int) (bool, error) {
 			return false, err
 		}
 		return true, nil
-	default: // EINVAL: it is no regular file
+	default: // EINVAL: not a regular file
 		return false, err
 	}
 }
 
-// BusyWritingTo is BusyWriting for a file that is open. Where that could not be asked, the answer is no.
+// BusyWritingTo is BusyWriting for an open file. It returns false if the check is impossible.
 func (r *Root) BusyWritingTo(f *Reader) bool {
 	busy, err := r.openForWriting(f.fd)
 	return busy && err == nil
@@ -223,7 +226,7 @@ func syncFS(fd int) error { return unix.Syncfs(fd) }
 
 func freeBytes(st *unix.Statfs_t) uint64 { return st.Bavail * blockSize(st) }
 
-// blockSize returns the unit of the counts, which a file system may report apart from its block size.
+// blockSize returns the unit of the block counts in st, which may differ from the file system's block size.
 func blockSize(st *unix.Statfs_t) uint64 {
 	if st.Frsize != 0 {
 		return uint64(st.Frsize)
@@ -235,7 +238,7 @@ func inMemory(st *unix.Statfs_t) bool {
 	return uint32(st.Type) == unix.TMPFS_MAGIC || uint32(st.Type) == unix.RAMFS_MAGIC
 }
 
-// StartWriting asks the disk to write what is unwritten of a file, and does not wait for that. It is only a hint.
+// StartWriting starts writeback of a file's dirty pages, without waiting. It is only a hint.
 func StartWriting(f *os.File) {
 	if conn, err := f.SyscallConn(); err == nil {
 		_ = conn.Control(func(fd uintptr) { _ = unix.SyncFileRange(int(fd), 0, 0, unix.SYNC_FILE_RANGE_WRITE) })

@@ -13,12 +13,13 @@ const (
 	mountReadOnly = unix.MNT_RDONLY
 )
 
-// openBeneath is the opener by a walk.
+// openBeneath is the opener that walks the path element by element.
 func openBeneath(root int, path string, flags int, perm uint32) (int, error) {
 	return walkBeneath(root, path, flags, perm)
 }
 
-// readEntries lists an open directory, and closes it. The kinds stay unknown: os would look for them by a path.
+// readEntries lists an open directory, and closes it. The kinds stay unknown, because package os would look them up by
+// path.
 func readEntries(fd int) ([]Entry, error) {
 	d := os.NewFile(uintptr(fd), "")
 	defer d.Close()
@@ -33,7 +34,7 @@ func readEntries(fd int) ([]Entry, error) {
 	return entries, nil
 }
 
-// unlink looks first: some of these systems let the superuser unlink a directory.
+// unlink checks the type first, because some of these systems let the superuser unlink a directory.
 func (p place) unlink() error {
 	info, err := p.lstat()
 	if err != nil {
@@ -49,10 +50,10 @@ func (p place) chmod(perm uint32) error {
 	return again(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
 }
 
-// BusyWriting cannot tell here: the answer is always no.
+// BusyWriting always returns false on this system.
 func (r *Root) BusyWriting(path string) (bool, error) { return false, nil }
 
-// BusyWritingTo cannot tell either.
+// BusyWritingTo always returns false on this system.
 func (r *Root) BusyWritingTo(*Reader) bool { return false }
 
 func syncFS(fd int) error {
@@ -63,7 +64,7 @@ func syncFS(fd int) error {
 }
 
 func freeBytes(st *unix.Statfs_t) uint64 {
-	// FreeBSD counts below zero once only the superuser has room left.
+	// FreeBSD reports a negative count once only the superuser's reserve is left.
 	return uint64(max(int64(st.Bavail), 0)) * blockSize(st)
 }
 
@@ -71,5 +72,5 @@ func inMemory(st *unix.Statfs_t) bool { return unix.ByteSliceToString(st.Fstypen
 
 func blockSize(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }
 
-// StartWriting is a hint that only Linux takes.
+// StartWriting does nothing on this system.
 func StartWriting(*os.File) {}

@@ -4,9 +4,9 @@ package beneath
 
 import "golang.org/x/sys/unix"
 
-// Birth returns when what stands at a path was made, in nanoseconds since 1970; 0 where the file system does not tell.
-// Nobody can set that: a copy has another, and a device that gets another number at each mount changes nothing about
-// it. It follows links.
+// Birth returns the creation time of the file at path in nanoseconds since 1970, or 0 if the file system does not
+// report it. It cannot be set, so a copy has a different one, and it survives a remount that changes the device number.
+// Birth follows links.
 func Birth(path string) int64 {
 	var st unix.Stat_t
 	if err := again(func() error { return unix.Stat(path, &st) }); err != nil || st.Btim.Sec <= 0 {

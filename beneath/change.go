@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Create makes a file that is not there yet, open for reading and writing, with exactly the permission bits perm (07777) whatever the
-// umask. Where the file system cannot hold such bits (FAT), the file has what it gives: Fstat tells. After any other error
-// a new empty file may be left behind.
+// Create creates a new file, open for reading and writing, with exactly the permission bits perm (07777) regardless of
+// the umask. If the file system cannot store these bits (FAT), Fstat shows what the file got. After any other error an
+// empty file may be left behind.
 func (r *Root) Create(l Label, path string, perm uint32) (*os.File, error) {
 	fd, err := r.create(l, path, perm)
 	if err != nil {
@@ -26,12 +26,12 @@ func (r *Root) create(l Label, path string, perm uint32) (int, error) {
 	if r.fd < 0 {
 		return -1, fs.ErrClosed
 	}
-	// Narrow until the bits are what they should be.
+	// Keep the file private until its mode is set.
 	fd, err := r.open(r.fd, path, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_NOFOLLOW, perm&0o600)
 	if err != nil {
 		return -1, err
 	}
-	if perm == 0o600 { // the umask may have narrowed it further, which hurts nobody
+	if perm == 0o600 { // the umask may have removed bits, which is harmless
 		return fd, nil
 	}
 	err = again(func() error { return unix.Fchmod(fd, perm) })
@@ -43,7 +43,7 @@ func (r *Root) create(l Label, path string, perm uint32) (int, error) {
 	return fd, nil
 }
 
-// Mkdir makes a directory that is not there yet, with exactly the permission bits perm (07777), as Create does.
+// Mkdir creates a new directory with exactly the permission bits perm (07777), as Create does.
 func (r *Root) Mkdir(l Label, path string, perm uint32) error {
 	err := r.risk(l, path)
 	if err == nil {
@@ -61,7 +61,7 @@ func (r *Root) mkdir(path string, perm uint32) error {
 	return p.mkdir(perm)
 }
 
-// mkdir asks for the whole mode at once. Unless the umask takes from it, a crash then leaves no other mode.
+// mkdir passes the full mode to the system call, so that a crash leaves no other mode, unless the umask removes bits.
 func (p place) mkdir(perm uint32) error {
 	if err := unix.Mkdirat(p.fd, p.name, perm&0o777); err != nil {
 		return err
@@ -72,8 +72,8 @@ func (p place) mkdir(perm uint32) error {
 	return nil
 }
 
-// MkdirAll makes the directory path and those above it that are missing, all with the permission bits perm. Those that are there
-// stay as they are.
+// MkdirAll creates the directory path and any missing parents, with the permission bits perm. Existing directories are
+// not changed.
 func (r *Root) MkdirAll(l Label, path string, perm uint32) error {
 	return pathError("mkdir", path, r.mkdirAll(l, path, perm))
 }
@@ -88,7 +88,7 @@ func (r *Root) mkdirAll(l Label, path string, perm uint32) error {
 	if err := r.isDir(path); err != unix.ENOENT {
 		return err
 	}
-	// Each from the one above it: a path may have tens of thousands of elements.
+	// Open each directory from its parent: a path may have tens of thousands of elements.
 	at := place{fd: r.fd}
 	for more := true; more; {
 		at.name, path, more = strings.Cut(path, "/")
@@ -96,7 +96,7 @@ func (r *Root) mkdirAll(l Label, path string, perm uint32) error {
 			at.close()
 			return err
 		}
-		fd, err := r.open(at.fd, at.name, dirFlags, 0) // what was there may be a file
+		fd, err := r.open(at.fd, at.name, dirFlags, 0) // fails if an existing name is a file
 		at.close()
 		if err != nil {
 			return err
@@ -119,14 +119,14 @@ func (r *Root) isDir(path string) error {
 	return nil
 }
 
-// Symlink makes a symbolic link at path, where nothing may be yet. target may be anything: no Root ever follows it.
+// Symlink creates a symbolic link at path, which must not exist. target may be anything: no Root ever follows it.
 func (r *Root) Symlink(l Label, target, path string) error {
 	return pathError("symlink", path, r.on(l, path, func(p place) error {
 		return unix.Symlinkat(target, p.fd, p.name)
 	}))
 }
 
-// Link makes to, where nothing may be yet, another name of the file from.
+// Link creates to, which must not exist, as a hard link to the file from.
 func (r *Root) Link(l Label, from, to string) error {
 	return linkError("link", from, to, r.on2(l, from, to, func(a, b place) error {
 		info, err := a.lstat()
@@ -140,19 +140,19 @@ func (r *Root) Link(l Label, from, to string) error {
 	}))
 }
 
-// Move renames from to to, where nothing may be yet: otherwise the error is fs.ErrExist. Where the kernel or the file system
-// cannot promise that in one step, see moveByLink.
+// Move renames from to to. If to exists, the error is fs.ErrExist. If the kernel or the file system cannot do that
+// atomically, see moveByLink.
 func (r *Root) Move(l Label, from, to string) error {
 	return linkError("move", from, to, r.onExact(l, from, to, from, moveNoReplace))
 }
 
-// Exchange swaps a and b, which must both exist and may be of any kind. Where the kernel or the file system cannot do it in
-// one step, see exchangeByMoves: a should then be the one that is ours, b the user's.
+// Exchange swaps a and b, which must both exist and may be of any kind. If the kernel or the file system cannot do that
+// atomically, see exchangeByMoves: for that case a should be our file, and b the user's.
 func (r *Root) Exchange(l Label, a, b string) error {
 	return linkError("exchange", a, b, r.onExact(l, a, b, b, exchange))
 }
 
-// Remove removes what stands at path unless that is a directory.
+// Remove removes path, which must not be a directory.
 func (r *Root) Remove(l Label, path string) error {
 	return pathError("remove", path, r.on(l, path, func(p place) error {
 		if err := r.exact(path); err != nil {
@@ -172,7 +172,7 @@ func (r *Root) RemoveDir(l Label, path string) error {
 	}))
 }
 
-// SyncDir puts the names in a directory on stable storage.
+// SyncDir flushes a directory's entries to stable storage.
 func (r *Root) SyncDir(path string) error {
 	fd, err := r.openDir(path)
 	if err == nil {
@@ -182,7 +182,7 @@ func (r *Root) SyncDir(path string) error {
 	return pathError("sync", path, err)
 }
 
-// on does a labelled operation at the place of path.
+// on runs a labelled operation on the parent directory and last element of path.
 func (r *Root) on(l Label, path string, do func(place) error) error {
 	if err := r.risk(l, path); err != nil {
 		return err
@@ -195,7 +195,7 @@ func (r *Root) on(l Label, path string, do func(place) error) error {
 	return do(p)
 }
 
-// onExact is on2, where one of the paths must be spelled as it is on disk.
+// onExact is on2, but first checks that the path exact is spelled as on disk.
 func (r *Root) onExact(l Label, a, b, exact string, do func(a, b place) error) error {
 	return r.on2(l, a, b, func(a, b place) error {
 		if err := r.exact(exact); err != nil {

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Clone gives a new file the content of another without copying it, where the file system can have both share it
-// (ioctl_ficlone(2)). It tells whether it has: if not, nothing was done.
+// Clone makes a new file share the content of another, if the file system supports that (ioctl_ficlone(2)). It reports
+// whether it succeeded; if not, nothing has changed.
 func Clone(to, from *os.File) bool {
 	defer runtime.KeepAlive(to)
 	defer runtime.KeepAlive(from)

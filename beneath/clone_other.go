@@ -4,8 +4,8 @@ package beneath
 
 import "os"
 
-// Clone can do nothing here: the content is to be copied.
+// Clone always returns false on this system, so the caller must copy the content.
 func Clone(_, _ *os.File) bool { return false }
 
-// CloneRange can do nothing here either.
+// CloneRange always returns false on this system.
 func CloneRange(_, _ *os.File, _, _ int64) bool { return false }

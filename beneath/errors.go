@@ -8,18 +8,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What callers test for with errors.Is, beside fs.ErrNotExist, fs.ErrExist, fs.ErrPermission and fs.ErrClosed. An element of a
-// path that is neither a directory nor a link gives ENOTDIR.
+// Errors that callers test for with errors.Is, besides fs.ErrNotExist, fs.ErrExist, fs.ErrPermission and fs.ErrClosed.
+// A path element that is neither a directory nor a link gives ENOTDIR.
 var (
-	// ErrOutside: a symbolic link stands in the path, or where something is to be opened at its end; or the path leads out of the root.
+	// ErrOutside means that a directory in the path, or the file to be opened, is a symbolic link, or that the path
+	// leaves the root.
 	ErrOutside = errors.New("the path leads through a symbolic link")
-	// ErrNotRegular: what is to be opened is a directory, a pipe, a socket or a device.
+	// ErrNotRegular means that the file to be opened is a directory, a pipe, a socket or a device.
 	ErrNotRegular = errors.New("not a regular file")
-	// ErrReplaced: the path of the root leads elsewhere or nowhere by now.
+	// ErrReplaced means that the root's path now leads elsewhere or nowhere.
 	ErrReplaced = errors.New("the directory has been moved, removed or replaced")
 )
 
-// again repeats a call that may be repeated without harm as long as it is interrupted by a signal.
+// again retries an idempotent call while it fails with EINTR.
 func again(call func() error) error {
 	for {
 		if err := call(); err != unix.EINTR {
@@ -28,7 +29,7 @@ func again(call func() error) error {
 	}
 }
 
-// openAgain is again for calls that return a number: a descriptor, a count.
+// openAgain is again for calls that return a descriptor or a count.
 func openAgain(call func() (int, error)) (int, error) {
 	for {
 		if n, err := call(); err != unix.EINTR {
@@ -51,7 +52,7 @@ func linkError(op, from, to string, err error) error {
 	return &os.LinkError{Op: op, Old: clip(from), New: clip(to), Err: err}
 }
 
-// clip keeps what a peer invented from filling the log.
+// clip shortens an overlong path, so that a peer cannot fill the log.
 func clip(path string) string {
 	if len(path) <= MaxPath {
 		return path

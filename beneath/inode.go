@@ -10,8 +10,8 @@ import (
 // ErrOtherInode means that a path names another file or directory than the expected one.
 var ErrOtherInode = errors.New("another file has taken its name")
 
-// An Inode is the file or directory that is expected at a path. Its methods change nothing that a program has renamed to
-// there in the meantime: they fail with ErrOtherInode.
+// An Inode is the file or directory that is expected at a path. If a program has renamed another file to that path, its
+// methods change nothing and fail with ErrOtherInode.
 type Inode struct {
 	root   *Root
 	path   string
@@ -21,7 +21,7 @@ type Inode struct {
 // Expect returns the inode with a number at a path.
 func (r *Root) Expect(path string, number uint64) Inode { return Inode{r, path, number} }
 
-// Chmod is Root.Chmod. What cannot be opened is changed by its name.
+// Chmod is Root.Chmod. A file that cannot be opened is changed by name, without the inode check.
 func (i Inode) Chmod(l Label, perm uint32) error {
 	return pathError("chmod", i.path, i.root.onDir(l, i.path, func(p place) error {
 		err := i.onOpen(func(fd int) error { return again(func() error { return unix.Fchmod(fd, perm) }) })

@@ -5,16 +5,16 @@ import (
 	"os"
 )
 
-// ErrInUse tells that somebody has a file open, or mapped.
+// ErrInUse means that some process has the file open or mapped.
 var ErrInUse = errors.New("somebody has it open")
 
 // A Leased is a regular file, open for reading and writing under a write lease (F_SETLEASE of fcntl(2)). Nobody else
-// has it open or mapped, and whoever opens it waits until it is closed. The kernel then sends SIGIO, which a Go program
+// has it open or mapped, and any other open blocks until it is closed. The kernel then sends SIGIO, which a Go program
 // ignores.
 type Leased struct{ *os.File }
 
 // Lease opens the regular file at path under a write lease. The error is ErrInUse if that is refused, and
-// errors.ErrUnsupported where there are no leases that tell.
+// errors.ErrUnsupported if the file system has no usable leases.
 func (r *Root) Lease(l Label, path string) (Leased, error) {
 	if r.noLeases {
 		return Leased{}, pathError("lease", path, errors.ErrUnsupported)
@@ -29,7 +29,7 @@ func (r *Root) Lease(l Label, path string) (Leased, error) {
 	return Leased{f}, nil
 }
 
-// Close gives the lease back, and closes the file. A child process that is being started may hold the descriptor for a
+// Close releases the lease and closes the file. A child process that is being started may hold the descriptor for a
 // moment longer.
 func (f Leased) Close() error {
 	endLease(f.File)

@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TryLeases finds out whether a refused lease means that somebody has a file open for writing, by asking for one on a
-// file of its own in dir. Over NFS and SMB there is none without a delegation or an oplock, which the server gives as
-// it likes: the answer is the same as if somebody wrote.
+// TryLeases finds out whether a refused lease really means that a file is open for writing, by requesting one on a test
+// file in dir. NFS and SMB grant a lease only with a delegation or an oplock, at the server's discretion, and a refusal
+// looks the same as a writer.
 func (r *Root) TryLeases(l Label, dir string) error {
 	path := dir + "/lease.part"
-	if err := r.Remove(l, path); err != nil && !errors.Is(err, unix.ENOENT) { // of a run that was ended in the midst of this
+	if err := r.Remove(l, path); err != nil && !errors.Is(err, unix.ENOENT) { // left by an interrupted run
 		return err
 	}
 	f, err := r.Create(l, path, 0o600)
@@ -34,7 +34,7 @@ func (r *Root) tryLease(path string) error {
 	}
 	switch uint32(st.Type) {
 	case unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC:
-		r.noLeases = true // that one was granted would tell nothing of the next
+		r.noLeases = true // one granted lease would say nothing about the next
 		return nil
 	}
 	if err = r.At("lease"); err == nil {
@@ -47,8 +47,7 @@ func (r *Root) tryLease(path string) error {
 	return nil
 }
 
-// InUse tells whether anyone but this call has the regular file at path open. Where that cannot be asked, the answer is
-// no.
+// InUse reports whether the regular file at path is open anywhere else. It returns false if the check is impossible.
 func (r *Root) InUse(path string) bool {
 	if Valid(path) != nil || r.noLeases {
 		return false
@@ -75,10 +74,10 @@ func takeLease(f *os.File) error {
 
 func endLease(f *os.File) {
 	defer runtime.KeepAlive(f)
-	_ = lease(int(f.Fd()), unix.F_UNLCK) // else the kernel has ended it
+	_ = lease(int(f.Fd()), unix.F_UNLCK) // fails only if the kernel has already broken the lease
 }
 
-// Awaited tells whether somebody has tried to open the file since the lease was granted.
+// Awaited reports whether somebody has tried to open the file since the lease was granted.
 func (f Leased) Awaited() bool {
 	defer runtime.KeepAlive(f.File)
 	kind, err := unix.FcntlInt(f.Fd(), unix.F_GETLEASE, 0)

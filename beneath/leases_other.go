@@ -7,15 +7,15 @@ import (
 	"os"
 )
 
-// TryLeases has nothing to find out: there are none.
+// TryLeases does nothing: this system has no leases.
 func (r *Root) TryLeases(Label, string) error { return nil }
 
-// InUse tells whether anyone has the regular file at path open. Only Linux tells.
+// InUse always returns false: only Linux can report whether a file is open elsewhere.
 func (r *Root) InUse(string) bool { return false }
 
 func takeLease(*os.File) error { return errors.ErrUnsupported }
 
 func endLease(*os.File) {}
 
-// Awaited tells whether somebody has tried to open the file since the lease was granted. Only Linux grants one.
+// Awaited reports whether somebody has tried to open the file since the lease was granted. Only Linux grants one.
 func (Leased) Awaited() bool { return true }

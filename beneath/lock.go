@@ -7,12 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrLocked tells that another process holds the lock of a file.
+// ErrLocked means that another process holds the lock on a file.
 var ErrLocked = errors.New("another process has locked it")
 
-// Lock takes the lock of the regular file at path (flock(2)), which lasts as long as the file that it returns is open.
-// That is open for writing, where this is permitted: NFS and SMB have such a lock as one of the bytes of the file,
-// which takes that.
+// Lock locks the regular file at path with flock(2), until the returned file is closed. It opens the file for writing
+// if permitted, because NFS and SMB emulate flock with a byte-range lock, which requires that.
 func (r *Root) Lock(l Label, path string) (*os.File, error) {
 	fd, err := r.openWaiting(path, unix.O_RDWR)
 	if err == unix.EACCES || err == unix.EPERM || err == unix.EROFS {

@@ -9,16 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Lookout tells whether other processes write to a file. The kernel notes each write, and the end of each memory map,
-// with the process that made it (fanotify(7)); both before anybody else can see that the writer has closed the file.
+// A Lookout detects writes to a file by other processes. Through fanotify(7), the kernel reports each write and the end
+// of each memory map, with the process ID. It does so before anyone can see that the writer has closed the file.
 type Lookout struct{ fd int }
 
-// lookedOutOn are the file systems, by the magic numbers of statfs(2), on which nobody can write past this kernel.
+// lookedOutOn lists the statfs(2) types of local file systems, on which every write goes through this kernel.
 var lookedOutOn = []int64{
 	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC,
 }
 
-// LookOut begins to note who writes to an open file. The Lookout does not keep the file from being deleted.
+// LookOut starts monitoring writes to an open file. The Lookout does not keep the file from being deleted.
 func LookOut(file int) (*Lookout, error) {
 	var fs unix.Statfs_t
 	if err := again(func() error { return unix.Fstatfs(file, &fs) }); err != nil {
@@ -39,8 +39,8 @@ func LookOut(file int) (*Lookout, error) {
 	return &Lookout{fd}, nil
 }
 
-// Others tells whether another process has written to the file since this was last asked, and whether the file is gone:
-// then its number may be that of another by now. What cannot be told counts as both.
+// Others reports whether another process has written to the file since the last call, and whether the file was deleted,
+// so that its inode number may have been reused. If in doubt, it reports both.
 func (l *Lookout) Others() (wrote, gone bool) {
 	const header = 24 // struct fanotify_event_metadata
 	buf := make([]byte, 4096)
@@ -59,17 +59,17 @@ func (l *Lookout) Others() (wrote, gone bool) {
 			}
 			mask, pid := binary.NativeEndian.Uint64(rest[8:]), int32(binary.NativeEndian.Uint32(rest[20:]))
 			gone = gone || mask&unix.FAN_DELETE_SELF != 0
-			wrote = wrote || int(pid) != os.Getpid() // 0: it is not known, or events were lost
+			wrote = wrote || int(pid) != os.Getpid() // pid is 0 if it is unknown, or events were lost
 			rest = rest[size:]
 		}
 	}
 }
 
-// Close ends it.
+// Close stops monitoring.
 func (l *Lookout) Close() { unix.Close(l.fd) }
 
-// NobodyWrites tells whether it is certain that nobody has an open file open for writing, or mapped. The descriptor
-// must be open for reading alone.
+// NobodyWrites reports whether the file is certainly not open or mapped for writing anywhere. The descriptor must be
+// read-only.
 func NobodyWrites(file int) bool {
 	return lease(file, unix.F_RDLCK) == nil && lease(file, unix.F_UNLCK) == nil
 }

@@ -4,7 +4,7 @@ package beneath
 
 import "errors"
 
-// A Lookout tells whether other processes write to a file. Only Linux tells.
+// A Lookout detects writes to a file by other processes. It works only on Linux.
 type Lookout struct{}
 
 // LookOut always fails here.
@@ -16,5 +16,5 @@ func (*Lookout) Others() (wrote, gone bool) { return true, true }
 // Close does nothing.
 func (*Lookout) Close() {}
 
-// NobodyWrites is never certain here.
+// NobodyWrites always returns false on this system.
 func NobodyWrites(int) bool { return false }

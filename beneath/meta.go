@@ -7,14 +7,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Chmod sets the permission bits (07777) of a file or directory. It never follows a link: of one, Linux has no bits to set (the error is
-// errors.ErrUnsupported), other systems set the link's own.
+// Chmod sets the permission bits (07777) of a file or directory. It never follows a link. For a link, Linux returns
+// errors.ErrUnsupported, and other systems set the link's own bits.
 func (r *Root) Chmod(l Label, path string, perm uint32) error {
 	return pathError("chmod", path, r.onDir(l, path, func(p place) error { return p.chmod(perm) }))
 }
 
-// SetMTime sets the time of last modification, in nanoseconds since 1970, of anything, of a link itself too. The time of last
-// access stays.
+// SetMTime sets the mtime, in nanoseconds since 1970, without following a link. The atime is unchanged.
 func (r *Root) SetMTime(l Label, path string, ns int64) error {
 	return pathError("set the time of", path, r.onDir(l, path, func(p place) error {
 		times := mtimeOnly(ns)
@@ -22,7 +21,7 @@ func (r *Root) SetMTime(l Label, path string, ns int64) error {
 	}))
 }
 
-// Chown sets owner and group of anything, of a link itself too. It takes setuid and setgid bits and capabilities away from a file.
+// Chown sets owner and group, without following a link. It clears a file's setuid and setgid bits and capabilities.
 func (r *Root) Chown(l Label, path string, uid, gid uint32) error {
 	return pathError("chown", path, r.onDir(l, path, func(p place) error {
 		return again(func() error { return unix.Fchownat(p.fd, p.name, int(uid), int(gid), unix.AT_SYMLINK_NOFOLLOW) })
@@ -50,9 +49,9 @@ func (r *Root) onDir(l Label, path string, do func(place) error) error {
 	return do(p)
 }
 
-// FchmodMTime sets the permission bits (07777) and the time of last modification (nanoseconds since 1970) of an open file, in
-// this order, so that a new file has them before it is swapped in. Later writes change the time again. Darwin keeps
-// microseconds only: Fstat tells.
+// FchmodMTime sets the permission bits (07777) and then the mtime (nanoseconds since 1970) of an open file, so that a
+// new file has them before it is swapped in. Later writes change the mtime again. Darwin keeps only microseconds; Fstat
+// shows the result.
 func FchmodMTime(f *os.File, perm uint32, mtime int64) error {
 	defer runtime.KeepAlive(f)
 	fd := int(f.Fd())

@@ -2,8 +2,8 @@ package beneath
 
 import "golang.org/x/sys/unix"
 
-// IsMount tells whether a file system is mounted at the directory path. One that bears another device number than what
-// is around it, and is none, is a subvolume, as btrfs has them. Before Linux 5.8 the answer is yes.
+// IsMount reports whether a file system is mounted at the directory path. A directory with its own device number that
+// is not a mount is a subvolume, as in btrfs. Before Linux 5.8, IsMount always returns true.
 func (r *Root) IsMount(path string) (bool, error) {
 	if err := Valid(path); err != nil {
 		return false, pathError("statx", path, err)

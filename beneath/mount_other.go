@@ -2,5 +2,5 @@
 
 package beneath
 
-// IsMount takes whatever bears another device number for a mount.
+// IsMount always returns true: on this system, any change of device number counts as a mount.
 func (r *Root) IsMount(string) (bool, error) { return true, nil }

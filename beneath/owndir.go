@@ -2,8 +2,8 @@ package beneath
 
 import "golang.org/x/sys/unix"
 
-// An OwnDir is a directory that the caller has made, held open to be filled: no file in it needs a walk from the root.
-// It stays the same directory if it is moved. It is for one goroutine.
+// An OwnDir is a directory that the caller has created and holds open, so that files can be written into it without
+// resolving their paths from the root. It follows the directory if that is moved. It is not safe for concurrent use.
 type OwnDir struct {
 	root *Root
 	fd   int
@@ -11,7 +11,7 @@ type OwnDir struct {
 	bare bool // it has no extended attributes, so its files inherit none
 }
 
-// OpenOwnDir opens such a directory. The caller closes it.
+// OpenOwnDir opens the directory at path as an OwnDir. The caller must close it.
 func (r *Root) OpenOwnDir(path string) (*OwnDir, error) {
 	fd, err := r.openDir(path)
 	if err != nil {
@@ -24,7 +24,7 @@ func (r *Root) OpenOwnDir(path string) (*OwnDir, error) {
 // Path returns the path by which the directory was opened.
 func (d *OwnDir) Path() string { return d.path }
 
-// WriteFile is Root.WriteFile for a path that lies directly in the directory.
+// WriteFile is Root.WriteFile for a path directly in the directory.
 func (d *OwnDir) WriteFile(l Label, path string, data []byte, perm uint32, mtime int64) (Info, error) {
 	err := d.root.risk(l, path)
 	if err != nil {
@@ -34,8 +34,8 @@ func (d *OwnDir) WriteFile(l Label, path string, data []byte, perm uint32, mtime
 	return info, pathError("write", path, err)
 }
 
-// Finish gives the directory exactly the permission bits perm, the mtime and no extended attributes, and tells what it
-// is then.
+// Finish sets the directory's permission bits to exactly perm, sets its mtime, removes its extended attributes, and
+// returns its Info.
 func (d *OwnDir) Finish(l Label, perm uint32, mtime int64) (Info, error) {
 	err := d.root.At(l)
 	if err != nil {
@@ -45,5 +45,5 @@ func (d *OwnDir) Finish(l Label, perm uint32, mtime int64) (Info, error) {
 	return info, pathError("finish", d.path, err)
 }
 
-// Close lets go of the directory.
+// Close closes the directory.
 func (d *OwnDir) Close() { unix.Close(d.fd) }

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// The bounds of Valid, in bytes.
+// The limits of Valid, in bytes.
 const (
 	MaxPath    = 64 << 10
 	MaxElement = 255
 )
 
-// ErrInvalidPath is what all errors of Valid are.
+// ErrInvalidPath matches all errors of Valid.
 var ErrInvalidPath = errors.New("invalid path")
 
 // invalid is an ErrInvalidPath with its reason.
@@ -20,9 +20,10 @@ type invalid string
 func (e invalid) Error() string   { return "invalid path: " + string(e) }
 func (e invalid) Is(t error) bool { return t == ErrInvalidPath }
 
-// Valid tells whether path follows the rule for every path, in particular one that comes from a peer: elements joined by single
-// slashes, none of them empty, "." or ".." or longer than MaxElement, no NUL, and no more than MaxPath in all. So it is neither
-// empty nor absolute, and there is one way to write it. Nothing else is asked: names are bytes. The error does not repeat the path.
+// Valid checks the rule for every path, in particular one from a peer: elements are joined by single slashes; none is
+// empty, "." or "..", or longer than MaxElement; there is no NUL; and the total is at most MaxPath. So a valid path is
+// neither empty nor absolute, and has only one spelling. Otherwise names are arbitrary bytes. The error does not
+// include the path.
 func Valid(path string) error {
 	switch {
 	case path == "":
@@ -49,7 +50,7 @@ func Valid(path string) error {
 	return nil
 }
 
-// validDir is Valid for where a directory is meant, which may be the root.
+// validDir is like Valid, but also accepts "." for the root.
 func validDir(path string) error {
 	if path == "." {
 		return nil

@@ -14,11 +14,11 @@ type pin struct {
 	info Info
 }
 
-// pins is the directory of a Root that is pinned now, and those that were.
+// pins holds the currently pinned directory of a Root, and the earlier ones.
 type pins struct {
 	now  atomic.Pointer[pin]
 	mu   sync.Mutex
-	used []int // descriptors that an operation may still have in hand; closed with the root
+	used []int // descriptors that an operation may still be using; closed with the root
 }
 
 // get returns the descriptor of dir, if that is pinned.
@@ -41,9 +41,9 @@ func (p *pins) close() {
 	p.used = nil
 }
 
-// Pin holds the directory dir open from now on: operations on names directly in it start from there. One directory is
-// pinned at a time. It is for a directory that is the caller's own, since one that is moved elsewhere stays the one that is
-// meant; to pin it again finds out whether another stands there now, and takes that.
+// Pin holds the directory dir open, so that operations on names directly in it need not resolve it again. One directory
+// is pinned at a time. Use it only for the caller's own directory: if that is moved, operations follow it. Pinning the
+// same path again switches to the directory that is there now.
 func (r *Root) Pin(dir string) error {
 	if err := Valid(dir); err != nil {
 		return pathError("open", dir, err)

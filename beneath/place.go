@@ -51,7 +51,7 @@ func (p place) close() {
 	}
 }
 
-// lstat tells of what stands at the place.
+// lstat describes the file at p, without following a link.
 func (p place) lstat() (Info, error) {
 	var st unix.Stat_t
 	err := again(func() error { return unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) })
@@ -84,9 +84,9 @@ func infoOf(st *unix.Stat_t) Info {
 	}
 }
 
-// nanoseconds returns a time in nanoseconds since 1970, or the first or last there is in them (Far).
+// nanoseconds returns t in nanoseconds since 1970, clamped to the range of int64: see Far.
 func nanoseconds(t unix.Timespec) int64 {
-	const last = math.MaxInt64 / 1_000_000_000 // a second that has not all its nanoseconds
+	const last = math.MaxInt64 / 1_000_000_000 // the last second, which does not fit completely
 	switch sec := int64(t.Sec); {
 	case sec >= last:
 		return math.MaxInt64
@@ -96,8 +96,7 @@ func nanoseconds(t unix.Timespec) int64 {
 	return t.Nano()
 }
 
-// Far tells whether a time of an Info stands for all that are as late or later, or as early or earlier: the years
-// before 1678 and from 2262 on.
+// Far reports whether a time in an Info was clamped, because it is before 1678, or in 2262 or later.
 func Far(ns int64) bool { return ns == math.MaxInt64 || ns == math.MinInt64 }
 
 func kindOf(mode uint32) Kind {

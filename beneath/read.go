@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lstat tells of what stands at path, a symbolic link included.
+// Lstat describes the file at path, without following a symbolic link.
 func (r *Root) Lstat(path string) (Info, error) {
 	info, err := r.lstat(path)
 	if err != nil {
@@ -36,7 +36,7 @@ func (r *Root) lstat(path string) (Info, error) {
 	return r.lstatAt(p, path)
 }
 
-// lstatAt tells of what stands at p, which is the place of path.
+// lstatAt describes the file at p, which is the place of path.
 func (r *Root) lstatAt(p place, path string) (Info, error) {
 	info, err := p.lstat()
 	if err == nil {
@@ -73,8 +73,8 @@ func (r *Root) openDir(path string) (int, error) {
 	return r.open(r.fd, path, unix.O_RDONLY|unix.O_DIRECTORY, 0)
 }
 
-// StatDir lists a directory in no order, with what lstat(2) tells of each name. One that vanishes meanwhile is left out; one of
-// which nothing can be told has its error.
+// StatDir lists a directory in no order, with the lstat(2) result of each name. A name that vanishes meanwhile is left
+// out. Any other failure is in that name's Err.
 func (r *Root) StatDir(path string) ([]Stat, error) {
 	stats, err := r.statDir(path)
 	if err != nil {
@@ -83,7 +83,7 @@ func (r *Root) StatDir(path string) ([]Stat, error) {
 	return stats, nil
 }
 
-// A Stat is a name in a directory, with what stands there, or why that is not known.
+// A Stat is a name in a directory, with its Info or the error of lstat(2).
 type Stat struct {
 	Name string
 	Info Info
@@ -146,8 +146,8 @@ func (r *Root) readlink(path string) (string, error) {
 	}
 }
 
-// OpenFile opens a regular file to be read. It never waits for a pipe or another process: anything else than a regular file is
-// refused with ErrNotRegular, a link with ErrOutside.
+// OpenFile opens a regular file for reading. It never blocks on a pipe or another process. A link gives ErrOutside, and
+// any other non-regular file ErrNotRegular.
 func (r *Root) OpenFile(path string) (*os.File, error) {
 	fd, err := r.openWaiting(path, unix.O_RDONLY)
 	if err != nil {
@@ -156,7 +156,7 @@ func (r *Root) OpenFile(path string) (*os.File, error) {
 	return r.file(fd, path), nil
 }
 
-// Fstat tells of an open file.
+// Fstat describes an open file.
 func Fstat(f *os.File) (Info, error) {
 	defer runtime.KeepAlive(f)
 	info, err := fstat(int(f.Fd()))

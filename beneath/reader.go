@@ -6,15 +6,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Reader is a regular file, open for reading. To open and close an os.File takes more than twice as many system calls, which for a small
-// file is most of the work. Its methods may be called concurrently, but for Close, which comes after all others.
+// A Reader is a regular file, open for reading. Opening and closing an os.File takes more than twice as many system
+// calls, which for a small file is most of the work. Its methods may be called concurrently, except Close, which must
+// come last.
 type Reader struct {
 	fd     int
 	path   string // for errors
 	opened Info
 }
 
-// Open is OpenFile for those who only read.
+// Open is like OpenFile, but returns the cheaper Reader.
 func (r *Root) Open(path string) (*Reader, error) {
 	fd, info, err := r.openRegular(path, unix.O_RDONLY)
 	if err != nil {
@@ -40,7 +41,7 @@ func (f *Reader) ReadAt(p []byte, at int64) (n int, err error) {
 	return n, err
 }
 
-// got is what read(2) returned, as an io.Reader has it.
+// got converts the result of read(2) to the conventions of io.Reader.
 func (f *Reader) got(n, wanted int, err error) (int, error) {
 	if err != nil {
 		return 0, pathError("read", f.path, err)
@@ -51,10 +52,10 @@ func (f *Reader) got(n, wanted int, err error) (int, error) {
 	return n, nil
 }
 
-// Opened tells of the file as it was when it was opened.
+// Opened returns the file's Info from when it was opened.
 func (f *Reader) Opened() Info { return f.opened }
 
-// Stat tells of the file.
+// Stat returns the file's current Info.
 func (f *Reader) Stat() (Info, error) {
 	info, err := fstat(f.fd)
 	return info, pathError("stat", f.path, err)
@@ -69,8 +70,8 @@ func (f *Reader) Xattrs() (list []Xattr, over []string, err error) {
 // Close implements io.Closer.
 func (f *Reader) Close() error { return pathError("close", f.path, unix.Close(f.fd)) }
 
-// Descriptor is for the functions of this package that take one. It is open for reading alone.
+// Descriptor returns the read-only file descriptor, for the functions of this package that take one.
 func (f *Reader) Descriptor() int { return f.fd }
 
-// InfoOf tells of an open file.
+// InfoOf describes an open file descriptor.
 func InfoOf(file int) (Info, error) { return fstat(file) }

@@ -11,11 +11,11 @@ import (
 
 // A Ref is a descriptor of a file, directory or link of a folder, perhaps one opened with O_PATH. It stays with its
 // inode, whatever is renamed. Its methods do what a user of the mount asks for: unlike the other operations of this
-// package they overwrite and delete, as system calls do. Names have one part, and no link is followed. All errors are
-// errnos.
+// package they overwrite and delete, as system calls do. Names are single path elements, and no link is followed. All
+// errors are errnos.
 type Ref int
 
-// NoRef is no descriptor.
+// NoRef is an invalid Ref.
 const NoRef Ref = -1
 
 // Ref opens a path with O_PATH; "." is the root.
@@ -41,7 +41,8 @@ func (f Ref) Close() { unix.Close(int(f)) }
 
 // ownDescriptors is /proc/self/fd, which is open as long as the process runs.
 var ownDescriptors = sync.OnceValue(func() int {
-	fd, _ := unix.Open("/proc/self/fd", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0) // else each use fails with EBADF
+	// On error, each use fails with EBADF.
+	fd, _ := unix.Open("/proc/self/fd", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	return fd
 })
 
@@ -83,9 +84,9 @@ func (f Ref) OpenUnnamed(perm uint32) (Ref, error) {
 	return openPastLease(int(f), ".", unix.O_TMPFILE|unix.O_RDWR, perm)
 }
 
-// openPastLease waits for a lease that another process has on the file. It never waits for a pipe.
+// openPastLease opens a name, waiting up to leaseWait for another process's lease. It never blocks on a pipe.
 func openPastLease(dir int, name string, flags int, perm uint32) (Ref, error) {
-	if flags&unix.O_PATH == 0 { // which some kernels refuse with others
+	if flags&unix.O_PATH == 0 { // some kernels reject O_PATH with these flags
 		flags |= unix.O_NOCTTY | unix.O_NONBLOCK
 	}
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
@@ -103,7 +104,7 @@ func isName(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.Contains(name, "/")
 }
 
-// named does something to a name in a directory.
+// named checks that name is a single path element, and then runs do.
 func named(name string, do func() error) error {
 	if !isName(name) {
 		return unix.EINVAL
@@ -182,7 +183,7 @@ func (f Ref) Chown(uid, gid int) error {
 	return again(func() error { return unix.Fchownat(int(f), "", uid, gid, unix.AT_EMPTY_PATH) })
 }
 
-// SetTimes sets the times of access and of the last change.
+// SetTimes sets the atime and mtime.
 func (f Ref) SetTimes(times [2]unix.Timespec) error {
 	return again(func() error { return unix.UtimesNanoAt(ownDescriptors(), f.number(), times[:], 0) })
 }
@@ -192,7 +193,7 @@ func (f Ref) GetXattr(name string, value []byte) (int, error) {
 	return unix.Getxattr(f.ProcPath(), name, value)
 }
 
-// ListXattrs reads the names of the extended attributes, each with a NUL behind it.
+// ListXattrs reads the names of the extended attributes, each followed by a NUL.
 func (f Ref) ListXattrs(list []byte) (int, error) { return unix.Listxattr(f.ProcPath(), list) }
 
 // SetXattr sets an extended attribute, with the flags of setxattr(2).

@@ -9,14 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// holdPrefix begins the name that something bears for an instant while an exchange is emulated. After a crash it may still bear it.
+// holdPrefix starts the temporary name of a file during an emulated move or exchange. A crash may leave the name
+// behind.
 const holdPrefix = ".resonate-hold-"
 
 // IsHoldingName reports whether a file has its name from an emulated move or exchange that was interrupted.
 func IsHoldingName(name string) bool { return strings.HasPrefix(name, holdPrefix) }
 
-// unsupported tells whether a rename failed because it was asked for in a way that the kernel or the file system does not have.
-// EINVAL also means that a directory would get below itself; the emulations then fail alike.
+// unsupported reports whether a rename failed because the kernel or the file system does not support its flags. EINVAL
+// can also mean moving a directory into itself; the emulations then fail the same way.
 func unsupported(err error) bool {
 	return err == unix.EINVAL || err == unix.ENOSYS || err == unix.EOPNOTSUPP || err == unix.ENOTSUP
 }
@@ -35,11 +36,11 @@ func exchange(a, b place) error {
 	return exchangeByMoves(a, b)
 }
 
-// moveByLink is a move that replaces nothing, for kernels and file systems without such a rename.
+// moveByLink emulates a rename that does not replace its target.
 //
-// A second link claims the new name, which fails if it is taken. The old name is then moved aside rather than removed, so that, if
-// somebody has put another file there in that instant, it is seen and put back. A directory, and any file where there are no hard
-// links, is moved by moveChecked.
+// A hard link claims the new name, and fails if that exists. The old name is then moved aside rather than removed: if a
+// program has just put another file there, that is detected and the file is put back. Directories, and files on file
+// systems without hard links, are moved by moveChecked.
 func moveByLink(from, to place) error {
 	info, err := from.lstat()
 	if err != nil {
@@ -62,7 +63,7 @@ func moveByLink(from, to place) error {
 	hold := place{fd: from.fd, name: holdPrefix + rand.Text()}
 	switch err := unix.Renameat(from.fd, from.name, hold.fd, hold.name); err {
 	case nil:
-	case unix.ENOENT: // whoever removed the old name in this instant meant what is at the new one by now
+	case unix.ENOENT: // the old name was just removed by somebody else; the move is complete
 		return nil
 	default:
 		return err
@@ -79,8 +80,8 @@ func moveByLink(from, to place) error {
 	return unix.Unlinkat(hold.fd, hold.name, 0)
 }
 
-// moveChecked renames after a look at whether the new name is free. For a directory that is safe: rename(2) puts it in the place of
-// an empty directory at most. A file that gets the name between the look and the rename is lost.
+// moveChecked renames after checking that the new name is free. That is safe for a directory, since rename(2) replaces
+// at most an empty directory. A file created between the check and the rename is lost.
 func moveChecked(from, to place) error {
 	switch _, err := to.lstat(); err {
 	case nil:
@@ -92,8 +93,8 @@ func moveChecked(from, to place) error {
 	}
 }
 
-// exchangeByMoves swaps a and b in three moves, none of which replaces anything. For an instant b is absent, and what stood there has
-// another name beside a; after a crash it may keep it, and a's content may be at b already.
+// exchangeByMoves swaps a and b in three moves, none of which replaces anything. For an instant b is absent, and its
+// file has a temporary name beside a. After a crash it may keep that name, and a's file may already be at b.
 func exchangeByMoves(a, b place) error {
 	if _, err := a.lstat(); err != nil {
 		return err
@@ -108,7 +109,7 @@ func exchangeByMoves(a, b place) error {
 	return release(hold, a)
 }
 
-// release gives what is held the name that it should have.
+// release moves a file from its temporary name to its final one.
 func release(hold, to place) error {
 	if err := moveNoReplace(hold, to); err != nil {
 		return fmt.Errorf("name %q, which is now named %q: %w", to.name, hold.name, err)

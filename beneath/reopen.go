@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reopen opens a regular file that is there to be read and written. It never waits: anything else than a regular file is
-// refused with ErrNotRegular, a link with ErrOutside. It is for files of one's own, that are to be gone on with.
+// Reopen opens an existing regular file for reading and writing, to continue work on one of our own files. It never
+// blocks. A link gives ErrOutside, and any other non-regular file ErrNotRegular.
 func (r *Root) Reopen(l Label, path string) (*os.File, error) {
 	fd, err := r.reopen(l, path)
 	if err != nil {
@@ -24,7 +24,7 @@ func (r *Root) reopen(l Label, path string) (int, error) {
 	return r.openWaiting(path, unix.O_RDWR)
 }
 
-// openRegular opens a regular file with an access mode (O_RDONLY, O_RDWR), and nothing else.
+// openRegular opens path with an access mode (O_RDONLY or O_RDWR), and fails unless it is a regular file.
 func (r *Root) openRegular(path string, mode int) (fd int, info Info, err error) {
 	return r.openRegularIn(r.fd, path, mode)
 }
@@ -52,7 +52,7 @@ func (r *Root) openRegularIn(dir int, path string, mode int) (fd int, info Info,
 	return fd, info, nil
 }
 
-// openUnknown opens what stands at path, which is valid: whatever it is, but for a link or a socket.
+// openUnknown opens the valid path, which may be of any type except a link or a socket.
 func (r *Root) openUnknown(dir int, path string, mode int) (int, error) {
 	if r.fd < 0 {
 		return -1, fs.ErrClosed
@@ -64,7 +64,7 @@ func (r *Root) openUnknown(dir int, path string, mode int) (int, error) {
 	return fd, err
 }
 
-// openWaiting is openRegular for an os.File, which would have it polled if its descriptor did not wait.
+// openWaiting is openRegular with a blocking descriptor, for an os.File, which would poll a non-blocking one.
 func (r *Root) openWaiting(path string, mode int) (int, error) {
 	fd, _, err := r.openRegular(path, mode)
 	if err != nil {

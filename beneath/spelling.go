@@ -13,52 +13,53 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file system may take names that differ in case, or in their form of Unicode, for one: what is looked up under one of them is then
-// found under the other. A Root that is told to (ExactNames) does not let that through: what bears another name is not there.
+// Some file systems treat names that differ in case or Unicode normalization as the same, so a lookup of one finds the
+// other. After ExactNames, a Root treats such a match as not existing.
 
-// OtherSpelling tells that nothing bears a name, although the file system finds something under it: something spelled otherwise. It is
-// fs.ErrNotExist, too.
+// OtherSpelling is the error for a path that the file system finds only under a different spelling. It matches
+// fs.ErrNotExist.
 type OtherSpelling struct {
-	Asked string // a path, up to and with the first name that is spelled otherwise
-	Found string // the same, as it is spelled
+	Asked string // the path, up to and including the first element that is spelled differently
+	Found string // the same, as spelled on disk
 }
 
 func (e *OtherSpelling) Error() string {
 	return fmt.Sprintf("%v: its name is taken by %q", unix.ENOENT, e.Found)
 }
 
-// Is tells that this is a kind of fs.ErrNotExist.
+// Is reports whether target is fs.ErrNotExist.
 func (e *OtherSpelling) Is(target error) bool { return target == fs.ErrNotExist }
 
-// Respelled returns how path, to which the error belongs, is spelled as far as that is known.
+// Respelled returns path, which caused the error, with the on-disk spelling as far as that is known.
 func (e *OtherSpelling) Respelled(path string) string { return e.Found + path[len(e.Asked):] }
 
-// spellings are what directories list, as it was when last looked at.
+// spellings caches directory listings.
 type spellings struct {
-	except string        // this directory, and what lies below it, is not looked at
-	open   opener        // as it is without them
-	rest   time.Duration // for how long a directory must not have changed to be remembered
+	except string        // this directory and everything below it is not checked
+	open   opener        // the opener without the spelling check
+	rest   time.Duration // how long a directory must be unchanged before its listing is cached
 	mu     sync.Mutex
 	dirs   map[string]spelling
 }
 
-// A spelling is the names in one directory.
+// A spelling is the cached listing of one directory.
 type spelling struct {
 	names map[string]bool
 	dir   Info // the directory, before it was listed
 }
 
 const (
-	// maxSpellings is of how many directories the names are remembered.
+	// maxSpellings is the most directories whose listings are cached.
 	maxSpellings = 64
-	// coarse is how far apart two changes of a directory may be without its times telling: FAT counts in steps of two seconds.
+	// coarse is the interval within which two changes of a directory may get the same timestamp: FAT counts in steps of
+	// two seconds.
 	coarse = 2100 * time.Millisecond
 )
 
-// ExactNames has a path lead only to what is spelled like it, from now on, where the file system takes names for one that are
-// spelled otherwise: for whatever is looked at, opened, moved, swapped or removed, or lies on the way to it. Only the directory except and what lies below
-// it are as the file system has them. It costs a listing of each directory on the way, which is remembered while that is at rest.
-// It must be called before the Root is used by several goroutines.
+// ExactNames makes paths match only files with exactly the same spelling, on a file system that folds names. It applies
+// to every element of a path that is examined, opened, moved, swapped or removed, but not to the directory except and
+// what is below it. It costs a listing of each directory in the path, which is cached while the directory is unchanged.
+// Call it before using the Root concurrently.
 func (r *Root) ExactNames(except string) {
 	inner := r.open
 	r.spelled = &spellings{except: except, open: inner, rest: coarse, dirs: make(map[string]spelling)}
@@ -76,8 +77,8 @@ func (r *Root) ExactNames(except string) {
 	}
 }
 
-// exact returns OtherSpelling if names are to be exact, and something on the way to path, or there, is spelled otherwise. Where
-// something is missing, that is not its matter.
+// exact returns an OtherSpelling if ExactNames is on and an element of path is spelled differently on disk. A missing
+// element is not an error here.
 func (r *Root) exact(path string) error {
 	s := r.spelled
 	if s == nil || path == "" || path == "." || path == s.except || strings.HasPrefix(path, s.except+"/") {
@@ -95,7 +96,7 @@ func (r *Root) exact(path string) error {
 		}
 		there, err := r.listed(dir, path[start:end])
 		if err != nil {
-			return nil // whoever asks gets to the same, and says so
+			return nil // the caller's own operation will hit and report the same error
 		}
 		if !there {
 			return r.otherwise(dir, path[:end], path[start:end])
@@ -105,7 +106,7 @@ func (r *Root) exact(path string) error {
 	return nil
 }
 
-// listed tells whether a directory lists a name.
+// listed reports whether a directory lists a name.
 func (r *Root) listed(dir, name string) (bool, error) {
 	s := r.spelled
 	fd, err := s.open(r.fd, dir, unix.O_RDONLY|unix.O_DIRECTORY, 0)
@@ -130,7 +131,7 @@ func (r *Root) listed(dir, name string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if !atRest { // the next change might not show
+	if !atRest { // too recent to cache: the next change might not alter the timestamps
 		return slices.ContainsFunc(entries, func(e Entry) bool { return e.Name == name }), nil
 	}
 	now := spelling{names: make(map[string]bool, len(entries)), dir: info}
@@ -146,7 +147,8 @@ func (r *Root) listed(dir, name string) (bool, error) {
 	return now.names[name], nil
 }
 
-// otherwise finds out how that is spelled which is found under a name that its directory does not list; nil if nothing is.
+// otherwise handles a name that its directory does not list. If a lookup finds a file anyway, it returns an
+// OtherSpelling with that file's real name, and otherwise nil.
 func (r *Root) otherwise(dir, path, name string) error {
 	fd, err := r.spelled.open(r.fd, dir, dirFlags, 0)
 	if err != nil {
@@ -169,7 +171,7 @@ func (r *Root) otherwise(dir, path, name string) error {
 	found, alike, folded := "", "", false
 	for _, e := range entries {
 		if e.Name == name {
-			return nil // it came in this instant
+			return nil // it was just created
 		}
 		other, err := (place{fd: at.fd, name: e.Name}).lstat()
 		switch {
@@ -178,9 +180,10 @@ func (r *Root) otherwise(dir, path, name string) error {
 			if found == "" || strings.EqualFold(e.Name, name) { // a hard link may have many names
 				found = e.Name
 			}
-		case strings.EqualFold(e.Name, name): // some drivers (exFAT in FUSE) number a file anew for each spelling
+		case strings.EqualFold(e.Name, name): // some drivers (exFAT in FUSE) give each spelling its own inode number
 			alike, folded = e.Name, true
-		case !folded && other.Kind == info.Kind && other.Size == info.Size && other.MTime == info.MTime: // perhaps another form of Unicode
+		// Perhaps another Unicode normalization.
+		case !folded && other.Kind == info.Kind && other.Size == info.Size && other.MTime == info.MTime:
 			alike = e.Name
 		}
 	}
@@ -193,20 +196,20 @@ func (r *Root) otherwise(dir, path, name string) error {
 	return &OtherSpelling{Asked: path, Found: path[:len(path)-len(name)] + found}
 }
 
-// FoldsNames tells whether the file system takes names for one that differ in case, or in their form of Unicode, or spells a name
-// otherwise than it was told to. It makes files in the directory dir, and removes them.
+// FoldsNames reports whether the file system treats names that differ in case or Unicode normalization as the same, or
+// alters names when it stores them. It creates and removes test files in dir.
 func (r *Root) FoldsNames(l Label, dir string) (bool, error) {
 	for _, names := range [][]string{
 		{"fold-a.part", "FOLD-A.PART"}, {"fold-\u00e9.part", "fold-e\u0301.part", "fold-\u00c9.part"}, {"fold.part", "fold.part."},
 	} {
 		made := dir + "/" + names[0]
-		err := r.Remove(l, made) // of a run that was ended in the midst of this
+		err := r.Remove(l, made) // left by an interrupted run
 		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.EILSEQ) && !errors.Is(err, unix.EINVAL) {
 			return false, err
 		}
 		f, err := r.Create(l, made, 0o600)
 		if errors.Is(err, unix.EILSEQ) || errors.Is(err, unix.EINVAL) {
-			continue // it has no such names at all
+			continue // the file system rejects such names
 		}
 		if err != nil {
 			return false, err

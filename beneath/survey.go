@@ -9,14 +9,14 @@ import (
 // surveyDirs bounds how many directories a Survey holds open.
 const surveyDirs = 64
 
-// A Survey is Lstat or Open for many paths at about the same moment: each directory is found once. One that is moved
-// away meanwhile is still the one that was found, so a Survey is not to outlive the moment. It is for one goroutine.
+// A Survey speeds up Lstat or Open of many paths, by resolving each directory only once. It follows a directory that is
+// moved meanwhile, so keep it only briefly. It is not safe for concurrent use.
 type Survey struct {
 	root *Root
 	dirs map[string]place // by path; the names are empty
 }
 
-// Survey begins one. It is to be closed.
+// Survey returns a new Survey, which must be closed.
 func (r *Root) Survey() *Survey { return &Survey{root: r, dirs: make(map[string]place)} }
 
 // Lstat is Root.Lstat.
@@ -70,7 +70,7 @@ func (s *Survey) place(path string) (place, error) {
 	return place{fd: p.fd, name: path[end+1:]}, nil
 }
 
-// Close lets go of the directories.
+// Close closes the directories.
 func (s *Survey) Close() {
 	for _, p := range s.dirs {
 		p.close()

@@ -1,7 +1,7 @@
 package beneath
 
-// MoveTold is Move, and tells what stands at to afterwards: the zero Info where that is gone again. To ask for it
-// later, the place would have to be found anew.
+// MoveTold is like Move, and also returns the Info of to afterwards, or the zero Info if that is already gone. This
+// saves resolving the path again.
 func (r *Root) MoveTold(l Label, from, to string) (info Info, err error) {
 	err = linkError("move", from, to, r.onExact(l, from, to, from, func(a, b place) error {
 		err := moveNoReplace(a, b)
@@ -13,7 +13,7 @@ func (r *Root) MoveTold(l Label, from, to string) (info Info, err error) {
 	return info, err
 }
 
-// ExchangeTold is Exchange, and tells what stands at both paths afterwards, as MoveTold does.
+// ExchangeTold is like Exchange, and also returns the Info of both paths afterwards, as MoveTold does.
 func (r *Root) ExchangeTold(l Label, a, b string) (atA, atB Info, err error) {
 	err = linkError("exchange", a, b, r.onExact(l, a, b, b, func(pa, pb place) error {
 		err := exchange(pa, pb)
@@ -33,8 +33,8 @@ func (r *Root) told(p place) Info {
 	return r.seen(info)
 }
 
-// Born returns when the inode at path was made, in nanoseconds since 1970: of two files that had the same inode number,
-// the later one was made after the first had gone. Nobody can set it. 0: the file system does not know.
+// Born returns the creation time of the inode at path in nanoseconds since 1970, or 0 if the file system does not
+// report it. It cannot be set, so it distinguishes two files that had the same inode number.
 func (r *Root) Born(path string) (int64, error) {
 	p, err := r.place(path)
 	if err != nil {

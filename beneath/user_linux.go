@@ -10,18 +10,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A User does to the files of a folder what a user of the mount asks for: unlike the other operations of this package
-// these overwrite and delete, as system calls do. All errors are errnos. They are safe for concurrent use.
+// A User performs file operations for a user of the mount. Unlike the other operations of this package, these overwrite
+// and delete, as system calls do. All errors are errnos. They are safe for concurrent use.
 //
 // Deprecated: a path may name another file by the time it is used. Use Ref.
 type User struct{ r *Root }
 
-// User returns the way to the root's files for what users do.
+// User returns a User for the root's files.
 //
 // Deprecated: use Root.Ref.
 func (r *Root) User() User { return User{r} }
 
-// at does f where a path leads. "." is the root.
+// at calls f with the place of path. "." is the root.
 func (u User) at(path string, f func(place) error) error {
 	p := place{fd: u.r.fd, name: "."}
 	if path != "." {
@@ -54,8 +54,8 @@ func errnoOf(err error) error {
 	return unix.EIO
 }
 
-// Stat tells what stands at a path; no link is followed. That nothing does, which each new file is asked about, takes
-// one call.
+// Stat describes the file at path, without following a link. A missing file, which is looked up before each creation,
+// costs one system call.
 func (u User) Stat(path string, st *unix.Stat_t) error {
 	if !strings.Contains(path, "/") {
 		return u.at(path, func(p place) error {
@@ -70,12 +70,10 @@ func (u User) Stat(path string, st *unix.Stat_t) error {
 	return errnoOf(again(func() error { return unix.Fstat(fd, st) }))
 }
 
-// leaseWait is how long another process is waited for that has a lease on a file: BusyWriting has one for an instant,
-// too.
+// leaseWait is how long to wait for another process's lease on a file. BusyWriting also holds one for an instant.
 const leaseWait = 5 * time.Second
 
-// Open opens a file with the flags of open(2). One that is made has exactly the permission bits perm, whatever the
-// umask.
+// Open opens a file with the flags of open(2). A new file gets exactly the permission bits perm, whatever the umask.
 func (u User) Open(path string, flags int, perm uint32) (int, error) {
 	if Valid(path) != nil {
 		return -1, unix.ENAMETOOLONG
@@ -84,7 +82,7 @@ func (u User) Open(path string, flags int, perm uint32) (int, error) {
 		return -1, unix.ESTALE
 	}
 	flags |= unix.O_NOFOLLOW
-	if flags&unix.O_PATH == 0 { // which some kernels refuse with others
+	if flags&unix.O_PATH == 0 { // some kernels reject O_PATH with these flags
 		flags |= unix.O_NOCTTY | unix.O_NONBLOCK
 	}
 	var fd int
@@ -97,7 +95,8 @@ func (u User) Open(path string, flags int, perm uint32) (int, error) {
 	}
 	if err == nil && flags&(unix.O_CREAT|unix.O_EXCL) == unix.O_CREAT|unix.O_EXCL {
 		var st unix.Stat_t
-		if err = again(func() error { return unix.Fstat(fd, &st) }); err == nil && st.Mode&0o7777 != perm { // else three listeners hear of nothing
+		// A needless chmod would send events to three listeners.
+		if err = again(func() error { return unix.Fstat(fd, &st) }); err == nil && st.Mode&0o7777 != perm {
 			err = again(func() error { return unix.Fchmod(fd, perm) })
 		}
 		if err != nil && err != unix.EPERM { // FAT has no such bits
@@ -122,7 +121,7 @@ func (u User) Mkdir(path string, perm uint32) error {
 		if err := unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 			return err
 		}
-		return ignoring(unix.EPERM, p.chmod(perm|uint32(st.Mode)&unix.S_ISGID)) // which is passed on
+		return ignoring(unix.EPERM, p.chmod(perm|uint32(st.Mode)&unix.S_ISGID)) // keep the inherited setgid bit
 	})
 }
 
@@ -143,7 +142,7 @@ func ignoring(what, err error) error {
 	return err
 }
 
-// Unlink removes a name that is no directory's.
+// Unlink removes a name that is not a directory.
 func (u User) Unlink(path string) error {
 	return u.at(path, func(p place) error { return unix.Unlinkat(p.fd, p.name, 0) })
 }
@@ -158,7 +157,7 @@ func (u User) Symlink(target, path string) error {
 	return u.at(path, func(p place) error { return unix.Symlinkat(target, p.fd, p.name) })
 }
 
-// Link gives what stands at a path another name.
+// Link creates a hard link.
 func (u User) Link(from, to string) error {
 	return u.at(from, func(a place) error {
 		return u.at(to, func(b place) error { return unix.Linkat(a.fd, a.name, b.fd, b.name, 0) })
@@ -182,14 +181,14 @@ func (u User) Chown(path string, uid, gid int) error {
 	return u.at(path, func(p place) error { return unix.Fchownat(p.fd, p.name, uid, gid, unix.AT_SYMLINK_NOFOLLOW) })
 }
 
-// SetTimes sets the times of access and of the last change.
+// SetTimes sets the atime and mtime.
 func (u User) SetTimes(path string, times [2]unix.Timespec) error {
 	return u.at(path, func(p place) error {
 		return unix.UtimesNanoAt(p.fd, p.name, times[:], unix.AT_SYMLINK_NOFOLLOW)
 	})
 }
 
-// handle does f with a path by which the kernel finds what stands at p, as for calls that take no directory.
+// handle calls f with a /proc path to the file at p, for system calls that take no directory descriptor.
 func (p place) handle(f func(path string) error) error {
 	fd, err := unix.Openat(p.fd, p.name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -207,7 +206,7 @@ func (u User) GetXattr(path, name string, value []byte) (n int, err error) {
 	return n, err
 }
 
-// ListXattrs reads the names of the extended attributes, each with a NUL behind it.
+// ListXattrs reads the names of the extended attributes, each followed by a NUL.
 func (u User) ListXattrs(path string, list []byte) (n int, err error) {
 	err = u.at(path, func(p place) error {
 		return p.handle(func(file string) error { n, err = unix.Listxattr(file, list); return err })
@@ -229,7 +228,7 @@ func (u User) RemoveXattr(path, name string) error {
 	})
 }
 
-// StatFS tells of the file system that the root lies on.
+// StatFS describes the root's file system.
 func (u User) StatFS(st *unix.Statfs_t) error {
 	return errnoOf(again(func() error { return unix.Fstatfs(u.r.fd, st) }))
 }

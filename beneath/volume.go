@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SyncFS returns when all that was written to the root's file system before is on disk: syncfs(2). Elsewhere than on Linux there is no such
-// call: sync(2) starts the writing and the root directory is synced; only a file's own Sync waits for its content.
+// SyncFS flushes the root's file system to disk with syncfs(2), and waits for that. Only Linux has this call.
+// Elsewhere, sync(2) starts the writing and the root directory is synced; only a file's own Sync waits for its content.
 func (r *Root) SyncFS() error {
 	if r.fd < 0 {
 		return pathError("syncfs", r.name, fs.ErrClosed)
@@ -33,7 +33,7 @@ func (r *Root) Capacity() (bytes uint64, err error) {
 	return uint64(st.Blocks) * blockSize(&st), nil
 }
 
-// ReadOnly tells whether the root's file system, or its mount, is read-only.
+// ReadOnly reports whether the root's file system, or its mount, is read-only.
 func (r *Root) ReadOnly() (bool, error) {
 	st, err := r.statfs()
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// walkBeneath is the opener for kernels that have no openat2: it opens one element after the other, each without following a link. It is built everywhere, so that the
-// tests prove it on Linux too.
+// walkBeneath is the opener for kernels that have no openat2: it opens one element after the other, each without
+// following a link. It is built everywhere, so that it is tested on Linux too.
 func walkBeneath(root int, path string, flags int, perm uint32) (int, error) {
 	for dir := root; ; {
 		name, rest, more := strings.Cut(path, "/")
@@ -34,7 +34,8 @@ func walkBeneath(root int, path string, flags int, perm uint32) (int, error) {
 	}
 }
 
-// walkError says whether an open failed because of a link. The errno alone does not: it is ELOOP, ENOTDIR or, on FreeBSD, EMLINK.
+// walkError says whether an open failed because of a link. The errno alone is ambiguous: it is ELOOP, ENOTDIR or, on
+// FreeBSD, EMLINK.
 func walkError(dir int, name string, err error) error {
 	switch err {
 	case unix.ELOOP, unix.EMLINK:

@@ -6,10 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// WriteFile makes a file that is not there yet with these bytes, exactly the permission bits perm (07777) and the time of last
-// modification mtime (nanoseconds since 1970), and tells what it is then. It has no extended attributes (see OwnXattr), whatever its
-// directory would have it inherit. For a small file, whose cost is that of the system calls, it is half of what Create and the rest take.
-// After an error other than fs.ErrExist such a file may be left behind.
+// WriteFile creates a new file with the given data, exactly the permission bits perm (07777) and mtime (nanoseconds
+// since 1970), and returns its Info. The file has no extended attributes (see OwnXattr), not even inherited ones. For a
+// small file, where system calls dominate, it costs half as much as Create and separate calls. After an error other
+// than fs.ErrExist the file may be left behind.
 func (r *Root) WriteFile(l Label, path string, data []byte, perm uint32, mtime int64) (Info, error) {
 	info, err := r.writeFile(l, path, data, perm, mtime)
 	return info, pathError("write", path, err)
@@ -25,7 +25,7 @@ func (r *Root) writeFile(l Label, path string, data []byte, perm uint32, mtime i
 	return r.writeFileIn(l, r.fd, path, plainFile{data: data, perm: perm, mtime: mtime})
 }
 
-// A plainFile is all that WriteFile gives a file.
+// A plainFile holds the arguments of WriteFile.
 type plainFile struct {
 	data  []byte
 	perm  uint32
@@ -46,7 +46,7 @@ func (r *Root) writeFileIn(l Label, dir int, path string, f plainFile) (Info, er
 	return info, err
 }
 
-// fill writes a new file, and gives it what WriteFile says.
+// fill writes the data and metadata of a new file, as described at WriteFile.
 func (r *Root) fill(l Label, fd int, f plainFile) (Info, error) {
 	for data := f.data; len(data) > 0; {
 		n, err := openAgain(func() (int, error) { return unix.Write(fd, data) })
@@ -67,7 +67,8 @@ func (r *Root) fill(l Label, fd int, f plainFile) (Info, error) {
 	if err != nil || info.Mode == f.perm {
 		return info, err
 	}
-	if err := again(func() error { return unix.Fchmod(fd, f.perm) }); err != nil { // the umask has narrowed it, or an ACL that it inherited
+	// The umask or an inherited ACL removed bits.
+	if err := again(func() error { return unix.Fchmod(fd, f.perm) }); err != nil {
 		return Info{}, err
 	}
 	return fstat(fd)

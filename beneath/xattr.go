@@ -19,25 +19,26 @@ type Xattr struct {
 	Value []byte
 }
 
-// A RefusedXattr is an attribute that a file cannot have here, and why: the file system does not have such attributes or no
-// room for this one, or this user may not set it.
+// A RefusedXattr is an attribute that could not be set, and why: the file system does not support it or has no room for
+// it, or the user lacks permission.
 type RefusedXattr struct {
 	Name string
 	Err  error
 }
 
-// The extended attributes that are no user's, and yet a property of the file: see acl(5) and capabilities(7).
+// Extended attributes outside the user namespace that are still properties of the file: see acl(5) and capabilities(7).
 const (
 	XattrAccessACL  = "system.posix_acl_access"
 	XattrDefaultACL = "system.posix_acl_default"
 	XattrCapability = "security.capability"
 )
 
-// ErrPrivilege tells that capabilities are not given to files here: whoever runs such a file has them.
+// ErrPrivilege means that file capabilities are not set here, because anyone who runs the file would gain them.
 var ErrPrivilege = errors.New("it would give privileges to whoever runs the file")
 
-// OwnXattr tells whether an extended attribute belongs to the file itself, and is read and set here. All others (trusted.*, labels of
-// security modules, what a file system shows of its own state) belong to the machine: they are neither read nor touched.
+// OwnXattr reports whether an extended attribute belongs to the file itself, and is read and set here. All others
+// (trusted.*, labels of security modules, a file system's internal state) belong to the machine: they are neither read
+// nor touched.
 func OwnXattr(name string) bool {
 	switch name {
 	case XattrAccessACL, XattrDefaultACL, XattrCapability:
@@ -46,8 +47,9 @@ func OwnXattr(name string) bool {
 	return strings.HasPrefix(name, "user.") && len(name) > len("user.")
 }
 
-// Xattrs returns the extended attributes (see OwnXattr) of a file or directory, in ascending order of name. What goes beyond MaxXattrs
-// is left out: over has the names. Where there are no such attributes, as on some file systems and outside Linux, the list is empty.
+// Xattrs returns the extended attributes (see OwnXattr) of a file or directory, in ascending order of name. Attributes
+// beyond MaxXattrs are omitted, and named in over. The list is empty on file systems without such attributes, and
+// outside Linux.
 func (r *Root) Xattrs(path string) (list []Xattr, over []string, err error) {
 	err = r.onOpen(path, func(fd int) (err error) {
 		list, over, err = readXattrs(fd)
@@ -56,9 +58,9 @@ func (r *Root) Xattrs(path string) (list []Xattr, over []string, err error) {
 	return list, over, pathError("read the extended attributes of", path, err)
 }
 
-// SetXattrs gives a file or directory these extended attributes and no other (see OwnXattr; what Xattrs leaves out stays). Those that cannot
-// be had here are returned, and are no error. It may change the permission bits: those of an access ACL are the file's own. The
-// label stands before each attribute that is set or removed.
+// SetXattrs replaces the extended attributes (see OwnXattr) of a file or directory with want. Attributes that Xattrs
+// omits are kept. Those that cannot be set are returned in refused, and are not an error. Setting an access ACL may
+// change the permission bits. The fault hook runs before each attribute is set or removed.
 func (r *Root) SetXattrs(l Label, path string, want []Xattr) (refused []RefusedXattr, err error) {
 	err = r.onOpen(path, func(fd int) (err error) {
 		refused, err = r.writeXattrs(l, fd, want)
@@ -111,7 +113,7 @@ func readXattrs(fd int) (list []Xattr, over []string, err error) {
 	room := MaxXattrs
 	for _, name := range names {
 		value, err := getXattr(fd, name)
-		if err == errNoXattr { // removed in this instant
+		if err == errNoXattr { // just removed
 			continue
 		}
 		if err != nil {
@@ -127,8 +129,8 @@ func readXattrs(fd int) (list []Xattr, over []string, err error) {
 	return list, over, nil
 }
 
-// writeXattrs removes what is not wanted, and sets the rest in descending order of name: user attributes need a file that its owner may
-// write, which an ACL set before them might forbid.
+// writeXattrs removes what is not wanted, and sets the rest in descending order of name: user attributes need a file
+// that its owner may write, which an ACL set before them might forbid.
 func (r *Root) writeXattrs(l Label, fd int, want []Xattr) (refused []RefusedXattr, err error) {
 	have, _, err := readXattrs(fd)
 	if err != nil {
@@ -173,7 +175,8 @@ func (r *Root) writeXattrs(l Label, fd int, want []Xattr) (refused []RefusedXatt
 	return refused, nil
 }
 
-// refuses tells whether an error means that the file cannot have the attribute here, and not that the disk or the kernel failed.
+// refuses reports whether an error means that the attribute is not supported or permitted, rather than that the disk or
+// the kernel failed.
 func refuses(err error) bool {
 	switch err {
 	case ErrPrivilege, unix.EPERM, unix.EACCES, unix.EOPNOTSUPP, unix.ENOSYS, unix.ENOSPC, unix.EDQUOT, unix.E2BIG, unix.ERANGE, unix.EINVAL:

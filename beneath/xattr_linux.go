@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// errNoXattr is what getting or removing an attribute gives that is not there.
+// errNoXattr is the error for getting or removing an attribute that does not exist.
 const errNoXattr = unix.ENODATA
 
 // listXattrs returns the names of the extended attributes: flistxattr(2).

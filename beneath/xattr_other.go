@@ -4,9 +4,10 @@ package beneath
 
 import "golang.org/x/sys/unix"
 
-// Extended attributes are kept on Linux only: elsewhere their names and rules are others. What comes from a peer is refused.
+// Extended attributes are synced only on Linux, because other systems have different names and rules. Attributes from a
+// peer are refused.
 
-// errNoXattr is what getting or removing an attribute gives that is not there.
+// errNoXattr is the error for getting or removing an attribute that does not exist.
 const errNoXattr = unix.ENOENT
 
 func listXattrs(fd int) ([]string, error) { return nil, nil }

@@ -6,7 +6,7 @@ import (
 )
 
 // Sizes of blocks in bytes. They are part of the format, since a file's hash is over its blocks: a file of up to
-// MinBlock is one block, longer ones are cut where their content says, AvgBlock apart on average.
+// MinBlock is one block, larger ones are cut at content-defined boundaries, AvgBlock apart on average.
 const (
 	MinBlock = 32 << 10
 	AvgBlock = 128 << 10
@@ -61,7 +61,7 @@ func DecodeBlockList(b []byte) (BlockList, error) {
 	return l, nil
 }
 
-// HashBlock returns the name of a block with the given bytes.
+// HashBlock returns the hash that identifies a block with the given bytes.
 func HashBlock(data []byte) Hash { return blockDomain.sum(data) }
 
 // gear is the table of the rolling hash: 256 numbers that look random and are the same everywhere, being the BLAKE3
@@ -83,8 +83,8 @@ const (
 )
 
 // Cut returns the length of the first block of data, which must hold MaxBlock bytes or the rest of the file. (W. Xia et
-// al., FastCDC, USENIX ATC 2016.) Of go-cdc-chunkers v1.1.0, which was tried beside it, FastCDC is slower and finds no
-// more. Its JC cuts faster by half, but two to three times as much is new after an insertion.
+// al., FastCDC, USENIX ATC 2016.) The FastCDC of go-cdc-chunkers v1.1.0 is slower and deduplicates no better. Its JC is
+// 50% faster, but yields two to three times as much new data after an insertion.
 func Cut(data []byte) int {
 	n := min(len(data), MaxBlock)
 	if n <= MinBlock {
@@ -101,16 +101,17 @@ func Cut(data []byte) int {
 	return n
 }
 
-// lane is how many bytes roll takes with one of its two hashes before the next round, and window how many a hash depends on:
-// what is older has been shifted out of its 64 bits.
+// lane is how many bytes each of roll's two hashes consumes per round. window is how many bytes a hash depends on:
+// older ones have been shifted out of its 64 bits.
 const (
 	lane   = 1024
 	window = 64
 )
 
-// roll takes data into the rolling hash h until the hash has no bit of mask: found, with length bytes taken. It works at
-// two places at once, for the processor would otherwise wait for one hash to be ready. The race
-// detector sees the bytes as they come from the file; to have it look at each one here again would make half of the work of its tests.
+// roll feeds data into the rolling hash h until h&mask is 0. It then returns found, and the number of bytes consumed.
+// It hashes two positions at once, because a single hash would stall the CPU on its dependency chain. The race detector
+// already sees the bytes when they are read from the file; checking them again here would double the cost of race
+// tests.
 //
 //go:norace
 func roll(h uint64, data []byte, mask uint64) (_ uint64, length int, found bool) {
@@ -140,7 +141,7 @@ func roll(h uint64, data []byte, mask uint64) (_ uint64, length int, found bool)
 	return h, i + length, found
 }
 
-// rollOn is roll, at one place.
+// rollOn is roll with a single hash.
 //
 //go:norace
 func rollOn(h uint64, data []byte, mask uint64) (_ uint64, length int, found bool) {

@@ -11,8 +11,8 @@ import (
 	"resonate/wire"
 )
 
-// A Bundle is the entries of small plain files of one directory, in ascending order of their names. Most files are
-// such, and come to be together. So they are sent, logged and stored together, in one encoding.
+// A Bundle holds the entries of small plain files of one directory, sorted by name. Most files are of this kind and are
+// created together, so they are sent, logged and stored together, in one encoding.
 type Bundle []BundledFile
 
 // A BundledFile is the name and the entry of a file in a bundle.
@@ -22,10 +22,10 @@ type BundledFile struct {
 	Size    int64
 	MTime   int64
 	Content Hash
-	Version *Version // neighbours mostly share it; it is never changed
+	Version *Version // usually shared with neighbours; immutable
 }
 
-// MaxBundle is how many files a bundle has at most.
+// MaxBundle is the most files in a bundle.
 const MaxBundle = 1000
 
 // Fields of a bundle; part of the format.
@@ -36,12 +36,12 @@ const (
 	maxBundleName = 255
 )
 
-// FitsBundle tells whether a bundle can hold attributes: those of a file of at most one block, with nothing unusual.
+// FitsBundle reports whether a bundle can hold attributes: those of a file of at most one block, with nothing unusual.
 func (a *Attributes) FitsBundle() bool {
 	return a.Kind == File && a.Size <= MinBlock && a.Target == "" && len(a.Xattrs) == 0 && a.Owner == "" && a.Link.IsZero()
 }
 
-// FitsBundle tells whether a bundle can hold e. It cannot hold fields of a newer resonate.
+// FitsBundle reports whether a bundle can hold e. It cannot hold fields of a newer resonate.
 func (e *Entry) FitsBundle() bool { return e.raw == nil && e.Attributes.FitsBundle() }
 
 // Entry returns the entry of the file.
@@ -52,7 +52,7 @@ func (f *BundledFile) Entry() Entry {
 	}
 }
 
-// Find returns where a name is in b.
+// Find returns the index of name in b.
 func (b Bundle) Find(name string) (at int, found bool) {
 	return slices.BinarySearchFunc(b, name, func(f BundledFile, name string) int { return strings.Compare(f.Name, name) })
 }
@@ -65,7 +65,7 @@ func (b Bundle) Bytes() (n int64) {
 	return n
 }
 
-// Paths returns the paths of the files, if they lie in dir. All are parts of one string.
+// Paths returns the paths that the files have in dir. They share one allocation.
 func (b Bundle) Paths(dir string) []string {
 	prefix, size := Join(dir, ""), 0
 	for i := range b {
@@ -152,7 +152,7 @@ func (b Bundle) checkLast() error {
 	return nil
 }
 
-// BundleField names a field of another message that holds an encoded bundle, unless that is empty.
+// BundleField encodes or decodes a bundle as field n of another message. An empty bundle is omitted.
 func BundleField(c *wire.Codec, n wire.Number, b *Bundle) {
 	if c.Writing() && len(*b) > 0 {
 		c.Write(n, b.Append)

@@ -2,10 +2,10 @@ package merkle
 
 import "strings"
 
-// The garbage collector moves nothing. One small object that stays keeps its whole page, and after much work most pages
-// have one. So what stays for long is cut from chunks, which hold nothing else.
+// Go's garbage collector does not move objects, so one surviving small object keeps its whole page in use, and after
+// much work most pages have one. Long-lived data is therefore allocated from chunks that hold nothing else.
 
-// stringsChunk is how many bytes stringChunks takes at a time.
+// stringsChunk is how many bytes stringChunks allocates at a time.
 const stringsChunk = 4 << 10
 
 // stringChunks keeps many short strings side by side. A chunk is freed when none of its strings is in use. The zero
@@ -22,14 +22,14 @@ func (k *stringChunks) keep(s string) string {
 	return k.chunk.String()[k.chunk.Len()-len(s):]
 }
 
-// Compact moves the lists of the tree and their sums side by side, and takes their spare room away. It hashes nothing.
+// Compact moves the tree's lists and sums into contiguous chunks, and drops their spare capacity. It hashes nothing.
 func (t *Tree) Compact() {
 	if t.top.below != nil {
 		t.top.below = new(compaction).directory(t.top.below)
 	}
 }
 
-// A compaction has the unused parts of its chunks.
+// A compaction holds the unused remainders of the current chunks.
 type compaction struct {
 	buckets []bucket
 	lists   []*node
@@ -39,7 +39,7 @@ type compaction struct {
 // chunkItems is how many items a chunk of a compaction has. All three kinds then just fit into whole pages.
 const chunkItems = 1023
 
-// moved returns a copy of items that lies in a chunk.
+// moved returns a copy of items that is allocated from chunk.
 func moved[T any](chunk *[]T, items ...T) []T {
 	n := len(items)
 	if len(*chunk) < n {
@@ -51,8 +51,8 @@ func moved[T any](chunk *[]T, items ...T) []T {
 	return to
 }
 
-// fewNames is up to how many names the branches of a trie lose their sums. These take 15 bytes for each name of a
-// hundred. The next change there hashes all of the names again.
+// fewNames is the largest trie whose branches lose their cached sums when compacted. For a hundred names, the sums take
+// 15 bytes per name. The next change there rehashes all the names.
 const fewNames = 2 * bucketSize
 
 func (c *compaction) directory(b *bucket) *bucket {

@@ -19,8 +19,7 @@ type Item struct {
 	Entry, Below Hash
 }
 
-// A Level is the bucket at a Place, as one node tells it to another: a list of items, or the hashes of sixteen
-// branches.
+// A Level is the bucket at a Place, as sent to a peer: a list of items, or the hashes of sixteen branches.
 type Level struct {
 	Place
 	Items    []Item    // at most bucketSize
@@ -30,8 +29,8 @@ type Level struct {
 // MaxItems is the most items that a Level holds.
 const MaxItems = bucketSize
 
-// bucketAt returns the bucket at p, or, where the trie does not go that far, the list that holds what would be in it
-// among others (exact is false). It is nil for an unknown directory and for a prefix that no tree has.
+// bucketAt returns the bucket at p. If the trie is not that deep, it returns the list that contains p's names among
+// others, and exact is false. It returns nil for an unknown directory or an invalid prefix.
 func (t *Tree) bucketAt(p Place) (b *bucket, exact bool) {
 	n := t.at(p.Dir)
 	if n == nil || p.check() != nil {
@@ -47,8 +46,8 @@ func (t *Tree) bucketAt(p Place) (b *bucket, exact bool) {
 	return b, true
 }
 
-// Level returns the bucket at p. Where the trie does not go that far, because the tree has changed since a peer was
-// told of p, it is the list of what would be in it: a name that is known here never looks absent.
+// Level returns the bucket at p. The trie may no longer be that deep, if the tree has changed since the peer learned of
+// p. Level then lists the names that would be in that bucket, so a known name never looks absent.
 func (t *Tree) Level(p Place) Level {
 	l := Level{Place: p}
 	if b, exact := t.bucketAt(p); exact && b.split != nil {
@@ -68,16 +67,16 @@ func (n *node) item() Item {
 	return Item{n.name, n.hash(), n.children().summed().state}
 }
 
-// A Step is what follows from comparing one Level of a peer with the own tree.
+// A Step is the result of comparing one Level of a peer with the local tree.
 type Step struct {
 	Ask      []Place  // levels to ask the peer for
-	Entries  []string // paths whose entries differ: to be had from the peer
-	Subtrees []string // directories of which nothing is known here: all below them is to be had from the peer
+	Entries  []string // paths whose entries differ; request them from the peer
+	Subtrees []string // directories unknown here; request everything below them
 	Absent   []string // paths with an entry here, where the peer has none
 }
 
-// Compare compares a level of a peer's tree with t. Starting from the Place of the folder itself and going on with
-// all that is to be asked, it finds every difference once. What came from a peer must have passed Check.
+// Compare compares a level of a peer's tree with t. Starting at the folder's root and following every Step.Ask finds
+// each difference once. A level from a peer must have passed Check.
 func (t *Tree) Compare(theirs Level) Step {
 	var s Step
 	if theirs.Branches == nil {
@@ -104,7 +103,7 @@ func (t *Tree) branch(p Place, theirs Hash, s *Step) {
 	}
 }
 
-// within yields the children whose place in the trie begins with the prefix of p, however far the trie here goes.
+// within yields the children whose place in the trie begins with the prefix of p, however deep the local trie is.
 func (t *Tree) within(p Place) iter.Seq[*node] {
 	return func(yield func(*node) bool) {
 		if b, exact := t.bucketAt(p); b != nil {
@@ -174,7 +173,7 @@ func (t *Tree) absent(n *node, path string, s *Step) {
 	t.absentIn(n.children(), path, s)
 }
 
-// check tells whether the prefix of p is one that a tree can have. The last nibble never leads to branches.
+// check validates the prefix of p. The last nibble of a hash never leads to branches.
 func (p Place) check() error {
 	if len(p.Prefix) >= 2*HashSize || strings.ContainsFunc(p.Prefix, func(r rune) bool { return r > 15 }) {
 		return fmt.Errorf("trie prefix %q: %w", p.Prefix, ErrFormat)
@@ -182,7 +181,7 @@ func (p Place) check() error {
 	return nil
 }
 
-// Check tells whether a level from a peer is one that a tree can have.
+// Check validates a level from a peer.
 func (l Level) Check() error {
 	if err := l.Place.check(); err != nil {
 		return err
@@ -198,7 +197,7 @@ func (l Level) Check() error {
 	return nil
 }
 
-// isName tells whether s can be the name of a file.
+// isName reports whether s can be the name of a file.
 func isName(s string) bool {
 	return s != "" && s != "." && s != ".." && !strings.ContainsAny(s, "/\x00")
 }

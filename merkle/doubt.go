@@ -6,9 +6,9 @@ import (
 	"resonate/wire"
 )
 
-// A Doubt qualifies a version that was made after a machine had crashed. It is never changed once made.
+// A Doubt qualifies a version that was made after a machine had crashed. It is immutable.
 type Doubt struct {
-	// Gaps are operations that the vector covers, but that the version was made without. At most MaxGaps.
+	// Gaps are operations that the vector covers, but that the version does not include. At most MaxGaps.
 	Gaps []Gap
 	// Debris says that the file was found empty or all zeros after the crash.
 	Debris bool
@@ -20,7 +20,7 @@ type Gap struct {
 	After, Last Stamp
 }
 
-// MaxGaps is how many gaps a version has at most.
+// MaxGaps is the most gaps in a version.
 const MaxGaps = 8
 
 // Missed reports whether the operation op is in one of the gaps of v.

@@ -9,7 +9,7 @@ import (
 	"resonate/wire"
 )
 
-// A Kind is what stands at a path.
+// A Kind is the type of an entry.
 type Kind uint8
 
 // The kinds of entries. Their numbers are part of the format; unknown ones are kept and relayed, not applied.
@@ -20,7 +20,7 @@ const (
 	Tombstone Kind = 4 // something was there and was deleted
 )
 
-// String returns the name of k for people.
+// String returns a readable name for k.
 func (k Kind) String() string {
 	switch k {
 	case File:
@@ -35,7 +35,7 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Bounds of an entry. The bytes of one never exceed MaxEntry.
+// Limits of an entry. An encoded entry never exceeds MaxEntry bytes.
 const (
 	MaxEntry  = 1 << 20
 	MaxTarget = 4096 // bytes of a symlink's target, as PATH_MAX
@@ -47,25 +47,25 @@ type Xattr struct {
 	Value []byte
 }
 
-// Attributes are what a person would call the thing itself: all of an entry but its version.
+// Attributes describe the file itself: everything in an entry except its version.
 type Attributes struct {
 	Kind    Kind
 	Mode    uint32  // permission bits; files and directories
 	Size    int64   // bytes; files
-	MTime   int64   // nanoseconds since 1970; files and symlinks (a directory's is a hint beside its entry)
-	Target  string  // symlinks, as it is
+	MTime   int64   // nanoseconds since 1970; files and symlinks (a directory's is sent separately)
+	Target  string  // symlinks; verbatim
 	Content Hash    // files: the root over the blocks
 	Xattrs  []Xattr // sorted by name
-	Owner   string  // where ownership is kept: "user:group"
-	Link    Hash    // where hard links are kept: the same for all names of one file
+	Owner   string  // "user:group", if ownership is synced
+	Link    Hash    // the same for all names of one file, if hard links are synced
 }
 
-// An Entry is what is agreed of one path. Its name is not part of it. An Entry is never changed once made.
+// An Entry is the synced state of one path, without its name. It is immutable.
 type Entry struct {
 	Attributes
 	Version Version
 
-	raw []byte // as received, where encoding it again would not give the same bytes (fields of a newer resonate)
+	raw []byte // the received bytes, if re-encoding would lose fields of a newer resonate
 }
 
 // Field numbers; part of the format.
@@ -84,10 +84,10 @@ const (
 	attrLink    = 9
 )
 
-// Live tells whether something stands at the path.
+// Live reports whether e is neither nil nor a tombstone.
 func (e *Entry) Live() bool { return e != nil && e.Kind != Tombstone }
 
-// IsDir tells whether e is a live directory.
+// IsDir reports whether e is a live directory.
 func (e *Entry) IsDir() bool { return e != nil && e.Kind == Dir }
 
 func appendAttributes(b []byte, a Attributes) []byte {
@@ -110,7 +110,7 @@ func appendAttributes(b []byte, a Attributes) []byte {
 	return b
 }
 
-// Append appends the canonical bytes of e: those received where e came from a peer, else its fields in order.
+// Append appends the canonical bytes of e: the received bytes if e came from a peer, otherwise its fields in order.
 func (e *Entry) Append(b []byte) []byte {
 	if e.raw != nil {
 		return append(b, e.raw...)
@@ -129,8 +129,8 @@ func DecodeEntry(b []byte) (*Entry, error) {
 	return e, nil
 }
 
-// An EntryDecoder reads many entries, one after the other, into the same memory. Neighbours mostly have one version,
-// which it reads once. The zero value is ready.
+// An EntryDecoder decodes many entries in turn into the same memory. Consecutive entries usually share a version, which
+// it decodes only once. The zero value is ready to use.
 type EntryDecoder struct {
 	entry   Entry
 	version Version
@@ -262,7 +262,7 @@ func setHash(h *Hash, b []byte) error {
 	return nil
 }
 
-// Hash returns the hash over the canonical bytes of e, version and all.
+// Hash returns the hash over the canonical bytes of e, including its version.
 func (e *Entry) Hash() Hash {
 	if e == nil {
 		return Hash{}
@@ -271,7 +271,7 @@ func (e *Entry) Hash() Hash {
 	return entryDomain.sum(e.Append(scratch[:0]))
 }
 
-// ContentHash returns the hash over the attributes of e: equal for what a person would call the same.
+// ContentHash returns the hash of e's attributes, without its version.
 func (e *Entry) ContentHash() Hash {
 	if e == nil {
 		return Hash{}
@@ -290,8 +290,8 @@ func (e *Entry) ContentHash() Hash {
 	return contentDomain.sum(attributes)
 }
 
-// XattrHash returns a hash over a list of extended attributes, which must be sorted by name; the zero hash for none. It is the
-// content hash of attributes that have these and nothing else.
+// XattrHash returns a hash over a list of extended attributes, which must be sorted by name; the zero hash for none. It
+// is the content hash of attributes that have these and nothing else.
 func XattrHash(list []Xattr) Hash {
 	if len(list) == 0 {
 		return Hash{}
@@ -299,17 +299,17 @@ func XattrHash(list []Xattr) Hash {
 	return contentDomain.sum(appendAttributes(nil, Attributes{Xattrs: list}))
 }
 
-// SameXattrs tells whether two sorted lists hold the same extended attributes.
+// SameXattrs reports whether two sorted lists hold the same extended attributes.
 func SameXattrs(a, b []Xattr) bool {
 	return slices.EqualFunc(a, b, func(x, y Xattr) bool { return x.Name == y.Name && bytes.Equal(x.Value, y.Value) })
 }
 
-// SameContent tells whether a and b hold the same data: kind, and bytes or target. Metadata may differ.
+// SameContent reports whether a and b hold the same data: kind, and bytes or target. Metadata may differ.
 func SameContent(a, b *Entry) bool {
 	return a.Kind == b.Kind && a.Content == b.Content && a.Target == b.Target
 }
 
-// SameEntry tells whether a and b are the same, version and all; or both nil.
+// SameEntry reports whether a and b are equal, including their versions, or both nil.
 func SameEntry(a, b *Entry) bool { return a == b || (a != nil && b != nil && a.Hash() == b.Hash()) }
 
 // WithVersion returns an entry with the attributes of e, unknown ones included, and version v.

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Names yields the names in the directory at path, in no order; those of which only something below is known, too. The tree must
-// not change meanwhile.
+// Names yields the names in the directory at path, in no order, including those that have only descendants and no
+// entry. The tree must not change meanwhile.
 func (t *Tree) Names(path string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if n := t.at(path); n != nil {
@@ -16,18 +16,17 @@ func (t *Tree) Names(path string) iter.Seq[string] {
 	}
 }
 
-// A Listing says which part of a tree is to be listed, so that it can be had in pages: the last path of one is After of
-// the next.
+// A Listing selects a part of a tree to list. To read it in pages, set After to the last path of the previous page.
 type Listing struct {
-	Path    string // list what lies below; "" the whole folder
-	After   string // and comes after this path, which lies below Path; "" from the beginning
-	Depth   int    // so many levels below Path; 0: all
-	Deleted bool   // tombstones too
+	Path    string // list the paths below this one; "" for the whole folder
+	After   string // start after this path, which is below Path; "" for the beginning
+	Depth   int    // number of levels below Path; 0 for all
+	Deleted bool   // include tombstones
 }
 
-// List yields what l asks for with its entries, a directory before what lies in it and names in ascending order of their
-// bytes. An entry is nil where only something below the path is known. To begin in the middle costs a walk along After, and
-// in a large directory a look at each of its lists. The tree must not change meanwhile.
+// List yields the paths and entries that l selects. A directory comes before its contents, and names are in byte order.
+// The entry is nil for a path that has only descendants. Starting in the middle costs a walk along After, and in a
+// large directory a search of each of its lists. The tree must not change meanwhile.
 func (t *Tree) List(l Listing) iter.Seq2[string, *Entry] {
 	return func(yield func(string, *Entry) bool) {
 		n := t.at(l.Path)
@@ -42,7 +41,8 @@ func (t *Tree) List(l Listing) iter.Seq2[string, *Entry] {
 	}
 }
 
-// list lists what lies in dir, which stands at path, after a relative path. depth is that of its children.
+// list yields the contents of dir, whose path is path, starting after the relative path after. depth is that of dir's
+// children.
 func (l *Listing) list(dir *node, path, after string, depth int, yield func(string, *Entry) bool) bool {
 	name, rest := step(after)
 	deeper := l.Depth == 0 || depth < l.Depth
@@ -66,7 +66,7 @@ func (l *Listing) list(dir *node, path, after string, depth int, yield func(stri
 	return true
 }
 
-// shown tells whether n or something below it is to be listed.
+// shown reports whether n or something below it is to be listed.
 func (l *Listing) shown(n *node) bool {
 	return l.Deleted || n.live() || n.children().summed().names > 0
 }

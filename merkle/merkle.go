@@ -1,9 +1,10 @@
-// Package merkle is the vocabulary of all of resonate: blocks, entries, versions, the Merkle tree over them, its diff,
-// and their canonical bytes. It is pure: it reads no clock, file or socket, and no goroutine of its own outlives a call.
+// Package merkle defines the data model of resonate: blocks, entries, versions, the Merkle tree over them, its diff,
+// and their canonical encoding. It is pure: it reads no clock, file or socket, and none of its goroutines outlives a
+// call.
 //
-// What two nodes have agreed of a path is an Entry. Entries hang in a Tree, whose root hash tells in one comparison
-// whether anything is left to exchange; Compare walks down where two trees differ. The bytes defined here are hashed,
-// stored and exchanged, so they are fixed for good: docs/formats.md describes them, and golden tests hold them.
+// An Entry is the synced state of one path. Entries are stored in a Tree, and equal root hashes mean that two nodes
+// have nothing to exchange. Compare descends to where two trees differ. The encodings defined here are hashed, stored
+// and exchanged, so they must never change: docs/formats.md describes them, and golden tests check them.
 package merkle
 
 import (
@@ -18,11 +19,11 @@ import (
 // HashSize is the length of every hash in bytes.
 const HashSize = 32
 
-// A Hash is a BLAKE3 hash, derived under a context of its own for each thing that is hashed, so that a hash of one
-// thing can never pass for the hash of another. The zero Hash stands for "nothing there".
+// A Hash is a BLAKE3 hash. Each type of data is hashed under its own context, so a hash of one type can never pass for
+// another. The zero Hash means "absent".
 type Hash [HashSize]byte
 
-// IsZero tells whether h is the zero Hash.
+// IsZero reports whether h is the zero Hash.
 func (h Hash) IsZero() bool { return h == Hash{} }
 
 // String returns h in lower-case hexadecimal.
@@ -39,10 +40,10 @@ var idAlphabet = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadd
 // String returns the ID in 26 letters and digits.
 func (n NodeID) String() string { return idAlphabet.EncodeToString(n[:]) }
 
-// Short returns the first seven characters of the ID, which serve people and conflict names.
+// Short returns the first seven characters of the ID, for display and for the names of conflict copies.
 func (n NodeID) Short() string { return n.String()[:7] }
 
-// IsZero tells whether n names no node.
+// IsZero reports whether n names no node.
 func (n NodeID) IsZero() bool { return n == NodeID{} }
 
 // ParseNodeID reads what String wrote.
@@ -54,7 +55,7 @@ func ParseNodeID(s string) (NodeID, error) {
 	return NodeID(b), nil
 }
 
-// ErrFormat is wrapped by every error about bytes that are not what they should be.
+// ErrFormat is wrapped by every error about malformed data.
 var ErrFormat = errors.New("malformed bytes")
 
 // A domain hashes one kind of thing under its own BLAKE3 context.
@@ -83,7 +84,7 @@ func (d *domain) sum(parts ...[]byte) Hash {
 	return d.end(hasher)
 }
 
-// begin returns a hasher, which end takes back.
+// begin takes a hasher from the pool. end puts it back.
 func (d *domain) begin() *blake3.Hasher { return d.pool.Get().(*blake3.Hasher) }
 
 // end returns the hash of what was written to a hasher.

@@ -1,7 +1,7 @@
 package merkle
 
-// A packed is an entry, or none, in a quarter of its bytes: a folder of a million files keeps a million of them. It
-// holds what differs from one plain file to the next.
+// A packed is an optional entry in a quarter of the memory, since a folder may have millions. It holds the fields that
+// differ between plain files.
 type packed struct {
 	rest    *rest // nil: there is no entry
 	content Hash
@@ -9,8 +9,8 @@ type packed struct {
 	mtime   int64
 }
 
-// A rest is the other part of an entry. The plain files and directories that one operation touched share theirs. An
-// entry with anything else (a target, extended attributes, an owner, fields of a newer resonate) is kept whole.
+// A rest holds the other fields of an entry, shared by the plain files and directories of one operation. An entry with
+// anything else (a target, extended attributes, an owner, fields of a newer resonate) is stored whole.
 type rest struct {
 	version Version
 	mode    uint32
@@ -18,7 +18,7 @@ type rest struct {
 	whole   *Entry // nil: the entry is a plain one
 }
 
-// none tells that there is no entry.
+// none reports whether there is no entry.
 func (p *packed) none() bool { return p.rest == nil }
 
 // kind returns the kind of the entry, 0 if there is none.
@@ -29,7 +29,7 @@ func (p *packed) kind() Kind {
 	return p.rest.kind
 }
 
-// live tells whether something stands at the path.
+// live reports whether there is an entry that is not a tombstone.
 func (p *packed) live() bool { return !p.none() && p.rest.kind != Tombstone }
 
 // value returns the entry; there must be one.
@@ -65,7 +65,7 @@ func (p *packed) hash() Hash {
 	return e.Hash()
 }
 
-// contentHash returns the content hash of what is live, else zero.
+// contentHash returns the content hash of a live entry, and otherwise zero.
 func (p *packed) contentHash() Hash {
 	if !p.live() {
 		return Hash{}
@@ -74,14 +74,14 @@ func (p *packed) contentHash() Hash {
 	return e.ContentHash()
 }
 
-// A packer finds the rests of entries again that it has seen lately, so that equal ones are kept once. Most entries
-// came to be in operations that touched many, and entries of one operation come one after the other.
+// A packer interns recently seen rests, so that equal ones are stored once. Most operations touch many entries, and
+// those arrive consecutively.
 type packer struct {
 	last *rest
 	seen map[restKey]*rest
 }
 
-// A restKey tells most rests apart.
+// A restKey distinguishes most rests.
 type restKey struct {
 	by   Component
 	mode uint32
@@ -91,7 +91,7 @@ type restKey struct {
 // maxRests is how many rests a packer remembers.
 const maxRests = 1024
 
-// pack returns e in few bytes. It keeps no reference to e itself.
+// pack returns e in compact form. It keeps no reference to e itself.
 func (k *packer) pack(e *Entry) packed {
 	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil || e.Version.Doubt != nil {
 		return packed{rest: &rest{kind: e.Kind, whole: new(*e)}, size: e.Size}
@@ -119,7 +119,7 @@ func (k *packer) restOf(e *Entry) *rest {
 	return r
 }
 
-// fits tells whether r, which may be nil, is the rest of a plain entry.
+// fits reports whether r, which may be nil, is the rest of a plain entry.
 func (r *rest) fits(e *Entry) bool {
 	if r == nil || r.kind != e.Kind || r.mode != e.Mode {
 		return false

@@ -9,12 +9,12 @@ import (
 // A Span is a part of a file: bytes from Start on, up to End.
 type Span struct{ Start, End int64 }
 
-// Recut returns the blocks of a file of size bytes that had the blocks old, and was written to in the spans since. They
-// are those that Split finds: a cut depends on nothing but what is in its block. So it reads from the block on that was
-// written to, until a cut falls on an old one. Where r ends before size the error wraps io.EOF.
+// Recut returns the blocks of a file of size bytes that had the blocks old before the given spans were written. The
+// result equals that of Split, because a cut depends only on the content of its block. So Recut reads only from each
+// written block until a cut coincides with an old one. If r is shorter than size, the error wraps io.EOF.
 func Recut(r io.ReaderAt, size int64, old BlockList, written []Span) (BlockList, error) {
 	written = slices.Clone(written)
-	if was := old.Size(); was != size { // the last block ends for want of bytes
+	if was := old.Size(); was != size { // the last block ended at EOF, not at a real cut
 		written = append(written, Span{min(was, size) - 1, max(was, size)})
 	}
 	slices.SortFunc(written, func(a, b Span) int { return int(min(max(a.Start-b.Start, -1), 1)) })

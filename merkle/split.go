@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-// Split reads r to its end and returns its blocks. buf is scratch space; a small one is grown to the file's need, and
-// what it grew to is returned for the next call.
+// Split reads r to its end and returns its blocks. buf is scratch space. It is grown as needed, and returned for the
+// next call.
 func Split(r io.Reader, buf []byte) (BlockList, []byte, error) {
 	return splitUntil(r, buf, -1)
 }
 
-// splitUntil is Split that ends with the block that reaches, or passes, limit bytes; negative: at the end of r.
+// splitUntil is like Split, but stops after the block that reaches limit bytes. A negative limit means none.
 func splitUntil(r io.Reader, buf []byte, limit int64) (BlockList, []byte, error) {
 	if cap(buf) < MinBlock {
 		buf = make([]byte, MinBlock)
@@ -54,8 +54,8 @@ func makeRoom(buf []byte, start, end int) ([]byte, int, int) {
 	return to, 0, n
 }
 
-// Regions of a long file are cut at the same time: each as if a block began where it does, which is seldom so, but the
-// cuts fall into step after a few blocks. What is before that is cut again. Sizes in bytes.
+// The regions of a large file are split in parallel, each as if a block began at its start. That is rarely true, but
+// the cuts coincide with the real ones after a few blocks, and only the part before is cut again. Sizes are in bytes.
 const (
 	minRegion = 4 << 20
 	maxRegion = 16 << 20
@@ -64,10 +64,10 @@ const (
 // scratch are the buffers of SplitAt.
 var scratch = sync.Pool{New: func() any { return new(make([]byte, 4*MaxBlock)) }}
 
-// SplitAt returns the blocks of the first size bytes of r, which are those that Split finds, on up to workers goroutines.
-// They have ended when it returns; each has a buffer of 2 MiB. Where r ends before size the error is
-// io.ErrUnexpectedEOF. grown, unless nil, is told each time by which blocks the beginning of the list that is known has
-// grown, by one goroutine at a time, while others wait for it.
+// SplitAt returns the same blocks as Split for the first size bytes of r, using up to workers goroutines. Each has a
+// buffer of 2 MiB, and exits before SplitAt returns. If r is shorter than size, the error is io.ErrUnexpectedEOF.
+// grown, if not nil, is called with the new blocks whenever the known prefix of the list grows. Its calls are
+// serialized, and block the other workers.
 func SplitAt(r io.ReaderAt, size int64, workers int, grown func(BlockList)) (BlockList, error) {
 	region := min(max((size/int64(max(workers, 1))+MaxBlock-1)/MaxBlock*MaxBlock, minRegion), maxRegion)
 	count := int(max((size+region-1)/region, 1))
@@ -111,7 +111,7 @@ func SplitAt(r io.ReaderAt, size int64, workers int, grown func(BlockList)) (Blo
 	return s.list, nil
 }
 
-// splitFrom cuts r from start on, until region bytes are reached, as if a file of size bytes went on there.
+// splitFrom splits a file of size bytes from start on, until at least region bytes are covered.
 func splitFrom(r io.ReaderAt, start, size, region int64) (BlockList, error) {
 	buf := scratch.Get().(*[]byte)
 	defer scratch.Put(buf)
@@ -125,17 +125,17 @@ func splitFrom(r io.ReaderAt, start, size, region int64) (BlockList, error) {
 	return list, nil
 }
 
-// A stitching joins the lists of regions, as they become ready, to that of the file.
+// A stitching joins the block lists of regions into that of the file, as they become ready.
 type stitching struct {
 	r            io.ReaderAt
 	size, region int64
-	ready        []BlockList // of regions that were cut and are not joined yet; none is empty, save that of an empty file
+	ready        []BlockList // of regions that are split but not yet joined; empty only for an empty file
 	next         int         // the first region that is not joined
-	list         BlockList   // of all before
+	list         BlockList   // the joined blocks
 	at           int64       // where that ends
 }
 
-// add takes in the list of region i, and joins what can be joined.
+// add records the list of region i, and joins all regions that are ready in order.
 func (s *stitching) add(i int, list BlockList) error {
 	s.ready[i] = list
 	for s.next < len(s.ready) && s.ready[s.next] != nil {
@@ -149,8 +149,8 @@ func (s *stitching) add(i int, list BlockList) error {
 	return nil
 }
 
-// join joins the list of the region that begins at start. Where that is inside the last block of those before, blocks are
-// cut until a cut falls on one of its own.
+// join appends the list of the region that begins at start. If start is inside the last joined block, it cuts new
+// blocks until a cut coincides with one of the region's.
 func (s *stitching) join(start int64, rest BlockList) error {
 	end := start + s.region
 	for s.at < s.size && s.at < end {

@@ -2,8 +2,8 @@ package merkle
 
 import "iter"
 
-// A Tag is a number that the owner of a tree keeps with a path, to find what else it knows of that. It is part of no
-// hash. It goes when the path has no entry any more, and nothing below it. Zero is no tag.
+// A Tag is a number that the tree's owner attaches to a path, to find its own data about it. It is not hashed. It is
+// dropped when the path has neither an entry nor descendants. Zero means no tag.
 type Tag uint32
 
 // Tag returns the tag of a path.
@@ -14,7 +14,7 @@ func (t *Tree) Tag(path string) Tag {
 	return 0
 }
 
-// SetTag gives a path a tag, or takes it away. It returns false if the path has no live entry, and then sets none.
+// SetTag sets the tag of a path; zero clears it. It returns false, and sets no tag, if the path has no live entry.
 func (t *Tree) SetTag(path string, tag Tag) bool {
 	n := t.at(path)
 	if n == nil || tag != 0 && !n.live() {

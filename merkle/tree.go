@@ -9,32 +9,33 @@ import (
 	"github.com/zeebo/blake3"
 )
 
-// A Tree holds the entries of a folder, tombstones included, and the hashes over them. Paths are relative, separated
-// by slashes; the folder itself is "" and has no entry. Hashes are computed when asked for, and only where something
+// A Tree holds the entries of a folder, tombstones included, and the hashes over them. Paths are relative, separated by
+// slashes; the folder itself is "" and has no entry. Hashes are computed when asked for, and only where something
 // changed. A Tree is not safe for concurrent use.
 //
-// A directory's hash is over its children's names, kinds and hashes. Up to bucketSize children are hashed as one
-// list; more of them hang in a 16-way trie by the hash of their names, so that one edit among 100,000 entries costs a
-// few hashes, and a diff sends what differs. That a bucket is split says only how many children there are, so equal
-// sets of entries have equal hashes, whatever happened before.
+// A directory's hash is over its children's names, kinds and hashes. Up to bucketSize children are hashed as one list;
+// more of them are stored in a 16-way trie by the hash of their names, so that one edit among 100,000 entries costs a
+// few hashes, and a diff sends what differs. Whether a bucket is split depends only on the number of children, so equal
+// sets of entries have equal hashes, whatever their history.
 type Tree struct {
 	top    node
 	packer packer
 	names  stringChunks
-	spare  []node // made ahead
+	spare  []node // preallocated
 
-	// Callers ask for one path several times in a row, and then for its neighbours. So reading a Tree writes to it.
+	// Lookup caches: callers ask for one path several times in a row, and then for its neighbours. So even reading a
+	// Tree modifies it.
 	lastPath, lastDir lookup
 	got               unpacked // by the last Get
 }
 
-// A lookup is a node and the path that led to it. The zero lookup is of none.
+// A lookup is a node and the path that led to it. The zero value is empty.
 type lookup struct {
 	path string
 	node *node
 }
 
-// An unpacked is a node and its entry. The zero unpacked is of none.
+// An unpacked is a node and its entry. The zero value is empty.
 type unpacked struct {
 	node  *node
 	entry *Entry
@@ -43,16 +44,16 @@ type unpacked struct {
 // bucketSize is the most children that one list holds. Part of the format, since hashes depend on it.
 const bucketSize = 64
 
-// A Summary is what a tree tells about everything below a path.
+// A Summary holds the hashes and counts of everything below a path.
 type Summary struct {
 	State   Hash // over entries, versions and tombstones: equal when nothing is left to exchange
-	Content Hash // over what is live, without versions: equal when a person would call it the same
+	Content Hash // over live entries, without versions: equal when the files are the same
 	Files, Dirs, Symlinks,
 	Tombstones int
 	Bytes int64 // of files
 }
 
-// sums are what is remembered of a bucket: its Summary, in fewer bytes.
+// sums is the cached Summary of a bucket, in compact form.
 type sums struct {
 	state, content Hash
 	files, dirs, symlinks,
@@ -79,7 +80,7 @@ func (s *sums) summary() Summary {
 	}
 }
 
-// A node is a name in a directory: its entry, none where only something below it is known, and what lies below it.
+// A node is a name in a directory, with its entry and its children. It has no entry if only descendants are known.
 type node struct {
 	name string
 	packed
@@ -87,7 +88,7 @@ type node struct {
 	tag   Tag
 }
 
-// nothing is what lies below a node without children, and noSums its sums. They are never written to.
+// nothing is the bucket of a node without children, and noSums its sums. They are never modified.
 var (
 	nothing bucket
 	noSums  sums
@@ -113,7 +114,7 @@ func place(name string) Hash { return nameDomain.sum([]byte(name)) }
 
 func nibble(h Hash, depth int) int { return int(h[depth/2]>>(4*(1-depth%2))) & 15 }
 
-// A way is a name on its way to its bucket. It is hashed once, where it meets a trie.
+// A way is a name that is being looked up. It is hashed at most once, when the lookup reaches a trie.
 type way struct {
 	name   string
 	place  Hash
@@ -143,11 +144,11 @@ func (b *bucket) index(name string) (int, bool) {
 	return slices.BinarySearchFunc(b.list, name, func(n *node, name string) int { return strings.Compare(n.name, name) })
 }
 
-// spareNodes are made at a time: 4 KiB, so that what stays for long does not lie scattered among what does not, which would
-// keep whole pages from being given back.
+// spareNodes is how many nodes are allocated at a time: 4 KiB. Long-lived nodes scattered among short-lived objects
+// would keep whole pages from being freed.
 const spareNodes = 46
 
-// touch returns the child of n called name for a change, made where there is none; all sums on the way are forgotten.
+// touch returns the child of n called name, creating it if necessary, and invalidates the cached sums that lead to it.
 func (t *Tree) touch(n *node, name string) *node {
 	if n.below == nil {
 		n.below = new(bucket)
@@ -167,7 +168,7 @@ func (t *Tree) touch(n *node, name string) *node {
 	return c
 }
 
-// forget drops the sums on the way to a name.
+// forget invalidates the cached sums that lead to a name.
 func (b *bucket) forget(w *way) {
 	b.sums = nil
 	for depth := 0; b.split != nil; depth++ {
@@ -233,7 +234,7 @@ func (b *bucket) each(yield func(*node) bool) bool {
 	return true
 }
 
-// summed returns the sums of b, which hashes what changed since the last call. They are not to be written to.
+// summed returns the sums of b, rehashing what has changed since the last call. The caller must not modify them.
 func (b *bucket) summed() *sums {
 	if b.sums != nil {
 		return b.sums
@@ -258,7 +259,7 @@ func (b *bucket) summed() *sums {
 	return s
 }
 
-// count counts n itself and what lies below it.
+// count returns the counts for n and its descendants.
 func (n *node) count() sums {
 	s := *n.children().summed()
 	switch {
@@ -308,7 +309,7 @@ func appendItem(b []byte, name string, entry, below Hash) []byte {
 }
 
 // contentHash is stateHash over live children and content hashes. Whether it is a list depends on how many are live,
-// never on tombstones. A directory that is there only for what lies below it counts as any other.
+// never on tombstones. A directory that has no live entry, but live descendants, is included too.
 func (b *bucket) contentHash(live uint32) Hash {
 	if live == 0 {
 		return Hash{}
@@ -332,7 +333,7 @@ func (b *bucket) contentHash(live uint32) Hash {
 	return listDomain.end(list)
 }
 
-// live appends the children that are live, or have something live below. It passes over what holds tombstones alone.
+// live appends the children that are live, or have something live below. It skips branches with only tombstones.
 func (b *bucket) live(to []*node) []*node {
 	if b.split != nil {
 		for i := range b.split {
@@ -378,7 +379,7 @@ func (t *Tree) at(path string) *node {
 	return n
 }
 
-// descend is at, from the top and name by name.
+// descend is at without the caches.
 func (t *Tree) descend(path string) *node {
 	n := &t.top
 	for path != "" && n != nil {
@@ -415,7 +416,7 @@ func (t *Tree) Put(path string, e *Entry) {
 // touchDir is touch for all names of a path.
 func (t *Tree) touchDir(dir string) *node {
 	if d := t.lastDir; dir != "" && dir == d.path && d.node.below != nil && d.node.below.sums == nil {
-		return d.node // a directory without sums has none above it either
+		return d.node // its sums are already invalid, so those of its ancestors are too
 	}
 	n := &t.top
 	for rest := dir; rest != ""; {
@@ -427,7 +428,7 @@ func (t *Tree) touchDir(dir string) *node {
 	return n
 }
 
-// Remove drops the entry at path, as if it had never been: no tombstone is left. What lies below it stays.
+// Remove deletes the entry at path without leaving a tombstone. Entries below it stay.
 func (t *Tree) Remove(path string) {
 	if path != "" && t.at(path) != nil {
 		t.top.below.drop(path)
@@ -456,7 +457,7 @@ func (b *bucket) drop(path string) {
 // Root returns the summary of the whole tree.
 func (t *Tree) Root() Summary { return t.top.children().summed().summary() }
 
-// Below returns the summary of what lies below path, path itself not counted.
+// Below returns the summary of everything below path, excluding path itself.
 func (t *Tree) Below(path string) Summary {
 	if n := t.at(path); n != nil {
 		return n.children().summed().summary()
@@ -464,8 +465,8 @@ func (t *Tree) Below(path string) Summary {
 	return Summary{}
 }
 
-// State returns the hash over path and all below it, its own entry included: as of a directory whose one child has no
-// name. It is what a move or a recursive deletion names a subtree by.
+// State returns the hash of path's entry and everything below it, computed as for a directory with one unnamed child. A
+// move or a recursive deletion identifies a subtree by it.
 func (t *Tree) State(path string) Hash {
 	n := t.at(path)
 	if n == nil {
@@ -474,7 +475,7 @@ func (t *Tree) State(path string) Hash {
 	return listDomain.sum(appendItem(nil, "", n.hash(), n.children().summed().state))
 }
 
-// HasLive tells whether something live lies below path.
+// HasLive reports whether there is a live entry below path.
 func (t *Tree) HasLive(path string) bool {
 	n := t.at(path)
 	return n != nil && n.children().summed().live() > 0
@@ -490,8 +491,7 @@ func (t *Tree) Children(path string) iter.Seq2[string, *Entry] {
 	}
 }
 
-// All yields every path below path with its entry, a directory before what lies in it. The tree must not change
-// meanwhile.
+// All yields every path below path with its entry, a directory before its contents. The tree must not change meanwhile.
 func (t *Tree) All(path string) iter.Seq2[string, *Entry] {
 	return func(yield func(string, *Entry) bool) {
 		if n := t.at(path); n != nil {
@@ -507,7 +507,7 @@ func (t *Tree) Paths() iter.Seq[string] {
 	}
 }
 
-// walk yields all below n. The caller mostly asks more about each path, and need not search for it.
+// walk yields everything below n. It fills the lookup caches, since the caller usually asks about each path next.
 func (t *Tree) walk(n *node, path string, yield func(string, *Entry) bool) bool {
 	return n.children().each(func(c *node) bool {
 		p := Join(path, c.name)
@@ -551,8 +551,8 @@ func (t *Tree) DropTombstones(horizon Vector) []string {
 	return gone
 }
 
-// tombstones calls each with every tombstone in b, which is in the directory at dir, and below. It goes only where there may be
-// any: the horizon rises after every edit.
+// tombstones calls each for every tombstone in and below b, a bucket of the directory dir. It skips subtrees without
+// tombstones, because it runs whenever the horizon rises, which is after every edit.
 func (b *bucket) tombstones(dir string, each func(path string, n *node)) {
 	if b.sums != nil && b.sums.tombstones == 0 {
 		return

@@ -1,7 +1,7 @@
 package merkle
 
-// Unmoved returns the parts of a file in which the list has the blocks of old, at the same offsets. They are in order,
-// and no two touch.
+// Unmoved returns the spans in which l has the same blocks as old, at the same offsets. They are sorted and not
+// adjacent.
 func (l BlockList) Unmoved(old BlockList) (spans []Span) {
 	var at, oldAt int64
 	for _, b := range l {

@@ -15,14 +15,14 @@ import (
 // to two operations.
 type Stamp uint64
 
-// A Component is what a vector knows of one node.
+// A Component is one node's stamp in a vector.
 type Component struct {
 	Node  NodeID
 	Stamp Stamp
 }
 
 // A Vector is a version vector: the newest stamp of each node that a version has seen, sorted by node, without zero
-// stamps. A Vector is never changed once made; its zero value has seen nothing.
+// stamps. A Vector is immutable; its zero value has seen nothing.
 type Vector []Component
 
 // maxComponents bounds a vector that comes from a peer.
@@ -80,7 +80,7 @@ func (v Vector) Meet(w Vector) Vector {
 	return out
 }
 
-// Covers tells whether v has seen all that w has seen.
+// Covers reports whether v has seen all that w has seen.
 func (v Vector) Covers(w Vector) bool {
 	i := 0
 	for _, c := range w {
@@ -94,13 +94,13 @@ func (v Vector) Covers(w Vector) bool {
 	return true
 }
 
-// Equal tells whether v and w have seen the same.
+// Equal reports whether v and w have seen the same.
 func (v Vector) Equal(w Vector) bool { return slices.Equal(v, w) }
 
-// An Order is how two versions stand to each other.
+// An Order is the causal relation between two versions.
 type Order int
 
-// The four ways in which version a can stand to version b.
+// The four relations of version a to version b.
 const (
 	Same       Order = iota // equal vectors
 	After                   // a has seen b
@@ -108,7 +108,7 @@ const (
 	Concurrent              // neither has seen the other
 )
 
-// Compare tells how v stands to w.
+// Compare returns the relation of v to w.
 func (v Vector) Compare(w Vector) Order {
 	after, before := v.Covers(w), w.Covers(v)
 	switch {
@@ -130,9 +130,9 @@ func (t Token) Compare(u Token) int {
 	return cmp.Or(cmp.Compare(t.Generation, u.Generation), cmp.Compare(t.Index, u.Index))
 }
 
-// A Version tells what an entry has seen (Vector), and by whose operation it came to be (Author at Stamp, under Token).
-// Content names the operation that made what the entry holds, where that is another one: the last one changed metadata
-// alone. Its zero value says that it is the same.
+// A Version records what an entry has seen (Vector), and which operation created it (Author at Stamp, under Token). If
+// that operation changed only metadata, Content names the earlier operation that wrote the content. Otherwise Content
+// is zero.
 type Version struct {
 	Vector  Vector
 	Author  NodeID
@@ -141,12 +141,12 @@ type Version struct {
 	Content Component
 	Doubt   *Doubt // nil for all but the first versions of a path after a crash
 
-	// Replaced names the last operation that put another file in the place of this path's, instead of editing it. Its zero
-	// value says that there was none, or that every member has seen it.
+	// Replaced names the last operation that replaced the file at this path with another, instead of editing it. It is
+	// zero if there was none, or if every member has seen it.
 	Replaced Component
 }
 
-// Origin returns the operation that made what the entry holds.
+// Origin returns the operation that wrote the entry's content.
 func (v Version) Origin() Component {
 	if v.Content.Stamp != 0 {
 		return v.Content
@@ -190,7 +190,7 @@ func (c *Component) append(b []byte) []byte {
 // vectorField is the field of a vector that stands alone.
 const vectorField = 1
 
-// EncodeVector returns v as bytes of its own.
+// EncodeVector encodes v as a standalone message.
 func EncodeVector(v Vector) []byte { return AppendVector(nil, vectorField, v) }
 
 // DecodeVector reads what EncodeVector returned.

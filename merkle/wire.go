@@ -22,7 +22,7 @@ func AppendBytes[T ~string | ~[]byte](b []byte, n wire.Number, v T) []byte {
 	return wire.AppendBytes(b, n, v)
 }
 
-// EntryField names a field of another message that holds the canonical bytes of an entry, unless that is nil.
+// EntryField encodes or decodes the canonical bytes of an entry as field n of another message. A nil entry is omitted.
 func EntryField(c *wire.Codec, n wire.Number, e **Entry) {
 	if c.Writing() && *e != nil {
 		c.Write(n, (*e).Append)
@@ -33,7 +33,7 @@ func EntryField(c *wire.Codec, n wire.Number, e **Entry) {
 	}
 }
 
-// BlocksField names a field of another message that holds an encoded block list, unless that is empty.
+// BlocksField encodes or decodes a block list as field n of another message. An empty list is omitted.
 func BlocksField(c *wire.Codec, n wire.Number, list *BlockList) {
 	if c.Writing() && len(*list) > 0 {
 		c.Write(n, list.Append)
@@ -46,7 +46,7 @@ func BlocksField(c *wire.Codec, n wire.Number, list *BlockList) {
 	}
 }
 
-// VectorField names a repeated field of another message that holds the components of a vector.
+// VectorField encodes or decodes the components of a vector as the repeated field n of another message.
 func VectorField(c *wire.Codec, n wire.Number, v *Vector) {
 	for i := 0; c.Writing() && i < len(*v); i++ {
 		c.Write(n, (*v)[i].append)
