@@ -19,7 +19,7 @@ func (c *class) invert() {
 	}
 }
 
-// named are the classes of POSIX as git has them: of ASCII alone, and with a space that is blank, tab or the end of a line.
+// named are the POSIX classes as git defines them: ASCII only, and "space" is blank, tab, newline or carriage return.
 var named = map[string][]string{ // ranges, as pairs of bytes
 	"alnum":  {"09", "AZ", "az"},
 	"alpha":  {"AZ", "az"},
@@ -35,8 +35,8 @@ var named = map[string][]string{ // ranges, as pairs of bytes
 	"xdigit": {"09", "AF", "af"},
 }
 
-// parseClass reads the set that begins with the bracket at text[i], and returns where the pattern goes on after it; false
-// where the set does not end or names a class that is not known. A bracket that comes first does not end it.
+// parseClass parses the bracket expression at text[i], and returns the index after it. ok is false if it is
+// unterminated or names an unknown class. A closing bracket in first position is a literal.
 func parseClass(text string, i int) (c *class, next int, ok bool) {
 	c = &class{}
 	i++

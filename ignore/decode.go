@@ -6,10 +6,10 @@ import (
 	"unicode/utf16"
 )
 
-// Decode reads a text file as people save it: in UTF-8 or UTF-16, and with any system's ends of lines. It returns UTF-8
-// without a mark of byte order, and lines that end in a newline, or in carriage returns and a newline. Bytes of an old
-// code page stay as they are. It is not sure where only a part is in UTF-16, as after "echo x >> file" of one shell to
-// a file of another: text then is what is left without zero bytes, which is right for ASCII.
+// Decode decodes a text file as editors save it: in UTF-8 or UTF-16, with any line endings. It returns UTF-8 without a
+// byte order mark, whose lines end in a newline, possibly after carriage returns. Bytes of a legacy code page are
+// unchanged. sure is false if only part of the file is UTF-16, as after "echo x >> file" in a different shell. text is
+// then the data without zero bytes, which is correct for ASCII.
 func Decode(data []byte) (text []byte, sure bool) {
 	rest, marked := bytes.CutPrefix(data, []byte("\xef\xbb\xbf"))
 	switch {
@@ -30,7 +30,8 @@ func Decode(data []byte) (text []byte, sure bool) {
 	return newlines(text), sure
 }
 
-// unmarked16 decodes UTF-16 without a mark: its ASCII characters have a zero byte each, all on the same side.
+// unmarked16 decodes UTF-16 without a byte order mark: its ASCII characters have a zero byte each, all on the same
+// side.
 func unmarked16(data []byte) (text []byte, ok bool) {
 	var zeros [2]int
 	for i, b := range data {
@@ -47,7 +48,7 @@ func unmarked16(data []byte) (text []byte, ok bool) {
 	return nil, false
 }
 
-// decode16 decodes UTF-16; false where something else is in it.
+// decode16 decodes UTF-16. ok is false if data contains anything else.
 func decode16(data []byte, order binary.ByteOrder) (text []byte, ok bool) {
 	if len(data)%2 != 0 {
 		return nil, false
@@ -55,13 +56,13 @@ func decode16(data []byte, order binary.ByteOrder) (text []byte, ok bool) {
 	units := make([]uint16, len(data)/2)
 	for i := range units {
 		units[i] = order.Uint16(data[2*i:])
-		// A newline of one byte, taken for the half of a character, gives U+0A00 to U+0A7F.
+		// A single-byte newline, read as half of a character, gives U+0A00 to U+0A7F.
 		if units[i] == 0 || order == binary.LittleEndian && units[i]>>7 == 0x0a00>>7 {
 			return nil, false
 		}
 	}
 	for _, r := range utf16.Decode(units) {
-		if r == '\ufffd' { // half of a pair
+		if r == '\ufffd' { // an unpaired surrogate
 			return nil, false
 		}
 		text = append(text, string(r)...)
@@ -69,7 +70,7 @@ func decode16(data []byte, order binary.ByteOrder) (text []byte, ok bool) {
 	return text, true
 }
 
-// newlines puts a newline where a carriage return ends a line by itself.
+// newlines replaces carriage returns that end a line by themselves with newlines.
 func newlines(text []byte) []byte {
 	if bytes.IndexByte(text, '\r') < 0 {
 		return text
@@ -84,7 +85,7 @@ func newlines(text []byte) []byte {
 		case len(returns) == 0:
 			out = append(out, text[i])
 			end++
-		case end < len(text) && text[end] == '\n': // the last one belongs to it, and others to what stands before, as in "Icon\r"
+		case end < len(text) && text[end] == '\n': // CRLF; earlier CRs belong to the name, as in "Icon\r"
 			out = append(out, returns...)
 		default:
 			out = append(out, bytes.Repeat([]byte("\n"), len(returns))...)

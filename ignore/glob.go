@@ -2,11 +2,11 @@ package ignore
 
 import "strings"
 
-// A glob is a pattern as a list of steps. It knows names alone, or whole paths, in which only "**" goes past a slash.
+// A glob is a pattern compiled to a list of steps. It matches either names or whole paths. Only "**" matches a slash.
 type glob struct {
 	steps  []step
 	least  int  // the shortest text that can match, in bytes
-	folded bool // it is about texts as folded returns them
+	folded bool // it matches the result of folded
 }
 
 // A step is one part of a pattern.
@@ -23,12 +23,12 @@ const (
 	anyByte          // "?": any byte but a slash
 	set              // "[...]": a byte of a class, never a slash
 	star             // "*": any bytes but slashes
-	deep             // "**" that stands for itself between slashes: any bytes
-	dirs             // "**/": nothing, or any bytes up to and with a slash
+	deep             // "**" as a whole path element: any bytes
+	dirs             // "**/": nothing, or any bytes up to and including a slash
 )
 
-// compile makes a glob of a pattern, of whole paths or of names; false where it can match nothing: an escape or a set
-// that does not end, or a class that nobody knows.
+// compile compiles a pattern for whole paths or for names. It returns false if the pattern can match nothing: it has an
+// unterminated escape or set, or an unknown class.
 func compile(text string, paths bool) (*glob, bool) {
 	g := &glob{}
 	for i := 0; i < len(text); {
@@ -70,7 +70,7 @@ func (g *glob) literal(text string) {
 	g.steps = append(g.steps, step{kind: literal, text: text})
 }
 
-// stars adds the step for a run of asterisks at text[i], and returns where the pattern goes on.
+// stars adds the step for a run of asterisks at text[i], and returns the index after it.
 func (g *glob) stars(text string, i int, paths bool) int {
 	end := i
 	for end < len(text) && text[end] == '*' {
@@ -92,9 +92,9 @@ func (g *glob) stars(text string, i int, paths bool) int {
 	return end
 }
 
-// match tells whether the whole of s matches. Only the last "*", and only the last "**", is ever tried longer: whatever
-// an earlier one could reach by being longer, the later one reaches as well, save past a slash, where the earlier "*" could not
-// go either. So the work is bounded by the lengths of both, multiplied.
+// match reports whether all of s matches. It backtracks only to the last "*" and the last "**". Whatever an earlier one
+// could match by growing, the later one can too, except across a slash, which the earlier "*" could not cross either.
+// So the work is bounded by the product of the two lengths.
 func (g *glob) match(s string) bool {
 	if g.folded {
 		s = folded(s)
@@ -103,7 +103,7 @@ func (g *glob) match(s string) bool {
 		return false
 	}
 	p, i := 0, 0
-	lastStar, starEnd := -1, 0 // where the text that the last "*" stands for ends
+	lastStar, starEnd := -1, 0 // end of the text that the last "*" matches
 	lastDeep, deepEnd := -1, 0
 	for {
 		if p == len(g.steps) && i == len(s) {
@@ -146,7 +146,7 @@ func (g *glob) match(s string) bool {
 	}
 }
 
-// length returns how many bytes at the start of s a step of fixed length stands for, 0 if it does not match.
+// length returns how many bytes at the start of s a fixed-length step matches, or 0 if it does not match.
 func (t *step) length(s string) int {
 	switch {
 	case t.kind == literal:
@@ -160,7 +160,7 @@ func (t *step) length(s string) int {
 	return 0
 }
 
-// lengthen makes the text that a "**" stands for end at the next place that it may; false if there is none.
+// lengthen extends the match of a "**" to its next possible end. It returns false if there is none.
 func (g *glob) lengthen(p int, s string, end *int) bool {
 	if *end >= len(s) {
 		return false

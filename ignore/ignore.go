@@ -1,10 +1,9 @@
-// Package ignore decides which paths of a folder are left out of it, by patterns in the syntax of gitignore(5). Rule
-// files in any directory hold them, and one more list of the machine's own stands behind all of these.
+// Package ignore decides which paths of a folder are not synced, by patterns in the syntax of gitignore(5). The
+// patterns come from rule files in any directory, and from a machine-local list with the lowest priority.
 //
-// It agrees with git to the letter, quirks included: the tests compare it with git check-ignore, both the verdict and
-// the line that it comes from. A pattern is compiled once, to a list of small steps that is followed from left to right;
-// no pattern takes more than time in proportion to its length and the path's together, multiplied. The package is pure: who
-// calls it reads the files.
+// It matches git exactly, quirks included: the tests compare both the verdict and the deciding line with git
+// check-ignore. Each pattern is compiled once into a list of steps, and matching takes at most time proportional to the
+// pattern's length times the path's. The package is pure: the caller reads the files.
 package ignore
 
 import (
@@ -12,39 +11,38 @@ import (
 	"strings"
 )
 
-// Name is what a file that holds rules is called, in whatever directory it lies.
+// Name is the name of a rule file, in any directory.
 const Name = ".resonateignore"
 
-// MaxSize is the size in bytes above which a rule file is not to be read.
+// MaxSize is the size in bytes above which a rule file should not be read.
 const MaxSize = 1 << 20
 
 // A Rule is one line of a rule file.
 type Rule struct {
-	Source  string // the file, as it was named to Parse
+	Source  string // the file name passed to Parse
 	Line    int    // from 1
-	Pattern string // as it stands there, without spaces at its end
+	Pattern string // as written, without trailing spaces
 	Negated bool   // it begins with "!": what it matches is not ignored
 }
 
-// A File is a parsed list of rules. It is never changed, and may be used by several goroutines at once.
+// A File is a parsed list of rules. It is immutable, and safe for concurrent use.
 type File struct {
 	rules []rule
 }
 
-// A rule is a Rule made ready to be matched.
+// A rule is a compiled Rule.
 type rule struct {
 	Rule
 	dirOnly bool
-	base    bool   // without a slash: it is compared with the last name of a path alone
-	prefix  string // what the text begins with, compared as it is; the whole where exact
+	base    bool   // has no slash, so it matches only the last element of a path
+	prefix  string // the literal prefix; the whole pattern if exact is set
 	exact   bool
-	suffix  string // of "*suffix", where that is all
-	glob    *glob  // what follows the prefix; nil where exact, and for a suffix
+	suffix  string // for a pattern of the form "*suffix"
+	glob    *glob  // matches what follows the prefix; nil for an exact or suffix rule
 }
 
-// Parse reads the rules of a file, whose name is kept as their Source. Nothing in it is an error: what git cannot
-// understand matches nothing. A mark of byte order at the start is skipped; lines end with a newline, or with a carriage
-// return before it.
+// Parse parses a rule file; source becomes the rules' Source. It never fails: a line that git cannot understand matches
+// nothing. A leading byte order mark is skipped. Lines end with LF or CRLF.
 func Parse(source string, data []byte) *File {
 	f := &File{}
 	data = bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
@@ -54,7 +52,7 @@ func Parse(source string, data []byte) *File {
 		if len(line) == 0 || line[0] == '#' {
 			continue
 		}
-		text, _, _ := strings.Cut(strings.TrimSuffix(string(line), "\r"), "\x00") // git's lines are strings of C
+		text, _, _ := strings.Cut(strings.TrimSuffix(string(line), "\r"), "\x00") // git's lines are C strings
 		text = trimSpaces(text)
 		if r, ok := parseRule(text); ok {
 			r.Source, r.Line = source, number
@@ -72,7 +70,7 @@ func (f *File) Len() int {
 	return len(f.rules)
 }
 
-// Source returns what the file was called to Parse; "" where it holds no rules.
+// Source returns the name that was passed to Parse, or "" if the file has no rules.
 func (f *File) Source() string {
 	if f.Len() == 0 {
 		return ""
@@ -80,7 +78,7 @@ func (f *File) Source() string {
 	return f.rules[0].Source
 }
 
-// Equal tells whether two files hold the same rules at the same lines. Nil holds none.
+// Equal reports whether two files hold the same rules at the same lines. Nil holds none.
 func (f *File) Equal(g *File) bool {
 	if f.Len() != g.Len() {
 		return false
@@ -93,7 +91,7 @@ func (f *File) Equal(g *File) bool {
 	return true
 }
 
-// trimSpaces removes the spaces at the end of a line, but for one that is escaped and what stands before it.
+// trimSpaces removes trailing spaces, but stops at an escaped one.
 func trimSpaces(line string) string {
 	end := len(line)
 	for end > 0 && line[end-1] == ' ' {
@@ -109,7 +107,7 @@ func trimSpaces(line string) string {
 	return line[:end]
 }
 
-// parseRule makes a rule of a line; false where it can match nothing.
+// parseRule compiles a line. It returns false if the line can match nothing.
 func parseRule(line string) (rule, bool) {
 	r := rule{Rule: Rule{Pattern: line}}
 	text, negated := strings.CutPrefix(line, "!")
@@ -128,7 +126,7 @@ func parseRule(line string) (rule, bool) {
 	case r.base && special == 0 && text[0] == '*' && !strings.ContainsAny(text[1:], `*?[\`):
 		r.suffix = text[1:]
 		return r, true
-	case !r.base: // git compares what comes before the first special character by itself
+	case !r.base: // git compares the part before the first special character separately
 		r.prefix, text = text[:special], text[special:]
 	}
 	var ok bool
@@ -136,7 +134,8 @@ func parseRule(line string) (rule, bool) {
 	return r, ok
 }
 
-// matches tells whether the rule is about a path: rel is the path from the rule file's directory, name its last element.
+// matches reports whether the rule matches a path: rel is the path from the rule file's directory, name its last
+// element.
 func (r *rule) matches(rel, name string, isDir bool) bool {
 	if r.dirOnly && !isDir {
 		return false
@@ -154,7 +153,7 @@ func (r *rule) matches(rel, name string, isDir bool) bool {
 	return strings.HasPrefix(text, r.prefix) && r.glob.match(text[len(r.prefix):])
 }
 
-// find returns the last rule that is about a path, nil if none is.
+// find returns the last rule that matches a path, or nil.
 func (f *File) find(rel, name string, isDir bool) *rule {
 	for i := len(f.rules) - 1; i >= 0; i-- {
 		if r := &f.rules[i]; r.matches(rel, name, isDir) {

@@ -2,48 +2,48 @@ package ignore
 
 import "strings"
 
-// A Matcher holds the rules of a folder. A directory's rules are asked for when a path in it is first asked about, and
-// never for a directory that is ignored. Not safe for concurrent use.
+// A Matcher holds the rules of a folder. It loads a directory's rules when a path in it is first matched, and never for
+// an ignored directory. It is not safe for concurrent use.
 //
-// Of two rules that are about a path, that of the deeper directory counts; in one file, the later line; the machine's own
-// count least. Nothing below an ignored directory can be taken in again.
+// If several rules match a path, the one in the deeper directory wins, and within a file the later line. The
+// machine-local rules have the lowest priority. Nothing below an ignored directory can be included again.
 type Matcher struct {
 	load     func(dir string) *File
 	own      *File
-	reserved func(path, name string) *Rule // nil: nothing is
+	reserved func(path, name string) *Rule // may be nil
 	dirs     map[string]*directory
 }
 
-// A directory is what is known of one: the rules that count in it.
+// A directory holds the rules that apply in one directory.
 type directory struct {
 	lists   []list
-	ignored *Rule           // it, or one above it, is ignored by that rule
-	kids    map[string]bool // paths of the directories in it that are known
+	ignored *Rule           // the rule that ignores it or an ancestor
+	kids    map[string]bool // paths of its cached subdirectories
 }
 
-// A list is a file's rules, and how many bytes of a path lead to the directory in which it lies.
+// A list is a file's rules, and the length of the path prefix that leads to the file's directory.
 type list struct {
 	file *File
 	skip int
 }
 
-// New returns a Matcher with the given rules of the machine's own. It calls load once for each directory ("" is the
-// folder), until that is forgotten; load returns nil where there are no rules.
+// New returns a Matcher with the machine-local rules own. It calls load once for each directory ("" is the folder), and
+// again after Forget. load returns nil if the directory has no rules.
 func New(own *File, load func(dir string) *File) *Matcher {
 	return &Matcher{load: load, own: own, dirs: make(map[string]*directory)}
 }
 
-// Reserve has is asked first about each path, with its last name: where it names a rule, the path is ignored, and no
-// other rule can take it in again. It is to be called before the first path is asked about.
+// Reserve sets a function that is consulted first for each path, with the path's last element. If it returns a rule,
+// the path is ignored, and no other rule can include it again. Call Reserve before the first Match.
 func (m *Matcher) Reserve(is func(path, name string) *Rule) { m.reserved = is }
 
-// SetOwn replaces the machine's own rules.
+// SetOwn replaces the machine-local rules.
 func (m *Matcher) SetOwn(own *File) {
 	m.own = own
 	clear(m.dirs)
 }
 
-// Forget has the rules of dir, and of what lies below, loaded again when they are next needed.
+// Forget drops the cached rules of dir and everything below it, so that they are reloaded when next needed.
 func (m *Matcher) Forget(dir string) {
 	d := m.dirs[dir]
 	if d == nil {
@@ -58,8 +58,8 @@ func (m *Matcher) Forget(dir string) {
 	}
 }
 
-// Match tells whether a path is ignored, and the rule that decides: its own, or that of the topmost directory above it that is
-// ignored. A rule that is negated decides that it is not; the zero Rule says that none is about it.
+// Match reports whether a path is ignored, and returns the deciding rule: the path's own, or that of its topmost
+// ignored ancestor. A negated rule means that the path is not ignored. The zero Rule means that none matches.
 func (m *Matcher) Match(path string, isDir bool) (by Rule, ignored bool) {
 	dir, name := split(path)
 	d := m.at(dir)
@@ -78,8 +78,7 @@ func (m *Matcher) Ignored(path string, isDir bool) bool {
 	return ignored
 }
 
-// decides returns the rule that decides over a path in the directory d, nil if there is none. What is reserved is never
-// negated.
+// decides returns the deciding rule for a path in the directory d, or nil. A reserved path cannot be negated.
 func (m *Matcher) decides(d *directory, path, name string, isDir bool) *Rule {
 	if m.reserved != nil {
 		if r := m.reserved(path, name); r != nil {
@@ -92,7 +91,7 @@ func (m *Matcher) decides(d *directory, path, name string, isDir bool) *Rule {
 	return nil
 }
 
-// find is decides, for what rule files say.
+// find is like decides, but ignores reserved paths.
 func (d *directory) find(path, name string, isDir bool) *rule {
 	for i := len(d.lists) - 1; i >= 0; i-- {
 		if r := d.lists[i].file.find(path[d.lists[i].skip:], name, isDir); r != nil {
@@ -102,7 +101,7 @@ func (d *directory) find(path, name string, isDir bool) *rule {
 	return nil
 }
 
-// at returns the directory of the given path, made where it was not known.
+// at returns the rules for the directory at path, loading them if necessary.
 func (m *Matcher) at(path string) *directory {
 	if d := m.dirs[path]; d != nil {
 		return d
@@ -117,12 +116,12 @@ func (m *Matcher) at(path string) *directory {
 		parent, name := split(path)
 		above := m.at(parent)
 		if above.ignored != nil {
-			return above // nothing below an ignored directory is kept
+			return above // nothing is cached below an ignored directory
 		}
 		if r := m.decides(above, path, name, true); r != nil && !r.Negated {
 			d.ignored = r
 		}
-		path = strings.Clone(path) // what it is cut from may be much longer
+		path = strings.Clone(path) // do not retain the longer string that it is a slice of
 		if above.kids == nil {
 			above.kids = make(map[string]bool)
 		}

@@ -9,12 +9,12 @@ import (
 	"unicode/utf8"
 )
 
-// errMixed tells that some lines of a file have another encoding than others.
+// errMixed means that the lines of a file have different encodings.
 var errMixed = errors.New("some of it is in UTF-16 and some is not, as after >> in PowerShell")
 
-// Read parses a rule file as people save it, where Parse takes its bytes as git does. unsure tells why it cannot be
-// known for sure what some line means. Such a line leaves out all that it may mean, so that nothing is let out for it;
-// and since that depends on the file alone, the same on all machines.
+// Read is like Parse, but first decodes the file as editors save it, whereas git takes the raw bytes. unsure explains
+// why the meaning of some line is uncertain. Such a line ignores everything that it might mean, so that nothing is
+// published by mistake. The result depends only on the file, so it is the same on all machines.
 func Read(source string, data []byte) (f *File, unsure error) {
 	text, sure := Decode(data)
 	if !sure {
@@ -43,17 +43,16 @@ func Read(source string, data []byte) (f *File, unsure error) {
 	return f, unsure
 }
 
-// widened returns a rule of a folded pattern, which matches any characters beyond ASCII where the line as it stands has
-// some.
+// widened returns a rule for a folded pattern. It matches any non-ASCII characters wherever the original line has some.
 func (r rule) widened(line string) rule {
 	text := strings.TrimPrefix(strings.TrimSuffix(r.Pattern, "/"), "/")
-	g, _ := compile(text, !r.base) // as before
+	g, _ := compile(text, !r.base) // cannot fail: it compiled before
 	g.folded = true
 	r.Pattern = line
 	return rule{Rule: r.Rule, dirOnly: r.dirOnly, base: r.base, glob: g}
 }
 
-// pairs returns s in which a byte beyond ASCII has taken in the next one, as the code pages of East Asia have it.
+// pairs drops the trail byte after each non-ASCII byte, as in the double-byte code pages of East Asia.
 func pairs(s string) string {
 	var b strings.Builder
 	for i := 0; i < len(s); i++ {
@@ -65,7 +64,7 @@ func pairs(s string) string {
 	return b.String()
 }
 
-// folded returns s with one byte, which is in no text, for each run of characters beyond ASCII.
+// folded replaces each run of non-ASCII bytes in s with the byte 0xff, which never occurs in UTF-8.
 func folded(s string) string {
 	var b strings.Builder
 	for i := 0; i < len(s); i++ {

@@ -9,8 +9,8 @@ import (
 	"resonate/wire"
 )
 
-// A Bundle stands for the records and block lists of some files in one directory. It has their entries as they are
-// sent to peers, and what is on this disk. It is not changed once it was handed to the index or the log.
+// A Bundle replaces the records and block lists of several files in one directory. It holds their entries, as sent to
+// peers, and their state on this disk. It must not be modified after it is passed to the index or the log.
 type Bundle struct {
 	Files merkle.Bundle
 	disks []bundledDisk // one for each file
@@ -32,7 +32,7 @@ func NewBundle(n int) *Bundle {
 	return &Bundle{make(merkle.Bundle, 0, n), make([]bundledDisk, 0, n)}
 }
 
-// Add appends a file, whose name must come after all others. It returns false, and adds nothing, if d has more than a
+// Add appends a file, whose name must sort after all others. It returns false, and adds nothing, if d has more than a
 // bundle can hold.
 func (b *Bundle) Add(f merkle.BundledFile, d Disk, blocks merkle.BlockList) bool {
 	if d.Kind != merkle.File || d.Size != f.Size || !d.XattrHash.IsZero() || d.Refused != "" || d.Owner != "" ||
@@ -47,7 +47,7 @@ func (b *Bundle) Add(f merkle.BundledFile, d Disk, blocks merkle.BlockList) bool
 	return true
 }
 
-// Disk returns what the ith file looks like on disk.
+// Disk returns the on-disk state of the ith file.
 func (b *Bundle) Disk(i int) Disk {
 	d := &b.disks[i]
 	return Disk{
@@ -64,7 +64,7 @@ func (b *Bundle) Blocks(i int) merkle.BlockList {
 	return merkle.BlockList{{Hash: b.disks[i].block, Size: uint32(b.Files[i].Size)}}
 }
 
-// record returns the record that the ith file stands for.
+// record returns the ith file as a Record.
 func (b *Bundle) record(i int) *Record {
 	return &Record{Entry: new(b.Files[i].Entry()), Disk: b.Disk(i)}
 }
@@ -80,7 +80,7 @@ func (b *Bundle) without(gone []bool) *Bundle {
 	return left
 }
 
-// fields names the fields of a bundle. Their numbers are part of the format.
+// fields encodes or decodes the fields of a bundle. Their numbers are part of the format.
 func (b *Bundle) fields(c *wire.Codec) {
 	merkle.BundleField(c, 1, &b.Files)
 	c.Write(2, b.appendDisks)
@@ -119,7 +119,7 @@ func (b *Bundle) decodeDisks(rows []byte) error {
 	return nil
 }
 
-// check tells whether a bundle that was decoded has files, and both parts of each.
+// check verifies that a decoded bundle has files, and a disk state for each.
 func (b *Bundle) check() error {
 	if len(b.Files) == 0 || len(b.disks) != len(b.Files) {
 		return fmt.Errorf("bundle of %d files, %d of them on disk: %w", len(b.Files), len(b.disks), merkle.ErrFormat)

@@ -11,17 +11,17 @@ import (
 	"resonate/wire"
 )
 
-// A directory has one bundle at most, under its ID. No file in it has a record of its own. The first change of such a
-// file takes it out of the bundle.
+// A directory has at most one bundle, stored under its ID. A file in the bundle has no record of its own. The file's
+// first change takes it out of the bundle.
 
-// An openBundle is a bundle that a transaction changes.
+// An openBundle is a bundle that a transaction is modifying.
 type openBundle struct {
 	*Bundle
-	gone []bool // for each file: it was taken out
-	left int    // how many were not
+	gone []bool // for each file, whether it was taken out
+	left int    // number of files that remain
 }
 
-// A readBundle is a bundle as one state of the index has it.
+// A readBundle is a cached bundle, valid for one transaction ID.
 type readBundle struct {
 	state  int // the ID of the transaction
 	dir    uint64
@@ -49,8 +49,8 @@ func (t *table) storedBundle(dir uint64) (*Bundle, error) {
 	return b, nil
 }
 
-// bundled finds the file with a key in the bundle of its directory; b is nil if it is not there. Callers ask for
-// neighbours in a row, so the index remembers the last bundle.
+// bundled finds the file with a key in the bundle of its directory; b is nil if it is not there. Callers often ask for
+// neighbouring files, so the index caches the last bundle.
 func (x *Index) bundled(t *table, key []byte) (b *Bundle, at int, err error) {
 	dir := binary.BigEndian.Uint64(key)
 	last := x.lastBundle.Load()
@@ -67,7 +67,7 @@ func (x *Index) bundled(t *table, key []byte) (b *Bundle, at int, err error) {
 	return nil, 0, nil
 }
 
-// openBundle returns the bundle of a directory for a change, nil if there is none.
+// openBundle returns the bundle of a directory for modification, nil if there is none.
 func (t *table) openBundle(dir uint64) (*openBundle, error) {
 	if o := t.open[dir]; o != nil {
 		return o, nil
@@ -79,7 +79,7 @@ func (t *table) openBundle(dir uint64) (*openBundle, error) {
 	return t.open[dir], err
 }
 
-// unbundle gives the path with a key a record of its own, if it is in a bundle.
+// unbundle returns the path with a key a record of its own, if it is in a bundle.
 func (t *table) unbundle(key []byte) error {
 	o, i, err := t.takeOut(key)
 	if o == nil {
@@ -89,7 +89,8 @@ func (t *table) unbundle(key []byte) error {
 	return t.records.Put(key, seal(key, appendRecord(unsealed(256), *o.record(i), place{block: o.Blocks(i)})))
 }
 
-// takeOut takes the path with a key out of its bundle, and returns where it was; nil if it was in none.
+// takeOut removes the file with key from its bundle, and returns the bundle and the file's index, or nil if it was in
+// none.
 func (t *table) takeOut(key []byte) (*openBundle, int, error) {
 	o, err := t.openBundle(binary.BigEndian.Uint64(key))
 	if o == nil {
@@ -129,7 +130,7 @@ func (t *table) putBundle(path string, b *Bundle) (err error) {
 	if err != nil {
 		return err
 	}
-	if t.hasChildren(dir) { // seldom: the directory is new
+	if t.hasChildren(dir) { // rare: the directory is usually new
 		if t.hasBundle(dir, b) {
 			return nil
 		}
@@ -146,7 +147,7 @@ func (t *table) putBundle(path string, b *Bundle) (err error) {
 	return t.storeBundle(dir, b)
 }
 
-// hasBundle tells whether b is stored for a directory already, as when a commit is repeated.
+// hasBundle reports whether b is stored for a directory already, as when a commit is repeated.
 func (t *table) hasBundle(dir uint64, b *Bundle) bool {
 	key := makeKey(dir, "")
 	return t.bundles != nil && t.open[dir] == nil && bytes.Equal(t.bundles.Get(key), sealedBundle(key, b))
@@ -156,8 +157,8 @@ func sealedBundle(key []byte, b *Bundle) []byte {
 	return seal(key, wire.Append(unsealed(b.size()), b.fields))
 }
 
-// makeRoom gives all files of the directory's old bundle records of their own. It updates the records that files of b
-// have, and returns the other files.
+// makeRoom prepares for storing b: it turns all files of the directory's old bundle into records. It updates the
+// records that exist for files of b, and returns a bundle of the other files.
 func (t *table) makeRoom(path string, dir uint64, b *Bundle) (*Bundle, error) {
 	old, err := t.openBundle(dir)
 	for i := 0; old != nil && i < len(old.Files) && err == nil; i++ {
@@ -198,7 +199,7 @@ func (t *table) closeBundles() error {
 	return nil
 }
 
-// hasBundled tells whether a file of the directory is in a bundle.
+// hasBundled reports whether a file of the directory is in a bundle.
 func (t *table) hasBundled(dir uint64) bool {
 	if o := t.open[dir]; o != nil {
 		return o.left > 0

@@ -13,19 +13,19 @@ import (
 	"resonate/wire"
 )
 
-// A Change is what a path is to have in the index from now on.
+// A Change sets what the index stores for a path.
 type Change struct {
 	Path       string           // below the folder; the folder itself has no record
-	Record     *Record          // nil, or zero: nothing is known of the path any more. What lies below it stays
-	Blocks     merkle.BlockList // of the content; nil: none is kept
-	KeepBlocks bool             // leave the list as it is stored; Blocks is not looked at
+	Record     *Record          // nil or zero removes the record; records below the path stay
+	Blocks     merkle.BlockList // the content's block list, or nil to store none
+	KeepBlocks bool             // keep the stored block list, and ignore Blocks
 	Bundle     *Bundle          // of files in the directory at Path; a commit stores all bundles first
 }
 
-// Commit applies the changes in their order, and sets the meta record unless meta is nil, in one transaction (two
-// fsyncs). Of two commits that run at once either may be the last, so Reserved never goes down, except at a clean end,
-// after which no other commit comes. After an error the index is as before; where the disk itself failed it may, when
-// opened again, be as after. Directories that have no record yet need not be recorded first.
+// Commit applies the changes in order, and stores meta unless it is nil, in one transaction (two fsyncs). Concurrent
+// commits may finish in either order, so Reserved never decreases, except in the final commit of a clean shutdown.
+// After an error the index is unchanged, but if the disk itself failed, it may contain the changes when reopened.
+// Parent directories need not be recorded first.
 func (x *Index) Commit(changes []Change, meta *Meta) error {
 	if len(changes) == 0 && meta == nil {
 		return nil
@@ -35,11 +35,12 @@ func (x *Index) Commit(changes []Change, meta *Meta) error {
 	return x.commit(changes, meta)
 }
 
-// Reserve sets Reserved, which no stamp that is given out may be above, and leaves all else as it is.
+// Reserve raises Meta.Reserved, the upper limit for issued stamps. It also sets Node and clears Clean, but changes
+// nothing else.
 func (x *Index) Reserve(node merkle.NodeID, mark merkle.Stamp) error {
 	x.writing.Lock()
 	defer x.writing.Unlock()
-	m := x.Meta() // not what has been seen since: that goes with the records, in one transaction
+	m := x.Meta() // the committed meta: a newer Seen must be committed together with its records
 	m.Node, m.Clean, m.Reserved = node, false, mark
 	return x.commit(nil, &m)
 }
@@ -65,7 +66,7 @@ func (x *Index) commit(changes []Change, meta *Meta) error {
 		err := x.db.Update(func(tx *bbolt.Tx) error { return write(tx, changes, &kept) })
 		if err != nil {
 			x.doubtful = true
-			_ = x.settleHeads() // at once, while the memory has them; if it fails, the next commit does
+			_ = x.settleHeads() // now, while the pages are in memory; on failure the next commit retries
 		}
 		return err
 	})
@@ -78,9 +79,9 @@ func (x *Index) commit(changes []Change, meta *Meta) error {
 	return nil
 }
 
-// settleHeads writes the two pages once more that say where all else lies, if the last transaction failed. The disk may
-// have neither what it wrote there nor tell so again, while the next would go on from it. All other pages of a
-// transaction are on disk before its head is written, or are used by none.
+// settleHeads rewrites bbolt's two meta pages if the last transaction failed. The write may not have reached the disk,
+// and the kernel may not report that again, but the next transaction would build on it. All other pages of a
+// transaction are on disk before its meta page is written, or are unused.
 func (x *Index) settleHeads() error {
 	if !x.doubtful {
 		return nil
@@ -122,15 +123,15 @@ func write(tx *bbolt.Tx, changes []Change, meta *Meta) error {
 	return errors.Join(t.closeBundles(), t.writeMeta(meta), t.writeCounters())
 }
 
-// bbolt leaves half of each new page free, for records that come in between later. Many changes at once are mostly
-// whole directories, so their pages are filled further: the file is smaller, and is written and read sooner.
+// bbolt leaves half of each new page free for later insertions. Large commits are mostly whole directories, so their
+// pages are filled further, which makes the file smaller and faster to write and read.
 const (
 	manyChanges = 256
 	fullPage    = 0.9
 )
 
-// inOrder sorts changes by their paths; those of one path keep their order. Within a transaction bbolt does not split
-// a page, and moves all that lies behind a new key. Sorted keys come at the end.
+// inOrder sorts changes stably by path. bbolt does not split pages within a transaction, so each insertion moves all
+// later keys. Sorted keys are appended instead.
 func inOrder(changes []Change) []*Change {
 	order := make([]int, len(changes))
 	for i := range order {
@@ -171,13 +172,13 @@ func (t *table) apply(c Change) error {
 		}
 	}
 	value := appendRecord(unsealed(256), *c.Record, p)
-	if err := t.decoder.decode(value[sealSize:]); err != nil { // it would pass for damage at the next start
+	if err := t.decoder.decode(value[sealSize:]); err != nil { // it would look like damage at the next start
 		return err
 	}
 	return t.records.Put(key, seal(key, value))
 }
 
-// setBlocks stores list where it belongs, and returns p with it.
+// setBlocks stores list, in the record or in the blocks bucket, and returns the updated p.
 func (t *table) setBlocks(key []byte, p place, list merkle.BlockList) (place, error) {
 	before := p.apart
 	p.block, p.apart = nil, 0
@@ -194,7 +195,7 @@ func (t *table) setBlocks(key []byte, p place, list merkle.BlockList) (place, er
 	return p, nil
 }
 
-// makeDir returns the ID of the directory at path, which is given one if it has none.
+// makeDir returns the ID of the directory at path, and assigns one if necessary.
 func (t *table) makeDir(path string) (uint64, error) {
 	if id, err := t.dirID(path); id != 0 || err != nil {
 		return id, err
@@ -222,7 +223,7 @@ func (t *table) makeDir(path string) (uint64, error) {
 	return t.last, t.records.Put(key, seal(key, value))
 }
 
-// remove makes path unknown. Its place stays while something is recorded below it.
+// remove deletes the record of path. Its directory ID stays while something is recorded below it.
 func (t *table) remove(path string) error {
 	key, err := t.find(path)
 	if key == nil || err != nil {
@@ -244,7 +245,7 @@ func (t *table) remove(path string) error {
 	return t.prune(path)
 }
 
-// prune drops the place of path, and those above it, while they hold nothing.
+// prune deletes the keys of path and its ancestors, as long as they have neither a record nor children.
 func (t *table) prune(path string) error {
 	for ; path != ""; path, _ = merkle.SplitPath(path) {
 		key, err := t.find(path)

@@ -1,10 +1,10 @@
-// Package index keeps what resonate knows of a folder on disk: the records of all paths in one file, and a log of the
-// swaps that are about to happen.
+// Package index stores resonate's state of a folder: the records of all paths in one file, and a log of the swaps that
+// are about to happen.
 //
 // The file is a bbolt database: copy-on-write pages and two fsyncs a transaction, so that a crash at any instruction
 // leaves the last committed state, and there is no recovery code here. It is a cache that a scan of the folder can
-// rebuild, save for the agreed versions. bbolt does not check its pages; every value carries a CRC32C over its key and
-// itself, and the number of records is kept, so that damage is told (ErrDamaged) and never read as knowledge.
+// rebuild, except for the synced versions. bbolt does not check its pages; every value carries a CRC32C over its key
+// and itself, and the number of records is kept, so that damage is detected (ErrDamaged) and never mistaken for data.
 //
 // # Layout
 //
@@ -14,15 +14,15 @@
 // record holds it. So a renamed directory is one record under another key, its ID kept: nothing below it changes. A
 // renamed file takes its block list with it, under the same new key.
 //
-// A path below which something is recorded, while nothing is known of the path itself, has a record with an ID alone.
+// A path that has records below it, but no state of its own, has a record with only an ID.
 //
 // Bucket "bundles" holds, under the ID of a directory, one value for the small plain files that came with it (Bundle).
 // Such a file gets a record of its own when it changes.
 //
-// Bucket "state" holds "meta" (Meta) and "counters" (the last directory ID given out, the numbers of records and
-// bundles). All values are protobuf messages (block lists: see merkle.BlockList) behind the CRC32C of key and message,
-// 4 bytes in little-endian order. Unknown fields are skipped, and dropped when the value is written again; a format in
-// which that would lose something must raise Meta.Format.
+// Bucket "state" holds "meta" (Meta) and "counters" (the last directory ID assigned, the numbers of records and
+// bundles). All values are protobuf messages (block lists: see merkle.BlockList) preceded by the CRC32C of key and
+// message, 4 bytes in little-endian order. Unknown fields are skipped, and dropped when the value is written again; a
+// format in which that would lose something must raise Meta.Format.
 package index
 
 import (
@@ -48,20 +48,20 @@ var (
 	// ErrInUse is wrapped by the error of Open when another process has the index open.
 	ErrInUse = errors.New("in use by another process")
 
-	// ErrDamaged is wrapped by errors about a file that is not a sound index. A scan rebuilds the index.
+	// ErrDamaged is wrapped by errors about a file that is not a valid index. A scan rebuilds the index.
 	ErrDamaged = errors.New("index damaged")
 
 	// ErrNewer is wrapped by the error of Open when a newer resonate wrote the index.
 	ErrNewer = errors.New("index was written by a newer resonate")
 )
 
-// Versions of the layout. An index of a higher one is refused.
+// Versions of the layout. An index with a higher version is refused.
 const (
-	format       = 1 // until the first bundle is stored: so long, earlier releases can open the index
+	format       = 1 // until the first bundle is stored, so that earlier releases can open the index
 	bundleFormat = 2
 )
 
-// lockWait is how long Open waits for a process that may just be ending.
+// lockWait is how long Open waits for a process that may be about to exit.
 const lockWait = 200 * time.Millisecond
 
 // An Index is an open index file. Its methods are safe for concurrent use.
@@ -72,13 +72,13 @@ type Index struct {
 	db       *bbolt.DB
 
 	writing  sync.Mutex // held during Commit
-	doubtful bool       // the last transaction failed; with writing
+	doubtful bool       // the last transaction failed; guarded by writing
 
 	lastBundle atomic.Pointer[readBundle]
 
 	mu     sync.Mutex
 	meta   Meta
-	broken error // what made the database unusable: its locks may never be free again
+	broken error // why the database is unusable; its locks may never be released
 	closed bool
 }
 
@@ -101,8 +101,8 @@ func Open(path string) (*Index, error) {
 	return nil, fmt.Errorf("open index %s: %w", path, err)
 }
 
-// OpenReadOnly opens an index that is there to be looked at: nothing in the file changes, and Commit and Mend fail. Errors
-// are those of Open; an index that is not there is fs.ErrNotExist.
+// OpenReadOnly opens an existing index without modifying the file, so Commit and Mend fail. The errors are those of
+// Open, and fs.ErrNotExist if there is no index.
 func OpenReadOnly(path string) (*Index, error) {
 	x := &Index{path: path, readOnly: true}
 	if err := x.guard(x.open); err != nil {
@@ -139,7 +139,7 @@ func (x *Index) open() error {
 	return x.create()
 }
 
-// openError sorts the errors of bbolt, which has sentinels for some, into those of this package.
+// openError maps an error of bbolt.Open to the errors of this package.
 func openError(err error) error {
 	var errno syscall.Errno
 	var pathErr *fs.PathError
@@ -152,7 +152,7 @@ func openError(err error) error {
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// inspect reads the meta record, or tells that the database is fresh: nothing was ever committed to it.
+// inspect reads the meta record, or reports that the database is fresh: nothing was ever committed to it.
 func (x *Index) inspect() (fresh bool, err error) {
 	info, err := x.file.Stat()
 	if err != nil {
@@ -176,7 +176,7 @@ func (x *Index) inspect() (fresh bool, err error) {
 	return fresh, err
 }
 
-// create makes the buckets and persists the directory that names the file.
+// create creates the buckets, and syncs the directory that contains the file.
 func (x *Index) create() error {
 	err := x.db.Update(func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{stateBucket, recordsBucket, blocksBucket} {
@@ -206,7 +206,7 @@ func (x *Index) Close() error {
 	switch {
 	case closed || x.file == nil:
 		return nil
-	case broken != nil || x.db == nil: // db.Close might wait for ever; the lock goes with the file
+	case broken != nil || x.db == nil: // db.Close might block forever; closing the file releases the lock
 		if err := x.file.Close(); err != nil && !errors.Is(err, os.ErrClosed) {
 			return fmt.Errorf("close index %s: %w", x.path, err)
 		}
@@ -227,8 +227,8 @@ func (x *Index) Meta() Meta {
 	return m
 }
 
-// guard calls f, which uses the database. bbolt reads a memory map, and trusts it: pages that are cut off or cannot be
-// read are a fault, garbage in them a panic. Both become ErrDamaged here, and all later calls fail in the same way.
+// guard calls f, which uses the database. bbolt trusts its memory map, so truncated or unreadable pages cause a fault,
+// and garbage in them a panic. guard turns both into ErrDamaged, and all later calls fail with the same error.
 func (x *Index) guard(f func() error) (err error) {
 	x.mu.Lock()
 	err = x.broken
@@ -253,5 +253,5 @@ func (x *Index) guard(f func() error) (err error) {
 	return f()
 }
 
-// A callbackPanic is a panic of the caller's function, which is no sign of damage.
+// A callbackPanic wraps a panic in the caller's callback, which does not indicate damage.
 type callbackPanic struct{ value any }

@@ -11,42 +11,44 @@ import (
 	"resonate/wire"
 )
 
-// An Intent is what a swap is about to do; or, with Known or Meta, what is known by now and peers are about to be told.
+// An Intent describes a swap that is about to happen. With Known or Meta set, it instead holds state that is about to
+// be announced to peers, ahead of the index.
 type Intent struct {
 	Path   string           // where the swap happens
-	Entry  *merkle.Entry    // what comes in
-	Old    merkle.Hash      // content hash of what stood there; zero: nothing
+	Entry  *merkle.Entry    // the incoming version
+	Old    merkle.Hash      // content hash of the file that is replaced; zero if there is none
 	Disk   Disk             // of the temporary file before the swap
 	Hint   int64            // a directory's mtime, nanoseconds since 1970
-	Blocks merkle.BlockList // of what comes in; of a file of more than 65,536 blocks (some 8 GiB) they are left out
+	Blocks merkle.BlockList // of the incoming file; omitted above 65,536 blocks (about 8 GiB)
 	Temp   string           // relative path of the temporary file, which holds the displaced content after an exchange
-	Kept   string           // where in the history the displaced file goes; empty: nowhere
-	From   string           // of a move: the path from which all of it comes; Disk is then that of what moves
-	Batch  bool             // it goes in with others, or after a crash by itself; another intent tells when it is about to
-	LetOut bool             // it was made here, and peers were told; Disk is of what stands at the path, or stood at From
+	Kept   string           // where in the history the displaced file goes; empty if it is not archived
+	From   string           // for a move, the source path; Disk then describes the moved file
+	Batch  bool             // applied with others, or alone after a crash; another intent marks when it starts
+	LetOut bool             // a local change that was announced; Disk is of the file at Path, or formerly at From
 
-	// Known is what the index is to have of the path, and nothing else is set then but Path, Blocks, KeepBlocks and More.
+	// Known is the record that the index should have for the path. With it, only Path, Blocks, KeepBlocks and More are
+	// set.
 	Known      *Record
 	KeepBlocks bool  // as in a Change
-	More       bool  // what follows was written with it: it counts only if all of that is there
-	Meta       *Meta // what is to be kept about the folder as a whole; without Path
+	More       bool  // written together with the next intent, and valid only if that is complete too
+	Meta       *Meta // the folder's meta record; Path is empty
 
-	// Bundle stands for one intent for each of its files, which lie in the directory at Path. With Temp, they are about
-	// to come from that directory; without, they are known. Nothing else is set but More. Readers of the log get the
-	// intents that it stands for.
+	// Bundle replaces one intent for each of its files, which are in the directory at Path. If Temp is set, they are
+	// about to be moved from that directory; otherwise they count as Known. Only More may be set besides. Readers of
+	// the log get the individual intents.
 	Bundle *Bundle
 }
 
-// Bounds of one intent.
+// Limits of one intent.
 const (
 	maxIntent       = 4 << 20  // bytes of the message
 	maxIntentBlocks = 64 << 10 // blocks; 2.25 MiB
 )
 
-// intentHead is the length of what stands before a message: its length and its CRC32C, 4 bytes each, little-endian.
+// intentHead is the size of a log record's header: the message's length and CRC32C, 4 bytes each, little-endian.
 const intentHead = 8
 
-// fields names the fields of an intent. Their numbers are part of the format.
+// fields encodes or decodes the fields of an intent. Their numbers are part of the format.
 func (i *Intent) fields(c *wire.Codec) {
 	wire.String(c, 1, &i.Path)
 	merkle.EntryField(c, 2, &i.Entry)
@@ -67,14 +69,14 @@ func (i *Intent) fields(c *wire.Codec) {
 		m.Format = format
 		wire.Message(c, 15, m.fields)
 	} else if b, read := c.Read(15); read {
-		m, err := decodeMeta(b) // which asks for the format first
+		m, err := decodeMeta(b) // checks the format first
 		i.Meta = &m
 		c.Fail(err)
 	}
 	wire.Optional(c, 16, &i.Bundle, (*Bundle).fields)
 }
 
-// appendUnbundled appends i to list, or the intents that its bundle stands for.
+// appendUnbundled appends i to list, expanding a bundle into one intent per file.
 func appendUnbundled(list []Intent, i Intent) []Intent {
 	if i.Bundle == nil {
 		return append(list, i)
@@ -116,8 +118,8 @@ func frameIntent(b []byte, i Intent) ([]byte, error) {
 	if len(message) > maxIntent {
 		return b[:start], fmt.Errorf("intent of %d bytes, at most %d allowed", len(message), maxIntent)
 	}
-	if i.Known == nil && i.Bundle == nil { // those are many, and what is wrong with one, the index tells
-		if _, err := decodeIntent(message); err != nil { // nobody would find it after a crash
+	if i.Known == nil && i.Bundle == nil { // skip the check for these: they are many, and the index validates them
+		if _, err := decodeIntent(message); err != nil { // it would be unreadable after a crash
 			return b[:start], err
 		}
 	}
@@ -126,9 +128,9 @@ func frameIntent(b []byte, i Intent) ([]byte, error) {
 	return out, nil
 }
 
-// readIntents reads log records up to the first that is torn: cut off, or of a wrong checksum. What stands behind it
-// has no known beginning, and is ignored. A record that is whole but makes no sense is skipped. r holds size bytes;
-// no more than these are allocated for a record, whatever its head says.
+// readIntents reads log records up to the first torn one, which is truncated or has a wrong checksum. The rest is
+// ignored, because the start of the next record is unknown. A complete record that cannot be decoded is skipped. r
+// holds size bytes, and no more is allocated for a record, whatever its header says.
 func readIntents(r io.Reader, size int64) []Intent {
 	var intents []Intent
 	in := bufio.NewReader(r)
@@ -139,7 +141,7 @@ func readIntents(r io.Reader, size int64) []Intent {
 		}
 		size -= intentHead
 		n := int64(binary.LittleEndian.Uint32(head[:]))
-		if n == 0 || n > min(size, maxIntent) { // 0: blocks of zeros, as a loss of power leaves them
+		if n == 0 || n > min(size, maxIntent) { // 0: zeroed blocks, as left by a power loss
 			break
 		}
 		message := make([]byte, n)
@@ -154,7 +156,7 @@ func readIntents(r io.Reader, size int64) []Intent {
 			intents = appendUnbundled(intents, i)
 		}
 	}
-	for len(intents) > 0 && intents[len(intents)-1].More { // the process was killed while it wrote
+	for len(intents) > 0 && intents[len(intents)-1].More { // the process was killed while writing this group
 		intents = intents[:len(intents)-1]
 	}
 	return intents

@@ -15,11 +15,11 @@ import (
 	"resonate/durable"
 )
 
-// Intents is the append-only log of swaps that are about to happen, and of what is known before the index has it. It is
-// cut into generations, files of the names intents.1, intents.2 and so on, of which only the newest is written to;
-// older ones are removed once the index holds what they say. Each is a sequence of records: length of the message and
-// CRC32C of it (4 bytes each, little-endian), then the message, a protobuf. Its methods are safe for concurrent use.
-// The lock on the index is to be held: two processes must not open one log.
+// Intents is the append-only log of swaps that are about to happen, and of records that the index does not have yet. It
+// is split into generations, the files intents.1, intents.2 and so on. Only the newest is written to, and older ones
+// are removed once the index covers them. Each is a sequence of records: the message's length and CRC32C (4 bytes each,
+// little-endian), then the message, a protobuf. Its methods are safe for concurrent use. The caller must hold the lock
+// on the index, because two processes must not open one log.
 type Intents struct {
 	dir string
 
@@ -29,7 +29,7 @@ type Intents struct {
 	kept       *keptFile // the newest of the earlier generations whose intents are still to be synced
 	size       int64     // of file, bytes
 	named      bool      // the directory entry of file is on stable storage
-	torn       error     // file ends in a torn record that could not be cut off
+	torn       error     // set if file ends in a torn record that could not be truncated
 }
 
 // A keptFile is an open generation of the log, in a list from the newest to the oldest.
@@ -39,12 +39,12 @@ type keptFile struct {
 	older      *keptFile
 }
 
-// intentsName comes before the number of a generation.
+// intentsName is the file name prefix of a generation.
 const intentsName = "intents."
 
-// OpenIntents opens the log in dir, which must exist, and begins a generation. It returns what earlier runs left, in
-// the order in which it was appended. A tail that a crash tore off is left out, and so is anything damaged and what
-// comes behind it: neither is an error. What was left stays on disk until the first Rotate is done.
+// OpenIntents opens the log in dir, which must exist, and starts a new generation. It returns the intents of earlier
+// runs, in order. It omits, without error, a tail torn by a crash, and any damaged record with what follows it. The old
+// generations stay on disk until the first Rotate is done.
 func OpenIntents(dir string) (*Intents, []Intent, error) {
 	generations, err := listGenerations(dir)
 	if err != nil {
@@ -69,8 +69,8 @@ func OpenIntents(dir string) (*Intents, []Intent, error) {
 	return l, left, nil
 }
 
-// ReadIntents returns what earlier runs left in the log in dir, as OpenIntents does, and leaves it as it is. Without a log
-// there is nothing.
+// ReadIntents returns the intents of earlier runs in dir, as OpenIntents does, without modifying the log. A missing log
+// has no intents.
 func ReadIntents(dir string) ([]Intent, error) {
 	l := &Intents{dir: dir}
 	generations, err := listGenerations(dir)
@@ -88,7 +88,7 @@ func ReadIntents(dir string) ([]Intent, error) {
 	return left, nil
 }
 
-// listGenerations returns the numbers of the files in dir, in ascending order. Other files are none of ours.
+// listGenerations returns the generation numbers in dir, in ascending order. It ignores other files.
 func listGenerations(dir string) ([]uint64, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -156,7 +156,7 @@ func (l *Intents) Append(intents ...Intent) error {
 		return fmt.Errorf("append intents: log ends in a torn record: %w", l.torn)
 	}
 	if _, err := l.file.Write(b); err != nil {
-		if cut := l.file.Truncate(l.size); cut != nil { // else a partial record would hide what comes after it
+		if cut := l.file.Truncate(l.size); cut != nil { // a partial record would hide all later ones
 			l.torn = errors.Join(err, cut)
 		}
 		return fmt.Errorf("append intents: %w", err)
@@ -165,14 +165,14 @@ func (l *Intents) Append(intents ...Intent) error {
 	return nil
 }
 
-// Rotate begins a new generation. It is called while no swap is between its Append and the index, or the one that is
-// would be forgotten. done removes all older generations; it is called after the index transaction that covers them,
-// and what earlier runs left. It may be called again after an error. If Rotate itself fails, the log goes on, and a
-// later Rotate removes what this one would have.
+// Rotate starts a new generation. Call it only when no swap is logged but not yet recorded for the index, or that swap
+// would be forgotten. done removes all older generations, including those of earlier runs. Call it after the index
+// transaction that covers them; it may be retried after an error. If Rotate itself fails, the log remains usable, and a
+// later Rotate removes the old generations.
 func (l *Intents) Rotate() (done func() error, err error) { return l.RotateKeeping(math.MaxUint64) }
 
-// RotateKeeping is Rotate while some swaps are still to happen. The generations from oldest on, which have their
-// intents, stay in the log.
+// RotateKeeping is Rotate for when some swaps are still pending. It keeps the generations from oldest on, which hold
+// their intents.
 func (l *Intents) RotateKeeping(oldest uint64) (done func() error, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -212,7 +212,7 @@ func (l *Intents) closeBefore(oldest uint64) (err error) {
 	return err
 }
 
-// removeBefore removes the generations before current, the oldest first: what a crash leaves of them is the newest.
+// removeBefore removes the generations before current, oldest first, so that a crash leaves only the newest of them.
 func (l *Intents) removeBefore(current uint64) error {
 	generations, err := listGenerations(l.dir)
 	if err != nil {
@@ -247,7 +247,7 @@ func (l *Intents) Sync() error {
 	return l.syncNames()
 }
 
-// syncNames puts the name of the current generation on stable storage, unless it is there.
+// syncNames makes the current generation's directory entry durable, unless it already is.
 func (l *Intents) syncNames() error {
 	l.mu.Lock()
 	generation, named := l.generation, l.named

@@ -8,18 +8,18 @@ import (
 	"resonate/wire"
 )
 
-// A Known is what a member has told that it has seen.
+// A Known lists the stamps that a member has reported as seen.
 type Known struct {
 	Node merkle.NodeID
 	Seen merkle.Vector
 }
 
-// Meta is what is kept about the folder as a whole.
+// Meta is the state of the folder as a whole.
 type Meta struct {
 	Node     merkle.NodeID // whose index this is
 	Boot     string        // the kernel's boot ID when the index was last opened
-	Clean    bool          // the last run ended cleanly
-	Reserved merkle.Stamp  // no stamp above it was ever given out
+	Clean    bool          // the last run shut down cleanly
+	Reserved merkle.Stamp  // no higher stamp was ever issued
 	Seen     merkle.Vector // what this node has seen
 	Horizon  merkle.Vector // what every member has seen
 	Members  []Known
@@ -33,15 +33,15 @@ type Meta struct {
 	Mismatch   Mismatch // between the folder and this index
 
 	Written int64  // when the records were saved, in nanoseconds since 1970; 0: by an earlier release
-	Crash   *Crash // nil: no peer can have a version that this node has made and lost
+	Crash   *Crash // nil if no peer can have a version that this node made and lost
 }
 
 // A Crash describes the last time that the machine went down without warning.
 type Crash struct {
 	Committed int64        // the time of the last commit before it, in nanoseconds since 1970
 	Restarted int64        // the time of the first start after it
-	Reserved  merkle.Stamp // no save that the disk has lost has a greater stamp
-	Floor     merkle.Stamp // the stamps since the restart are greater, and no earlier one is
+	Reserved  merkle.Stamp // upper bound of the stamps of saves that the disk has lost
+	Floor     merkle.Stamp // stamps since the restart are greater than this, earlier ones are not
 }
 
 func (k *Crash) fields(c *wire.Codec) {
@@ -51,10 +51,10 @@ func (k *Crash) fields(c *wire.Codec) {
 	wire.Uint(c, 4, &k.Floor)
 }
 
-// metaFormat is the field that tells the format. Its number, and where meta lies, stay in every later format.
+// metaFormat is the field number of Meta.Format. It and the key of the meta record must stay the same in all formats.
 const metaFormat = 1
 
-// fields names the fields of meta. Their numbers are part of the format.
+// fields encodes or decodes the fields of meta. Their numbers are part of the format.
 func (m *Meta) fields(c *wire.Codec) {
 	wire.Uint(c, metaFormat, &m.Format)
 	wire.Array(c, 2, m.Node[:])
@@ -87,7 +87,7 @@ func (k *Known) check() error {
 
 func appendMeta(b []byte, m Meta) []byte { return wire.Append(b, m.fields) }
 
-// decodeMeta reads what appendMeta wrote. Of a newer format it reads nothing: ErrNewer.
+// decodeMeta reads what appendMeta wrote. For a newer format it returns ErrNewer.
 func decodeMeta(b []byte) (m Meta, err error) {
 	if err := checkFormat(b); err != nil {
 		return m, err

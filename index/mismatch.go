@@ -6,12 +6,12 @@ import (
 	"resonate/wire"
 )
 
-// A Mismatch says that the folder and the index are not of the same moment: one of them was restored from a backup. It
-// is stored until the differences between the two are dealt with. Times are in nanoseconds since 1970.
+// A Mismatch means that the folder and the index are from different times, because one of them was restored from a
+// backup. It is stored until the differences between the two are resolved. Times are in nanoseconds since 1970.
 type Mismatch struct {
 	Kind     MismatchKind
 	AsOf     int64 // when the copy was made; for OldState, up to when the folder was synced
-	Restored int64 // when the copy was put in place, or Undated; for OldState, 0 if the folder is no copy
+	Restored int64 // when the copy was put in place, or Undated; for OldState, 0 if the folder is not a copy
 	Scanned  bool  // all differences were found, and some are still held
 }
 
@@ -21,9 +21,9 @@ type MismatchKind uint8
 // The kinds of mismatches. Zero is none.
 const (
 	OldFolder MismatchKind = iota + 1 // the folder, with resonate's own files in it
-	OldFiles                          // the user's files alone, as it seems
+	OldFiles                          // apparently only the user's files
 	OldState                          // the index
-	NewDisk                           // nothing, as it seems: the folder is a current copy
+	NewDisk                           // apparently nothing: the folder is an up-to-date copy
 	Together                          // the folder and the index, from one backup
 )
 

@@ -9,9 +9,9 @@ import (
 	"resonate/merkle"
 )
 
-// Load calls each with every record, a directory before what lies in it, and ends with the first error of each. It
-// reads one state of the index; commits meanwhile do not show, and may have to wait. Therefore each must not call
-// Commit or Close. The record's entry is overwritten when each has returned: who keeps it makes a copy.
+// Load calls each for every record, a directory before its contents, and stops at the first error from each. It reads a
+// snapshot: concurrent commits are not visible, and may be blocked. So each must not call Commit or Close. The record's
+// entry is overwritten after each returns; copy it to keep it.
 func (x *Index) Load(each func(path string, r Record) error) error {
 	calling := func(path string, r Record) error {
 		defer func() {
@@ -21,7 +21,7 @@ func (x *Index) Load(each func(path string, r Record) error) error {
 		}()
 		return each(path, r)
 	}
-	var failed error // of each, handed on as it is
+	var failed error // from each; returned unwrapped
 	err := x.view(func(t *table) error {
 		return t.load(func(path string, r Record) error {
 			failed = calling(path, r)
@@ -34,7 +34,7 @@ func (x *Index) Load(each func(path string, r Record) error) error {
 	return failed
 }
 
-// view calls f with the records as they are now.
+// view calls f in a read transaction.
 func (x *Index) view(f func(*table) error) error {
 	return x.guard(func() error {
 		return x.db.View(func(tx *bbolt.Tx) error {
@@ -72,7 +72,7 @@ func (t *table) load(each func(path string, r Record) error) error {
 		prefix := makeKey(dir.id, "")
 		var before []byte
 		for key, value := c.Seek(prefix); bytes.HasPrefix(key, prefix); key, value = c.Next() {
-			if bytes.Compare(before, key) >= 0 { // a page names one sound record in the place of another
+			if bytes.Compare(before, key) >= 0 { // a damaged page points to a valid record in the wrong place
 				return fmt.Errorf("%w: key %q is out of order", ErrDamaged, key[:min(len(key), 300)])
 			}
 			before = key
@@ -107,7 +107,7 @@ func (l *listing) visitBundle(dir directory) error {
 }
 
 func (l *listing) visit(dir string, key, value []byte) error {
-	if l.visited++; l.visited > l.count { // also ends a circle of directories
+	if l.visited++; l.visited > l.count { // also stops a cycle of directories
 		return fmt.Errorf("%w: more than the %d records expected", ErrDamaged, l.count)
 	}
 	path := l.join(dir, key[8:])
@@ -137,7 +137,7 @@ func (l *listing) join(dir string, name []byte) string {
 	return string(append(l.path, name...))
 }
 
-// Read returns what is kept of path: its record, nil if there is none, and its block list.
+// Read returns the record of path, or nil, and its block list.
 func (x *Index) Read(path string) (r *Record, list merkle.BlockList, err error) {
 	err = x.view(func(t *table) error {
 		key, err := t.find(path)

@@ -8,59 +8,58 @@ import (
 	"resonate/wire"
 )
 
-// Disk is what a path looked like on disk when resonate last left or read it. It is never hashed and never exchanged.
+// Disk is the on-disk state of a path when resonate last wrote or read it. It is never hashed or sent to peers.
 type Disk struct {
 	Kind  merkle.Kind
 	Mode  uint32 // permission bits
 	Inode uint64
 	Size  int64 // bytes
 	MTime int64 // nanoseconds since 1970
-	// Checked is the wall clock, in nanoseconds since 1970, at which the content was read or the file put in place. A
-	// file whose mtime is not clearly older may have been written again in the same tick of the clock, unseen.
+	// Checked is the wall clock, in nanoseconds since 1970, at which the content was read or the file put in place. If
+	// the mtime is not clearly older, the file may have been modified unnoticed within the same clock tick.
 	Checked   int64
-	XattrHash merkle.Hash // over the extended attributes as they were left; zero: none, or not looked at
-	// Looked is the wall clock, in nanoseconds since 1970, at which the attributes beside content, mode and times were read or
-	// set. Where nothing changed at the inode since (ctime), they need not be read again. 0: never.
+	XattrHash merkle.Hash // of the extended attributes on disk; zero if there are none, or they were not read
+	// Looked is the wall clock, in nanoseconds since 1970, at which the metadata other than mode and times was last
+	// read or set, or 0 if never. If the ctime has not changed since, it need not be read again.
 	Looked  int64
-	Refused string // what is agreed and cannot be had here: names of extended attributes and others that the replica gives, each ended by a NUL
-	Owner   string // "uid:gid" as they were left, where ownership is kept
-	// CTime is when the inode had last changed, in nanoseconds since 1970, while the content was what it was read or
-	// written as: where the file has another one by now, it may hold anything. 0: not known, as in all records of earlier
-	// versions.
+	Refused string // NUL-terminated names of synced xattrs and other metadata that cannot be set here
+	Owner   string // "uid:gid" on disk, if ownership is synced
+	// CTime is the inode's ctime, in nanoseconds since 1970, when the content was last known. If the file's ctime now
+	// differs, the content may have changed. It is 0 if unknown, as in all records of earlier releases.
 	CTime int64
 }
 
-// A Record is everything known of one path. The zero Record is that of a path of which nothing is known.
+// A Record is everything known about one path. The zero Record means that nothing is known.
 type Record struct {
-	Entry   *merkle.Entry // what is agreed; nil: nothing
+	Entry   *merkle.Entry // the synced version, or nil
 	Disk    Disk          // zero: nothing on disk
-	Hint    int64         // a directory's mtime, nanoseconds since 1970, beside its entry
-	Suspect bool          // what is on disk is damaged, may be, or is being undone: see Unwanted
-	Ignored bool          // ignored when last looked at: that Disk is not so any more is no change
-	Behind  bool          // Disk is of an earlier version than Entry, which came in while the path was ignored
-	Held    bool          // what was done there waits for the user's word: not to be published
-	// Before is what was agreed before Entry, the oldest first, as far as others may have changed the path without having seen
-	// more: the bases of merges. At most MaxBefore.
+	Hint    int64         // a directory's mtime in nanoseconds since 1970, which is not part of its entry
+	Suspect bool          // the file on disk is or may be damaged, or is being undone: see Unwanted
+	Ignored bool          // ignored at the last scan, so a difference from Disk is not a change
+	Behind  bool          // Disk is older than Entry, which arrived while the path was ignored
+	Held    bool          // the local change needs the user's approval, and must not be published
+	// Before holds earlier synced versions, oldest first, that another node may still have based a change on. They are
+	// the bases of merges. At most MaxBefore.
 	Before []*merkle.Entry
 	// Unwanted identifies, in a suspect record, what Entry is to replace. Zero: a file of the size and mtime in Disk.
 	Unwanted merkle.Hash
 }
 
-// zero tells whether nothing is known.
+// zero reports whether r is the zero Record.
 func (r *Record) zero() bool {
 	return r.Entry == nil && r.Disk == (Disk{}) && r.Hint == 0 && !r.Suspect && !r.Ignored && !r.Behind && !r.Held &&
 		len(r.Before) == 0
 }
 
-// MaxBefore is how many earlier versions a record has at most.
+// MaxBefore is the most earlier versions in a record.
 const MaxBefore = 4
 
 // A place is what a stored record holds besides the Record.
 type place struct {
-	dir    uint64           // ID of the directory that the path is, 0: nothing below it was ever recorded
-	block  merkle.BlockList // the block list, where it is one block
-	apart  uint64           // the number of blocks, where they lie in a bucket of their own
-	record bool             // a Record is there; else the path is known only for what lies below it
+	dir    uint64           // the path's directory ID; 0 if nothing was ever recorded below it
+	block  merkle.BlockList // the block list, if it has one block
+	apart  uint64           // the number of blocks, if the list is in the blocks bucket
+	record bool             // there is a Record; otherwise the key exists only for its children
 }
 
 // recordAgreed is the field of a record that holds its entry.
@@ -69,7 +68,7 @@ const recordAgreed = 1
 // The fields of a record that hold its place.
 const recordDir, recordBlock, recordApart = 6, 7, 8
 
-// A part says which fields of a stored record a decoder needs. To find a path costs no decoding of entries.
+// A part says which fields of a stored record a decoder needs. Looking up a path does not decode entries.
 type part int
 
 const (
@@ -78,7 +77,7 @@ const (
 	placeAlone
 )
 
-// fields names the fields of a stored record, with its place. Their numbers are part of the format.
+// fields encodes or decodes the fields of a stored record, with its place. Their numbers are part of the format.
 func (r *Record) fields(c *wire.Codec, p *place, needed part) {
 	var retired *merkle.Entry // the format has a field for a pending entry, which resonate does not write
 	c.Skim(needed == placeAlone)
@@ -100,7 +99,7 @@ func (r *Record) fields(c *wire.Codec, p *place, needed part) {
 	p.record = c.Seen()&^(1<<recordDir|1<<recordBlock|1<<recordApart) != 0
 }
 
-// beforeField names the repeated field of the earlier versions.
+// beforeField encodes or decodes the repeated field of the earlier versions.
 func (r *Record) beforeField(c *wire.Codec, n wire.Number) {
 	for _, e := range r.Before {
 		c.Write(n, e.Append)
@@ -138,7 +137,7 @@ func decodeRecord(b []byte) (r Record, err error) {
 	return r, err
 }
 
-// fieldsAlone names the fields of a record without its place.
+// fieldsAlone encodes or decodes the fields of a record without its place.
 func (r *Record) fieldsAlone(c *wire.Codec) { r.fields(c, new(place), recordAlone) }
 
 // decodePlace reads the other part.
@@ -148,7 +147,7 @@ func decodePlace(b []byte) (p place, err error) {
 	return p, cmp.Or(err, p.check())
 }
 
-// A decoder reads many stored records, one after the other, into the same memory.
+// A decoder reads many stored records, in turn, into the same memory.
 type decoder struct {
 	record  Record
 	place   place
@@ -171,7 +170,7 @@ func (d *decoder) fields(c *wire.Codec) {
 	d.record.fields(c, &d.place, bothParts)
 }
 
-// check tells whether the block list is in one place, and in the right one.
+// check verifies that the block list is stored in exactly the right place.
 func (p *place) check() error {
 	if len(p.block) > 1 || len(p.block) == 1 && p.apart > 0 || p.apart == 1 {
 		return fmt.Errorf("record with a block list in two places, or in the wrong one: %w", merkle.ErrFormat)

@@ -28,8 +28,8 @@ var (
 
 // counters are kept beside the records.
 type counters struct {
-	last        uint64 // directory ID given out
-	count       uint64 // of records, those with an ID alone included
+	last        uint64 // the last directory ID assigned
+	count       uint64 // of records, including those with only an ID
 	bundleCount uint64
 }
 
@@ -45,7 +45,7 @@ type table struct {
 	state, records, blocks *bbolt.Bucket
 	bundles                *bbolt.Bucket // nil: there never was a bundle
 	counters
-	dirs    map[string]uint64      // IDs of directories by path, as far as they were asked for
+	dirs    map[string]uint64      // cache of directory IDs by path
 	open    map[uint64]*openBundle // by the ID of the directory
 	decoder decoder
 }
@@ -95,7 +95,7 @@ func (t *table) readMeta() (Meta, error) {
 	return m, err
 }
 
-// writeMeta writes m, and sets its format to the one that the index has by now.
+// writeMeta writes m, and sets its format to the one that the index now has.
 func (t *table) writeMeta(m *Meta) error {
 	if m.Format = format; t.bundles != nil {
 		m.Format = bundleFormat
@@ -154,7 +154,7 @@ func (t *table) dirID(path string) (uint64, error) {
 	return p.dir, err
 }
 
-// hasChildren tells whether something is recorded in the directory with the given ID.
+// hasChildren reports whether something is recorded in the directory with the given ID.
 func (t *table) hasChildren(dir uint64) bool {
 	prefix := makeKey(dir, "")
 	key, _ := t.records.Cursor().Seek(prefix)

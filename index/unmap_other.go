@@ -2,5 +2,5 @@
 
 package index
 
-// Unmap does nothing here: the system takes the pages of the file back when it needs room.
+// Unmap does nothing on this system, which reclaims the pages when it needs memory.
 func (x *Index) Unmap() {}

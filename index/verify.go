@@ -12,14 +12,14 @@ import (
 
 // A Flaw is something in an index that cannot be read, or does not fit the rest.
 type Flaw struct {
-	Path  string // what is flawed; "" where that cannot be told
+	Path  string // the affected path, or "" if unknown
 	Cause error  // wraps ErrDamaged
 }
 
-// Verify reads all of the index: it calls each with every sound record and its block list, a directory before what lies
-// in it, and returns what is not sound. Unlike Load it goes on after that. An error is one of each, or means that the
-// file as such cannot be read (ErrDamaged). It reads one state of the index, and commits may have to wait: each must
-// not call the index, nor wait for who does.
+// Verify reads the whole index. It calls each for every valid record and its block list, a directory before its
+// contents, and returns the flaws. Unlike Load, it continues after a flaw. An error either comes from each, or means
+// that the file cannot be read at all (ErrDamaged). Verify reads a snapshot and may block commits, so each must not
+// call the index, or wait for a goroutine that does.
 func (x *Index) Verify(each func(path string, r Record, list merkle.BlockList) error) ([]Flaw, error) {
 	v := verification{each: func(path string, r Record, list merkle.BlockList) error {
 		defer func() {
@@ -35,10 +35,9 @@ func (x *Index) Verify(each func(path string, r Record, list merkle.BlockList) e
 	return v.flaws, nil
 }
 
-// Mend drops from the index what Verify finds flawed, so that all that is left can be read and written, in one
-// transaction, and returns what it was. What was dropped is as if it had never been recorded: a scan finds it again. Where
-// that is a record, Meta.Seen is forgotten with it: who claims to have seen an entry that it does not have, is taken to
-// have deleted it.
+// Mend removes the flaws that Verify would find, in one transaction, and returns them. Everything that remains can be
+// read and written. A scan finds the dropped paths again. If a record is dropped, Meta.Seen is cleared too: a node that
+// claims to have seen an entry that it lacks is assumed to have deleted it.
 func (x *Index) Mend() ([]Flaw, error) {
 	x.writing.Lock()
 	defer x.writing.Unlock()
@@ -75,15 +74,15 @@ type verification struct {
 	flaws []Flaw
 
 	todo    []directory
-	ids     map[uint64]bool // directories met
-	reached uint64          // records that a path leads to, flawed ones included
+	ids     map[uint64]bool // directory IDs seen
+	reached uint64          // records reachable by a path, including flawed ones
 	total   uint64          // records
 	highest uint64          // directory ID
 	bad     [][]byte        // keys of records to be dropped
-	lists   [][]byte        // keys of sound records whose block list is to be dropped
+	lists   [][]byte        // keys of valid records whose block list is to be dropped
 	strays  [][]byte        // keys of block lists that no record has
 
-	sound      uint64   // bundles
+	sound      uint64   // number of valid bundles
 	badBundles [][]byte // keys of those to be dropped
 }
 
@@ -125,7 +124,7 @@ func (v *verification) all(t *table) error {
 	return nil
 }
 
-// record looks at one record, and hands it on if it is sound.
+// record checks one record, and passes it to each if it is valid.
 func (v *verification) record(path string, key, value []byte) error {
 	message, err := unseal(key, value)
 	var p place
@@ -161,7 +160,7 @@ func (v *verification) record(path string, key, value []byte) error {
 	return v.each(path, r, list)
 }
 
-// bundle looks at the bundle of a directory, and hands its files on if it is sound.
+// bundle checks the bundle of a directory, and passes its files to each if it is valid.
 func (v *verification) bundle(dir directory) error {
 	b, err := v.storedBundle(dir.id)
 	if err != nil {
@@ -208,7 +207,7 @@ func (v *verification) unreached() {
 	}
 }
 
-// strayLists finds the block lists of which no sound record knows.
+// strayLists finds the block lists that no valid record refers to.
 func (v *verification) strayLists() {
 	c := v.blocks.Cursor()
 	for key, _ := c.First(); key != nil; key, _ = c.Next() {
@@ -247,7 +246,7 @@ func (v *verification) drop() error {
 	return v.writeCounters()
 }
 
-// dropList makes a record one without block list.
+// dropList removes the block list from a record.
 func (v *verification) dropList(key []byte) error {
 	message, p, err := v.get(key)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // strict is the format of all messages of the index.
 var strict = wire.Format{Err: merkle.ErrFormat, Once: true}
 
-// flagField names a truth value. The decoder refuses other values than 0 and 1.
+// flagField encodes or decodes a boolean. The decoder rejects values other than 0 and 1.
 func flagField(c *wire.Codec, n wire.Number, v *bool) {
 	var value uint64
 	if *v {
@@ -30,7 +30,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // sealSize is the length of the checksum before a value.
 const sealSize = 4
 
-// unsealed returns room for a value that seal will complete; the message is appended to it.
+// unsealed returns a buffer with room for the checksum. Append the message, then call seal.
 func unsealed(size int) []byte { return make([]byte, sealSize, sealSize+size) }
 
 // seal writes the checksum over key and message to the front of value, and returns value.

@@ -1,9 +1,9 @@
 package textmerge
 
-// A run of changed lines can often be moved: "b c" with "c b" before it is as well "c b" with "b c" behind. compact moves
-// each run in the gaps own of a text with these lines: down as far as it goes, so that runs that were found apart meet and
-// become one, and then back up to the nearest gap where the other text has changed lines, too, if it came by one: what was
-// replaced then stands beside what it was replaced by.
+// compact shifts the runs of changed lines in a text. A run can often be placed in several ways: inserting "c b" before
+// "c" is the same as inserting "b c" after it. own and other are the gaps of this text and the other one. Each run
+// moves down as far as possible, so that separate runs merge. It then moves back up to the nearest gap that it passed
+// in which the other text has changes too, so that replaced lines are next to their replacement.
 func compact(lines []line, own, other []int) {
 	start := 0
 	for at := 0; at < len(own); at++ {
@@ -16,20 +16,20 @@ func compact(lines []line, own, other []int) {
 	}
 }
 
-// A run is the changed lines in a gap. While it moves, gaps says that they are where they were, or nowhere.
+// A run is the changed lines in one gap. While it moves, its count is removed from gaps.
 type run struct {
 	lines []line
 	gaps  []int
-	gap   int // in which it is
+	gap   int // the gap that it is in
 	start int // its first line
 	size  int
 }
 
-// settle moves the run to where it is to be.
+// settle moves the run to its final position.
 func (r *run) settle(other []int) {
 	r.gaps[r.gap] = 0
 	top := r.gap
-	for before := -1; before != r.size; { // what was taken up may let it move on
+	for before := -1; before != r.size; { // merging with another run may let it move further
 		before = r.size
 		for r.up() {
 		}
@@ -47,7 +47,7 @@ func (r *run) settle(other []int) {
 	r.gaps[r.gap] = r.size
 }
 
-// up moves the run by a line, and takes up the run that it meets, if it can be moved.
+// up moves the run up by one line if possible, and merges it with a run that it meets.
 func (r *run) up() bool {
 	if r.gap == 0 || r.lines[r.start-1] != r.lines[r.start+r.size-1] {
 		return false

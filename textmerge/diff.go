@@ -1,6 +1,6 @@
 package textmerge
 
-// diff returns the edits that make b of a, in order; between any two of them there is a line that both have.
+// diff returns the edits that turn a into b, in order. There is a common line between any two of them.
 func (n numbering) diff(a, b text) []edit {
 	first := 0
 	for first < min(len(a.lines), len(b.lines)) && a.lines[first] == b.lines[first] {
@@ -19,7 +19,7 @@ func (n numbering) diff(a, b text) []edit {
 	return edits(x, y)
 }
 
-// count returns how often each line is among some.
+// count returns how often each line occurs in lines.
 func (n numbering) count(lines []line) []int32 {
 	counts := make([]int32, len(n))
 	for _, l := range lines {
@@ -28,8 +28,8 @@ func (n numbering) count(lines []line) []int32 {
 	return counts
 }
 
-// gaps returns how many changed lines stand before the first line that is not, before the second, and so on, and behind
-// the last. Two texts have as many gaps: the lines that are not changed are those that both have.
+// gaps returns the number of changed lines before each unchanged line, and after the last. Both texts have the same
+// number of gaps, because the unchanged lines are those that they share.
 func gaps(changed []bool) []int {
 	sizes := []int{0}
 	for _, c := range changed {
@@ -42,7 +42,7 @@ func gaps(changed []bool) []int {
 	return sizes
 }
 
-// edits makes edits of the gaps of two texts.
+// edits converts the gaps of two texts into edits.
 func edits(a, b []int) []edit {
 	var out []edit
 	x, y := 0, 0 // the lines at which the gap begins

@@ -3,13 +3,13 @@ package textmerge
 // An edit is one place at which a text differs from its base: the lines of the span base have become those of text.
 type edit struct{ base, text span }
 
-// to returns where the line of the base that stands at or before the edit is in the edited text.
+// to maps a line of the base at or before the edit to the edited text.
 func (e edit) to(line int) int { return e.text.start - e.base.start + line }
 
-// beyond returns where a line of the base that stands at or behind the edit is in the edited text.
+// beyond maps a line of the base at or after the edit to the edited text.
 func (e edit) beyond(line int) int { return e.text.end - e.base.end + line }
 
-// whose tells who has changed a region.
+// whose says which side has changed a region.
 type whose int
 
 const (
@@ -18,18 +18,18 @@ const (
 	both
 )
 
-// A region is a place at which one side, or both, differ from the base, as it is on either side.
+// A region is a place where one or both sides differ from the base, with its span on each side.
 type region struct {
 	by           whose
 	mine, theirs span
 }
 
-// join lays the edits of both sides along the base, on which both are sorted, and returns the regions, in order. What
-// both sides have changed in the same way is none. Edits that touch are one region of both: nobody can tell which of
-// the two comes first.
+// join combines the edits of both sides, each sorted by position in the base, into regions, in order. An identical
+// change on both sides is not a region. Adjacent edits become one region changed by both, because their order is
+// ambiguous.
 func join(mine, theirs text, lines int, ours, others []edit) []region {
 	var all regions
-	end := edit{base: span{lines, lines}} // as if each side had an edit behind the last line, which no other touches
+	end := edit{base: span{lines, lines}} // a sentinel edit after the last line, which touches no other
 	for len(ours) > 0 || len(others) > 0 {
 		a, b := end, end
 		a.text, b.text = span{len(mine.lines), len(mine.lines)}, span{len(theirs.lines), len(theirs.lines)}
@@ -66,7 +66,7 @@ func join(mine, theirs text, lines int, ours, others []edit) []region {
 
 type regions []region
 
-// add appends a region, which becomes one with the last where they touch on either side.
+// add appends a region, or merges it into the last one if they touch on either side.
 func (rs *regions) add(r region) {
 	if len(*rs) > 0 {
 		last := &(*rs)[len(*rs)-1]

@@ -5,21 +5,21 @@ import (
 	"slices"
 )
 
-// A line is the number that a numbering gives to all lines of the same bytes. Its end belongs to it: so a last line
-// without one is another than the same with one.
+// A line is the number of a distinct line. The line ending is included, so a last line without a newline differs from
+// the same line with one.
 type line int32
 
 // A numbering gives each different line a number.
 type numbering map[string]line
 
-// A text is its bytes, and what they are as lines.
+// A text is a file's bytes, split into lines.
 type text struct {
 	all   []byte
 	lines []line
 	ends  []int // where each line ends in all
 }
 
-// split makes lines of bytes.
+// split splits all into numbered lines.
 func (n numbering) split(all []byte) text {
 	count := bytes.Count(all, []byte{'\n'}) + 1
 	t := text{all: all, lines: make([]line, 0, count), ends: make([]int, 0, count)}
@@ -39,7 +39,7 @@ func (n numbering) split(all []byte) text {
 	return t
 }
 
-// bytes returns the lines from start to before end.
+// bytes returns the lines from start up to, but not including, end.
 func (t text) bytes(start, end int) []byte { return t.all[t.offset(start):t.offset(end)] }
 
 // offset returns where in the bytes a line begins.
@@ -50,12 +50,12 @@ func (t text) offset(line int) int {
 	return t.ends[line-1]
 }
 
-// equal tells whether the lines s of t are the lines r of u.
+// equal reports whether the lines s of t are the lines r of u.
 func (t text) equal(s span, u text, r span) bool {
 	return slices.Equal(t.lines[s.start:s.end], u.lines[r.start:r.end])
 }
 
-// A span is the lines from start to before end.
+// A span is a half-open range of lines.
 type span struct{ start, end int }
 
 func (s span) size() int { return s.end - s.start }

@@ -5,27 +5,27 @@ import (
 	"slices"
 )
 
-// Two texts are a grid: x counts the lines of the one, y those of the other. Who walks from the upper left corner to the
-// lower right one steps to the right for a line that is only in the first, steps down for one that is only in the second,
-// and slides along a diagonal, for nothing, where both have the same line. A diagonal is named by x - y. The walk with the
-// fewest steps is the smallest difference.
+// Two texts form a grid: x counts the lines of one, y those of the other. A path from the upper left corner to the
+// lower right steps right for a line that is only in the first text, and down for one that is only in the second. Where
+// both have the same line, it slides along a diagonal for free. Diagonals are numbered x - y. The path with the fewest
+// steps is the smallest difference.
 //
-// Walks begin at both corners and go on in turn, one for each diagonal, of which only the one that has come farthest is
-// kept. Where two of them meet, the walk is cut in two, and each half is looked for in the same way.
+// The search advances from both corners in turn, and keeps the farthest path on each diagonal. Where two paths meet,
+// the problem is split, and each half is solved in the same way.
 
-// Bounds on the effort, beyond which a walk that is good enough is taken for the one with the fewest steps.
+// Limits of the effort, beyond which a good enough path is accepted instead of the shortest.
 const (
-	longSlide   = 20  // lines: such a slide tells that a walk is on the right way
-	patience    = 256 // steps before such a walk is taken
-	linesAStep  = 4   // that it must have come by then
-	fewestSteps = 256 // before the farthest walk is taken, whatever it is
+	longSlide   = 20  // a slide of this many lines suggests a good path
+	patience    = 256 // steps before such a path is accepted
+	linesAStep  = 4   // lines per step that it must have advanced
+	fewestSteps = 256 // least steps before the farthest path is accepted regardless
 )
 
 // A box is a part of the grid.
 type box struct{ x, y span }
 
-// A turn is a point through which the walk is to lead, and for the way before and behind it whether it is known to take
-// few steps, so that those are to be found exactly.
+// A turn is a point at which the path is split. before and after say whether each half is known to be short, and should
+// be searched exactly.
 type turn struct {
 	x, y          int
 	before, after bool
@@ -35,10 +35,10 @@ type searcher struct {
 	a, b     thinnedText
 	onward   front // from the upper left corner
 	backward front // from the lower right one
-	steps    int   // after which the farthest walk is taken
+	steps    int   // after which the farthest path is accepted
 }
 
-// search marks the lines as changed that are in one of the texts alone.
+// search marks the lines that are in only one of the texts as changed.
 func search(a, b thinnedText) {
 	diagonals := len(a.lines) + len(b.lines) + 3
 	s := searcher{
@@ -74,7 +74,7 @@ func (t thinnedText) mark(lines span) {
 	}
 }
 
-// slide tells how many lines are the same from a point on, and slideBack how many up to it.
+// slide returns how many lines are equal from a point on. slideBack does the same backwards.
 func (s *searcher) slide(x, y int, in box) (n int) {
 	for x+n < in.x.end && y+n < in.y.end && s.a.lines[x+n] == s.b.lines[y+n] {
 		n++
@@ -89,11 +89,12 @@ func (s *searcher) slideBack(x, y int, in box) (n int) {
 	return n
 }
 
-// middle finds a point to cut a box at. Without exact it gives up after a while, and takes the best that it knows.
+// middle finds a point at which to split a box. Unless exact is set, it limits its effort, and returns the best point
+// so far.
 func (s *searcher) middle(in box, exact bool) turn {
 	s.onward.begin(in.x.start, in.y.start)
 	s.backward.begin(in.x.end, in.y.end)
-	odd := (in.x.size()-in.y.size())%2 != 0 // then they meet when the onward ones have taken a step more
+	odd := (in.x.size()-in.y.size())%2 != 0 // if so, the paths meet during a forward step
 	for step := 1; ; step++ {
 		met, far := s.goOn(in, odd)
 		if met != nil {
@@ -117,8 +118,8 @@ func (s *searcher) middle(in box, exact bool) turn {
 	}
 }
 
-// goOn takes each onward walk a step on. It returns where one meets a backward walk, if that is asked for, and whether
-// one has slid far.
+// goOn advances each forward path by one step. If meet is set, it returns where one meets a backward path. far reports
+// whether one had a long slide.
 func (s *searcher) goOn(in box, meet bool) (met *turn, far bool) {
 	f, other := &s.onward, &s.backward
 	f.widen(in, -1)
@@ -135,7 +136,7 @@ func (s *searcher) goOn(in box, meet bool) (met *turn, far bool) {
 	return nil, far
 }
 
-// goBack is goOn for the backward walks.
+// goBack is goOn for the backward paths.
 func (s *searcher) goBack(in box, meet bool) (met *turn, far bool) {
 	f, other := &s.backward, &s.onward
 	f.widen(in, math.MaxInt)
@@ -152,8 +153,8 @@ func (s *searcher) goBack(in box, meet bool) (met *turn, far bool) {
 	return nil, far
 }
 
-// promising returns where the walk is that has come farthest for its steps, less how far it is off its first diagonal, and
-// has just slid far; the onward ones first. nil: there is none.
+// promising returns the end of the best path that has just had a long slide, or nil. Paths are scored by their progress
+// minus their distance from the starting diagonal. Forward paths are tried first.
 func (s *searcher) promising(in box, step int) (found *turn) {
 	best := linesAStep * step
 	for d := s.onward.high; d >= s.onward.low; d -= 2 {
@@ -184,7 +185,7 @@ func (s *searcher) promising(in box, step int) (found *turn) {
 
 func distance(a, b int) int { return max(a-b, b-a) }
 
-// farthest returns where the walk is that has come farthest, of those from both corners.
+// farthest returns the end of the path that has advanced farthest from its corner.
 func (s *searcher) farthest(in box) turn {
 	onward, back := turn{x: -1, before: true}, turn{x: math.MaxInt, after: true}
 	most, least := -1, math.MaxInt
@@ -206,7 +207,7 @@ func (s *searcher) farthest(in box) turn {
 	return back
 }
 
-// A front is the walks from one corner: for every other diagonal of a range, where the one on it has come.
+// A front holds the paths from one corner: the end point on every second diagonal of a range.
 type front struct {
 	ends      []int // x, by diagonal
 	zero      int   // where diagonal 0 is in ends
@@ -221,7 +222,7 @@ func (f *front) widen(in box, beyond int) {
 		f.low--
 		f.set(f.low-1, beyond)
 	} else {
-		f.low++ // at the edge there is nothing to be had: the diagonals of this step are those between the last ones
+		f.low++ // at the edge of the box, this step uses the diagonals between the previous ones
 	}
 	if f.high < in.x.end-in.y.start {
 		f.high++

@@ -1,14 +1,14 @@
 package textmerge
 
-// A Part is a stretch of two texts, for a person who is to make one of them.
+// A Part is a section of two texts, for a person who merges them by hand.
 type Part struct {
-	Mine, Theirs []byte // equal where the texts are
-	// ByMine and ByTheirs tell which side has changed it. Where only one has, that one's lines are what a merge takes.
+	Mine, Theirs []byte // equal in an unchanged part
+	// ByMine and ByTheirs say which side has changed the part. If only one has, a merge takes that side's lines.
 	ByMine, ByTheirs bool
 }
 
-// Sides lays two texts side by side: the parts of either make that text. Without the base that they were made of (nil)
-// both sides count as having changed what differs. It fails with ErrBinary or ErrTooLarge.
+// Sides aligns two texts. Concatenating one side of the parts gives that text. If base is nil, every difference counts
+// as changed by both sides. It fails with ErrBinary or ErrTooLarge.
 func Sides(base, mine, theirs []byte) ([]Part, error) {
 	for _, text := range [][]byte{base, mine, theirs} {
 		if err := Check(text); err != nil {

@@ -1,12 +1,10 @@
-// Package textmerge joins two texts that were made of one: it finds out which lines each of them has changed of their
-// common base, and makes one text with the changes of both, unless they touch. It also writes how two texts differ. It is
-// pure: bytes in, bytes out.
+// Package textmerge does three-way merges of text. It finds the lines that each side has changed in their common base,
+// and combines the changes unless they touch. It also writes unified diffs. It is pure: bytes in, bytes out.
 //
-// What comes out is what "git merge-file -p" gives, byte for byte, and where that finds a conflict, Merge does, too. So
-// the steps are those of git with its defaults: the lines that cannot matter are left out (thin.go), the least number of
-// changed lines is looked for as Eugene Myers describes it in "An O(ND) Difference Algorithm and Its Variations" (1986),
-// with bounds on the effort (myers.go), and what was found is moved to where it touches the other side's (compact.go).
-// merge_test.go compares the two on thousands of texts.
+// The output equals that of "git merge-file -p" byte for byte, and Merge reports a conflict where git does. So it
+// follows git's default steps: discard lines that cannot match (thin.go); find the fewest changed lines with Eugene
+// Myers's "An O(ND) Difference Algorithm and Its Variations" (1986), with limits on the effort (myers.go); and shift
+// the changes to line up with the other side's (compact.go). merge_test.go compares it with git on thousands of texts.
 package textmerge
 
 import (
@@ -15,8 +13,8 @@ import (
 	"fmt"
 )
 
-// Bounds of a text that is compared. At these a merge takes a second or two of a processor where the texts have nothing in
-// common, and some tens of megabytes.
+// Size limits of a text. At these limits, merging texts that have nothing in common takes a second or two of CPU time,
+// and some tens of megabytes.
 const (
 	MaxBytes = 4 << 20
 	MaxLines = 100_000
@@ -24,15 +22,15 @@ const (
 
 // Why texts are not merged. The errors of this package wrap one of these.
 var (
-	// ErrConflict: both sides have changed the same lines, or lines that touch, in different ways.
+	// ErrConflict means that both sides have changed the same or adjacent lines in different ways.
 	ErrConflict = errors.New("both sides change the same lines")
-	// ErrBinary: a text has a NUL byte in it, and so is none.
+	// ErrBinary means that a text contains a NUL byte.
 	ErrBinary = errors.New("it is no text")
-	// ErrTooLarge: a text is longer than MaxBytes or MaxLines.
+	// ErrTooLarge means that a text exceeds MaxBytes or MaxLines.
 	ErrTooLarge = errors.New("it is too large to be compared")
 )
 
-// Check tells whether text can be compared at all: nil, ErrBinary or ErrTooLarge.
+// Check returns ErrBinary or ErrTooLarge if text cannot be compared, and otherwise nil.
 func Check(text []byte) error {
 	switch {
 	case len(text) > MaxBytes:
@@ -46,8 +44,8 @@ func Check(text []byte) error {
 }
 
 // Merge returns the text with the changes that lead from base to mine, and those from base to theirs. A line that both
-// have changed in the same way counts once. It fails with ErrConflict, ErrBinary or ErrTooLarge. With the sides exchanged
-// the outcome is the same. What it returns may be one of its arguments.
+// have changed in the same way counts once. It fails with ErrConflict, ErrBinary or ErrTooLarge. Swapping the sides
+// gives the same result. The result may alias an argument.
 func Merge(base, mine, theirs []byte) ([]byte, error) {
 	for _, text := range [][]byte{base, mine, theirs} {
 		if err := Check(text); err != nil {
@@ -65,7 +63,7 @@ func Merge(base, mine, theirs []byte) ([]byte, error) {
 	regions := join(m, t, len(b.lines), n.diff(b, m), n.diff(b, t))
 	var out bytes.Buffer
 	out.Grow(max(len(mine), len(theirs)))
-	at := 0 // up to this line mine is written
+	at := 0 // mine has been written up to this line
 	for _, r := range regions {
 		switch {
 		case r.by == both && !sameLines(r, m, t):
@@ -80,8 +78,8 @@ func Merge(base, mine, theirs []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// sameLines tells whether both sides have come to the same in a region that both have changed. Where nothing is left on
-// either side, there is nothing to tell it by.
+// sameLines reports whether both sides have the same lines in a region that both have changed. An empty region does not
+// count, since it has nothing to compare.
 func sameLines(r region, mine, theirs text) bool {
 	return r.mine.size() > 0 && mine.equal(r.mine, theirs, r.theirs)
 }

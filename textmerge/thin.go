@@ -1,31 +1,30 @@
 package textmerge
 
-// thinnedText is one of two texts that are compared, without the lines that would only make the search for what they
-// have in common longer.
+// thinnedText is one of two compared texts, without the lines that would only slow down the search for common lines.
 type thinnedText struct {
-	lines   []line // that are left
-	at      []int  // where each of these stands in the text
-	changed []bool // of all lines of the text: it is not in the other, or is taken not to be
+	lines   []line // the remaining lines
+	at      []int  // the index of each in the full text
+	changed []bool // for each line of the full text, whether it counts as absent from the other
 }
 
-// A role is what a line can be to the search.
+// A role classifies a line by how often the other text has it.
 type role uint8
 
 const (
-	alien  role = iota // the other text does not have it: it is changed, whatever else is found
-	usual              // the other text has it a few times
-	common             // the other text has it so often that it tells little
+	alien  role = iota // never, so it is certainly changed
+	usual              // a few times
+	common             // so often that a match means little
 )
 
 const (
-	mostUsual = 1024 // times that a line may be in the other text and yet be usual
-	farthest  = 100  // lines up and down from a common one that are looked at
-	fewAliens = 3    // aliens around a common line for each common one, above which it is left out
+	mostUsual = 1024 // upper limit of the occurrences of a usual line
+	farthest  = 100  // lines that are examined on each side of a common one
+	fewAliens = 3    // ratio of alien to common lines above which a common one is discarded
 )
 
-// thinned leaves out of lines what the other text does not have, and what is common among that. Only the lines of the
-// span within are looked at: the others are the same at the beginning and the end of both. counts tells how often the
-// other text has a line.
+// thinned discards the lines that the other text does not have, and common lines that are surrounded by them. It
+// examines only the span within, since the rest is a prefix and suffix that both texts share. counts says how often the
+// other text has each line.
 func thinned(lines []line, counts []int32, within span) thinnedText {
 	limit := min(bogusRoot(len(lines)), mostUsual)
 	roles := make([]role, within.size())
@@ -49,7 +48,7 @@ func thinned(lines []line, counts []int32, within span) thinnedText {
 	return t
 }
 
-// lost tells whether the common line i stands among aliens, on both sides of it, up to the nearest usual line.
+// lost reports whether the common line i has mostly aliens on both sides, up to the nearest usual line.
 func lost(roles []role, i int) bool {
 	aliens, commons := 0, 0
 	for _, step := range []int{-1, 1} {

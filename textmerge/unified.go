@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// around is how many unchanged lines are shown before and behind what is changed.
+// around is the number of context lines before and after a change.
 const around = 3
 
-// Unified returns the difference that makes to of from, as "diff -u" writes it and patch(1) reads it; nothing where they
-// are equal. The names stand at its head. It fails with ErrBinary or ErrTooLarge.
+// Unified returns the difference between from and to, as "diff -u" writes it and patch(1) reads it, with the names in
+// its header. It returns nothing if they are equal. It fails with ErrBinary or ErrTooLarge.
 func Unified(fromName string, from []byte, toName string, to []byte) ([]byte, error) {
 	if bytes.Equal(from, to) {
 		return nil, nil
@@ -38,7 +38,7 @@ func Unified(fromName string, from []byte, toName string, to []byte) ([]byte, er
 	return out.Bytes(), nil
 }
 
-// writeHunk writes edits with all that is between them, and some of what is around.
+// writeHunk writes edits with the lines between them, and the context around them.
 func writeHunk(out *bytes.Buffer, a, b text, edits []edit) {
 	first, last := edits[0], edits[len(edits)-1]
 	before := min(around, first.base.start)
@@ -55,7 +55,7 @@ func writeHunk(out *bytes.Buffer, a, b text, edits []edit) {
 	writeLines(out, ' ', a, span{at, at + behind})
 }
 
-// place writes where lines are: the first one, counted from 1, and how many. Where there are none, it is the one before.
+// place formats a hunk's range: its first line, counted from 1, and its length. An empty range names the line before.
 func place(lines span) string {
 	switch lines.size() {
 	case 0:
@@ -77,8 +77,7 @@ func writeLines(out *bytes.Buffer, mark byte, t text, lines span) {
 	}
 }
 
-// headName writes a name as it stands at the head of a difference: quoted as in C where it has to be, and ended by a tab
-// where a space could be taken for its end.
+// headName formats a name for a diff header: quoted as in C if necessary, or followed by a tab if it contains a space.
 func headName(name string) string {
 	var b strings.Builder
 	for i := range len(name) {

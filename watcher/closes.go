@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// hearCloses has the next batch tell which files were closed so far by somebody who had them open for writing.
+// hearCloses collects the files that writers have closed so far, to be reported with the next batch.
 func (w *Watcher) hearCloses() {
 	names, lost := w.feed.fsw.closes.take()
 	if lost || len(w.closed) > pendingMax {
@@ -21,8 +21,8 @@ func (w *Watcher) hearCloses() {
 	}
 }
 
-// touched returns what a change of attributes may stand for: a file that was written to through a memory map may have
-// had its date put back.
+// touched classifies an attribute event. It may hide a content change: a file may have been written through a memory
+// map, and its mtime reset.
 func (w *Watcher) touched(rel string) Change {
 	w.hearCloses()
 	if w.closed[rel] || w.o.Busy(rel) {
@@ -31,7 +31,7 @@ func (w *Watcher) touched(rel string) Change {
 	return Attributes
 }
 
-// tellClosed has Closed return what was heard, but for files that the next batch says were written to.
+// tellClosed passes the collected files on to Closed, except those that the next batch reports as written.
 func (w *Watcher) tellClosed() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -43,10 +43,10 @@ func (w *Watcher) tellClosed() {
 	clear(w.closed)
 }
 
-// Closed returns the files that were closed, since the last call, by somebody who had them open for writing; a batch,
-// perhaps an empty one, comes when there are some. Those are left out that the batch says were written to. Of the
-// others no event may have told: each is to be compared with what is known of it. On other systems than Linux, and in
-// directories for which no second watch is to be had, nothing tells of this.
+// Closed returns the files that a writer has closed since the last call. A batch, possibly empty, is delivered whenever
+// there are some. Files that the batch reports as written are omitted. The others may have changed without any event,
+// so the caller must compare each with its known state. Closes are detected only on Linux, and only in directories for
+// which a second watch is available.
 func (w *Watcher) Closed() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -12,15 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// closes tells which files were closed by somebody who had them open for writing (IN_CLOSE_WRITE of inotify(7)). Of
-// what is written through a memory map, or into a mounted image, there is no other event, and fsnotify does not hand on
-// this one.
+// closes detects when a writer closes a file (IN_CLOSE_WRITE of inotify(7)). That is the only event for writes through
+// a memory map or into a mounted image, and fsnotify does not pass it on.
 //
-// Its watches count against the same limit as fsnotify's, and are the first to go where that is reached: without them,
-// such changes are found when somebody waits for them, or when the whole folder is compared. The zero closes tells
-// nothing.
+// Its watches count against the same limit as fsnotify's, and are given up first when the limit is reached. Without
+// them, such changes are found when somebody waits for them, or by a full rescan. The zero value reports nothing.
 type closes struct {
-	heard chan struct{} // holds a token when there is something to take
+	heard chan struct{} // holds a token when take has something to return
 	file  *os.File      // the inotify instance
 	stop  chan struct{}
 	done  chan struct{}
@@ -28,7 +26,7 @@ type closes struct {
 	mu      sync.Mutex
 	open    bool
 	fd      int // of file, while that is open
-	most    int // watches
+	most    int // limit of watches
 	names   map[int]string
 	watches map[string]int // by name
 	found   map[string]bool
@@ -37,9 +35,9 @@ type closes struct {
 }
 
 const (
-	closesShare = 8 // of the user's watches, this part is for closes of one folder at most
+	closesShare = 8 // one folder uses at most 1/closesShare of the user's watches for closes
 	closesMost  = 64 * 1024
-	// gatherCloses is how long events gather before they are read. The kernel keeps 16,384 of them.
+	// gatherCloses is how long events accumulate before they are read. The kernel queues 16,384 of them.
 	gatherCloses = 250 * time.Millisecond
 )
 
@@ -99,14 +97,14 @@ func (c *closes) remove(name string) {
 	if !ok {
 		return
 	}
-	c.read() // what was told of it so far
+	c.read() // collect its remaining events first
 	c.tell()
 	delete(c.watches, name)
 	delete(c.names, wd)
 	_, _ = unix.InotifyRmWatch(c.fd, uint32(wd)) // it may have gone with its directory
 }
 
-// read takes in all that the kernel has to tell so far: it gives as many events as there is room for.
+// read reads all queued events. The kernel fills the buffer as far as it can, so a short read is the last.
 func (c *closes) read() {
 	for more := c.open; more; {
 		n, err := unix.Read(c.fd, c.buf[:])
@@ -121,7 +119,7 @@ func (c *closes) read() {
 	}
 }
 
-// tell notes that there is something to take, if there is.
+// tell signals heard if take has something to return.
 func (c *closes) tell() {
 	if len(c.found) == 0 && !c.lost {
 		return
@@ -132,7 +130,7 @@ func (c *closes) tell() {
 	}
 }
 
-// parse takes in events as inotify(7) has them.
+// parse decodes events in the format of inotify(7).
 func (c *closes) parse(b []byte) {
 	for len(b) >= unix.SizeofInotifyEvent {
 		wd, mask := int(int32(binary.NativeEndian.Uint32(b))), binary.NativeEndian.Uint32(b[4:])
@@ -150,7 +148,7 @@ func (c *closes) parse(b []byte) {
 	}
 }
 
-// take returns the files that were closed before the call, each once, and whether there were others.
+// take returns the set of files closed so far, and whether any events were lost.
 func (c *closes) take() (names map[string]bool, lost bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,7 +160,7 @@ func (c *closes) take() (names map[string]bool, lost bool) {
 	return names, lost
 }
 
-// yield gives all watches back, and tells whether there were any.
+// yield releases all watches, and reports whether there were any.
 func (c *closes) yield() bool {
 	c.mu.Lock()
 	had := len(c.names) > 0

@@ -2,7 +2,7 @@
 
 package watcher
 
-// closes tells nothing here: only Linux has an event for it.
+// closes reports nothing on this system: only Linux has an event for it.
 type closes struct{ heard chan struct{} }
 
 func openCloses() *closes { return &closes{} }

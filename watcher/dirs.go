@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// identity tells one directory from another, whatever it is called.
+// identity identifies a directory independently of its name.
 type identity struct{ dev, ino uint64 }
 
 func identify(fi fs.FileInfo) identity {
@@ -17,8 +17,8 @@ func identify(fi fs.FileInfo) identity {
 	return identity{uint64(st.Dev), uint64(st.Ino)}
 }
 
-// dirs is the set of watched directories. Invariants: the parent of a member is a member; what fsnotify watches, the
-// sentinel apart, is here under the same path; no identity is here twice.
+// dirs is the set of watched directories. Invariants: the parent of a member is a member; everything that fsnotify
+// watches, except the sentinel, is here under the same path; no identity is here twice.
 type dirs struct {
 	byPath map[string]*dir
 	byID   map[identity]string
@@ -61,7 +61,7 @@ func (d *dirs) put(rel string, id identity) {
 	parent.kids[path.Base(rel)] = struct{}{}
 }
 
-// drop removes the members at and below a path, each after those in it, and calls gone with the path of each.
+// drop removes the members at and below a path, children first, and calls gone with the path of each.
 func (d *dirs) drop(rel string, gone func(rel string)) {
 	e := d.byPath[rel]
 	if e == nil {

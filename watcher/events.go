@@ -34,9 +34,9 @@ func (w *Watcher) drain(ev fsnotify.Event, ok bool) error {
 	return errStopped
 }
 
-// oneLook tells whether an event and the next one can be answered by one look at the path: who makes a file, writes to
-// it, and sets its date raises three. Where nothing was written, a file that came by a rename is told from one of which
-// the mode was changed since.
+// oneLook reports whether one stat of the path can serve both ev and next. Creating a file, writing it and setting its
+// mtime raises three events. Without a write, different events are kept apart, to distinguish a file that was renamed
+// here from one whose mode was then changed.
 func oneLook(ev, next fsnotify.Event) bool {
 	const away = fsnotify.Remove | fsnotify.Rename
 	both := ev.Op | next.Op
@@ -59,8 +59,8 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 	case w.o.Sentinel != "" && rel == w.o.Sentinel && away:
 		w.sentinelLost()
 	case !w.dirs.has(path.Dir(rel)):
-		// The directory was moved or removed, and this is its old name. What happened in it up to the end of its watch is
-		// found when it is listed at its new place.
+		// The directory was moved or removed, and this is its old name. Changes in it are found when it is listed at
+		// its new path.
 	case w.o.Skip(rel):
 	default:
 		w.changed(rel, ev.Op, away)
@@ -68,11 +68,11 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 	return nil
 }
 
-// changed looks at what stands at a path now.
+// changed handles an event by examining the path's current state.
 //
-// After Remove and Rename the watches at and below the path go in any case. fsnotify keeps the old name for a directory
-// that was moved, and when it is moved fsnotify itself drops the watch of the directory, though not those of the
-// directories below. A directory that stands at the path (again) is then a new one.
+// After Remove and Rename, the watches at and below the path are always dropped. fsnotify keeps using the old name of a
+// moved directory, and drops the watch of that directory, but not those below it. A directory found at the path is then
+// treated as new.
 func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 	if away {
 		if d := w.dirs.byPath[rel]; d != nil && op.Has(fsnotify.Rename) {
@@ -95,18 +95,18 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 		w.drop(rel)
 		w.report(rel)
 	case op == fsnotify.Chmod && fi.IsDir() && w.dirs.is(rel, identify(fi)):
-		w.pending.add(rel, Attributes) // what happens in it has events of its own
+		w.pending.add(rel, Attributes) // changes inside it raise their own events
 	case fi.IsDir():
 		w.pushMoved(rel, identify(fi))
 	case !op.Has(fsnotify.Write) && !op.Has(fsnotify.Chmod) && w.own(rel, fi):
-		// Whoever changes it from now on raises another event.
+		// Any further change raises another event.
 	case op&^(fsnotify.Write|fsnotify.Chmod) == 0 && w.settling.has(rel):
-		w.settling.files[rel].told = max(w.settling.files[rel].told, c) // the next look at it sees the rest
+		w.settling.files[rel].told = max(w.settling.files[rel].told, c) // the next check sees the rest
 	case op == fsnotify.Chmod:
 		w.pending.add(rel, w.touched(rel))
 	default:
 		if c == Shared && op.Has(fsnotify.Create) {
-			w.pending.add(rel, c) // at once: what it is written by this name is a change of the others, too
+			w.pending.add(rel, c) // at once: a write through this name also changes the other names
 		}
 		w.file(rel, fi, c)
 	}
@@ -120,13 +120,13 @@ func links(fi fs.FileInfo) uint64 {
 	return 1
 }
 
-// own tells whether the reader put there what stands at a path.
+// own reports whether the reader itself put this file at the path.
 func (w *Watcher) own(rel string, fi fs.FileInfo) bool {
 	return w.o.Own(rel, identify(fi).ino, fi)
 }
 
-// file reports what is no directory, or lets it settle if it is a file that is still being written. Whether that is so need not be
-// asked of one that has rested long enough to be reported in any case. c is what is known to have changed.
+// file reports a non-directory, or lets it settle if it is a file that is still being written. A file that has been
+// unchanged long enough is reported without that check. c is the known change.
 func (w *Watcher) file(rel string, fi fs.FileInfo, c Change) {
 	switch {
 	case !fi.Mode().IsRegular(), time.Since(fi.ModTime()) >= w.t.growing+w.t.extra(fi), !w.o.Busy(rel):
@@ -136,7 +136,7 @@ func (w *Watcher) file(rel string, fi fs.FileInfo, c Change) {
 	}
 }
 
-// report makes the path part of the next batch, and ends its settling.
+// report adds the path to the next batch, and stops its settling.
 func (w *Watcher) report(rel string) { w.reportAs(rel, Content) }
 
 func (w *Watcher) reportAs(rel string, c Change) {

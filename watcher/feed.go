@@ -7,16 +7,16 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// A feed is one fsnotify instance with its errors read at all times. fsnotify sends some errors with its mutex held, so a
-// goroutine that calls Add or Remove and also reads errors would wait for itself.
+// A feed is one fsnotify instance with its errors read at all times. fsnotify sends some errors with its mutex held, so
+// a goroutine that calls Add or Remove and also reads errors would wait for itself.
 type feed struct {
 	fsw  instance
-	none error         // why there is no instance: the user has as many as the kernel allows; fsw then tells nothing
-	idle chan struct{} // received from when all errors so far are dealt with
+	none error         // set if the user's limit of inotify instances is reached; fsw is then silent
+	idle chan struct{} // can be received from when all errors so far are handled
 	done chan struct{}
 }
 
-// An instance of fsnotify, with what that does not tell.
+// An instance is an fsnotify watcher, plus the close events that fsnotify omits.
 type instance struct {
 	library *fsnotify.Watcher
 	Events  <-chan fsnotify.Event
@@ -66,7 +66,7 @@ func (f *feed) errors(errs <-chan error, overflow chan<- struct{}, log *slog.Log
 	}
 }
 
-// sync returns when the overflow is told that came before the events received so far, if there was one.
+// sync waits until any overflow that preceded the events received so far has been signalled.
 func (f *feed) sync() {
 	select {
 	case <-f.idle:

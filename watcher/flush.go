@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// A flush waits for the reader to have received all that was known when its sentinel was seen.
+// A flush waits until the reader has received everything that was known when its sentinel file was seen.
 type flush struct {
-	seen   bool   // the event of its file came: all earlier events are handled
-	epoch  uint64 // work of this epoch and of earlier ones must end
-	ended  bool   // it did: what it found is in a batch
+	seen   bool   // its file's event arrived, so all earlier events are handled
+	epoch  uint64 // work of this and earlier epochs must finish
+	ended  bool   // that work has finished, and its results are in a batch
 	batch  uint64 // the last such batch
 	doneCh chan struct{}
 }
@@ -23,11 +23,11 @@ type flush struct {
 // replaced while Flush waited.
 const touchAgain = time.Second
 
-// Flush returns when every change made below the root before the call has been received from Batches (what the receiver
-// does with the last batch may still be going on): it makes a file in the sentinel directory, waits for its event, and then
-// for all that is pending at that time. A file that is being written may hold it up as long as it may take to settle.
-// Called before Ready, it waits for the first walk, whose finds are not reported. It fails when ctx ends, when Run has
-// ended, or when the file cannot be made.
+// Flush returns when every change made below the root before the call has been received from Batches. The receiver may
+// still be processing the last batch. Flush creates a file in the sentinel directory, waits for its event, and then for
+// everything that is pending at that time. A file that is being written may delay it until that settles. Before Ready,
+// it waits for the first walk, whose results are not reported. It fails if ctx is done, Run has returned, or the file
+// cannot be created.
 func (w *Watcher) Flush(ctx context.Context) error {
 	if w.o.Sentinel == "" {
 		return errors.New("flush watcher: no sentinel directory was given")
@@ -67,7 +67,7 @@ func (w *Watcher) Flush(ctx context.Context) error {
 	}
 }
 
-// reached marks the flush whose sentinel was seen. What no watch covers must be compared for it, too.
+// reached marks the flush whose sentinel file was seen, and rescans the unwatched directories for it.
 func (w *Watcher) reached(name string) {
 	w.mu.Lock()
 	f := w.flushes[name]
@@ -77,14 +77,14 @@ func (w *Watcher) reached(name string) {
 	}
 	w.feed.sync()
 	if len(w.overflow) > 0 {
-		return // Changes before this event are lost; the flush ends with the rescan for them.
+		return // Earlier events were lost; the flush ends with the rescan for them.
 	}
 	w.hearCloses()
 	w.rescanUncovered()
 	f.seen, f.epoch = true, w.epochs.advance()
 }
 
-// reachedUnheard marks the flushes that no event tells of, as nothing is watched: all is compared for them.
+// reachedUnheard marks all flushes if nothing is watched, since no event will arrive. It rescans everything for them.
 func (w *Watcher) reachedUnheard() {
 	if !w.deaf() {
 		return
@@ -100,8 +100,8 @@ func (w *Watcher) reachedUnheard() {
 	}
 }
 
-// reachedAll marks all flushes, anew if need be: a rescan of everything is about to follow, and the events of their files,
-// or of the changes before, may be lost.
+// reachedAll marks all flushes, even those already marked, before a full rescan. The events of their files, or of
+// earlier changes, may be lost.
 func (w *Watcher) reachedAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,7 +111,7 @@ func (w *Watcher) reachedAll() {
 	}
 }
 
-// flushing tells whether somebody waits for what was known when a sentinel was seen.
+// flushing reports whether a flush has seen its sentinel file and is still waiting.
 func (w *Watcher) flushing() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -123,10 +123,10 @@ func (w *Watcher) flushing() bool {
 	return false
 }
 
-// Gather has changes gather for some time, unless somebody flushes: fewer looks tell of many that follow each other.
+// Gather lets events accumulate for d, unless Flush is called, so that a series of changes needs fewer checks.
 func (w *Watcher) Gather(d time.Duration) { w.gathers.Store(time.Now().Add(d).UnixNano()) }
 
-// gather waits while changes are to gather.
+// gather waits for the period that Gather set.
 func (w *Watcher) gather(ctx context.Context) {
 	wait := time.Until(time.Unix(0, w.gathers.Load()))
 	if wait <= 0 || w.anyFlush() {
@@ -135,12 +135,12 @@ func (w *Watcher) gather(ctx context.Context) {
 	select {
 	case <-time.After(wait):
 	case <-w.asked:
-		w.ask() // Run is to know, too
+		w.ask() // pass the signal on to Run
 	case <-ctx.Done():
 	}
 }
 
-// anyFlush tells whether somebody waits.
+// anyFlush reports whether a Flush call is in progress.
 func (w *Watcher) anyFlush() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -171,17 +171,17 @@ func (w *Watcher) watchSentinel() error {
 	return w.sentinel
 }
 
-// deaf tells whether the limit leaves no watch for the sentinel directory. Then nothing is watched.
+// deaf reports whether the watch limit left no watch for the sentinel directory. Then nothing is watched.
 func (w *Watcher) deaf() bool { return limited(w.sentinel) }
 
-// sentinelLost watches the directory anew, if one stands there again; the polls try later. Where the limit does not
-// allow it any more, all other watches go.
+// sentinelLost watches the sentinel directory again; if that is missing, poll retries later. If the watch limit now
+// prevents it, all other watches are dropped.
 func (w *Watcher) sentinelLost() {
 	before := w.deaf()
 	if w.feed.none == nil {
 		w.unwatch(w.o.Sentinel)
 	} else {
-		w.dirs = newDirs() // their watches went with the instance before
+		w.dirs = newDirs() // their watches were lost with the previous instance
 	}
 	switch err := w.watchSentinel(); {
 	case err == nil:
@@ -194,8 +194,8 @@ func (w *Watcher) sentinelLost() {
 	}
 }
 
-// epochs count the work in hand by when it began, so that a flush waits for what was there when its sentinel was seen and
-// not for what came later. Work that is found during work belongs to the epoch of its finder.
+// epochs counts unfinished work by when it began, so that a flush waits only for the work that existed when its
+// sentinel file was seen. Work that other work discovers belongs to the same epoch.
 type epochs struct {
 	now   uint64
 	count map[uint64]int // never zero
@@ -208,7 +208,7 @@ func (e *epochs) start() uint64 {
 	return e.now
 }
 
-// join starts work in the epoch of other work that is still in hand.
+// join starts work in the epoch of other unfinished work.
 func (e *epochs) join(epoch uint64) uint64 {
 	e.count[epoch]++
 	return epoch
@@ -226,7 +226,7 @@ func (e *epochs) advance() uint64 {
 	return e.now - 1
 }
 
-// open tells whether work of the epoch or of an earlier one is in hand.
+// open reports whether work of this or an earlier epoch is unfinished.
 func (e *epochs) open(epoch uint64) bool {
 	for k := range e.count {
 		if k <= epoch {

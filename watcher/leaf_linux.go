@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isLeaf tells whether an open directory is sure to have no directory in it. ext4, XFS and tmpfs count a link for each
-// one, beside the two that all directories have. Other file systems may give any number.
+// isLeaf reports whether an open directory certainly has no subdirectories. On ext4, XFS and tmpfs, a directory's link
+// count is 2 plus the number of its subdirectories. Other file systems may report any number.
 func isLeaf(dir *os.File, fi fs.FileInfo) bool {
 	if st, ok := fi.Sys().(*syscall.Stat_t); !ok || st.Nlink != 2 {
 		return false

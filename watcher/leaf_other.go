@@ -7,5 +7,5 @@ import (
 	"os"
 )
 
-// isLeaf tells whether an open directory is sure to have no directory in it. Here only a listing tells.
+// isLeaf always returns false: on this system only a listing shows whether there are subdirectories.
 func isLeaf(*os.File, fs.FileInfo) bool { return false }

@@ -9,30 +9,30 @@ import (
 
 // A Batch is what may have changed since it was last reported. Paths are relative to the root and slash-separated.
 type Batch struct {
-	// Paths at which something else may stand now than was reported before: created, changed, removed, renamed. Once each,
-	// parents first, never the root itself. What is there is for the reader to see:
-	//   - nothing: all that was known at and below the path is gone.
-	//   - a directory: what was known in it and is not in it any more is gone, too. It may be another directory than before,
-	//     and nobody can name what the old one took along. All that is in a new directory is reported, at every depth.
+	// Paths may have been created, changed, removed or renamed. Each is listed once, parents first, and never the root.
+	// The reader must check what is there now:
+	//   - nothing: everything at and below the path is gone.
+	//   - a directory: known children that it no longer has are gone too. It may be a different directory than before,
+	//     and the children of the old one are not reported. Everything in a new directory is reported, at every depth.
 	Paths []string
 	// Rescan names directories ("." is the root) whose whole subtree must be compared again. None is below another.
 	Rescan []string
-	// Changes says of those of Paths and Rescan where that is not Content what events told: of all below it, for a
-	// directory of Rescan.
+	// Changes holds the kind of change for those of Paths and Rescan for which it is not Content. For a directory of
+	// Rescan, it covers everything below.
 	Changes map[string]Change
 }
 
-// A Change is what events told of a path, at most.
+// A Change is the most that may have happened to a path, according to its events.
 type Change uint8
 
 const (
 	Attributes Change = iota + 1 // mode, times, and the like
-	Names                        // it came, or went, by a rename, a link or a removal
+	Names                        // it appeared or vanished by a rename, a link or a removal
 	Content                      // it may have been written to
-	Shared                       // the same, and it may have been one of several names of a file
+	Shared                       // like Content, and the file may have other names (hard links)
 )
 
-// Change returns what events told of one of Paths or Rescan.
+// Change returns the kind of change for one of Paths or Rescan.
 func (b Batch) Change(path string) Change {
 	if c := b.Changes[path]; c != 0 {
 		return c
@@ -41,18 +41,18 @@ func (b Batch) Change(path string) Change {
 }
 
 const (
-	// perDirMax pending paths in one directory become one rescan of it.
+	// perDirMax is the number of pending paths in one directory above which they become one rescan of it.
 	perDirMax = 8192
-	// pendingMax pending paths become rescans of the top-level directories that they are in.
+	// pendingMax is the number of pending paths above which they become rescans of their top-level directories.
 	pendingMax = 128 * 1024
-	// rescanMax rescans become one of the whole folder.
+	// rescanMax is the number of rescans above which they become one rescan of the whole folder.
 	rescanMax = 8192
 )
 
 // pending is the batch that grows while the reader is busy. Its size is bounded by the constants above.
 type pending struct {
 	dirs   map[string]map[string]Change // by directory and name; never empty
-	rescan map[string]Change            // of all below
+	rescan map[string]Change            // the greatest change below each
 	n      int                          // names in dirs
 }
 
@@ -87,7 +87,7 @@ func (p *pending) add(rel string, c Change) {
 	}
 }
 
-// at returns what is to be told of a path itself; 0: nothing.
+// at returns the pending change of the path itself, or 0.
 func (p *pending) at(rel string) Change { return p.dirs[path.Dir(rel)][path.Base(rel)] }
 
 // most returns the greatest of some changes.
@@ -98,7 +98,7 @@ func most(changes map[string]Change) (c Change) {
 	return c
 }
 
-// addRescan notes a directory whose subtree is to be compared, since of what lies in it c was told.
+// addRescan schedules a rescan of dir, below which a change of kind c was seen.
 func (p *pending) addRescan(dir string, c Change) {
 	if _, ok := p.rescan[dir]; ok {
 		p.rescan[dir] = max(p.rescan[dir], c)
@@ -123,7 +123,7 @@ func (p *pending) addRescan(dir string, c Change) {
 	delete(p.dirs, dir)
 }
 
-// collapse trades all paths below the top level for rescans.
+// collapse replaces all paths below the top level with rescans.
 func (p *pending) collapse() {
 	for dir, names := range p.dirs {
 		if dir != "." {
@@ -165,7 +165,7 @@ func (p *pending) take() Batch {
 		}
 	}
 	slices.Sort(b.Paths)
-	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(p.rescan))) { // what is below first
+	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(p.rescan))) { // children first
 		if above, ok := p.covering(dir); ok {
 			p.rescan[above] = max(p.rescan[above], p.rescan[dir])
 			continue

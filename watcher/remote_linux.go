@@ -2,8 +2,8 @@ package watcher
 
 import "golang.org/x/sys/unix"
 
-// remotes are the file systems, by the magic numbers of statfs(2), on which others than this machine may change files.
-// The kernel then raises no event.
+// remotes maps statfs(2) types to the names of file systems on which other machines may change files. The kernel raises
+// no event for such changes.
 var remotes = map[uint32]string{
 	unix.NFS_SUPER_MAGIC:   "nfs",
 	unix.SMB_SUPER_MAGIC:   "smb",
@@ -15,7 +15,7 @@ var remotes = map[uint32]string{
 	unix.AFS_FS_MAGIC:      "afs",
 	unix.CODA_SUPER_MAGIC:  "coda",
 	unix.OCFS2_SUPER_MAGIC: "ocfs2",
-	unix.FUSE_SUPER_MAGIC:  "fuse", // sshfs, rclone, virtiofs, and others of which it cannot be told
+	unix.FUSE_SUPER_MAGIC:  "fuse", // sshfs, rclone, virtiofs and others, which cannot be told from local ones
 	0x01161970:             "gfs2",
 	0x0bd00bd0:             "lustre",
 	0x19830326:             "beegfs",
@@ -24,11 +24,12 @@ var remotes = map[uint32]string{
 	0xbacbacbc:             "vmhgfs",
 }
 
-// remoteKind names the kind of network file system on which a directory lies; "" if it is of this machine.
+// remoteKind returns the type of network file system that dir is on, or "" if it is local.
 func remoteKind(dir string) string {
 	var st unix.Statfs_t
 	var fi unix.Stat_t
-	if unix.Statfs(dir, &st) != nil || unix.Stat(dir, &fi) != nil || unix.Major(uint64(fi.Dev)) != 0 { // a disk of this machine, as of ntfs-3g
+	// A local block device, as with ntfs-3g.
+	if unix.Statfs(dir, &st) != nil || unix.Stat(dir, &fi) != nil || unix.Major(uint64(fi.Dev)) != 0 {
 		return ""
 	}
 	return remotes[uint32(st.Type)]

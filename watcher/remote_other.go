@@ -4,7 +4,7 @@ package watcher
 
 import "golang.org/x/sys/unix"
 
-// remoteKind names the kind of network file system on which a directory lies; "" if it is of this machine.
+// remoteKind returns the type of network file system that dir is on, or "" if it is local.
 func remoteKind(dir string) string {
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) != nil || st.Flags&unix.MNT_LOCAL != 0 {

@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// settling holds the files that were being written when last looked at. fsnotify does not tell when a file is closed, so
-// they are looked at again, in short intervals. One is reported when nobody has it open for writing any more; when it
-// rests though it is open; or when its time is up. The last two take the longer the larger it is.
+// settling holds the files that were being written when last checked. fsnotify does not report closes, so they are
+// polled at short intervals. A file is reported when nobody has it open for writing, when it has stopped changing
+// though it is open, or when it times out. The last two take longer for larger files.
 type settling struct {
 	files map[string]*settler
-	due   time.Time // the earliest look of all
+	due   time.Time // the earliest next check
 }
 
 type settler struct {
 	since time.Time // of the first change that was not reported
-	rest  time.Time // since when it was seen unchanged
-	next  time.Time // look
+	rest  time.Time // since when it has been unchanged
+	next  time.Time // time of the next check
 	delay time.Duration
 	size  int64
 	mtime time.Time
-	grew  bool // its size changed between two looks
+	grew  bool // its size changed between two checks
 	told  Change
 	epoch uint64
 }
@@ -52,7 +52,7 @@ func (s *settling) stop(rel string) (epoch uint64, ok bool) {
 
 func (s *settling) next() (time.Time, bool) { return s.due, len(s.files) > 0 }
 
-// look visits the files that are due.
+// look checks the files that are due.
 func (w *Watcher) look(now time.Time) {
 	s := &w.settling
 	s.due = now.Add(w.t.settleMax)
@@ -67,14 +67,14 @@ func (w *Watcher) look(now time.Time) {
 	}
 }
 
-// settled looks at one file, and sets the time of the next look if the answer is no.
+// settled reports whether a file should be reported now. If not, it schedules the next check.
 func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	fi, err := w.lstat(rel)
 	if err != nil || !fi.Mode().IsRegular() || !w.o.Busy(rel) {
 		return true
 	}
 	extra := w.t.extra(fi)
-	if extra > 0 && w.flushing() { // somebody wants it as it is now
+	if extra > 0 && w.flushing() { // a flush needs the file as it is now
 		extra = 0
 	}
 	if now.Sub(f.since) >= w.t.settleBound+extra {
@@ -96,8 +96,8 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	return false
 }
 
-// extra is how much longer than usual a busy file has to rest. An empty one is mostly about to be filled, as by
-// "command > file". Its report would empty the file at the peers for that time.
+// extra returns how much longer than usual a busy file must stay unchanged. An empty one is usually about to be filled,
+// as by "command > file", and reporting it would briefly empty the file on the peers.
 func (t timing) extra(fi fs.FileInfo) time.Duration {
 	if fi.Size() == 0 {
 		return t.empty
@@ -105,17 +105,17 @@ func (t timing) extra(fi fs.FileInfo) time.Duration {
 	return t.cost(room(fi))
 }
 
-// costMax bounds what the size of a busy file adds to the time that it may be busy.
+// costMax is the upper limit of cost.
 const costMax = 10 * time.Minute
 
-// cost is what the size of a busy file adds to the time that it has to rest, and may be busy, before it is reported. Each report of a
-// file has all of it read here, written at the peers, and one more version kept there: a download that is reported every few moments would come
-// to many times its size.
+// cost returns the extra delay before a busy file of this size is reported. Each report causes the whole file to be
+// read here, and written and archived on the peers. A download that is reported every few moments would cost many times
+// its size.
 func (t timing) cost(size int64) time.Duration {
 	return time.Duration(min(float64(size)/float64(t.busyRate), costMax.Seconds()) * float64(time.Second))
 }
 
-// room is how much of a file there is: its size without holes.
+// room returns a file's size without holes.
 func room(fi fs.FileInfo) int64 {
 	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
 		return min(fi.Size(), st.Blocks*512)

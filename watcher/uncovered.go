@@ -17,16 +17,16 @@ import (
 type Status struct {
 	Ready     bool     // the first walk is done
 	Watched   int      // directories
-	Uncovered []string // top-most directories without a watch, sorted; they are compared at intervals
+	Uncovered []string // sorted top-most directories without a watch; they are rescanned periodically
 	Overflows uint64   // how often events were lost, each time followed by a rescan of everything
 	Cause     string   // why Uncovered is not empty
-	Remedy    string   // the line that helps, to be run as it stands; may be empty
+	Remedy    string   // a shell command that fixes the cause; may be empty
 }
 
 // A gap is a directory that could not be watched.
 type gap struct {
 	err  error
-	dirs int // in it, itself included; counted after the walk
+	dirs int // number of directories in it, including itself; counted after the walk
 }
 
 // A tally is a directory to be counted.
@@ -36,7 +36,7 @@ type tally struct {
 	gap  *gap
 }
 
-// errTwice is why a directory that is mounted at two places is watched at one.
+// errTwice is the error for a directory that is mounted at two paths, and so watched at only one.
 type errTwice struct{ other string }
 
 func (e errTwice) Error() string { return fmt.Sprintf("same directory as %q", e.other) }
@@ -79,7 +79,7 @@ func (w *Watcher) Status() Status {
 	return s
 }
 
-// uncover marks the directory of a job as uncovered. What is in a new one is told at once.
+// uncover marks the job's directory as unwatched. A new directory is rescanned at once.
 func (w *Watcher) uncover(j job, err error) {
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ELOOP) {
 		return // It was removed or replaced just now.
@@ -113,7 +113,8 @@ func (w *Watcher) forget(rel string) {
 	}
 }
 
-// poll has what is uncovered compared again, tries to watch it, and checks what no event tells: an unmounted root.
+// poll rescans the unwatched directories and tries to watch them again. It also checks for an unmounted root, which
+// raises no event.
 func (w *Watcher) poll() error {
 	if err := w.checkRoot(); err != nil {
 		return err
@@ -135,14 +136,14 @@ func (w *Watcher) poll() error {
 	return nil
 }
 
-// reopen tries again to have an instance of fsnotify.
+// reopen tries again to create an fsnotify instance.
 func (w *Watcher) reopen() {
 	if feed, err := openFeed(w.overflow, w.o.Log); err == nil {
 		w.feed = feed
 	}
 }
 
-// rescanUncovered does nothing while the rescans of an earlier call are still to be reported: they serve this one, too.
+// rescanUncovered rescans the unwatched directories, unless the rescans of an earlier call are still to be reported.
 func (w *Watcher) rescanUncovered() {
 	if w.polling {
 		return
@@ -156,7 +157,7 @@ func (w *Watcher) rescanUncovered() {
 	}
 }
 
-// count adds the directories in one to its gap, so that the remedy names a number that suffices.
+// count adds the subdirectories of t to its gap, so that the remedy suggests a high enough limit.
 func (w *Watcher) count(t tally) {
 	if w.uncovered[t.top] != t.gap {
 		return
@@ -178,12 +179,13 @@ func (w *Watcher) count(t tally) {
 	w.mu.Unlock()
 }
 
-// limited tells whether the kernel refused for want of watches (inotify(7): ENOSPC) or of files (kqueue: EMFILE, ENFILE).
+// limited reports whether err means that the kernel is out of watches (inotify(7): ENOSPC) or files (kqueue: EMFILE,
+// ENFILE).
 func limited(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// cause names the limit: "no space left on device" would lead to a search for a full disk.
+// cause describes err. It names the limit, because "no space left on device" would suggest a full disk.
 func cause(err error) string {
 	switch {
 	case errors.Is(err, syscall.ENOSPC):
@@ -201,8 +203,8 @@ const (
 	instancesLimit = "/proc/sys/fs/inotify/max_user_instances"
 )
 
-// remedy is the line that makes room for so many more directories. Other programs of the user count against the same limit,
-// so the number starts from the limit, with a quarter to spare.
+// remedy returns the command that raises the limit by missing directories. The user's other programs count against the
+// same limit, so it starts from the current limit, and adds a quarter to spare.
 func remedy(err error, missing int) string {
 	if n := readLimit(instancesLimit); n > 0 && errors.As(err, new(errInstances)) {
 		return "sysctl fs.inotify.max_user_instances=" + strconv.Itoa(2*n)
@@ -241,7 +243,7 @@ func readLimit(file string) int {
 	return n
 }
 
-// told adds the remedy to an error of the limit.
+// told adds the remedy to an error about a limit.
 func told(err error) error {
 	if !limited(err) {
 		return err
@@ -254,5 +256,5 @@ type errInstances struct{ error }
 
 func (e errInstances) Unwrap() error { return e.error }
 
-// quote makes a path one word for sh(1).
+// quote quotes a path for sh(1).
 func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -12,29 +12,29 @@ import (
 // A job is a directory to watch and to list.
 type job struct {
 	path   string
-	report bool // it and what is in it; otherwise a rescan, or the reader's first scan, follows
+	report bool // report it and its contents; otherwise a rescan or the reader's first scan follows
 	moved  bool // it was watched at another path a moment ago
 	epoch  uint64
 }
 
-// A rescan is due when the walk is done: what changed in a directory before it was watched is found then.
+// A rescan is reported when the walk is done. It finds what changed in a directory before that was watched.
 type rescan struct {
 	path  string
 	epoch uint64
 }
 
-// listMax entries of a directory are read at a time.
+// listMax is how many directory entries are read at a time.
 const listMax = 1024
 
-// A batch waits for all that is in new directories to be in it: so many paths at most, and so long on a slow disk or a busy machine; not as long where
-// somebody waits for a flush, perhaps to see whether more was deleted.
+// A batch is held back until it includes all contents of new directories, up to walkMost paths or walkMax. The wait is
+// shorter during a flush, whose caller may be waiting to see whether more was deleted.
 const (
 	walkMost    = 4096
 	walkMax     = time.Second
 	walkFlushed = 50 * time.Millisecond
 )
 
-// midway tells whether new directories are being walked, so that some of what is in them is still to be reported.
+// midway reports whether new directories are being walked, so that some of what is in them is still to be reported.
 func (w *Watcher) midway() bool {
 	if len(w.todo) == 0 || !w.todo[len(w.todo)-1].report || w.pending.n >= walkMost {
 		return false
@@ -50,7 +50,8 @@ func (w *Watcher) push(rel string, report bool) {
 	w.todo = append(w.todo, job{path: rel, report: report, epoch: w.epochs.start()})
 }
 
-// pushMoved is push for a new directory that may be one that was moved. The reader knows what is in that, and is told at once.
+// pushMoved is push for a new directory that may have been moved here. The reader already knows the contents of such a
+// directory, so it is reported at once.
 func (w *Watcher) pushMoved(rel string, id identity) {
 	w.push(rel, true)
 	w.todo[len(w.todo)-1].moved = id == w.away
@@ -68,7 +69,7 @@ func (w *Watcher) step() {
 		w.todo = w.todo[:n-1]
 		w.cover(j)
 		if j.report {
-			// Not before it is watched: a reader who looks at once must not see what may change unnoticed.
+			// Report it only once it is watched, or the reader could see a state that then changes unnoticed.
 			w.report(j.path)
 		}
 		if j.moved {
@@ -91,7 +92,7 @@ func (w *Watcher) walked() {
 		w.epochs.end(r.epoch)
 	}
 	w.after = nil
-	w.todo = nil // The stack of a large walk is not kept.
+	w.todo = nil // Free the stack of a large walk.
 	if w.polling {
 		w.polling, w.polled = false, w.carrier()
 	}
@@ -104,8 +105,8 @@ func (w *Watcher) walked() {
 
 // cover watches a directory, then lists it.
 //
-// What stands at the path can be another directory from one call to the next. That needs no second try: the parent is
-// watched, so an event is on its way that brings the path here again.
+// The directory may be replaced between two system calls. That needs no retry: the parent is watched, so an event is on
+// its way that brings the path here again.
 func (w *Watcher) cover(j job) {
 	fi, err := w.lstat(j.path)
 	if err != nil || !fi.IsDir() {
@@ -137,8 +138,8 @@ func (w *Watcher) cover(j job) {
 	}
 }
 
-// movedFrom drops the watches of a directory that is found elsewhere: fsnotify would go on to report them by the old name.
-// It returns false if the directory is still there, too (a bind mount): inotify has one watch for both.
+// movedFrom drops the watches at the old path of a moved directory, since fsnotify would keep using the old name. It
+// returns false if the directory is still there too (a bind mount): inotify has one watch for both.
 func (w *Watcher) movedFrom(rel string, id identity) bool {
 	if fi, err := w.lstat(rel); err == nil && identify(fi) == id {
 		return false
@@ -147,7 +148,7 @@ func (w *Watcher) movedFrom(rel string, id identity) bool {
 	return true
 }
 
-// list passes on what is in a directory that was just watched.
+// list processes the contents of a directory that has just been watched.
 func (w *Watcher) list(j job, id identity) error {
 	flags := os.O_RDONLY | syscall.O_DIRECTORY
 	if j.path != "." {
@@ -166,7 +167,7 @@ func (w *Watcher) list(j job, id identity) error {
 		w.drop(j.path)
 		return nil
 	}
-	if !j.report && isLeaf(f, fi) { // only its directories are of interest
+	if !j.report && isLeaf(f, fi) { // only subdirectories matter here
 		return nil
 	}
 	for err == nil {
@@ -182,9 +183,9 @@ func (w *Watcher) list(j job, id identity) error {
 	return err
 }
 
-// reportSome passes on the next names in an open directory.
+// reportSome reports the next names in an open directory.
 func (w *Watcher) reportSome(j job, f *os.File) error {
-	infos, err := f.Readdir(listMax) // which asks about each name in the open directory, and not by its whole path
+	infos, err := f.Readdir(listMax) // stats each name relative to the open directory, not by its full path
 	for _, fi := range infos {
 		switch rel := path.Join(j.path, fi.Name()); {
 		case fi.IsDir():
@@ -196,7 +197,7 @@ func (w *Watcher) reportSome(j job, f *os.File) error {
 	return err
 }
 
-// foundFile reports a file of a new directory, as far as the reader does not know it.
+// foundFile reports a file of a new directory, unless the reader already knows its state.
 func (w *Watcher) foundFile(rel string, fi fs.FileInfo) {
 	switch content, attributes := w.o.Untouched(rel, identify(fi).ino, fi); {
 	case !content:
@@ -206,7 +207,7 @@ func (w *Watcher) foundFile(rel string, fi fs.FileInfo) {
 	}
 }
 
-// findSomeDirs is reportSome for directories alone.
+// findSomeDirs is reportSome for subdirectories only.
 func (w *Watcher) findSomeDirs(j job, f *os.File) error {
 	entries, err := f.ReadDir(listMax)
 	for _, e := range entries {
@@ -239,12 +240,12 @@ func (w *Watcher) unwatchAll(rel string) {
 }
 
 func (w *Watcher) unwatch(rel string) {
-	// An error says that the watch is gone already, with its directory.
+	// An error means that the watch has already gone with its directory.
 	_ = w.feed.fsw.Remove(w.abs(rel))
 }
 
-// Recheck has Ignore asked again about what lies below a directory ("." is the root), and the directory compared anew when that
-// is done: what was ignored may be watched now, and the other way round. It may be called from any goroutine.
+// Recheck re-evaluates Ignore below dir ("." is the root), and then requests a rescan of dir. Directories that were
+// ignored may be watched afterwards, and vice versa. It may be called from any goroutine.
 func (w *Watcher) Recheck(dir string) {
 	w.mu.Lock()
 	w.recheck[dir] = struct{}{}
@@ -255,7 +256,8 @@ func (w *Watcher) Recheck(dir string) {
 	}
 }
 
-// rechecks walks again what Recheck was called for. New watches for all below cost less than to find out which changed.
+// rechecks walks the directories passed to Recheck again. Replacing all watches below is cheaper than finding out which
+// have changed.
 func (w *Watcher) rechecks() {
 	w.mu.Lock()
 	dirs := w.recheck
@@ -268,8 +270,8 @@ func (w *Watcher) rechecks() {
 	}
 }
 
-// overflowed starts afresh after events were lost. A move may be among them, and then fsnotify's names are wrong. New
-// watches for all cost less than to find out which.
+// overflowed restarts after events were lost. If a move was among them, fsnotify's names are wrong. Replacing all
+// watches is cheaper than finding out which.
 func (w *Watcher) overflowed() error {
 	w.overflows.Add(1)
 	w.o.Log.Warn("file system events were lost, comparing the whole folder", "path", w.o.Root)

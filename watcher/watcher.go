@@ -1,10 +1,10 @@
-// Package watcher is fsnotify made dependable. It tells which paths below a folder may have changed: in the whole tree,
-// once each, when they have settled. What the kernel cannot tell (a queue that overflowed, a directory for which no watch
-// could be had) comes as a request to compare just that subtree again, so that a reader who does as told misses nothing.
+// Package watcher makes fsnotify reliable. It reports which paths below a folder may have changed: recursively, once
+// each, after they have settled. If the kernel cannot report changes (its queue overflowed, or a directory could not be
+// watched), the watcher requests a rescan of just that subtree. So a reader that follows all requests misses nothing.
 //
-// One goroutine, Run, owns all state: it takes events first, and walks new directories one at a time in between. A
-// directory is watched before it is listed; whatever happens to it later raises an event in its parent, which is watched
-// already. So every decision is made anew from what stands at the path now, and a stale look is always followed by the
+// One goroutine, Run, owns all state. It handles events first, and walks new directories one at a time in between. A
+// directory is watched before it is listed, and whatever happens to it later raises an event in its parent, which is
+// already watched. So every decision is based on the path's current state, and a stale result is always followed by an
 // event that corrects it.
 package watcher
 
@@ -33,30 +33,36 @@ var errStopped = errors.New("watcher has stopped")
 // Options say what to watch. All paths but Root are relative to it and slash-separated.
 // The functions are called from the goroutine of Run, and must not call the Watcher.
 type Options struct {
-	Root     string                                               // absolute path of the folder
-	Skip     func(path string) bool                               // true: the path, and all below it, is neither watched nor reported; nil: never
-	Ignore   func(dir string) bool                                // true: what lies in the directory is neither watched nor reported; see Recheck; nil: never
-	Busy     func(path string) bool                               // true: somebody has the regular file open for writing; takes microseconds; nil: never
-	Own      func(path string, inode uint64, fi fs.FileInfo) bool // true: the reader put this file there itself, and knows it; nil: never
-	Exact    func(path string) bool                               // false: what is found at the path is spelled otherwise, so it is not there; nil: never
-	Rest     func() time.Duration                                 // how long to leave between two comparisons of what raises no events, if that is more than usual; nil: as usual
-	Sentinel string                                               // an existing directory, under a skipped path, for the files that Flush makes; "": no Flush
-	Log      *slog.Logger                                         // nil: silent
+	Root string // absolute path of the folder
+	// True: neither watch nor report the path or anything below it; may be nil.
+	Skip func(path string) bool
+	// True: neither watch nor report the directory's contents; see Recheck; may be nil.
+	Ignore func(dir string) bool
+	// True: the regular file is open for writing; must take only microseconds; may be nil.
+	Busy func(path string) bool
+	Own  func(path string, inode uint64, fi fs.FileInfo) bool // true: the reader wrote this file itself; may be nil
+	// False: the file is spelled differently on disk, and counts as absent; may be nil.
+	Exact func(path string) bool
+	// The least time between two polling rescans; may be nil.
+	Rest func() time.Duration
+	// An existing directory under a skipped path, for the files of Flush; "" disables Flush.
+	Sentinel string
+	Log      *slog.Logger // nil: silent
 
-	// Untouched is Own for a file of which no event could tell a change. It says what is surely as the reader has left
-	// it; nil: nothing.
+	// Untouched is like Own, for a file in a newly watched directory. It reports which parts are certainly as the
+	// reader left them. If it is nil, none are.
 	Untouched func(path string, inode uint64, fi fs.FileInfo) (content, attributes bool)
 }
 
-// timing is the defaults that tests shorten.
+// timing holds the durations that tests shorten.
 type timing struct {
-	settleMin   time.Duration // until the second look at a busy file; each next one takes twice as long to come
-	settleMax   time.Duration // longest time between two looks, and how long a busy file must rest to be reported
-	growing     time.Duration // the same rest for a file that was seen to grow
-	settleBound time.Duration // a busy file is reported this long after its first change, at rest or not
-	empty       time.Duration // what a busy file has to rest longer while nothing is in it
-	busyRate    int64         // as many bytes of a busy file are reported in a second, at most
-	poll        time.Duration // between two rescans of what is uncovered, and two checks of the root
+	settleMin   time.Duration // delay of the second check of a busy file; it doubles for each further check
+	settleMax   time.Duration // longest delay between checks, and how long a busy file must be unchanged
+	growing     time.Duration // how long a file that has grown must be unchanged
+	settleBound time.Duration // a busy file is reported at the latest this long after its first change
+	empty       time.Duration // extra delay for an empty busy file
+	busyRate    int64         // limit of the bytes per second that are reported of a busy file
+	poll        time.Duration // interval of rescans of unwatched directories, and of checks of the root
 }
 
 var defaults = timing{
@@ -69,7 +75,7 @@ var defaults = timing{
 	poll:        10 * time.Second,
 }
 
-// drainMax events are handled before a waiting reader gets its turn: about half a millisecond of work.
+// drainMax is how many events are handled before a waiting reader gets its turn: about half a millisecond of work.
 const drainMax = 64
 
 // eventBuffer is the number of events taken from the kernel ahead of their handling.
@@ -80,22 +86,22 @@ type Watcher struct {
 	o      Options
 	t      timing
 	prefix string   // of the name of each event: the root and a slash
-	rootID identity // what stood at the root when New was called
-	remote string   // the kind of network file system that the root is on; "": none. Others' changes there raise no event, and are polled for
+	rootID identity // the root directory when New was called
+	remote string   // the root's network file system type, or ""; remote changes are polled for
 
 	batches chan Batch
 	ready   chan struct{} // closed when the first walk is done
 	stopped chan struct{} // closed when Run has ended
 
-	add       func(path string) error // puts a watch on an absolute path; a seam for tests of the limit
+	add       func(path string) error // watches an absolute path; replaced in tests of the limit
 	overflow  chan struct{}           // holds a token when events were lost
-	asked     chan struct{}           // holds a token when recheck is not empty, or somebody flushes
+	asked     chan struct{}           // holds a token after Recheck or Flush
 	watched   atomic.Int64
 	gathers   atomic.Int64 // until when, in Unix nanoseconds; see Gather
 	overflows atomic.Uint64
 
 	mu        sync.Mutex
-	recheck   map[string]struct{} // what Recheck was called for
+	recheck   map[string]struct{} // the directories passed to Recheck
 	told      map[string]bool     // what Closed returns next
 	flushes   map[string]*flush   // by name of the sentinel file
 	uncovered map[string]*gap     // top-most directories without a watch; written by Run only
@@ -105,14 +111,14 @@ type Watcher struct {
 	sentinel error // why the sentinel directory is not watched; nil: it is
 	dirs     dirs
 	todo     []job     // directories to watch and list; the last one is next
-	walking  time.Time // since when there are some of which all is reported
+	walking  time.Time // when the walk of new directories began
 	away     identity  // the directory that was last renamed away
 	tally    []tally   // uncovered directories to count, when there is nothing else to do
 	after    []rescan  // to be reported when todo is empty
 	settling settling
 	epochs   epochs
 	pending  pending
-	closed   map[string]bool // what is to be told with the next batch by Closed
+	closed   map[string]bool // closed files, for Closed after the next batch
 	out      *Batch          // offered to the reader
 	built    uint64          // number of batches made so far, out included
 	polling  bool            // the rescans of a poll are still in after
@@ -120,7 +126,7 @@ type Watcher struct {
 	polledAt time.Time
 }
 
-// New watches the root and the sentinel directory. Run must be called, once: it is what releases them.
+// New watches the root and the sentinel directory. Run must be called exactly once, because it releases the watches.
 func New(o Options) (*Watcher, error) {
 	if !filepath.IsAbs(o.Root) {
 		return nil, fmt.Errorf("watch %s: path is not absolute", o.Root)
@@ -182,7 +188,7 @@ func New(o Options) (*Watcher, error) {
 	if err == nil {
 		err = w.add(o.Root)
 	}
-	if err != nil && !limited(err) { // what the limit leaves out is compared at intervals
+	if err != nil && !limited(err) { // directories beyond the limit are polled
 		w.feed.close()
 		return nil, fmt.Errorf("watch %s: %w", o.Root, err)
 	}
@@ -193,12 +199,12 @@ func New(o Options) (*Watcher, error) {
 // The channel is closed when Run ends.
 func (w *Watcher) Batches() <-chan Batch { return w.batches }
 
-// Ready is closed when all of the tree is watched, as far as limits allow: a scan that starts afterwards misses nothing.
-// What the first walk finds is not reported.
+// Ready is closed when all of the tree is watched, as far as limits allow: a scan that starts afterwards misses
+// nothing. What the first walk finds is not reported.
 func (w *Watcher) Ready() <-chan struct{} { return w.ready }
 
-// Run walks and watches the tree, and delivers until ctx ends; then it returns nil. It returns ErrRootGone (wrapped) when
-// the folder is no longer what it was, without reporting its content as removed.
+// Run walks and watches the tree, and delivers batches until ctx is done; then it returns nil. It returns ErrRootGone
+// (wrapped) when the folder was removed, moved or replaced, without reporting its content as removed.
 func (w *Watcher) Run(ctx context.Context) error {
 	defer w.stop()
 	poll := time.NewTicker(w.t.poll)
@@ -264,8 +270,8 @@ func (w *Watcher) stop() {
 	close(w.batches)
 }
 
-// offer brings what is finished towards the reader: rescans when the walk is done, a batch when the last one is taken,
-// the flushes whose changes were taken.
+// offer passes finished work on to the reader: rescans once the walk is done, and a new batch once the last one was
+// received. It also completes the flushes whose changes were received.
 func (w *Watcher) offer() error {
 	if len(w.todo) == 0 {
 		w.walked()
@@ -285,7 +291,7 @@ func (w *Watcher) offer() error {
 	return nil
 }
 
-// some tells whether there is something to be told with the next batch.
+// some reports whether the next batch has anything to report.
 func (w *Watcher) some() bool { return len(w.closed) > 0 || !w.pending.empty() }
 
 // delivered is the number of batches received.
@@ -296,7 +302,7 @@ func (w *Watcher) delivered() uint64 {
 	return w.built
 }
 
-// carrier is the batch with which all that is pending will have been delivered.
+// carrier returns the number of the batch that will deliver everything that is now pending.
 func (w *Watcher) carrier() uint64 {
 	if !w.some() {
 		return w.built
@@ -336,7 +342,7 @@ func (w *Watcher) lstat(rel string) (fs.FileInfo, error) {
 	return fi, err
 }
 
-// lstatLong goes to a path step by step, as it is longer than the kernel takes in one call. Nothing there can be
+// lstatLong resolves a path element by element, because it is too long for one system call. Such paths cannot be
 // watched.
 func (w *Watcher) lstatLong(rel string) (fs.FileInfo, error) {
 	root, err := os.OpenRoot(w.o.Root)
@@ -347,8 +353,8 @@ func (w *Watcher) lstatLong(rel string) (fs.FileInfo, error) {
 	return root.Lstat(rel)
 }
 
-// watch puts a watch on a directory. Without one on the sentinel directory there is none on any other: nobody could
-// tell then when all events up to a moment have come.
+// watch adds a watch on a directory. If the sentinel directory has no watch, no other gets one, because Flush could not
+// tell when all earlier events have arrived.
 func (w *Watcher) watch(name string) error {
 	sentinel := w.o.Sentinel != "" && name == w.abs(w.o.Sentinel)
 	if w.deaf() && !sentinel {
@@ -364,7 +370,7 @@ func (w *Watcher) watch(name string) error {
 	return err
 }
 
-// ask has Run look at what it was asked for.
+// ask wakes Run to handle a Recheck or Flush.
 func (w *Watcher) ask() {
 	select {
 	case w.asked <- struct{}{}:
