@@ -15,12 +15,12 @@ import (
 	"resonate/merkle"
 )
 
-// Attributes are what a file or directory has beside content, mode and times, as it was found on disk.
+// Attributes are the metadata of a file or directory besides mode and times, as found on disk.
 type Attributes struct {
 	Xattrs []merkle.Xattr
 	Over   []string // extended attributes that are too large to be synchronised
-	Owner  string   // "uid:gid", where ownership is kept
-	Name   string   // the owner as an entry names it
+	Owner  string   // "uid:gid", if ownership is synced
+	Name   string   // the owner as written in an entry
 	Looked int64    // when the read began, in nanoseconds since 1970
 }
 
@@ -61,8 +61,8 @@ func (fo *Folder) AttributesOf(info beneath.Info, xattrs func() ([]beneath.Xattr
 	return a, err
 }
 
-// finishFile gives a complete temporary file the metadata of an entry, and returns its record. f must be open for
-// writing. Any goroutine may call it.
+// finishFile sets an entry's metadata on a complete temporary file, and returns its record. f must be open for writing.
+// Any goroutine may call it.
 func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	info, err := EndSparse(f, e.Size)
 	if err != nil {
@@ -94,7 +94,7 @@ func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	return disk, nil
 }
 
-// CopyAttributes gives a new file the attributes of from, which info describes. It ignores refused attributes: this
+// CopyAttributes returns a new file the attributes of from, which info describes. It ignores refused attributes: this
 // disk has accepted them for from.
 func (fo *Folder) CopyAttributes(to, from *os.File, info beneath.Info) error {
 	if fo.o.KeepOwner {
@@ -109,9 +109,9 @@ func (fo *Folder) CopyAttributes(to, from *os.File, info beneath.Info) error {
 	return err
 }
 
-// PutAttributes gives the file at path the attributes of an entry, except its times. It sets the owner first, because
+// PutAttributes returns the file at path the attributes of an entry, except its times. It sets the owner first, because
 // that clears other attributes. It sets the mode before the extended attributes, because an ACL refines the mode. It
-// records in disk what the file has then, and what was refused. If disk names an inode, it changes no other one.
+// records in disk what the file then has, and what was refused. If disk names an inode, no other file is changed.
 func (fo *Folder) PutAttributes(l Labels, path string, e *merkle.Entry, disk *index.Disk) error {
 	inode := disk.Inode
 	look := func() (beneath.Info, error) {
@@ -167,7 +167,7 @@ func (fo *Folder) putModeAndXattrs(l Labels, file beneath.Inode, info beneath.In
 }
 
 // setXattrs sets extended attributes. Even the owner cannot set user attributes on a read-only file, so setXattrs makes
-// such a file writable for the moment.
+// such a file writable temporarily.
 func setXattrs(l Labels, file beneath.Inode, info beneath.Info, want []beneath.Xattr) ([]beneath.RefusedXattr, error) {
 	refused, err := file.SetXattrs(l.Xattrs, want)
 	if errors.Is(err, fs.ErrPermission) { // it cannot even be opened
@@ -187,7 +187,8 @@ func setXattrs(l Labels, file beneath.Inode, info beneath.Info, want []beneath.X
 // Unlocked are the permission bits with which an owner may set user attributes.
 const Unlocked = 0o600
 
-// AppliedMode is the part of an entry's mode that is set on disk: setuid and setgid only where ownership is kept.
+// AppliedMode returns the mask of mode bits that are set on disk. It includes setuid and setgid only if ownership is
+// synced.
 func (fo *Folder) AppliedMode() uint32 {
 	if fo.o.KeepOwner {
 		return 0o7777
@@ -212,7 +213,7 @@ func diskXattrs(list []merkle.Xattr) []beneath.Xattr {
 	return out
 }
 
-// RefusedOwner, in a record's list of refused names, says that the agreed owner could not be set.
+// RefusedOwner, in a record's list of refused names, says that the synced owner could not be set.
 const RefusedOwner = "owner"
 
 // refusals encodes the names of refused attributes for a record.
@@ -225,5 +226,5 @@ func (fo *Folder) refusals(list []beneath.RefusedXattr) string {
 	return names.String()
 }
 
-// ApplyLabels are the Labels for putting a version in place.
+// ApplyLabels are the Labels for applying a peer's version.
 var ApplyLabels = Labels{"apply.owner", "apply.xattrs", "apply.chmod"}

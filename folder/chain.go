@@ -13,26 +13,26 @@ import (
 	"resonate/merkle"
 )
 
-// A chain reads the blocks of a kept version: from its own file, and if that is a difference, from the newer versions
-// up to the first whole one. Unless its user holds Folder.thinning, a read may fail.
+// A chain reads the blocks of a version in the history: from its own file, and if that is a difference, from the newer
+// versions up to the first whole one. A read may fail unless the caller holds Folder.thinning.
 type chain struct {
 	fo    *Folder
 	list  merkle.BlockList
 	where map[merkle.Hash]place
 	buf   []byte
 
-	file *os.File // that was read last
-	name string   // of that
+	file *os.File // the file that was read last
+	name string   // its name
 }
 
-// A place is where a block lies.
+// A place is the location of a block.
 type place struct {
 	file string
 	at   int64
 }
 
-// versions returns the files of the history that stand for the same path as a kept file does, the oldest first. Where a
-// crash has left a version twice, the whole one counts.
+// versions returns all files in the history that are versions of the same path as file, oldest first. If a crash has
+// left a version twice, it returns only the whole one.
 func (fo *Folder) versions(file string) (files []string, err error) {
 	dir, name := path.Split(file)
 	base, _, _ := parseKept(name)
@@ -51,7 +51,7 @@ func (fo *Folder) versions(file string) (files []string, err error) {
 	return files, err
 }
 
-// isFile tells whether a name in dir is that of a regular file.
+// isFile reports whether the entry e of dir is a regular file.
 func (fo *Folder) isFile(dir string, e beneath.Entry) bool {
 	if e.Kind != 0 {
 		return e.Kind == beneath.File
@@ -60,7 +60,7 @@ func (fo *Folder) isFile(dir string, e beneath.Entry) bool {
 	return err == nil && info.Kind == beneath.File
 }
 
-// indexOf reads which blocks a kept file stands for. It reads all of a whole one.
+// indexOf returns the block index of a version in the history. For a whole version it reads the entire file.
 func (fo *Folder) indexOf(ctx context.Context, file string) (blockIndex, error) {
 	f, err := fo.Root.OpenFile(file)
 	if err != nil {
@@ -78,8 +78,8 @@ func (fo *Folder) indexOf(ctx context.Context, file string) (blockIndex, error) 
 	return indexOfWhole(list), err
 }
 
-// openChain finds the needed blocks of the first of some versions, whose index is known. The others are the newer ones.
-// If needed is nil, all are.
+// openChain locates the needed blocks of the version files[0], whose index is x. The other files are the newer
+// versions. If needed is nil, it locates all blocks.
 func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex, needed []bool) (*chain, error) {
 	c := &chain{fo: fo, list: x.list, where: make(map[merkle.Hash]place), buf: make([]byte, merkle.MaxBlock)}
 	missing := make(map[merkle.Hash]bool)
@@ -110,7 +110,7 @@ func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex, n
 
 var errNoBase = errors.New("it is kept as the difference to a newer version, which was changed or removed by hand")
 
-// read returns a block, checked. It is valid until the next call.
+// read returns a verified block. It is valid until the next call.
 func (c *chain) read(b merkle.Block) (data []byte, err error) {
 	data, p := c.buf[:b.Size], c.where[b.Hash]
 	if IsHole(b) {
@@ -140,7 +140,7 @@ func (c *chain) close() {
 	}
 }
 
-// openDifference finds all blocks of the version that a difference stands for. The caller holds Folder.thinning.
+// openDifference locates all blocks of the version that a difference encodes. The caller holds Folder.thinning.
 func (fo *Folder) openDifference(ctx context.Context, difference string) (*chain, error) {
 	files, err := fo.versions(difference)
 	i := slices.IndexFunc(files, func(f string) bool { return f >= difference })
@@ -169,9 +169,9 @@ func (c *chain) writeTo(w io.Writer) error {
 	return nil
 }
 
-// expand writes the version that a difference stands for into a new file.
+// expand reconstructs the version that a difference encodes in a new file.
 func (fo *Folder) expand(ctx context.Context, to *os.File, difference string) error {
-	_ = fo.lockHistory() // the version may not need what an unfinished patch holds
+	_ = fo.lockHistory() // on error, try anyway: the version may not need an unfinished patch's blocks
 	defer fo.thinning.Unlock()
 	c, err := fo.openDifference(ctx, difference)
 	if err == nil {

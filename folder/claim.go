@@ -80,8 +80,8 @@ func readSmall(root *beneath.Root, path string) (string, error) {
 	return string(b), err
 }
 
-// missingMarker refuses a folder that has no marker but was synchronised at this place before. An unmounted disk and an
-// emptied folder look like that, and neither may be taken for deletions.
+// missingMarker refuses a folder that has no marker but was synced at this path before. That is what an unmounted disk
+// or an emptied folder looks like, and neither must be mistaken for deletions.
 func missingMarker(o Options, dir string) error {
 	for _, state := range statesIn(filepath.Join(o.StateHome, programDir)) {
 		if recordedPlace(state) == dir {
@@ -101,7 +101,7 @@ const (
 	placeFile   = "place" // where the folder is
 )
 
-// recordPlace remembers where the folder is, for the day that its marker is gone.
+// recordPlace stores the folder's path in the state directory, in case its marker is lost.
 func (fo *Folder) recordPlace() error {
 	if recordedPlace(fo.State) == fo.Root.Name() {
 		return nil
@@ -109,8 +109,8 @@ func (fo *Folder) recordPlace() error {
 	return durable.ReplaceFile(filepath.Join(fo.State, placeFile), []byte(fo.Root.Name()+"\n"))
 }
 
-// recordedPlace returns where the node with that state directory had its folder. The place identifies a folder better
-// than the device number, which may change at each boot.
+// recordedPlace returns the folder path stored in a state directory. The path identifies a folder better than the
+// device number, which may change at each boot.
 func recordedPlace(state string) string {
 	text, err := os.ReadFile(filepath.Join(state, placeFile))
 	if err != nil {
@@ -146,7 +146,7 @@ func (fo *Folder) lockFolder(dir string) (err error) {
 	return cannotLock(dir, err)
 }
 
-// cannotLock explains a failed lock: another daemon may or may not have the folder.
+// cannotLock explains a lock error that leaves open whether another daemon uses the folder.
 func cannotLock(dir string, err error) error {
 	if err == nil {
 		return nil
@@ -200,8 +200,9 @@ func (fo *Folder) settleIdentity(o Options, known bool) error {
 	return fo.WriteMarker()
 }
 
-// isOf tells whether the folder belongs to the node that its marker names, whose state directory is state. It does if
-// it is where that node had it, even on another disk, or if it was moved. A copy does not while the original exists.
+// isOf reports whether the folder belongs to the node that its marker names, whose state directory is state. It does if
+// it is at that node's recorded path, even on another disk, or if it was moved. A copy does not, as long as the
+// original exists.
 func (fo *Folder) isOf(state string, info beneath.Info, birth int64) bool {
 	before := resolved(recordedPlace(state))
 	if before == resolved(fo.Root.Name()) {
@@ -215,7 +216,7 @@ func (fo *Folder) isOf(state string, info beneath.Info, birth int64) bool {
 	return fo.Marker.madeFor(info, birth) && (fo.Marker.Birth == birth && birth != 0 || fo.Marker.Device == info.Device)
 }
 
-// newIdentity makes a key, and the state directory that is named for it.
+// newIdentity creates a key, and a state directory named after its ID.
 func (fo *Folder) newIdentity(home string) error {
 	if err := os.MkdirAll(home, 0o700); err != nil {
 		return fmt.Errorf("make state directory: %w", err)
@@ -231,7 +232,7 @@ func (fo *Folder) newIdentity(home string) error {
 	return os.Rename(tmp, fo.State)
 }
 
-// replaceSmall replaces a small file of ours by one with the given text.
+// replaceSmall atomically replaces one of resonate's own small files with text.
 func (fo *Folder) replaceSmall(path, text string) error {
 	tmp := TmpDir + "/" + filepath.Base(path) + Partial
 	if err := fo.Root.Remove("place.remove", tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -50,8 +50,8 @@ func (fo *Folder) CopyKept(ctx context.Context, k control.Kept, temp string) err
 	return err
 }
 
-// openKept opens a kept file. It updates k.File, because a version may have been thinned or patched since it was
-// listed.
+// openKept opens a file in the history. It updates k.File, because the version may have been thinned or patched since
+// it was listed.
 func (fo *Folder) openKept(k *control.Kept) (*os.File, error) {
 	f, err := fo.Root.OpenFile(k.File)
 	if err != nil && isDifference(differencePath(k.File)) {
@@ -60,7 +60,7 @@ func (fo *Folder) openKept(k *control.Kept) (*os.File, error) {
 	return f, err
 }
 
-// KeptAttributes returns the attributes of a kept file, link or directory, without the hash of its content.
+// KeptAttributes returns the attributes of a file, link or directory in the history, without the hash of its content.
 func (fo *Folder) KeptAttributes(k control.Kept) (a merkle.Attributes, err error) {
 	info, err := fo.Root.Lstat(k.File)
 	if err != nil {
@@ -77,7 +77,8 @@ func (fo *Folder) KeptAttributes(k control.Kept) (a merkle.Attributes, err error
 	return a, err
 }
 
-// ReadKept calls begin with the attributes of a version, and then writes its content to w. A slow w holds up no patch.
+// ReadKept calls begin with the attributes of a version, and then writes its content to w. A slow w does not block
+// patches.
 func (fo *Folder) ReadKept(ctx context.Context, k control.Kept, begin func(merkle.Attributes) error, w io.Writer) error {
 	var from *os.File
 	var err error
@@ -107,9 +108,9 @@ func (fo *Folder) ReadKept(ctx context.Context, k control.Kept, begin func(merkl
 	return c.writeTo(w)
 }
 
-// openVersion opens what stands for a kept version once no patch is under way: the whole file, or else its difference.
+// openVersion waits for running patches, and then opens a version's whole file, or else its difference.
 func (fo *Folder) openVersion(kept string) (f *os.File, file string, err error) {
-	_ = fo.lockHistory() // else its difference is there
+	_ = fo.lockHistory() // on error, its difference still exists
 	defer fo.thinning.Unlock()
 	file = wholePath(kept)
 	if f, err = fo.Root.OpenFile(file); Absent(err) {
@@ -119,7 +120,7 @@ func (fo *Folder) openVersion(kept string) (f *os.File, file string, err error) 
 	return f, file, err
 }
 
-// CopyFile copies a file or a symbolic link, with its attributes and its date.
+// CopyFile copies a file or a symbolic link, with its attributes and its mtime.
 func (fo *Folder) CopyFile(from, to string) (beneath.Info, error) {
 	info, err := fo.Root.Lstat(from)
 	if err != nil {

@@ -11,25 +11,25 @@ import (
 	"resonate/merkle"
 )
 
-// A difference stands in the history for a version of a large file. It lists all blocks of that version, and holds
-// those that the next newer version lacks. Its bytes are in docs/formats.md.
+// A difference stores a version of a large file in the history. It lists all blocks of that version, and contains those
+// that the next newer version lacks. docs/formats.md describes the format.
 
 const (
 	differenceMagic = "resonate diff 1\n"
 	differenceHead  = len(differenceMagic) + 8 + 8 // with the size of the version, and the number of its blocks
-	differenceRow   = merkle.HashSize + 4 + 1      // hash, size, and whether the block is held
+	differenceRow   = merkle.HashSize + 4 + 1      // hash, size, and whether the block is included
 )
 
 var errBadDifference = errors.New("it is damaged, or of a newer resonate")
 
-// differencePath returns the name of the difference that stands for a kept file: its time ends with D in place of Z.
+// differencePath returns the name of the difference for a file in the history: its time ends with D instead of Z.
 func differencePath(kept string) string { return kept[:len(kept)-1] + "D" }
 
 // wholePath is the reverse of differencePath.
 func wholePath(kept string) string { return kept[:len(kept)-1] + "Z" }
 
-// isDifference tells by its name whether a file of the history is a difference. In a directory that was kept whole,
-// every file has a user's name.
+// isDifference reports by its name whether a file in the history is a difference. Inside a directory that was archived
+// whole, every name is a user's.
 func isDifference(file string) bool {
 	if !strings.HasSuffix(file, "D") || !strings.HasPrefix(file, HistoryDir+"/") {
 		return false
@@ -41,7 +41,7 @@ func isDifference(file string) bool {
 // A blockIndex says which blocks a version has, and where a file holds them.
 type blockIndex struct {
 	list merkle.BlockList
-	at   map[merkle.Hash]int64 // of those that the file holds
+	at   map[merkle.Hash]int64 // offsets of the blocks that the file contains
 }
 
 // indexOfWhole returns the index of a file that holds all its blocks.
@@ -54,7 +54,7 @@ func indexOfWhole(list merkle.BlockList) blockIndex {
 	return x
 }
 
-// readHead returns the size of the version that a difference stands for, and how many blocks that has.
+// readHead reads a difference's header: the size of the version, and its number of blocks.
 func readHead(r io.Reader) (size int64, blocks uint64, err error) {
 	var head [differenceHead]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:len(differenceMagic)]) != differenceMagic {
@@ -91,8 +91,8 @@ func readDifference(f io.ReaderAt, length int64) (blockIndex, error) {
 	return x, nil
 }
 
-// lacking tells which blocks of a list a difference has to hold, if the next newer version has the blocks of newer. It
-// returns their bytes, too.
+// lacking returns which blocks of list a difference must contain if the next newer version has the blocks newer, and
+// their total size.
 func lacking(list, newer merkle.BlockList) (held []bool, bytes int64) {
 	there := make(map[merkle.Hash]bool, len(newer))
 	for _, b := range newer {
@@ -108,7 +108,7 @@ func lacking(list, newer merkle.BlockList) (held []bool, bytes int64) {
 	return held, bytes
 }
 
-// writeDifference writes a difference that holds some blocks of a list, which read returns.
+// writeDifference writes a difference for list that contains the blocks marked in held. read returns their data.
 func writeDifference(to io.Writer, list merkle.BlockList, held []bool, read func(merkle.Block) ([]byte, error)) error {
 	head := binary.BigEndian.AppendUint64([]byte(differenceMagic), uint64(list.Size()))
 	head = binary.BigEndian.AppendUint64(head, uint64(len(list)))
@@ -130,7 +130,7 @@ func writeDifference(to io.Writer, list merkle.BlockList, held []bool, read func
 	return err
 }
 
-// readHeld fills data with a block, checked, if that is a hole or the file holds it.
+// readHeld fills data with a verified block, if that is a hole or the file contains it.
 func (x blockIndex) readHeld(f io.ReaderAt, b merkle.Block, data []byte) (held bool, err error) {
 	if IsHole(b) {
 		clear(data)

@@ -11,14 +11,14 @@ import (
 	"resonate/merkle"
 )
 
-// Absent tells whether an error means that nothing stands at a path. That includes a file or a link in the place of a
-// directory above it.
+// Absent reports whether err means that a path does not exist. That includes a file or link in place of one of its
+// parent directories.
 func Absent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, beneath.ErrOutside)
 }
 
-// SameDisk tells whether info matches the record d. It ignores the size and mtime of a directory, which change with its
-// contents.
+// SameDisk reports whether info matches the record d. It ignores the size and mtime of a directory, which change with
+// its contents.
 func SameDisk(d index.Disk, info beneath.Info) bool {
 	if d.Kind != KindOf(info.Kind) || d.Inode != info.Inode {
 		return false

@@ -8,29 +8,29 @@ import (
 
 // From linux/ioprio.h; see ioprio_set(2).
 const (
-	ioprioWhoProcess = 1 // in truth a thread; 0 is the calling one
+	ioprioWhoProcess = 1 // really a thread; 0 means the calling one
 	ioprioIdle       = 3 << 13
 )
 
-// A DiskTurn is the I/O priority that this process was started with. Priorities change nothing if the disk's scheduler
-// does not know them.
+// A DiskTurn is the I/O priority that this process was started with. Priorities have no effect unless the disk's
+// scheduler supports them.
 //
-// The CPU priority is left alone. A thread that gets no time on a busy processor holds up the whole program whenever
-// the garbage collector has to stop it. (Measured on a busy machine with two processors: a collection took 0.5 s at the
+// The CPU priority is left alone. A thread that gets no time on a busy processor stalls the whole program whenever the
+// garbage collector has to stop it. (Measured on a busy machine with two processors: a collection took 0.5 s at the
 // 95th percentile instead of 0.05.)
 type DiskTurn struct {
 	usual uintptr
-	Fixed bool // it is the least already, or cannot be changed
+	Fixed bool // it is already the lowest, or cannot be changed
 }
 
-// UsualTurn returns the priority that the process has now.
+// UsualTurn returns the current I/O priority of the process.
 func UsualTurn() DiskTurn {
 	usual, _, errno := unix.Syscall(unix.SYS_IOPRIO_GET, ioprioWhoProcess, 0, 0)
 	return DiskTurn{usual: usual, Fixed: errno != 0 || usual == ioprioIdle}
 }
 
-// Last gives the calling goroutine the lowest I/O priority until it calls end. Meanwhile the goroutine must not take a
-// lock that others wait for.
+// Last returns the calling goroutine the lowest I/O priority until it calls end. Meanwhile the goroutine must not take
+// a lock that others wait for.
 func (d DiskTurn) Last() (end func()) {
 	if d.Fixed {
 		return func() {}
@@ -41,7 +41,7 @@ func (d DiskTurn) Last() (end func()) {
 		return func() {}
 	}
 	return func() {
-		// Where it cannot be set back, the thread stays with this goroutine.
+		// If the priority cannot be restored, the thread stays locked to this goroutine.
 		if _, _, errno := unix.Syscall(unix.SYS_IOPRIO_SET, ioprioWhoProcess, 0, d.usual); errno == 0 {
 			runtime.UnlockOSThread()
 		}

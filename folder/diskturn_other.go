@@ -2,10 +2,10 @@
 
 package folder
 
-// A DiskTurn does nothing: only Linux lets a thread's priority at the disk be set.
+// A DiskTurn does nothing on this system: only Linux can set a thread's I/O priority.
 type DiskTurn struct{}
 
-// UsualTurn returns the priority that the process has now.
+// UsualTurn returns the current I/O priority of the process.
 func UsualTurn() DiskTurn { return DiskTurn{} }
 
 // Last does nothing.

@@ -29,15 +29,15 @@ func ControlSockets(stateHome, runtimeDir string) []string {
 	}
 	var all []string
 	for _, p := range patterns {
-		found, _ := filepath.Glob(p) // fails for a bad pattern alone
+		found, _ := filepath.Glob(p) // fails only for a bad pattern
 		all = append(all, found...)
 	}
 	return all
 }
 
-// Folders returns where the user's nodes have their folders, whether these are still there or not.
+// Folders returns the folder paths of the user's nodes, whether these still exist or not.
 func Folders(stateHome string) []string {
-	states, _ := filepath.Glob(filepath.Join(stateHome, programDir, "*", placeFile)) // fails for a bad pattern alone
+	states, _ := filepath.Glob(filepath.Join(stateHome, programDir, "*", placeFile)) // fails only for a bad pattern
 	var all []string
 	for _, path := range states {
 		if folder := recordedPlace(filepath.Dir(path)); folder != "" {
@@ -61,7 +61,7 @@ func StateOf(dir, stateHome string) (string, error) {
 	return filepath.Join(stateHome, "resonate", m.Node.String()), nil
 }
 
-// SocketPath returns where the daemon of this folder is to listen for commands.
+// SocketPath returns where the daemon of this folder should listen for commands.
 func (fo *Folder) SocketPath() string {
 	if fo.o.RuntimeDir != "" {
 		return filepath.Join(fo.o.RuntimeDir, programDir, fo.Marker.Node.String()+".sock")

@@ -1,6 +1,6 @@
 // Package folder manages a synced folder on this disk. It knows which node the folder belongs to, which paths in it are
-// resonate's own, and which paths its rules ignore. It writes files, and moves them to the history. It knows no tree,
-// no peer and no cluster lock.
+// resonate's own, and which paths its rules ignore. It writes files, and moves them to the history. It knows nothing of
+// trees, peers or cluster locks.
 //
 // Claim returns a Folder. Its methods are safe for concurrent use, unless they say otherwise.
 package folder
@@ -27,7 +27,7 @@ const (
 	HistoryDir  = StateDir + "/history"
 	WatchDir    = StateDir + "/watch" // sentinels of the watcher
 	PatchDir    = StateDir + "/patch" // versions of the history that are being patched
-	ShelfDir    = StateDir + "/shelf" // agreed contents whose names this disk cannot store, by hash
+	ShelfDir    = StateDir + "/shelf" // synced contents whose names this disk cannot store, by hash
 
 	// GenerationPath is the file that shows whether the folder or the state is an older copy.
 	GenerationPath = StateDir + "/generation"
@@ -41,11 +41,11 @@ type Options struct {
 	StateHome  string // $XDG_STATE_HOME
 	ConfigHome string // $XDG_CONFIG_HOME, or ""
 	RuntimeDir string // $XDG_RUNTIME_DIR, or ""
-	Fresh      bool   // the folder becomes a new node's
-	Witness    bool   // Dir holds no files of a user
-	KeepOwner  bool   // owner and group, setuid and setgid bits, and capabilities are kept
+	Fresh      bool   // start as a new node
+	Witness    bool   // Dir holds no user files
+	KeepOwner  bool   // sync owner and group, setuid and setgid bits, and capabilities
 	Log        *slog.Logger
-	Fault      func(beneath.Label) error // for tests: fails a file operation, or ends the process at it
+	Fault      func(beneath.Label) error // for tests: fails a file operation, or exits the process at it
 }
 
 // A Folder is a claimed folder. No other daemon can claim it until it is closed.
@@ -58,18 +58,18 @@ type Folder struct {
 	Owners   Owners
 	Shown    ShownModes
 	Turn     DiskTurn
-	NewRoot  bool // the root is another directory than at the last start
+	NewRoot  bool // the root is a different directory than at the last start
 	NewNode  bool // the identity was made at this start
 
 	o         Options
 	lock      *os.File     // held
 	seen      beneath.Info // of the marker, when it was last read
-	run       [4]byte      // sets the names of this run's temporary files apart from other runs'
+	run       [4]byte      // distinguishes this run's temporary file names from those of other runs
 	temps     atomic.Uint64
 	thinning  sync.RWMutex // held while differences in the history are read or replaced; shared by patches
 	spares    spares
-	unlike    map[string]bool // kept files that share too little with the next version; of the goroutine that thins
-	splitting sync.Mutex      // held while a long file is read on all processors
+	unlike    map[string]bool // versions that share too little with the next; used only by the thinning goroutine
+	splitting sync.Mutex      // held while a large file is hashed on all CPUs
 }
 
 // open opens the directory of a folder, which is not claimed yet.
@@ -84,7 +84,7 @@ func open(o Options) (*Folder, error) {
 	}
 	rand.Read(fo.run[:])
 	fo.Root.SetFault(o.Fault)
-	fo.Root.Capabilities = o.KeepOwner // as setuid bits
+	fo.Root.Capabilities = o.KeepOwner // like setuid bits
 	fo.Root.Seen = fo.Shown.Of
 	return fo, nil
 }

@@ -14,9 +14,9 @@ import (
 // Forgotten describes a folder that is no longer synchronised.
 type Forgotten struct {
 	Path   string `json:"path"`
-	Node   string `json:"node,omitempty"` // "": its marker was gone already
-	Shared bool   `json:"shared"`         // others may still count the node
-	Kept   string `json:"kept,omitempty"` // where deleted or replaced files remain; "": none do
+	Node   string `json:"node,omitempty"` // "" if its marker was already gone
+	Shared bool   `json:"shared"`         // other nodes may still count it as a member
+	Kept   string `json:"kept,omitempty"` // where deleted or replaced files remain, or ""
 }
 
 // ForgetFolder makes dir an ordinary directory: it removes the marker, and this node's key and state. The users' files
@@ -59,8 +59,8 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 	return f, nil
 }
 
-// removeOurs removes the files that make the folder a synced one. It removes StateDir too, unless that holds files of a
-// user. Then it returns the path of StateDir.
+// removeOurs removes the files that make the folder a synced one. It removes StateDir too, unless that holds user
+// files, in which case it returns its path.
 func (fo *Folder) removeOurs() (left string, err error) {
 	err = IgnoreMissing(fo.Root.Remove("forget.remove", MarkerPath))
 	for _, name := range []string{controlPath, lockPath, GenerationPath} {

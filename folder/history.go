@@ -15,21 +15,21 @@ import (
 )
 
 // The history holds displaced and deleted files as plain files, named .resonate/history/PATH~TIME. TIME is when the
-// file was displaced, in UTC to the microsecond. A directory that was deleted with all its contents is kept whole under
-// such a name.
+// file was displaced, in UTC to the microsecond. A directory that was deleted with all its contents is archived whole
+// under such a name.
 const keptLayout = "20060102T150405.000000Z"
 
 // keptMark separates a kept file's name from its time.
 const keptMark = "~"
 
-// KeptPath returns where the history keeps what is displaced from p at the time at. Names that would grow beyond 255
-// bytes are cut and tagged with a hash of the whole.
+// KeptPath returns the path in the history for a file that is displaced from p at the time at. Names that would exceed
+// 255 bytes are truncated, and tagged with a hash of the full name.
 func KeptPath(p string, at time.Time) string {
 	dir, name := merkle.SplitPath(p)
 	return path.Join(HistoryDir, dir, KeptName(name)+keptMark+at.UTC().Format(keptLayout))
 }
 
-// KeptName returns a name as the history keeps it, without the time. It shortens a long one: see KeptPath.
+// KeptName returns a name as it is stored in the history, without the time. It shortens a long one: see KeptPath.
 func KeptName(name string) string {
 	const most = 255 - len(keptMark) - len(keptLayout)
 	if len(name) <= most {
@@ -39,7 +39,7 @@ func KeptName(name string) string {
 	return strings.ToValidUTF8(name[:most-17], "") + keptMark + hex.EncodeToString(whole[:8])
 }
 
-// parseKept splits the name of a kept file.
+// parseKept splits a name in the history into the original name and the time.
 func parseKept(name string) (base string, at time.Time, ok bool) {
 	i := strings.LastIndex(name, keptMark)
 	if i < 0 {
@@ -78,7 +78,7 @@ func (fo *Folder) keep(from, p string) (string, error) {
 	}
 }
 
-// PrepareKept makes the history ready for something that is displaced from p to be moved to kept, its KeptPath.
+// PrepareKept prepares the history for moving a file from p to kept, its KeptPath.
 func (fo *Folder) PrepareKept(kept, p string) error {
 	if err := fo.Root.MkdirAll("history.mkdir", path.Dir(kept), 0o700); err != nil {
 		return err
@@ -99,20 +99,20 @@ func (fo *Folder) KeepMode(p string, mode uint32) error {
 type keptWalk struct {
 	*Folder
 	each func(control.Kept) error
-	dirs bool // all directories are yielded, and not only the empty ones
+	dirs bool // yield all directories, not only the empty ones
 }
 
-// Kept yields the files, links and empty directories that the history keeps of p and below. "" means the whole folder.
+// Kept yields the files, links and empty directories in the history for p and below. "" means the whole folder.
 func (fo *Folder) Kept(p string, each func(control.Kept) error) error {
 	return keptWalk{fo, each, false}.keptAt(p)
 }
 
-// KeptTree is Kept with all kept directories, including those above p.
+// KeptTree is like Kept, but yields all archived directories, including those above p.
 func (fo *Folder) KeptTree(p string, each func(control.Kept) error) error {
 	return keptWalk{fo, each, true}.keptAt(p)
 }
 
-// KeptIn yields what was displaced from names in dir.
+// KeptIn yields the archived versions of names directly in dir.
 func (fo *Folder) KeptIn(dir string, each func(control.Kept) error) error {
 	entries, err := fo.Root.ReadDir(path.Join(HistoryDir, dir))
 	if err != nil {
@@ -121,7 +121,7 @@ func (fo *Folder) KeptIn(dir string, each func(control.Kept) error) error {
 	return keptWalk{fo, each, false}.keptAmong(dir, entries)
 }
 
-// keptAt yields what went to the history from p or below: alone, or with a directory above.
+// keptAt yields everything that was archived from p or below, by itself or as part of a parent directory.
 func (w keptWalk) keptAt(p string) error {
 	for above := p; above != ""; above, _ = merkle.SplitPath(above) {
 		dir, name := merkle.SplitPath(above)
@@ -141,7 +141,7 @@ func (w keptWalk) keptAt(p string) error {
 	return w.keptBelow(p)
 }
 
-// keptWithin yields what file has of p. file was displaced from above, which is p or a directory above it.
+// keptWithin yields the part of file that was at p. file was displaced from above, which is p or a parent of it.
 func (w keptWalk) keptWithin(file, above, p string, at time.Time) error {
 	for end := len(above); w.dirs && end < len(p); end++ {
 		if p[end] != '/' {
@@ -192,7 +192,7 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 	return nil
 }
 
-// sizeBehind returns the size of the version that a difference stands for; 0 if that cannot be read.
+// sizeBehind returns the size of the version that a difference encodes, or 0 if it cannot be read.
 func (fo *Folder) sizeBehind(difference string) int64 {
 	f, err := fo.Root.OpenFile(difference)
 	if err != nil {
@@ -203,7 +203,7 @@ func (fo *Folder) sizeBehind(difference string) int64 {
 	return size
 }
 
-// keptAmong yields what was displaced from names in dir. entries are those of its directory in the history.
+// keptAmong yields the archived versions of names in dir. entries lists dir's directory in the history.
 func (w keptWalk) keptAmong(dir string, entries []beneath.Entry) error {
 	for _, e := range entries {
 		if base, at, ok := parseKept(e.Name); ok {
@@ -239,7 +239,7 @@ func (w keptWalk) keptBelow(dir string) error {
 	return nil
 }
 
-// KeptVersions returns the newest files that the history keeps whole of a path.
+// KeptVersions returns up to most whole versions of path from the history, newest first.
 func (fo *Folder) KeptVersions(path string, most int) (kept []control.Kept) {
 	err := fo.Kept(path, func(k control.Kept) error {
 		if k.Path == path && k.Kind == merkle.File.String() && !isDifference(k.File) {

@@ -12,21 +12,21 @@ import (
 	"resonate/control"
 )
 
-// A name that is too long to take a time is shortened in the history (KeptName). A note beside the version has the
-// whole name. Its own name ends with N in place of Z, so that no release takes it for a version.
+// A name that is too long for a time suffix is shortened in the history (KeptName). A note file beside the version
+// holds the full name. The note's name ends with N instead of Z, so that no release mistakes it for a version.
 
 // shortened matches the end of a shortened name.
 var shortened = regexp.MustCompile(keptMark + `[0-9a-f]{16}$`)
 
 func notePath(kept string) string { return kept[:len(kept)-1] + "N" }
 
-// isShortened tells whether the name of a kept file may be a shortened one.
+// isShortened reports whether the name of a kept file may be a shortened one.
 func isShortened(kept string) bool {
 	base, _, ok := parseKept(path.Base(kept))
 	return ok && shortened.MatchString(base)
 }
 
-// NoteName writes down the whole name of a kept file, if its name in the history does not show it.
+// NoteName stores the full name of a file in the history, if its name there is shortened.
 func (fo *Folder) NoteName(kept, name string) error {
 	if !isShortened(kept) {
 		return nil
@@ -70,8 +70,8 @@ func (fo *Folder) wholeName(kept, base string) string {
 	return base
 }
 
-// Unnamed tells whether the path of a version has a shortened name, as earlier releases left it. It returns the path up
-// to that name, and the file or directory in the history that has it.
+// Unnamed reports whether a version's path contains a shortened name without a note, as earlier releases left it. It
+// returns the path up to that name, and the corresponding file or directory in the history.
 func (fo *Folder) Unnamed(k control.Kept) (p, kept string, is bool) {
 	for p, kept = k.Path, k.File; p != "." && kept != "."; p, kept = path.Dir(p), path.Dir(kept) {
 		if base, _, ok := parseKept(path.Base(kept)); ok {

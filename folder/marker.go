@@ -14,13 +14,13 @@ import (
 	"resonate/reconcile"
 )
 
-// A Marker is what DIR/.resonate/marker says: which folder this is, and which node's copy of it.
+// A Marker is the content of DIR/.resonate/marker: which folder this is, and which node's copy of it.
 type Marker struct {
 	Folder reconcile.Folder
 	Node   merkle.NodeID
 	Device uint64
 	Inode  uint64
-	Birth  int64 // of the root, as beneath.Birth has it; 0: not known
+	Birth  int64 // of the root, from beneath.Birth; 0 if unknown
 }
 
 // String returns the text of the marker file.
@@ -36,8 +36,8 @@ func (m Marker) String() string {
 	return text
 }
 
-// madeFor tells whether the marker was made for a directory. It prefers the time of birth, if that is known. The device
-// number may have changed since, and on an overlay the inode number too.
+// madeFor reports whether the marker was made for a directory. It prefers the creation time, if that is known. The
+// device number may have changed since, and on an overlay the inode number too.
 func (m Marker) madeFor(info beneath.Info, birth int64) bool {
 	if m.Birth != 0 && birth != 0 {
 		return m.Birth == birth
@@ -111,7 +111,7 @@ func (fo *Folder) readMarker() (known bool, err error) {
 	return true, nil
 }
 
-// ErrOthersFolder tells that the marker names another node.
+// ErrOthersFolder means that the marker names another node.
 var ErrOthersFolder = errors.New("the folder is another node's")
 
 // StillOurs fails unless the marker exists and names this node. A user may remove all of resonate's files, even the
@@ -132,5 +132,5 @@ func (fo *Folder) StillOurs() error {
 	return nil
 }
 
-// WriteMarker replaces the marker as a whole.
+// WriteMarker atomically replaces the marker.
 func (fo *Folder) WriteMarker() error { return fo.replaceSmall(MarkerPath, fo.Marker.String()) }

@@ -13,12 +13,12 @@ import (
 	"resonate/beneath"
 )
 
-// MarksPath is the file that lists the marked files. It lies in the folder, because it is about the modes there. A line
-// "+ INODE BITS PATH" says that a file has lost these bits of its mode (octal), or is about to. A line "- INODE" says
-// that it has them back. PATH is quoted as in Go.
+// MarksPath is the file that lists the marked files. It is stored in the folder, because it is about the modes there. A
+// line "+ INODE BITS PATH" says that a file has lost these bits of its mode (octal), or is about to. A line "- INODE"
+// says that it has them back. PATH is quoted as in Go.
 const MarksPath = StateDir + "/marked"
 
-// Bounds of that file, in bytes.
+// Size limits of that file, in bytes.
 const (
 	maxMarksFile  = 64 << 20 // the most that Read reads
 	fullMarksFile = 8 << 20  // from this size on, Shorten rewrites it
@@ -29,18 +29,18 @@ const WriteBits = 0o222
 
 // A Mark says that a file has lost its write bits, because another node holds its lock.
 type Mark struct {
-	Path  string // where it was last seen
+	Path  string // where the file was last seen
 	Inode uint64
-	Bits  uint32 // which it has lost
+	Bits  uint32 // the removed bits
 }
 
 // A MarkFile reads and writes MarksPath. It is not safe for concurrent use.
 type MarkFile struct {
 	f    *os.File // nil: not opened yet
-	size int64    // of the lines that are whole
+	size int64    // of the complete lines
 }
 
-// Read returns the marks in the file, none where there is no file.
+// Read returns the marks in the file, or none if it does not exist.
 func (m *MarkFile) Read(root *beneath.Root) ([]*Mark, error) {
 	f, err := root.OpenFile(MarksPath)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -93,7 +93,7 @@ func parseMarks(text []byte) []*Mark {
 	return out
 }
 
-// parseMark reads "INODE BITS PATH"; nil: it is none.
+// parseMark parses "INODE BITS PATH". It returns nil if text is invalid.
 func parseMark(text string) *Mark {
 	f := strings.SplitN(text, " ", 3)
 	if len(f) != 3 {
@@ -112,7 +112,7 @@ func (m *Mark) line() string {
 	return fmt.Sprintf("+ %d %o %s\n", m.Inode, m.Bits, strconv.Quote(m.Path))
 }
 
-// Add writes down, durably, that files are about to be marked.
+// Add durably records that files are about to be marked.
 func (m *MarkFile) Add(root *beneath.Root, marks []Mark) error {
 	var text []byte
 	for _, mark := range marks {
@@ -124,7 +124,7 @@ func (m *MarkFile) Add(root *beneath.Root, marks []Mark) error {
 	return m.f.Sync()
 }
 
-// Drop writes down that the marks of some inodes are undone. last says that no mark is left.
+// Drop records that the marks of some inodes are removed. last says that no mark is left.
 func (m *MarkFile) Drop(root *beneath.Root, inodes []uint64, last bool) error {
 	if !last {
 		var lines []byte
@@ -151,7 +151,7 @@ func (m *MarkFile) append(root *beneath.Root, lines []byte) error {
 	return err
 }
 
-// open opens the file for writing, and makes it where there is none.
+// open opens the file for writing, and creates it if necessary.
 func (m *MarkFile) open(root *beneath.Root) error {
 	if err := root.At("mark.note"); err != nil {
 		return err
@@ -162,7 +162,7 @@ func (m *MarkFile) open(root *beneath.Root) error {
 	f, err := root.Reopen("mark.open", MarksPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		if f, err = root.Create("mark.create", MarksPath, 0o600); err == nil {
-			err = root.SyncFS() // its name is to be durable, too
+			err = root.SyncFS() // make its name durable too
 		}
 	}
 	if err == nil {

@@ -10,9 +10,9 @@ import (
 	"resonate/ignore"
 )
 
-// One synced folder may lie in another. Claim checks that once, when the second of the two is made. It refuses that
-// folder unless the outer one ignores the inner. Folders can be nested all the same, if one was moved or is another
-// user's. Then the outer one leaves out all that is in the inner (ours.whole), whichever starts first.
+// One synced folder may be inside another. Claim checks for that once, when the second of the two is created, and
+// refuses it unless the outer folder ignores the inner. Folders can still become nested, if one was moved or belongs to
+// another user. The outer one then ignores everything in the inner (ours.whole), whichever starts first.
 
 // A NestedError refuses a folder because of another in it, or around it.
 type NestedError struct{ Cause, Remedy string }
@@ -20,14 +20,14 @@ type NestedError struct{ Cause, Remedy string }
 // Error returns the cause and the remedy.
 func (e *NestedError) Error() string { return e.Cause + ": " + e.Remedy }
 
-// refuseNested returns an error where a new folder at dir would lie around another of this user's, or in one.
+// refuseNested returns an error if a new folder at dir would contain, or be inside, another folder of this user.
 func refuseNested(o Options, dir string) error {
 	at, home := resolved(dir), filepath.Join(o.StateHome, programDir)
 	for _, state := range statesIn(home) {
 		other := recordedPlace(state)
 		there := resolved(other)
 		if text, err := os.ReadFile(filepath.Join(there, MarkerPath)); err != nil || !isMarkerOf(string(text), filepath.Base(state)) {
-			continue // it is gone from there
+			continue // that folder is no longer there
 		}
 		switch {
 		case there == at:
@@ -48,7 +48,7 @@ func refuseNested(o Options, dir string) error {
 	return nil
 }
 
-// statesIn returns the state directories of all nodes that know where their folder is.
+// statesIn returns the state directories of all nodes that have recorded their folder's path.
 func statesIn(home string) []string {
 	places, _ := filepath.Glob(filepath.Join(home, "*", placeFile))
 	for i := range places {
@@ -62,7 +62,7 @@ func isMarkerOf(text, node string) bool {
 	return err == nil && m.Node.String() == node
 }
 
-// leavesOut tells whether the folder at outer ignores the directory inner. state is its node's state directory.
+// leavesOut reports whether the folder at outer ignores the directory inner. state is its node's state directory.
 func leavesOut(o Options, outer, state, inner string) bool {
 	root, err := beneath.Open(outer)
 	if err != nil {

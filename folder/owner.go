@@ -12,15 +12,15 @@ import (
 	"resonate/merkle"
 )
 
-// Owners translates between the numbers and the names of users and groups, because machines agree on the names at most.
-// It caches the results. It is safe for concurrent use.
+// Owners translates between the numbers and the names of users and groups, because only the names can be expected to
+// match between machines. It caches the results. It is safe for concurrent use.
 type Owners struct {
 	mu     sync.Mutex
 	byID   map[[2]uint32]string
 	byName map[string][2]uint32
 }
 
-// Assume sets the name of a user and group. It is for tests, which play a machine with other users.
+// Assume sets the name of a user and group. It is for tests, which simulate a machine with other users.
 func (o *Owners) Assume(uid, gid uint32, name string) {
 	o.byID = map[[2]uint32]string{{uid, gid}: name}
 }
@@ -47,7 +47,7 @@ func (o *Owners) Name(uid, gid uint32) string {
 	return name
 }
 
-// nameable tells whether a name can stand in "user:group" and be told from a number.
+// nameable reports whether a name can be used in "user:group" without being mistaken for a number.
 func nameable(name string) bool {
 	_, err := strconv.ParseUint(name, 10, 32)
 	return name != "" && !strings.Contains(name, ":") && err != nil
@@ -106,7 +106,7 @@ func number(name string, lookup func() (string, error)) (uint32, error) {
 	return uint32(n), err
 }
 
-// OwnerName returns the owner for an entry; "" where ownership is not kept.
+// OwnerName returns the owner for an entry, or "" if ownership is not synced.
 func (fo *Folder) OwnerName(info beneath.Info) string {
 	if !fo.o.KeepOwner {
 		return ""
@@ -114,7 +114,7 @@ func (fo *Folder) OwnerName(info beneath.Info) string {
 	return fo.Owners.Name(info.UID, info.GID)
 }
 
-// OwnOwner returns the owner of what this process makes, for an entry; "" where ownership is not kept.
+// OwnOwner returns the owner of files that this process creates, for an entry, or "" if ownership is not synced.
 func (fo *Folder) OwnOwner() string {
 	if !fo.o.KeepOwner {
 		return ""
@@ -122,7 +122,7 @@ func (fo *Folder) OwnOwner() string {
 	return fo.Owners.Name(uint32(os.Geteuid()), uint32(os.Getegid()))
 }
 
-// OwnerOnDisk returns the owner for a record; "" where ownership is not kept.
+// OwnerOnDisk returns the owner for a record, or "" if ownership is not synced.
 func (fo *Folder) OwnerOnDisk(info beneath.Info) string {
 	if !fo.o.KeepOwner {
 		return ""
@@ -130,8 +130,8 @@ func (fo *Folder) OwnerOnDisk(info beneath.Info) string {
 	return fmt.Sprintf("%d:%d", info.UID, info.GID)
 }
 
-// chownTo gives the file that info describes the owner of an entry, if ownership is kept. If this machine does not know
-// the user or group, it returns the refusal for the record.
+// chownTo returns the file that info describes the owner of an entry, if ownership is synced. If this machine does not
+// know the user or group, it returns the refusal for the record.
 func (fo *Folder) chownTo(e *merkle.Entry, info beneath.Info, chown func(uid, gid uint32) error) (refused string, err error) {
 	if !fo.o.KeepOwner || e.Owner == "" {
 		return "", nil
@@ -147,6 +147,6 @@ func (fo *Folder) chownTo(e *merkle.Entry, info beneath.Info, chown func(uid, gi
 	return "", chown(uid, gid)
 }
 
-// SetGroup is the setgid bit. A directory that has it gives its group to all that is made in it, and the bit to new
-// directories.
+// SetGroup is the setgid bit. A directory that has it passes its group on to everything created in it, and the bit to
+// new directories.
 const SetGroup = 0o2000

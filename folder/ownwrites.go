@@ -10,27 +10,27 @@ import (
 )
 
 // OwnWrites remembers the files and symlinks that the daemon has just put in place. These are recorded already, so the
-// watcher can skip their events. A file that is not remembered is looked at like any other. It is safe for concurrent
+// watcher can skip their events. A file that is not remembered is scanned like any other. It is safe for concurrent
 // use.
 type OwnWrites struct {
 	mu       sync.Mutex
 	now, old map[string]ownFile
 }
 
-// An ownFile is what a file was when it was put in place.
+// An ownFile is the state of a file when it was put in place.
 type ownFile struct {
 	inode              uint64
 	size, mtime, ctime int64
 	mode               uint32
 	racy               bool
-	renamed            int64 // its ctime after the rename that put it in place; 0: not known
+	renamed            int64 // its ctime after the rename that put it in place; 0 if unknown
 }
 
-// maxOwn is how many files a generation has; there are two.
+// maxOwn is the number of files in each of the two generations.
 const maxOwn = 4096
 
-// Add notes that disk is about to be put at path. racy tells that a change of its attributes may leave its ctime as it
-// is, because that tick of the clock is not over.
+// Add records that disk is about to be put at path. racy means that a change of its attributes might not change its
+// ctime, because the clock tick is not over yet.
 func (o *OwnWrites) Add(path string, disk index.Disk, racy bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -40,9 +40,9 @@ func (o *OwnWrites) Add(path string, disk index.Disk, racy bool) {
 	o.now[path] = ownFile{disk.Inode, disk.Size, disk.MTime, disk.CTime, disk.Mode, racy, 0}
 }
 
-// Renamed notes the ctime that a file has got by its rename to path. With another one, a user has moved it away and
-// back, and may have changed its attributes under the other name. That does not hold for a file with several names:
-// its ctime changes as the daemon makes each of them.
+// Renamed records the ctime that a file got from its rename to path. If the ctime later differs, a user has moved the
+// file away and back, and may have changed its attributes under the other name. That does not apply to a file with hard
+// links, whose ctime changes as the daemon creates each of them.
 func (o *OwnWrites) Renamed(path string, ctime int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -52,15 +52,15 @@ func (o *OwnWrites) Renamed(path string, ctime int64) {
 	}
 }
 
-// Has tells the watcher whether the file at path is still the one that the daemon put there.
+// Has reports whether the file at path is still the one that the daemon put there.
 func (o *OwnWrites) Has(path string, inode uint64, fi fs.FileInfo) bool {
 	f, ok := o.at(path)
 	st, _ := fi.Sys().(*syscall.Stat_t)
 	return ok && f.is(inode, fi) && (f.renamed == 0 || st == nil || st.Nlink > 1 || f.renamed == ctimeOf(st))
 }
 
-// Untouched is Has for a file in a directory that was not watched until now. No event tells of new attributes there, so
-// its ctime counts too. A file keeps that if it comes with its directory.
+// Untouched is Has for a file in a directory that was not watched until now. Attribute changes there raised no event,
+// so the ctime must match too. A file keeps its ctime when its directory is moved into place.
 func (o *OwnWrites) Untouched(path string, inode uint64, fi fs.FileInfo) (content, attributes bool) {
 	f, ok := o.at(path)
 	st, _ := fi.Sys().(*syscall.Stat_t)
@@ -82,8 +82,8 @@ func (f ownFile) is(inode uint64, fi fs.FileInfo) bool {
 		(fi.Mode().Type() == fs.ModeSymlink || fi.Mode().Perm() == fs.FileMode(f.mode)&fs.ModePerm)
 }
 
-// Drop forgets path, and tells whether it was remembered. The caller is about to look at path, and from then on the
-// record counts. Otherwise the file could go, and come back unnoticed after its deletion was published.
+// Drop forgets path, and reports whether it was remembered. The caller is about to scan path, and from then on the
+// record counts. Otherwise the file could vanish, and come back unnoticed after its deletion was published.
 func (o *OwnWrites) Drop(path string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -104,7 +104,7 @@ func (o *OwnWrites) DropBelow(dir string) {
 	}
 }
 
-// Forget gives the memory back when all is quiet.
+// Forget frees the memory. Call it when the daemon is idle.
 func (o *OwnWrites) Forget() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

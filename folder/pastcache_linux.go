@@ -42,12 +42,12 @@ type directReader struct {
 	buf []byte // aligned
 	at  int
 	n   int   // bytes in buf
-	err error // what comes behind them
+	err error // returned once buf is consumed
 }
 
 func (d *directReader) Read(p []byte) (int, error) {
 	if d.at == d.n {
-		if d.err == nil && d.n < len(d.buf) { // it has ended within a page
+		if d.err == nil && d.n < len(d.buf) { // a short read means EOF
 			d.err = io.EOF
 		}
 		if d.err != nil {

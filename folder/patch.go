@@ -15,18 +15,19 @@ import (
 	"resonate/merkle"
 )
 
-// A small edit of a large file costs what was edited, without clones too. The history has to keep one version whole,
-// because a user may destroy the file in the folder at any time. A patch makes the new version from that spare:
+// A patch makes a small edit of a large file cost only what was edited, even without clones. The history has to keep
+// one version whole, because a user may destroy the file in the folder at any time. A patch makes the new version from
+// that spare:
 //
-//  1. The spare's own version becomes a difference. That holds all blocks which the patch overwrites.
+//  1. The spare's own version becomes a difference. That contains all blocks that the patch overwrites.
 //  2. The spare leaves the history, under a write lease, and is patched in place.
 //  3. It is swapped into the folder, like any temporary file.
-//  4. What comes out is the next spare, and the base of the difference.
+//  4. The displaced file becomes the next spare, and the base of the difference.
 //
-// So two inodes take turns, and nothing is written to the one in the folder. A patch that does not come to its swap is
+// So two inodes take turns, and nothing is written to the one in the folder. A patch that does not reach its swap is
 // undone from the difference (patchend.go).
 
-// patchedPart says what is small: a patch writes at most 1/patchedPart of the file, and replaces at most as much.
+// patchedPart defines a small edit: a patch writes at most 1/patchedPart of the file, and replaces at most as much.
 const patchedPart = 4
 
 // A Patch is the plan to make a new version of a large file from its spare.
@@ -34,16 +35,16 @@ type Patch struct {
 	spare   *spare
 	old     index.Disk       // of the file in the folder
 	list    merkle.BlockList // of the new version
-	inSpare []bool           // which of these blocks the spare has in their places
-	inOld   []bool           // and which the file in the folder has
-	held    []bool           // which blocks of the spare its difference holds
+	inSpare []bool           // which of these blocks the spare has at the same offset
+	inOld   []bool           // which of them the file in the folder has at the same offset
+	held    []bool           // which blocks of the spare its difference contains
 }
 
-// Has tells whether a block of the new version need not be fetched.
+// Has reports whether a block of the new version need not be fetched.
 func (p *Patch) Has(block int) bool { return p.inSpare[block] || p.inOld[block] }
 
 // PlanPatch returns a patch that gives the file at p the blocks of list, or nil if it has to be written whole. old and
-// base describe the file that stands there.
+// base describe the current file.
 func (fo *Folder) PlanPatch(ctx context.Context, p string, old index.Disk, base, list merkle.BlockList) *Patch {
 	size := list.Size()
 	inOld, moved := inPlace(list, base)
@@ -63,7 +64,7 @@ func (fo *Folder) PlanPatch(ctx context.Context, p string, old index.Disk, base,
 	return &Patch{spare: s, old: old, list: list, inSpare: inSpare, inOld: inOld, held: held}
 }
 
-// inPlace tells which blocks of a list another one has at the same offsets. It returns the bytes of the rest, too.
+// inPlace returns which blocks of list other has at the same offsets, and the total size of the rest.
 func inPlace(list, other merkle.BlockList) (same []bool, rest int64) {
 	same = BlocksWithin(list, list.Unmoved(other))
 	for i, b := range list {
@@ -74,7 +75,7 @@ func inPlace(list, other merkle.BlockList) (same []bool, rest int64) {
 	return same, rest
 }
 
-// BlocksWithin tells which blocks of a list lie wholly in one of spans, which are in order.
+// BlocksWithin returns which blocks of list are entirely within one of spans, which must be sorted.
 func BlocksWithin(list merkle.BlockList, spans []merkle.Span) []bool {
 	within, at := make([]bool, len(list)), int64(0)
 	for i, b := range list {
@@ -88,8 +89,8 @@ func BlocksWithin(list merkle.BlockList, spans []merkle.Span) []bool {
 	return within
 }
 
-// displaced tells which blocks of a spare its difference has to hold: those that a patch to next overwrites, and those
-// that base lacks. So either of the two can serve as the newer version. It returns their bytes, too.
+// displaced returns which blocks of a spare its difference must contain, and their total size: those that a patch to
+// next overwrites, and those that base lacks. So either of the two can act as the newer version.
 func displaced(spare, base, next merkle.BlockList) (held []bool, bytes int64) {
 	there := make(map[merkle.Hash]bool, len(base))
 	for _, b := range base {
@@ -107,16 +108,16 @@ func displaced(spare, base, next merkle.BlockList) (held []bool, bytes int64) {
 	return held, bytes
 }
 
-// Follows tells whether info describes the file that the patch was planned for, unchanged and with one name.
+// Follows reports whether info describes the file that the patch was planned for, unchanged and without hard links.
 func (p *Patch) Follows(info beneath.Info) bool {
 	return SameDisk(p.old, info) && p.old.CTime == info.CTime && info.Links == 1
 }
 
-// MakePatch carries out a patch. The file fetched has the blocks that it lacks, at their offsets, and e has the
-// metadata. swap gets the patched file and its record. It may swap that with a file that the patch Follows, and has to
-// keep what comes out in the history. Otherwise it leaves the file alone, and MakePatch undoes the patch.
+// MakePatch carries out a patch. The file fetched has the missing blocks at their offsets, and e has the metadata. swap
+// is called with the patched file and its record. It may swap that with a file that the patch Follows, and must then
+// move the displaced file to the history. Otherwise it must leave the file alone, and MakePatch undoes the patch.
 //
-// It waits for the disk, and for those who read or replace differences.
+// MakePatch waits for the disk, and for goroutines that read or replace differences.
 func (fo *Folder) MakePatch(ctx context.Context, p *Patch, fetched string, e *merkle.Entry, swap func(temp string, disk index.Disk) error) error {
 	fo.thinning.RLock()
 	defer fo.thinning.RUnlock()
@@ -128,7 +129,8 @@ func (fo *Folder) MakePatch(ctx context.Context, p *Patch, fetched string, e *me
 	return errors.Join(err, fo.endPatch(n))
 }
 
-// patchSpare takes the spare out of the history, and leaves the new version as a temporary file that is on the disk.
+// patchSpare takes the spare out of the history, and turns it into a temporary file with the new version, synced to
+// disk.
 func (fo *Folder) patchSpare(ctx context.Context, p *Patch, n note, fetched string, e *merkle.Entry) (disk index.Disk, err error) {
 	if err := fo.writeNote(n); err != nil {
 		return disk, err
@@ -146,7 +148,7 @@ func (fo *Folder) patchSpare(ctx context.Context, p *Patch, n note, fetched stri
 	if err == nil {
 		disk, err = fo.finishFile(f.File, e)
 	}
-	if err == nil && disk.MTime != e.MTime { // the note could not tell it from a file that somebody has written to
+	if err == nil && disk.MTime != e.MTime { // the note could not distinguish it from a modified file
 		err = fmt.Errorf("the disk rounds the time of %s", n.open())
 	}
 	if err == nil {
@@ -174,7 +176,7 @@ func (fo *Folder) takeSpare(s *spare, n note) (beneath.Leased, error) {
 	if err == nil {
 		err = fo.Root.Move("patch.take", s.file, n.open())
 	}
-	if err == nil && f.Awaited() { // by somebody who wants the version that the name stood for
+	if err == nil && f.Awaited() { // somebody is opening the archived version
 		err = errors.Join(beneath.ErrInUse, fo.Root.Move("patch.back", n.open(), s.file))
 	}
 	if err != nil {
@@ -183,8 +185,8 @@ func (fo *Folder) takeSpare(s *spare, n note) (beneath.Leased, error) {
 	return f, nil
 }
 
-// syncBefore puts on the disk what has to be there before the spare is written to: the file in the folder, on which the
-// difference is to rest, and the renames that have taken the spare out of the folder and the history.
+// syncBefore flushes what must be durable before the spare is modified: the file in the folder, which will be the base
+// of the difference, and the renames that took the spare out of the folder and the history.
 func (fo *Folder) syncBefore(n note) error {
 	if err := fo.Root.At("patch.begin"); err != nil {
 		return err
@@ -194,13 +196,13 @@ func (fo *Folder) syncBefore(n note) error {
 		return err
 	}
 	if err := errors.Join(base.Sync(), base.Close()); err != nil {
-		fo.spares.failed.Store(true) // no later sync of that file tells of it
+		fo.spares.failed.Store(true) // a later fsync of that file would not report the error
 		return err
 	}
 	return errors.Join(fo.Root.SyncDir(path.Dir(n.path)), fo.Root.SyncDir(path.Dir(n.kept)), fo.Root.SyncDir(PatchDir))
 }
 
-// writeBlocks gives the spare the content of the new version, and the owner that a new file has.
+// writeBlocks returns the spare the content of the new version, and the owner that a new file has.
 func (fo *Folder) writeBlocks(ctx context.Context, to *os.File, p *Patch, fetched string) error {
 	from, err := fo.Root.OpenFile(fetched)
 	if err != nil {
@@ -260,7 +262,7 @@ func (fo *Folder) overwrite(l beneath.Label, f *os.File, list merkle.BlockList, 
 	return nil
 }
 
-// readPadded fills data from an offset of a file, and with zeros behind its end.
+// readPadded fills data from an offset of a file, padding with zeros after its end.
 func readPadded(f *os.File, data []byte, offset int64) error {
 	n, err := f.ReadAt(data, offset)
 	if clear(data[n:]); err == io.EOF {
@@ -269,7 +271,7 @@ func readPadded(f *os.File, data []byte, offset int64) error {
 	return err
 }
 
-// writeChanged writes the pages in which want differs from have, which stands at an offset of the file.
+// writeChanged writes the pages in which want differs from have, the file's current content at offset.
 func writeChanged(f *os.File, want, have []byte, offset int64) error {
 	for start, at := 0, 0; at < len(want); {
 		end := min(len(want), at+page-int((offset+int64(at))%page))

@@ -11,20 +11,20 @@ import (
 	"resonate/merkle"
 )
 
-// While a patch is under way, the history lacks the whole version that its differences rest upon. A note says where
-// that is. It is on the disk before anything else happens, and goes when the history has a whole version again. The
-// same code ends a patch that has succeeded, one that has failed, and one that a crash has interrupted. It never writes
-// to a file in the folder.
+// During a patch, the history lacks the whole version that its differences are based on. A note records where that is.
+// The note is made durable before anything else happens, and is removed when the history has a whole version again. The
+// same code finishes a patch that succeeded, failed, or was interrupted by a crash. It never writes to a file in the
+// folder.
 
-// A note tells of a patch that has not ended. Its bytes are in docs/formats.md.
+// A note records an unfinished patch. docs/formats.md describes the format.
 type note struct {
 	name     string // in PatchDir
 	path     string // in the folder
-	kept     string // where the spare lay in the history
+	kept     string // the spare's former path in the history
 	old, new mark   // the file in the folder; the spare once it is patched
 }
 
-// A mark tells a file, and whether somebody has written to it.
+// A mark identifies a file, and shows whether it has been modified.
 type mark struct {
 	inode       uint64
 	size, mtime int64
@@ -42,7 +42,7 @@ func (n note) file() string    { return PatchDir + "/" + n.name }
 func (n note) open() string    { return n.file() + openEnding }
 func (n note) patched() string { return TmpDir + "/" + n.name + patchedEnding }
 
-// IsPatched tells by its name whether a temporary file is that of a patch. Nobody but MakePatch may remove it.
+// IsPatched reports by its name whether a temporary file belongs to a patch. Only MakePatch may remove it.
 func IsPatched(temp string) bool { return strings.HasSuffix(temp, patchedEnding) }
 
 func (fo *Folder) newNote(p *Patch, e *merkle.Entry) note {
@@ -64,8 +64,8 @@ func (fo *Folder) writeNote(n note) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// readNotes returns the notes of all patches that have not ended. It removes one that a crash has cut short: that patch
-// had not begun.
+// readNotes returns the notes of all unfinished patches. It removes a note that a crash has truncated: that patch had
+// not begun.
 func (fo *Folder) readNotes() (notes []note, _ error) {
 	entries, err := fo.Root.ReadDir(PatchDir)
 	if err != nil {
@@ -90,7 +90,8 @@ func (fo *Folder) readNotes() (notes []note, _ error) {
 	return notes, nil
 }
 
-// recoverPatches ends the patches of an earlier run. It fails only if a temporary file stays that the history needs.
+// recoverPatches finishes the patches of an earlier run. It fails only if a temporary file remains that the history
+// needs.
 func (fo *Folder) recoverPatches() error {
 	notes, err := fo.readNotes()
 	for _, n := range notes {
@@ -103,8 +104,8 @@ func (fo *Folder) recoverPatches() error {
 	return err
 }
 
-// lockHistory locks fo.thinning, and tries again to end the patches that could not be ended. After an error the lock is
-// held, too, and no version may be removed or replaced.
+// lockHistory locks fo.thinning, and retries finishing any unfinished patches. The lock is held even after an error,
+// but then no version may be removed or replaced.
 func (fo *Folder) lockHistory() error {
 	fo.thinning.Lock()
 	notes, err := fo.readNotes()
@@ -114,7 +115,7 @@ func (fo *Folder) lockHistory() error {
 	return err
 }
 
-// endPatch sees to it that the history has a whole version again, wherever a patch has stopped.
+// endPatch makes sure that the history has a whole version again, at whatever step the patch stopped.
 func (fo *Folder) endPatch(n note) error {
 	if err := fo.settlePatched(n); err != nil {
 		return err
@@ -122,7 +123,7 @@ func (fo *Folder) endPatch(n note) error {
 	return fo.settleSpare(n)
 }
 
-// settleSpare puts a spare back that has not gone into the folder, and removes the note.
+// settleSpare returns a spare that was not swapped into the folder to the history, and removes the note.
 func (fo *Folder) settleSpare(n note) (err error) {
 	if fo.exists(n.open()) {
 		err = fo.giveBack(n)
@@ -136,14 +137,14 @@ func (fo *Folder) settleSpare(n note) (err error) {
 	return IgnoreMissing(fo.Root.Remove("patch.end", n.file()))
 }
 
-// exists tells whether anything may stand at a path.
+// exists reports whether file exists, or may exist.
 func (fo *Folder) exists(file string) bool {
 	_, err := fo.Root.Lstat(file)
 	return !Absent(err)
 }
 
-// settlePatched deals with the temporary file of a patch, if that is still there: the patched spare, or what a swap has
-// brought out.
+// settlePatched handles the temporary file of a patch, if that still exists: the patched spare, or the file that the
+// swap displaced.
 func (fo *Folder) settlePatched(n note) error {
 	info, err := fo.Root.Lstat(n.patched())
 	switch {
@@ -154,7 +155,8 @@ func (fo *Folder) settlePatched(n note) error {
 	case markOf(info) == n.old:
 		return fo.Keep(n.patched(), n.path)
 	}
-	// Somebody wrote to it in the instant of the swap. It is a user's, and the history gets the new version instead.
+	// Somebody wrote to it at the instant of the swap. So it is a user's file, and the history gets the new version
+	// instead.
 	if err := fo.keepCopy(n.path); err != nil {
 		fo.o.Log.Warn("earlier versions in the history may lack blocks", "path", n.path, "cause", err)
 	}
@@ -173,8 +175,8 @@ func (fo *Folder) keepCopy(p string) error {
 	return nil
 }
 
-// takeBack takes a patched spare from the temporary files. It may have been in the folder for an instant. If somebody
-// has opened it there, it goes to the history as it is.
+// takeBack takes a patched spare back from the temporary files. It may have been in the folder for an instant. If
+// somebody has opened it there, it goes to the history as it is.
 func (fo *Folder) takeBack(n note) error {
 	f, err := fo.Root.Lease("patch.undo", n.patched())
 	if err != nil {
@@ -188,7 +190,7 @@ func (fo *Folder) takeBack(n note) error {
 	return fo.Root.Move("patch.undo", n.patched(), n.open())
 }
 
-// giveBack undoes a patch from the difference, and puts the spare where it lay in the history.
+// giveBack undoes a patch from the difference, and returns the spare to its place in the history.
 func (fo *Folder) giveBack(n note) error {
 	difference, err := fo.Root.OpenFile(differencePath(n.kept))
 	if err == nil {
@@ -198,7 +200,7 @@ func (fo *Folder) giveBack(n note) error {
 	if err == nil {
 		err = fo.undo(n.open(), difference)
 	}
-	if Absent(err) || errors.Is(err, errBadDifference) { // somebody has been at the history by hand
+	if Absent(err) || errors.Is(err, errBadDifference) { // the history was modified by hand
 		return fo.Keep(n.open(), "lost+found/"+n.name)
 	}
 	if err == nil {
@@ -210,7 +212,7 @@ func (fo *Folder) giveBack(n note) error {
 	return fo.Root.SyncDir(path.Dir(n.kept))
 }
 
-// undo makes a file that was patched, in part or in full, the version of a difference again.
+// undo restores a partly or fully patched file to the version that difference encodes.
 func (fo *Folder) undo(file string, difference *os.File) error {
 	info, err := beneath.Fstat(difference)
 	if err != nil {

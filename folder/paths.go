@@ -9,7 +9,7 @@ import (
 	"resonate/merkle"
 )
 
-// IsOurs tells whether a path is resonate's own.
+// IsOurs reports whether a path is resonate's own.
 func IsOurs(path string) bool {
 	return path == StateDir || strings.HasPrefix(path, StateDir+"/")
 }
@@ -25,7 +25,7 @@ func Allowed(path string) error {
 	return nil
 }
 
-// Below returns a function that tells whether a path is at or below one of paths. "" is the folder, and covers all.
+// Below returns a function that reports whether a path is at or below one of paths. "" is the folder, and covers all.
 func Below(paths ...string) func(string) bool {
 	return func(path string) bool {
 		return slices.ContainsFunc(paths, func(p string) bool {
@@ -34,7 +34,7 @@ func Below(paths ...string) func(string) bool {
 	}
 }
 
-// Outermost returns paths, in order, without repeats and without what lies below another of them.
+// Outermost returns paths sorted, without duplicates and without paths below another of them.
 func Outermost(paths []string) []string {
 	// End each name with a NUL, which is in no path and sorts first. Then all that is below a path sorts right after
 	// it.

@@ -13,13 +13,13 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// Resonate's own files stay on this machine, wherever they lie in the folder: keys, members, state, settings, and the
-// StateDir of any folder. Rules that no other rule can undo ignore them. So, as for any ignored path, a peer's version
-// changes the tree but never the disk. In addition, the node never serves their content.
+// Resonate's own files stay on this machine, wherever they are in the folder: keys, members, state, settings, and the
+// StateDir of any folder. They are ignored by rules that cannot be overridden. So, as for any ignored path, a peer's
+// version changes the tree but never the disk. In addition, the node never serves their content.
 
 const (
 	programDir = "resonate" // in each of the user's base directories
-	oursSource = "resonate" // of the rules, as why names it
+	oursSource = "resonate" // the source of those rules, as "resonate why" shows it
 )
 
 // maxAsked is how many of its own paths resonate remembers for the status.
@@ -32,7 +32,7 @@ type ours struct {
 	asked map[string]bool // paths that rule has matched, whether they exist or not
 }
 
-// findOurs finds those of the daemon's own directories that lie in the folder root.
+// findOurs finds those of the daemon's own directories that are inside the folder root.
 func findOurs(root string, o Options) ours {
 	s := ours{homes: make(map[string]bool), asked: make(map[string]bool), state: filepath.Join(o.StateHome, programDir)}
 	root = resolved(root)
@@ -47,7 +47,7 @@ func findOurs(root string, o Options) ours {
 	return s
 }
 
-// refuseOurs returns an error where all of dir is resonate's own.
+// refuseOurs returns an error if all of dir is resonate's own.
 func refuseOurs(o Options, dir string) error {
 	at := resolved(dir)
 	if i := strings.Index(at+"/", "/"+StateDir+"/"); i >= 0 {
@@ -72,7 +72,7 @@ func resolved(path string) string {
 	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
 }
 
-// rule returns the rule that makes a path resonate's own, or nil. name is the path's last name. rule looks only at
+// rule returns the rule that makes a path resonate's own, or nil. name is the path's last element. rule looks only at
 // names, so it also works for a path that a peer announces and this disk lacks. It recognises the files of other users,
 // and of daemons with other base directories, by their names too.
 func (s *ours) rule(path, name string) *ignore.Rule {
@@ -100,14 +100,14 @@ func (s *ours) rule(path, name string) *ignore.Rule {
 	return &ignore.Rule{Source: oursSource, Pattern: "/" + path}
 }
 
-// endsWith tells whether a path ends with these names.
+// endsWith reports whether a path ends with these names.
 func endsWith(path, names string) bool {
 	rest, is := strings.CutSuffix(path, names)
 	return is && (rest == "" || strings.HasSuffix(rest, "/"))
 }
 
-// whole returns a rule that ignores all in a directory, if the files there show that it must not be synchronised with
-// this folder. That is so for another user's keys or settings, and for a synced folder, which has peers of its own.
+// whole returns a rule that ignores everything in a directory, if the files there show that it must not be synced with
+// this folder: another user's keys or settings, or a synced folder, which has its own peers.
 func (s *ours) whole(root *beneath.Root, dir string) *ignore.File {
 	if dir == "" {
 		return nil
@@ -127,7 +127,7 @@ func (s *ours) whole(root *beneath.Root, dir string) *ignore.File {
 	return nil
 }
 
-// synced tells whether the marker in a directory was made for it. A copy of a synced folder is none.
+// synced reports whether the marker in a directory was made for it. A copy of a synced folder does not count.
 func (s *ours) synced(root *beneath.Root, dir string) bool {
 	text, err := readSmall(root, dir+"/"+MarkerPath)
 	if err != nil {
@@ -141,13 +141,13 @@ func (s *ours) synced(root *beneath.Root, dir string) bool {
 	return err == nil && m.madeFor(info, beneath.Birth(filepath.Join(root.Name(), dir))) || recordedPlace(filepath.Join(s.state, m.Node.String())) == filepath.Join(root.Name(), dir)
 }
 
-// IsPrivate tells whether a path is resonate's own, or lies in a directory that is. Its content is never served.
+// IsPrivate reports whether a path is resonate's own, or is inside such a directory. Its content is never served.
 func (s *Rules) IsPrivate(path string) bool {
 	rule, ignored := s.Match(path, false)
 	return ignored && rule.Source == oursSource
 }
 
-// Synced returns the nested synced folder in which a path lies, or "" if there is none.
+// Synced returns the nested synced folder that contains path, or "" if there is none.
 func (s *Rules) Synced(path string) string {
 	if rule, ignored := s.Match(path, false); ignored && strings.HasSuffix(rule.Source, "/"+MarkerPath) {
 		return strings.TrimSuffix(rule.Source, "/"+MarkerPath)

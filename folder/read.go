@@ -9,8 +9,8 @@ import (
 	"resonate/merkle"
 )
 
-// SplitLong cuts a long file into blocks. It uses all processors, or one if another call is using them. It returns no
-// blocks if the file has become shorter, so that the caller reads it again. For grown, see merkle.SplitAt.
+// SplitLong splits a large file into blocks. It uses all CPUs, or one if another call is using them. It returns no
+// blocks if the file has shrunk, so that the caller reads it again. For grown, see merkle.SplitAt.
 func (fo *Folder) SplitLong(source io.ReaderAt, size int64, grown func(merkle.BlockList)) (merkle.BlockList, error) {
 	workers := 1
 	if fo.splitting.TryLock() {
@@ -30,11 +30,11 @@ type File interface {
 	io.ReaderAt
 }
 
-// A Reader reads a long file, and fails once its context has ended.
+// A Reader reads a large file, and fails once its context is done.
 type Reader struct {
 	ctx  context.Context
 	f    File
-	turn *DiskTurn // nil: it has its usual turn at the disk
+	turn *DiskTurn // nil for the normal I/O priority
 }
 
 // Reader returns a reader of f. With last, its ReadAt has the lowest I/O priority.

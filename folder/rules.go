@@ -23,10 +23,10 @@ import (
 // ownRules is the file in the state directory that holds the machine's own ignore patterns. They are never synced.
 const ownRules = "ignore"
 
-// errTooLong tells that a rule file exceeds ignore.MaxSize.
+// errTooLong means that a rule file exceeds ignore.MaxSize.
 var errTooLong = errors.New("longer than 1 MiB")
 
-// ErrBeingWritten tells that a program is saving a rule file, which may be empty for a moment.
+// ErrBeingWritten means that a program is saving a rule file, which may be empty for a moment.
 var ErrBeingWritten = errors.New("it is being written")
 
 // Rules are the ignore rules in effect. They read a directory's rule file when any caller first asks about a path in
@@ -39,13 +39,13 @@ type Rules struct {
 	device uint64 // of the folder
 
 	mu      sync.Mutex
-	mounts  map[string]bool // directories at which another file system is mounted: nothing in these counts
+	mounts  map[string]bool // mount points of other file systems; everything in them is ignored
 	matcher *ignore.Matcher
 	ours    ours
 	files   map[string]*ignore.File // by directory, where there is one
-	unread  map[string]bool         // directories in which all is ignored, because their rule file could never be read
+	unread  map[string]bool         // directories that are fully ignored because their rule file was never readable
 	own     []string                // the lines of that file
-	unsure  error                   // why the meaning of own is unsure; nil: it is sure
+	unsure  error                   // why the meaning of own is uncertain, or nil
 }
 
 // newRules reads the machine's own patterns. state is the node's state directory, and o names resonate's other
@@ -73,14 +73,15 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 	return s, nil
 }
 
-// Ignored tells whether a path is ignored.
+// Ignored reports whether a path is ignored.
 func (s *Rules) Ignored(path string, isDir bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mountAbove(path) || s.matcher.Ignored(path, isDir)
 }
 
-// mountAbove tells whether another file system is known to be mounted at path, or above it. The caller holds the mutex.
+// mountAbove reports whether another file system is known to be mounted at path, or above it. The caller holds the
+// mutex.
 func (s *Rules) mountAbove(path string) bool {
 	for ; len(s.mounts) > 0 && path != ""; path, _ = merkle.SplitPath(path) {
 		if s.mounts[path] {
@@ -90,7 +91,7 @@ func (s *Rules) mountAbove(path string) bool {
 	return false
 }
 
-// NoteMount notes on which device a directory lies, and tells whether something was mounted there, or unmounted.
+// NoteMount records the device of a directory, and reports whether something was mounted or unmounted there.
 func (s *Rules) NoteMount(dir string, device uint64) (news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +106,7 @@ func (s *Rules) NoteMount(dir string, device uint64) (news bool) {
 	return true
 }
 
-// Mounted tells whether another file system is mounted at dir.
+// Mounted reports whether another file system is mounted at dir.
 func (s *Rules) Mounted(dir string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,22 +139,22 @@ func (s *Rules) load(dir string) *ignore.File {
 	return s.files[dir]
 }
 
-// UnreadIn tells whether all in a directory is ignored because its rule file could never be read.
+// UnreadIn reports whether everything in a directory is ignored because its rule file could never be read.
 func (s *Rules) UnreadIn(dir string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.unread[dir]
 }
 
-// Unread tells whether a path is ignored by a rule file that could never be read, and not by a pattern.
+// Unread reports whether a path is ignored by a rule file that could never be read, and not by a pattern.
 func (s *Rules) Unread(path string) bool {
 	rule, ignored := s.Match(path, true)
 	dir, name := merkle.SplitPath(rule.Source)
 	return ignored && name == ignore.Name && s.UnreadIn(dir)
 }
 
-// An unsureError tells why the meaning of a line in a rule file is unsure. The other lines count, and that line ignores
-// all that it may mean.
+// An unsureError explains why the meaning of a line in a rule file is uncertain. The other lines apply, and that line
+// ignores everything that it might mean.
 type unsureError struct{ error }
 
 // RulesProblem returns the cause and the remedy that the user sees for an error of a rule file.
@@ -204,20 +205,20 @@ func (s *Rules) read(dir string) (*ignore.File, error) {
 	return file, nil
 }
 
-// RulesDependOn tells whether a file of that name affects the rules of its directory.
+// RulesDependOn reports whether a file of that name affects the rules of its directory.
 func RulesDependOn(name string) bool {
 	return name == ignore.Name || name == StateDir || name == sshconn.TrustedKeys
 }
 
-// MayDiffer tells whether the rules of a directory must be read again, given the names in it. They must if a file there
-// affects them, or did before.
+// MayDiffer reports whether the rules of a directory must be read again, given the names in it. They must if a file
+// there affects them, or did before.
 func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return dir == "" && s.unsure != nil || names[ignore.Name] || names[sshconn.TrustedKeys] || s.files[dir] != nil || names[StateDir] && dir != ""
 }
 
-// Refresh reads a directory's rule file again, and tells whether the rules have changed. If the file cannot be read,
+// Refresh reads a directory's rule file again, and reports whether the rules have changed. If the file cannot be read,
 // the known rules stay.
 func (s *Rules) Refresh(dir string) (changed bool, err error) {
 	s.mu.Lock()
@@ -225,7 +226,7 @@ func (s *Rules) Refresh(dir string) (changed bool, err error) {
 	if dir != "" && s.matcher.Ignored(dir, true) {
 		return false, nil
 	}
-	s.matcher.Ignored(merkle.Join(dir, ignore.Name), false) // sees to it that the directory is known
+	s.matcher.Ignored(merkle.Join(dir, ignore.Name), false) // loads the directory's rules
 	file, err := s.read(dir)
 	if err != nil && file == nil {
 		return false, err
@@ -254,7 +255,7 @@ func (s *Rules) Forget(dir string) {
 	s.matcher.Forget(dir)
 }
 
-// OwnPatterns returns the machine's own patterns, less comments and empty lines.
+// OwnPatterns returns the machine's own patterns, without comments and empty lines.
 func (s *Rules) OwnPatterns() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -279,7 +280,7 @@ func (s *Rules) AddOwn(patterns []string) (int, error) {
 	})
 }
 
-// RemoveOwn takes patterns out of the machine's own, and tells how many were there.
+// RemoveOwn removes patterns from the machine's own, and returns how many were removed.
 func (s *Rules) RemoveOwn(patterns []string) (int, error) {
 	return s.changeOwn(func(lines []string) []string {
 		return slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(patterns, strings.TrimSuffix(line, "\r")) })
@@ -313,8 +314,8 @@ func (s *Rules) changeOwn(change func(lines []string) []string) (int, error) {
 // DecodeText is ignore.Decode, for other files that people write.
 func DecodeText(data []byte) (text []byte, sure bool) { return ignore.Decode(data) }
 
-// OwnProblem returns the file of this machine's own patterns. If their meaning is unsure, it also returns a cause and a
-// remedy for the user.
+// OwnProblem returns the file of this machine's own patterns. If their meaning is uncertain, it also returns a cause
+// and a remedy for the user.
 func (s *Rules) OwnProblem() (file, cause, remedy string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -325,8 +326,8 @@ func (s *Rules) OwnProblem() (file, cause, remedy string) {
 	return s.path, cause, remedy + "; it is read again when the daemon starts"
 }
 
-// Holds tells whether a device is that of the folder.
+// Holds reports whether a device is that of the folder.
 func (s *Rules) Holds(device uint64) bool { return device == s.device }
 
-// Reserve replaces the rule that recognises resonate's own paths. It is for tests, which play an earlier release.
+// Reserve replaces the rule that recognises resonate's own paths. It is for tests, which simulate an earlier release.
 func (s *Rules) Reserve(rule func(path, name string) *ignore.Rule) { s.matcher.Reserve(rule) }

@@ -15,23 +15,23 @@ import (
 	"resonate/merkle"
 )
 
-// A spare is the newest version that the history keeps of a large file, if that is whole. A patch makes the next
-// version from it (patch.go).
+// A spare is the newest version of a large file in the history, if it is stored whole. A patch makes the next version
+// from it (patch.go).
 type spare struct {
 	path string       // of which it is a version
 	file string       // in the history
-	info beneath.Info // as long as it is so, it has the blocks of list
+	info beneath.Info // list is valid as long as the file matches this
 	list merkle.BlockList
 }
 
 // spares remembers the blocks of the latest spares, so that these need not be read. It is safe for concurrent use.
 type spares struct {
 	mu     sync.Mutex
-	known  []*spare    // the latest last
-	failed atomic.Bool // the disk has failed to write a file that may become a spare: from then on, each is read
+	known  []*spare    // oldest first
+	failed atomic.Bool // a write to a possible spare has failed, so from now on every spare is read
 }
 
-// maxSpareBlocks bounds the lists that are remembered beside the latest: 9 MiB, for some 32 GiB of files.
+// maxSpareBlocks limits the cached block lists besides the newest: 9 MiB, for about 32 GiB of files.
 const maxSpareBlocks = 1 << 18
 
 func (s *spares) add(one *spare) {
@@ -54,7 +54,7 @@ func (s *spares) forget(path string) {
 	s.known = slices.DeleteFunc(s.known, func(one *spare) bool { return one.path == path })
 }
 
-// of returns what is remembered of a path, or nil.
+// of returns the cached spare of path, or nil.
 func (s *spares) of(path string) *spare {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,7 +64,7 @@ func (s *spares) of(path string) *spare {
 	return nil
 }
 
-// KeepSpare is Keep for a large file that has the blocks of list, as long as it is as recorded in disk.
+// KeepSpare is Keep for a large file, and also caches it as a spare with the blocks of list, if it still matches disk.
 func (fo *Folder) KeepSpare(from, p string, disk index.Disk, list merkle.BlockList) error {
 	file, err := fo.keep(from, p)
 	if err != nil {
@@ -79,11 +79,11 @@ func (fo *Folder) KeepSpare(from, p string, disk index.Disk, list merkle.BlockLi
 	return nil
 }
 
-// errNoSpare tells that the history has nothing that a patch could go on from.
+// errNoSpare means that the history has no version from which a patch could start.
 var errNoSpare = errors.New("the history keeps no whole version of about that size")
 
-// findSpare returns the spare of a path, if that may serve for a version of size bytes. It reads the file unless its
-// blocks are remembered.
+// findSpare returns the spare of a path, if it is usable for a version of size bytes. It reads the file unless its
+// blocks are cached.
 func (fo *Folder) findSpare(ctx context.Context, p string, size int64) (*spare, error) {
 	s := fo.spares.of(p)
 	if s == nil || !fo.isAsKnown(s) {
@@ -96,7 +96,7 @@ func (fo *Folder) findSpare(ctx context.Context, p string, size int64) (*spare, 
 			return nil, err
 		}
 	}
-	// After the clock was set back, what is displaced now would not count as the newer version.
+	// If the clock was set back, a file displaced now would not sort as the newer version.
 	_, at, _ := parseKept(path.Base(s.file))
 	if isDifference(s.file) || !at.Before(time.Now()) || s.info.Links != 1 || s.info.Mode&Unlocked != Unlocked ||
 		s.info.Size < MinThinned || max(s.info.Size-size, size-s.info.Size) > size/patchedPart {
@@ -124,8 +124,8 @@ func (fo *Folder) tryLease(s *spare) error {
 	return f.Close()
 }
 
-// readSpare cuts a spare into blocks, and remembers them. It reads the disk itself, which may have lost a write that
-// memory still has. A patch looks whether the file has changed since s.info.
+// readSpare splits a spare into blocks, and caches them. It bypasses the page cache, because the disk may have lost a
+// write that memory still has. A patch checks that the file still matches s.info.
 func (fo *Folder) readSpare(ctx context.Context, s *spare) error {
 	f, err := fo.Root.OpenFile(s.file)
 	if err != nil {

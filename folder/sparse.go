@@ -78,7 +78,7 @@ var hole = sync.OnceValue(func() merkle.Block {
 	return merkle.Block{Hash: merkle.HashBlock(make([]byte, merkle.MaxBlock)), Size: merkle.MaxBlock}
 })
 
-// IsHole tells whether a block is part of a long run of zeros. Such a block need not be fetched.
+// IsHole reports whether a block is part of a long run of zeros. Such a block need not be fetched.
 func IsHole(b merkle.Block) bool { return b.Size == merkle.MaxBlock && b == hole() }
 
 // SparseWriter returns a writer that fills a new file from its start, with holes. EndSparse completes the file.

@@ -9,7 +9,8 @@ import (
 	"resonate/merkle"
 )
 
-// RemoveTree removes a temporary directory with all its contents. None of them may ever have been in place.
+// RemoveTree removes a temporary directory with all its contents. None of them may ever have been visible in the
+// folder.
 func (fo *Folder) RemoveTree(dir string) error {
 	info, err := fo.Root.Lstat(dir)
 	if err != nil {
@@ -46,11 +47,11 @@ func (fo *Folder) RemoveTree(dir string) error {
 // may it displace another.
 const Partial = ".part"
 
-// besidePrefix begins the names of temporary files that lie beside their paths. They are resonate's own (private.go),
-// and use Partial like other temporary files.
+// besidePrefix begins the names of temporary files that are created beside their destinations. They are resonate's own
+// (private.go), and use Partial like other temporary files.
 const besidePrefix = StateDir + "-tmp-"
 
-// IsBeside tells whether a path names a temporary file that lies outside TmpDir: see TempIn.
+// IsBeside reports whether a path names a temporary file outside TmpDir: see TempIn.
 func IsBeside(path string) bool {
 	i := strings.LastIndexByte(path, '/') + 1
 	rest, is := strings.CutPrefix(path[i:], besidePrefix)
@@ -68,7 +69,7 @@ func (fo *Folder) TempIn(dir string) string {
 	return merkle.Join(dir, besidePrefix+fo.TempName()[len(TmpDir)+1:])
 }
 
-// OfThisRun tells whether a name comes from TempIn of this run.
+// OfThisRun reports whether a name comes from TempIn of this run.
 func (fo *Folder) OfThisRun(name string) bool {
 	return strings.HasPrefix(name, fmt.Sprintf("%s%x", besidePrefix, fo.run))
 }

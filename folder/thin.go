@@ -13,20 +13,20 @@ import (
 	"resonate/merkle"
 )
 
-// The history keeps the newest version of a large file whole, and earlier ones as differences: each to the next newer
-// one. So a small edit takes little room there for good. A version goes to the history by a rename, and is thinned
+// The history keeps the newest version of a large file whole, and each earlier one as a difference to the next newer
+// one. So a small edit takes little space in the long run. A version enters the history by a rename, and is thinned
 // later.
 
 const (
-	// MinThinned is the size in bytes from which on versions of a file are kept as differences.
+	// MinThinned is the smallest file size, in bytes, for which versions are stored as differences.
 	MinThinned = 8 << 20
-	// ThinAfter is for how long a version stays as it is. Until then, a put that fails may take it back.
+	// ThinAfter is how long a version stays whole. Until then, a failed put may take it back.
 	ThinAfter = time.Minute
 )
 
-// ThinHistory replaces whole versions of large files by differences, where that saves half of their room.
+// ThinHistory replaces whole versions of large files by differences, where that saves half of their space.
 func (fo *Folder) ThinHistory(ctx context.Context, now time.Time) (failed error) {
-	failed = fo.lockHistory() // which finishes what a patch has left
+	failed = fo.lockHistory() // finishes any unfinished patches
 	fo.thinning.Unlock()
 	large := make(map[string][]string) // by path: the whole versions
 	err := fo.Kept("", func(k control.Kept) error {
@@ -43,7 +43,7 @@ func (fo *Folder) ThinHistory(ctx context.Context, now time.Time) (failed error)
 	return errors.Join(err, failed)
 }
 
-// thinPath thins the versions of the path of one kept file. It reads each whole one once, the newest first.
+// thinPath thins all versions of the same path as file. It reads each whole version once, newest first.
 func (fo *Folder) thinPath(ctx context.Context, file string, now time.Time) error {
 	files, err := fo.versions(file)
 	if err != nil {
@@ -80,7 +80,7 @@ func (fo *Folder) thinPath(ctx context.Context, file string, now time.Time) erro
 	return nil
 }
 
-// rests tells whether a kept file is a difference, or a large file that nothing writes to any more.
+// rests reports whether a file in the history is a difference, or a large file that is no longer being written.
 func (fo *Folder) rests(file string, now time.Time) bool {
 	if isDifference(file) {
 		return true
@@ -94,7 +94,7 @@ func (fo *Folder) rests(file string, now time.Time) bool {
 	return err == nil && !busy
 }
 
-// rebase replaces the first of some versions, whose index is known, by its difference to a version with other blocks.
+// rebase replaces the version files[0], whose index is x, with its difference to a version that has the blocks newer.
 func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newer merkle.BlockList) error {
 	err := fo.lockHistory()
 	defer fo.thinning.Unlock()
@@ -103,7 +103,7 @@ func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newe
 		err = fo.putDifference(ctx, "history.thin", files, x, held)
 	}
 	if err == nil {
-		err = fo.Root.SyncFS() // the difference and its base are on the disk before the whole version leaves it
+		err = fo.Root.SyncFS() // make the difference and its base durable before removing the whole version
 	}
 	if err != nil || isDifference(files[0]) {
 		return err
@@ -111,8 +111,8 @@ func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newe
 	return fo.Root.Remove("history.thin", files[0])
 }
 
-// putDifference puts a difference that holds some blocks beside the first of some versions, whose index is known. It
-// replaces a difference that is there.
+// putDifference writes a difference with the blocks marked in held beside the version files[0], whose index is x. It
+// replaces an existing difference.
 func (fo *Folder) putDifference(ctx context.Context, l beneath.Label, files []string, x blockIndex, held []bool) error {
 	c, err := fo.openChain(ctx, files, x, held)
 	if err != nil {
@@ -128,11 +128,11 @@ func (fo *Folder) putDifference(ctx context.Context, l beneath.Label, files []st
 	if errors.Is(err, fs.ErrExist) {
 		err = fo.Root.Exchange(l, temp, to)
 	}
-	_ = fo.Root.Remove(l, temp) // else the next start removes it
+	_ = fo.Root.Remove(l, temp) // if this fails, the next start removes it
 	return err
 }
 
-// writeLike writes a difference, with the attributes and the mtime of the kept file that it is to replace.
+// writeLike writes a difference, with the attributes and the mtime of the file like, which it will replace.
 func (fo *Folder) writeLike(l beneath.Label, temp, like string, c *chain, held []bool) error {
 	from, err := fo.Root.OpenFile(like)
 	if err != nil {
@@ -151,7 +151,7 @@ func (fo *Folder) writeLike(l beneath.Label, temp, like string, c *chain, held [
 	return errors.Join(err, fo.CopyAttributes(to, from, info), beneath.FchmodMTime(to, info.Mode, info.MTime), to.Sync(), to.Close())
 }
 
-// bridge sees to it that no difference needs a kept file that is about to be removed.
+// bridge makes sure that no difference depends on file, which is about to be removed from the history.
 func (fo *Folder) bridge(ctx context.Context, file string) error {
 	files, err := fo.versions(file)
 	i := slices.Index(files, file)
@@ -162,7 +162,7 @@ func (fo *Folder) bridge(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	var newer merkle.BlockList // without a difference after it, the older one gets all that it needs of this one
+	var newer merkle.BlockList // empty if file is whole: the older difference then gets all its blocks
 	if isDifference(file) {
 		gone, err := fo.indexOf(ctx, file)
 		if err != nil {

@@ -11,8 +11,8 @@ import (
 	"resonate/merkle"
 )
 
-// WriteWhole creates the file temp with data and the metadata of an entry. made tells that the file exists, even after
-// an error.
+// WriteWhole creates the file temp with data and the metadata of an entry. made reports whether the file exists, even
+// after an error.
 func (fo *Folder) WriteWhole(temp string, e *merkle.Entry, data []byte) (disk index.Disk, made bool, err error) {
 	if fo.IsPlain(e, data) {
 		return fo.writePlain(fo.Root, temp, e, data)
@@ -30,7 +30,7 @@ func (fo *Folder) WriteWhole(temp string, e *merkle.Entry, data []byte) (disk in
 	return disk, true, errors.Join(err, f.Close())
 }
 
-// IsPlain tells whether a file or directory has nothing but bytes without holes, a mode and an mtime, as most have.
+// IsPlain reports whether a file or directory has only data without holes, a mode and an mtime, as most do.
 func (fo *Folder) IsPlain(e *merkle.Entry, data []byte) bool {
 	n, hole := run(data, 0)
 	return n == len(data) && !hole && len(e.Xattrs) == 0 && !fo.o.KeepOwner
@@ -50,13 +50,13 @@ func (fo *Folder) writePlain(in fileWriter, temp string, e *merkle.Entry, data [
 	return plainDisk(info), !errors.Is(err, fs.ErrExist), err
 }
 
-// WritePlainIn is WriteWhole for a plain file that lies directly in a temporary directory.
+// WritePlainIn is WriteWhole for a plain file directly in a temporary directory.
 func (fo *Folder) WritePlainIn(dir *beneath.OwnDir, temp string, e *merkle.Entry, data []byte) (index.Disk, error) {
 	disk, _, err := fo.writePlain(dir, temp, e, data)
 	return disk, err
 }
 
-// FinishPlain gives a plain temporary directory the mode of its entry and an mtime, and returns its record.
+// FinishPlain returns a plain temporary directory the mode of its entry and an mtime, and returns its record.
 func (fo *Folder) FinishPlain(dir *beneath.OwnDir, e *merkle.Entry, mtime int64) (index.Disk, error) {
 	info, err := dir.Finish("build.mtime", e.Mode&fo.AppliedMode(), mtime)
 	return plainDisk(info), err
@@ -69,7 +69,7 @@ func plainDisk(info beneath.Info) index.Disk {
 	return disk
 }
 
-// Dress gives a temporary file that has all its bytes the metadata of its entry.
+// Dress sets an entry's metadata on a temporary file whose content is complete.
 func (fo *Folder) Dress(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	if err := fo.Root.At("fetch.complete"); err != nil {
 		return index.Disk{}, err
@@ -77,7 +77,7 @@ func (fo *Folder) Dress(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	return fo.finishFile(f, e)
 }
 
-// ErrNoSymlinks tells that the file system has no symbolic links, like FAT.
+// ErrNoSymlinks means that the file system has no symbolic links, like FAT.
 var ErrNoSymlinks = errors.New("the file system here has no symbolic links")
 
 // WriteLink creates the symlink temp with the target and metadata of an entry. It may exist even after an error.
@@ -100,7 +100,7 @@ func (fo *Folder) WriteLink(temp string, e *merkle.Entry) (index.Disk, error) {
 }
 
 // InWritable runs an operation in the directory of path. If a user has made that directory read-only, InWritable makes
-// it writable for the moment. It first calls before, unless that is nil. An error from before forbids the change.
+// it writable temporarily. It first calls before, unless that is nil. An error from before forbids the change.
 func (fo *Folder) InWritable(path string, before func(dir string, info beneath.Info) error, op func() error) error {
 	err := op()
 	dir, _ := merkle.SplitPath(path)

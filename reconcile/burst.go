@@ -2,8 +2,8 @@ package reconcile
 
 import "time"
 
-// A Burst says how many deletions and rewrites at once are too many to be let out unasked: more than Files, and more
-// than Share of the folder's files. The zero Burst holds nothing back.
+// A Burst sets how many simultaneous deletions and rewrites need the user's approval: more than Files, and more than
+// Share of the folder's files. The zero Burst holds nothing back.
 type Burst struct {
 	Files int
 	Share float64 // 0 to 1
@@ -12,46 +12,47 @@ type Burst struct {
 // DefaultBurst holds back more than 100 files and half of the folder.
 var DefaultBurst = Burst{Files: 100, Share: 0.5}
 
-// burstQuiet is how long deletions and rewrites must have paused for a burst to be over, and be judged as a whole, once
-// more than an eighth of Burst.Files came within burstRecent. A deletion waits for burstPause: what removes a directory
-// removes file after file. Only what comes and goes does not: the journal of a database, for which the next user waits.
+// Once more than an eighth of Burst.Files deletions and rewrites have come within burstRecent, they wait until there is
+// a pause of burstQuiet, and are then judged together. Any deletion waits for burstPause, because a program removes a
+// directory file by file. The exception is a file that keeps coming and going, such as a database journal, because the
+// next user is waiting for that deletion.
 const (
 	burstQuiet  = 60 * time.Millisecond
 	burstRecent = 500 * time.Millisecond
 	burstPause  = 8 * time.Millisecond
 )
 
-// burstMemory is how long a change that was let out counts towards a burst; and the longest that one is made to wait for
-// others, since some program may never pause.
+// burstMemory is how long a published change counts towards a burst. It is also the longest that a change waits for
+// others, since a program may never pause.
 const burstMemory = 10 * time.Second
 
-// A Verdict is what is to be done with deletions and rewrites that wait to be published.
+// A Verdict is the decision about deletions and rewrites that are waiting to be published.
 type Verdict int
 
 // The verdicts.
 const (
 	Unjudged Verdict = iota // no Guard was asked yet
 	Go                      // send them
-	Wait                    // more are coming: ask again
-	Hold                    // too many: only with the user's word
+	Wait                    // more are coming; ask again
+	Hold                    // too many; they need the user's approval
 )
 
-// A Guard judges a stream of deletions and rewrites. It reads no clock: the time is handed in. Not safe for concurrent
-// use.
+// A Guard judges a stream of deletions and rewrites. It reads no clock: the caller passes the time. Not safe for
+// concurrent use.
 type Guard struct {
 	Burst   Burst
-	passed  []passing       // let out in the last burstMemory
+	passed  []passing       // published within the last burstMemory
 	counted map[string]fate // the files of passed, each once
-	gone    int             // how many of counted are
-	count   int             // of what waits, when last judged
-	grown   time.Time       // when the last one was added to them
-	since   time.Time       // when the first of them began to wait; zero: none does
+	gone    int             // how many of counted are deleted
+	count   int             // number of waiting changes at the last Judge
+	grown   time.Time       // when that number last grew
+	since   time.Time       // when the first of them began to wait; zero if none is waiting
 }
 
-// A fate is what became of a file of which a change was let out.
+// A fate is the state of a file whose change was recently published.
 type fate struct {
-	gone bool // by now
-	back bool // it was gone, and was made anew
+	gone bool // it is deleted now
+	back bool // it was deleted and created again
 }
 
 type passing struct {
@@ -59,17 +60,17 @@ type passing struct {
 	files []string // by path
 }
 
-// Waiting are the changes that wait to be let out.
+// Waiting describes the changes that are waiting to be published.
 type Waiting struct {
 	Deletions, Rewrites int
-	Again               int       // how many of them are of files that Counted knows
-	Fleeting            int       // how many of the deletions are of files that Fleeting knows
-	Held                int       // changes of other files that belong with them: see Lately
+	Again               int       // how many of them are of files for which Counted is true
+	Fleeting            int       // how many of the deletions are of files for which Fleeting is true
+	Held                int       // held changes of other files that belong to the same burst: see Lately
 	Last                time.Time // when the last one of them was seen
-	Total               int       // files in the folder, as it is agreed: before them, and before what is held
+	Total               int       // synced files in the folder, before the waiting and held changes
 }
 
-// Judge decides over the changes that wait. With Wait comes how long to wait before asking again.
+// Judge returns the verdict on the waiting changes. With Wait it also returns when to ask again.
 func (g *Guard) Judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	if count := w.Deletions + w.Rewrites; count > g.count {
 		g.count, g.grown = count, w.Last
@@ -102,7 +103,7 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	switch {
 	case waiting == 0:
 		return Go, 0
-	case burst && quiet < burstQuiet: // it may yet turn out that the files were only moved
+	case burst && quiet < burstQuiet: // the files may yet turn out to be only moved
 		return Wait, burstQuiet - quiet
 	case burst:
 		return Hold, 0
@@ -116,7 +117,7 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	return Go, 0
 }
 
-// forget drops what was let out too long ago to count.
+// forget drops the changes that were published too long ago to count.
 func (g *Guard) forget(now time.Time) {
 	for len(g.passed) > 0 && now.Sub(g.passed[0].at) > burstMemory {
 		for _, path := range g.passed[0].files {
@@ -127,21 +128,21 @@ func (g *Guard) forget(now time.Time) {
 	}
 }
 
-// Counted tells whether a change of the file at path was let out so lately that it counts still.
+// Counted reports whether a change of the file at path was published recently enough to still count.
 func (g *Guard) Counted(path string, now time.Time) bool {
 	g.forget(now)
 	_, counted := g.counted[path]
 	return counted
 }
 
-// Fleeting tells whether the file at path was deleted and made anew so lately that it counts still.
+// Fleeting reports whether the file at path was recently deleted and created again.
 func (g *Guard) Fleeting(path string) bool { return g.counted[path].back }
 
-// Lately tells whether what was held at a time, and waits still for the user's word, belongs with what is judged now:
-// what comes close behind a burst is part of it.
+// Lately reports whether a change that was held at the given time, and still needs approval, belongs with the changes
+// that are judged now. Changes that closely follow a burst are part of it.
 func (g *Guard) Lately(held, now time.Time) bool { return now.Sub(held) <= burstMemory }
 
-// Passed tells the guard that changes of files are let out.
+// Passed records that changes of these files are published.
 func (g *Guard) Passed(paths []string, now time.Time) {
 	var files []string
 	for _, path := range paths {
@@ -161,7 +162,7 @@ func (g *Guard) Passed(paths []string, now time.Time) {
 	g.passed = append(g.passed, passing{now, files})
 }
 
-// Agreed tells the guard whether a file stands at path by now: what was deleted lately was one of the folder's files.
+// Agreed records whether a file now exists at path. Recently deleted files still count towards the size of the folder.
 func (g *Guard) Agreed(path string, there bool) {
 	f, counted := g.counted[path]
 	switch {
@@ -175,8 +176,7 @@ func (g *Guard) Agreed(path string, there bool) {
 	g.counted[path] = fate{gone: !there, back: f.back || there}
 }
 
-// Decided tells the guard that the user has approved what was held, or has had it undone: what he does next is no part
-// of it.
+// Decided records that the user has approved or undone the held changes. Later changes are not part of that burst.
 func (g *Guard) Decided() { g.passed, g.counted, g.gone = nil, nil, 0 }
 
 // Approved records that the user has approved what was held.

@@ -14,15 +14,15 @@ import (
 // maxName is the most bytes that a file name may have (NAME_MAX).
 const maxName = 255
 
-// conflictTag stands in every conflict copy's name.
+// conflictTag is part of every conflict copy's name.
 const conflictTag = ".conflict-"
 
-// stampLayout is a stamp in a name, up to the second; its microseconds follow, behind a dash.
+// stampLayout formats a stamp in a name, to the second. A dash and the microseconds follow.
 const stampLayout = "20060102-150405"
 
-// ConflictPath returns where the loser of a conflict at path is kept: NAME.conflict-NODE-TIME.EXT beside it, after its
-// author and stamp, so that it is the same file everywhere, once. Names that would grow beyond 255 bytes are cut, and
-// tagged with a hash of the whole name.
+// ConflictPath returns the path of the conflict copy for the loser of a conflict at path: NAME.conflict-NODE-TIME.EXT
+// in the same directory. The name depends only on the loser's author and stamp, so all nodes create the same single
+// file. Names that would exceed 255 bytes are truncated, and tagged with a hash of the full name.
 func ConflictPath(path string, loser *merkle.Entry) string {
 	dir, name := merkle.SplitPath(path)
 	return merkle.Join(dir, conflictName(name, tagOf(loser.Version.Author.Short(), loser.Version.Stamp)))
@@ -40,23 +40,23 @@ func conflictName(name, tag string) string {
 	return base + tag + ext
 }
 
-// markOf returns what stands for the rest of a name that is cut.
+// markOf returns the suffix that replaces the truncated part of a name.
 func markOf(name string) string {
 	whole := merkle.HashBlock([]byte(name))
 	return "~" + hex.EncodeToString(whole[:4])
 }
 
-// A CopyName is what the name of a conflict copy tells: the inverse of ConflictPath.
+// A CopyName is the parsed name of a conflict copy: the inverse of ConflictPath.
 type CopyName struct {
-	Path  string       // of what it is a copy; where Cut, it may rather be of a longer name: see Of
-	Cut   bool         // its name ends as one that was cut
-	Node  string       // the author's ID, as short as Short makes it
+	Path  string       // of the original; if Cut is set, that may have a longer name: see Of
+	Cut   bool         // the name looks truncated
+	Node  string       // the author's ID, as returned by NodeID.Short
 	Stamp merkle.Stamp // the author's
 
 	copy string
 }
 
-// ParseCopy reads the name of a conflict copy. It is false for all other names, and for stamps beyond the year 9999.
+// ParseCopy parses the name of a conflict copy. ok is false for all other names, and for stamps after the year 9999.
 func ParseCopy(path string) (c CopyName, ok bool) {
 	dir, name := merkle.SplitPath(path)
 	for at := len(name); ; { // an extension may look like a tag
@@ -76,13 +76,13 @@ func ParseCopy(path string) (c CopyName, ok bool) {
 	}
 }
 
-// Of tells whether c is the name of a copy of what stands at path.
+// Of reports whether c names a conflict copy of path.
 func (c CopyName) Of(path string) bool {
 	dir, name := merkle.SplitPath(path)
 	return name != "" && merkle.Join(dir, conflictName(name, tagOf(c.Node, c.Stamp))) == c.copy
 }
 
-// parseTag reads the tag that text begins with, and returns its size; 0: there is none.
+// parseTag parses the tag at the start of text. size is its length, or 0 if there is none.
 func parseTag(text string) (node string, stamp merkle.Stamp, size int) {
 	const nodeAt = len(conflictTag)
 	const timeAt = nodeAt + 7 + 1
@@ -104,14 +104,14 @@ func parseTag(text string) (node string, stamp merkle.Stamp, size int) {
 	return node, stamp, size
 }
 
-// endsCut tells whether a name ends as cutting it makes it end.
+// endsCut reports whether base ends with the suffix of a truncated name.
 func endsCut(base string) bool {
 	mark := base[max(0, len(base)-len("~")-8):]
 	return len(mark) == 9 && mark[0] == '~' && strings.Trim(mark[1:], "0123456789abcdef") == ""
 }
 
-// PlainPath returns a name for a copy of what stands at path, for it to be a file like any other: NAME-WHO.EXT beside it,
-// and NAME-WHO-N.EXT for n above 1. What is no letter, digit, dot or underscore in who becomes a dash.
+// PlainPath returns an ordinary file name for a copy of path: NAME-WHO.EXT in the same directory, or NAME-WHO-N.EXT for
+// n above 1. Characters of who other than letters, digits, dots and underscores become dashes.
 func PlainPath(path, who string, n int) string {
 	for c, ok := ParseCopy(path); ok; c, ok = ParseCopy(path) { // a copy of a copy
 		path = c.Path
@@ -133,13 +133,13 @@ func PlainPath(path, who string, n int) string {
 	return merkle.Join(dir, cut(base, maxName-len(tail)-len(ext))+tail+ext)
 }
 
-// IsCopy tells whether e is at path as a conflict copy, as it was made: under the name that its version gives it.
+// IsCopy reports whether e is an unmodified conflict copy: path has the tag of e's own version.
 func IsCopy(path string, e *merkle.Entry) bool {
 	_, name := merkle.SplitPath(path)
 	return strings.Contains(name, tagOf(e.Version.Author.Short(), e.Version.Stamp))
 }
 
-// tagOf returns what stands in the name of a conflict copy of what a node made at a stamp.
+// tagOf returns the tag in the name of a conflict copy of the version that node made at stamp.
 func tagOf(node string, stamp merkle.Stamp) string {
 	at := time.UnixMicro(int64(stamp)).UTC().Format(stampLayout + ".000000")
 	return conflictTag + node + "-" + strings.Replace(at, ".", "-", 1)

@@ -14,7 +14,7 @@ import (
 func Missed(a, b *merkle.Entry) bool { return a.Version.Missed(b.Version.Origin()) }
 
 // Outranks reports whether e is a real file, and debris is what a crash has left in its place: an empty or zeroed file
-// that is not dated later. The real file then keeps the name, whatever the vectors say, and there is no conflict copy.
+// that is not newer. The real file then keeps the name, whatever the vectors say, and there is no conflict copy.
 func Outranks(e, debris *merkle.Entry) bool {
 	return isDebris(debris) && e != nil && e.Kind == merkle.File && e.Size > 0 && !isDebris(e) &&
 		debris.MTime <= e.MTime && e.Content != debris.Content
@@ -24,7 +24,8 @@ func isDebris(e *merkle.Entry) bool {
 	return e != nil && e.Version.Doubt != nil && e.Version.Doubt.Debris
 }
 
-// WithDoubt returns e with the given doubt, or e itself if that is empty. Of too many gaps the first ones are dropped.
+// WithDoubt returns e with the given doubt, or e itself if that is empty. If there are too many gaps, the first ones
+// are dropped.
 func WithDoubt(e *merkle.Entry, d merkle.Doubt) *merkle.Entry {
 	if len(d.Gaps) == 0 && !d.Debris {
 		return e

@@ -6,10 +6,10 @@ import (
 	"resonate/merkle"
 )
 
-// Facts are all that Next knows of a path. The zero value is a path at rest.
+// Facts are everything that Next knows about a path. The zero value is a path with nothing to do.
 //
-// Most facts cost nothing to gather. Those in Place, Change.Lock, Change.Order and Rival cost a look at the tree, the
-// disk or the locks. So the caller leaves them out until a step asks for them.
+// Most facts cost nothing to gather. Those in Place, Change.Lock, Change.Order and Rival need a lookup in the tree, on
+// the disk or in the locks. So the caller omits them until a step asks for them.
 type Facts struct {
 	Path string
 	Node Node
@@ -20,10 +20,10 @@ type Facts struct {
 	Told    Told
 	// Deprecated: Next does not use it.
 	LockedOut bool
-	Undoable  bool // a command runs here, and all that it does may yet be undone
+	Undoable  bool // a command runs here, and all its changes may yet be undone
 	Fenced    bool // it was changed under a lock that was lost
-	Lingers   bool // a peer has deleted this directory, and something lives in it
-	Misfit    bool // what is recorded lacks some of the agreed metadata
+	Lingers   bool // a peer has deleted this directory, but it is not empty
+	Misfit    bool // the record lacks some of the synced metadata
 
 	Examined bool // Place is filled in
 	Place    Place
@@ -34,23 +34,23 @@ type Facts struct {
 type Node struct {
 	Policy     Policy
 	Locks      Locks
-	Burst      Verdict       // on the deletions and rewrites that wait
-	Paused     bool          // nothing is to come in
-	Recovering bool          // the first scan after a crash or a restored backup has not ended
+	Burst      Verdict       // on the waiting deletions and rewrites
+	Paused     bool          // no changes are received
+	Recovering bool          // the first scan after a crash or a restored backup has not finished
 	Connected  bool          // to a peer
-	Complete   bool          // to all members that are known to have had the version that is told
-	Quiet      time.Duration // since anything was last agreed
+	Complete   bool          // connected to all members known to have had the announced version
+	Quiet      time.Duration // since any path was last synced
 }
 
-// Locks says whether a node can have locks.
+// Locks says whether locks are available to a node.
 type Locks uint8
 
 // The states of locks.
 const (
-	NoLocks      Locks = iota // changes are sent without
+	NoLocks      Locks = iota // changes are sent without locks
 	LocksGranted              // a majority answers
-	LocksSoon                 // none does, and the node still hopes for one
-	LocksCutOff               // none does, and changes wait however long that takes
+	LocksSoon                 // no majority answers, but the node still waits for one
+	LocksCutOff               // no majority answers, and changes wait indefinitely
 )
 
 // Reading says whether the file at a path is being read.
@@ -60,35 +60,35 @@ type Reading uint8
 const (
 	NotRead   Reading = iota
 	BeingRead         // or about to be
-	Unsteady          // it changed whenever it was read, and is left alone for a time
+	Unsteady          // it changed during every read, and is left alone for a while
 )
 
-// Held says why a change is kept from the peers.
+// Held says why a change is withheld from the peers.
 type Held uint8
 
 // The kinds of held changes.
 const (
 	NotHeld     Held = iota
-	HeldForWord      // it is part of a burst: the user decides
+	HeldForWord      // it is part of a burst, and needs the user's approval
 	// Deprecated: a damaged file is Undoing from the start.
 	HeldSuspect
 	HeldLocal // the node only receives
-	Undoing   // the agreed version is to go in again
+	Undoing   // the synced version is being restored
 )
 
-// A Change is what was found at a path and is not as recorded.
+// A Change is a local difference between a path and its record.
 type Change struct {
 	Found bool
-	Attrs *merkle.Attributes // nil: nothing stands there any more
+	Attrs *merkle.Attributes // nil if the path no longer exists
 	Cause Cause
 
-	Judged    bool   // it is no part of a burst, or the user wants it
+	Judged    bool   // it is not part of a burst, or the user has approved it
 	InCommand bool   // a command runs under its lock
-	Together  bool   // such a command has made it, and has ended
+	Together  bool   // such a command made it, and has exited
 	Gathers   bool   // it is in a new directory of which some files are still being read
-	Awaits    Reason // the lock, or what comes with it; zero: nothing
+	Awaits    Reason // the lock, or the versions that come with it; zero if it waits for nothing
 	Old       bool   // it was found in an earlier turn, and the disk may have changed since
-	Waived    bool   // the holder of its lock has gone away
+	Waived    bool   // the holder of its lock has disconnected
 
 	Lock  Lock
 	Order Order
@@ -99,12 +99,12 @@ type Cause uint8
 
 // The causes of changes.
 const (
-	Edited  Cause = iota // somebody has done it
-	Implied              // nobody has made this directory, and what lives in it needs it
-	Meeting              // nothing has changed: the agreed version meets a rival, which takes a lock
+	Edited  Cause = iota // a user or program made it
+	Implied              // a directory that nobody created, but that its contents need
+	Meeting              // nothing changed, but a conflict with a rival needs the lock
 )
 
-// Lock says what DoTakeLock has come to.
+// Lock is the result of DoTakeLock.
 type Lock uint8
 
 // The outcomes of taking a lock.
@@ -114,47 +114,47 @@ const (
 	LockMissing
 )
 
-// Order has what must be published before a change. A peer makes a directory for whatever it is told lives there, and
-// keeps one that it is told is gone while something lives in it.
+// Order describes what must be published before a change. The order matters, because a peer creates the parent
+// directories of every announced entry, and keeps a deleted directory while it is not empty.
 type Order struct {
-	Dir            string        // a new directory above it that waits, or the new name of a deleted file; "": none
+	Dir            string        // a new parent directory that is waiting, or a deleted file's new name; or ""
 	DirStuck       time.Duration // for how long that has waited for peers' versions
-	BelowFile      bool          // a file or a link stands on the way to it
-	DeletionsBelow bool          // deletions wait below it
+	BelowFile      bool          // one of its ancestors is a file or a link
+	DeletionsBelow bool          // deletions below it are waiting
 }
 
-// Told is the first version that is on its way in.
+// Told describes the first incoming version in the path's queue: the announced version.
 type Told struct {
 	Entry     *merkle.Entry // nil: there is none
-	Own       bool          // it was agreed here, and this node has queued it because the disk lacked it
-	Forgotten bool          // it was agreed here, and a peer has deleted it so long ago that no tombstone is left
+	Own       bool          // it is the synced version, queued by this node because the disk lacks it
+	Forgotten bool          // it is synced here, but a peer deleted it so long ago that no tombstone is left
 	RuleFile  bool          // it is a file of ignore rules
 	Age       time.Duration // since it was announced
 
-	Followed  bool // others stand behind it in the queue
+	Followed  bool // other versions are queued behind it
 	Overtaken bool // a later one in the queue has seen it
-	Doubled   bool // a later one has its vector, and no peer had the content of this one
+	Doubled   bool // a later one has the same vector, and no peer had this one's content
 	Orphaned  bool // all peers that announced it have gone, and its content is not here
 
 	Lost   bool // the peers have been asked for its content for seconds, and none has it
 	Untold bool // no peer has announced it
 
-	Fetching bool // or gathered for its directory
+	Fetching bool // or being collected with its new directory
 	Fetched  bool // its content is in a temporary file
 	Along    bool // its content came with the announcement
 	Batch    Batch
-	Alone    bool // it could not go in with its directory
+	Alone    bool // it could not be applied with its directory
 	Unmerged bool // this node has tried to merge it under a lock
 
-	Due     bool          // something has happened since it was last looked at
-	Awaits  string        // the path at which something has to happen first; "": none
+	Due     bool          // something has happened since it was last examined
+	Awaits  string        // the path at which something has to happen first, or ""
 	Pause   time.Duration // until it is tried again
-	Hinders Reason        // why
-	Failed  bool          // a try has failed
-	Known   bool          // the user is told of a problem at the path
+	Hinders Reason        // the reason for Pause
+	Failed  bool          // an attempt has failed
+	Known   bool          // a problem at the path is reported to the user
 }
 
-// Batch says how far a version is that goes in together with others.
+// Batch is the state of a version that is applied together with others.
 type Batch uint8
 
 // The states of a part of a batch.
@@ -164,37 +164,37 @@ const (
 	BatchPacked // it has all that it needs
 )
 
-// Place is what is agreed at a path, and what disk and rules say of it.
+// Place describes the synced version of a path, and what the disk and the ignore rules say about it.
 type Place struct {
 	Agreed *merkle.Entry
-	OnDisk merkle.Kind // of the agreed version; zero: that is not here
-	Left   merkle.Kind // of what this node last left there, which may be an earlier version
+	OnDisk merkle.Kind // kind of the synced version, or zero if that is not on disk
+	Left   merkle.Kind // kind of what this node last wrote there, which may be an earlier version
 
-	BelowUnjudged bool // a directory above it has replaced a file, and that may be part of a burst
+	BelowUnjudged bool // a parent directory has replaced a file, which may be part of a burst
 
-	// These are about the version that is told.
+	// These are about the announced version.
 	Bygone    bool          // every member has seen it deleted
-	Put       *merkle.Entry // what a script has put there without getting an answer; nil: nothing
-	Unwanted  bool          // the agreed version does not belong on this disk: it is ignored, or its directory is deleted
+	Put       *merkle.Entry // what a script put there without getting an answer, or nil
+	Unwanted  bool          // the synced version is ignored here, or its directory is deleted
 	LostSave  bool          // it was saved here, and the disk lost it in a crash
-	Forked    bool          // it comes from a clone of this node, and has not seen the agreed content
-	Resolved  bool          // the agreed version is from a backup, and the conflict between the two was resolved since
-	Yields    bool          // the agreed version was made under a lock that was lost, and gives way to any other
-	Fits      bool          // the disk has all the agreed metadata that it can have
-	Ignored   bool          // a rule is about it
+	Forked    bool          // it comes from a clone of this node, and has not seen the synced content
+	Resolved  bool          // the synced version is from a backup, and their conflict has since been resolved
+	Yields    bool          // the synced version was made under a lost lock, and yields to any other
+	Fits      bool          // the disk has all the synced metadata that it can store
+	Ignored   bool          // an ignore rule matches it
 	MayLack   bool          // the content need not be here until somebody reads it
-	Shelved   bool          // the agreed version cannot be on this disk
-	Refused   bool          // the disk cannot have this name now
-	OnShelf   bool          // the content is kept apart already
-	StaleLink bool          // the link that an earlier try has made is of no use any more
-	CopyKnown bool          // something is agreed at the name of the conflict copy
-	Replaced  bool          // a version further back in the queue replaces the agreed one
-	Twin      string        // where the content that it deletes is about to go in; "": nowhere
-	Content   bool          // the plan needs no bytes that are not in place
-	DirReady  bool          // its directory stands on disk
-	InBuild   bool          // its directory is new, and is being gathered
-	Vacant    bool          // nothing is or was at the path, and the version is small enough to be gathered
-	Gathers   bool          // it is a directory with few enough entries to be gathered
+	Shelved   bool          // the synced version cannot be stored on this disk
+	Refused   bool          // the disk cannot store this name now
+	OnShelf   bool          // the content is already in the shelf directory
+	StaleLink bool          // the link made by an earlier attempt is no longer usable
+	CopyKnown bool          // the conflict copy's path has a synced version
+	Replaced  bool          // a later version in the queue replaces the synced one
+	Twin      string        // the path that is about to get the content that it deletes, or ""
+	Content   bool          // the plan needs no content that is not already in place
+	DirReady  bool          // its directory exists on disk
+	InBuild   bool          // its directory is new, and is being assembled
+	Vacant    bool          // the path never had an entry, and the version is small enough to be assembled
+	Gathers   bool          // it is a directory with few enough entries to be assembled
 
 	Merges   bool // this node takes locks, and both sends and receives
 	Conflict Conflict
@@ -202,35 +202,35 @@ type Place struct {
 
 // Conflict has what a node needs to know before it asks for a lock to merge two texts.
 type Conflict struct {
-	Base   *merkle.Entry // what both were made of; nil: not known, its content is missing, or this node has made neither
-	Binary bool          // one of them is no text
+	Base   *merkle.Entry // their common base; nil if it is unknown or missing, or this node made neither
+	Binary bool          // one of them is not text
 	// Deprecated: Next does not use it. A merge finds out whether the content of Base is at hand.
 	BaseKept  bool
-	StoreOpen bool    // the store of the contents of bases can be asked
-	Authors   Inquiry // whether they merge the two, if this node cannot
+	StoreOpen bool    // the store of merge bases is open
+	Authors   Inquiry // whether their authors will merge them, if this node cannot
 }
 
 // An Inquiry is the state of the question whether another node merges two versions. The zero value says that none does.
 type Inquiry struct {
 	Due  bool          // some node is still to be asked
-	Wait time.Duration // how much longer a node that has not answered is waited for
+	Wait time.Duration // how much longer to wait for a node that has not answered
 }
 
-// A Rival is a peer's version that a change has not seen, once that has its lock.
+// A Rival is a peer's version that a local change has not seen, found once the change has its lock.
 type Rival struct {
 	Entry *merkle.Entry // nil: there is none
-	Base  *merkle.Entry // what both were made of; nil: not known
-	Loses bool          // if the two met as versions, it would become the conflict copy
-	Age   time.Duration // since the lock was had
+	Base  *merkle.Entry // their common base, or nil if unknown
+	Loses bool          // without a merge, it would become the conflict copy
+	Age   time.Duration // since the lock was acquired
 
 	Fetching bool
 	Fetched  bool
-	Tries    int           // how often its content was asked for in vain
+	Tries    int           // failed attempts to fetch its content
 	Pause    time.Duration // until the next try
 	Text     Text
 }
 
-// Text says what has come of merging a change with its rival.
+// Text is the state of merging a change with its rival.
 type Text uint8
 
 // The states of a merge.
@@ -238,13 +238,13 @@ const (
 	TextUntried Text = iota
 	TextMerging
 	TextMerged  // into a new text
-	TextAsFound // the change holds all that the rival has changed
-	TextClashes // the two touch the same lines, or are no texts
-	TextFailed  // a content could not be had, or the merged one not be written
+	TextAsFound // the change already contains all the rival's changes
+	TextClashes // the two touch the same lines, or are not text
+	TextFailed  // a content was unavailable, or the result could not be written
 )
 
-// Destroys tells whether finding have where agreed is agreed deletes or rewrites content. Too many such changes at once
-// are held.
+// Destroys reports whether replacing the synced version agreed with have deletes or rewrites content. Too many such
+// changes at once are held.
 func Destroys(agreed *merkle.Entry, have *merkle.Attributes) bool {
 	if !agreed.Live() || agreed.Kind == merkle.Dir {
 		return false
@@ -252,8 +252,8 @@ func Destroys(agreed *merkle.Entry, have *merkle.Attributes) bool {
 	return have == nil || have.Kind != agreed.Kind || have.Content != agreed.Content || have.Target != agreed.Target
 }
 
-// Unseen tells whether have was made without knowledge of what is agreed, because that was not on disk. The two then
-// meet like versions of two nodes.
+// Unseen reports whether have was made without seeing the synced version agreed, because that was not on disk. The two
+// are then treated like concurrent versions of two nodes.
 func Unseen(agreed *merkle.Entry, onDisk merkle.Kind, have *merkle.Attributes) bool {
 	if have == nil || !agreed.Live() || onDisk != 0 {
 		return false

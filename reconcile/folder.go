@@ -8,19 +8,20 @@ import (
 // A FolderID names a shared folder.
 type FolderID [16]byte
 
-// A Folder is what a node tells of its folder's identity.
+// A Folder is the identity of a node's folder, as sent to peers.
 type Folder struct {
 	ID     FolderID
 	Shared bool      // the ID is final: the folder was shared under it
 	Since  time.Time // when it was first shared
 }
 
-// youth is how long after first being shared two folders may still be joined, the smaller ID winning: so several pairs
-// that are started at once, and find each other a moment later, become one folder.
+// youth is how long after they were first shared two folders may still be joined, under the smaller ID. So several
+// pairs that start at once, and find each other a moment later, become one folder.
 const youth = 2 * time.Minute
 
-// JoinFolders decides under which ID two folders become one, the same on both sides: of two unshared ones the smaller
-// wins; shared wins over unshared; two shared ones are refused (ok false), unless both were shared only just now.
+// JoinFolders returns the ID under which two folders become one. Both sides get the same result. Of two unshared
+// folders the smaller ID wins, and a shared one wins over an unshared one. Two shared folders are refused (ok is
+// false), unless both were shared only just now.
 func JoinFolders(a, b Folder, now time.Time) (id FolderID, ok bool) {
 	smaller := a.ID
 	if bytes.Compare(b.ID[:], a.ID[:]) < 0 {

@@ -7,19 +7,19 @@ import (
 )
 
 const (
-	// The deletion of a rule file waits for that of its directory: until nothing has changed for rulesLinger, since a
-	// large directory takes its time to go, and no longer than rulesWait.
+	// The deletion of a rule file waits for that of its directory, since a large directory takes time to delete. It
+	// waits until nothing has changed for rulesLinger, but no longer than rulesWait.
 	rulesLinger = 2 * time.Second
 	rulesWait   = 30 * time.Second
 
 	// mergePatience is how long a conflict waits for locks to be available, and for the store of bases to open. When a
-	// network is back, some peers are heard up to 4 seconds before others: TCP tries again 6 seconds after it was gone,
-	// and a session that was tried in vain ends after 10.
+	// network returns, some peers are heard up to 4 seconds before others: TCP retries 6 seconds after the outage
+	// began, and an unresponsive session ends after 10.
 	mergePatience = 5 * time.Second
-	mergeAgain    = 20 * time.Millisecond // between looks at what is about to be there
+	mergeAgain    = 20 * time.Millisecond // interval of polling during that wait
 )
 
-// receive is Next for a path at which a version is on its way in, and nothing is to be published first.
+// receive is Next for a path that has an incoming version, and nothing to publish first.
 func (f *Facts) receive() Step {
 	t := &f.Told
 	switch {
@@ -27,13 +27,13 @@ func (f *Facts) receive() Step {
 		return wait(ForContent)
 	case t.Batch == BatchPacked:
 		return wait(ForBatch)
-	case f.Node.Recovering && !f.undoes(): // what the disk has is judged first
+	case f.Node.Recovering && !f.undoes(): // the state of the disk is judged first
 		return wait(ForScan)
 	case f.Undoable:
 		return wait(ForCommand)
 	case f.Fenced:
 		return wait(ForFence)
-	case f.undoes() && t.Lost && f.Node.Complete: // no node has the agreed content any more
+	case f.undoes() && t.Lost && f.Node.Complete: // no node has the synced content any more
 		return do(DoRelease)
 	case t.Awaits != "":
 		return waitAt(t.Awaits)
@@ -44,20 +44,20 @@ func (f *Facts) receive() Step {
 	}
 	mine := f.Place.Agreed
 	switch {
-	case f.rulesLast() > 0: // what the file has ignored would pass for something new, and bring the directory back
+	case f.rulesLast() > 0: // the files that it ignored would look new, and bring the directory back
 		return waitUpTo(ForRules, f.rulesLast())
 	case t.Entry.Kind > merkle.Tombstone:
 		return do(DoRefuse)
 	case f.Place.Bygone:
 		return do(DoDrop)
-	case (t.Forgotten || t.Own) && !merkle.SameEntry(mine, t.Entry): // another version was agreed since
+	case (t.Forgotten || t.Own) && !merkle.SameEntry(mine, t.Entry): // another version has been synced since
 		return do(DoDrop)
 	case t.Forgotten:
 		return do(DoDelete)
 	case t.Own && !f.lacksAgreed():
 		return do(DoDrop)
 	case t.Own && t.Followed && t.Lost && f.Node.Complete && f.Held == NotHeld && f.Place.OnDisk == 0:
-		return do(DoDelete) // no node has it any more, and the version behind it is all that is left
+		return do(DoDelete) // no node has it any more, so only the next queued version is left
 	case f.keepsAgreed():
 		return do(DoKeep)
 	}
@@ -69,7 +69,7 @@ func (f *Facts) receive() Step {
 	return s
 }
 
-// keepsAgreed reports whether the path is to stay as it is on the disk, although the announced version may be newer.
+// keepsAgreed reports whether the path should stay as it is on the disk, although the announced version may be newer.
 // That version is then a save that the disk has lost, or crash debris.
 func (f *Facts) keepsAgreed() bool {
 	p, theirs := &f.Place, f.Told.Entry
@@ -80,7 +80,7 @@ func (f *Facts) keepsAgreed() bool {
 	return p.LostSave || undoesDeletion || Outranks(p.Agreed, theirs) && !p.Agreed.Version.Vector.Covers(theirs.Version.Vector)
 }
 
-// rulesLast returns for how long the deletion of a rule file still waits.
+// rulesLast returns how much longer the deletion of a rule file must wait.
 func (f *Facts) rulesLast() time.Duration {
 	t := &f.Told
 	if t.Entry.Live() || !t.RuleFile || f.Place.OnDisk == 0 {
@@ -89,7 +89,7 @@ func (f *Facts) rulesLast() time.Duration {
 	return min(rulesLinger-min(t.Age, f.Node.Quiet), rulesWait-t.Age)
 }
 
-// lacksAgreed tells whether the disk lacks the agreed version, or some of it, and is to have it.
+// lacksAgreed reports whether the disk lacks all or part of the synced version, and should have it.
 func (f *Facts) lacksAgreed() bool {
 	switch p := &f.Place; {
 	case f.Held == Undoing:
@@ -101,12 +101,12 @@ func (f *Facts) lacksAgreed() bool {
 	}
 }
 
-// restores tells whether the version that is told is the agreed one, and has to be put on disk again.
+// restores reports whether the announced version is the synced one, and must be written to disk again.
 func (f *Facts) restores() bool {
 	return f.Told.Own || f.Held == Undoing && merkle.SameEntry(f.Place.Agreed, f.Told.Entry)
 }
 
-// Plan returns what follows from the agreed version and the one that is told. It needs Place.Agreed and Place.Put.
+// Plan returns the result of merging the synced version and the announced one. It needs Place.Agreed and Place.Put.
 func (f *Facts) Plan() Plan {
 	if f.restores() {
 		return Plan{Entry: f.Place.Agreed}
@@ -126,17 +126,17 @@ func (f *Facts) Plan() Plan {
 	return plan
 }
 
-// follow is receive for a version that is wanted, and is to come to a plan.
+// follow continues receive for a version that is wanted, and chooses the next step towards plan.
 func (f *Facts) follow(plan Plan) Step {
 	p := &f.Place
-	needed := f.Told.Own && f.Told.Followed // by the conflict behind it
+	needed := f.Told.Own && f.Told.Followed // by the conflict queued behind it
 	lazy := p.MayLack && !needed && p.Left == 0 && f.Held == NotHeld && !p.Shelved
 	switch {
 	case plan == Plan{}:
 		return do(DoAgree)
 	case !f.restores() && plan.Copy == nil && f.Held != NotHeld && plan.KeepsContent(p.Agreed):
-		return do(DoAgree) // it says nothing new of what is held
-	// From here on, the disk would have to change. It may be that it must not, need not, or cannot.
+		return do(DoAgree) // the content is the same, so the held change is not affected
+	// From here on, the plan would change the disk. First come the cases in which it must not, need not, or cannot.
 	case p.Ignored:
 		return do(DoSkip)
 	case lazy && !p.DirReady:
@@ -149,11 +149,11 @@ func (f *Facts) follow(plan Plan) Step {
 		return f.shelve(plan)
 	// From here on, the disk changes. A conflict needs both contents, and may need a lock.
 	case f.needsAgreed(plan) && plan.Copy == p.Agreed && f.Told.Entry.Version.Vector.Covers(p.Agreed.Version.Vector):
-		plan = plan.LeftToOthers(f.Told.Entry) // the agreed version cannot be restored: this one would overtake it
+		plan = plan.LeftToOthers(f.Told.Entry) // the synced version cannot be restored: this one would overtake it
 		s := f.put(plan)
 		s.Plan = plan
 		return s
-	case f.needsAgreed(plan) && p.Replaced: // the conflict is one with that version, and peers may have no other
+	case f.needsAgreed(plan) && p.Replaced: // the conflict is with that later version, and peers may have no other
 		return do(DoDefer)
 	case f.needsAgreed(plan):
 		return do(DoRestore)
@@ -164,7 +164,7 @@ func (f *Facts) follow(plan Plan) Step {
 	return f.put(plan)
 }
 
-// shelve is follow for a name that the disk cannot have. The content is kept all the same, for other nodes.
+// shelve continues follow for a name that the disk cannot store. The content is still stored, for other nodes.
 func (f *Facts) shelve(plan Plan) Step {
 	t := &f.Told
 	plan = plan.LeftToOthers(t.Entry)
@@ -179,8 +179,8 @@ func (f *Facts) shelve(plan Plan) Step {
 	return Step{Do: DoShelve, Plan: plan}
 }
 
-// needsAgreed tells whether a plan needs the agreed content, to keep the name or as a conflict copy, and the disk lacks
-// it: it was ignored until a moment ago.
+// needsAgreed reports whether a plan needs the synced content, under its name or as a conflict copy, and the disk lacks
+// it because it was ignored until just now.
 func (f *Facts) needsAgreed(plan Plan) bool {
 	p, mine := &f.Place, f.Place.Agreed
 	if f.Told.Own || !mine.Live() || mine.IsDir() || p.OnDisk != 0 || f.Held != NotHeld || p.Unwanted {
@@ -190,8 +190,8 @@ func (f *Facts) needsAgreed(plan Plan) bool {
 	return stays || plan.Copy == mine && !p.CopyKnown
 }
 
-// MayMerge tells whether a plan is a conflict that a node may end under a lock. Only then does Next need
-// Place.Conflict, and Node.Locks as it is now.
+// MayMerge reports whether a plan is a conflict that a node may resolve under a lock. Only then does Next need
+// Place.Conflict, and a current Node.Locks.
 func (f *Facts) MayMerge(plan Plan) bool {
 	mine, theirs := f.Place.Agreed, f.Told.Entry
 	switch {
@@ -205,8 +205,9 @@ func (f *Facts) MayMerge(plan Plan) bool {
 	return f.Node.Policy == KeepLatest || mergeable(&mine.Attributes, theirs) && Related(mine, theirs)
 }
 
-// meet is follow for a conflict. That waits for the lock under which this node resolves it. If this node cannot merge
-// the two versions, it asks their authors. waits is false where the two meet as versions, now.
+// meet continues follow for a conflict, which waits for the lock under which this node resolves it. If this node cannot
+// merge the two versions, it asks their authors. waits is false if the conflict should be resolved now, without a
+// merge.
 func (f *Facts) meet(plan Plan) (s Step, waits bool) {
 	c, t := &f.Place.Conflict, &f.Told
 	patiently := func(r Reason) (Step, bool) {
@@ -216,7 +217,7 @@ func (f *Facts) meet(plan Plan) (s Step, waits bool) {
 	switch {
 	case !f.MayMerge(plan):
 		return s, false
-	case f.Node.Locks != LocksGranted: // a node that was alone until now has none yet
+	case f.Node.Locks != LocksGranted: // a node that was alone until now has no locks yet
 		return patiently(ForMajority)
 	case f.Node.Policy == KeepLatest:
 	case c.Base != nil && (c.Base.Content == f.Place.Agreed.Content || c.Base.Content == t.Entry.Content):
@@ -232,7 +233,7 @@ func (f *Facts) meet(plan Plan) (s Step, waits bool) {
 	return do(DoMeet), true
 }
 
-// put is follow for a plan that is to be carried out on disk: with its batch, with its directory, or alone.
+// put continues follow for a plan that changes the disk: with its batch, with its directory, or alone.
 func (f *Facts) put(plan Plan) Step {
 	p, t := &f.Place, &f.Told
 	lacks := !p.Content && !t.Fetched
@@ -242,10 +243,10 @@ func (f *Facts) put(plan Plan) Step {
 		return Step{Do: DoFetch, For: ForBatch}
 	case t.Batch == BatchOpen:
 		return do(DoPack)
-	case p.Twin != "": // so there is no moment at which a moved file has neither name
+	case p.Twin != "": // so that a moved file always has one of its names
 		return waitAt(p.Twin)
 	case !p.InBuild || !t.Entry.Live():
-	case !joins || t.RuleFile: // rules are about what comes with them
+	case !joins || t.RuleFile: // the rules apply to the files that come with them
 		return do(DoBypass)
 	case plan.Entry.Kind == merkle.File && !t.Along && !t.Fetched:
 		return Step{Do: DoFetch, For: ForDirectory}
@@ -263,14 +264,14 @@ func (f *Facts) put(plan Plan) Step {
 	return do(DoPut)
 }
 
-// KeepsContent tells whether the plan changes nothing of what is agreed but its version.
+// KeepsContent reports whether the plan changes only the version of the synced entry.
 func (p Plan) KeepsContent(agreed *merkle.Entry) bool {
 	return agreed != nil && p.Entry != nil && p.Entry.ContentHash() == agreed.ContentHash()
 }
 
-// LeftToOthers returns what is left of a plan where nothing of it comes to this disk. Only a node that has both
-// contents makes the copy of a conflict. So this one does not join the two versions: beside one that has seen the
-// other, no node would make a copy any more.
+// LeftToOthers returns what remains of a plan if none of it is written to this disk. Only a node that has both contents
+// makes a conflict copy. So this node must not join the two versions: once one has seen the other, no node would make
+// the copy.
 func (p Plan) LeftToOthers(theirs *merkle.Entry) Plan {
 	switch p.Copy {
 	case nil:

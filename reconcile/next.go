@@ -1,9 +1,9 @@
 package reconcile
 
-// Next returns the one thing that is to be done for a path now.
+// Next returns the one thing to do for a path now.
 //
-// What was changed here goes before what peers have told. So a peer's version never replaces something of which no
-// peer knows: it meets that as one version meets another.
+// Local changes are handled before the versions that peers have announced. So a peer's version never overwrites an
+// unpublished change: the change becomes a version first, and the two are merged.
 func Next(f Facts) Step {
 	s := f.next()
 	s.Left = f.left()
@@ -16,16 +16,18 @@ func (f *Facts) next() Step {
 	case t.Entry == nil || t.Fetching:
 	case t.Overtaken:
 		return do(DoDrop)
-	case t.Doubled: // nodes that join versions in different orders may come to one vector with two contents, and keep one
+	case t.Doubled: // joining versions in different orders can give one vector two contents, of which nodes keep one
 		return do(DoAskAgain)
-	case !t.Own && (t.Orphaned || f.Node.Paused): // a peer that went down before it wrote the version down may have lost it
+	// A peer that crashed before it committed the version may have lost it.
+	case !t.Own && (t.Orphaned || f.Node.Paused):
 		return do(DoAskAgain)
-	case !t.Own && t.Untold && t.Lost: // it was agreed here until a change replaced it; a peer that has it will tell
+	// It was synced here until a change replaced it; a peer that has it will announce it.
+	case !t.Own && t.Untold && t.Lost:
 		return do(DoAskAgain)
-	case !t.Own && t.Followed && t.Lost: // it must not hold up the next one; a peer that still has it tells it again
+	case !t.Own && t.Followed && t.Lost: // it must not block the next one; a peer that still has it announces it again
 		return do(DoAskAgain)
 	}
-	// From here on, a version that is told is still wanted.
+	// From here on, any announced version is still wanted.
 	switch {
 	case f.Change.Found:
 		return f.publish()
@@ -36,7 +38,7 @@ func (f *Facts) next() Step {
 	case f.Held == HeldForWord:
 		return wait(ForWord)
 	}
-	// From here on, the disk holds what is recorded, or something held that a peer's version may displace.
+	// From here on, the disk matches the record, or has a held change that a peer's version may displace.
 	switch {
 	case t.Entry != nil:
 		return f.receive()
@@ -52,7 +54,7 @@ func (f *Facts) next() Step {
 	return do(DoRest)
 }
 
-// left returns all that is left to do at the path: the next step, and those behind it.
+// left returns all remaining work at the path: the next step, and those after it.
 func (f *Facts) left() (w Work) {
 	c, t := &f.Change, &f.Told
 	withheld := c.Awaits != 0 || f.Node.Locks == LocksCutOff
@@ -75,5 +77,5 @@ func (f *Facts) left() (w Work) {
 	return w
 }
 
-// undoes tells whether the version on its way in is the agreed one, which undoes a held change.
+// undoes reports whether the incoming version is the synced one, and undoes a held change.
 func (f *Facts) undoes() bool { return f.Told.Own && f.Held == Undoing }

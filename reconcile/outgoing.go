@@ -7,8 +7,8 @@ import (
 	"resonate/textmerge"
 )
 
-// dirPatience is how long a change waits for a new directory above it that waits for peers' versions, or behind another
-// request for a lock. Those may in turn wait for what is in the directory.
+// dirPatience is how long a change waits for a new parent directory that is itself waiting for peers' versions, or
+// behind another lock request. Those may in turn be waiting for the directory's contents.
 const dirPatience = 500 * time.Millisecond
 
 // publish is Next for a path with a change: judge, lock, rebase, and then publish in the order of the tree.
@@ -33,14 +33,15 @@ func (f *Facts) publish() Step {
 		return do(DoHold)
 	case burst == Wait && (destroys || !c.Judged && c.Attrs == nil):
 		return wait(ForBurst)
-	case burst == Wait && f.Place.BelowUnjudged: // a peer would remove the file for what lies in the directory
+	// A peer would remove the file to make room for the directory's contents.
+	case burst == Wait && f.Place.BelowUnjudged:
 		return wait(ForBurst)
 	case burst == Wait && c.Together: // some of its batch may be among those that wait
 		return wait(ForBurst)
 	case c.Old:
 		return do(DoVerify)
 	}
-	// From here on, the change is what stands on disk, and the user has no say in it.
+	// From here on, the change matches the disk, and needs no approval.
 	s := f.lock()
 	if s.Do == DoPublish {
 		s = f.inOrder(s)
@@ -48,7 +49,7 @@ func (f *Facts) publish() Step {
 	return s
 }
 
-// lock is publish for a change that needs nothing but its lock.
+// lock continues publish for a change that needs only its lock.
 func (f *Facts) lock() Step {
 	c, locks := &f.Change, f.Node.Locks
 	switch {
@@ -70,7 +71,7 @@ func (f *Facts) lock() Step {
 	return wait(ForMajority)
 }
 
-// needsLock tells whether a change is one at all, and not one that peers have made necessary.
+// needsLock reports whether a change really changes something, and is not merely implied by peers' versions.
 func (f *Facts) needsLock() bool {
 	c, p := &f.Change, &f.Place
 	return c.Cause == Meeting || c.Cause == Edited && (Unseen(p.Agreed, p.OnDisk, c.Attrs) || differs(p.Agreed, c.Attrs))
@@ -82,7 +83,7 @@ func (f *Facts) inOrder(s Step) Step {
 	switch o := c.Order; {
 	case o.Dir != "" && o.DirStuck < dirPatience:
 		return Step{Do: DoWait, For: ForPath, Path: o.Dir, Delay: dirPatience - o.DirStuck}
-	case o.Dir == "" && o.BelowFile && c.Cause != Meeting: // it lay in a directory that stood there for a moment
+	case o.Dir == "" && o.BelowFile && c.Cause != Meeting: // it was in a directory that existed only for a moment
 		return do(DoLook)
 	case o.DeletionsBelow:
 		return wait(ForDeletions)
@@ -90,36 +91,36 @@ func (f *Facts) inOrder(s Step) Step {
 	return s
 }
 
-// An Outcome is what a change becomes together with its rival. All but AsFound have seen both.
+// An Outcome is the result of combining a change with its rival. Every outcome but AsFound has seen both.
 type Outcome uint8
 
 // The outcomes.
 const (
-	AsFound      Outcome = iota // the change alone: the two meet as versions
+	AsFound      Outcome = iota // the change alone; the conflict is resolved without a merge
 	OnTop                       // the change, with the metadata of both if the texts were merged
 	Redressed                   // the change, with the metadata that the rival has changed
-	Beside                      // the change, and the rival is kept beside it
-	Merged                      // a text merged of both
+	Beside                      // the change, and the rival becomes a conflict copy
+	Merged                      // a merge of both texts
 	Theirs                      // the rival
-	TheirContent                // the content of the rival, with the metadata that were changed here
+	TheirContent                // the rival's content, with the metadata that was changed here
 )
 
 const (
 	// RebaseTime is how long a change waits under its lock for the content of a rival that it would merge with.
 	RebaseTime = 10 * time.Second
-	// rebaseTries is how often a content is asked for in vain under the lock. Its author has then changed it again, waits
-	// for the lock that the rebase has, and merges the two itself.
+	// rebaseTries is how often fetching a rival's content may fail under the lock. A failure means that its author has
+	// changed it again. That node is waiting for the lock, and will merge the two itself.
 	rebaseTries = 1
 )
 
-// rebase is publish for a change that has its lock, and a rival.
+// rebase continues publish for a change that has its lock, and a rival.
 func (f *Facts) rebase() Step {
 	v, goal := &f.Rival, f.goal()
 	publish := func(o Outcome) Step { return Step{Do: DoPublish, Outcome: o} }
 	switch {
 	case goal != Merged && goal != TheirContent && (goal != Theirs || v.Entry.Kind != merkle.File):
 		return publish(goal)
-	// From here on, the goal takes the content of the rival.
+	// From here on, the goal needs the rival's content.
 	case v.Text == TextMerged:
 		return publish(Merged)
 	case v.Text == TextAsFound:
@@ -144,8 +145,8 @@ func (f *Facts) rebase() Step {
 	return do(DoFetch)
 }
 
-// goal returns what a rebase comes to if all goes well. Where one side has changed metadata alone, the two are joined
-// whatever the file holds. Else the policy decides.
+// goal returns the outcome of a rebase if all goes well. If one side has changed only metadata, the two are combined,
+// whatever the content. Otherwise the policy decides.
 func (f *Facts) goal() Outcome {
 	mine, v, base := f.Change.Attrs, f.Rival.Entry, f.Rival.Base
 	files := base != nil && mine.Kind == merkle.File && v.Kind == merkle.File && mine.Link.IsZero() && v.Link.IsZero()
@@ -162,7 +163,7 @@ func (f *Facts) goal() Outcome {
 	return Merged
 }
 
-// latest is goal for two contents of which the one that was changed last stays, whichever had a lock first.
+// latest is goal for KeepLatest: the content that was changed last wins, whichever had the lock first.
 func (f *Facts) latest() Outcome {
 	mine, v := f.Change.Attrs, f.Rival.Entry
 	last := f.Change.Cause != Meeting || f.Rival.Loses
@@ -178,7 +179,7 @@ func (f *Facts) latest() Outcome {
 	return Theirs
 }
 
-// mergeable tells whether two files may be texts that can be merged, as far as that can be told without their contents.
+// mergeable reports whether two files may be texts that can be merged, judging only by their metadata.
 func mergeable(mine *merkle.Attributes, theirs *merkle.Entry) bool {
 	return mine.Kind == merkle.File && theirs.Kind == merkle.File &&
 		max(mine.Size, theirs.Size) <= textmerge.MaxBytes && mine.Link.IsZero() && theirs.Link.IsZero()

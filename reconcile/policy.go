@@ -5,20 +5,19 @@ import (
 	"slices"
 )
 
-// A Policy says what the node that has the lock of a path does about a conflict there. Without a lock it is always
-// KeepCopy.
+// A Policy says how the node that holds a path's lock resolves a conflict there. Without a lock it is always KeepCopy.
 type Policy int
 
 // The policies.
 const (
-	KeepMerged Policy = iota // texts are merged where their common base is known and the changes do not touch; else as KeepCopy
-	KeepCopy                 // one keeps the name, the other is kept beside it
-	KeepLatest               // what was changed last keeps the name, the other goes to the history
+	KeepMerged Policy = iota // merge texts if their base is known and the changes do not touch; else KeepCopy
+	KeepCopy                 // one keeps the name, the other becomes a conflict copy
+	KeepLatest               // the latest change keeps the name, the other goes to the history
 )
 
 var policies = []string{"merge", "copy", "latest"}
 
-// String returns p as a flag has it.
+// String returns p as a flag value.
 func (p Policy) String() string { return policies[p] }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -6,14 +6,14 @@ import (
 	"resonate/merkle"
 )
 
-// A change that was made without having seen another version is rebased by who has the lock of the path: what comes of it has seen both,
-// and no other node has to decide.
+// A change that was made without seeing another version is rebased by the node that holds the path's lock. The result
+// has seen both, so no other node has to decide.
 
-// Base returns what a version and the last of the versions before, the oldest of which is first, were both made of, where it is a file; nil: it is
-// not known. It is the newest of before that theirs was made in knowledge of, if that holds all that both know: of an older one a merge would undo what
-// one side has taken back since.
+// Base returns the common base of theirs and the last of before, which is sorted oldest first. It returns nil if the
+// base is unknown or not a file. The base is the newest of before that theirs has seen, provided that it includes
+// everything that both sides have seen. With an older base, a merge would bring back what one side has reverted since.
 func Base(before []*merkle.Entry, theirs *merkle.Entry) *merkle.Entry {
-	var content *merkle.Entry // the newest that theirs was made in knowledge of, whatever of its metadata changed since
+	var content *merkle.Entry // the newest whose content theirs has seen, ignoring later metadata changes
 	for _, e := range slices.Backward(before) {
 		if content == nil && knewContent(theirs, e) {
 			content = e
@@ -35,12 +35,13 @@ func Base(before []*merkle.Entry, theirs *merkle.Entry) *merkle.Entry {
 	return nil
 }
 
-// Related tells whether two versions may have come of one: some node's changes are in both.
+// Related reports whether two versions may have a common ancestor: both include changes of the same node.
 func Related(a, b *merkle.Entry) bool { return len(a.Version.Vector.Meet(b.Version.Vector)) > 0 }
 
-// Before returns what is to be remembered when a version is changed: up to most versions that lead to it, and itself. Those that are older
-// than one that every member has seen are not needed, for nobody makes a change any more that has not seen that. Of too many the second
-// oldest goes: the oldest serves most, the newest serve best.
+// Before returns the merge bases to remember when the version changed is replaced: that version and its predecessors,
+// up to most in all. Versions older than one that every member has seen are dropped, since no new change can be based
+// on them. If there are too many, the second oldest is dropped: the oldest is a base for the most changes, and the
+// newest are the best bases.
 func Before(before []*merkle.Entry, changed *merkle.Entry, horizon merkle.Vector, most int) []*merkle.Entry {
 	out := append(before[:len(before):len(before)], changed)
 	for i := len(out) - 1; i > 0; i-- {
@@ -55,7 +56,8 @@ func Before(before []*merkle.Entry, changed *merkle.Entry, horizon merkle.Vector
 	return out
 }
 
-// Rebase returns the version that follows from finding have, in which what is agreed here and a peer's version have both been seen to.
+// Rebase returns a new version with the attributes have, which has seen both the synced version mine and the peer's
+// version theirs.
 func Rebase(mine, theirs *merkle.Entry, have *merkle.Attributes, by Author) *merkle.Entry {
 	e := &merkle.Entry{Attributes: *have}
 	seen := mine.Version.Vector.Join(theirs.Version.Vector)
@@ -69,7 +71,8 @@ func Rebase(mine, theirs *merkle.Entry, have *merkle.Attributes, by Author) *mer
 	return e
 }
 
-// MergeMetadata returns mine with those of theirs of mode, owner and extended attributes that differ from base where mine does not.
+// MergeMetadata returns mine, but takes the mode, owner and extended attributes from theirs where mine has not changed
+// them from base.
 func MergeMetadata(base, mine, theirs *merkle.Attributes) merkle.Attributes {
 	out := *mine
 	if mine.Mode == base.Mode {
@@ -84,7 +87,7 @@ func MergeMetadata(base, mine, theirs *merkle.Attributes) merkle.Attributes {
 	return out
 }
 
-// SameMetadata tells whether two files have the same mode, owner and extended attributes.
+// SameMetadata reports whether two files have the same mode, owner and extended attributes.
 func SameMetadata(a, b *merkle.Attributes) bool {
 	return a.Mode == b.Mode && a.Owner == b.Owner && merkle.SameXattrs(a.Xattrs, b.Xattrs)
 }

@@ -1,13 +1,14 @@
-// Package reconcile decides what follows when what is here, what was agreed and what a peer has differ. It is pure:
-// its functions turn values into a plan, and nothing else; who calls it acts.
+// Package reconcile decides what to do when the local file, the synced version and a peer's version of a path differ.
+// It is pure: its functions turn values into a plan, and the caller acts on it. In the names of this package, "agreed"
+// means synced, and "told" means announced by a peer.
 //
-// Next is the door: from the Facts of a path it returns the one Step that is to be done there now. A replica asks it
-// before it publishes, fetches or puts anything, and to tell its user what a path waits for.
+// Next is the entry point: from the Facts of a path it returns the one Step to take there now. A replica calls it
+// before it publishes, fetches or applies anything, and to show the user what a path is waiting for.
 //
-// A local change first becomes a version of its own (Publish), on top of what was agreed. Then two versions of a path
-// meet (Merge): the version vectors decide, and where neither has seen the other, the same one wins everywhere and the
-// other is kept beside it as a conflict copy. No decision depends on which node takes it, or in which order versions
-// arrive, so that any number of nodes may resolve the same conflict and agree.
+// A local change first becomes a new version on top of the synced one (Publish). Two versions of a path are then merged
+// (Merge). The version vectors decide. If neither has seen the other, the same one wins on every node, and the other
+// becomes a conflict copy. No decision depends on which node takes it, or on the order in which versions arrive, so any
+// number of nodes can resolve the same conflict and agree.
 package reconcile
 
 import (
@@ -17,15 +18,16 @@ import (
 	"resonate/merkle"
 )
 
-// An Author is who makes a change, and when: one operation (an edit, a move, a batch) is one stamp.
+// An Author says who makes a change, and when. One operation (an edit, a move, a batch) has one stamp.
 type Author struct {
 	Node  merkle.NodeID
 	Stamp merkle.Stamp
 	Token merkle.Token
 }
 
-// Publish returns the entry that follows from finding have (nil: nothing) where agreed (nil: nothing ever) was agreed,
-// or nil where that is no change. A directory that is implied by what lies below it is handed in as found.
+// Publish returns the new entry for a path that now has the attributes have, and whose synced version is agreed. It
+// returns nil if nothing has changed. have is nil if the path does not exist, and agreed is nil if it never had an
+// entry. Pass a directory that is implied by its contents as if it had been found.
 func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.Entry {
 	if !differs(agreed, have) {
 		return nil
@@ -45,9 +47,9 @@ func Publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) *merkle.E
 	return e
 }
 
-// Moved returns the entry that e, which was agreed at another path, is at the path to which it was moved, where stood (nil:
-// nothing) was agreed before: it has seen both. Its content is new at this path: a version there that has seen the
-// stamp of the content need not have seen the content. Whoever knows the same e and stood derives the same bytes.
+// Moved returns the entry for e at the destination of a move. stood is the destination's previous entry, or nil; the
+// result has seen both. The content counts as new at this path, because a version there that has seen the content's
+// stamp need not have seen the content. Every node that knows the same e and stood derives the same bytes.
 func Moved(e, stood *merkle.Entry, by Author) *merkle.Entry {
 	seen := e.Version.Vector
 	if stood != nil {
@@ -58,7 +60,7 @@ func Moved(e, stood *merkle.Entry, by Author) *merkle.Entry {
 	})
 }
 
-// differs tells whether finding have (nil: nothing) where agreed is agreed is a change.
+// differs reports whether have (nil if the path does not exist) differs from the synced version agreed.
 func differs(agreed *merkle.Entry, have *merkle.Attributes) bool {
 	if have == nil || !agreed.Live() {
 		return have != nil || agreed.Live()
@@ -66,22 +68,23 @@ func differs(agreed *merkle.Entry, have *merkle.Attributes) bool {
 	return !same(&agreed.Attributes, have)
 }
 
-// same tells whether a person would see no difference. What a node cannot read or set, it hands in as it was agreed.
+// same reports whether two sets of attributes are equal. For metadata that a node cannot read or set, it passes the
+// synced value.
 func same(a, b *merkle.Attributes) bool {
 	return a.Kind == b.Kind && a.Mode == b.Mode && a.Size == b.Size && a.MTime == b.MTime && a.Target == b.Target &&
 		a.Content == b.Content && a.Owner == b.Owner && a.Link == b.Link && merkle.SameXattrs(a.Xattrs, b.Xattrs)
 }
 
-// A Plan is what follows from two versions of a path.
+// A Plan is the result of merging two versions of a path.
 type Plan struct {
-	// Entry is what is to be agreed at the path from now on; nil where what was agreed here stays.
+	// Entry is the path's new synced version, or nil if the current one stays.
 	Entry *merkle.Entry
-	// Copy, where not nil, is to be kept beside the path under the name CopyPath.
+	// Copy, if not nil, becomes a conflict copy at CopyPath.
 	Copy     *merkle.Entry
 	CopyPath string
 }
 
-// Merge decides between what is agreed here and what a peer has, for one path. Either may be nil: never heard of.
+// Merge decides between the local synced version of a path and a peer's. Either may be nil, for an unknown path.
 func Merge(path string, mine, theirs *merkle.Entry) Plan {
 	switch {
 	case theirs == nil:
@@ -111,7 +114,8 @@ func Merge(path string, mine, theirs *merkle.Entry) Plan {
 	return plan
 }
 
-// join returns the winner as a version that has seen the loser, too. It takes no stamp: all nodes get the same.
+// join returns the winner as a version that has seen the loser, too. It uses no new stamp, so all nodes get the same
+// result.
 func join(winner, loser *merkle.Entry) *merkle.Entry {
 	v := winner.Version
 	v.Vector = v.Vector.Join(loser.Version.Vector)
@@ -121,28 +125,28 @@ func join(winner, loser *merkle.Entry) *merkle.Entry {
 	return winner.WithVersion(v)
 }
 
-// needsCopy tells whether the loser holds something that the winner neither holds nor was made in knowledge of. Equal
-// content or metadata alone never makes a copy, and neither does a deletion or a directory: what lies in it speaks for
-// itself.
+// needsCopy reports whether the loser has content that the winner neither has nor has seen. Equal content or a metadata
+// change never needs a copy. Nor does a deletion, or a directory, whose contents have their own entries.
 func needsCopy(winner, loser *merkle.Entry) bool {
 	known := knewContent(winner, loser) && !knewContent(loser, winner)
 	return loser.Live() && loser.Kind != merkle.Dir && !merkle.SameContent(winner, loser) && !known
 }
 
-// knew tells whether a has seen the very operation that b is the outcome of. That can be so of concurrent versions: b
-// may have been joined with a third version since, which gave it a greater vector, but nothing new.
+// knew reports whether a has seen the operation that created b. That can be true of concurrent versions: b may since
+// have been joined with a third version, which gave it a greater vector, but nothing new.
 func knew(a, b *merkle.Entry) bool {
 	return a.Version.Vector.Of(b.Version.Author) >= b.Version.Stamp
 }
 
-// knewContent tells whether a was made in knowledge of what b holds, whatever of its metadata changed since.
+// knewContent reports whether a has seen b's content, ignoring later metadata changes.
 func knewContent(a, b *merkle.Entry) bool {
 	origin := b.Version.Origin()
 	return a.Version.Vector.Of(origin.Node) >= origin.Stamp && !Missed(a, b)
 }
 
-// beats orders concurrent versions: one made in knowledge of the other first; a change before a deletion; a directory
-// before anything else, since what lies in it needs it; then the greater token, mtime, author's stamp and node.
+// beats reports whether a wins against the concurrent version b. The criteria, in order: having seen the other; a
+// change over a deletion; a directory over anything else, since its contents need it; then the greater token, having
+// seen the other's content, and the greater mtime, author's stamp and node.
 func beats(a, b *merkle.Entry) bool {
 	return cmp.Or(
 		compareBool(knew(a, b), knew(b, a)),
@@ -153,7 +157,8 @@ func beats(a, b *merkle.Entry) bool {
 		cmp.Compare(a.MTime, b.MTime),
 		cmp.Compare(a.Version.Stamp, b.Version.Stamp),
 		bytes.Compare(a.Version.Author[:], b.Version.Author[:]),
-		compareHash(a.ContentHash(), b.ContentHash()), // one stamp, two contents: nodes that lie; any fixed order serves
+		// One stamp with two contents: a faulty node; any fixed order will do.
+		compareHash(a.ContentHash(), b.ContentHash()),
 		compareHash(a.Hash(), b.Hash()),
 	) > 0
 }
@@ -170,9 +175,9 @@ func compareBool(a, b bool) int {
 
 func compareHash(a, b merkle.Hash) int { return bytes.Compare(a[:], b[:]) }
 
-// MakeWay decides when a live entry lies below a path at which something other than a directory was agreed: a live
-// entry implies its parents, so the path becomes a directory with the given attributes, and what stood there is kept beside
-// it. Nodes may do this at once: their directories are equal content.
+// MakeWay handles a live entry below a path whose synced version, obstacle, is not a directory. A live entry implies
+// its parents, so the path becomes a directory with the attributes dir, and obstacle becomes a conflict copy. Several
+// nodes may do this at once, because their directories have equal content.
 func MakeWay(path string, obstacle *merkle.Entry, dir *merkle.Attributes, by Author) Plan {
 	return Plan{
 		Entry:    Publish(obstacle, dir, by),
@@ -181,19 +186,19 @@ func MakeWay(path string, obstacle *merkle.Entry, dir *merkle.Attributes, by Aut
 	}
 }
 
-// Concurrent tells whether neither of two versions has seen the other.
+// Concurrent reports whether neither of two versions has seen the other.
 func Concurrent(a, b *merkle.Entry) bool {
 	return a.Version.Vector.Compare(b.Version.Vector) == merkle.Concurrent
 }
 
-// Forgotten tells whether a node that knows nothing of path had the entry e there and deleted it, so long ago that the
-// tombstone was dropped: seen, what that node has seen without a gap, covers the entry, and so does the horizon, at or
-// below which tombstones are dropped. A new or restored node has seen little, so what it lacks is not taken for deleted.
-// But a restored node claims all its own stamps, the lost ones included, once it has met any peer with the same tree.
-// So holder, what the node has seen that has the entry, decides, too: one that has seen all up to the horizon would know
-// of a deletion.
-// Of a conflict copy (IsCopy) it says nothing: one comes to be without a stamp of its own, so that nodes may have seen
-// its version and not know the copy yet.
+// Forgotten reports whether a node that has no entry for path once had e, and deleted it so long ago that the tombstone
+// was dropped. seen is what that node has seen without gaps, and holder is what the node that still has e has seen.
+//
+// Both seen and the horizon, up to which tombstones are dropped, must cover e. A new or restored node has seen little,
+// so what it lacks does not count as deleted. But once a restored node has met a peer with the same tree, it claims all
+// its own stamps, including the lost ones. So holder must not cover the horizon: if it did, that node would know of the
+// deletion. The result is always false for a conflict copy (IsCopy). That has no stamp of its own, so a node may have
+// seen its version and not know the copy yet.
 func Forgotten(path string, e *merkle.Entry, holder, seen, horizon merkle.Vector) bool {
 	v := e.Version.Vector
 	return len(v) > 0 && seen.Covers(v) && horizon.Covers(v) && !holder.Covers(horizon) && !IsCopy(path, e)

@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// A Step is the one thing that is to be done for a path now.
+// A Step is the one thing to do for a path now.
 type Step struct {
 	Do    Action
 	For   Reason        // what DoWait waits for, or what DoFetch fetches for
-	Path  string        // of ForPath
-	Delay time.Duration // after which DoWait asks again; zero: when something has happened
+	Path  string        // for ForPath
+	Delay time.Duration // when to ask again after DoWait; zero means when something has happened
 
-	Plan     Plan    // of the actions that make a version agreed
-	Outcome  Outcome // of DoPublish
-	Unlocked bool    // DoPublish: without a token
+	Plan     Plan    // for the actions that change the synced version
+	Outcome  Outcome // for DoPublish
+	Unlocked bool    // for DoPublish: publish without a token
 
-	Left Work // all that is left to do at the path; zero for DoRest, and only then
+	Left Work // all remaining work at the path; zero exactly for DoRest
 }
 
 // An Action is what a step does.
@@ -28,37 +28,37 @@ const (
 	DoWait           // see Step.For
 	DoExamine        // fill in Facts.Place, and ask again
 
-	// For what was changed here.
+	// For local changes.
 	DoRead     // the file is being read
 	DoJudge    // have a Guard judge it with all others, and ask again
-	DoHold     // keep it for the user's word
-	DoVerify   // look whether the disk is still so, and ask again
-	DoLook     // forget it, and look at the path anew
+	DoHold     // hold it for the user's approval
+	DoVerify   // check that it still matches the disk, and ask again
+	DoLook     // forget it, and scan the path again
 	DoTakeLock // use a lock that the node has, and ask again
-	DoAskLock  // ask the cluster for one
+	DoAskLock  // request the lock from the cluster
 	DoMerge    // merge it with the text of its rival
-	DoPublish  // make it agreed, and tell the peers
+	DoPublish  // make it the synced version, and announce it
 
-	// For what peers have told.
+	// For announced versions.
 	DoFetch    // get the content of the version, or of the rival
-	DoDrop     // there is nothing to do about it
-	DoAskAgain // drop it, and have the peers asked for the path anew
+	DoDrop     // drop it; there is nothing to do
+	DoAskAgain // drop it, and request the path from the peers again
 	DoRefuse   // this node does not know its kind
-	DoDelete   // delete what is agreed, in this node's name
-	DoAgree    // the plan changes the tree alone
-	DoSkip     // the same, and the disk then lacks the version
-	DoShelve   // the same, and the content is kept apart
+	DoDelete   // delete the synced version, as a change of this node
+	DoAgree    // apply the plan to the tree only
+	DoSkip     // like DoAgree, but the disk then lacks the version
+	DoShelve   // like DoAgree, but store the content in the shelf directory
 	DoUnlink   // remove the link that was made for it, and ask again
-	DoRelease  // end the hold, and have the change published
-	DoRestore  // queue the agreed version, ahead of all others
+	DoRelease  // stop holding the change, and publish it
+	DoRestore  // queue the synced version, ahead of all others
 	DoDefer    // move it behind the other versions in the queue
-	DoMeet     // note a change that changes nothing, to have a lock for the conflict
-	DoPack     // have it wait for the rest of its batch
-	DoGather   // have it go in with its new directory
-	DoBypass   // tell that directory not to wait for it, and ask again
-	DoMakeWay  // see to it that its directory stands, and ask again
-	DoBuild    // begin to gather what lies in it
-	DoPut      // bring the disk to what the plan says
+	DoMeet     // record an empty change, to get a lock for the conflict
+	DoPack     // let it wait for the rest of its batch
+	DoGather   // apply it with its new directory
+	DoBypass   // let that directory proceed without it, and ask again
+	DoMakeWay  // create its directory, and ask again
+	DoBuild    // start assembling the new directory's contents
+	DoPut      // apply the plan to the disk
 	DoKeep     // make a new version that replaces it and leaves the disk as it is
 	DoInquire  // ask the authors of a conflict whether they merge it, and ask again
 )
@@ -70,15 +70,15 @@ type Reason uint8
 const (
 	ForPath      Reason = iota + 1 // something has to happen at Step.Path
 	ForWriter                      // a program has the file open for writing
-	ForWord                        // the user decides
-	ForWordAbove                   // about a directory above it
+	ForWord                        // the user's approval
+	ForWordAbove                   // the user's approval for a parent directory
 	ForDirectory                   // the other files of a new directory
 	ForCommand                     // a command runs under a lock
 	ForLock                        // another node has the lock
-	ForNewest                      // the versions that a lock brings
-	ForMajority                    // locks can be had again
+	ForNewest                      // the newest versions, after the lock is granted
+	ForMajority                    // locks to become available again
 	ForBurst                       // more deletions and rewrites
-	ForDeletions                   // those below the path
+	ForDeletions                   // the deletions below the path
 	ForContent                     // it is being fetched
 	ForSource                      // a peer that has it
 	ForNearer                      // a nearer peer that has it
@@ -87,12 +87,12 @@ const (
 	ForScan                        // the first scan after a crash or a restored backup
 	ForRules                       // the deletion of the rule file's directory
 	ForRetry                       // the next try
-	ForShelf                       // a name that the disk cannot have
-	ForSettling                    // all else that is on its way
-	ForFence                       // whether another node has gone on after a lock was lost
+	ForShelf                       // a name that the disk cannot store
+	ForSettling                    // all other incoming versions
+	ForFence                       // whether another node has changed it after a lock was lost
 )
 
-// Work is a set of kinds of what is left to do at a path.
+// Work is a set of the kinds of work that remain at a path.
 type Work uint32
 
 // The kinds of work.
@@ -101,12 +101,12 @@ const (
 	Resting                     // a file is left alone until it is read again
 	Publishing                  // a change is about to be sent
 	Withheld                    // a change waits for a lock
-	Holding                     // a change waits for the user's word, or for a peer to undo it
-	Receiving                   // a version comes in by itself
-	Stalled                     // a version cannot come in now
-	Expected                    // either of these two, and the user is told of no problem with it
-	Settling                    // a deleted directory waits for what lives in it
-	Refitting                   // the agreed metadata are to be set again
+	Holding                     // a change waits for approval, or for a peer's content to undo it
+	Receiving                   // a version is being received
+	Stalled                     // a version cannot be received now
+	Expected                    // Receiving or Stalled, with no problem reported to the user
+	Settling                    // a deleted directory is waiting to become empty
+	Refitting                   // the synced metadata must be set again
 
 	AnyWork = 1<<iota - 1
 )
@@ -168,7 +168,7 @@ var reasonTexts = [...]string{
 	ForSettling:  "it waits until the peers have told all, and that is in place",
 }
 
-// String tells a user what happens next.
+// String describes the next step to a user.
 func (s Step) String() string {
 	switch {
 	case s.Do != DoWait:
