@@ -18,11 +18,11 @@ import (
 	_ "github.com/goreleaser/nfpm/v2/rpm"
 )
 
-// A file is one that comes with the program.
+// A file is one file of a release.
 type file struct {
-	archive  string // its path in the archive; "": it is in none
-	pack     string // its path where a package installs it; "": no package does
-	packager string // the one package that has it there; "": all
+	archive  string // its path in the archive, or ""
+	pack     string // the path at which packages install it, or ""
+	packager string // the only package format that has it there; "" for all
 	data     []byte
 	mode     os.FileMode
 }
@@ -71,7 +71,7 @@ var docs = []string{
 	"README.md", "CONTRIBUTING.md", "docs/*.md", "docs/pictures/*.svg", "docs/pictures/*.png", "examples/payment/*", "testdata/rest.sh", "testdata/files.sh",
 }
 
-// copyDocs adds the docs to the release, each file at its place in the repository: so their links lead somewhere.
+// copyDocs adds the docs to the release, with their paths in the repository, so that their links work.
 func (r *release) copyDocs() error {
 	var paths []string
 	for _, pattern := range docs {
@@ -92,7 +92,7 @@ func (r *release) copyDocs() error {
 	return nil
 }
 
-// copyUnits adds the units of systemd, which are of use with the program at /usr/bin.
+// copyUnits adds the systemd units, which expect the program in /usr/bin.
 func (r *release) copyUnits() error {
 	paths, err := filepath.Glob("service/units/*.service")
 	for _, path := range paths {
@@ -188,14 +188,15 @@ func (r *release) writePackage(out, kind string, contents files.Contents) error 
 	if err := packager.Package(info, &b); err != nil {
 		return err
 	}
-	name := strings.ReplaceAll(packager.ConventionalFileName(info), "~", "-") // which some web servers and shells do not take as it is
+	// Some web servers and shells treat "~" specially.
+	name := strings.ReplaceAll(packager.ConventionalFileName(info), "~", "-")
 	return os.WriteFile(filepath.Join(out, name), b.Bytes(), 0o644)
 }
 
-// commitVersion is how Go names a commit after version 1: with its time and its hash.
+// commitVersion matches Go's pseudo-version of a commit, with its time and hash.
 var commitVersion = regexp.MustCompile(`^(\d+\.\d+\.\d+)-(?:.*\.)?(\d{14})-[0-9a-f]{12}.*$`)
 
-// alpineVersion writes a version as Alpine's packages do, which know no others.
+// alpineVersion converts a version to the only format that Alpine's packages accept.
 func alpineVersion(version string) string {
 	return strings.ReplaceAll(commitVersion.ReplaceAllString(version, "${1}_git$2"), "-", "_")
 }

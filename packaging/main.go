@@ -1,5 +1,5 @@
 // Command packaging builds the archives and packages of resonate: packaging/build runs it. It is a module of its own,
-// so that what it needs is no part of resonate.
+// so that resonate does not get its dependencies.
 package main
 
 import (
@@ -80,7 +80,7 @@ func build(out string, names []string) error {
 // A release is what is built for one target.
 type release struct {
 	target
-	version string    // as "resonate version" says it, without the v
+	version string    // as "resonate version" prints it, without the v
 	time    time.Time // of the commit: all files have it
 	binary  string
 	modules []module
@@ -122,7 +122,7 @@ func run(env []string, name string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// write writes the archive of a release, its packages and its list of parts.
+// write writes the archive of a release, its packages and its SBOM.
 func (r *release) write(out string) error {
 	err := errors.Join(r.writeArchive(out), r.writeParts(out))
 	if r.os == "linux" {
@@ -131,7 +131,7 @@ func (r *release) write(out string) error {
 	return err
 }
 
-// name is that of the release's files, without their ending.
+// name returns the base name of the release's files, without an extension.
 func (r *release) name() string {
 	name := fmt.Sprintf("resonate-%s-%s-%s", r.version, r.os, r.arch)
 	if !r.tested {
@@ -140,7 +140,7 @@ func (r *release) name() string {
 	return name
 }
 
-// writeChecksums writes SHA256SUMS, which sha256sum -c reads, of all that is in a folder.
+// writeChecksums writes SHA256SUMS, which sha256sum -c reads, for all files in a directory.
 func writeChecksums(out string) error {
 	const sums = "SHA256SUMS"
 	entries, err := os.ReadDir(out)

@@ -12,8 +12,8 @@ var (
 	separator = regexp.MustCompile(`^\|[-|: ]+\|$`)
 )
 
-// manual makes resonate(1) of docs/commands.md. A table becomes a list: what its first column has, and below it the
-// others.
+// manual generates resonate(1) from docs/commands.md. A table becomes a list, with the first column as the term and the
+// others below it.
 func manual(commands, version string) []byte {
 	_, text, _ := strings.Cut(commands, "\n")
 	var b strings.Builder
@@ -25,10 +25,10 @@ func manual(commands, version string) []byte {
 	for i, line := range lines {
 		switch {
 		case strings.HasPrefix(line, "#"):
-			line = line[1:] // sections are the page's
+			line = line[1:] // raise headings by one level
 		case !strings.HasPrefix(line, "|"):
 		case separator.MatchString(line), i+1 < len(lines) && separator.MatchString(lines[i+1]):
-			line = "" // the head of a table
+			line = "" // the header of a table
 		default:
 			line = item(line)
 		}
@@ -37,7 +37,7 @@ func manual(commands, version string) []byte {
 	return md2man.Render([]byte(b.String()))
 }
 
-// item makes an item of a list of a table's row.
+// item converts a table row to a list item.
 func item(row string) string {
 	cells := strings.Split(strings.Trim(strings.ReplaceAll(row, `\|`, "\x00"), "|"), "|")
 	for i, cell := range cells {

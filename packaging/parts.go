@@ -12,11 +12,11 @@ import (
 	"strings"
 )
 
-// A module is one whose code is in the program.
+// A module is a dependency whose code is in the program.
 type module struct {
 	path, version string
 	registry      string   // as package URLs name it
-	texts         []string // its licence, and what comes with it
+	texts         []string // its licence and notices
 }
 
 // modulesOf returns the modules in a program, and the Go library, with their licences. A module without one is an
@@ -84,7 +84,7 @@ func licencesIn(dir string) ([]string, error) {
 		}
 		for _, path := range paths {
 			if st, err := os.Stat(path); err == nil && st.IsDir() {
-				continue // as with REUSE, beside the file
+				continue // a REUSE directory beside the licence file
 			}
 			text, err := os.ReadFile(path)
 			if err != nil {
@@ -119,7 +119,7 @@ func licenceTexts(modules []module) string {
 	return b.String()
 }
 
-// licenceNames tells a licence by words that it has, the more particular ones first.
+// licenceNames identifies a licence by a phrase in it. More specific phrases come first.
 var licenceNames = []struct{ words, id string }{
 	{"Mozilla Public License", "MPL-2.0"},
 	{"Apache License", "Apache-2.0"},
@@ -129,7 +129,7 @@ var licenceNames = []struct{ words, id string }{
 	{"Permission is hereby granted, free of charge", "MIT"},
 }
 
-// licence is the name of a module's licence in the list of SPDX, "" if it is none of those above.
+// licence returns the SPDX identifier of a module's licence, or "" if it is not in licenceNames.
 func (m module) licence() string {
 	for _, known := range licenceNames {
 		if strings.Contains(strings.Join(strings.Fields(m.texts[0]), " "), known.words) {
@@ -139,7 +139,7 @@ func (m module) licence() string {
 	return ""
 }
 
-// A part is a component of CycloneDX's list.
+// A part is a component in a CycloneDX list.
 type part struct {
 	Type     string        `json:"type"`
 	Name     string        `json:"name"`

@@ -16,8 +16,7 @@ import (
 // editBudget bounds the time for all edits of one kind; a tool that takes seconds for each makes fewer.
 const editBudget = 20 * time.Second
 
-// edits changes single files here and there, with pauses as a person makes, and times each until it is visible on the other
-// side.
+// edits changes random single files, with human-like pauses, and times each until it is visible on the other side.
 func edits(ctx context.Context, s *series, p *pair) error {
 	all, err := list(p.a)
 	if err != nil {
@@ -86,7 +85,7 @@ func editSome(ctx context.Context, s *series, p *pair, r *rand.Rand, title strin
 	return took, nil
 }
 
-// edit writes a file that begins with token and is so much longer, and times it.
+// edit writes a file with token followed by more bytes, and returns the time until it is visible.
 func edit(ctx context.Context, p *pair, path string, write func(string, []byte) error, token []byte, more int) (time.Duration, error) {
 	content := append(slices.Clip(token), strings.Repeat("/", more)...)
 	begin := time.Now()

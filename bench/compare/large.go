@@ -30,14 +30,14 @@ func largeFile(ctx context.Context, s *series, p *pair) error {
 	if p.tool.name == "resonate" || p.tool.name == before {
 		err = throughTheMount(ctx, s, p)
 	}
-	if err != nil { // the mount needs FUSE, and the rest does not
+	if err != nil { // the mount needs FUSE; the other steps do not
 		s.report.fail(p.tool.name, "through the mount", err)
 		if err := errors.Join(p.crew.stop(), p.begin(ctx)); err != nil {
 			return err
 		}
 	}
 	head := []byte("ten bytes.")
-	aside := filepath.Join(p.root, "inserted") // made before the time begins
+	aside := filepath.Join(p.root, "inserted") // created before the clock starts
 	if err := prepend(head, here, aside); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func largeFile(ctx context.Context, s *series, p *pair) error {
 	}, exists(there, s.size.large+int64(len(head))), reads(there, 0, head))
 }
 
-// changeByte changes one byte of the large file, and reports how much the tool writes for that until it rests.
+// changeByte changes one byte of the large file, and reports how much the tool writes until it is idle again.
 func changeByte(ctx context.Context, s *series, p *pair, row, file string, at int64) error {
 	written := p.crew.written()
 	other, err := otherByte(p, at)
@@ -99,7 +99,7 @@ func throughTheMount(ctx context.Context, s *series, p *pair) error {
 	return p.calm(ctx)
 }
 
-// otherByte returns a byte that the large file does not have at an offset.
+// otherByte returns a byte that differs from the large file's byte at offset at.
 func otherByte(p *pair, at int64) ([]byte, error) {
 	f, err := os.Open(filepath.Join(p.a, "large"))
 	if err != nil {

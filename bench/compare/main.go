@@ -1,10 +1,10 @@
-// Command compare runs the same work under resonate and under other tools that keep two folders the same, and prints a table
-// of what each took.
+// Command compare runs the same workloads under resonate and under other tools that sync two folders, and prints a
+// table of the results.
 //
-// Each workload does something in one folder and looks at the other, as a user would, until all of it is seen there; then
-// both are compared byte by byte, outside of the time. So no tool needs to be asked when it has finished, and none is believed. What
-// a tool does for a living (watch, connect, poll) it does as installed; a tool that is not installed is left out, and said
-// to be. All of it runs on one machine, in a network of its own where the user is root, so that the bytes on the loopback
+// Each workload changes one folder and watches the other, as a user would, until the whole change is visible there.
+// Both are then compared byte by byte, outside the measured time. So no tool is asked whether it has finished, and none
+// is trusted. Each tool watches, connects and polls as installed. A tool that is not installed is skipped with a note.
+// Everything runs on one machine. As root, it runs in its own network namespace, so that all bytes on the loopback
 // interface are the tool's.
 //
 //	go run ./bench/compare -work /dev/shm -runs 3
@@ -26,7 +26,7 @@ import (
 	"syscall"
 )
 
-// stage is the variable that hands the folder of a run to the process in the private network.
+// stage is the environment variable that passes the work directory to the child in the private network.
 const stage = "RESONATE_COMPARE_STAGE"
 
 func main() {
@@ -35,7 +35,7 @@ func main() {
 	stop()
 	var child *exec.ExitError
 	switch {
-	case errors.As(err, &child) && child.Exited(): // it has told why
+	case errors.As(err, &child) && child.Exited(): // the child has printed the reason
 		os.Exit(child.ExitCode())
 	case errors.Is(err, flag.ErrHelp):
 		os.Exit(0)
@@ -45,7 +45,7 @@ func main() {
 	}
 }
 
-// options are what the command line says.
+// options holds the command-line flags.
 type options struct {
 	work, resonate   string
 	before           string // another binary of resonate; "": none
@@ -111,7 +111,7 @@ func run(ctx context.Context, args []string, out, notes io.Writer) error {
 		return fmt.Errorf("make a folder to work in: %w", err)
 	}
 	defer os.RemoveAll(o.work)
-	if o.resonate == "" { // built before the network is gone, which the build may need
+	if o.resonate == "" { // build now: the build may need the network
 		binary := filepath.Join(o.work, "resonate")
 		if text, err := exec.CommandContext(ctx, "go", "build", "-o", binary, "resonate/cmd/resonate").CombinedOutput(); err != nil {
 			return fmt.Errorf("build resonate: %w: %s (run this in a clone, or name a binary with -resonate)", err, text)
@@ -164,7 +164,7 @@ func measure(ctx context.Context, o options, traffic meter, out, notes io.Writer
 	return s.report.write(out)
 }
 
-// pick gives those of all that are wanted by name, in the order of all.
+// pick returns the elements of all whose names are wanted, in the order of all.
 func pick[T interface{ title() string }](all []T, wanted []string) ([]T, error) {
 	var out []T
 	for _, t := range all {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// smallFiles starts with many small files, and looks at what the tool costs at rest.
+// smallFiles starts with many small files, and measures what the tool costs when idle.
 func smallFiles(ctx context.Context, s *series, p *pair) error {
 	files := s.size.files
 	if err := makeFiles(p.a, files); err != nil {
@@ -71,7 +71,7 @@ func editAmong(ctx context.Context, s *series, p *pair, title string) error {
 	return err
 }
 
-// oneDirectory is smallFiles with all of them in one directory, and looks at edits alone.
+// oneDirectory is smallFiles with all of them in one directory, and measures only edits.
 func oneDirectory(ctx context.Context, s *series, p *pair) error {
 	dir := filepath.Join(p.a, "all")
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -93,7 +93,7 @@ func oneDirectory(ctx context.Context, s *series, p *pair) error {
 	return editAmong(ctx, s, p, title)
 }
 
-// bothSides makes many files on one side while as many are made on the other.
+// bothSides creates many files on both sides at once.
 func bothSides(ctx context.Context, s *series, p *pair) error {
 	if err := warmUp(ctx, s, p); err != nil {
 		return err
@@ -117,7 +117,7 @@ func bothSides(ctx context.Context, s *series, p *pair) error {
 	}, want...)
 }
 
-// warmUp starts the tool and sees that it works.
+// warmUp starts the tool and checks that it works.
 func warmUp(ctx context.Context, s *series, p *pair) error {
 	if err := makeFiles(p.a, filesPerDirectory); err != nil {
 		return err
@@ -132,8 +132,8 @@ func warmUp(ctx context.Context, s *series, p *pair) error {
 	return p.calm(ctx)
 }
 
-// conflicts writes the same files on both sides, faster than any tool can carry the one to the other, and looks what becomes
-// of both contents.
+// conflicts writes the same files on both sides, faster than any tool can sync them, and checks what becomes of both
+// contents.
 func conflicts(ctx context.Context, s *series, p *pair) error {
 	if err := warmUp(ctx, s, p); err != nil {
 		return err
@@ -151,7 +151,7 @@ func conflicts(ctx context.Context, s *series, p *pair) error {
 		}
 	}
 	title := fmt.Sprintf("%d conflicts", s.size.conflicts)
-	equal := func() bool { // a tool that leaves conflicts to the user never makes them so
+	equal := func() bool { // never true for a tool that leaves conflicts to the user
 		difference, err := compare(p.a, p.b)
 		return err == nil && difference == ""
 	}

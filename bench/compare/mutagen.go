@@ -23,13 +23,14 @@ func prepareMutagen(ctx context.Context, p *pair) error {
 	return errors.Join(err, p.crew.stop())
 }
 
-// wrapSSH writes an ssh and an scp that use the pair's settings: Mutagen hands them no options. Both begin in the
+// wrapSSH writes an ssh and an scp that use the pair's settings: Mutagen passes them no options. Both begin in the
 // pair's home on the far side, so that the agent is not left in the user's.
 func wrapSSH(p *pair) error {
 	if err := os.Mkdir(p.state("bin"), 0o700); err != nil {
 		return err
 	}
-	for name, options := range map[string]string{"ssh": "", "scp": "-O"} { // -O: by a command, as the home is set for those
+	// -O: the legacy protocol, which runs a command and so gets HOME.
+	for name, options := range map[string]string{"ssh": "", "scp": "-O"} {
 		program, err := exec.LookPath(name)
 		if err != nil {
 			return err

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// A meter tells how many bytes were sent between the two sides so far; ok says whether that is known.
+// A meter returns how many bytes were sent between the two sides so far. ok is false if that is unknown.
 type meter func() (sent int64, ok bool)
 
 func noTraffic() (int64, bool) { return 0, false }
@@ -35,7 +35,7 @@ func parseLoopback(text []byte) (int64, error) {
 	return 0, errors.New("no loopback interface in /proc/net/dev")
 }
 
-// freePorts gives n ports that nothing listens on. They are held all at once, so that they differ.
+// freePorts returns n unused ports. It holds them all at once, so that they differ.
 func freePorts(n int) ([]int, error) {
 	var ports []int
 	for range n {
@@ -49,7 +49,7 @@ func freePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
-// listening tells whether something accepts connections on a port.
+// listening reports whether something accepts connections on a port.
 func listening(port int) bool {
 	c, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inPrivateNetwork gives this same command as a child in a network namespace of its own, where nothing else sends and from which
-// nothing leaves; nil where this user may not have one.
+// inPrivateNetwork returns a command that runs this program again in its own network namespace, isolated from all other
+// traffic. It returns nil if the user may not create one.
 func inPrivateNetwork(ctx context.Context, args []string) *exec.Cmd {
 	if os.Geteuid() != 0 {
 		return nil
@@ -20,11 +20,11 @@ func inPrivateNetwork(ctx context.Context, args []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = time.Minute // it ends its tools and removes its folders
+	cmd.WaitDelay = time.Minute // time to stop its tools and remove its folders
 	return cmd
 }
 
-// raiseLoopback switches the loopback interface on, which a new namespace has switched off: netdevice(7).
+// raiseLoopback brings up the loopback interface, which is down in a new namespace: netdevice(7).
 func raiseLoopback() error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

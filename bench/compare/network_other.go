@@ -7,7 +7,7 @@ import (
 	"os/exec"
 )
 
-// inPrivateNetwork gives nil: only Linux has networks of a process's own.
+// inPrivateNetwork returns nil: only Linux has network namespaces.
 func inPrivateNetwork(context.Context, []string) *exec.Cmd { return nil }
 
 func raiseLoopback() error { return nil }

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	nodesAtOnce = 5                // are started
-	nodeEdits   = 3                // one after the other, each of which all nodes get
-	talkAfter   = 2 * time.Second  // a node that sends nothing for so long has said all about an edit
-	settleTime  = 30 * time.Second // what nodes tell of themselves after a start is told by then
+	nodesAtOnce = 5                // how many nodes are started at a time
+	nodeEdits   = 3                // sequential edits, each of which all nodes receive
+	talkAfter   = 2 * time.Second  // a node that is silent this long has finished with an edit
+	settleTime  = 30 * time.Second // time for the nodes' startup messages to end
 )
 
-// manyNodes looks at what a node costs, and an edit, as the nodes grow in number. All but the first are told the first
-// one's address alone.
+// manyNodes measures the cost of a node and of an edit as the number of nodes grows. All other nodes get only the first
+// one's address.
 func manyNodes(ctx context.Context, s *series, p *pair) error {
 	for _, n := range s.o.nodes {
 		if err := someNodes(ctx, s, p, n); err != nil {
@@ -78,7 +78,7 @@ func startNodes(ctx context.Context, s *series, p *pair, n int) (dirs []string, 
 	return dirs, nil
 }
 
-// atRest adds what each of n nodes uses while nothing happens.
+// atRest reports what each of n idle nodes uses.
 func atRest(ctx context.Context, s *series, p *pair, n int, add func(string, float64)) error {
 	each := float64(n) * s.size.idle.Minutes()
 	cpu := p.crew.cpu()
@@ -96,7 +96,7 @@ func atRest(ctx context.Context, s *series, p *pair, n int, add func(string, flo
 	return nil
 }
 
-// editsForAll writes a small file at one node, again and again, and waits until the last of the others has it.
+// editsForAll writes a small file at one node, repeatedly, and waits until the last of the others has it.
 func editsForAll(ctx context.Context, p *pair, dirs []string, add func(string, float64)) error {
 	before, meshed, err := say(ctx, p, dirs, len(dirs)-1)
 	if err != nil {
@@ -147,8 +147,8 @@ func awaitSilence(ctx context.Context, p *pair, dir string) error {
 	}
 }
 
-// say returns how many messages the daemons of the folders have sent, all in all; 0 if not each is connected to so
-// many peers.
+// say returns the total number of messages that the folders' daemons have sent. It returns 0 and false unless each is
+// connected to at least peers peers.
 func say(ctx context.Context, p *pair, dirs []string, peers int) (messages int, meshed bool, err error) {
 	for _, dir := range dirs {
 		ask := exec.CommandContext(ctx, p.resonate, "status", "-json", "-dir", dir)

@@ -17,11 +17,11 @@ import (
 // tick is the unit of CPU times in /proc: USER_HZ is 100 on every architecture that Go runs on.
 const tick = time.Second / 100
 
-// procStat is what /proc/PID/stat tells of a process.
+// procStat holds fields of /proc/PID/stat.
 type procStat struct {
 	pid, parent int
-	cpu         time.Duration // in user and system mode, with that of its children that it has waited for
-	started     int64         // ticks since boot; with the pid it names a process for good
+	cpu         time.Duration // user and system time, including that of reaped children
+	started     int64         // ticks since boot; with the pid it identifies a process uniquely
 }
 
 // parseStat reads the text of /proc/PID/stat: proc_pid_stat(5). The name, in parentheses, may hold anything.
@@ -53,7 +53,7 @@ func parseStat(text []byte) (procStat, error) {
 	return s, nil
 }
 
-// readStat gives the status of a process that is there.
+// readStat returns the status of a process, if it exists.
 func readStat(pid int) (procStat, bool) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -63,7 +63,7 @@ func readStat(pid int) (procStat, bool) {
 	return s, err == nil
 }
 
-// allStats gives the status of every process; nothing where there is no /proc.
+// allStats returns the status of every process, or nothing without /proc.
 func allStats() []procStat {
 	var all []procStat
 	names, _ := filepath.Glob("/proc/[0-9]*") // the pattern is well-formed
@@ -106,7 +106,7 @@ func parsePSS(text []byte) (int64, error) {
 	return 0, errors.New("no Pss in smaps_rollup")
 }
 
-// parseWritten finds the bytes written in the text of /proc/PID/io: proc_pid_io(5). 0: it does not tell.
+// parseWritten finds the bytes written in the text of /proc/PID/io: proc_pid_io(5). It returns 0 if they are missing.
 func parseWritten(text []byte) (n int64) {
 	_, rest, _ := bytes.Cut(text, []byte("wchar:"))
 	_, _ = fmt.Sscan(string(rest), &n)
@@ -145,7 +145,7 @@ func machineBusy() busy {
 	return b
 }
 
-// parseBusy adds up, in the text of /proc/stat, what all CPUs did that was neither idling nor waiting for a disk: proc_stat(5).
+// parseBusy adds up, in the text of /proc/stat, the time of all CPUs except idle and I/O wait: proc_stat(5).
 func parseBusy(text []byte) (time.Duration, error) {
 	first, _, _ := strings.Cut(string(text), "\n")
 	fields := strings.Fields(first)
@@ -153,7 +153,7 @@ func parseBusy(text []byte) (time.Duration, error) {
 		return 0, fmt.Errorf("malformed CPU times %.80q", first)
 	}
 	var sum time.Duration
-	for i, f := range fields[1:9] { // the rest, of guests, is in the first two already
+	for i, f := range fields[1:9] { // the remaining guest times are included in the first two
 		n, err := strconv.ParseInt(f, 10, 64)
 		if err != nil {
 			return 0, fmt.Errorf("malformed CPU times %.80q", first)
@@ -165,7 +165,7 @@ func parseBusy(text []byte) (time.Duration, error) {
 	return sum, nil
 }
 
-// describeMachine tells where and how undisturbed the figures were got since begin.
+// describeMachine describes the machine, and how much CPU other programs have used since begin.
 func describeMachine(work string, begin busy) string {
 	parts := []string{fmt.Sprintf("%d CPUs", runtime.NumCPU())}
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {

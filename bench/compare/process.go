@@ -12,27 +12,28 @@ import (
 	"time"
 )
 
-// endTime is what a process gets between SIGTERM and SIGKILL.
+// endTime is the time between SIGTERM and SIGKILL.
 const endTime = 15 * time.Second
 
-// A crew is the processes that a tool runs as, on both sides. It is used by one goroutine.
+// A crew is the set of a tool's processes, on both sides. It is used by one goroutine.
 type crew struct {
 	env     []string
 	log     *os.File // what they print
 	running []*process
-	past    time.Duration // CPU time of processes that have ended
+	past    time.Duration // CPU time of processes that have exited
 }
 
 type process struct {
 	cmd   *exec.Cmd
-	ended chan struct{} // closed when it has
+	ended chan struct{} // closed when it has exited
 }
 
-// spawn starts a process that stays.
+// spawn starts a long-running process.
 func (c *crew) spawn(program string, args ...string) error {
 	p := &process{exec.Command(program, args...), make(chan struct{})}
 	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = c.env, c.log, c.log
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for this program, which ends the others in order
+	// Only this program gets Ctrl-C, and stops the others in order.
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := p.cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", program, err)
 	}
@@ -44,7 +45,7 @@ func (c *crew) spawn(program string, args ...string) error {
 	return nil
 }
 
-// call runs a process to its end.
+// call runs a process to completion.
 func (c *crew) call(ctx context.Context, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = c.env, c.log, c.log
@@ -61,7 +62,7 @@ func (c *crew) call(ctx context.Context, program string, args ...string) error {
 	return nil
 }
 
-// alive returns an error that names a process that should run and does not.
+// alive returns an error if one of the processes has exited.
 func (c *crew) alive() error {
 	for _, p := range c.running {
 		select {
@@ -73,7 +74,7 @@ func (c *crew) alive() error {
 	return nil
 }
 
-// lastWords gives the end of the log.
+// lastWords returns the end of the log.
 func (c *crew) lastWords() string {
 	text, err := os.ReadFile(c.log.Name())
 	if err != nil {
@@ -82,7 +83,7 @@ func (c *crew) lastWords() string {
 	return "its log ends: " + strings.TrimSpace(string(text[max(0, len(text)-500):]))
 }
 
-// stop ends all processes, those that they have started included: asked first, killed when they do not listen.
+// stop terminates all processes and their descendants, first with SIGTERM and then with SIGKILL.
 func (c *crew) stop() error {
 	family := c.family()
 	for _, p := range c.running {
@@ -95,13 +96,13 @@ func (c *crew) stop() error {
 		case <-p.ended:
 			continue
 		case <-deadline:
-			deadline = time.After(0) // the time is the same for all
+			deadline = time.After(0) // all share one deadline
 		}
 		errs = append(errs, fmt.Errorf("%s did not end in %v: killed", filepath.Base(p.cmd.Path), endTime))
 		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 		<-p.ended
 	}
-	for _, orphan := range family { // such as sshd's, which are of no group of ours; the start time tells a pid used again
+	for _, orphan := range family { // such as sshd's, outside our process groups; the start time detects a reused pid
 		if s, ok := readStat(orphan.pid); ok && s.started == orphan.started {
 			_ = syscall.Kill(orphan.pid, syscall.SIGKILL)
 		}
@@ -113,7 +114,7 @@ func (c *crew) stop() error {
 	return errors.Join(errs...)
 }
 
-// family gives the running processes and all that descend from them.
+// family returns the running processes and all that descend from them.
 func (c *crew) family() []procStat {
 	var roots []int
 	for _, p := range c.running {
@@ -122,7 +123,7 @@ func (c *crew) family() []procStat {
 	return descendants(allStats(), roots)
 }
 
-// cpu gives the CPU time that the running processes have used so far.
+// cpu returns the CPU time that the running processes have used so far.
 func (c *crew) cpu() time.Duration {
 	var sum time.Duration
 	for _, s := range c.family() {
@@ -131,8 +132,8 @@ func (c *crew) cpu() time.Duration {
 	return sum
 }
 
-// written gives how many bytes the running processes have written so far, to files and sockets, with those of their
-// children that have ended. It is 0 where the system does not tell.
+// written gives how many bytes the running processes have written so far, to files and sockets, including their exited
+// children. It is 0 if the system does not report it.
 func (c *crew) written() (sum int64) {
 	for _, s := range c.family() {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.pid)) // it may have ended
@@ -141,7 +142,8 @@ func (c *crew) written() (sum int64) {
 	return sum
 }
 
-// memory gives the proportional set size of all running processes, in bytes. ok is false where the system does not tell.
+// memory returns the proportional set size of all running processes, in bytes. ok is false if the system does not
+// report it.
 func (c *crew) memory() (sum int64, ok bool) {
 	for _, s := range c.family() {
 		n, err := readPSS(s.pid)

@@ -10,7 +10,7 @@ import (
 
 // A report collects figures, several for each row and tool, and prints their medians.
 type report struct {
-	tools, rows []string // in the order in which they first came
+	tools, rows []string // in order of first appearance
 	figures     map[[2]string][]float64
 	failures    []string
 }
@@ -26,14 +26,14 @@ func (r *report) add(row, tool string, figure float64) {
 	r.figures[[2]string{row, tool}] = append(r.figures[[2]string{row, tool}], figure)
 }
 
-// column makes sure that the tool has a column, be it an empty one.
+// column makes sure that the tool has a column, even an empty one.
 func (r *report) column(tool string) {
 	if !slices.Contains(r.tools, tool) {
 		r.tools = append(r.tools, tool)
 	}
 }
 
-// fail notes what a tool did not do.
+// fail records that a tool failed a workload.
 func (r *report) fail(tool, workload string, err error) {
 	r.column(tool)
 	r.failures = append(r.failures, fmt.Sprintf("%s, %s: %v", tool, workload, err))
@@ -65,11 +65,11 @@ func (r *report) write(w io.Writer) error {
 	return err
 }
 
-// tolerated is by what factor a CPU time may grow before that is told.
+// tolerated is the factor by which a CPU time may grow before that is reported.
 const tolerated = 1.15
 
-// grown tells which CPU times of a first sync are much longer than those of the earlier resonate. It compares the best
-// runs: a busy host only ever adds to the time.
+// grown describes the CPU times of a first sync that are much longer than those of the earlier resonate. It compares
+// the best runs: a busy host only ever adds to the time.
 func (r *report) grown() (text string) {
 	for _, row := range r.rows {
 		now, then := r.figures[[2]string{row, "resonate"}], r.figures[[2]string{row, before}]
@@ -83,7 +83,7 @@ func (r *report) grown() (text string) {
 	return text
 }
 
-// format writes a figure with three digits that matter, and no fewer than its integer part has.
+// format formats a figure with three significant digits, or its whole integer part if that is longer.
 func format(f float64) string {
 	if f == 0 {
 		return "0"
@@ -91,13 +91,13 @@ func format(f float64) string {
 	return fmt.Sprintf("%.*f", min(3, max(0, 2-int(math.Floor(math.Log10(math.Abs(f)))))), f)
 }
 
-// median gives the middle one, or the mean of the two in the middle. There must be one at least.
+// median returns the median of figures, which must not be empty.
 func median(figures []float64) float64 {
 	s := slices.Sorted(slices.Values(figures))
 	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
 }
 
-// percentile gives the smallest figure that at least p of 100 do not exceed. There must be one at least.
+// percentile returns the smallest figure that at least p percent do not exceed. figures must not be empty.
 func percentile(figures []float64, p int) float64 {
 	s := slices.Sorted(slices.Values(figures))
 	return s[max(0, (len(s)*p+99)/100-1)]

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// What rsync and unison reach the second folder through: OpenSSH's server on a port of its own, with keys of its own, that knows
-// this user alone.
+// rsync and unison reach the second folder through an OpenSSH server with its own port and keys, which accepts only
+// this user.
 
 // startTime bounds the time from starting a server to its first connection.
 const startTime = 30 * time.Second
 
-// privilegeSeparation is a folder without which sshd does not start as root; distributions make it with the service.
+// privilegeSeparation is a directory that sshd needs when it runs as root. Distributions create it with the service.
 const privilegeSeparation = "/run/sshd"
 
 func prepareSSHD(ctx context.Context, p *pair) error {

@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// Syncthing's configuration is what it makes itself, with these changes: the sides know each other's address and ask nobody else,
-// and changes are looked at after 1 s instead of 10. What is left out of a folder's part counts as zero, not as its default, so
-// the folder is made of the template for new ones.
+// Syncthing runs with the configuration that it generates, with these changes: each side knows the other's address and
+// contacts nobody else, and changes are scanned after 1 s instead of 10. A setting omitted from a folder's section is
+// zero, not its default, so the folder is built from the template for new folders.
 var (
 	ownDevice      = regexp.MustCompile(`(?s)<device id="([A-Z2-7-]+)" name=.*?</device>`)
 	folderTemplate = regexp.MustCompile(`(?s)<folder id="".*?</folder>`)
@@ -44,7 +44,8 @@ func prepareSyncthing(ctx context.Context, p *pair) error {
 		texts, ids = append(texts, string(text)), append(ids, fmt.Sprintf(`<device id="%s"/>`, device[1]))
 	}
 	for i, dir := range []string{p.a, p.b} {
-		if err := os.Mkdir(filepath.Join(dir, ".stfolder"), 0o700); err != nil { // without it, the folder counts as lost
+		// Without it, the folder counts as lost.
+		if err := os.Mkdir(filepath.Join(dir, ".stfolder"), 0o700); err != nil {
 			return err
 		}
 		text, err := configured(texts[i], dir, strings.Join(ids, ""), strings.Join(devices, ""), p.ports[i])
@@ -77,8 +78,8 @@ func configured(text, dir, ids, devices string, port int) (string, error) {
 	return text, nil
 }
 
-// startSyncthing starts the far side first and waits for it to listen: a near side that finds nobody tries again only after
-// seconds.
+// startSyncthing starts the far side first and waits for it to listen: a near side that finds nobody tries again only
+// after seconds.
 func startSyncthing(ctx context.Context, p *pair) error {
 	serve := func(side string) error {
 		return p.crew.spawn("syncthing", "serve", "--home="+p.state(side), "--no-browser", "--no-restart")

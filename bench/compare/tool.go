@@ -8,24 +8,24 @@ import (
 	"path/filepath"
 )
 
-// An ability says what a tool can be asked for.
+// An ability says what a tool can do.
 type ability int
 
 const (
 	copies    ability = iota + 1 // copies a folder, once
-	updates                      // brings the second folder up to the first, each time it is told to
-	keepsTwo                     // keeps running, and carries changes both ways
-	keepsMany                    // and is set up here for any number of folders
+	updates                      // updates the second folder from the first each time it is run
+	keepsTwo                     // keeps running, and syncs changes both ways
+	keepsMany                    // also set up here for any number of folders
 )
 
-// A tool is one program that is compared. What prepare does (keys, configuration) is done once by a user and is in no time.
+// A tool is one of the compared programs. prepare does the one-time setup (keys, configuration), which is not timed.
 type tool struct {
 	name    string
 	program string // has to be on the PATH; empty for resonate, which is built
 	ability ability
 	prepare func(ctx context.Context, p *pair) error // may be nil
 	start   func(ctx context.Context, p *pair) error // starts what keeps running; may be nil
-	push    func(ctx context.Context, p *pair) error // copies now, from a to b; nil where what runs does it by itself
+	push    func(ctx context.Context, p *pair) error // copies from a to b now; nil if the tool does that by itself
 }
 
 func (t tool) title() string { return t.name }
@@ -63,7 +63,7 @@ type pair struct {
 	a, b     string // the folders
 	ports    []int  // two, free when the pair was made
 	crew     crew
-	undo     func() // takes back what was done outside of root; nil: nothing was
+	undo     func() // undoes changes outside of root; may be nil
 }
 
 // newPair makes two empty folders below work, ready for the tool to be started.
@@ -97,7 +97,7 @@ func newPair(ctx context.Context, t tool, work, resonate string) (*pair, error) 
 	return p, nil
 }
 
-// state is the path of something that the tool keeps outside of the folders.
+// state returns the path of a file that the tool keeps outside the folders.
 func (p *pair) state(elements ...string) string {
 	return filepath.Join(append([]string{p.root, "state"}, elements...)...)
 }
@@ -112,7 +112,7 @@ func (p *pair) begin(ctx context.Context) error {
 	return p.push(ctx)
 }
 
-// push has a tool copy that has to be told to.
+// push runs a tool that does not sync by itself.
 func (p *pair) push(ctx context.Context) error {
 	if p.tool.push == nil {
 		return nil
@@ -120,7 +120,7 @@ func (p *pair) push(ctx context.Context) error {
 	return p.tool.push(ctx, p)
 }
 
-// end stops the tool and removes all of the pair.
+// end stops the tool and removes the pair's files.
 func (p *pair) end() error {
 	err := p.crew.stop()
 	p.crew.log.Close()
@@ -133,7 +133,7 @@ func (p *pair) end() error {
 	return err
 }
 
-// missing tells whether the tool is not installed.
+// missing reports whether the tool is not installed.
 func (t tool) missing() bool {
 	if t.program == "" {
 		return false

@@ -17,7 +17,7 @@ import (
 // filesPerDirectory is how many files makeFiles puts into one directory.
 const filesPerDirectory = 100
 
-// noise gives random bytes, the same for the same seed.
+// noise returns random bytes, the same for the same seed.
 func noise(seed uint64) *rand.ChaCha8 {
 	var key [32]byte
 	for i := range 8 {
@@ -26,7 +26,7 @@ func noise(seed uint64) *rand.ChaCha8 {
 	return rand.NewChaCha8(key)
 }
 
-// makeLarge writes a file that no compression makes smaller.
+// makeLarge writes an incompressible file.
 func makeLarge(path string, size int64) error {
 	f, err := os.Create(path)
 	if err != nil {
@@ -69,7 +69,7 @@ func replace(path string, content []byte) error {
 // overwrite writes a file in place.
 func overwrite(path string, content []byte) error { return os.WriteFile(path, content, 0o644) }
 
-// mirrored wants each file below from to be below to, with its size.
+// mirrored returns the conditions that each file below from exists below to, with the same size.
 func mirrored(from, to string) ([]condition, error) {
 	all, err := list(from)
 	var want []condition
@@ -83,12 +83,12 @@ func mirrored(from, to string) ([]condition, error) {
 	return want, err
 }
 
-// isTools tells whether a name in a folder is the tool's own: its marker, or a file that it is about to put in place.
+// isTools reports whether a name in a folder is the tool's own: its marker, or a file that it is about to put in place.
 func isTools(name string) bool {
 	return name == ".resonate" || name == ".stfolder" || strings.HasPrefix(name, ".unison.") || strings.HasPrefix(name, ".syncthing.")
 }
 
-// list gives what is in a folder, by path, without what is the tool's own.
+// list returns the contents of a folder by path, without the tool's own files.
 func list(top string) (map[string]fs.FileInfo, error) {
 	all := make(map[string]fs.FileInfo)
 	err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
@@ -111,8 +111,8 @@ func list(top string) (map[string]fs.FileInfo, error) {
 	return all, err
 }
 
-// compare names the first difference between two folders, in names, kinds or contents; empty: none. What goes away meanwhile is a
-// difference too.
+// compare describes the first difference between two folders, in names, kinds or contents, or returns "". A file that
+// vanishes meanwhile is a difference too.
 func compare(a, b string) (string, error) {
 	inA, errA := list(a)
 	inB, errB := list(b)
@@ -152,7 +152,7 @@ func compare(a, b string) (string, error) {
 	return "", nil
 }
 
-// sameBytes tells whether both files can be read and are equal.
+// sameBytes reports whether both files can be read and are equal.
 func sameBytes(a, b string, buffers [2][]byte) bool {
 	f, err := os.Open(a)
 	if err != nil {

@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	lookOften  = 300 * time.Microsecond // how often a folder is looked at for a single edit
-	lookSeldom = 3 * time.Millisecond   // and for much at once, where looking costs the tool CPU time
+	lookOften  = 300 * time.Microsecond // polling interval for a single edit
+	lookSeldom = 3 * time.Millisecond   // polling interval for bulk changes, where polling takes CPU time from the tool
 
 	editTime = time.Minute // bounds the wait for a single edit
 )
 
-// A condition is something that is waited for; it need not hold for ever.
+// A condition is something that is waited for; it need not stay true.
 type condition func() bool
 
-// await waits until all conditions have held, one after the other. It fails when the time is over or the tool has ended.
+// await waits until all conditions have held, one after the other. It fails on timeout, or if the tool exits.
 func (p *pair) await(ctx context.Context, limit, each time.Duration, want ...condition) error {
 	deadline := time.Now().Add(limit)
 	pause := time.NewTicker(each)
@@ -41,8 +41,8 @@ func (p *pair) await(ctx context.Context, limit, each time.Duration, want ...con
 	return nil
 }
 
-// calm waits until the tool has used less than 3 % of a CPU for a second, a minute at most: what an earlier step has left to
-// do is not the next one's.
+// calm waits, for a minute at most, until the tool has used less than 3% of a CPU for a second, so that one step's
+// remaining work is not charged to the next.
 func (p *pair) calm(ctx context.Context) error {
 	const piece = 250 * time.Millisecond
 	if len(p.crew.running) == 0 {
@@ -73,7 +73,7 @@ func pauseFor(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// exists holds when path is there, with so many bytes; -1: any number.
+// exists holds when path exists with the given size. A size of -1 matches any.
 func exists(path string, size int64) condition {
 	return func() bool {
 		info, err := os.Lstat(path)
@@ -106,13 +106,13 @@ func reads(path string, offset int64, want []byte) condition {
 // A result is how long something took, and what it sent.
 type result struct {
 	took  time.Duration
-	cpu   time.Duration // of all the tool's processes, until all was seen; 0: not known
+	cpu   time.Duration // of all the tool's processes, until everything was visible; 0 if unknown
 	sent  int64
 	wired bool // sent is known
 }
 
-// timed runs act, has a tool push that needs it, and waits until all that is wanted was seen. Then it compares the folders;
-// while they differ it has not been all, and the time goes on.
+// timed runs act, and waits until all conditions have held. Then it compares the folders; as long as they differ, the
+// clock keeps running.
 func (s *series) timed(ctx context.Context, p *pair, limit time.Duration, act func() error, want ...condition) (result, error) {
 	before, wired := s.traffic()
 	cpu := p.crew.past + p.crew.cpu()

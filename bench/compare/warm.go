@@ -8,18 +8,18 @@ import (
 	"syscall"
 )
 
-// warmed is how much memory is touched ahead of a step, in bytes: more than any step takes anew.
+// warmed is how much memory is touched before a step, in bytes: more than any step allocates.
 const warmed = 2 << 30
 
-// warm touches memory and gives it back, just before something is measured. A virtual machine may get a page from its host only when it
-// touches it, at ten times the cost of using one that it has (2.8 s a GiB were seen, and 0.2 s), and gives back what it has
-// not used for some seconds: without this, a time tells how much memory was in use before.
+// warm touches and frees memory just before a measurement. A virtual machine may get a page from its host only on first
+// touch, at ten times the cost of reusing one (2.8 s against 0.2 s per GiB were measured), and returns pages that were
+// unused for some seconds. Without warm, a time would depend on how much memory was in use before.
 func warm() error {
 	const piece = 256 << 20
 	var held [][]byte
 	defer func() {
 		for _, b := range held {
-			_ = syscall.Munmap(b) // this process's own, and touched
+			_ = syscall.Munmap(b) // cannot fail: this is our own mapping
 		}
 	}()
 	for left := min(available()/2, warmed); left >= piece; left -= piece {

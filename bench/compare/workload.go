@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// A workload is some steps on one pair of folders.
+// A workload is a series of steps on one pair of folders.
 type workload struct {
 	name  string
 	needs ability // tools that can do less are left out
@@ -41,7 +41,7 @@ const (
 	flat  = "flat"
 )
 
-// sizes are how much of everything there is.
+// sizes holds the sizes and time limits of the workloads.
 type sizes struct {
 	large        int64 // bytes
 	source       string
@@ -49,11 +49,11 @@ type sizes struct {
 	moved, stays int // files in the directory that is moved and deleted, and beside it
 	created      int // files on each side at once
 	conflicts    int
-	files        int           // many and small; -files sets it
+	files        int           // number of small files; set by -files
 	shrink       int           // divides -files
-	idle         time.Duration // at rest
-	patience     time.Duration // with one step
-	givesUp      time.Duration // the patience with conflicts, which some tools leave to the user
+	idle         time.Duration // how long idle costs are measured
+	patience     time.Duration // time limit of one step
+	givesUp      time.Duration // time limit for conflicts, which some tools leave to the user
 }
 
 var (
@@ -74,7 +74,7 @@ type series struct {
 	traffic meter
 	notes   io.Writer
 	report  *report
-	told    []string // tools that were said to be missing
+	told    []string // tools already reported as missing
 }
 
 // runAll has one tool do one workload, in all its sizes.
@@ -102,8 +102,8 @@ func (s *series) runAll(ctx context.Context, w workload, t tool) error {
 	return nil
 }
 
-// run has one tool do one workload on folders of its own. Only an end of ctx, or folders that cannot be removed, is an error: what a
-// tool does not manage is part of the report.
+// run has one tool do one workload on folders of its own. It fails only if ctx is done or the folders cannot be
+// removed. A tool's failure goes into the report.
 func (s *series) run(ctx context.Context, w workload, t tool) error {
 	s.report.column(t.name)
 	fmt.Fprintf(s.notes, "%s %s: %s\n", time.Now().Format(time.TimeOnly), w.name, t.name)
@@ -124,16 +124,17 @@ func (s *series) run(ctx context.Context, w workload, t tool) error {
 	return ended
 }
 
-// firstSync ends the rows of steps that begin with one folder empty.
+// firstSync is the suffix of the rows for steps that begin with one folder empty.
 const firstSync = ", first sync"
 
-// step is timed, with its time and, if asked for, its bytes in the report. A first sync has its CPU time there, too.
+// step calls timed, and reports the time, and the traffic if bytes is set. For a first sync it also reports the CPU
+// time.
 func (s *series) step(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) error {
 	_, err := s.stepResult(ctx, p, row, bytes, act, want...)
 	return err
 }
 
-// stepResult is step for those who report more of it.
+// stepResult is like step, and also returns the result.
 func (s *series) stepResult(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) (result, error) {
 	syscall.Sync() // a tool that syncs the file system must not pay for what was written in preparation
 	if err := warm(); err != nil {
@@ -188,7 +189,7 @@ func sourceTree(ctx context.Context, s *series, p *pair) error {
 	return edits(ctx, s, p)
 }
 
-// changed has a tool push that needs it, after a change that ended with err.
+// changed pushes a change if the tool needs that. err is the error of making the change.
 func (p *pair) changed(ctx context.Context, err error) error {
 	if err != nil {
 		return err
@@ -196,8 +197,8 @@ func (p *pair) changed(ctx context.Context, err error) error {
 	return p.push(ctx)
 }
 
-// wholeDirectory moves and then deletes a directory with less than a quarter of the folder's files: tools ask back when much goes at
-// once.
+// wholeDirectory moves and then deletes a directory with less than a quarter of the folder's files: tools ask for
+// confirmation when more is deleted at once.
 func wholeDirectory(ctx context.Context, s *series, p *pair) error {
 	if err := makeFiles(filepath.Join(p.a, "old"), s.size.moved); err != nil {
 		return err

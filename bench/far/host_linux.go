@@ -9,17 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A host is a network namespace of its own, whose only way out is a TUN device: what its programs send can be read from there, and
-// what is written there they receive. TCP in it is the system's own, with its windows and its slow start, so that it meets the delay
-// of the link as it would meet that of a real one.
+// A host is a network namespace whose only connection is a TUN device: the packets that its programs send are read from
+// the device, and those written to it are delivered to them. It uses the kernel's own TCP, with windows and slow start,
+// so the link's delay has the same effect as a real one.
 type host struct {
 	address string
 	device  *os.File
 	calls   chan func() // run on the one thread that is in the namespace
 }
 
-// Both devices hand over TCP as the systems have it before it is cut into segments (virtio's header tells how it is to be cut), or
-// else the copying of small packets would be all that is measured.
+// Both devices pass TCP data before segmentation, with a virtio header that says how to segment it. Otherwise copying
+// small packets would dominate the measurement.
 const (
 	offloadHeader = 10 // bytes: struct virtio_net_hdr
 	offloadCSum   = 1  // TUN_F_CSUM
@@ -52,7 +52,7 @@ func newHost(address [4]byte) (*host, error) {
 	return h, nil
 }
 
-// in runs f in the network of the host. What it makes there (sockets, processes) stays there.
+// in runs f in the network of the host. Sockets and processes that f creates stay in that network.
 func (h *host) in(f func() error) error {
 	result := make(chan error)
 	h.calls <- func() { result <- f() }
@@ -75,7 +75,7 @@ func (h *host) enter(address [4]byte) error {
 	return nil
 }
 
-// setUp makes the device that fd stands for from here on, gives it the address, and raises it: netdevice(7).
+// setUp creates the TUN device for fd, sets its address, and brings it up: netdevice(7).
 func setUp(fd int, address [4]byte) error {
 	request, err := unix.NewIfreq(deviceName)
 	if err != nil {
@@ -123,7 +123,7 @@ func raise(socket int, name string, address [4]byte) error {
 	return unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, request)
 }
 
-// congestionControl chooses how TCP of the host finds out how fast it may send, if a name is given, and returns what it is: tcp(7).
+// congestionControl sets the host's TCP congestion control, unless name is empty, and returns the current one: tcp(7).
 func (h *host) congestionControl(name string) (string, error) {
 	const setting = "/proc/sys/net/ipv4/tcp_congestion_control"
 	var text []byte

@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// A line is one direction of the link between two hosts: packets leave it in order, each the delay after it was sent off at the
-// line's rate. What waits to be sent off is a queue, as before the slow line of a router: a packet that finds it full is dropped.
+// A line is one direction of the link between two hosts. Packets are sent in order at the line's rate, and arrive after
+// its delay. Waiting packets are queued, as in a router before a slow link, and dropped if the queue is full.
 type line struct {
 	delay time.Duration
-	rate  int64   // bits a second; 0: as fast as packets come
-	queue int64   // bytes that may wait
-	loss  float64 // the share of packets that get lost on the way
+	rate  int64   // bits per second; 0 means unlimited
+	queue int64   // capacity in bytes
+	loss  float64 // the fraction of packets that are lost
 }
 
-// maxPacket is what a system hands over at a time at most: a header for segmentation, and a packet to be cut into segments.
+// maxPacket is the most that the kernel passes at a time: an offload header and an unsegmented packet.
 const maxPacket = 64<<10 + offloadHeader
 
-// underWay bounds the packets on their way on a line: more than any rate that this machine reaches has in a second.
+// underWay limits the packets in flight on a line. It is more than this machine can send in a second.
 const underWay = 1 << 16
 
 var packetBuffers = sync.Pool{New: func() any { return new([maxPacket]byte) }}
@@ -40,13 +40,13 @@ func (l *line) carry(from io.Reader, to io.Writer) error {
 	landing.Go(func() {
 		for p := range flying {
 			time.Sleep(time.Until(p.due))
-			_, _ = to.Write(p.buffer[:p.size]) // an error: a packet that the other system refuses is lost, as on any link
+			_, _ = to.Write(p.buffer[:p.size]) // a packet that the receiver refuses is lost, as on any link
 			packetBuffers.Put(p.buffer)
 		}
 	})
 	defer landing.Wait()
 	defer close(flying)
-	free := time.Now() // when the line has sent off all that was taken in
+	free := time.Now() // when the line will have sent everything that is queued
 	for {
 		buffer := packetBuffers.Get().(*[maxPacket]byte)
 		n, err := from.Read(buffer[:])
@@ -71,7 +71,7 @@ func (l *line) carry(from io.Reader, to io.Writer) error {
 	}
 }
 
-// waits tells whether the queue, which takes so long to be sent off, has no room for n bytes.
+// waits reports whether the queue, which takes the time queued to drain, has no room for n bytes.
 func (l *line) waits(queued time.Duration, n int) bool {
 	return l.rate > 0 && int64(queued.Seconds()*float64(l.rate)/8)+int64(n) > l.queue
 }

@@ -1,6 +1,6 @@
-// Command far measures resonate over a long line: two daemons on two hosts, each a network namespace of its own, with a link between
-// them that this program forwards, packet by packet, with a delay, a rate, a queue, and losses if that is asked for. Plain TCP
-// streams go over the same link in the same run, as many as resonate has connections, and what they reach is what there was to reach.
+// Command far measures resonate over a long-distance link. Two daemons run in separate network namespaces, and this
+// program forwards the packets between them with a delay, a rate limit, a queue, and optional loss. As a baseline, the
+// same run sends plain TCP streams over the same link, as many as resonate has connections.
 //
 //	go run ./bench/far -rtt 100ms -rate 200
 package main
@@ -35,7 +35,7 @@ func main() {
 	}
 }
 
-// options are what the command line says.
+// options holds the command-line flags.
 type options struct {
 	work, resonate string
 	rtt            time.Duration
@@ -136,10 +136,11 @@ func makeLink(o *options) (hosts [2]*host, stop func(), err error) {
 	}, nil
 }
 
-// streams are how many plain TCP streams are set against resonate: as many as it has connections with a near peer, and with a far one.
+// streams are the numbers of plain TCP streams that resonate is compared with: as many as it has connections to a near
+// peer, and to a distant one.
 var streams = []int{2, 5}
 
-// A measurement is what goes on between two daemons.
+// A measurement is a series of benchmarks between two daemons.
 type measurement struct {
 	o     options
 	hosts [2]*host
@@ -187,7 +188,8 @@ func (m *measurement) describe() {
 	fmt.Fprintf(m.out, "Round trip %v, %s, loss %g, %s, %d CPUs, %s.\n\n", m.o.rtt, rate, m.o.loss, m.o.control, runtime.NumCPU(), runtime.Version())
 }
 
-// bulk has much appear in one folder, and sets the time that it takes against that of plain streams for as many bytes.
+// bulk adds a large amount of data to one folder, and compares the sync time with that of plain streams for as many
+// bytes.
 func (m *measurement) bulk(ctx context.Context, title string, produce func(outside string, seed uint64) (int64, error)) error {
 	var ours []float64                        // MiB a second
 	plains := make([][]float64, len(streams)) // the same, for each number of streams
@@ -241,7 +243,7 @@ func (m *measurement) edits(ctx context.Context) error {
 	return nil
 }
 
-// rest waits until what came before has been answered, and is nobody's next step.
+// rest waits until the traffic of the previous step has ended.
 func (m *measurement) rest(ctx context.Context) {
 	select {
 	case <-time.After(5*m.o.rtt + 200*time.Millisecond):

@@ -20,12 +20,13 @@ type node struct {
 	log    string
 }
 
-// endTime is what a daemon gets between SIGTERM and SIGKILL.
+// endTime is the time between SIGTERM and SIGKILL.
 const endTime = 15 * time.Second
 
 const port = "7373"
 
-// startNodes starts a daemon on either host, in an empty folder below work. Both are of one user, which is why they trust each other.
+// startNodes starts a daemon on each host, in an empty folder below work. Both belong to one user, so they trust each
+// other.
 func startNodes(resonate, work string, hosts [2]*host) (nodes [2]*node, err error) {
 	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + work, "LANG=C.UTF-8"}
 	for _, kind := range []string{"STATE_HOME", "CONFIG_HOME", "RUNTIME_DIR"} {
@@ -42,7 +43,8 @@ func startNodes(resonate, work string, hosts [2]*host) (nodes [2]*node, err erro
 		}
 		n.cmd = exec.Command(resonate, "-dir", n.folder, "-port", port, "-listen", hosts[i].address, "-peer", hosts[1-i].address+":"+port)
 		n.cmd.Env = env
-		n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for this program, which ends the others in order
+		// Only this program gets Ctrl-C, and stops the others in order.
+		n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		if err := hosts[i].in(n.start); err != nil {
 			return nodes, err
 		}
@@ -69,7 +71,7 @@ func (n *node) start() error {
 	return nil
 }
 
-// stop ends a daemon; nil: there is none.
+// stop stops the daemon. n may be nil.
 func (n *node) stop() error {
 	if n == nil {
 		return nil
@@ -86,11 +88,11 @@ func (n *node) stop() error {
 }
 
 const (
-	lookOften = 300 * time.Microsecond // how often a folder is looked at
+	lookOften = 300 * time.Microsecond // polling interval
 	longest   = 5 * time.Minute        // bounds every wait
 )
 
-// await waits until something holds, and fails when one of the daemons has ended, or it takes too long.
+// await waits until holds returns true. It fails on timeout, or if a daemon exits.
 func await(ctx context.Context, nodes [2]*node, what string, holds func() bool) error {
 	look := time.NewTicker(lookOften)
 	defer look.Stop()
@@ -111,7 +113,7 @@ func await(ctx context.Context, nodes [2]*node, what string, holds func() bool) 
 	return nil
 }
 
-// lastWords gives an error with the end of the daemon's log.
+// lastWords returns an error with the end of the daemon's log.
 func (n *node) lastWords(what string) error {
 	text, err := os.ReadFile(n.log)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// plain sends size bytes from one host to the other over so many plain TCP streams, all of them open before, and returns how long
-// it took until the last byte had come.
+// plain sends size bytes from one host to the other over the given number of TCP streams, which it opens first. It
+// returns the time until the last byte has arrived.
 func plain(ctx context.Context, from, to *host, streams int, size int64) (time.Duration, error) {
 	var ends [][2]net.Conn // sender, receiver
 	defer func() {
@@ -62,7 +62,7 @@ func connect(ctx context.Context, from, to *host) (ends [2]net.Conn, err error) 
 		return ends, fmt.Errorf("listen: %w", err)
 	}
 	defer l.Close()
-	err = from.in(func() error { // an address alone is dialled by this very goroutine
+	err = from.in(func() error { // a literal address is dialled on this goroutine
 		ends[0], err = new(net.Dialer).DialContext(ctx, "tcp4", l.Addr().String())
 		return err
 	})

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// noise gives random bytes, the same for the same seed, which no compression makes smaller.
+// noise returns incompressible random bytes, the same for the same seed.
 func noise(seed uint64) io.Reader {
 	var key [32]byte
 	for i := range 8 {
@@ -52,7 +52,7 @@ func makeTree(top string, seed uint64, files, size int) (sum int64, err error) {
 	return sum, nil
 }
 
-// bring has what lies at a path outside appear in the first folder at once, and returns how long it takes to be in the second.
+// bring moves outside into the first folder, and returns how long it takes to appear in the second.
 func bring(ctx context.Context, nodes [2]*node, outside, name string) (time.Duration, error) {
 	begin := time.Now()
 	if err := os.Rename(outside, filepath.Join(nodes[0].folder, name)); err != nil {
@@ -75,10 +75,11 @@ func bring(ctx context.Context, nodes [2]*node, outside, name string) (time.Dura
 	return time.Since(begin), err
 }
 
-// An edit is something small that a user does, timed until it is seen in the other folder.
+// An edit is a small change by a user, timed until it is visible in the other folder.
 type edit struct {
 	title string
-	do    func(top string, i int) (path string, at int64, mark []byte, err error) // the mark is to be read at a place of that file
+	// The edit is visible when path has mark at offset at.
+	do func(top string, i int) (path string, at int64, mark []byte, err error)
 }
 
 // edits are what is timed. The files that they change are made by prepareEdits.
@@ -132,10 +133,10 @@ func prepareEdits(top string) error {
 
 func mark(i int) []byte { return fmt.Appendf(nil, "edit %10d\n", i) }
 
-// pad makes size bytes of a mark, with noise behind it.
+// pad returns size bytes: mark followed by noise.
 func pad(mark []byte, size int) []byte {
 	out := make([]byte, size)
-	_, _ = io.ReadFull(noise(rand.Uint64()), out) // noise has no end
+	_, _ = io.ReadFull(noise(rand.Uint64()), out) // noise never ends
 	copy(out, mark)
 	return out
 }

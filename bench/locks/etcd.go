@@ -66,7 +66,7 @@ func startEtcd(ctx context.Context, o options) (service, error) {
 	})
 }
 
-// freeAddress returns one of this machine at which nobody listens.
+// freeAddress returns an unused local address.
 func freeAddress() (string, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -77,7 +77,7 @@ func freeAddress() (string, error) {
 
 func (e *etcds) name() string { return "etcd" }
 
-// etcdClient is a connection of its own, and a session.
+// etcdClient is a connection with its own session.
 type etcdClient struct {
 	c *clientv3.Client
 	s *concurrency.Session
@@ -97,7 +97,7 @@ func (e *etcds) client(ctx context.Context, node int) (client, error) {
 }
 
 func (c *etcdClient) close() {
-	_ = c.s.Close() // its lease ends by itself otherwise
+	_ = c.s.Close() // otherwise its lease expires
 	_ = c.c.Close()
 }
 

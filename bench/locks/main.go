@@ -1,6 +1,7 @@
-// Command locks measures the cluster's locks of resonate beside mutexes of etcd, from outside, as scripts use them: three daemons of either
-// on this machine, with their logs on the same file system, and the same clients in the same run. It is a module of its own, so that resonate
-// itself does not depend on etcd's client; the server is the etcd on the PATH, such as that of Debian's package etcd-server.
+// Command locks compares resonate's cluster locks with etcd's mutexes, from outside, as scripts use them: three daemons
+// of each on this machine, with their logs on the same file system, and the same clients in the same run. It is a
+// module of its own, so that resonate itself does not depend on etcd's client; the server is the etcd on the PATH, such
+// as that of Debian's package etcd-server.
 //
 //	go build -o /tmp/resonate ./cmd/resonate
 //	cd bench/locks && go run . -resonate /tmp/resonate -work /var/tmp
@@ -34,12 +35,12 @@ func main() {
 	}
 }
 
-// options are what the command line says.
+// options holds the command-line flags.
 type options struct {
 	work, resonate, etcd string
 	rounds               int // of each case, the services taking turns
-	locks                int // one after the other
-	clients              int // at a time
+	locks                int // taken sequentially
+	clients              int // concurrent
 	length               time.Duration
 }
 
@@ -121,7 +122,7 @@ func quantile(v []float64, q float64) float64 {
 	return v[min(int(q*float64(len(v))), len(v)-1)]
 }
 
-// fsyncTime returns what a log pays for the disk: the median time, in ms, to append 128 bytes and have them written.
+// fsyncTime returns the disk's cost for a log: the median time, in ms, to append and fsync 128 bytes.
 func fsyncTime(dir string) (float64, error) {
 	f, err := os.Create(filepath.Join(dir, "fsync"))
 	if err != nil {

@@ -13,19 +13,19 @@ const nodes = 3
 // A service grants locks. Clients may be used at the same time, each by one goroutine.
 type service interface {
 	name() string
-	// client returns one that asks the node with that number.
+	// client returns a client of the given node.
 	client(ctx context.Context, node int) (client, error)
 	stop()
 }
 
-// A client takes locks and gives them back.
+// A client acquires and releases locks.
 type client interface {
-	// lock waits for a lock, and returns what gives it back.
+	// lock waits for a lock, and returns the function that releases it.
 	lock(ctx context.Context, name string) (unlock func(context.Context) error, err error)
 	close()
 }
 
-// measure does everything once, and adds what it took to results.
+// measure runs each benchmark once, and adds the figures to results.
 func measure(ctx context.Context, s service, o options, results map[string][]float64) error {
 	for _, part := range []func(context.Context, service, options, map[string][]float64) error{alone, handOver, together} {
 		if err := part(ctx, s, o, results); err != nil {
@@ -68,8 +68,8 @@ func alone(ctx context.Context, s service, o options, results map[string][]float
 // warm is how many locks a client takes before its times count.
 const warm = 20
 
-// handOver has two clients at two nodes take the same lock in turn: the time runs from when the one begins to give it back until the other,
-// which waits, has it.
+// handOver has two clients at two nodes take the same lock in turn: the time runs from when one starts to release it
+// until the waiting one has it.
 func handOver(ctx context.Context, s service, o options, results map[string][]float64) error {
 	var two [2]client
 	for i := range two {
@@ -96,7 +96,7 @@ func handOver(ctx context.Context, s service, o options, results map[string][]fl
 			u, err := two[(i+1)%2].lock(ctx, "handed over")
 			next <- had{u, time.Now(), err}
 		}()
-		select { // by then it waits
+		select { // give it time to start waiting
 		case <-time.After(20 * time.Millisecond):
 		case <-ctx.Done():
 		}
@@ -115,7 +115,7 @@ func handOver(ctx context.Context, s service, o options, results map[string][]fl
 	return unlock(ctx)
 }
 
-// together has many clients, spread over the nodes, take locks of their own and give them back.
+// together has many clients, spread over the nodes, acquire and release their own locks.
 func together(ctx context.Context, s service, o options, results map[string][]float64) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

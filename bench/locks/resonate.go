@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// daemons are processes, and the folder that all they write is in.
+// daemons are a service's processes, and the directory that they write to.
 type daemons struct {
 	dir  string
 	cmds []*exec.Cmd
@@ -48,7 +48,7 @@ func (d *daemons) stop() {
 	}
 }
 
-// resonates are three nodes of one user, each with a folder that nothing is in.
+// resonates are three nodes of one user, each with an empty folder.
 type resonates struct{ daemons }
 
 func startResonate(ctx context.Context, o options) (service, error) {
@@ -93,7 +93,7 @@ func (r *resonates) port(ctx context.Context, i int) (port string, err error) {
 	return port, err
 }
 
-// ready returns nil when all nodes have locks, and the one that leads knows of three that keep them.
+// ready returns nil when locks are available on all nodes, and the leader knows three voters.
 func (r *resonates) ready(ctx context.Context) error {
 	leaders := 0
 	for i := range nodes {
@@ -126,7 +126,7 @@ func (r *resonates) ready(ctx context.Context) error {
 	return nil
 }
 
-// until waits for a condition: a function that returns nil.
+// until waits until condition returns nil.
 func until(ctx context.Context, what string, condition func() error) error {
 	for end := time.Now().Add(time.Minute); ; {
 		err := condition()

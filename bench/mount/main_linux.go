@@ -1,11 +1,10 @@
-// Command mount measures resonate's mount beside a bare folder and go-fuse's loopback example, in the same run. Two
-// daemons keep a folder the same, each with a mount; what goes from node to node is measured from one of the mounts to
-// the other.
+// Command mount compares resonate's mount with a bare folder and go-fuse's loopback example, in the same run. Two
+// daemons sync a folder, each with a mount. Operations between nodes are measured from one mount to the other.
 //
 //	go run ./bench/mount -work /dev/shm
 //
-// It needs root, which mounts the loopback for a user: run as root, that one would have the kernel read and write the
-// files behind its back.
+// It needs root, to mount the loopback for an ordinary user. If the loopback ran as root, it would let the kernel read
+// and write the files directly, bypassing FUSE.
 package main
 
 import (
@@ -37,7 +36,7 @@ func main() {
 	}
 }
 
-// options are what the command line says.
+// options holds the command-line flags.
 type options struct {
 	work, resonate string
 	before         string
@@ -90,7 +89,7 @@ func run(ctx context.Context, args []string, out, notes io.Writer) (err error) {
 		return fmt.Errorf("make a folder to work in: %w", err)
 	}
 	defer os.RemoveAll(o.work)
-	if err := os.Chmod(o.work, 0o755); err != nil { // for who serves the loopback
+	if err := os.Chmod(o.work, 0o755); err != nil { // for the user who serves the loopback
 		return err
 	}
 	if err := build(ctx, &o); err != nil {
@@ -108,7 +107,7 @@ func run(ctx context.Context, args []string, out, notes io.Writer) (err error) {
 	return print(out, o.places, rows, table)
 }
 
-// measureAll returns what was found, by row and place, and the rows in order.
+// measureAll returns the figures by row and place, and the rows in order.
 func measureAll(ctx context.Context, o options, places []*place, notes io.Writer) (rows []string, table map[string]map[string][]float64, err error) {
 	table = make(map[string]map[string][]float64)
 	for n := range o.runs {
@@ -139,7 +138,7 @@ func measureAll(ctx context.Context, o options, places []*place, notes io.Writer
 	return rows, table, nil
 }
 
-// build has the programs that are measured built from the sources.
+// build builds the measured programs from source.
 func build(ctx context.Context, o *options) error {
 	programs := map[string]string{filepath.Join(o.work, "loopback"): "github.com/hanwen/go-fuse/v2/example/loopback"}
 	if o.resonate == "" {
@@ -174,7 +173,7 @@ func print(out io.Writer, places, rows []string, table map[string]map[string][]f
 
 func median(values []float64) float64 { return part(values, 0.5) }
 
-// part returns the value that a share of all is not above.
+// part returns the quantile of values at share.
 func part(values []float64, share float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	return sorted[int(share*float64(len(sorted)-1))]

@@ -20,15 +20,15 @@ import (
 type place struct {
 	name  string
 	dir   string
-	store string // where its files lie
-	twin  string // the same folder on the other node; "": there is none
+	store string // where its files are stored
+	twin  string // the same folder on the other node, or ""
 	rest  func(ctx context.Context) error
 }
 
-// user is whom the loopback is served by.
+// user is the ID of the user that serves the loopback.
 const user = 65534
 
-// makePlaces makes the places that are asked for. stop is to be called in any case.
+// makePlaces creates the requested places. Call stop even after an error.
 func makePlaces(ctx context.Context, o options) (places []*place, stop func() error, err error) {
 	var ends []func() error
 	stop = func() (err error) {

@@ -14,13 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A found is one figure.
+// A found is one measured figure.
 type found struct {
 	what  string
 	value float64
 }
 
-// A work is done in a new directory of a place: dir, which is store where its files lie, and twin on the other node.
+// A work is one run of a case in a new directory of a place. dir is that directory, store is where its files are
+// stored, and twin is the same directory on the other node.
 type work struct {
 	o                options
 	dir, store, twin string
@@ -30,7 +31,7 @@ type work struct {
 // A bench is something that is measured.
 type bench struct {
 	name string
-	pair bool // it goes from node to node
+	pair bool // it involves both nodes
 	do   func(ctx context.Context, w work) ([]found, error)
 }
 
@@ -47,8 +48,8 @@ var cases = []bench{
 	{"sqlite", true, sqlite},
 }
 
-// measure does a case for the nth time. What it leaves stays until the end: that many files are deleted at once is a
-// thing that nodes ask about.
+// measure runs a case for the nth time. Its files stay until the end, because nodes ask for approval when many files
+// are deleted at once.
 func (p *place) measure(ctx context.Context, o options, c bench, n int) ([]found, error) {
 	name := fmt.Sprint(c.name, n)
 	w := work{o: o, dir: filepath.Join(p.dir, name), store: filepath.Join(p.store, name), twin: filepath.Join(p.twin, name), rest: p.rest}
@@ -59,7 +60,7 @@ func (p *place) measure(ctx context.Context, o options, c bench, n int) ([]found
 	return out, errors.Join(err, p.rest(ctx))
 }
 
-// fill writes the large file, open for writing alone, as cp and the shell have it.
+// fill writes the large file, opened write-only, as cp and the shell do.
 func fill(path string, size int) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -67,7 +68,7 @@ func fill(path string, size int) error {
 	}
 	piece := make([]byte, 1<<20)
 	for i := range size {
-		for at := 0; at < len(piece); at += 4096 { // no page is as another
+		for at := 0; at < len(piece); at += 4096 { // make every page unique
 			copy(piece[at:], fmt.Sprintf("%12d %12d", i, at))
 		}
 		if _, err := f.Write(piece); err != nil {
@@ -77,8 +78,8 @@ func fill(path string, size int) error {
 	return f.Close()
 }
 
-// warm has the machine have twice so many MiB at hand. The host of a virtual one takes back what is free, and to be given
-// that again takes longer than to write to it: who keeps what was written before would pay for that, and others not.
+// warm touches twice size MiB of memory. The host of a virtual machine reclaims free pages, and getting them back takes
+// longer than writing to them. That would penalize only the places that keep earlier data in memory.
 func warm(size int) error {
 	memory, err := unix.Mmap(-1, 0, 2*size<<20, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE|unix.MAP_POPULATE)
 	if err != nil {
@@ -130,7 +131,7 @@ func files(_ context.Context, w work) ([]found, error) {
 	return []found{{fmt.Sprintf("%d new files of 1 KB, s", w.o.files), time.Since(begun).Seconds()}}, nil
 }
 
-// gitStatus asks git about the sources of Go.
+// gitStatus times git status in a copy of Go's sources.
 func gitStatus(ctx context.Context, w work) ([]found, error) {
 	root, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	if err != nil {
@@ -169,7 +170,7 @@ func mean(values []float64) (sum float64) {
 	return sum
 }
 
-// each returns how long one of many takes, in microseconds.
+// each returns the mean time of one call of f, in microseconds.
 func each(times int, f func() error) (float64, error) {
 	begun := time.Now()
 	for range times {
@@ -214,7 +215,7 @@ func flock(_ context.Context, w work) ([]found, error) {
 	return []found{{"flock, each call, p50, us", median(times)}, {"the same, mean, us", mean(times)}}, nil
 }
 
-// edit writes and closes a file on one node until it is read on the other.
+// edit measures the time from writing and closing a file on one node until it is read on the other.
 func edit(ctx context.Context, w work) ([]found, error) {
 	var times []float64
 	for i := range 300 {
@@ -226,7 +227,7 @@ func edit(ctx context.Context, w work) ([]found, error) {
 		if err := await(ctx, func() bool { got, _ := os.ReadFile(filepath.Join(w.twin, name)); return string(got) == content }); err != nil {
 			return nil, err
 		}
-		if i >= 10 { // new files are another thing
+		if i >= 10 { // the first rounds create the files
 			times = append(times, time.Since(begun).Seconds()*1000)
 		}
 		time.Sleep(5 * time.Millisecond)
@@ -234,7 +235,7 @@ func edit(ctx context.Context, w work) ([]found, error) {
 	return []found{{"write and close here, read there, p50, ms", median(times)}, {"the same, p95, ms", part(times, 0.95)}}, nil
 }
 
-// handOver gives a lock to who waits for it on the other node.
+// handOver measures passing a lock to a waiter on the other node.
 func handOver(ctx context.Context, w work) ([]found, error) {
 	var ends [2]*os.File
 	for i, dir := range []string{w.dir, w.twin} {
@@ -257,7 +258,7 @@ func handOver(ctx context.Context, w work) ([]found, error) {
 		holder, waiter := ends[i%2], ends[1-i%2]
 		had := make(chan error, 1)
 		go func() { had <- unix.Flock(int(waiter.Fd()), unix.LOCK_EX) }()
-		time.Sleep(20 * time.Millisecond) // it waits by now
+		time.Sleep(20 * time.Millisecond) // give it time to start waiting
 		begun := time.Now()
 		if err := errors.Join(unix.Flock(int(holder.Fd()), unix.LOCK_UN), <-had); err != nil {
 			return nil, err
