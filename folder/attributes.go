@@ -94,8 +94,8 @@ func (fo *Folder) finishFile(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	return disk, nil
 }
 
-// CopyAttributes returns a new file the attributes of from, which info describes. It ignores refused attributes: this
-// disk has accepted them for from.
+// CopyAttributes copies the attributes of from, which info describes, to a new file. It ignores refused attributes:
+// this disk has accepted them for from.
 func (fo *Folder) CopyAttributes(to, from *os.File, info beneath.Info) error {
 	if fo.o.KeepOwner {
 		if err := beneath.Fchown(to, info.UID, info.GID); err != nil {
@@ -109,7 +109,7 @@ func (fo *Folder) CopyAttributes(to, from *os.File, info beneath.Info) error {
 	return err
 }
 
-// PutAttributes returns the file at path the attributes of an entry, except its times. It sets the owner first, because
+// PutAttributes sets an entry's attributes, except its times, on the file at path. It sets the owner first, because
 // that clears other attributes. It sets the mode before the extended attributes, because an ACL refines the mode. It
 // records in disk what the file then has, and what was refused. If disk names an inode, no other file is changed.
 func (fo *Folder) PutAttributes(l Labels, path string, e *merkle.Entry, disk *index.Disk) error {

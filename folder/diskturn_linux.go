@@ -29,8 +29,8 @@ func UsualTurn() DiskTurn {
 	return DiskTurn{usual: usual, Fixed: errno != 0 || usual == ioprioIdle}
 }
 
-// Last returns the calling goroutine the lowest I/O priority until it calls end. Meanwhile the goroutine must not take
-// a lock that others wait for.
+// Last lowers the calling goroutine's I/O priority to the minimum until it calls end. Meanwhile the goroutine must not
+// take a lock that others wait for.
 func (d DiskTurn) Last() (end func()) {
 	if d.Fixed {
 		return func() {}

@@ -130,8 +130,8 @@ func (fo *Folder) OwnerOnDisk(info beneath.Info) string {
 	return fmt.Sprintf("%d:%d", info.UID, info.GID)
 }
 
-// chownTo returns the file that info describes the owner of an entry, if ownership is synced. If this machine does not
-// know the user or group, it returns the refusal for the record.
+// chownTo sets an entry's owner on the file that info describes, if ownership is synced. If this machine does not know
+// the user or group, it returns the refusal for the record.
 func (fo *Folder) chownTo(e *merkle.Entry, info beneath.Info, chown func(uid, gid uint32) error) (refused string, err error) {
 	if !fo.o.KeepOwner || e.Owner == "" {
 		return "", nil

@@ -202,7 +202,7 @@ func (fo *Folder) syncBefore(n note) error {
 	return errors.Join(fo.Root.SyncDir(path.Dir(n.path)), fo.Root.SyncDir(path.Dir(n.kept)), fo.Root.SyncDir(PatchDir))
 }
 
-// writeBlocks returns the spare the content of the new version, and the owner that a new file has.
+// writeBlocks writes the new version's content into the spare, and sets the owner that a new file would have.
 func (fo *Folder) writeBlocks(ctx context.Context, to *os.File, p *Patch, fetched string) error {
 	from, err := fo.Root.OpenFile(fetched)
 	if err != nil {

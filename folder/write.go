@@ -56,7 +56,7 @@ func (fo *Folder) WritePlainIn(dir *beneath.OwnDir, temp string, e *merkle.Entry
 	return disk, err
 }
 
-// FinishPlain returns a plain temporary directory the mode of its entry and an mtime, and returns its record.
+// FinishPlain sets the entry's mode and an mtime on a plain temporary directory, and returns its record.
 func (fo *Folder) FinishPlain(dir *beneath.OwnDir, e *merkle.Entry, mtime int64) (index.Disk, error) {
 	info, err := dir.Finish("build.mtime", e.Mode&fo.AppliedMode(), mtime)
 	return plainDisk(info), err

@@ -79,7 +79,7 @@ func (t *table) openBundle(dir uint64) (*openBundle, error) {
 	return t.open[dir], err
 }
 
-// unbundle returns the path with a key a record of its own, if it is in a bundle.
+// unbundle moves the file with key out of its bundle, if it is in one, into its own record.
 func (t *table) unbundle(key []byte) error {
 	o, i, err := t.takeOut(key)
 	if o == nil {

@@ -278,8 +278,9 @@ func (n *node) count() sums {
 	return s
 }
 
-// stateHash hashes a list as, for each child by name: length of the name (4 bytes, little-endian), name, hash of the
-// entry, state hash of what lies below; sixteen branches as their hashes in a row.
+// stateHash returns the state hash of b. A list is hashed as, for each child in name order: the length of the name (4
+// bytes, little-endian), the name, the entry's hash, and the state hash of its children. Sixteen branches are hashed as
+// their concatenated hashes.
 func (b *bucket) stateHash() Hash {
 	if b.split != nil {
 		var row [16 * HashSize]byte

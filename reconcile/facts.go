@@ -243,8 +243,8 @@ const (
 	TextFailed  // a content was unavailable, or the result could not be written
 )
 
-// Destroys reports whether replacing the synced version agreed with have deletes or rewrites content. Too many such
-// changes at once are held.
+// Destroys reports whether have deletes or rewrites the content of agreed, the synced version. Too many such changes at
+// once are held.
 func Destroys(agreed *merkle.Entry, have *merkle.Attributes) bool {
 	if !agreed.Live() || agreed.Kind == merkle.Dir {
 		return false
@@ -252,7 +252,7 @@ func Destroys(agreed *merkle.Entry, have *merkle.Attributes) bool {
 	return have == nil || have.Kind != agreed.Kind || have.Content != agreed.Content || have.Target != agreed.Target
 }
 
-// Unseen reports whether have was made without seeing the synced version agreed, because that was not on disk. The two
+// Unseen reports whether have was made without seeing agreed, the synced version, because that was not on disk. The two
 // are then treated like concurrent versions of two nodes.
 func Unseen(agreed *merkle.Entry, onDisk merkle.Kind, have *merkle.Attributes) bool {
 	if have == nil || !agreed.Live() || onDisk != 0 {

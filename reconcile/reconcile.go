@@ -60,7 +60,7 @@ func Moved(e, stood *merkle.Entry, by Author) *merkle.Entry {
 	})
 }
 
-// differs reports whether have (nil if the path does not exist) differs from the synced version agreed.
+// differs reports whether have (nil if the path does not exist) differs from agreed, the synced version.
 func differs(agreed *merkle.Entry, have *merkle.Attributes) bool {
 	if have == nil || !agreed.Live() {
 		return have != nil || agreed.Live()

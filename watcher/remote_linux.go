@@ -15,7 +15,7 @@ var remotes = map[uint32]string{
 	unix.AFS_FS_MAGIC:      "afs",
 	unix.CODA_SUPER_MAGIC:  "coda",
 	unix.OCFS2_SUPER_MAGIC: "ocfs2",
-	unix.FUSE_SUPER_MAGIC:  "fuse", // sshfs, rclone, virtiofs and others, which cannot be told from local ones
+	unix.FUSE_SUPER_MAGIC:  "fuse", // sshfs, rclone, virtiofs and others; any of them may be remote
 	0x01161970:             "gfs2",
 	0x0bd00bd0:             "lustre",
 	0x19830326:             "beegfs",

@@ -132,8 +132,8 @@ func (c *crew) cpu() time.Duration {
 	return sum
 }
 
-// written gives how many bytes the running processes have written so far, to files and sockets, including their exited
-// children. It is 0 if the system does not report it.
+// written returns how many bytes the running processes have written so far, to files and sockets, including their
+// exited children. It is 0 if the system does not report it.
 func (c *crew) written() (sum int64) {
 	for _, s := range c.family() {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.pid)) // it may have ended

@@ -12,7 +12,7 @@ import (
 
 // DialJoin connects to the node at addr (HOST:PORT) with the secret of an invitation, and returns the join stream and
 // the node's key. It first calls check with that key. Unless check returns nil, only the SSH key exchange is sent,
-// which reveals nothing about this node. Dialling stops when ctx is done, or after 20 seconds. Closing the stream
+// which reveals nothing about this node. Dialling stops when ctx is done, or after about 15 seconds. Closing the stream
 // closes the connection at once, so call CloseWrite and read to EOF first.
 //
 // The error wraps ErrMember if this node is already a member there, and ErrRefused if it is not admitted. It also wraps
