@@ -56,7 +56,7 @@ type Store struct {
 
 	mu       sync.Mutex // guards what follows
 	opened   bool
-	at       map[key]place
+	at       map[key]location
 	segments []segment // oldest first
 }
 
@@ -65,8 +65,8 @@ type key [8]byte
 
 func keyOf(h merkle.Hash) key { return key(h[:len(key{})]) }
 
-// A place is the location of a text on disk.
-type place struct {
+// A location is the location of a text on disk.
+type location struct {
 	segment uint32
 	offset  uint32 // of the text's header
 	packed  uint32 // compressed size in bytes
@@ -89,11 +89,11 @@ func (s *Store) Open() error {
 	if err != nil {
 		return err
 	}
-	at := make(map[key]place)
+	at := make(map[key]location)
 	var segments []segment
 	for _, n := range numbers {
-		size, err := scan(segmentPath(s.Dir, n), func(h head) {
-			at[keyOf(h.hash)] = place{segment: n, offset: uint32(h.offset), packed: h.packed}
+		size, err := scan(segmentPath(s.Dir, n), func(h header) {
+			at[keyOf(h.hash)] = location{segment: n, offset: uint32(h.offset), packed: h.packed}
 		})
 		if err != nil {
 			return err
@@ -155,7 +155,7 @@ func (s *Store) Get(h merkle.Hash) ([]byte, error) {
 }
 
 // forget drops a damaged text from the index, so that the next Put stores it again.
-func (s *Store) forget(h merkle.Hash, p place) {
+func (s *Store) forget(h merkle.Hash, p location) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.at[keyOf(h)] == p {
@@ -176,20 +176,20 @@ func (s *Store) Put(texts []Text) error {
 	}
 	size := 0
 	for _, t := range texts {
-		size += headSize + min(len(t.Data), MaxText) + frameRoom
+		size += headerSize + min(len(t.Data), MaxText) + frameRoom
 	}
-	out, heads := make([]byte, 0, size), make([]head, 0, len(texts))
+	out, heads := make([]byte, 0, size), make([]header, 0, len(texts))
 	for _, t := range texts {
-		if len(t.Data) > MaxText || s.Has(t.Hash) || slices.ContainsFunc(heads, func(h head) bool { return h.hash == t.Hash }) {
+		if len(t.Data) > MaxText || s.Has(t.Hash) || slices.ContainsFunc(heads, func(h header) bool { return h.hash == t.Hash }) {
 			continue
 		}
 		if s.enc == nil {
 			s.enc = newEncoder()
 		}
-		h := head{hash: t.Hash, size: uint32(len(t.Data)), offset: int64(len(out))}
-		out = append(out, make([]byte, headSize)...)
+		h := header{hash: t.Hash, size: uint32(len(t.Data)), offset: int64(len(out))}
+		out = append(out, make([]byte, headerSize)...)
 		out = s.enc.EncodeAll(t.Data, out)
-		h.packed = uint32(len(out) - int(h.offset) - headSize)
+		h.packed = uint32(len(out) - int(h.offset) - headerSize)
 		h.put(out[h.offset:])
 		heads = append(heads, h)
 	}
@@ -200,13 +200,13 @@ func (s *Store) Put(texts []Text) error {
 }
 
 // append writes the records encoded by Put to the newest segment, or to a new one if that is full.
-func (s *Store) append(out []byte, heads []head) error {
+func (s *Store) append(out []byte, heads []header) error {
 	last := segment{}
 	if n := len(s.segments); n > 0 {
 		last = s.segments[n-1]
 	}
 	if s.file == nil || last.size+int64(len(out)) > cmp.Or(s.SegmentSize, DefaultSegmentSize) {
-		next, err := s.begin(last.number + 1)
+		next, err := s.newSegment(last.number + 1)
 		if err != nil {
 			return err
 		}
@@ -218,14 +218,14 @@ func (s *Store) append(out []byte, heads []head) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, h := range heads {
-		s.at[keyOf(h.hash)] = place{segment: last.number, offset: uint32(last.size + h.offset), packed: h.packed}
+		s.at[keyOf(h.hash)] = location{segment: last.number, offset: uint32(last.size + h.offset), packed: h.packed}
 	}
 	s.segments[len(s.segments)-1].size += int64(len(out))
-	return s.drop()
+	return s.evict()
 }
 
-// begin creates a new segment.
-func (s *Store) begin(number uint32) (segment, error) {
+// newSegment creates a new segment.
+func (s *Store) newSegment(number uint32) (segment, error) {
 	f, err := os.OpenFile(segmentPath(s.Dir, number), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return segment{}, err
@@ -244,8 +244,8 @@ func (s *Store) begin(number uint32) (segment, error) {
 	return begun, err
 }
 
-// drop removes the oldest segments, but never the newest, until the store is within its limits. s.mu must be held.
-func (s *Store) drop() error {
+// evict removes the oldest segments, but never the newest, until the store is within its limits. s.mu must be held.
+func (s *Store) evict() error {
 	for len(s.segments) > 1 {
 		size := int64(0)
 		for _, g := range s.segments {

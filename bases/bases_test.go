@@ -194,8 +194,8 @@ func FuzzSegment(f *testing.F) {
 		if err := os.WriteFile(name, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		var heads []head
-		if _, err := scan(name, func(h head) { heads = append(heads, h) }); err != nil {
+		var heads []header
+		if _, err := scan(name, func(h header) { heads = append(heads, h) }); err != nil {
 			t.Fatal(err)
 		}
 		s := &Store{Dir: dir}

@@ -19,28 +19,28 @@ import (
 // A segment file is the magic string followed by records. Each record is a header and the compressed text.
 const (
 	magic      = "resonate bases 1\n"
-	headSize   = 4 + 4 + merkle.HashSize
+	headerSize = 4 + 4 + merkle.HashSize
 	maxPacked  = MaxText + MaxText/8 + 64 // worst case, for an incompressible text
 	namePrefix = "texts."
 )
 
-// A head is the header of a record.
-type head struct {
+// A header is the header of a record.
+type header struct {
 	packed uint32 // compressed size
 	size   uint32 // uncompressed size
 	hash   merkle.Hash
 	offset int64 // of the header in its file
 }
 
-func (h head) put(b []byte) {
+func (h header) put(b []byte) {
 	binary.BigEndian.PutUint32(b, h.packed)
 	binary.BigEndian.PutUint32(b[4:], h.size)
-	copy(b[8:headSize], h.hash[:])
+	copy(b[8:headerSize], h.hash[:])
 }
 
-// headOf decodes a header. ok is false if its sizes are out of range.
-func headOf(b []byte) (h head, ok bool) {
-	h = head{packed: binary.BigEndian.Uint32(b), size: binary.BigEndian.Uint32(b[4:]), hash: merkle.Hash(b[8:headSize])}
+// parseHeader decodes a header. ok is false if its sizes are out of range.
+func parseHeader(b []byte) (h header, ok bool) {
+	h = header{packed: binary.BigEndian.Uint32(b), size: binary.BigEndian.Uint32(b[4:]), hash: merkle.Hash(b[8:headerSize])}
 	return h, h.size <= MaxText && h.packed <= maxPacked
 }
 
@@ -64,7 +64,7 @@ func segmentsIn(dir string) (numbers []uint32, err error) {
 
 // scan calls each for every record header in a segment, and returns the offset at which the valid records end. It stops
 // at the first invalid record, since a crash may have truncated the last one. A file without the magic string is empty.
-func scan(name string, each func(head)) (size int64, err error) {
+func scan(name string, each func(header)) (size int64, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -82,13 +82,13 @@ func scan(name string, each func(head)) (size int64, err error) {
 		return 0, nil
 	}
 	size = int64(len(magic))
-	var b [headSize]byte
+	var b [headerSize]byte
 	for { // read only the headers, so that startup time depends on the number of texts, not their size
 		if _, err := f.ReadAt(b[:], size); err != nil {
 			return size, nil
 		}
-		h, ok := headOf(b[:])
-		end := size + headSize + int64(h.packed)
+		h, ok := parseHeader(b[:])
+		end := size + headerSize + int64(h.packed)
 		if !ok || end > info.Size() || end > 1<<32-1 {
 			return size, nil
 		}
@@ -100,16 +100,16 @@ func scan(name string, each func(head)) (size int64, err error) {
 
 // readAt reads the text at offset and verifies that it has the hash want.
 func readAt(f *os.File, offset int64, want merkle.Hash) ([]byte, error) {
-	var b [headSize]byte
+	var b [headerSize]byte
 	if _, err := f.ReadAt(b[:], offset); err != nil {
 		return nil, damaged(err)
 	}
-	h, ok := headOf(b[:])
+	h, ok := parseHeader(b[:])
 	if !ok || h.hash != want {
 		return nil, damaged(errors.New("another text stands there"))
 	}
 	packed := make([]byte, h.packed)
-	if _, err := f.ReadAt(packed, offset+headSize); err != nil {
+	if _, err := f.ReadAt(packed, offset+headerSize); err != nil {
 		return nil, damaged(err)
 	}
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),

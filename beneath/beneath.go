@@ -120,7 +120,7 @@ func openRoot(dir string, open opener) (*Root, error) {
 		return nil, pathError("open", dir, err)
 	}
 	// Not O_PATH: syncfs and fsync want a real descriptor.
-	fd, err := openAgain(func() (int, error) {
+	fd, err := retryEINTRInt(func() (int, error) {
 		return unix.Open(abs, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	})
 	if err != nil {
@@ -174,7 +174,7 @@ func (r *Root) InPlace() error {
 		return pathError("stat", r.name, err)
 	}
 	var st unix.Stat_t
-	err = again(func() error { return unix.Stat(r.abs, &st) })
+	err = retryEINTR(func() error { return unix.Stat(r.abs, &st) })
 	switch {
 	case err == unix.ENOENT || err == unix.ENOTDIR:
 		return pathError("stat", r.name, ErrReplaced)
@@ -199,20 +199,20 @@ func (r *Root) At(l Label) error {
 	return r.fault(l)
 }
 
-// risk validates path and runs the fault hook. Every labelled operation on one path starts with it.
-func (r *Root) risk(l Label, path string) error {
+// beforeOp validates path and runs the fault hook. Every labelled operation on one path starts with it.
+func (r *Root) beforeOp(l Label, path string) error {
 	if err := Valid(path); err != nil {
 		return err
 	}
 	return r.At(l)
 }
 
-// risk2 is risk for an operation on two paths.
-func (r *Root) risk2(l Label, a, b string) error {
+// beforeOp2 is beforeOp for an operation on two paths.
+func (r *Root) beforeOp2(l Label, a, b string) error {
 	if err := Valid(a); err != nil {
 		return err
 	}
-	return r.risk(l, b)
+	return r.beforeOp(l, b)
 }
 
 // file wraps an open descriptor; its name, for messages, is the whole path.

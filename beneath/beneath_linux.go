@@ -86,7 +86,7 @@ func readEntries(fd int) ([]Entry, error) {
 	defer dirents.Put(buf)
 	var entries []Entry
 	for {
-		n, err := openAgain(func() (int, error) { return unix.Getdents(fd, buf[:]) })
+		n, err := retryEINTRInt(func() (int, error) { return unix.Getdents(fd, buf[:]) })
 		if err != nil {
 			return nil, err
 		}
@@ -135,7 +135,7 @@ func (p place) unlink() error { return unix.Unlinkat(p.fd, p.name, 0) }
 // chmod uses fchmodat2(2), from Linux 6.6. If that is unavailable (EOPNOTSUPP from x/sys, EPERM from some container
 // filters), it falls back to chmodByProc, which returns the same error if the error was genuine.
 func (p place) chmod(perm uint32) error {
-	err := again(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
+	err := retryEINTR(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
 	if err != unix.EOPNOTSUPP && err != unix.EPERM {
 		return err
 	}
@@ -147,7 +147,7 @@ func (p place) chmod(perm uint32) error {
 
 // chmodByProc opens the inode, checks that it is not a link, and changes it through /proc/self/fd.
 func (p place) chmodByProc(perm uint32) error {
-	fd, err := openAgain(func() (int, error) {
+	fd, err := retryEINTRInt(func() (int, error) {
 		return unix.Openat(p.fd, p.name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	})
 	if err != nil {
@@ -161,7 +161,7 @@ func (p place) chmodByProc(perm uint32) error {
 	if info.Kind == Symlink {
 		return unix.EOPNOTSUPP
 	}
-	return again(func() error { return unix.Chmod("/proc/self/fd/"+strconv.Itoa(fd), perm) })
+	return retryEINTR(func() error { return unix.Chmod("/proc/self/fd/"+strconv.Itoa(fd), perm) })
 }
 
 // futimens is utimensat(2) without a path, which x/sys does not offer.
@@ -216,7 +216,7 @@ func (r *Root) BusyWritingTo(f *Reader) bool {
 }
 
 func lease(fd, kind int) error {
-	return again(func() error {
+	return retryEINTR(func() error {
 		_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, kind)
 		return err
 	})

@@ -47,7 +47,7 @@ func (p place) unlink() error {
 }
 
 func (p place) chmod(perm uint32) error {
-	return again(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
+	return retryEINTR(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
 }
 
 // BusyWriting always returns false on this system.

@@ -7,7 +7,7 @@ import "golang.org/x/sys/unix"
 // Birth follows links.
 func Birth(path string) int64 {
 	var st unix.Statx_t
-	err := again(func() error { return unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &st) })
+	err := retryEINTR(func() error { return unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &st) })
 	if err != nil || st.Mask&unix.STATX_BTIME == 0 {
 		return 0
 	}

@@ -9,7 +9,7 @@ import "golang.org/x/sys/unix"
 // Birth follows links.
 func Birth(path string) int64 {
 	var st unix.Stat_t
-	if err := again(func() error { return unix.Stat(path, &st) }); err != nil || st.Btim.Sec <= 0 {
+	if err := retryEINTR(func() error { return unix.Stat(path, &st) }); err != nil || st.Btim.Sec <= 0 {
 		return 0
 	}
 	return st.Btim.Nano()

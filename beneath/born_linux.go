@@ -4,7 +4,7 @@ import "golang.org/x/sys/unix"
 
 func (p place) born() (int64, error) {
 	var st unix.Statx_t
-	err := again(func() error { return unix.Statx(p.fd, p.name, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BTIME, &st) })
+	err := retryEINTR(func() error { return unix.Statx(p.fd, p.name, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BTIME, &st) })
 	if err != nil || st.Mask&unix.STATX_BTIME == 0 {
 		return 0, err
 	}

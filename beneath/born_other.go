@@ -6,6 +6,6 @@ import "golang.org/x/sys/unix"
 
 func (p place) born() (int64, error) {
 	var st unix.Stat_t
-	err := again(func() error { return unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) })
+	err := retryEINTR(func() error { return unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) })
 	return st.Btim.Nano(), err
 }

@@ -20,7 +20,7 @@ func (r *Root) Create(l Label, path string, perm uint32) (*os.File, error) {
 }
 
 func (r *Root) create(l Label, path string, perm uint32) (int, error) {
-	if err := r.risk(l, path); err != nil {
+	if err := r.beforeOp(l, path); err != nil {
 		return -1, err
 	}
 	if r.fd < 0 {
@@ -34,7 +34,7 @@ func (r *Root) create(l Label, path string, perm uint32) (int, error) {
 	if perm == 0o600 { // the umask may have removed bits, which is harmless
 		return fd, nil
 	}
-	err = again(func() error { return unix.Fchmod(fd, perm) })
+	err = retryEINTR(func() error { return unix.Fchmod(fd, perm) })
 	// The file is ours: EPERM can only mean that its file system has no such bits.
 	if err != nil && err != unix.EPERM {
 		unix.Close(fd)
@@ -45,7 +45,7 @@ func (r *Root) create(l Label, path string, perm uint32) (int, error) {
 
 // Mkdir creates a new directory with exactly the permission bits perm (07777), as Create does.
 func (r *Root) Mkdir(l Label, path string, perm uint32) error {
-	err := r.risk(l, path)
+	err := r.beforeOp(l, path)
 	if err == nil {
 		err = r.mkdir(path, perm)
 	}
@@ -176,7 +176,7 @@ func (r *Root) RemoveDir(l Label, path string) error {
 func (r *Root) SyncDir(path string) error {
 	fd, err := r.openDir(path)
 	if err == nil {
-		err = again(func() error { return unix.Fsync(fd) })
+		err = retryEINTR(func() error { return unix.Fsync(fd) })
 		unix.Close(fd)
 	}
 	return pathError("sync", path, err)
@@ -184,7 +184,7 @@ func (r *Root) SyncDir(path string) error {
 
 // on runs a labelled operation on the parent directory and last element of path.
 func (r *Root) on(l Label, path string, do func(place) error) error {
-	if err := r.risk(l, path); err != nil {
+	if err := r.beforeOp(l, path); err != nil {
 		return err
 	}
 	p, err := r.place(path)
@@ -207,7 +207,7 @@ func (r *Root) onExact(l Label, a, b, exact string, do func(a, b place) error) e
 
 // on2 is on for two paths.
 func (r *Root) on2(l Label, a, b string, do func(a, b place) error) error {
-	if err := r.risk2(l, a, b); err != nil {
+	if err := r.beforeOp2(l, a, b); err != nil {
 		return err
 	}
 	pa, pb, err := r.places(a, b)

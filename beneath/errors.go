@@ -20,8 +20,8 @@ var (
 	ErrReplaced = errors.New("the directory has been moved, removed or replaced")
 )
 
-// again retries an idempotent call while it fails with EINTR.
-func again(call func() error) error {
+// retryEINTR retries an idempotent call while it fails with EINTR.
+func retryEINTR(call func() error) error {
 	for {
 		if err := call(); err != unix.EINTR {
 			return err
@@ -29,8 +29,8 @@ func again(call func() error) error {
 	}
 }
 
-// openAgain is again for calls that return a descriptor or a count.
-func openAgain(call func() (int, error)) (int, error) {
+// retryEINTRInt is retryEINTR for calls that return a descriptor or a count.
+func retryEINTRInt(call func() (int, error)) (int, error) {
 	for {
 		if n, err := call(); err != unix.EINTR {
 			return n, err

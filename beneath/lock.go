@@ -13,15 +13,15 @@ var ErrLocked = errors.New("another process has locked it")
 // Lock locks the regular file at path with flock(2), until the returned file is closed. It opens the file for writing
 // if permitted, because NFS and SMB emulate flock with a byte-range lock, which requires that.
 func (r *Root) Lock(l Label, path string) (*os.File, error) {
-	fd, err := r.openWaiting(path, unix.O_RDWR)
+	fd, err := r.openBlocking(path, unix.O_RDWR)
 	if err == unix.EACCES || err == unix.EPERM || err == unix.EROFS {
-		fd, err = r.openWaiting(path, unix.O_RDONLY)
+		fd, err = r.openBlocking(path, unix.O_RDONLY)
 	}
 	if err != nil {
 		return nil, pathError("open", path, err)
 	}
 	if err = r.At(l); err == nil {
-		err = again(func() error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) })
+		err = retryEINTR(func() error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) })
 	}
 	if err == nil {
 		return r.file(fd, path), nil

@@ -17,21 +17,21 @@ func (r *Root) Chmod(l Label, path string, perm uint32) error {
 func (r *Root) SetMTime(l Label, path string, ns int64) error {
 	return pathError("set the time of", path, r.onDir(l, path, func(p place) error {
 		times := mtimeOnly(ns)
-		return again(func() error { return unix.UtimesNanoAt(p.fd, p.name, times[:], unix.AT_SYMLINK_NOFOLLOW) })
+		return retryEINTR(func() error { return unix.UtimesNanoAt(p.fd, p.name, times[:], unix.AT_SYMLINK_NOFOLLOW) })
 	}))
 }
 
 // Chown sets owner and group, without following a link. It clears a file's setuid and setgid bits and capabilities.
 func (r *Root) Chown(l Label, path string, uid, gid uint32) error {
 	return pathError("chown", path, r.onDir(l, path, func(p place) error {
-		return again(func() error { return unix.Fchownat(p.fd, p.name, int(uid), int(gid), unix.AT_SYMLINK_NOFOLLOW) })
+		return retryEINTR(func() error { return unix.Fchownat(p.fd, p.name, int(uid), int(gid), unix.AT_SYMLINK_NOFOLLOW) })
 	}))
 }
 
 // Fchown is Chown for an open file that is not in place yet.
 func Fchown(f *os.File, uid, gid uint32) error {
 	defer runtime.KeepAlive(f)
-	return pathError("chown", f.Name(), again(func() error { return unix.Fchown(int(f.Fd()), int(uid), int(gid)) }))
+	return pathError("chown", f.Name(), retryEINTR(func() error { return unix.Fchown(int(f.Fd()), int(uid), int(gid)) }))
 }
 
 // onDir is on for an operation that may be on the root itself.
@@ -55,10 +55,10 @@ func (r *Root) onDir(l Label, path string, do func(place) error) error {
 func FchmodMTime(f *os.File, perm uint32, mtime int64) error {
 	defer runtime.KeepAlive(f)
 	fd := int(f.Fd())
-	if err := again(func() error { return unix.Fchmod(fd, perm) }); err != nil {
+	if err := retryEINTR(func() error { return unix.Fchmod(fd, perm) }); err != nil {
 		return pathError("chmod", f.Name(), err)
 	}
-	if err := again(func() error { return futimens(fd, mtime) }); err != nil {
+	if err := retryEINTR(func() error { return futimens(fd, mtime) }); err != nil {
 		return pathError("set the time of", f.Name(), err)
 	}
 	return nil

@@ -14,7 +14,7 @@ func (r *Root) IsMount(path string) (bool, error) {
 	}
 	defer p.close()
 	var st unix.Statx_t
-	err = again(func() error {
+	err = retryEINTR(func() error {
 		return unix.Statx(p.fd, p.name, unix.AT_SYMLINK_NOFOLLOW|unix.AT_NO_AUTOMOUNT, 0, &st)
 	})
 	known := st.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT != 0

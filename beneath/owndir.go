@@ -26,7 +26,7 @@ func (d *OwnDir) Path() string { return d.path }
 
 // WriteFile is Root.WriteFile for a path directly in the directory.
 func (d *OwnDir) WriteFile(l Label, path string, data []byte, perm uint32, mtime int64) (Info, error) {
-	err := d.root.risk(l, path)
+	err := d.root.beforeOp(l, path)
 	if err != nil {
 		return Info{}, pathError("write", path, err)
 	}

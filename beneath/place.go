@@ -54,7 +54,7 @@ func (p place) close() {
 // lstat describes the file at p, without following a link.
 func (p place) lstat() (Info, error) {
 	var st unix.Stat_t
-	err := again(func() error { return unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) })
+	err := retryEINTR(func() error { return unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) })
 	if err != nil {
 		return Info{}, err
 	}
@@ -63,7 +63,7 @@ func (p place) lstat() (Info, error) {
 
 func fstat(fd int) (Info, error) {
 	var st unix.Stat_t
-	if err := again(func() error { return unix.Fstat(fd, &st) }); err != nil {
+	if err := retryEINTR(func() error { return unix.Fstat(fd, &st) }); err != nil {
 		return Info{}, err
 	}
 	return infoOf(&st), nil

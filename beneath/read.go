@@ -95,7 +95,7 @@ func (r *Root) statDir(path string) ([]Stat, error) {
 	if err != nil {
 		return nil, err
 	}
-	at, err := openAgain(func() (int, error) { return unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0) })
+	at, err := retryEINTRInt(func() (int, error) { return unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0) })
 	if err != nil {
 		unix.Close(fd)
 		return nil, err
@@ -136,7 +136,7 @@ func (r *Root) readlink(path string) (string, error) {
 	defer p.close()
 	for size := 256; ; size *= 4 {
 		b := make([]byte, size)
-		n, err := openAgain(func() (int, error) { return unix.Readlinkat(p.fd, p.name, b) })
+		n, err := retryEINTRInt(func() (int, error) { return unix.Readlinkat(p.fd, p.name, b) })
 		if err != nil {
 			return "", err
 		}
@@ -149,7 +149,7 @@ func (r *Root) readlink(path string) (string, error) {
 // OpenFile opens a regular file for reading. It never blocks on a pipe or another process. A link gives ErrOutside, and
 // any other non-regular file ErrNotRegular.
 func (r *Root) OpenFile(path string) (*os.File, error) {
-	fd, err := r.openWaiting(path, unix.O_RDONLY)
+	fd, err := r.openBlocking(path, unix.O_RDONLY)
 	if err != nil {
 		return nil, pathError("open", path, err)
 	}

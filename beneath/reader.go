@@ -26,23 +26,23 @@ func (r *Root) Open(path string) (*Reader, error) {
 
 // Read implements io.Reader.
 func (f *Reader) Read(p []byte) (int, error) {
-	n, err := openAgain(func() (int, error) { return unix.Read(f.fd, p) })
-	return f.got(n, len(p), err)
+	n, err := retryEINTRInt(func() (int, error) { return unix.Read(f.fd, p) })
+	return f.readResult(n, len(p), err)
 }
 
 // ReadAt implements io.ReaderAt.
 func (f *Reader) ReadAt(p []byte, at int64) (n int, err error) {
 	for n < len(p) && err == nil {
 		var more int
-		more, err = openAgain(func() (int, error) { return unix.Pread(f.fd, p[n:], at+int64(n)) })
-		more, err = f.got(more, len(p)-n, err)
+		more, err = retryEINTRInt(func() (int, error) { return unix.Pread(f.fd, p[n:], at+int64(n)) })
+		more, err = f.readResult(more, len(p)-n, err)
 		n += more
 	}
 	return n, err
 }
 
-// got converts the result of read(2) to the conventions of io.Reader.
-func (f *Reader) got(n, wanted int, err error) (int, error) {
+// readResult converts the result of read(2) to the conventions of io.Reader.
+func (f *Reader) readResult(n, wanted int, err error) (int, error) {
 	if err != nil {
 		return 0, pathError("read", f.path, err)
 	}

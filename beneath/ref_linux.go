@@ -90,7 +90,7 @@ func openPastLease(dir int, name string, flags int, perm uint32) (Ref, error) {
 		flags |= unix.O_NOCTTY | unix.O_NONBLOCK
 	}
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
-		fd, err := openAgain(func() (int, error) { return unix.Openat(dir, name, flags|unix.O_CLOEXEC, perm) })
+		fd, err := retryEINTRInt(func() (int, error) { return unix.Openat(dir, name, flags|unix.O_CLOEXEC, perm) })
 		if err == nil {
 			return Ref(fd), nil
 		}
@@ -109,7 +109,7 @@ func named(name string, do func() error) error {
 	if !isName(name) {
 		return unix.EINVAL
 	}
-	return again(do)
+	return retryEINTR(do)
 }
 
 // Stat describes f.
@@ -125,7 +125,7 @@ func (f Ref) StatParent(st *unix.Statx_t) error { return f.statx("..", st) }
 
 func (f Ref) statx(name string, st *unix.Statx_t) error {
 	const flags, mask = unix.AT_EMPTY_PATH | unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS | unix.STATX_BTIME
-	return again(func() error { return unix.Statx(int(f), name, flags, mask, st) })
+	return retryEINTR(func() error { return unix.Statx(int(f), name, flags, mask, st) })
 }
 
 // List lists the directory f in no order, without "." and "..".
@@ -175,17 +175,17 @@ func (f Ref) Rename(name string, to Ref, newName string, flags uint) error {
 
 // Chmod sets the permission bits.
 func (f Ref) Chmod(perm uint32) error {
-	return again(func() error { return unix.Fchmodat(ownDescriptors(), f.number(), perm, 0) })
+	return retryEINTR(func() error { return unix.Fchmodat(ownDescriptors(), f.number(), perm, 0) })
 }
 
 // Chown sets owner and group; -1 leaves one as it is.
 func (f Ref) Chown(uid, gid int) error {
-	return again(func() error { return unix.Fchownat(int(f), "", uid, gid, unix.AT_EMPTY_PATH) })
+	return retryEINTR(func() error { return unix.Fchownat(int(f), "", uid, gid, unix.AT_EMPTY_PATH) })
 }
 
 // SetTimes sets the atime and mtime.
 func (f Ref) SetTimes(times [2]unix.Timespec) error {
-	return again(func() error { return unix.UtimesNanoAt(ownDescriptors(), f.number(), times[:], 0) })
+	return retryEINTR(func() error { return unix.UtimesNanoAt(ownDescriptors(), f.number(), times[:], 0) })
 }
 
 // GetXattr reads an extended attribute into value, and returns its length.

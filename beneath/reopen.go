@@ -18,10 +18,10 @@ func (r *Root) Reopen(l Label, path string) (*os.File, error) {
 }
 
 func (r *Root) reopen(l Label, path string) (int, error) {
-	if err := r.risk(l, path); err != nil {
+	if err := r.beforeOp(l, path); err != nil {
 		return -1, err
 	}
-	return r.openWaiting(path, unix.O_RDWR)
+	return r.openBlocking(path, unix.O_RDWR)
 }
 
 // openRegular opens path with an access mode (O_RDONLY or O_RDWR), and fails unless it is a regular file.
@@ -64,8 +64,8 @@ func (r *Root) openUnknown(dir int, path string, mode int) (int, error) {
 	return fd, err
 }
 
-// openWaiting is openRegular with a blocking descriptor, for an os.File, which would poll a non-blocking one.
-func (r *Root) openWaiting(path string, mode int) (int, error) {
+// openBlocking is openRegular with a blocking descriptor, for an os.File, which would poll a non-blocking one.
+func (r *Root) openBlocking(path string, mode int) (int, error) {
 	fd, _, err := r.openRegular(path, mode)
 	if err != nil {
 		return -1, err

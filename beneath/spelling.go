@@ -37,7 +37,7 @@ func (e *OtherSpelling) Respelled(path string) string { return e.Found + path[le
 type spellings struct {
 	except string        // this directory and everything below it is not checked
 	open   opener        // the opener without the spelling check
-	rest   time.Duration // how long a directory must be unchanged before its listing is cached
+	minAge time.Duration // how long a directory must be unchanged before its listing is cached
 	mu     sync.Mutex
 	dirs   map[string]spelling
 }
@@ -51,9 +51,9 @@ type spelling struct {
 const (
 	// maxSpellings is the most directories whose listings are cached.
 	maxSpellings = 64
-	// coarse is the interval within which two changes of a directory may get the same timestamp: FAT counts in steps of
-	// two seconds.
-	coarse = 2100 * time.Millisecond
+	// timeGranularity is the interval within which two changes of a directory may get the same timestamp: FAT counts in
+	// steps of two seconds.
+	timeGranularity = 2100 * time.Millisecond
 )
 
 // ExactNames makes paths match only files with exactly the same spelling, on a file system that folds names. It applies
@@ -62,7 +62,7 @@ const (
 // Call it before using the Root concurrently.
 func (r *Root) ExactNames(except string) {
 	inner := r.open
-	r.spelled = &spellings{except: except, open: inner, rest: coarse, dirs: make(map[string]spelling)}
+	r.spelled = &spellings{except: except, open: inner, minAge: timeGranularity, dirs: make(map[string]spelling)}
 	r.open = func(root int, path string, flags int, perm uint32) (int, error) {
 		looked := path
 		if flags&unix.O_CREAT != 0 {
@@ -99,7 +99,7 @@ func (r *Root) exact(path string) error {
 			return nil // the caller's own operation will hit and report the same error
 		}
 		if !there {
-			return r.otherwise(dir, path[:end], path[start:end])
+			return r.findSpelling(dir, path[:end], path[start:end])
 		}
 		dir = path[:end]
 	}
@@ -126,7 +126,7 @@ func (r *Root) listed(dir, name string) (bool, error) {
 		unix.Close(fd)
 		return known.names[name], nil
 	}
-	atRest := time.Since(time.Unix(0, max(info.MTime, info.CTime))) > s.rest
+	atRest := time.Since(time.Unix(0, max(info.MTime, info.CTime))) > s.minAge
 	entries, err := readEntries(fd)
 	if err != nil {
 		return false, err
@@ -147,9 +147,9 @@ func (r *Root) listed(dir, name string) (bool, error) {
 	return now.names[name], nil
 }
 
-// otherwise handles a name that its directory does not list. If a lookup finds a file anyway, it returns an
+// findSpelling handles a name that its directory does not list. If a lookup finds a file anyway, it returns an
 // OtherSpelling with that file's real name, and otherwise nil.
-func (r *Root) otherwise(dir, path, name string) error {
+func (r *Root) findSpelling(dir, path, name string) error {
 	fd, err := r.spelled.open(r.fd, dir, dirFlags, 0)
 	if err != nil {
 		return nil

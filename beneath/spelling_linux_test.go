@@ -120,7 +120,7 @@ func TestExactNamesAreFresh(t *testing.T) {
 
 func testFresh(t *testing.T, rest time.Duration) {
 	dir, r := folding(t, foldtest.Options{})
-	r.spelled.rest = rest
+	r.spelled.minAge = rest
 	in := func(name string) string { return filepath.Join(dir, name) }
 	if err := os.WriteFile(in("name"), nil, 0o644); err != nil {
 		t.Fatal(err)

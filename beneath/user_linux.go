@@ -59,7 +59,7 @@ func errnoOf(err error) error {
 func (u User) Stat(path string, st *unix.Stat_t) error {
 	if !strings.Contains(path, "/") {
 		return u.at(path, func(p place) error {
-			return again(func() error { return unix.Fstatat(p.fd, p.name, st, unix.AT_SYMLINK_NOFOLLOW) })
+			return retryEINTR(func() error { return unix.Fstatat(p.fd, p.name, st, unix.AT_SYMLINK_NOFOLLOW) })
 		})
 	}
 	fd, err := u.Open(path, unix.O_PATH, 0)
@@ -67,7 +67,7 @@ func (u User) Stat(path string, st *unix.Stat_t) error {
 		return err
 	}
 	defer unix.Close(fd)
-	return errnoOf(again(func() error { return unix.Fstat(fd, st) }))
+	return errnoOf(retryEINTR(func() error { return unix.Fstat(fd, st) }))
 }
 
 // leaseWait is how long to wait for another process's lease on a file. BusyWriting also holds one for an instant.
@@ -96,8 +96,8 @@ func (u User) Open(path string, flags int, perm uint32) (int, error) {
 	if err == nil && flags&(unix.O_CREAT|unix.O_EXCL) == unix.O_CREAT|unix.O_EXCL {
 		var st unix.Stat_t
 		// A needless chmod would send events to three listeners.
-		if err = again(func() error { return unix.Fstat(fd, &st) }); err == nil && st.Mode&0o7777 != perm {
-			err = again(func() error { return unix.Fchmod(fd, perm) })
+		if err = retryEINTR(func() error { return unix.Fstat(fd, &st) }); err == nil && st.Mode&0o7777 != perm {
+			err = retryEINTR(func() error { return unix.Fchmod(fd, perm) })
 		}
 		if err != nil && err != unix.EPERM { // FAT has no such bits
 			unix.Close(fd)
@@ -230,5 +230,5 @@ func (u User) RemoveXattr(path, name string) error {
 
 // StatFS describes the root's file system.
 func (u User) StatFS(st *unix.Statfs_t) error {
-	return errnoOf(again(func() error { return unix.Fstatfs(u.r.fd, st) }))
+	return errnoOf(retryEINTR(func() error { return unix.Fstatfs(u.r.fd, st) }))
 }

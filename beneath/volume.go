@@ -12,7 +12,7 @@ func (r *Root) SyncFS() error {
 	if r.fd < 0 {
 		return pathError("syncfs", r.name, fs.ErrClosed)
 	}
-	return pathError("syncfs", r.name, again(func() error { return syncFS(r.fd) }))
+	return pathError("syncfs", r.name, retryEINTR(func() error { return syncFS(r.fd) }))
 }
 
 // Free returns how many bytes an unprivileged user may still write to the root's file system.
@@ -47,7 +47,7 @@ func (r *Root) statfs() (unix.Statfs_t, error) {
 	if r.fd < 0 {
 		return st, fs.ErrClosed
 	}
-	err := again(func() error { return unix.Fstatfs(r.fd, &st) })
+	err := retryEINTR(func() error { return unix.Fstatfs(r.fd, &st) })
 	return st, err
 }
 
@@ -61,10 +61,10 @@ func (r *Root) Sync(path string) error {
 	}
 	fd, err := r.openDir(path)
 	if err == unix.ENOTDIR {
-		fd, err = r.openWaiting(path, unix.O_RDONLY)
+		fd, err = r.openBlocking(path, unix.O_RDONLY)
 	}
 	if err == nil {
-		if err = again(func() error { return unix.Fsync(fd) }); unsupported(err) {
+		if err = retryEINTR(func() error { return unix.Fsync(fd) }); unsupported(err) {
 			err = nil
 		}
 		unix.Close(fd)

@@ -15,7 +15,7 @@ func walkBeneath(root int, path string, flags int, perm uint32) (int, error) {
 		if more {
 			how, mode = dirFlags, 0
 		}
-		fd, err := openAgain(func() (int, error) {
+		fd, err := retryEINTRInt(func() (int, error) {
 			return unix.Openat(dir, name, how|unix.O_NOFOLLOW|unix.O_CLOEXEC, mode)
 		})
 		if err != nil {

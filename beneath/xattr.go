@@ -147,7 +147,7 @@ func (r *Root) writeXattrs(l Label, fd int, want []Xattr) (refused []RefusedXatt
 		if err == nil {
 			err = removeXattr(fd, x.Name)
 		}
-		if err != nil && err != errNoXattr && !refuses(err) {
+		if err != nil && err != errNoXattr && !isXattrRefusal(err) {
 			return nil, err
 		}
 	}
@@ -165,7 +165,7 @@ func (r *Root) writeXattrs(l Label, fd int, want []Xattr) (refused []RefusedXatt
 			err = setXattr(fd, x.Name, x.Value)
 		}
 		switch {
-		case refuses(err):
+		case isXattrRefusal(err):
 			refused = append(refused, RefusedXattr{x.Name, err})
 		case err != nil:
 			return refused, err
@@ -175,9 +175,9 @@ func (r *Root) writeXattrs(l Label, fd int, want []Xattr) (refused []RefusedXatt
 	return refused, nil
 }
 
-// refuses reports whether an error means that the attribute is not supported or permitted, rather than that the disk or
-// the kernel failed.
-func refuses(err error) bool {
+// isXattrRefusal reports whether an error means that the attribute is not supported or permitted, rather than that the
+// disk or the kernel failed.
+func isXattrRefusal(err error) bool {
 	switch err {
 	case ErrPrivilege, unix.EPERM, unix.EACCES, unix.EOPNOTSUPP, unix.ENOSYS, unix.ENOSPC, unix.EDQUOT, unix.E2BIG, unix.ERANGE, unix.EINVAL:
 		return true

@@ -14,7 +14,7 @@ func listXattrs(fd int) ([]string, error) {
 	var small [256]byte
 	b := small[:]
 	for {
-		n, err := openAgain(func() (int, error) { return unix.Flistxattr(fd, b) })
+		n, err := retryEINTRInt(func() (int, error) { return unix.Flistxattr(fd, b) })
 		switch err {
 		case nil:
 			if n == 0 {
@@ -37,7 +37,7 @@ func listXattrs(fd int) ([]string, error) {
 func getXattr(fd int, name string) ([]byte, error) {
 	for size := 256; ; size = 64 << 10 {
 		b := make([]byte, size)
-		n, err := openAgain(func() (int, error) { return unix.Fgetxattr(fd, name, b) })
+		n, err := retryEINTRInt(func() (int, error) { return unix.Fgetxattr(fd, name, b) })
 		if err == unix.ERANGE && size < 64<<10 {
 			continue
 		}
@@ -49,9 +49,9 @@ func getXattr(fd int, name string) ([]byte, error) {
 }
 
 func setXattr(fd int, name string, value []byte) error {
-	return again(func() error { return unix.Fsetxattr(fd, name, value, 0) })
+	return retryEINTR(func() error { return unix.Fsetxattr(fd, name, value, 0) })
 }
 
 func removeXattr(fd int, name string) error {
-	return again(func() error { return unix.Fremovexattr(fd, name) })
+	return retryEINTR(func() error { return unix.Fremovexattr(fd, name) })
 }

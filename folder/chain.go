@@ -18,15 +18,15 @@ import (
 type chain struct {
 	fo    *Folder
 	list  merkle.BlockList
-	where map[merkle.Hash]place
+	where map[merkle.Hash]blockLocation
 	buf   []byte
 
 	file *os.File // the file that was read last
 	name string   // its name
 }
 
-// A place is the location of a block.
-type place struct {
+// A blockLocation is the location of a block.
+type blockLocation struct {
 	file string
 	at   int64
 }
@@ -81,7 +81,7 @@ func (fo *Folder) indexOf(ctx context.Context, file string) (blockIndex, error) 
 // openChain locates the needed blocks of the version files[0], whose index is x. The other files are the newer
 // versions. If needed is nil, it locates all blocks.
 func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex, needed []bool) (*chain, error) {
-	c := &chain{fo: fo, list: x.list, where: make(map[merkle.Hash]place), buf: make([]byte, merkle.MaxBlock)}
+	c := &chain{fo: fo, list: x.list, where: make(map[merkle.Hash]blockLocation), buf: make([]byte, merkle.MaxBlock)}
 	missing := make(map[merkle.Hash]bool)
 	for i, b := range x.list {
 		if !IsHole(b) && (needed == nil || needed[i]) {
@@ -97,7 +97,7 @@ func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex, n
 		}
 		for hash, at := range x.at {
 			if missing[hash] {
-				c.where[hash] = place{file, at}
+				c.where[hash] = blockLocation{file, at}
 				delete(missing, hash)
 			}
 		}

@@ -42,7 +42,7 @@ func Claim(o Options) (_ *Folder, err error) {
 	if err := fo.prepare(dir); err != nil {
 		return nil, err
 	}
-	if err := fo.settleIdentity(o, known); err != nil {
+	if err := fo.loadIdentity(o, known); err != nil {
 		return nil, err
 	}
 	if err := fo.recordPlace(); err != nil {
@@ -51,7 +51,7 @@ func Claim(o Options) (_ *Folder, err error) {
 	if err := fo.recoverPatches(); err != nil {
 		return nil, err
 	}
-	fo.tellOuter()
+	fo.notifyOuter()
 	fo.Rules, err = newRules(fo.Root, fo.State, o)
 	return fo, err
 }
@@ -162,8 +162,8 @@ func (fo *Folder) hideFromGit() error {
 	return fo.replaceSmall(gitIgnorePath, "*\n")
 }
 
-// settleIdentity finds this node's key and state. A folder that was copied, or whose state is gone, becomes a new node.
-func (fo *Folder) settleIdentity(o Options, known bool) error {
+// loadIdentity finds this node's key and state. A folder that was copied, or whose state is gone, becomes a new node.
+func (fo *Folder) loadIdentity(o Options, known bool) error {
 	info, err := fo.Root.Info()
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func (fo *Folder) settleIdentity(o Options, known bool) error {
 	birth := beneath.Birth(fo.Root.Name())
 	home := filepath.Join(o.StateHome, programDir)
 	state := filepath.Join(home, fo.Marker.Node.String())
-	if known && !o.Fresh && fo.isOf(state, info, birth) {
+	if known && !o.Fresh && fo.belongsTo(state, info, birth) {
 		if _, err := os.Stat(filepath.Join(state, "key")); err == nil {
 			fo.State = state
 			fo.Identity, err = sshconn.LoadOrCreateIdentity(filepath.Join(state, "key"))
@@ -200,10 +200,10 @@ func (fo *Folder) settleIdentity(o Options, known bool) error {
 	return fo.WriteMarker()
 }
 
-// isOf reports whether the folder belongs to the node that its marker names, whose state directory is state. It does if
-// it is at that node's recorded path, even on another disk, or if it was moved. A copy does not, as long as the
+// belongsTo reports whether the folder belongs to the node that its marker names, whose state directory is state. It
+// does if it is at that node's recorded path, even on another disk, or if it was moved. A copy does not, as long as the
 // original exists.
-func (fo *Folder) isOf(state string, info beneath.Info, birth int64) bool {
+func (fo *Folder) belongsTo(state string, info beneath.Info, birth int64) bool {
 	before := resolved(recordedPlace(state))
 	if before == resolved(fo.Root.Name()) {
 		return true
@@ -289,7 +289,7 @@ func Visit(o Options) (_ *Folder, err error) {
 		return nil, err
 	}
 	fo.State = filepath.Join(o.StateHome, programDir, fo.Marker.Node.String())
-	if !known || !fo.isOf(fo.State, info, beneath.Birth(fo.Root.Name())) {
+	if !known || !fo.belongsTo(fo.State, info, beneath.Birth(fo.Root.Name())) {
 		return nil, fmt.Errorf("folder %s is not one that was kept in step here: nothing is recorded to check it against; "+
 			"start the daemon on it first", dir)
 	}

@@ -15,9 +15,9 @@ import (
 // that the next newer version lacks. docs/formats.md describes the format.
 
 const (
-	differenceMagic = "resonate diff 1\n"
-	differenceHead  = len(differenceMagic) + 8 + 8 // with the size of the version, and the number of its blocks
-	differenceRow   = merkle.HashSize + 4 + 1      // hash, size, and whether the block is included
+	differenceMagic      = "resonate diff 1\n"
+	differenceHeaderSize = len(differenceMagic) + 8 + 8 // with the size of the version, and the number of its blocks
+	differenceRow        = merkle.HashSize + 4 + 1      // hash, size, and whether the block is included
 )
 
 var errBadDifference = errors.New("it is damaged, or of a newer resonate")
@@ -54,9 +54,9 @@ func indexOfWhole(list merkle.BlockList) blockIndex {
 	return x
 }
 
-// readHead reads a difference's header: the size of the version, and its number of blocks.
-func readHead(r io.Reader) (size int64, blocks uint64, err error) {
-	var head [differenceHead]byte
+// readDifferenceHeader reads a difference's header: the size of the version, and its number of blocks.
+func readDifferenceHeader(r io.Reader) (size int64, blocks uint64, err error) {
+	var head [differenceHeaderSize]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:len(differenceMagic)]) != differenceMagic {
 		return 0, 0, errBadDifference
 	}
@@ -67,12 +67,12 @@ func readHead(r io.Reader) (size int64, blocks uint64, err error) {
 // readDifference returns the index of a difference that is length bytes long.
 func readDifference(f io.ReaderAt, length int64) (blockIndex, error) {
 	r := bufio.NewReader(io.NewSectionReader(f, 0, length))
-	size, blocks, err := readHead(r)
+	size, blocks, err := readDifferenceHeader(r)
 	if err != nil || blocks > uint64(length)/differenceRow {
 		return blockIndex{}, errBadDifference
 	}
 	x := blockIndex{make(merkle.BlockList, blocks), make(map[merkle.Hash]int64)}
-	offset := int64(differenceHead) + int64(blocks)*differenceRow
+	offset := int64(differenceHeaderSize) + int64(blocks)*differenceRow
 	for i := range x.list {
 		var row [differenceRow]byte
 		_, err := io.ReadFull(r, row[:])
@@ -91,9 +91,9 @@ func readDifference(f io.ReaderAt, length int64) (blockIndex, error) {
 	return x, nil
 }
 
-// lacking returns which blocks of list a difference must contain if the next newer version has the blocks newer, and
-// their total size.
-func lacking(list, newer merkle.BlockList) (held []bool, bytes int64) {
+// missingBlocks returns which blocks of list a difference must contain if the next newer version has the blocks newer,
+// and their total size.
+func missingBlocks(list, newer merkle.BlockList) (held []bool, bytes int64) {
 	there := make(map[merkle.Hash]bool, len(newer))
 	for _, b := range newer {
 		there[b.Hash] = true

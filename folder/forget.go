@@ -81,7 +81,7 @@ func (fo *Folder) removeOurs() (left string, err error) {
 		return "", IgnoreMissing(err)
 	}
 	if len(entries) > 1 || len(entries) == 1 && entries[0].Name != filepath.Base(gitIgnorePath) {
-		fo.tellOuter()
+		fo.notifyOuter()
 		return filepath.Join(fo.Root.Name(), StateDir), nil
 	}
 	return "", errors.Join(IgnoreMissing(fo.Root.Remove("forget.remove", gitIgnorePath)), fo.Root.RemoveDir("forget.remove", StateDir))

@@ -55,12 +55,12 @@ func parseKept(name string) (base string, at time.Time, ok bool) {
 
 // Keep moves the file from to the history, as a former version of the path p.
 func (fo *Folder) Keep(from, p string) error {
-	_, err := fo.keep(from, p)
+	_, err := fo.archive(from, p)
 	return err
 }
 
-// keep is Keep, and returns the name in the history.
-func (fo *Folder) keep(from, p string) (string, error) {
+// archive is Keep, and returns the name in the history.
+func (fo *Folder) archive(from, p string) (string, error) {
 	fo.spares.forget(p)
 	for at := time.Now(); ; at = at.Add(time.Microsecond) {
 		to := KeptPath(p, at)
@@ -168,7 +168,7 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 		if _, err := w.Root.Lstat(wholePath(file)); err == nil { // a crash has left both
 			return nil
 		}
-		info.Size = w.sizeBehind(file)
+		info.Size = w.versionSize(file)
 	}
 	if info.Kind != beneath.Dir {
 		return w.each(control.Kept{
@@ -192,14 +192,14 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 	return nil
 }
 
-// sizeBehind returns the size of the version that a difference encodes, or 0 if it cannot be read.
-func (fo *Folder) sizeBehind(difference string) int64 {
+// versionSize returns the size of the version that a difference encodes, or 0 if it cannot be read.
+func (fo *Folder) versionSize(difference string) int64 {
 	f, err := fo.Root.OpenFile(difference)
 	if err != nil {
 		return 0
 	}
 	defer f.Close()
-	size, _, _ := readHead(f)
+	size, _, _ := readDifferenceHeader(f)
 	return size
 }
 

@@ -12,7 +12,7 @@ import (
 
 // One synced folder may be inside another. Claim checks for that once, when the second of the two is created, and
 // refuses it unless the outer folder ignores the inner. Folders can still become nested, if one was moved or belongs to
-// another user. The outer one then ignores everything in the inner (ours.whole), whichever starts first.
+// another user. The outer one then ignores everything in the inner (wholeDirRule), whichever starts first.
 
 // A NestedError refuses a folder because of another in it, or around it.
 type NestedError struct{ Cause, Remedy string }
@@ -32,12 +32,12 @@ func refuseNested(o Options, dir string) error {
 		switch {
 		case there == at:
 		case Below(there)(at):
-			if !leavesOut(o, there, state, at) {
+			if !ignoresInner(o, there, state, at) {
 				return &NestedError{fmt.Sprintf("folder %s lies inside the synced folder %s", dir, other),
 					"move it out, or have it ignored there; if that one is not synced any more: resonate forget-folder " + other}
 			}
 		case Below(at)(there):
-			if !leavesOut(o, at, filepath.Join(home, "none"), there) {
+			if !ignoresInner(o, at, filepath.Join(home, "none"), there) {
 				rel, _ := filepath.Rel(at, there)
 				return &NestedError{fmt.Sprintf("folder %s holds the synced folder %s", dir, rel), fmt.Sprintf(
 					"leave that out by a line /%s/ in %s; if it is not synced any more: resonate forget-folder %s",
@@ -62,8 +62,8 @@ func isMarkerOf(text, node string) bool {
 	return err == nil && m.Node.String() == node
 }
 
-// leavesOut reports whether the folder at outer ignores the directory inner. state is its node's state directory.
-func leavesOut(o Options, outer, state, inner string) bool {
+// ignoresInner reports whether the folder at outer ignores the directory inner. state is its node's state directory.
+func ignoresInner(o Options, outer, state, inner string) bool {
 	root, err := beneath.Open(outer)
 	if err != nil {
 		return false
@@ -74,8 +74,8 @@ func leavesOut(o Options, outer, state, inner string) bool {
 	return err == nil && relErr == nil && rules.Ignored(filepath.ToSlash(rel), true)
 }
 
-// tellOuter touches StateDir, so that the daemon of an enclosing folder notices this one.
-func (fo *Folder) tellOuter() {
+// notifyOuter touches StateDir, so that the daemon of an enclosing folder notices this one.
+func (fo *Folder) notifyOuter() {
 	if enclosing(filepath.Dir(fo.Root.Name())) != "" {
 		_ = fo.Root.SetMTime("place.mtime", StateDir, time.Now().UnixNano()) // if this fails, its next scan notices
 	}

@@ -131,7 +131,7 @@ func (fo *Folder) MakePatch(ctx context.Context, p *Patch, fetched string, e *me
 
 // patchSpare takes the spare out of the history, and turns it into a temporary file with the new version, synced to
 // disk.
-func (fo *Folder) patchSpare(ctx context.Context, p *Patch, n note, fetched string, e *merkle.Entry) (disk index.Disk, err error) {
+func (fo *Folder) patchSpare(ctx context.Context, p *Patch, n patchNote, fetched string, e *merkle.Entry) (disk index.Disk, err error) {
 	if err := fo.writeNote(n); err != nil {
 		return disk, err
 	}
@@ -164,7 +164,7 @@ func (fo *Folder) patchSpare(ctx context.Context, p *Patch, n note, fetched stri
 }
 
 // takeSpare moves a spare out of the history, where nobody can open it any more, and returns it under a lease.
-func (fo *Folder) takeSpare(s *spare, n note) (beneath.Leased, error) {
+func (fo *Folder) takeSpare(s *spare, n patchNote) (beneath.Leased, error) {
 	f, err := fo.Root.Lease("patch.lease", s.file)
 	if err != nil {
 		return f, err
@@ -187,7 +187,7 @@ func (fo *Folder) takeSpare(s *spare, n note) (beneath.Leased, error) {
 
 // syncBefore flushes what must be durable before the spare is modified: the file in the folder, which will be the base
 // of the difference, and the renames that took the spare out of the folder and the history.
-func (fo *Folder) syncBefore(n note) error {
+func (fo *Folder) syncBefore(n patchNote) error {
 	if err := fo.Root.At("patch.begin"); err != nil {
 		return err
 	}

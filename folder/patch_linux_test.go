@@ -179,7 +179,7 @@ func TestSpareThatIsChanged(t *testing.T) {
 	k, next := h.list()[0], flipped(h.now, 5<<20)
 	change := func(at int) {
 		h.previous[0] = flipped(h.previous[0], at)
-		for before, _ := h.Root.Lstat(k.File); h.isAsKnown(&spare{file: k.File, info: before}); {
+		for before, _ := h.Root.Lstat(k.File); h.spareUnchanged(&spare{file: k.File, info: before}); {
 			h.must(errors.Join(os.WriteFile(h.full(k.File), h.previous[0], 0), os.Chtimes(h.full(k.File), k.MTime, k.MTime)))
 		}
 	}

@@ -16,21 +16,21 @@ import (
 // same code finishes a patch that succeeded, failed, or was interrupted by a crash. It never writes to a file in the
 // folder.
 
-// A note records an unfinished patch. docs/formats.md describes the format.
-type note struct {
-	name     string // in PatchDir
-	path     string // in the folder
-	kept     string // the spare's former path in the history
-	old, new mark   // the file in the folder; the spare once it is patched
+// A patchNote records an unfinished patch. docs/formats.md describes the format.
+type patchNote struct {
+	name     string    // in PatchDir
+	path     string    // in the folder
+	kept     string    // the spare's former path in the history
+	old, new fileState // the file in the folder; the spare once it is patched
 }
 
-// A mark identifies a file, and shows whether it has been modified.
-type mark struct {
+// A fileState identifies a file, and shows whether it has been modified.
+type fileState struct {
 	inode       uint64
 	size, mtime int64
 }
 
-func markOf(info beneath.Info) mark { return mark{info.Inode, info.Size, info.MTime} }
+func stateOf(info beneath.Info) fileState { return fileState{info.Inode, info.Size, info.MTime} }
 
 const (
 	noteLayout    = "resonate patch 1\n%q\n%q\n%d %d %d\n%d %d %d\n"
@@ -38,21 +38,21 @@ const (
 	patchedEnding = ".patched" // of the temporary file that it then becomes
 )
 
-func (n note) file() string    { return PatchDir + "/" + n.name }
-func (n note) open() string    { return n.file() + openEnding }
-func (n note) patched() string { return TmpDir + "/" + n.name + patchedEnding }
+func (n patchNote) file() string    { return PatchDir + "/" + n.name }
+func (n patchNote) open() string    { return n.file() + openEnding }
+func (n patchNote) patched() string { return TmpDir + "/" + n.name + patchedEnding }
 
 // IsPatched reports by its name whether a temporary file belongs to a patch. Only MakePatch may remove it.
 func IsPatched(temp string) bool { return strings.HasSuffix(temp, patchedEnding) }
 
-func (fo *Folder) newNote(p *Patch, e *merkle.Entry) note {
-	return note{
+func (fo *Folder) newNote(p *Patch, e *merkle.Entry) patchNote {
+	return patchNote{
 		name: path.Base(fo.TempName()), path: p.spare.path, kept: p.spare.file,
-		old: mark{p.old.Inode, p.old.Size, p.old.MTime}, new: mark{p.spare.info.Inode, e.Size, e.MTime},
+		old: fileState{p.old.Inode, p.old.Size, p.old.MTime}, new: fileState{p.spare.info.Inode, e.Size, e.MTime},
 	}
 }
 
-func (fo *Folder) writeNote(n note) error {
+func (fo *Folder) writeNote(n patchNote) error {
 	if err := fo.Root.MkdirAll("patch.note", PatchDir, 0o700); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (fo *Folder) writeNote(n note) error {
 
 // readNotes returns the notes of all unfinished patches. It removes a note that a crash has truncated: that patch had
 // not begun.
-func (fo *Folder) readNotes() (notes []note, _ error) {
+func (fo *Folder) readNotes() (notes []patchNote, _ error) {
 	entries, err := fo.Root.ReadDir(PatchDir)
 	if err != nil {
 		return nil, IgnoreMissing(err)
@@ -75,7 +75,7 @@ func (fo *Folder) readNotes() (notes []note, _ error) {
 		if strings.HasSuffix(e.Name, openEnding) {
 			continue
 		}
-		n := note{name: e.Name}
+		n := patchNote{name: e.Name}
 		text, err := readSmall(fo.Root, n.file())
 		if err != nil {
 			return nil, err
@@ -116,7 +116,7 @@ func (fo *Folder) lockHistory() error {
 }
 
 // endPatch makes sure that the history has a whole version again, at whatever step the patch stopped.
-func (fo *Folder) endPatch(n note) error {
+func (fo *Folder) endPatch(n patchNote) error {
 	if err := fo.settlePatched(n); err != nil {
 		return err
 	}
@@ -124,9 +124,9 @@ func (fo *Folder) endPatch(n note) error {
 }
 
 // settleSpare returns a spare that was not swapped into the folder to the history, and removes the note.
-func (fo *Folder) settleSpare(n note) (err error) {
+func (fo *Folder) settleSpare(n patchNote) (err error) {
 	if fo.exists(n.open()) {
-		err = fo.giveBack(n)
+		err = fo.restoreSpare(n)
 	}
 	if err == nil && fo.exists(n.kept) {
 		err = IgnoreMissing(fo.Root.Remove("patch.undone", differencePath(n.kept)))
@@ -145,14 +145,14 @@ func (fo *Folder) exists(file string) bool {
 
 // settlePatched handles the temporary file of a patch, if that still exists: the patched spare, or the file that the
 // swap displaced.
-func (fo *Folder) settlePatched(n note) error {
+func (fo *Folder) settlePatched(n patchNote) error {
 	info, err := fo.Root.Lstat(n.patched())
 	switch {
 	case err != nil:
 		return IgnoreMissing(err)
 	case info.Inode == n.new.inode:
-		return fo.takeBack(n)
-	case markOf(info) == n.old:
+		return fo.reclaimPatched(n)
+	case stateOf(info) == n.old:
 		return fo.Keep(n.patched(), n.path)
 	}
 	// Somebody wrote to it at the instant of the swap. So it is a user's file, and the history gets the new version
@@ -175,23 +175,23 @@ func (fo *Folder) keepCopy(p string) error {
 	return nil
 }
 
-// takeBack takes a patched spare back from the temporary files. It may have been in the folder for an instant. If
+// reclaimPatched takes a patched spare back from the temporary files. It may have been in the folder for an instant. If
 // somebody has opened it there, it goes to the history as it is.
-func (fo *Folder) takeBack(n note) error {
+func (fo *Folder) reclaimPatched(n patchNote) error {
 	f, err := fo.Root.Lease("patch.undo", n.patched())
 	if err != nil {
 		fo.o.Log.Debug("a patch is not undone", "path", n.path, "cause", err)
 		return fo.Keep(n.patched(), n.path)
 	}
 	defer f.Close()
-	if info, err := beneath.Fstat(f.File); err != nil || markOf(info) != n.new || info.Links != 1 {
+	if info, err := beneath.Fstat(f.File); err != nil || stateOf(info) != n.new || info.Links != 1 {
 		return fo.Keep(n.patched(), n.path)
 	}
 	return fo.Root.Move("patch.undo", n.patched(), n.open())
 }
 
-// giveBack undoes a patch from the difference, and returns the spare to its place in the history.
-func (fo *Folder) giveBack(n note) error {
+// restoreSpare undoes a patch from the difference, and returns the spare to its place in the history.
+func (fo *Folder) restoreSpare(n patchNote) error {
 	difference, err := fo.Root.OpenFile(differencePath(n.kept))
 	if err == nil {
 		defer difference.Close()

@@ -25,16 +25,16 @@ const (
 // maxAsked is how many of its own paths resonate remembers for the status.
 const maxAsked = 1000
 
-// ours knows what belongs to resonate itself in a folder.
-type ours struct {
+// ownPaths knows what belongs to resonate itself in a folder.
+type ownPaths struct {
 	homes map[string]bool // this daemon's own directories in the folder, outside StateDir
 	state string          // where the nodes of this user have their state
 	asked map[string]bool // paths that rule has matched, whether they exist or not
 }
 
 // findOurs finds those of the daemon's own directories that are inside the folder root.
-func findOurs(root string, o Options) ours {
-	s := ours{homes: make(map[string]bool), asked: make(map[string]bool), state: filepath.Join(o.StateHome, programDir)}
+func findOurs(root string, o Options) ownPaths {
+	s := ownPaths{homes: make(map[string]bool), asked: make(map[string]bool), state: filepath.Join(o.StateHome, programDir)}
 	root = resolved(root)
 	for _, home := range []string{o.StateHome, o.ConfigHome, o.RuntimeDir} {
 		if home == "" {
@@ -75,7 +75,7 @@ func resolved(path string) string {
 // rule returns the rule that makes a path resonate's own, or nil. name is the path's last element. rule looks only at
 // names, so it also works for a path that a peer announces and this disk lacks. It recognises the files of other users,
 // and of daemons with other base directories, by their names too.
-func (s *ours) rule(path, name string) *ignore.Rule {
+func (s *ownPaths) rule(path, name string) *ignore.Rule {
 	dir := path[:max(0, len(path)-len(name)-1)]
 	is := false
 	switch {
@@ -106,9 +106,9 @@ func endsWith(path, names string) bool {
 	return is && (rest == "" || strings.HasSuffix(rest, "/"))
 }
 
-// whole returns a rule that ignores everything in a directory, if the files there show that it must not be synced with
-// this folder: another user's keys or settings, or a synced folder, which has its own peers.
-func (s *ours) whole(root *beneath.Root, dir string) *ignore.File {
+// wholeDirRule returns a rule that ignores everything in a directory, if the files there show that it must not be
+// synced with this folder: another user's keys or settings, or a synced folder, which has its own peers.
+func (s *ownPaths) wholeDirRule(root *beneath.Root, dir string) *ignore.File {
 	if dir == "" {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (s *ours) whole(root *beneath.Root, dir string) *ignore.File {
 }
 
 // synced reports whether the marker in a directory was made for it. A copy of a synced folder does not count.
-func (s *ours) synced(root *beneath.Root, dir string) bool {
+func (s *ownPaths) synced(root *beneath.Root, dir string) bool {
 	text, err := readSmall(root, dir+"/"+MarkerPath)
 	if err != nil {
 		return false

@@ -32,9 +32,9 @@ type File interface {
 
 // A Reader reads a large file, and fails once its context is done.
 type Reader struct {
-	ctx  context.Context
-	f    File
-	turn *DiskTurn // nil for the normal I/O priority
+	ctx      context.Context
+	f        File
+	priority *DiskTurn // nil for the normal I/O priority
 }
 
 // Reader returns a reader of f. With last, its ReadAt has the lowest I/O priority.
@@ -58,8 +58,8 @@ func (c Reader) ReadAt(p []byte, at int64) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
 	}
-	if c.turn != nil {
-		defer c.turn.Last()()
+	if c.priority != nil {
+		defer c.priority.Last()()
 	}
 	return c.f.ReadAt(p, at)
 }

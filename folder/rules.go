@@ -41,7 +41,7 @@ type Rules struct {
 	mu      sync.Mutex
 	mounts  map[string]bool // mount points of other file systems; everything in them is ignored
 	matcher *ignore.Matcher
-	ours    ours
+	ours    ownPaths
 	files   map[string]*ignore.File // by directory, where there is one
 	unread  map[string]bool         // directories that are fully ignored because their rule file was never readable
 	own     []string                // the lines of that file
@@ -172,7 +172,7 @@ func RulesProblem(err error) (cause, remedy string) {
 // read parses a directory's rule file. It returns nil if there is none, or only a symbolic link. It returns a file even
 // with an unsureError. A directory that is resonate's own as a whole has no rules of its own.
 func (s *Rules) read(dir string) (*ignore.File, error) {
-	if all := s.ours.whole(s.root, dir); all != nil {
+	if all := s.ours.wholeDirRule(s.root, dir); all != nil {
 		return all, nil
 	}
 	path := merkle.Join(dir, ignore.Name)

@@ -66,7 +66,7 @@ func (s *spares) of(path string) *spare {
 
 // KeepSpare is Keep for a large file, and also caches it as a spare with the blocks of list, if it still matches disk.
 func (fo *Folder) KeepSpare(from, p string, disk index.Disk, list merkle.BlockList) error {
-	file, err := fo.keep(from, p)
+	file, err := fo.archive(from, p)
 	if err != nil {
 		fo.o.Log.Debug("a displaced file is not in the history yet", "path", p, "cause", err)
 		return err
@@ -86,7 +86,7 @@ var errNoSpare = errors.New("the history keeps no whole version of about that si
 // blocks are cached.
 func (fo *Folder) findSpare(ctx context.Context, p string, size int64) (*spare, error) {
 	s := fo.spares.of(p)
-	if s == nil || !fo.isAsKnown(s) {
+	if s == nil || !fo.spareUnchanged(s) {
 		files, err := fo.versions(KeptPath(p, time.Now()))
 		if len(files) == 0 {
 			return nil, errors.Join(errNoSpare, IgnoreMissing(err))
@@ -108,7 +108,7 @@ func (fo *Folder) findSpare(ctx context.Context, p string, size int64) (*spare, 
 	return s, fo.readSpare(ctx, s)
 }
 
-func (fo *Folder) isAsKnown(s *spare) bool {
+func (fo *Folder) spareUnchanged(s *spare) bool {
 	info, err := fo.Root.Lstat(s.file)
 	return err == nil && info == s.info
 }

@@ -53,7 +53,7 @@ func (fo *Folder) thinPath(ctx context.Context, file string, now time.Time) erro
 	for i := len(files) - 2; i >= 0; i-- {
 		known := newer
 		newer = nil
-		if isDifference(files[i]) || !fo.rests(files[i], now) || !fo.rests(files[i+1], now) || fo.unlike[files[i]] {
+		if isDifference(files[i]) || !fo.canThin(files[i], now) || !fo.canThin(files[i+1], now) || fo.unlike[files[i]] {
 			continue
 		}
 		if known == nil {
@@ -68,7 +68,7 @@ func (fo *Folder) thinPath(ctx context.Context, file string, now time.Time) erro
 			return err
 		}
 		newer = x.list
-		if _, bytes := lacking(x.list, known); bytes > x.list.Size()/2 {
+		if _, bytes := missingBlocks(x.list, known); bytes > x.list.Size()/2 {
 			fo.unlike[files[i]] = true
 			continue
 		}
@@ -80,8 +80,8 @@ func (fo *Folder) thinPath(ctx context.Context, file string, now time.Time) erro
 	return nil
 }
 
-// rests reports whether a file in the history is a difference, or a large file that is no longer being written.
-func (fo *Folder) rests(file string, now time.Time) bool {
+// canThin reports whether a file in the history is a difference, or a large file that is no longer being written.
+func (fo *Folder) canThin(file string, now time.Time) bool {
 	if isDifference(file) {
 		return true
 	}
@@ -99,7 +99,7 @@ func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newe
 	err := fo.lockHistory()
 	defer fo.thinning.Unlock()
 	if err == nil {
-		held, _ := lacking(x.list, newer)
+		held, _ := missingBlocks(x.list, newer)
 		err = fo.putDifference(ctx, "history.thin", files, x, held)
 	}
 	if err == nil {

@@ -195,7 +195,7 @@ func FuzzReadDifference(f *testing.F) {
 			t.Fatal(err)
 		}
 		for _, at := range x.at {
-			if at < int64(differenceHead) || at > int64(len(data)) {
+			if at < int64(differenceHeaderSize) || at > int64(len(data)) {
 				t.Errorf("a block is said to lie at %d of %d bytes", at, len(data))
 			}
 		}

@@ -86,7 +86,7 @@ func (t *table) unbundle(key []byte) error {
 		return err
 	}
 	t.count++
-	return t.records.Put(key, seal(key, appendRecord(unsealed(256), *o.record(i), place{block: o.Blocks(i)})))
+	return t.records.Put(key, seal(key, appendRecord(unsealed(256), *o.record(i), storageInfo{block: o.Blocks(i)})))
 }
 
 // takeOut removes the file with key from its bundle, and returns the bundle and the file's index, or nil if it was in

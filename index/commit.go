@@ -60,13 +60,13 @@ func (x *Index) commit(changes []Change, meta *Meta) error {
 		}
 	}
 	err := x.guard(func() error {
-		if err := x.settleHeads(); err != nil {
+		if err := x.rewriteMetaPages(); err != nil {
 			return err
 		}
 		err := x.db.Update(func(tx *bbolt.Tx) error { return write(tx, changes, &kept) })
 		if err != nil {
-			x.doubtful = true
-			_ = x.settleHeads() // now, while the pages are in memory; on failure the next commit retries
+			x.lastTxFailed = true
+			_ = x.rewriteMetaPages() // now, while the pages are in memory; on failure the next commit retries
 		}
 		return err
 	})
@@ -79,11 +79,11 @@ func (x *Index) commit(changes []Change, meta *Meta) error {
 	return nil
 }
 
-// settleHeads rewrites bbolt's two meta pages if the last transaction failed. The write may not have reached the disk,
-// and the kernel may not report that again, but the next transaction would build on it. All other pages of a
+// rewriteMetaPages rewrites bbolt's two meta pages if the last transaction failed. The write may not have reached the
+// disk, and the kernel may not report that again, but the next transaction would build on it. All other pages of a
 // transaction are on disk before its meta page is written, or are unused.
-func (x *Index) settleHeads() error {
-	if !x.doubtful {
+func (x *Index) rewriteMetaPages() error {
+	if !x.lastTxFailed {
 		return nil
 	}
 	heads := make([]byte, 2*x.db.Info().PageSize)
@@ -94,7 +94,7 @@ func (x *Index) settleHeads() error {
 		return err
 	}
 	err := x.file.Sync()
-	x.doubtful = err != nil
+	x.lastTxFailed = err != nil
 	return err
 }
 
@@ -106,7 +106,7 @@ func write(tx *bbolt.Tx, changes []Change, meta *Meta) error {
 	if len(changes) >= manyChanges {
 		t.records.FillPercent = fullPage
 	}
-	sorted := inOrder(changes)
+	sorted := sortByPath(changes)
 	for _, c := range sorted {
 		if c.Bundle == nil {
 			continue
@@ -130,9 +130,9 @@ const (
 	fullPage    = 0.9
 )
 
-// inOrder sorts changes stably by path. bbolt does not split pages within a transaction, so each insertion moves all
+// sortByPath sorts changes stably by path. bbolt does not split pages within a transaction, so each insertion moves all
 // later keys. Sorted keys are appended instead.
-func inOrder(changes []Change) []*Change {
+func sortByPath(changes []Change) []*Change {
 	order := make([]int, len(changes))
 	for i := range order {
 		order[i] = i
@@ -179,12 +179,12 @@ func (t *table) apply(c Change) error {
 }
 
 // setBlocks stores list, in the record or in the blocks bucket, and returns the updated p.
-func (t *table) setBlocks(key []byte, p place, list merkle.BlockList) (place, error) {
-	before := p.apart
-	p.block, p.apart = nil, 0
+func (t *table) setBlocks(key []byte, p storageInfo, list merkle.BlockList) (storageInfo, error) {
+	before := p.separateBlocks
+	p.block, p.separateBlocks = nil, 0
 	switch {
 	case len(list) > 1:
-		p.apart = uint64(len(list))
+		p.separateBlocks = uint64(len(list))
 		return p, t.blocks.Put(key, seal(key, list.Append(unsealed(64*len(list)))))
 	case len(list) == 1:
 		p.block = list

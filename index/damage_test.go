@@ -239,7 +239,7 @@ func TestCircle(t *testing.T) {
 	commitAll(t, x, put("a", merkle.Dir, nil), put("a/b", merkle.Dir, nil), put("a/b/c", merkle.File, nil))
 	err := x.db.Update(func(tx *bbolt.Tx) error {
 		key := makeKey(2, "b")
-		value := appendRecord(unsealed(0), Record{Hint: 1}, place{dir: 2})
+		value := appendRecord(unsealed(0), Record{Hint: 1}, storageInfo{dir: 2})
 		return tx.Bucket(recordsBucket).Put(key, seal(key, value))
 	})
 	if err != nil {

@@ -71,8 +71,8 @@ type Index struct {
 	file     *os.File // the one that db has open
 	db       *bbolt.DB
 
-	writing  sync.Mutex // held during Commit
-	doubtful bool       // the last transaction failed; guarded by writing
+	writing      sync.Mutex // held during Commit
+	lastTxFailed bool       // the last transaction failed; guarded by writing
 
 	lastBundle atomic.Pointer[readBundle]
 

@@ -45,8 +45,8 @@ const (
 	maxIntentBlocks = 64 << 10 // blocks; 2.25 MiB
 )
 
-// intentHead is the size of a log record's header: the message's length and CRC32C, 4 bytes each, little-endian.
-const intentHead = 8
+// intentHeaderSize is the size of a log record's header: the message's length and CRC32C, 4 bytes each, little-endian.
+const intentHeaderSize = 8
 
 // fields encodes or decodes the fields of an intent. Their numbers are part of the format.
 func (i *Intent) fields(c *wire.Codec) {
@@ -113,8 +113,8 @@ func frameIntent(b []byte, i Intent) ([]byte, error) {
 		i.Blocks = nil
 	}
 	start := len(b)
-	out := appendIntent(append(b, make([]byte, intentHead)...), i)
-	message := out[start+intentHead:]
+	out := appendIntent(append(b, make([]byte, intentHeaderSize)...), i)
+	message := out[start+intentHeaderSize:]
 	if len(message) > maxIntent {
 		return b[:start], fmt.Errorf("intent of %d bytes, at most %d allowed", len(message), maxIntent)
 	}
@@ -134,12 +134,12 @@ func frameIntent(b []byte, i Intent) ([]byte, error) {
 func readIntents(r io.Reader, size int64) []Intent {
 	var intents []Intent
 	in := bufio.NewReader(r)
-	for size >= intentHead {
-		var head [intentHead]byte
+	for size >= intentHeaderSize {
+		var head [intentHeaderSize]byte
 		if _, err := io.ReadFull(in, head[:]); err != nil {
 			break
 		}
-		size -= intentHead
+		size -= intentHeaderSize
 		n := int64(binary.LittleEndian.Uint32(head[:]))
 		if n == 0 || n > min(size, maxIntent) { // 0: zeroed blocks, as left by a power loss
 			break

@@ -28,7 +28,7 @@ type Intents struct {
 	generation uint64
 	kept       *keptFile // the newest of the earlier generations whose intents are still to be synced
 	size       int64     // of file, bytes
-	named      bool      // the directory entry of file is on stable storage
+	dirSynced  bool      // the directory entry of file is on stable storage
 	torn       error     // set if file ends in a torn record that could not be truncated
 }
 
@@ -130,7 +130,7 @@ func (l *Intents) begin() error {
 	if err != nil {
 		return err
 	}
-	l.file, l.generation, l.size, l.named, l.torn = f, next, 0, false, nil
+	l.file, l.generation, l.size, l.dirSynced, l.torn = f, next, 0, false, nil
 	return nil
 }
 
@@ -250,7 +250,7 @@ func (l *Intents) Sync() error {
 // syncNames makes the current generation's directory entry durable, unless it already is.
 func (l *Intents) syncNames() error {
 	l.mu.Lock()
-	generation, named := l.generation, l.named
+	generation, named := l.generation, l.dirSynced
 	l.mu.Unlock()
 	if named {
 		return nil
@@ -260,7 +260,7 @@ func (l *Intents) syncNames() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.named = l.named || l.generation == generation
+	l.dirSynced = l.dirSynced || l.generation == generation
 	return nil
 }
 

@@ -246,7 +246,7 @@ func TestDamagedRecords(t *testing.T) {
 		{"flipped bit, the rest ignored", frame(flipped, "b"), 0},
 		{"whole record without path, skipped", frame(frame(senseless, "a"), "b"), 2},
 		{"length beyond the file", append(frame(nil, "a"), huge...), 1},
-		{"zeros, the rest ignored", frame(make([]byte, intentHead), "a"), 0},
+		{"zeros, the rest ignored", frame(make([]byte, intentHeaderSize), "a"), 0},
 		{"nothing", nil, 0},
 	}
 	for _, row := range rows {
@@ -262,7 +262,7 @@ func TestDamagedRecords(t *testing.T) {
 
 // fixChecksum sets the checksum of the one record that b is.
 func fixChecksum(b []byte) []byte {
-	sum := checksum(nil, b[intentHead:])
+	sum := checksum(nil, b[intentHeaderSize:])
 	copy(b[4:], []byte{byte(sum), byte(sum >> 8), byte(sum >> 16), byte(sum >> 24)})
 	return b
 }
@@ -422,7 +422,7 @@ func FuzzIntentsFile(f *testing.F) {
 	f.Add(make([]byte, 64))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		found := readIntents(chunkReader{t, len(b), bytes.NewReader(b)}, int64(len(b)))
-		if len(found) > len(b)/intentHead {
+		if len(found) > len(b)/intentHeaderSize {
 			t.Fatalf("%d intents in %d bytes", len(found), len(b))
 		}
 	})

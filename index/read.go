@@ -115,7 +115,7 @@ func (l *listing) visit(dir string, key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	r, p := &l.decoder.record, &l.decoder.place
+	r, p := &l.decoder.record, &l.decoder.storage
 	if err := l.decoder.decode(message); err != nil {
 		return fmt.Errorf("%w: record of %q: %w", ErrDamaged, path, err)
 	}
@@ -202,8 +202,8 @@ func (x *Index) readBlocks(t *table, path string) (merkle.BlockList, error) {
 }
 
 // listOf returns the block list of the record under key, which holds p.
-func (t *table) listOf(key []byte, p place) (merkle.BlockList, error) {
-	if p.apart == 0 {
+func (t *table) listOf(key []byte, p storageInfo) (merkle.BlockList, error) {
+	if p.separateBlocks == 0 {
 		return p.block, nil
 	}
 	message, err := unseal(key, t.blocks.Get(key))
@@ -211,8 +211,8 @@ func (t *table) listOf(key []byte, p place) (merkle.BlockList, error) {
 		return nil, err
 	}
 	list, err := merkle.DecodeBlockList(message)
-	if err == nil && uint64(len(list)) != p.apart {
-		err = fmt.Errorf("%d blocks, %d expected: %w", len(list), p.apart, merkle.ErrFormat)
+	if err == nil && uint64(len(list)) != p.separateBlocks {
+		err = fmt.Errorf("%d blocks, %d expected: %w", len(list), p.separateBlocks, merkle.ErrFormat)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: block list: %w", ErrDamaged, err)

@@ -54,49 +54,49 @@ func (r *Record) zero() bool {
 // MaxBefore is the most earlier versions in a record.
 const MaxBefore = 4
 
-// A place is what a stored record holds besides the Record.
-type place struct {
-	dir    uint64           // the path's directory ID; 0 if nothing was ever recorded below it
-	block  merkle.BlockList // the block list, if it has one block
-	apart  uint64           // the number of blocks, if the list is in the blocks bucket
-	record bool             // there is a Record; otherwise the key exists only for its children
+// A storageInfo is what a stored record holds besides the Record.
+type storageInfo struct {
+	dir            uint64           // the path's directory ID; 0 if nothing was ever recorded below it
+	block          merkle.BlockList // the block list, if it has one block
+	separateBlocks uint64           // the number of blocks, if the list is in the blocks bucket
+	record         bool             // there is a Record; otherwise the key exists only for its children
 }
 
-// recordAgreed is the field of a record that holds its entry.
-const recordAgreed = 1
+// recordEntryField is the field of a record that holds its entry.
+const recordEntryField = 1
 
 // The fields of a record that hold its place.
-const recordDir, recordBlock, recordApart = 6, 7, 8
+const recordDir, recordBlock, recordSeparateBlocks = 6, 7, 8
 
 // A part says which fields of a stored record a decoder needs. Looking up a path does not decode entries.
 type part int
 
 const (
 	bothParts part = iota
-	recordAlone
-	placeAlone
+	recordOnly
+	storageOnly
 )
 
 // fields encodes or decodes the fields of a stored record, with its place. Their numbers are part of the format.
-func (r *Record) fields(c *wire.Codec, p *place, needed part) {
+func (r *Record) fields(c *wire.Codec, p *storageInfo, needed part) {
 	var retired *merkle.Entry // the format has a field for a pending entry, which resonate does not write
-	c.Skim(needed == placeAlone)
-	merkle.EntryField(c, recordAgreed, &r.Entry)
+	c.Skim(needed == storageOnly)
+	merkle.EntryField(c, recordEntryField, &r.Entry)
 	wire.Message(c, 2, r.Disk.fields)
 	wire.Fixed(c, 3, &r.Hint)
 	merkle.EntryField(c, 4, &retired)
 	flagField(c, 5, &r.Suspect)
-	c.Skim(needed == recordAlone)
+	c.Skim(needed == recordOnly)
 	wire.Uint(c, recordDir, &p.dir)
 	merkle.BlocksField(c, recordBlock, &p.block)
-	wire.Uint(c, recordApart, &p.apart)
-	c.Skim(needed == placeAlone)
+	wire.Uint(c, recordSeparateBlocks, &p.separateBlocks)
+	c.Skim(needed == storageOnly)
 	flagField(c, 9, &r.Ignored)
 	flagField(c, 10, &r.Behind)
 	r.beforeField(c, 11)
 	flagField(c, 12, &r.Held)
 	wire.Array(c, 13, r.Unwanted[:])
-	p.record = c.Seen()&^(1<<recordDir|1<<recordBlock|1<<recordApart) != 0
+	p.record = c.Seen()&^(1<<recordDir|1<<recordBlock|1<<recordSeparateBlocks) != 0
 }
 
 // beforeField encodes or decodes the repeated field of the earlier versions.
@@ -127,7 +127,7 @@ func (d *Disk) fields(c *wire.Codec) {
 	wire.Fixed(c, 11, &d.CTime)
 }
 
-func appendRecord(b []byte, r Record, p place) []byte {
+func appendRecord(b []byte, r Record, p storageInfo) []byte {
 	return wire.Append(b, func(c *wire.Codec) { r.fields(c, &p, bothParts) })
 }
 
@@ -138,41 +138,41 @@ func decodeRecord(b []byte) (r Record, err error) {
 }
 
 // fieldsAlone encodes or decodes the fields of a record without its place.
-func (r *Record) fieldsAlone(c *wire.Codec) { r.fields(c, new(place), recordAlone) }
+func (r *Record) fieldsAlone(c *wire.Codec) { r.fields(c, new(storageInfo), recordOnly) }
 
-// decodePlace reads the other part.
-func decodePlace(b []byte) (p place, err error) {
+// decodeStorageInfo reads the other part.
+func decodeStorageInfo(b []byte) (p storageInfo, err error) {
 	var skimmed Record
-	err = strict.Decode(b, func(c *wire.Codec) { skimmed.fields(c, &p, placeAlone) })
+	err = strict.Decode(b, func(c *wire.Codec) { skimmed.fields(c, &p, storageOnly) })
 	return p, cmp.Or(err, p.check())
 }
 
 // A decoder reads many stored records, in turn, into the same memory.
 type decoder struct {
 	record  Record
-	place   place
+	storage storageInfo
 	entries merkle.EntryDecoder
 }
 
 // decode reads both parts into d.record and d.place. The next call overwrites the record's entry.
 func (d *decoder) decode(b []byte) error {
-	d.record, d.place = Record{}, place{}
+	d.record, d.storage = Record{}, storageInfo{}
 	err := strict.Decode(b, d.fields)
-	return cmp.Or(err, d.place.check())
+	return cmp.Or(err, d.storage.check())
 }
 
 func (d *decoder) fields(c *wire.Codec) {
-	if b, read := c.Read(recordAgreed); read {
+	if b, read := c.Read(recordEntryField); read {
 		var err error
 		d.record.Entry, err = d.entries.Decode(b)
 		c.Fail(err)
 	}
-	d.record.fields(c, &d.place, bothParts)
+	d.record.fields(c, &d.storage, bothParts)
 }
 
 // check verifies that the block list is stored in exactly the right place.
-func (p *place) check() error {
-	if len(p.block) > 1 || len(p.block) == 1 && p.apart > 0 || p.apart == 1 {
+func (p *storageInfo) check() error {
+	if len(p.block) > 1 || len(p.block) == 1 && p.separateBlocks > 0 || p.separateBlocks == 1 {
 		return fmt.Errorf("record with a block list in two places, or in the wrong one: %w", merkle.ErrFormat)
 	}
 	return nil

@@ -84,21 +84,21 @@ func TestRecordRoundTrip(t *testing.T) {
 	rows := []struct {
 		name   string
 		record Record
-		place  place
+		place  storageInfo
 	}{
-		{"nothing", Record{}, place{}},
-		{"place alone", Record{}, place{dir: 7}},
-		{"everything", fullRecord(), place{dir: 1 << 60, block: blocks(1), record: true}},
-		{"block list apart", Record{Entry: entry(merkle.File, 1)}, place{apart: 3, record: true}},
-		{"suspect alone", Record{Suspect: true}, place{record: true}},
-		{"ignored alone", Record{Ignored: true}, place{record: true}},
-		{"with earlier versions", Record{Before: []*merkle.Entry{entry(merkle.File, 3), entry(merkle.File, 5)}}, place{record: true}},
-		{"ignored, and behind", Record{Ignored: true, Behind: true, Disk: fullDisk}, place{record: true}},
-		{"held alone", Record{Held: true}, place{record: true}},
-		{"hint alone", Record{Hint: 1}, place{record: true}},
-		{"disk alone, negative size", Record{Disk: Disk{Size: -1, Mode: 1<<32 - 1, Kind: 255}}, place{record: true}},
-		{"attributes on disk", Record{Disk: dressedDisk()}, place{record: true}},
-		{"fields of a newer resonate in the entry", Record{Entry: foreign}, place{record: true}},
+		{"nothing", Record{}, storageInfo{}},
+		{"place alone", Record{}, storageInfo{dir: 7}},
+		{"everything", fullRecord(), storageInfo{dir: 1 << 60, block: blocks(1), record: true}},
+		{"block list apart", Record{Entry: entry(merkle.File, 1)}, storageInfo{separateBlocks: 3, record: true}},
+		{"suspect alone", Record{Suspect: true}, storageInfo{record: true}},
+		{"ignored alone", Record{Ignored: true}, storageInfo{record: true}},
+		{"with earlier versions", Record{Before: []*merkle.Entry{entry(merkle.File, 3), entry(merkle.File, 5)}}, storageInfo{record: true}},
+		{"ignored, and behind", Record{Ignored: true, Behind: true, Disk: fullDisk}, storageInfo{record: true}},
+		{"held alone", Record{Held: true}, storageInfo{record: true}},
+		{"hint alone", Record{Hint: 1}, storageInfo{record: true}},
+		{"disk alone, negative size", Record{Disk: Disk{Size: -1, Mode: 1<<32 - 1, Kind: 255}}, storageInfo{record: true}},
+		{"attributes on disk", Record{Disk: dressedDisk()}, storageInfo{record: true}},
+		{"fields of a newer resonate in the entry", Record{Entry: foreign}, storageInfo{record: true}},
 	}
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestRecordRoundTrip(t *testing.T) {
 			if err != nil || !reflect.DeepEqual(r, row.record) {
 				t.Errorf("decodeRecord = %+v, %v, want %+v", r, err, row.record)
 			}
-			p, err := decodePlace(b)
+			p, err := decodeStorageInfo(b)
 			if err != nil || !reflect.DeepEqual(p, row.place) {
 				t.Errorf("decodePlace = %+v, %v, want %+v", p, err, row.place)
 			}
@@ -141,7 +141,7 @@ const (
 // withPending returns the bytes of fullRecord with a pending entry, as the format allows and the golden file has them.
 func withPending(t *testing.T) (b []byte) {
 	t.Helper()
-	err := strict.Fields(appendRecord(nil, fullRecord(), place{dir: 300, block: blocks(1)}), func(f wire.Field) error {
+	err := strict.Fields(appendRecord(nil, fullRecord(), storageInfo{dir: 300, block: blocks(1)}), func(f wire.Field) error {
 		if b = append(b, f.Raw...); f.Number == recordHint {
 			b = wire.AppendBytes(b, recordPending, entry(merkle.Tombstone, 8).Append(nil))
 		}
@@ -156,8 +156,8 @@ func withPending(t *testing.T) (b []byte) {
 func TestPendingEntryIsDropped(t *testing.T) {
 	var d decoder
 	err := d.decode(withPending(t))
-	r, p := d.record, d.place
-	want := place{dir: 300, block: blocks(1), record: true}
+	r, p := d.record, d.storage
+	want := storageInfo{dir: 300, block: blocks(1), record: true}
 	if err != nil || !reflect.DeepEqual(r, fullRecord()) || !reflect.DeepEqual(p, want) {
 		t.Errorf("decode = %+v, %+v, %v, want %+v, %+v", r, p, err, fullRecord(), want)
 	}
@@ -169,7 +169,7 @@ func TestMalformed(t *testing.T) {
 	bytesField := func(num wire.Number, s string) []byte { return wire.AppendBytes(nil, num, s) }
 	record := func(b []byte) error {
 		_, err := decodeRecord(b)
-		_, placeErr := decodePlace(b)
+		_, placeErr := decodeStorageInfo(b)
 		return errors.Join(err, placeErr)
 	}
 	meta := func(b []byte) error { _, err := decodeMeta(b); return err }
@@ -187,7 +187,7 @@ func TestMalformed(t *testing.T) {
 		{"record with a repeated field", record, append(uintField(recordDir, 1), uintField(recordDir, 1)...), merkle.ErrFormat},
 		{"record with a truth value of 2", record, uintField(recordSuspect, 2), merkle.ErrFormat},
 		{"record with two blocks inline", record, wire.AppendBytes(nil, recordBlock, blocks(2).Append(nil)), merkle.ErrFormat},
-		{"record with one block apart", record, uintField(recordApart, 1), merkle.ErrFormat},
+		{"record with one block apart", record, uintField(recordSeparateBlocks, 1), merkle.ErrFormat},
 		{"record with a large kind", record, wire.AppendBytes(nil, recordDisk, uintField(diskKind, 256)), merkle.ErrFormat},
 		{"record with a large mode", record, wire.AppendBytes(nil, recordDisk, uintField(diskMode, 1<<32)), merkle.ErrFormat},
 		{"record with a short hash", record, wire.AppendBytes(nil, recordDisk, bytesField(diskXattrs, "x")), merkle.ErrFormat},
@@ -247,20 +247,20 @@ func TestGolden(t *testing.T) {
 }
 
 func FuzzDecodeRecord(f *testing.F) {
-	f.Add(appendRecord(nil, fullRecord(), place{dir: 2, block: blocks(1)}))
-	f.Add(appendRecord(nil, Record{Entry: entry(merkle.Dir, 3)}, place{dir: 2}))
-	f.Add(appendRecord(nil, Record{}, place{apart: 2}))
-	f.Add(appendRecord(nil, Record{Disk: dressedDisk()}, place{}))
+	f.Add(appendRecord(nil, fullRecord(), storageInfo{dir: 2, block: blocks(1)}))
+	f.Add(appendRecord(nil, Record{Entry: entry(merkle.Dir, 3)}, storageInfo{dir: 2}))
+	f.Add(appendRecord(nil, Record{}, storageInfo{separateBlocks: 2}))
+	f.Add(appendRecord(nil, Record{Disk: dressedDisk()}, storageInfo{}))
 	f.Add([]byte{0x0a, 0xff, 0xff, 0xff, 0x7f})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := decodeRecord(b)
-		p, placeErr := decodePlace(b)
+		p, placeErr := decodeStorageInfo(b)
 		if err != nil || placeErr != nil {
 			return
 		}
 		again := appendRecord(nil, r, p)
 		r2, err := decodeRecord(again)
-		p2, placeErr := decodePlace(again)
+		p2, placeErr := decodeStorageInfo(again)
 		if err != nil || placeErr != nil || !bytes.Equal(appendRecord(nil, r2, p2), again) {
 			t.Fatalf("%+v %+v became %+v %+v, %v, %v", r, p, r2, p2, err, placeErr)
 		}

@@ -109,18 +109,18 @@ func makeKey(dir uint64, name string) []byte {
 }
 
 // get returns the message stored under key in the records and the place it holds; nil if there is none.
-func (t *table) get(key []byte) ([]byte, place, error) {
+func (t *table) get(key []byte) ([]byte, storageInfo, error) {
 	value := t.records.Get(key)
 	if value == nil {
-		return nil, place{}, nil
+		return nil, storageInfo{}, nil
 	}
 	message, err := unseal(key, value)
 	if err != nil {
-		return nil, place{}, err
+		return nil, storageInfo{}, err
 	}
-	p, err := decodePlace(message)
+	p, err := decodeStorageInfo(message)
 	if err != nil {
-		return nil, place{}, fmt.Errorf("%w: record of key %q: %w", ErrDamaged, key, err)
+		return nil, storageInfo{}, fmt.Errorf("%w: record of key %q: %w", ErrDamaged, key, err)
 	}
 	return message, p, nil
 }

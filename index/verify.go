@@ -52,7 +52,7 @@ func (x *Index) Mend() ([]Flaw, error) {
 			if err := v.all(t); err != nil {
 				return err
 			}
-			if len(v.bad) > 0 || v.sound != v.bundleCount {
+			if len(v.bad) > 0 || v.validBundles != v.bundleCount {
 				meta.Seen = nil
 			}
 			return errors.Join(v.drop(), t.writeMeta(&meta))
@@ -82,8 +82,8 @@ type verification struct {
 	lists   [][]byte        // keys of valid records whose block list is to be dropped
 	strays  [][]byte        // keys of block lists that no record has
 
-	sound      uint64   // number of valid bundles
-	badBundles [][]byte // keys of those to be dropped
+	validBundles uint64   // number of valid bundles
+	badBundles   [][]byte // keys of those to be dropped
 }
 
 func (v *verification) flaw(path, format string, args ...any) {
@@ -127,10 +127,10 @@ func (v *verification) all(t *table) error {
 // record checks one record, and passes it to each if it is valid.
 func (v *verification) record(path string, key, value []byte) error {
 	message, err := unseal(key, value)
-	var p place
+	var p storageInfo
 	var r Record
 	if err == nil {
-		p, err = decodePlace(message)
+		p, err = decodeStorageInfo(message)
 	}
 	if err == nil && p.record {
 		r, err = decodeRecord(message)
@@ -170,7 +170,7 @@ func (v *verification) bundle(dir directory) error {
 	if b == nil {
 		return nil
 	}
-	v.sound++
+	v.validBundles++
 	for i, path := range b.Files.Paths(dir.path) {
 		if err := v.each(path, *b.record(i), b.Blocks(i)); err != nil {
 			return err
@@ -190,7 +190,7 @@ func (v *verification) unreachedBundles() {
 			}
 		}
 	}
-	if found := v.sound + uint64(len(v.badBundles)); found != v.bundleCount {
+	if found := v.validBundles + uint64(len(v.badBundles)); found != v.bundleCount {
 		v.flaw("", "%d bundles, %d expected", found, v.bundleCount)
 	}
 }
@@ -211,7 +211,7 @@ func (v *verification) unreached() {
 func (v *verification) strayLists() {
 	c := v.blocks.Cursor()
 	for key, _ := c.First(); key != nil; key, _ = c.Next() {
-		if stored, p, err := v.get(key); err == nil && (stored == nil || p.apart == 0) {
+		if stored, p, err := v.get(key); err == nil && (stored == nil || p.separateBlocks == 0) {
 			v.flaw("", "block list of a name %q that no record knows of", key[min(len(key), 8):])
 			v.strays = append(v.strays, key)
 		}
@@ -241,7 +241,7 @@ func (v *verification) drop() error {
 			return err
 		}
 	}
-	v.count, v.bundleCount = v.total-uint64(len(bad)), v.sound
+	v.count, v.bundleCount = v.total-uint64(len(bad)), v.validBundles
 	v.last = max(v.last, v.highest)
 	return v.writeCounters()
 }
@@ -256,7 +256,7 @@ func (v *verification) dropList(key []byte) error {
 	if err != nil {
 		return err
 	}
-	p.block, p.apart = nil, 0
+	p.block, p.separateBlocks = nil, 0
 	return errors.Join(v.records.Put(key, seal(key, appendRecord(unsealed(256), r, p))), v.blocks.Delete(key))
 }
 

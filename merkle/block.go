@@ -129,7 +129,7 @@ func roll(h uint64, data []byte, mask uint64) (_ uint64, length int, found bool)
 				return h, i + k + 1, true
 			}
 			if ahead&mask == 0 {
-				if h, length, found = rollOn(h, a[k+1:], mask); found {
+				if h, length, found = rollSingle(h, a[k+1:], mask); found {
 					return h, i + k + 1 + length, true
 				}
 				return ahead, i + lane + k + 1, true
@@ -137,14 +137,14 @@ func roll(h uint64, data []byte, mask uint64) (_ uint64, length int, found bool)
 		}
 		h = ahead
 	}
-	h, length, found = rollOn(h, data[i:], mask)
+	h, length, found = rollSingle(h, data[i:], mask)
 	return h, i + length, found
 }
 
-// rollOn is roll with a single hash.
+// rollSingle is roll with a single hash.
 //
 //go:norace
-func rollOn(h uint64, data []byte, mask uint64) (_ uint64, length int, found bool) {
+func rollSingle(h uint64, data []byte, mask uint64) (_ uint64, length int, found bool) {
 	for i, c := range data {
 		if h = h<<1 + gear[c]; h&mask == 0 {
 			return h, i + 1, true

@@ -180,7 +180,7 @@ func TestRollAtTwoPlaces(t *testing.T) {
 		for start := 0; start < len(data); start += 997 {
 			rest := data[start:min(len(data), start+5*lane+start%lane)]
 			h, n, found := roll(uint64(start), rest, mask)
-			wantH, want, wantFound := rollOn(uint64(start), rest, mask)
+			wantH, want, wantFound := rollSingle(uint64(start), rest, mask)
 			if n != want || found != wantFound || !found && h != wantH {
 				t.Fatalf("%d bits, from %d: roll = %d, %v; want %d, %v", bits+1, start, n, found, want, wantFound)
 			}

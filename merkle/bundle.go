@@ -171,7 +171,7 @@ func (t *Tree) Bundle(path string) Bundle {
 	}
 	var nodes []*node
 	n.children().each(func(c *node) bool {
-		if c.kind() == File && c.rest.whole == nil && c.size <= MinBlock {
+		if c.kind() == File && c.shared.whole == nil && c.size <= MinBlock {
 			nodes = append(nodes, c)
 		}
 		return true
@@ -181,7 +181,7 @@ func (t *Tree) Bundle(path string) Bundle {
 	}
 	b := make(Bundle, len(nodes))
 	for i, c := range nodes {
-		b[i] = BundledFile{c.name, c.rest.mode, c.size, c.mtime, c.content, &c.rest.version}
+		b[i] = BundledFile{c.name, c.shared.mode, c.size, c.mtime, c.content, &c.shared.version}
 	}
 	return b
 }

@@ -39,8 +39,8 @@ type compaction struct {
 // chunkItems is how many items a chunk of a compaction has. All three kinds then just fit into whole pages.
 const chunkItems = 1023
 
-// moved returns a copy of items that is allocated from chunk.
-func moved[T any](chunk *[]T, items ...T) []T {
+// copyToChunk returns a copy of items that is allocated from chunk.
+func copyToChunk[T any](chunk *[]T, items ...T) []T {
 	n := len(items)
 	if len(*chunk) < n {
 		*chunk = make([]T, chunkItems)
@@ -56,17 +56,17 @@ func moved[T any](chunk *[]T, items ...T) []T {
 const fewNames = 2 * bucketSize
 
 func (c *compaction) directory(b *bucket) *bucket {
-	b = &moved(&c.buckets, *b)[0]
+	b = &copyToChunk(&c.buckets, *b)[0]
 	c.contents(b)
 	return b
 }
 
 func (c *compaction) contents(b *bucket) {
 	if b.sums != nil {
-		b.sums = &moved(&c.sums, *b.sums)[0]
+		b.sums = &copyToChunk(&c.sums, *b.sums)[0]
 	}
 	if b.split != nil {
-		b.split = (*[16]bucket)(moved(&c.buckets, b.split[:]...))
+		b.split = (*[16]bucket)(copyToChunk(&c.buckets, b.split[:]...))
 		for i := range b.split {
 			if b.count <= fewNames {
 				b.split[i].sums = nil
@@ -75,7 +75,7 @@ func (c *compaction) contents(b *bucket) {
 		}
 		return
 	}
-	b.list = moved(&c.lists, b.list...)
+	b.list = copyToChunk(&c.lists, b.list...)
 	for _, n := range b.list {
 		if n.below != nil {
 			n.below = c.directory(n.below)

@@ -113,7 +113,7 @@ func (t *Tree) within(p Place) iter.Seq[*node] {
 }
 
 func (n *node) under(prefix string) bool {
-	at := place(n.name)
+	at := nameHash(n.name)
 	for i := range len(prefix) {
 		if nibble(at, i) != int(prefix[i]) {
 			return false

@@ -3,15 +3,15 @@ package merkle
 // A packed is an optional entry in a quarter of the memory, since a folder may have millions. It holds the fields that
 // differ between plain files.
 type packed struct {
-	rest    *rest // nil: there is no entry
+	shared  *sharedFields // nil: there is no entry
 	content Hash
 	size    int64
 	mtime   int64
 }
 
-// A rest holds the other fields of an entry, shared by the plain files and directories of one operation. An entry with
-// anything else (a target, extended attributes, an owner, fields of a newer resonate) is stored whole.
-type rest struct {
+// sharedFields holds the other fields of an entry, shared by the plain files and directories of one operation. An entry
+// with anything else (a target, extended attributes, an owner, fields of a newer resonate) is stored whole.
+type sharedFields struct {
 	version Version
 	mode    uint32
 	kind    Kind
@@ -19,22 +19,22 @@ type rest struct {
 }
 
 // none reports whether there is no entry.
-func (p *packed) none() bool { return p.rest == nil }
+func (p *packed) none() bool { return p.shared == nil }
 
 // kind returns the kind of the entry, 0 if there is none.
 func (p *packed) kind() Kind {
 	if p.none() {
 		return 0
 	}
-	return p.rest.kind
+	return p.shared.kind
 }
 
 // live reports whether there is an entry that is not a tombstone.
-func (p *packed) live() bool { return !p.none() && p.rest.kind != Tombstone }
+func (p *packed) live() bool { return !p.none() && p.shared.kind != Tombstone }
 
 // value returns the entry; there must be one.
 func (p *packed) value() Entry {
-	r := p.rest
+	r := p.shared
 	if r.whole != nil {
 		return *r.whole
 	}
@@ -49,8 +49,8 @@ func (p *packed) entry() *Entry {
 	if p.none() {
 		return nil
 	}
-	if p.rest.whole != nil {
-		return p.rest.whole
+	if p.shared.whole != nil {
+		return p.shared.whole
 	}
 	e := p.value()
 	return &e
@@ -74,53 +74,53 @@ func (p *packed) contentHash() Hash {
 	return e.ContentHash()
 }
 
-// A packer interns recently seen rests, so that equal ones are stored once. Most operations touch many entries, and
-// those arrive consecutively.
+// A packer interns recently seen sharedFields, so that equal ones are stored once. Most operations touch many entries,
+// and those arrive consecutively.
 type packer struct {
-	last *rest
-	seen map[restKey]*rest
+	last *sharedFields
+	seen map[sharedKey]*sharedFields
 }
 
-// A restKey distinguishes most rests.
-type restKey struct {
+// A sharedKey distinguishes most sharedFields.
+type sharedKey struct {
 	by   Component
 	mode uint32
 	kind Kind
 }
 
-// maxRests is how many rests a packer remembers.
-const maxRests = 1024
+// maxShared is how many sharedFields a packer remembers.
+const maxShared = 1024
 
 // pack returns e in compact form. It keeps no reference to e itself.
 func (k *packer) pack(e *Entry) packed {
 	if e.Target != "" || len(e.Xattrs) > 0 || e.Owner != "" || !e.Link.IsZero() || e.raw != nil || e.Version.Doubt != nil {
-		return packed{rest: &rest{kind: e.Kind, whole: new(*e)}, size: e.Size}
+		return packed{shared: &sharedFields{kind: e.Kind, whole: new(*e)}, size: e.Size}
 	}
 	if !k.last.fits(e) {
-		k.last = k.restOf(e)
+		k.last = k.intern(e)
 	}
-	return packed{rest: k.last, content: e.Content, size: e.Size, mtime: e.MTime}
+	return packed{shared: k.last, content: e.Content, size: e.Size, mtime: e.MTime}
 }
 
-// restOf returns the rest of a plain entry.
-func (k *packer) restOf(e *Entry) *rest {
-	key := restKey{Component{e.Version.Author, e.Version.Stamp}, e.Mode, e.Kind}
+// intern returns the shared fields of a plain entry.
+func (k *packer) intern(e *Entry) *sharedFields {
+	key := sharedKey{Component{e.Version.Author, e.Version.Stamp}, e.Mode, e.Kind}
 	if old := k.seen[key]; old.fits(e) {
 		return old
 	}
 	switch {
 	case k.seen == nil:
-		k.seen = make(map[restKey]*rest)
-	case len(k.seen) >= maxRests:
+		k.seen = make(map[sharedKey]*sharedFields)
+	case len(k.seen) >= maxShared:
 		clear(k.seen)
 	}
-	r := &rest{version: e.Version, mode: e.Mode, kind: e.Kind}
+	r := &sharedFields{version: e.Version, mode: e.Mode, kind: e.Kind}
 	k.seen[key] = r
 	return r
 }
 
-// fits reports whether r, which may be nil, is the rest of a plain entry.
-func (r *rest) fits(e *Entry) bool {
+// fits reports whether r, which may be nil, holds the shared fields of the plain entry e.
+func (r *sharedFields) fits(e *Entry) bool {
 	if r == nil || r.kind != e.Kind || r.mode != e.Mode {
 		return false
 	}

@@ -61,7 +61,7 @@ func TestVersionsAreKeptApart(t *testing.T) {
 			t.Errorf("version of %q = %+v, want %+v", row.name, got, row.version)
 		}
 	}
-	if tree.at("a").rest != tree.at("b").rest {
+	if tree.at("a").shared != tree.at("b").shared {
 		t.Error("equal versions are kept twice")
 	}
 }

@@ -71,7 +71,7 @@ var scratch = sync.Pool{New: func() any { return new(make([]byte, 4*MaxBlock)) }
 func SplitAt(r io.ReaderAt, size int64, workers int, grown func(BlockList)) (BlockList, error) {
 	region := min(max((size/int64(max(workers, 1))+MaxBlock-1)/MaxBlock*MaxBlock, minRegion), maxRegion)
 	count := int(max((size+region-1)/region, 1))
-	s := stitching{r: r, size: size, region: region, ready: make([]BlockList, count)}
+	s := stitcher{r: r, size: size, region: region, ready: make([]BlockList, count)}
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var failed error
@@ -125,8 +125,8 @@ func splitFrom(r io.ReaderAt, start, size, region int64) (BlockList, error) {
 	return list, nil
 }
 
-// A stitching joins the block lists of regions into that of the file, as they become ready.
-type stitching struct {
+// A stitcher joins the block lists of regions into that of the file, as they become ready.
+type stitcher struct {
 	r            io.ReaderAt
 	size, region int64
 	ready        []BlockList // of regions that are split but not yet joined; empty only for an empty file
@@ -136,7 +136,7 @@ type stitching struct {
 }
 
 // add records the list of region i, and joins all regions that are ready in order.
-func (s *stitching) add(i int, list BlockList) error {
+func (s *stitcher) add(i int, list BlockList) error {
 	s.ready[i] = list
 	for s.next < len(s.ready) && s.ready[s.next] != nil {
 		rest := s.ready[s.next]
@@ -151,7 +151,7 @@ func (s *stitching) add(i int, list BlockList) error {
 
 // join appends the list of the region that begins at start. If start is inside the last joined block, it cuts new
 // blocks until a cut coincides with one of the region's.
-func (s *stitching) join(start int64, rest BlockList) error {
+func (s *stitcher) join(start int64, rest BlockList) error {
 	end := start + s.region
 	for s.at < s.size && s.at < end {
 		for len(rest) > 0 && start < s.at {

@@ -88,15 +88,15 @@ type node struct {
 	tag   Tag
 }
 
-// nothing is the bucket of a node without children, and noSums its sums. They are never modified.
+// emptyBucket is the bucket of a node without children, and noSums its sums. They are never modified.
 var (
-	nothing bucket
-	noSums  sums
+	emptyBucket bucket
+	noSums      sums
 )
 
 func (n *node) children() *bucket {
 	if n.below == nil {
-		return &nothing
+		return &emptyBucket
 	}
 	return n.below
 }
@@ -109,28 +109,28 @@ type bucket struct {
 	sums  *sums // nil: to be computed, or empty
 }
 
-// place returns the nibbles that lead to a name's bucket.
-func place(name string) Hash { return nameDomain.sum([]byte(name)) }
+// nameHash returns the nibbles that lead to a name's bucket.
+func nameHash(name string) Hash { return nameDomain.sum([]byte(name)) }
 
 func nibble(h Hash, depth int) int { return int(h[depth/2]>>(4*(1-depth%2))) & 15 }
 
-// A way is a name that is being looked up. It is hashed at most once, when the lookup reaches a trie.
-type way struct {
+// A lookupKey is a name that is being looked up. It is hashed at most once, when the lookup reaches a trie.
+type lookupKey struct {
 	name   string
-	place  Hash
+	hash   Hash
 	hashed bool
 }
 
-func (w *way) nibble(depth int) int {
+func (w *lookupKey) nibble(depth int) int {
 	if !w.hashed {
-		w.place, w.hashed = place(w.name), true
+		w.hash, w.hashed = nameHash(w.name), true
 	}
-	return nibble(w.place, depth)
+	return nibble(w.hash, depth)
 }
 
-func (b *bucket) find(name string) *node { return b.findBy(&way{name: name}) }
+func (b *bucket) find(name string) *node { return b.findBy(&lookupKey{name: name}) }
 
-func (b *bucket) findBy(w *way) *node {
+func (b *bucket) findBy(w *lookupKey) *node {
 	for depth := 0; b.split != nil; depth++ {
 		b = &b.split[w.nibble(depth)]
 	}
@@ -153,9 +153,9 @@ func (t *Tree) touch(n *node, name string) *node {
 	if n.below == nil {
 		n.below = new(bucket)
 	}
-	w := &way{name: name}
+	w := &lookupKey{name: name}
 	if c := n.below.findBy(w); c != nil {
-		n.below.forget(w)
+		n.below.invalidate(w)
 		return c
 	}
 	if len(t.spare) == 0 {
@@ -168,8 +168,8 @@ func (t *Tree) touch(n *node, name string) *node {
 	return c
 }
 
-// forget invalidates the cached sums that lead to a name.
-func (b *bucket) forget(w *way) {
+// invalidate invalidates the cached sums that lead to a name.
+func (b *bucket) invalidate(w *lookupKey) {
 	b.sums = nil
 	for depth := 0; b.split != nil; depth++ {
 		b = &b.split[w.nibble(depth)]
@@ -177,13 +177,13 @@ func (b *bucket) forget(w *way) {
 	}
 }
 
-func (b *bucket) insert(n *node, w *way, depth int) {
+func (b *bucket) insert(n *node, w *lookupKey, depth int) {
 	b.count++
 	b.sums = nil
 	if b.split == nil && b.count > bucketSize {
 		b.split = new([16]bucket)
 		for _, old := range b.list {
-			to := &way{name: old.name}
+			to := &lookupKey{name: old.name}
 			b.split[to.nibble(depth)].insert(old, to, depth+1)
 		}
 		b.list = nil
@@ -197,7 +197,7 @@ func (b *bucket) insert(n *node, w *way, depth int) {
 }
 
 // remove takes a name, which must be there, out of b.
-func (b *bucket) remove(w *way, depth int) {
+func (b *bucket) remove(w *lookupKey, depth int) {
 	b.count--
 	b.sums = nil
 	if b.split == nil {
@@ -439,9 +439,9 @@ func (t *Tree) Remove(path string) {
 
 func (b *bucket) drop(path string) {
 	name, rest := step(path)
-	w := &way{name: name}
+	w := &lookupKey{name: name}
 	n := b.findBy(w)
-	b.forget(w)
+	b.invalidate(w)
 	if rest == "" {
 		n.packed = packed{}
 	} else {

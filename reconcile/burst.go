@@ -40,22 +40,22 @@ const (
 // A Guard judges a stream of deletions and rewrites. It reads no clock: the caller passes the time. Not safe for
 // concurrent use.
 type Guard struct {
-	Burst   Burst
-	passed  []passing       // published within the last burstMemory
-	counted map[string]fate // the files of passed, each once
-	gone    int             // how many of counted are deleted
-	count   int             // number of waiting changes at the last Judge
-	grown   time.Time       // when that number last grew
-	since   time.Time       // when the first of them began to wait; zero if none is waiting
+	Burst     Burst
+	published []publishedFiles     // published within the last burstMemory
+	counted   map[string]fileState // the files of passed, each once
+	gone      int                  // how many of counted are deleted
+	count     int                  // number of waiting changes at the last Judge
+	grown     time.Time            // when that number last grew
+	since     time.Time            // when the first of them began to wait; zero if none is waiting
 }
 
-// A fate is the state of a file whose change was recently published.
-type fate struct {
+// A fileState is the state of a file whose change was recently published.
+type fileState struct {
 	gone bool // it is deleted now
 	back bool // it was deleted and created again
 }
 
-type passing struct {
+type publishedFiles struct {
 	at    time.Time
 	files []string // by path
 }
@@ -91,7 +91,7 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 	}
 	g.forget(now)
 	waiting, before, recent := w.Deletions+w.Rewrites, 0, 0
-	for _, p := range g.passed {
+	for _, p := range g.published {
 		before += len(p.files)
 		if now.Sub(p.at) <= burstRecent {
 			recent += len(p.files)
@@ -119,12 +119,12 @@ func (g *Guard) judge(w Waiting, now time.Time) (Verdict, time.Duration) {
 
 // forget drops the changes that were published too long ago to count.
 func (g *Guard) forget(now time.Time) {
-	for len(g.passed) > 0 && now.Sub(g.passed[0].at) > burstMemory {
-		for _, path := range g.passed[0].files {
+	for len(g.published) > 0 && now.Sub(g.published[0].at) > burstMemory {
+		for _, path := range g.published[0].files {
 			g.Agreed(path, true)
 			delete(g.counted, path)
 		}
-		g.passed = g.passed[1:]
+		g.published = g.published[1:]
 	}
 }
 
@@ -154,12 +154,12 @@ func (g *Guard) Passed(paths []string, now time.Time) {
 		return
 	}
 	if g.counted == nil {
-		g.counted = make(map[string]fate)
+		g.counted = make(map[string]fileState)
 	}
 	for _, path := range files {
-		g.counted[path] = fate{}
+		g.counted[path] = fileState{}
 	}
-	g.passed = append(g.passed, passing{now, files})
+	g.published = append(g.published, publishedFiles{now, files})
 }
 
 // Agreed records whether a file now exists at path. Recently deleted files still count towards the size of the folder.
@@ -173,11 +173,11 @@ func (g *Guard) Agreed(path string, there bool) {
 	default:
 		g.gone++
 	}
-	g.counted[path] = fate{gone: !there, back: f.back || there}
+	g.counted[path] = fileState{gone: !there, back: f.back || there}
 }
 
 // Decided records that the user has approved or undone the held changes. Later changes are not part of that burst.
-func (g *Guard) Decided() { g.passed, g.counted, g.gone = nil, nil, 0 }
+func (g *Guard) Decided() { g.published, g.counted, g.gone = nil, nil, 0 }
 
 // Approved records that the user has approved what was held.
 //

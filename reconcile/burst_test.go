@@ -154,8 +154,8 @@ func TestOneFileIsNoBurst(t *testing.T) {
 		}
 		g.Passed([]string{"f"}, now)
 	}
-	if len(g.counted) != 1 || len(g.passed) != 1 {
-		t.Errorf("it remembers %d files and %d portions, want one", len(g.counted), len(g.passed))
+	if len(g.counted) != 1 || len(g.published) != 1 {
+		t.Errorf("it remembers %d files and %d portions, want one", len(g.counted), len(g.published))
 	}
 }
 

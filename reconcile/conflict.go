@@ -68,7 +68,7 @@ func ParseCopy(path string) (c CopyName, ok bool) {
 			continue
 		}
 		plain := name[:at] + name[at+size:]
-		c = CopyName{Path: merkle.Join(dir, plain), Cut: endsCut(name[:at]), Node: node, Stamp: stamp, copy: path}
+		c = CopyName{Path: merkle.Join(dir, plain), Cut: looksTruncated(name[:at]), Node: node, Stamp: stamp, copy: path}
 		ext := name[at+size:]
 		if c.Of(c.Path) || (c.Cut && (ext == "" || ext[0] == '.' && strings.LastIndexByte(ext, '.') == 0)) {
 			return c, true
@@ -104,8 +104,8 @@ func parseTag(text string) (node string, stamp merkle.Stamp, size int) {
 	return node, stamp, size
 }
 
-// endsCut reports whether base ends with the suffix of a truncated name.
-func endsCut(base string) bool {
+// looksTruncated reports whether base ends with the suffix of a truncated name.
+func looksTruncated(base string) bool {
 	mark := base[max(0, len(base)-len("~")-8):]
 	return len(mark) == 9 && mark[0] == '~' && strings.Trim(mark[1:], "0123456789abcdef") == ""
 }

@@ -15,9 +15,9 @@ type Folder struct {
 	Since  time.Time // when it was first shared
 }
 
-// youth is how long after they were first shared two folders may still be joined, under the smaller ID. So several
+// joinWindow is how long after they were first shared two folders may still be joined, under the smaller ID. So several
 // pairs that start at once, and find each other a moment later, become one folder.
-const youth = 2 * time.Minute
+const joinWindow = 2 * time.Minute
 
 // JoinFolders returns the ID under which two folders become one. Both sides get the same result. Of two unshared
 // folders the smaller ID wins, and a shared one wins over an unshared one. Two shared folders are refused (ok is
@@ -37,5 +37,5 @@ func JoinFolders(a, b Folder, now time.Time) (id FolderID, ok bool) {
 	case !a.Shared:
 		return smaller, true
 	}
-	return smaller, now.Sub(a.Since) < youth && now.Sub(b.Since) < youth
+	return smaller, now.Sub(a.Since) < joinWindow && now.Sub(b.Since) < joinWindow
 }

@@ -26,8 +26,8 @@ func TestJoinFolders(t *testing.T) {
 		{"shared just now wins over unshared", shared(2, time.Second), own(1), 2, true},
 		{"two shared", shared(2, year), shared(1, year), 1, false},
 		{"two shared, one just now", shared(2, year), shared(1, time.Second), 1, false},
-		{"two shared, the smaller longer ago", shared(2, time.Second), shared(1, youth), 1, false},
-		{"two shared, both just now: the smaller", shared(2, time.Second), shared(1, youth-1), 1, true},
+		{"two shared, the smaller longer ago", shared(2, time.Second), shared(1, joinWindow), 1, false},
+		{"two shared, both just now: the smaller", shared(2, time.Second), shared(1, joinWindow-1), 1, true},
 		{"two shared just now, by a clock that is ahead", shared(2, -time.Minute), shared(1, time.Minute), 1, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -12,11 +12,11 @@ const (
 	rulesLinger = 2 * time.Second
 	rulesWait   = 30 * time.Second
 
-	// mergePatience is how long a conflict waits for locks to be available, and for the store of bases to open. When a
+	// mergeTimeout is how long a conflict waits for locks to be available, and for the store of bases to open. When a
 	// network returns, some peers are heard up to 4 seconds before others: TCP retries 6 seconds after the outage
 	// began, and an unresponsive session ends after 10.
-	mergePatience = 5 * time.Second
-	mergeAgain    = 20 * time.Millisecond // interval of polling during that wait
+	mergeTimeout      = 5 * time.Second
+	mergePollInterval = 20 * time.Millisecond // interval of polling during that wait
 )
 
 // receive is Next for a path that has an incoming version, and nothing to publish first.
@@ -44,8 +44,8 @@ func (f *Facts) receive() Step {
 	}
 	mine := f.Place.Agreed
 	switch {
-	case f.rulesLast() > 0: // the files that it ignored would look new, and bring the directory back
-		return waitUpTo(ForRules, f.rulesLast())
+	case f.ruleFileDelay() > 0: // the files that it ignored would look new, and bring the directory back
+		return waitUpTo(ForRules, f.ruleFileDelay())
 	case t.Entry.Kind > merkle.Tombstone:
 		return do(DoRefuse)
 	case f.Place.Bygone:
@@ -80,8 +80,8 @@ func (f *Facts) keepsAgreed() bool {
 	return p.LostSave || undoesDeletion || Outranks(p.Agreed, theirs) && !p.Agreed.Version.Vector.Covers(theirs.Version.Vector)
 }
 
-// rulesLast returns how much longer the deletion of a rule file must wait.
-func (f *Facts) rulesLast() time.Duration {
+// ruleFileDelay returns how much longer the deletion of a rule file must wait.
+func (f *Facts) ruleFileDelay() time.Duration {
 	t := &f.Told
 	if t.Entry.Live() || !t.RuleFile || f.Place.OnDisk == 0 {
 		return 0
@@ -146,7 +146,7 @@ func (f *Facts) follow(plan Plan) Step {
 	case p.StaleLink:
 		return do(DoUnlink)
 	case plan.Entry.Live() && p.Refused:
-		return f.shelve(plan)
+		return f.storeOffDisk(plan)
 	// From here on, the disk changes. A conflict needs both contents, and may need a lock.
 	case f.needsAgreed(plan) && plan.Copy == p.Agreed && f.Told.Entry.Version.Vector.Covers(p.Agreed.Version.Vector):
 		plan = plan.LeftToOthers(f.Told.Entry) // the synced version cannot be restored: this one would overtake it
@@ -158,14 +158,14 @@ func (f *Facts) follow(plan Plan) Step {
 	case f.needsAgreed(plan):
 		return do(DoRestore)
 	}
-	if s, waits := f.meet(plan); waits {
+	if s, waits := f.resolveConflict(plan); waits {
 		return s
 	}
 	return f.put(plan)
 }
 
-// shelve continues follow for a name that the disk cannot store. The content is still stored, for other nodes.
-func (f *Facts) shelve(plan Plan) Step {
+// storeOffDisk continues follow for a name that the disk cannot store. The content is still stored, for other nodes.
+func (f *Facts) storeOffDisk(plan Plan) Step {
 	t := &f.Told
 	plan = plan.LeftToOthers(t.Entry)
 	e := plan.Entry
@@ -205,13 +205,13 @@ func (f *Facts) MayMerge(plan Plan) bool {
 	return f.Node.Policy == KeepLatest || mergeable(&mine.Attributes, theirs) && Related(mine, theirs)
 }
 
-// meet continues follow for a conflict, which waits for the lock under which this node resolves it. If this node cannot
-// merge the two versions, it asks their authors. waits is false if the conflict should be resolved now, without a
-// merge.
-func (f *Facts) meet(plan Plan) (s Step, waits bool) {
+// resolveConflict continues follow for a conflict, which waits for the lock under which this node resolves it. If this
+// node cannot merge the two versions, it asks their authors. waits is false if the conflict should be resolved now,
+// without a merge.
+func (f *Facts) resolveConflict(plan Plan) (s Step, waits bool) {
 	c, t := &f.Place.Conflict, &f.Told
 	patiently := func(r Reason) (Step, bool) {
-		delay := min(mergeAgain, mergePatience-t.Age)
+		delay := min(mergePollInterval, mergeTimeout-t.Age)
 		return waitUpTo(r, delay), delay > 0
 	}
 	switch {
@@ -227,7 +227,7 @@ func (f *Facts) meet(plan Plan) (s Step, waits bool) {
 		return do(DoInquire), true
 	case c.Base == nil:
 		return waitUpTo(ForMerge, c.Authors.Wait), c.Authors.Wait > 0
-	case !c.StoreOpen && t.Age < mergePatience:
+	case !c.StoreOpen && t.Age < mergeTimeout:
 		return patiently(ForMerge)
 	}
 	return do(DoMeet), true

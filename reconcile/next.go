@@ -6,7 +6,7 @@ package reconcile
 // unpublished change: the change becomes a version first, and the two are merged.
 func Next(f Facts) Step {
 	s := f.next()
-	s.Left = f.left()
+	s.Left = f.remainingWork()
 	return s
 }
 
@@ -54,8 +54,8 @@ func (f *Facts) next() Step {
 	return do(DoRest)
 }
 
-// left returns all remaining work at the path: the next step, and those after it.
-func (f *Facts) left() (w Work) {
+// remainingWork returns all remaining work at the path: the next step, and those after it.
+func (f *Facts) remainingWork() (w Work) {
 	c, t := &f.Change, &f.Told
 	withheld := c.Awaits != 0 || f.Node.Locks == LocksCutOff
 	comes := t.Fetching || t.Due || !t.Failed && !f.undoes()

@@ -7,9 +7,9 @@ import (
 	"resonate/textmerge"
 )
 
-// dirPatience is how long a change waits for a new parent directory that is itself waiting for peers' versions, or
+// dirTimeout is how long a change waits for a new parent directory that is itself waiting for peers' versions, or
 // behind another lock request. Those may in turn be waiting for the directory's contents.
-const dirPatience = 500 * time.Millisecond
+const dirTimeout = 500 * time.Millisecond
 
 // publish is Next for a path with a change: judge, lock, rebase, and then publish in the order of the tree.
 func (f *Facts) publish() Step {
@@ -81,8 +81,8 @@ func (f *Facts) needsLock() bool {
 func (f *Facts) inOrder(s Step) Step {
 	c := &f.Change
 	switch o := c.Order; {
-	case o.Dir != "" && o.DirStuck < dirPatience:
-		return Step{Do: DoWait, For: ForPath, Path: o.Dir, Delay: dirPatience - o.DirStuck}
+	case o.Dir != "" && o.DirStuck < dirTimeout:
+		return Step{Do: DoWait, For: ForPath, Path: o.Dir, Delay: dirTimeout - o.DirStuck}
 	case o.Dir == "" && o.BelowFile && c.Cause != Meeting: // it was in a directory that existed only for a moment
 		return do(DoLook)
 	case o.DeletionsBelow:

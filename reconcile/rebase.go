@@ -15,7 +15,7 @@ import (
 func Base(before []*merkle.Entry, theirs *merkle.Entry) *merkle.Entry {
 	var content *merkle.Entry // the newest whose content theirs has seen, ignoring later metadata changes
 	for _, e := range slices.Backward(before) {
-		if content == nil && knewContent(theirs, e) {
+		if content == nil && sawContent(theirs, e) {
 			content = e
 		}
 		if !theirs.Version.Vector.Covers(e.Version.Vector) {

@@ -128,18 +128,18 @@ func join(winner, loser *merkle.Entry) *merkle.Entry {
 // needsCopy reports whether the loser has content that the winner neither has nor has seen. Equal content or a metadata
 // change never needs a copy. Nor does a deletion, or a directory, whose contents have their own entries.
 func needsCopy(winner, loser *merkle.Entry) bool {
-	known := knewContent(winner, loser) && !knewContent(loser, winner)
+	known := sawContent(winner, loser) && !sawContent(loser, winner)
 	return loser.Live() && loser.Kind != merkle.Dir && !merkle.SameContent(winner, loser) && !known
 }
 
-// knew reports whether a has seen the operation that created b. That can be true of concurrent versions: b may since
-// have been joined with a third version, which gave it a greater vector, but nothing new.
-func knew(a, b *merkle.Entry) bool {
+// sawOperation reports whether a has seen the operation that created b. That can be true of concurrent versions: b may
+// since have been joined with a third version, which gave it a greater vector, but nothing new.
+func sawOperation(a, b *merkle.Entry) bool {
 	return a.Version.Vector.Of(b.Version.Author) >= b.Version.Stamp
 }
 
-// knewContent reports whether a has seen b's content, ignoring later metadata changes.
-func knewContent(a, b *merkle.Entry) bool {
+// sawContent reports whether a has seen b's content, ignoring later metadata changes.
+func sawContent(a, b *merkle.Entry) bool {
 	origin := b.Version.Origin()
 	return a.Version.Vector.Of(origin.Node) >= origin.Stamp && !Missed(a, b)
 }
@@ -149,11 +149,11 @@ func knewContent(a, b *merkle.Entry) bool {
 // seen the other's content, and the greater mtime, author's stamp and node.
 func beats(a, b *merkle.Entry) bool {
 	return cmp.Or(
-		compareBool(knew(a, b), knew(b, a)),
+		compareBool(sawOperation(a, b), sawOperation(b, a)),
 		compareBool(a.Live(), b.Live()),
 		compareBool(a.IsDir(), b.IsDir()),
 		a.Version.Token.Compare(b.Version.Token),
-		compareBool(knewContent(a, b), knewContent(b, a)),
+		compareBool(sawContent(a, b), sawContent(b, a)),
 		cmp.Compare(a.MTime, b.MTime),
 		cmp.Compare(a.Version.Stamp, b.Version.Stamp),
 		bytes.Compare(a.Version.Author[:], b.Version.Author[:]),

@@ -17,11 +17,11 @@ type Difference struct {
 // has the file's hash.
 func (d *Difference) List(base merkle.BlockList, count uint64, size int64) (merkle.BlockList, error) {
 	whole := ListReply{Total: count, Edits: d.Edits, Last: true}
-	return whole.extend(nil, base, mostBlocks(size))
+	return whole.extend(nil, base, maxBlockCount(size))
 }
 
-// mostBlocks returns the most blocks that a file of size bytes can have: all but the last are longer than MinBlock.
-func mostBlocks(size int64) uint64 { return uint64(max(size, 0))/merkle.MinBlock + 1 }
+// maxBlockCount returns the most blocks that a file of size bytes can have: all but the last are longer than MinBlock.
+func maxBlockCount(size int64) uint64 { return uint64(max(size, 0))/merkle.MinBlock + 1 }
 
 func (d *Difference) fields(c *wire.Codec) {
 	wire.Array(c, 1, d.Base[:])

@@ -112,7 +112,7 @@ func (f *Fetcher) list(path string, content merkle.Hash, size int64, base merkle
 	if err := f.send(request); err != nil {
 		return nil, f.fail(err)
 	}
-	most := mostBlocks(size)
+	most := maxBlockCount(size)
 	var list merkle.BlockList
 	for {
 		m, err := f.receive()
@@ -157,11 +157,11 @@ func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) e
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)
-		if err := f.ask(wants, w); err != nil {
+		if err := f.requestBlocks(wants, w); err != nil {
 			_ = f.fail(err) // also aborts the reading below
 		}
 	}()
-	err := f.take(wants, w, got)
+	err := f.receiveBlocks(wants, w, got)
 	if err != nil {
 		err = f.fail(err)
 	}
@@ -173,8 +173,8 @@ func (f *Fetcher) Blocks(wants []Want, got func(i int, data []byte, err error) e
 	return nil
 }
 
-// ask sends the requests for wants, waiting for room in w.
-func (f *Fetcher) ask(wants []Want, w *window) error {
+// requestBlocks sends the requests for wants, waiting for room in w.
+func (f *Fetcher) requestBlocks(wants []Want, w *window) error {
 	for len(wants) > 0 {
 		n, size := request(wants)
 		if !w.acquire(size) {
@@ -206,8 +206,8 @@ func request(wants []Want) (n, size int) {
 	return n, size
 }
 
-// take receives a reply for each of wants.
-func (f *Fetcher) take(wants []Want, w *window, got func(i int, data []byte, err error) error) error {
+// receiveBlocks receives a reply for each of wants.
+func (f *Fetcher) receiveBlocks(wants []Want, w *window, got func(i int, data []byte, err error) error) error {
 	for i := range wants {
 		m, err := f.receive()
 		if err != nil {

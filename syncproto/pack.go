@@ -62,18 +62,18 @@ func (t *timedWriter) Write(b []byte) (int, error) {
 
 // A packer compresses the blocks of one file at a time, if that pays off. The zero value is ready to use.
 type packer struct {
-	enc     *zstd.Encoder
-	packing meter
-	useless int // consecutive incompressible blocks of this file
-	out     []byte
+	enc            *zstd.Encoder
+	packing        meter
+	incompressible int // consecutive incompressible blocks of this file
+	out            []byte
 }
 
 // reset prepares p for the next file.
-func (p *packer) reset() { p.useless = 0 }
+func (p *packer) reset() { p.incompressible = 0 }
 
 // pack returns the bytes to send for data, and their codec. They are valid until the next call.
 func (p *packer) pack(data []byte, stream *meter) ([]byte, uint32) {
-	if !stream.slow() || stream.perByte() < 2*p.packing.perByte() || p.useless >= packTries {
+	if !stream.slow() || stream.perByte() < 2*p.packing.perByte() || p.incompressible >= packTries {
 		return data, codecNone
 	}
 	if p.enc == nil {
@@ -83,10 +83,10 @@ func (p *packer) pack(data []byte, stream *meter) ([]byte, uint32) {
 	p.out = p.enc.EncodeAll(data, p.out[:0])
 	p.packing.add(len(data), time.Since(start))
 	if len(p.out) > len(data)-len(data)/packGain {
-		p.useless++
+		p.incompressible++
 		return data, codecNone
 	}
-	p.useless = 0
+	p.incompressible = 0
 	return p.out, codecZstd
 }
 

@@ -49,8 +49,8 @@ const keepOpen = 2 * time.Second
 func Serve(stream io.ReadWriter, src Source) error {
 	s := &server{out: timedWriter{w: stream}, src: src}
 	s.w = bufio.NewWriterSize(&s.out, streamBuffer)
-	s.idle = time.AfterFunc(keepOpen, s.rest)
-	defer s.rest()
+	s.idle = time.AfterFunc(keepOpen, s.closeIdle)
+	defer s.closeIdle()
 	defer s.idle.Stop()
 	r := newFrameReader(stream)
 	for {
@@ -90,8 +90,8 @@ func (s *server) answer(frame []byte) error {
 	return s.w.Flush()
 }
 
-// rest closes the cached file when the stream is idle.
-func (s *server) rest() {
+// closeIdle closes the cached file when the stream is idle.
+func (s *server) closeIdle() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.close()

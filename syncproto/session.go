@@ -57,13 +57,13 @@ type Root struct {
 // A Bye is the last message before a side disconnects. Reason is truncated to MaxReason bytes when sent.
 type Bye struct{ Reason string }
 
-// frameAround is an upper bound of a frame's overhead in bytes.
-const frameAround = 16
+// frameOverhead is an upper bound of a frame's overhead in bytes.
+const frameOverhead = 16
 
 // Fit drops Members from the end until the hello fits MaxHello. If even the sender's own vector is too large, Fit drops
 // that and the horizon too, and returns false. The caller must then send a Root at once, which has room for them.
 func (m *Hello) Fit() bool {
-	members, size := fitting(m.Members, helloMember, len(wire.Append(nil, m.fields)), MaxHello)
+	members, size := fitMembers(m.Members, helloMember, len(wire.Append(nil, m.fields)), MaxHello)
 	if m.Members = members; size <= MaxHello {
 		return true
 	}
@@ -74,13 +74,13 @@ func (m *Hello) Fit() bool {
 // Fit drops Members from the end until the message fits a frame. The sender's own vector comes first, and the other
 // members send theirs themselves.
 func (m *Root) Fit() {
-	m.Members, _ = fitting(m.Members, rootMember, len(wire.Append(nil, m.fields)), MaxFrame)
+	m.Members, _ = fitMembers(m.Members, rootMember, len(wire.Append(nil, m.fields)), MaxFrame)
 }
 
-// fitting returns the longest prefix of members, at least one, with which a message fits limit, and the resulting frame
-// size. size is the message's size with all members.
-func fitting(members []Known, number wire.Number, size, limit int) ([]Known, int) {
-	size += frameAround
+// fitMembers returns the longest prefix of members, at least one, with which a message fits limit, and the resulting
+// frame size. size is the message's size with all members.
+func fitMembers(members []Known, number wire.Number, size, limit int) ([]Known, int) {
+	size += frameOverhead
 	for size > limit && len(members) > 1 {
 		last := len(members) - 1
 		size -= len(wire.AppendEnvelope(nil, number, members[last].fields))

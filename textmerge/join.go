@@ -9,18 +9,18 @@ func (e edit) to(line int) int { return e.text.start - e.base.start + line }
 // beyond maps a line of the base at or after the edit to the edited text.
 func (e edit) beyond(line int) int { return e.text.end - e.base.end + line }
 
-// whose says which side has changed a region.
-type whose int
+// side says which side has changed a region.
+type side int
 
 const (
-	mineAlone whose = iota
-	theirsAlone
+	mineOnly side = iota
+	theirsOnly
 	both
 )
 
 // A region is a place where one or both sides differ from the base, with its span on each side.
 type region struct {
-	by           whose
+	by           side
 	mine, theirs span
 }
 
@@ -41,11 +41,11 @@ func join(mine, theirs text, lines int, ours, others []edit) []region {
 		}
 		switch {
 		case len(others) == 0, len(ours) > 0 && a.base.end < b.base.start:
-			all.add(region{mineAlone, a.text, span{b.to(a.base.start), b.to(a.base.end)}})
+			all.add(region{mineOnly, a.text, span{b.to(a.base.start), b.to(a.base.end)}})
 			ours = ours[1:]
 			continue
 		case len(ours) == 0, b.base.end < a.base.start:
-			all.add(region{theirsAlone, span{a.to(b.base.start), a.to(b.base.end)}, b.text})
+			all.add(region{theirsOnly, span{a.to(b.base.start), a.to(b.base.end)}, b.text})
 			others = others[1:]
 			continue
 		case a.base != b.base || !mine.equal(a.text, theirs, b.text):

@@ -24,16 +24,16 @@ const (
 // A box is a part of the grid.
 type box struct{ x, y span }
 
-// A turn is a point at which the path is split. before and after say whether each half is known to be short, and should
-// be searched exactly.
-type turn struct {
+// A splitPoint is a point at which the path is split. before and after say whether each half is known to be short, and
+// should be searched exactly.
+type splitPoint struct {
 	x, y          int
 	before, after bool
 }
 
 type searcher struct {
 	a, b     thinnedText
-	onward   front // from the upper left corner
+	forward  front // from the upper left corner
 	backward front // from the lower right one
 	steps    int   // after which the farthest path is accepted
 }
@@ -43,7 +43,7 @@ func search(a, b thinnedText) {
 	diagonals := len(a.lines) + len(b.lines) + 3
 	s := searcher{
 		a: a, b: b, steps: max(bogusRoot(diagonals), fewestSteps),
-		onward:   front{ends: make([]int, diagonals), zero: len(b.lines) + 1},
+		forward:  front{ends: make([]int, diagonals), zero: len(b.lines) + 1},
 		backward: front{ends: make([]int, diagonals), zero: len(b.lines) + 1},
 	}
 	s.walk(box{span{0, len(a.lines)}, span{0, len(b.lines)}}, false)
@@ -91,16 +91,16 @@ func (s *searcher) slideBack(x, y int, in box) (n int) {
 
 // middle finds a point at which to split a box. Unless exact is set, it limits its effort, and returns the best point
 // so far.
-func (s *searcher) middle(in box, exact bool) turn {
-	s.onward.begin(in.x.start, in.y.start)
+func (s *searcher) middle(in box, exact bool) splitPoint {
+	s.forward.begin(in.x.start, in.y.start)
 	s.backward.begin(in.x.end, in.y.end)
 	odd := (in.x.size()-in.y.size())%2 != 0 // if so, the paths meet during a forward step
 	for step := 1; ; step++ {
-		met, far := s.goOn(in, odd)
+		met, far := s.stepForward(in, odd)
 		if met != nil {
 			return *met
 		}
-		met, farBack := s.goBack(in, !odd)
+		met, farBack := s.stepBackward(in, !odd)
 		if met != nil {
 			return *met
 		}
@@ -118,10 +118,10 @@ func (s *searcher) middle(in box, exact bool) turn {
 	}
 }
 
-// goOn advances each forward path by one step. If meet is set, it returns where one meets a backward path. far reports
-// whether one had a long slide.
-func (s *searcher) goOn(in box, meet bool) (met *turn, far bool) {
-	f, other := &s.onward, &s.backward
+// stepForward advances each forward path by one step. If meet is set, it returns where one meets a backward path. far
+// reports whether one had a long slide.
+func (s *searcher) stepForward(in box, meet bool) (met *splitPoint, far bool) {
+	f, other := &s.forward, &s.backward
 	f.widen(in, -1)
 	for d := f.high; d >= f.low; d -= 2 {
 		x := max(f.at(d-1)+1, f.at(d+1))
@@ -130,15 +130,15 @@ func (s *searcher) goOn(in box, meet bool) (met *turn, far bool) {
 		far = far || slid > longSlide
 		f.set(d, x)
 		if meet && other.low <= d && d <= other.high && other.at(d) <= x {
-			return &turn{x, x - d, true, true}, far
+			return &splitPoint{x, x - d, true, true}, far
 		}
 	}
 	return nil, far
 }
 
-// goBack is goOn for the backward paths.
-func (s *searcher) goBack(in box, meet bool) (met *turn, far bool) {
-	f, other := &s.backward, &s.onward
+// stepBackward is stepForward for the backward paths.
+func (s *searcher) stepBackward(in box, meet bool) (met *splitPoint, far bool) {
+	f, other := &s.backward, &s.forward
 	f.widen(in, math.MaxInt)
 	for d := f.high; d >= f.low; d -= 2 {
 		x := min(f.at(d-1), f.at(d+1)-1)
@@ -147,7 +147,7 @@ func (s *searcher) goBack(in box, meet bool) (met *turn, far bool) {
 		far = far || slid > longSlide
 		f.set(d, x)
 		if meet && other.low <= d && d <= other.high && x <= other.at(d) {
-			return &turn{x, x - d, true, true}, far
+			return &splitPoint{x, x - d, true, true}, far
 		}
 	}
 	return nil, far
@@ -155,16 +155,16 @@ func (s *searcher) goBack(in box, meet bool) (met *turn, far bool) {
 
 // promising returns the end of the best path that has just had a long slide, or nil. Paths are scored by their progress
 // minus their distance from the starting diagonal. Forward paths are tried first.
-func (s *searcher) promising(in box, step int) (found *turn) {
+func (s *searcher) promising(in box, step int) (found *splitPoint) {
 	best := linesAStep * step
-	for d := s.onward.high; d >= s.onward.low; d -= 2 {
-		x, y := s.onward.at(d), s.onward.at(d)-d
+	for d := s.forward.high; d >= s.forward.low; d -= 2 {
+		x, y := s.forward.at(d), s.forward.at(d)-d
 		if x < in.x.start+longSlide || x >= in.x.end || y < in.y.start+longSlide || y >= in.y.end {
 			continue
 		}
 		come := (x - in.x.start) + (y - in.y.start) - distance(d, in.x.start-in.y.start)
 		if come > best && slices.Equal(s.a.lines[x-longSlide:x], s.b.lines[y-longSlide:y]) {
-			best, found = come, &turn{x, y, true, false}
+			best, found = come, &splitPoint{x, y, true, false}
 		}
 	}
 	if found != nil {
@@ -177,7 +177,7 @@ func (s *searcher) promising(in box, step int) (found *turn) {
 		}
 		come := (in.x.end - x) + (in.y.end - y) - distance(d, in.x.end-in.y.end)
 		if come > best && slices.Equal(s.a.lines[x:x+longSlide], s.b.lines[y:y+longSlide]) {
-			best, found = come, &turn{x, y, false, true}
+			best, found = come, &splitPoint{x, y, false, true}
 		}
 	}
 	return found
@@ -186,11 +186,11 @@ func (s *searcher) promising(in box, step int) (found *turn) {
 func distance(a, b int) int { return max(a-b, b-a) }
 
 // farthest returns the end of the path that has advanced farthest from its corner.
-func (s *searcher) farthest(in box) turn {
-	onward, back := turn{x: -1, before: true}, turn{x: math.MaxInt, after: true}
+func (s *searcher) farthest(in box) splitPoint {
+	onward, back := splitPoint{x: -1, before: true}, splitPoint{x: math.MaxInt, after: true}
 	most, least := -1, math.MaxInt
-	for d := s.onward.high; d >= s.onward.low; d -= 2 {
-		x := min(s.onward.at(d), in.x.end, in.y.end+d)
+	for d := s.forward.high; d >= s.forward.low; d -= 2 {
+		x := min(s.forward.at(d), in.x.end, in.y.end+d)
 		if y := x - d; x+y > most {
 			most, onward.x, onward.y = x+y, x, y
 		}

@@ -35,7 +35,7 @@ func Sides(base, mine, theirs []byte) ([]Part, error) {
 	for _, r := range regions {
 		add(region{both, span{x, r.mine.start}, span{y, r.theirs.start}}, false, false)
 		differ := !m.equal(r.mine, t, r.theirs)
-		add(r, differ && r.by != theirsAlone, differ && r.by != mineAlone)
+		add(r, differ && r.by != theirsOnly, differ && r.by != mineOnly)
 		x, y = r.mine.end, r.theirs.end
 	}
 	add(region{both, span{x, len(m.lines)}, span{y, len(t.lines)}}, false, false)

@@ -68,7 +68,7 @@ func Merge(base, mine, theirs []byte) ([]byte, error) {
 		switch {
 		case r.by == both && !sameLines(r, m, t):
 			return nil, ErrConflict
-		case r.by == theirsAlone:
+		case r.by == theirsOnly:
 			out.Write(m.bytes(at, r.mine.start))
 			out.Write(t.bytes(r.theirs.start, r.theirs.end))
 			at = r.mine.end

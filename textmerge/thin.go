@@ -39,7 +39,7 @@ func thinned(lines []line, counts []int32, within span) thinnedText {
 	t := thinnedText{changed: make([]bool, len(lines))}
 	for i, r := range roles {
 		at := within.start + i
-		if r == alien || (r == common && lost(roles, i)) {
+		if r == alien || (r == common && amongAliens(roles, i)) {
 			t.changed[at] = true
 			continue
 		}
@@ -48,8 +48,8 @@ func thinned(lines []line, counts []int32, within span) thinnedText {
 	return t
 }
 
-// lost reports whether the common line i has mostly aliens on both sides, up to the nearest usual line.
-func lost(roles []role, i int) bool {
+// amongAliens reports whether the common line i has mostly aliens on both sides, up to the nearest usual line.
+func amongAliens(roles []role, i int) bool {
 	aliens, commons := 0, 0
 	for _, step := range []int{-1, 1} {
 		found := 0

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// around is the number of context lines before and after a change.
-const around = 3
+// contextLines is the number of context lines before and after a change.
+const contextLines = 3
 
 // Unified returns the difference between from and to, as "diff -u" writes it and patch(1) reads it, with the names in
 // its header. It returns nothing if they are equal. It fails with ErrBinary or ErrTooLarge.
@@ -29,7 +29,7 @@ func Unified(fromName string, from []byte, toName string, to []byte) ([]byte, er
 	fmt.Fprintf(&out, "--- %s\n+++ %s\n", headName(fromName), headName(toName))
 	for edits := n.diff(a, b); len(edits) > 0; {
 		near := 1
-		for near < len(edits) && edits[near].base.start-edits[near-1].base.end <= 2*around {
+		for near < len(edits) && edits[near].base.start-edits[near-1].base.end <= 2*contextLines {
 			near++
 		}
 		writeHunk(&out, a, b, edits[:near])
@@ -41,10 +41,10 @@ func Unified(fromName string, from []byte, toName string, to []byte) ([]byte, er
 // writeHunk writes edits with the lines between them, and the context around them.
 func writeHunk(out *bytes.Buffer, a, b text, edits []edit) {
 	first, last := edits[0], edits[len(edits)-1]
-	before := min(around, first.base.start)
-	behind := min(around, len(a.lines)-last.base.end)
-	fmt.Fprintf(out, "@@ -%s +%s @@\n", place(span{first.base.start - before, last.base.end + behind}),
-		place(span{first.text.start - before, last.text.end + behind}))
+	before := min(contextLines, first.base.start)
+	behind := min(contextLines, len(a.lines)-last.base.end)
+	fmt.Fprintf(out, "@@ -%s +%s @@\n", hunkRange(span{first.base.start - before, last.base.end + behind}),
+		hunkRange(span{first.text.start - before, last.text.end + behind}))
 	at := first.base.start - before
 	for _, e := range edits {
 		writeLines(out, ' ', a, span{at, e.base.start})
@@ -55,8 +55,9 @@ func writeHunk(out *bytes.Buffer, a, b text, edits []edit) {
 	writeLines(out, ' ', a, span{at, at + behind})
 }
 
-// place formats a hunk's range: its first line, counted from 1, and its length. An empty range names the line before.
-func place(lines span) string {
+// hunkRange formats a hunk's range: its first line, counted from 1, and its length. An empty range names the line
+// before.
+func hunkRange(lines span) string {
 	switch lines.size() {
 	case 0:
 		return fmt.Sprintf("%d,0", lines.start)

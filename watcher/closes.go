@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// hearCloses collects the files that writers have closed so far, to be reported with the next batch.
-func (w *Watcher) hearCloses() {
+// collectCloses collects the files that writers have closed so far, to be reported with the next batch.
+func (w *Watcher) collectCloses() {
 	names, lost := w.feed.fsw.closes.take()
 	if lost || len(w.closed) > pendingMax {
 		w.closed = make(map[string]bool)
@@ -24,20 +24,20 @@ func (w *Watcher) hearCloses() {
 // touched classifies an attribute event. It may hide a content change: a file may have been written through a memory
 // map, and its mtime reset.
 func (w *Watcher) touched(rel string) Change {
-	w.hearCloses()
+	w.collectCloses()
 	if w.closed[rel] || w.o.Busy(rel) {
 		return Content
 	}
 	return Attributes
 }
 
-// tellClosed passes the collected files on to Closed, except those that the next batch reports as written.
-func (w *Watcher) tellClosed() {
+// publishClosed passes the collected files on to Closed, except those that the next batch reports as written.
+func (w *Watcher) publishClosed() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for rel := range w.closed {
 		if w.pending.at(rel) < Content {
-			w.told[rel] = true
+			w.closedOut[rel] = true
 		}
 	}
 	clear(w.closed)
@@ -50,10 +50,10 @@ func (w *Watcher) tellClosed() {
 func (w *Watcher) Closed() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.told) == 0 {
+	if len(w.closedOut) == 0 {
 		return nil
 	}
-	list := slices.Sorted(maps.Keys(w.told))
-	w.told = make(map[string]bool)
+	list := slices.Sorted(maps.Keys(w.closedOut))
+	w.closedOut = make(map[string]bool)
 	return list
 }

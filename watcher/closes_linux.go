@@ -18,31 +18,31 @@ import (
 // Its watches count against the same limit as fsnotify's, and are given up first when the limit is reached. Without
 // them, such changes are found when somebody waits for them, or by a full rescan. The zero value reports nothing.
 type closes struct {
-	heard chan struct{} // holds a token when take has something to return
+	ready chan struct{} // holds a token when take has something to return
 	file  *os.File      // the inotify instance
 	stop  chan struct{}
 	done  chan struct{}
 
-	mu      sync.Mutex
-	open    bool
-	fd      int // of file, while that is open
-	most    int // limit of watches
-	names   map[int]string
-	watches map[string]int // by name
-	found   map[string]bool
-	lost    bool
-	buf     [4 << 10]byte
+	mu         sync.Mutex
+	open       bool
+	fd         int // of file, while that is open
+	maxWatches int // limit of watches
+	names      map[int]string
+	watches    map[string]int // by name
+	found      map[string]bool
+	lost       bool
+	buf        [4 << 10]byte
 }
 
 const (
 	closesShare = 8 // one folder uses at most 1/closesShare of the user's watches for closes
-	closesMost  = 64 * 1024
+	maxCloses   = 64 * 1024
 	// gatherCloses is how long events accumulate before they are read. The kernel queues 16,384 of them.
 	gatherCloses = 250 * time.Millisecond
 )
 
 func openCloses() *closes {
-	c := &closes{heard: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{})}
+	c := &closes{ready: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{})}
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
 		return c
@@ -53,7 +53,7 @@ func openCloses() *closes {
 		c.file.Close()
 		return c
 	}
-	c.open, c.fd, c.most = true, fd, readLimit(watchesLimit)/closesShare
+	c.open, c.fd, c.maxWatches = true, fd, readLimit(watchesLimit)/closesShare
 	c.names, c.watches, c.found = make(map[int]string), make(map[string]int), make(map[string]bool)
 	go func() {
 		defer close(c.done)
@@ -66,7 +66,7 @@ func openCloses() *closes {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.read()
-			c.tell()
+			c.signal()
 			return false
 		})
 	}()
@@ -77,7 +77,7 @@ func openCloses() *closes {
 func (c *closes) add(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.open || len(c.names) >= c.most {
+	if !c.open || len(c.names) >= c.maxWatches {
 		return
 	}
 	wd, err := unix.InotifyAddWatch(c.fd, name, unix.IN_CLOSE_WRITE|unix.IN_ONLYDIR|unix.IN_EXCL_UNLINK)
@@ -98,7 +98,7 @@ func (c *closes) remove(name string) {
 		return
 	}
 	c.read() // collect its remaining events first
-	c.tell()
+	c.signal()
 	delete(c.watches, name)
 	delete(c.names, wd)
 	_, _ = unix.InotifyRmWatch(c.fd, uint32(wd)) // it may have gone with its directory
@@ -119,13 +119,13 @@ func (c *closes) read() {
 	}
 }
 
-// tell signals heard if take has something to return.
-func (c *closes) tell() {
+// signal puts a token into ready if take has something to return.
+func (c *closes) signal() {
 	if len(c.found) == 0 && !c.lost {
 		return
 	}
 	select {
-	case c.heard <- struct{}{}:
+	case c.ready <- struct{}{}:
 	default:
 	}
 }
@@ -139,7 +139,7 @@ func (c *closes) parse(b []byte) {
 		b = b[end:]
 		dir, ok := c.names[wd]
 		switch {
-		case mask&unix.IN_Q_OVERFLOW != 0 || len(c.found) >= closesMost:
+		case mask&unix.IN_Q_OVERFLOW != 0 || len(c.found) >= maxCloses:
 			c.lost = true
 		case !ok || len(name) == 0:
 		case mask&unix.IN_CLOSE_WRITE != 0:

@@ -54,11 +54,11 @@ func TestClosed(t *testing.T) {
 // TestOrdinaryWriteIsToldOnce has files closed of which the next batch says that they were written to: that adds
 // nothing.
 func TestOrdinaryWriteIsToldOnce(t *testing.T) {
-	w := &Watcher{pending: newPending(), closed: map[string]bool{"written": true, "touched": true, "mapped": true}, told: make(map[string]bool)}
+	w := &Watcher{pending: newPending(), closed: map[string]bool{"written": true, "touched": true, "mapped": true}, closedOut: make(map[string]bool)}
 	w.pending.add("written", Content)
 	w.pending.add("touched", Attributes)
-	w.tellClosed()
-	if got := slices.Sorted(maps.Keys(w.told)); !slices.Equal(got, []string{"mapped", "touched"}) {
+	w.publishClosed()
+	if got := slices.Sorted(maps.Keys(w.closedOut)); !slices.Equal(got, []string{"mapped", "touched"}) {
 		t.Errorf("told as closed: %q, want all but what was written", got)
 	}
 }

@@ -3,7 +3,7 @@
 package watcher
 
 // closes reports nothing on this system: only Linux has an event for it.
-type closes struct{ heard chan struct{} }
+type closes struct{ ready chan struct{} }
 
 func openCloses() *closes { return &closes{} }
 

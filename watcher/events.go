@@ -22,7 +22,7 @@ func (w *Watcher) drain(ev fsnotify.Event, ok bool) error {
 				more = false
 			}
 		}
-		if more && ok && oneLook(ev, next) {
+		if more && ok && canCoalesce(ev, next) {
 			ev.Op |= next.Op
 			continue
 		}
@@ -34,10 +34,10 @@ func (w *Watcher) drain(ev fsnotify.Event, ok bool) error {
 	return errStopped
 }
 
-// oneLook reports whether one stat of the path can serve both ev and next. Creating a file, writing it and setting its
-// mtime raises three events. Without a write, different events are kept apart, to distinguish a file that was renamed
-// here from one whose mode was then changed.
-func oneLook(ev, next fsnotify.Event) bool {
+// canCoalesce reports whether one stat of the path can serve both ev and next. Creating a file, writing it and setting
+// its mtime raises three events. Without a write, different events are kept apart, to distinguish a file that was
+// renamed here from one whose mode was then changed.
+func canCoalesce(ev, next fsnotify.Event) bool {
 	const away = fsnotify.Remove | fsnotify.Rename
 	both := ev.Op | next.Op
 	return next.Name == ev.Name && both&away == 0 && (both.Has(fsnotify.Write) || ev.Op == next.Op)
@@ -76,7 +76,7 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 	if away {
 		if d := w.dirs.byPath[rel]; d != nil && op.Has(fsnotify.Rename) {
-			w.away = d.id
+			w.renamedDir = d.id
 		}
 		w.drop(rel)
 	}
@@ -101,7 +101,7 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 	case !op.Has(fsnotify.Write) && !op.Has(fsnotify.Chmod) && w.own(rel, fi):
 		// Any further change raises another event.
 	case op&^(fsnotify.Write|fsnotify.Chmod) == 0 && w.settling.has(rel):
-		w.settling.files[rel].told = max(w.settling.files[rel].told, c) // the next check sees the rest
+		w.settling.files[rel].change = max(w.settling.files[rel].change, c) // the next check sees the rest
 	case op == fsnotify.Chmod:
 		w.pending.add(rel, w.touched(rel))
 	default:
@@ -141,7 +141,7 @@ func (w *Watcher) report(rel string) { w.reportAs(rel, Content) }
 
 func (w *Watcher) reportAs(rel string, c Change) {
 	if f := w.settling.files[rel]; f != nil {
-		c = max(c, f.told, Content)
+		c = max(c, f.change, Content)
 	}
 	w.pending.add(rel, c)
 	if epoch, ok := w.settling.stop(rel); ok {

@@ -10,10 +10,10 @@ import (
 // A feed is one fsnotify instance with its errors read at all times. fsnotify sends some errors with its mutex held, so
 // a goroutine that calls Add or Remove and also reads errors would wait for itself.
 type feed struct {
-	fsw  instance
-	none error         // set if the user's limit of inotify instances is reached; fsw is then silent
-	idle chan struct{} // can be received from when all errors so far are handled
-	done chan struct{}
+	fsw     instance
+	openErr error         // set if the user's limit of inotify instances is reached; fsw is then silent
+	idle    chan struct{} // can be received from when all errors so far are handled
+	done    chan struct{}
 }
 
 // An instance is an fsnotify watcher, plus the close events that fsnotify omits.
@@ -34,7 +34,7 @@ func openFeed(overflow chan<- struct{}, log *slog.Logger) (*feed, error) {
 	fsw, err := fsnotify.NewBufferedWatcher(eventBuffer)
 	switch {
 	case limited(err):
-		f.fsw, f.none = instance{closes: new(closes)}, errInstances{err}
+		f.fsw, f.openErr = instance{closes: new(closes)}, errInstances{err}
 		close(f.done)
 		return f, nil
 	case err != nil:
@@ -75,14 +75,14 @@ func (f *feed) sync() {
 }
 
 func (f *feed) add(name string) error {
-	if f.none != nil {
-		return f.none
+	if f.openErr != nil {
+		return f.openErr
 	}
 	return f.fsw.library.Add(name)
 }
 
 func (f *feed) close() {
-	if f.none == nil {
+	if f.openErr == nil {
 		f.fsw.library.Close()
 		f.fsw.closes.close()
 	}

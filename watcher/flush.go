@@ -79,14 +79,14 @@ func (w *Watcher) reached(name string) {
 	if len(w.overflow) > 0 {
 		return // Earlier events were lost; the flush ends with the rescan for them.
 	}
-	w.hearCloses()
+	w.collectCloses()
 	w.rescanUncovered()
 	f.seen, f.epoch = true, w.epochs.advance()
 }
 
-// reachedUnheard marks all flushes if nothing is watched, since no event will arrive. It rescans everything for them.
-func (w *Watcher) reachedUnheard() {
-	if !w.deaf() {
+// reachedUnwatched marks all flushes if nothing is watched, since no event will arrive. It rescans everything for them.
+func (w *Watcher) reachedUnwatched() {
+	if !w.watchesNothing() {
 		return
 	}
 	w.rescanUncovered()
@@ -156,7 +156,7 @@ func (w *Watcher) release() {
 			continue
 		}
 		if !f.ended {
-			f.ended, f.batch = true, w.carrier()
+			f.ended, f.batch = true, w.pendingBatch()
 		}
 		if w.delivered() >= f.batch {
 			close(f.doneCh)
@@ -171,21 +171,21 @@ func (w *Watcher) watchSentinel() error {
 	return w.sentinel
 }
 
-// deaf reports whether the watch limit left no watch for the sentinel directory. Then nothing is watched.
-func (w *Watcher) deaf() bool { return limited(w.sentinel) }
+// watchesNothing reports whether the watch limit left no watch for the sentinel directory. Then nothing is watched.
+func (w *Watcher) watchesNothing() bool { return limited(w.sentinel) }
 
 // sentinelLost watches the sentinel directory again; if that is missing, poll retries later. If the watch limit now
 // prevents it, all other watches are dropped.
 func (w *Watcher) sentinelLost() {
-	before := w.deaf()
-	if w.feed.none == nil {
+	before := w.watchesNothing()
+	if w.feed.openErr == nil {
 		w.unwatch(w.o.Sentinel)
 	} else {
 		w.dirs = newDirs() // their watches were lost with the previous instance
 	}
 	switch err := w.watchSentinel(); {
 	case err == nil:
-	case !w.deaf():
+	case !w.watchesNothing():
 		w.o.Log.Warn("cannot watch sentinel directory", "path", w.abs(w.o.Sentinel), "err", err)
 	case !before:
 		w.drop(".")

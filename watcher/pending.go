@@ -81,7 +81,7 @@ func (p *pending) add(rel string, c Change) {
 	p.n++
 	switch {
 	case len(names) > perDirMax:
-		p.addRescan(dir, most(names))
+		p.addRescan(dir, maxChange(names))
 	case p.n > pendingMax:
 		p.collapse()
 	}
@@ -90,8 +90,8 @@ func (p *pending) add(rel string, c Change) {
 // at returns the pending change of the path itself, or 0.
 func (p *pending) at(rel string) Change { return p.dirs[path.Dir(rel)][path.Base(rel)] }
 
-// most returns the greatest of some changes.
-func most(changes map[string]Change) (c Change) {
+// maxChange returns the greatest of some changes.
+func maxChange(changes map[string]Change) (c Change) {
 	for _, other := range changes {
 		c = max(c, other)
 	}
@@ -113,9 +113,9 @@ func (p *pending) addRescan(dir string, c Change) {
 	}
 	if dir == "." {
 		for _, names := range p.dirs {
-			c = max(c, most(names))
+			c = max(c, maxChange(names))
 		}
-		c = max(c, most(p.rescan))
+		c = max(c, maxChange(p.rescan))
 		*p = newPending()
 	}
 	p.rescan[dir] = c
@@ -130,7 +130,7 @@ func (p *pending) collapse() {
 			top, _, _ := strings.Cut(dir, "/")
 			p.n -= len(names)
 			delete(p.dirs, dir)
-			p.addRescan(top, most(names))
+			p.addRescan(top, maxChange(names))
 		}
 	}
 }

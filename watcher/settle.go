@@ -15,15 +15,15 @@ type settling struct {
 }
 
 type settler struct {
-	since time.Time // of the first change that was not reported
-	rest  time.Time // since when it has been unchanged
-	next  time.Time // time of the next check
-	delay time.Duration
-	size  int64
-	mtime time.Time
-	grew  bool // its size changed between two checks
-	told  Change
-	epoch uint64
+	since          time.Time // of the first change that was not reported
+	unchangedSince time.Time // since when it has been unchanged
+	next           time.Time // time of the next check
+	delay          time.Duration
+	size           int64
+	mtime          time.Time
+	grew           bool // its size changed between two checks
+	change         Change
+	epoch          uint64
 }
 
 func newSettling() settling { return settling{files: make(map[string]*settler)} }
@@ -32,8 +32,8 @@ func (s *settling) has(rel string) bool { return s.files[rel] != nil }
 
 func (s *settling) start(rel string, delay time.Duration, fi fs.FileInfo, epoch uint64, c Change) {
 	now := time.Now()
-	f := &settler{since: now, rest: now, next: now.Add(delay), delay: delay,
-		size: fi.Size(), mtime: fi.ModTime(), epoch: epoch, told: c}
+	f := &settler{since: now, unchangedSince: now, next: now.Add(delay), delay: delay,
+		size: fi.Size(), mtime: fi.ModTime(), epoch: epoch, change: c}
 	if len(s.files) == 0 || f.next.Before(s.due) {
 		s.due = f.next
 	}
@@ -52,8 +52,8 @@ func (s *settling) stop(rel string) (epoch uint64, ok bool) {
 
 func (s *settling) next() (time.Time, bool) { return s.due, len(s.files) > 0 }
 
-// look checks the files that are due.
-func (w *Watcher) look(now time.Time) {
+// checkSettling checks the files that are due.
+func (w *Watcher) checkSettling(now time.Time) {
 	s := &w.settling
 	s.due = now.Add(w.t.settleMax)
 	for rel, f := range s.files {
@@ -82,13 +82,13 @@ func (w *Watcher) settled(rel string, f *settler, now time.Time) bool {
 	}
 	if fi.Size() != f.size || !fi.ModTime().Equal(f.mtime) {
 		f.grew = f.grew || fi.Size() != f.size
-		f.rest, f.size, f.mtime = now, fi.Size(), fi.ModTime()
+		f.unchangedSince, f.size, f.mtime = now, fi.Size(), fi.ModTime()
 	}
 	enough := w.t.settleMax
 	if f.grew {
 		enough = w.t.growing
 	}
-	if now.Sub(f.rest) >= enough+extra {
+	if now.Sub(f.unchangedSince) >= enough+extra {
 		return true
 	}
 	f.delay = min(2*f.delay, w.t.settleMax)
@@ -102,7 +102,7 @@ func (t timing) extra(fi fs.FileInfo) time.Duration {
 	if fi.Size() == 0 {
 		return t.empty
 	}
-	return t.cost(room(fi))
+	return t.cost(allocatedSize(fi))
 }
 
 // costMax is the upper limit of cost.
@@ -115,8 +115,8 @@ func (t timing) cost(size int64) time.Duration {
 	return time.Duration(min(float64(size)/float64(t.busyRate), costMax.Seconds()) * float64(time.Second))
 }
 
-// room returns a file's size without holes.
-func room(fi fs.FileInfo) int64 {
+// allocatedSize returns a file's size without holes.
+func allocatedSize(fi fs.FileInfo) int64 {
 	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
 		return min(fi.Size(), st.Blocks*512)
 	}

@@ -94,7 +94,7 @@ func (w *Watcher) uncover(j job, err error) {
 		return
 	}
 	if len(w.uncovered) == 0 {
-		w.o.Log.Warn("cannot watch directory, comparing it at intervals", "path", w.abs(j.path), "err", told(err),
+		w.o.Log.Warn("cannot watch directory, comparing it at intervals", "path", w.abs(j.path), "err", withRemedy(err),
 			"interval", w.t.poll)
 	}
 	g := &gap{err: err, dirs: 1}
@@ -119,7 +119,7 @@ func (w *Watcher) poll() error {
 	if err := w.checkRoot(); err != nil {
 		return err
 	}
-	if w.feed.none != nil {
+	if w.feed.openErr != nil {
 		w.reopen()
 	}
 	if w.o.Sentinel != "" && w.sentinel != nil {
@@ -243,8 +243,8 @@ func readLimit(file string) int {
 	return n
 }
 
-// told adds the remedy to an error about a limit.
-func told(err error) error {
+// withRemedy adds the remedy to an error about a limit.
+func withRemedy(err error) error {
 	if !limited(err) {
 		return err
 	}

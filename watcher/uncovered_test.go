@@ -319,10 +319,10 @@ func TestOverflowAfterFlushWasSeen(t *testing.T) {
 }
 
 func TestTold(t *testing.T) {
-	if got := told(syscall.ENOSPC); !errors.Is(got, syscall.ENOSPC) || !strings.Contains(got.Error(), "sysctl fs.inotify.max_user_watches=") {
+	if got := withRemedy(syscall.ENOSPC); !errors.Is(got, syscall.ENOSPC) || !strings.Contains(got.Error(), "sysctl fs.inotify.max_user_watches=") {
 		t.Errorf("told(ENOSPC) = %v", got)
 	}
-	if got := told(syscall.EACCES); got != syscall.EACCES {
+	if got := withRemedy(syscall.EACCES); got != syscall.EACCES {
 		t.Errorf("told(EACCES) = %v", got)
 	}
 }

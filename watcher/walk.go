@@ -26,17 +26,18 @@ type rescan struct {
 // listMax is how many directory entries are read at a time.
 const listMax = 1024
 
-// A batch is held back until it includes all contents of new directories, up to walkMost paths or walkMax. The wait is
-// shorter during a flush, whose caller may be waiting to see whether more was deleted.
+// A batch is held back until it includes all contents of new directories, up to walkMaxPaths paths or walkMax. The wait
+// is shorter during a flush, whose caller may be waiting to see whether more was deleted.
 const (
-	walkMost    = 4096
-	walkMax     = time.Second
-	walkFlushed = 50 * time.Millisecond
+	walkMaxPaths = 4096
+	walkMax      = time.Second
+	walkFlushed  = 50 * time.Millisecond
 )
 
-// midway reports whether new directories are being walked, so that some of what is in them is still to be reported.
-func (w *Watcher) midway() bool {
-	if len(w.todo) == 0 || !w.todo[len(w.todo)-1].report || w.pending.n >= walkMost {
+// walkingNewDirs reports whether new directories are being walked, so that some of what is in them is still to be
+// reported.
+func (w *Watcher) walkingNewDirs() bool {
+	if len(w.todo) == 0 || !w.todo[len(w.todo)-1].report || w.pending.n >= walkMaxPaths {
 		return false
 	}
 	since := time.Since(w.walking)
@@ -54,8 +55,8 @@ func (w *Watcher) push(rel string, report bool) {
 // directory, so it is reported at once.
 func (w *Watcher) pushMoved(rel string, id identity) {
 	w.push(rel, true)
-	w.todo[len(w.todo)-1].moved = id == w.away
-	w.away = identity{}
+	w.todo[len(w.todo)-1].moved = id == w.renamedDir
+	w.renamedDir = identity{}
 }
 
 func (w *Watcher) rescanAfterWalk(rel string) {
@@ -94,7 +95,7 @@ func (w *Watcher) walked() {
 	w.after = nil
 	w.todo = nil // Free the stack of a large walk.
 	if w.polling {
-		w.polling, w.polled = false, w.carrier()
+		w.polling, w.polled = false, w.pendingBatch()
 	}
 	select {
 	case <-w.ready:

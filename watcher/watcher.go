@@ -102,28 +102,28 @@ type Watcher struct {
 
 	mu        sync.Mutex
 	recheck   map[string]struct{} // the directories passed to Recheck
-	told      map[string]bool     // what Closed returns next
+	closedOut map[string]bool     // what Closed returns next
 	flushes   map[string]*flush   // by name of the sentinel file
 	uncovered map[string]*gap     // top-most directories without a watch; written by Run only
 
 	// The rest belongs to Run.
-	feed     *feed
-	sentinel error // why the sentinel directory is not watched; nil: it is
-	dirs     dirs
-	todo     []job     // directories to watch and list; the last one is next
-	walking  time.Time // when the walk of new directories began
-	away     identity  // the directory that was last renamed away
-	tally    []tally   // uncovered directories to count, when there is nothing else to do
-	after    []rescan  // to be reported when todo is empty
-	settling settling
-	epochs   epochs
-	pending  pending
-	closed   map[string]bool // closed files, for Closed after the next batch
-	out      *Batch          // offered to the reader
-	built    uint64          // number of batches made so far, out included
-	polling  bool            // the rescans of a poll are still in after
-	polled   uint64          // the batch that carries the rescans of the last poll
-	polledAt time.Time
+	feed       *feed
+	sentinel   error // why the sentinel directory is not watched; nil: it is
+	dirs       dirs
+	todo       []job     // directories to watch and list; the last one is next
+	walking    time.Time // when the walk of new directories began
+	renamedDir identity  // the directory that was last renamed away
+	tally      []tally   // uncovered directories to count, when there is nothing else to do
+	after      []rescan  // to be reported when todo is empty
+	settling   settling
+	epochs     epochs
+	pending    pending
+	closed     map[string]bool // closed files, for Closed after the next batch
+	out        *Batch          // offered to the reader
+	built      uint64          // number of batches made so far, out included
+	polling    bool            // the rescans of a poll are still in after
+	polled     uint64          // the batch that carries the rescans of the last poll
+	polledAt   time.Time
 }
 
 // New watches the root and the sentinel directory. Run must be called exactly once, because it releases the watches.
@@ -176,7 +176,7 @@ func New(o Options) (*Watcher, error) {
 		epochs:    newEpochs(),
 		pending:   newPending(),
 		closed:    make(map[string]bool),
-		told:      make(map[string]bool),
+		closedOut: make(map[string]bool),
 	}
 	w.add = w.watch
 	if w.feed, err = openFeed(w.overflow, o.Log); err != nil {
@@ -242,17 +242,17 @@ func (w *Watcher) Run(ctx context.Context) error {
 			return nil
 		case ev, ok := <-w.feed.fsw.Events:
 			err = w.drain(ev, ok)
-		case <-w.feed.fsw.closes.heard:
-			w.hearCloses()
+		case <-w.feed.fsw.closes.ready:
+			w.collectCloses()
 		case <-w.overflow:
 			err = w.overflowed()
 		case <-w.asked:
 			w.rechecks()
-			w.reachedUnheard()
+			w.reachedUnwatched()
 		case batches <- batch:
 			w.out = nil
 		case now := <-look:
-			w.look(now)
+			w.checkSettling(now)
 		case <-poll.C:
 			err = w.poll()
 		case <-more:
@@ -276,13 +276,13 @@ func (w *Watcher) offer() error {
 	if len(w.todo) == 0 {
 		w.walked()
 	}
-	if w.out == nil && w.some() && !w.midway() {
+	if w.out == nil && w.hasPending() && !w.walkingNewDirs() {
 		// A root that is unmounted or moved away looks like one whose files are all gone.
 		if err := w.checkRoot(); err != nil {
 			return err
 		}
-		w.hearCloses()
-		w.tellClosed()
+		w.collectCloses()
+		w.publishClosed()
 		b := w.pending.take()
 		w.out = &b
 		w.built++
@@ -291,8 +291,8 @@ func (w *Watcher) offer() error {
 	return nil
 }
 
-// some reports whether the next batch has anything to report.
-func (w *Watcher) some() bool { return len(w.closed) > 0 || !w.pending.empty() }
+// hasPending reports whether the next batch has anything to report.
+func (w *Watcher) hasPending() bool { return len(w.closed) > 0 || !w.pending.empty() }
 
 // delivered is the number of batches received.
 func (w *Watcher) delivered() uint64 {
@@ -302,9 +302,9 @@ func (w *Watcher) delivered() uint64 {
 	return w.built
 }
 
-// carrier returns the number of the batch that will deliver everything that is now pending.
-func (w *Watcher) carrier() uint64 {
-	if !w.some() {
+// pendingBatch returns the number of the batch that will deliver everything that is now pending.
+func (w *Watcher) pendingBatch() uint64 {
+	if !w.hasPending() {
 		return w.built
 	}
 	return w.built + 1
@@ -357,7 +357,7 @@ func (w *Watcher) lstatLong(rel string) (fs.FileInfo, error) {
 // tell when all earlier events have arrived.
 func (w *Watcher) watch(name string) error {
 	sentinel := w.o.Sentinel != "" && name == w.abs(w.o.Sentinel)
-	if w.deaf() && !sentinel {
+	if w.watchesNothing() && !sentinel {
 		return w.sentinel
 	}
 	err := w.feed.add(name)

@@ -489,7 +489,7 @@ func TestOneLook(t *testing.T) {
 		{ev("f", fsnotify.Rename), ev("f", fsnotify.Create), false}, // another file
 	}
 	for _, tt := range tests {
-		if got := oneLook(tt.ev, tt.next); got != tt.want {
+		if got := canCoalesce(tt.ev, tt.next); got != tt.want {
 			t.Errorf("%v, then %v: one look %v, want %v", tt.ev, tt.next, got, tt.want)
 		}
 	}

@@ -92,7 +92,7 @@ func edit(ctx context.Context, p *pair, path string, write func(string, []byte) 
 	if err := p.changed(ctx, write(filepath.Join(p.a, path), content)); err != nil {
 		return 0, err
 	}
-	if err := p.await(ctx, editTime, lookOften, reads(filepath.Join(p.b, path), 0, token)); err != nil {
+	if err := p.await(ctx, editTime, pollFast, reads(filepath.Join(p.b, path), 0, token)); err != nil {
 		return 0, err
 	}
 	return time.Since(begin), nil

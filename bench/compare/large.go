@@ -32,7 +32,7 @@ func largeFile(ctx context.Context, s *series, p *pair) error {
 	}
 	if err != nil { // the mount needs FUSE; the other steps do not
 		s.report.fail(p.tool.name, "through the mount", err)
-		if err := errors.Join(p.crew.stop(), p.begin(ctx)); err != nil {
+		if err := errors.Join(p.procs.stop(), p.begin(ctx)); err != nil {
 			return err
 		}
 	}
@@ -48,7 +48,7 @@ func largeFile(ctx context.Context, s *series, p *pair) error {
 
 // changeByte changes one byte of the large file, and reports how much the tool writes until it is idle again.
 func changeByte(ctx context.Context, s *series, p *pair, row, file string, at int64) error {
-	written := p.crew.written()
+	written := p.procs.written()
 	other, err := otherByte(p, at)
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func changeByte(ctx context.Context, s *series, p *pair, row, file string, at in
 	if err := s.step(ctx, p, row, true, act, reads(filepath.Join(p.b, "large"), at, other)); err != nil {
 		return err
 	}
-	if written = p.crew.written() - written; written > 0 {
+	if written = p.procs.written() - written; written > 0 {
 		s.report.add(row+", MiB written", p.tool.name, float64(written)/(1<<20))
 	}
 	return nil
@@ -69,14 +69,14 @@ const mountedEdits = 5
 // throughTheMount has the first daemon mount its folder, and changes single bytes of the large file there.
 func throughTheMount(ctx context.Context, s *series, p *pair) error {
 	mounted := filepath.Join(p.root, "mounted")
-	if err := p.crew.stop(); err != nil {
+	if err := p.procs.stop(); err != nil {
 		return err
 	}
 	if err := startDaemons(p, "-mount", mounted); err != nil {
 		return err
 	}
 	file := filepath.Join(mounted, "large")
-	if err := p.await(ctx, s.size.givesUp, lookSeldom, exists(file, s.size.large)); err != nil {
+	if err := p.await(ctx, s.size.conflictTimeout, pollSlow, exists(file, s.size.large)); err != nil {
 		return err
 	}
 	var took []float64
@@ -84,7 +84,7 @@ func throughTheMount(ctx context.Context, s *series, p *pair) error {
 		at := s.size.large / 10 * (i + 1)
 		other, err := otherByte(p, at)
 		if err == nil {
-			err = p.calm(ctx)
+			err = p.waitIdle(ctx)
 		}
 		if err != nil {
 			return err
@@ -96,7 +96,7 @@ func throughTheMount(ctx context.Context, s *series, p *pair) error {
 		took = append(took, r.took.Seconds()*1000)
 	}
 	s.report.add("Another byte, through the mount, p50, ms", p.tool.name, median(took))
-	return p.calm(ctx)
+	return p.waitIdle(ctx)
 }
 
 // otherByte returns a byte that differs from the large file's byte at offset at.

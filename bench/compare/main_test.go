@@ -41,7 +41,7 @@ func TestCrew(t *testing.T) {
 	log, err := os.Create(t.TempDir() + "/log")
 	must(t, err)
 	defer log.Close()
-	c := crew{log: log}
+	c := processGroup{log: log}
 	must(t, c.spawn("sleep", "100"))
 	must(t, c.alive())
 	must(t, c.spawn("sleep", "forever and a day"))

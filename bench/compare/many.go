@@ -28,19 +28,19 @@ func smallFiles(ctx context.Context, s *series, p *pair) error {
 	if err != nil || p.tool.ability < keepsTwo {
 		return err
 	}
-	if memory, ok := p.crew.memory(); ok {
+	if memory, ok := p.procs.memory(); ok {
 		s.report.add(title+", memory of all processes (PSS), MiB", p.tool.name, float64(memory)/(1<<20))
-		before := p.crew.cpu()
+		before := p.procs.cpu()
 		if err := pauseFor(ctx, s.size.idle); err != nil {
 			return err
 		}
 		row := fmt.Sprintf("%s, CPU time in %v at rest, s", title, s.size.idle)
-		s.report.add(row, p.tool.name, (p.crew.cpu() - before).Seconds())
+		s.report.add(row, p.tool.name, (p.procs.cpu() - before).Seconds())
 	}
 	if err := editAmong(ctx, s, p, title); err != nil {
 		return err
 	}
-	if err := p.crew.stop(); err != nil {
+	if err := p.procs.stop(); err != nil {
 		return err
 	}
 	content := []byte("written after the restart")
@@ -129,7 +129,7 @@ func warmUp(ctx context.Context, s *series, p *pair) error {
 	if _, err := s.timed(ctx, p, editTime, func() error { return p.begin(ctx) }, want...); err != nil {
 		return err
 	}
-	return p.calm(ctx)
+	return p.waitIdle(ctx)
 }
 
 // conflicts writes the same files on both sides, faster than any tool can sync them, and checks what becomes of both
@@ -155,12 +155,12 @@ func conflicts(ctx context.Context, s *series, p *pair) error {
 		difference, err := compare(p.a, p.b)
 		return err == nil && difference == ""
 	}
-	if err := p.await(ctx, s.size.givesUp, lookSeldom, equal); err == nil {
+	if err := p.await(ctx, s.size.conflictTimeout, pollSlow, equal); err == nil {
 		s.report.add(title+", folders equal again, s", p.tool.name, time.Since(begin).Seconds())
 	} else if ctx.Err() != nil {
 		return err
 	}
-	if err := p.calm(ctx); err != nil {
+	if err := p.waitIdle(ctx); err != nil {
 		return err
 	}
 	unequal := 0

@@ -14,13 +14,13 @@ func prepareMutagen(ctx context.Context, p *pair) error {
 	if err := errors.Join(prepareSSHD(ctx, p), wrapSSH(p)); err != nil {
 		return err
 	}
-	p.crew.env = append(p.crew.env, "MUTAGEN_DATA_DIRECTORY="+p.state("mutagen"), "MUTAGEN_SSH_PATH="+p.state("bin"),
+	p.procs.env = append(p.procs.env, "MUTAGEN_DATA_DIRECTORY="+p.state("mutagen"), "MUTAGEN_SSH_PATH="+p.state("bin"),
 		"MUTAGEN_DISABLE_AUTOSTART=1")
 	err := runMutagen(ctx, p, "warm", p.state("warm-a"), p.state("warm-b"))
 	if err == nil {
-		err = p.crew.call(ctx, "mutagen", "sync", "terminate", "warm")
+		err = p.procs.call(ctx, "mutagen", "sync", "terminate", "warm")
 	}
-	return errors.Join(err, p.crew.stop())
+	return errors.Join(err, p.procs.stop())
 }
 
 // wrapSSH writes an ssh and an scp that use the pair's settings: Mutagen passes them no options. Both begin in the
@@ -53,14 +53,14 @@ func startMutagen(ctx context.Context, p *pair) error { return runMutagen(ctx, p
 // runMutagen starts the daemon, and has it sync two folders. A session outlasts its daemon.
 func runMutagen(ctx context.Context, p *pair, session, a, b string) error {
 	socket := p.state("mutagen", "daemon", "daemon.sock")
-	if err := errors.Join(startSSHD(ctx, p), os.RemoveAll(socket), p.crew.spawn("mutagen", "daemon", "run")); err != nil {
+	if err := errors.Join(startSSHD(ctx, p), os.RemoveAll(socket), p.procs.spawn("mutagen", "daemon", "run")); err != nil {
 		return err
 	}
-	if err := p.await(ctx, startTime, lookOften, exists(socket, -1)); err != nil {
+	if err := p.await(ctx, startTime, pollFast, exists(socket, -1)); err != nil {
 		return err
 	}
 	if known, _ := filepath.Glob(p.state("mutagen", "sessions", "*")); len(known) > 0 {
 		return nil
 	}
-	return p.crew.call(ctx, "mutagen", "sync", "create", "--name="+session, a, "127.0.0.1:"+b)
+	return p.procs.call(ctx, "mutagen", "sync", "create", "--name="+session, a, "127.0.0.1:"+b)
 }

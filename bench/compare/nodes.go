@@ -25,7 +25,7 @@ func manyNodes(ctx context.Context, s *series, p *pair) error {
 		if err := someNodes(ctx, s, p, n); err != nil {
 			return fmt.Errorf("%d nodes: %w", n, err)
 		}
-		if err := p.crew.stop(); err != nil {
+		if err := p.procs.stop(); err != nil {
 			return err
 		}
 	}
@@ -61,17 +61,17 @@ func startNodes(ctx context.Context, s *series, p *pair, n int) (dirs []string, 
 		if i > 0 {
 			place = []string{"-port", "0", "-peer", fmt.Sprint("127.0.0.1:", p.ports[0])}
 		}
-		if err := p.crew.spawn(p.resonate, append(place, "-dir", dirs[i], "-listen", "127.0.0.1")...); err != nil {
+		if err := p.procs.spawn(p.resonate, append(place, "-dir", dirs[i], "-listen", "127.0.0.1")...); err != nil {
 			return nil, err
 		}
 		if len(dirs)%nodesAtOnce != 0 && len(dirs) < n {
 			continue
 		}
 		meshed := func() bool {
-			_, all, err := say(ctx, p, dirs[i-i%nodesAtOnce:], i)
+			_, all, err := messagesSent(ctx, p, dirs[i-i%nodesAtOnce:], i)
 			return err == nil && all
 		}
-		if err := p.await(ctx, s.size.patience, time.Second/2, meshed); err != nil {
+		if err := p.await(ctx, s.size.stepTimeout, time.Second/2, meshed); err != nil {
 			return nil, err
 		}
 	}
@@ -81,7 +81,7 @@ func startNodes(ctx context.Context, s *series, p *pair, n int) (dirs []string, 
 // atRest reports what each of n idle nodes uses.
 func atRest(ctx context.Context, s *series, p *pair, n int, add func(string, float64)) error {
 	each := float64(n) * s.size.idle.Minutes()
-	cpu := p.crew.cpu()
+	cpu := p.procs.cpu()
 	sent, wired := s.traffic()
 	if err := pauseFor(ctx, s.size.idle); err != nil {
 		return err
@@ -89,8 +89,8 @@ func atRest(ctx context.Context, s *series, p *pair, n int, add func(string, flo
 	if after, _ := s.traffic(); wired {
 		add("KiB a minute that each sends at rest", float64(after-sent)/1024/each)
 	}
-	add("CPU time a minute of each at rest, ms", float64((p.crew.cpu()-cpu).Milliseconds())/each)
-	if memory, ok := p.crew.memory(); ok {
+	add("CPU time a minute of each at rest, ms", float64((p.procs.cpu()-cpu).Milliseconds())/each)
+	if memory, ok := p.procs.memory(); ok {
 		add("memory of each (PSS), MiB", float64(memory)/(1<<20)/float64(n))
 	}
 	return nil
@@ -98,7 +98,7 @@ func atRest(ctx context.Context, s *series, p *pair, n int, add func(string, flo
 
 // editsForAll writes a small file at one node, repeatedly, and waits until the last of the others has it.
 func editsForAll(ctx context.Context, p *pair, dirs []string, add func(string, float64)) error {
-	before, meshed, err := say(ctx, p, dirs, len(dirs)-1)
+	before, meshed, err := messagesSent(ctx, p, dirs, len(dirs)-1)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func editsForAll(ctx context.Context, p *pair, dirs []string, add func(string, f
 		if err := replace(filepath.Join(dirs[len(dirs)-1], "edited"), content); err != nil {
 			return err
 		}
-		if err := p.await(ctx, editTime, lookOften, want...); err != nil {
+		if err := p.await(ctx, editTime, pollFast, want...); err != nil {
 			return err
 		}
 		took = append(took, time.Since(begin).Seconds()*1000)
@@ -122,7 +122,7 @@ func editsForAll(ctx context.Context, p *pair, dirs []string, add func(string, f
 		}
 	}
 	add("edit until the last has it, p50, ms", percentile(took, 50))
-	after, still, err := say(ctx, p, dirs, len(dirs)-1)
+	after, still, err := messagesSent(ctx, p, dirs, len(dirs)-1)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func editsForAll(ctx context.Context, p *pair, dirs []string, add func(string, f
 // awaitSilence returns when the daemon of a folder has ceased to send messages.
 func awaitSilence(ctx context.Context, p *pair, dir string) error {
 	for before := -1; ; {
-		sent, _, err := say(ctx, p, []string{dir}, 0)
+		sent, _, err := messagesSent(ctx, p, []string{dir}, 0)
 		if err != nil || sent == before {
 			return err
 		}
@@ -147,12 +147,12 @@ func awaitSilence(ctx context.Context, p *pair, dir string) error {
 	}
 }
 
-// say returns the total number of messages that the folders' daemons have sent. It returns 0 and false unless each is
-// connected to at least peers peers.
-func say(ctx context.Context, p *pair, dirs []string, peers int) (messages int, meshed bool, err error) {
+// messagesSent returns the total number of messages that the folders' daemons have sent. It returns 0 and false unless
+// each is connected to at least peers peers.
+func messagesSent(ctx context.Context, p *pair, dirs []string, peers int) (messages int, meshed bool, err error) {
 	for _, dir := range dirs {
 		ask := exec.CommandContext(ctx, p.resonate, "status", "-json", "-dir", dir)
-		ask.Env = p.crew.env
+		ask.Env = p.procs.env
 		text, err := ask.Output()
 		if err != nil {
 			return 0, false, fmt.Errorf("resonate status: %w", err)

@@ -15,8 +15,8 @@ import (
 // endTime is the time between SIGTERM and SIGKILL.
 const endTime = 15 * time.Second
 
-// A crew is the set of a tool's processes, on both sides. It is used by one goroutine.
-type crew struct {
+// A processGroup is the set of a tool's processes, on both sides. It is used by one goroutine.
+type processGroup struct {
 	env     []string
 	log     *os.File // what they print
 	running []*process
@@ -29,7 +29,7 @@ type process struct {
 }
 
 // spawn starts a long-running process.
-func (c *crew) spawn(program string, args ...string) error {
+func (c *processGroup) spawn(program string, args ...string) error {
 	p := &process{exec.Command(program, args...), make(chan struct{})}
 	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = c.env, c.log, c.log
 	// Only this program gets Ctrl-C, and stops the others in order.
@@ -46,7 +46,7 @@ func (c *crew) spawn(program string, args ...string) error {
 }
 
 // call runs a process to completion.
-func (c *crew) call(ctx context.Context, program string, args ...string) error {
+func (c *processGroup) call(ctx context.Context, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = c.env, c.log, c.log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -57,25 +57,25 @@ func (c *crew) call(ctx context.Context, program string, args ...string) error {
 		c.past += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	}
 	if err != nil {
-		return fmt.Errorf("run %s: %w; %s", filepath.Base(program), err, c.lastWords())
+		return fmt.Errorf("run %s: %w; %s", filepath.Base(program), err, c.logTail())
 	}
 	return nil
 }
 
 // alive returns an error if one of the processes has exited.
-func (c *crew) alive() error {
+func (c *processGroup) alive() error {
 	for _, p := range c.running {
 		select {
 		case <-p.ended:
-			return fmt.Errorf("%s has ended unasked: %v; %s", filepath.Base(p.cmd.Path), p.cmd.ProcessState, c.lastWords())
+			return fmt.Errorf("%s has ended unasked: %v; %s", filepath.Base(p.cmd.Path), p.cmd.ProcessState, c.logTail())
 		default:
 		}
 	}
 	return nil
 }
 
-// lastWords returns the end of the log.
-func (c *crew) lastWords() string {
+// logTail returns the end of the log.
+func (c *processGroup) logTail() string {
 	text, err := os.ReadFile(c.log.Name())
 	if err != nil {
 		return "its log is lost"
@@ -84,7 +84,7 @@ func (c *crew) lastWords() string {
 }
 
 // stop terminates all processes and their descendants, first with SIGTERM and then with SIGKILL.
-func (c *crew) stop() error {
+func (c *processGroup) stop() error {
 	family := c.family()
 	for _, p := range c.running {
 		_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended already
@@ -115,7 +115,7 @@ func (c *crew) stop() error {
 }
 
 // family returns the running processes and all that descend from them.
-func (c *crew) family() []procStat {
+func (c *processGroup) family() []procStat {
 	var roots []int
 	for _, p := range c.running {
 		roots = append(roots, p.cmd.Process.Pid)
@@ -124,7 +124,7 @@ func (c *crew) family() []procStat {
 }
 
 // cpu returns the CPU time that the running processes have used so far.
-func (c *crew) cpu() time.Duration {
+func (c *processGroup) cpu() time.Duration {
 	var sum time.Duration
 	for _, s := range c.family() {
 		sum += s.cpu
@@ -134,7 +134,7 @@ func (c *crew) cpu() time.Duration {
 
 // written returns how many bytes the running processes have written so far, to files and sockets, including their
 // exited children. It is 0 if the system does not report it.
-func (c *crew) written() (sum int64) {
+func (c *processGroup) written() (sum int64) {
 	for _, s := range c.family() {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.pid)) // it may have ended
 		sum += parseWritten(text)
@@ -144,7 +144,7 @@ func (c *crew) written() (sum int64) {
 
 // memory returns the proportional set size of all running processes, in bytes. ok is false if the system does not
 // report it.
-func (c *crew) memory() (sum int64, ok bool) {
+func (c *processGroup) memory() (sum int64, ok bool) {
 	for _, s := range c.family() {
 		n, err := readPSS(s.pid)
 		if err != nil {

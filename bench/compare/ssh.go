@@ -22,7 +22,7 @@ const privilegeSeparation = "/run/sshd"
 
 func prepareSSHD(ctx context.Context, p *pair) error {
 	for _, key := range []string{"host-key", "user-key"} {
-		if err := p.crew.call(ctx, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", p.state(key)); err != nil {
+		if err := p.procs.call(ctx, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", p.state(key)); err != nil {
 			return err
 		}
 	}
@@ -56,18 +56,18 @@ func startSSHD(ctx context.Context, p *pair) error {
 			return err
 		}
 	}
-	if err := p.crew.spawn(server, "-D", "-e", "-f", p.state("sshd_config")); err != nil {
+	if err := p.procs.spawn(server, "-D", "-e", "-f", p.state("sshd_config")); err != nil {
 		return err
 	}
-	return p.await(ctx, startTime, lookOften, func() bool { return listening(p.ports[0]) })
+	return p.await(ctx, startTime, pollFast, func() bool { return listening(p.ports[0]) })
 }
 
 func pushRsync(ctx context.Context, p *pair) error {
-	return p.crew.call(ctx, "rsync", "-a", "--delete", "-e", "ssh -F "+p.state("ssh_config"), p.a+"/", "127.0.0.1:"+p.b+"/")
+	return p.procs.call(ctx, "rsync", "-a", "--delete", "-e", "ssh -F "+p.state("ssh_config"), p.a+"/", "127.0.0.1:"+p.b+"/")
 }
 
 func prepareUnison(ctx context.Context, p *pair) error {
-	p.crew.env = append(p.crew.env, "UNISON="+p.state("unison-near"))
+	p.procs.env = append(p.procs.env, "UNISON="+p.state("unison-near"))
 	return prepareSSHD(ctx, p)
 }
 
@@ -83,6 +83,6 @@ func startUnison(ctx context.Context, p *pair) error {
 	if _, err := exec.LookPath("unison-fsmonitor"); err == nil {
 		repeat = "watch"
 	}
-	return p.crew.spawn(program, p.a, "ssh://127.0.0.1/"+filepath.ToSlash(p.b), "-sshargs", "-F "+p.state("ssh_config"),
+	return p.procs.spawn(program, p.a, "ssh://127.0.0.1/"+filepath.ToSlash(p.b), "-sshargs", "-F "+p.state("ssh_config"),
 		"-servercmd", program, "-ui", "text", "-batch", "-auto", "-confirmbigdel=false", "-repeat", repeat)
 }

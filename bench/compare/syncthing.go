@@ -27,11 +27,11 @@ var syncthingOptions = map[string]string{
 }
 
 func prepareSyncthing(ctx context.Context, p *pair) error {
-	p.crew.env = append(p.crew.env, "STNOUPGRADE=1", "STNODEFAULTFOLDER=1")
+	p.procs.env = append(p.procs.env, "STNOUPGRADE=1", "STNODEFAULTFOLDER=1")
 	sides := []string{p.state("near", "config.xml"), p.state("far", "config.xml")}
 	var texts, devices, ids []string
 	for i, config := range sides {
-		if err := p.crew.call(ctx, "syncthing", "generate", "--home="+filepath.Dir(config)); err != nil {
+		if err := p.procs.call(ctx, "syncthing", "generate", "--home="+filepath.Dir(config)); err != nil {
 			return err
 		}
 		text, err := os.ReadFile(config)
@@ -82,12 +82,12 @@ func configured(text, dir, ids, devices string, port int) (string, error) {
 // after seconds.
 func startSyncthing(ctx context.Context, p *pair) error {
 	serve := func(side string) error {
-		return p.crew.spawn("syncthing", "serve", "--home="+p.state(side), "--no-browser", "--no-restart")
+		return p.procs.spawn("syncthing", "serve", "--home="+p.state(side), "--no-browser", "--no-restart")
 	}
 	if err := serve("far"); err != nil {
 		return err
 	}
-	if err := p.await(ctx, startTime, lookOften, func() bool { return listening(p.ports[1]) }); err != nil {
+	if err := p.await(ctx, startTime, pollFast, func() bool { return listening(p.ports[1]) }); err != nil {
 		return err
 	}
 	return serve("near")

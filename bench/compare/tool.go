@@ -62,7 +62,7 @@ type pair struct {
 	root     string
 	a, b     string // the folders
 	ports    []int  // two, free when the pair was made
-	crew     crew
+	procs    processGroup
 	undo     func() // undoes changes outside of root; may be nil
 }
 
@@ -85,8 +85,8 @@ func newPair(ctx context.Context, t tool, work, resonate string) (*pair, error) 
 	if p.ports, err = freePorts(2); err != nil {
 		return nil, err
 	}
-	p.crew.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "USER=" + os.Getenv("USER"), "LANG=C.UTF-8"}
-	if p.crew.log, err = os.Create(filepath.Join(root, "log")); err != nil {
+	p.procs.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "USER=" + os.Getenv("USER"), "LANG=C.UTF-8"}
+	if p.procs.log, err = os.Create(filepath.Join(root, "log")); err != nil {
 		return nil, fmt.Errorf("make a log: %w", err)
 	}
 	if t.prepare != nil {
@@ -122,8 +122,8 @@ func (p *pair) push(ctx context.Context) error {
 
 // end stops the tool and removes the pair's files.
 func (p *pair) end() error {
-	err := p.crew.stop()
-	p.crew.log.Close()
+	err := p.procs.stop()
+	p.procs.log.Close()
 	if p.undo != nil {
 		p.undo()
 	}
@@ -148,7 +148,7 @@ func prepareResonate(_ context.Context, p *pair) error {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return err
 		}
-		p.crew.env = append(p.crew.env, "XDG_"+kind+"="+dir)
+		p.procs.env = append(p.procs.env, "XDG_"+kind+"="+dir)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func startDaemons(p *pair, first ...string) error {
 		if dir == p.a {
 			args = append(args, first...)
 		}
-		if err := p.crew.spawn(p.resonate, args...); err != nil {
+		if err := p.procs.spawn(p.resonate, args...); err != nil {
 			return err
 		}
 	}
@@ -170,5 +170,5 @@ func startDaemons(p *pair, first ...string) error {
 }
 
 func pushCp(ctx context.Context, p *pair) error {
-	return p.crew.call(ctx, "cp", "-a", p.a+"/.", p.b)
+	return p.procs.call(ctx, "cp", "-a", p.a+"/.", p.b)
 }

@@ -83,8 +83,9 @@ func mirrored(from, to string) ([]condition, error) {
 	return want, err
 }
 
-// isTools reports whether a name in a folder is the tool's own: its marker, or a file that it is about to put in place.
-func isTools(name string) bool {
+// isToolFile reports whether a name in a folder is the tool's own: its marker, or a file that it is about to put in
+// place.
+func isToolFile(name string) bool {
 	return name == ".resonate" || name == ".stfolder" || strings.HasPrefix(name, ".unison.") || strings.HasPrefix(name, ".syncthing.")
 }
 
@@ -97,9 +98,9 @@ func list(top string) (map[string]fs.FileInfo, error) {
 			return err
 		case path == top:
 			return nil
-		case isTools(d.Name()) && d.IsDir():
+		case isToolFile(d.Name()) && d.IsDir():
 			return filepath.SkipDir
-		case isTools(d.Name()):
+		case isToolFile(d.Name()):
 			return nil
 		}
 		name, err := filepath.Rel(top, path)

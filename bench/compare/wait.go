@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	lookOften  = 300 * time.Microsecond // polling interval for a single edit
-	lookSeldom = 3 * time.Millisecond   // polling interval for bulk changes, where polling takes CPU time from the tool
+	pollFast = 300 * time.Microsecond // polling interval for a single edit
+	pollSlow = 3 * time.Millisecond   // polling interval for bulk changes, where polling takes CPU time from the tool
 
 	editTime = time.Minute // bounds the wait for a single edit
 )
@@ -25,11 +25,11 @@ func (p *pair) await(ctx context.Context, limit, each time.Duration, want ...con
 	defer pause.Stop()
 	for i, holds := range want {
 		for !holds() {
-			if err := p.crew.alive(); err != nil {
+			if err := p.procs.alive(); err != nil {
 				return err
 			}
 			if time.Now().After(deadline) {
-				return fmt.Errorf("not there after %v: %d of %d parts; %s", limit, len(want)-i, len(want), p.crew.lastWords())
+				return fmt.Errorf("not there after %v: %d of %d parts; %s", limit, len(want)-i, len(want), p.procs.logTail())
 			}
 			select {
 			case <-ctx.Done():
@@ -41,19 +41,19 @@ func (p *pair) await(ctx context.Context, limit, each time.Duration, want ...con
 	return nil
 }
 
-// calm waits, for a minute at most, until the tool has used less than 3% of a CPU for a second, so that one step's
+// waitIdle waits, for a minute at most, until the tool has used less than 3% of a CPU for a second, so that one step's
 // remaining work is not charged to the next.
-func (p *pair) calm(ctx context.Context) error {
+func (p *pair) waitIdle(ctx context.Context) error {
 	const piece = 250 * time.Millisecond
-	if len(p.crew.running) == 0 {
+	if len(p.procs.running) == 0 {
 		return nil
 	}
-	before, quiet := p.crew.cpu(), 0
+	before, quiet := p.procs.cpu(), 0
 	for end := time.Now().Add(time.Minute); quiet < 4 && time.Now().Before(end); {
 		if err := pauseFor(ctx, piece); err != nil {
 			return err
 		}
-		now := p.crew.cpu()
+		now := p.procs.cpu()
 		if quiet++; now-before > piece*3/100 {
 			quiet = 0
 		}
@@ -115,20 +115,20 @@ type result struct {
 // clock keeps running.
 func (s *series) timed(ctx context.Context, p *pair, limit time.Duration, act func() error, want ...condition) (result, error) {
 	before, wired := s.traffic()
-	cpu := p.crew.past + p.crew.cpu()
+	cpu := p.procs.past + p.procs.cpu()
 	begin := time.Now()
 	if err := act(); err != nil {
 		return result{}, err
 	}
-	each := lookSeldom
+	each := pollSlow
 	if len(want) == 1 {
-		each = lookOften
+		each = pollFast
 	}
 	if err := p.await(ctx, limit, each, want...); err != nil {
 		return result{}, err
 	}
 	seen := time.Now()
-	cpu = p.crew.past + p.crew.cpu() - cpu
+	cpu = p.procs.past + p.procs.cpu() - cpu
 	for late := false; ; late = true {
 		looked := time.Now()
 		difference, err := compare(p.a, p.b)
@@ -142,7 +142,7 @@ func (s *series) timed(ctx context.Context, p *pair, limit time.Duration, act fu
 			break
 		}
 		if time.Since(begin) > limit {
-			return result{}, fmt.Errorf("all was seen, but the folders differ: %s; %s", difference, p.crew.lastWords())
+			return result{}, fmt.Errorf("all was seen, but the folders differ: %s; %s", difference, p.procs.logTail())
 		}
 		if err := pauseFor(ctx, 100*time.Millisecond); err != nil {
 			return result{}, err

@@ -43,38 +43,38 @@ const (
 
 // sizes holds the sizes and time limits of the workloads.
 type sizes struct {
-	large        int64 // bytes
-	source       string
-	edits        int // of each kind
-	moved, stays int // files in the directory that is moved and deleted, and beside it
-	created      int // files on each side at once
-	conflicts    int
-	files        int           // number of small files; set by -files
-	shrink       int           // divides -files
-	idle         time.Duration // how long idle costs are measured
-	patience     time.Duration // time limit of one step
-	givesUp      time.Duration // time limit for conflicts, which some tools leave to the user
+	large           int64 // bytes
+	source          string
+	edits           int // of each kind
+	moved, stays    int // files in the directory that is moved and deleted, and beside it
+	created         int // files on each side at once
+	conflicts       int
+	files           int           // number of small files; set by -files
+	shrink          int           // divides -files
+	idle            time.Duration // how long idle costs are measured
+	stepTimeout     time.Duration // time limit of one step
+	conflictTimeout time.Duration // time limit for conflicts, which some tools leave to the user
 }
 
 var (
 	fullSize = sizes{
 		large: 1 << 30, source: "src", edits: 30, moved: 5000, stays: 16000, created: 2000, conflicts: 20, shrink: 1,
-		idle: 30 * time.Second, patience: 15 * time.Minute, givesUp: time.Minute,
+		idle: 30 * time.Second, stepTimeout: 15 * time.Minute, conflictTimeout: time.Minute,
 	}
 	quickSize = sizes{
 		large: 16 << 20, source: "src/go", edits: 3, moved: 200, stays: 700, created: 100, conflicts: 5, shrink: 100,
-		idle: time.Second, patience: time.Minute, givesUp: 10 * time.Second,
+		idle: time.Second, stepTimeout: time.Minute, conflictTimeout: 10 * time.Second,
 	}
 )
 
 // A series is one run of this program.
 type series struct {
-	o       options
-	size    sizes
-	traffic meter
-	notes   io.Writer
-	report  *report
-	told    []string // tools already reported as missing
+	o               options
+	size            sizes
+	traffic         meter
+	notes           io.Writer
+	report          *report
+	reportedMissing []string // tools already reported as missing
 }
 
 // runAll has one tool do one workload, in all its sizes.
@@ -83,8 +83,8 @@ func (s *series) runAll(ctx context.Context, w workload, t tool) error {
 		return nil
 	}
 	if t.missing() {
-		if !slices.Contains(s.told, t.name) {
-			s.told = append(s.told, t.name)
+		if !slices.Contains(s.reportedMissing, t.name) {
+			s.reportedMissing = append(s.reportedMissing, t.name)
 			fmt.Fprintf(s.notes, "%s is left out: it is not on the PATH\n", t.name)
 		}
 		return nil
@@ -140,7 +140,7 @@ func (s *series) stepResult(ctx context.Context, p *pair, row string, bytes bool
 	if err := warm(); err != nil {
 		return result{}, err
 	}
-	r, err := s.timed(ctx, p, s.size.patience, act, want...)
+	r, err := s.timed(ctx, p, s.size.stepTimeout, act, want...)
 	if err != nil {
 		return r, fmt.Errorf("%s: %w", row, err)
 	}
@@ -151,7 +151,7 @@ func (s *series) stepResult(ctx context.Context, p *pair, row string, bytes bool
 	if bytes && r.wired && p.tool.ability > copies {
 		s.report.add(row+", MiB sent", p.tool.name, float64(r.sent)/(1<<20))
 	}
-	return r, p.calm(ctx)
+	return r, p.waitIdle(ctx)
 }
 
 // firstFile starts on empty folders.
@@ -210,10 +210,10 @@ func wholeDirectory(ctx context.Context, s *series, p *pair) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.timed(ctx, p, s.size.patience, func() error { return p.begin(ctx) }, want...); err != nil {
+	if _, err := s.timed(ctx, p, s.size.stepTimeout, func() error { return p.begin(ctx) }, want...); err != nil {
 		return err
 	}
-	if err := p.calm(ctx); err != nil {
+	if err := p.waitIdle(ctx); err != nil {
 		return err
 	}
 	before, after := filepath.Join(p.a, "old"), filepath.Join(p.a, "new")

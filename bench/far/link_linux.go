@@ -22,8 +22,8 @@ type line struct {
 // maxPacket is the most that the kernel passes at a time: an offload header and an unsegmented packet.
 const maxPacket = 64<<10 + offloadHeader
 
-// underWay limits the packets in flight on a line. It is more than this machine can send in a second.
-const underWay = 1 << 16
+// maxInFlight limits the packets in flight on a line. It is more than this machine can send in a second.
+const maxInFlight = 1 << 16
 
 var packetBuffers = sync.Pool{New: func() any { return new([maxPacket]byte) }}
 
@@ -35,7 +35,7 @@ type packet struct {
 
 // carry moves packets until from is closed or ends.
 func (l *line) carry(from io.Reader, to io.Writer) error {
-	flying := make(chan packet, underWay)
+	flying := make(chan packet, maxInFlight)
 	var landing sync.WaitGroup
 	landing.Go(func() {
 		for p := range flying {
@@ -60,7 +60,7 @@ func (l *line) carry(from io.Reader, to io.Writer) error {
 		if free.Before(now) {
 			free = now
 		}
-		if l.waits(free.Sub(now), n) || l.loss > 0 && rand.Float64() < l.loss {
+		if l.queueFull(free.Sub(now), n) || l.loss > 0 && rand.Float64() < l.loss {
 			packetBuffers.Put(buffer)
 			continue
 		}
@@ -71,7 +71,7 @@ func (l *line) carry(from io.Reader, to io.Writer) error {
 	}
 }
 
-// waits reports whether the queue, which takes the time queued to drain, has no room for n bytes.
-func (l *line) waits(queued time.Duration, n int) bool {
+// queueFull reports whether the queue, which takes the time queued to drain, has no room for n bytes.
+func (l *line) queueFull(queued time.Duration, n int) bool {
 	return l.rate > 0 && int64(queued.Seconds()*float64(l.rate)/8)+int64(n) > l.queue
 }

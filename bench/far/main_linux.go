@@ -208,16 +208,16 @@ func (m *measurement) bulk(ctx context.Context, title string, produce func(outsi
 			m.rest(ctx)
 		}
 		name := fmt.Sprintf("%s %d", strings.Fields(title)[0], i)
-		took, err := bring(ctx, m.nodes, outside, name)
+		took, err := timeSync(ctx, m.nodes, outside, name)
 		if err != nil {
 			return fmt.Errorf("%s: %w", title, err)
 		}
 		ours = append(ours, float64(size)/(1<<20)/took.Seconds())
 		m.rest(ctx)
 	}
-	fmt.Fprintf(m.out, "%-30s resonate %6.2f MiB/s", title, middle(ours))
+	fmt.Fprintf(m.out, "%-30s resonate %6.2f MiB/s", title, median(ours))
 	for k, n := range streams {
-		fmt.Fprintf(m.out, "; %d plain streams %6.2f MiB/s: %3.0f %% of that", n, middle(plains[k]), 100*middle(ours)/middle(plains[k]))
+		fmt.Fprintf(m.out, "; %d plain streams %6.2f MiB/s: %3.0f %% of that", n, median(plains[k]), 100*median(ours)/median(plains[k]))
 	}
 	fmt.Fprintln(m.out)
 	return nil
@@ -251,7 +251,7 @@ func (m *measurement) rest(ctx context.Context) {
 	}
 }
 
-func middle(figures []float64) float64 {
+func median(figures []float64) float64 {
 	s := slices.Sorted(slices.Values(figures))
 	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
 }

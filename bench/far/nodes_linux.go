@@ -88,13 +88,13 @@ func (n *node) stop() error {
 }
 
 const (
-	lookOften = 300 * time.Microsecond // polling interval
-	longest   = 5 * time.Minute        // bounds every wait
+	pollInterval = 300 * time.Microsecond // polling interval
+	longest      = 5 * time.Minute        // bounds every wait
 )
 
 // await waits until holds returns true. It fails on timeout, or if a daemon exits.
 func await(ctx context.Context, nodes [2]*node, what string, holds func() bool) error {
-	look := time.NewTicker(lookOften)
+	look := time.NewTicker(pollInterval)
 	defer look.Stop()
 	over := time.After(longest)
 	for !holds() {
@@ -103,18 +103,18 @@ func await(ctx context.Context, nodes [2]*node, what string, holds func() bool) 
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-nodes[0].ended:
-			return nodes[0].lastWords("resonate has ended unasked")
+			return nodes[0].errorWithLog("resonate has ended unasked")
 		case <-nodes[1].ended:
-			return nodes[1].lastWords("resonate has ended unasked")
+			return nodes[1].errorWithLog("resonate has ended unasked")
 		case <-over:
-			return nodes[1].lastWords(fmt.Sprintf("%s: not there after %v", what, longest))
+			return nodes[1].errorWithLog(fmt.Sprintf("%s: not there after %v", what, longest))
 		}
 	}
 	return nil
 }
 
-// lastWords returns an error with the end of the daemon's log.
-func (n *node) lastWords(what string) error {
+// errorWithLog returns an error with the end of the daemon's log.
+func (n *node) errorWithLog(what string) error {
 	text, err := os.ReadFile(n.log)
 	if err != nil {
 		return errors.New(what)

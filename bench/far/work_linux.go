@@ -52,8 +52,8 @@ func makeTree(top string, seed uint64, files, size int) (sum int64, err error) {
 	return sum, nil
 }
 
-// bring moves outside into the first folder, and returns how long it takes to appear in the second.
-func bring(ctx context.Context, nodes [2]*node, outside, name string) (time.Duration, error) {
+// timeSync moves outside into the first folder, and returns how long it takes to appear in the second.
+func timeSync(ctx context.Context, nodes [2]*node, outside, name string) (time.Duration, error) {
 	begin := time.Now()
 	if err := os.Rename(outside, filepath.Join(nodes[0].folder, name)); err != nil {
 		return 0, err

@@ -117,7 +117,7 @@ func measureAll(ctx context.Context, o options, places []*place, notes io.Writer
 				continue
 			}
 			for _, p := range places {
-				if c.pair && p.twin == "" {
+				if c.pair && p.peerDir == "" {
 					continue
 				}
 				found, err := p.measure(ctx, o, c, n)
@@ -171,10 +171,10 @@ func print(out io.Writer, places, rows []string, table map[string]map[string][]f
 	return w.Flush()
 }
 
-func median(values []float64) float64 { return part(values, 0.5) }
+func median(values []float64) float64 { return quantile(values, 0.5) }
 
-// part returns the quantile of values at share.
-func part(values []float64, share float64) float64 {
+// quantile returns the quantile of values at share.
+func quantile(values []float64, share float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	return sorted[int(share*float64(len(sorted)-1))]
 }

@@ -18,11 +18,11 @@ import (
 
 // A place is a directory in which work is measured.
 type place struct {
-	name  string
-	dir   string
-	store string // where its files are stored
-	twin  string // the same folder on the other node, or ""
-	rest  func(ctx context.Context) error
+	name     string
+	dir      string
+	store    string // where its files are stored
+	peerDir  string // the same folder on the other node, or ""
+	waitIdle func(ctx context.Context) error
 }
 
 // user is the ID of the user that serves the loopback.
@@ -38,12 +38,12 @@ func makePlaces(ctx context.Context, o options) (places []*place, stop func() er
 		return err
 	}
 	for _, name := range o.places {
-		p := &place{name: name, rest: func(context.Context) error { return nil }}
+		p := &place{name: name, waitIdle: func(context.Context) error { return nil }}
 		var end func() error
 		switch name {
 		case "bare":
 			p.dir = filepath.Join(o.work, name)
-			p.store, p.twin = p.dir, p.dir
+			p.store, p.peerDir = p.dir, p.dir
 			err = os.Mkdir(p.dir, 0o755)
 		case "loopback":
 			end, err = p.loopback(o)
@@ -139,8 +139,8 @@ func (p *place) mount(ctx context.Context, o options) (end func() error, err err
 		}
 		daemons = append(daemons, cmd)
 	}
-	p.store, p.dir, p.twin = folders[0], folders[0]+"-resonate", folders[1]+"-resonate"
-	p.rest = func(ctx context.Context) error {
+	p.store, p.dir, p.peerDir = folders[0], folders[0]+"-resonate", folders[1]+"-resonate"
+	p.waitIdle = func(ctx context.Context) error {
 		for _, dir := range folders {
 			cmd := exec.CommandContext(ctx, o.resonate, "wait", "-dir", dir, "-timeout", "10m")
 			cmd.Env = env
@@ -150,7 +150,7 @@ func (p *place) mount(ctx context.Context, o options) (end func() error, err err
 		}
 		return nil
 	}
-	for _, mounted := range []string{p.dir, p.twin} {
+	for _, mounted := range []string{p.dir, p.peerDir} {
 		if err := await(ctx, func() bool { _, err := os.Stat(filepath.Join(mounted, ".resonate", "marker")); return err == nil }); err != nil {
 			return end, fmt.Errorf("%s is not mounted: %w", mounted, err)
 		}
@@ -158,7 +158,7 @@ func (p *place) mount(ctx context.Context, o options) (end func() error, err err
 	if err := os.WriteFile(filepath.Join(p.store, "first"), nil, 0o644); err != nil {
 		return end, err
 	}
-	return end, await(ctx, func() bool { _, err := os.Stat(filepath.Join(p.twin, "first")); return err == nil })
+	return end, await(ctx, func() bool { _, err := os.Stat(filepath.Join(p.peerDir, "first")); return err == nil })
 }
 
 // freePorts returns two ports that nobody listens on.

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A found is one measured figure.
-type found struct {
+// A figure is one measured figure.
+type figure struct {
 	what  string
 	value float64
 }
@@ -23,16 +23,16 @@ type found struct {
 // A work is one run of a case in a new directory of a place. dir is that directory, store is where its files are
 // stored, and twin is the same directory on the other node.
 type work struct {
-	o                options
-	dir, store, twin string
-	rest             func(ctx context.Context) error // returns when the nodes have nothing to do
+	o                   options
+	dir, store, peerDir string
+	waitIdle            func(ctx context.Context) error // returns when the nodes have nothing to do
 }
 
 // A bench is something that is measured.
 type bench struct {
 	name string
 	pair bool // it involves both nodes
-	do   func(ctx context.Context, w work) ([]found, error)
+	do   func(ctx context.Context, w work) ([]figure, error)
 }
 
 // cases are all of them, in the order of the table.
@@ -50,14 +50,14 @@ var cases = []bench{
 
 // measure runs a case for the nth time. Its files stay until the end, because nodes ask for approval when many files
 // are deleted at once.
-func (p *place) measure(ctx context.Context, o options, c bench, n int) ([]found, error) {
+func (p *place) measure(ctx context.Context, o options, c bench, n int) ([]figure, error) {
 	name := fmt.Sprint(c.name, n)
-	w := work{o: o, dir: filepath.Join(p.dir, name), store: filepath.Join(p.store, name), twin: filepath.Join(p.twin, name), rest: p.rest}
-	if err := errors.Join(os.Mkdir(w.dir, 0o755), p.rest(ctx)); err != nil {
+	w := work{o: o, dir: filepath.Join(p.dir, name), store: filepath.Join(p.store, name), peerDir: filepath.Join(p.peerDir, name), waitIdle: p.waitIdle}
+	if err := errors.Join(os.Mkdir(w.dir, 0o755), p.waitIdle(ctx)); err != nil {
 		return nil, err
 	}
 	out, err := c.do(ctx, w)
-	return out, errors.Join(err, p.rest(ctx))
+	return out, errors.Join(err, p.waitIdle(ctx))
 }
 
 // fill writes the large file, opened write-only, as cp and the shell do.
@@ -88,8 +88,8 @@ func warm(size int) error {
 	return unix.Munmap(memory)
 }
 
-func read(ctx context.Context, w work) (out []found, err error) {
-	if err := errors.Join(fill(filepath.Join(w.store, "f"), w.o.size), w.rest(ctx), warm(w.o.size)); err != nil {
+func read(ctx context.Context, w work) (out []figure, err error) {
+	if err := errors.Join(fill(filepath.Join(w.store, "f"), w.o.size), w.waitIdle(ctx), warm(w.o.size)); err != nil {
 		return nil, err
 	}
 	piece := make([]byte, 1<<20)
@@ -105,22 +105,22 @@ func read(ctx context.Context, w work) (out []found, err error) {
 		if f.Close(); err != io.EOF {
 			return nil, err
 		}
-		out = append(out, found{"read the large file " + when + ", GB/s", float64(w.o.size) / 1024 / time.Since(begun).Seconds()})
+		out = append(out, figure{"read the large file " + when + ", GB/s", float64(w.o.size) / 1024 / time.Since(begun).Seconds()})
 	}
 	return out, os.Remove(filepath.Join(w.store, "f"))
 }
 
-func write(ctx context.Context, w work) ([]found, error) {
+func write(ctx context.Context, w work) ([]figure, error) {
 	if err := warm(w.o.size); err != nil {
 		return nil, err
 	}
 	begun := time.Now()
 	err := fill(filepath.Join(w.dir, "f"), w.o.size)
-	out := []found{{"write it, GB/s", float64(w.o.size) / 1024 / time.Since(begun).Seconds()}}
-	return out, errors.Join(err, w.rest(ctx), os.Remove(filepath.Join(w.store, "f")))
+	out := []figure{{"write it, GB/s", float64(w.o.size) / 1024 / time.Since(begun).Seconds()}}
+	return out, errors.Join(err, w.waitIdle(ctx), os.Remove(filepath.Join(w.store, "f")))
 }
 
-func files(_ context.Context, w work) ([]found, error) {
+func files(_ context.Context, w work) ([]figure, error) {
 	content := make([]byte, 1000)
 	begun := time.Now()
 	for i := range w.o.files {
@@ -128,11 +128,11 @@ func files(_ context.Context, w work) ([]found, error) {
 			return nil, err
 		}
 	}
-	return []found{{fmt.Sprintf("%d new files of 1 KB, s", w.o.files), time.Since(begun).Seconds()}}, nil
+	return []figure{{fmt.Sprintf("%d new files of 1 KB, s", w.o.files), time.Since(begun).Seconds()}}, nil
 }
 
 // gitStatus times git status in a copy of Go's sources.
-func gitStatus(ctx context.Context, w work) ([]found, error) {
+func gitStatus(ctx context.Context, w work) ([]figure, error) {
 	root, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func gitStatus(ctx context.Context, w work) ([]found, error) {
 	if text, err := exec.CommandContext(ctx, "cp", "-r", filepath.Join(strings.TrimSpace(string(root)), "src"), w.store).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("copy the sources of Go: %w: %s", err, text)
 	}
-	if err := errors.Join(git(w.store, "init", "-q"), git(w.store, "add", "."), git(w.store, "commit", "-qm", "all"), w.rest(ctx)); err != nil {
+	if err := errors.Join(git(w.store, "init", "-q"), git(w.store, "add", "."), git(w.store, "commit", "-qm", "all"), w.waitIdle(ctx)); err != nil {
 		return nil, err
 	}
 	var times []float64
@@ -160,7 +160,7 @@ func gitStatus(ctx context.Context, w work) ([]found, error) {
 			times = append(times, time.Since(begun).Seconds())
 		}
 	}
-	return []found{{"git status of the sources of Go, warm, s", median(times)}}, nil
+	return []figure{{"git status of the sources of Go, warm, s", median(times)}}, nil
 }
 
 func mean(values []float64) (sum float64) {
@@ -181,9 +181,9 @@ func each(times int, f func() error) (float64, error) {
 	return float64(time.Since(begun).Microseconds()) / float64(times), nil
 }
 
-func small(ctx context.Context, w work) ([]found, error) {
+func small(ctx context.Context, w work) ([]figure, error) {
 	path, content := filepath.Join(w.dir, "f"), make([]byte, 4096)
-	if err := errors.Join(os.WriteFile(path, content, 0o644), w.rest(ctx)); err != nil {
+	if err := errors.Join(os.WriteFile(path, content, 0o644), w.waitIdle(ctx)); err != nil {
 		return nil, err
 	}
 	reading, err := each(5000, func() error { _, err := os.ReadFile(path); return err })
@@ -195,10 +195,10 @@ func small(ctx context.Context, w work) ([]found, error) {
 		return nil, err
 	}
 	writing, err := each(5000, func() error { _, err := f.WriteAt(content, 0); return err })
-	return []found{{"open, read and close a small file, us", reading}, {"write 4 KiB in place, us", writing}}, errors.Join(err, f.Close())
+	return []figure{{"open, read and close a small file, us", reading}, {"write 4 KiB in place, us", writing}}, errors.Join(err, f.Close())
 }
 
-func flock(_ context.Context, w work) ([]found, error) {
+func flock(_ context.Context, w work) ([]figure, error) {
 	f, err := os.Create(filepath.Join(w.dir, "f"))
 	if err != nil {
 		return nil, err
@@ -212,11 +212,11 @@ func flock(_ context.Context, w work) ([]found, error) {
 		}
 		times = append(times, float64(time.Since(begun).Nanoseconds())/2000)
 	}
-	return []found{{"flock, each call, p50, us", median(times)}, {"the same, mean, us", mean(times)}}, nil
+	return []figure{{"flock, each call, p50, us", median(times)}, {"the same, mean, us", mean(times)}}, nil
 }
 
 // edit measures the time from writing and closing a file on one node until it is read on the other.
-func edit(ctx context.Context, w work) ([]found, error) {
+func edit(ctx context.Context, w work) ([]figure, error) {
 	var times []float64
 	for i := range 300 {
 		name, content := fmt.Sprint("f", i%10), fmt.Sprintf("content %d", i)
@@ -224,7 +224,7 @@ func edit(ctx context.Context, w work) ([]found, error) {
 		if err := os.WriteFile(filepath.Join(w.dir, name), []byte(content), 0o644); err != nil {
 			return nil, err
 		}
-		if err := await(ctx, func() bool { got, _ := os.ReadFile(filepath.Join(w.twin, name)); return string(got) == content }); err != nil {
+		if err := await(ctx, func() bool { got, _ := os.ReadFile(filepath.Join(w.peerDir, name)); return string(got) == content }); err != nil {
 			return nil, err
 		}
 		if i >= 10 { // the first rounds create the files
@@ -232,20 +232,20 @@ func edit(ctx context.Context, w work) ([]found, error) {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	return []found{{"write and close here, read there, p50, ms", median(times)}, {"the same, p95, ms", part(times, 0.95)}}, nil
+	return []figure{{"write and close here, read there, p50, ms", median(times)}, {"the same, p95, ms", quantile(times, 0.95)}}, nil
 }
 
 // handOver measures passing a lock to a waiter on the other node.
-func handOver(ctx context.Context, w work) ([]found, error) {
+func handOver(ctx context.Context, w work) ([]figure, error) {
 	var ends [2]*os.File
-	for i, dir := range []string{w.dir, w.twin} {
+	for i, dir := range []string{w.dir, w.peerDir} {
 		f, err := os.OpenFile(filepath.Join(dir, "f"), os.O_RDWR|os.O_CREATE, 0o644)
 		if err != nil {
 			return nil, err
 		}
 		defer f.Close()
 		if ends[i] = f; i == 0 {
-			if err := w.rest(ctx); err != nil {
+			if err := w.waitIdle(ctx); err != nil {
 				return nil, err
 			}
 		}
@@ -265,25 +265,25 @@ func handOver(ctx context.Context, w work) ([]found, error) {
 		}
 		times = append(times, time.Since(begun).Seconds()*1000)
 	}
-	return []found{{"flock from node to node, p50, ms", median(times)}}, nil
+	return []figure{{"flock from node to node, p50, ms", median(times)}}, nil
 }
 
 // sqlite has programs on both nodes write to one database.
-func sqlite(ctx context.Context, w work) ([]found, error) {
+func sqlite(ctx context.Context, w work) ([]figure, error) {
 	const each = 300
 	write := func(dir, text string) *exec.Cmd {
 		cmd := exec.CommandContext(ctx, "sqlite3", "-bail", "-cmd", ".timeout 60000", filepath.Join(dir, "t.db"))
 		cmd.Stdin, cmd.Stderr = strings.NewReader(text), os.Stderr
 		return cmd
 	}
-	if err := errors.Join(write(w.dir, "create table t (n integer);").Run(), w.rest(ctx)); err != nil {
+	if err := errors.Join(write(w.dir, "create table t (n integer);").Run(), w.waitIdle(ctx)); err != nil {
 		return nil, fmt.Errorf("sqlite3: %w", err)
 	}
-	one, two := write(w.dir, strings.Repeat("insert into t values (1);\n", each)), write(w.twin, strings.Repeat("insert into t values (2);\n", each))
+	one, two := write(w.dir, strings.Repeat("insert into t values (1);\n", each)), write(w.peerDir, strings.Repeat("insert into t values (2);\n", each))
 	begun := time.Now()
 	if err := errors.Join(one.Start(), two.Start()); err != nil {
 		return nil, err
 	}
 	err := errors.Join(one.Wait(), two.Wait())
-	return []found{{"an SQLite transaction, both nodes at once, ms", time.Since(begun).Seconds() * 1000 / (2 * each)}}, err
+	return []figure{{"an SQLite transaction, both nodes at once, ms", time.Since(begun).Seconds() * 1000 / (2 * each)}}, err
 }

@@ -13,18 +13,18 @@ import (
 // rejectDuplicate is from the range that RFC 4254 section 5.1 leaves for private use.
 const rejectDuplicate ssh.RejectionReason = 0xFE000001
 
-// maxLoose limits a member's connections that are not part of a session. Further ones are closed.
-const maxLoose = 8
+// maxUnpaired limits a member's connections that are not part of a session. Further ones are closed.
+const maxUnpaired = 8
 
 // admit starts the handshake of an incoming connection, unless its source exceeds the rate limit.
 func (m *Mesh) admit(ctx context.Context, conn net.Conn) {
 	e := m.endpoint
 	ctx, cancel := context.WithCancel(ctx)
-	g := &guest{wire: newWire(conn, &e.rates), source: sourceOf(conn.RemoteAddr()), evict: cancel}
-	a := e.door.enter(g, time.Now())
+	g := &pendingConn{wire: newWire(conn, &e.rates), source: sourceOf(conn.RemoteAddr()), evict: cancel}
+	a := e.handshakes.enter(g, time.Now())
 	for a.wait > 0 && ctx.Err() == nil {
 		pause(ctx, a.wait)
-		a = e.door.enter(g, time.Now())
+		a = e.handshakes.enter(g, time.Now())
 	}
 	if a.crowded && e.notices.due("listener", "crowded", time.Now()) {
 		e.log.Warn("closed a connection: too many others have not authenticated yet", "newest", conn.RemoteAddr().String(), "limit", maxHandshakes, "of one address", maxOfOneSource)
@@ -54,7 +54,7 @@ func (m *Mesh) Accept(conn net.Conn) error {
 		return errors.New("accept connection: the node is not running")
 	}
 	ctx, cancel := context.WithCancel(m.ctx)
-	g := &guest{wire: newWire(conn, &m.endpoint.rates), uncounted: true, evict: cancel}
+	g := &pendingConn{wire: newWire(conn, &m.endpoint.rates), uncounted: true, evict: cancel}
 	m.wg.Go(func() {
 		defer cancel()
 		m.receive(ctx, g)
@@ -64,7 +64,7 @@ func (m *Mesh) Accept(conn net.Conn) error {
 
 // receive handles an incoming connection until it becomes part of a session or times out. It serves the connection of
 // an invited stranger until that closes.
-func (m *Mesh) receive(ctx context.Context, g *guest) {
+func (m *Mesh) receive(ctx context.Context, g *pendingConn) {
 	a, err := m.endpoint.accept(ctx, g)
 	if err != nil {
 		m.endpoint.log.Debug("handshake failed", "err", err)
@@ -75,10 +75,10 @@ func (m *Mesh) receive(ctx context.Context, g *guest) {
 		return
 	}
 	l := newLink(a.conn, a.wire, a.key, a.channels, a.requests)
-	if m.loosen(l, 1) > maxLoose {
+	if m.countUnpaired(l, 1) > maxUnpaired {
 		l.close()
 	}
-	defer m.loosen(l, -1)
+	defer m.countUnpaired(l, -1)
 	l.start(&pairing{
 		control: m.acceptControl,
 		blocks:  m.acceptPair,
@@ -100,14 +100,14 @@ func (m *Mesh) receive(ctx context.Context, g *guest) {
 	}
 }
 
-// loosen adjusts and returns the number of a member's connections that are not part of a session.
-func (m *Mesh) loosen(l *link, by int) int {
+// countUnpaired adjusts and returns the number of a member's connections that are not part of a session.
+func (m *Mesh) countUnpaired(l *link, by int) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.loose[l.peer] += by
-	n := m.loose[l.peer]
+	m.unpaired[l.peer] += by
+	n := m.unpaired[l.peer]
 	if n == 0 {
-		delete(m.loose, l.peer)
+		delete(m.unpaired, l.peer)
 	}
 	return n
 }
@@ -165,7 +165,7 @@ func (m *Mesh) takeAccepted(l *link, h hello) (*claim, error) {
 	}
 	c := newClaim(l, false)
 	c.token, c.instance = h.token, h.instance
-	if err := m.take(c); err != nil {
+	if err := m.takeClaim(c); err != nil {
 		return nil, err
 	}
 	l.claim = c
@@ -199,7 +199,7 @@ func (m *Mesh) acceptPair(l *link, payload []byte) ([]byte, bool) {
 		return m.endpoint.instance[:], true
 	}
 	c.session = m.newSession(m.ctx, c, l)
-	m.wg.Go(func() { m.hold(c) }) // safe: receive is still in m.wg, so Run has not returned
+	m.wg.Go(func() { m.runSession(c) }) // safe: receive is still in m.wg, so Run has not returned
 	close(c.control.joined)
 	close(l.joined)
 	return m.endpoint.instance[:], true

@@ -75,8 +75,8 @@ func (m *Mesh) abort(c *claim, cause error) {
 	m.wg.Go(c.control.close) // safe: the claim's goroutine is still in m.wg
 }
 
-// standing is the state of an existing claim, as far as givesWay needs it.
-type standing struct {
+// claimState is the state of an existing claim, as far as givesWay needs it.
+type claimState struct {
 	ended    bool
 	pending  bool // no session yet
 	dialled  bool
@@ -98,11 +98,11 @@ func (c *claim) mute() bool {
 }
 
 // givesWay reports whether a connection dialled by the peer replaces the existing claim.
-func givesWay(own, peer NodeID, have standing, peerInstance instance) bool {
+func givesWay(own, peer NodeID, have claimState, peerInstance instance) bool {
 	switch {
 	case have.ended, have.mute:
 		return true
-	case !have.pending && have.instance != peerInstance: // the old instance may be alive: see against
+	case !have.pending && have.instance != peerInstance: // the old instance may be alive: see reject
 		return false
 	case peer.compare(own) < 0:
 		return true
@@ -112,17 +112,17 @@ func givesWay(own, peer NodeID, have standing, peerInstance instance) bool {
 	return have.instance != peerInstance // the peer has restarted
 }
 
-// take makes c the claim for its peer, or fails with errDuplicate. The caller
+// takeClaim makes c the claim for its peer, or fails with errDuplicate. The caller
 // holds the mesh's mutex.
-func (m *Mesh) take(c *claim) error {
+func (m *Mesh) takeClaim(c *claim) error {
 	have := m.claims[c.id]
 	if have != nil {
-		s := standing{
+		s := claimState{
 			ended: have.ended(), pending: have.session == nil, dialled: have.dialled,
 			mute: have.mute(), instance: have.instance,
 		}
 		if c.dialled || !givesWay(m.endpoint.identity.id, c.id, s, c.instance) {
-			return have.against(c)
+			return have.reject(c)
 		}
 		m.abort(have, errReplaced)
 		c.before = have
@@ -131,8 +131,8 @@ func (m *Mesh) take(c *claim) error {
 	return nil
 }
 
-// against returns the reason why c does not replace have, and probes have's session. The caller holds Mesh.mu.
-func (have *claim) against(c *claim) error {
+// reject returns the reason why c does not replace have, and probes have's session. The caller holds Mesh.mu.
+func (have *claim) reject(c *claim) error {
 	if have.session == nil {
 		return errDuplicate
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	maxComplaint  = 4 << 10                // how much of the end of a command's standard error is kept
+	maxStderr     = 4 << 10                // how much of the end of a command's standard error is kept
 	commandGrace  = 250 * time.Millisecond // between SIGTERM and SIGKILL
 	commandReaped = time.Second            // how long to wait for the exit after the output ends
 )
@@ -34,7 +34,7 @@ func DialCommand(ctx context.Context, argv []string) (net.Conn, error) {
 	}
 	c := &commandConn{cmd: exec.Command(argv[0], argv[1:]...), reaped: make(chan struct{})}
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	c.cmd.Stderr = &c.complaint
+	c.cmd.Stderr = &c.stderr
 	c.cmd.WaitDelay = commandGrace // its children may hold standard error open
 	if err := c.start(); err != nil {
 		return nil, fmt.Errorf("start command %s: %w", argv[0], err)
@@ -45,10 +45,10 @@ func DialCommand(ctx context.Context, argv []string) (net.Conn, error) {
 
 // commandConn is a connection over a command's standard input and output.
 type commandConn struct {
-	cmd       *exec.Cmd
-	in, out   *os.File // our ends: in is written, out is read
-	complaint tail
-	closing   sync.Once
+	cmd     *exec.Cmd
+	in, out *os.File // our ends: in is written, out is read
+	stderr  tail
+	closing sync.Once
 
 	reaped chan struct{}
 	ended  error // valid once reaped is closed
@@ -87,7 +87,7 @@ func (c *commandConn) reap() {
 func (c *commandConn) Read(p []byte) (int, error) {
 	n, err := c.out.Read(p)
 	if n == 0 && errors.Is(err, io.EOF) {
-		err = c.lastWords()
+		err = c.exitError()
 	}
 	return n, err
 }
@@ -95,13 +95,13 @@ func (c *commandConn) Read(p []byte) (int, error) {
 func (c *commandConn) Write(p []byte) (int, error) {
 	n, err := c.in.Write(p)
 	if errors.Is(err, syscall.EPIPE) {
-		err = c.lastWords()
+		err = c.exitError()
 	}
 	return n, err
 }
 
-// lastWords returns the reason why the output ended, waiting briefly for the command to exit.
-func (c *commandConn) lastWords() error {
+// exitError returns the reason why the output ended, waiting briefly for the command to exit.
+func (c *commandConn) exitError() error {
 	timer := time.NewTimer(commandReaped)
 	defer timer.Stop()
 	select {
@@ -109,7 +109,7 @@ func (c *commandConn) lastWords() error {
 	case <-timer.C:
 		return io.EOF
 	}
-	words := c.complaint.lastLine()
+	words := c.stderr.lastLine()
 	switch {
 	case words != "":
 		return fmt.Errorf("command %s ended: %s", c.cmd.Args[0], words)
@@ -167,8 +167,8 @@ type tail struct {
 func (t *tail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.data = append(t.data, p[max(0, len(p)-maxComplaint):]...)
-	t.data = append(t.data[:0], t.data[max(0, len(t.data)-maxComplaint):]...)
+	t.data = append(t.data, p[max(0, len(p)-maxStderr):]...)
+	t.data = append(t.data[:0], t.data[max(0, len(t.data)-maxStderr):]...)
 	return len(p), nil
 }
 

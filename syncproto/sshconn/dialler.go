@@ -58,7 +58,7 @@ func (m *Mesh) keepDialling(ctx context.Context, d *dialler) {
 			if m.endpoint.notices.due(d.notice(), "self", time.Now()) {
 				m.endpoint.log.Warn("not dialling this address while the network stays the same: if it is always this machine's, remove it from the peers (-peer)", "addr", d.name, "err", err)
 			}
-			m.note(d, PeerState{State: Self, ID: m.endpoint.identity.id, Err: err})
+			m.setState(d, PeerState{State: Self, ID: m.endpoint.identity.id, Err: err})
 			select {
 			case <-d.wake: // on another network, the address may be the peer's
 			case <-ctx.Done():
@@ -68,22 +68,22 @@ func (m *Mesh) keepDialling(ctx context.Context, d *dialler) {
 		if ctx.Err() != nil {
 			return
 		}
-		m.rest(ctx, d, err)
+		m.waitToRedial(ctx, d, err)
 	}
 }
 
 // connect dials the peer unless a session exists, and waits for the session to end. It returns nil if the session
 // lasted long enough to count as a success.
 func (m *Mesh) connect(ctx context.Context, d *dialler) error {
-	c := m.standing(d)
+	c := m.currentClaim(d)
 	if c == nil {
-		m.note(d, PeerState{State: Connecting})
+		m.setState(d, PeerState{State: Connecting})
 		var err error
 		if c, err = m.dialSession(ctx, d); err != nil {
-			m.tell(ctx, d, err)
+			m.logDialError(ctx, d, err)
 			return err
 		}
-		m.wg.Go(func() { m.hold(c) }) // in its own goroutine: the session outlives a stopped dialler
+		m.wg.Go(func() { m.runSession(c) }) // in its own goroutine: the session outlives a stopped dialler
 	}
 	select {
 	case <-c.gone:
@@ -100,8 +100,8 @@ func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 	return c.err
 }
 
-// tell logs why a dial failed, unless the error is expected or was logged recently.
-func (m *Mesh) tell(ctx context.Context, d *dialler, err error) {
+// logDialError logs why a dial failed, unless the error is expected or was logged recently.
+func (m *Mesh) logDialError(ctx context.Context, d *dialler, err error) {
 	if ctx.Err() != nil || errors.Is(err, errDuplicate) || errors.Is(err, errSelf) || errors.Is(err, errNoAddress) {
 		return
 	}
@@ -136,15 +136,15 @@ func (d *dialler) pauses(t timing, state State) span {
 	switch {
 	case state == Refused:
 		return t.refused
-	case TCP(d.name).here():
-		return span{t.redial.least, min(t.redial.most, mostHere)}
+	case TCP(d.name).isLoopback():
+		return span{t.redial.least, min(t.redial.most, maxLoopbackPause)}
 	}
 	return t.redial
 }
 
-// rest waits until the next dial is due.
-func (m *Mesh) rest(ctx context.Context, d *dialler, err error) {
-	if err == nil || errors.Is(err, errDuplicate) && m.standing(d) != nil {
+// waitToRedial waits until the next dial is due.
+func (m *Mesh) waitToRedial(ctx context.Context, d *dialler, err error) {
+	if err == nil || errors.Is(err, errDuplicate) && m.currentClaim(d) != nil {
 		return
 	}
 	state := stateAfter(err)
@@ -161,7 +161,7 @@ func (m *Mesh) rest(ctx context.Context, d *dialler, err error) {
 		defer timer.Stop()
 		over = timer.C
 	}
-	m.note(d, p)
+	m.setState(d, p)
 	select {
 	case <-over:
 	case <-d.wake:
@@ -170,8 +170,8 @@ func (m *Mesh) rest(ctx context.Context, d *dialler, err error) {
 	}
 }
 
-// note records the state of a peer without a session.
-func (m *Mesh) note(d *dialler, p PeerState) {
+// setState records the state of a peer without a session.
+func (m *Mesh) setState(d *dialler, p PeerState) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p.Since = time.Now()
@@ -179,20 +179,20 @@ func (m *Mesh) note(d *dialler, p PeerState) {
 		p.Since = d.state.Since
 	}
 	_, served := errors.AsType[serveError](p.Err) // the peer's reason may have reached serve before its farewell did
-	if p.State == Connecting || p.State == Refused && saysWhy(d.state.Err) && !saysWhy(p.Err) && !served {
+	if p.State == Connecting || p.State == Refused && isExplainedRefusal(d.state.Err) && !isExplainedRefusal(p.Err) && !served {
 		p.Err = d.state.Err // keep the earlier error: a refused handshake says less than a farewell did
 	}
 	d.state = p
 }
 
-// saysWhy reports whether err is a farewell in which the peer explained why it refuses a session.
-func saysWhy(err error) bool {
+// isExplainedRefusal reports whether err is a farewell in which the peer explained why it refuses a session.
+func isExplainedRefusal(err error) bool {
 	var theirs *FarewellError
 	return errors.As(err, &theirs) && theirs.refused
 }
 
-// standing returns the current claim for the dialler's node, or nil.
-func (m *Mesh) standing(d *dialler) *claim {
+// currentClaim returns the current claim for the dialler's node, or nil.
+func (m *Mesh) currentClaim(d *dialler) *claim {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !d.known {
@@ -217,7 +217,7 @@ func (m *Mesh) dialSession(ctx context.Context, d *dialler) (*claim, error) {
 			return nil, err // the peer itself has answered
 		}
 		failed = append(failed[:i], err)
-		if m.standing(d) != nil {
+		if m.currentClaim(d) != nil {
 			return nil, errDuplicate
 		}
 	}
@@ -271,7 +271,7 @@ func (m *Mesh) dialAt(ctx context.Context, d *dialler, addr Address) (*claim, er
 	m.mu.Lock()
 	d.id, d.known = l.peer, true
 	delete(m.departed, l.peer)
-	err = m.take(c)
+	err = m.takeClaim(c)
 	m.mu.Unlock()
 	if err != nil {
 		l.shut()
@@ -302,9 +302,9 @@ func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 	if addr.Dial == nil { // dial the same IP address: a name may resolve to several machines
 		addr = TCP(c.control.conn.RemoteAddr().String())
 	}
-	var more *further
+	var more *extraLinks
 	if far := m.endpoint.timing.far; addr.Dial == nil && time.Since(began) >= far && c.control.isFar(soon, far) {
-		more = m.dialFurther(soon, c.id, addr)
+		more = m.dialExtra(soon, c.id, addr)
 	}
 	err = m.pairBlocks(soon, c, addr)
 	switch {

@@ -13,7 +13,7 @@ import (
 func (l *link) roundTrip() (time.Duration, error) {
 	began := time.Now()
 	_, seenAs, err := l.conn.SendRequest(keepaliveRequest, true, nil)
-	if line := leastRTT(l.wire.Conn); line > 0 && string(seenAs) == l.conn.LocalAddr().String() {
+	if line := minRTT(l.wire.Conn); line > 0 && string(seenAs) == l.conn.LocalAddr().String() {
 		return line, err
 	}
 	return time.Since(began), err
@@ -21,7 +21,7 @@ func (l *link) roundTrip() (time.Duration, error) {
 
 // isFar reports whether a peer that answered late has a round trip of at least far, and is not merely busy.
 func (l *link) isFar(ctx context.Context, far time.Duration) bool {
-	if leastRTT(l.wire.Conn) >= far {
+	if minRTT(l.wire.Conn) >= far {
 		return true
 	}
 	defer context.AfterFunc(ctx, l.close)()

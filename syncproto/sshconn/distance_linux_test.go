@@ -10,9 +10,9 @@ func TestRoundTripOfTheLine(t *testing.T) {
 			addr = newProxy(t, addr).addr()
 		}
 		l := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t, addr).next(t).control
-		before := leastRTT(l.wire.Conn)
+		before := minRTT(l.wire.Conn)
 		rtt, err := l.roundTrip()
-		if err != nil || rtt <= 0 || !tunnel && rtt > before || tunnel && rtt <= leastRTT(l.wire.Conn) {
+		if err != nil || rtt <= 0 || !tunnel && rtt > before || tunnel && rtt <= minRTT(l.wire.Conn) {
 			t.Errorf("tunnel %v: got %v, %v, where the kernel had %v", tunnel, rtt, err, before)
 		}
 	}

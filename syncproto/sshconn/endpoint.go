@@ -52,7 +52,7 @@ const (
 	commandTimeout       = 30 * time.Second
 	answerTime           = 5 * time.Second
 	settledAfter         = 5 * time.Second
-	mostHere             = time.Second
+	maxLoopbackPause     = time.Second
 	goodbyeTime          = 250 * time.Millisecond
 	lossNoticeTime       = 100 * time.Millisecond
 	networkKeepaliveNone = -1
@@ -79,7 +79,7 @@ type timing struct {
 	settled   time.Duration // a session that lasted this long resets the backoff
 	join      time.Duration // for the whole exchange with an invited stranger
 	answer    time.Duration // for the reply to a probe
-	look      time.Duration // interval of the checks for network changes
+	netPoll   time.Duration // interval of the checks for network changes
 	far       time.Duration // round trip above which blocks use several connections
 	redial    span
 	refused   span
@@ -87,19 +87,19 @@ type timing struct {
 
 // Endpoint is where a node listens, with its key. A Mesh runs on it.
 type Endpoint struct {
-	identity  *Identity
-	trusted   func(ssh.PublicKey) error
-	log       *slog.Logger
-	keepalive time.Duration
-	joining   *Joining
-	instance  instance // identifies this process to peers
-	door      door
-	rates     rates
-	joins     chan struct{} // semaphore for joining strangers
-	notices   notices
-	timing    timing
+	identity   *Identity
+	trusted    func(ssh.PublicKey) error
+	log        *slog.Logger
+	keepalive  time.Duration
+	joining    *Joining
+	instance   instance // identifies this process to peers
+	handshakes handshakeLimiter
+	rates      rates
+	joins      chan struct{} // semaphore for joining strangers
+	notices    notices
+	timing     timing
 
-	lookAround func() surroundings
+	readNetState func() netState
 
 	moving sync.Mutex     // held while listeners are opened and closed
 	loops  sync.WaitGroup // one for each listener, once a mesh runs
@@ -117,7 +117,7 @@ type instance [instanceSize]byte
 // Listen listens on the TCP addresses addrs (HOST:PORT). Port 0 picks one free port for all of them. [::] or an empty
 // host means all addresses of the machine. Without addresses, connections arrive only through Mesh.Accept.
 func Listen(addrs []string, c Config) (*Endpoint, error) {
-	at, err := places(addrs, "")
+	at, err := parseListenAddrs(addrs, "")
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 	}
 	e := &Endpoint{
 		identity: c.Identity, trusted: c.Trusted, joining: c.Joining, log: c.Log, keepalive: c.Keepalive,
-		listeners: listeners, lookAround: lookAround,
+		listeners: listeners, readNetState: readNetState,
 		closed: make(chan struct{}),
 		joins:  make(chan struct{}, maxJoins),
 		timing: timing{
@@ -137,7 +137,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 			settled:   settledAfter,
 			join:      joinTime,
 			answer:    answerTime,
-			look:      lookInterval,
+			netPoll:   netPollInterval,
 			far:       farRTT,
 			redial:    span{100 * time.Millisecond, 5 * time.Second},
 			refused:   span{time.Second, 30 * time.Second},

@@ -130,7 +130,7 @@ func listenTest(t testing.TB, id *Identity, addr string, trusted func(ssh.Public
 		t.Fatal(err)
 	}
 	n.Endpoint = e
-	e.lookAround = func() surroundings { return surroundings{} } // whatever becomes of this machine's network meanwhile
+	e.readNetState = func() netState { return netState{} } // whatever becomes of this machine's network meanwhile
 	e.timing.redial = span{5 * time.Millisecond, 50 * time.Millisecond}
 	e.timing.refused = span{50 * time.Millisecond, 100 * time.Millisecond}
 	for _, o := range options {

@@ -17,15 +17,15 @@ type (
 	joinerKey struct{}
 )
 
-// visitor is the state of an incoming connection during authentication.
-type visitor struct {
+// serverAuth is the state of an incoming connection during authentication.
+type serverAuth struct {
 	endpoint *Endpoint
 	ctx      context.Context // ends with the mesh
 	joins    bool            // it holds a slot of Endpoint.joins
-	told     bool            // it was refused with a reason
+	refused  bool            // it was refused with a reason
 }
 
-func (v *visitor) serverConfig() *ssh.ServerConfig {
+func (v *serverAuth) serverConfig() *ssh.ServerConfig {
 	c := &ssh.ServerConfig{
 		Config:                    algorithms(),
 		PublicKeyAuthAlgorithms:   []string{ssh.KeyAlgoED25519},
@@ -39,7 +39,7 @@ func (v *visitor) serverConfig() *ssh.ServerConfig {
 }
 
 // offer checks a key that the client offers, before the client has proved that it owns it.
-func (v *visitor) offer(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
+func (v *serverAuth) offer(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
 	if meta.User() == joinUser {
 		return v.offerJoin(meta, key)
 	}
@@ -51,7 +51,7 @@ func (v *visitor) offer(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissi
 
 // verified runs once the client has proved that it owns the key. That authenticates a member; a stranger must also
 // present a secret.
-func (v *visitor) verified(_ ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Permissions, _ string) (*ssh.Permissions, error) {
+func (v *serverAuth) verified(_ ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Permissions, _ string) (*ssh.Permissions, error) {
 	if p.ExtraData[peerKey{}] != nil {
 		return p, nil
 	}
@@ -63,8 +63,8 @@ func (v *visitor) verified(_ ssh.ConnMetadata, key ssh.PublicKey, p *ssh.Permiss
 
 // refuse rejects a key and logs that, since the user may have to act. The banner gives the client the reason, but
 // reveals nothing about this node.
-func (v *visitor) refuse(meta ssh.ConnMetadata, key ssh.PublicKey, err error) error {
-	v.told = true
+func (v *serverAuth) refuse(meta ssh.ConnMetadata, key ssh.PublicKey, err error) error {
+	v.refused = true
 	v.endpoint.refuse(meta.RemoteAddr(), key, err)
 	message := trustRefusal
 	if errors.Is(err, ErrForgotten) {
@@ -91,8 +91,8 @@ func (e *Endpoint) unauthenticated(remote net.Addr, err error) {
 	}
 }
 
-// arrival is an authenticated incoming connection.
-type arrival struct {
+// acceptedConn is an authenticated incoming connection.
+type acceptedConn struct {
 	conn     ssh.Conn
 	wire     *wire
 	key      ssh.PublicKey
@@ -103,7 +103,7 @@ type arrival struct {
 
 // accept does the server's half of the handshake, until ctx ends and within the
 // deadline. On error the connection is closed.
-func (e *Endpoint) accept(ctx context.Context, g *guest) (*arrival, error) {
+func (e *Endpoint) accept(ctx context.Context, g *pendingConn) (*acceptedConn, error) {
 	w := g.wire
 	stop := context.AfterFunc(ctx, func() { w.Close() })
 	defer stop()
@@ -111,9 +111,9 @@ func (e *Endpoint) accept(ctx context.Context, g *guest) (*arrival, error) {
 		late := time.AfterFunc(e.timing.handshake, func() { w.Close() })
 		defer late.Stop()
 	}
-	v := &visitor{endpoint: e, ctx: ctx}
+	v := &serverAuth{endpoint: e, ctx: ctx}
 	c, channels, requests, err := ssh.NewServerConn(w, v.serverConfig())
-	if !e.door.leave(g) && err == nil {
+	if !e.handshakes.leave(g) && err == nil {
 		err = errors.New("others came after it")
 	}
 	if err != nil {
@@ -121,13 +121,13 @@ func (e *Endpoint) accept(ctx context.Context, g *guest) (*arrival, error) {
 			<-e.joins
 		}
 		w.Close()
-		if ctx.Err() == nil && !v.told {
+		if ctx.Err() == nil && !v.refused {
 			e.unauthenticated(w.RemoteAddr(), err)
 		}
 		return nil, fmt.Errorf("accept %s: %w", w.RemoteAddr(), err)
 	}
 	w.SetDeadline(time.Time{})
-	a := &arrival{conn: c, wire: w, joins: v.joins, channels: channels, requests: requests}
+	a := &acceptedConn{conn: c, wire: w, joins: v.joins, channels: channels, requests: requests}
 	if a.joins {
 		a.key = c.Permissions.ExtraData[joinerKey{}].(ssh.PublicKey)
 	} else {
@@ -174,7 +174,7 @@ func (e *Endpoint) dial(ctx context.Context, addr Address, want *NodeID) (*link,
 		return nil, err
 	}
 	host := hostCheck{want: want, permit: e.permit}
-	l, err := shake(ctx, newWire(conn, &e.rates), addr.Name, &host, clientConfig(e.identity, memberUser, &host))
+	l, err := clientHandshake(ctx, newWire(conn, &e.rates), addr.Name, &host, clientConfig(e.identity, memberUser, &host))
 	if err != nil && host.err == nil && host.banner == forgottenRefusal {
 		err = fmt.Errorf("%w: node %s says that this node was forgotten there: to take part again, end it, start it with -fresh, and join anew", ErrRefused, idOf(host.got))
 	} else if err != nil && host.err == nil && host.banner != "" {
@@ -233,9 +233,9 @@ func clientConfig(id *Identity, user string, host *hostCheck) *ssh.ClientConfig 
 	}
 }
 
-// shake does the client's half of the handshake, until ctx ends. The link is not
+// clientHandshake does the client's half of the handshake, until ctx ends. The link is not
 // started. On error the connection is closed.
-func shake(ctx context.Context, w *wire, addr string, host *hostCheck, config *ssh.ClientConfig) (*link, error) {
+func clientHandshake(ctx context.Context, w *wire, addr string, host *hostCheck, config *ssh.ClientConfig) (*link, error) {
 	stop := context.AfterFunc(ctx, func() { w.Close() })
 	defer stop()
 	if deadline, ok := ctx.Deadline(); ok {

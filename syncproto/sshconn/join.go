@@ -53,12 +53,12 @@ func (e *GuessError) Error() string { return e.Err.Error() }
 func (e *GuessError) Unwrap() error { return e.Err }
 
 // offerJoin checks the key that a joiner offers. The joiner proves afterwards that it owns the key.
-func (v *visitor) offerJoin(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
+func (v *serverAuth) offerJoin(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
 	e := v.endpoint
 	err := e.permit(key)
 	switch {
 	case err == nil:
-		v.told = true
+		v.refused = true
 		return nil, &ssh.BannerError{Err: ErrMember, Message: memberRefusal}
 	case key.Type() != ssh.KeyAlgoED25519, !errors.Is(err, ErrUntrusted), e.joining == nil, !e.joining.Open():
 		return nil, v.refuse(meta, key, err)
@@ -67,12 +67,12 @@ func (v *visitor) offerJoin(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Perm
 }
 
 // checkSecret checks the secret of a stranger whose key is verified. All wrong secrets get the same reply.
-func (v *visitor) checkSecret(key ssh.PublicKey, meta ssh.ConnMetadata, secret []byte) (*ssh.Permissions, error) {
+func (v *serverAuth) checkSecret(key ssh.PublicKey, meta ssh.ConnMetadata, secret []byte) (*ssh.Permissions, error) {
 	e := v.endpoint
 	select {
 	case e.joins <- struct{}{}:
 	default:
-		v.told = true
+		v.refused = true
 		return nil, &ssh.BannerError{Err: errors.New(crowdRefusal), Message: crowdRefusal}
 	}
 	err := errors.New("secret is too long")
@@ -84,7 +84,7 @@ func (v *visitor) checkSecret(key ssh.PublicKey, meta ssh.ConnMetadata, secret [
 		return &ssh.Permissions{ExtraData: map[any]any{joinerKey{}: key}}, nil
 	}
 	<-e.joins
-	v.told = true
+	v.refused = true
 	host, _, _ := net.SplitHostPort(meta.RemoteAddr().String())
 	if e.notices.due(host, "guess", time.Now()) {
 		e.log.Warn("refused a stranger that tried to join", "remote", meta.RemoteAddr().String(), "key", ssh.FingerprintSHA256(key), "err", err)
@@ -97,7 +97,7 @@ func (v *visitor) checkSecret(key ssh.PublicKey, meta ssh.ConnMetadata, secret [
 }
 
 // serveJoin serves the connection of an invited stranger, until it ends.
-func (e *Endpoint) serveJoin(ctx context.Context, a *arrival) {
+func (e *Endpoint) serveJoin(ctx context.Context, a *acceptedConn) {
 	defer func() { <-e.joins }()
 	ctx, cancel := context.WithTimeout(ctx, e.timing.join)
 	defer cancel()
@@ -112,7 +112,7 @@ func (e *Endpoint) serveJoin(ctx context.Context, a *arrival) {
 		a.conn.Wait()
 		cancel()
 	})
-	wg.Go(func() { heed(ctx, a.conn, a.wire, e.keepalive) })
+	wg.Go(func() { keepAlive(ctx, a.conn, a.wire, e.keepalive) })
 	opened := false
 	for c := range a.channels {
 		if opened || c.ChannelType() != joinChannel {
@@ -128,17 +128,17 @@ func (e *Endpoint) serveJoin(ctx context.Context, a *arrival) {
 		}
 		wg.Go(func() { ssh.DiscardRequests(requests) })
 		wg.Go(func() {
-			e.speak(ctx, a, &stream{Channel: channel})
+			e.serveJoinStream(ctx, a, &stream{Channel: channel})
 			cancel()
 		})
 	}
 	wg.Wait()
 }
 
-// heed sends keep-alives on a join connection, and closes it after two intervals of silence. So a vanished joiner frees
-// its slot, and a joiner does not wait forever for a vanished inviter. ctx must be done when the connection closes;
-// heed then returns.
-func heed(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration) {
+// keepAlive sends keep-alives on a join connection, and closes it after two intervals of silence. So a vanished joiner
+// frees its slot, and a joiner does not wait forever for a vanished inviter. ctx must be done when the connection
+// closes; heed then returns.
+func keepAlive(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration) {
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		for ctx.Err() == nil {
@@ -153,8 +153,8 @@ func heed(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration) {
 	asking.Wait()
 }
 
-// speak runs Joining.Serve on the stream, and then gives the stranger time to read to the end.
-func (e *Endpoint) speak(ctx context.Context, a *arrival, s *stream) {
+// serveJoinStream runs Joining.Serve on the stream, and then gives the stranger time to read to the end.
+func (e *Endpoint) serveJoinStream(ctx context.Context, a *acceptedConn, s *stream) {
 	if err := e.joining.Serve(ctx, a.key, a.conn.RemoteAddr(), s); err != nil && ctx.Err() == nil {
 		e.log.Warn("a stranger did not join", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key), "err", err)
 	}

@@ -31,7 +31,7 @@ func dialJoin(ctx context.Context, addr string, id *Identity, check func(host ss
 	host := hostCheck{permit: check}
 	config := clientConfig(id, joinUser, &host)
 	config.Auth = append(config.Auth, ssh.Password(string(secret)))
-	l, err := shake(ctx, newWire(conn, nil), addr, &host, config)
+	l, err := clientHandshake(ctx, newWire(conn, nil), addr, &host, config)
 	if err != nil {
 		return nil, nil, fmt.Errorf("join at %s: %w", addr, explainJoin(ctx, &host, err))
 	}
@@ -41,18 +41,18 @@ func dialJoin(ctx context.Context, addr string, id *Identity, check func(host ss
 		l.shut()
 		return nil, nil, fmt.Errorf("join at %s: open channel: %w", addr, err)
 	}
-	l.heed(keepalive)
+	l.keepAlive(keepalive)
 	return &joinStream{stream{Channel: channel}, l}, host.got, nil
 }
 
-// heed closes the link when its other end has vanished.
-func (l *link) heed(every time.Duration) {
+// keepAlive closes the link when its other end has vanished.
+func (l *link) keepAlive(every time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background())
 	l.wg.Go(func() {
 		defer cancel()
 		<-l.gone
 	})
-	l.wg.Go(func() { heed(ctx, l.conn, l.wire, every) })
+	l.wg.Go(func() { keepAlive(ctx, l.conn, l.wire, every) })
 }
 
 // explainJoin turns the SSH library's handshake error into one that the user can act on.

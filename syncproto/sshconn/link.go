@@ -109,7 +109,7 @@ func (l *link) serveRequests(p *pairing) {
 			l.heard.Add(1)
 			r.Reply(true, []byte(l.conn.RemoteAddr().String())) // see roundTrip
 		case r.Type == byeRequest:
-			l.dismissed(r.Payload)
+			l.handleFarewell(r.Payload)
 		case r.Type == blocksRequest && p != nil:
 			answer, ok := p.blocks(l, r.Payload)
 			r.Reply(ok, answer)
@@ -119,8 +119,8 @@ func (l *link) serveRequests(p *pairing) {
 	}
 }
 
-// dismissed handles the peer's farewell.
-func (l *link) dismissed(payload []byte) {
+// handleFarewell handles the peer's farewell.
+func (l *link) handleFarewell(payload []byte) {
 	if s := l.session.Load(); s != nil {
 		s.end(parseFarewell(payload))
 	}

@@ -18,15 +18,15 @@ const portTries = 20
 // listener listens on one address.
 type listener struct {
 	net.Listener
-	place place
+	place listenAddr
 }
 
-// place is a listen address, in the terms of package net.
-type place struct{ network, host, port string }
+// listenAddr is a listen address, in the terms of package net.
+type listenAddr struct{ network, host, port string }
 
-// places parses listen addresses (HOST:PORT). A non-empty port replaces port 0.
-func places(addrs []string, port string) ([]place, error) {
-	var out []place
+// parseListenAddrs parses listen addresses (HOST:PORT). A non-empty port replaces port 0.
+func parseListenAddrs(addrs []string, port string) ([]listenAddr, error) {
+	var out []listenAddr
 	for _, addr := range addrs {
 		host, p, err := net.SplitHostPort(addr)
 		if err == nil {
@@ -38,12 +38,12 @@ func places(addrs []string, port string) ([]place, error) {
 		if p == "0" && port != "" {
 			p = port
 		}
-		if at := (place{"tcp", host, p}); !slices.Contains(out, at) {
+		if at := (listenAddr{"tcp", host, p}); !slices.Contains(out, at) {
 			out = append(out, at)
 		}
 	}
 	// A wildcard covers its own family. An empty host, or [::] without any IPv4 address, covers both.
-	v4 := slices.ContainsFunc(out, place.isV4)
+	v4 := slices.ContainsFunc(out, listenAddr.isV4)
 	for i, at := range out {
 		switch ip, err := netip.ParseAddr(at.host); {
 		case err != nil:
@@ -56,12 +56,12 @@ func places(addrs []string, port string) ([]place, error) {
 	return out, nil
 }
 
-func (p place) isV4() bool {
+func (p listenAddr) isV4() bool {
 	ip, err := netip.ParseAddr(p.host)
 	return err == nil && ip.Is4()
 }
 
-func (p place) bind() (*listener, error) {
+func (p listenAddr) bind() (*listener, error) {
 	// Sessions send their own keep-alives, which cost less traffic than TCP's.
 	lc := net.ListenConfig{KeepAlive: networkKeepaliveNone}
 	addr := net.JoinHostPort(p.host, p.port)
@@ -87,7 +87,7 @@ func (p portInUse) Error() string { return "port " + string(p) + " is in use" }
 func (p portInUse) Unwrap() error { return syscall.EADDRINUSE }
 
 // bindAll listens on all places or none. Those with port 0 get the same free port.
-func bindAll(at []place) ([]*listener, error) {
+func bindAll(at []listenAddr) ([]*listener, error) {
 	for try := 1; ; try++ {
 		bound, err := bindOnce(at)
 		chosen := len(bound) > 0 && at[0].port == "0"
@@ -102,7 +102,7 @@ func bindAll(at []place) ([]*listener, error) {
 	}
 }
 
-func bindOnce(at []place) (bound []*listener, err error) {
+func bindOnce(at []listenAddr) (bound []*listener, err error) {
 	for _, p := range at {
 		if p.port == "0" && len(bound) > 0 {
 			p.port = bound[0].place.port
@@ -140,7 +140,7 @@ func (e *Endpoint) ListenOn(addrs []string) error {
 	if len(old) > 0 {
 		port = old[0].place.port
 	}
-	want, err := places(addrs, port)
+	want, err := parseListenAddrs(addrs, port)
 	if err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (e *Endpoint) ListenOn(addrs []string) error {
 		return err
 	}
 	closeAll(stale)
-	e.hear(append(kept, fresh...))
+	e.setListeners(append(kept, fresh...))
 	return err
 }
 
@@ -183,8 +183,8 @@ func rebind(old []*listener) (again []*listener, err error) {
 
 var errEndpointClosed = errors.New("endpoint is closed")
 
-// hear replaces the endpoint's listeners, and starts accepting on the new ones.
-func (e *Endpoint) hear(now []*listener) {
+// setListeners replaces the endpoint's listeners, and starts accepting on the new ones.
+func (e *Endpoint) setListeners(now []*listener) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.isClosed {

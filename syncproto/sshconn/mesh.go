@@ -22,7 +22,7 @@ type Mesh struct {
 	peers    []*dialler      // one for each configured address, in their order
 	members  map[NodeID]*dialler
 	claims   map[NodeID]*claim
-	loose    map[NodeID]int       // accepted connections that are not part of a session
+	unpaired map[NodeID]int       // accepted connections that are not part of a session
 	departed map[NodeID]PeerState // peers that dialled this node and left
 }
 
@@ -32,7 +32,7 @@ type Mesh struct {
 func NewMesh(e *Endpoint, peers []Address, serve func(ctx context.Context, s *Session) error) (*Mesh, error) {
 	m := &Mesh{
 		endpoint: e, serve: serve,
-		members: make(map[NodeID]*dialler), claims: make(map[NodeID]*claim), loose: make(map[NodeID]int), departed: make(map[NodeID]PeerState),
+		members: make(map[NodeID]*dialler), claims: make(map[NodeID]*claim), unpaired: make(map[NodeID]int), departed: make(map[NodeID]PeerState),
 	}
 	if err := m.SetPeers(peers); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 	m.ctx = ctx
 	m.eachDialler(m.launch)
 	m.mu.Unlock()
-	m.wg.Go(func() { m.watchSurroundings(ctx) })
+	m.wg.Go(func() { m.watchNetwork(ctx) })
 	m.endpoint.accepting(func(conn net.Conn) { m.admit(ctx, conn) })
 	var err error
 	select {
@@ -67,8 +67,8 @@ func (m *Mesh) Run(ctx context.Context) error {
 	return err
 }
 
-// hold serves a session until it ends, and releases its claim.
-func (m *Mesh) hold(c *claim) {
+// runSession serves a session until it ends, and releases its claim.
+func (m *Mesh) runSession(c *claim) {
 	s := c.session
 	s.start()
 	if c.before != nil {

@@ -46,21 +46,21 @@ func TestGivesWay(t *testing.T) {
 	rows := []struct {
 		name      string
 		own, peer NodeID
-		have      standing
+		have      claimState
 		want      bool
 	}{
-		{"the smaller one asks", big, small, standing{instance: now}, true},
-		{"the smaller one asks while dialled", big, small, standing{pending: true, dialled: true}, true},
-		{"the greater one asks while dialled", small, big, standing{pending: true, dialled: true}, false},
-		{"the greater one asks twice", small, big, standing{instance: now}, false},
-		{"the greater one asks twice, half a pair", small, big, standing{pending: true, instance: now}, false},
-		{"the greater one has restarted, half a pair", small, big, standing{pending: true, instance: old}, true},
-		{"the greater one has restarted, the first does not answer", small, big, standing{instance: old, mute: true}, true},
-		{"another process of the greater one", small, big, standing{instance: old}, false},
-		{"another process of the greater one, was dialled", small, big, standing{dialled: true, instance: old}, false},
-		{"another process of the smaller one", big, small, standing{instance: old}, false},
-		{"the greater one asks twice, the first does not answer", small, big, standing{instance: now, mute: true}, true},
-		{"the old one has ended", small, big, standing{ended: true, instance: now}, true},
+		{"the smaller one asks", big, small, claimState{instance: now}, true},
+		{"the smaller one asks while dialled", big, small, claimState{pending: true, dialled: true}, true},
+		{"the greater one asks while dialled", small, big, claimState{pending: true, dialled: true}, false},
+		{"the greater one asks twice", small, big, claimState{instance: now}, false},
+		{"the greater one asks twice, half a pair", small, big, claimState{pending: true, instance: now}, false},
+		{"the greater one has restarted, half a pair", small, big, claimState{pending: true, instance: old}, true},
+		{"the greater one has restarted, the first does not answer", small, big, claimState{instance: old, mute: true}, true},
+		{"another process of the greater one", small, big, claimState{instance: old}, false},
+		{"another process of the greater one, was dialled", small, big, claimState{dialled: true, instance: old}, false},
+		{"another process of the smaller one", big, small, claimState{instance: old}, false},
+		{"the greater one asks twice, the first does not answer", small, big, claimState{instance: now, mute: true}, true},
+		{"the old one has ended", small, big, claimState{ended: true, instance: now}, true},
 	}
 	for _, row := range rows {
 		if got := givesWay(row.own, row.peer, row.have, now); got != row.want {

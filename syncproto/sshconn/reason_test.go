@@ -20,7 +20,7 @@ func TestNewestReasonIsShown(t *testing.T) {
 	} {
 		m, d := new(Mesh), new(dialler)
 		for _, p := range []PeerState{{State: Refused, Err: earlier}, {State: Connecting}, {State: Refused, Err: row.later}} {
-			m.note(d, p)
+			m.setState(d, p)
 		}
 		if got := d.state.Err; (got == row.later) != row.replaces {
 			t.Errorf("%s: the reason is %q; want it replaced: %v", row.name, got, row.replaces)

@@ -71,17 +71,17 @@ func (m *Mesh) newSession(ctx context.Context, c *claim, blocks *link) *Session 
 
 func (s *Session) start() {
 	s.mu.Lock()
-	s.tend(s.control)
-	s.tend(s.blocks[0]) // add does this for extra links
+	s.monitor(s.control)
+	s.monitor(s.blocks[0]) // add does this for extra links
 	s.mu.Unlock()
 	go s.finish()
 }
 
-// tend starts the goroutines that monitor a link. The caller holds s.mu.
-func (s *Session) tend(l *link) {
+// monitor starts the goroutines that monitor a link. The caller holds s.mu.
+func (s *Session) monitor(l *link) {
 	s.wg.Go(func() { s.watch(l) })
 	s.wg.Go(func() { s.ping(l) })
-	s.wg.Go(func() { s.listen(l) })
+	s.wg.Go(func() { s.watchSilence(l) })
 }
 
 // Peer returns the peer's ID.
@@ -179,7 +179,7 @@ func (s *Session) acceptBlocks(l *link, c ssh.NewChannel) {
 // watch waits for l to close. It then ends the session, or only removes l if that is an extra link.
 func (s *Session) watch(l *link) {
 	<-l.gone
-	if !s.narrow(l) {
+	if !s.removeExtra(l) {
 		s.end(fmt.Errorf("%w: %w", errLinkLost, l.cause))
 	}
 }
@@ -195,7 +195,7 @@ func (s *Session) interval(l *link) time.Duration {
 
 // ping sends a keep-alive at once, and then periodically unless data has arrived anyway. The dialling side sends first,
 // which usually saves the other side from sending. Each side still sends one at growing intervals, to measure the round
-// trip. An unanswered request returns when listen closes the link.
+// trip. An unanswered request returns when watchSilence closes the link.
 func (s *Session) ping(l *link) {
 	every := s.interval(l)
 	turn, silent := every/8, every/2 // turn: run after other periodic traffic on the same tick
@@ -230,9 +230,9 @@ func (s *Session) ping(l *link) {
 	}
 }
 
-// listen ends the session, or closes an extra link, after two intervals of silence, in which the peer had at least one
-// keep-alive to answer. After a probe, the shorter timeout s.answer applies.
-func (s *Session) listen(l *link) {
+// watchSilence ends the session, or closes an extra link, after two intervals of silence, in which the peer had at
+// least one keep-alive to answer. After a probe, the shorter timeout s.answer applies.
+func (s *Session) watchSilence(l *link) {
 	limit := 2 * s.interval(l)
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
@@ -252,7 +252,7 @@ func (s *Session) listen(l *link) {
 		silence, since := l.wire.silence(), l.wire.unanswered()
 		switch {
 		case silence >= limit, probed && since >= s.answer:
-			if s.narrow(l) {
+			if s.removeExtra(l) {
 				l.close()
 				return
 			}

@@ -80,7 +80,7 @@ func TestHandshakesAreBounded(t *testing.T) {
 			t.Errorf("silent connection %d of %d: got %v, want it closed", i+1, len(held), err)
 		}
 	}
-	if got := a.door.crowd(); got != maxHandshakes {
+	if got := a.handshakes.crowd(); got != maxHandshakes {
 		t.Errorf("connections in their handshake: got %d, want %d", got, maxHandshakes)
 	}
 	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t, a.addr())
@@ -230,7 +230,7 @@ func TestLooseConnectionsOfAMemberAreBounded(t *testing.T) {
 	id := newTestIdentity(t)
 	auth := []ssh.AuthMethod{ssh.PublicKeys(id.signer)}
 	var clients []*ssh.Client
-	for range maxLoose {
+	for range maxUnpaired {
 		client, err := rawClient(t, a.addr(), ssh.ClientConfig{Auth: auth})
 		if err != nil {
 			t.Fatal(err)
@@ -240,21 +240,21 @@ func TestLooseConnectionsOfAMemberAreBounded(t *testing.T) {
 	eventually(t, "all of them counted", func() bool { // else one of these might be the one too many
 		a.mesh.mu.Lock()
 		defer a.mesh.mu.Unlock()
-		return a.mesh.loose[id.ID()] == maxLoose
+		return a.mesh.unpaired[id.ID()] == maxUnpaired
 	})
 	if one, err := rawClient(t, a.addr(), ssh.ClientConfig{Auth: auth}); err == nil {
 		one.Wait() // until it is closed
 	}
 	for i, c := range clients {
 		if ok, _, err := c.SendRequest(keepaliveRequest, true, nil); !ok || err != nil {
-			t.Errorf("connection %d of %d: got %v, %v, want it open", i+1, maxLoose, ok, err)
+			t.Errorf("connection %d of %d: got %v, %v, want it open", i+1, maxUnpaired, ok, err)
 		}
 	}
 	clients[0].Close()
 	eventually(t, "room for another", func() bool {
 		a.mesh.mu.Lock()
 		defer a.mesh.mu.Unlock()
-		return a.mesh.loose[id.ID()] < maxLoose
+		return a.mesh.unpaired[id.ID()] < maxUnpaired
 	})
 	other, err := rawClient(t, a.addr(), ssh.ClientConfig{Auth: auth})
 	if err != nil {

@@ -20,8 +20,8 @@ func limitUnacked(conn net.Conn) {
 	})
 }
 
-// leastRTT returns the shortest round trip that the kernel has seen lately on a TCP connection, or 0 if unknown.
-func leastRTT(conn net.Conn) (rtt time.Duration) {
+// minRTT returns the shortest round trip that the kernel has seen lately on a TCP connection, or 0 if unknown.
+func minRTT(conn net.Conn) (rtt time.Duration) {
 	onSocket(conn, func(fd int) {
 		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && info.Min_rtt != math.MaxUint32 {
 			rtt = time.Duration(info.Min_rtt) * time.Microsecond

@@ -19,5 +19,5 @@ func uptime() (up, awake time.Duration) {
 	return now.Round(0).Sub(started.Round(0)), now.Sub(started)
 }
 
-// leastRTT returns 0: the value is only available on Linux.
-func leastRTT(net.Conn) time.Duration { return 0 }
+// minRTT returns 0: the value is only available on Linux.
+func minRTT(net.Conn) time.Duration { return 0 }

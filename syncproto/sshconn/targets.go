@@ -53,8 +53,8 @@ func (a Address) check() error {
 	return nil
 }
 
-// here reports whether a is a loopback address.
-func (a Address) here() bool {
+// isLoopback reports whether a is a loopback address.
+func (a Address) isLoopback() bool {
 	host, _, err := net.SplitHostPort(a.Name)
 	if err != nil || a.Dial != nil {
 		return false

@@ -277,9 +277,9 @@ func TestPausesBetweenDials(t *testing.T) {
 		state State
 		most  time.Duration
 	}{
-		{"localhost:4321", Away, mostHere},
-		{"127.0.0.1:4321", Away, mostHere},
-		{"[::1]:4321", Away, mostHere},
+		{"localhost:4321", Away, maxLoopbackPause},
+		{"127.0.0.1:4321", Away, maxLoopbackPause},
+		{"[::1]:4321", Away, maxLoopbackPause},
 		{"localhost:4321", Refused, time.Hour},
 		{"example.net:4321", Away, time.Minute},
 		{"192.0.2.1:4321", Away, time.Minute},

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// leastRate is the lowest limit. Below it, one of many connections that share it would look dead to its peer.
-	leastRate = 16 << 10
-	// atOnce sets the granularity of throttling: a burst is the data of 1/atOnce seconds.
-	atOnce = 20
+	// minRate is the lowest limit. Below it, one of many connections that share it would look dead to its peer.
+	minRate = 16 << 10
+	// burstsPerSecond sets the granularity of throttling: a burst is the data of 1/burstsPerSecond seconds.
+	burstsPerSecond = 20
 	// maxDebt is how many seconds small messages, which are not throttled, may run ahead of the limit. Bulk data never
 	// waits longer than that because of them.
 	maxDebt = 3
@@ -28,8 +28,8 @@ func (t *throttle) set(limit int64) {
 		t.limiter.SetLimit(rate.Inf)
 		return
 	}
-	limit = max(limit, leastRate)
-	t.limiter.SetBurst(int(limit / atOnce))
+	limit = max(limit, minRate)
+	t.limiter.SetBurst(int(limit / burstsPerSecond))
 	t.limiter.SetLimit(rate.Limit(limit))
 }
 

@@ -25,7 +25,7 @@ func bulk(t *testing.T, r *throttle, n int) time.Duration {
 
 func wantAbout(t *testing.T, what string, got, want time.Duration) {
 	t.Helper()
-	if diff := got - want; diff < -want/10-time.Second/atOnce || diff > want/10+time.Second/atOnce {
+	if diff := got - want; diff < -want/10-time.Second/burstsPerSecond || diff > want/10+time.Second/burstsPerSecond {
 		t.Errorf("%s: took %v, want about %v", what, got, want)
 	}
 }
@@ -42,7 +42,7 @@ func TestThrottle(t *testing.T) {
 		r.set(limit)
 		wantAbout(t, "10 s worth", bulk(t, &r, 10*limit), 10*time.Second)
 		time.Sleep(time.Second)
-		if got, want := r.room(), limit/atOnce; got != want {
+		if got, want := r.room(), limit/burstsPerSecond; got != want {
 			t.Errorf("room when all is quiet: got %d, want %d", got, want)
 		}
 		r.count(2 * limit)
@@ -57,7 +57,7 @@ func TestThrottle(t *testing.T) {
 		}
 		wantAbout(t, "behind far too many messages", bulk(t, &r, limit), (1+maxDebt)*time.Second)
 		r.set(1)
-		wantAbout(t, "the least limit", bulk(t, &r, 10*leastRate), 10*time.Second)
+		wantAbout(t, "the least limit", bulk(t, &r, 10*minRate), 10*time.Second)
 
 		r.set(limit)
 		both := make(chan time.Duration)
@@ -71,18 +71,18 @@ func TestThrottle(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		r.set(limit / 2)
 		wantAbout(t, "lowered on the way", <-both, 18*time.Second)
-		r.set(leastRate)
+		r.set(minRate)
 		go func() { both <- bulk(t, &r, 10*limit) }()
 		time.Sleep(2 * time.Second)
 		r.set(0)
 		wantAbout(t, "lifted on the way", <-both, 2*time.Second)
 
-		r.set(leastRate)
+		r.set(minRate)
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
 		var err error
 		for err == nil {
-			_, err = r.wait(ctx, leastRate)
+			_, err = r.wait(ctx, minRate)
 		}
 	})
 }
@@ -158,7 +158,7 @@ func TestLimitedSessionEndsAtOnce(t *testing.T) {
 		_, err := from.Write(make([]byte, 10<<20))
 		written <- err
 	}()
-	eventually(t, "bulk to be under way", func() bool { return sb.blocks[0].wire.heard() > leastRate })
+	eventually(t, "bulk to be under way", func() bool { return sb.blocks[0].wire.received() > minRate })
 	a.stop()
 	b.stop()
 	if err := <-written; err == nil {

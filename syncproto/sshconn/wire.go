@@ -89,8 +89,8 @@ func (w *wire) Close() error {
 	return w.Conn.Close()
 }
 
-// heard returns how many bytes have come in.
-func (w *wire) heard() int64 { return w.bytes.Load() }
+// received returns how many bytes have come in.
+func (w *wire) received() int64 { return w.bytes.Load() }
 
 // silence returns how long nothing has come in.
 func (w *wire) silence() time.Duration {

@@ -6,7 +6,7 @@ func (r *Root) MoveTold(l Label, from, to string) (info Info, err error) {
 	err = linkError("move", from, to, r.onExact(l, from, to, from, func(a, b place) error {
 		err := moveNoReplace(a, b)
 		if err == nil {
-			info = r.told(b)
+			info = r.infoAfterRename(b)
 		}
 		return err
 	}))
@@ -18,14 +18,14 @@ func (r *Root) ExchangeTold(l Label, a, b string) (atA, atB Info, err error) {
 	err = linkError("exchange", a, b, r.onExact(l, a, b, b, func(pa, pb place) error {
 		err := exchange(pa, pb)
 		if err == nil {
-			atB, atA = r.told(pb), r.told(pa)
+			atB, atA = r.infoAfterRename(pb), r.infoAfterRename(pa)
 		}
 		return err
 	}))
 	return atA, atB, err
 }
 
-func (r *Root) told(p place) Info {
+func (r *Root) infoAfterRename(p place) Info {
 	info, err := p.lstat()
 	if err != nil {
 		return Info{}

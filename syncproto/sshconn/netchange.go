@@ -10,19 +10,19 @@ import (
 )
 
 const (
-	lookInterval = 4 * time.Second
-	sleptLeast   = 2 * time.Second // a smaller difference may be clock drift
+	netPollInterval = 4 * time.Second
+	minSleep        = 2 * time.Second // a smaller difference may be clock drift
 )
 
-// surroundings is a snapshot for detecting network changes: the machine's addresses, and its uptime with and without
+// netState is a snapshot for detecting network changes: the machine's addresses, and its uptime with and without
 // sleep.
-type surroundings struct {
+type netState struct {
 	addrs     map[string]bool
 	up, awake time.Duration
 }
 
-func lookAround() surroundings {
-	s := surroundings{addrs: make(map[string]bool)}
+func readNetState() netState {
+	s := netState{addrs: make(map[string]bool)}
 	s.up, s.awake = uptime()
 	all, _ := net.InterfaceAddrs() // on error, no address counts as new
 	for _, a := range all {
@@ -31,10 +31,10 @@ func lookAround() surroundings {
 	return s
 }
 
-// news describes a relevant change since then, or returns "". A removed address is not relevant: its connections notice
-// that themselves.
-func (now surroundings) news(then surroundings) string {
-	if slept := (now.up - then.up) - (now.awake - then.awake); slept >= sleptLeast {
+// changeSince describes a relevant change since then, or returns "". A removed address is not relevant: its connections
+// notice that themselves.
+func (now netState) changeSince(then netState) string {
+	if slept := (now.up - then.up) - (now.awake - then.awake); slept >= minSleep {
 		return "the machine slept for " + slept.Round(time.Second).String()
 	}
 	for a := range now.addrs {
@@ -46,7 +46,7 @@ func (now surroundings) news(then surroundings) string {
 }
 
 // lost reports whether the machine no longer has the local address addr.
-func (now surroundings) lost(addr net.Addr) bool {
+func (now netState) lost(addr net.Addr) bool {
 	tcp, ok := addr.(*net.TCPAddr)
 	if !ok || tcp.IP.IsLoopback() { // all loopback addresses are local, but only one is listed
 		return false
@@ -59,30 +59,30 @@ func (now surroundings) lost(addr net.Addr) bool {
 	return true
 }
 
-// watchSurroundings polls for network changes. After one, it dials disconnected peers and probes all sessions. A
+// watchNetwork polls for network changes. After one, it dials disconnected peers and probes all sessions. A
 // session whose local address has gone is ended at once.
-func (m *Mesh) watchSurroundings(ctx context.Context) {
+func (m *Mesh) watchNetwork(ctx context.Context) {
 	e := m.endpoint
-	timer := time.NewTimer(e.timing.look)
+	timer := time.NewTimer(e.timing.netPoll)
 	defer timer.Stop()
-	then := e.lookAround()
+	then := e.readNetState()
 	for {
-		timer.Reset(chores.Next(e.timing.look))
+		timer.Reset(chores.Next(e.timing.netPoll))
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
 			return
 		}
-		now := e.lookAround()
-		if news := now.news(then); news != "" {
+		now := e.readNetState()
+		if news := now.changeSince(then); news != "" {
 			e.log.Debug("the network may have changed", "why", news)
-			m.tryAnew(now)
+			m.recheckPeers(now)
 		}
 		then = now
 	}
 }
 
-func (m *Mesh) tryAnew(now surroundings) {
+func (m *Mesh) recheckPeers(now netState) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.eachDialler((*dialler).hurry)

@@ -16,16 +16,16 @@ const (
 	joinGrace  = time.Second // extra time for the extra connections, for busy machines
 )
 
-// further holds the extra block connections while they are being dialled.
-type further struct {
+// extraLinks holds the extra block connections while they are being dialled.
+type extraLinks struct {
 	cancel   context.CancelFunc
 	dialling sync.WaitGroup
 	links    [wideBlocks - 1]*link // nil if the dial failed; valid once dialling is done
 }
 
-// dialFurther starts dialling the extra connections, until ctx is done. The caller must join or close them.
-func (m *Mesh) dialFurther(ctx context.Context, id NodeID, addr Address) *further {
-	f := &further{}
+// dialExtra starts dialling the extra connections, until ctx is done. The caller must join or close them.
+func (m *Mesh) dialExtra(ctx context.Context, id NodeID, addr Address) *extraLinks {
+	f := &extraLinks{}
 	ctx, f.cancel = context.WithCancel(ctx)
 	for i := range f.links {
 		f.dialling.Go(func() { f.links[i], _ = m.endpoint.dial(ctx, addr, &id) }) // a failed dial is skipped
@@ -34,14 +34,14 @@ func (m *Mesh) dialFurther(ctx context.Context, id NodeID, addr Address) *furthe
 }
 
 // join adds the dialled connections to the session before it starts. Dialling and pairing each time out after limit.
-func (f *further) join(s *Session, t token, limit time.Duration) {
+func (f *extraLinks) join(s *Session, t token, limit time.Duration) {
 	late := time.AfterFunc(limit, f.cancel)
 	defer late.Stop()
 	f.dialling.Wait()
 	var joining sync.WaitGroup
 	for _, l := range f.links {
 		if l != nil {
-			joining.Go(func() { s.widen(l, t, limit) })
+			joining.Go(func() { s.pairExtra(l, t, limit) })
 		}
 	}
 	joining.Wait()
@@ -49,7 +49,7 @@ func (f *further) join(s *Session, t token, limit time.Duration) {
 }
 
 // close closes the dialled connections, and waits for that.
-func (f *further) close() {
+func (f *extraLinks) close() {
 	f.cancel()
 	f.dialling.Wait()
 	for _, l := range f.links {
@@ -60,9 +60,9 @@ func (f *further) close() {
 	}
 }
 
-// widen asks the peer to accept l as an extra block connection. The peer may open channels on it as soon as it has
+// pairExtra asks the peer to accept l as an extra block connection. The peer may open channels on it as soon as it has
 // replied.
-func (s *Session) widen(l *link, t token, limit time.Duration) {
+func (s *Session) pairExtra(l *link, t token, limit time.Duration) {
 	l.session.Store(s)
 	l.start(nil)
 	late := time.AfterFunc(limit, l.close)
@@ -82,13 +82,13 @@ func (s *Session) add(l *link) bool {
 	l.session.Store(s)
 	l.wire.bulk.Store(true)
 	s.blocks = append(s.blocks, l)
-	s.tend(l)
+	s.monitor(l)
 	return true
 }
 
-// narrow removes an extra link from the session. It returns false if l belongs to the pair. The link's goroutines exit
-// when it closes, and the session waits for them.
-func (s *Session) narrow(l *link) bool {
+// removeExtra removes an extra link from the session. It returns false if l belongs to the pair. The link's goroutines
+// exit when it closes, and the session waits for them.
+func (s *Session) removeExtra(l *link) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l == s.control || l == s.blocks[0] {

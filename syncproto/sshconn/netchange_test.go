@@ -16,8 +16,8 @@ import (
 )
 
 func TestNewsOfSurroundings(t *testing.T) {
-	at := func(up, awake time.Duration, addrs ...string) surroundings {
-		s := surroundings{addrs: make(map[string]bool), up: up, awake: awake}
+	at := func(up, awake time.Duration, addrs ...string) netState {
+		s := netState{addrs: make(map[string]bool), up: up, awake: awake}
 		for _, a := range addrs {
 			s.addrs[a] = true
 		}
@@ -25,7 +25,7 @@ func TestNewsOfSurroundings(t *testing.T) {
 	}
 	then := at(time.Hour, time.Minute, "10.0.0.1/8")
 	for name, row := range map[string]struct {
-		now  surroundings
+		now  netState
 		want string
 	}{
 		"nothing":                 {at(time.Hour+3*time.Second, time.Minute+3*time.Second, "10.0.0.1/8"), ""},
@@ -36,7 +36,7 @@ func TestNewsOfSurroundings(t *testing.T) {
 		"a busy machine":          {at(2*time.Hour, time.Hour+time.Minute, "10.0.0.1/8"), ""},
 		"the wall clock set back": {at(time.Minute, time.Minute+3*time.Second, "10.0.0.1/8"), ""},
 	} {
-		got := row.now.news(then)
+		got := row.now.changeSince(then)
 		if (got == "") != (row.want == "") || !strings.Contains(got, row.want) {
 			t.Errorf("%s: got %q, want %q in it", name, got, row.want)
 		}
@@ -44,11 +44,11 @@ func TestNewsOfSurroundings(t *testing.T) {
 }
 
 func TestLookAround(t *testing.T) {
-	s := lookAround()
+	s := readNetState()
 	if len(s.addrs) == 0 || s.awake <= 0 || s.up+time.Second < s.awake {
 		t.Errorf("got %d addresses, up %v, awake %v", len(s.addrs), s.up, s.awake)
 	}
-	if news := lookAround().news(s); news != "" {
+	if news := readNetState().changeSince(s); news != "" {
 		t.Errorf("at once after: got %q", news)
 	}
 }
@@ -56,12 +56,12 @@ func TestLookAround(t *testing.T) {
 // elsewhere lets a test move a node to another network.
 type elsewhere struct {
 	mu  sync.Mutex
-	now surroundings
+	now netState
 }
 
 func (e *elsewhere) option(n *node) {
-	n.timing.look = 2 * time.Millisecond
-	n.lookAround = func() surroundings {
+	n.timing.netPoll = 2 * time.Millisecond
+	n.readNetState = func() netState {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		return e.now
@@ -71,7 +71,7 @@ func (e *elsewhere) option(n *node) {
 func (e *elsewhere) move() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.now = surroundings{addrs: map[string]bool{"192.0.2.7/24": true}}
+	e.now = netState{addrs: map[string]bool{"192.0.2.7/24": true}}
 }
 
 func TestAnotherNetworkIsTriedAtOnce(t *testing.T) {

@@ -18,11 +18,11 @@ const (
 	newBurst       = 20
 	maxSources     = 1024
 	sourcesLooked  = 8
-	leastStay      = 100 * time.Millisecond // time before a loopback connection may be evicted by another
+	minStay        = 100 * time.Millisecond // time before a loopback connection may be evicted by another
 )
 
-// door limits the connections that have not authenticated yet: their total number, and their number and rate per
-// source.
+// handshakeLimiter limits the connections that have not authenticated yet: their total number, and their number and
+// rate per source.
 //
 // When there are too many, the new connection stays and an older one is evicted. The victim is from the source with the
 // most connections, and has made the least progress in its handshake; ties go to the oldest. So a flood from one
@@ -33,14 +33,14 @@ const (
 // Loopback, which all daemons of a machine share, is subject only to the total limit. A new loopback connection waits
 // briefly in the kernel's queue rather than evict one that has just arrived. So each has time for its handshake, and
 // even with 300 ahead of it, is admitted within a second.
-type door struct {
+type handshakeLimiter struct {
 	mu      sync.Mutex
-	inside  []*guest // in order of arrival
+	inside  []*pendingConn // in order of arrival
 	sources map[netip.Prefix]*rate.Limiter
 }
 
-// guest is a connection in its handshake.
-type guest struct {
+// pendingConn is a connection in its handshake.
+type pendingConn struct {
 	wire      *wire
 	source    netip.Prefix
 	uncounted bool // passed to Mesh.Accept, so exempt from the limits
@@ -50,7 +50,7 @@ type guest struct {
 
 // progress roughly measures how far the handshake has got: 0 for silence, 1 for a version line, more for the key
 // exchange.
-func (g *guest) progress() int64 { return (g.wire.heard() + 255) / 256 }
+func (g *pendingConn) progress() int64 { return (g.wire.received() + 255) / 256 }
 
 // loopback is the source of all connections from this machine.
 var loopback = netip.MustParsePrefix("127.0.0.0/8")
@@ -82,7 +82,7 @@ type admission struct {
 }
 
 // enter admits g, and evicts another connection if there are too many.
-func (d *door) enter(g *guest, now time.Time) (a admission) {
+func (d *handshakeLimiter) enter(g *pendingConn, now time.Time) (a admission) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	limited := g.source != loopback
@@ -96,9 +96,9 @@ func (d *door) enter(g *guest, now time.Time) (a admission) {
 		return admission{}
 	}
 	out := d.victim(ofOne, now)
-	if stayed := now.Sub(out.came); g.source == loopback && out.source == loopback && stayed < leastStay {
+	if stayed := now.Sub(out.came); g.source == loopback && out.source == loopback && stayed < minStay {
 		d.remove(g)
-		return admission{wait: leastStay - stayed}
+		return admission{wait: minStay - stayed}
 	}
 	out.evict()
 	d.remove(out)
@@ -106,19 +106,19 @@ func (d *door) enter(g *guest, now time.Time) (a admission) {
 }
 
 // leave records that g has finished its handshake. It returns false if g was evicted.
-func (d *door) leave(g *guest) bool {
+func (d *handshakeLimiter) leave(g *pendingConn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return g.uncounted || d.remove(g)
 }
 
-func (d *door) remove(g *guest) bool {
+func (d *handshakeLimiter) remove(g *pendingConn) bool {
 	n := len(d.inside)
-	d.inside = slices.DeleteFunc(d.inside, func(o *guest) bool { return o == g })
+	d.inside = slices.DeleteFunc(d.inside, func(o *pendingConn) bool { return o == g })
 	return len(d.inside) < n
 }
 
-func (d *door) count(source netip.Prefix) int {
+func (d *handshakeLimiter) count(source netip.Prefix) int {
 	n := 0
 	for _, g := range d.inside {
 		if g.source == source {
@@ -131,13 +131,13 @@ func (d *door) count(source netip.Prefix) int {
 // victim chooses the connection to evict, never the newest. It chooses within the newest one's source if ofItsSource is
 // set, and otherwise within the largest source. It prefers one that has had time for its handshake and made the least
 // progress, and otherwise takes the oldest.
-func (d *door) victim(ofItsSource bool, now time.Time) *guest {
+func (d *handshakeLimiter) victim(ofItsSource bool, now time.Time) *pendingConn {
 	last := d.inside[len(d.inside)-1]
 	most := 0
 	for _, g := range d.inside {
 		most = max(most, d.count(g.source))
 	}
-	candidates := slices.DeleteFunc(slices.Clone(d.inside[:len(d.inside)-1]), func(g *guest) bool {
+	candidates := slices.DeleteFunc(slices.Clone(d.inside[:len(d.inside)-1]), func(g *pendingConn) bool {
 		if ofItsSource {
 			return g.source != last.source
 		}
@@ -145,7 +145,7 @@ func (d *door) victim(ofItsSource bool, now time.Time) *guest {
 	})
 	out := candidates[0]
 	for _, g := range candidates[1:] {
-		if now.Sub(g.came) >= leastStay && g.progress() < out.progress() {
+		if now.Sub(g.came) >= minStay && g.progress() < out.progress() {
 			out = g
 		}
 	}
@@ -154,7 +154,7 @@ func (d *door) victim(ofItsSource bool, now time.Time) *guest {
 
 // limiter returns the token bucket of a source. If there are too many sources, it forgets the fullest of a few random
 // buckets. That is safe: the buckets guard against many connections from few sources, and the total is limited anyway.
-func (d *door) limiter(source netip.Prefix) *rate.Limiter {
+func (d *handshakeLimiter) limiter(source netip.Prefix) *rate.Limiter {
 	if l := d.sources[source]; l != nil {
 		return l
 	}

@@ -16,7 +16,7 @@ func (r *Root) WriteFile(l Label, path string, data []byte, perm uint32, mtime i
 }
 
 func (r *Root) writeFile(l Label, path string, data []byte, perm uint32, mtime int64) (Info, error) {
-	if err := r.risk(l, path); err != nil {
+	if err := r.beforeOp(l, path); err != nil {
 		return Info{}, err
 	}
 	if r.fd < 0 {
@@ -49,7 +49,7 @@ func (r *Root) writeFileIn(l Label, dir int, path string, f plainFile) (Info, er
 // fill writes the data and metadata of a new file, as described at WriteFile.
 func (r *Root) fill(l Label, fd int, f plainFile) (Info, error) {
 	for data := f.data; len(data) > 0; {
-		n, err := openAgain(func() (int, error) { return unix.Write(fd, data) })
+		n, err := retryEINTRInt(func() (int, error) { return unix.Write(fd, data) })
 		if err != nil {
 			return Info{}, err
 		}
@@ -60,7 +60,7 @@ func (r *Root) fill(l Label, fd int, f plainFile) (Info, error) {
 			return Info{}, err
 		}
 	}
-	if err := again(func() error { return futimens(fd, f.mtime) }); err != nil {
+	if err := retryEINTR(func() error { return futimens(fd, f.mtime) }); err != nil {
 		return Info{}, err
 	}
 	info, err := fstat(fd)
@@ -68,7 +68,7 @@ func (r *Root) fill(l Label, fd int, f plainFile) (Info, error) {
 		return info, err
 	}
 	// The umask or an inherited ACL removed bits.
-	if err := again(func() error { return unix.Fchmod(fd, f.perm) }); err != nil {
+	if err := retryEINTR(func() error { return unix.Fchmod(fd, f.perm) }); err != nil {
 		return Info{}, err
 	}
 	return fstat(fd)

@@ -13,18 +13,18 @@ import (
 // of each memory map, with the process ID. It does so before anyone can see that the writer has closed the file.
 type Lookout struct{ fd int }
 
-// lookedOutOn lists the statfs(2) types of local file systems, on which every write goes through this kernel.
-var lookedOutOn = []int64{
+// localFileSystems lists the statfs(2) types of local file systems, on which every write goes through this kernel.
+var localFileSystems = []int64{
 	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC,
 }
 
 // LookOut starts monitoring writes to an open file. The Lookout does not keep the file from being deleted.
 func LookOut(file int) (*Lookout, error) {
 	var fs unix.Statfs_t
-	if err := again(func() error { return unix.Fstatfs(file, &fs) }); err != nil {
+	if err := retryEINTR(func() error { return unix.Fstatfs(file, &fs) }); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(lookedOutOn, int64(fs.Type)) {
+	if !slices.Contains(localFileSystems, int64(fs.Type)) {
 		return nil, errors.ErrUnsupported
 	}
 	fd, err := unix.FanotifyInit(unix.FAN_CLASS_NOTIF|unix.FAN_REPORT_FID|unix.FAN_CLOEXEC|unix.FAN_NONBLOCK, 0)
@@ -45,7 +45,7 @@ func (l *Lookout) Others() (wrote, gone bool) {
 	const header = 24 // struct fanotify_event_metadata
 	buf := make([]byte, 4096)
 	for {
-		n, err := openAgain(func() (int, error) { return unix.Read(l.fd, buf) })
+		n, err := retryEINTRInt(func() (int, error) { return unix.Read(l.fd, buf) })
 		if err == unix.EAGAIN {
 			return wrote, gone
 		}

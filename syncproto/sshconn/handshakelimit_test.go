@@ -15,7 +15,7 @@ import (
 )
 
 // crowd counts the connections in their handshake.
-func (d *door) crowd() int {
+func (d *handshakeLimiter) crowd() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.inside)
@@ -45,17 +45,17 @@ func TestSourceOf(t *testing.T) {
 
 // visitors lets guests in by name, and notes who is let out.
 type visitors struct {
-	door
+	handshakeLimiter
 	out []string
 	now time.Time
 }
 
-func (v *visitors) enter(t *testing.T, name, source string, said int64) *guest {
+func (v *visitors) enter(t *testing.T, name, source string, said int64) *pendingConn {
 	t.Helper()
-	g := &guest{wire: &wire{began: time.Now()}, source: netip.MustParsePrefix(source), evict: func() { v.out = append(v.out, name) }}
+	g := &pendingConn{wire: &wire{began: time.Now()}, source: netip.MustParsePrefix(source), evict: func() { v.out = append(v.out, name) }}
 	g.wire.bytes.Store(256 * said)
-	v.now = v.now.Add(leastStay)
-	if a := v.door.enter(g, v.now); a.refused || a.wait > 0 {
+	v.now = v.now.Add(minStay)
+	if a := v.handshakeLimiter.enter(g, v.now); a.refused || a.wait > 0 {
 		t.Errorf("%s was not let in: %+v", name, a)
 	}
 	return g
@@ -111,16 +111,16 @@ func TestDoor(t *testing.T) {
 		for i := range maxHandshakes {
 			v.enter(t, fmt.Sprint(i), local, 0)
 		}
-		early := &guest{wire: &wire{}, source: loopback, evict: func() {}}
+		early := &pendingConn{wire: &wire{}, source: loopback, evict: func() {}}
 		oldest := v.inside[0].came
-		if a := v.door.enter(early, oldest.Add(leastStay/5)); a.wait != leastStay*4/5 || a.crowded {
+		if a := v.handshakeLimiter.enter(early, oldest.Add(minStay/5)); a.wait != minStay*4/5 || a.crowded {
 			t.Errorf("got %+v, want to wait", a)
 		}
 		v.wantOut(t)
-		if got := v.door.crowd(); got != maxHandshakes {
+		if got := v.handshakeLimiter.crowd(); got != maxHandshakes {
 			t.Errorf("inside: got %d, want %d", got, maxHandshakes)
 		}
-		if a := v.door.enter(&guest{wire: &wire{}, source: netip.MustParsePrefix(far)}, oldest); a.wait > 0 || !a.crowded {
+		if a := v.handshakeLimiter.enter(&pendingConn{wire: &wire{}, source: netip.MustParsePrefix(far)}, oldest); a.wait > 0 || !a.crowded {
 			t.Errorf("from elsewhere: got %+v, want no wait", a)
 		}
 		v.wantOut(t, "0")
@@ -140,9 +140,9 @@ func TestDoor(t *testing.T) {
 
 func TestDoorRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var d door
+		var d handshakeLimiter
 		come := func(source string) bool {
-			g := &guest{wire: &wire{}, source: netip.MustParsePrefix(source), evict: func() {}}
+			g := &pendingConn{wire: &wire{}, source: netip.MustParsePrefix(source), evict: func() {}}
 			a := d.enter(g, time.Now())
 			d.leave(g)
 			return !a.refused
@@ -211,7 +211,7 @@ func TestFloodDisplacesItself(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
 			flood(t, a.addr(), 100, say)
-			eventually(t, "the flood", func() bool { return a.door.crowd() == maxHandshakes })
+			eventually(t, "the flood", func() bool { return a.handshakes.crowd() == maxHandshakes })
 			began := time.Now()
 			b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t, a.addr())
 			exchange(t, a.next(t).Control(), b.next(t).Control(), "through the flood")
@@ -231,7 +231,7 @@ func TestFloodFromOneAddress(t *testing.T) {
 	for range newBurst {
 		greeted(t, net.JoinHostPort(outside, port))
 	}
-	if got := a.door.crowd(); got > maxOfOneSource {
+	if got := a.handshakes.crowd(); got > maxOfOneSource {
 		t.Errorf("connections in their handshake: got %d, want at most %d", got, maxOfOneSource)
 	}
 	for range newBurst {
