@@ -203,7 +203,7 @@ func (r *Replica) keepBases(now time.Time) {
 	}
 	rush, young := r.rush.Lasts(now), r.fresh.Due(now)
 	switch {
-	case unkept > 0 && (rush <= 0 || unkept <= keepFiles) && !r.fresh.Crowded():
+	case unkept > 0 && rush <= 0 && !r.fresh.Crowded():
 		r.readBases(r.nextUnkept(false))
 	case rush > 0:
 		r.wakeIn(rush)
