@@ -27,6 +27,9 @@ type OnDemand struct {
 	HereBytes int64 `json:"here_bytes"`
 	CacheSize int64 `json:"cache_size"` // 0: any
 	Pinned    int   `json:"pinned"`     // paths
+
+	PartialBytes int64 `json:"partial_bytes"` // of unfinished downloads
+	HistoryBytes int64 `json:"history_bytes"` // of the versions in the history that count as cache
 }
 
 func pinRoutes(s *server, mux *http.ServeMux, p Pinner) {

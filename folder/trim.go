@@ -54,15 +54,15 @@ func (fo *Folder) TrimHistory(ctx context.Context, now time.Time, maxAge time.Du
 	return failed
 }
 
-// justKept is how long a version stays whatever the space: the step that has displaced it may still take it back.
-const justKept = time.Second
+// JustKept is how long a version stays whatever the space: the step that has displaced it may still take it back.
+const JustKept = time.Second
 
 // FreeHistory removes the oldest versions until it has freed some bytes, and returns how many it has freed. A file that
 // has other names stays, because removing it would free nothing. It must not run beside ThinHistory or TrimHistory.
 func (fo *Folder) FreeHistory(ctx context.Context, now time.Time, bytes int64) (freed int64, failed error) {
 	var all []control.Kept
 	if err := fo.Kept("", func(k control.Kept) error {
-		if now.Sub(k.Time).Abs() >= justKept {
+		if now.Sub(k.Time).Abs() >= JustKept {
 			all = append(all, k)
 		}
 		return nil
@@ -85,6 +85,36 @@ func (fo *Folder) FreeHistory(ctx context.Context, now time.Time, bytes int64) (
 		freed += info.Size
 	}
 	return freed, failed
+}
+
+// LimitHistory removes the oldest of some versions until they take at most some bytes, and returns what they take then.
+// It must not run beside ThinHistory or TrimHistory.
+func (fo *Folder) LimitHistory(ctx context.Context, now time.Time, most int64, counts func(control.Kept) bool) (bytes int64, err error) {
+	var all []control.Kept
+	err = fo.Kept("", func(k control.Kept) error {
+		if counts(k) {
+			all = append(all, k)
+			bytes += fo.StoredSize(k)
+		}
+		return nil
+	})
+	slices.SortStableFunc(all, func(a, b control.Kept) int { return a.Time.Compare(b.Time) })
+	for _, k := range all {
+		if bytes <= most || err != nil || now.Sub(k.Time).Abs() < JustKept {
+			break
+		}
+		size := fo.StoredSize(k)
+		if err = fo.trim(ctx, k); err == nil {
+			bytes -= size
+		}
+	}
+	return bytes, err
+}
+
+// KeptTime returns the time in the name that KeptPath has returned.
+func KeptTime(kept string) time.Time {
+	_, at, _ := parseKept(kept)
+	return at
 }
 
 // StoredSize returns the bytes with which a version counts: its size, or that of the difference that stands for it.

@@ -45,7 +45,7 @@ func (n *node) openComing(request *fuse.Context, flags uint32, out *fuse.OpenOut
 		d.Close()
 		return nil, nil
 	}
-	fd, err := unix.FcntlInt(d.File().Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	fd, err := d.descriptor()
 	if err != nil {
 		d.Close()
 		return nil, err
@@ -55,33 +55,47 @@ func (n *node) openComing(request *fuse.Context, flags uint32, out *fuse.OpenOut
 	return n.addHandle(request, flags, version{}, out), nil
 }
 
-// reachPart returns the file of a node when a part of it can be read.
-func (n *node) reachPart(request *fuse.Context, off int64, size int) (*file, error) {
+// descriptor opens the file that is being put together. An empty one stands in for a file that is not stored.
+func (d *download) descriptor() (int, error) {
+	if f := d.File(); f != nil {
+		return unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	}
+	return unix.MemfdCreate("resonate", unix.MFD_CLOEXEC)
+}
+
+// reachToRead returns the file of a node: the one in the store, if its download has ended.
+func (n *node) reachToRead() (*file, error) {
 	if n.lost.Load() {
 		return nil, unix.EIO
 	}
 	f, err := n.reach()
-	if err != nil || f.coming == nil {
-		return f, err
-	}
-	ctx, cancel := patient(request, openTime)
-	defer cancel()
-	if f.coming.Over() && n.endDownload() == nil {
+	if err == nil && f.coming != nil && f.coming.Over() && n.endDownload() == nil {
 		f.release()
 		return n.reach()
 	}
-	if f.coming.Await(ctx, off, int64(size)) == nil {
-		return f, nil
+	return f, err
+}
+
+// read waits for a part of a download, and reads it from its descriptor. A part that does not come is read from peers.
+func (d *download) read(request *fuse.Context, fd int, dest []byte, off int64) (done int, err error) {
+	ctx, cancel := patient(request, openTime)
+	defer cancel()
+	if err = d.Await(ctx, off, int64(len(dest))); err == nil {
+		if done, err = readAt(fd, dest, off); err != nil {
+			return 0, err
+		}
+		return addHole(d, dest, off, done), nil
 	}
-	f.release()
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
+	if stream, ok := d.Coming.(Stream); ok && ctx.Err() == nil {
+		done, err = stream.ReadAt(ctx, dest, off)
 	}
-	// The download has ended early. It may be begun again, unless the file has changed.
-	if n.onDownloaded(request, func(whole *file) error { f = whole.use(); return nil }) != nil {
-		return nil, unix.EIO
+	switch {
+	case err == nil:
+		return done, nil
+	case ctx.Err() != nil:
+		return 0, context.Cause(ctx)
 	}
-	return f, nil
+	return 0, unix.EIO
 }
 
 // endDownload has the handles of a file that was being downloaded go on with the one in the store.

@@ -69,3 +69,10 @@ type Coming interface {
 	Over() bool
 	Close()
 }
+
+// A Stream is a Coming that can read from peers the parts that Await reports as not coming. Its File is nil if none of
+// it is stored, as when it is larger than the cache.
+type Stream interface {
+	// ReadAt returns fewer bytes than p has only at the end of the file, or with an error.
+	ReadAt(ctx context.Context, p []byte, off int64) (int, error)
+}

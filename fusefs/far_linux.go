@@ -79,7 +79,10 @@ func (m *Mount) bring(request context.Context, path string, most time.Duration) 
 	}
 	ctx, cancel := patient(request, most)
 	defer cancel()
-	if m.o.Far.Fetch(ctx, path) != nil {
+	switch err := m.o.Far.Fetch(ctx, path); {
+	case errors.Is(err, unix.ENOSPC):
+		return unix.ENOSPC
+	case err != nil:
 		return unix.EIO
 	}
 	return nil

@@ -225,7 +225,7 @@ func (n *node) closed(writer bool) {
 // Read implements fuse.RawFileSystem.
 func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fuse.ReadResult, fuse.Status) {
 	off := int64(in.Offset)
-	f, err := s.node(in.NodeId).reachPart(request(cancel, &in.InHeader), off, len(dest))
+	f, err := s.node(in.NodeId).reachToRead()
 	if err != nil {
 		return nil, statusOf(err)
 	}
@@ -233,12 +233,14 @@ func (s *server) Read(cancel <-chan struct{}, in *fuse.ReadIn, dest []byte) (fus
 		return splice(f, off, len(dest)), fuse.OK
 	}
 	defer f.release()
-	done, err := readAt(int(f.ref), dest, off)
+	var done int
+	if f.coming != nil {
+		done, err = f.coming.read(request(cancel, &in.InHeader), int(f.ref), dest, off)
+	} else {
+		done, err = readAt(int(f.ref), dest, off)
+	}
 	if err != nil {
 		return nil, statusOf(err)
-	}
-	if f.coming != nil {
-		done = addHole(f.coming, dest, off, done)
 	}
 	return fuse.ReadResultVector([][]byte{dest[:done]}), fuse.OK // for other bytes in memory go-fuse prepares a pipe first
 }

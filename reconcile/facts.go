@@ -136,8 +136,10 @@ type Told struct {
 	Doubled   bool // a later one has the same vector, and no peer had this one's content
 	Orphaned  bool // all peers that announced it have gone, and its content is not here
 
-	Lost   bool // the peers have been asked for its content for seconds, and none has it
-	Untold bool // no peer has announced it
+	Lost bool // the peers have been asked for its content for seconds, and none has it
+	// Sourceless says that it is Lost for good: only lazy nodes know it, and no absent member can have its content.
+	Sourceless bool
+	Untold     bool // no peer has announced it
 
 	Fetching bool // or being collected with its new directory
 	Fetched  bool // its content is in a temporary file

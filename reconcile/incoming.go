@@ -58,7 +58,7 @@ func (f *Facts) receive() Step {
 		return do(DoDrop)
 	case t.Own && t.Followed && t.Lost && f.Node.Complete && f.Held == NotHeld && f.Place.OnDisk == 0:
 		return do(DoDelete) // no node has it any more, so only the next queued version is left
-	case f.keepsAgreed():
+	case f.keepsAgreed(), t.Sourceless && f.Held == NotHeld:
 		return do(DoKeep)
 	}
 	plan := f.Plan()
@@ -130,7 +130,7 @@ func (f *Facts) Plan() Plan {
 func (f *Facts) follow(plan Plan) Step {
 	p := &f.Place
 	needed := f.Told.Own && f.Told.Followed // by the conflict queued behind it
-	lazy := p.MayLack && !needed && p.Left == 0 && f.Held == NotHeld && !p.Shelved
+	lazy := p.MayLack && !needed && p.Left == 0 && f.Held == NotHeld && !p.Shelved && !p.Refused
 	switch {
 	case plan == Plan{}:
 		return do(DoAgree)

@@ -84,6 +84,7 @@ var factWords = map[string]func(*Facts){
 	"unanswered": func(f *Facts) { f.Place.Put = f.Place.Agreed },
 	"unwanted":   func(f *Facts) { f.Place.Unwanted = true },
 	"lost-save":  func(f *Facts) { f.Place.LostSave = true },
+	"sourceless": func(f *Facts) { f.Told.Sourceless = true },
 	"fits":       func(f *Facts) { f.Place.Fits = true },
 	"ignored":    func(f *Facts) { f.Place.Ignored = true },
 	"lazy":       func(f *Facts) { f.Place.MayLack = true },

@@ -97,6 +97,7 @@ var nextTable = []struct {
 	{"a O1", "-", "a O1", "undoing", do(DoFetch)},
 	{"a O1", "-", "b A2 O1", "lost-save", do(DoKeep)},
 	{"-", "-", "b A2", "lost-save", do(DoKeep)},
+	{"a O1", "-", "b A2 O1", "sourceless", do(DoKeep)},
 	{"a O1", "-", "b A2 O1", "lost-save absent", do(DoFetch)}, // there is nothing on the disk to keep
 	{"a O1", "-", "a O1", "own undoing reading", do(DoRead)},
 

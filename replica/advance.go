@@ -279,7 +279,7 @@ func (r *Replica) deleteForgotten(in *incoming) error {
 	return r.applyOwn(in, reconcile.Plan{Entry: reconcile.Publish(in.theirs, nil, by)}, by)
 }
 
-// keepAgreed replaces a lost save or debris, which a peer has announced, by a new version of what is on this disk.
+// keepAgreed replaces a lost save, debris or a version without content by a new version of what is on this disk.
 func (r *Replica) keepAgreed(in *incoming) error {
 	if err := r.asRecorded(in); err != nil {
 		return err
@@ -291,6 +291,8 @@ func (r *Replica) keepAgreed(in *incoming) error {
 	mine := r.tree.Get(in.path)
 	if r.crash.LostSave(in.path, mine, in.theirs) {
 		r.crash.Report(in.path, crash.LostSave)
+	} else if r.hasNoSource(in) {
+		r.crash.Report(in.path, crash.NoSource)
 	}
 	r.publishEntry(in.path, r.crash.Mark(reconcile.Keep(mine, in.theirs, by), mine, crash.Found{}, r.horizon), nil, false)
 	return nil
@@ -339,6 +341,10 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		in.tries++
 		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
 		r.keeper.Failed(in.theirs.Size, err)
+		if noRoom(err) && in.tries > 1 { // the history has given way after the first try
+			in.noRoom = err
+			r.wakeIn(0)
+		}
 		r.problem(in.path, "the peers' version cannot be put in place: "+err.Error(), remedyFor(err))
 	}
 	r.retryAt(in.path, in.after, now)

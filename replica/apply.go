@@ -66,6 +66,9 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.noteTaken(in, e)
 		r.agree(in.path, e, from)
 	}
+	if r.at(in.path).is(missed) {
+		r.endMisses(in.path, e)
+	}
 	if in.hint != 0 && e.IsDir() {
 		r.hint(in.path, in.hint)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"resonate/beneath"
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
@@ -24,6 +25,8 @@ type caching struct {
 	counted time.Time // the time of that count
 	took    time.Duration
 	after   time.Time // not to be counted again before
+	room    int64     // what that count has left for old versions
+	roomDue bool      // the history has yet to be told
 	proving bool      // peers are being asked to prove that they have the files to evict
 }
 
@@ -34,7 +37,7 @@ type uses struct {
 }
 
 const (
-	countRest  = time.Second      // the least time between two counts
+	countRest  = time.Second / 10 // the least time between two counts
 	proofRest  = 10 * time.Second // the pause after a round in which no file could be evicted
 	proveMost  = 4096             // files evicted at a time
 	proofBytes = 64               // bytes of each file that a peer is asked for
@@ -63,11 +66,17 @@ type cached struct {
 // tendCache evicts files when they exceed the cache size.
 func (r *Replica) tendCache(now time.Time) {
 	r.still = r.still && r.paths.count(dirty) == 0
+	hasAll := func(p *peer) bool { return p.root == r.tree.Root().State }
+	if r.still && r.roomDue && slices.ContainsFunc(r.keepers(), hasAll) { // so no peer needs this history
+		r.keeper.LimitCached(r.room)
+		r.roomDue = false
+	}
 	if !r.o.Lazy || r.o.CacheSize == 0 || r.still || r.proving || !r.scanned {
 		return
 	}
 	keepers := r.keepers()
 	if len(keepers) == 0 {
+		r.parts.Limit(r.o.CacheSize)
 		return // until one connects
 	}
 	due := r.counted.Add(max(countRest, scanRest*r.took))
@@ -81,6 +90,14 @@ func (r *Replica) tendCache(now time.Time) {
 	r.still, r.counted = true, now
 	list, here := r.evictable()
 	r.took = time.Since(now)
+	for _, p := range r.paths.with(demanded) {
+		if in := p.first(); in != nil {
+			here += in.theirs.Size
+		}
+	}
+	here += r.parts.Limit(max(r.o.CacheSize-here, r.o.CacheSize/4))
+	r.room, r.roomDue = r.o.CacheSize-here, true
+	r.wakeIn(0)
 	if here <= r.o.CacheSize {
 		return
 	}
@@ -234,6 +251,15 @@ func (r *Replica) evictAll(list []cached) (gone int) {
 	return gone
 }
 
+// isAsAgreed reports whether the file that was moved from path to temp has no change that the watcher has yet to report.
+func (r *Replica) isAsAgreed(path, temp string, recorded index.Disk, info beneath.Info) bool {
+	a, err := r.folder.AttributesAt(temp)
+	e := r.tree.Get(path)
+	sameXattrs := merkle.XattrHash(a.Xattrs) == recorded.XattrHash || merkle.SameXattrs(a.Xattrs, e.Xattrs)
+	return err == nil && folder.SameDisk(recorded, info) && info.Links == 1 && sameXattrs &&
+		(recorded.Owner == "" || a.Owner == recorded.Owner) && !(r.racyTimes(recorded) && r.holdsOther(temp, info.Size, e.Content))
+}
+
 // errInUse tells that a program has a file open.
 var errInUse = errors.New("a program has it open")
 
@@ -267,7 +293,7 @@ func (r *Replica) evict(path string) error {
 	}
 	info, err := r.root.Lstat(temp)
 	// somebody has written to it, or opened it, in this moment
-	if err != nil || !folder.SameDisk(before.disk(), info) || r.root.InUse(temp) {
+	if err != nil || !r.isAsAgreed(path, temp, before.disk(), info) || r.root.InUse(temp) {
 		if err := r.root.Move("evict.back", temp, path); err != nil {
 			r.keepOrLeave(temp, path)
 			return err

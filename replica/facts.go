@@ -59,7 +59,7 @@ func (r *Replica) toldFacts(p *pathState, in *incoming, now time.Time) reconcile
 	t := reconcile.Told{
 		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: isRuleFile(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: in.temp == "" && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
-		Untold: len(in.from) == 0, Lost: lost,
+		Untold: len(in.from) == 0, Lost: lost, Sourceless: lost && r.hasNoSource(in),
 		Fetching: in.fetching, Fetched: in.temp != "", Along: int64(len(in.data)) == in.theirs.Size,
 		Alone: in.alone, Unmerged: in.unmerged, Due: p.is(runnable), Awaits: in.awaits,
 		Pause: in.after.Sub(now), Hinders: cmp.Or(in.hinders, reconcile.ForRetry), Failed: in.tries > 0, Known: p.is(troubled),

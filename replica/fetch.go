@@ -73,9 +73,6 @@ func (r *Replica) newJob(in *incoming, temp string) *transfer.Job {
 func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*transfer.Source, error) {
 	e := in.theirs
 	twin := cmp.Or(r.twin(e), in.kept)
-	if twin == "" && in.tries > 0 {
-		twin = r.doomedTwin(e)
-	}
 	if twin != "" && job.Blocks == nil {
 		if list, err := r.blockList(twin); err == nil && list.Root() == e.Content {
 			job.Blocks = list
@@ -180,9 +177,9 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 	case errors.Is(err, syncproto.ErrGone), errors.Is(err, context.Canceled),
 		errors.Is(err, syncproto.ErrWrongHash) && in.tries < triesOfTellers: // the peer may not have noticed the write yet
 		in.tries++
-		r.searchHistory(in)
 		// the peer has another version by now, and will announce it
 		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))
+		r.searchContent(in)
 		if in.tries > triesToTell && r.ctx.Err() == nil {
 			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: one that ignores it, as perhaps the one between, does not pass it on")
 		}

@@ -166,7 +166,7 @@ func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 // fetchAbsent queues the agreed version of a path that is missing here because it was ignored.
 func (r *Replica) fetchAbsent(path string) {
 	e := r.tree.Get(path)
-	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.leftAt(path).Kind == 0 {
+	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.leftAt(path).Kind == 0 && !r.isShelved(path) {
 		return
 	}
 	r.take(r.agreedVersion(path))
@@ -186,10 +186,13 @@ func (r *Replica) unseenHere(c *change) bool {
 
 // agreeUnseen makes a plan for what is ignored here agreed, and leaves the disk alone.
 func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
+	mine, rec := r.tree.Get(in.path), r.recordAt(in.path)
+	if r.isElsewhere(in.path) && plan.Copy == mine && mine.Version.Author == r.self {
+		return // it may be a rename that no peer knows of yet
+	}
 	if plan = plan.LeftToOthers(in.theirs); plan.Entry == nil {
 		return
 	}
-	mine, rec := r.tree.Get(in.path), r.recordAt(in.path)
 	switch {
 	case rec == nil || rec.disk().Kind == 0 || mine.ContentHash() == plan.Entry.ContentHash():
 	case plan.Entry.Kind != rec.disk().Kind:

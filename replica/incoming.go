@@ -19,7 +19,7 @@ type incoming struct {
 	theirs  *merkle.Entry
 	hint    int64
 	blocks  merkle.BlockList // nil: to be asked for
-	kept    string           // a file in the history that has its content; "": none is known
+	kept    string           // a file in the folder or the history that has its content; "": none is known
 	data    []byte           // of a small file, where it travelled along
 	count   uint64           // of blocks, as the peer tells; 0: not told
 	differ  *syncproto.Difference
@@ -55,6 +55,8 @@ type incoming struct {
 	baseless bool              // a merge has found that this node lacks the content of the base
 	question *inquiry.Question // whether its authors merge it; nil: not asked
 	tries    int
+	lacking  []merkle.NodeID  // the peers that have searched for its content, and do not have it
+	noRoom   error            // the disk was full
 	local    int              // how often it met a change made here
 	awaits   string           // the path at which something has to happen first
 	after    time.Time        // it is not tried again before
@@ -226,10 +228,23 @@ func (r *Replica) withdraw(path string) {
 	for _, in := range slices.Clone(r.at(path).incoming) {
 		if in.own {
 			r.unfetch(in)
+			in.acknowledge() // older versions that were announced meanwhile
 			r.drop(in)
 		}
 	}
 	r.resume(path)
+}
+
+// acknowledge queues the answers to the announcements of a version.
+func (in *incoming) acknowledge() {
+	for _, a := range in.acks {
+		if a.left != nil {
+			if *a.left--; *a.left > 0 {
+				continue
+			}
+		}
+		a.to.acks = append(a.to.acks, a.seq)
+	}
 }
 
 // endIncoming ends an incoming version.
@@ -243,14 +258,7 @@ func (r *Replica) endIncoming(in *incoming) {
 	}
 	r.brought(in)
 	unshelveTwins(r, in)
-	for _, a := range in.acks {
-		if a.left != nil {
-			if *a.left--; *a.left > 0 {
-				continue
-			}
-		}
-		a.to.acks = append(a.to.acks, a.seq)
-	}
+	in.acknowledge()
 	r.drop(in)
 	r.fences.ended(in)
 	dir, _ := merkle.SplitPath(in.path)

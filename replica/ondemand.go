@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"resonate/folder"
@@ -69,6 +70,7 @@ func (r *Replica) Fetch(ctx context.Context, path string) error {
 		if d = r.at(path).demand; d == nil {
 			d = &demand{since: time.Now(), over: make(chan struct{})}
 			r.paths.setDemand(path, d)
+			r.still = false
 		}
 		d.users++
 	})
@@ -97,6 +99,8 @@ func (r *Replica) tendDemands(now time.Time) {
 		switch {
 		case !r.isElsewhere(path):
 			r.endDemand(path, nil)
+		case len(queue) > 0 && queue[0].noRoom != nil:
+			r.endDemand(path, fmt.Errorf("download %s: %w", path, queue[0].noRoom))
 		case len(r.peers) == 0 && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToTell:
 			has := r.holders(path)
 			r.log.Warn("a program cannot read a file whose content is not here: connect a machine that has it", "path", path, "machines", has)
@@ -113,7 +117,7 @@ func (r *Replica) tendDemands(now time.Time) {
 func (r *Replica) endDemand(path string, err error) {
 	d := r.at(path).demand
 	r.paths.setDemand(path, nil)
-	d.err = err
+	d.err, r.still = err, false
 	close(d.over)
 	if err == nil {
 		return
@@ -139,23 +143,32 @@ func (d *demanding) lazyLast(a, b merkle.NodeID) int {
 // the next node that the peer asks has it.
 const vainTries = 3
 
+// mostMissed is for how many files such requests are counted.
+const mostMissed = 1 << 16
+
 // askedInVain fetches a file that is elsewhere for a peer that can get it only from this node.
 func (r *Replica) askedInVain(path string) {
-	if !r.isElsewhere(path) || r.at(path).demand != nil {
+	if !r.isElsewhere(path) {
 		return
 	}
-	if r.paths.count(missed) > 1000 {
+	if r.paths.count(missed) > mostMissed {
 		for other := range r.paths.with(missed) {
 			r.paths.setMisses(other, 0)
 		}
 	}
 	r.paths.setMisses(path, r.at(path).misses+1)
-	if r.at(path).misses < vainTries {
-		return
+	if r.at(path).misses%vainTries == 0 && r.at(path).demand == nil {
+		r.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
+		r.wakeIn(0)
+	}
+}
+
+// endMisses is called when a version was applied to a path that peers have asked for in vain.
+func (r *Replica) endMisses(path string, e *merkle.Entry) {
+	if !e.Live() && r.at(path).misses > triesToTell-vainTries { // a peer that finds the content asks less often
+		r.repeatRename(path)
 	}
 	r.paths.setMisses(path, 0)
-	r.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
-	r.wakeIn(0)
 }
 
 // holders names the members that have what is agreed of a path, as far as is known.
@@ -319,6 +332,18 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 	if r.precedingDir(to) != "" || r.busyAt(unsent, folder.Below(from, to)) {
 		return false, nil
 	}
+	switch {
+	case !r.tree.Get(from).Live():
+		return false, syscall.ENOENT
+	case r.tree.Get(to).Live() || r.diskAt(to).Kind != 0:
+		return false, syscall.EEXIST
+	}
+	_, uses, admitted := r.admitMove(from, to, time.Now())
+	if !admitted || r.belowFile(to) { // a rename that is taken back would wake the loop, and be tried again at once
+		r.endUses(uses)
+		return false, nil
+	}
+	defer r.endUses(uses)
 	here := !r.isElsewhere(from)
 	if here {
 		by, err := r.author()
@@ -336,8 +361,9 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 	if r.publishMove(from, to) && !r.tree.Get(from).Live() { // else it could not be written down
 		return true, nil
 	}
+	err := fmt.Errorf("rename %s: the state cannot be written: %w", from, syscall.EIO)
 	if here {
-		return false, r.root.Move("ondemand.back", to, from)
+		err = errors.Join(err, r.root.Move("ondemand.back", to, from))
 	}
-	return false, nil
+	return false, err
 }

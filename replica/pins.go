@@ -169,6 +169,13 @@ func (r *Replica) onDemand() *control.OnDemand {
 		return nil
 	}
 	out := &control.OnDemand{CacheSize: r.o.CacheSize, Pinned: len(r.pins)}
+	out.PartialBytes, out.HistoryBytes = r.parts.Bytes(), r.keeper.CachedBytes()
+	for _, p := range r.paths.with(demanded) {
+		if in := p.first(); in != nil && in.job.IsLong() {
+			there, _ := in.job.There()
+			out.PartialBytes += there
+		}
+	}
 	for _, rec := range r.allRecords() {
 		if rec.kind == merkle.File && !rec.ignored {
 			out.Here++

@@ -265,6 +265,10 @@ func (r *Replica) notBusy(in *incoming, path string) error {
 func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 	r.unmarkAt(temp)
 	if p.copyPath == "" {
+		if mine := r.tree.Get(p.in.path); r.o.CacheSize > 0 && p.over == nil && r.at(p.in.path).held == nil &&
+			mine.Live() && !p.in.own && p.in.theirs.Version.Vector.Covers(mine.Version.Vector) {
+			defer func(from time.Time) { r.keeper.Replaced(from, time.Now()) }(time.Now())
+		}
 		if p.spare == nil || r.folder.KeepSpare(temp, p.in.path, displaced, p.spare) != nil {
 			r.keepOrLeave(temp, p.in.path)
 		}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"resonate/merkle"
@@ -14,10 +16,13 @@ import (
 // comingFrom is the size in bytes from which on a program need not wait for all of a file to read some of it.
 const comingFrom = 1 << 20
 
-// A Coming is a file that is being fetched, and is read meanwhile.
+// A Coming is a file that is read while it is being fetched. One that does not fit on the disk is not fetched, and is
+// read from peers piece by piece. So is the rest of one whose fetch has failed.
 type Coming struct {
 	r      *Replica
-	job    *transfer.Job
+	size   int64
+	stream *transfer.Stream
+	job    *transfer.Job                  // nil: it is not fetched
 	ahead  atomic.Pointer[transfer.Ahead] // nil: no stream has begun with it yet
 	cancel context.CancelFunc
 	over   chan struct{} // closed when it is not being fetched any more
@@ -30,11 +35,60 @@ var errNotComing = errors.New("the file is not being fetched any more")
 // returns nil if the file is here, is short, or cannot be had any more. The caller closes the Coming.
 func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) {
 	e := r.Elsewhere(path)
-	if e == nil || e.Size < comingFrom {
+	if e == nil {
 		return nil, r.Fetch(ctx, path)
 	}
-	fetching, cancel := context.WithCancel(r.ctx)
-	c := &Coming{r: r, cancel: cancel, over: make(chan struct{})}
+	if r.fits(ctx, path, e.Size) {
+		if c, err := r.fetchToRead(ctx, path, e); !noRoom(err) {
+			return c, err
+		}
+	}
+	c := r.newComing(path, e, func() {})
+	if err := c.stream.Open(ctx); err != nil {
+		c.Close()
+		if now := r.Elsewhere(path); ctx.Err() == nil && (now == nil || now.Content != e.Content) {
+			return r.FetchAhead(ctx, path)
+		}
+		r.log.Warn("a file cannot be read, because no connected machine has its content", "path", path, "cause", err)
+		return nil, err
+	}
+	return c, nil
+}
+
+func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// fits reports whether a file that a program reads is to be stored: it is pinned, or fits into the cache and the disk.
+func (r *Replica) fits(ctx context.Context, path string, size int64) bool {
+	if free, err := r.root.Free(); err == nil && uint64(size+size/16) > free {
+		return false
+	}
+	pinned := false
+	return r.o.CacheSize == 0 || size <= r.o.CacheSize || r.do(ctx, func() { pinned = r.isPinned(path) }) != nil || pinned
+}
+
+// newComing returns a Coming that is not fetched.
+func (r *Replica) newComing(path string, e *Elsewhere, cancel func()) *Coming {
+	locate := func() (places []transfer.Location) {
+		_ = r.do(r.ctx, func() { // after the end there are none
+			for _, id := range slices.SortedStableFunc(slices.Values(sortedNodes(r.peers)), r.lazyLast) {
+				for _, name := range r.formerNames(path) {
+					places = append(places, transfer.Location{Source: r.peers[id].source, Path: name})
+				}
+			}
+		})
+		return places
+	}
+	stream := r.receiver.Stream(e.Attributes, locate)
+	return &Coming{r: r, size: e.Size, stream: stream, cancel: cancel, over: make(chan struct{})}
+}
+
+// fetchToRead is FetchAhead for a file that is to be stored.
+func (r *Replica) fetchToRead(ctx context.Context, path string, e *Elsewhere) (*Coming, error) {
+	if e.Size < comingFrom {
+		return nil, r.Fetch(ctx, path)
+	}
+	fetching, stop := context.WithCancel(r.ctx)
+	c := r.newComing(path, e, stop)
 	var failed error
 	err := r.do(ctx, func() {
 		r.workers.Go(func() {
@@ -44,7 +98,7 @@ func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) 
 		})
 	})
 	if err != nil {
-		cancel()
+		c.Close()
 		return nil, err
 	}
 	tick := time.NewTicker(awaitStep)
@@ -52,14 +106,14 @@ func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) 
 	for {
 		select {
 		case <-c.over:
-			cancel()
+			c.Close()
 			return nil, failed
 		case <-ctx.Done():
-			cancel()
+			c.Close()
 			return nil, context.Cause(ctx)
 		case <-tick.C:
 			if err := c.begin(path, e.Content); err != nil {
-				cancel()
+				c.Close()
 				return nil, err
 			}
 			if c.job != nil {
@@ -90,11 +144,21 @@ func (c *Coming) begin(path string, content merkle.Hash) error {
 	return nil
 }
 
-// File is what is here of the file, open for reading. Close ends that.
-func (c *Coming) File() *os.File { return c.ahead.Load().File }
+// File is what is here of the file, open for reading until Close. It is nil if the file is not fetched.
+func (c *Coming) File() *os.File {
+	if a := c.ahead.Load(); a != nil {
+		return a.File
+	}
+	return nil
+}
+
+// ReadAt reads a part of the file from peers. It returns fewer bytes only at the end of the file, or with an error.
+func (c *Coming) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
+	return c.stream.ReadAt(ctx, p, off)
+}
 
 // Size is what the file will have.
-func (c *Coming) Size() int64 { return c.job.Entry.Size }
+func (c *Coming) Size() int64 { return c.size }
 
 // Over tells whether the file is not being fetched any more. If it has come, it is the one at its path.
 func (c *Coming) Over() bool {
@@ -108,7 +172,7 @@ func (c *Coming) Over() bool {
 
 // Await returns when so many bytes from an offset on are in the file, or cannot come any more.
 func (c *Coming) Await(ctx context.Context, offset, size int64) error {
-	for {
+	for c.job != nil {
 		over := c.Over() // first: the last block may come, and the fetch end, right after Want
 		blocks, lacks, came := c.ahead.Load().Want(offset, size)
 		switch {
@@ -126,6 +190,7 @@ func (c *Coming) Await(ctx context.Context, offset, size int64) error {
 			return context.Cause(ctx)
 		}
 	}
+	return errNotComing
 }
 
 // begun fetches blocks that no other stream is fetching. It returns a channel that is closed when that has ended.
@@ -168,5 +233,8 @@ func (c *Coming) hangUp() {
 // that is not in use.
 func (c *Coming) Close() {
 	c.cancel()
-	c.File().Close() // was only read
+	c.stream.Close()
+	if f := c.File(); f != nil {
+		f.Close() // was only read
+	}
 }

@@ -120,6 +120,9 @@ func (r *Replica) removeWhole(op *operation) bool {
 			return false
 		}
 	}
+	if at := folder.KeptTime(away); r.o.CacheSize > 0 {
+		r.keeper.Replaced(at, at)
+	}
 	op.entries = r.removed(dir, op.by)
 	parent, _ := merkle.SplitPath(dir)
 	if r.recordAt(parent) != nil && r.recordAt(parent).hint() != 0 {

@@ -1,29 +1,29 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"resonate/folder"
-	"resonate/merkle"
+	"resonate/locking"
 )
 
-// A user can rename a file whose content is only on other nodes. A peer that has the content under the old name takes
-// it from there. A peer of an earlier release cannot do that and asks this node, which must then fetch the content by
-// its old name. So this node remembers such renames until a peer that keeps all contents has the same tree.
+// A user can rename a file whose content is only on other nodes. A peer then finds the content by its hash, in its
+// folder or in its history. A peer of an earlier release cannot do that and asks this node, which must then fetch the
+// content by its old name. So this node remembers such renames until a peer that keeps all contents has the same tree.
+//
+// The content may be gone, because the peer's own user has edited or deleted the file meanwhile. The peer then deletes
+// the new name, and this node repeats the rename with the edited file.
 
 // renaming is the loop's state of these renames.
 type renaming struct {
-	renames  [][2]string            // from and to, oldest first
-	doomed   map[merkle.Hash]string // by content, files that were about to be deleted
-	doomedAt time.Time              // when doomed was built
-	noDoomed bool                   // for tests: ignore doomed and the history, as earlier releases did
-	search   folder.HistorySearch
+	renames [][2]string // from and to, oldest first
+	searching
 }
 
 // renamesFile has a line for each: both names, quoted as in Go, with a space between.
@@ -93,45 +93,36 @@ func (r *Replica) forgetRenames() {
 	}
 }
 
-// doomedRest is how long renaming.doomed is reused: very many files may need it at once.
-const doomedRest = time.Second
-
-// doomedTwin returns a local file that has the content of e and is about to be deleted. That happens when a node
-// without the content has renamed the file.
-func (r *Replica) doomedTwin(e *merkle.Entry) string {
-	if r.noDoomed {
-		return ""
-	}
-	if now := time.Now(); now.Sub(r.doomedAt) > doomedRest {
-		r.doomed, r.doomedAt = make(map[merkle.Hash]string), now
-		for path, queue := range r.paths.queues() {
-			if mine := r.tree.Get(path); !queue[0].theirs.Live() && mine.Live() && mine.Kind == merkle.File {
-				r.doomed[mine.Content] = path
-			}
+// repeatRename is called when a peer has given up a file. If this node has renamed the file, and a peer's edit has
+// brought the old name back, it renames the edited file.
+func (r *Replica) repeatRename(to string) {
+	for _, from := range r.formerNames(to)[1:] {
+		if e := r.tree.Get(from); r.isElsewhere(from) && e.Version.Author != r.self {
+			r.workers.Go(func() {
+				ctx, cancel := context.WithTimeout(r.ctx, repeatTime)
+				defer cancel()
+				if err := r.renameLocked(ctx, from, to); err != nil && r.ctx.Err() == nil {
+					r.log.Warn("a file keeps its old name, because a peer has edited it during its rename",
+						"path", from, "to", to, "cause", err)
+				}
+			})
+			return
 		}
 	}
-	path := r.doomed[e.Content]
-	if mine := r.tree.Get(path); path == "" || !mine.Live() || mine.Content != e.Content || r.diskAt(path).Kind != merkle.File {
-		return ""
-	}
-	return path
 }
 
-// searchHistory looks for the content of a version that a node with -lazy has announced and cannot send. It has renamed
-// the file, and the deletion of the old name may have come first.
-func (r *Replica) searchHistory(in *incoming) {
-	due := in.tries > 1 && in.tries&(in.tries-1) == 0 // ever more seldom
-	if !due || r.noDoomed || !slices.ContainsFunc(in.from, func(p *peer) bool { return r.lazy[p.id] }) {
-		return
+// renameLocked renames a file under the locks of both names.
+func (r *Replica) renameLocked(ctx context.Context, from, to string) error {
+	scopes := []locking.Scope{{Kind: locking.OnePath, Path: min(from, to)}, {Kind: locking.OnePath, Path: max(from, to)}}
+	h, err := r.Hold(ctx, scopes, false)
+	if err != nil {
+		return err
 	}
-	e := in.theirs
-	r.workers.Go(func() {
-		file, blocks := r.search.Find(r.ctx, r.folder, e.Size, e.Content)
-		r.post(func() {
-			if file != "" && in.theirs == e {
-				in.kept, in.blocks, in.after = file, blocks, time.Time{}
-				r.resume(in.path)
-			}
-		})
-	})
+	if h.grant != nil {
+		defer r.post(h.drop) // the rename is published when it returns
+	}
+	return r.Rename(ctx, from, to)
 }
+
+// repeatTime is how long a repeated rename waits for its locks.
+const repeatTime = 10 * time.Second

@@ -51,6 +51,10 @@ func (s blockSource) find(path string, content merkle.Hash) (syncproto.Content, 
 		if !has {
 			s.r.askedInVain(path)
 		}
+		if file := s.r.searched[content]; !has && file != "" {
+			now := s.r.tree.Get(file)
+			at, has = file, folder.IsOurs(file) || now.Live() && now.Content == content
+		}
 	})
 	if err != nil || !has {
 		return nil, syncproto.ErrGone

@@ -31,6 +31,8 @@ type ListRequest struct {
 	Path    string
 	Content merkle.Hash // of the file
 	Base    merkle.Hash // a content whose list the requester has, and to which the reply may refer; or zero
+
+	SearchSize int64 // if not zero, the size of the content, which the peer is to look for anywhere
 }
 
 // A ListReply is one piece of a block list. Pieces are consecutive, and the final one has Last set.
@@ -75,6 +77,7 @@ func (m *ListRequest) fields(c *wire.Codec) {
 	wire.String(c, 1, &m.Path)
 	wire.Array(c, 2, m.Content[:])
 	wire.Array(c, 3, m.Base[:])
+	wire.Uint(c, 4, &m.SearchSize)
 }
 
 func (m *ListRequest) check() error { return checkPath(m.Path) }

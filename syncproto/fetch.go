@@ -87,19 +87,28 @@ func (f *Fetcher) receive() (Message, error) {
 // size, the error is ErrWrongHash. ErrGone and ErrFailed come from the peer. After these three errors f is still
 // usable; after any other it is closed.
 func (f *Fetcher) List(path string, content merkle.Hash, size int64, base merkle.BlockList) (merkle.BlockList, error) {
-	list, err := f.list(path, content, size, base)
+	return f.checkedList(&ListRequest{Path: path, Content: content}, size, base)
+}
+
+// Search is List for a content that the peer may have under another name or in its history. If the peer finds it, it
+// serves the blocks under path. A peer of an earlier release only looks at path.
+func (f *Fetcher) Search(path string, content merkle.Hash, size int64) (merkle.BlockList, error) {
+	return f.checkedList(&ListRequest{Path: path, Content: content, SearchSize: size}, size, nil)
+}
+
+func (f *Fetcher) checkedList(request *ListRequest, size int64, base merkle.BlockList) (merkle.BlockList, error) {
+	list, err := f.list(request, size, base)
 	switch {
 	case err != nil:
-	case list.Size() != size || list.Root() != content:
+	case list.Size() != size || list.Root() != request.Content:
 		err = ErrWrongHash
 	default:
 		return list, nil
 	}
-	return nil, fmt.Errorf("fetch block list of %.200q: %w", path, err)
+	return nil, fmt.Errorf("fetch block list of %.200q: %w", request.Path, err)
 }
 
-func (f *Fetcher) list(path string, content merkle.Hash, size int64, base merkle.BlockList) (merkle.BlockList, error) {
-	request := &ListRequest{Path: path, Content: content}
+func (f *Fetcher) list(request *ListRequest, size int64, base merkle.BlockList) (merkle.BlockList, error) {
 	if len(base) > 0 {
 		request.Base = base.Root()
 	}

@@ -24,6 +24,12 @@ type Source interface {
 	List(path string, content merkle.Hash) (merkle.BlockList, error)
 }
 
+// A Searcher is a Source that can find a content which is not at its path.
+type Searcher interface {
+	// Search has the Source serve a content under any path from now on. It returns ErrGone if it has no such content.
+	Search(path string, content merkle.Hash, size int64) error
+}
+
 // A server answers one block stream.
 type server struct {
 	w   *bufio.Writer
@@ -163,6 +169,11 @@ func (s *server) read(w *Want) ([]byte, error) {
 
 // list replies with a block list. If the source still has the requester's base, the list is sent as edits to that.
 func (s *server) list(m *ListRequest) error {
+	if searcher, ok := s.src.(Searcher); ok && m.SearchSize > 0 {
+		if err := searcher.Search(m.Path, m.Content, m.SearchSize); err != nil {
+			return s.reply(&ListReply{Status: statusOf(err), Last: true})
+		}
+	}
 	list, err := s.src.List(m.Path, m.Content)
 	if err != nil {
 		return s.reply(&ListReply{Status: statusOf(err), Last: true})

@@ -3,6 +3,8 @@ package transfer
 import (
 	"encoding/hex"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -159,6 +161,40 @@ func (s *Parts) DropOld(now time.Time) {
 			s.dropPart(tag)
 		}
 	}
+}
+
+// Bytes returns how much of the disk the parts take.
+func (s *Parts) Bytes() (n int64) {
+	for _, p := range s.byTag {
+		n += s.bytesOf(p)
+	}
+	return n
+}
+
+func (s *Parts) bytesOf(p *Part) (n int64) {
+	if p.list == nil {
+		info, _ := s.root.Lstat(p.temp + folder.Partial) // one that is gone takes nothing
+		return info.Size
+	}
+	for i, have := range p.have {
+		if have {
+			n += int64(p.list[i].Size)
+		}
+	}
+	return n
+}
+
+// Limit drops the oldest parts until the others take at most some bytes, and returns what they take.
+func (s *Parts) Limit(most int64) int64 {
+	bytes := s.Bytes()
+	oldestFirst := func(a, b string) int { return s.byTag[a].since.Compare(s.byTag[b].since) }
+	for _, tag := range slices.SortedFunc(maps.Keys(s.byTag), oldestFirst) {
+		if bytes > most {
+			bytes -= s.bytesOf(s.byTag[tag])
+			s.dropPart(tag)
+		}
+	}
+	return bytes
 }
 
 // dropParts drops all.

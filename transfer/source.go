@@ -3,9 +3,11 @@ package transfer
 import (
 	"errors"
 	"io"
+	"sync"
 	"time"
 
 	"resonate/index"
+	"resonate/merkle"
 	"resonate/syncproto"
 )
 
@@ -22,6 +24,7 @@ type Source struct {
 	Link
 	jobs *jobQueue
 	hearing
+	searching sync.Mutex
 }
 
 // NewSource returns a source with nothing to do.
@@ -114,4 +117,18 @@ func (r *Receiver) fetchedNothing(q *jobQueue, w *work, err error) {
 			j.Ended(index.Disk{}, err)
 		}
 	})
+}
+
+// Search asks a source to look for a content in its whole folder and history: see syncproto.Fetcher.Search. One search
+// runs at a time for each source.
+func (r *Receiver) Search(p *Source, path string, file merkle.Attributes) (merkle.BlockList, error) {
+	p.searching.Lock()
+	defer p.searching.Unlock()
+	f, s, err := r.connect(p)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	s.limit += time.Duration(file.Size/listSpeed) * time.Second
+	return f.Search(path, file.Content, file.Size)
 }

@@ -105,6 +105,12 @@ func shownPath(p string) string {
 // onDemandLine tells how much of the folder is here.
 func onDemandLine(d control.OnDemand, files int, bytes int64) string {
 	text := fmt.Sprintf("%s of %s, %s of %s", thousands(uint64(d.Here)), formatCount(files, "file", "files"), formatBytes(d.HereBytes), formatBytes(bytes))
+	if d.PartialBytes > 0 {
+		text += ", " + formatBytes(d.PartialBytes) + " of partial downloads"
+	}
+	if d.HistoryBytes > 0 {
+		text += ", " + formatBytes(d.HistoryBytes) + " of old versions"
+	}
 	if d.CacheSize > 0 {
 		text += ", room for " + formatBytes(d.CacheSize)
 	}

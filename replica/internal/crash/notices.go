@@ -20,6 +20,10 @@ var (
 		"the disk lost a save of this file in the crash; the saved version is kept as a conflict copy",
 		"compare the two with resonate conflicts",
 	}
+	NoSource = Notice{
+		"a machine with -lazy listed a version of this file whose content no machine has any more; that version was dropped",
+		"no action is needed if the file was renamed there, and edited or deleted elsewhere at the same time",
+	}
 	LostContent = Notice{
 		"the synced version of this file is lost, because no machine has its content; what is on the disk counts instead",
 		"check the file; resonate history lists earlier versions",

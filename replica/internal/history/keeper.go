@@ -45,6 +45,7 @@ type Keeper struct {
 	need   need
 	thinAt time.Time // zero: no large file waits to be thinned
 	size   measure
+	cached cached
 
 	// Of Run.
 	calendar calendar
@@ -59,11 +60,13 @@ type need struct {
 
 // NewKeeper returns the keeper of a folder's history. It does nothing until it is Run.
 func NewKeeper(fo *folder.Folder, b Bounds, log *slog.Logger) *Keeper {
-	return &Keeper{folder: fo, bounds: b, log: log, wake: make(chan struct{}, 1), space: func() (int64, int64, error) {
+	k := &Keeper{folder: fo, bounds: b, log: log, wake: make(chan struct{}, 1), space: func() (int64, int64, error) {
 		free, err := fo.Root.Free()
 		capacity, capErr := fo.Root.Capacity()
 		return int64(free), int64(capacity), errors.Join(err, capErr)
 	}}
+	k.loadCached()
+	return k
 }
 
 // Displaced says that a file of some size has gone to the history.
@@ -119,6 +122,9 @@ func (k *Keeper) Run(ctx context.Context) {
 		wait := time.Until(trimAt)
 		if !thinAt.IsZero() {
 			wait = min(wait, time.Until(thinAt))
+		}
+		if k.trimCached(ctx) {
+			wait = min(wait, folder.JustKept)
 		}
 		if k.bounds.Reserve > 0 {
 			k.giveWay(ctx, need)

@@ -1,0 +1,143 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// A lazy node can announce a version whose content it does not have, as after a rename. The receiver then searches for
+// the content by its hash: in its own folder and history, and then in those of its peers. It gives the version up when
+// every member that can have the content has answered that it has not.
+
+// searching is the loop's state of these searches.
+type searching struct {
+	sought   map[merkle.Hash]string // the files in the folder whose contents are on their way to other paths
+	listAt   time.Time              // sought is not built again before
+	searched map[merkle.Hash]string // the files that searches of peers have found
+	search   folder.HistorySearch
+	noSearch bool // for tests: behave like a release that does not search
+}
+
+const (
+	searchTries = 4    // after so many fetches in vain, peers are asked to search
+	mostFound   = 1024 // entries of searching.searched
+)
+
+// onlyLazyAnnounced reports whether no node that keeps all contents has announced a version.
+func (d *demanding) onlyLazyAnnounced(in *incoming) bool {
+	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !d.lazy[p.id] })
+}
+
+// searchContent is called when a version was fetched in vain. The version waits until the search has ended.
+func (r *Replica) searchContent(in *incoming) {
+	if r.noSearch || !r.onlyLazyAnnounced(in) || len(in.from) == 0 && !r.o.Lazy {
+		return
+	}
+	e, failed := in.theirs, in.kept
+	if in.kept = r.soughtFile(e.Content); in.kept != "" && in.kept != failed {
+		in.after = time.Time{}
+		return
+	}
+	var ask []*peer
+	for _, id := range sortedNodes(r.peers) {
+		if in.tries >= searchTries && !slices.Contains(in.lacking, id) {
+			ask = append(ask, r.peers[id])
+		}
+	}
+	in.kept, in.fetching = "", true
+	r.workers.Go(func() {
+		var lacking []merkle.NodeID
+		file, blocks := r.search.Find(r.ctx, r.folder, e.Size, e.Content)
+		for i := 0; i < len(ask) && blocks == nil; i++ {
+			var err error
+			if blocks, err = r.receiver.Search(ask[i].source, in.path, e.Attributes); errors.Is(err, syncproto.ErrGone) {
+				lacking = append(lacking, ask[i].id)
+			}
+		}
+		r.post(func() {
+			in.fetching, in.lacking = false, append(in.lacking, lacking...)
+			if in.kept = file; blocks != nil {
+				in.blocks = blocks
+			}
+			if file != "" && file != failed {
+				in.after = time.Time{}
+			}
+			r.resume(in.path)
+		})
+	})
+}
+
+// soughtFile returns a file in the folder that has a content which is on its way in, or "".
+func (r *Replica) soughtFile(content merkle.Hash) string {
+	if now := time.Now(); now.After(r.listAt) { // one walk serves all the files of a renamed directory
+		r.sought = make(map[merkle.Hash]string)
+		for path, e := range r.tree.All("") {
+			if e.Kind == merkle.File && len(r.arriving[e.Content]) > 0 && r.diskAt(path).Kind == merkle.File {
+				r.sought[e.Content] = path
+			}
+		}
+		r.listAt = time.Now().Add(max(50*time.Millisecond, scanRest*time.Since(now)))
+	}
+	path := r.sought[content]
+	if e := r.tree.Get(path); path == "" || !e.Live() || e.Content != content {
+		return ""
+	}
+	return path
+}
+
+// hasNoSource reports whether no member has the content of a version that lazy nodes have announced. A lazy member that
+// has never changed the file need not answer: it can only have a copy of what another member has had.
+func (r *Replica) hasNoSource(in *incoming) bool {
+	if r.o.Lazy || len(in.lacking) == 0 || in.kept != "" || !r.onlyLazyAnnounced(in) {
+		return false
+	}
+	return !anyKey(r.members, func(id merkle.NodeID) bool {
+		excused := id == r.self || r.isWitness(id) || r.lazy[id] && in.theirs.Version.Vector.Of(id) == 0
+		return !excused && !slices.Contains(in.lacking, id)
+	})
+}
+
+// errChanging tells a peer that the only file with a content has a change that is not published yet.
+var errChanging = errors.New("the file is being changed")
+
+// Search implements syncproto.Searcher.
+func (s blockSource) Search(_ string, content merkle.Hash, size int64) error {
+	r, file, outcome := s.r, "", syncproto.ErrGone
+	if r.noSearch {
+		return nil
+	}
+	err := r.do(r.ctx, func() {
+		if !r.scanned {
+			outcome = errChanging
+		}
+		for path, e := range r.tree.All("") {
+			if e.Size != size || e.Kind != merkle.File || e.Content != content || r.rules.IsPrivate(path) {
+				continue
+			}
+			if at, here := r.contentAt(path, e); r.at(path).is(unpublished) {
+				outcome = errChanging
+			} else if here {
+				file = at
+				return
+			}
+		}
+	})
+	if err == nil && file == "" {
+		file, _ = r.search.Find(r.ctx, r.folder, size, content)
+	}
+	if err = errors.Join(err, r.ctx.Err()); err != nil || file == "" {
+		return cmp.Or(err, outcome)
+	}
+	return r.do(r.ctx, func() {
+		if r.searched == nil || len(r.searched) >= mostFound {
+			r.searched = make(map[merkle.Hash]string)
+		}
+		r.searched[content] = file
+	})
+}
