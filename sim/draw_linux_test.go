@@ -25,6 +25,9 @@ type author struct {
 	sizes   []string
 	trip    time.Duration // about how long a change takes to a peer
 
+	lazy      bool // some nodes have files on demand
+	lazyNodes []string
+
 	users []string      // the nodes that have a user in this round
 	pace  time.Duration // of this round
 	focus string        // the path of the next deeds; "": any
@@ -56,7 +59,9 @@ var (
 const calmEach = 6
 
 // draw returns the script of a seed. It leaves out the verbs, options and plots that are named.
-func draw(seed uint64, without []string) script {
+func draw(seed uint64, without []string) script { return newAuthor(seed, without).script(seed) }
+
+func newAuthor(seed uint64, without []string) *author {
 	a := &author{Rand: rand.New(rand.NewPCG(seed, 1)), without: without, isDir: make(map[string]bool)}
 	if a.calm = seed%calmEach == 0 && a.allows("calm") || !a.allows("faults"); a.calm {
 		a.without = slices.Concat(without, allMishaps, []string{"absence"})
@@ -68,10 +73,17 @@ func draw(seed uint64, without []string) script {
 	if a.oneIn(50) && a.allows("huge") {
 		a.sizes = append(a.sizes, "huge")
 	}
+	return a
+}
+
+func (a *author) script(seed uint64) script {
 	a.cluster()
 	a.backUp(3)
 	if !a.oneIn(8) { // else users begin before the nodes have met
 		a.say("agree")
+	}
+	if a.lazy {
+		a.populate()
 	}
 	for range 1 + a.IntN(3) { // later work often mends what has gone wrong, so it pays to look in between
 		a.backUp(2)
@@ -136,7 +148,7 @@ func (a *author) cluster() {
 		if i > 0 && a.oneIn(2) { // the judge reads the whole folder at the first node
 			options = append(options, folds)
 		}
-		a.node(options...)
+		a.node(append(options, a.lazyOptions())...)
 	}
 }
 
@@ -179,6 +191,9 @@ func (a *author) round() {
 	if a.calm && a.allows("cross") {
 		plots = append(plots, "cross")
 	}
+	if a.lazy {
+		plots = append(plots, "demand", "demand")
+	}
 	sleepEach := pick(a, 1, 2, 5)
 	for range pick(a, 2, 3, 5, 8) {
 		switch plot, user := pick(a, plots...), pick(a, a.users...); {
@@ -190,6 +205,8 @@ func (a *author) round() {
 			a.ambush(user)
 		case plot == "crash" && a.allows("kill"):
 			a.crash(user)
+		case plot == "demand":
+			a.onDemand()
 		case plot == "cross":
 			a.cross()
 		case plot == "unpack":

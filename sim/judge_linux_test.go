@@ -32,6 +32,7 @@ func (c *cluster) agree() {
 	}
 	for _, n := range c.nodes[1:] {
 		c.checkEqual(n, first, folder)
+		n.checkPins()
 	}
 	c.checkMirror(first, folder, c.ledger.contested())
 	c.checkWhole(folder)
@@ -149,7 +150,7 @@ func troubles(s control.Status) (text string) {
 
 // checkEqual compares a node's folder with that of the first node.
 func (c *cluster) checkEqual(n, first *node, want listing) {
-	got := list(n.dir)
+	got := n.view("")
 	for _, path := range got.differences(want) {
 		if !n.shelves(path, want) {
 			c.failAt("unequal", path, "%s has %v at %s, and %s has %v", n.name, got[path], path, first.name, want[path])
@@ -254,7 +255,7 @@ func (n *node) wait() {
 		return
 	}
 	for _, w := range c.cables {
-		if w.a == n || w.b == n {
+		if (w.a == n || w.b == n) && !c.hasLazy() {
 			c.checkMirror(w.a, list(w.a.dir), l.contested())
 			c.checkMirror(w.b, list(w.b.dir), l.contested())
 		}

@@ -11,6 +11,7 @@ import (
 
 	"resonate/folder"
 	"resonate/locking/quorum"
+	"resonate/merkle"
 	"resonate/sim/kernel"
 )
 
@@ -27,6 +28,8 @@ type ledger struct {
 	orphans []*deed          // locks that a daemon had, or had asked for, at its end: they last as long as its session
 	owed    map[string]*deed // lines that a user has written, and no user has done away with
 	debris  map[string]bool  // contents that a loss of power or a failing disk has left
+
+	texts map[merkle.Hash]string // for the files that a lazy node has not downloaded
 
 	round
 }
@@ -58,7 +61,7 @@ type deed struct {
 }
 
 func newLedger(c *cluster) *ledger {
-	l := &ledger{c: c, owed: make(map[string]*deed), debris: make(map[string]bool)}
+	l := &ledger{c: c, owed: make(map[string]*deed), debris: make(map[string]bool), texts: make(map[merkle.Hash]string)}
 	l.mirror = filepath.Join(c.kernel.Mount("mirror", kernel.DiskOptions{}).Path(), "folder")
 	c.must(os.Mkdir(l.mirror, 0o755))
 	return l
@@ -66,19 +69,24 @@ func newLedger(c *cluster) *ledger {
 
 // act has the user of a node take a step, and notes what follows from it. A step that fails has changed nothing.
 func (l *ledger) act(n *node, v verb, s step) {
-	paths := []string{s.arg(0)}
-	if v.twoPaths {
-		paths = append(paths, s.arg(1))
-	}
+	paths := v.paths(s)
+	l.actBy(n, v, s, list(filepath.Join(n.dir, paths[len(paths)-1])), func() error { return v.doIn(n.dir, s) })
+}
+
+// actBy is act for a step that do takes. before is what the user sees at its last path.
+func (l *ledger) actBy(n *node, v verb, s step, before listing, do func() error) {
+	paths := v.paths(s)
 	last := paths[len(paths)-1]
-	before := list(filepath.Join(n.dir, last))
 	informed := len(before) > 0 && maps.Equal(before, list(filepath.Join(l.mirror, last)))
 	var err error
-	if n.withSoundDisk(func() { err = v.doIn(n.dir, s) }); err != nil {
+	if n.withSoundDisk(func() { err = do() }); err != nil {
 		l.c.note("%s: %s (fails)", n.name, s)
 		return
 	}
 	l.c.note("%s: %s", n.name, s)
+	if v.writes && l.c.hasLazy() {
+		l.noteTexts(list(filepath.Join(n.dir, last)))
+	}
 	l.c.timeAction(n.name+": "+s.String(), paths...)
 	l.linked = l.linked || s.verb == "link"
 	if s.verb == "touch" {
@@ -101,6 +109,14 @@ func (l *ledger) act(n *node, v verb, s step) {
 	if err := v.doIn(l.mirror, s); err != nil && !slices.ContainsFunc(paths, l.contested()) {
 		l.c.fail("wrong", "the folder of %s was not as its user had left it: %v", n.name, err)
 	}
+}
+
+// paths returns the operands of a step that are paths.
+func (v verb) paths(s step) []string {
+	if v.twoPaths {
+		return []string{s.arg(0), s.arg(1)}
+	}
+	return []string{s.arg(0)}
 }
 
 func (v verb) doIn(dir string, s step) error {
@@ -263,7 +279,7 @@ func (l *ledger) doubtRound(n *node) {
 // folder may go back, too. For a copy see doubtRound.
 func (l *ledger) noteRestored(n *node) {
 	l.restored = append(l.restored, n)
-	remembers := func(n *node) bool { return !slices.Contains(l.restored, n) }
+	remembers := func(n *node) bool { return !n.lazy && !slices.Contains(l.restored, n) }
 	if l.copied || len(l.agreed) > 0 && !slices.ContainsFunc(l.agreed, remembers) {
 		l.doubtAll(n)
 	}

@@ -27,6 +27,8 @@ type node struct {
 	folds bool          // its disk takes FOO and foo for one name
 	tick  time.Duration // of its disk's clock
 	slow  time.Duration // how long a sync takes at most
+	lazy  bool          // it runs with -lazy
+	cache int64         // and with this -cache-size
 	disk  *kernel.Disk
 	dir   string // the folder
 	traps []*trap
@@ -57,6 +59,7 @@ type daemon struct {
 func (c *cluster) addNode(s step) {
 	n := &node{c: c, name: s.arg(0), site: s.option("site"), folds: s.has("folds")}
 	n.tick, n.slow = duration(s.option("tick")), duration(s.option("slow"))
+	n.lazy, n.cache = s.has("lazy"), int64(number(s.option("cache")))
 	n.disk = c.kernel.Mount(n.name, kernel.DiskOptions{
 		Tick: n.tick, FoldsNames: n.folds, ReusesInodes: s.has("reuses"), MaxEvents: number(s.option("queue")),
 	})
@@ -162,7 +165,7 @@ func (n *node) run(d *daemon) (err error) {
 	log := n.log(d)
 	d.replica, err = replica.Open(replica.Options{
 		Dir: n.dir, StateHome: filepath.Join(n.disk.Path(), "state"), Site: n.site, Burst: reconcile.DefaultBurst,
-		Log: log, Met: d.met,
+		Lazy: n.lazy, CacheSize: n.cache, Log: log, Met: d.met,
 		Fault: func(l beneath.Label) error {
 			if !d.killed {
 				n.beforeLabel(l)
@@ -174,6 +177,9 @@ func (n *node) run(d *daemon) (err error) {
 		return err
 	}
 	runs := []func(context.Context) error{d.replica.Run}
+	if n.lazy { // as for a mount
+		runs = append(runs, func(ctx context.Context) error { d.replica.EndHolds(ctx); return nil })
+	}
 	if n.c.locks {
 		if d.desk, err = n.openDesk(d.replica, log); err != nil {
 			d.replica.Close()

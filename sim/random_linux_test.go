@@ -23,6 +23,7 @@ var (
 	simShrink  = flag.Duration("sim-shrink", 5*time.Second, "look so long for a shorter script of each seed that fails")
 	simFaults  = flag.Int("sim-faults", 3, "stop when so many seeds have failed")
 	simScript  = flag.String("sim-script", "", "have TestScripts run this file alone, with its own seed alone")
+	simLazy    = flag.Bool("sim-lazy", false, "draw clusters in which some nodes have files on demand")
 	simLogs    = flag.Bool("sim-logs", false, "print the steps of a run and the logs of its nodes")
 )
 
@@ -51,6 +52,9 @@ func (s *search) run(w *worker, found func(script, fault)) {
 			return
 		}
 		drawn := draw(seed, strings.Split(*simWithout, ","))
+		if *simLazy {
+			drawn = drawLazy(seed, strings.Split(*simWithout, ","))
+		}
 		out := w.run(order{drawn, *simLogs})
 		if *simLogs {
 			fmt.Printf("%s\n%s", drawn, out.Log)
@@ -98,7 +102,7 @@ func TestRandomClusters(t *testing.T) {
 	workers.Wait()
 	t.Logf("%d runs from seed %d: %d failed, %d were timed; %.1f s, and %.1f s of a processor",
 		s.runs, *simSeed, s.faults, s.timed, time.Since(begun).Seconds(), time.Duration(spent.Load()).Seconds())
-	if s.runs >= 100 && s.timed < s.runs/4 {
+	if s.runs >= 100 && s.timed < s.runs/4 && !*simLazy {
 		t.Errorf("%d of %d runs have a change without a fault before it: too few for the rule of time", s.timed, s.runs)
 	}
 }

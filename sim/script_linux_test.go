@@ -148,7 +148,10 @@ func (c *cluster) do(s step) {
 
 // do takes a step at one node.
 func (n *node) do(s step) {
-	if v, ok := verbs[s.verb]; ok {
+	if v, ok := verbs[s.verb]; ok && n.lazy {
+		n.throughMount(v, s)
+		return
+	} else if ok {
 		n.c.ledger.act(n, v, s)
 		return
 	}
@@ -168,6 +171,10 @@ func (n *node) do(s step) {
 		n.lock(s.arg(0), s.has("batch"))
 	case "unlock":
 		n.unlock(s.arg(0))
+	case "read":
+		n.download(s.arg(0))
+	case "pin", "unpin":
+		n.pin(s.arg(0), s.verb == "pin")
 	case "wait":
 		n.wait()
 	default:

@@ -60,5 +60,7 @@ func (n *node) spring(i int) {
 		c.note("%s is at %s", n.name, t.point)
 		c.asUser(func() { c.guard(t.step.String(), func() { n.do(t.step) }) })
 	})
-	<-done
+	if _, byUser := verbs[t.step.verb]; !byUser || !n.lazy { // a step through the mount needs the daemon
+		<-done
+	}
 }
