@@ -24,7 +24,7 @@ func (f *Facts) next() Step {
 	// It was synced here until a change replaced it; a peer that has it will announce it.
 	case !t.Own && t.Untold && t.Lost:
 		return do(DoAskAgain)
-	case !t.Own && t.Followed && t.Lost: // it must not block the next one; a peer that still has it announces it again
+	case !t.Own && t.Followed && t.Lost && !t.Sourceless: // it must not block the next one; a peer that still has it announces it again
 		return do(DoAskAgain)
 	}
 	// From here on, any announced version is still wanted.

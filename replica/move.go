@@ -246,6 +246,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 	noteMovedFar(r, from, to)
 	r.rules.Forget(from)
 	r.rules.Forget(to)
+	r.fetchPinned(to) // it was on its way, or has moved into a pinned directory
 	return n
 }
 

@@ -245,6 +245,9 @@ func (r *Replica) makeWay(in *incoming) error {
 	if r.moreToCome(in, time.Now()) { // mostly a directory, which is on its way
 		return waitError{dir}
 	}
+	if r.isElsewhere(dir) { // only a node that has its content can make the conflict copy
+		return waitError{dir}
+	}
 	by, err := r.author()
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"io"
 	"time"
 
@@ -34,12 +35,14 @@ func (s blockSource) find(path string, content merkle.Hash) (syncproto.Content, 
 	if s.r.offers.has(path, content) {
 		return s.open(path)
 	}
-	var has bool
+	var has, evicts bool
 	at := path
 	err := s.r.do(s.r.ctx, func() {
 		e := s.r.tree.Get(path)
 		if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
 			at, has = s.r.contentAt(path, e)
+			evicts = s.r.lazy[s.to.id] && e.Version.Origin().Node == s.to.id && s.r.flusher != nil &&
+				time.Since(time.Unix(0, s.r.diskAt(path).CTime)) < writeBackTime
 		}
 		if c := s.r.at(path).change; has && c != nil && c.destroysContent(e) {
 			s.to.noteMissed(path)
@@ -59,8 +62,18 @@ func (s blockSource) find(path string, content merkle.Hash) (syncproto.Content, 
 	if err != nil || !has {
 		return nil, syncproto.ErrGone
 	}
+	// A lazy node asks for a content of its own before it evicts the file. A power cut must not undo its rename here.
+	for dir := at; evicts && dir != ""; {
+		dir, _ = merkle.SplitPath(dir)
+		if err := s.r.root.Sync(cmp.Or(dir, ".")); err != nil {
+			return nil, err
+		}
+	}
 	return s.open(at)
 }
+
+// writeBackTime is after how long a change is on the disk without a flush.
+const writeBackTime = time.Minute
 
 func (s blockSource) open(path string) (syncproto.Content, error) {
 	f, err := s.r.root.Open(path)
