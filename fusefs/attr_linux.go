@@ -51,7 +51,7 @@ func (s *server) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 		}
 	}
 	if in.Valid&(fuse.FATTR_MODE|fuse.FATTR_UID|fuse.FATTR_GID) != 0 || timesOf(in) != nil {
-		if err := n.changeAttributes(ctx, func(f *file) error { return n.setAttributes(f, in) }); err != nil {
+		if err := n.changeAttributes(ctx, in, func(f *file) error { return n.setAttributes(f, in) }); err != nil {
 			return statusOf(err)
 		}
 	}
@@ -72,8 +72,8 @@ func (n *node) resize(ctx *fuse.Context, flags uint32, size int64) error {
 	return n.write(ctx, flags, truncate(size))
 }
 
-// changeAttributes changes the metadata of a node under its lock.
-func (n *node) changeAttributes(request *fuse.Context, do func(*file) error) error {
+// changeAttributes changes the metadata of a node under its lock. in is nil for extended attributes.
+func (n *node) changeAttributes(request *fuse.Context, in *fuse.SetAttrIn, do func(*file) error) error {
 	if n.isLost() {
 		return unix.EIO
 	}
@@ -88,6 +88,9 @@ func (n *node) changeAttributes(request *fuse.Context, do func(*file) error) err
 		return n.onDownloaded(request, func(f *file) error { return n.m.visibly(func() error { return do(f) }) })
 	}
 	defer n.m.keepHere(p)()
+	if in != nil && n.setFar(p, in) {
+		return nil
+	}
 	return n.onDownloaded(request, do)
 }
 
@@ -172,12 +175,12 @@ func (s *server) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name stri
 	if s.o.Far != nil && name == stateXattr {
 		return fuse.EPERM
 	}
-	return statusOf(s.node(in.NodeId).changeAttributes(request(cancel, &in.InHeader), func(f *file) error {
+	return statusOf(s.node(in.NodeId).changeAttributes(request(cancel, &in.InHeader), nil, func(f *file) error {
 		return f.ref.SetXattr(name, value, int(in.Flags))
 	}))
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
 func (s *server) RemoveXAttr(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return statusOf(s.node(in.NodeId).changeAttributes(request(cancel, in), func(f *file) error { return f.ref.RemoveXattr(name) }))
+	return statusOf(s.node(in.NodeId).changeAttributes(request(cancel, in), nil, func(f *file) error { return f.ref.RemoveXattr(name) }))
 }

@@ -37,6 +37,21 @@ type Ignorer interface {
 	WouldIgnore(from, to string) bool
 }
 
+// A Replacer is a Far that can rename onto a name that is taken. A failure leaves both names as they were. The error
+// errors.ErrUnsupported asks for what is renamed to be downloaded first.
+type Replacer interface {
+	// MoveOver is Move for a target that exists. It may also be the target alone that is not downloaded.
+	MoveOver(ctx context.Context, from, to string) error
+	// Exchange swaps two paths. via is a free name that it may use meanwhile.
+	Exchange(ctx context.Context, a, b, via string) error
+}
+
+// A Setter is a Far that can change the metadata of a file without downloading it.
+type Setter interface {
+	// SetFar sets the permission bits and the mtime, where they are not nil. It reports whether it could.
+	SetFar(path string, mode *uint32, mtime *int64) bool
+}
+
 // A Cache is a View that hides downloads and evictions from programs. Its methods never call the folder.
 type Cache interface {
 	// Download is called before a file that is not downloaded is put into the store. done has to follow at once.

@@ -168,6 +168,35 @@ func (n *node) emptyFar(request *fuse.Context, flags uint32) error {
 	return n.m.o.Far.EmptyFar(p)
 }
 
+// setFar sets the mode and the mtime of a file that is not downloaded, and reports whether that is all there was to do.
+func (n *node) setFar(p string, in *fuse.SetAttrIn) bool {
+	var st unix.Statx_t
+	setter, ok := n.m.o.Far.(Setter)
+	if !ok || p == "" || n.isOpen() || n.stat(&st) != nil || !isFar(&st) {
+		return false
+	}
+	uid, setsUID := in.GetUID()
+	gid, setsGID := in.GetGID()
+	if setsUID && uid != st.Uid || setsGID && gid != st.Gid {
+		return false
+	}
+	var mode *uint32
+	var mtime *int64
+	if perm, ok := in.GetMode(); ok {
+		mode = new(perm & 0o7777)
+	}
+	if t, ok := in.GetMTime(); ok {
+		if mtime = new(t.UnixNano()); !time.Unix(0, *mtime).Equal(t) {
+			return false
+		}
+	}
+	if !setter.SetFar(p, mode, mtime) {
+		return false
+	}
+	n.changedFar(&st)
+	return true
+}
+
 // unlinkFar deletes a file that the store did not have a moment ago.
 func (d directory) unlinkFar(name string) error {
 	defer d.m.keepHere(d.pathOf(name))()
@@ -179,69 +208,6 @@ func (d directory) unlinkFar(name string) error {
 		err = d.unlink(name, 0)
 	}
 	return err
-}
-
-// renameFar renames what is not downloaded, or has such files in it. It leaves other renames to the caller, when it has
-// cleared their way.
-func (d directory) renameFar(request context.Context, name string, to directory, newName string, flags uint) (done bool, err error) {
-	m, from, dest := d.m, d.pathOf(name), to.pathOf(newName)
-	if m.o.Far == nil {
-		return false, nil
-	}
-	var there unix.Statx_t
-	taken := to.statName(newName, &there) == nil
-	switch {
-	case flags&unix.RENAME_EXCHANGE != 0:
-		if m.o.Far.FarBelow(from) || m.o.Far.FarBelow(dest) {
-			return true, unix.EXDEV
-		}
-		err = errors.Join(m.bring(request, dest, bringTime), m.bring(request, from, bringTime))
-		return err != nil, err
-	case taken && flags&unix.RENAME_NOREPLACE != 0:
-		return true, unix.EEXIST
-	case taken && m.o.Far.FarBelow(dest):
-		return true, unix.ENOTEMPTY
-	}
-	far := m.farAt(from) != nil || m.o.Far.FarBelow(from)
-	// A target that is here may be the only copy, so it is replaced in one step.
-	overwrites := taken && !isFar(&there) && there.Mode&unix.S_IFMT != unix.S_IFDIR
-	if far && (overwrites || m.leavesSync(from, dest)) {
-		if m.farAt(from) == nil {
-			return true, unix.EXDEV // mv then copies the directory, file by file
-		}
-		if err := m.bring(request, from, bringTime); err != nil {
-			return true, err
-		}
-		far = false
-	}
-	if taken && (far || isFar(&there)) {
-		err = to.clear(newName, &there)
-	}
-	if err != nil || !far {
-		return err != nil, err
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(request), moveTime)
-	defer cancel()
-	return true, m.o.Far.Move(ctx, from, dest)
-}
-
-// leavesSync reports whether a rename takes files to ignored names. The other machines delete those.
-func (m *Mount) leavesSync(from, to string) bool {
-	rules, ok := m.o.Far.(Ignorer)
-	return ok && rules.WouldIgnore(from, to)
-}
-
-// clear removes the target of a rename. The kernel lets nobody look into the directory until the rename is done.
-func (d directory) clear(name string, st *unix.Statx_t) error {
-	switch {
-	case st.Mode&unix.S_IFMT == unix.S_IFDIR:
-		return d.ref.Unlink(name, unix.AT_REMOVEDIR)
-	case isFar(st):
-		if err := d.m.o.Far.RemoveFar(d.pathOf(name)); err != unix.ENOENT { // else it has just been downloaded
-			return err
-		}
-	}
-	return d.ref.Unlink(name, 0)
 }
 
 // stateXattr tells where the content of a file is. It is in no list, so that nobody copies it.

@@ -1,8 +1,8 @@
 package fusefs
 
 import (
-	"context"
 	"errors"
+	"path"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -283,10 +283,14 @@ func (s *server) Rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName
 	ctx, end, claim := waiting(request(cancel, &in.InHeader), s.o.NameWait)
 	defer end()
 	claim.Below = st.Mode&unix.S_IFMT == unix.S_IFDIR || in.Flags&unix.RENAME_EXCHANGE != 0
+	via := s.exchangeName(in.Flags)
 	hold, paths, err := s.hold(ctx, claim, func() (paths []string, err error) {
 		paths = make([]string, 2)
 		if paths[0], err = from.below(name); err == nil {
 			paths[1], err = to.below(newName)
+		}
+		if via != "" {
+			paths = append(paths, path.Join(path.Dir(paths[0]), via))
 		}
 		return paths, err
 	})
@@ -295,17 +299,28 @@ func (s *server) Rename(cancel <-chan struct{}, in *fuse.RenameIn, name, newName
 	}
 	defer hold.Release()
 	defer s.keepHere(paths...)()
-	if err := s.addNamesToSections(in.Pid, paths...); err != nil {
+	if err := s.addNamesToSections(in.Pid, paths[:2]...); err != nil {
 		return statusOf(err)
 	}
+	r := renaming{m: s.Mount, request: request(cancel, &in.InHeader), from: paths[0], to: paths[1]}
+	if via != "" {
+		r.via = paths[2]
+	}
 	return statusOf(from.in(func(a directory) error {
-		return to.in(func(b directory) error { return a.rename(ctx, name, b, newName, uint(in.Flags)) })
+		return to.in(func(b directory) error { return a.rename(r, name, b, newName, uint(in.Flags)) })
 	}))
 }
 
-func (d directory) rename(ctx context.Context, name string, to directory, newName string, flags uint) error {
+func (d directory) rename(r renaming, name string, to directory, newName string, flags uint) (err error) {
 	moved, other := d.child(name), to.child(newName)
-	done, err := d.renameFar(ctx, name, to, newName, flags)
+	done := false
+	if d.m.o.Far != nil {
+		target := new(unix.Statx_t)
+		if to.statName(newName, target) != nil {
+			target = nil
+		}
+		done, err = r.renameFar(target, flags)
+	}
 	if !done {
 		err = d.m.visibly(func() error { return d.ref.Rename(name, to.ref, newName, flags) })
 	} else if err == nil {

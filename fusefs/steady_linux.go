@@ -312,6 +312,20 @@ func (m *Mount) MovedFar(from, to string, mode uint32, size, mtime int64) {
 	}
 }
 
+// changedFar gives a file that is not downloaded a new ctime. before describes it before the change.
+func (n *node) changedFar(before *unix.Statx_t) {
+	var st unix.Statx_t
+	if n.stat(&st) != nil || !isFar(&st) {
+		return
+	}
+	s := &n.m.steady
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := s.get(before)
+	a.Number, a.MTime, a.CTime = n.number, nanoseconds(st.Mtime), time.Now().UnixNano()
+	s.put(&st, a)
+}
+
 // takeOver gives n the identity of a file that is not downloaded. A node that has it is left from an earlier file of that
 // name. The caller holds the mutex of n.
 func (n *node) takeOver(is identity) {

@@ -10,7 +10,11 @@ import (
 	"resonate/replica"
 )
 
-var _ fusefs.Far = (*MountedFolder)(nil)
+var (
+	_ fusefs.Far      = (*MountedFolder)(nil)
+	_ fusefs.Setter   = (*MountedFolder)(nil)
+	_ fusefs.Replacer = (*MountedFolder)(nil)
+)
 
 // InodesFile returns the path for fusefs.Options.Inodes.
 func (f *MountedFolder) InodesFile() string { return filepath.Join(f.n.replica.State(), "inodes") }
@@ -84,7 +88,25 @@ func (f *MountedFolder) WouldIgnore(from, to string) bool { return f.n.replica.W
 
 // Move implements fusefs.Far.
 func (f *MountedFolder) Move(ctx context.Context, from, to string) error {
-	err := f.n.replica.Rename(ctx, from, to)
+	return renameError(f.n.replica.RenameOver(ctx, from, to))
+}
+
+// MoveOver implements fusefs.Replacer.
+func (f *MountedFolder) MoveOver(ctx context.Context, from, to string) error {
+	return f.Move(ctx, from, to)
+}
+
+// Exchange implements fusefs.Replacer.
+func (f *MountedFolder) Exchange(ctx context.Context, a, b, via string) error {
+	return renameError(f.n.replica.Exchange(ctx, a, b, via))
+}
+
+// SetFar implements fusefs.Setter.
+func (f *MountedFolder) SetFar(path string, mode *uint32, mtime *int64) bool {
+	return f.n.replica.SetElsewhere(path, mode, mtime)
+}
+
+func renameError(err error) error {
 	if errors.Is(err, replica.ErrHeld) {
 		return fusefs.ErrHeld
 	}

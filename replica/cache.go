@@ -1,6 +1,13 @@
 package replica
 
-import "resonate/merkle"
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/merkle"
+	"resonate/reconcile"
+)
 
 // A Cache is a mount that hides downloads and evictions from programs: see fusefs.Cache. The loop calls it.
 type Cache interface {
@@ -45,8 +52,61 @@ func evictHidden(r *Replica, path string) error {
 
 // noteMovedFar notifies the mount of a rename, if that is of one file that is not downloaded. The tree has the new name.
 func noteMovedFar(r *Replica, from, to string) {
-	if c := r.cacheMount.Load(); c != nil && to != "" && r.leftAt(from).Kind == 0 && r.isElsewhere(to) {
-		e := r.tree.Get(to)
+	if r.cacheMount.Load() != nil && to != "" && r.leftAt(from).Kind == 0 && r.isElsewhere(to) {
+		notifyMovedFar(r, from, to, r.tree.Get(to))
+	}
+}
+
+// notifyMovedFar notifies the mount that the file e, which is not downloaded, has been renamed.
+func notifyMovedFar(r *Replica, from, to string, e *merkle.Entry) {
+	if c := r.cacheMount.Load(); c != nil {
 		(*c).MovedFar(from, to, e.Mode&r.folder.AppliedMode(), e.Size, e.MTime)
 	}
+}
+
+// SetElsewhere changes the mode and the mtime of a file that is not downloaded; nil: it stays. The caller has a Hold. It
+// returns false if the file has to be changed on the disk.
+func (r *Replica) SetElsewhere(path string, mode *uint32, mtime *int64) (done bool) {
+	_ = r.do(r.ctx, func() {
+		if !r.isElsewhere(path) || len(r.at(path).incoming) > 0 || r.at(path).demand != nil {
+			return
+		}
+		old, applied := r.tree.Get(path), r.folder.AppliedMode()
+		attrs := old.Attributes
+		if mode != nil {
+			isACL := func(x merkle.Xattr) bool { return strings.HasPrefix(x.Name, "system.") } // which changes with the mode
+			if *mode&^applied != 0 || slices.ContainsFunc(attrs.Xattrs, isACL) {
+				return
+			}
+			attrs.Mode = attrs.Mode&^applied | *mode
+		}
+		if mtime != nil {
+			attrs.MTime = *mtime
+		}
+		done = publishElsewhere(r, path, &attrs)
+	})
+	return done
+}
+
+// publishElsewhere publishes other metadata for a file that is not downloaded, and reports whether it could.
+func publishElsewhere(r *Replica, path string, attrs *merkle.Attributes) bool {
+	defer r.asMount()()
+	token, uses, ok := r.admitMove(path, path, time.Now())
+	if !ok {
+		return false
+	}
+	defer r.endUses(uses)
+	by, err := r.author()
+	if err != nil {
+		return false
+	}
+	by.Token = token
+	old := r.tree.Get(path)
+	if e := reconcile.MarkReplaced(reconcile.Publish(old, attrs, by), old, false, r.horizon); e != nil {
+		e = r.backups.lineage.Mark(e, old, r.horizon)
+		r.noteBefore(path, old, e)
+		r.publishEntry(path, e, nil, false)
+		_ = r.writeDown() // on failure it is logged with what comes next
+	}
+	return true
 }

@@ -247,7 +247,7 @@ func (r *Replica) admitMove(from, to string, now time.Time) (token merkle.Token,
 	}
 	for _, s := range r.movedScopes(from, to) {
 		t, used, ok := r.lockOf(s, from)
-		if !ok {
+		if !ok && !r.forMount {
 			r.endUses(uses)
 			return token, nil, false
 		}

@@ -71,6 +71,7 @@ type holding struct {
 
 	ending    []*Hold // they end when their changes are published; only the loop uses this and what follows
 	endedLast time.Time
+	forMount  bool // see asMount
 	arrivals  map[arrival]string
 }
 

@@ -297,11 +297,12 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 	return nil
 }
 
-// WouldIgnore reports whether a synced path at or below from would be ignored after a rename.
+// WouldIgnore reports whether a synced path at or below from would be ignored after a rename, or hold rules.
 func (r *Replica) WouldIgnore(from, to string) (would bool) {
 	err := r.do(r.ctx, func() {
 		defer r.rules.Forget(to) // rules come along with what is moved there
-		would = r.rules.Ignored(to, r.tree.Get(from).IsDir())
+		_, name := merkle.SplitPath(to)
+		would = r.rules.Ignored(to, r.tree.Get(from).IsDir()) || folder.RulesDependOn(name) // rules must be on the disk, too
 		for path, e := range r.tree.All(from) {
 			would = would || e.Live() && !r.ignoresKnown(path) && r.rules.Ignored(to+path[len(from):], e.IsDir())
 		}

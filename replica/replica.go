@@ -24,7 +24,7 @@
 //	new directories of peers       build buildwrite buildput
 //	their small files, as one      bundle outbundle inbundle
 //	what this disk cannot have     refused shelf respell
-//	files on demand                ondemand readahead evict pins renames search cache
+//	files on demand                ondemand readahead evict pins renames renameover search cache
 //	nodes that differ              mode sendonly receiveonly witness pause
 //	files locked by others         marklocked
 //	what users ask for             control blocked why inspect conflicts resolve

@@ -183,7 +183,8 @@ func TestLazyChangesWhatIsElsewhere(t *testing.T) {
 			return errors.Join(os.WriteFile(at("over~"), []byte("edited"), 0o640), os.Rename(at("over~"), at("over")))
 		}, holds: map[string]string{"over": "edited"}, brings: 1},
 		{name: "save as LibreOffice does", do: func() error { return saveAsOffice(at("document"), "edited") }, holds: map[string]string{"document": "edited"}, brings: 1},
-		{name: "change the mode", do: func() error { return os.Chmod(at("mode"), 0o600) }, brings: 1},
+		{name: "change the mode", do: func() error { return os.Chmod(at("mode"), 0o600) }},
+		{name: "change the mtime", do: func() error { return os.Chtimes(at("mode"), time.Time{}, time.Unix(1e9, 5)) }},
 		{name: "link", do: func() error { return os.Link(at("linked"), at("link")) }, holds: map[string]string{"link": files["linked"]}, brings: 2},
 	} {
 		before, _ := contents(t, lazy.dir)

@@ -93,6 +93,9 @@ func TestLazyAttributesStay(t *testing.T) {
 	look, want = "stat -c '%i %b' moved/e/here", lazy.mustInMount("stat -c '%i %b' moved/short")
 	lazy.mustPrint("", "mv moved/short moved/e/here")
 	check("renaming a file")
+	lazy.mustPrint("600 1000000000 elsewhere", "cd moved/e; chmod 600 here; touch -h -d @1000000000 here; "+
+		"echo $(stat -c '%a %Y' here) $(test -e '"+lazy.dir+"/moved/e/here' || echo elsewhere)")
+	check("chmod and touch")
 	c.settled()
 	look = "stat -c '%i %b' there"
 	if err := os.Rename(filepath.Join(full.dir, "moved/e/here"), filepath.Join(full.dir, "there")); err != nil {

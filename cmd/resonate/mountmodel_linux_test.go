@@ -58,6 +58,10 @@ type model struct {
 	random *rand.Rand
 	open   []*openPair
 	calls  []string
+
+	lazy    bool // see TestMountModelLazy
+	offline bool // only the lazy node runs
+	refused bool // a read has failed for that reason
 }
 
 // An openPair is a file or a directory that is open in a mount, and locally.
@@ -102,7 +106,7 @@ func (m *model) change(node int, what string, call func(side int) (any, error)) 
 			m.flock(p, unix.LOCK_UN)
 		}
 	}
-	if ok = m.compare(what, call); ok {
+	if ok = m.compare(what, call); ok && !m.offline {
 		for _, d := range []*daemon{m.c.daemons[node], m.c.daemons[1-node]} {
 			if err := d.wait(time.Minute); err != nil {
 				m.t.Fatalf("after %s: %v", what, err)
@@ -144,14 +148,25 @@ func (m *model) step() {
 	}
 }
 
+// pickNode returns a node that runs.
+func (m *model) pickNode() int {
+	if m.offline {
+		return lazyNode
+	}
+	return m.random.IntN(2)
+}
+
 func (m *model) pick(list ...string) string { return list[m.random.IntN(len(list))] }
 func (m *model) fileName() string           { return m.pick("", "", "d/", "e/") + m.pick("f", "g") }
 func (m *model) text() []byte               { return fmt.Appendf(nil, "<%d>", len(m.calls)) }
 
 // useName makes a call with a path, in any of the four views.
 func (m *model) useName() {
-	node, name, other, text := m.random.IntN(2), m.fileName(), m.fileName(), m.text()
+	node, name, other, text := m.pickNode(), m.fileName(), m.fileName(), m.text()
 	view := m.pick(m.c.daemons[node].dir, m.c.daemons[node].mount())
+	if m.lazy && node == lazyNode { // its plain folder is a cache
+		view = m.c.daemons[node].mount()
+	}
 	in := func(side int, name string) string { return filepath.Join([]string{view, m.local}[side], name) }
 	change := func(what string, call func(side int) error) {
 		m.change(node, filepath.Base(view)+": "+what, func(side int) (any, error) { return nil, call(side) })
@@ -184,14 +199,28 @@ func (m *model) useName() {
 		change(fmt.Sprintf("chmod %o %s", mode, name), func(side int) error { return unix.Chmod(in(side, name), mode) })
 	case 9:
 		size := m.random.Int64N(20)
+		if size > 0 && m.lacks(in(0, name)) {
+			return
+		}
 		change(fmt.Sprint("truncate ", name, " ", size), func(side int) error { return unix.Truncate(in(side, name), size) })
 	default:
+		if m.offline {
+			m.compareNames()
+			return
+		}
 		m.compare("the whole tree in "+filepath.Base(view), func(side int) (any, error) { return treeIn(in(side, "")) })
 	}
 }
 
 // treeIn describes all that is below a directory.
-func treeIn(dir string) (list []string, err error) {
+func treeIn(dir string) ([]string, error) {
+	return describeTree(dir, func(path string, _ os.FileInfo) any {
+		content, _ := os.ReadFile(path) // a directory has none
+		return string(content)
+	})
+}
+
+func describeTree(dir string, more func(path string, info os.FileInfo) any) (list []string, err error) {
 	err = filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
 		if err != nil || path == dir {
 			return err
@@ -203,21 +232,23 @@ func treeIn(dir string) (list []string, err error) {
 		if err != nil {
 			return err
 		}
-		content, _ := os.ReadFile(path) // a directory has none
-		list = append(list, fmt.Sprintf("%s %v %s", path[len(dir):], info.Mode(), content))
+		list = append(list, fmt.Sprintf("%s %v %v", path[len(dir):], info.Mode(), more(path, info)))
 		return nil
 	})
 	return list, err
 }
 
 func (m *model) openOne() {
-	p := &openPair{node: m.random.IntN(2), name: m.fileName()}
+	p := &openPair{node: m.pickNode(), name: m.fileName()}
 	flags := unix.O_RDWR | []int{0, unix.O_CREAT, unix.O_CREAT | unix.O_APPEND, unix.O_CREAT | unix.O_EXCL}[m.random.IntN(4)]
 	if p.dir = m.random.IntN(5) == 0; p.dir {
 		p.name, flags = m.pick("d", "e"), unix.O_RDONLY|unix.O_DIRECTORY
 	}
 	roots := []string{m.c.daemons[p.node].mount(), m.local}
 	path := p.name
+	if flags&unix.O_EXCL == 0 && m.lacks(filepath.Join(roots[0], path)) {
+		return
+	}
 	p.name = fmt.Sprintf("#%d of %s", len(m.calls), m.c.daemons[p.node].name)
 	if m.change(p.node, fmt.Sprintf("%s: open %s %#o", p.name, path, flags), func(side int) (_ any, err error) {
 		p.fd[side], err = unix.Open(filepath.Join(roots[side], path), flags|unix.O_CLOEXEC, 0o644)
@@ -255,6 +286,9 @@ func (m *model) useDirectory(p *openPair) {
 	case 1:
 		m.change(p.node, p.name+": unlinkat "+name, func(side int) (any, error) { return nil, unix.Unlinkat(p.fd[side], name, 0) })
 	case 2:
+		if m.lacks(fmt.Sprintf("/proc/self/fd/%d/%s", p.fd[0], name)) {
+			return
+		}
 		m.change(p.node, p.name+": write to "+name, func(side int) (any, error) {
 			fd, err := unix.Openat(p.fd[side], name, unix.O_WRONLY|unix.O_CREAT|unix.O_APPEND|unix.O_CLOEXEC, 0o644)
 			if err != nil {
@@ -292,7 +326,7 @@ func (m *model) useFile(p *openPair) {
 		})
 	case draw == 6 && p.locked:
 		m.flock(p, unix.LOCK_UN)
-	case draw < 8 && local.Nlink > 0:
+	case draw < 8 && local.Nlink > 0 && !m.offline:
 		m.flock(p, unix.LOCK_EX|unix.LOCK_NB)
 	case draw < 10 && local.Size > 0:
 		m.useMap(p, int(local.Size))

@@ -1,0 +1,139 @@
+package fusefs
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"path"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
+
+// A renaming is a request to rename.
+type renaming struct {
+	m        *Mount
+	request  context.Context
+	from, to string
+	via      string // a free name for an exchange; "": it is none
+}
+
+// exchangeName returns a free name for an exchange, or "" if the mount needs none.
+func (m *Mount) exchangeName(flags uint32) string {
+	if m.o.Far == nil || flags&unix.RENAME_EXCHANGE == 0 {
+		return ""
+	}
+	return "resonate-exchange-" + rand.Text()
+}
+
+// renameFar renames what is not downloaded, or has such files in it, or replaces such a file. It leaves other renames to
+// the caller. target describes the new name, and is nil if that is free.
+func (r renaming) renameFar(target *unix.Statx_t, flags uint) (done bool, err error) {
+	m := r.m
+	switch {
+	case target != nil && flags&unix.RENAME_NOREPLACE != 0:
+		return true, unix.EEXIST
+	case flags&unix.RENAME_WHITEOUT != 0 && (m.hasFar(r.from) || m.hasFar(r.to)):
+		return true, unix.EINVAL
+	case target != nil && r.via == "" && target.Mode&unix.S_IFMT == unix.S_IFDIR && !m.isEmpty(r.to):
+		return true, unix.ENOTEMPTY
+	}
+	err = errors.ErrUnsupported
+	if !m.leavesSync(r.from, r.to) && (r.via == "" || !m.leavesSync(r.to, r.from)) {
+		done, err = r.move(target != nil)
+	}
+	if !errors.Is(err, errors.ErrUnsupported) {
+		return done, err
+	}
+	if err = m.bringAll(r.request, r.from); err == nil && r.via != "" {
+		err = m.bringAll(r.request, r.to)
+	}
+	if err != nil {
+		return true, err
+	}
+	if m.hasFar(r.from) || r.via != "" && m.hasFar(r.to) { // a peer has added a file meanwhile
+		return true, unix.EIO
+	}
+	if done, err = r.move(target != nil); errors.Is(err, errors.ErrUnsupported) && !m.hasFar(r.from) && !m.hasFar(r.to) {
+		return false, nil
+	}
+	return done, err
+}
+
+// move has the folder do the rename, unless all that it concerns is in the store.
+func (r renaming) move(taken bool) (done bool, err error) {
+	if !r.m.hasFar(r.from) && !r.m.hasFar(r.to) {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.request), moveTime)
+	defer cancel()
+	replacer, ok := r.m.o.Far.(Replacer)
+	switch {
+	case !taken:
+		return true, r.m.o.Far.Move(ctx, r.from, r.to)
+	case ok && r.via != "":
+		return true, replacer.Exchange(ctx, r.from, r.to, r.via)
+	case ok:
+		return true, replacer.MoveOver(ctx, r.from, r.to)
+	case r.via != "" || r.m.hasFar(r.from):
+		return true, errors.ErrUnsupported
+	}
+	err = r.m.o.Far.RemoveFar(r.to)
+	return err != nil, err
+}
+
+// hasFar reports whether a file at or below a path is not downloaded.
+func (m *Mount) hasFar(p string) bool { return m.farAt(p) != nil || m.o.Far.FarBelow(p) }
+
+// isEmpty reports whether a directory is empty. It leaves a failure to the rename.
+func (m *Mount) isEmpty(dir string) bool {
+	entries, _ := m.root.ReadDir(dir)
+	return len(entries) == 0 && !m.o.Far.FarBelow(dir)
+}
+
+// leavesSync reports whether a rename takes files that are not downloaded to ignored names. The other machines delete
+// those.
+func (m *Mount) leavesSync(from, to string) bool {
+	rules, ok := m.o.Far.(Ignorer)
+	return ok && m.hasFar(from) && rules.WouldIgnore(from, to)
+}
+
+// bringAtOnce is how many files bringAll downloads at the same time.
+const bringAtOnce = 32
+
+// bringAll downloads all files at and below a path. It stops at the first failure.
+func (m *Mount) bringAll(request context.Context, top string) error {
+	var work sync.WaitGroup
+	var failed atomic.Bool
+	slots := make(chan struct{}, bringAtOnce)
+	for _, p := range m.farFiles(top, []string{top}) {
+		if slots <- struct{}{}; failed.Load() {
+			break
+		}
+		work.Go(func() {
+			if m.bring(request, p, bringTime) != nil {
+				failed.Store(true)
+			}
+			<-slots
+		})
+	}
+	if work.Wait(); failed.Load() {
+		return unix.EIO
+	}
+	return nil
+}
+
+// farFiles adds the files below a directory that are not downloaded to a list.
+func (m *Mount) farFiles(dir string, list []string) []string {
+	for _, name := range m.o.Far.FarIn(dir) {
+		list = append(list, path.Join(dir, name))
+	}
+	entries, _ := m.root.ReadDir(dir) // the caller checks that all has come
+	for _, e := range entries {
+		if modeOf[e.Kind] == unix.S_IFDIR {
+			list = m.farFiles(path.Join(dir, e.Name), list)
+		}
+	}
+	return list
+}

@@ -1,0 +1,245 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// This file has the mount's renames onto a name that is taken, where one side is not downloaded. Each waits until it can
+// be done within one call of the loop, so a rename that fails has changed nothing. A kill in the middle loses no content:
+// at worst a replaced file is in the history already, or there is a conflict copy or a temporary name.
+
+// RenameOver is Rename for a caller with a Hold. The target may exist. It returns errors.ErrUnsupported if the source has
+// to be downloaded and renamed on the disk.
+func (r *Replica) RenameOver(ctx context.Context, from, to string) error {
+	return (&taken{r: r, from: from, to: to}).run(ctx)
+}
+
+// Exchange swaps two paths, like RenameOver. via is a free name, which directories pass through. The caller has its lock.
+func (r *Replica) Exchange(ctx context.Context, a, b, via string) error {
+	return (&taken{r: r, from: a, to: b, via: via}).run(ctx)
+}
+
+// A taken is a rename onto a name that is taken.
+type taken struct {
+	r        *Replica
+	from, to string
+	via      string // "": the target is replaced, not exchanged
+}
+
+func (t *taken) run(ctx context.Context) (err error) {
+	if err := t.r.do(ctx, func() { t.r.look(t.to, false) }); err != nil { // it may just have been created or removed
+		return err
+	}
+	wait := t.r.await(ctx, func() (done bool) {
+		defer t.r.asMount()()
+		done, err = t.try()
+		return done || err != nil
+	})
+	if errors.Is(wait, context.DeadlineExceeded) {
+		wait = ErrHeld
+	}
+	return cmp.Or(err, wait)
+}
+
+// asMount lets changes be published without a lock until end is called. The mount has a Hold for them, which has no lock
+// if the leader or the lock holder has gone away.
+func (r *Replica) asMount() (end func()) {
+	r.forMount = r.o.Partition != ReadOnly
+	return func() { r.forMount = false }
+}
+
+// try does the rename, unless something must be published or locked first.
+func (t *taken) try() (bool, error) {
+	r := t.r
+	if _, err := r.root.Lstat(t.to); folder.Absent(err) && !r.isElsewhere(t.to) && t.via == "" {
+		return r.renameNow(t.from, t.to)
+	}
+	source, target := r.diskNow(t.from), r.diskNow(t.to)
+	switch {
+	case source.Kind == merkle.Dir || target.Kind == merkle.Dir:
+	case !r.isElsewhere(t.from) && !r.isElsewhere(t.to):
+		return false, errors.ErrUnsupported
+	case !r.isElsewhere(t.from) && t.via == "": // this is how editors save, so it waits for nothing
+		return true, t.moveOnDisk(t.from, t.to)
+	case !r.isElsewhere(t.from):
+		t.from, t.to = t.to, t.from
+	}
+	for _, path := range []string{t.from, t.to} {
+		if ready, err := t.isSynced(path); !ready {
+			return false, err
+		}
+	}
+	if r.precedingDir(t.to) != "" || r.busyAt(unsent, folder.Below(t.from, t.to)) {
+		return false, nil
+	}
+	token, uses, ok := r.admitMove(t.from, t.to, time.Now())
+	if !ok {
+		return false, nil
+	}
+	defer r.endUses(uses)
+	by, err := r.author()
+	by.Token = token
+	switch {
+	case err != nil:
+		return false, err
+	case source.Kind != merkle.Dir && target.Kind != merkle.Dir:
+		return true, t.renameFile(by)
+	case t.via != "":
+		return t.exchangeVia()
+	}
+	return t.replaceDir(by)
+}
+
+// isSynced reports whether the synced version of a path is what the mount shows. If not, it looks at the path.
+func (t *taken) isSynced(path string) (bool, error) {
+	r := t.r
+	info, err := r.root.Lstat(path)
+	kind, have := folder.KindOf(info.Kind), r.diskAt(path)
+	switch {
+	case folder.Absent(err) && r.isElsewhere(path):
+		return true, nil
+	case err != nil:
+		return false, err
+	case kind == 0, kind == merkle.File && info.Links > 1:
+		return false, errors.ErrUnsupported
+	case r.tree.Get(path).Live() && (folder.SameDisk(have, info) || kind == merkle.Dir && have.Kind == kind && have.Inode == info.Inode):
+		return true, nil
+	}
+	if !r.busyAt(unsent, folder.Below(path)) {
+		r.look(path, false)
+	}
+	return false, nil
+}
+
+// moveOnDisk renames a file that is here over one that is not downloaded. It records the target as being here, so that
+// the new file is found as an ordinary change.
+func (t *taken) moveOnDisk(here, far string) error {
+	r, e := t.r, t.r.tree.Get(far)
+	if err := r.root.Move("ondemand.over", here, far); err != nil {
+		return err
+	}
+	r.setDisk(far, index.Disk{Kind: merkle.File, Mode: e.Mode & r.folder.AppliedMode(), Size: e.Size, MTime: e.MTime}, nil)
+	if t.via == "" { // else the caller has more to log with it
+		_ = r.writeDown() // on failure it is logged with what comes next
+		r.look(far, false)
+		r.look(here, false)
+	}
+	return nil
+}
+
+// renameFile renames a file that is not downloaded. Peers get new versions of both names, as from a node without -lazy,
+// so the target is never missing there. They find the content by its hash.
+func (t *taken) renameFile(by reconcile.Author) error {
+	r, from, to := t.r, t.from, t.to
+	source, target, targetHere := r.tree.Get(from), r.tree.Get(to), !r.isElsewhere(to)
+	err := r.noteRename(from, to)
+	switch {
+	case err != nil || !targetHere:
+	case t.via != "":
+		err = t.moveOnDisk(to, from)
+	default:
+		r.unmarkAt(to)
+		err = r.keep(to, to)
+	}
+	if err != nil {
+		return err
+	}
+	r.dropDisk(to)
+	t.publish(to, source, by)
+	switch {
+	case t.via == "":
+		t.publish(from, nil, by)
+		notifyMovedFar(r, from, to, source)
+	case targetHere:
+		notifyMovedFar(r, from, to, source)
+	default:
+		t.publish(from, target, by)
+		notifyMovedFar(r, from, t.via, source)
+		notifyMovedFar(r, to, from, target)
+		notifyMovedFar(r, t.via, to, source)
+	}
+	_ = r.writeDown() // on failure it is logged with what comes next
+	if t.via != "" {
+		r.movePins(to, from)
+	}
+	r.movePins(from, to)
+	for _, path := range []string{to, from} {
+		r.look(path, false)
+		r.resume(path)
+		r.fetchPinned(path)
+	}
+	return nil
+}
+
+// publish makes another file the synced version of a path; nil: none.
+func (t *taken) publish(path string, file *merkle.Entry, by reconcile.Author) {
+	r, old := t.r, t.r.tree.Get(path)
+	e := reconcile.Publish(old, nil, by)
+	if file != nil {
+		e = reconcile.MarkReplaced(reconcile.Moved(file, old, by), old, true, r.horizon)
+	}
+	r.publishEntry(path, r.backups.lineage.Mark(e, old, r.horizon), nil, false)
+}
+
+// replaceDir renames a directory onto an empty one.
+func (t *taken) replaceDir(by reconcile.Author) (bool, error) {
+	r := t.r
+	old, disk := r.tree.Get(t.to), r.diskAt(t.to)
+	if entries, err := r.root.ReadDir(t.to); err != nil || len(entries) > 0 || r.elsewhereBelow(t.to) {
+		return false, cmp.Or(err, error(syscall.ENOTEMPTY))
+	}
+	if r.hasLive(t.to) { // the watcher has yet to report that it was emptied
+		return false, nil
+	}
+	if err := r.root.RemoveDir("ondemand.rmdir", t.to); err != nil {
+		return false, err
+	}
+	r.dropDisk(t.to)
+	t.publish(t.to, nil, by)
+	err := r.writeDown() // recovery takes over a move only if its target is free
+	if err == nil {
+		err = t.step(t.from, t.to)
+	}
+	if err != nil {
+		err = errors.Join(err, r.remakeDir(t.to, disk, old))
+		r.dropDisk(t.to)
+		r.look(t.to, false)
+	}
+	return true, err
+}
+
+// exchangeVia exchanges two paths by three renames.
+func (t *taken) exchangeVia() (bool, error) {
+	if done, err := t.r.renameNow(t.from, t.via); !done {
+		return false, err
+	}
+	err := t.step(t.to, t.from)
+	if err == nil {
+		if err = t.step(t.via, t.to); err == nil {
+			return true, nil
+		}
+		err = errors.Join(err, t.step(t.from, t.to))
+	}
+	if back := t.step(t.via, t.from); back != nil {
+		t.r.log.Warn("an exchange of two names has failed halfway: rename the temporary name back", "path", t.from, "temporary", t.via, "cause", back)
+	}
+	return true, err
+}
+
+// step is a rename that cannot wait.
+func (t *taken) step(from, to string) error {
+	done, err := t.r.renameNow(from, to)
+	if !done && err == nil {
+		return ErrHeld
+	}
+	return err
+}
