@@ -10,13 +10,13 @@ import (
 	"resonate/merkle"
 )
 
-// begins tells whether a list begins with what is known of p.
+// begins reports whether list starts with the known blocks of p.
 func (p *Part) begins(list merkle.BlockList) bool {
 	return len(p.list) <= len(list) && slices.Equal(p.list, list[:len(p.list)])
 }
 
-// openPart opens the temporary file of a long job. It reuses the kept file if that has the same content, and marks its
-// blocks in have. Otherwise it creates a new file, which may begin as a clone.
+// openPart opens the temporary file of a long job. It reuses the partial download if that has the same content, and
+// marks its blocks in have. Otherwise it creates a new file, which may start as a clone.
 func (r *Receiver) openPart(j *Job, have []bool) error {
 	own := &j.long.own
 	if p := own.Kept; p != nil && p.begins(j.Blocks) {
@@ -28,7 +28,7 @@ func (r *Receiver) openPart(j *Job, have []bool) error {
 			j.Temp, j.file, j.dense, own.Kept = p.temp, file, !p.sparse, nil
 			return file.Truncate(j.Entry.Size)
 		default:
-			_ = file.Close() // was only read
+			_ = file.Close() // read-only
 		}
 	}
 	file, err := r.o.Folder.Root.Create("fetch.create", j.Temp+folder.Partial, 0o600)
@@ -39,8 +39,8 @@ func (r *Receiver) openPart(j *Job, have []bool) error {
 	return r.cloneOld(j, have)
 }
 
-// adoptPart marks the blocks of a job that are at their right place in a kept file. If an unknown file has none,
-// adoptPart cuts it into blocks, because it may hold an earlier version.
+// adoptPart marks the blocks of a job that are already at the right offset in a partial download. If a file of unknown
+// content has none, adoptPart splits it into blocks, because it may hold an earlier version.
 func (r *Receiver) adoptPart(j *Job, p *Part, file *os.File, have []bool) bool {
 	if p.list != nil {
 		copy(have, p.have)
@@ -61,7 +61,7 @@ func (r *Receiver) adoptPart(j *Job, p *Part, file *os.File, have []bool) bool {
 	return false
 }
 
-// checkInPlace marks the blocks that are in file where a list has them.
+// checkInPlace marks the blocks of list that file has at the right offset.
 func (r *Receiver) checkInPlace(list merkle.BlockList, file io.ReaderAt, have []bool) {
 	offsets := make([]int64, len(list))
 	for i := range list[:max(len(list)-1, 0)] {

@@ -21,7 +21,7 @@ func (l *longFetch) enter() bool {
 }
 
 // want claims the missing blocks in a range of bytes that no stream is fetching. The caller must call release for them.
-// lacks tells whether any block of the range is missing. If streams are fetching all the missing ones, came is closed
+// lacks reports whether any block of the range is missing. If streams are fetching all the missing ones, came is closed
 // when a block arrives.
 func (l *longFetch) want(offset, size int64) (taken []int, lacks bool, came <-chan struct{}) {
 	l.mu.Lock()
@@ -57,7 +57,7 @@ func (l *longFetch) want(offset, size int64) (taken []int, lacks bool, came <-ch
 	return nil, true, l.came
 }
 
-// wake tells waiting readers that blocks have arrived, or can be claimed. The caller holds the mutex.
+// wake notifies waiting readers that blocks have arrived, or can be claimed. The caller holds the mutex.
 func (l *longFetch) wake() {
 	if l.came != nil {
 		close(l.came)
@@ -65,15 +65,15 @@ func (l *longFetch) wake() {
 	}
 }
 
-// An Ahead reads a long file while that is being fetched. It fetches the blocks that its reader wants at once, over a
-// stream of its own.
+// An Ahead reads a large file while it is being fetched. It fetches the blocks that its reader needs immediately, over
+// its own stream.
 type Ahead struct {
 	File *os.File // the temporary file, open for reading
 
 	r   *Receiver
 	job *Job
 
-	mu      sync.Mutex // held while a source is asked
+	mu      sync.Mutex // held during a request to a source
 	source  *Source
 	fetcher *syncproto.Fetcher
 	over    bool
@@ -92,14 +92,14 @@ func (r *Receiver) ReadAhead(j *Job) *Ahead {
 	return &Ahead{File: file, r: r, job: j}
 }
 
-// Want claims the missing blocks in a range of bytes that no stream is fetching. The caller must hand them to Ask.
-// lacks tells whether any block of the range is missing. If streams are fetching all the missing ones, came is closed
+// Want claims the missing blocks in a range of bytes that no stream is fetching. The caller must pass them to Ask.
+// lacks reports whether any block of the range is missing. If streams are fetching all the missing ones, came is closed
 // when a block arrives.
 func (a *Ahead) Want(offset, size int64) (taken []int, lacks bool, came <-chan struct{}) {
 	return a.job.long.want(offset, size)
 }
 
-// Ask fetches blocks from a source. Without one, or after HangUp, it gives them back to the other streams.
+// Ask fetches blocks from a source. If p is nil, or after HangUp, it leaves the blocks to the other streams.
 func (a *Ahead) Ask(p *Source, blocks []int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -121,7 +121,7 @@ func (a *Ahead) Ask(p *Source, blocks []int) {
 	}
 }
 
-// HangUp ends the stream, once it is not in use. File stays open.
+// HangUp closes the stream as soon as it is idle. File stays open.
 func (a *Ahead) HangUp() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

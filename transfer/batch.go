@@ -57,7 +57,7 @@ func (r *Receiver) fetchBatch(f *syncproto.Fetcher, batch []*Job) error {
 	return err
 }
 
-// beginFile opens the temporary file of a job of a batch.
+// beginFile opens the temporary file of one job in a batch.
 func (r *Receiver) beginFile(j *Job) (err error) {
 	if err := j.checkList(); err != nil {
 		return err

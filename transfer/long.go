@@ -10,47 +10,47 @@ import (
 	"resonate/syncproto"
 )
 
-// A stream fetches a long file in pieces. A piece has a sixteenth of the remaining blocks (some 146 KB each), within
+// A stream fetches a large file in pieces. A piece has a sixteenth of the remaining blocks (about 146 KB each), within
 // these bounds. So small files get a turn in between, and all streams finish at about the same time.
 const (
 	minPiece = 8
 	maxPiece = 56
 )
 
-// A longFetch is the state that all streams share while they fetch one long file. One stream prepares the fetch: it
-// finds the blocks that are on this disk. Any free stream then fetches the other blocks.
+// A longFetch is the state that all streams share while they fetch one large file. One stream prepares the fetch: it
+// finds the blocks that are on the local disk. Any idle stream then fetches the other blocks.
 type longFetch struct {
-	own      ownPlaces // where blocks may be on the own disk
+	own      ownPlaces // where blocks may be on the local disk
 	offsets  []int64   // of each block in the file; set during preparation, before any block is claimed
-	demanded bool      // a program waits for a part of it, and may give up: pieces are small
+	demanded bool      // a program is waiting for part of the file and may give up, so pieces are small
 
 	mu      sync.Mutex
-	sources []*jobQueue // of the peers that may be asked
-	dropped []*jobQueue // of those that may not, any more
-	ruined  bool        // by an error of this node's own
-	begun   bool        // a stream is preparing it, or has
+	sources []*jobQueue // the queues of the peers that may be asked
+	dropped []*jobQueue // the queues of the peers that have failed
+	ruined  bool        // a local error has occurred
+	begun   bool        // a stream has started to prepare the fetch
 	ended   bool
-	open    bool          // it is being prefetched: more may be offered
-	active  int           // goroutines at work on it
+	open    bool          // this is a prefetch, and more blocks may be offered
+	active  int           // number of goroutines working on the fetch
 	todo    []int         // blocks to be fetched that no stream has claimed
-	have    []bool        // blocks that are in the temporary file; nil before it is prepared
+	have    []bool        // blocks that are in the temporary file; nil until the fetch is prepared
 	fetched int64         // bytes that peers have sent
-	repeats []blockCopy   // blocks to be copied from there when all others are in
+	repeats []blockCopy   // repeated blocks, copied within the file after all others have arrived
 	err     error         // the first error
 	came    chan struct{} // closed when a block arrives; nil: no reader waits
 
-	seen    map[merkle.Hash]bool // blocks that were offered; nil: it is a file that was announced
-	content merkle.Hash          // of a prefetch, once all of it was offered; only the owner uses it
+	seen    map[merkle.Hash]bool // blocks that were offered; nil for an announced file
+	content merkle.Hash          // hash of a prefetched file, once fully offered; only the owner uses it
 }
 
-// Own says where the owner knows blocks of a long file to be on this disk.
+// Own lists the places on the local disk that may have blocks of a large file.
 type Own struct {
-	Twin string           // the path of a file with the very same content; "": none
-	Base merkle.BlockList // of the file at the path itself; nil: ask Options.Blocks
-	Old  *KnownFile       // that file; nil: its blocks must be read to be trusted
-	Kept *Part            // what an earlier try has left; nil: nothing
+	Twin string           // the path of a file with identical content; "": none
+	Base merkle.BlockList // block list of the file at the job's path; nil: ask Options.Blocks
+	Old  *KnownFile       // that file; nil: its blocks must be read and verified
+	Kept *Part            // the partial download of an earlier attempt; nil: none
 
-	Patches bool // the owner would make a patch: see Job.Patch
+	Patches bool // the owner accepts a patch: see Job.Patch
 }
 
 // MakeLong makes j a job that is fetched block by block from sources. It sorts sources, and the caller must give the
@@ -64,7 +64,7 @@ func (j *Job) MakeLong(sources []*Source, own Own, demanded bool) {
 	j.Temp += "-" + partTag(j.Path)
 }
 
-// AddSource adds a source to a running long job, unless the job uses it already or it has failed.
+// AddSource adds a source to a running long job, unless the job uses it already or the source has failed.
 func (j *Job) AddSource(p *Source) {
 	l := j.long
 	l.mu.Lock()
@@ -78,14 +78,14 @@ func (j *Job) AddSource(p *Source) {
 	}
 }
 
-// Asks tells whether a long job uses a source.
+// Asks reports whether a long job uses a source.
 func (j *Job) Asks(p *Source) bool {
 	j.long.mu.Lock()
 	defer j.long.mu.Unlock()
 	return slices.Contains(j.long.sources, p.jobs)
 }
 
-// claim gives work on a long file to a stream of q's peer. more tells whether there is more.
+// claim assigns work on a large file to a stream of q's peer. more reports whether work remains.
 func (j *Job) claim(q *jobQueue) (w *work, more bool) {
 	l := j.long
 	l.mu.Lock()
@@ -110,15 +110,15 @@ func (j *Job) claim(q *jobQueue) (w *work, more bool) {
 	return w, len(l.todo) > 0
 }
 
-// hasBegun tells whether a stream is preparing a long job, or has.
+// hasBegun reports whether a stream has started to prepare a long job.
 func (j *Job) hasBegun() bool {
 	j.long.mu.Lock()
 	defer j.long.mu.Unlock()
 	return j.long.begun
 }
 
-// release ends the work that claim gave out. left holds the blocks that were not fetched. If err is not nil, the job
-// stops using the peer of q. The job ends when no source is left, or after a local error.
+// release finishes the work that claim assigned. left holds the blocks that were not fetched. If err is not nil, the
+// job stops using the peer of q. The job ends when no source is left, or after a local error.
 func (r *Receiver) release(q *jobQueue, j *Job, left []int, err error) {
 	l := j.long
 	l.mu.Lock()
@@ -149,7 +149,7 @@ func (l *longFetch) drop(q *jobQueue, err error) {
 	l.sources = slices.DeleteFunc(l.sources, func(s *jobQueue) bool { return s == q || q == nil })
 }
 
-// goOnLong hands what is left of a long file to the streams, or ends it.
+// goOnLong queues the rest of a large file for the streams, or ends the job.
 func (r *Receiver) goOnLong(j *Job) {
 	l := j.long
 	l.mu.Lock()
@@ -194,7 +194,7 @@ func (r *Receiver) goOnLong(j *Job) {
 	}
 }
 
-// repeatBlocks copies the blocks that occur again in a file, and goes on.
+// repeatBlocks copies the blocks that occur more than once in a file, and continues the job.
 func (r *Receiver) repeatBlocks(j *Job, repeats []blockCopy) {
 	missed, err := r.copyOwn(j, repeats)
 	if err != nil {
@@ -203,7 +203,7 @@ func (r *Receiver) repeatBlocks(j *Job, repeats []blockCopy) {
 	r.release(nil, j, missed, nil)
 }
 
-// abandon hands the long jobs of a peer that has left to their other sources, if there are any.
+// abandon passes the long jobs of a disconnected peer to their other sources, if there are any.
 func (r *Receiver) abandon(q *jobQueue) {
 	for _, j := range q.drain() {
 		j.long.drop(q, syncproto.ErrClosed)
@@ -211,8 +211,8 @@ func (r *Receiver) abandon(q *jobQueue) {
 	}
 }
 
-// prepareLong gets the block list of a long file if the job lacks it, and finds the blocks that are on this disk. It
-// copies these while streams fetch the others. It returns the stream's error.
+// prepareLong gets the block list of a large file if the job lacks it, and finds the blocks that are on the local disk.
+// It copies these while streams fetch the others. It returns the stream's error.
 func (r *Receiver) prepareLong(q *jobQueue, f *syncproto.Fetcher, j *Job) error {
 	l := j.long
 	err := r.listLong(f, j)
@@ -255,7 +255,7 @@ func streamError(err error) error {
 func (r *Receiver) listLong(f *syncproto.Fetcher, j *Job) (err error) {
 	own := &j.long.own
 	if own.Base == nil {
-		own.Base, _ = r.o.Blocks(j.Path) // without it, more is asked for
+		own.Base, _ = r.o.Blocks(j.Path) // after an error, more data is fetched
 	}
 	if len(j.Blocks) == 0 && own.Twin != "" {
 		if list, err := r.o.Blocks(own.Twin); err == nil && list.Root() == j.Entry.Content {
@@ -294,7 +294,7 @@ func (j *Job) listTold() merkle.BlockList {
 	return list
 }
 
-// fetchPart fetches some blocks of a long file. The error is that of the stream.
+// fetchPart fetches some blocks of a large file. It returns the stream's error.
 func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, j *Job, blocks []int) error {
 	l := j.long
 	wants := make([]syncproto.Want, len(blocks))
@@ -304,7 +304,7 @@ func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, j *Job, blocks [
 	}
 	l.mu.Unlock()
 	var left []int
-	var refused, own error // by the peer; an error of this node
+	var refused, own error // the peer's refusal; a local error
 	next := 0
 	err := f.Blocks(wants, func(i int, data []byte, err error) error {
 		next = i + 1
@@ -332,7 +332,7 @@ func (r *Receiver) fetchPart(q *jobQueue, f *syncproto.Fetcher, j *Job, blocks [
 	return err
 }
 
-// got notes that a block is in the temporary file, and how many bytes of it a peer has sent.
+// got records that a block is in the temporary file, and how many of its bytes a peer has sent.
 func (l *longFetch) got(block, sent int) {
 	l.mu.Lock()
 	l.have[block] = true
@@ -341,7 +341,7 @@ func (l *longFetch) got(block, sent int) {
 	l.mu.Unlock()
 }
 
-// There returns how many bytes of a long file are in its temporary file, and how many of them peers have sent for this
+// There returns how many bytes of a large file are in its temporary file, and how many of them peers have sent for this
 // job.
 func (j *Job) There() (all, fetched int64) {
 	l := j.long
@@ -355,7 +355,7 @@ func (j *Job) There() (all, fetched int64) {
 	return all, l.fetched
 }
 
-// hasSome tells whether there is anything in the temporary file that is worth keeping.
+// hasSome reports whether the temporary file has any block that is worth keeping.
 func (j *Job) hasSome() bool { return j.long != nil && slices.Contains(j.long.have, true) }
 
 // begin sets the offsets of the blocks and which of them are present, before any is fetched.

@@ -8,30 +8,30 @@ import (
 	"resonate/merkle"
 )
 
-// A node remembers the block lists of replaced long files for a while. It then sends only the difference to a peer that
+// A node caches the block lists of replaced large files for a while. It then sends only the difference to a peer that
 // has the earlier version.
 const (
 	MinOldList  = 64       // blocks; shorter ones are sent whole
-	maxOldLists = 16 << 20 // bytes of all lists remembered, encoded
+	maxOldLists = 16 << 20 // total encoded size of the cached lists, in bytes
 	oldListAge  = 10 * time.Minute
 )
 
-// OldLists remembers block lists by the content that they are of. It is safe for concurrent use.
+// OldLists caches block lists by content hash. It is safe for concurrent use.
 type OldLists struct {
 	mu    sync.Mutex
-	lists []oldList // the oldest first
+	lists []oldList // oldest first
 	bytes int
 }
 
 type oldList struct {
-	path    string // where it was replaced
+	path    string // the path at which the content was replaced
 	content merkle.Hash
 	list    merkle.BlockList
 	since   time.Time
 }
 
-// Add remembers the list of a file that was replaced at path. It forgets the oldest lists if they are too old, or too
-// many.
+// Add caches the list of a file that was replaced at path. It drops the oldest lists if they have expired, or the cache
+// is full.
 func (o *OldLists) Add(path string, content merkle.Hash, list merkle.BlockList, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -42,12 +42,12 @@ func (o *OldLists) Add(path string, content merkle.Hash, list merkle.BlockList, 
 	o.bytes += listBytes(list)
 	for o.bytes > maxOldLists || len(o.lists) > 0 && now.Sub(o.lists[0].since) > oldListAge {
 		o.bytes -= listBytes(o.lists[0].list)
-		o.lists[0] = oldList{} // what lies before a slice is not freed
+		o.lists[0] = oldList{} // reslicing alone would not free the list
 		o.lists = o.lists[1:]
 	}
 }
 
-// Get returns the list of a content, nil if it is not remembered.
+// Get returns the block list of a content, or nil if it is not cached.
 func (o *OldLists) Get(content merkle.Hash) merkle.BlockList {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -59,7 +59,7 @@ func (o *OldLists) Get(content merkle.Hash) merkle.BlockList {
 	return nil
 }
 
-// Of returns the content that was last replaced at path, and its list; nil if that is not remembered.
+// Of returns the content that was last replaced at path, and its block list. The list is nil if it is not cached.
 func (o *OldLists) Of(path string) (merkle.Hash, merkle.BlockList) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

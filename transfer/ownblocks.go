@@ -10,8 +10,8 @@ import (
 	"resonate/merkle"
 )
 
-// ownPlaces says where blocks of a file may be on this disk. Each block is checked as it is copied, because the file
-// that holds it may be changing. For cloned blocks, see ownclone.go.
+// ownPlaces lists where blocks of a file may be on the local disk. Each block is verified as it is copied, because the
+// file that holds it may be changing. For cloned blocks, see ownclone.go.
 type ownPlaces struct {
 	Own
 	files []*os.File    // open
@@ -21,12 +21,12 @@ type ownPlaces struct {
 // close closes the files that were opened for copying.
 func (o *ownPlaces) close() {
 	for _, f := range o.files {
-		_ = f.Close() // was only read
+		_ = f.Close() // read-only
 	}
 	o.files = nil
 }
 
-// A blockCopy is a block of a long file that is on the own disk.
+// A blockCopy is a block of a large file that is on the local disk.
 type blockCopy struct {
 	block int
 	from  *os.File
@@ -34,7 +34,7 @@ type blockCopy struct {
 	first int // if from is the temporary file itself: the block to copy
 }
 
-// matchOwn opens the temporary file of a long job, if possible the one of an earlier try. It decides which blocks to
+// matchOwn opens the temporary file of a long job, if possible that of an earlier attempt. It decides which blocks to
 // copy and which to fetch. A repeated block is fetched once, and repeats lists its later copies.
 func (r *Receiver) matchOwn(j *Job) (copies, repeats []blockCopy, todo []int, err error) {
 	have := make([]bool, len(j.Blocks))
@@ -70,7 +70,7 @@ func (r *Receiver) matchOwn(j *Job) (copies, repeats []blockCopy, todo []int, er
 	return copies, repeats, todo, nil
 }
 
-// ownBlocks returns where blocks are, by their hash.
+// ownBlocks returns the local position of blocks, by hash.
 func (j *Job) ownBlocks(r *Receiver) map[merkle.Hash]blockCopy {
 	own := &j.long.own
 	places := make(map[merkle.Hash]blockCopy)
@@ -78,7 +78,7 @@ func (j *Job) ownBlocks(r *Receiver) map[merkle.Hash]blockCopy {
 		if path == "" || len(list) == 0 {
 			return
 		}
-		if f, err := r.o.Folder.Root.OpenFile(path); err == nil { // else it is fetched
+		if f, err := r.o.Folder.Root.OpenFile(path); err == nil { // otherwise its blocks are fetched
 			own.add(f, list, places, has)
 		}
 	}
@@ -103,7 +103,7 @@ func (o *ownPlaces) add(f *os.File, list merkle.BlockList, places map[merkle.Has
 	}
 }
 
-// copyOwn copies blocks from the own disk. It returns those that are not there any more.
+// copyOwn copies blocks from the local disk. It returns those that are no longer there.
 func (r *Receiver) copyOwn(j *Job, copies []blockCopy) (missed []int, err error) {
 	var mu sync.Mutex
 	done := make([]bool, len(copies))
@@ -127,7 +127,7 @@ func (r *Receiver) copyOwn(j *Job, copies []blockCopy) (missed []int, err error)
 	return missed, err
 }
 
-// copyBlock copies one block, if it is what it should be. The error is that of writing.
+// copyBlock copies one block if its hash matches. It returns only write errors.
 func (j *Job) copyBlock(c blockCopy, buf []byte) (ok bool, err error) {
 	if _, err := c.from.ReadAt(buf, c.at); err != nil || merkle.HashBlock(buf) != j.Blocks[c.block].Hash {
 		return false, nil
@@ -139,13 +139,13 @@ func (j *Job) copyBlock(c blockCopy, buf []byte) (ok bool, err error) {
 	return true, nil
 }
 
-// inRow is how many blocks a goroutine works on in a row.
+// inRow is how many consecutive blocks a goroutine takes at a time.
 const inRow = 16
 
 // blockBuffers hold one block each.
 var blockBuffers = sync.Pool{New: func() any { return new([merkle.MaxBlock]byte) }}
 
-// inParallel calls do for each of n blocks, on all processors, with room for a block, until it returns false.
+// inParallel calls do for each of n blocks, on all processors, until do returns false. buf has room for one block.
 func inParallel(n int, do func(buf []byte, i int) bool) {
 	var next atomic.Int64
 	var wg sync.WaitGroup

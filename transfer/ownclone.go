@@ -7,12 +7,12 @@ import (
 	"resonate/merkle"
 )
 
-// On btrfs and XFS two files can share blocks. There the new version of a long file shares with the old one what has
-// stayed in its place. So a small edit costs the receiver and its history little time and room. Nobody reads the shared
-// bytes: the record has to vouch for them, and the old file has to be as recorded after the clone.
+// On btrfs and XFS two files can share blocks. There the new version of a large file shares all unmoved blocks with the
+// old one. So a small edit costs the receiver and its history little time and disk space. The shared bytes are not
+// read. Instead, the old file must have a trusted record, and still match it after the clone, including its ctime.
 
 const (
-	minCloned = 1 << 20  // bytes; a shorter file is copied
+	minCloned = 1 << 20  // bytes; a smaller file is copied
 	cloneUnit = 64 << 10 // the largest block size of those file systems
 )
 
@@ -35,7 +35,7 @@ func (r *Receiver) cloneOld(j *Job, have []bool) error {
 			continue
 		}
 		if !beneath.CloneRange(j.file, old, s.Start, s.End-s.Start) {
-			break // what it has shared by then is right, too
+			break // the ranges cloned so far are valid
 		}
 		shared = append(shared, s)
 	}
@@ -46,13 +46,13 @@ func (r *Receiver) cloneOld(j *Job, have []bool) error {
 	return nil
 }
 
-// A KnownFile is a file whose record vouches for its content.
+// A KnownFile is a file whose content is known from its record, without reading it.
 type KnownFile struct {
 	Disk    index.Disk
 	Content merkle.Hash
 }
 
-// Is tells whether info describes that file, unchanged since it was recorded.
+// Is reports whether info describes that file, unchanged since it was recorded.
 func (k *KnownFile) Is(info beneath.Info) bool {
 	return folder.SameDisk(k.Disk, info) && k.Disk.CTime == info.CTime
 }

@@ -2,16 +2,16 @@ package transfer
 
 import "resonate/merkle"
 
-// A peer's version may have stood at the path before, if a user has restored it or taken back an edit. So if many
-// blocks are missing, the Receiver looks for them in the history. It cuts a kept file into blocks again, which is
-// faster than most networks.
+// A peer's version may have been at the path before, if a user has restored it or reverted an edit. So if many blocks
+// are missing, the Receiver looks for them in the history. It splits an old version into blocks again, which is faster
+// than most networks.
 const (
-	minFromKept = 1 << 20 // the history is searched if at least so many bytes are missing
-	maxFromKept = 4       // skip a kept file that is over so many times the missing bytes: most is read in vain
-	keptTried   = 2       // kept versions of a path, the newest
+	minFromKept = 1 << 20 // the history is searched if at least this many bytes are missing
+	maxFromKept = 4       // skip a version that is over this many times the missing bytes: most of it is of no use
+	keptTried   = 2       // how many of a path's newest versions are tried
 )
 
-// addKept adds to places the blocks of the versions that the history keeps of the job's path.
+// addKept adds to places the blocks of the path's versions in the history.
 func (r *Receiver) addKept(j *Job, places map[merkle.Hash]blockCopy, have []bool) {
 	if j.missing(places, have) < minFromKept {
 		return
@@ -22,11 +22,11 @@ func (r *Receiver) addKept(j *Job, places map[merkle.Hash]blockCopy, have []bool
 		}
 		f, err := r.o.Folder.Root.OpenFile(k.File)
 		if err != nil {
-			continue // it was trimmed
+			continue // removed from the history meanwhile
 		}
 		list, err := r.o.Folder.SplitLong(r.o.Folder.Reader(r.ctx, f, false), k.Size, nil)
 		if err != nil {
-			_ = f.Close() // was only read
+			_ = f.Close() // read-only
 			continue
 		}
 		j.long.own.add(f, list, places, func(int) bool { return true })

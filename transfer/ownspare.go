@@ -2,7 +2,7 @@ package transfer
 
 import "resonate/folder"
 
-// planPatch returns a patch that makes the version of a job from the history's spare, or nil. have marks the blocks
+// planPatch returns a patch that builds the job's version from the spare in the history, or nil. have marks the blocks
 // that the job has already: most of them, if they were cloned.
 func (r *Receiver) planPatch(j *Job, have []bool) *folder.Patch {
 	own := &j.long.own

@@ -14,27 +14,27 @@ import (
 	"resonate/merkle"
 )
 
-// When a session breaks or the daemon ends, the fetched blocks of a long file stay in its temporary file. The next try
-// goes on from there, even for a later version of the path. The file's name identifies the path, so this works across a
-// restart. At most MaxParts are kept, each for at most partAge.
+// When a session breaks or the daemon exits, the fetched blocks of a large file stay in its temporary file. The next
+// attempt resumes from there, even for a later version of the path. The file's name identifies the path, so this works
+// across a restart. At most MaxParts are kept, each for at most partAge.
 const (
 	MaxParts   = 16
 	partAge    = 24 * time.Hour
-	offeredAge = 10 * time.Minute // of a prefetched file that was not announced, once nothing else is missing
+	offeredAge = 10 * time.Minute // for a prefetched file that was not announced, once nothing else is missing
 )
 
-// A Part is a temporary file that holds some blocks of a long file.
+// A Part is a partial download: a temporary file that holds some blocks of a large file.
 type Part struct {
-	temp    string // without its ending
+	temp    string // the name without its suffix
 	since   time.Time
 	offered bool             // it was prefetched
 	content merkle.Hash      // zero: not known
-	list    merkle.BlockList // of the file, or of its beginning; nil: unknown, from an earlier run
-	have    []bool           // which blocks of list are in it
-	sparse  bool             // nothing else was ever written to it
+	list    merkle.BlockList // blocks of the file, or of its beginning; nil: unknown, left by an earlier run
+	have    []bool           // which blocks of list are present
+	sparse  bool             // nothing but these blocks was ever written to the file
 }
 
-// Parts holds the kept parts. Only the owner's goroutine may use it.
+// Parts is the set of partial downloads. Only the owner's goroutine may use it.
 type Parts struct {
 	root   *beneath.Root
 	remove func(l beneath.Label, temp string)
@@ -49,19 +49,19 @@ func NewParts(root *beneath.Root, remove func(l beneath.Label, temp string)) *Pa
 // Len returns how many parts are kept.
 func (s *Parts) Len() int { return len(s.byTag) }
 
-// Has tells whether a part of the file at a path is kept.
+// Has reports whether there is a partial download for path.
 func (s *Parts) Has(path string) bool { return s.byTag[partTag(path)] != nil }
 
-// IsLong tells by its name whether a temporary file is that of a long file, which the next run takes over.
+// IsLong reports by its name whether a temporary file belongs to a large file. The next run reuses such files.
 func IsLong(temp string) bool { return tagOf(temp) != "" }
 
-// partTag is what the name of a long file's temporary file ends with: it stands for the path.
+// partTag returns the tag that identifies path at the end of the name of a large file's temporary file.
 func partTag(path string) string {
 	h := merkle.HashBlock([]byte(path))
 	return hex.EncodeToString(h[:16])
 }
 
-// tagOf returns the tag in the name of a temporary file; "" if there is none.
+// tagOf returns the tag in the name of a temporary file, or "" if there is none.
 func tagOf(name string) string {
 	name, ok := strings.CutSuffix(name, folder.Partial)
 	i := strings.LastIndexByte(name, '-')
@@ -71,8 +71,8 @@ func tagOf(name string) string {
 	return ""
 }
 
-// Take returns the part that an earlier try has left for path, or else one with the same content, or nil. The caller
-// then owns the part.
+// Take returns the part that an earlier attempt has left for path, or else one with the same content, or nil. The
+// caller then owns the part.
 func (s *Parts) Take(path string, content merkle.Hash) *Part {
 	tag := partTag(path)
 	for t, p := range s.byTag {
@@ -85,9 +85,9 @@ func (s *Parts) Take(path string, content merkle.Hash) *Part {
 	return p
 }
 
-// Keep keeps the fetched blocks of a failed long job for the next try. They include the part of an earlier try, so Keep
-// removes that, unless the job never began. If the disk is full, Keep drops all parts, so that other files may still
-// fit.
+// Keep keeps the fetched blocks of a failed long job for the next attempt. They include the part of an earlier attempt,
+// so Keep removes that, unless the job never started. If the disk is full, Keep drops all parts, so that other files
+// may still fit.
 func (s *Parts) Keep(j *Job, err error) {
 	if noRoom(err) {
 		defer s.dropParts()
@@ -107,7 +107,7 @@ func (s *Parts) Keep(j *Job, err error) {
 	}
 }
 
-// KeepOffered keeps what a prefetch has brought, for the fetch.
+// KeepOffered keeps the prefetched blocks for the fetch that follows the announcement.
 func (s *Parts) KeepOffered(j *Job, err error) {
 	if !j.hasSome() || noRoom(err) {
 		s.remove("offer.remove", j.Temp+folder.Partial)
@@ -144,7 +144,7 @@ func (s *Parts) dropPart(tag string) {
 	delete(s.byTag, tag)
 }
 
-// DropSettled drops the parts once this node has all that its peers have. It keeps recent prefetched parts, which may
+// DropSettled drops the parts once this node has caught up with its peers. It keeps recent prefetched parts, which may
 // still be announced.
 func (s *Parts) DropSettled(now time.Time) {
 	for tag, p := range s.byTag {
@@ -163,7 +163,7 @@ func (s *Parts) DropOld(now time.Time) {
 	}
 }
 
-// Bytes returns how much of the disk the parts take.
+// Bytes returns the disk space that the parts use.
 func (s *Parts) Bytes() (n int64) {
 	for _, p := range s.byTag {
 		n += s.bytesOf(p)
@@ -173,7 +173,7 @@ func (s *Parts) Bytes() (n int64) {
 
 func (s *Parts) bytesOf(p *Part) (n int64) {
 	if p.list == nil {
-		info, _ := s.root.Lstat(p.temp + folder.Partial) // one that is gone takes nothing
+		info, _ := s.root.Lstat(p.temp + folder.Partial) // a missing file counts as 0
 		return info.Size
 	}
 	for i, have := range p.have {
@@ -184,7 +184,7 @@ func (s *Parts) bytesOf(p *Part) (n int64) {
 	return n
 }
 
-// Limit drops the oldest parts until the others take at most some bytes, and returns what they take.
+// Limit drops the oldest parts until the rest use no more than most bytes, and returns their size.
 func (s *Parts) Limit(most int64) int64 {
 	bytes := s.Bytes()
 	oldestFirst := func(a, b string) int { return s.byTag[a].since.Compare(s.byTag[b].since) }
@@ -197,19 +197,19 @@ func (s *Parts) Limit(most int64) int64 {
 	return bytes
 }
 
-// dropParts drops all.
+// dropParts drops all parts.
 func (s *Parts) dropParts() {
 	for tag := range s.byTag {
 		s.dropPart(tag)
 	}
 }
 
-// Recover keeps a temporary file of an earlier run, if it is of a long file and not old.
+// Recover keeps a temporary file of an earlier run, if it belongs to a large file and has not expired.
 func (s *Parts) Recover(name string) bool {
 	tag := tagOf(name)
 	info, err := s.root.Lstat(name)
 	since, dressed := time.Unix(0, info.MTime), info.Mode != 0o600
-	if dressed { // it is whole, and has the mode and mtime that it was to have in its place
+	if dressed { // the file is complete, and already has its final mode and mtime
 		since = time.Unix(0, info.CTime)
 	}
 	if tag == "" || err != nil || info.Kind != beneath.File || time.Since(since) > partAge {

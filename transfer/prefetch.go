@@ -9,12 +9,12 @@ import (
 	"resonate/syncproto"
 )
 
-// MaxOffer is the most blocks of a file that are offered, some 38 GB. The rest is fetched when the file is announced.
+// MaxOffer limits the offered blocks of a file, to about 38 GB. The rest is fetched when the file is announced.
 const MaxOffer = 1 << 18
 
-// Prefetch returns a job for a file that a source offers. Extend adds its blocks. The name of the offer stands in for
-// the hash of the file. The job ends after EndPrefetch, or with its source. Parts.KeepOffered then keeps the fetched
-// blocks.
+// Prefetch returns a job for a file that a source offers. Extend adds its blocks. The name of the offer is used in
+// place of the file's hash. The job ends after EndPrefetch, or when its source disconnects. Parts.KeepOffered then
+// keeps the fetched blocks.
 func (r *Receiver) Prefetch(p *Source, m *syncproto.Offer) (j *Job, err error) {
 	j = &Job{
 		Path: m.Path, Named: m.Path, Temp: r.o.Folder.TempName() + "-" + partTag(m.Path),
@@ -25,7 +25,7 @@ func (r *Receiver) Prefetch(p *Source, m *syncproto.Offer) (j *Job, err error) {
 	return j, err
 }
 
-// Offered returns the hash of a file that is prefetched, once all of it was offered. It is for the owner's goroutine.
+// Offered returns the hash of a prefetched file, once all of it was offered. Only the owner's goroutine may call it.
 func (j *Job) Offered() merkle.Hash { return j.long.content }
 
 // EndPrefetch stops asking for blocks. finish ends the job once the requested blocks have arrived. finish may wait for
@@ -52,7 +52,7 @@ func (j *Job) Extend(list merkle.BlockList) bool {
 	}
 	for _, b := range list {
 		n := len(j.Blocks)
-		// Only the last block may be so short.
+		// Only the last block may be this short.
 		if at+int64(b.Size) > j.Entry.Size || n > 0 && j.Blocks[n-1].Size <= merkle.MinBlock {
 			return false
 		}

@@ -11,27 +11,27 @@ const (
 	batchBytes = 2 << 20
 )
 
-// longTurns is how many long files take turns. Each of them has its temporary file open from its first turn on.
+// longTurns is how many large files are fetched in rotation. Each keeps its temporary file open from its first turn.
 const longTurns = 64
 
-// A work is what a stream does next: a batch of small files, or a piece of a long one. An empty work only opens the
+// A work is a stream's next task: a batch of small files, or a piece of a large one. An empty work only opens the
 // stream.
 type work struct {
 	batch  []*Job
 	long   *Job
-	blocks []int // to be fetched; nil: the long file is to be prepared
+	blocks []int // the blocks to fetch; nil: prepare the large file
 }
 
 func (w *work) nothing() bool { return w.batch == nil && w.long == nil }
 
-// A jobQueue hands jobs to the streams of a peer. Long files take turns with each other and with batches of small ones.
-// A long file may be in the queues of several peers. A jobQueue is safe for concurrent use.
+// A jobQueue distributes jobs to the streams of a peer. Large files take turns with each other and with batches of
+// small ones. A large file may be in the queues of several peers. A jobQueue is safe for concurrent use.
 type jobQueue struct {
 	mu     sync.Mutex
 	cond   sync.Cond
 	jobs   []*Job
-	fresh  []*Job // long files that no stream has begun, and that have no turns yet
-	long   int    // how many of jobs are long files
+	fresh  []*Job // large files that no stream has started, and that are not in the rotation yet
+	long   int    // the number of large files in jobs
 	ahead  bool   // streams are opened before there is work for them
 	closed bool
 }
@@ -42,7 +42,7 @@ func newJobQueue() *jobQueue {
 	return q
 }
 
-// put adds a job, unless it is a long one and there already; false when the queue is closed.
+// put adds a job, unless it is a long job that is queued already. It returns false if the queue is closed.
 func (q *jobQueue) put(j *Job) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -56,13 +56,13 @@ func (q *jobQueue) put(j *Job) bool {
 	case q.long >= longTurns && !j.hasBegun():
 		q.fresh = append(q.fresh, j)
 	default:
-		q.cond.Broadcast() // it has work for many
+		q.cond.Broadcast() // a long job has work for several streams
 		q.takesTurns(j)
 	}
 	return true
 }
 
-// takesTurns adds a long file to those that take turns, unless it is there.
+// takesTurns adds a large file to the rotation, unless it is in it already.
 func (q *jobQueue) takesTurns(j *Job) {
 	if !slices.Contains(q.jobs, j) {
 		q.jobs = append(q.jobs, j)
@@ -70,7 +70,7 @@ func (q *jobQueue) takesTurns(j *Job) {
 	}
 }
 
-// refill has the next long files take turns.
+// refill moves waiting large files into the rotation.
 func (q *jobQueue) refill() {
 	for q.long < longTurns && len(q.fresh) > 0 {
 		q.takesTurns(q.fresh[0])
@@ -118,7 +118,7 @@ func (q *jobQueue) take(opened bool) *work {
 	}
 }
 
-// batch takes the small files at the front.
+// batch removes and returns the small files at the front of the queue.
 func (q *jobQueue) batch() []*Job {
 	n, bytes := 0, int64(0)
 	for n < len(q.jobs) && n < batchFiles && q.jobs[n].long == nil && bytes < batchBytes {
@@ -130,7 +130,7 @@ func (q *jobQueue) batch() []*Job {
 	return batch
 }
 
-// close ends take, and returns the small files that were never taken. Long ones are left for drain.
+// close makes take return, and returns the small files that were never taken. Large files are left for drain.
 func (q *jobQueue) close() (small []*Job) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -139,7 +139,7 @@ func (q *jobQueue) close() (small []*Job) {
 	return q.dropSmall()
 }
 
-// takeSmall takes back the small files that no stream has begun.
+// takeSmall removes and returns the small files that no stream has started.
 func (q *jobQueue) takeSmall() []*Job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -157,7 +157,7 @@ func (q *jobQueue) dropSmall() (small []*Job) {
 	return small
 }
 
-// drain returns the long files of a queue that is closed, once.
+// drain removes and returns the large files of a closed queue.
 func (q *jobQueue) drain() []*Job {
 	q.mu.Lock()
 	defer q.mu.Unlock()

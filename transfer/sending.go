@@ -10,16 +10,16 @@ import (
 	"resonate/syncproto"
 )
 
-// Sending tracks the long files that peers are fetching from this node. If several peers fetch one file, the one that
-// is furthest counts.
+// Sending tracks the large files that peers are fetching from this node. If several peers fetch one file, it reports
+// the one that is furthest ahead.
 type Sending struct {
 	mu    sync.Mutex
 	files map[string]*SentFile // by path
 }
 
-// A SentFile is a long file that a peer is fetching.
+// A SentFile is a large file that a peer is fetching.
 type SentFile struct {
-	content merkle.Hash // as the peer asks for it
+	content merkle.Hash // the hash by which the peer requests it
 	Size    int64
 	Reached int64 // the highest offset requested; the peer skips what it has from elsewhere
 	Sent    int64
@@ -27,13 +27,13 @@ type SentFile struct {
 	last    time.Time
 }
 
-// Track wraps a file that a peer asks for, so that its reads note the peer's progress.
+// Track wraps a file that a peer requests, so that its reads record the peer's progress.
 func (s *Sending) Track(f *beneath.Reader, path string, content merkle.Hash) syncproto.Content {
 	return sentContent{f, s, s.begin(path, content, f.Opened().Size)}
 }
 
-// begin notes that a peer asks for a long file. An offered file changes from the offer's name to its hash when it is
-// announced, and keeps its progress.
+// begin records that a peer requests a large file. When an offered file is announced, its hash replaces the offer's
+// name, and its progress is kept.
 func (s *Sending) begin(path string, content merkle.Hash, size int64) *SentFile {
 	now := time.Now()
 	s.mu.Lock()
@@ -51,7 +51,7 @@ func (s *Sending) begin(path string, content merkle.Hash, size int64) *SentFile 
 	return f
 }
 
-// Underway returns the files that peers are fetching now. It forgets those that no peer has read lately, or for which
+// Underway returns the files that peers are fetching now. It drops those that no peer has read recently, or for which
 // wanted is false.
 func (s *Sending) Underway(now time.Time, wanted func(path string) bool) (out []SentFile) {
 	s.mu.Lock()
@@ -66,7 +66,7 @@ func (s *Sending) Underway(now time.Time, wanted func(path string) bool) (out []
 	return out
 }
 
-// sentContent notes what a peer reads of a file.
+// sentContent records how much of a file a peer has read.
 type sentContent struct {
 	*beneath.Reader
 	to *Sending

@@ -7,19 +7,19 @@ import (
 	"time"
 )
 
-// silentTime is how long a peer may send no content at all, although asked, before other peers are asked. Its disk may
-// hang while its connection stands. All streams of a peer count together, because they share its line and its limits.
+// silentTime is how long a peer may leave all requests unanswered before other peers are asked. Its disk may hang while
+// its connection is alive. All streams of a peer count together, because they share its link and its rate limits.
 const silentTime = time.Minute
 
-// listSpeed is the least speed, in bytes a second, at which a peer is assumed to read a file to make its block list.
+// listSpeed is the assumed minimum speed, in bytes a second, at which a peer reads a file to build its block list.
 const listSpeed = 10 << 20
 
 var errSilent = errors.New("the peer is connected, but sends no content: perhaps its disk hangs")
 
-// A hearing is what the block streams to a peer know of its silence.
+// A hearing records when a peer last sent data. All block streams to that peer share it.
 type hearing struct {
-	heard atomic.Pointer[time.Time] // when content last came; nil: never
-	mute  atomic.Int32              // 1: a read has timed out, and nothing has come since
+	heard atomic.Pointer[time.Time] // when content last arrived; nil: never
+	mute  atomic.Int32              // 1: a read has timed out, and nothing has arrived since
 }
 
 // A patientStream is a block stream whose reads fail when the peer is silent for too long. The stream is read only
@@ -28,7 +28,7 @@ type patientStream struct {
 	io.ReadWriteCloser
 	peer   *Source
 	limit  time.Duration
-	ceased atomic.Bool // closed for silence
+	ceased atomic.Bool // closed after a timeout
 }
 
 func (p *patientStream) Read(b []byte) (int, error) {
@@ -38,18 +38,18 @@ func (p *patientStream) Read(b []byte) (int, error) {
 	look = func() {
 		last := began
 		if heard := p.peer.heard.Load(); heard != nil && heard.After(began) {
-			last = *heard // over another stream
+			last = *heard // data arrived on another stream
 		}
 		switch rest := limit - time.Since(last); {
 		case done.Load():
 		case rest > 0:
 			time.AfterFunc(rest, look)
-		case p.ceased.Load(): // it does not answer the end of the stream either
+		case p.ceased.Load(): // the peer does not confirm the close either
 			p.peer.Cancel(errSilent)
 		default:
 			p.peer.mute.Store(1)
 			p.ceased.Store(true)
-			_ = p.Close() // which ends the read, as soon as the peer has answered
+			_ = p.Close() // ends the read as soon as the peer confirms
 			time.AfterFunc(limit, look)
 		}
 	}

@@ -9,10 +9,10 @@ import (
 	"resonate/merkle"
 )
 
-// ErrOtherBytes tells that the bytes that came with an announcement are not those of the version announced.
+// ErrOtherBytes means that the content included in an announcement does not match the announced version.
 var ErrOtherBytes = errors.New("the bytes that came along are another version's")
 
-// PutSmall queues a job that has all its bytes for WriteSmall. It returns false if the Receiver is closed.
+// PutSmall queues a job with complete content for WriteSmall. It returns false if the Receiver is closed.
 func (r *Receiver) PutSmall(j *Job) bool { return r.local.put(j) }
 
 // WriteSmall writes the jobs of PutSmall until the Receiver is closed.
@@ -36,8 +36,8 @@ func (r *Receiver) WriteSmall() {
 	}
 }
 
-// writeSmall writes one file. The file keeps the ending folder.Partial until it displaces another. If its path is free,
-// it is renamed there directly.
+// writeSmall writes one file. The file keeps the suffix folder.Partial until it replaces another. If nothing exists at
+// its path, it is renamed there directly.
 func (r *Receiver) writeSmall(j *Job) (disk index.Disk, err error) {
 	if j.Blocks, err = ListOfSmall(j.Path, j.Entry, j.Data); err != nil {
 		return disk, err
@@ -50,7 +50,7 @@ func (r *Receiver) writeSmall(j *Job) (disk index.Disk, err error) {
 	return disk, err
 }
 
-// ListOfSmall returns the block list of a small file, if data is what its entry says.
+// ListOfSmall returns the block list of a small file, if data matches its entry.
 func ListOfSmall(path string, e *merkle.Entry, data []byte) (merkle.BlockList, error) {
 	list := BlocksIn(data)
 	if list.Root() != e.Content || list.Size() != e.Size {
@@ -59,7 +59,7 @@ func ListOfSmall(path string, e *merkle.Entry, data []byte) (merkle.BlockList, e
 	return list, nil
 }
 
-// BlocksIn returns the block list of a file that has these bytes.
+// BlocksIn returns the block list of data.
 func BlocksIn(data []byte) merkle.BlockList {
 	list := merkle.BlockList{}
 	for len(data) > 0 {

@@ -11,11 +11,11 @@ import (
 	"resonate/syncproto"
 )
 
-// A Link is what a Source needs of its session.
+// A Link is the part of a session that a Source uses.
 type Link struct {
-	Open   func() (io.ReadWriteCloser, error) // a block stream
+	Open   func() (io.ReadWriteCloser, error) // opens a block stream
 	RTT    func() time.Duration
-	Plain  func() bool // compression does not pay
+	Plain  func() bool // reports that compression is not worthwhile
 	Cancel func(cause error)
 }
 
@@ -27,7 +27,7 @@ type Source struct {
 	searching sync.Mutex
 }
 
-// NewSource returns a source with nothing to do.
+// NewSource returns a source with an empty queue.
 func NewSource(l Link) *Source { return &Source{Link: l, jobs: newJobQueue()} }
 
 // Put queues a job for the source. It returns false if the source is closed.
@@ -36,13 +36,13 @@ func (p *Source) Put(j *Job) bool { return p.jobs.put(j) }
 // OpenAhead makes all streams of the source open before there is work for them.
 func (p *Source) OpenAhead() { p.jobs.openAhead() }
 
-// Close makes FetchFrom return. The owner must hand notBegun to TakeBack.
+// Close makes FetchFrom return. The owner must pass notBegun to TakeBack.
 func (p *Source) Close() (notBegun []*Job) { return p.jobs.close() }
 
-// SilentLast orders sources by whether they have been silent for too long.
+// SilentLast is a comparison function that sorts sources that have timed out last.
 func SilentLast(a, b *Source) int { return int(a.mute.Load() - b.mute.Load()) }
 
-// TakeBack ends jobs that no stream has begun. It is called on the owner's goroutine.
+// TakeBack ends jobs that no stream has started. It must be called on the owner's goroutine.
 func TakeBack(jobs []*Job) {
 	for _, j := range jobs {
 		j.Ended(index.Disk{}, ErrNotBegun)
@@ -65,8 +65,8 @@ func (r *Receiver) connect(p *Source) (*syncproto.Fetcher, *patientStream, error
 func (r *Receiver) FetchFrom(p *Source) {
 	q := p.jobs
 	var f *syncproto.Fetcher
-	var s *patientStream // below f
-	tried := false       // to open a stream
+	var s *patientStream // the stream that f uses
+	tried := false       // whether opening a stream was attempted
 	for {
 		w := q.take(tried)
 		if w == nil {
@@ -97,7 +97,7 @@ func (r *Receiver) FetchFrom(p *Source) {
 			f = nil
 		}
 		if errors.Is(err, errSilent) {
-			r.o.Post(func() { TakeBack(q.takeSmall()) }) // others may have it
+			r.o.Post(func() { TakeBack(q.takeSmall()) }) // other peers may have these files
 		}
 	}
 	if f != nil {
@@ -106,7 +106,7 @@ func (r *Receiver) FetchFrom(p *Source) {
 	r.abandon(q)
 }
 
-// fetchedNothing gives work back for which there is no stream.
+// fetchedNothing releases work for which no stream could be opened.
 func (r *Receiver) fetchedNothing(q *jobQueue, w *work, err error) {
 	if w.long != nil {
 		r.release(q, w.long, w.blocks, err)

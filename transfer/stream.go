@@ -14,8 +14,8 @@ import (
 
 const (
 	chunkBlocks = 16 // blocks that a Stream fetches at a time: about 2 MiB
-	chunksKept  = 8  // in memory
-	chunksAhead = 2  // fetched before they are read, when a file is read in order
+	chunksKept  = 8  // chunks cached in memory
+	chunksAhead = 2  // chunks of read-ahead, when a file is read sequentially
 
 	// streamPatience is how long a Stream looks for a peer that has the content.
 	streamPatience = 3 * time.Second
@@ -39,13 +39,13 @@ type Stream struct {
 
 	mu      sync.Mutex
 	opening *chunk   // the fetch of the block list
-	chunks  []*chunk // the most recently used last
+	chunks  []*chunk // most recently used last
 
-	// Set when opening has ended well.
+	// Set when opening has succeeded.
 	list    merkle.BlockList
 	offsets []int64 // of each chunk
 
-	asking  sync.Mutex // held while a peer is asked
+	asking  sync.Mutex // held during a request to a peer
 	source  *Source
 	fetcher *syncproto.Fetcher
 	hangUp  func() bool // stops the cancellation from closing fetcher
@@ -66,7 +66,7 @@ func (r *Receiver) Stream(file merkle.Attributes, locate func() []Location) *Str
 	return s
 }
 
-// Close ends all reads, and waits for the Stream's goroutines.
+// Close cancels all reads, and waits for the Stream's goroutines.
 func (s *Stream) Close() {
 	s.mu.Lock()
 	s.cancel()
@@ -85,7 +85,7 @@ func (s *Stream) Open(ctx context.Context) error {
 	return opening.await(ctx)
 }
 
-// ReadAt fills p from an offset on. It returns fewer bytes only at the end of the file, or with an error.
+// ReadAt fills p, starting at off. It returns fewer bytes only at the end of the file, or with an error.
 func (s *Stream) ReadAt(ctx context.Context, p []byte, off int64) (n int, err error) {
 	if err := s.Open(ctx); err != nil {
 		return 0, err
@@ -130,7 +130,7 @@ func (s *Stream) chunk(number int) *chunk {
 	return c
 }
 
-// begin starts a goroutine that has fetch fill a new chunk. The caller holds the mutex.
+// begin starts a goroutine that fills a new chunk by calling fetch. The caller holds the mutex.
 func (s *Stream) begin(number int, fetch func(*chunk, string) error) *chunk {
 	c := &chunk{number: number, done: make(chan struct{}), err: s.ctx.Err()}
 	if c.err != nil {
@@ -177,7 +177,7 @@ func (s *Stream) ask(fetch func(path string) error) error {
 	}
 }
 
-// connect has fetcher be a stream to a source. Close closes the last one.
+// connect points fetcher at a stream to the given source. Close closes the last such stream.
 func (s *Stream) connect(to *Source) error {
 	if s.source == to {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"resonate/syncproto"
 )
 
-// checkList checks that the block list is that of the entry.
+// checkList verifies that the block list matches the entry.
 func (j *Job) checkList() error {
 	if j.Blocks.Root() != j.Entry.Content || j.Blocks.Size() != j.Entry.Size {
 		return fmt.Errorf("block list of %.200q: %w", j.Path, syncproto.ErrWrongHash)
@@ -19,11 +19,11 @@ func (j *Job) checkList() error {
 	return nil
 }
 
-// writeBehind is after how many bytes the disk is asked to begin writing a file. The flush at its end then has little
-// left to wait for.
+// writeBehind is the number of bytes after which writeback of a file is started. The final flush then has little left
+// to wait for.
 const writeBehind = 4 << 20
 
-// write writes checked data at an offset. All blocks that are fetched or copied into a temporary file go through it.
+// write writes verified data at an offset. All blocks that are fetched or copied into a temporary file go through it.
 func (j *Job) write(data []byte, offset int64) error {
 	if offset/writeBehind != (offset+int64(len(data)))/writeBehind {
 		defer beneath.StartWriting(j.file)
@@ -35,9 +35,9 @@ func (j *Job) write(data []byte, offset int64) error {
 	return folder.WriteSparse(j.file, data, offset)
 }
 
-// endFile closes the temporary file of a job, and gives a complete one its metadata. The file keeps the ending
-// folder.Partial until it displaces another, since no user has written to it. After an error endFile removes the file,
-// unless it holds blocks of a long one.
+// endFile closes the temporary file of a job, and sets the metadata of a complete one. The file keeps the suffix
+// folder.Partial until it replaces another, since no user has written to it. After an error endFile removes the file,
+// unless it holds blocks of a large file.
 func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 	if j.file == nil {
 		return disk, err
@@ -51,7 +51,7 @@ func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 	}
 	err = errors.Join(err, j.file.Close())
 	if err == nil {
-		err = cmp.Or(r.o.Folder.Root.At("fetch.whole"), r.ctx.Err()) // after the end, the owner would not take it
+		err = cmp.Or(r.o.Folder.Root.At("fetch.whole"), r.ctx.Err()) // after shutdown, the owner would not take it
 	}
 	if err == nil {
 		j.Temp, j.Patch = j.Temp+folder.Partial, patch

@@ -1,8 +1,18 @@
-// Package transfer moves contents between nodes. A Receiver gets the content of a version into a temporary file. It
-// uses the bytes that came with the announcement, this disk, the parts of an earlier try, and the Sources that have the
-// content. For a sending node, the package remembers what peers are fetching, and block lists that they may still have.
+// Package transfer moves file contents between nodes. A Receiver writes the content of a version to a temporary file,
+// verifies its hash, and sets its mode and mtime. For a sending node, the package tracks what peers are fetching, and
+// caches block lists that they may still have.
 //
-// It knows no tree and no lock. Its owner hands it Jobs, and is called on its own goroutine when a job has ended.
+// A small file arrives with its announcement (small.go), or is fetched in a batch (batch.go). A large file is a "long"
+// job. It is assembled from blocks, each verified by its hash:
+//
+//   - Blocks on the local disk are copied (ownblocks.go): from the file at the path, from a file with the same content,
+//     or from a partial download (parts.go). If many are missing, the history is searched too (ownhistory.go).
+//   - On btrfs and XFS, unmoved blocks are cloned from the old version without being read (ownclone.go). On other file
+//     systems, a small edit becomes a patch (ownspare.go, docs/large.md).
+//   - The other blocks are fetched in pieces, by any idle stream, from all Sources that have the content (long.go).
+//
+// The package knows nothing of trees or locks. Its owner submits Jobs, and is called back on its own goroutine when a
+// job has ended.
 package transfer
 
 import (
@@ -18,28 +28,29 @@ import (
 	"resonate/syncproto"
 )
 
-// ErrNoSource tells that no peer that has a file is connected.
+// ErrNoSource means that no connected peer has the file.
 var ErrNoSource = errors.New("no peer that has it is connected")
 
-// ErrNotBegun tells that a job was taken back from a source that is gone or silent. Another may be asked at once.
+// ErrNotBegun means that a job's source disconnected or timed out before the job started. Another source may be tried
+// immediately.
 var ErrNotBegun = errors.New("no peer has begun to send it")
 
-// Options say where a Receiver writes, and how it reaches its owner.
+// Options configure where a Receiver writes, and how it calls its owner.
 type Options struct {
 	Folder *folder.Folder
-	Blocks func(path string) (merkle.BlockList, error) // of the agreed file at a path, if they are stored
-	Post   func(func())                                // has the owner's goroutine run a function
-	Leave  func(temp string, cause error)              // tells the owner of a temporary file that could not be removed
+	Blocks func(path string) (merkle.BlockList, error) // the stored block list of a path's synced version
+	Post   func(func())                                // runs a function on the owner's goroutine
+	Leave  func(temp string, cause error)              // reports a temporary file that could not be removed
 }
 
 // A Receiver works on jobs until its context ends. It is safe for concurrent use.
 type Receiver struct {
-	Silence  time.Duration // how long an asked peer may send nothing; set it before the first use
-	Received atomic.Int64  // bytes of blocks
+	Silence  time.Duration // how long a peer may leave requests unanswered; set it before the first use
+	Received atomic.Int64  // bytes of blocks received
 
 	o     Options
 	ctx   context.Context
-	local *jobQueue // of jobs that have all their bytes
+	local *jobQueue // jobs with complete content
 }
 
 // NewReceiver returns a Receiver. Its owner runs WriteSmall, and FetchFrom for each source.
@@ -50,7 +61,7 @@ func NewReceiver(ctx context.Context, o Options) *Receiver {
 // Close makes WriteSmall return.
 func (r *Receiver) Close() { r.local.close() }
 
-// removePartial removes a temporary file that was never whole.
+// removePartial removes a temporary file that was never complete.
 func (r *Receiver) removePartial(temp string) {
 	if err := r.o.Folder.Root.Remove("fetch.remove", temp); err != nil && !folder.Absent(err) {
 		r.o.Post(func() { r.o.Leave(temp, err) })
@@ -60,26 +71,26 @@ func (r *Receiver) removePartial(temp string) {
 // A Job is the fetch of one file.
 type Job struct {
 	Path       string
-	Named      string // where the peers have it
+	Named      string // the path under which the peers have it
 	Entry      *merkle.Entry
-	Blocks     merkle.BlockList      // nil: to be asked for
-	Difference *syncproto.Difference // of that list to an earlier one; nil: not told
-	Count      uint64                // of its blocks; 0: not told
-	Data       []byte                // its bytes, where they came along; of a small file, also once it is fetched
-	Temp       string                // the file into which it goes; its name changes until the job has ended
+	Blocks     merkle.BlockList      // nil: must be requested
+	Difference *syncproto.Difference // from an earlier block list to this one; nil: not announced
+	Count      uint64                // the number of blocks; 0: not announced
+	Data       []byte                // the content, if it was announced; also that of a fetched small file
+	Temp       string                // the temporary file; its name changes until the job has ended
 
-	// Patch is set when a job has ended well with only the blocks that a patch lacks. Temp then has these
-	// at their offsets, and the owner makes the patch.
+	// Patch is set when a job has succeeded with only the blocks that a patch needs. Temp then has these at their
+	// offsets, and the owner applies the patch.
 	Patch *folder.Patch
 
-	// Ended is called once, on the owner's goroutine. If err and Patch are nil, Temp is complete and checked, and disk
+	// Ended is called once, on the owner's goroutine. If err and Patch are nil, Temp is complete and verified, and disk
 	// is its record.
 	Ended func(disk index.Disk, err error)
 
 	file  *os.File
-	dense bool       // something else may be in the file: zeros are written, too
-	long  *longFetch // nil: it is fetched with others, in a batch
+	dense bool       // the file may hold other data, so zeros must be written too
+	long  *longFetch // nil: the file is fetched in a batch
 }
 
-// IsLong tells whether j is fetched block by block. j may be nil.
+// IsLong reports whether j is a long job: a large file that is fetched block by block. j may be nil.
 func (j *Job) IsLong() bool { return j != nil && j.long != nil }

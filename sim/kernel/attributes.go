@@ -68,13 +68,13 @@ func access(l *link, a args) (int, errno) {
 	return 0, l.node.permit(uint32(a[2]))
 }
 
-// isCallers tells whether the caller has an owner's rights to the inode.
+// isCallers reports whether the caller has the owner's rights to the inode.
 func (n *inode) isCallers() bool {
 	uid := n.disk.kernel.options.UID
 	return uid == 0 || uid == n.uid
 }
 
-// permitOwner checks that the caller may do what only an owner may.
+// permitOwner checks that the caller may perform an operation that is reserved for the owner.
 func (n *inode) permitOwner() errno {
 	switch {
 	case n.disk == n.disk.kernel.top:

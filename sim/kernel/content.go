@@ -4,7 +4,7 @@ package kernel
 
 import "golang.org/x/sys/unix"
 
-// maxSize is the longest that a file may be. It bounds the list of its pages.
+// maxSize is the largest file size. It bounds the list of a file's pages.
 const maxSize = 16 << 30
 
 func (k *Kernel) read(a args) (int, errno) {
@@ -50,7 +50,7 @@ func (f *file) pwrite(a args) (int, errno) {
 	return f.writeAt(buffer(a[1], a[2]), f.appendOr(int64(a[3])))
 }
 
-// appendOr returns where a write goes. With O_APPEND that is the end, on Linux even for pwrite(2).
+// appendOr returns the offset of a write. With O_APPEND that is the end of the file, on Linux even for pwrite(2).
 func (f *file) appendOr(offset int64) int64 {
 	if f.flags&unix.O_APPEND != 0 {
 		return f.link.node.size
@@ -147,7 +147,7 @@ func (l *link) resize(size int64) {
 	l.notify(unix.IN_MODIFY, false)
 }
 
-// fallocate reserves all from the start of the file to the end of the range, which costs no memory.
+// fallocate reserves space from the start of the file to the end of the range. That costs no memory.
 func (f *file) fallocate(a args) (int, errno) {
 	n, mode, offset, length := f.link.node, a.int(1), int64(a[2]), int64(a[3])
 	switch {
@@ -214,7 +214,7 @@ func (f *file) position(address uintptr) *int64 {
 	return pointer[int64](address)
 }
 
-// fadvise with FADV_DONTNEED drops the whole file from the cache, unless it is mapped. Lost pages then show.
+// fadvise with FADV_DONTNEED drops the whole file from the cache, unless it is mapped. Reads then reveal lost pages.
 func (f *file) fadvise(a args) (int, errno) {
 	if n := f.link.node; a.int(3) == unix.FADV_DONTNEED && len(n.mappings) == 0 {
 		for i := range n.pages {

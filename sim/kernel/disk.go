@@ -12,15 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DiskOptions say what kind of file system a disk has. The zero value is a plain one.
+// DiskOptions describe the file system of a disk. The zero value is an ordinary file system.
 type DiskOptions struct {
-	// Tick is the step of the clock that stamps files. With 0, each stamp is later than the one before. From a second
-	// on, times that a program sets are rounded down, too.
+	// Tick is the granularity of file timestamps. With 0, each timestamp is later than the one before. With a second or
+	// more, times that a program sets are rounded down, too.
 	Tick         time.Duration
-	FoldsNames   bool // names that differ in case alone are one name; a directory lists it as it was made
-	ReusesInodes bool // a new file gets the lowest number that is free, as on ext4
-	MaxEvents    int  // how many events an instance of inotify keeps; 0 is 16,384
-	MaxWatches   int  // how many watches the disk may have; 0 is 65,536
+	FoldsNames   bool // names are case-insensitive and case-preserving
+	ReusesInodes bool // a new file gets the lowest free inode number, as on ext4
+	MaxEvents    int  // the queue length of an inotify instance; 0 means 16,384
+	MaxWatches   int  // the limit of watches on the disk; 0 means 65,536
 }
 
 // A Disk is the file system of one machine.
@@ -29,25 +29,25 @@ type Disk struct {
 	options DiskOptions
 	dice    *rand.Rand
 	device  uint64
-	salt    uint64 // orders the listings of directories
+	salt    uint64 // determines the order of directory listings
 	boot    string
 	root    *inode
 
 	processes []*Process
 	watches   int
-	stamp     int64    // the last one given
-	highest   uint64   // of the inode numbers
-	free      []uint64 // inode numbers below that, in ascending order
+	stamp     int64    // the last timestamp issued
+	highest   uint64   // the highest inode number
+	free      []uint64 // unused inode numbers below that, in ascending order
 	used      int64    // pages
 	capacity  int64    // pages
 	faults    Faults
 
 	journal []record // the changes of names and attributes that are not durable yet, oldest first
-	dirty   []*inode // may have pages that are not durable yet
-	failed  bool     // a write has failed, and syncfs has not told of it
+	dirty   []*inode // inodes that may have pages that are not durable yet
+	failed  bool     // a write has failed, and syncfs has not reported it
 }
 
-// Mount adds an empty disk as a directory in [Top]. It has a terabyte of room.
+// Mount adds an empty disk of one terabyte as a directory in [Top].
 func (k *Kernel) Mount(name string, o DiskOptions) *Disk {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -73,8 +73,8 @@ func (k *Kernel) newDisk(name string, o DiskOptions) *Disk {
 // Path returns where the disk is mounted.
 func (d *Disk) Path() string { return Top + "/" + d.root.self.name }
 
-// SetFree gives the disk a size at which so many bytes are free now. What needs more fails with ENOSPC.
-// Content takes whole pages of 4 KiB, and a directory takes one.
+// SetFree resizes the disk so that the given number of bytes is free now. A call that needs more fails with ENOSPC.
+// Content uses whole pages of 4 KiB, and a directory uses one page.
 func (d *Disk) SetFree(bytes int64) {
 	d.kernel.mu.Lock()
 	defer d.kernel.mu.Unlock()
@@ -83,13 +83,13 @@ func (d *Disk) SetFree(bytes int64) {
 
 func (d *Disk) hasRoom(pages int64) bool { return d.used+pages <= d.capacity }
 
-// Faults say how often calls fail with EIO: one in so many, or never with 0.
+// Faults set how often calls fail with EIO: one call in n, or never if n is 0.
 type Faults struct{ Writes, Syncs int }
 
-// Fail has calls fail by chance from now on, those of users too.
+// Fail makes calls fail at random from now on, including those of users.
 //
-// A write that fails changes nothing. A sync that fails loses the pages that it was to write, as on Linux: no later
-// sync writes them, and they read well until they leave the cache.
+// A failed write changes nothing. A failed sync loses the pages that it should have written, as on Linux: no later sync
+// writes them, and reads return them until they leave the cache.
 func (d *Disk) Fail(f Faults) {
 	d.kernel.mu.Lock()
 	defer d.kernel.mu.Unlock()
@@ -103,7 +103,7 @@ func (d *Disk) drawBootID() {
 	d.boot = fmt.Sprintf("%08x-%04x-%04x-%04x-%012x", r()>>32, r()>>48, r()>>48, r()>>48, r()>>16)
 }
 
-// now returns the time for a stamp, in nanoseconds since 1970.
+// now returns the next timestamp, in nanoseconds since 1970.
 func (d *Disk) now() int64 {
 	t := time.Now().UnixNano()
 	if tick := int64(d.options.Tick); tick > 0 {
@@ -113,7 +113,7 @@ func (d *Disk) now() int64 {
 	return d.stamp
 }
 
-// round returns what the disk can keep of a time that a program sets.
+// round rounds a time that a program sets to the disk's granularity.
 func (d *Disk) round(t int64) int64 {
 	if tick := int64(d.options.Tick); d.options.Tick >= time.Second {
 		return t - (t%tick+tick)%tick
@@ -138,8 +138,8 @@ func (d *Disk) newInode(mode uint32) *inode {
 	return n
 }
 
-// evict takes back the room and the number of an inode that has no name and is not open. The inode keeps its pages,
-// since a loss of power may bring it back.
+// evict frees the space and the number of an inode that has no name and is not open. The inode keeps its pages, since a
+// power loss may bring it back.
 func (d *Disk) evict(n *inode) {
 	d.used -= n.blocks
 	n.blocks = 0

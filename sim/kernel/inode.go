@@ -18,26 +18,26 @@ type inode struct {
 
 	target  string  // of a symbolic link
 	entries []*link // of a directory, sorted by key
-	self    *link   // the one name of a directory
-	pages   []page  // of a regular file; those behind the last are holes
-	blocks  int64   // how many pages of the disk it takes
+	self    *link   // the only name of a directory
+	pages   []page  // of a regular file; pages after the last are holes
+	blocks  int64   // how many disk pages it uses
 
 	logged uint64 // the last call that has changed its attributes
-	dirty  bool   // it is in the disk's list
-	failed bool   // a write has failed, and fsync has not told of it
+	dirty  bool   // it is in Disk.dirty
+	failed bool   // a write has failed, and fsync has not reported it
 
-	opens    []*file // without those of O_PATH
+	opens    []*file // open files, except those with O_PATH
 	handles  int     // all open files
 	watches  []*watch
 	mappings []*mapping
 }
 
-// attributes are what the journal keeps of an inode.
+// attributes are the fields of an inode that the journal records.
 type attributes struct {
 	mode, uid, gid, links uint32
 	size                  int64
 	storedSize            int64 // as of the last sync or truncation: ext4 may write the rest much later
-	reserved              int64 // so many pages from the start are allocated, written or not
+	reserved              int64 // this many pages from the start are allocated, written or not
 	atime, mtime, ctime   int64
 	xattrs                []xattr // never changed in place
 }
@@ -64,7 +64,7 @@ func (n *inode) permit(want uint32) errno {
 	return 0
 }
 
-// change is called before an attribute is changed. It notes the old ones in the journal, and sets the ctime.
+// change must be called before an attribute is changed. It journals the old attributes, and sets the ctime.
 func (n *inode) change() {
 	if calls := n.disk.kernel.calls; n.logged != calls {
 		n.logged = calls
@@ -73,17 +73,17 @@ func (n *inode) change() {
 	}
 }
 
-// modify is change for the content.
+// modify is like change, for a change of the content.
 func (n *inode) modify() {
 	n.change()
 	n.mtime = n.ctime
 }
 
-// A link is a name of an inode. It moves with a rename, as a dentry of Linux does. So an open file knows under which
-// name to raise its events.
+// A link is a name of an inode. It moves with a rename, like a dentry in Linux. So an open file knows under which name
+// to raise its events.
 type link struct {
 	dir       *inode // nil for "/"
-	name, key string // the key is the name as the disk compares it
+	name, key string // key is the form in which the disk compares names
 	node      *inode
 	removed   bool
 	holds     int // open files, and links in this directory that are held
@@ -113,7 +113,7 @@ func (l *link) release() {
 	}
 }
 
-// dropIfUnused ends an inode that has no name left, once nothing holds it open.
+// dropIfUnused frees an inode that has no name left, once it is no longer open.
 func (l *link) dropIfUnused() {
 	n := l.node
 	if !l.removed || l.holds > 0 || n.links > 0 || n.handles > 0 {
@@ -144,14 +144,14 @@ func (n *inode) lookup(name string) *link {
 	return nil
 }
 
-// insert lists a link in a directory, past the journal.
+// insert adds a link to a directory, bypassing the journal.
 func (n *inode) insert(l *link, name string) {
 	l.dir, l.name, l.key, l.removed = n, name, n.disk.key(name), false
 	i, _ := n.search(l.key)
 	n.entries = slices.Insert(n.entries, i, l)
 }
 
-// delist takes a link out of its directory, past the journal.
+// delist removes a link from its directory, bypassing the journal.
 func (l *link) delist() {
 	i, _ := l.dir.search(l.key)
 	l.dir.entries = slices.Delete(l.dir.entries, i, i+1)
@@ -173,7 +173,7 @@ func (n *inode) attach(l *link, name string) {
 	}
 }
 
-// detach takes its name from a link.
+// detach removes a link's name.
 func (l *link) detach() {
 	l.dir.modify()
 	if l.node.isDir() {
@@ -184,7 +184,7 @@ func (l *link) detach() {
 	l.delist()
 }
 
-// isAbove tells whether a directory is dir, or has it somewhere below.
+// isAbove reports whether n is dir or one of its ancestors.
 func (n *inode) isAbove(dir *inode) bool {
 	for dir != nil && dir != n {
 		dir = dir.self.dir

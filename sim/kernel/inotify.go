@@ -12,7 +12,7 @@ import (
 // An inotify is an instance of inotify(7).
 type inotify struct {
 	watches  []*watch
-	last     int32 // of the numbers of watches
+	last     int32 // the last watch descriptor issued
 	queue    []event
 	overflow bool // the queue has an IN_Q_OVERFLOW
 	readable chan struct{}
@@ -31,8 +31,8 @@ type event struct {
 	name         string
 }
 
-// Readable returns a channel that gets a token when events come to an instance of inotify, and that is closed with the
-// instance. A reader waits for it after each read that gave EAGAIN. It is nil for a descriptor of something else.
+// Readable returns a channel that receives a value when an inotify instance gets events, and that is closed with the
+// instance. A reader waits on it after each read that returned EAGAIN. It is nil for any other kind of descriptor.
 func (k *Kernel) Readable(fd int) <-chan struct{} {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -128,7 +128,7 @@ func (in *inotify) close() {
 	close(in.readable)
 }
 
-// raise queues an event. Linux drops one that repeats the last in the queue, whatever its cookie.
+// raise queues an event. Like Linux, it drops one that repeats the last in the queue, whatever its cookie.
 func (w *watch) raise(mask, cookie uint32, name string) {
 	in, e := w.inotify, event{w.number, mask, cookie, name}
 	switch queued := len(in.queue); {
@@ -188,7 +188,7 @@ func (n *inode) dirBit() uint32 {
 // notify raises an event at the watches of an inode.
 func (n *inode) notify(mask, cookie uint32, name string) { n.notifyUnless(0, mask, cookie, name) }
 
-// notifyUnless leaves out the watches that have a flag.
+// notifyUnless is like notify, but skips the watches that have flag set.
 func (n *inode) notifyUnless(flag, mask, cookie uint32, name string) {
 	for _, w := range n.watches {
 		if w.mask&mask&unix.IN_ALL_EVENTS != 0 && w.mask&flag == 0 {
@@ -197,8 +197,8 @@ func (n *inode) notifyUnless(flag, mask, cookie uint32, name string) {
 	}
 }
 
-// notify raises an event in the directory of a link, and then at its inode. IN_EXCL_UNLINK hides only what is done
-// to the content through an open file.
+// notify raises an event in the directory of a link, and then at its inode. IN_EXCL_UNLINK hides only access to the
+// content through an open file.
 func (l *link) notify(mask uint32, throughFile bool) {
 	var hiding uint32
 	if throughFile && l.removed {
@@ -213,7 +213,7 @@ func (l *link) notify(mask uint32, throughFile bool) {
 
 func (f *file) notify(mask uint32) { f.link.notify(mask, true) }
 
-// notifyMove raises the events of a link that has come from a name in dir, and may have replaced another.
+// notifyMove raises the events of a link that was renamed from name in dir, and may have replaced another link.
 func (k *Kernel) notifyMove(l *link, dir *inode, name string, replaced *link) {
 	k.cookie++
 	dir.notify(unix.IN_MOVED_FROM|l.node.dirBit(), k.cookie, name)

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A record says how to undo a change that is not durable yet.
+// A record describes how to undo a change that is not durable yet.
 type record struct {
 	call   uint64
 	kind   recordKind
@@ -56,10 +56,10 @@ func (d *Disk) through(call uint64) int {
 	return i
 }
 
-// commit makes the changes of a call durable, and all before them.
+// commit makes the changes of a call durable, together with all earlier ones.
 func (d *Disk) commit(call uint64) { d.journal = slices.Delete(d.journal, 0, d.through(call)) }
 
-// flush makes the dirty pages of an inode durable, and its size.
+// flush makes the dirty pages and the size of an inode durable.
 func (n *inode) flush() {
 	for i := range n.pages {
 		if p := &n.pages[i]; p.state == dirty {
@@ -69,7 +69,7 @@ func (n *inode) flush() {
 	n.storedSize = n.size
 }
 
-// loseWrites has the writes of the dirty pages fail.
+// loseWrites makes the writeback of the dirty pages fail.
 func (n *inode) loseWrites() {
 	for i := range n.pages {
 		if p := &n.pages[i]; p.state == dirty {
@@ -78,8 +78,8 @@ func (n *inode) loseWrites() {
 	}
 }
 
-// failSync is an fsync of the inode that fails, or a syncfs of its disk. Linux tells of a failed write once by each of
-// the two calls, so the other one has yet to.
+// failSync simulates a failed fsync of the inode, or a failed syncfs of its disk. Linux reports a failed write once
+// through each of the two calls, so the other call still has to report it.
 func (n *inode) failSync(wholeDisk bool) {
 	if !wholeDisk {
 		n.loseWrites()
@@ -114,7 +114,7 @@ func (f *file) syncfs(args) (int, errno) {
 	return 0, 0
 }
 
-// Sync makes all durable that was written so far. A disk never does that by itself, however much time passes.
+// Sync makes everything that was written so far durable. A disk never syncs by itself, however much time passes.
 func (d *Disk) Sync() {
 	d.kernel.mu.Lock()
 	defer d.kernel.mu.Unlock()
@@ -131,12 +131,11 @@ func (d *Disk) sync() {
 	d.commit(d.kernel.calls)
 }
 
-// PowerLoss kills the processes of the machine, revokes all that is open on the disk, and gives the machine a new
-// boot ID. The disk is at once ready for new processes.
+// PowerLoss kills the processes of the machine, revokes all open files on the disk, and gives the machine a new boot
+// ID. The disk is immediately ready for new processes.
 //
-// Of the changes to names and attributes that were not synced, those up to some call survive. Of the content that was
-// not synced, each file keeps all, nothing, or some pages. It may also fall back to the size that it had at its last
-// sync, even if it was renamed later.
+// Unsynced changes to names and attributes survive up to a random call. Each file keeps all, none or some of its
+// unsynced pages. It may also fall back to the size that it had at its last sync, even if it was renamed later.
 func (d *Disk) PowerLoss() {
 	k := d.kernel
 	k.mu.Lock()
@@ -156,7 +155,7 @@ func (d *Disk) PowerLoss() {
 	d.drawBootID()
 }
 
-// drawSurvivors returns how many records of the journal have reached the disk. None and all are likely.
+// drawSurvivors picks how many journal records have reached the disk. It favours none and all.
 func (d *Disk) drawSurvivors() int {
 	switch draw := d.dice.IntN(4); {
 	case draw == 0 || len(d.journal) == 0:
@@ -167,7 +166,7 @@ func (d *Disk) drawSurvivors() int {
 	return d.through(d.journal[d.dice.IntN(len(d.journal))].call)
 }
 
-// recover decides what is left of the content of an inode and of all below it, and counts room and numbers anew.
+// recover decides which content of an inode and of its descendants survives, and recounts space and inode numbers.
 func (d *Disk) recover(n *inode, seen map[*inode]bool) {
 	if seen[n] {
 		return
@@ -187,7 +186,7 @@ func (d *Disk) recover(n *inode, seen map[*inode]bool) {
 }
 
 func (n *inode) loseCache() {
-	const keepsAll, keepsSome, keepsNothing = 0, 1, 2 // the fourth fate keeps the size alone
+	const keepsAll, keepsSome, keepsNothing = 0, 1, 2 // the fourth outcome keeps only the size
 	fate := n.disk.dice.IntN(4)
 	for i := range n.pages {
 		p := &n.pages[i]

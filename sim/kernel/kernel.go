@@ -12,16 +12,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Top is the directory in which the disks are mounted. The kernel answers for all paths below it.
+// Top is the directory in which the disks are mounted. The kernel handles all paths below it.
 const Top = "/sim"
 
-// FirstFD is the lowest descriptor that a kernel gives out. No real descriptor is as high.
+// FirstFD is the lowest descriptor that a kernel allocates. No real descriptor is as high.
 const FirstFD = 1 << 30
 
-// Options are what all machines of a kernel have in common.
+// Options are the settings that all machines of a kernel share.
 type Options struct {
 	Seed     uint64
-	UID, GID uint32 // of all processes; permission bits bind every user but 0
+	UID, GID uint32 // of all processes; permission bits apply to every user but 0
 }
 
 // A Kernel holds the disks and processes of one simulated world. It is safe for concurrent use.
@@ -29,12 +29,12 @@ type Kernel struct {
 	options Options
 
 	mu          sync.Mutex
-	top         *Disk // holds "/" and Top, and cannot be changed
+	top         *Disk // holds "/" and Top, and is read-only
 	mounts      *inode
-	descriptors []descriptor // from FirstFD on; no number is used twice, so a late use of one is noticed
+	descriptors []descriptor // from FirstFD on; numbers are never reused, so a use after close is detected
 	mappings    []*mapping
-	caller      *Process // of the call under way; nil for a user
-	calls       uint64   // counts them: the journal keeps or loses each as a whole
+	caller      *Process // the process that makes the current call; nil for a user
+	calls       uint64   // counts calls: the journal keeps or loses each as a whole
 	cookie      uint32   // of the last rename
 }
 
@@ -57,9 +57,9 @@ type Process struct {
 
 // Start returns a new process on the machine of the disk.
 //
-// The kernel calls before, if that is not nil, ahead of each call of the living process, and holds no lock meanwhile.
-// It may make system calls, sleep, kill the process or cut the power. An error that it returns fails the call, unless
-// the call gives something back, as close does. A sync that fails so loses data, as with [Disk.Fail].
+// If before is not nil, the kernel calls it ahead of each system call of the live process, without holding a lock. It
+// may make system calls, sleep, kill the process or cut the power. An error that it returns fails the call, unless the
+// call releases a resource, as close does. A sync that fails in this way loses data, as with [Disk.Fail].
 func (d *Disk) Start(before func(Call) syscall.Errno) *Process {
 	d.kernel.mu.Lock()
 	defer d.kernel.mu.Unlock()
@@ -68,8 +68,8 @@ func (d *Disk) Start(before func(Call) syscall.Errno) *Process {
 	return p
 }
 
-// Kill takes from the process its descriptors, and with them its locks, leases and watches. Its later calls fail with
-// EIO, but it may still close and unmap, so that its goroutines can unwind. Its maps keep what they show.
+// Kill revokes the descriptors of the process, and with them its locks, leases and watches. Its later calls fail with
+// EIO, but it may still close and unmap, so that its goroutines can unwind. Its memory maps keep their contents.
 func (p *Process) Kill() {
 	k := p.disk.kernel
 	k.mu.Lock()
@@ -78,7 +78,7 @@ func (p *Process) Kill() {
 	k.revoke(func(owner *Process, _ *file) bool { return owner == p })
 }
 
-// A Kind says what a call does to a disk.
+// A Kind classifies what a call does to a disk.
 type Kind uint8
 
 // The kinds of calls.
@@ -89,9 +89,9 @@ const (
 	Syncs               // makes something durable
 )
 
-// A Call is a system call that is about to be made. It is valid until the function that was given it returns.
+// A Call is a system call that is about to be made. It is valid only until the function that receives it returns.
 type Call struct {
-	Name string // as in the manual
+	Name string // as in the man pages
 	Kind Kind
 
 	kernel *Kernel
@@ -99,7 +99,7 @@ type Call struct {
 	path   string
 }
 
-// Path returns what the call is about, as an absolute path: the new name, if it has two. It is "" for what has no name.
+// Path returns the absolute path that the call acts on: the new name, if it has two. It is "" for an unnamed file.
 func (c Call) Path() string {
 	c.kernel.mu.Lock()
 	defer c.kernel.mu.Unlock()
@@ -116,8 +116,8 @@ func (c Call) Path() string {
 	return f.link.path() + "/" + c.path
 }
 
-// Syscall makes a system call of a user, who is never killed. If the call is about nothing simulated, Syscall reports
-// that it has not handled it. The memory that the arguments point at has to stay in its place until Syscall returns.
+// Syscall makes a system call for a user, who is never killed. If the call involves nothing simulated, handled is
+// false. The memory that the arguments point at must not move until Syscall returns.
 func (k *Kernel) Syscall(trap uintptr, a [6]uintptr) (r1 uintptr, err syscall.Errno, handled bool) {
 	return k.dispatch(nil, trap, a)
 }
@@ -157,7 +157,7 @@ func (p *Process) lives() bool {
 	return !p.killed
 }
 
-// serve makes a call, unless its process is dead or a fault was chosen for it.
+// serve executes a call, unless its process is dead or a fault was injected for it.
 func (k *Kernel) serve(s *service, p *Process, a args, fault errno) (int, errno) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -184,7 +184,7 @@ func hash(salt uint64, name string) uint64 {
 	return (salt ^ salt>>32) * 0x9e3779b97f4a7c15
 }
 
-// dice returns the source of chance for a name. What one disk draws so changes nothing on another.
+// dice returns the random number generator for a name. So the draws of one disk do not affect another.
 func (k *Kernel) dice(name string) *rand.Rand {
 	return rand.New(rand.NewPCG(k.options.Seed, hash(1, name)))
 }

@@ -13,7 +13,7 @@ func (f *file) flock(a args) (int, errno) {
 	if want != unix.LOCK_SH && want != unix.LOCK_EX && want != unix.LOCK_UN {
 		return 0, unix.EINVAL
 	}
-	f.lock = 0 // Linux gives up the old lock before it asks for the new one
+	f.lock = 0 // Linux releases the old lock before it requests the new one
 	switch {
 	case want == unix.LOCK_UN:
 	case !f.anyOther(func(o *file) bool { return o.lock == unix.LOCK_EX || o.lock != 0 && want == unix.LOCK_EX }):
@@ -26,7 +26,7 @@ func (f *file) flock(a args) (int, errno) {
 	return 0, 0
 }
 
-// anyOther tells whether the inode is open another time in a way that matches.
+// anyOther reports whether the inode has another open file that matches.
 func (f *file) anyOther(matches func(*file) bool) bool {
 	return slices.ContainsFunc(f.link.node.opens, func(o *file) bool { return o != f && matches(o) })
 }
@@ -38,10 +38,10 @@ const (
 	noLease lease = iota
 	readLease
 	writeLease
-	brokenLease // an open would have waited for it; its holder can still give it back
+	brokenLease // an open would have waited for it; its holder can still release it
 )
 
-// kind is the answer to F_GETLEASE.
+// kind returns the result of F_GETLEASE.
 func (l lease) kind() int {
 	switch l {
 	case readLease:
@@ -71,8 +71,8 @@ func (f *file) setLease(kind int) errno {
 	return 0
 }
 
-// breakLeases tells whether an open may go on. One that would wait for the holders of leases breaks these instead:
-// the opener may be running on a holder's goroutine.
+// breakLeases reports whether an open may proceed. An open that would wait for the lease holders breaks the leases
+// instead, because the opener may be running on a holder's goroutine.
 func (n *inode) breakLeases(writes, waits bool) bool {
 	for _, f := range n.opens {
 		if f.lease == writeLease || f.lease == readLease && writes {

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// machine returns the disk of the machine on which the call under way is made.
+// machine returns the disk of the machine that makes the current call.
 func (k *Kernel) machine() *Disk {
 	if k.caller == nil {
 		return k.top
@@ -25,7 +25,7 @@ var procFiles = map[string]func(*Disk) string{
 	"/proc/sys/fs/inotify/max_user_instances": func(*Disk) string { return "128" },
 }
 
-// openText opens a file without a name that holds one line.
+// openText opens an unnamed file that contains one line.
 func (k *Kernel) openText(line string) int {
 	n := k.top.newInode(unix.S_IFREG | 0o444)
 	n.pages, n.size = []page{{data: []byte(line + "\n")}}, int64(len(line)+1)

@@ -14,7 +14,7 @@ type args [6]uintptr
 // int returns an argument that C declares as an int.
 func (a args) int(i int) int { return int(int32(a[i])) }
 
-// pointer returns what an argument points at. The caller of the system call keeps that alive and in its place.
+// pointer converts an argument to a pointer. The caller of the system call keeps the memory alive and in place.
 func pointer[T any](address uintptr) *T { return *(**T)(unsafe.Pointer(&address)) }
 
 // buffer returns the caller's memory at an address.
@@ -25,7 +25,7 @@ func buffer(address, length uintptr) []byte {
 	return unsafe.Slice(pointer[byte](address), length)
 }
 
-// text returns the string that a NUL ends. It is the caller's memory: whoever keeps it has to clone it.
+// text returns the NUL-terminated string at address. It aliases the caller's memory, so clone it before keeping it.
 func text(address uintptr) string {
 	if address == 0 {
 		return ""
@@ -37,7 +37,7 @@ func text(address uintptr) string {
 	return unsafe.String(start, length)
 }
 
-// addressOf returns where memory of the heap begins.
+// addressOf returns the address of b, which must be on the heap.
 func addressOf(b []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(b))) }
 
 // errno is the error of a system call; 0 is none.

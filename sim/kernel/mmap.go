@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A mapping is a copy of a part of a file, on Go's heap. Each write to the file is made in the copy, too.
+// A mapping is a copy of part of a file, on Go's heap. Each write to the file is applied to the copy, too.
 type mapping struct {
 	view   []byte
 	offset int64
@@ -40,14 +40,14 @@ func (k *Kernel) mmap(a args) (int, errno) {
 	return int(addressOf(m.view)), 0
 }
 
-// show copies bytes of one page into the view, if that has the page.
+// show copies bytes of one page into the view, if the view includes that page.
 func (m *mapping) show(b []byte, offset int64) {
 	if at := offset - m.offset; 0 <= at && at < int64(len(m.view)) {
 		copy(m.view[at:], b)
 	}
 }
 
-// freeze parts a mapping from its file.
+// freeze detaches a mapping from its file.
 func (m *mapping) freeze() {
 	n := m.file.link.node
 	n.mappings = without(n.mappings, m)

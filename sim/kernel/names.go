@@ -13,7 +13,7 @@ import (
 
 const umask = 0o022
 
-// vacancy returns a place at which a name may be made.
+// vacancy resolves a path at which a new name can be created.
 func (k *Kernel) vacancy(dirfd int, path string, forDir bool) (place, errno) {
 	p, err := k.locate(dirfd, path, stop, 0)
 	switch {
@@ -127,7 +127,7 @@ func (k *Kernel) linkat(a args) (int, errno) {
 	return 0, to.dir.addName(to.name, from.node)
 }
 
-// addName gives a file one more name.
+// addName adds a hard link to a file.
 func (n *inode) addName(name string, to *inode) errno {
 	switch err := n.permit(unix.W_OK); {
 	case to.disk != n.disk:
@@ -177,7 +177,7 @@ func (k *Kernel) unlinkat(a args) (int, errno) {
 	return 0, 0
 }
 
-// mayGo checks that a name may be taken from its directory, by a call that takes it for a directory's or not.
+// mayGo checks that a name may be removed from its directory. asDir means that the call expects a directory.
 func (l *link) mayGo(asDir bool) errno {
 	switch err := l.dir.permit(unix.W_OK); {
 	case err != 0:
@@ -199,7 +199,7 @@ func (l *link) remove() {
 	l.dir.notify(unix.IN_DELETE|l.node.dirBit(), 0, l.name)
 }
 
-// unlink takes a name away for good, and raises no event.
+// unlink removes a name permanently, and raises no event.
 func (l *link) unlink() {
 	l.detach()
 	if l.node.links--; l.node.isDir() {
@@ -231,7 +231,7 @@ func (k *Kernel) renameat2(a args) (int, errno) {
 	exchange := flags == unix.RENAME_EXCHANGE
 	switch {
 	case to.link == from.link && !exchange && to.name != from.link.name:
-		to.link = nil // a disk that folds names takes the new spelling
+		to.link = nil // a case-insensitive disk adopts the new spelling
 	case to.link != nil && to.link.node == from.link.node:
 		return 0, 0
 	}
@@ -246,7 +246,7 @@ func (k *Kernel) renameat2(a args) (int, errno) {
 	return 0, 0
 }
 
-// checkRenamePaths finds the errors that lie in the two paths, in the order of Linux.
+// checkRenamePaths checks the two paths themselves, in the same order as Linux.
 func checkRenamePaths(from, to place, flags int) errno {
 	exchange := flags == unix.RENAME_EXCHANGE
 	switch {
@@ -270,7 +270,7 @@ func checkRenamePaths(from, to place, flags int) errno {
 	return 0
 }
 
-// checkRenameFiles finds the errors that lie in permissions and in what stands at the paths.
+// checkRenameFiles checks the permissions, and the files at the two paths.
 func checkRenameFiles(from, to place, exchange bool) errno {
 	source := from.link.node
 	err := cmp.Or(from.dir.permit(unix.W_OK), to.dir.permit(unix.W_OK))
@@ -314,7 +314,7 @@ func (k *Kernel) exchange(a, b *link) {
 	k.notifyMove(b, a.dir, a.name, nil)
 }
 
-// list returns the entries of a directory in an order that the seed gives, with "." and "..".
+// list returns the entries of a directory, with "." and "..", in an order that depends on the seed.
 func (n *inode) list() []link {
 	listing := make([]link, 0, len(n.entries)+2)
 	listing = append(listing, link{name: ".", node: n}, link{name: "..", node: cmp.Or(n.self.dir, n)})
@@ -326,7 +326,7 @@ func (n *inode) list() []link {
 	return listing
 }
 
-// getdents lists a directory as it was at the first call. POSIX leaves open whether later changes show.
+// getdents lists a directory as it was at the first call. POSIX does not specify whether later changes are visible.
 func (f *file) getdents(a args) (int, errno) {
 	const nameAt = 19 // in struct linux_dirent64
 	n, out, filled := f.link.node, buffer(a[1], a[2]), 0

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file is what open(2) makes. Descriptors and memory maps refer to it.
+// A file is an open file description, as open(2) creates it. Descriptors and memory maps refer to it.
 type file struct {
-	link    *link    // nil for an instance of inotify
-	inotify *inotify // nil for all else
+	link    *link    // nil for an inotify instance
+	inotify *inotify // nil for anything else
 	flags   int
 	offset  int64
 	listing []link // of a directory that is being read
@@ -27,8 +27,8 @@ func (f *file) writes() bool { return f.flags&unix.O_ACCMODE != unix.O_RDONLY }
 type descriptor struct {
 	file     *file // nil if it is closed or revoked
 	owner    *Process
-	revoked  bool          // by a kill or a loss of power, and not closed since
-	readable chan struct{} // of an instance of inotify; it outlasts the file
+	revoked  bool          // by a kill or a power loss, and not closed since
+	readable chan struct{} // of an inotify instance; it outlives the file
 }
 
 func (k *Kernel) descriptor(fd int) *descriptor {
@@ -72,7 +72,7 @@ func (k *Kernel) newDescriptor(f *file) int {
 	return FirstFD + len(k.descriptors) - 1
 }
 
-// revoke takes the descriptors and maps away that match.
+// revoke revokes the descriptors and memory maps that match.
 func (k *Kernel) revoke(matches func(owner *Process, f *file) bool) {
 	for i, d := range k.descriptors {
 		if d.file != nil && matches(d.owner, d.file) {
@@ -91,7 +91,7 @@ func (k *Kernel) openat(a args) (int, errno) {
 	return k.open(a.int(0), text(a[1]), a.int(2), uint32(a[3]), 0)
 }
 
-// pathFlags are those that count beside O_PATH.
+// pathFlags are the flags that have an effect together with O_PATH.
 const pathFlags = unix.O_PATH | unix.O_DIRECTORY | unix.O_NOFOLLOW | unix.O_CLOEXEC
 
 func (k *Kernel) openat2(a args) (int, errno) {
@@ -144,7 +144,7 @@ func (k *Kernel) open(dirfd int, path string, flags int, mode uint32, resolve ui
 	return k.newDescriptor(p.link.open(flags)), 0
 }
 
-// prepareOpen checks that a file that exists may be opened, and truncates it if the flags say so.
+// prepareOpen checks that an existing file may be opened, and truncates it if the flags say so.
 func (l *link) prepareOpen(flags int) errno {
 	n := l.node
 	want := [...]uint32{unix.R_OK, unix.W_OK, unix.R_OK | unix.W_OK, unix.R_OK | unix.W_OK}[flags&unix.O_ACCMODE]
@@ -167,7 +167,7 @@ func (l *link) prepareOpen(flags int) errno {
 		return err
 	}
 	switch {
-	case n.is(unix.S_IFSOCK), n.is(unix.S_IFIFO) && want != unix.R_OK: // nobody reads a pipe here
+	case n.is(unix.S_IFSOCK), n.is(unix.S_IFIFO) && want != unix.R_OK: // pipes never have a reader here
 		return unix.ENXIO
 	case !n.breakLeases(flags&unix.O_ACCMODE != unix.O_RDONLY, flags&unix.O_NONBLOCK == 0):
 		return unix.EAGAIN
@@ -199,7 +199,7 @@ func (k *Kernel) close(a args) (int, errno) {
 	return 0, 0
 }
 
-// release drops a reference. With the last one, the file's lock and lease go.
+// release drops a reference. The last one also releases the file's lock and lease.
 func (f *file) release() {
 	if f.refs--; f.refs > 0 {
 		return

@@ -9,10 +9,10 @@ import (
 
 const pageSize = 4096
 
-// A page is 4 KiB of a file. The bytes that it holds are never changed, only added to. So the cache, the disk, the
-// journal and snapshots can share them.
+// A page is 4 KiB of a file. Its byte slices are never modified, only appended to. So the cache, the disk, the journal
+// and snapshots can share them.
 type page struct {
-	data   []byte // what a read gives, and zeros behind it; nil in a hole
+	data   []byte // what a read returns, followed by zeros; nil in a hole
 	stored []byte // what the disk has, unless the page is clean
 	state  pageState
 }
@@ -22,7 +22,7 @@ type pageState uint8
 const (
 	clean pageState = iota
 	dirty           // the next sync writes it
-	lost            // its write has failed, and nothing writes it again
+	lost            // its write has failed, and is never retried
 )
 
 var zeros [pageSize]byte
@@ -48,7 +48,7 @@ func (p *page) put(b []byte, offset int) {
 	}
 }
 
-// trimZeros cuts most of the zeros from the end. The pages of a database are mostly that.
+// trimZeros removes most trailing zeros. The pages of a database consist mostly of zeros.
 func trimZeros(b []byte) []byte {
 	const step = 256
 	for len(b) >= step && bytes.Equal(b[len(b)-step:], zeros[:step]) {
@@ -57,14 +57,14 @@ func trimZeros(b []byte) []byte {
 	return b
 }
 
-// forget has the page hold what the disk has.
+// forget resets the page to the content on disk.
 func (p *page) forget() {
 	if p.state != clean {
 		*p = page{data: slices.Clip(p.stored)}
 	}
 }
 
-// readAt fills b, whatever the size of the file. A direct read goes past the cache, and so does not see lost pages.
+// readAt fills b, whatever the size of the file. A direct read bypasses the cache, and so does not see lost pages.
 func (n *inode) readAt(b []byte, offset int64, direct bool) {
 	for len(b) > 0 {
 		i, within := offset/pageSize, int(offset%pageSize)
@@ -81,7 +81,7 @@ func (n *inode) readAt(b []byte, offset int64, direct bool) {
 	}
 }
 
-// writeAt writes as much of b as the disk has room for, and returns how much that was.
+// writeAt writes as much of b as fits on the disk, and returns the number of bytes written.
 func (n *inode) writeAt(b []byte, offset int64) (written int) {
 	for written < len(b) {
 		i, within := offset/pageSize, int(offset%pageSize)
@@ -111,7 +111,7 @@ func (n *inode) writeAt(b []byte, offset int64) (written int) {
 
 func (n *inode) isHole(i int64) bool { return i >= int64(len(n.pages)) || n.pages[i].data == nil }
 
-// setSize makes a file longer or shorter. The journal keeps what is cut off.
+// setSize extends or truncates a file. The journal keeps the truncated pages.
 func (n *inode) setSize(size int64) {
 	shrinks := size < n.size
 	if from := size / pageSize; shrinks && from < int64(len(n.pages)) {
@@ -128,7 +128,7 @@ func (n *inode) setSize(size int64) {
 	}
 }
 
-// trim drops what lies behind the end of the file.
+// trim drops the data beyond the end of the file.
 func (n *inode) trim() {
 	n.pages = n.pages[:min(int64(len(n.pages)), pagesFor(n.size))]
 	if last, keep := n.size/pageSize, int(n.size%pageSize); last < int64(len(n.pages)) {
@@ -138,7 +138,7 @@ func (n *inode) trim() {
 	}
 }
 
-// blocksWith returns how many pages of the disk the inode takes if so many are reserved.
+// blocksWith returns how many disk pages the inode uses with the given number of reserved pages.
 func (n *inode) blocksWith(reserved int64) int64 {
 	if n.isDir() {
 		return 1

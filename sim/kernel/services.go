@@ -9,16 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A service is a system call as the kernel knows it.
+// A service describes how the kernel handles one system call.
 type service struct {
 	name     string
 	kind     Kind
-	operands []operand                        // the files that it is about; without any, every call is the kernel's
-	do       func(*Kernel, args) (int, errno) // nil: it is not simulated, and must not reach a real disk either
-	releases bool                             // it gives something back, which a killed process may do
+	operands []operand                        // the files that it acts on; if none, the kernel handles every call
+	do       func(*Kernel, args) (int, errno) // nil: not simulated, and must not reach a real disk either
+	releases bool                             // it releases a resource, which a killed process may do
 }
 
-// An operand says which arguments name a file: a descriptor, a path, or both. It may be an address in a map instead.
+// An operand identifies the arguments that name a file: a descriptor, a path, both, or an address in a memory map.
 type operand struct{ fd, path int }
 
 const none = -1
@@ -31,7 +31,7 @@ var (
 	byAddress = []operand{{none, none}}
 )
 
-// services are indexed by the numbers of the calls.
+// services is indexed by system call number.
 var services [512]service
 
 func init() {
@@ -51,7 +51,7 @@ func offer(name string, kind Kind, operands []operand, do func(*Kernel, args) (i
 	return service{name: name, kind: kind, operands: operands, do: do}
 }
 
-// guard is a call that takes paths and is not simulated.
+// guard describes a call that takes paths and is not simulated.
 func guard(name string, operands ...operand) service { return service{name: name, operands: operands} }
 
 func refuse(name string, operands []operand, err errno) service {
@@ -160,7 +160,7 @@ func otherServices() map[uintptr]service {
 	}
 }
 
-// concerns tells whether a call is about something simulated.
+// concerns reports whether a call involves something simulated.
 func (s *service) concerns(k *Kernel, a args) bool {
 	return s.operands == nil || slices.ContainsFunc(s.operands, func(o operand) bool {
 		if o.fd == none && o.path == none {
@@ -175,11 +175,11 @@ func (s *service) concerns(k *Kernel, a args) bool {
 	})
 }
 
-// isOurFD tells whether an argument is a descriptor of a kernel. No address of Go lies in that range.
+// isOurFD reports whether an argument is a simulated descriptor. No Go address is in that range.
 func isOurFD(arg uintptr) bool { return FirstFD <= arg && arg < 2*FirstFD }
 
-// isOurPath tells whether the kernel answers for an absolute path. It hides the real /proc and /sys, since they tell
-// of the real machine and its processes.
+// isOurPath reports whether the kernel handles an absolute path. It hides the real /proc and /sys, since they describe
+// the real machine and its processes.
 func isOurPath(path string) bool {
 	first, _, _ := strings.Cut(path[1:], "/")
 	return first == Top[1:] || first == "proc" || first == "sys"
@@ -204,7 +204,7 @@ func (s *service) describe(k *Kernel, trap uintptr, a args) Call {
 	return c
 }
 
-// onFile serves a call whose first argument is a descriptor that was opened without O_PATH.
+// onFile handles a call whose first argument is a descriptor that was opened without O_PATH.
 func onFile(do func(*file, args) (int, errno)) func(*Kernel, args) (int, errno) {
 	return func(k *Kernel, a args) (int, errno) {
 		f, err := k.opened(a.int(0))
@@ -215,12 +215,12 @@ func onFile(do func(*file, args) (int, errno)) func(*Kernel, args) (int, errno) 
 	}
 }
 
-// onLink is onFile for a call that can also name its file by a path.
+// onLink is like onFile, for a call that can also name its file by a path.
 func onLink(do func(*link, args) (int, errno)) func(*Kernel, args) (int, errno) {
 	return onFile(func(f *file, a args) (int, errno) { return do(f.link, a) })
 }
 
-// onHandle is onLink for a call that O_PATH is enough for.
+// onHandle is like onLink, for a call that accepts an O_PATH descriptor.
 func onHandle(do func(*link, args) (int, errno)) func(*Kernel, args) (int, errno) {
 	return func(k *Kernel, a args) (int, errno) {
 		l, err := k.find(a.int(0), "", unix.AT_EMPTY_PATH)
@@ -231,7 +231,7 @@ func onHandle(do func(*link, args) (int, errno)) func(*Kernel, args) (int, errno
 	}
 }
 
-// onPath serves a call whose first argument is a path.
+// onPath handles a call whose first argument is a path.
 func onPath(flags int, do func(*link, args) (int, errno)) func(*Kernel, args) (int, errno) {
 	return func(k *Kernel, a args) (int, errno) {
 		l, err := k.find(unix.AT_FDCWD, text(a[0]), flags)
@@ -242,7 +242,7 @@ func onPath(flags int, do func(*link, args) (int, errno)) func(*Kernel, args) (i
 	}
 }
 
-// at serves a call whose first arguments are a directory and a path. The argument flagsAt has its AT_ flags.
+// at handles a call whose first arguments are a directory and a path. flagsAt is the index of its AT_ flags.
 func at(flagsAt int, do func(*link, args) (int, errno)) func(*Kernel, args) (int, errno) {
 	return func(k *Kernel, a args) (int, errno) {
 		flags := 0

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Tree is a copy of a file, or of a directory with all below it. It shares the content, so it costs little.
+// A Tree is a copy of a file, or of a directory and its descendants. It shares the content, so it is cheap.
 type Tree struct {
 	attributes attributes
 	target     string
@@ -19,10 +19,10 @@ type Tree struct {
 
 type treeEntry struct {
 	name string
-	tree *Tree // the names of one file share it
+	tree *Tree // shared by all hard links of one file
 }
 
-// Snapshot copies what stands at a path, in one instant.
+// Snapshot atomically copies the file or directory at path.
 func (k *Kernel) Snapshot(path string) (*Tree, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -48,10 +48,10 @@ func (n *inode) snapshot(copies map[*inode]*Tree) *Tree {
 	return t
 }
 
-// Restore puts a copy at a path of any disk, and syncs that disk. As with cp -a, the files are new inodes with the old
-// owners, modes, mtimes, extended attributes and hard links, and watchers see them come.
+// Restore writes a copy to a path on any disk, and syncs that disk. As with cp -a, the files are new inodes with the
+// old owners, modes, mtimes, extended attributes and hard links, and watchers get events for them.
 //
-// What stood at the path is removed. But a directory that takes the place of a directory keeps the inode of that one.
+// Anything that was at the path is removed. But a directory that replaces a directory keeps the existing inode.
 func (k *Kernel) Restore(t *Tree, path string) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -95,7 +95,7 @@ func (t *Tree) restore(p place, made map[*Tree]*inode) (err errno) {
 	return t.fill(l)
 }
 
-// empty removes all that is in a directory.
+// empty removes the contents of a directory.
 func (n *inode) empty() {
 	for len(n.entries) > 0 {
 		l := n.entries[len(n.entries)-1]

@@ -13,15 +13,15 @@ import (
 // maxSymlinks is how many symbolic links Linux follows for one path.
 const maxSymlinks = 40
 
-// A place is where a path leads.
+// A place is the result of resolving a path.
 type place struct {
 	dir   *inode
 	name  string // the last element, in the caller's memory
-	link  *link  // nil if nothing stands there
-	slash bool   // the path ends in one
+	link  *link  // nil if the name does not exist
+	slash bool   // the path ends in a slash
 }
 
-// isDots tells whether the path names a directory by something other than its name.
+// isDots reports whether the last element is "." or "..".
 func (p place) isDots() bool { return p.name == "." || p.name == ".." }
 
 // A walk is the resolution of one path.
@@ -31,13 +31,13 @@ type walk struct {
 	start   *inode
 }
 
-// An ending says what a walk does with a symbolic link in the last element.
+// An ending selects how a walk treats a symbolic link in the last element.
 type ending uint8
 
 const (
-	stop        ending = iota // as calls do that make or remove a name
-	followSlash               // it follows the link only if a slash comes after it
-	followBare                // it follows the link only if no slash comes after it, as O_CREAT does
+	stop        ending = iota // do not follow it, like calls that create or remove a name
+	followSlash               // follow it only with a trailing slash
+	followBare                // follow it only without a trailing slash, as O_CREAT does
 	follow
 )
 
@@ -45,7 +45,7 @@ func (e ending) follows(slash bool) bool {
 	return e == follow || e == followSlash && slash || e == followBare && !slash
 }
 
-// cutDescriptor takes apart a path that goes through the link in /proc of a simulated descriptor.
+// cutDescriptor splits a path that goes through the /proc link of a simulated descriptor.
 func cutDescriptor(path string) (fd int, rest string, ok bool) {
 	if path, ok = strings.CutPrefix(path, "/proc/self/fd/"); !ok {
 		return 0, "", false
@@ -55,7 +55,7 @@ func cutDescriptor(path string) (fd int, rest string, ok bool) {
 	return fd, rest, err == nil && fd >= FirstFD
 }
 
-// locate resolves a path from a directory. A path of the real machine counts as one on another file system.
+// locate resolves a path relative to a directory. A path of the real machine counts as being on another file system.
 func (k *Kernel) locate(dirfd int, path string, end ending, resolve uint64) (place, errno) {
 	w := walk{kernel: k, resolve: resolve, start: k.top.root}
 	switch {
@@ -92,7 +92,7 @@ func (k *Kernel) locate(dirfd int, path string, end ending, resolve uint64) (pla
 	return w.along(path, end)
 }
 
-// find returns what stands at a path. It knows AT_SYMLINK_NOFOLLOW and AT_EMPTY_PATH.
+// find returns the link at a path. It supports AT_SYMLINK_NOFOLLOW and AT_EMPTY_PATH.
 func (k *Kernel) find(dirfd int, path string, flags int) (*link, errno) {
 	if path == "" && flags&unix.AT_EMPTY_PATH != 0 {
 		f, err := k.file(dirfd)
@@ -125,7 +125,7 @@ func (p place) exists() errno {
 	return 0
 }
 
-// along follows a path from the start. It does not recurse, since the simulator gives a call little stack.
+// along resolves a path from w.start. It does not recurse, since the simulator gives a call little stack.
 func (w *walk) along(path string, end ending) (place, errno) {
 	for dir, symlinks := w.start, 0; ; {
 		if path[0] == '/' {

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An xattr is an extended attribute. A disk knows those of the namespace "user" alone.
+// An xattr is an extended attribute. A disk supports only the "user" namespace.
 type xattr struct{ name, value string }
 
-// xattrRoom is about what ext4 has for the attributes of one inode: they share a block.
+// xattrRoom is about the space that ext4 has for the attributes of one inode: they share a block.
 const xattrRoom = 4000
 
 // findXattr checks the name and the permission, and returns the index of the attribute, or -1.
@@ -30,7 +30,7 @@ func (n *inode) findXattr(name string, want uint32) (int, errno) {
 	return 0, unix.ENODATA
 }
 
-// handOut copies a value to the caller. A caller without a buffer asks for the length alone.
+// handOut copies a value to the caller. A caller that passes no buffer gets only the length.
 func handOut(value string, out []byte) (int, errno) {
 	if len(out) > 0 && len(out) < len(value) {
 		return 0, unix.ERANGE

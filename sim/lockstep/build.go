@@ -14,9 +14,9 @@ import (
 	"testing"
 )
 
-// Main is the TestMain of a package whose tests call Run. It builds the package's tests once more, in lockstep, and
-// has that binary run them with the same flags. If this Go toolchain cannot be patched, the tests are skipped with one
-// line; under RESONATE_CI=1 they fail.
+// Main is the TestMain of a package whose tests call Run. It rebuilds the package's tests with the patched runtime, and
+// runs that binary with the same flags. If this Go toolchain cannot be patched, the tests are skipped with a one-line
+// message; under RESONATE_CI=1 they fail.
 func Main(m *testing.M) {
 	switch {
 	case patched != nil:
@@ -28,16 +28,16 @@ func Main(m *testing.M) {
 	os.Exit(exitCode(buildAndRun(), os.Getenv("RESONATE_CI") == "1", os.Stdout))
 }
 
-// errToolchain is why the tests cannot be built in lockstep. The sources are not the cause: they were just compiled.
+// errToolchain means that the patched build has failed. The sources are not the cause: they were just compiled.
 var errToolchain = errors.New("the simulator cannot patch this Go toolchain")
 
-// exitCode reports how the tests in lockstep have ended, and returns the exit code for that.
+// exitCode reports the outcome of the patched tests, and returns the matching exit code.
 func exitCode(err error, mustRun bool, out io.Writer) int {
 	if err == nil {
 		return 0
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		return max(exit.ExitCode(), 1) // the tests have said why
+		return max(exit.ExitCode(), 1) // the tests have printed the reason
 	}
 	if errors.Is(err, errToolchain) && !mustRun {
 		line, _, _ := strings.Cut(err.Error(), "\n")
@@ -48,7 +48,7 @@ func exitCode(err error, mustRun bool, out io.Writer) int {
 	return 1
 }
 
-// buildSetting returns the value of a flag with which this binary was built; "" if it was not given.
+// buildSetting returns the value of a flag with which this binary was built, or "" if it was not given.
 func buildSetting(flag string) string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
@@ -76,7 +76,7 @@ func buildAndRun() error {
 }
 
 // Build compiles the tests of the package in the working directory into dir, and returns the binary. The sources, as
-// Apply returns them, stand in for the files at their paths.
+// Apply returns them, replace the files at their paths.
 func Build(dir string, sources map[string]string) (binary string, err error) {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
@@ -101,8 +101,8 @@ func Build(dir string, sources map[string]string) (binary string, err error) {
 	return binary, nil
 }
 
-// Command returns the command that runs a binary of Build. Only a run that takes a GiB of memory is collected
-// before its end, and may then take another course each time.
+// Command returns the command that runs a binary from Build. The garbage collector runs during a simulation only if
+// that uses a GiB of memory. Such a run may not be reproducible.
 func Command(binary string, args ...string) *exec.Cmd {
 	cmd := exec.Command(binary, args...)
 	cmd.Env = append(os.Environ(), "TZ=UTC", "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=1GiB", "GODEBUG=gcshrinkstackoff=1")

@@ -1,11 +1,11 @@
 // Package lockstep makes a run of concurrent Go code a function of a seed.
 //
-// Package testing/synctest gives a run its own clock. The order of goroutines, of maps and of the cases of a select is
-// still chance, and no library can change that. So Main builds the tests with a few substitutions in Go's runtime
+// Package testing/synctest gives a run its own clock. The order of goroutines, of map iteration and of select cases is
+// still random, and no library can change that. So Main builds the tests with a few substitutions in Go's runtime
 // (overlay.go). In that binary one goroutine runs at a time, and the seed picks the next whenever it blocks or calls
-// runtime.Gosched. A simulated kernel can answer the system calls of a goroutine.
+// runtime.Gosched. A simulated kernel can handle the system calls of a goroutine.
 //
-// Two things still differ between runs: addresses, and what the real kernel answers.
+// Two things still differ between runs: addresses, and the results of real system calls.
 package lockstep
 
 import (
@@ -27,28 +27,28 @@ type additions struct {
 
 type rawKernel = func(trap uintptr, args [6]uintptr) (r1, errno uintptr, handled bool)
 
-// Run runs f in a bubble of synctest, in the order that the seed gives. The test must not be parallel.
+// Run runs f in a synctest bubble, in the order that the seed determines. The test must not be parallel.
 func Run(t *testing.T, seed uint64, f func(*testing.T)) {
 	if patched == nil || runtime.GOMAXPROCS(0) != 1 {
 		t.Fatal("the TestMain of this package has to call lockstep.Main")
 	}
-	defer runtime.GC() // there is none during a run
+	defer runtime.GC() // the collector is off during a run
 	cryptotest.SetGlobalRandom(t, seed)
 	patched.seed(seed)
 	synctest.Test(t, f)
 }
 
-// A Kernel answers a Linux system call, or leaves it to the real kernel. It may block.
+// A Kernel handles a Linux system call, or leaves it to the real kernel. It may block.
 //
 // Arguments may point into the caller's stack, which must not move meanwhile. So a Kernel has 12 KiB of stack, and
 // makes no system call itself. Calls that cannot fail, such as umask, never reach it.
 type Kernel func(trap uintptr, args [6]uintptr) (r1 uintptr, errno syscall.Errno, handled bool)
 
-// Go's poller asks a Kernel by three calls of its own. The first argument of each is a descriptor.
+// Go's poller uses three extra calls to query a Kernel. The first argument of each is a descriptor.
 const (
-	PollOpen  = 1<<16 + iota // succeeds if a read of the descriptor can give EAGAIN
+	PollOpen  = 1<<16 + iota // succeeds if a read of the descriptor can return EAGAIN
 	PollWait                 // blocks until the descriptor can be read, or is evicted
-	PollEvict                // says that the descriptor is about to be closed
+	PollEvict                // announces that the descriptor is about to be closed
 )
 
 // On runs f with a kernel. The goroutines that f starts keep that kernel, and so do the functions that f gives to

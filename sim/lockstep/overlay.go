@@ -13,8 +13,8 @@ import (
 // A Substitution changes a source file for one build. The file on disk stays as it is.
 type Substitution struct {
 	File       string
-	Old, New   string // Old has to be in the file exactly once. Without Old, the file is new.
-	Everywhere bool   // Old may be there more often
+	Old, New   string // Old must occur exactly once in the file. If Old is empty, the file is new.
+	Everywhere bool   // Old may occur more than once
 }
 
 var (
@@ -30,10 +30,10 @@ var (
 
 func replace(file, old, new string) Substitution { return Substitution{File: file, Old: old, New: new} }
 
-// after adds code behind an anchor. It adds no line, so tracebacks still fit the installed source.
+// after inserts code after an anchor. It adds no line, so tracebacks still match the installed source.
 func after(file, anchor, code string) Substitution { return replace(file, anchor, anchor+code) }
 
-// rehash has a file of Go's maps hash no address.
+// rehash patches a file of Go's map implementation so that it does not hash addresses.
 func rehash(file string) Substitution {
 	return Substitution{File: mapsDir + file, Old: "typ.Hasher(", New: "lockstepHash(typ, ", Everywhere: true}
 }
@@ -50,14 +50,14 @@ const (
 	notInRun = "if LockstepInside() { return };"
 )
 
-// changesToGo are all that a build in lockstep changes below GOROOT/src.
+// changesToGo lists all changes that the patched build makes below GOROOT/src.
 var changesToGo = []Substitution{
 	{File: "runtime/lockstep.go", New: runtimeSource},
 	{File: "syscall/lockstep_linux.go", New: syscallSource},
 	{File: "internal/poll/lockstep_linux.go", New: pollSource},
 	{File: mapsDir + "lockstep.go", New: mapsSource},
 
-	// The seed says which goroutine runs next.
+	// The seed decides which goroutine runs next.
 	after("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {",
 		"if gp.bubble != nil { lockstepReady(gp); return };"),
 	replace("runtime/proc.go", "\t// Poll network.\n",
@@ -70,7 +70,7 @@ var changesToGo = []Substitution{
 		"waitReasonSyncMutexLock: true, waitReasonSemacquire: true,"+
 			"waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,"),
 
-	// All chance comes from the seed: hashes, the order of maps, select, timers that are due at once, math/rand.
+	// All randomness comes from the seed: hashes, map order, select, simultaneous timers, math/rand.
 	after("runtime/rand.go", "func bootstrapRand() uint64 {", "if !mainStarted { return 0x9e3779b97f4a7c15 };"),
 	after("runtime/rand.go", "func rand() uint64 {", "if mainStarted { return lockstepMapRand() };"),
 	replace("runtime/select.go", "cheaprandn(", "lockstepBelow("),
@@ -85,17 +85,17 @@ var changesToGo = []Substitution{
 	replace(mapsDir+"table.go", "if t.capacity > math.MaxUint16/maxAvgGroupLoad {",
 		"if t.capacity > math.MaxUint16/maxAvgGroupLoad { return t.capacity / abi.MapGroupSlots * maxAvgGroupLoad;"),
 
-	// A run has two processors on every machine, no threads of its own, and no collection.
+	// A run has two processors on every machine, no threads of its own, and no garbage collection.
 	after("runtime/debug.go", "func NumCPU() int {", "if LockstepInside() { return 2 };"),
 	after("runtime/proc.go", "func LockOSThread() {", notInRun),
 	after("runtime/mheap.go", "func runtime_debug_freeOSMemory() {", notInRun),
 
-	// Whoever runs the tests, a run has the same user and process.
+	// A run has the same user ID and process ID, whoever runs the tests.
 	after("os/proc.go", "func Geteuid() int {", sameID),
 	after("os/proc.go", "func Getegid() int {", sameID),
 	after("os/exec.go", "func Getpid() int {", sameID),
 
-	// Each goroutine has a kernel, which those that it starts inherit.
+	// Each goroutine has a kernel, which the goroutines that it starts inherit.
 	after("runtime/runtime2.go", "\tvalgrindStackID uintptr\n", "kernel LockstepKernel;"),
 	after("runtime/proc.go", "newg.parentGoid = callergp.goid", "; newg.kernel = callergp.kernel"),
 	after("time/sleep.go", "func AfterFunc(d Duration, f func()) *Timer {", bindF),
@@ -108,7 +108,7 @@ var changesToGo = []Substitution{
 	replace("internal/syscall/unix/fcntl_unix.go", "val, errno := fcntl(int32(fd), int32(cmd), int32(arg))",
 		"r, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(fd), uintptr(cmd), uintptr(arg)); val := int32(r)"),
 
-	// A simulated kernel stands in for the poller, too.
+	// A simulated kernel replaces the poller, too.
 	after(poller, "type pollDesc struct {", "simulated *FD;"),
 	after(poller, "func (pd *pollDesc) init(fd *FD) error {", "if hasKernel() { return pd.simulate(fd) };"),
 	after(poller, "func (pd *pollDesc) pollable() bool {", "if pd.simulated != nil { return true };"),
@@ -117,7 +117,7 @@ var changesToGo = []Substitution{
 		"if pd.simulated != nil { return pd.await(isFile) };"),
 }
 
-// Apply returns the changed sources by their paths. The files of the substitutions are relative to root.
+// Apply returns the changed sources by path. The files of the substitutions are relative to root.
 func Apply(root string, substitutions []Substitution) (map[string]string, error) {
 	sources := make(map[string]string)
 	for _, s := range substitutions {
@@ -141,7 +141,7 @@ func Apply(root string, substitutions []Substitution) (map[string]string, error)
 	return sources, nil
 }
 
-// writeOverlay writes the sources into dir, and returns the file that the flag -overlay of the go command takes.
+// writeOverlay writes the sources into dir, and returns the file to pass to the go command's -overlay flag.
 func writeOverlay(dir string, sources map[string]string) (string, error) {
 	replace := make(map[string]string)
 	for path, text := range sources {
