@@ -1,0 +1,74 @@
+package folder
+
+// This file lists the files that resonate keeps on disk. docs/formats.md describes the binary formats. STATE, CONFIG
+// and RUNTIME are the XDG base directories: see docs/commands.md. "Quoted" means quoted as a Go string.
+
+// In the folder, below StateDir (.resonate), which is never synced:
+//
+//	.gitignore  keeps git from adding or cleaning these files
+//	marker      the folder ID, the node, and the device and inode of the root; identifies the folder and its node
+//	generation  the number of the index's last commit; reveals that the folder or the state is an older copy
+//	lock        locked with flock by the running daemon
+//	control     the path of the running daemon's socket
+//	tmp/        temporary files; on the folder's file system, so that they can be swapped in
+//	history/    replaced and deleted versions, named PATH~TIME: plain files, differences between versions of a large
+//	            file, and directories that were deleted as a whole
+//	patch/      notes of unfinished patches, and the versions that are being patched
+//	before/ID/  for a command that may be rolled back: numbered copies, and "list", which describes them; only "over"
+//	            once the command is kept or undone
+//	shelf/      synced contents whose names this disk cannot store, each named by its hash
+//	marked      the files that -mark-locked has made read-only: see MarksPath
+//	watch/      where the watcher raises its own events, to learn that all earlier ones have arrived
+
+// In the node's state directory (Folder.State), STATE/resonate/NODE:
+//
+//	key             the node's SSH key
+//	place           the folder's last path, so that a missing marker is noticed
+//	ignore          this machine's own ignore patterns
+//	members         the signed statements that define the cluster's members
+//	reach           whether to listen beyond this machine, the addresses by which this node joined, and the nodes that
+//	                it met there and through SSH logins
+//	loopback        the machine (name, boot, network) and addresses by which the user's other daemons there find this
+//	                one; exists only while the daemon runs
+//	seen            when each member was last connected
+//	index.db        entries, records, block lists, and what each node is known to have seen
+//	intents/        the log of swaps that are about to happen
+//	stamp           the last stamp issued; written without a sync
+//	audit/          hash-chained records of published and applied changes, their senders, and granted locks
+//	bases/          synced contents of small text files, for merges; at most 64 MiB; may be deleted while no daemon runs
+//	history-clock   jumps of the clock, which do not age the history
+//	paused          the start and end of a pause; exists only during one
+//	batches         the locks of running commands whose changes are published together: one line "ID KIND PATH" each;
+//	                KIND is 1 for a path, and 2 for a directory with its contents
+//	puts/           a file for each unanswered request of a script: one line "HASH PATH" for each content, PATH quoted
+//	fences          the paths that programs have changed under flock or fcntl in the mount
+//
+// For the lock service:
+//
+//	locks/table     this node's lock table, its generation, and what this node has seen of the other voters' logs
+//	locks/stamp-ID  an empty file whose inode and ctime reveal whether the state is a copy
+//	locks/copy      the long-lived locks of a sole voter, or the whole table as it was handed over
+//	locks/log-ID/   a voter's log (2 MiB at first, later up to about 10 MiB) and its last snapshot
+//
+// For -http:
+//
+//	rest-token      the token that scripts must present
+//	clients/NAME    a client's rights ("locks", "files" or "both"), a space, and the SHA-256 of its token
+//	tls/            the certificate, cert.pem, and its key, key.pem
+//	http-keys       where those three are instead: .resonate of the folder that -http-keys named last
+//
+// For -lazy:
+//
+//	pinned          the paths that are always kept on this disk: one a line, quoted
+//	renamed         files that were renamed without being downloaded, until a peer that stores everything has the
+//	                rename: both names on a line, quoted
+//	history-cached  which versions in the history count as cache
+//	inodes          the inode numbers and ctimes that the mount shows
+
+// Elsewhere:
+//
+//	CONFIG/resonate/NAME.toml              the settings of a daemon that is started with -config NAME
+//	CONFIG/resonate/trusted_keys           keys that may connect, in OpenSSH's authorized_keys format
+//	CONFIG/systemd/user/resonate@.service  written by "resonate service install"
+//	RUNTIME/resonate/NODE.sock             the control socket; recreated if it is removed, as after a logout
+//	STATE/resonate/NODE/control.sock       the control socket if there is no runtime directory
