@@ -24,14 +24,39 @@ const module = "resonate"
 // none of them.
 const simulator = "sim"
 
+// cli is the prefix of the packages behind the command line.
+const cli = "cmd/resonate/internal/"
+
 // imports says which of our packages may import which. Arrows point down: a package stands below all that import it.
 var imports = map[string][]string{
+	// The command line.
+	"cmd/resonate": {
+		cli + "buildinfo", cli + "child", cli + "config", cli + "display", cli + "failure", cli + "localnodes",
+		cli + "locate", cli + "lockrun", cli + "server", cli + "terminal", "control", "folder", "members", "node",
+		"replica", "selftest", "service", "web",
+	},
+	cli + "buildinfo": nil,
+	cli + "child":     {cli + "display", cli + "failure", cli + "terminal"},
+	cli + "config": {
+		cli + "display", cli + "failure", cli + "locate", "control", "folder", "fusefs", "node", "reconcile",
+		"replica",
+	},
+	cli + "display":    {"control"},
+	cli + "failure":    nil,
+	cli + "localnodes": {cli + "config", cli + "display", cli + "failure", cli + "locate", "control"},
+	cli + "locate":     {cli + "display", cli + "failure", "control", "folder"},
+	cli + "lockrun":    {cli + "child", cli + "display", cli + "failure", cli + "terminal", "control"},
+	cli + "server": {
+		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "terminal",
+		"control", "desktop", "durable", "folder", "fusefs", "node", "reconcile", "replica", "service",
+	},
+	cli + "terminal": {cli + "display", "control"},
+
 	"audit":         {"merkle"},
 	"bases":         {"merkle"},
 	"bench/compare": nil,
 	"bench/far":     nil,
 	"bench/mount":   nil,
-	"cmd/resonate":  {"control", "desktop", "durable", "folder", "fusefs", "members", "node", "reconcile", "replica", "selftest", "service", "web"},
 	"node": {
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
 		"replica", "syncproto/sshconn",
@@ -90,7 +115,7 @@ var imports = map[string][]string{
 
 // libraries says which of our packages may import which library of somebody else, or what lies below it.
 var libraries = map[string][]string{
-	"github.com/BurntSushi/toml":                    {"cmd/resonate"},
+	"github.com/BurntSushi/toml":                    {cli + "config"},
 	"github.com/VictoriaMetrics/metrics":            {"control"},
 	"github.com/fsnotify/fsnotify":                  {"watcher"},
 	"github.com/godbus/dbus/v5":                     {"desktop"},
@@ -107,9 +132,9 @@ var libraries = map[string][]string{
 	"go.etcd.io/bbolt":                              {"index"},
 	"golang.org/x/crypto/ssh":                       {"syncproto/sshconn"},
 	"golang.org/x/net":                              {"discover"},
-	"golang.org/x/sync/errgroup":                    {"cmd/resonate", "node"},
+	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "node"},
 	"golang.org/x/sys/unix":                         {"beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher"},
-	"golang.org/x/term":                             {"cmd/resonate"},
+	"golang.org/x/term":                             {cli + "server", cli + "terminal"},
 	"golang.org/x/text":                             {"fusefs/foldtest"},
 	"golang.org/x/time/rate":                        {"syncproto/sshconn"},
 	"google.golang.org/protobuf/encoding/protowire": {"merkle", "wire"},

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/internal/level"
 )
 
@@ -88,14 +90,14 @@ func (u *user) workWith(other *user, n int) {
 // differencesOfContent compares names, kinds, modes and contents. Times differ, as the same was done at two moments.
 func differencesOfContent(t *testing.T, want, got string) (differences []string) {
 	t.Helper()
-	var sights [2]map[string]sight
+	var sights [2]map[string]localnodes.EntryInfo
 	for i, dir := range []string{want, got} {
-		seen, err := look(context.Background(), dir)
+		seen, err := localnodes.ReadTree(context.Background(), dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for path, s := range seen {
-			s.mtime = time.Time{}
+			s.Mtime = time.Time{}
 			seen[path] = s
 		}
 		sights[i] = seen
@@ -104,7 +106,7 @@ func differencesOfContent(t *testing.T, want, got string) (differences []string)
 	maps.Copy(all, sights[1])
 	for _, path := range slices.Sorted(maps.Keys(all)) {
 		if left, is := sights[0][path], sights[1][path]; left != is {
-			differences = append(differences, fmt.Sprintf("%s: left was %v; there is %v", shown(path), left, is))
+			differences = append(differences, fmt.Sprintf("%s: left was %v; there is %v", display.Name(path), left, is))
 		}
 	}
 	return differences

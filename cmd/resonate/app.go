@@ -9,6 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 	"github.com/xrash/smetrics"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
 )
 
 // appOf is the table of commands as urfave/cli has it, which finds the command and reads its flags. Operands do not go
@@ -33,15 +36,15 @@ func (cmd command) forCLI(set *flag.FlagSet, env func(string) string, do func(co
 		Name: cmd.name, Category: cmd.group, Usage: cmd.short, ArgsUsage: cmd.operands, Description: cmd.long,
 		HideHelp: true, // "resonate why help" is about a file
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			problem := usageError{command: cmd.name, cause: err.Error()}
-			if unknown, ok := strings.CutPrefix(problem.cause, "flag provided but not defined: "); ok {
-				problem.meant = nearestFlag(unknown, flagsOf([]command{cmd}))
+			problem := failure.Usage{Command: cmd.name, Cause: err.Error()}
+			if unknown, ok := strings.CutPrefix(problem.Cause, "flag provided but not defined: "); ok {
+				problem.Suggestion = nearestFlag(unknown, flagsOf([]command{cmd}))
 			}
 			return problem
 		},
 		Action: func(c *cli.Context) error {
-			if err := fromVariables(set, env); err != nil {
-				return usageError{command: cmd.name, cause: err.Error()}
+			if err := config.FromVariables(set, env); err != nil {
+				return failure.Usage{Command: cmd.name, Cause: err.Error()}
 			}
 			return do(c.Context)
 		},
@@ -61,16 +64,21 @@ func (f passedFlag) Apply(set *flag.FlagSet) error {
 	set.Var(passedValue{f}, f.Name, f.Usage)
 	return nil
 }
+
 func (f passedFlag) Names() []string { return []string{f.Name} }
-func (f passedFlag) IsSet() bool     { return false } // nothing here asks cli
-func (f passedFlag) String() string  { return "-" + f.Name }
+
+func (f passedFlag) IsSet() bool { return false } // nothing here asks cli
+
+func (f passedFlag) String() string { return "-" + f.Name }
 
 // passedValue is the value of a passedFlag.
 type passedValue struct{ flag passedFlag }
 
 func (v passedValue) Set(s string) error { return v.flag.set.Set(v.flag.Name, s) }
-func (v passedValue) String() string     { return "" }
-func (v passedValue) IsBoolFlag() bool   { return isSwitch(v.flag.Flag) }
+
+func (v passedValue) String() string { return "" }
+
+func (v passedValue) IsBoolFlag() bool { return config.IsSwitch(v.flag.Flag) }
 
 // nearestFlag returns the flag of known that was probably meant by one of a command line, with its dash; "" if none is
 // near.

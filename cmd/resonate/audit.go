@@ -9,6 +9,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/replica"
@@ -37,16 +41,16 @@ A file that is itself called list or verify is "resonate audit list verify".`,
 					verb, operands = operands[0], operands[1:]
 				}
 				var err error
-				if a.query.Since, err = parseTime(*since, time.Now()); err != nil {
-					return usageError{command: "audit", cause: fmt.Sprintf("invalid value %q for -since: %v", *since, err)}
+				if a.query.Since, err = config.ParseTime(*since, time.Now()); err != nil {
+					return failure.Usage{Command: "audit", Cause: fmt.Sprintf("invalid value %q for -since: %v", *since, err)}
 				}
 				switch {
 				case verb == "verify" && (len(operands) > 0 || *since != ""):
-					return usageError{command: "audit", cause: "verify proves all of it: it takes no path and no -since"}
+					return failure.Usage{Command: "audit", Cause: "verify proves all of it: it takes no path and no -since"}
 				case len(operands) > 1:
-					return usageError{command: "audit", cause: "one path at most"}
+					return failure.Usage{Command: "audit", Cause: "one path at most"}
 				}
-				top, err := findFolder(*dir)
+				top, err := locate.Folder(*dir)
 				if err != nil {
 					return err
 				}
@@ -76,13 +80,13 @@ type auditCall struct {
 // findState returns the state directory of the folder's node: from its daemon, which writes down what it has not yet, or else from where
 // it would be.
 func (a *auditCall) findState(ctx context.Context, top string) (string, error) {
-	client, err := dialFolder(ctx, top)
-	if errors.Is(err, control.ErrNoDaemon) && hasMarker(top) {
-		h, err := findHomes(a.Env)
+	client, err := locate.Dial(ctx, top)
+	if errors.Is(err, control.ErrNoDaemon) && locate.HasMarker(top) {
+		h, err := config.FindHomes(a.Env)
 		if err != nil {
 			return "", err
 		}
-		return folder.StateOf(top, h.state)
+		return folder.StateOf(top, h.State)
 	}
 	if err != nil {
 		return "", err
@@ -90,7 +94,7 @@ func (a *auditCall) findState(ctx context.Context, top string) (string, error) {
 	defer client.Close()
 	p, err := client.Audit(ctx)
 	if err == nil && p.Unwritten > 0 {
-		fmt.Fprintf(a.Err, "resonate: %s could not be written yet: %s\n", formatCount(p.Unwritten, "record", "records"), harmless(p.Cause))
+		fmt.Fprintf(a.Err, "resonate: %s could not be written yet: %s\n", display.Count(p.Unwritten, "record", "records"), display.Text(p.Cause))
 	}
 	return p.State, err
 }
@@ -110,7 +114,7 @@ func (a *auditCall) list() error {
 	})
 	switch {
 	case errors.Is(err, control.ErrNotFound):
-		return stateError{"", err, ""}
+		return failure.New("", err, "")
 	case err != nil:
 		return errors.Join(out.Flush(), err)
 	case a.asJSON:
@@ -142,7 +146,7 @@ type brokenLink struct {
 func (a *auditCall) verify() error {
 	v, err := replica.ReadAudit(a.state, replica.AuditQuery{}, func(control.Audited) error { return nil })
 	if errors.Is(err, control.ErrNotFound) {
-		return stateError{"", err, ""}
+		return failure.New("", err, "")
 	}
 	if err != nil {
 		return err
@@ -169,10 +173,10 @@ func (a *auditCall) verify() error {
 func renderVerdict(v replica.AuditVerdict) string {
 	text := "nothing is recorded\n"
 	if v.Last > 0 {
-		text = fmt.Sprintf("records %s to %s are as they were written\nhead %s\n", thousands(v.First), thousands(v.Last), v.Head)
+		text = fmt.Sprintf("records %s to %s are as they were written\nhead %s\n", display.Number(v.First), display.Number(v.Last), v.Head)
 	}
 	if v.Torn > 0 {
-		text += fmt.Sprintf("the last %s are no whole record: being written just now, or torn by a crash\n", formatBytes(v.Torn))
+		text += fmt.Sprintf("the last %s are no whole record: being written just now, or torn by a crash\n", display.Bytes(v.Torn))
 	}
 	return text
 }
@@ -182,6 +186,6 @@ func brokenError(state string, v replica.AuditVerdict) error {
 	if v.Broken == nil {
 		return nil
 	}
-	return stateError{"audit", v.Broken, "what it tells from there on proves nothing: keep a copy of " + shellWord(filepath.Join(state, "audit")) +
-		" for whoever looks into it, and compare with the audits of other members"}
+	return failure.New("audit", v.Broken, "what it tells from there on proves nothing: keep a copy of "+display.ShellWord(filepath.Join(state, "audit"))+
+		" for whoever looks into it, and compare with the audits of other members")
 }

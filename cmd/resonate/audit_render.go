@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
 	"resonate/control"
 )
 
@@ -12,21 +13,21 @@ import (
 // whose record it is.
 func renderAudited(a control.Audited, self string, zone *time.Location) string {
 	parts := []string{}
-	add := func(format string, args ...any) { parts = append(parts, harmless(fmt.Sprintf(format, args...))) }
+	add := func(format string, args ...any) { parts = append(parts, display.Text(fmt.Sprintf(format, args...))) }
 	if a.Broken {
 		add("NOT AS IT WAS WRITTEN")
 	}
 	if a.From != "" {
-		add("moved from %s", shown(a.From))
+		add("moved from %s", display.Name(a.From))
 	}
 	if a.Count > 0 && a.Path != "" {
-		add("with all in it, %s", formatCount(a.Count, "entry", "entries"))
+		add("with all in it, %s", display.Count(a.Count, "entry", "entries"))
 	}
 	switch {
 	case strings.HasPrefix(a.Kind, "lock-"):
 		add("%s", describeLock(a))
 	case a.Copy != "":
-		add("the version by %s is kept as %s", nodeShown(a.Author, self), shown(a.Copy))
+		add("the version by %s is kept as %s", nodeShown(a.Author, self), display.Name(a.Copy))
 		if a.Peer != nil {
 			add("they met when %s handed one on", nodeShown(a.Peer, self))
 		}
@@ -38,9 +39,9 @@ func renderAudited(a control.Audited, self string, zone *time.Location) string {
 		add("%s says that it has seen an operation of this node of %s, which is later than all that this node knows",
 			nodeShown(a.Peer, self), time.UnixMicro(int64(a.Stamp)).In(zone).Format(keptTime))
 	case a.Kind == "dropped":
-		add("all records up to %s, for age or size", thousands(a.Count))
+		add("all records up to %s, for age or size", display.Number(a.Count))
 	case a.Kind == "lost":
-		add("%s", formatCount(a.Count, "record", "records"))
+		add("%s", display.Count(a.Count, "record", "records"))
 	}
 	if a.Cause != "" {
 		add("%s", a.Cause)
@@ -50,7 +51,7 @@ func renderAudited(a control.Audited, self string, zone *time.Location) string {
 		name = a.Name
 	}
 	if name != "" {
-		name = shown(name)
+		name = display.Name(name)
 	}
 	line := fmt.Sprintf("%s  %-13s  %-9s  %s", a.Time.In(zone).Format(keptTime), a.Kind, what, name)
 	if len(parts) > 0 {
@@ -101,5 +102,5 @@ func nodeShown(n *control.NodeName, self string) string {
 	if n.Name == "" {
 		return short
 	}
-	return harmless(n.Name) + " (" + short + ")"
+	return display.Text(n.Name) + " (" + short + ")"
 }

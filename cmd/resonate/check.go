@@ -10,6 +10,11 @@ import (
 	"log/slog"
 	"strings"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 	"resonate/replica"
 )
@@ -32,7 +37,7 @@ start on it meanwhile. It changes nothing without -repair, and exits with 1 if s
 				if err := noOperands("check", operands); err != nil {
 					return err
 				}
-				folder, err := findFolder(*dir)
+				folder, err := locate.Folder(*dir)
 				if err != nil {
 					return err
 				}
@@ -45,12 +50,12 @@ start on it meanwhile. It changes nothing without -repair, and exits with 1 if s
 // checkFolder has the daemon check the folder, or checks it here where none runs.
 func checkFolder(ctx context.Context, c console, folder string, o control.CheckOptions, asJSON bool) error {
 	p := newCheckPrinter(c, asJSON)
-	client, err := dialFolder(ctx, folder)
+	client, err := locate.Dial(ctx, folder)
 	switch {
 	case err == nil:
 		defer client.Close()
 		err = client.Check(ctx, o, p.report)
-	case errors.Is(err, control.ErrNoDaemon) && hasMarker(folder):
+	case errors.Is(err, control.ErrNoDaemon) && locate.HasMarker(folder):
 		err = checkAlone(ctx, c, folder, o, p)
 	}
 	p.clear()
@@ -61,25 +66,25 @@ func checkFolder(ctx context.Context, c console, folder string, o control.CheckO
 }
 
 func checkAlone(ctx context.Context, c console, folder string, o control.CheckOptions, p *checkPrinter) error {
-	h, err := findHomes(c.Env)
+	h, err := config.FindHomes(c.Env)
 	if err != nil {
 		return err
 	}
-	log := slog.New(newPlainHandler(c.Err, slog.LevelWarn))
-	return replica.CheckAlone(ctx, replica.Options{Dir: folder, StateHome: h.state, Log: log}, o, p.report)
+	log := slog.New(terminal.NewHandler(c.Err, slog.LevelWarn))
+	return replica.CheckAlone(ctx, replica.Options{Dir: folder, StateHome: h.State, Log: log}, o, p.report)
 }
 
 // A checkPrinter prints differences as they are found, and on a terminal how far the check is.
 type checkPrinter struct {
 	out    io.Writer
-	screen *screen   // nil: no terminal
-	list   *jsonList // nil: for people
+	screen *terminal.Screen // nil: no terminal
+	list   *jsonList        // nil: for people
 	sum    control.CheckSummary
 }
 
 func newCheckPrinter(c console, asJSON bool) *checkPrinter {
 	p := &checkPrinter{out: c.Out}
-	_, p.screen = logOutput(c.Err)
+	_, p.screen = terminal.LogOutput(c.Err)
 	if asJSON {
 		p.list = &jsonList{w: c.Out, prefix: "  ", before: "{\n  \"differences\": "}
 	}
@@ -89,7 +94,7 @@ func newCheckPrinter(c console, asJSON bool) *checkPrinter {
 func (p *checkPrinter) report(r control.CheckReport) error {
 	switch {
 	case r.Progress != nil && p.screen != nil:
-		p.screen.Draw(statusLine(control.Status{Progress: r.Progress}, p.screen.width()))
+		p.screen.Draw(display.StatusLine(control.Status{Progress: r.Progress}, p.screen.Width()))
 	case r.Summary != nil:
 		p.sum = *r.Summary
 	case r.Difference != nil:
@@ -126,7 +131,7 @@ func (p *checkPrinter) end(o control.CheckOptions) error {
 	if o.Repair {
 		remedy = "what could not be put right is told above; check again when that is done"
 	}
-	return stateError{"check", errors.New(formatCount(left, "thing is", "things are") + " not as recorded"), remedy}
+	return failure.New("check", errors.New(display.Count(left, "thing is", "things are")+" not as recorded"), remedy)
 }
 
 func (p *checkPrinter) printSummary() error {
@@ -134,19 +139,19 @@ func (p *checkPrinter) printSummary() error {
 		return p.endJSON()
 	}
 	s := p.sum
-	text := fmt.Sprintf("checked %s, %s, %s", formatCount(s.Files, "file", "files"), formatCount(s.Directories, "directory", "directories"),
-		formatCount(s.Symlinks, "symlink", "symlinks"))
+	text := fmt.Sprintf("checked %s, %s, %s", display.Count(s.Files, "file", "files"), display.Count(s.Directories, "directory", "directories"),
+		display.Count(s.Symlinks, "symlink", "symlinks"))
 	if s.BytesRead > 0 {
-		text += ", read " + formatBytes(s.BytesRead)
+		text += ", read " + display.Bytes(s.BytesRead)
 	}
 	switch {
 	case s.Differences == 0:
 		text += ": all is as recorded"
 	default:
-		text += ": " + formatCount(s.Differences, "difference", "differences")
+		text += ": " + display.Count(s.Differences, "difference", "differences")
 	}
 	if s.Mended > 0 {
-		text += fmt.Sprintf(", %s mended", thousands(s.Mended))
+		text += fmt.Sprintf(", %s mended", display.Number(s.Mended))
 	}
 	_, err := fmt.Fprintln(p.out, text)
 	return err
@@ -169,11 +174,11 @@ func renderDifference(d control.Difference) string {
 	var b strings.Builder
 	name := "index"
 	if d.Path != "" {
-		name = shown(d.Path)
+		name = display.Name(d.Path)
 	}
-	fmt.Fprintf(&b, "%s: %s\n    expected: %s\n    found:    %s\n", name, d.What, harmless(d.Expected), harmless(d.Found))
+	fmt.Fprintf(&b, "%s: %s\n    expected: %s\n    found:    %s\n", name, d.What, display.Text(d.Expected), display.Text(d.Found))
 	if d.Repair != "" {
-		fmt.Fprintf(&b, "    repair:   %s\n", harmless(d.Repair))
+		fmt.Fprintf(&b, "    repair:   %s\n", display.Text(d.Repair))
 	}
 	return b.String()
 }

@@ -8,6 +8,10 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 )
 
@@ -32,9 +36,9 @@ from the next call on. Each counts for the folder's node, and for those that sha
 				}
 				want, known := map[string]int{"list": 1, "add": 2, "revoke": 2}[verb]
 				if !known || len(operands) > want || want == 2 && len(operands) != want {
-					return usageError{command: "clients", cause: "want list, add NAME or revoke NAME"}
+					return failure.Usage{Command: "clients", Cause: "want list, add NAME or revoke NAME"}
 				}
-				folder, err := findFolder(*dir)
+				folder, err := locate.Folder(*dir)
 				if err != nil {
 					return err
 				}
@@ -42,9 +46,9 @@ from the next call on. Each counts for the folder's node, and for those that sha
 				if err != nil {
 					return err
 				}
-				keys, err := keysIn(state)
+				keys, err := server.KeysDir(state)
 				if errors.Is(err, fs.ErrNotExist) { // its daemon had another environment
-					err = stateError{"", fmt.Errorf("%w on %s", control.ErrNoDaemon, shown(folder)), "start it first, as it was started before"}
+					err = failure.New("", fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(folder)), "start it first, as it was started before")
 				}
 				if err != nil {
 					return err
@@ -66,7 +70,7 @@ func addClient(c console, clients control.Clients, name string, rights control.R
 	token, err := clients.Add(name, rights)
 	switch {
 	case errors.Is(err, fs.ErrExist):
-		return stateError{"add client " + shown(name), errors.New("there is one of that name"), "choose another name, or first: resonate clients revoke " + name}
+		return failure.New("add client "+display.Name(name), errors.New("there is one of that name"), "choose another name, or first: resonate clients revoke "+name)
 	case err != nil:
 		return err
 	case asJSON:
@@ -79,7 +83,7 @@ func addClient(c console, clients control.Clients, name string, rights control.R
 func revokeClient(c console, clients control.Clients, name string) error {
 	err := clients.Revoke(name)
 	if errors.Is(err, control.ErrNotFound) {
-		return stateError{"", err, "see who there is: resonate clients"}
+		return failure.New("", err, "see who there is: resonate clients")
 	}
 	if err == nil {
 		_, err = fmt.Fprintf(c.Out, "revoked: %s\n", name)

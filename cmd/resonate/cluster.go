@@ -8,6 +8,11 @@ import (
 	"io"
 	"strings"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/localnodes"
+	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 )
 
@@ -31,8 +36,8 @@ go on to grant locks on their side. You are asked, unless -yes is given.
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			yes := set.Bool("yes", false, "take over without asking")
-			nodes := set.Int("nodes", clusterNodes, "with run: this `number` of nodes")
-			http := scriptAddress(clusterHTTP)
+			nodes := set.Int("nodes", localnodes.DefaultCount, "with run: this `number` of nodes")
+			http := config.HTTPAddress(localnodes.DefaultHTTP)
 			set.Var(&http, "http", "with run: where the first node serves scripts, `host:port` or https://ADDRESS:PORT; the others have the next ports. Port 0: any")
 			return func(ctx context.Context, operands []string) error {
 				verb := "status"
@@ -40,10 +45,10 @@ go on to grant locks on their side. You are asked, unless -yes is given.
 					verb = operands[0]
 				}
 				if len(operands) > 1 || verb != "status" && verb != "take-over" && verb != "run" {
-					return usageError{command: "cluster", cause: "want status, take-over or run"}
+					return failure.Usage{Command: "cluster", Cause: "want status, take-over or run"}
 				}
 				if verb == "run" {
-					return runCluster(ctx, c, *dir, *nodes, http)
+					return localnodes.RunCluster(ctx, c.Out, *dir, *nodes, http)
 				}
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
 					q, err := client.Quorum(ctx)
@@ -67,21 +72,21 @@ go on to grant locks on their side. You are asked, unless -yes is given.
 // takeOver makes this node the only voter, when its user has seen whom that leaves out.
 func takeOver(ctx context.Context, c console, locker control.Locker, q control.Quorum, yes bool) (control.Quorum, error) {
 	if q.Majority {
-		return q, stateError{"take over", errors.New("a majority is connected, and grants locks"), "there is nothing to take over: resonate cluster"}
+		return q, failure.New("take over", errors.New("a majority is connected, and grants locks"), "there is nothing to take over: resonate cluster")
 	}
 	if !yes {
 		if _, err := io.WriteString(c.Out, renderQuorum(q)); err != nil {
 			return q, err
 		}
-		ok, err := confirm(ctx, c, "Are those that are not connected lost for good, or never to be reached again? [y/N] ")
-		if errors.Is(err, errNobody) {
-			return q, stateError{"take over", err, "look at the above, and then give -yes"}
+		ok, err := terminal.Confirm(ctx, c, "Are those that are not connected lost for good, or never to be reached again? [y/N] ")
+		if errors.Is(err, terminal.ErrNoTerminal) {
+			return q, failure.New("take over", err, "look at the above, and then give -yes")
 		}
 		if err != nil {
 			return q, err
 		}
 		if !ok {
-			return q, stateError{"take over", errors.New("not confirmed"), "nothing has changed"}
+			return q, failure.New("take over", errors.New("not confirmed"), "nothing has changed")
 		}
 	}
 	return locker.TakeOver(ctx)
@@ -90,11 +95,11 @@ func takeOver(ctx context.Context, c console, locker control.Locker, q control.Q
 // renderQuorum writes for people how it stands with those that keep the locks.
 func renderQuorum(q control.Quorum) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n", harmless(q.Line))
+	fmt.Fprintf(&b, "%s\n", display.Text(q.Line))
 	for _, v := range q.Voters {
-		name, state := harmless(v.Name), "not connected"
+		name, state := display.Text(v.Name), "not connected"
 		if name == "" {
-			name = harmless(v.ID)
+			name = display.Text(v.ID)
 		}
 		switch {
 		case v.Self:
@@ -110,6 +115,6 @@ func renderQuorum(q control.Quorum) string {
 		}
 		fmt.Fprintf(&b, "    %-24s  %s\n", name, state)
 	}
-	fmt.Fprintf(&b, "    generation %d; %s held, %d waiting\n", q.Generation, formatCount(q.Held, "lock", "locks"), q.Waiting)
+	fmt.Fprintf(&b, "    generation %d; %s held, %d waiting\n", q.Generation, display.Count(q.Held, "lock", "locks"), q.Waiting)
 	return b.String()
 }

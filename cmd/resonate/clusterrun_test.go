@@ -17,6 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/localnodes"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/internal/level"
 )
@@ -69,7 +72,7 @@ func runningCluster(t *testing.T, root string) (wants func(status, node int, tok
 	cmd := exec.Command(exe, "cluster", "run", "-dir", root, "-http", "https://127.0.0.1:0")
 	cmd.Args[0] = "resonate" // by this name the test binary is the program
 	cmd.Env = append(os.Environ(), envLocks+"="+clusterLocks, "GORACE=atexit_sleep_ms=0", "DBUS_SESSION_BUS_ADDRESS=")
-	cmd.SysProcAttr = detached()
+	cmd.SysProcAttr = localnodes.Detached()
 	var errs bytes.Buffer
 	cmd.Stderr = &errs
 	out, err := cmd.StdoutPipe()
@@ -103,7 +106,7 @@ func runningCluster(t *testing.T, root string) (wants func(status, node int, tok
 	if !ready || len(urls) != 3 {
 		t.Fatalf("cluster run: got ready %v and nodes at %q, want three", ready, urls)
 	}
-	certificate, err := os.ReadFile(filepath.Join(root, markerDir, control.CertificateFile))
+	certificate, err := os.ReadFile(filepath.Join(root, locate.MarkerDir, control.CertificateFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +152,7 @@ func TestComposeFile(t *testing.T) {
 		t.Errorf("got %d commands, want 3", len(commands))
 	}
 	for _, c := range commands {
-		if err := newSettings().set.Parse(strings.Fields(string(c[1]))); err != nil {
+		if err := config.New().Flags.Parse(strings.Fields(string(c[1]))); err != nil {
 			t.Errorf("%s: %v", c[1], err)
 		}
 	}

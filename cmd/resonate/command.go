@@ -4,6 +4,10 @@ import (
 	"context"
 	"flag"
 	"io"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 )
 
 // daemonName is the command that runs when none is named.
@@ -43,7 +47,7 @@ func (cmd command) flags() *flag.FlagSet {
 // ownFlags returns the flags that help and docs/commands.md list of the command: all, but for those that are the daemon's.
 func (cmd command) ownFlags() []*flag.Flag {
 	var own []*flag.Flag
-	daemons := newSettings().set
+	daemons := config.New().Flags
 	cmd.flags().VisitAll(func(f *flag.Flag) {
 		if !cmd.settings || f.Name == "dir" || daemons.Lookup(f.Name) == nil {
 			own = append(own, f)
@@ -138,7 +142,7 @@ func jsonFlag(set *flag.FlagSet) *bool {
 // noOperands refuses operands for a command that takes none.
 func noOperands(command string, operands []string) error {
 	if len(operands) > 0 {
-		return usageError{command: command, cause: "unexpected operand " + shown(operands[0])}
+		return failure.Usage{Command: command, Cause: "unexpected operand " + display.Name(operands[0])}
 	}
 	return nil
 }

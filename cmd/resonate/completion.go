@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
 )
 
 func completionCommand() command {
@@ -21,7 +24,7 @@ resonate completion fish | source`,
 			return func(_ context.Context, operands []string) error {
 				shells := map[string]func([]command) string{"bash": bashCompletion, "zsh": zshCompletion, "fish": fishCompletion}
 				if len(operands) != 1 || shells[operands[0]] == nil {
-					return usageError{command: "completion", cause: "want bash, zsh or fish"}
+					return failure.Usage{Command: "completion", Cause: "want bash, zsh or fish"}
 				}
 				_, err := io.WriteString(c.Out, shells[operands[0]](commands()))
 				return err
@@ -131,7 +134,7 @@ func fishCompletion(table []command) string {
 		cmd.flags().VisitAll(func(f *flag.Flag) {
 			_, text := flag.UnquoteUsage(f)
 			argument := " -r"
-			if isSwitch(f) {
+			if config.IsSwitch(f) {
 				argument = ""
 			}
 			fmt.Fprintf(&b, "complete -c resonate -n %s -o %s%s -d %s\n", when, f.Name, argument, singleQuoted(text))

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -68,7 +70,7 @@ went to the history. With several copies, "theirs" and CMD want the copy's path.
 						err = q.merge(ctx, folder, *tool)
 					}
 					if errors.Is(err, control.ErrNotFound) {
-						return stateError{shown(operands[0]), errors.New("no conflict copy is known of it"), "see which are: resonate conflicts"}
+						return failure.New(display.Name(operands[0]), errors.New("no conflict copy is known of it"), "see which are: resonate conflicts")
 					}
 					return err
 				})
@@ -87,7 +89,7 @@ func givenFlags(set *flag.FlagSet) map[string]bool {
 // checkConflictFlags tells what cannot be right about a command line. A flag that comes from a variable is no mistake where
 // it means nothing.
 func checkConflictFlags(verb string, operands []string, given map[string]bool, keep, tool string) error {
-	wrong := func(cause string) error { return usageError{command: "conflicts", cause: cause} }
+	wrong := func(cause string) error { return failure.Usage{Command: "conflicts", Cause: cause} }
 	switch {
 	case verb == "list" && len(operands) > 1:
 		return wrong("one path at most")
@@ -149,8 +151,8 @@ func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 	switch {
 	case len(own) == 0 || keep == control.KeepBoth: // as the daemon has it: mine is what has the name
 	case len(own) > 1:
-		return usageError{cause: fmt.Sprintf("%s: %d copies were made on this machine", shown(one.Path), len(own)),
-			remedy: "name the one that is meant: resonate conflicts list " + shellWord(one.Path)}
+		return failure.Usage{Cause: fmt.Sprintf("%s: %d copies were made on this machine", display.Name(one.Path), len(own)),
+			Remedy: "name the one that is meant: resonate conflicts list " + display.ShellWord(one.Path)}
 	case keep == control.KeepMine:
 		path, way = own[0].Path, control.KeepTheirs
 	case one.Mine != nil && len(one.Copies) == 1:
@@ -239,14 +241,14 @@ func renderConflicts(list []control.Conflict, zone *time.Location) string {
 	}
 	var b strings.Builder
 	line := func(label string, v control.ConflictVersion, path string) {
-		text := fmt.Sprintf("    %-6s %s %10s  by %s", label, v.Time.In(zone).Format(time.DateTime), formatBytes(v.Size), by(v))
+		text := fmt.Sprintf("    %-6s %s %10s  by %s", label, v.Time.In(zone).Format(time.DateTime), display.Bytes(v.Size), by(v))
 		if path != "" {
-			text += "  " + shown(path)
+			text += "  " + display.Name(path)
 		}
 		b.WriteString(text + "\n")
 	}
 	for _, c := range list {
-		fmt.Fprintf(&b, "%s\n", shown(c.Path))
+		fmt.Fprintf(&b, "%s\n", display.Name(c.Path))
 		if c.Mine != nil {
 			line(role(c, *c.Mine), *c.Mine, "")
 		} else {
@@ -260,16 +262,16 @@ func renderConflicts(list []control.Conflict, zone *time.Location) string {
 }
 
 // by names who made a version.
-func by(v control.ConflictVersion) string { return harmless(cmp.Or(v.Name, v.Node)) }
+func by(v control.ConflictVersion) string { return display.Text(cmp.Or(v.Name, v.Node)) }
 
 // renderConflict writes all that is known of one conflict.
 func renderConflict(c control.Conflict, zone *time.Location) string {
 	var b strings.Builder
 	line := func(label, text string) { fmt.Fprintf(&b, "%-6s %s\n", label, text) }
 	version := func(label string, v control.ConflictVersion) {
-		line(label, shown(v.Path))
-		line("", harmless(fmt.Sprintf("made by %s at %s", strings.TrimSpace(v.Node+" "+v.Name), v.Time.In(zone).Format(keptTime))))
-		facts := v.Kind + ", " + formatBytes(v.Size)
+		line(label, display.Name(v.Path))
+		line("", display.Text(fmt.Sprintf("made by %s at %s", strings.TrimSpace(v.Node+" "+v.Name), v.Time.In(zone).Format(keptTime))))
+		facts := v.Kind + ", " + display.Bytes(v.Size)
 		if v.MTime != nil {
 			facts += ", changed " + v.MTime.In(zone).Format(keptTime)
 		}
@@ -281,9 +283,9 @@ func renderConflict(c control.Conflict, zone *time.Location) string {
 			facts += ", " + v.Text
 		}
 		if v.Target != "" {
-			facts += ", to " + shown(v.Target)
+			facts += ", to " + display.Name(v.Target)
 		}
-		line("", harmless(facts))
+		line("", display.Text(facts))
 		if v.Hash != "" {
 			line("", "content "+v.Hash)
 		}
@@ -291,7 +293,7 @@ func renderConflict(c control.Conflict, zone *time.Location) string {
 	if c.Mine != nil {
 		version(role(c, *c.Mine), *c.Mine)
 	} else {
-		line("named", "nothing stands at "+shown(c.Path)+" now")
+		line("named", "nothing stands at "+display.Name(c.Path)+" now")
 	}
 	for _, v := range c.Copies {
 		version(role(c, v), v)
@@ -302,7 +304,7 @@ func renderConflict(c control.Conflict, zone *time.Location) string {
 // renderResolved tells people how a conflict ended.
 func renderResolved(done control.Resolved) string {
 	var b strings.Builder
-	path := shown(done.Path)
+	path := display.Name(done.Path)
 	if done.Keep == "merged" {
 		fmt.Fprintf(&b, "merged %s: both versions are in the history\n", path)
 		return b.String()
@@ -310,11 +312,11 @@ func renderResolved(done control.Resolved) string {
 	for _, c := range done.Copies {
 		switch c.Now {
 		case "":
-			fmt.Fprintf(&b, "kept %s: %s is in the history\n", path, shown(c.Path))
+			fmt.Fprintf(&b, "kept %s: %s is in the history\n", path, display.Name(c.Path))
 		case done.Path:
-			fmt.Fprintf(&b, "kept %s as %s: what was there is in the history\n", shown(c.Path), path)
+			fmt.Fprintf(&b, "kept %s as %s: what was there is in the history\n", display.Name(c.Path), path)
 		default:
-			fmt.Fprintf(&b, "kept both: %s is now %s\n", shown(c.Path), shown(c.Now))
+			fmt.Fprintf(&b, "kept both: %s is now %s\n", display.Name(c.Path), display.Name(c.Now))
 		}
 	}
 	return b.String()

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"resonate/cmd/resonate/internal/config"
 )
 
 // TestCommandsAreDocumented holds docs/commands.md to the command table: a section for each command, and in it each of
@@ -69,11 +71,11 @@ func commandSections(t *testing.T) map[string]string {
 func flagRow(f *flag.Flag) string {
 	argument, _ := flag.UnquoteUsage(f)
 	name := "-" + f.Name + " " + strings.ToUpper(argument)
-	if isSwitch(f) {
+	if config.IsSwitch(f) {
 		name = "-" + f.Name
 	}
 	row := "| `" + name + "` | "
-	if f.DefValue != "" && !isSwitch(f) {
+	if f.DefValue != "" && !config.IsSwitch(f) {
 		row += f.DefValue + " |"
 	}
 	return row

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/cmd/resonate/internal/child"
 	"resonate/control"
 	"resonate/internal/level"
 )
@@ -268,7 +269,7 @@ func TestRunOnceOnOneOfThree(t *testing.T) {
 			`echo "$NODE" >>"$0"; [ "$(wc -l <"$0")" -gt "$1" ] || kill -KILL $$`, ran, fmt.Sprint(before+1))
 	}
 	for name, h := range all {
-		if code := h.wait(t, 55*time.Second); code != exitDone && (code != exitSignalBase+int(syscall.SIGKILL) || lines()[before] != name) {
+		if code := h.wait(t, 55*time.Second); code != exitDone && (code != child.ExitSignalBase+int(syscall.SIGKILL) || lines()[before] != name) {
 			t.Errorf("%q on %s ended with code %d: %s", h.Args, name, code, &h.out)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -28,9 +30,9 @@ how many. docs/events.md lists the kinds and their fields.`,
 				if err := noOperands("events", operands); err != nil {
 					return err
 				}
-				from, err := parseTime(*since, time.Now())
+				from, err := config.ParseTime(*since, time.Now())
 				if err != nil {
-					return usageError{command: "events", cause: fmt.Sprintf("invalid value %q for -since: %v", *since, err)}
+					return failure.Usage{Command: "events", Cause: fmt.Sprintf("invalid value %q for -since: %v", *since, err)}
 				}
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error { return printEvents(ctx, c, client, from) })
 			}

@@ -1,37 +1,14 @@
 package main
 
 import (
-	"errors"
 	"flag"
-	"fmt"
 	"strings"
+
+	"resonate/cmd/resonate/internal/config"
 )
 
 // endOfFlags ends the flags, and begins the command line of another command.
 const endOfFlags = "--"
-
-// fromVariables gives each flag of set that the command line does not have the value of its RESONATE_ variable, if
-// there is one. Set's Visit goes through the flags of the command line, and through no others.
-func fromVariables(set *flag.FlagSet, env func(string) string) error {
-	given := map[string]bool{}
-	set.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	var problems []error
-	set.VisitAll(func(f *flag.Flag) {
-		value := env(variable(f.Name))
-		if given[f.Name] || value == "" {
-			return
-		}
-		if err := f.Value.Set(value); err != nil {
-			problems = append(problems, fmt.Errorf("invalid value %q for %s: %w", value, variable(f.Name), err))
-		}
-	})
-	return errors.Join(problems...)
-}
-
-// variable is the environment variable that stands in for a flag.
-func variable(name string) string {
-	return "RESONATE_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-}
 
 // partition splits args into flags (with their values), operands, and what follows "--", each in order. tail is not nil where there is
 // a "--".
@@ -67,14 +44,8 @@ func flagName(arg string) (string, bool) {
 func takesValue(set *flag.FlagSet) func(name string) bool {
 	return func(name string) bool {
 		f := set.Lookup(name)
-		return f != nil && !isSwitch(f)
+		return f != nil && !config.IsSwitch(f)
 	}
-}
-
-// isSwitch tells whether a flag stands alone.
-func isSwitch(f *flag.Flag) bool {
-	b, ok := f.Value.(interface{ IsBoolFlag() bool })
-	return ok && b.IsBoolFlag()
 }
 
 // splitCommand takes the command's name, the first operand, out of args. Which flags take a value is the same
@@ -97,7 +68,7 @@ func splitCommand(args []string, table []command) (name string, rest []string) {
 func flagsOf(table []command) map[string]bool {
 	valued := map[string]bool{"h": false, "help": false, "version": false}
 	for _, cmd := range table {
-		cmd.flags().VisitAll(func(f *flag.Flag) { valued[f.Name] = !isSwitch(f) })
+		cmd.flags().VisitAll(func(f *flag.Flag) { valued[f.Name] = !config.IsSwitch(f) })
 	}
 	return valued
 }

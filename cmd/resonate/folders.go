@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/folder"
 )
@@ -21,20 +24,20 @@ type folderStatus struct {
 
 // showFolders prints a line for each folder of the user.
 func showFolders(ctx context.Context, asJSON bool, c console) error {
-	h, err := findHomes(c.Env)
+	h, err := config.FindHomes(c.Env)
 	if err != nil {
 		return err
 	}
 	all := []folderStatus{}
 	width := 0
-	for _, top := range folder.Folders(h.state) {
-		if !hasMarker(top) { // it is an ordinary one again, or not there
+	for _, top := range folder.Folders(h.State) {
+		if !locate.HasMarker(top) { // it is an ordinary one again, or not there
 			continue
 		}
 		f := folderStatus{Folder: top}
-		f.Status, f.cause = statusOf(ctx, top)
+		f.Status, f.cause = locate.Status(ctx, top)
 		all = append(all, f)
-		width = max(width, len(shown(top)))
+		width = max(width, len(display.Name(top)))
 	}
 	if asJSON {
 		return printJSON(c.Out, all)
@@ -44,42 +47,29 @@ func showFolders(ctx context.Context, asJSON bool, c console) error {
 		return err
 	}
 	for _, f := range all {
-		if _, err := fmt.Fprintf(c.Out, "%-*s  %s\n", width, shown(f.Folder), f.line()); err != nil {
+		if _, err := fmt.Fprintf(c.Out, "%-*s  %s\n", width, display.Name(f.Folder), f.line()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func statusOf(ctx context.Context, top string) (*control.Status, error) {
-	client, err := dialFolder(ctx, top)
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close()
-	st, err := client.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &st, nil
-}
-
 func (f folderStatus) line() string {
 	switch {
 	case errors.Is(f.cause, control.ErrNoDaemon):
-		return "no daemon; start it with: resonate -dir " + shellWord(f.Folder)
+		return "no daemon; start it with: resonate -dir " + display.ShellWord(f.Folder)
 	case f.cause != nil:
-		return harmless(f.cause.Error())
+		return display.Text(f.cause.Error())
 	}
-	return stateWords(*f.Status)
+	return display.Summary(*f.Status)
 }
 
 // makeFirst makes the folder that is to begin with what a machine has that is reached by ssh, as join does. It does not
 // where a folder was before: its disk may not be mounted.
-func (s *settings) makeFirst(h homes) error {
-	overSSH := slices.ContainsFunc(s.peers, func(peer string) bool { return strings.HasPrefix(peer, "ssh://") })
-	dir, err := filepath.Abs(s.dir)
-	if s.dir == "" || !overSSH || err != nil || slices.Contains(folder.Folders(h.state), dir) {
+func makeFirst(s *config.Settings, h config.Homes) error {
+	overSSH := slices.ContainsFunc(s.Peers, func(peer string) bool { return strings.HasPrefix(peer, "ssh://") })
+	dir, err := filepath.Abs(s.Dir)
+	if s.Dir == "" || !overSSH || err != nil || slices.Contains(folder.Folders(h.State), dir) {
 		return nil // what is wrong, check tells
 	}
 	return makeMissing(dir)

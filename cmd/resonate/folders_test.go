@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/locate"
 )
 
 // TestStatusOfAllFolders lists the folders of the user that are synced ones, whether a daemon runs or not.
@@ -19,7 +22,7 @@ func TestStatusOfAllFolders(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	marker := filepath.Join(home, "photos", markerDir, markerFile)
+	marker := filepath.Join(home, "photos", locate.MarkerDir, locate.MarkerFile)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(marker), 0o700), os.WriteFile(marker, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -31,24 +34,24 @@ func TestStatusOfAllFolders(t *testing.T) {
 }
 
 func TestAdoptedSettings(t *testing.T) {
-	s := newSettings()
-	if err := s.set.Set("history-age", "5d"); err != nil {
+	s := config.New()
+	if err := s.Flags.Set("history-age", "5d"); err != nil {
 		t.Fatal(err)
 	}
 	line := "join desktop:7373 CODE -dir shared -yes -port 7402 --peer=a:1 -discover -history-age 9d -mount there -fresh"
-	if err := s.adopt(strings.Fields(line), "/home/u"); err != nil {
+	if err := adoptFlags(s, strings.Fields(line), "/home/u"); err != nil {
 		t.Fatal(err)
 	}
-	if s.port != 7402 || s.peers.String() != "a:1" || !s.discover || s.historyAge.String() != "5d" || s.mount.at != "/home/u/there" || s.fresh || s.dir != "" {
+	if s.Port != 7402 || s.Peers.String() != "a:1" || !s.Discover || s.HistoryAge.String() != "5d" || s.Mount.Path != "/home/u/there" || s.Fresh || s.Dir != "" {
 		t.Errorf("got %+v", s)
 	}
 }
 
 // TestFolderIsMadeForSSH makes a folder that is new, for whoever names a machine that has its content, and no other.
 func TestFolderIsMadeForSSH(t *testing.T) {
-	h := homes{state: t.TempDir()}
+	h := config.Homes{State: t.TempDir()}
 	known := filepath.Join(t.TempDir(), "known")
-	state := filepath.Join(h.state, "resonate", "node")
+	state := filepath.Join(h.State, "resonate", "node")
 	if err := errors.Join(os.MkdirAll(state, 0o700), os.WriteFile(filepath.Join(state, "place"), []byte(known+"\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -60,9 +63,9 @@ func TestFolderIsMadeForSSH(t *testing.T) {
 		{filepath.Join(t.TempDir(), "new"), "desktop:7373", false},
 		{known, "ssh://me@desktop/~/shared", false},
 	} {
-		s := newSettings()
-		s.dir = row.dir
-		if err := errors.Join(s.set.Set("peer", row.peer), s.makeFirst(h)); err != nil {
+		s := config.New()
+		s.Dir = row.dir
+		if err := errors.Join(s.Flags.Set("peer", row.peer), makeFirst(s, h)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := os.Stat(row.dir); (err == nil) != row.made {

@@ -5,6 +5,10 @@ import (
 	"flag"
 	"fmt"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/folder"
 )
 
@@ -21,20 +25,20 @@ service, which would begin anew: resonate service uninstall.`,
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(_ context.Context, operands []string) error {
 				if len(operands) > 1 || len(operands) == 1 && *dir != "" {
-					return usageError{command: "forget-folder", cause: "want one folder"}
+					return failure.Usage{Command: "forget-folder", Cause: "want one folder"}
 				}
 				if len(operands) == 1 {
 					*dir = operands[0]
 				}
-				top, err := findFolder(*dir)
+				top, err := locate.Folder(*dir)
 				if err != nil {
 					return err
 				}
-				h, err := findHomes(c.Env)
+				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
 				}
-				was, err := folder.ForgetFolder(top, h.state)
+				was, err := folder.ForgetFolder(top, h.State)
 				if err != nil {
 					return err
 				}
@@ -48,9 +52,9 @@ service, which would begin anew: resonate service uninstall.`,
 }
 
 func tellForgotten(c console, was folder.Forgotten) error {
-	_, err := fmt.Fprintf(c.Out, "%s is not synced any more; all files stay\n", shown(was.Path))
+	_, err := fmt.Fprintf(c.Out, "%s is not synced any more; all files stay\n", display.Name(was.Path))
 	if err == nil && was.Kept != "" {
-		_, err = fmt.Fprintf(c.Out, "what was deleted or replaced is still in %s: remove that when you do not need it\n", shown(was.Kept))
+		_, err = fmt.Fprintf(c.Out, "what was deleted or replaced is still in %s: remove that when you do not need it\n", display.Name(was.Kept))
 	}
 	if err == nil && was.Shared {
 		_, err = fmt.Fprintf(c.Out, "on one of the others, have this node forgotten, too: resonate peers forget %s\n", was.Node)

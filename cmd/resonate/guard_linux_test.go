@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/cmd/resonate/internal/child"
 	"resonate/control"
 	"resonate/internal/level"
 )
@@ -41,8 +42,8 @@ func TestCommandEndsAsAWhole(t *testing.T) {
 		if _, err := d.client.Force(t.Context(), control.Resource{Name: "lost"}, "a test"); err != nil {
 			t.Fatal(err)
 		}
-		if code := h.wait(t, time.Minute); code != exitOurs {
-			t.Errorf("got exit code %d, want %d: %s", code, exitOurs, &h.out)
+		if code := h.wait(t, time.Minute); code != child.ExitFailed {
+			t.Errorf("got exit code %d, want %d: %s", code, child.ExitFailed, &h.out)
 		}
 		if runs(pid) {
 			t.Error("what the command had started runs on")
@@ -51,7 +52,7 @@ func TestCommandEndsAsAWhole(t *testing.T) {
 	t.Run("when it is told to end", func(t *testing.T) {
 		h, started, _ := begin("told", `while kill -0 $1; do sleep 0.02; done; sleep 0.5; : >$0.end; exit`)
 		_ = h.Process.Signal(syscall.SIGTERM)
-		if code := h.wait(t, time.Minute); code != exitSignalBase+int(syscall.SIGTERM) {
+		if code := h.wait(t, time.Minute); code != child.ExitSignalBase+int(syscall.SIGTERM) {
 			t.Errorf("got exit code %d: %s", code, &h.out)
 		}
 		if _, err := os.Stat(started + ".end"); err != nil {

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/internal/settle"
@@ -120,7 +121,7 @@ func (d *daemon) launch(env ...string) {
 		}
 		cmd = exec.Command(enter[0], slices.Concat(enter[1:], []string{d.c.program(exe)}, cmd.Args[1:])...)
 	}
-	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = d.environment(), log, log, detached()
+	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = d.environment(), log, log, localnodes.Detached()
 	if err := cmd.Start(); err != nil {
 		d.c.t.Fatal(err)
 	}
@@ -444,3 +445,6 @@ func (c *cluster) mustStandStill(still time.Duration) {
 		return nil
 	})
 }
+
+// compareFolders is the comparison that the demo makes.
+var compareFolders = localnodes.CompareFolders

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -33,7 +36,7 @@ moves what is new to the history; nothing is approved there.`,
 					verb, operands = operands[0], operands[1:]
 				}
 				if verb != "list" && verb != "approve" && verb != "revert" {
-					return usageError{command: "held", cause: "want list, approve or revert, not " + shown(verb)}
+					return failure.Usage{Command: "held", Cause: "want list, approve or revert, not " + display.Name(verb)}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					paths, err := allInFolder(folder, operands)
@@ -58,7 +61,7 @@ moves what is new to the history; nothing is approved there.`,
 func allInFolder(folder string, operands []string) ([]string, error) {
 	var paths []string
 	for _, operand := range operands {
-		path, err := inFolder(folder, operand)
+		path, err := locate.Path(folder, operand)
 		if err != nil {
 			return nil, err
 		}
@@ -73,12 +76,12 @@ func settled(c console, asJSON bool, done string, operands []string, n int, err 
 		return err
 	}
 	if n == 0 && len(operands) > 0 {
-		return stateError{shown(strings.Join(operands, " ")), errors.New("nothing is held there"), "see what is held: resonate held"}
+		return failure.New(display.Name(strings.Join(operands, " ")), errors.New("nothing is held there"), "see what is held: resonate held")
 	}
 	if asJSON {
 		return printJSON(c.Out, map[string]int{done: n})
 	}
-	_, err = fmt.Fprintf(c.Out, "%s %s\n", done, formatCount(n, "change", "changes"))
+	_, err = fmt.Fprintf(c.Out, "%s %s\n", done, display.Count(n, "change", "changes"))
 	return err
 }
 
@@ -120,9 +123,9 @@ func renderHeldList(held []control.Held, zone *time.Location) string {
 	}
 	var b strings.Builder
 	for _, group := range byCause(held) {
-		fmt.Fprintf(&b, "%s; %s\n", harmless(group[0].Cause), harmless(group[0].Remedy))
+		fmt.Fprintf(&b, "%s; %s\n", display.Text(group[0].Cause), display.Text(group[0].Remedy))
 		for _, h := range group {
-			fmt.Fprintf(&b, "    %s  %-9s  %s\n", h.Since.In(zone).Format(time.DateTime), h.Kind, shown(h.Path))
+			fmt.Fprintf(&b, "    %s  %-9s  %s\n", h.Since.In(zone).Format(time.DateTime), h.Kind, display.Name(h.Path))
 		}
 	}
 	return b.String()

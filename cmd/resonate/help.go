@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"unicode/utf8"
+
+	"resonate/cmd/resonate/internal/config"
 )
 
 const overview = `resonate keeps a folder the same on several machines, live, in both directions.
@@ -146,10 +148,10 @@ func usageOf(cmd command) string {
 // writeFlag writes a flag's name with its argument, and below it what it means.
 func writeFlag(b *strings.Builder, f *flag.Flag) {
 	argument, text := flag.UnquoteUsage(f)
-	if isSwitch(f) {
+	if config.IsSwitch(f) {
 		argument = ""
 	}
-	if f.DefValue != "" && !isSwitch(f) {
+	if f.DefValue != "" && !config.IsSwitch(f) {
 		text += fmt.Sprintf(" (default%c%s)", unbroken, f.DefValue)
 	}
 	fmt.Fprintf(b, "    %s\n%s", strings.TrimSpace("-"+f.Name+" "+strings.ToUpper(argument)), fill(text, "        ", "        "))

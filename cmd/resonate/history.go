@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -30,7 +32,7 @@ A file that is itself called list is "resonate history list list".`,
 					operands = operands[1:]
 				}
 				if len(operands) > 1 {
-					return usageError{command: "history", cause: "one path at most"}
+					return failure.Usage{Command: "history", Cause: "one path at most"}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					path, err := optionalPath(folder, operands)
@@ -46,7 +48,7 @@ A file that is itself called list is "resonate history list list".`,
 						return err
 					}
 					for _, why := range all.Unasked {
-						fmt.Fprintf(c.Err, "resonate: the list may be incomplete: %s\n", harmless(why))
+						fmt.Fprintf(c.Err, "resonate: the list may be incomplete: %s\n", display.Text(why))
 					}
 					if *asJSON {
 						return printJSON(c.Out, all.Versions)
@@ -70,9 +72,9 @@ func renderHistory(kept []control.Version, zone *time.Location) string {
 	}
 	var b strings.Builder
 	for _, k := range kept {
-		fmt.Fprintf(&b, "%s  %-10s %10s  %s", k.Time.In(zone).Format(keptTime), k.Kind, formatBytes(k.Size), shown(k.Path))
+		fmt.Fprintf(&b, "%s  %-10s %10s  %s", k.Time.In(zone).Format(keptTime), k.Kind, display.Bytes(k.Size), display.Name(k.Path))
 		if k.Peer != "" {
-			fmt.Fprintf(&b, "  (on %s)", shown(k.Peer))
+			fmt.Fprintf(&b, "  (on %s)", display.Name(k.Peer))
 		}
 		b.WriteByte('\n')
 	}

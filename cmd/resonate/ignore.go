@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -26,7 +28,7 @@ them as they are. One that begins with a dash stands after --.`,
 			remove := set.Bool("remove", false, "remove the patterns named")
 			return func(ctx context.Context, patterns []string) error {
 				if *remove && len(patterns) == 0 {
-					return usageError{command: "ignore", cause: "name the pattern to be removed"}
+					return failure.Usage{Command: "ignore", Cause: "name the pattern to be removed"}
 				}
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
 					switch {
@@ -52,7 +54,7 @@ func changedPatterns(c console, asJSON bool, done string, n int, err error) erro
 	if asJSON {
 		return printJSON(c.Out, map[string]int{done: n})
 	}
-	_, err = fmt.Fprintf(c.Out, "%s %s\n", done, formatCount(n, "pattern", "patterns"))
+	_, err = fmt.Fprintf(c.Out, "%s %s\n", done, display.Count(n, "pattern", "patterns"))
 	return err
 }
 
@@ -66,7 +68,7 @@ func listPatterns(ctx context.Context, c console, client *control.Client, asJSON
 	}
 	var b strings.Builder
 	for _, p := range patterns {
-		fmt.Fprintln(&b, shown(p.Pattern))
+		fmt.Fprintln(&b, display.Name(p.Pattern))
 	}
 	if len(patterns) == 0 {
 		b.WriteString("this machine has no ignore patterns of its own\n")

@@ -7,6 +7,11 @@ import (
 	"fmt"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/members"
 	"resonate/node"
@@ -25,9 +30,9 @@ fingerprint of this node, so that the other machine knows that it has reached th
 earlier one; -cancel ends it. From the first invitation on the daemon listens on all addresses of this machine, unless -listen says where.
 Without a daemon on the folder, one is started in the foreground, with the daemon's flags.`,
 		define: func(set *flag.FlagSet, c console) action {
-			s := defineSettings(set)
+			s := config.Define(set)
 			asJSON := jsonFlag(set)
-			ttl := duration(members.DefaultTTL)
+			ttl := config.Duration(members.DefaultTTL)
 			set.Var(&ttl, "ttl", "the code serves for this `time`")
 			cancel := set.Bool("cancel", false, "end the open invitation")
 			return func(ctx context.Context, operands []string) error {
@@ -35,14 +40,14 @@ Without a daemon on the folder, one is started in the foreground, with the daemo
 					return err
 				}
 				if ttl <= 0 {
-					return usageError{command: "invite", cause: "-ttl must be above 0"}
+					return failure.Usage{Command: "invite", Cause: "-ttl must be above 0"}
 				}
-				folder, err := findFolder(s.dir)
+				folder, err := locate.Folder(s.Dir)
 				if err != nil {
 					return err
 				}
 				i := &inviting{console: c, asJSON: *asJSON, ttl: time.Duration(ttl), folder: folder}
-				client, err := dialFolder(ctx, folder)
+				client, err := locate.Dial(ctx, folder)
 				switch {
 				case errors.Is(err, control.ErrNoDaemon) && !*cancel:
 					return i.withOwnDaemon(ctx, s)
@@ -67,16 +72,16 @@ type inviting struct {
 	folder string
 }
 
-func (i *inviting) withOwnDaemon(ctx context.Context, s *settings) error {
-	s.dir = i.folder
-	if err := s.check(nil); err != nil {
+func (i *inviting) withOwnDaemon(ctx context.Context, s *config.Settings) error {
+	s.Dir = i.folder
+	if err := s.Check(nil); err != nil {
 		return err
 	}
-	h, err := findHomes(i.Env)
+	h, err := config.FindHomes(i.Env)
 	if err != nil {
 		return err
 	}
-	return runDaemon(ctx, s, h, service.FromEnvironment(), i.console, func(ctx context.Context, n *node.Node) error { return i.invite(ctx, n) })
+	return server.Run(ctx, s, h, service.FromEnvironment(), i.console, func(ctx context.Context, n *node.Node) error { return i.invite(ctx, n) })
 }
 
 func (i *inviting) invite(ctx context.Context, cluster control.Cluster) error {
@@ -87,7 +92,7 @@ func (i *inviting) invite(ctx context.Context, cluster control.Cluster) error {
 	if i.asJSON {
 		return printJSON(i.Out, made)
 	}
-	fmt.Fprintf(i.Out, "On the other machine, within %s:\n", formatDuration(i.ttl))
+	fmt.Fprintf(i.Out, "On the other machine, within %s:\n", display.Duration(i.ttl))
 	for at, addr := range made.Addresses {
 		if at == 1 {
 			fmt.Fprintf(i.Out, "or, if it cannot be reached there, with another address of this machine:\n")
@@ -103,10 +108,10 @@ func (i *inviting) invite(ctx context.Context, cluster control.Cluster) error {
 
 // fromHome writes a folder as it may be on another machine, too: from the home directory, if it is there.
 func fromHome(folder, home string) string {
-	if rel, ok := below(home, folder); ok && home != "" && rel != "" {
-		return "~/" + shellWord(rel)
+	if rel, ok := locate.Below(home, folder); ok && home != "" && rel != "" {
+		return "~/" + display.ShellWord(rel)
 	}
-	return shellWord(folder)
+	return display.ShellWord(folder)
 }
 
 func (i *inviting) cancel(ctx context.Context, cluster control.Cluster) error {

@@ -11,6 +11,12 @@ import (
 	"runtime"
 	"strings"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/server"
+	"resonate/cmd/resonate/internal/terminal"
 	"resonate/members"
 	"resonate/node"
 	"resonate/service"
@@ -28,21 +34,21 @@ that does not exist is made. One that is not empty is compared first, and you ar
 deleted, and files that differ are kept both. Then this is the daemon of the folder, as with resonate -dir DIR and the same
 flags; with -no-daemon it ends when it has joined. Who has joined knows all members and is known by all.`,
 		define: func(set *flag.FlagSet, c console) action {
-			s := defineSettings(set)
+			s := config.Define(set)
 			yes := set.Bool("yes", false, "join without asking")
 			once := set.Bool("no-daemon", false, "end when joined")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 2 {
-					return usageError{command: "join", cause: "want an address and a code, as resonate invite prints them"}
+					return failure.Usage{Command: "join", Cause: "want an address and a code, as resonate invite prints them"}
 				}
-				if err := checkAddress(operands[0]); err != nil {
-					return usageError{command: "join", cause: fmt.Sprintf("address %s: %v", shown(operands[0]), err)}
+				if err := config.CheckAddress(operands[0]); err != nil {
+					return failure.Usage{Command: "join", Cause: fmt.Sprintf("address %s: %v", display.Name(operands[0]), err)}
 				}
 				code, err := members.ParseCode(operands[1])
 				if err != nil {
-					return usageError{command: "join", cause: err.Error(), remedy: "read it again where it was made, or make another: resonate invite"}
+					return failure.Usage{Command: "join", Cause: err.Error(), Remedy: "read it again where it was made, or make another: resonate invite"}
 				}
-				s.noteOrigins(c.Env)
+				s.NoteOrigins(c.Env)
 				j := &joining{console: c, address: operands[0], code: code, yes: *yes, once: *once}
 				return j.run(ctx, s)
 			}
@@ -59,32 +65,32 @@ type joining struct {
 	yes, once bool
 }
 
-func (j *joining) run(ctx context.Context, s *settings) error {
-	if err := makeMissing(s.dir); err != nil {
+func (j *joining) run(ctx context.Context, s *config.Settings) error {
+	if err := makeMissing(s.Dir); err != nil {
 		return err
 	}
-	if err := s.check(nil); err != nil {
+	if err := s.Check(nil); err != nil {
 		return err
 	}
-	j.dir = s.dir
-	if client, err := dialFolder(ctx, s.dir); err == nil {
+	j.dir = s.Dir
+	if client, err := locate.Dial(ctx, s.Dir); err == nil {
 		client.Close()
-		return stateError{"join with folder " + shown(s.dir), errors.New("a daemon runs on it"), "end it first, and start it again when this has joined"}
+		return failure.New("join with folder "+display.Name(s.Dir), errors.New("a daemon runs on it"), "end it first, and start it again when this has joined")
 	}
-	h, err := findHomes(j.Env)
+	h, err := config.FindHomes(j.Env)
 	if err != nil {
 		return err
 	}
-	return runDaemon(ctx, s, h, service.FromEnvironment(), j.console, j.join)
+	return server.Run(ctx, s, h, service.FromEnvironment(), j.console, j.join)
 }
 
 // makeMissing makes a folder that does not exist.
 func makeMissing(dir string) error {
 	if dir == "" {
-		return usageError{command: "join", cause: "no folder is named", remedy: "name it with -dir: it may exist, or not"}
+		return failure.Usage{Command: "join", Cause: "no folder is named", Remedy: "name it with -dir: it may exist, or not"}
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-		return stateError{"make folder " + shown(dir), err, "make the directory above it first, or name another with -dir"}
+		return failure.New("make folder "+display.Name(dir), err, "make the directory above it first, or name another with -dir")
 	}
 	return nil
 }
@@ -92,21 +98,21 @@ func makeMissing(dir string) error {
 func (j *joining) join(ctx context.Context, n *node.Node) error {
 	name, err := n.Join(ctx, j.address, j.code, func(p node.Preview) (bool, error) { return j.decide(ctx, p) })
 	if errors.Is(err, node.ErrDeclined) {
-		return stateError{"", node.ErrDeclined, "the code still serves, for as long as it would have"}
+		return failure.New("", node.ErrDeclined, "the code still serves, for as long as it would have")
 	}
 	var failed *node.JoinError
 	if errors.As(err, &failed) && failed.Remedy != "" {
-		return stateError{"", failed, failed.Remedy}
+		return failure.New("", failed, failed.Remedy)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(j.Out, "joined %s\n", harmless(name))
+	fmt.Fprintf(j.Out, "joined %s\n", display.Text(name))
 	if j.once {
-		return errEnough
+		return server.ErrDone
 	}
-	if runtime.GOOS == "linux" && onTerminal(j.In) { // the service is systemd's
-		fmt.Fprintf(j.Out, "Ctrl-C ends it here. To have it go on by itself, from another terminal:\n  resonate service install -dir %s\n", shellWord(j.dir))
+	if runtime.GOOS == "linux" && terminal.Is(j.In) { // the service is systemd's
+		fmt.Fprintf(j.Out, "Ctrl-C ends it here. To have it go on by itself, from another terminal:\n  resonate service install -dir %s\n", display.ShellWord(j.dir))
 	}
 	return nil
 }
@@ -116,16 +122,16 @@ func (j *joining) decide(ctx context.Context, p node.Preview) (bool, error) {
 	if _, err := io.WriteString(j.Out, renderPreview(p)); err != nil || j.yes {
 		return err == nil, err
 	}
-	ok, err := confirm(ctx, j.console, "Join? [y/N] ")
-	if errors.Is(err, errNobody) {
-		return false, stateError{"", fmt.Errorf("the folder is not empty, and %w", err), "look at the above, and then join with -yes"}
+	ok, err := terminal.Confirm(ctx, j.console, "Join? [y/N] ")
+	if errors.Is(err, terminal.ErrNoTerminal) {
+		return false, failure.New("", fmt.Errorf("the folder is not empty, and %w", err), "look at the above, and then join with -yes")
 	}
 	return ok, err
 }
 
 func renderPreview(p node.Preview) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s has %s, %s. This folder is not empty:\n", harmless(p.Inviter), formatCount(p.Files, "file", "files"), formatBytes(p.Bytes))
+	fmt.Fprintf(&b, "%s has %s, %s. This folder is not empty:\n", display.Text(p.Inviter), display.Count(p.Files, "file", "files"), display.Bytes(p.Bytes))
 	for _, part := range []struct {
 		paths node.Paths
 		what  string
@@ -136,7 +142,7 @@ func renderPreview(p node.Preview) string {
 	} {
 		fmt.Fprintf(&b, "  %6d %s\n", part.paths.Count, part.what)
 		for _, path := range part.paths.Examples {
-			fmt.Fprintf(&b, "           %s\n", shown(path))
+			fmt.Fprintf(&b, "           %s\n", display.Name(path))
 		}
 		if more := part.paths.Count - len(part.paths.Examples); more > 0 && len(part.paths.Examples) > 0 {
 			fmt.Fprintf(&b, "           and %d more\n", more)

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -26,8 +27,8 @@ forget this node on another one.`,
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
 					err := client.Leave(ctx)
 					if errors.Is(err, control.ErrTimeout) {
-						return stateError{"leave", errors.New("this node has left, but not all connected members have answered"),
-							"see on another node whether it knows: resonate peers"}
+						return failure.New("leave", errors.New("this node has left, but not all connected members have answered"),
+							"see on another node whether it knows: resonate peers")
 					}
 					if err == nil {
 						_, err = fmt.Fprintln(c.Out, "left: the folder stays, and is nobody else's any more")

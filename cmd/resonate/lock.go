@@ -7,15 +7,17 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	account "os/user" // user is a word of the tests
+	account "os/user"
 	"path/filepath"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/control"
 )
-
-// commandTTL is how long a lock that a command runs under outlives this program, where it is killed.
-const commandTTL = 30 * time.Second
 
 func lockCommand() command {
 	return command{
@@ -36,7 +38,7 @@ had), 125 (the lock was lost, or we failed), 126 (CMD cannot be run) and 127 (th
 		runs: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			l := &lockCall{console: c, ttl: duration(time.Hour)}
+			l := &lockCall{console: c, ttl: config.Duration(time.Hour)}
 			l.resourceFlags(set)
 			set.Var(&l.ttl, "ttl", "hold it for this `time`; with CMD: renew it by so much at a time, 30s at most")
 			set.Var(&l.wait, "wait", "wait for it for this `time`; 0: not at all")
@@ -73,7 +75,7 @@ func splitRun(name string, operands []string) (before, argv []string, err error)
 			continue
 		}
 		if i+1 == len(operands) {
-			return nil, nil, usageError{command: name, cause: "no command follows --"}
+			return nil, nil, failure.Usage{Command: name, Cause: "no command follows --"}
 		}
 		return operands[:i], operands[i+1:], nil
 	}
@@ -85,9 +87,9 @@ type lockCall struct {
 	console
 	asJSON  bool
 	name    string
-	ttl     duration
-	wait    duration
-	offline duration
+	ttl     config.Duration
+	wait    config.Duration
+	offline config.Duration
 	undo    bool // -rollback
 	shared  bool
 	permits int
@@ -110,11 +112,11 @@ func (l *lockCall) check(operands, argv []string) error {
 	}
 	switch {
 	case argv != nil && l.offline != 0:
-		return usageError{command: "lock", cause: "-offline is for a lock that is held while no command runs"}
+		return failure.Usage{Command: "lock", Cause: "-offline is for a lock that is held while no command runs"}
 	case l.undo && (argv == nil || l.name != "" || l.shared || l.permits > 0):
-		return usageError{command: "lock", cause: "-rollback is for a command, and a path that it has alone"}
+		return failure.Usage{Command: "lock", Cause: "-rollback is for a command, and a path that it has alone"}
 	case l.offline != 0 && time.Duration(l.offline) < time.Minute:
-		return usageError{command: "lock", cause: "-offline wants a minute or more"}
+		return failure.Usage{Command: "lock", Cause: "-offline wants a minute or more"}
 	}
 	return nil
 }
@@ -123,9 +125,9 @@ func (l *lockCall) check(operands, argv []string) error {
 func checkResource(command, name string, operands []string) error {
 	switch {
 	case name == "" && len(operands) != 1:
-		return usageError{command: command, cause: "want one path, or -name NAME"}
+		return failure.Usage{Command: command, Cause: "want one path, or -name NAME"}
 	case name != "" && len(operands) > 0:
-		return usageError{command: command, cause: "want a path or -name, and not both"}
+		return failure.Usage{Command: command, Cause: "want a path or -name, and not both"}
 	}
 	return nil
 }
@@ -136,7 +138,7 @@ func (l *lockCall) resource(folder string, operands []string) (control.Resource,
 		r := control.Resource{Name: l.name}
 		return r, r.Check()
 	}
-	rel, err := inFolder(folder, operands[0])
+	rel, err := locate.Path(folder, operands[0])
 	if err != nil {
 		return control.Resource{}, err
 	}
@@ -148,10 +150,10 @@ func (l *lockCall) resource(folder string, operands []string) (control.Resource,
 // warn tells that what was locked may be something else than was meant: nothing stands there, or a name is a path, too.
 func (l *lockCall) warn(on control.Resource, got control.Lock) {
 	if got.Warning != "" {
-		fmt.Fprintf(l.Err, "resonate: %s\n  for that: resonate lock %s\n", got.Warning, shellWord(on.Name))
+		fmt.Fprintf(l.Err, "resonate: %s\n  for that: resonate lock %s\n", got.Warning, display.ShellWord(on.Name))
 	}
 	if l.missing {
-		fmt.Fprintf(l.Err, "resonate: %s does not exist here: locked all the same, for who is to make it\n", shown(on.Path))
+		fmt.Fprintf(l.Err, "resonate: %s does not exist here: locked all the same, for who is to make it\n", display.Name(on.Path))
 	}
 }
 
@@ -189,109 +191,26 @@ func (l *lockCall) lock(ctx context.Context, client *control.Client, on control.
 		if l.asJSON {
 			return printJSON(l.Out, got)
 		}
-		_, err := fmt.Fprintf(l.Out, "locked %s%s\n", resourceWords(on), untilLocked(got, time.Local))
+		_, err := fmt.Fprintf(l.Out, "locked %s%s\n", display.Resource(on), display.Until(got, time.Local))
 		return err
 	})
 	if err != nil {
-		return lockFailed(on, err, time.Now())
+		return lockrun.Explain(on, err, time.Now())
 	}
 	return nil
-}
-
-// untilLocked tells when a lock is over.
-func untilLocked(l control.Lock, zone *time.Location) string {
-	if l.Expires == nil {
-		return ""
-	}
-	return " until " + l.Expires.In(zone).Format(time.DateTime)
 }
 
 // run runs a command under the lock.
 func (l *lockCall) run(ctx context.Context, locker control.Locker, on control.Resource, argv []string) error {
 	q := l.command(on)
-	q.TTL, q.Session = min(q.TTL, commandTTL), false
+	q.TTL, q.Session = min(q.TTL, lockrun.TTL), false
 	if q.Why == "" {
-		q.Why = "runs " + commandWords(argv)
+		q.Why = "runs " + display.CommandLine(argv)
 	}
-	g, err := newGuard(l.console, locker, argv)
+	g, err := lockrun.New(l.console, locker, argv)
 	if err != nil {
 		return err
 	}
-	defer g.close()
-	held, err := g.acquire(ctx, q)
-	if err != nil {
-		return lockFailed(on, err, time.Now())
-	}
-	l.warn(on, held.Lock)
-	if l.undo && !held.Undo {
-		return errors.Join(errors.New("the daemon is older than this program, and cannot undo what a command did: start it anew"), g.letGo(held))
-	}
-	end, err := g.run(ctx, held)
-	if err != nil {
-		return errors.Join(err, g.letGo(held))
-	}
-	if l.undo {
-		return g.settle(held, end, on)
-	}
-	if end.lost == nil {
-		end.lost = g.letGo(held)
-	}
-	return end.error(on)
+	defer g.Close()
+	return lockrun.Run(ctx, g, q, func(got control.Lock) { l.warn(on, got) })
 }
-
-// worded is an error in other words, for people.
-type worded struct {
-	text string
-	err  error
-}
-
-func (e worded) Error() string { return e.text }
-func (e worded) Unwrap() error { return e.err }
-
-const noMajorityRemedy = "see who is missing: resonate cluster; if it is lost for good: resonate cluster take-over; " +
-	"with a third voter, locks survive the loss of one machine: resonate witness"
-
-// lockFailed tells why a resource could not be locked, and what to do about it.
-func lockFailed(on control.Resource, err error, now time.Time) error {
-	what := "lock " + resourceWords(on)
-	held := (*control.HeldError)(nil)
-	switch {
-	case errors.As(err, &held):
-		return stateError{what, worded{heldWords(held, now), err},
-			"wait for it with -wait 10m; see more with: resonate locks; end it by force with: resonate unlock -force " + resourceOperand(on)}
-	case errors.Is(err, control.ErrNoMajority):
-		return stateError{what, err, noMajorityRemedy}
-	case errors.Is(err, control.ErrQueueFull):
-		return stateError{what, err, "see who waits: resonate locks"}
-	case errors.Is(err, control.ErrNoLocks):
-		return stateError{what, err, ""}
-	case errors.Is(err, context.Canceled):
-		return stateError{what, worded{"interrupted", err}, ""}
-	}
-	return err
-}
-
-// heldWords tells who holds something.
-func heldWords(e *control.HeldError, now time.Time) string {
-	text := "it is locked"
-	for i, h := range e.Holders {
-		if i == maxHolders {
-			text += fmt.Sprintf(" and %d more", len(e.Holders)-i)
-			break
-		}
-		if i > 0 {
-			text += ", and"
-		}
-		if h.Resource != e.Resource {
-			text += " with " + resourceWords(h.Resource)
-		}
-		text += " by " + holderWords(h, now, time.Local)
-	}
-	if e.Waiting > 0 {
-		text += fmt.Sprintf("; %d wait for it", e.Waiting)
-	}
-	return text
-}
-
-// maxHolders is how many holders an error names.
-const maxHolders = 3

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -27,12 +30,12 @@ after use and gives up when somebody asks is only counted; -json lists that, too
 					operands = operands[1:]
 				}
 				if len(operands) > 1 {
-					return usageError{command: "locks", cause: "one path at most"}
+					return failure.Usage{Command: "locks", Cause: "one path at most"}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					var on control.Resource
 					if len(operands) == 1 {
-						rel, err := inFolder(folder, operands[0])
+						rel, err := locate.Path(folder, operands[0])
 						if err != nil {
 							return err
 						}
@@ -63,76 +66,16 @@ func renderLocks(list []control.Lock, now time.Time, zone *time.Location) string
 			delegated++
 			nodes[l.Node] = true
 		case l.State == "held":
-			fmt.Fprintf(&b, "%-32s  %s\n", resourceWords(l.Resource), holderWords(l, now, zone))
+			fmt.Fprintf(&b, "%-32s  %s\n", display.Resource(l.Resource), display.Holder(l, now, zone))
 		default:
-			fmt.Fprintf(&b, "    %s waits for %s, %s\n", whose(l), resourceWords(l.Resource), sinceWords(l, now, zone))
+			fmt.Fprintf(&b, "    %s waits for %s, %s\n", display.Owner(l), display.Resource(l.Resource), display.Since(l, now, zone))
 		}
 	}
 	if b.Len() == 0 {
 		b.WriteString("nothing is locked\n")
 	}
 	if delegated > 0 {
-		fmt.Fprintf(&b, "%s %s ready, given up when somebody asks\n", formatCount(len(nodes), "node keeps", "nodes keep"), formatCount(delegated, "scope", "scopes"))
+		fmt.Fprintf(&b, "%s %s ready, given up when somebody asks\n", display.Count(len(nodes), "node keeps", "nodes keep"), display.Count(delegated, "scope", "scopes"))
 	}
 	return b.String()
-}
-
-// resourceWords is what a resource is called for people.
-func resourceWords(r control.Resource) string {
-	switch {
-	case r.Name != "":
-		return "name " + shown(r.Name)
-	case r.Path == "":
-		return "the whole folder"
-	case r.Below:
-		return shown(r.Path) + "/"
-	}
-	return shown(r.Path)
-}
-
-// resourceOperand is a resource as a command line names it.
-func resourceOperand(r control.Resource) string {
-	switch {
-	case r.Name != "":
-		return "-name " + shellWord(r.Name)
-	case r.Path == "":
-		return "."
-	}
-	return shellWord(r.Path)
-}
-
-// whose tells who holds a lock, or waits, and where.
-func whose(l control.Lock) string {
-	who, host := harmless(l.Owner), harmless(l.Host)
-	switch {
-	case who == "" && l.Mine:
-		return "this machine"
-	case who == "":
-		return host
-	case l.Mine:
-		return who + " on this machine"
-	}
-	return who + " on " + host
-}
-
-// holderWords tells all that matters of a lock to whoever is kept from it.
-func holderWords(l control.Lock, now time.Time, zone *time.Location) string {
-	text := whose(l)
-	switch l.Mode {
-	case "shared":
-		text += " (shared)"
-	case "permit":
-		text += fmt.Sprintf(" (one of %d)", l.Permits)
-	}
-	if !l.Since.IsZero() {
-		text += ", " + sinceWords(l, now, zone) + untilLocked(l, zone)
-	}
-	if l.Why != "" {
-		text += ": " + harmless(l.Why)
-	}
-	return text
-}
-
-func sinceWords(l control.Lock, now time.Time, zone *time.Location) string {
-	return fmt.Sprintf("since %s (%s)", l.Since.In(zone).Format(time.DateTime), formatSpan(now.Sub(l.Since)))
 }

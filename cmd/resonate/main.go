@@ -5,10 +5,13 @@ package main
 
 import (
 	"context"
-	"io"
 	"os"
 	"os/signal"
 	"syscall"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/terminal"
 )
 
 func main() {
@@ -21,13 +24,8 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], console{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Getenv}))
 }
 
-// console is what a command has of the world besides the file system. Env returns "" for what is not set.
-type console struct {
-	In  io.Reader
-	Out io.Writer
-	Err io.Writer
-	Env func(name string) string
-}
+// console is short for the type that every command takes.
+type console = terminal.Console
 
 // run carries out one command line (without the program's name) and returns the exit code. When ctx ends, the
 // command ends.
@@ -63,7 +61,7 @@ func dispatch(ctx context.Context, args []string, c console) error {
 	cmd, ok := find(table, name)
 	if !ok {
 		if unknown := unknownFlag(args, table); unknown != "" { // its value was taken for the command
-			return usageError{command: daemonName, cause: "unknown flag " + shown(unknown), meant: nearestFlag(unknown, flagsOf(table))}
+			return failure.Usage{Command: daemonName, Cause: "unknown flag " + display.Name(unknown), Suggestion: nearestFlag(unknown, flagsOf(table))}
 		}
 		return unknownCommand(name)
 	}
@@ -85,7 +83,7 @@ func dispatch(ctx context.Context, args []string, c console) error {
 // unknownCommand is the error for a first word that is no command; a folder there is an easy mistake.
 func unknownCommand(name string) error {
 	if st, err := os.Stat(name); err == nil && st.IsDir() {
-		return usageError{cause: "unknown command " + shown(name), remedy: "to keep that folder in step: resonate -dir " + shellWord(name)}
+		return failure.Usage{Cause: "unknown command " + display.Name(name), Remedy: "to keep that folder in step: resonate -dir " + display.ShellWord(name)}
 	}
-	return usageError{cause: "unknown command " + shown(name), meant: nearest(name, commandNames(commands()))}
+	return failure.Usage{Cause: "unknown command " + display.Name(name), Suggestion: nearest(name, commandNames(commands()))}
 }

@@ -13,13 +13,14 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 
+	"resonate/cmd/resonate/internal/server"
 	"resonate/internal/level"
 )
 
 func TestMain(m *testing.M) {
-	instrument = instrumentFromEnv // daemons in tests are this binary, executed again
-	lockerOf = lockerFromEnv
-	nameWait = time.Minute
+	server.Instrument = instrumentFromEnv // daemons in tests are this binary, executed again
+	server.LockerOf = lockerFromEnv
+	server.NameWait = time.Minute
 	testscript.Main(noLeaks{m}, map[string]func(){"resonate": main})
 }
 

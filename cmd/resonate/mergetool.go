@@ -9,6 +9,9 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -20,12 +23,12 @@ func (q conflictCall) merge(ctx context.Context, folder, tool string) error {
 	}
 	switch {
 	case len(one.Copies) > 1:
-		return usageError{cause: fmt.Sprintf("%s has %d conflict copies", shown(one.Path), len(one.Copies)),
-			remedy: "name the copy that is to be merged with it: resonate conflicts list " + shellWord(one.Path)}
+		return failure.Usage{Cause: fmt.Sprintf("%s has %d conflict copies", display.Name(one.Path), len(one.Copies)),
+			Remedy: "name the copy that is to be merged with it: resonate conflicts list " + display.ShellWord(one.Path)}
 	case one.Mine == nil:
-		return stateError{"merge " + shown(one.Path), errors.New("nothing stands there now"), "keep the copy: -keep theirs"}
+		return failure.New("merge "+display.Name(one.Path), errors.New("nothing stands there now"), "keep the copy: -keep theirs")
 	case one.Mine.Kind != "file" || one.Copies[0].Kind != "file":
-		return stateError{"merge " + shown(one.Path), errors.New("only a file can be merged with a file"), "resolve it with -keep"}
+		return failure.New("merge "+display.Name(one.Path), errors.New("only a file can be merged with a file"), "resolve it with -keep")
 	}
 	dir, err := mergeDir(folder)
 	if err != nil {
@@ -34,14 +37,14 @@ func (q conflictCall) merge(ctx context.Context, folder, tool string) error {
 	defer os.RemoveAll(dir)
 	files := mergeFilesIn(dir, one.Path)
 	if err := q.fetchInto(ctx, files, one); err != nil {
-		return fmt.Errorf("merge %s: %w", shown(one.Path), err)
+		return fmt.Errorf("merge %s: %w", display.Name(one.Path), err)
 	}
 	if err := q.run(ctx, tool, files); err != nil {
-		return stateError{"merge " + shown(one.Path), fmt.Errorf("%s: %w", shown(tool), err), "nothing was changed; a tool ends with 0 when it is done"}
+		return failure.New("merge "+display.Name(one.Path), fmt.Errorf("%s: %w", display.Name(tool), err), "nothing was changed; a tool ends with 0 when it is done")
 	}
 	merged, err := os.Open(files.merged)
 	if err != nil {
-		return stateError{"merge " + shown(one.Path), err, "nothing was changed; the tool is to leave its result at $MERGED"}
+		return failure.New("merge "+display.Name(one.Path), err, "nothing was changed; the tool is to leave its result at $MERGED")
 	}
 	defer merged.Close()
 	done, err := q.client.ResolveMerged(ctx, one, merged)
@@ -57,9 +60,9 @@ func mergeDir(folder string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if _, inside := below(resolved(folder), resolved(dir)); inside {
-		return "", errors.Join(stateError{"make a directory for temporary files",
-			fmt.Errorf("%s is in the folder", shown(os.TempDir())), "set TMPDIR to one that is not"}, os.Remove(dir))
+	if _, inside := locate.Below(locate.RealPath(folder), locate.RealPath(dir)); inside {
+		return "", errors.Join(failure.New("make a directory for temporary files",
+			fmt.Errorf("%s is in the folder", display.Name(os.TempDir())), "set TMPDIR to one that is not"), os.Remove(dir))
 	}
 	return dir, nil
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/child"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -33,16 +36,16 @@ again.`,
 				case err != nil:
 					return err
 				case argv == nil:
-					return usageError{command: "on-change", cause: "want a command after --"}
+					return failure.Usage{Command: "on-change", Cause: "want a command after --"}
 				case len(before) > 1:
-					return usageError{command: "on-change", cause: "one path at most"}
+					return failure.Usage{Command: "on-change", Cause: "one path at most"}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					path, err := optionalPath(folder, before)
 					if err != nil {
 						return err
 					}
-					p, err := findProgram(argv)
+					p, err := child.Find(argv)
 					if err != nil {
 						return err
 					}
@@ -58,7 +61,7 @@ again.`,
 // onChange runs a program for what arrives.
 type onChange struct {
 	console
-	program program
+	program child.Program
 	path    string // what is about it counts; "": all
 	quiet   time.Duration
 }
@@ -120,19 +123,19 @@ func (o *onChange) counts(e control.Event) bool {
 
 // run runs the program to its end, or ends it with ctx.
 func (o *onChange) run(ctx context.Context) error {
-	r, err := o.program.start(o.console)
+	r, err := o.program.Start(o.console)
 	if err != nil {
 		return err
 	}
 	select {
-	case code := <-r.ended:
+	case code := <-r.Exited:
 		if code != exitDone {
-			fmt.Fprintf(o.Err, "resonate: %s ended with code %d\n", shown(o.program.name), code)
+			fmt.Fprintf(o.Err, "resonate: %s ended with code %d\n", display.Name(o.program.Name), code)
 		}
 		return nil
 	case <-ctx.Done():
-		r.terminate()
-		<-r.ended
+		r.Terminate()
+		<-r.Exited
 		return nil
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"resonate/cmd/resonate/internal/child"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -16,7 +18,7 @@ import (
 func TestOnChange(t *testing.T) {
 	dir := scratch(t)
 	log := filepath.Join(dir, "log")
-	p, err := findProgram([]string{"sh", "-c", `echo begins >>"$0"; while ! [ -e "$0.go" ]; do sleep 0.01; done; echo ends >>"$0"; exit 3`, log})
+	p, err := child.Find([]string{"sh", "-c", `echo begins >>"$0"; while ! [ -e "$0.go" ]; do sleep 0.01; done; echo ends >>"$0"; exit 3`, log})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +46,7 @@ func TestOnChange(t *testing.T) {
 		t.Helper()
 		err := eventually(time.Minute, func() error {
 			if text, _ := os.ReadFile(log); strings.Join(strings.Fields(string(text)), " ") != want {
-				return stateError{"the command", os.ErrInvalid, string(text)}
+				return failure.New("the command", os.ErrInvalid, string(text))
 			}
 			return nil
 		})

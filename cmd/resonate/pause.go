@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
 	"resonate/control"
 )
 
@@ -20,7 +21,7 @@ seen all the same, and what was done here and there is merged when it is resumed
 daemon.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			var length duration
+			var length config.Duration
 			set.Var(&length, "for", "resume by itself after this `time`; 0: not before resume")
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("pause", operands); err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -59,9 +61,9 @@ func (p *peersCall) verb(operands []string) (func(context.Context, control.Clust
 	n, known := want[verb]
 	switch {
 	case !known:
-		return nil, usageError{command: "peers", cause: "want list, forget, rename, id or trust, not " + shown(verb)}
+		return nil, failure.Usage{Command: "peers", Cause: "want list, forget, rename, id or trust, not " + display.Name(verb)}
 	case len(rest) != n:
-		return nil, usageError{command: "peers", cause: fmt.Sprintf("%s takes %s", verb, formatCount(n, "operand", "operands"))}
+		return nil, failure.Usage{Command: "peers", Cause: fmt.Sprintf("%s takes %s", verb, display.Count(n, "operand", "operands"))}
 	}
 	return func(ctx context.Context, cluster control.Cluster) error {
 		switch verb {
@@ -84,7 +86,7 @@ func (p *peersCall) verb(operands []string) (func(context.Context, control.Clust
 func (p *peersCall) done(m control.Member, format string, err error) error {
 	switch {
 	case errors.Is(err, control.ErrNotFound):
-		return stateError{"", err, "see who there is: resonate peers"}
+		return failure.New("", err, "see who there is: resonate peers")
 	case err != nil:
 		return err
 	case p.asJSON:
@@ -103,7 +105,7 @@ func (p *peersCall) trust(ctx context.Context, cluster control.Cluster, file str
 		text, err = os.ReadFile(file)
 	}
 	if err != nil {
-		return stateError{"read keys", err, "name a file with lines as resonate peers id prints them"}
+		return failure.New("read keys", err, "name a file with lines as resonate peers id prints them")
 	}
 	list, err := cluster.Trust(ctx, string(text))
 	if err != nil {
@@ -133,7 +135,7 @@ func (p *peersCall) id(ctx context.Context, cluster control.Cluster) error {
 		if p.asJSON {
 			return printJSON(p.Out, m)
 		}
-		_, err := fmt.Fprintf(p.Out, "%s %s\n", m.Key, harmless(m.Name))
+		_, err := fmt.Fprintf(p.Out, "%s %s\n", m.Key, display.Text(m.Name))
 		return err
 	}
 	return errors.New("this node is not among its members: please report that")
@@ -156,7 +158,7 @@ func memberName(m control.Member) string {
 	if m.Name == "" {
 		return m.Short
 	}
-	return harmless(m.Name) + " (" + m.Short + ")"
+	return display.Text(m.Name) + " (" + m.Short + ")"
 }
 
 // renderMembers writes members for people, as of now.
@@ -169,15 +171,15 @@ func renderMembers(list []control.Member, now time.Time) string {
 		}
 		fmt.Fprintf(&b, "%-32s  %s\n", memberName(m), state)
 		if len(m.Addresses) > 0 {
-			fmt.Fprintf(&b, "    at %s\n", harmless(strings.Join(m.Addresses, ", ")))
+			fmt.Fprintf(&b, "    at %s\n", display.Text(strings.Join(m.Addresses, ", ")))
 		}
 		fmt.Fprintf(&b, "    id %s", m.ID)
 		if m.Admitted != nil {
-			fmt.Fprintf(&b, ", since %s by %s", m.Admitted.Local().Format(time.DateTime), harmless(m.AdmittedBy))
+			fmt.Fprintf(&b, ", since %s by %s", m.Admitted.Local().Format(time.DateTime), display.Text(m.AdmittedBy))
 		}
 		b.WriteByte('\n')
 		if m.Error != "" {
-			fmt.Fprintf(&b, "    %s\n", harmless(m.Error))
+			fmt.Fprintf(&b, "    %s\n", display.Text(m.Error))
 		}
 	}
 	return b.String()
@@ -186,14 +188,14 @@ func renderMembers(list []control.Member, now time.Time) string {
 func memberState(m control.Member, now time.Time) string {
 	switch {
 	case m.Forgotten != nil:
-		return fmt.Sprintf("forgotten since %s by %s", m.Forgotten.Local().Format(time.DateTime), harmless(m.ForgottenBy))
+		return fmt.Sprintf("forgotten since %s by %s", m.Forgotten.Local().Format(time.DateTime), display.Text(m.ForgottenBy))
 	case m.State == "":
 		return "not connected since this daemon started"
 	case m.State == "connected":
-		state := "connected for " + formatSpan(now.Sub(*m.Since))
+		state := "connected for " + display.Span(now.Sub(*m.Since))
 		switch {
 		case m.Lacks.Files > 0:
-			return fmt.Sprintf("%s, lacks %s, %s", state, formatCount(m.Lacks.Files, "change", "changes"), formatBytes(m.Lacks.Bytes))
+			return fmt.Sprintf("%s, lacks %s, %s", state, display.Count(m.Lacks.Files, "change", "changes"), display.Bytes(m.Lacks.Bytes))
 		case m.InSync:
 			return state + ", in sync"
 		}
@@ -201,5 +203,5 @@ func memberState(m control.Member, now time.Time) string {
 	case m.Since == nil || m.Self:
 		return m.State
 	}
-	return fmt.Sprintf("%s for %s", harmless(m.State), formatSpan(now.Sub(*m.Since)))
+	return fmt.Sprintf("%s for %s", display.Text(m.State), display.Span(now.Sub(*m.Since)))
 }

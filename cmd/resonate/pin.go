@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -48,7 +50,7 @@ func unpinCommand() command {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) == 0 {
-					return usageError{command: "unpin", cause: "name what is pinned", remedy: "see it: resonate pin"}
+					return failure.Usage{Command: "unpin", Cause: "name what is pinned", Remedy: "see it: resonate pin"}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					paths, err := allInFolder(folder, operands)
@@ -71,7 +73,7 @@ func changedPins(c console, asJSON bool, done string, n int, err error) error {
 	if asJSON {
 		return printJSON(c.Out, map[string]int{done: n})
 	}
-	_, err = fmt.Fprintf(c.Out, "%s %s\n", done, formatCount(n, "path", "paths"))
+	_, err = fmt.Fprintf(c.Out, "%s %s\n", done, display.Count(n, "path", "paths"))
 	return err
 }
 
@@ -99,23 +101,23 @@ func shownPath(p string) string {
 	if p == "" {
 		return "."
 	}
-	return shown(p)
+	return display.Name(p)
 }
 
 // onDemandLine tells how much of the folder is here.
 func onDemandLine(d control.OnDemand, files int, bytes int64) string {
-	text := fmt.Sprintf("%s of %s, %s of %s", thousands(uint64(d.Here)), formatCount(files, "file", "files"), formatBytes(d.HereBytes), formatBytes(bytes))
+	text := fmt.Sprintf("%s of %s, %s of %s", display.Number(uint64(d.Here)), display.Count(files, "file", "files"), display.Bytes(d.HereBytes), display.Bytes(bytes))
 	if d.PartialBytes > 0 {
-		text += ", " + formatBytes(d.PartialBytes) + " of partial downloads"
+		text += ", " + display.Bytes(d.PartialBytes) + " of partial downloads"
 	}
 	if d.HistoryBytes > 0 {
-		text += ", " + formatBytes(d.HistoryBytes) + " of old versions"
+		text += ", " + display.Bytes(d.HistoryBytes) + " of old versions"
 	}
 	if d.CacheSize > 0 {
-		text += ", room for " + formatBytes(d.CacheSize)
+		text += ", room for " + display.Bytes(d.CacheSize)
 	}
 	if d.Pinned > 0 {
-		text += "; " + formatCount(d.Pinned, "path is", "paths are") + " pinned"
+		text += "; " + display.Count(d.Pinned, "path is", "paths are") + " pinned"
 	}
 	return text + "; the others come when they are read"
 }

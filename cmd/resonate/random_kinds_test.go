@@ -16,6 +16,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/cmd/resonate/internal/locate"
 )
 
 // oddNames are such as make trouble elsewhere: twins in case and in form, control characters, bytes that are no text, the longest.
@@ -143,8 +145,8 @@ func (c *cluster) attributes(d *daemon, owns bool) map[string]string {
 			return err
 		}
 		rel, _ := filepath.Rel(d.dir, path)
-		if rel == "." || rel == markerDir {
-			if rel == markerDir {
+		if rel == "." || rel == locate.MarkerDir {
+			if rel == locate.MarkerDir {
 				return fs.SkipDir
 			}
 			return nil

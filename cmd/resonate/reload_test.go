@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -132,35 +131,5 @@ func TestHangupEndsADaemonWithoutAFile(t *testing.T) {
 	<-a.ended
 	if code := a.cmd.ProcessState.ExitCode(); code != exitDone {
 		t.Errorf("got exit code %d, want %d", code, exitDone)
-	}
-}
-
-// What apply cannot do is told, and not taken for done.
-func TestSettingThatCannotBeApplied(t *testing.T) {
-	s, _, err := configured("", nil, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := newReloader(s, nil, nil, nil, nil, nil)
-	refuse, calls := true, 0
-	r.ways = map[string]func(*settings) error{"hold": func(*settings) error {
-		if calls++; refuse {
-			return errors.New("not now")
-		}
-		return nil
-	}}
-	next, _, err := configured("", nil, "hold = \"1/1%\"")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if applied, later, err := r.apply(next); err == nil || !strings.Contains(err.Error(), "set hold to 1/1%: not now") || len(applied)+len(later) > 0 {
-		t.Errorf("got %v, %v, %v, want the error", applied, later, err)
-	}
-	refuse = false
-	if applied, _, err := r.apply(next); err != nil || len(applied) != 1 {
-		t.Errorf("the next time: got %v, %v, want it applied", applied, err)
-	}
-	if applied, _, err := r.apply(next); err != nil || len(applied) != 0 || calls != 2 {
-		t.Errorf("once more: got %v, %v, and %d calls in all, want nothing done", applied, err, calls)
 	}
 }

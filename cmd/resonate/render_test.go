@@ -11,8 +11,35 @@ import (
 	"testing"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
+
+// Of several locks each is told once; who waits stands below, and what a node only keeps ready is counted.
+func TestRenderLocks(t *testing.T) {
+	now := time.Date(2026, 11, 2, 10, 20, 0, 0, time.UTC)
+	until := now.Add(time.Hour)
+	held := control.Lock{
+		Resource: control.Resource{Path: "docs", Below: true}, Mode: "exclusive", Host: "nas", Owner: "anna", Why: "figures\x1b[2J", Since: now.Add(-time.Minute),
+		Expires: &until, State: "held",
+	}
+	waits := control.Lock{Resource: control.Resource{Path: "docs/a"}, Host: "desk", Mine: true, Since: now.Add(-3 * time.Second), State: "waiting", Position: 1}
+	permit := control.Lock{Resource: control.Resource{Name: "pool"}, Mode: "permit", Permits: 3, Host: "nas", Owner: "bert", Since: now, State: "held"}
+	kept := control.Lock{Resource: control.Resource{Path: "src", Below: true}, Node: "n", State: "held", Delegated: true}
+	got := renderLocks([]control.Lock{held, waits, permit, kept}, now, time.UTC)
+	want := `docs/                             anna on nas, since 2026-11-02 10:19:00 (1 min 0 s) until 2026-11-02 11:20:00: figures [2J
+    this machine waits for docs/a, since 2026-11-02 10:19:57 (3 s)
+name pool                         bert on nas (one of 3), since 2026-11-02 10:20:00 (0 ms)
+1 node keeps 1 scope ready, given up when somebody asks
+`
+	if got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+	if got := renderLocks(nil, now, time.UTC); !strings.Contains(got, "nothing is locked") {
+		t.Errorf("got %q", got)
+	}
+}
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
@@ -128,7 +155,7 @@ func TestTimedOut(t *testing.T) {
 		"ask the daemon: timed out": "timed out after 2s: ask the daemon", "a\nb\ntimed out": "timed out after 2s: a; b",
 	}
 	for text, want := range rows {
-		got := timedOut(errors.New(text), duration(2*time.Second))
+		got := timedOut(errors.New(text), config.Duration(2*time.Second))
 		if got.Error() != want || exitCode(got) != exitTimeout {
 			t.Errorf("%q: got %q, exit code %d; want %q, %d", text, got, exitCode(got), want, exitTimeout)
 		}
@@ -137,7 +164,7 @@ func TestTimedOut(t *testing.T) {
 
 func TestPrintErrorHasTwoLines(t *testing.T) {
 	var out bytes.Buffer
-	printError(&out, errors.Join(stateError{"a", errors.New("x\n  y\n"), "do z"}, errors.New("b")))
+	printError(&out, errors.Join(failure.New("a", errors.New("x\n  y\n"), "do z"), errors.New("b")))
 	if want := "resonate: a: x; y; b\n  do z\n"; out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
@@ -177,110 +204,6 @@ func TestHeldBelow(t *testing.T) {
 	}
 }
 
-func TestStatusLine(t *testing.T) {
-	quiet := control.Status{State: "in sync", Files: 1234, Bytes: 5 << 20, Peers: []control.Peer{{State: "connected"}, {State: "away"}}}
-	rows := []struct {
-		name   string
-		status control.Status
-		width  int
-		want   string
-	}{
-		{"quiet", quiet, 80, "in sync, 1,234 files, 5 MiB, 1 of 2 peers"},
-		{"alone", control.Status{State: "alone", Files: 1}, 80, "alone, 1 file, 0 B"},
-		{"narrow", quiet, 20, "in sync, 1,234 fi.."},
-		{"very narrow", quiet, 3, "in"},
-		{"no width at all", quiet, 0, ""},
-		{"progress", busyStatus(), 120, "receiving  [#####---------------]  25%  300 of 1,200 files  1 MiB of 4 MiB  512 KiB/s  6 s left"},
-		{"progress with less room", busyStatus(), 90, "receiving  [##--------]  25%  300 of 1,200 files  1 MiB of 4 MiB  512 KiB/s  6 s left"},
-		{"progress with little room", busyStatus(), 73, "receiving  25%  300 of 1,200 files  1 MiB of 4 MiB  512 KiB/s  6 s left"},
-		{"progress without a bar", busyStatus(), 66, "receiving  25%  1 MiB of 4 MiB  512 KiB/s  6 s left"},
-		{"progress of one file", oneFile(1<<30, 4<<30, 100<<20), 80, "receiving  [#####---------------]  25%  1 GiB of 4 GiB  100 MiB/s  31 s left"},
-		{"progress of the longest", oneFile(123<<30+9<<27, 1001<<30+9<<27, 11<<20+1<<19), 80,
-			"receiving  [-----]  12%  124.1 GiB of 1002.1 GiB  11.5 MiB/s  21 h 43 min left"},
-		{"progress without totals", control.Status{Progress: &control.Progress{What: "scan", Files: 7, SecondsLeft: -1}}, 80, "scanning  7 files"},
-		{"progress past its end", control.Status{Progress: &control.Progress{What: "scan", Files: 9, FilesTotal: 8}}, 80, "scanning  [####################]  100%  9 of 8 files"},
-		{"held and problems", control.Status{State: "held", HeldMore: 2, ProblemsMore: 1}, 120, "held, 0 files, 0 B, 2 held (see: resonate held), 1 not synced (see: resonate status)"},
-	}
-	for _, row := range rows {
-		got := statusLine(row.status, row.width)
-		if got != row.want {
-			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
-		}
-		if len(got) > 0 && len(got) >= row.width {
-			t.Errorf("%s: %d cells do not fit into a terminal of %d", row.name, len(got), row.width)
-		}
-	}
-}
-
-// oneFile is the status while a single file comes in.
-func oneFile(bytes, total int64, rate float64) control.Status {
-	return control.Status{Progress: &control.Progress{
-		What: "receive", FilesTotal: 1, Bytes: bytes, BytesTotal: total, BytesPerSecond: rate, SecondsLeft: float64(total-bytes) / rate,
-	}}
-}
-
-func TestFooterKeepsLogLinesApart(t *testing.T) {
-	var out bytes.Buffer
-	f := &footer{out: &out}
-	fmt.Fprint(f, "first\n")
-	f.Draw("in sync")
-	f.Draw("in sync")
-	fmt.Fprint(f, "second\n")
-	f.Draw("")
-	fmt.Fprint(f, "third\n")
-	want := "first\n" + eraseLine + "in sync" + eraseLine + "second\nin sync" + eraseLine + "third\n"
-	if got := out.String(); got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestFormatBytes(t *testing.T) {
-	rows := map[int64]string{0: "0 B", 1023: "1023 B", 1024: "1 KiB", 1536: "1.5 KiB", 1<<20 - 1: "1 MiB", 10 << 30: "10 GiB", 1<<63 - 1: "8 EiB"}
-	for n, want := range rows {
-		if got := formatBytes(n); got != want {
-			t.Errorf("%d: got %q, want %q", n, got, want)
-		}
-	}
-}
-
-func TestFormatSpan(t *testing.T) {
-	rows := map[time.Duration]string{
-		-time.Second: "0 ms", 20 * time.Millisecond: "20 ms", 59 * time.Second: "59 s", 61 * time.Second: "1 min 1 s",
-		3*time.Hour + 2*time.Minute: "3 h 2 min", 50 * time.Hour: "2 d 2 h",
-	}
-	for d, want := range rows {
-		if got := formatSpan(d); got != want {
-			t.Errorf("%v: got %q, want %q", d, got, want)
-		}
-	}
-}
-
-func TestThousands(t *testing.T) {
-	for n, want := range map[int]string{0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
-		if got := thousands(n); got != want {
-			t.Errorf("%d: got %q, want %q", n, got, want)
-		}
-	}
-}
-
-func TestShown(t *testing.T) {
-	rows := map[string]string{"a b.txt": "a b.txt", "ü": "ü", "": `""`, "a\nb": `"a\nb"`, "\x1b[2J": `"\x1b[2J"`, "x\xff": `"x\xff"`, " a": `" a"`, "a\u202eb": `"a\u202eb"`}
-	for in, want := range rows {
-		if got := shown(in); got != want {
-			t.Errorf("%q: got %s, want %s", in, got, want)
-		}
-	}
-}
-
-func TestShellWord(t *testing.T) {
-	rows := map[string]string{"/a/b-1.txt": "/a/b-1.txt", "": "''", "a b": "'a b'", "it's": `'it'\''s'`, "$HOME": "'$HOME'"}
-	for in, want := range rows {
-		if got := shellWord(in); got != want {
-			t.Errorf("%q: got %s, want %s", in, got, want)
-		}
-	}
-}
-
 func TestExitCode(t *testing.T) {
 	rows := []struct {
 		err  error
@@ -288,10 +211,10 @@ func TestExitCode(t *testing.T) {
 	}{
 		{errors.New("disk is full"), 1},
 		{fmt.Errorf("restore a: %w", control.ErrNotFound), 1},
-		{usageError{cause: "x"}, 2},
+		{failure.Usage{Cause: "x"}, 2},
 		{fmt.Errorf("wait: %w", control.ErrBadArgument), 2},
 		{fmt.Errorf("wait: %w", control.ErrTimeout), 3},
-		{stateError{"", fmt.Errorf("%w on x", control.ErrNoDaemon), "start it"}, 5},
+		{failure.New("", fmt.Errorf("%w on x", control.ErrNoDaemon), "start it"), 5},
 	}
 	for _, row := range rows {
 		if got := exitCode(row.err); got != row.want {

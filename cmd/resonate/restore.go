@@ -10,6 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -31,14 +35,14 @@ If anything does not come back, restore lists it and exits with 1.`,
 			at := set.String("at", "", "the `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" in local time, or 2h for two hours ago")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 1 {
-					return usageError{command: "restore", cause: "want one path"}
+					return failure.Usage{Command: "restore", Cause: "want one path"}
 				}
-				when, err := parseTime(*at, time.Now())
+				when, err := config.ParseTime(*at, time.Now())
 				if err != nil {
-					return usageError{command: "restore", cause: fmt.Sprintf("invalid value %q for -at: %v", *at, err)}
+					return failure.Usage{Command: "restore", Cause: fmt.Sprintf("invalid value %q for -at: %v", *at, err)}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					path, err := inFolder(folder, operands[0])
+					path, err := locate.Path(folder, operands[0])
 					if err != nil {
 						return err
 					}
@@ -50,7 +54,7 @@ If anything does not come back, restore lists it and exits with 1.`,
 						return err
 					}
 					if kept.Note != "" {
-						fmt.Fprintf(c.Err, "resonate: not all peers could be asked: %s\n", harmless(kept.Note))
+						fmt.Fprintf(c.Err, "resonate: not all peers could be asked: %s\n", display.Text(kept.Note))
 					}
 					if *asJSON {
 						return printJSON(c.Out, kept)
@@ -66,14 +70,14 @@ If anything does not come back, restore lists it and exits with 1.`,
 func renderRestored(k control.Version) string {
 	name := "the whole folder"
 	if k.Path != "" {
-		name = shown(k.Path)
+		name = display.Name(k.Path)
 	}
-	text := fmt.Sprintf("restored %s: %s", name, formatBytes(k.Size))
+	text := fmt.Sprintf("restored %s: %s", name, display.Bytes(k.Size))
 	if !k.MTime.IsZero() { // else only directories have come back
 		text += ", last changed " + k.MTime.Local().Format(time.DateTime)
 	}
 	if k.Peer != "" {
-		text += ", from " + shown(k.Peer)
+		text += ", from " + display.Name(k.Peer)
 	}
 	return text + "\n"
 }
@@ -82,37 +86,17 @@ func renderRestored(k control.Version) string {
 func explainRestore(e *control.RestoreError) error {
 	var lines, remedies []string
 	for _, m := range e.Missing {
-		lines = append(lines, shown(m.Path)+": "+harmless(m.Cause))
-		if remedy := harmless(m.Remedy); !slices.Contains(remedies, remedy) {
+		lines = append(lines, display.Name(m.Path)+": "+display.Text(m.Cause))
+		if remedy := display.Text(m.Remedy); !slices.Contains(remedies, remedy) {
 			remedies = append(remedies, remedy)
 		}
 	}
 	if len(lines) > 1 || e.Restored > 0 {
-		head := fmt.Sprintf("%s restored, %s missing:", formatCount(e.Restored, "file", "files"), thousands(len(e.Missing)))
+		head := fmt.Sprintf("%s restored, %s missing:", display.Count(e.Restored, "file", "files"), display.Number(len(e.Missing)))
 		lines = slices.Insert(lines, 0, head)
 	}
 	for _, why := range e.Unasked {
-		lines = append(lines, harmless(why))
+		lines = append(lines, display.Text(why))
 	}
-	return stateError{"", errors.New(lines[0]), strings.Join(append(lines[1:], remedies...), "\n  ")}
-}
-
-// parseTime reads a point in time as a user writes it: RFC 3339, a date and time in now's zone, or a duration
-// before now. An empty string is the zero time.
-func parseTime(s string, now time.Time) (time.Time, error) {
-	if s == "" {
-		return time.Time{}, nil
-	}
-	if t, err := time.Parse(time.RFC3339Nano, s); err == nil {
-		return t, nil
-	}
-	for _, layout := range []string{time.DateTime, "2006-01-02 15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, s, now.Location()); err == nil {
-			return t, nil
-		}
-	}
-	if d, err := parseDuration(s); err == nil && d >= 0 {
-		return now.Add(-d), nil
-	}
-	return time.Time{}, errors.New("want a time such as 2026-01-02T15:04:05Z, \"2026-01-02 15:04\", or 2h for two hours ago")
+	return failure.New("", errors.New(lines[0]), strings.Join(append(lines[1:], remedies...), "\n  "))
 }

@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/control"
 )
 
@@ -26,7 +29,7 @@ runs it, or, with -wait, who stands by for so long. The exit code of the one tha
 		runs: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
-			length, wait := duration(runOnceFor), duration(0)
+			length, wait := config.Duration(runOnceFor), config.Duration(0)
 			set.Var(&length, "for", "a run that succeeds counts for this `time` from its start")
 			set.Var(&wait, "wait", "stand by for this `time`, should the run elsewhere fail; less than -for; 0: not at all")
 			why := set.String("why", "", "tell this `text` in resonate locks")
@@ -36,46 +39,23 @@ runs it, or, with -wait, who stands by for so long. The exit code of the one tha
 					return err
 				}
 				if wait > 0 && wait >= length { // it would run a second time, when the first run does not count any more
-					return usageError{command: "run-once", cause: "-wait has to be less than -for"}
+					return failure.Usage{Command: "run-once", Cause: "-wait has to be less than -for"}
 				}
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
-					g, err := newGuard(c, client, argv)
+					g, err := lockrun.New(c, client, argv)
 					if err != nil {
 						return err
 					}
-					defer g.close()
+					defer g.Close()
 					q := control.LockRequest{
-						Resource: control.Resource{Name: name}, TTL: commandTTL, Wait: time.Duration(wait), Owner: userName(c.Env), Why: *why,
+						Resource: control.Resource{Name: name}, TTL: lockrun.TTL, Wait: time.Duration(wait), Owner: userName(c.Env), Why: *why,
 					}
 					if q.Why == "" {
-						q.Why = "runs once " + commandWords(argv)
+						q.Why = "runs once " + display.CommandLine(argv)
 					}
-					return runOnce(ctx, g, q, time.Duration(length))
+					return lockrun.Once(ctx, g, q, time.Duration(length))
 				})
 			}
 		},
 	}
-}
-
-// runOnce runs the command unless somebody else does or did. After success the lock is kept for what is left of length since the start.
-func runOnce(ctx context.Context, g *guard, q control.LockRequest, length time.Duration) error {
-	held, err := g.acquire(ctx, q)
-	if errors.Is(err, control.ErrHeldElsewhere) {
-		return nil
-	}
-	if err != nil {
-		return lockFailed(q.Resource, err, time.Now())
-	}
-	start := time.Now()
-	end, err := g.run(ctx, held)
-	switch left := length - elapsed(start, time.Now()); {
-	case err != nil:
-		return errors.Join(err, g.letGo(held))
-	case end.lost != nil:
-	case end.code == exitDone && left >= control.MinTTL:
-		end.lost = g.keepFor(held, left)
-	default:
-		end.lost = g.letGo(held)
-	}
-	return end.error(q.Resource)
 }

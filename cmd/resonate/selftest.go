@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 	"resonate/selftest"
 )
@@ -31,14 +34,14 @@ error_flags=0x000000 tells that all is well. The low byte is about what locks pr
 the folders: docs/commands.md lists the bits. If any is set, the exit code is 1.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			length := duration(20 * time.Second)
+			length := config.Duration(20 * time.Second)
 			set.Var(&length, "for", "test for this `time`, and a little longer to make and to compare the files")
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("selftest", operands); err != nil {
 					return err
 				}
 				if time.Duration(length) < minSelftest {
-					return usageError{command: "selftest", cause: fmt.Sprintf("-for wants %s or more", formatDuration(minSelftest))}
+					return failure.Usage{Command: "selftest", Cause: fmt.Sprintf("-for wants %s or more", display.Duration(minSelftest))}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					return runSelftest(ctx, c, folder, client, time.Duration(length), *asJSON)
@@ -55,7 +58,7 @@ func runSelftest(ctx context.Context, c console, folder string, client *control.
 		return selftestFailed(err)
 	}
 	if !asJSON {
-		_, err := fmt.Fprintf(c.Out, "selftest of %s with %s, for %s\n", shown(folder), formatCount(t.Peers, "peer", "peers"), formatDuration(length))
+		_, err := fmt.Fprintf(c.Out, "selftest of %s with %s, for %s\n", display.Name(folder), display.Count(t.Peers, "peer", "peers"), display.Duration(length))
 		if err != nil {
 			return err
 		}
@@ -63,7 +66,7 @@ func runSelftest(ctx context.Context, c console, folder string, client *control.
 	r, err := t.Run(ctx)
 	if err != nil {
 		if r.Flags != 0 {
-			err = fmt.Errorf("%w\n%s", err, harmless(strings.Join(r.Findings, "; ")))
+			err = fmt.Errorf("%w\n%s", err, display.Text(strings.Join(r.Findings, "; ")))
 		}
 		return selftestFailed(err)
 	}
@@ -73,7 +76,7 @@ func runSelftest(ctx context.Context, c console, folder string, client *control.
 		_, err = io.WriteString(c.Out, renderSelftest(r))
 	}
 	if err == nil && r.Flags != 0 {
-		err = stateError{"selftest", fmt.Errorf("not all is as it should be: error_flags=%v", r.Flags), "what was found is told above"}
+		err = failure.New("selftest", fmt.Errorf("not all is as it should be: error_flags=%v", r.Flags), "what was found is told above")
 	}
 	return err
 }
@@ -83,7 +86,7 @@ func selftestFailed(err error) error {
 	remedy := ""
 	switch {
 	case errors.Is(err, context.Canceled):
-		return stateError{"selftest", worded{strings.TrimSuffix(err.Error(), ": "+context.Canceled.Error()), err}, ""}
+		return failure.New("selftest", failure.Reworded{Text: strings.TrimSuffix(err.Error(), ": "+context.Canceled.Error()), Err: err}, "")
 	case errors.Is(err, selftest.ErrNoPeer):
 		remedy = "see who is missing: resonate status"
 	case errors.Is(err, control.ErrNoMajority):
@@ -91,7 +94,7 @@ func selftestFailed(err error) error {
 	case errors.Is(err, control.ErrPaused):
 		remedy = "resonate resume"
 	}
-	return stateError{"selftest", err, remedy}
+	return failure.New("selftest", err, remedy)
 }
 
 // renderSelftest writes a report for people, after its first line.
@@ -110,18 +113,18 @@ func renderSelftest(r selftest.Report) string {
 			unit, scale = "us", 1000
 		}
 		figure := func(millis float64) string { return fmt.Sprintf("%8.2f %s", scale*millis, unit) }
-		line(label, "p50 %s   p95 %s   p99 %s   %s", figure(l.P50), figure(l.P95), figure(l.P99), formatCount(l.Count, one, many))
+		line(label, "p50 %s   p95 %s   p99 %s   %s", figure(l.P50), figure(l.P95), figure(l.P99), display.Count(l.Count, one, many))
 	}
 	latency("edit to visible", r.Edit, "edit", "edits")
 	latency("lock, cached", r.Cached, "lock", "locks")
 	latency("lock, uncached", r.Uncached, "lock", "locks")
 	latency("lock, contended", r.HandOver, "hand-over", "hand-overs")
-	line("exclusion", "%d workers on %d names: %s", r.Contest.Workers, r.Contest.Names, formatCount(r.Contest.Locks, "lock", "locks"))
-	line("throughput", "%s locks per second: %d clients with a name each", thousands(int(r.Rate.PerSecond)), r.Rate.Clients)
-	line("folders", "%s; the tree is equal to that of %d of %s", formatCount(r.Folders.Files, "file", "files"), r.Folders.Equal,
-		formatCount(r.Folders.Peers, "peer", "peers"))
+	line("exclusion", "%d workers on %d names: %s", r.Contest.Workers, r.Contest.Names, display.Count(r.Contest.Locks, "lock", "locks"))
+	line("throughput", "%s locks per second: %d clients with a name each", display.Number(int(r.Rate.PerSecond)), r.Rate.Clients)
+	line("folders", "%s; the tree is equal to that of %d of %s", display.Count(r.Folders.Files, "file", "files"), r.Folders.Equal,
+		display.Count(r.Folders.Peers, "peer", "peers"))
 	for _, f := range r.Findings {
-		line("wrong", "%s", harmless(f))
+		line("wrong", "%s", display.Text(f))
 	}
 	fmt.Fprintf(&b, "error_flags=%v\n", r.Flags)
 	return b.String()

@@ -6,6 +6,10 @@ import (
 	"flag"
 	"os"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/node"
 	"resonate/service"
@@ -27,7 +31,7 @@ login stands for an invitation: the other side's node is made a member.`,
 					return err
 				}
 				if !*stdio {
-					return usageError{command: "serve", cause: "want -stdio: there is no other way to serve"}
+					return failure.Usage{Command: "serve", Cause: "want -stdio: there is no other way to serve"}
 				}
 				return serveStdio(ctx, *dir, c)
 			}
@@ -36,11 +40,11 @@ login stands for an invitation: the other side's node is made a member.`,
 }
 
 func serveStdio(ctx context.Context, dir string, c console) error {
-	folder, err := findFolder(dir)
+	folder, err := locate.Folder(dir)
 	if err != nil {
 		return err
 	}
-	client, err := dialFolder(ctx, folder)
+	client, err := locate.Dial(ctx, folder)
 	if err == nil {
 		defer client.Close()
 		st, err := client.Status(ctx)
@@ -52,12 +56,12 @@ func serveStdio(ctx context.Context, dir string, c console) error {
 	if !errors.Is(err, control.ErrNoDaemon) {
 		return err
 	}
-	s := newSettings()
-	s.dir, s.port, s.listen = folder, 0, "127.0.0.1"
-	if err := s.check(nil); err != nil {
+	s := config.New()
+	s.Dir, s.Port, s.Listen = folder, 0, "127.0.0.1"
+	if err := s.Check(nil); err != nil {
 		return err
 	}
-	h, err := findHomes(c.Env)
+	h, err := config.FindHomes(c.Env)
 	if err != nil {
 		return err
 	}
@@ -66,10 +70,10 @@ func serveStdio(ctx context.Context, dir string, c console) error {
 	if !isFile || !alsoFile {
 		return errors.New("serve: standard input and output are no files")
 	}
-	return runDaemon(ctx, s, h, service.FromEnvironment(), c, func(ctx context.Context, n *node.Node) error {
+	return server.Run(ctx, s, h, service.FromEnvironment(), c, func(ctx context.Context, n *node.Node) error {
 		if err := n.ServeStdio(ctx, in, out); err != nil {
 			return err
 		}
-		return errEnough
+		return server.ErrDone
 	})
 }

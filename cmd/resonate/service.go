@@ -9,6 +9,10 @@ import (
 	"strings"
 	"syscall"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/service"
 )
 
@@ -30,7 +34,7 @@ It takes over from a daemon that runs in a terminal.
 or else the folder's own name.`,
 		settings: true,
 		define: func(set *flag.FlagSet, c console) action {
-			o := serviceOptions{settings: defineSettings(set), console: c}
+			o := serviceOptions{settings: config.Define(set), console: c}
 			set.Lookup("dir").Usage = "the `folder`; by default the one around the working directory"
 			set.StringVar(&o.name, "name", "", "`name` of the service and of its configuration")
 			set.BoolVar(&o.follow, "follow", false, "with logs: go on printing")
@@ -40,7 +44,7 @@ or else the folder's own name.`,
 					"install": o.install, "uninstall": o.uninstall, "status": o.status, "logs": o.logs,
 				}
 				if len(operands) != 1 || verbs[operands[0]] == nil {
-					return usageError{command: "service", cause: "want one of install, uninstall, status and logs"}
+					return failure.Usage{Command: "service", Cause: "want one of install, uninstall, status and logs"}
 				}
 				return verbs[operands[0]](ctx)
 			}
@@ -51,7 +55,7 @@ or else the folder's own name.`,
 // serviceOptions are the flags of the service command.
 type serviceOptions struct {
 	console
-	settings *settings
+	settings *config.Settings
 	name     string
 	follow   bool
 	asJSON   bool
@@ -60,12 +64,12 @@ type serviceOptions struct {
 // A served is a folder with its configuration and its unit.
 type served struct {
 	folder string
-	config configFile
-	homes  homes
+	config config.File
+	homes  config.Homes
 	mounts bool // the folder is mounted, too
 }
 
-func (v served) unit() string { return v.template().Unit(v.config.name) }
+func (v served) unit() string { return v.template().Unit(v.config.Name) }
 
 // template returns the unit's template: a mount takes one that denies the daemon less.
 func (v served) template() service.Template {
@@ -80,55 +84,48 @@ func (v served) template() service.Template {
 func (o serviceOptions) find() (served, error) {
 	v, err := o.findConfig()
 	if err == nil {
-		s := newSettings()
-		s.fill(v.config, o.Env("HOME"))
-		v.mounts = s.mount.at != "" || o.settings.mount.at != ""
+		s := config.New()
+		s.Fill(v.config, o.Env("HOME"))
+		v.mounts = s.Mount.Path != "" || o.settings.Mount.Path != ""
 	}
 	return v, err
 }
 
 func (o serviceOptions) findConfig() (served, error) {
-	h, err := findHomes(o.Env)
+	h, err := config.FindHomes(o.Env)
 	if err != nil {
 		return served{}, err
 	}
 	if o.name != "" {
 		if err := service.CheckName(o.name); err != nil {
-			return served{}, usageError{command: "service", cause: fmt.Sprintf("invalid value %q for -name: %v", o.name, err)}
+			return served{}, failure.Usage{Command: "service", Cause: fmt.Sprintf("invalid value %q for -name: %v", o.name, err)}
 		}
-		v := served{homes: h, config: configFile{o.name, h.configPath(o.name)}}
-		if v.folder = v.config.folder(o.Env("HOME")); v.folder == "" || o.settings.dir != "" {
-			v.folder, err = findFolder(o.settings.dir)
+		v := served{homes: h, config: config.File{Name: o.name, Path: h.Path(o.name)}}
+		if v.folder = v.config.Folder(o.Env("HOME")); v.folder == "" || o.settings.Dir != "" {
+			v.folder, err = locate.Folder(o.settings.Dir)
 		}
 		return v, err
 	}
-	folder, err := findFolder(o.settings.dir)
+	folder, err := locate.Folder(o.settings.Dir)
 	if err != nil {
 		return served{}, err
 	}
-	files, err := h.configs()
+	files, err := h.Files()
 	if err != nil {
 		return served{}, err
 	}
 	for _, f := range files {
-		if dir := f.folder(o.Env("HOME")); dir != "" && resolved(dir) == resolved(folder) && service.CheckName(f.name) == nil {
+		if dir := f.Folder(o.Env("HOME")); dir != "" && locate.RealPath(dir) == locate.RealPath(folder) && service.CheckName(f.Name) == nil {
 			return served{folder: folder, config: f, homes: h}, nil
 		}
 	}
 	name := service.FitName(folder)
-	return served{folder: folder, config: configFile{name, h.configPath(name)}, homes: h}, nil
-}
-
-// folder returns the folder that a configuration names, whatever else is wrong with it; "" if it names none.
-func (f configFile) folder(home string) string {
-	s := newSettings()
-	s.fill(f, home)
-	return s.dir
+	return served{folder: folder, config: config.File{Name: name, Path: h.Path(name)}, homes: h}, nil
 }
 
 // systemd returns the user's systemd, if its services would find what this shell finds.
 func (v served) systemd(ctx context.Context) (*service.Systemd, error) {
-	s, err := service.Find(ctx, v.homes.config)
+	s, err := service.Find(ctx, v.homes.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -136,16 +133,16 @@ func (v served) systemd(ctx context.Context) (*service.Systemd, error) {
 	if err != nil {
 		return nil, err
 	}
-	theirs, err := findHomes(func(name string) string { return env[name] })
+	theirs, err := config.FindHomes(func(name string) string { return env[name] })
 	if err != nil {
 		return nil, fmt.Errorf("in the environment of services: %w", err)
 	}
 	for _, row := range []struct{ name, mine, theirs string }{
-		{"XDG_CONFIG_HOME", v.homes.config, theirs.config}, {"XDG_STATE_HOME", v.homes.state, theirs.state},
+		{"XDG_CONFIG_HOME", v.homes.Config, theirs.Config}, {"XDG_STATE_HOME", v.homes.State, theirs.State},
 	} {
 		if row.mine != row.theirs {
-			return nil, stateError{"", fmt.Errorf("%s leads to %s here, and to %s for services", row.name, shown(row.mine), shown(row.theirs)),
-				"unset it, or set it for services, too: in ~/.config/environment.d/resonate.conf, and log in anew"}
+			return nil, failure.New("", fmt.Errorf("%s leads to %s here, and to %s for services", row.name, display.Name(row.mine), display.Name(row.theirs)),
+				"unset it, or set it for services, too: in ~/.config/environment.d/resonate.conf, and log in anew")
 		}
 	}
 	return s, nil
@@ -160,7 +157,7 @@ func (o serviceOptions) logs(context.Context) error {
 	args := service.Journal(v.unit(), o.follow)
 	path, err := exec.LookPath(args[0])
 	if errors.Is(err, exec.ErrNotFound) {
-		return stateError{"show the log", errors.New("there is no journal of systemd here: journalctl is not in PATH"), "look where your service manager keeps logs"}
+		return failure.New("show the log", errors.New("there is no journal of systemd here: journalctl is not in PATH"), "look where your service manager keeps logs")
 	}
 	if err != nil {
 		return fmt.Errorf("show the log: %w", err)

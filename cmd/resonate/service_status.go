@@ -8,6 +8,9 @@ import (
 	"os"
 	"strings"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/service"
 )
@@ -29,7 +32,7 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 		return err
 	}
 	if st.File == "" && st.Active == "inactive" {
-		return stateError{v.unit(), errors.New("there is no such service"), "see which configurations there are: resonate config"}
+		return failure.New(v.unit(), errors.New("there is no such service"), "see which configurations there are: resonate config")
 	}
 	if err := systemd.Stop(ctx, v.unit()); err != nil {
 		return fmt.Errorf("end the service: %w", err)
@@ -40,18 +43,18 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 		return err
 	}
 	if path != "" {
-		fmt.Fprintf(o.Out, "removed %s\n", shown(path))
+		fmt.Fprintf(o.Out, "removed %s\n", display.Name(path))
 	}
-	removed, err := v.config.removeUnchanged()
-	switch _, missing := os.Lstat(v.config.path); {
+	removed, err := v.config.RemoveUnchanged()
+	switch _, missing := os.Lstat(v.config.Path); {
 	case err != nil:
 		return err
 	case removed:
-		fmt.Fprintf(o.Out, "removed %s\n", shown(v.config.path))
+		fmt.Fprintf(o.Out, "removed %s\n", display.Name(v.config.Path))
 	case missing == nil:
-		fmt.Fprintf(o.Out, "%s stays: it is not as install wrote it\n", shown(v.config.path))
+		fmt.Fprintf(o.Out, "%s stays: it is not as install wrote it\n", display.Name(v.config.Path))
 	}
-	_, err = fmt.Fprintf(o.Out, "%s stays, with its history and its state\n", shown(v.folder))
+	_, err = fmt.Fprintf(o.Out, "%s stays, with its history and its state\n", display.Name(v.folder))
 	return err
 }
 
@@ -75,7 +78,7 @@ func (o serviceOptions) status(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	st := serviceStatus{Unit: v.unit(), Config: v.config.path, Folder: v.folder, Lingers: service.Lingers()}
+	st := serviceStatus{Unit: v.unit(), Config: v.config.Path, Folder: v.folder, Lingers: service.Lingers()}
 	if st.System, err = systemd.State(ctx, v.unit()); err != nil {
 		return err
 	}
@@ -88,14 +91,14 @@ func (o serviceOptions) status(ctx context.Context) error {
 		_, err = io.WriteString(o.Out, renderService(st))
 	}
 	if err == nil && st.Daemon == nil {
-		err = stateError{v.unit(), fmt.Errorf("%w on %s", control.ErrNoDaemon, shown(v.folder)), st.remedy(v)}
+		err = failure.New(v.unit(), fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(v.folder)), st.remedy(v))
 	}
 	return err
 }
 
 // askDaemon returns what the daemon on the folder says; nil if none runs.
 func (v served) askDaemon(ctx context.Context) (*control.Status, error) {
-	client, err := dialFolder(ctx, v.folder)
+	client, err := locate.Dial(ctx, v.folder)
 	if errors.Is(err, control.ErrNoDaemon) {
 		return nil, nil
 	}
@@ -110,16 +113,16 @@ func (v served) askDaemon(ctx context.Context) (*control.Status, error) {
 // remedy says how a daemon is got to run.
 func (s serviceStatus) remedy(v served) string {
 	if s.System.File == "" {
-		return "make it a service with: resonate service install -dir " + shellWord(v.folder)
+		return "make it a service with: resonate service install -dir " + display.ShellWord(v.folder)
 	}
-	return fmt.Sprintf("see: resonate service logs -name %s; start it with: systemctl --user start %s", v.config.name, v.unit())
+	return fmt.Sprintf("see: resonate service logs -name %s; start it with: systemctl --user start %s", v.config.Name, v.unit())
 }
 
 // renderService writes a status for people.
 func renderService(s serviceStatus) string {
 	var b strings.Builder
 	line := func(label, format string, args ...any) {
-		fmt.Fprintf(&b, "%-10s %s\n", label, harmless(fmt.Sprintf(format, args...)))
+		fmt.Fprintf(&b, "%-10s %s\n", label, display.Text(fmt.Sprintf(format, args...)))
 	}
 	parts := []string{"not installed"}
 	if y := s.System; y.File != "" {
@@ -131,21 +134,21 @@ func renderService(s serviceStatus) string {
 			parts = append(parts, "failed last by "+y.Result)
 		}
 		if y.Restarts > 0 {
-			parts = append(parts, "restarted "+formatCount(y.Restarts, "time", "times"))
+			parts = append(parts, "restarted "+display.Count(y.Restarts, "time", "times"))
 		}
 	}
 	line("service", "%s: %s", s.Unit, strings.Join(parts, ", "))
-	line("config", "%s", shown(s.Config))
-	line("folder", "%s", shown(s.Folder))
+	line("config", "%s", display.Name(s.Config))
+	line("folder", "%s", display.Name(s.Folder))
 	switch d := s.Daemon; {
 	case d == nil && s.System.Said != "":
 		line("daemon", "none; the last said: %s", s.System.Said)
 	case d == nil:
 		line("daemon", "none")
 	case d.PID != s.System.PID:
-		line("daemon", "%s; it is not the service's: pid %d", stateWords(*d), d.PID)
+		line("daemon", "%s; it is not the service's: pid %d", display.Summary(*d), d.PID)
 	default:
-		line("daemon", "%s", stateWords(*d))
+		line("daemon", "%s", display.Summary(*d))
 	}
 	if s.System.Enabled && !s.Lingers {
 		line("logout", "ends it; loginctl enable-linger has it go on")

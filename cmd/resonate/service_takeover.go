@@ -11,6 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/service"
 )
 
@@ -27,17 +30,17 @@ func (o serviceOptions) takeFrom(ctx context.Context, v served, systemd *service
 	}
 	args := commandLine(running.PID)
 	if len(args) == 0 {
-		return 0, stateError{shown(v.folder), fmt.Errorf("a daemon runs on it already, with pid %d", running.PID), "end it, and try again"}
+		return 0, failure.New(display.Name(v.folder), fmt.Errorf("a daemon runs on it already, with pid %d", running.PID), "end it, and try again")
 	}
 	dir, err := os.Readlink(fmt.Sprintf("/proc/%d/cwd", running.PID))
 	if err != nil {
 		return 0, fmt.Errorf("find where the daemon with pid %d runs: %w", running.PID, err)
 	}
-	return running.PID, o.settings.adopt(args[1:], dir)
+	return running.PID, adoptFlags(o.settings, args[1:], dir)
 }
 
-// adopt takes over the settings of the command line of a daemon that runs in dir, but for those that were given here.
-func (s *settings) adopt(args []string, dir string) error {
+// adoptFlags takes over the settings of the command line of a daemon that runs in dir, but for those that were given here.
+func adoptFlags(s *config.Settings, args []string, dir string) error {
 	table := commands()
 	name, rest := splitCommand(args, table)
 	cmd, ok := find(table, name)
@@ -45,7 +48,7 @@ func (s *settings) adopt(args []string, dir string) error {
 		cmd = daemonCommand()
 	}
 	given := map[string]bool{"dir": true, "config": true, "fresh": true} // of the folder, or of that one start
-	s.set.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	s.Flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	takes := takesValue(cmd.flags())
 	flags, _, _ := partition(rest, takes)
 	for i := 0; i < len(flags); i++ {
@@ -58,13 +61,13 @@ func (s *settings) adopt(args []string, dir string) error {
 		case !hasValue:
 			value = "true"
 		}
-		if given[name] || newSettings().set.Lookup(name) == nil {
+		if given[name] || config.New().Flags.Lookup(name) == nil {
 			continue // such as -yes of join
 		}
-		if (name == "mount" && value != mountAuto || name == "http-keys") && !filepath.IsAbs(value) {
+		if (name == "mount" && value != config.MountAuto || name == "http-keys") && !filepath.IsAbs(value) {
 			value = filepath.Join(dir, value)
 		}
-		if err := s.set.Set(name, value); err != nil {
+		if err := s.Flags.Set(name, value); err != nil {
 			return fmt.Errorf("take over -%s of the daemon that runs: %w", name, err)
 		}
 	}

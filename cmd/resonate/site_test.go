@@ -18,12 +18,3 @@ func TestSiteLines(t *testing.T) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }
-
-func TestSiteName(t *testing.T) {
-	t.Parallel()
-	for name, ok := range map[string]bool{"berlin": true, "Büro-2": true, "": false, "two words": false, "a\x1b[2J": false, string(make([]byte, maxSite+1)): false} {
-		if err := new(siteName).Set(name); (err == nil) != ok {
-			t.Errorf("%q: %v", name, err)
-		}
-	}
-}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
 	"resonate/control"
 )
 
@@ -57,40 +58,40 @@ func renderStatus(s control.Status, now time.Time) string {
 	if s.Folder.Shared {
 		shared = "shared"
 	}
-	line("folder", "%s  (id %s, %s)", shown(s.Folder.Path), s.Folder.ID, shared)
-	line("state", "%s", harmless(s.State))
+	line("folder", "%s  (id %s, %s)", display.Name(s.Folder.Path), s.Folder.ID, shared)
+	line("state", "%s", display.Text(s.State))
 	if s.Paused != nil {
-		line("", "for %s%s", formatSpan(now.Sub(s.Paused.Since)), untilWords(*s.Paused, now.Location()))
+		line("", "for %s%s", display.Span(now.Sub(s.Paused.Since)), untilWords(*s.Paused, now.Location()))
 	}
 	if s.Blocked != "" {
-		line("blocked", "%s", harmless(s.Blocked))
+		line("blocked", "%s", display.Text(s.Blocked))
 	}
 	if way := modeWord(s.Mode); way != "" {
 		line("mode", "%s", way)
 	}
 	if s.Locks != "" {
-		line("locks", "%s", harmless(s.Locks))
+		line("locks", "%s", display.Text(s.Locks))
 	}
 	if s.Progress != nil {
-		line("", "%s", progressLine(*s.Progress, 81-len("content    ")))
+		line("", "%s", display.ProgressLine(*s.Progress, 81-len("content    ")))
 	}
 	for i, site := range siteLines(s) {
 		line([]string{"sites", ""}[min(i, 1)], "%s", site)
 	}
-	line("content", "%s, %s, %s, %s", formatCount(s.Files, "file", "files"), formatCount(s.Directories, "directory", "directories"),
-		formatCount(s.Symlinks, "symlink", "symlinks"), formatBytes(s.Bytes))
+	line("content", "%s, %s, %s, %s", display.Count(s.Files, "file", "files"), display.Count(s.Directories, "directory", "directories"),
+		display.Count(s.Symlinks, "symlink", "symlinks"), display.Bytes(s.Bytes))
 	if s.OnDemand != nil {
 		line("here", "%s", onDemandLine(*s.OnDemand, s.Files, s.Bytes))
 	}
 	if h := s.History; h != nil {
-		line("history", "%s, %s", formatCount(h.Versions, "version", "versions"), formatBytes(h.Bytes))
+		line("history", "%s, %s", display.Count(h.Versions, "version", "versions"), display.Bytes(h.Bytes))
 	}
-	line("roots", "content %s, state %s", brief(s.Roots.Content), brief(s.Roots.State))
-	line("node", "%s at %s, pid %d, up %s, version %s", s.Node, s.Listen, s.PID, formatSpan(now.Sub(s.Started)), s.Version)
+	line("roots", "content %s, state %s", display.Hash(s.Roots.Content), display.Hash(s.Roots.State))
+	line("node", "%s at %s, pid %d, up %s, version %s", s.Node, s.Listen, s.PID, display.Span(now.Sub(s.Started)), s.Version)
 	line("traffic", "sent %s (%s), received %s (%s), keep-alives %s and %s",
-		formatCount(s.MessagesSent, "message", "messages"), formatBytes(int64(s.BytesSent)),
-		formatCount(s.MessagesReceived, "message", "messages"), formatBytes(int64(s.BytesReceived)),
-		thousands(s.KeepalivesSent), thousands(s.KeepalivesReceived))
+		display.Count(s.MessagesSent, "message", "messages"), display.Bytes(int64(s.BytesSent)),
+		display.Count(s.MessagesReceived, "message", "messages"), display.Bytes(int64(s.BytesReceived)),
+		display.Number(s.KeepalivesSent), display.Number(s.KeepalivesReceived))
 	if len(s.Own) > 0 {
 		line("own", "%s: resonate's own, never synced", firstPaths(s.Own))
 	}
@@ -99,7 +100,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		if s.Conflicts == 1 {
 			verb = "has"
 		}
-		line("conflicts", "%s %s conflict copies; see and end them with: resonate conflicts", formatCount(s.Conflicts, "file", "files"), verb)
+		line("conflicts", "%s %s conflict copies; see and end them with: resonate conflicts", display.Count(s.Conflicts, "file", "files"), verb)
 	}
 	renderWatch(&b, s.Watch)
 	renderPeers(&b, s.Peers, s.Blocked != "", now)
@@ -116,11 +117,11 @@ const ownShown = 2
 func firstPaths(paths []string) string {
 	var names []string
 	for _, p := range paths[:min(len(paths), ownShown)] {
-		names = append(names, shown(p))
+		names = append(names, display.Name(p))
 	}
 	text := strings.Join(names, ", ")
 	if more := len(paths) - len(names); more > 0 {
-		text += fmt.Sprintf(" and %s more", thousands(more))
+		text += fmt.Sprintf(" and %s more", display.Number(more))
 	}
 	return text
 }
@@ -139,16 +140,16 @@ func modeWord(mode string) string {
 }
 
 func renderWatch(b *strings.Builder, w control.Watch) {
-	fmt.Fprintf(b, "%-10s %s, %s", "watch", w.Mode, formatCount(w.Directories, "directory", "directories"))
+	fmt.Fprintf(b, "%-10s %s, %s", "watch", w.Mode, display.Count(w.Directories, "directory", "directories"))
 	if w.Overflows > 0 {
-		fmt.Fprintf(b, ", %s", formatCount(w.Overflows, "overflow", "overflows"))
+		fmt.Fprintf(b, ", %s", display.Count(w.Overflows, "overflow", "overflows"))
 	}
 	b.WriteByte('\n')
 	if w.Cause != "" {
-		fmt.Fprintf(b, "%-10s %s; %s\n", "", harmless(w.Cause), harmless(w.Remedy))
+		fmt.Fprintf(b, "%-10s %s; %s\n", "", display.Text(w.Cause), display.Text(w.Remedy))
 	}
 	for _, path := range w.Uncovered {
-		fmt.Fprintf(b, "%-10s polled: %s\n", "", shown(path))
+		fmt.Fprintf(b, "%-10s polled: %s\n", "", display.Name(path))
 	}
 }
 
@@ -159,7 +160,7 @@ func renderPeers(b *strings.Builder, peers []control.Peer, blocked bool, now tim
 	}
 	fmt.Fprintf(b, "\npeers (%d)\n", len(peers))
 	for _, p := range peers {
-		parts := []string{fmt.Sprintf("%s for %s", harmless(p.State), formatSpan(now.Sub(p.Since)))}
+		parts := []string{fmt.Sprintf("%s for %s", display.Text(p.State), display.Span(now.Sub(p.Since)))}
 		switch {
 		case p.State != "connected":
 		case blocked && p.ToSend.Files+p.ToReceive.Files == 0:
@@ -177,18 +178,18 @@ func renderPeers(b *strings.Builder, peers []control.Peer, blocked bool, now tim
 			parts = append(parts, fmt.Sprintf("round trip %.1f ms", p.RTTMillis))
 		}
 		if p.NextTry != nil {
-			parts = append(parts, "next try in "+formatSpan(p.NextTry.Sub(now)))
+			parts = append(parts, "next try in "+display.Span(p.NextTry.Sub(now)))
 		}
 		fmt.Fprintf(b, "  %s  %s\n", peerName(p), strings.Join(parts, ", "))
 		if p.Error != "" {
-			fmt.Fprintf(b, "      %s\n", harmless(p.Error))
+			fmt.Fprintf(b, "      %s\n", display.Text(p.Error))
 		}
 		if ahead := time.Duration(p.ClockAheadSeconds) * time.Second; ahead != 0 {
 			way := "ahead of"
 			if ahead < 0 {
 				way = "behind"
 			}
-			fmt.Fprintf(b, "      its clock is %s %s this machine's: correct the one that is wrong\n", formatSpan(ahead.Abs()), way)
+			fmt.Fprintf(b, "      its clock is %s %s this machine's: correct the one that is wrong\n", display.Span(ahead.Abs()), way)
 		}
 	}
 }
@@ -198,7 +199,7 @@ func peerName(p control.Peer) string {
 	var known []string
 	for _, s := range []string{p.ID, p.Name, p.Address} {
 		if s != "" {
-			known = append(known, shown(s))
+			known = append(known, display.Name(s))
 		}
 	}
 	return strings.Join(known, " ")
@@ -211,10 +212,10 @@ func peerWork(p control.Peer) string {
 	}
 	var parts []string
 	if w := p.ToSend; w != (control.Work{}) {
-		parts = append(parts, fmt.Sprintf("to send %s (%s)", formatCount(w.Files, "file", "files"), formatBytes(w.Bytes)))
+		parts = append(parts, fmt.Sprintf("to send %s (%s)", display.Count(w.Files, "file", "files"), display.Bytes(w.Bytes)))
 	}
 	if w := p.ToReceive; w != (control.Work{}) {
-		parts = append(parts, fmt.Sprintf("to receive %s (%s)", formatCount(w.Files, "file", "files"), formatBytes(w.Bytes)))
+		parts = append(parts, fmt.Sprintf("to receive %s (%s)", display.Count(w.Files, "file", "files"), display.Bytes(w.Bytes)))
 	}
 	if len(parts) == 0 {
 		return "comparing"
@@ -232,12 +233,12 @@ func renderHeld(b *strings.Builder, held []control.Held, more int) {
 	if len(held) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\nheld (%s)\n", thousands(len(held)+more))
+	fmt.Fprintf(b, "\nheld (%s)\n", display.Number(len(held)+more))
 	more += max(0, len(held)-heldShown)
 	for _, group := range byCause(held[:min(len(held), heldShown)]) {
-		fmt.Fprintf(b, "  %s; %s\n", harmless(group[0].Cause), harmless(group[0].Remedy))
+		fmt.Fprintf(b, "  %s; %s\n", display.Text(group[0].Cause), display.Text(group[0].Remedy))
 		for _, h := range group {
-			fmt.Fprintf(b, "      %-9s  %s\n", h.Kind, shown(h.Path))
+			fmt.Fprintf(b, "      %-9s  %s\n", h.Kind, display.Name(h.Path))
 		}
 	}
 	renderMore(b, more, "resonate held")
@@ -248,15 +249,15 @@ func renderUntaken(b *strings.Builder, untaken []control.Untaken, more int) {
 		return
 	}
 	all := len(untaken) + more
-	fmt.Fprintf(b, "\nnot taken (%s)\n", thousands(all))
+	fmt.Fprintf(b, "\nnot taken (%s)\n", display.Number(all))
 	verb := "are"
 	if all == 1 {
 		verb = "is"
 	}
-	fmt.Fprintf(b, "  %s of peers %s not taken: this node only sends; run it without -mode send to take them\n", formatCount(all, "change", "changes"), verb)
+	fmt.Fprintf(b, "  %s of peers %s not taken: this node only sends; run it without -mode send to take them\n", display.Count(all, "change", "changes"), verb)
 	more += max(0, len(untaken)-heldShown)
 	for _, u := range untaken[:min(len(untaken), heldShown)] {
-		fmt.Fprintf(b, "      %s  (%s)\n", shown(u.Path), shown(u.Peer))
+		fmt.Fprintf(b, "      %s  (%s)\n", display.Name(u.Path), display.Name(u.Peer))
 	}
 	renderMore(b, more, "resonate status -json")
 }
@@ -265,24 +266,16 @@ func renderProblems(b *strings.Builder, title string, problems []control.Problem
 	if len(problems) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n%s (%s)\n", title, thousands(len(problems)+more))
+	fmt.Fprintf(b, "\n%s (%s)\n", title, display.Number(len(problems)+more))
 	more += max(0, len(problems)-problemsShown)
 	for _, p := range problems[:min(len(problems), problemsShown)] {
-		fmt.Fprintf(b, "  %s: %s\n      %s\n", shown(p.Path), harmless(p.Cause), harmless(p.Remedy))
+		fmt.Fprintf(b, "  %s: %s\n      %s\n", display.Name(p.Path), display.Text(p.Cause), display.Text(p.Remedy))
 	}
 	renderMore(b, more, "resonate status -json")
 }
 
 func renderMore(b *strings.Builder, more int, where string) {
 	if more > 0 {
-		fmt.Fprintf(b, "  and %s more (see: %s)\n", thousands(more), where)
+		fmt.Fprintf(b, "  and %s more (see: %s)\n", display.Number(more), where)
 	}
-}
-
-// brief is as much of a hash as a person compares.
-func brief(hash string) string {
-	if len(hash) > 16 {
-		return hash[:16]
-	}
-	return hash
 }

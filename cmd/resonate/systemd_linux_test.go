@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/internal/level"
 	"resonate/service"
 )
@@ -54,7 +55,7 @@ func newUserSession(t *testing.T) *userSession {
 	}
 	defer log.Close()
 	cmd := exec.Command("unshare", "--mount", "sh", "testdata/user-systemd.sh", u.root, fmt.Sprint(sessionUser))
-	cmd.Stderr, cmd.SysProcAttr = log, detached()
+	cmd.Stderr, cmd.SysProcAttr = log, localnodes.Detached()
 	hold, err1 := cmd.StdinPipe()
 	up, err2 := cmd.StdoutPipe()
 	if err := errors.Join(err1, err2, cmd.Start()); err != nil {

@@ -8,20 +8,22 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"resonate/cmd/resonate/internal/terminal"
 )
 
 // TestCtrlCIsAnAnswer ends what is asked while nothing has been typed: the answer is no.
 func TestCtrlCIsAnAnswer(t *testing.T) {
 	watcher, name := newTerminal(t)
-	terminal, err := os.OpenFile(name, os.O_RDWR|unix.O_NOCTTY, 0)
+	tty, err := os.OpenFile(name, os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer terminal.Close()
+	defer tty.Close()
 	defer watcher.Close() // which ends the reading
 	ctx, cancel := context.WithCancel(context.Background())
 	time.AfterFunc(10*time.Millisecond, cancel)
-	yes, err := confirm(ctx, console{In: terminal, Out: io.Discard}, "Join? ")
+	yes, err := terminal.Confirm(ctx, console{In: tty, Out: io.Discard}, "Join? ")
 	if yes || err != nil {
 		t.Errorf("got %v, %v, want a no", yes, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/cmd/resonate/internal/localnodes"
 	"resonate/internal/level"
 )
 
@@ -186,7 +187,7 @@ func openShell(t *testing.T, which int, nodes []*daemon) *machine {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("bash", "--noprofile", "--norc")
-	cmd.Dir, cmd.SysProcAttr = d.dir, detached()
+	cmd.Dir, cmd.SysProcAttr = d.dir, localnodes.Detached()
 	cmd.Env = append(d.environment(), "PATH="+filepath.Dir(d.c.program(exe))+":"+os.Getenv("PATH"))
 	in, err := cmd.StdinPipe()
 	if err != nil {

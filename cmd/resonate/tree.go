@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
 
@@ -27,7 +29,7 @@ there is nothing to exchange). What changes while it is listed may show or not.`
 			depth := set.Uint("depth", 0, "list `n` levels below PATH; 0: all")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) > 1 {
-					return usageError{command: "tree", cause: "one path at most"}
+					return failure.Usage{Command: "tree", Cause: "one path at most"}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					path, err := optionalPath(folder, operands)
@@ -37,7 +39,7 @@ there is nothing to exchange). What changes while it is listed may show or not.`
 					q := control.TreeQuery{Path: path, Depth: int(min(*depth, 1<<20)), Deleted: *deleted}
 					err = printTree(ctx, c, client, q, *asJSON)
 					if errors.Is(err, control.ErrNotFound) {
-						return stateError{shown(operands[0]), errors.New("nothing is agreed there"), "ask what is known of it: resonate why " + shellWord(operands[0])}
+						return failure.New(display.Name(operands[0]), errors.New("nothing is agreed there"), "ask what is known of it: resonate why "+display.ShellWord(operands[0]))
 					}
 					return err
 				})
@@ -83,7 +85,7 @@ const shortHash = 12
 
 // renderTreeEntry writes one line, with times in the given zone.
 func renderTreeEntry(e control.TreeEntry, zone *time.Location) string {
-	mode, size, mtime, hash, name := "-", "-", "-", "-", shown(e.Path)
+	mode, size, mtime, hash, name := "-", "-", "-", "-", display.Name(e.Path)
 	if e.Mode != "" {
 		mode = e.Mode
 	}
@@ -92,14 +94,14 @@ func renderTreeEntry(e control.TreeEntry, zone *time.Location) string {
 	}
 	switch {
 	case e.Below != nil:
-		size, hash = formatBytes(e.Size), fmt.Sprintf("content %.*s state %.*s", shortHash, e.Below.Content, shortHash, e.Below.State)
-		if name = shown(e.Path + "/"); e.Path == "" {
+		size, hash = display.Bytes(e.Size), fmt.Sprintf("content %.*s state %.*s", shortHash, e.Below.Content, shortHash, e.Below.State)
+		if name = display.Name(e.Path + "/"); e.Path == "" {
 			name = "."
 		}
 	case e.Hash != "":
-		size, hash = formatBytes(e.Size), fmt.Sprintf("%.*s", shortHash, e.Hash)
+		size, hash = display.Bytes(e.Size), fmt.Sprintf("%.*s", shortHash, e.Hash)
 	case e.Target != "":
-		name += " -> " + shown(e.Target)
+		name += " -> " + display.Name(e.Target)
 	}
 	return strings.TrimRight(fmt.Sprintf("%-9s  %4s  %10s  %19s  %-12s  %s", e.Kind, mode, size, mtime, hash, name), " ") + "\n"
 }

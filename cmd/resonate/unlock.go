@@ -7,6 +7,10 @@ import (
 	"fmt"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/control"
 )
 
@@ -33,7 +37,7 @@ replace what others make meanwhile, but is kept beside it.`,
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					on := control.Resource{Name: u.name}
 					if u.name == "" {
-						rel, err := inFolder(folder, operands[0])
+						rel, err := locate.Path(folder, operands[0])
 						if err != nil {
 							return err
 						}
@@ -74,25 +78,25 @@ func (u *unlockCall) unlock(ctx context.Context, locker control.Locker, on contr
 		}
 	}
 	on.Below = false // a path and its tree are one word for people
-	what := "unlock " + resourceWords(on)
+	what := "unlock " + display.Resource(on)
 	switch {
 	case len(mine) == 0 && len(others) > 0:
 		held := &control.HeldError{Resource: others[0].Resource, Holders: others}
-		return stateError{what, worded{heldWords(held, time.Now()), held}, "end it by force: resonate unlock -force " + resourceOperand(on)}
+		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, time.Now()), Err: held}, "end it by force: resonate unlock -force "+display.ResourceOperand(on))
 	case len(mine) == 0:
-		return stateError{what, errors.New("it is not locked"), "see what is: resonate locks"}
+		return failure.New(what, errors.New("it is not locked"), "see what is: resonate locks")
 	}
 	for _, l := range mine {
 		// Over by itself meanwhile: that is what was wanted.
 		if err := locker.Unlock(ctx, l.ID); err != nil && !errors.Is(err, control.ErrNotHeld) && !errors.Is(err, control.ErrNotFound) {
-			return stateError{what, err, ""}
+			return failure.New(what, err, "")
 		}
 	}
 	if u.asJSON {
 		return printJSON(u.Out, mine)
 	}
 	for _, l := range mine {
-		if _, err := fmt.Fprintf(u.Out, "unlocked %s\n", resourceWords(l.Resource)); err != nil {
+		if _, err := fmt.Fprintf(u.Out, "unlocked %s\n", display.Resource(l.Resource)); err != nil {
 			return err
 		}
 	}
@@ -109,16 +113,16 @@ func (u *unlockCall) force(ctx context.Context, locker control.Locker, on contro
 	on.Below = false
 	switch {
 	case err != nil:
-		return lockFailed(on, err, time.Now())
+		return lockrun.Explain(on, err, time.Now())
 	case len(list) == 0:
-		return stateError{"unlock " + resourceWords(on), errors.New("it is not locked"), "see what is: resonate locks"}
+		return failure.New("unlock "+display.Resource(on), errors.New("it is not locked"), "see what is: resonate locks")
 	}
 	now := time.Now()
 	if u.asJSON {
 		return printJSON(u.Out, list)
 	}
 	for _, l := range list {
-		if _, err := fmt.Fprintf(u.Out, "unlocked %s, which was locked by %s\n", resourceWords(l.Resource), holderWords(l, now, time.Local)); err != nil {
+		if _, err := fmt.Fprintf(u.Out, "unlocked %s, which was locked by %s\n", display.Resource(l.Resource), display.Holder(l, now, time.Local)); err != nil {
 			return err
 		}
 	}

@@ -4,8 +4,9 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"runtime"
 	"runtime/debug"
+
+	"resonate/cmd/resonate/internal/buildinfo"
 )
 
 func versionCommand() command {
@@ -21,7 +22,7 @@ func versionCommand() command {
 					return err
 				}
 				info, _ := debug.ReadBuildInfo()
-				v := describeBuild(info)
+				v := buildinfo.Describe(info)
 				if *asJSON {
 					return printJSON(c.Out, v)
 				}
@@ -30,40 +31,4 @@ func versionCommand() command {
 			}
 		},
 	}
-}
-
-// build is what "resonate version -json" prints.
-type build struct {
-	Version  string `json:"version"`
-	Revision string `json:"revision,omitempty"`
-	Modified bool   `json:"modified,omitempty"` // built from a tree with uncommitted changes
-	Go       string `json:"go"`
-	Platform string `json:"platform"`
-}
-
-// describeBuild reads what the go command recorded in the binary; info may be nil. A build without a released
-// version goes by its revision.
-func describeBuild(info *debug.BuildInfo) build {
-	b := build{Version: "devel", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
-	if info == nil {
-		return b
-	}
-	for _, s := range info.Settings {
-		switch s.Key {
-		case "vcs.revision":
-			b.Revision = s.Value
-		case "vcs.modified":
-			b.Modified = s.Value == "true"
-		}
-	}
-	switch {
-	case info.Main.Version != "" && info.Main.Version != "(devel)":
-		b.Version = info.Main.Version
-	case b.Revision != "":
-		b.Version = "devel-" + b.Revision[:min(12, len(b.Revision))]
-		if b.Modified {
-			b.Version += "+dirty"
-		}
-	}
-	return b
 }

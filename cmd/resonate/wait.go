@@ -9,6 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 	"resonate/replica"
 )
@@ -26,11 +30,11 @@ exits with 3; at once on a node that is paused. Where PATH itself is not synced,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
 			majority := set.Bool("majority", false, "wait until more than half of all nodes have it, whoever they are")
-			timeout := duration(time.Minute)
+			timeout := config.Duration(time.Minute)
 			set.Var(&timeout, "timeout", "give up after this `time`; 0: never")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) > 1 {
-					return usageError{command: "wait", cause: "one path at most"}
+					return failure.Usage{Command: "wait", Cause: "one path at most"}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					path, err := optionalPath(folder, operands)
@@ -52,9 +56,9 @@ exits with 3; at once on a node that is paused. Where PATH itself is not synced,
 					case err == nil && path != "":
 						return whetherSynced(ctx, client, path)
 					case errors.Is(err, control.ErrTimeout):
-						return stateError{"wait for the peers", timedOut(err, timeout), "see what is missing: resonate status"}
+						return failure.New("wait for the peers", timedOut(err, timeout), "see what is missing: resonate status")
 					case errors.Is(err, control.ErrPaused):
-						return stateError{"wait for the peers", err, "resonate resume"}
+						return failure.New("wait for the peers", err, "resonate resume")
 					}
 					return err
 				})
@@ -65,13 +69,13 @@ exits with 3; at once on a node that is paused. Where PATH itself is not synced,
 
 // waitShown waits, and shows on a terminal how far things are meanwhile.
 func waitShown(ctx context.Context, client *control.Client, c console, wait func(context.Context) error) error {
-	_, screen := logOutput(c.Err)
+	_, screen := terminal.LogOutput(c.Err)
 	if screen == nil {
 		return wait(ctx)
 	}
 	shown, end := context.WithCancel(ctx)
 	var line sync.WaitGroup
-	line.Go(func() { _ = showState(shown, screen, client) }) // it has no errors: a terminal that is gone is no reason to stop waiting
+	line.Go(func() { _ = terminal.ShowStatus(shown, screen, client) }) // it has no errors: a terminal that is gone is no reason to stop waiting
 	defer line.Wait()
 	defer end()
 	return wait(ctx)
@@ -87,13 +91,13 @@ func whetherSynced(ctx context.Context, client *control.Client, path string) err
 	agreed := w.Agreed != nil && w.Agreed.Kind != "deleted" || len(w.Incoming) > 0
 	switch {
 	case w.State == "ignored" || w.State == "own" || w.State == "not synced" && !agreed:
-		return stateError{shown(path), errors.New("no peer gets it: " + harmless(w.Cause)), harmless(w.Remedy)}
+		return failure.New(display.Name(path), errors.New("no peer gets it: "+display.Text(w.Cause)), display.Text(w.Remedy))
 	case w.Held != nil && w.Held.Kind == "local":
-		return stateError{shown(path), errors.New("no peer gets it: " + harmless(w.Held.Cause)), harmless(w.Held.Remedy)}
+		return failure.New(display.Name(path), errors.New("no peer gets it: "+display.Text(w.Held.Cause)), display.Text(w.Held.Remedy))
 	case w.Found == nil && w.State == "unknown":
 		was, err := wasThere(ctx, client, path)
 		if err == nil && !was {
-			err = stateError{shown(path), errors.New(harmless(w.Cause)), "see what there is: resonate tree"}
+			err = failure.New(display.Name(path), errors.New(display.Text(w.Cause)), "see what there is: resonate tree")
 		}
 		return err
 	}
@@ -118,8 +122,8 @@ func wasThere(ctx context.Context, client *control.Client, path string) (was boo
 }
 
 // timedOut puts an error of the daemon's, its reasons line by line and then that the time is over, into one sentence.
-func timedOut(err error, timeout duration) error {
-	whole := fmt.Errorf("%w after %s", control.ErrTimeout, formatDuration(time.Duration(timeout)))
+func timedOut(err error, timeout config.Duration) error {
+	whole := fmt.Errorf("%w after %s", control.ErrTimeout, display.Duration(time.Duration(timeout)))
 	reasons := strings.TrimRight(strings.TrimSuffix(err.Error(), control.ErrTimeout.Error()), "\n: ")
 	if reasons == "" {
 		return whole

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/config"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/replica"
@@ -26,12 +27,12 @@ run here, and goes when this command ends.`,
 				if err := noOperands("web", operands); err != nil {
 					return err
 				}
-				h, err := findHomes(c.Env)
+				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
 				}
 				s, err := web.Listen(web.Options{
-					Sockets: func() []string { return folder.ControlSockets(h.state, h.runtime) },
+					Sockets: func() []string { return folder.ControlSockets(h.State, h.Runtime) },
 					Past:    pastChanges,
 				})
 				if err != nil {

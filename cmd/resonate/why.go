@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -25,15 +28,15 @@ exactly this version. Of a path that is not synced it says why; it exits with 1 
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 1 {
-					return usageError{command: "why", cause: "want one path"}
+					return failure.Usage{Command: "why", Cause: "want one path"}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
-					path, err := inFolder(folder, operands[0])
+					path, err := locate.Path(folder, operands[0])
 					if err != nil {
 						return err
 					}
 					if path == "" {
-						return usageError{command: "why", cause: "want a path in the folder", remedy: "of the folder as a whole: resonate status"}
+						return failure.Usage{Command: "why", Cause: "want a path in the folder", Remedy: "of the folder as a whole: resonate status"}
 					}
 					w, err := client.Why(ctx, path)
 					if err != nil {
@@ -57,7 +60,7 @@ func printWhy(out io.Writer, w control.Why, asJSON bool) error {
 		_, err = io.WriteString(out, renderWhy(w, time.Local))
 	}
 	if err == nil && unknown {
-		err = stateError{shown(w.Path), errors.New("it is not synced: " + harmless(w.Cause)), harmless(w.Remedy)}
+		err = failure.New(display.Name(w.Path), errors.New("it is not synced: "+display.Text(w.Cause)), display.Text(w.Remedy))
 	}
 	return err
 }
@@ -66,9 +69,9 @@ func printWhy(out io.Writer, w control.Why, asJSON bool) error {
 func renderWhy(w control.Why, zone *time.Location) string {
 	var b strings.Builder
 	line := func(label, format string, args ...any) {
-		fmt.Fprintf(&b, "%-10s %s\n", label, harmless(fmt.Sprintf(format, args...)))
+		fmt.Fprintf(&b, "%-10s %s\n", label, display.Text(fmt.Sprintf(format, args...)))
 	}
-	line("path", "%s", shown(w.Path))
+	line("path", "%s", display.Name(w.Path))
 	line("state", "%s: %s", w.State, w.Cause)
 	if w.Remedy != "" {
 		line("", "%s", w.Remedy)
@@ -91,7 +94,7 @@ func renderWhy(w control.Why, zone *time.Location) string {
 		line("on disk", "%s", describeSeen(*w.Found, zone))
 	}
 	for _, p := range w.Incoming {
-		line("incoming", "%s, %s, by %s, from %s: %s", p.Kind, formatBytes(p.Size), describeStamp(p.Author, zone), strings.Join(p.From, " "), p.Waits)
+		line("incoming", "%s, %s, by %s, from %s: %s", p.Kind, display.Bytes(p.Size), describeStamp(p.Author, zone), strings.Join(p.From, " "), p.Waits)
 	}
 	if w.Held != nil {
 		line("held", "%s since %s: %s", w.Held.Kind, w.Held.Since.In(zone).Format(time.DateTime), w.Held.Cause)
@@ -103,7 +106,7 @@ func renderWhy(w control.Why, zone *time.Location) string {
 		line("peer", "%s: %s (%s)", strings.TrimSpace(p.ID+" "+p.Name), has(p.Has), p.Cause)
 	}
 	if w.Kept > 0 {
-		line("history", "%s kept (see: resonate history %s)", formatCount(w.Kept, "earlier version", "earlier versions"), shellWord(w.Path))
+		line("history", "%s kept (see: resonate history %s)", display.Count(w.Kept, "earlier version", "earlier versions"), display.ShellWord(w.Path))
 	}
 	return b.String()
 }
@@ -125,13 +128,13 @@ func renderAgreed(line func(label, format string, args ...any), a control.Agreed
 		parts = append(parts, "mode "+a.Mode)
 	}
 	if a.Hash != "" || a.Below != nil {
-		parts = append(parts, formatBytes(a.Size))
+		parts = append(parts, display.Bytes(a.Size))
 	}
 	if a.MTime != nil {
 		parts = append(parts, "changed "+a.MTime.In(zone).Format(time.DateTime))
 	}
 	if a.Target != "" {
-		parts = append(parts, "to "+shown(a.Target))
+		parts = append(parts, "to "+display.Name(a.Target))
 	}
 	if a.Owner != "" {
 		parts = append(parts, "owner "+a.Owner)
@@ -144,7 +147,7 @@ func renderAgreed(line func(label, format string, args ...any), a control.Agreed
 		line("", "content %s", a.Hash)
 	}
 	if a.Below != nil {
-		line("", "below it: content %s, state %s", brief(a.Below.Content), brief(a.Below.State))
+		line("", "below it: content %s, state %s", display.Hash(a.Below.Content), display.Hash(a.Below.State))
 	}
 	line("", "entry %s", a.Entry)
 	line("author", "%s", describeStamp(a.Author, zone))
@@ -168,9 +171,9 @@ func describeStamp(s control.StampOf, zone *time.Location) string {
 }
 
 func describeSeen(s control.Seen, zone *time.Location) string {
-	parts := []string{s.Kind, "mode " + s.Mode, formatBytes(s.Size), "changed " + s.MTime.In(zone).Format("2006-01-02 15:04:05.000000000")}
+	parts := []string{s.Kind, "mode " + s.Mode, display.Bytes(s.Size), "changed " + s.MTime.In(zone).Format("2006-01-02 15:04:05.000000000")}
 	if s.Target != "" {
-		parts = append(parts, "to "+shown(s.Target))
+		parts = append(parts, "to "+display.Name(s.Target))
 	}
 	if s.Inode != 0 {
 		parts = append(parts, fmt.Sprintf("inode %d", s.Inode))

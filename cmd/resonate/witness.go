@@ -7,6 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/server"
 	"resonate/members"
 	"resonate/node"
 	"resonate/service"
@@ -21,9 +25,9 @@ func witnessCommand() command {
 		long: `Two machines and a witness grant locks while any one of the three is away. It keeps no files; what it needs lies in the user's
 state. On a machine of its own, join it once with the address and the code that resonate invite prints elsewhere; later it needs neither.`,
 		define: func(set *flag.FlagSet, c console) action {
-			s := newSettings()
+			s := config.New()
 			for _, name := range []string{"port", "listen", "peer", "discover", "session", "fresh", "log-level", "log-json"} {
-				f := s.set.Lookup(name)
+				f := s.Flags.Lookup(name)
 				set.Var(f.Value, f.Name, f.Usage)
 			}
 			set.Lookup("fresh").Usage = "be a new node: for one that has served another cluster"
@@ -34,23 +38,23 @@ state. On a machine of its own, join it once with the address and the code that 
 	}
 }
 
-func runWitness(ctx context.Context, s *settings, operands []string, c console) error {
+func runWitness(ctx context.Context, s *config.Settings, operands []string, c console) error {
 	begin, err := witnessBegin(operands, c)
 	if err != nil {
 		return err
 	}
-	h, err := findHomes(c.Env)
+	h, err := config.FindHomes(c.Env)
 	if err != nil {
 		return err
 	}
-	s.witness, s.dir = true, filepath.Join(h.state, "resonate", "witness", s.port.String())
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	s.Witness, s.Dir = true, filepath.Join(h.State, "resonate", "witness", s.Port.String())
+	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return fmt.Errorf("make the witness's state: %w", err)
 	}
-	if err := s.check(nil); err != nil {
+	if err := s.Check(nil); err != nil {
 		return err
 	}
-	return runDaemon(ctx, s, h, service.FromEnvironment(), c, begin)
+	return server.Run(ctx, s, h, service.FromEnvironment(), c, begin)
 }
 
 // witnessBegin returns what has the witness join a cluster; nil where it has no code.
@@ -60,14 +64,14 @@ func witnessBegin(operands []string, c console) (func(context.Context, *node.Nod
 		return nil, nil
 	case 2:
 	default:
-		return nil, usageError{command: "witness", cause: "want an address and a code, as resonate invite prints them, or neither"}
+		return nil, failure.Usage{Command: "witness", Cause: "want an address and a code, as resonate invite prints them, or neither"}
 	}
-	if err := checkAddress(operands[0]); err != nil {
-		return nil, usageError{command: "witness", cause: fmt.Sprintf("address %s: %v", shown(operands[0]), err)}
+	if err := config.CheckAddress(operands[0]); err != nil {
+		return nil, failure.Usage{Command: "witness", Cause: fmt.Sprintf("address %s: %v", display.Name(operands[0]), err)}
 	}
 	code, err := members.ParseCode(operands[1])
 	if err != nil {
-		return nil, usageError{command: "witness", cause: err.Error(), remedy: "read it again where it was made, or make another: resonate invite"}
+		return nil, failure.Usage{Command: "witness", Cause: err.Error(), Remedy: "read it again where it was made, or make another: resonate invite"}
 	}
 	j := &joining{console: c, address: operands[0], code: code, yes: true}
 	return j.join, nil

@@ -1,0 +1,43 @@
+// Package buildinfo is a part of the command line.
+package buildinfo
+
+import (
+	"runtime"
+	"runtime/debug"
+)
+
+// Info is what "resonate version -json" prints.
+type Info struct {
+	Version  string `json:"version"`
+	Revision string `json:"revision,omitempty"`
+	Modified bool   `json:"modified,omitempty"` // built from a tree with uncommitted changes
+	Go       string `json:"go"`
+	Platform string `json:"platform"`
+}
+
+// Describe reads what the go command recorded in the binary; info may be nil. A build without a released
+// version goes by its revision.
+func Describe(info *debug.BuildInfo) Info {
+	b := Info{Version: "devel", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	if info == nil {
+		return b
+	}
+	for _, s := range info.Settings {
+		switch s.Key {
+		case "vcs.revision":
+			b.Revision = s.Value
+		case "vcs.modified":
+			b.Modified = s.Value == "true"
+		}
+	}
+	switch {
+	case info.Main.Version != "" && info.Main.Version != "(devel)":
+		b.Version = info.Main.Version
+	case b.Revision != "":
+		b.Version = "devel-" + b.Revision[:min(12, len(b.Revision))]
+		if b.Modified {
+			b.Version += "+dirty"
+		}
+	}
+	return b
+}

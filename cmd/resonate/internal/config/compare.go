@@ -1,0 +1,119 @@
+package config
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+)
+
+// Entry is one setting, as "resonate config -json" prints it.
+type Entry struct {
+	Key     string `json:"key"`
+	Value   string `json:"value"` // as the flag takes it
+	From    string `json:"from"`  // "flag", "variable", "file" or "default"
+	Line    int    `json:"line,omitempty"`
+	literal string // as the file has it
+}
+
+// Listing is one file.
+type Listing struct {
+	Name     string  `json:"name,omitempty"` // for -config
+	File     string  `json:"file"`
+	Settings []Entry `json:"settings"`
+}
+
+// Describe lists what a configuration file can say, as it is in these settings.
+func (s *Settings) Describe() []Entry {
+	var all []Entry
+	s.Flags.VisitAll(func(f *flag.Flag) {
+		if flagOnly[f.Name] != "" {
+			return
+		}
+		o := s.from[f.Name]
+		text, err := literal(f)
+		if err != nil {
+			text = display.Name(f.Value.String()) // a folder that a file cannot name
+		}
+		one := Entry{Key: f.Name, Value: f.Value.String(), From: o.from, Line: o.line, literal: text}
+		if one.From == "" {
+			one.From = fromDefault
+		}
+		all = append(all, one)
+	})
+	return all
+}
+
+// Render writes settings as a file would have them, and in comments where they come from.
+func Render(one Listing) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# %s\n", display.Name(one.File))
+	lines := make([]string, len(one.Settings))
+	width := 0
+	for i, s := range one.Settings {
+		lines[i] = fmt.Sprintf("%s = %s", s.Key, s.literal)
+		if s.literal == `""` {
+			lines[i] = "# " + s.Key + " is not set" // and may not be set to nothing
+		}
+		width = max(width, min(len(lines[i]), 40))
+	}
+	for i, s := range one.Settings {
+		from := s.From
+		if s.Line > 0 {
+			from = fmt.Sprintf("%s, line %d", from, s.Line)
+		}
+		fmt.Fprintf(&b, "%-*s # %s\n", width, lines[i], from)
+	}
+	return b.String()
+}
+
+// Problems is what check finds, as a problem of the file.
+func (s *Settings) Problems() []Problem {
+	err := s.Check(nil)
+	if err == nil {
+		return nil
+	}
+	p := Problem{file: s.File.Path, Cause: err.Error()}
+	if a, ok := err.(interface{ Advice() string }); ok && a.Advice() != "" {
+		p.Cause += ": " + a.Advice()
+	}
+	return []Problem{p}
+}
+
+// Clashes tells why daemons of these settings and of the others cannot run at the same time.
+func (s *Settings) Clashes(others []*Settings) []Problem {
+	var problems []Problem
+	for _, o := range others {
+		if locate.RealPath(s.Dir) == locate.RealPath(o.Dir) {
+			problems = append(problems, Problem{s.File.Path, s.from["dir"].line, "dir", "it is the folder of " + display.Name(o.File.Path) + ": take one of the two away"})
+		}
+		if s.Port == o.Port && s.Port != 0 && s.Listen == o.Listen && !(s.AnyPort() && o.AnyPort()) {
+			problems = append(problems, Problem{s.File.Path, s.from["port"].line, "port",
+				fmt.Sprintf("%d is the port of %s: choose another", s.Port, display.Name(o.File.Path))})
+		}
+	}
+	return problems
+}
+
+// SameAs tells whether these settings, of a file, are what was given on a command line.
+func (s *Settings) SameAs(given *Settings) error {
+	if locate.RealPath(s.Dir) != locate.RealPath(given.Dir) {
+		return failure.New(display.Name(s.File.Path), fmt.Errorf("it is the configuration of %s, not of %s", display.Name(s.Dir), display.Name(given.Dir)),
+			"choose another name with -name")
+	}
+	var differ []string
+	given.Flags.VisitAll(func(f *flag.Flag) {
+		mine := s.Flags.Lookup(f.Name)
+		if given.from[f.Name].from != "" && mine != nil && f.Name != "dir" && mine.Value.String() != f.Value.String() {
+			differ = append(differ, fmt.Sprintf("%s = %s", given.sourceOf(f.Name), display.Name(f.Value.String())))
+		}
+	})
+	if len(differ) > 0 {
+		return failure.New(display.Name(s.File.Path), fmt.Errorf("it is there, and says something else than %s", strings.Join(differ, ", ")),
+			"change the file, or leave that out")
+	}
+	return s.Check(nil)
+}

@@ -1,0 +1,297 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"unicode/utf8"
+
+	"github.com/BurntSushi/toml"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/folder"
+)
+
+// A File is the configuration of one daemon, in TOML: its keys are the daemon's flags.
+type File struct {
+	Name string // by which -config knows it; "" if it lies elsewhere
+	Path string
+}
+
+const (
+	configExt     = ".toml"
+	maxConfigSize = 1 << 20
+)
+
+// flagOnly are flags that are no keys, and why.
+var flagOnly = map[string]string{"fresh": "it would begin anew at every start: give it as a flag, once"}
+
+// A Problem is something wrong with a configuration file.
+type Problem struct {
+	file  string
+	line  int    // 0: the file as a whole
+	Key   string // "": none
+	Cause string // with what to do about it
+}
+
+func (p Problem) Error() string {
+	text := position(p.file, p.line) + ": "
+	if p.Key != "" {
+		text += display.Name(p.Key) + ": "
+	}
+	return text + p.Cause
+}
+
+// ProblemsError is the error for a file with problems: wrong usage, for no second try makes it better.
+func ProblemsError(problems []Problem) error {
+	switch len(problems) {
+	case 0:
+		return nil
+	case 1:
+		return failure.Usage{Cause: problems[0].Error(), Remedy: "look again with: resonate config check"}
+	}
+	return failure.Usage{Cause: fmt.Sprintf("%s (and %d more)", problems[0], len(problems)-1), Remedy: "see all: resonate config check"}
+}
+
+// read returns the text of the file. One that somebody else can write is refused: it says what becomes of a folder.
+func (f File) read() (string, []Problem) {
+	wrong := func(format string, args ...any) []Problem {
+		return []Problem{{file: f.Path, Cause: fmt.Sprintf(format, args...)}}
+	}
+	st, err := os.Stat(f.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return "", wrong("it does not exist: make it with resonate service install, or by hand (docs/service.md)")
+	case err != nil:
+		return "", wrong("%v", errors.Unwrap(err))
+	case !st.Mode().IsRegular():
+		return "", wrong("it is not a file: put one in its place")
+	case st.Mode().Perm()&0o022 != 0:
+		return "", wrong("mode %04o lets others write it: look through it, then run chmod go-w %s", st.Mode().Perm(), display.ShellWord(f.Path))
+	case !ownerTrusted(st):
+		return "", wrong("it belongs to another user, who can write it: look through it, then take it over with chown")
+	}
+	file, err := os.Open(f.Path)
+	if err != nil {
+		return "", wrong("%v: give yourself access with chmod u+r %s", errors.Unwrap(err), display.ShellWord(f.Path))
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, maxConfigSize+1))
+	switch {
+	case err != nil:
+		return "", wrong("%v", err)
+	case len(text) > maxConfigSize:
+		return "", wrong("over %s: shorten it", display.Bytes(maxConfigSize))
+	}
+	return f.decode(text)
+}
+
+// decode returns the text of the file as TOML has to be, where it is sure what it says.
+func (f File) decode(saved []byte) (string, []Problem) {
+	text, sure := folder.DecodeText(saved)
+	if !sure {
+		return "", []Problem{{file: f.Path, Cause: "some of it is in UTF-16 and some is not: save it anew, in UTF-8"}}
+	}
+	number := 0
+	for line := range bytes.Lines(text) {
+		if number++; !utf8.Valid(line) {
+			return "", []Problem{{file: f.Path, line: number, Cause: "it has letters in an old code page: save the file in UTF-8"}}
+		}
+	}
+	return string(text), nil
+}
+
+// Load completes the settings, as args and variables have made them, with the file that -config names, if it does.
+func (s *Settings) Load(config string, env func(string) string) error {
+	s.NoteOrigins(env)
+	if config == "" {
+		return nil
+	}
+	h, err := FindHomes(env)
+	if err != nil {
+		return err
+	}
+	file, err := h.File(config)
+	if err != nil {
+		return err
+	}
+	s.before = s.Clone()
+	return ProblemsError(s.Fill(file, env("HOME")))
+}
+
+// Reread returns the settings as load would make them now, with the same flags and variables.
+func (s *Settings) Reread(env func(string) string) (*Settings, error) {
+	next := s.before.Clone()
+	next.before = s.before
+	if err := ProblemsError(next.Fill(s.File, env("HOME"))); err != nil {
+		return nil, err
+	}
+	return next, next.Check(nil)
+}
+
+// Fill reads the file into the settings that neither a flag nor a variable has set. It tells all that is wrong; then
+// some of the settings may be filled and others not. home is what ~ stands for.
+func (s *Settings) Fill(f File, home string) []Problem {
+	s.File = f
+	text, problems := f.read()
+	if problems != nil {
+		return problems
+	}
+	return s.Parse(f.Path, text, home)
+}
+
+// Parse is fill for a text that was read.
+func (s *Settings) Parse(path, text, home string) []Problem {
+	var values map[string]toml.Primitive
+	meta, err := toml.Decode(text, &values)
+	if err != nil {
+		return []Problem{syntaxProblem(path, err)}
+	}
+	scratch := New() // so that a value is looked at even if a flag wins over it
+	var problems []Problem
+	seen := map[string]bool{}
+	for _, key := range meta.Keys() {
+		if seen[key[0]] {
+			continue // in a table, which is refused as a whole
+		}
+		seen[key[0]] = true
+		k := &configKey{set: scratch.Flags, name: key[0], home: home}
+		line := lineOf(&meta, values, key, k)
+		err := k.problem
+		switch _, given := s.from[k.name]; {
+		case err != nil:
+			problems = append(problems, Problem{path, line, k.name, err.Error()})
+		case !given:
+			s.from[k.name] = origin{from: fromFile, file: path, line: line}
+			if err := k.into(s.Flags); err != nil { // never: scratch has taken it
+				problems = append(problems, Problem{path, line, k.name, err.Error()})
+			}
+		}
+	}
+	slices.SortStableFunc(problems, func(a, b Problem) int { return a.line - b.line })
+	return problems
+}
+
+// lineOf hands the value of key[0] to k, and returns the line on which key stands; 0 if the library does not tell.
+func lineOf(meta *toml.MetaData, table map[string]toml.Primitive, key toml.Key, k *configKey) int {
+	var at toml.ParseError
+	if errors.As(meta.PrimitiveDecode(table[key[0]], k), &at) && at.Position.Line > 0 || len(key) == 1 {
+		return at.Position.Line
+	}
+	var below map[string]toml.Primitive // key[0] has no line of its own, as in a.b = 1
+	if err := meta.PrimitiveDecode(table[key[0]], &below); err != nil {
+		return 0
+	}
+	return lineOf(meta, below, key[1:], &configKey{set: k.set})
+}
+
+// syntaxProblem is what is wrong with a file that is no TOML.
+func syntaxProblem(path string, err error) Problem {
+	var at toml.ParseError
+	if errors.As(err, &at) {
+		cause := strings.TrimSuffix(display.Text(at.Message), ".")
+		return Problem{path, at.Position.Line, at.LastKey, cause + `; put the line right: lines are such as port = 7373 or dir = "~/shared"`}
+	}
+	return Problem{file: path, Cause: display.Text(err.Error())}
+}
+
+// A configKey takes the value of one key. It gives an error in any case, because the library tells the line of a key with
+// an error alone.
+type configKey struct {
+	set     *flag.FlagSet
+	name    string
+	home    string
+	texts   []string // what the flag is given
+	problem error
+}
+
+var errLine = errors.New("only for its line")
+
+// UnmarshalTOML implements toml.Unmarshaler.
+func (k *configKey) UnmarshalTOML(v any) error {
+	k.problem = k.take(v)
+	return errLine
+}
+
+func (k *configKey) take(v any) error {
+	f := k.set.Lookup(k.name)
+	if f == nil {
+		return fmt.Errorf("there is no such key: want one of %s", strings.Join(keysOf(k.set), ", "))
+	}
+	if why := flagOnly[k.name]; why != "" {
+		return errors.New(why)
+	}
+	texts, err := flagTexts(f, v)
+	if err != nil {
+		return err
+	}
+	if argument, _ := flag.UnquoteUsage(f); argument == "folder" {
+		if texts, err = expandHome(texts, k.home); err != nil {
+			return err
+		}
+	}
+	k.texts = texts
+	return k.into(k.set)
+}
+
+// into gives the texts to the flag of a set.
+func (k *configKey) into(set *flag.FlagSet) error {
+	f := set.Lookup(k.name)
+	for _, text := range k.texts {
+		if err := f.Value.Set(text); err != nil {
+			return fmt.Errorf("invalid value %q: %w", text, err)
+		}
+	}
+	return nil
+}
+
+// keysOf lists what a file may set.
+func keysOf(set *flag.FlagSet) []string {
+	var keys []string
+	set.VisitAll(func(f *flag.Flag) {
+		if flagOnly[f.Name] == "" {
+			keys = append(keys, f.Name)
+		}
+	})
+	return keys
+}
+
+// expandHome puts the home directory in for ~. A path from somewhere else than the root means nothing in a file.
+func expandHome(paths []string, home string) ([]string, error) {
+	var out []string
+	for _, p := range paths {
+		if p == "~" || strings.HasPrefix(p, "~/") {
+			if home == "" {
+				return nil, errors.New("HOME is not set: write the path from the root")
+			}
+			p = filepath.Join(home, p[1:])
+		}
+		if !filepath.IsAbs(p) {
+			return nil, fmt.Errorf("invalid value %q: want a path from the root, or from ~/", p)
+		}
+		out = append(out, p)
+	}
+	return out, nil
+}
+
+// ownerTrusted tells whether a file belongs to this user or to root: to somebody who may say what is done here.
+func ownerTrusted(st fs.FileInfo) bool {
+	sys, ok := st.Sys().(*syscall.Stat_t)
+	return !ok || sys.Uid == 0 || int(sys.Uid) == os.Geteuid()
+}
+
+// Folder returns the folder that a configuration names, whatever else is wrong with it; "" if it names none.
+func (f File) Folder(home string) string {
+	s := New()
+	s.Fill(f, home)
+	return s.Dir
+}

@@ -1,0 +1,98 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+)
+
+// Dir is where the configurations of a user's daemons are.
+func (h Homes) Dir() string { return filepath.Join(h.Config, "resonate") }
+
+// File returns the file that -config means: NAME, or a path with a slash or with .toml at its end.
+func (h Homes) File(name string) (File, error) {
+	if strings.ContainsRune(name, filepath.Separator) || strings.HasSuffix(name, configExt) {
+		abs, err := filepath.Abs(name)
+		if err != nil {
+			return File{}, fmt.Errorf("find configuration %s: %w", display.Name(name), err)
+		}
+		f := File{Path: abs}
+		if filepath.Dir(abs) == h.Dir() {
+			f.Name = strings.TrimSuffix(filepath.Base(abs), configExt)
+		}
+		return f, nil
+	}
+	return File{Name: name, Path: h.Path(name)}, nil
+}
+
+func (h Homes) Path(name string) string { return filepath.Join(h.Dir(), name+configExt) }
+
+// Files returns all configurations of the user, by name.
+func (h Homes) Files() ([]File, error) {
+	entries, err := os.ReadDir(h.Dir())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list configurations: %w", err)
+	}
+	var files []File
+	for _, e := range entries {
+		if name, ok := strings.CutSuffix(e.Name(), configExt); ok && !e.IsDir() {
+			files = append(files, File{Name: name, Path: filepath.Join(h.Dir(), e.Name())})
+		}
+	}
+	return files, nil
+}
+
+// Homes are the base directories for what belongs to the user and not to the folder (XDG Base Directory
+// Specification 0.8).
+type Homes struct {
+	State, Config string
+	Runtime       string // "" if the system offers none
+}
+
+// FindHomes reads them from the environment. A relative path counts as unset, as the specification says.
+func FindHomes(env func(string) string) (Homes, error) {
+	home := env("HOME")
+	pick := func(name, fallback string) string {
+		if v := env(name); filepath.IsAbs(v) {
+			return v
+		}
+		if home == "" {
+			return ""
+		}
+		return filepath.Join(home, fallback)
+	}
+	h := Homes{State: pick("XDG_STATE_HOME", ".local/state"), Config: pick("XDG_CONFIG_HOME", ".config")}
+	if v := env("XDG_RUNTIME_DIR"); filepath.IsAbs(v) {
+		h.Runtime = v
+	}
+	if h.State == "" || h.Config == "" {
+		return Homes{}, failure.New("find where to keep the state", errors.New("HOME is not set"),
+			"set HOME, or both XDG_STATE_HOME and XDG_CONFIG_HOME")
+	}
+	return h, nil
+}
+
+// Select returns the configurations of the given names or paths, all of the user with none given.
+func (h Homes) Select(names []string) ([]File, error) {
+	if len(names) == 0 {
+		return h.Files()
+	}
+	var files []File
+	for _, name := range names {
+		f, err := h.File(name)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, f)
+	}
+	return files, nil
+}

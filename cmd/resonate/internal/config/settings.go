@@ -1,0 +1,149 @@
+// Package config is a part of the command line.
+package config
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"time"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/reconcile"
+	"resonate/replica"
+)
+
+// defaultPort is the port a daemon listens on without -port.
+const defaultPort = 7373
+
+// Settings are the daemon's flags: each is a flag, a variable, and a key of a configuration file.
+type Settings struct {
+	Flags *flag.FlagSet     // whose values they are
+	from  map[string]origin // of the flags that are not at their defaults
+
+	File   File      // that has filled them; without a path: none
+	before *Settings // what they were before that
+
+	Dir         string
+	Port        Port
+	Listen      ListenAddress
+	Peers       peerList
+	Hold        burst
+	HistoryAge  Duration
+	HistorySize size
+	MaxSend     size
+	MaxRecv     size
+	Discover    bool
+	Session     sessionLength
+	Site        siteName
+	Mode        replica.Mode
+	Partition   replica.Partition
+	Conflict    reconcile.Policy
+	MarkLocked  bool
+	KeepOwner   bool
+	Fresh       bool
+	HTTP        HTTPAddress
+	HTTPKeys    string
+	Mount       mountSettings
+	Witness     bool // dir is made up: no flag
+	LogLevel    slog.Level
+	LogJSON     bool
+}
+
+// Define adds the daemon's flags to set.
+func Define(set *flag.FlagSet) *Settings {
+	s := &Settings{
+		Flags: set, from: map[string]origin{}, Port: defaultPort, Listen: listenAuto,
+		Hold: burst{Files: reconcile.DefaultBurst.Files, Share: reconcile.DefaultBurst.Share}, HistoryAge: Duration(30 * display.Day), HistorySize: 10 << 30,
+		Session: sessionLength(30 * time.Second),
+	}
+	set.StringVar(&s.Dir, "dir", "", "the `folder` to keep in step; needed")
+	set.Var(&s.Port, "port", "listen on this TCP `port`; 0 takes a free one and says which. Where the default is in use, the next free one serves, and stays the folder's")
+	set.Var(&s.Listen, "listen", "listen on this `address`; auto: on loopback and, once another machine was invited or joined, on all of this one")
+	set.Var(&s.Peers, "peer", "connect to this `host:port`, or through ssh to ssh://USER@HOST/PATH; may be given any number of times")
+	set.Var(&s.Hold, "hold", "hold a burst that deletes or rewrites more files than this, and more than this share of the folder: `files/share%`; off: never")
+	set.Var(&s.HistoryAge, "history-age", "keep what was replaced or deleted for this `time`")
+	set.Var(&s.HistorySize, "history-size", "keep at most this `size` of it")
+	set.Var(&s.MaxSend, "max-send", "send at most this `size` a second to all peers together; 0: any")
+	set.Var(&s.MaxRecv, "max-recv", "receive at most this `size` a second from all peers together; 0: any")
+	set.BoolVar(&s.Discover, "discover", false, "look for members on the local network by multicast DNS, and let them find this node")
+	set.Var(&s.Session, "session", "lose the cluster's locks when the others have not heard of this node for this `time`, 5s to 10m")
+	set.Var(&s.Site, "site", "where this node is, as a `name` such as berlin: what is new crosses the line to another site once, whatever the number of nodes there")
+	set.TextVar(&s.Mode, "mode", replica.Both, "which `way` changes go: both, send (nothing of the peers' is taken) or receive (what is changed here is held)")
+	set.TextVar(&s.Partition, "partition", replica.Writable, "`what` to do with changes made while no majority can be reached: writable (they go out, and are reconciled later) or readonly (they wait)")
+	set.TextVar(&s.Conflict, "conflict", reconcile.KeepMerged, "what is done about changes of one file that have not seen each other: merge (texts; others as copy), copy (both are kept) or latest (what is let out last has the name): a `policy`")
+	set.BoolVar(&s.MarkLocked, "mark-locked", false, "show what others hold by a lock as read-only in the folder")
+	set.BoolVar(&s.KeepOwner, "keep-owner", false, "keep owner and group, by name, setuid and setgid bits, and capabilities; needs root")
+	set.BoolVar(&s.Fresh, "fresh", false, "treat the folder as a new one: what was agreed before is forgotten, nothing is deleted")
+	set.Var(&s.HTTP, "http", "serve scripts over HTTP at this `host:port` of the loopback interface, too, with a token; or with TLS, for other machines, at https://ADDRESS:PORT")
+	set.StringVar(&s.HTTPKeys, "http-keys", "", "keep what -http needs in .resonate of this `folder`, which the nodes of a machine may share: tokens and certificate")
+	s.Mount.define(set)
+	set.TextVar(&s.LogLevel, "log-level", slog.LevelInfo, "log from this `level` on: debug, info, warn or error")
+	set.BoolVar(&s.LogJSON, "log-json", false, "log as JSON lines")
+	return s
+}
+
+// New returns settings at their defaults, with a flag set of their own.
+func New() *Settings {
+	set := flag.NewFlagSet("daemon", flag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	return Define(set)
+}
+
+// Clone returns settings of the same values, with a flag set of their own.
+func (s *Settings) Clone() *Settings {
+	c := New()
+	set := c.Flags
+	*c = *s
+	c.Flags, c.from = set, maps.Clone(s.from)
+	return c
+}
+
+// AnyPort tells whether another port does where the default is in use. A witness has its state by its port.
+func (s *Settings) AnyPort() bool {
+	return s.Port == defaultPort && s.from["port"].from == "" && !s.Witness
+}
+
+// Check tells what is wrong with the settings as a whole, then what is wrong with the folder.
+func (s *Settings) Check(operands []string) error {
+	if len(operands) > 0 {
+		return failure.Usage{Command: "daemon", Cause: "unexpected operand " + display.Name(operands[0])}
+	}
+	if s.Dir == "" {
+		remedy := "name it with -dir: resonate -dir DIR"
+		if s.File.Path != "" {
+			remedy = `add a line such as dir = "~/shared"`
+		}
+		return failure.Usage{Cause: "no folder is named", Remedy: remedy}
+	}
+	if err := s.checkOwner(os.Geteuid()); err != nil {
+		return err
+	}
+	abs, err := filepath.Abs(s.Dir)
+	if err != nil {
+		return fmt.Errorf("find folder %s: %w", display.Name(s.Dir), err)
+	}
+	s.Dir = abs
+	if s.HTTPKeys != "" {
+		if s.HTTPKeys, err = filepath.Abs(s.HTTPKeys); err != nil {
+			return fmt.Errorf("find folder %s: %w", display.Name(s.HTTPKeys), err)
+		}
+	}
+	return cmp.Or(locate.CheckDirectory(abs), s.checkMount())
+}
+
+func (s *Settings) checkOwner(user int) error {
+	if !s.KeepOwner || user == 0 {
+		return nil
+	}
+	return failure.Usage{
+		Command: "daemon", Cause: s.sourceOf("keep-owner") + " needs root: nobody else may give files away",
+		Remedy: "run resonate as root, or leave it out",
+	}
+}

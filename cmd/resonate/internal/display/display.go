@@ -1,0 +1,126 @@
+// Package display is a part of the command line.
+package display
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Truncate shortens a line to at most width cells, taking each rune for one.
+func Truncate(line string, width int) string {
+	runes := []rune(line)
+	if len(runes) <= max(width, 0) {
+		return line
+	}
+	if width < 3 {
+		return string(runes[:max(width, 0)])
+	}
+	return string(runes[:width-2]) + ".."
+}
+
+const Day = 24 * time.Hour
+
+// Duration writes d as a flag takes it, without the zeros of Go's own form.
+func Duration(d time.Duration) string {
+	if d >= Day && d%Day == 0 {
+		return fmt.Sprintf("%dd", d/Day)
+	}
+	s := d.String()
+	if strings.HasSuffix(s, "m0s") {
+		s = s[:len(s)-2]
+	}
+	if strings.HasSuffix(s, "h0m") {
+		s = s[:len(s)-2]
+	}
+	return s
+}
+
+// Bytes writes a number of bytes for people, as in 3.4 MiB.
+func Bytes(n int64) string {
+	if n < 1<<10 {
+		return fmt.Sprintf("%d B", n)
+	}
+	v, unit := float64(n)/(1<<10), 0
+	for names := 5; v >= 1023.95 && unit < names; unit++ {
+		v /= 1 << 10
+	}
+	s := strconv.FormatFloat(v, 'f', 1, 64)
+	return strings.TrimSuffix(s, ".0") + " " + [...]string{"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}[unit]
+}
+
+// Count writes a number with its noun and thousands apart, as in 15,036 files.
+func Count[N int | int64 | uint64](n N, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return Number(n) + " " + many
+}
+
+// Number writes a number, which is not negative, with commas.
+func Number[N int | int64 | uint64](n N) string {
+	s := strconv.FormatUint(uint64(n), 10)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// Span writes a length of time for people, in its two greatest units.
+func Span(d time.Duration) string {
+	switch {
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", max(d.Milliseconds(), 0))
+	case d < time.Minute:
+		return fmt.Sprintf("%d s", int(d.Seconds()))
+	case d < time.Hour:
+		return fmt.Sprintf("%d min %d s", int(d.Minutes()), int(d.Seconds())%60)
+	case d < Day:
+		return fmt.Sprintf("%d h %d min", int(d.Hours()), int(d.Minutes())%60)
+	}
+	return fmt.Sprintf("%d d %d h", int(d/Day), int(d.Hours())%24)
+}
+
+// Name writes a name from the disk or the network so that it can do nothing to a terminal: quoted, as Go
+// does it, if a character is not printable or the name could be mistaken for something else.
+func Name(name string) string {
+	plain := name != "" && utf8.ValidString(name) && !strings.ContainsFunc(name, func(r rune) bool {
+		return !unicode.IsPrint(r) || r == '"'
+	})
+	if plain && strings.TrimSpace(name) == name {
+		return name
+	}
+	return strconv.Quote(name)
+}
+
+// Text takes the control characters out of a line of text that came from elsewhere.
+func Text(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, text)
+}
+
+// ShellWord quotes a name for a command line that the user may copy.
+func ShellWord(name string) string {
+	safe := func(r rune) bool {
+		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) || strings.ContainsRune("/._-+:@%,=", r)
+	}
+	if name != "" && !strings.ContainsFunc(name, func(r rune) bool { return !safe(r) }) {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+// Hash is as much of a hash as a person compares.
+func Hash(hash string) string {
+	if len(hash) > 16 {
+		return hash[:16]
+	}
+	return hash
+}

@@ -1,0 +1,131 @@
+package display
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"resonate/control"
+)
+
+// barWidth is the number of cells in a progress bar where there is room.
+const barWidth = 20
+
+// StatusLine renders a status as the one line that the daemon keeps at the foot of a terminal of the given
+// width: a progress bar while long work is under way, else the state and what the folder holds. The line is
+// shorter than the width, so that no terminal wraps it.
+func StatusLine(s control.Status, width int) string {
+	if s.Progress == nil {
+		return Truncate(Summary(s), width-1)
+	}
+	return ProgressLine(*s.Progress, width)
+}
+
+// ProgressLine draws progress in fewer cells than width. What says least makes room: the bar, then how many files it
+// is.
+func ProgressLine(p control.Progress, width int) string {
+	for bar := barWidth; bar >= barWidth/4; bar /= 2 {
+		if line := renderProgress(p, bar); len(line) < width {
+			return line
+		}
+	}
+	line := renderProgress(p, 0)
+	if len(line) >= width && p.BytesTotal > 0 {
+		p.Files, p.FilesTotal = 0, 0
+		line = renderProgress(p, 0)
+	}
+	return Truncate(line, width-1)
+}
+
+// Summary is that line in words alone, of any length.
+func Summary(s control.Status) string {
+	if s.Progress != nil {
+		return renderProgress(*s.Progress, 0)
+	}
+	return strings.Join(append([]string{Text(s.State)}, summaryParts(s)...), ", ")
+}
+
+// summaryParts are the parts of the quiet line after the state.
+func summaryParts(s control.Status) []string {
+	parts := []string{Count(s.Files, "file", "files"), Bytes(s.Bytes)}
+	if len(s.Peers) > 0 {
+		connected, all := 0, 0
+		for _, p := range s.Peers {
+			if p.State != "self" {
+				all++
+			}
+			if p.State == "connected" {
+				connected++
+			}
+		}
+		parts = append(parts, fmt.Sprintf("%d of %s", connected, Count(all, "peer", "peers")))
+	}
+	if n := len(s.Held) + s.HeldMore; n > 0 {
+		parts = append(parts, Number(n)+" held (see: resonate held)")
+	}
+	if n := len(s.Problems) + s.ProblemsMore; n > 0 {
+		parts = append(parts, Number(n)+" not synced (see: resonate status)")
+	}
+	return parts
+}
+
+// renderProgress draws a bar of so many cells (0: none) with files, bytes, rate and time left, as far as they are
+// known. Of a single file it is the bytes that count.
+func renderProgress(p control.Progress, bar int) string {
+	parts := []string{activity(p.What)}
+	if done, known := fraction(p); known {
+		if full := int(done * float64(bar)); bar > 0 {
+			parts = append(parts, "["+strings.Repeat("#", full)+strings.Repeat("-", bar-full)+"]")
+		}
+		parts = append(parts, fmt.Sprintf("%d%%", int(done*100)))
+	}
+	if p.FilesTotal > 1 || p.BytesTotal == 0 {
+		parts = append(parts, ofTotal(Number(p.Files), Number(p.FilesTotal), p.FilesTotal > 0)+" files")
+	}
+	if p.Bytes > 0 || p.BytesTotal > 0 {
+		parts = append(parts, ofTotal(Bytes(p.Bytes), Bytes(p.BytesTotal), p.BytesTotal > 0))
+	}
+	if p.BytesPerSecond > 0 {
+		parts = append(parts, Bytes(int64(p.BytesPerSecond))+"/s")
+	}
+	if left := time.Duration(p.SecondsLeft * float64(time.Second)); left > 0 {
+		parts = append(parts, Span(max(left.Round(time.Second), time.Second))+" left")
+	}
+	return strings.Join(parts, "  ")
+}
+
+func activity(what string) string {
+	switch what {
+	case "scan":
+		return "scanning"
+	case "receive":
+		return "receiving"
+	case "send":
+		return "sending"
+	case "reread":
+		return "re-reading"
+	case "check":
+		return "checking"
+	}
+	return Text(what)
+}
+
+// fraction tells how much of the work is done, from 0 to 1: by bytes if their total is known, else by files.
+func fraction(p control.Progress) (done float64, known bool) {
+	switch {
+	case p.BytesTotal > 0:
+		done = float64(p.Bytes) / float64(p.BytesTotal)
+	case p.FilesTotal > 0:
+		done = float64(p.Files) / float64(p.FilesTotal)
+	default:
+		return 0, false
+	}
+	return min(max(done, 0), 1), true
+}
+
+func ofTotal(done, total string, known bool) string {
+	if !known {
+		return done
+	}
+	return done + " of " + total
+}

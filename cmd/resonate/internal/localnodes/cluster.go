@@ -1,0 +1,211 @@
+package localnodes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/control"
+)
+
+const (
+	clusterRoot  = "resonate-cluster" // in the working directory
+	DefaultHTTP  = "localhost:7381"   // of the first node
+	DefaultCount = 3
+	maxNodes     = 9
+	clusterPause = time.Second // until a node that has ended is started again
+)
+
+// RunCluster runs nodes on this machine that keep their files, state, tokens and ports, until ctx ends, which is no
+// error.
+func RunCluster(ctx context.Context, out io.Writer, root string, count int, first config.HTTPAddress) error {
+	if count < 1 || count > maxNodes {
+		return failure.Usage{Command: "cluster", Cause: fmt.Sprintf("-nodes %d: want 1 to %d", count, maxNodes)}
+	}
+	if root == "" {
+		root = clusterRoot
+	}
+	root, err := filepath.Abs(root)
+	if err != nil {
+		return fmt.Errorf("find %s: %w", display.Name(root), err)
+	}
+	l := &group{root: root, out: out}
+	if err := l.plan(ctx, count, first); err != nil {
+		return err
+	}
+	defer l.stop()
+	err = l.start(ctx)
+	if err == nil {
+		if err = l.printEndpoints(ctx); err == nil {
+			err = l.supervise(ctx)
+		}
+		err = l.withLogTail(err)
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// plan makes the folders of the nodes, or finds them: all that were there before run again, for those that keep the
+// locks may be any of them.
+func (d *group) plan(ctx context.Context, count int, first config.HTTPAddress) error {
+	names, err := os.ReadDir(d.root)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("read the cluster's directory: %w", err)
+	}
+	if ours := isDirectory(filepath.Join(d.root, "1")) && isDirectory(filepath.Join(d.root, "state")); !ours && len(names) > 0 {
+		return failure.New("use "+display.Name(d.root), errors.New("it was not made by resonate cluster run"), "name another directory with -dir")
+	}
+	for i := 1; i <= count || isDirectory(filepath.Join(d.root, strconv.Itoa(i))); i++ {
+		name := strconv.Itoa(i)
+		n := &node{name: name, dir: filepath.Join(d.root, name), log: filepath.Join(d.root, "state", name+".log")}
+		if client, err := locate.Dial(ctx, n.dir); err == nil {
+			client.Close()
+			return failure.New("start the cluster in "+display.Name(d.root), errors.New("it runs already"), "end that one first, or name another directory with -dir")
+		}
+		address, free := first.AddToPort(i - 1)
+		if n.args = []string{"-http", address, "-http-keys", d.root}; free {
+			n.args = append(n.args, "-port", "0")
+		}
+		d.nodes = append(d.nodes, n)
+	}
+	for _, n := range d.nodes {
+		if err := os.MkdirAll(n.dir, 0o700); err != nil {
+			return fmt.Errorf("make the cluster's folders: %w", err)
+		}
+	}
+	for _, name := range []string{"state/state", "state/config", "state/run"} {
+		if err := os.MkdirAll(filepath.Join(d.root, name), 0o700); err != nil {
+			return fmt.Errorf("make the cluster's folders: %w", err)
+		}
+	}
+	return nil
+}
+
+func isDirectory(path string) bool {
+	st, err := os.Stat(path)
+	return err == nil && st.IsDir()
+}
+
+// printEndpoints waits until the nodes grant locks together, and tells how scripts reach them.
+func (d *group) printEndpoints(ctx context.Context) error {
+	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("the nodes did not grant locks together in time"))
+	defer cancel()
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for !d.shareLeader(wait) {
+		if _, err := d.statuses(ctx); err != nil { // one may have ended
+			return err
+		}
+		select {
+		case <-wait.Done():
+			return context.Cause(wait)
+		case <-tick.C:
+		}
+	}
+	for _, n := range d.nodes {
+		at, err := n.httpAddress()
+		if err != nil {
+			return err
+		}
+		n.args[1] = at // started again, it has the same port
+		d.printf("scripts of node %s: %s", n.name, urlOf(at))
+	}
+	keys, first := filepath.Join(d.root, locate.MarkerDir), d.nodes[0]
+	d.printf("\nAll nodes grant locks. To try it:")
+	show := `-H "Authorization: Bearer $(cat ` + display.ShellWord(filepath.Join(keys, control.TokenFile)) + `)"`
+	if strings.HasPrefix(first.args[1], "https:") {
+		d.printf("    token=$(%s clients add me -dir %s)", programName(), display.ShellWord(first.dir))
+		show = "--cacert " + display.ShellWord(filepath.Join(keys, control.CertificateFile)) + ` -H "Authorization: Bearer $token"`
+	}
+	d.printf(`    curl %s %s/lock -d '{"resource":"payment-42"}'
+Ctrl-C ends the nodes. The next run goes on with the same files and tokens.`, show, urlOf(first.args[1]))
+	return nil
+}
+
+// shareLeader tells whether all nodes have the locks of one table, which three of them keep where there are three.
+func (d *group) shareLeader(ctx context.Context) bool {
+	leader := ""
+	for _, n := range d.nodes {
+		q, err := n.client.Quorum(ctx)
+		if err != nil || !q.Majority || q.Leader == "" || leader != "" && q.Leader != leader || len(d.nodes) >= 3 && len(q.Voters) < 3 {
+			return false
+		}
+		leader = q.Leader
+	}
+	return true
+}
+
+var servedLine = regexp.MustCompile(`Scripts are served on (?:http://)?([^" ]+)`)
+
+// httpAddress returns where the node serves scripts since its last start, as -http has it. Its log says so: the port may
+// have been any.
+func (n *node) httpAddress() (string, error) {
+	log, err := os.ReadFile(n.log)
+	if err != nil {
+		return "", fmt.Errorf("find where node %s serves scripts: %w", n.name, err)
+	}
+	all := servedLine.FindAllSubmatch(log, -1)
+	if len(all) == 0 {
+		return "", fmt.Errorf("find where node %s serves scripts: its log, %s, does not say", n.name, display.Name(n.log))
+	}
+	return string(all[len(all)-1][1]), nil
+}
+
+// urlOf returns what scripts of this machine put before a call, for a value of -http.
+func urlOf(at string) string {
+	if !strings.HasPrefix(at, "https://") {
+		return "http://" + at
+	}
+	return strings.NewReplacer("//0.0.0.0:", "//localhost:", "//[::]:", "//localhost:").Replace(at)
+}
+
+// supervise starts every node again that ends, as by kill, until ctx ends or one cannot be started.
+func (d *group) supervise(ctx context.Context) error {
+	var all []string // whoever gets another port tells the others
+	for _, n := range d.nodes {
+		all = append(all, n.listen)
+	}
+	work, ctx := errgroup.WithContext(ctx)
+	for i, n := range d.nodes {
+		peers := slices.Delete(slices.Clone(all), i, i+1)
+		work.Go(func() error {
+			for {
+				select {
+				case <-ctx.Done():
+					return nil
+				case <-n.ended:
+				}
+				d.printf("node %s has ended, and is started again", n.name)
+				select {
+				case <-ctx.Done():
+					return nil
+				case <-time.After(clusterPause):
+				}
+				n.client.Close()
+				if err := n.start(peers, d.environment()); err != nil {
+					return err
+				}
+				if err := n.awaitStart(ctx); err != nil {
+					return err
+				}
+			}
+		})
+	}
+	return work.Wait()
+}

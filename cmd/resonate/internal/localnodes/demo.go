@@ -1,0 +1,264 @@
+package localnodes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+)
+
+const (
+	// demoMarker tells a demo's directory from one that happens to have its name.
+	demoMarker = ".made-by-resonate-demo"
+	// demoEdits is how long the edits go on when the demo is to stay up.
+	demoEdits = 10 * time.Second
+	// syncTimeout bounds every wait for the nodes to agree.
+	syncTimeout = 5 * time.Minute
+)
+
+// demo is three nodes and the tree they share.
+type demo struct {
+	group
+	tree demoTree // set by fill
+}
+
+// RunDemo is the demo from beginning to end. However it ends, no daemon is left behind.
+func RunDemo(ctx context.Context, root string, out io.Writer, length time.Duration) error {
+	d := &demo{group: group{root: root, out: out}}
+	if err := d.prepare(ctx); err != nil {
+		return err
+	}
+	defer d.stop()
+	if err := d.start(ctx); err != nil {
+		return d.interrupted(ctx, err, length)
+	}
+	if err := d.fill(ctx); err != nil {
+		return d.interrupted(ctx, err, length)
+	}
+	if length > 0 {
+		if err := d.editFor(ctx, length); err != nil {
+			return d.interrupted(ctx, err, length)
+		}
+		return d.interrupted(ctx, d.verify(ctx), length)
+	}
+	if err := d.editFor(ctx, demoEdits); err != nil {
+		return d.interrupted(ctx, err, length)
+	}
+	d.printHints()
+	return d.interrupted(ctx, d.watch(ctx), length)
+}
+
+// interrupted makes Ctrl-C the good end of a demo that stays up; one with an end of its own must reach it.
+func (d *demo) interrupted(ctx context.Context, err error, length time.Duration) error {
+	switch {
+	case err == nil || ctx.Err() == nil:
+		return err
+	case length > 0:
+		return errors.New("the demo was interrupted before the folders were compared")
+	}
+	d.printf("ending")
+	return nil
+}
+
+// prepare makes an empty resonate-demo, unless another demo is using it.
+func (d *demo) prepare(ctx context.Context) error {
+	if err := d.claim(); err != nil {
+		return err
+	}
+	state := filepath.Join(d.root, "state")
+	for _, name := range []string{"a", "b", "c"} {
+		n := &node{name: name, dir: filepath.Join(d.root, name), log: filepath.Join(state, name+".log"), args: []string{"-port", "0"}}
+		if client, err := locate.Dial(ctx, n.dir); err == nil {
+			client.Close()
+			return failure.New("start the demo in "+display.Name(d.root), errors.New("another one is running there"), "end that one first")
+		}
+		d.nodes = append(d.nodes, n)
+	}
+	for _, name := range []string{"a", "b", "c", "state"} {
+		if err := os.RemoveAll(filepath.Join(d.root, name)); err != nil {
+			return fmt.Errorf("empty the demo of an earlier run: %w", err)
+		}
+	}
+	for _, name := range []string{"a", "b", "c", "state/state", "state/config", "state/run", "state/edits"} {
+		if err := os.MkdirAll(filepath.Join(d.root, name), 0o700); err != nil {
+			return fmt.Errorf("make the demo's folders: %w", err)
+		}
+	}
+	return nil
+}
+
+// claim makes the root and its marker, and refuses a directory that is not a demo's.
+func (d *demo) claim() error {
+	if err := os.Mkdir(d.root, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("make the demo's directory: %w", err)
+	}
+	names, err := os.ReadDir(d.root)
+	if err != nil {
+		return fmt.Errorf("read the demo's directory: %w", err)
+	}
+	marker := filepath.Join(d.root, demoMarker)
+	if _, err := os.Lstat(marker); err != nil && len(names) > 0 {
+		return failure.New("use "+display.Name(d.root), errors.New("it was not made by resonate demo"),
+			"move it away, or run the demo in another directory")
+	}
+	if err := os.WriteFile(marker, []byte("Everything here is emptied by the next run of resonate demo.\n"), 0o644); err != nil {
+		return fmt.Errorf("mark the demo's directory: %w", err)
+	}
+	return nil
+}
+
+// fill puts the tree into node a and follows it until it is everywhere.
+func (d *demo) fill(ctx context.Context) error {
+	source := goSources(ctx)
+	began := time.Now()
+	ctx, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("the tree was not everywhere in time"))
+	defer cancel()
+	work, ctx := errgroup.WithContext(ctx)
+	copied := make(chan struct{})
+	work.Go(func() error {
+		defer close(copied)
+		var err error
+		d.tree, err = fillTree(ctx, d.nodes[0].dir, source)
+		if err == nil {
+			d.printf("put %s into a in %s", source.title, display.Span(time.Since(began)))
+		}
+		return err
+	})
+	work.Go(func() error { return d.follow(ctx, copied) })
+	if err := work.Wait(); err != nil {
+		return d.withLogTail(err)
+	}
+	d.printf("the whole tree was everywhere %s after the first file was put into a", display.Span(time.Since(began)))
+	return nil
+}
+
+// follow prints what has arrived where, until all nodes agree after the tree was copied.
+func (d *demo) follow(ctx context.Context, copied <-chan struct{}) error {
+	quick, slow := time.NewTicker(20*time.Millisecond), time.NewTicker(time.Second)
+	defer quick.Stop()
+	defer slow.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-slow.C:
+			all, err := d.statuses(ctx)
+			if err != nil {
+				return err
+			}
+			d.printf("%s", sizesLine(d.nodes, all))
+		case <-quick.C:
+			select {
+			case <-copied:
+			default:
+				continue
+			}
+			all, err := d.statuses(ctx)
+			if err != nil {
+				return err
+			}
+			if agree(all) && all[0].Files >= d.tree.files {
+				return nil
+			}
+		}
+	}
+}
+
+// printHints tells the user how to go on.
+func (d *demo) printHints() {
+	a, b := d.nodes[0], d.nodes[1]
+	d.printf(`
+The three folders are yours to play with until Ctrl-C:
+    %s
+    %s
+    %s
+Change, move and delete files in any of them. In another terminal:
+    %s status -dir %s
+    echo hello > %s; %[4]s wait -dir %[1]s
+`, display.ShellWord(a.dir), display.ShellWord(b.dir), display.ShellWord(d.nodes[2].dir), programName(), display.ShellWord(b.dir),
+		display.ShellWord(filepath.Join(a.dir, "hello.txt")))
+}
+
+// programName is how the user runs this program from a shell: by its name, or where that is not to be found (go run), by
+// its path.
+func programName() string {
+	const name = "resonate"
+	if _, err := exec.LookPath(name); err == nil {
+		return name
+	}
+	exe, err := os.Executable()
+	if err != nil {
+		return name
+	}
+	return display.ShellWord(exe)
+}
+
+// watch tells of every change that has become the same everywhere, until ctx ends or a node does.
+func (d *demo) watch(ctx context.Context) error {
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	last, apart := "", false
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-tick.C:
+		}
+		all, err := d.statuses(ctx)
+		if err != nil {
+			return d.withLogTail(err)
+		}
+		switch now := all[0].Roots.Content; {
+		case !agree(all):
+			if !apart {
+				d.printf("%s", sizesLine(d.nodes, all))
+			}
+			apart = true
+		case now != last:
+			d.printf("the same everywhere: %s, %s, content %s", display.Count(all[0].Files, "file", "files"), display.Bytes(all[0].Bytes), display.Hash(now))
+			last, apart = now, false
+		default:
+			apart = false
+		}
+	}
+}
+
+// verify waits for the nodes to agree, and then believes only the disk.
+func (d *demo) verify(ctx context.Context) error {
+	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("the nodes did not agree in time"))
+	defer cancel()
+	if err := d.converge(wait); err != nil {
+		return d.withLogTail(err)
+	}
+	dirs := make([]string, len(d.nodes))
+	for i, n := range d.nodes {
+		dirs[i] = n.dir
+	}
+	entries, differences, err := CompareFolders(ctx, dirs)
+	if err != nil {
+		return err
+	}
+	if len(differences) == 0 {
+		d.printf("compared byte by byte: %s, equal in all three folders", display.Count(entries, "entry", "entries"))
+		return nil
+	}
+	const most = 20
+	for i, difference := range differences {
+		if i == most {
+			d.printf("  and %d more", len(differences)-most)
+			break
+		}
+		d.printf("  %s", difference)
+	}
+	return fmt.Errorf("the folders differ in %s", display.Count(len(differences), "entry", "entries"))
+}

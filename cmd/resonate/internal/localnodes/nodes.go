@@ -1,0 +1,253 @@
+// Package localnodes is a part of the command line.
+package localnodes
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/control"
+)
+
+const (
+	// startTimeout bounds the time from starting a daemon to its first answer.
+	startTimeout = time.Minute
+	// stopTimeout is what a daemon gets between SIGTERM and SIGKILL.
+	stopTimeout = 10 * time.Second
+)
+
+// group are daemons on this machine that are children of this process, with what they need in one directory.
+type group struct {
+	root  string
+	out   io.Writer
+	nodes []*node
+
+	mu sync.Mutex // one line at a time
+}
+
+// node is one of them.
+type node struct {
+	name, dir, log string
+	args           []string // besides its folder and peers
+
+	cmd    *exec.Cmd
+	ended  chan struct{} // closed when the child has ended
+	client *control.Client
+	listen string
+}
+
+// printf prints a line.
+func (d *group) printf(format string, args ...any) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	fmt.Fprintf(d.out, format+"\n", args...)
+}
+
+// start runs the nodes, each with the earlier ones as its peers, so that everyone is connected with everyone.
+func (d *group) start(ctx context.Context) error {
+	var peers []string
+	for _, n := range d.nodes {
+		if err := n.start(peers, d.environment()); err != nil {
+			return err
+		}
+		if err := n.awaitStart(ctx); err != nil {
+			return d.withLogTail(err)
+		}
+		peers = append(peers, n.listen)
+		d.printf("%s: %s, listening on %s", n.name, display.Name(n.dir), n.listen)
+	}
+	return nil
+}
+
+// start runs the daemon of a node. Its log goes to a file.
+func (n *node) start(peers, environment []string) error {
+	exe, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find the program: %w", err)
+	}
+	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return fmt.Errorf("make the log of node %s: %w", n.name, err)
+	}
+	defer log.Close() // the child has its own
+	n.cmd = exec.Command(exe, append([]string{"-dir", n.dir}, n.args...)...)
+	n.cmd.Args[0] = os.Args[0] // a binary of several programs goes by it
+	for _, p := range peers {
+		n.cmd.Args = append(n.cmd.Args, "-peer", p)
+	}
+	n.cmd.Env = environment
+	n.cmd.Stdout, n.cmd.Stderr = log, log
+	n.cmd.SysProcAttr = Detached()
+	if err := n.cmd.Start(); err != nil {
+		return fmt.Errorf("start node %s: %w", n.name, err)
+	}
+	n.ended = make(chan struct{})
+	go func() { // ends with the child; stop waits for it
+		_ = n.cmd.Wait()
+		close(n.ended)
+	}()
+	return nil
+}
+
+// environment is that of this process, but with state and keys in the nodes' own directory, and without the variables
+// that stand in for flags, which are meant for the user's daemons.
+func (d *group) environment() []string {
+	flags := config.New().Flags
+	env := slices.DeleteFunc(os.Environ(), func(e string) bool {
+		given := false
+		flags.VisitAll(func(f *flag.Flag) { given = given || strings.HasPrefix(e, config.Variable(f.Name)+"=") })
+		return given
+	})
+	state := filepath.Join(d.root, "state")
+	return append(env, "XDG_STATE_HOME="+filepath.Join(state, "state"), "XDG_CONFIG_HOME="+filepath.Join(state, "config"),
+		"XDG_RUNTIME_DIR="+filepath.Join(state, "run"))
+}
+
+// awaitStart waits until the daemon answers, and notes where it listens.
+func (n *node) awaitStart(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("node %s did not answer in %v", n.name, startTimeout))
+	defer cancel()
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-n.ended:
+			return n.dead()
+		case <-tick.C:
+		}
+		client, err := locate.Dial(ctx, n.dir)
+		if err != nil {
+			continue
+		}
+		st, err := client.Status(ctx)
+		if err == nil && st.Listen != "" {
+			n.client, n.listen = client, st.Listen
+			return nil
+		}
+		client.Close()
+	}
+}
+
+// deadNode is a daemon that ended before its time.
+type deadNode struct{ node *node }
+
+func (e deadNode) Error() string { return fmt.Sprintf("node %s has ended unasked", e.node.name) }
+
+func (n *node) dead() error { return deadNode{n} }
+
+// withLogTail adds the last lines of a dead node's log.
+func (d *group) withLogTail(err error) error {
+	var dead deadNode
+	if !errors.As(err, &dead) {
+		return err
+	}
+	log, readErr := os.ReadFile(dead.node.log)
+	if readErr != nil {
+		return err
+	}
+	lines := bytes.Split(bytes.TrimSpace(log), []byte("\n"))
+	last := bytes.Join(lines[max(0, len(lines)-5):], []byte("\n    "))
+	return fmt.Errorf("%w; the end of its log, %s:\n    %s", err, display.Name(dead.node.log), last)
+}
+
+// statuses asks all nodes.
+func (d *group) statuses(ctx context.Context) ([]control.Status, error) {
+	all := make([]control.Status, len(d.nodes))
+	for i, n := range d.nodes {
+		var err error
+		if all[i], err = n.client.Status(ctx); err == nil {
+			continue
+		}
+		select {
+		case <-n.ended:
+			return nil, n.dead()
+		default:
+			return nil, fmt.Errorf("ask node %s: %w", n.name, err)
+		}
+	}
+	return all, nil
+}
+
+// agree tells whether there is nothing left to exchange between the nodes.
+func agree(all []control.Status) bool {
+	for _, s := range all {
+		if s.Roots != all[0].Roots {
+			return false
+		}
+	}
+	return true
+}
+
+// sizesLine tells what each node has.
+func sizesLine(nodes []*node, all []control.Status) string {
+	parts := make([]string, len(all))
+	for i, s := range all {
+		parts[i] = fmt.Sprintf("%s %s %s", nodes[i].name, display.Count(s.Files, "file", "files"), display.Bytes(s.Bytes))
+	}
+	return strings.Join(parts, " | ")
+}
+
+// converge waits until every node's changes are with its peers and all agree.
+func (d *group) converge(ctx context.Context) error {
+	for _, n := range d.nodes {
+		if err := n.client.Wait(ctx, ""); err != nil {
+			return fmt.Errorf("wait for node %s: %w", n.name, err)
+		}
+	}
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		all, err := d.statuses(ctx)
+		if err != nil || agree(all) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %s", context.Cause(ctx), sizesLine(d.nodes, all))
+		case <-tick.C:
+		}
+	}
+}
+
+// stop ends the nodes that run: asked first, killed when they do not listen.
+func (d *group) stop() {
+	for _, n := range d.nodes {
+		if n.client != nil {
+			n.client.Close()
+		}
+		if n.ended != nil {
+			_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have ended already
+		}
+	}
+	late := time.After(stopTimeout)
+	for _, n := range d.nodes {
+		if n.ended == nil {
+			continue
+		}
+		select {
+		case <-n.ended:
+			continue
+		case <-late:
+			late = time.After(0) // the time is the same for all
+		}
+		d.printf("node %s did not end in %v: killed; its log is %s", n.name, stopTimeout, display.Name(n.log))
+		_ = n.cmd.Process.Kill()
+		<-n.ended
+	}
+}

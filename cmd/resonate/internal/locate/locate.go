@@ -1,0 +1,174 @@
+// Package locate is a part of the command line.
+package locate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/control"
+	"resonate/folder"
+)
+
+// MarkerDir is the directory in the folder that is resonate's own, and makes a directory a folder.
+const (
+	MarkerDir  = ".resonate"
+	MarkerFile = "marker"
+)
+
+// Folder returns the absolute path of the folder a command speaks of: dir if it is given, else the nearest
+// one around the working directory.
+func Folder(dir string) (string, error) {
+	if dir != "" {
+		abs, err := filepath.Abs(dir)
+		if err != nil {
+			return "", fmt.Errorf("find folder %s: %w", display.Name(dir), err)
+		}
+		return abs, CheckDirectory(abs)
+	}
+	here, err := os.Getwd()
+	if err != nil {
+		return "", fmt.Errorf("find the working directory: %w", err)
+	}
+	for at := here; ; at = filepath.Dir(at) {
+		if HasMarker(at) {
+			return at, nil
+		}
+		if at == filepath.Dir(at) {
+			return "", failure.Usage{
+				Cause:  fmt.Sprintf("neither %s nor a directory above it is a resonate folder", display.Name(here)),
+				Remedy: "name one with -dir",
+			}
+		}
+	}
+}
+
+func HasMarker(dir string) bool {
+	st, err := os.Lstat(filepath.Join(dir, MarkerDir, MarkerFile))
+	return err == nil && st.Mode().IsRegular()
+}
+
+// CheckDirectory tells why dir cannot be a folder, with what to do about it; nil if it can.
+func CheckDirectory(dir string) error {
+	what := "open folder " + display.Name(dir)
+	f, err := os.Open(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return failure.New(what, errors.New("it does not exist"), "make it first (mkdir "+display.ShellWord(dir)+"), or name another with -dir")
+	case errors.Is(err, fs.ErrPermission):
+		return failure.New(what, errors.New("permission denied"), "give yourself access (chmod u+rwx "+display.ShellWord(dir)+"), or run as its owner")
+	case err != nil:
+		return failure.New(what, err, "name another folder with -dir")
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		return failure.New(what, err, "name another folder with -dir")
+	}
+	if !st.IsDir() {
+		return failure.New(what, errors.New("it is not a directory"), "name a directory with -dir")
+	}
+	return nil
+}
+
+// Dial returns a client of the daemon that runs on the folder.
+func Dial(ctx context.Context, top string) (*control.Client, error) {
+	start := "start it with: resonate -dir " + display.ShellWord(top)
+	none := failure.New("", fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(top)), start)
+	if !HasMarker(top) {
+		return nil, none
+	}
+	socket, err := folder.ControlSocket(top)
+	if errors.Is(err, fs.ErrNotExist) { // no daemon has ever got as far as that
+		return nil, none
+	}
+	if err != nil {
+		return nil, fmt.Errorf("find the daemon of %s: %w", display.Name(top), err)
+	}
+	client, err := control.Dial(ctx, socket)
+	if errors.Is(err, control.ErrNoDaemon) {
+		return nil, none
+	}
+	return client, err
+}
+
+// Path turns an operand into a path relative to the folder, with slashes; "" is the folder itself. A
+// relative operand is meant from the working directory if that leads into the folder, else from the folder.
+// The last element is never resolved: it may be a symlink that is itself meant, or be gone.
+func Path(top, operand string) (string, error) {
+	if operand == "" {
+		return "", failure.Usage{Cause: "an empty path names nothing"}
+	}
+	abs, err := filepath.Abs(operand)
+	if err != nil {
+		return "", fmt.Errorf("find %s: %w", display.Name(operand), err)
+	}
+	for _, candidate := range []struct{ base, path string }{
+		{top, abs},
+		{RealPath(top), filepath.Join(RealPath(filepath.Dir(abs)), filepath.Base(abs))},
+		{RealPath(top), RealPath(abs)}, // the folder itself, reached by a symlink
+	} {
+		if rel, ok := Below(candidate.base, candidate.path); ok {
+			return rel, nil
+		}
+	}
+	if !filepath.IsAbs(operand) && !insideFolder(top) {
+		if rel, ok := Below(top, filepath.Join(top, operand)); ok {
+			return rel, nil
+		}
+	}
+	return "", failure.Usage{Cause: fmt.Sprintf("%s is not in the folder %s", display.Name(operand), display.Name(top)), Remedy: "name a path in it"}
+}
+
+// insideFolder tells whether the working directory is in the folder.
+func insideFolder(top string) bool {
+	here, err := os.Getwd()
+	if err != nil {
+		return false
+	}
+	_, ok := Below(RealPath(top), RealPath(here))
+	return ok
+}
+
+// Below returns path relative to base, with slashes, if it is not outside.
+func Below(base, path string) (string, bool) {
+	rel, err := filepath.Rel(base, path)
+	if err != nil || rel == ".." || strings.HasPrefix(rel, ".."+string(filepath.Separator)) {
+		return "", false
+	}
+	if rel == "." {
+		return "", true
+	}
+	return filepath.ToSlash(rel), true
+}
+
+// RealPath follows the symlinks in path, as far as it exists.
+func RealPath(path string) string {
+	if r, err := filepath.EvalSymlinks(path); err == nil {
+		return r
+	}
+	parent := filepath.Dir(path)
+	if parent == path {
+		return path
+	}
+	return filepath.Join(RealPath(parent), filepath.Base(path))
+}
+
+func Status(ctx context.Context, top string) (*control.Status, error) {
+	client, err := Dial(ctx, top)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	st, err := client.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &st, nil
+}

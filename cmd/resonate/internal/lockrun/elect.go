@@ -1,0 +1,100 @@
+package lockrun
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/control"
+)
+
+// How long elect waits for its turn in one request, and at least and at most between two that failed.
+const (
+	ElectWait     = 10 * time.Minute
+	electPause    = 200 * time.Millisecond
+	electMaxPause = 10 * time.Second
+)
+
+// Elect runs the command whenever it is this machine's turn, until it ends by itself.
+func Elect(ctx context.Context, g *guard, q control.LockRequest) error {
+	for {
+		held, err := awaitTurn(ctx, g, q)
+		if err != nil {
+			return Explain(q.Resource, err, time.Now())
+		}
+		end, err := g.run(ctx, held)
+		if err != nil {
+			return errors.Join(err, g.release(held))
+		}
+		if end.lost == nil {
+			if err := g.release(held); err != nil {
+				g.warnf("%v", err) // it has run, and ended: that it was not alone to the last moment changes nothing
+			}
+			return end.error(q.Resource)
+		}
+		g.warnf("%v", end.lostError(q.Resource))
+		if ctx.Err() != nil {
+			return end.error(q.Resource)
+		}
+	}
+}
+
+// awaitTurn waits until this machine holds the name. Whatever keeps it from that is told once, and waited out, in whatever words it comes: who stands
+// by has to be there when the holder dies, though its own daemon was started again meanwhile. Only a request that is wrong stays so.
+func awaitTurn(ctx context.Context, g *guard, q control.LockRequest) (held heldLock, err error) {
+	told := ""
+	for pause := electPause; ; pause = min(2*pause, electMaxPause) {
+		begin := time.Now()
+		held, err = g.acquire(ctx, q)
+		switch {
+		case err == nil || ctx.Err() != nil || errors.Is(err, control.ErrBadArgument):
+			return held, err
+		case errors.Is(err, control.ErrHeldElsewhere) && time.Since(begin) >= ElectWait:
+			pause = electPause / 2 // we have waited
+			continue
+		}
+		if text := err.Error(); text != told {
+			told = text
+			g.warnf("%s: waiting: %v", display.Resource(q.Resource), err)
+		}
+		if err := sleep(ctx, pause); err != nil {
+			return held, err
+		}
+	}
+}
+
+// sleep returns after a time, or with the error of ctx when that ends.
+func sleep(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-t.C:
+		return nil
+	}
+}
+
+// Once runs the command unless somebody else does or did. After success the lock is kept for what is left of length since the start.
+func Once(ctx context.Context, g *guard, q control.LockRequest, length time.Duration) error {
+	held, err := g.acquire(ctx, q)
+	if errors.Is(err, control.ErrHeldElsewhere) {
+		return nil
+	}
+	if err != nil {
+		return Explain(q.Resource, err, time.Now())
+	}
+	start := time.Now()
+	end, err := g.run(ctx, held)
+	switch left := length - elapsed(start, time.Now()); {
+	case err != nil:
+		return errors.Join(err, g.release(held))
+	case end.lost != nil:
+	case end.code == 0 && left >= control.MinTTL:
+		end.lost = g.keepFor(held, left)
+	default:
+		end.lost = g.release(held)
+	}
+	return end.error(q.Resource)
+}

@@ -1,0 +1,56 @@
+package lockrun
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"resonate/cmd/resonate/internal/terminal"
+	"resonate/control"
+)
+
+// refusals is a Locker that fails with each of these in turn, and then grants.
+type refusals struct {
+	control.Locker
+	left []error
+}
+
+func (r *refusals) Lock(context.Context, control.LockRequest) (control.Lock, error) {
+	if len(r.left) == 0 {
+		return control.Lock{ID: "granted"}, nil
+	}
+	err := r.left[0]
+	r.left = r.left[1:]
+	return control.Lock{}, err
+}
+
+// Who stands by goes on to do so when its daemon is started again, in whatever words the end of that reaches it.
+func TestTurnOutlivesDaemon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var told bytes.Buffer
+		r := &refusals{left: []error{
+			errors.New("ask the daemon at s: EOF"), errors.New("context canceled"), fmt.Errorf("%w: this node is ending", control.ErrNoLocks),
+			control.ErrNoDaemon, fmt.Errorf("its turn came while nothing was heard of this node: %w", control.ErrNotHeld),
+		}}
+		g := &guard{Console: terminal.Console{Err: &told}, locker: r}
+		held, err := awaitTurn(t.Context(), g, control.LockRequest{Resource: control.Resource{Name: "x"}, TTL: time.Minute})
+		if err != nil || held.ID != "granted" {
+			t.Errorf("got %q, %v; want the lock in the end; told:\n%s", held.ID, err, &told)
+		}
+	})
+}
+
+// What is wrong with the request is so for ever: it is told, and not waited out.
+func TestTurnOfBadRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		bad := fmt.Errorf("ttl: %w", control.ErrBadArgument)
+		g := &guard{Console: terminal.Console{Err: new(bytes.Buffer)}, locker: &refusals{left: []error{bad}}}
+		if _, err := awaitTurn(t.Context(), g, control.LockRequest{TTL: time.Minute}); !errors.Is(err, bad) {
+			t.Errorf("got %v, want %v", err, bad)
+		}
+	})
+}

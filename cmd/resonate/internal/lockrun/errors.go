@@ -1,0 +1,34 @@
+package lockrun
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/control"
+)
+
+const noMajorityRemedy = "see who is missing: resonate cluster; if it is lost for good: resonate cluster take-over; " +
+	"with a third voter, locks survive the loss of one machine: resonate witness"
+
+// Explain tells why a resource could not be locked, and what to do about it.
+func Explain(on control.Resource, err error, now time.Time) error {
+	what := "lock " + display.Resource(on)
+	held := (*control.HeldError)(nil)
+	switch {
+	case errors.As(err, &held):
+		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, now), Err: err},
+			"wait for it with -wait 10m; see more with: resonate locks; end it by force with: resonate unlock -force "+display.ResourceOperand(on))
+	case errors.Is(err, control.ErrNoMajority):
+		return failure.New(what, err, noMajorityRemedy)
+	case errors.Is(err, control.ErrQueueFull):
+		return failure.New(what, err, "see who waits: resonate locks")
+	case errors.Is(err, control.ErrNoLocks):
+		return failure.New(what, err, "")
+	case errors.Is(err, context.Canceled):
+		return failure.New(what, failure.Reworded{Text: "interrupted", Err: err}, "")
+	}
+	return err
+}

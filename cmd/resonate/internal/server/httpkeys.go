@@ -1,0 +1,72 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/control"
+	"resonate/durable"
+)
+
+// keysPointer is the file in a node's state that says which folder -http-keys named last: for commands, which are not
+// told that flag.
+const keysPointer = "http-keys"
+
+// KeysDir returns the folder of tokens and certificate of the node with that state; fs.ErrNotExist: there is no such
+// state.
+func KeysDir(state string) (string, error) {
+	if _, err := os.Stat(state); err != nil {
+		return "", fmt.Errorf("find the tokens: %w", err)
+	}
+	text, err := os.ReadFile(filepath.Join(state, keysPointer))
+	if errors.Is(err, fs.ErrNotExist) {
+		return state, nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("find the tokens: %w", err)
+	}
+	return strings.TrimSuffix(string(text), "\n"), nil
+}
+
+// listenHTTP listens for scripts where -http says; nil: nowhere.
+func listenHTTP(s *config.Settings, state string, log *slog.Logger) (*control.Door, error) {
+	if s.HTTP == "" {
+		return nil, nil
+	}
+	keys, pointer := state, filepath.Join(state, keysPointer)
+	if s.HTTPKeys == "" {
+		if err := os.Remove(pointer); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("forget where the tokens were: %w", err)
+		}
+	} else {
+		keys = filepath.Join(s.HTTPKeys, locate.MarkerDir) // which no node sends, wherever it lies
+		if err := os.MkdirAll(keys, 0o700); err != nil {
+			return nil, fmt.Errorf("make the folder that -http-keys names: %w", err)
+		}
+		if err := durable.ReplaceFile(pointer, []byte(keys+"\n")); err != nil {
+			return nil, fmt.Errorf("write down where the tokens are: %w", err)
+		}
+	}
+	door, err := control.OpenDoor(string(s.HTTP), keys)
+	var network *net.OpError
+	switch {
+	case errors.As(err, &network):
+		return nil, failure.New("", err, "choose another address or port with -http")
+	case err != nil:
+		return nil, err
+	case door.Certificate != "":
+		log.Info(fmt.Sprintf("Scripts are served on https://%s", door.Addr()), "certificate", door.Certificate, "fingerprint", door.Fingerprint)
+	default:
+		log.Info(fmt.Sprintf("Scripts are served on http://%s", door.Addr()), "token", filepath.Join(keys, control.TokenFile))
+	}
+	return door, nil
+}

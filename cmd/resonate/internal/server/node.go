@@ -1,0 +1,83 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"syscall"
+	"time"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/folder"
+	"resonate/fusefs"
+	"resonate/node"
+	"resonate/reconcile"
+	"resonate/replica"
+)
+
+// serveMount mounts the folder, and unmounts it when ctx ends.
+func serveMount(ctx context.Context, s *config.Settings, n *node.Node, log *slog.Logger) error {
+	at, err := s.Mount.Mountpoint(s.Dir)
+	if err != nil {
+		return err
+	}
+	folder := n.Mounted(replica.Reach(s.Mount.Publish))
+	var far fusefs.Far
+	if s.Mount.Lazy {
+		far = folder
+	}
+	m, err := fusefs.New(fusefs.Options{
+		Dir: at, Store: s.Dir, Folder: folder, Far: far, Inodes: folder.InodesFile(),
+		ReadOnly: s.Mount.ReadOnly, AllowOther: s.Mount.AllowOther,
+		WriteWait: time.Duration(s.Mount.Wait), NameWait: cmp.Or(min(NameWait, time.Duration(s.Mount.Wait)), NameWait), Log: log,
+	})
+	if err != nil {
+		return err
+	}
+	log.Info("Mounted at "+at, "dir", s.Dir)
+	var ends sync.WaitGroup
+	ends.Go(func() { folder.Run(ctx) })
+	defer ends.Wait()
+	return m.Run(ctx)
+}
+
+// diskReserve is how many bytes of the disk the history leaves free.
+const diskReserve = 1 << 30
+
+// openNode opens the node that the settings describe.
+func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logger) (*node.Node, error) {
+	o := node.Options{
+		Folder: replica.Options{
+			Dir: s.Dir, Mode: s.Mode, Partition: s.Partition, Policy: s.Conflict, KeepOwner: s.KeepOwner, Lazy: s.Mount.Lazy, CacheSize: int64(s.Mount.Cache), Fresh: s.Fresh, Witness: s.Witness, Version: version,
+			Site:       string(s.Site),
+			Burst:      reconcile.Burst{Files: s.Hold.Files, Share: s.Hold.Share},
+			HistoryAge: time.Duration(s.HistoryAge), HistorySize: int64(s.HistorySize), DiskReserve: diskReserve,
+			StateHome: h.State, RuntimeDir: h.Runtime, Log: log,
+		},
+		ConfigHome: h.Config, Listen: s.Listen.Host(), Port: int(s.Port), AnyPort: s.AnyPort(), Peers: s.Peers,
+		MaxSend: int64(s.MaxSend), MaxRecv: int64(s.MaxRecv), Discover: s.Discover, MarkLocked: s.MarkLocked, Session: time.Duration(s.Session),
+	}
+	if s.Hold.Off {
+		o.Folder.Burst = reconcile.Burst{}
+	}
+	if err := Instrument(&o.Folder); err != nil {
+		return nil, err
+	}
+	n, err := node.Open(o)
+	var port *node.ListenError
+	if errors.As(err, &port) {
+		remedy := "choose an address of this machine with -listen, and a port with -port"
+		if errors.Is(err, syscall.EADDRINUSE) {
+			remedy = "stop what uses it, or choose another with -port"
+		}
+		return nil, failure.New("", err, remedy)
+	}
+	var nested *folder.NestedError
+	if errors.As(err, &nested) {
+		return nil, failure.New("", errors.New(nested.Cause), nested.Remedy)
+	}
+	return n, err
+}

@@ -1,0 +1,120 @@
+// Package server is a part of the command line.
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+
+	"golang.org/x/sync/errgroup"
+
+	"resonate/cmd/resonate/internal/buildinfo"
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/terminal"
+	"resonate/control"
+	"resonate/desktop"
+	"resonate/node"
+	"resonate/service"
+)
+
+// ErrDone is what a beginning returns that wants the daemon to end, as it has done what it was started for.
+var ErrDone = errors.New("done")
+
+// Run keeps the folder in step until ctx ends, which is no error. Once commands can reach it, begin is run, unless it is nil; its
+// error ends the daemon.
+func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *service.Manager, c terminal.Console, begin func(context.Context, *node.Node) error) error {
+	out, screen := terminal.LogOutput(c.Err)
+	level := new(slog.LevelVar)
+	level.Set(s.LogLevel)
+	log := terminal.NewLogger(out, level, s.LogJSON, screen != nil)
+	info, _ := debug.ReadBuildInfo()
+	n, err := openNode(s, h, buildinfo.Describe(info).Version, log)
+	if err != nil {
+		return err
+	}
+	r := n.Replica()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ln, err := listenControl(r.SocketPath())
+	if err != nil {
+		return errors.Join(err, n.Close())
+	}
+	scripts, err := listenHTTP(s, r.State(), log)
+	if err != nil {
+		return errors.Join(err, ln.Close(), n.Close())
+	}
+	// Who reads this line may go on to ask the daemon: its socket is there.
+	log.Info(fmt.Sprintf("Listening on %s", n.Addr()), "dir", s.Dir)
+
+	told := &notifier{manager: manager, log: log}
+	var hangups <-chan os.Signal
+	if s.File.Path != "" { // from before anybody is told that the daemon is ready
+		var restore func()
+		hangups, restore = takeHangups()
+		defer restore()
+	}
+
+	// Whoever ends first ends the others: a replica that must not go on takes its socket along.
+	var parts errgroup.Group
+	part := func(f func() error) {
+		parts.Go(func() error {
+			defer cancel()
+			return f()
+		})
+	}
+	part(func() error { return n.Run(ctx) })
+	locker := LockerOf(n)
+	part(func() error { return control.Serve(ctx, ln, r.Served(), n, locker, n.Files(), log) })
+	if s.Mount.Path != "" {
+		part(func() error { return serveMount(ctx, s, n, log) })
+	}
+	if scripts != nil {
+		part(func() error { return control.ServeREST(ctx, scripts, r.Served(), locker, n.Files(), log) })
+	}
+	part(func() error {
+		if begin != nil { // before the line of state: it may ask something
+			if err := begin(ctx, n); err != nil {
+				return err
+			}
+		}
+		if screen == nil {
+			<-ctx.Done()
+			return nil
+		}
+		return terminal.ShowStatus(ctx, screen, r)
+	})
+	if manager != nil {
+		part(func() error { return told.run(ctx, r) })
+	}
+	if bus := c.Env("DBUS_SESSION_BUS_ADDRESS"); bus != "" && !s.Witness { // there may be a desktop
+		part(func() error {
+			desktop.Watch(ctx, bus, filepath.Base(s.Dir), r, log)
+			return nil
+		})
+	}
+	if hangups != nil {
+		reload := newReloader(s, c.Env, log, level, told, n)
+		part(func() error { return reload.run(ctx, hangups, screen) })
+	}
+	err = parts.Wait()
+	if errors.Is(err, ErrDone) {
+		err = nil
+	}
+	if err == nil {
+		log.Info("stopped")
+	}
+	return err
+}
+
+// listenControl makes the socket for the user's commands.
+func listenControl(socket string) (net.Listener, error) {
+	if err := os.MkdirAll(filepath.Dir(socket), 0o700); err != nil {
+		return nil, fmt.Errorf("make the folder of the control socket: %w", err)
+	}
+	return control.Listen(socket)
+}
