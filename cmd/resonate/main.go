@@ -1,6 +1,6 @@
-// Command resonate keeps one folder the same on two or more machines, live and in both directions. This
-// package is the command line and nothing more: flags, one file for each command, exit codes, and the wiring
-// of the packages that do the work.
+// Command resonate keeps one folder the same on two or more machines, live and in both directions. This package has
+// the flags, the printing and the exit codes, with one file for each command. The logic is in the packages below
+// internal.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Package buildinfo is a part of the command line.
+// Package buildinfo describes the version of the running program.
 package buildinfo
 
 import (
@@ -15,8 +15,8 @@ type Info struct {
 	Platform string `json:"platform"`
 }
 
-// Describe reads what the go command recorded in the binary; info may be nil. A build without a released
-// version goes by its revision.
+// Describe reads what the go command recorded in the binary; info may be nil. A build without a release version is
+// named after its revision.
 func Describe(info *debug.BuildInfo) Info {
 	b := Info{Version: "devel", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if info == nil {

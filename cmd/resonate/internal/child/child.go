@@ -1,4 +1,4 @@
-// Package child is a part of the command line.
+// Package child runs a user's command as a child process, and forwards signals to it.
 package child
 
 import (
@@ -27,7 +27,7 @@ type Program struct {
 	Shared bool // it is on our terminal, and in our process group
 }
 
-// Find looks a command up, as a shell does.
+// Find looks a command up in PATH.
 func Find(argv []string) (Program, error) {
 	path, err := exec.LookPath(argv[0])
 	p := Program{Name: argv[0], path: path, args: argv[1:]}
@@ -40,19 +40,20 @@ func Find(argv []string) (Program, error) {
 	return p, nil
 }
 
-// process is a program that runs.
-type process struct {
+// A Process is a running program.
+type Process struct {
 	cmd      *exec.Cmd
 	group    bool        // it leads a process group of its own
-	Exited   chan int    // its exit code, when it has ended
+	Exited   chan int    // receives the exit code
 	started  chan error  // nil: it runs
-	signaled atomic.Bool // to end
+	signaled atomic.Bool // it was asked to exit
 }
 
-// Start starts the program with our streams and environment, and what is added to that. On a terminal it stays in our process group, for
-// that is how a terminal stops and resumes both, and lets both read; elsewhere it leads one of its own, and what it has started is ended with it.
-func (p Program) Start(c terminal.Console, env ...string) (*process, error) {
-	r := &process{cmd: exec.Command(p.path, p.args...), group: !p.Shared, Exited: make(chan int, 1), started: make(chan error, 1)}
+// Start starts the program with the console's streams, and env added to the environment. On a terminal it stays in our
+// process group, so that job control and input work for both. Otherwise it leads its own group, and signals also reach
+// its children.
+func (p Program) Start(c terminal.Console, env ...string) (*Process, error) {
+	r := &Process{cmd: exec.Command(p.path, p.args...), group: !p.Shared, Exited: make(chan int, 1), started: make(chan error, 1)}
 	r.cmd.Args[0] = p.Name
 	r.cmd.Env = append(os.Environ(), env...)
 	r.cmd.Stdin, r.cmd.Stdout, r.cmd.Stderr = c.In, c.Out, c.Err
@@ -69,9 +70,9 @@ func (p Program) Start(c terminal.Console, env ...string) (*process, error) {
 	return r, nil
 }
 
-// wait runs the process to its end. A process that is to die with us dies with the thread that started it (prctl(2), PR_SET_PDEATHSIG), so
-// that thread stays.
-func (r *process) wait() {
+// wait starts the process and waits for it. It holds on to its thread, because PR_SET_PDEATHSIG in prctl(2) fires when
+// the thread that started the process exits.
+func (r *Process) wait() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	err := r.cmd.Start()
@@ -88,22 +89,22 @@ func (r *process) wait() {
 	r.Exited <- code
 }
 
-// waitForGroup waits for what a process that was told to end has started and left: a shell dies at once, and the server that it ran takes its time,
-// and works on. What a process leaves that ends by itself is meant to stay.
-func (r *process) waitForGroup(code int) {
+// waitForGroup waits for the rest of the process group after a request to stop: a shell exits at once, while the server
+// that it started may keep working. Children of a process that exited by itself are left running.
+func (r *Process) waitForGroup(code int) {
 	if !r.group {
 		return
 	}
-	if code == ExitSignalBase+int(syscall.SIGTERM) && !r.signaled.Load() { // by somebody else, who may not have told the others
-		r.Terminate()
+	if code == ExitSignalBase+int(syscall.SIGTERM) && !r.signaled.Load() {
+		r.Terminate() // someone else sent it, perhaps not to the whole group
 	}
 	for pause := time.Millisecond; r.signaled.Load() && groupRuns(r.cmd.Process.Pid); pause = min(2*pause, 200*time.Millisecond) {
 		time.Sleep(pause)
 	}
 }
 
-// Signal passes a signal on. That the process has just ended is no error.
-func (r *process) Signal(s os.Signal) {
+// Signal forwards a signal. It is no error if the process has just exited.
+func (r *Process) Signal(s os.Signal) {
 	number, ok := s.(syscall.Signal)
 	if number == syscall.SIGTERM || number == syscall.SIGINT || number == syscall.SIGQUIT {
 		r.signaled.Store(true)
@@ -115,21 +116,23 @@ func (r *process) Signal(s os.Signal) {
 	_ = r.cmd.Process.Signal(s)
 }
 
-// Terminate asks the process to end; one that is stopped is made to hear it.
-func (r *process) Terminate() {
+// Terminate sends SIGTERM, and SIGCONT in case the process is stopped.
+func (r *Process) Terminate() {
 	r.Signal(syscall.SIGTERM)
 	r.Signal(syscall.SIGCONT)
 }
 
-func (r *process) Kill() { r.Signal(syscall.SIGKILL) }
+// Kill sends SIGKILL.
+func (r *Process) Kill() { r.Signal(syscall.SIGKILL) }
 
-// Signals are those that are meant for the command we run.
+// Signals receives the signals that are meant for the child.
 type Signals struct {
-	C    chan os.Signal // to be passed on
-	keys chan os.Signal // those that the command has from the terminal, as we do: nobody reads them, and they do not end us
+	C    chan os.Signal // signals to forward
+	keys chan os.Signal // signals that the child gets from the terminal; caught and dropped
 }
 
-// TakeSignals takes them until restore. Those that a key sends reach a command that shares our terminal by themselves.
+// TakeSignals catches signals until Restore. If the child shares our terminal, it gets SIGINT and SIGQUIT from there,
+// so these are not forwarded.
 func TakeSignals(shared bool) *Signals {
 	list := []os.Signal{syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGINT, syscall.SIGQUIT}
 	s := &Signals{C: make(chan os.Signal, 8), keys: make(chan os.Signal, 1)}
@@ -145,16 +148,17 @@ func TakeSignals(shared bool) *Signals {
 	return s
 }
 
+// Restore stops catching signals.
 func (s *Signals) Restore() {
 	signal.Stop(s.C)
 	signal.Stop(s.keys)
 }
 
-// The exit codes of a command that runs another one, besides that one's own, as env(1) and timeout(1) have them.
+// Exit codes of a command that runs another program, as in env(1) and timeout(1).
 const (
-	ExitNotLocked  = 124 // the lock was not had, so the other did not run
+	ExitNotLocked  = 124 // the lock was not granted, so the command did not run
 	ExitFailed     = 125 // we failed, or lost the lock while it ran
 	exitCannotRun  = 126
 	ExitNotFound   = 127
-	ExitSignalBase = 128 // and the number of the signal that ended it
+	ExitSignalBase = 128 // plus the number of the signal that killed it
 )

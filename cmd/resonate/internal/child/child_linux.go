@@ -8,11 +8,11 @@ import (
 	"syscall"
 )
 
-// stopWithParent has the process get SIGTERM when we are killed: the lock it runs under is not renewed any more.
+// stopWithParent makes the process get SIGTERM if we are killed, because nobody renews its lock then.
 func stopWithParent(a *syscall.SysProcAttr) { a.Pdeathsig = syscall.SIGTERM }
 
-// groupRuns tells whether a process of a group runs. kill(2) counts those, too, that have ended and were not waited for, and the first process of a
-// container may never do that: so where it finds any, proc(5) says whether they run.
+// groupRuns reports whether any process of a group is running. kill(2) also finds zombies, which the first process of a
+// container may never reap, so proc(5) has the last word.
 func groupRuns(id int) bool {
 	if syscall.Kill(-id, 0) == syscall.ESRCH {
 		return false
@@ -26,22 +26,22 @@ func groupRuns(id int) bool {
 	return err != nil || len(list) == 0
 }
 
-// InForeground tells whether the keys of the terminal that we were started on, if any, are for us, whatever our input is.
+// InForeground reports whether we are in the foreground process group of our terminal, whatever our input is.
 func InForeground() bool {
 	s := readStat("/proc/self/stat")
 	return s.group != 0 && s.group == s.foreground
 }
 
-// processStat is what proc(5) says of a process.
+// processStat holds fields of /proc/PID/stat.
 type processStat struct {
 	state                                        string
-	parent, group, session, terminal, foreground int // foreground: the group that its terminal's keys are for
+	parent, group, session, terminal, foreground int // foreground: the terminal's foreground group
 }
 
-// readStat returns the zero processStat of a process that has ended.
+// readStat returns the zero value if the process has exited.
 func readStat(name string) (s processStat) {
 	text, _ := os.ReadFile(name)
-	text = text[bytes.LastIndexByte(text, ')')+1:] // before it is a name, with any characters
+	text = text[bytes.LastIndexByte(text, ')')+1:] // skip the command name, which may contain anything
 	_, _ = fmt.Sscan(string(text), &s.state, &s.parent, &s.group, &s.session, &s.terminal, &s.foreground)
 	return s
 }

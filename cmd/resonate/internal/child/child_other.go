@@ -4,11 +4,11 @@ package child
 
 import "syscall"
 
-// stopWithParent can do nothing here: where we are killed, the process runs on, though the lock it runs under is not renewed any more.
+// stopWithParent does nothing here: if we are killed, the process keeps running without its lock.
 func stopWithParent(*syscall.SysProcAttr) {}
 
-// InForeground is not known here: a command whose input is no terminal cannot ask on one.
+// InForeground is unknown here, so a command whose input is no terminal cannot prompt on one.
 func InForeground() bool { return false }
 
-// groupRuns tells whether there is a process of a group.
+// groupRuns reports whether a process of the group exists.
 func groupRuns(id int) bool { return syscall.Kill(-id, 0) != syscall.ESRCH }

@@ -16,17 +16,17 @@ type Entry struct {
 	Value   string `json:"value"` // as the flag takes it
 	From    string `json:"from"`  // "flag", "variable", "file" or "default"
 	Line    int    `json:"line,omitempty"`
-	literal string // as the file has it
+	literal string // the value in TOML syntax
 }
 
-// Listing is one file.
+// Listing has the settings of one file.
 type Listing struct {
 	Name     string  `json:"name,omitempty"` // for -config
 	File     string  `json:"file"`
 	Settings []Entry `json:"settings"`
 }
 
-// Describe lists what a configuration file can say, as it is in these settings.
+// Describe lists the settings that a file can hold, with their values and sources.
 func (s *Settings) Describe() []Entry {
 	var all []Entry
 	s.Flags.VisitAll(func(f *flag.Flag) {
@@ -47,7 +47,7 @@ func (s *Settings) Describe() []Entry {
 	return all
 }
 
-// Render writes settings as a file would have them, and in comments where they come from.
+// Render formats settings as a configuration file, with their sources in comments.
 func Render(one Listing) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s\n", display.Name(one.File))
@@ -56,7 +56,7 @@ func Render(one Listing) string {
 	for i, s := range one.Settings {
 		lines[i] = fmt.Sprintf("%s = %s", s.Key, s.literal)
 		if s.literal == `""` {
-			lines[i] = "# " + s.Key + " is not set" // and may not be set to nothing
+			lines[i] = "# " + s.Key + " is not set" // an empty string would be invalid
 		}
 		width = max(width, min(len(lines[i]), 40))
 	}
@@ -70,7 +70,7 @@ func Render(one Listing) string {
 	return b.String()
 }
 
-// Problems is what check finds, as a problem of the file.
+// Problems returns the error of Check as a problem of the file.
 func (s *Settings) Problems() []Problem {
 	err := s.Check(nil)
 	if err == nil {
@@ -83,7 +83,7 @@ func (s *Settings) Problems() []Problem {
 	return []Problem{p}
 }
 
-// Clashes tells why daemons of these settings and of the others cannot run at the same time.
+// Clashes reports the folder and the port that s shares with others: such daemons cannot run at the same time.
 func (s *Settings) Clashes(others []*Settings) []Problem {
 	var problems []Problem
 	for _, o := range others {
@@ -98,7 +98,7 @@ func (s *Settings) Clashes(others []*Settings) []Problem {
 	return problems
 }
 
-// SameAs tells whether these settings, of a file, are what was given on a command line.
+// SameAs returns an error unless s, read from a file, agrees with the settings given on a command line.
 func (s *Settings) SameAs(given *Settings) error {
 	if locate.RealPath(s.Dir) != locate.RealPath(given.Dir) {
 		return failure.New(display.Name(s.File.Path), fmt.Errorf("it is the configuration of %s, not of %s", display.Name(s.Dir), display.Name(given.Dir)),

@@ -21,9 +21,9 @@ import (
 	"resonate/folder"
 )
 
-// A File is the configuration of one daemon, in TOML: its keys are the daemon's flags.
+// File is the TOML configuration file of one daemon. Its keys are the daemon's flags.
 type File struct {
-	Name string // by which -config knows it; "" if it lies elsewhere
+	Name string // the name for -config; "" if the file is in another directory
 	Path string
 }
 
@@ -32,15 +32,15 @@ const (
 	maxConfigSize = 1 << 20
 )
 
-// flagOnly are flags that are no keys, and why.
+// flagOnly lists the flags that a file may not set, with the reason.
 var flagOnly = map[string]string{"fresh": "it would begin anew at every start: give it as a flag, once"}
 
-// A Problem is something wrong with a configuration file.
+// Problem is an error in a configuration file.
 type Problem struct {
 	file  string
 	line  int    // 0: the file as a whole
 	Key   string // "": none
-	Cause string // with what to do about it
+	Cause string // includes the remedy
 }
 
 func (p Problem) Error() string {
@@ -51,7 +51,8 @@ func (p Problem) Error() string {
 	return text + p.Cause
 }
 
-// ProblemsError is the error for a file with problems: wrong usage, for no second try makes it better.
+// ProblemsError returns a usage error for the problems, or nil if there are none. A service manager does not retry
+// after a usage error.
 func ProblemsError(problems []Problem) error {
 	switch len(problems) {
 	case 0:
@@ -62,7 +63,8 @@ func ProblemsError(problems []Problem) error {
 	return failure.Usage{Cause: fmt.Sprintf("%s (and %d more)", problems[0], len(problems)-1), Remedy: "see all: resonate config check"}
 }
 
-// read returns the text of the file. One that somebody else can write is refused: it says what becomes of a folder.
+// read returns the text of the file. It refuses a file that another user can write, because the file controls what
+// happens to a folder.
 func (f File) read() (string, []Problem) {
 	wrong := func(format string, args ...any) []Problem {
 		return []Problem{{file: f.Path, Cause: fmt.Sprintf(format, args...)}}
@@ -95,7 +97,7 @@ func (f File) read() (string, []Problem) {
 	return f.decode(text)
 }
 
-// decode returns the text of the file as TOML has to be, where it is sure what it says.
+// decode converts the file to UTF-8, unless its encoding is ambiguous.
 func (f File) decode(saved []byte) (string, []Problem) {
 	text, sure := folder.DecodeText(saved)
 	if !sure {
@@ -110,7 +112,7 @@ func (f File) decode(saved []byte) (string, []Problem) {
 	return string(text), nil
 }
 
-// Load completes the settings, as args and variables have made them, with the file that -config names, if it does.
+// Load records which settings come from flags and variables. If config names a file, it reads the others from there.
 func (s *Settings) Load(config string, env func(string) string) error {
 	s.NoteOrigins(env)
 	if config == "" {
@@ -128,7 +130,7 @@ func (s *Settings) Load(config string, env func(string) string) error {
 	return ProblemsError(s.Fill(file, env("HOME")))
 }
 
-// Reread returns the settings as load would make them now, with the same flags and variables.
+// Reread reads the file again and returns new settings, with the same flags and variables.
 func (s *Settings) Reread(env func(string) string) (*Settings, error) {
 	next := s.before.Clone()
 	next.before = s.before
@@ -138,8 +140,8 @@ func (s *Settings) Reread(env func(string) string) (*Settings, error) {
 	return next, next.Check(nil)
 }
 
-// Fill reads the file into the settings that neither a flag nor a variable has set. It tells all that is wrong; then
-// some of the settings may be filled and others not. home is what ~ stands for.
+// Fill reads the settings that no flag or variable has set from f. It returns all problems; if there are any, s may be
+// partly filled. home replaces ~ in paths.
 func (s *Settings) Fill(f File, home string) []Problem {
 	s.File = f
 	text, problems := f.read()
@@ -149,14 +151,14 @@ func (s *Settings) Fill(f File, home string) []Problem {
 	return s.Parse(f.Path, text, home)
 }
 
-// Parse is fill for a text that was read.
+// Parse is Fill for text that has been read already.
 func (s *Settings) Parse(path, text, home string) []Problem {
 	var values map[string]toml.Primitive
 	meta, err := toml.Decode(text, &values)
 	if err != nil {
 		return []Problem{syntaxProblem(path, err)}
 	}
-	scratch := New() // so that a value is looked at even if a flag wins over it
+	scratch := New() // validates values that a flag overrides
 	var problems []Problem
 	seen := map[string]bool{}
 	for _, key := range meta.Keys() {
@@ -172,7 +174,7 @@ func (s *Settings) Parse(path, text, home string) []Problem {
 			problems = append(problems, Problem{path, line, k.name, err.Error()})
 		case !given:
 			s.from[k.name] = origin{from: fromFile, file: path, line: line}
-			if err := k.into(s.Flags); err != nil { // never: scratch has taken it
+			if err := k.into(s.Flags); err != nil { // cannot happen: scratch accepted the value
 				problems = append(problems, Problem{path, line, k.name, err.Error()})
 			}
 		}
@@ -181,7 +183,7 @@ func (s *Settings) Parse(path, text, home string) []Problem {
 	return problems
 }
 
-// lineOf hands the value of key[0] to k, and returns the line on which key stands; 0 if the library does not tell.
+// lineOf passes the value of key[0] to k, and returns the key's line, or 0 if it is unknown.
 func lineOf(meta *toml.MetaData, table map[string]toml.Primitive, key toml.Key, k *configKey) int {
 	var at toml.ParseError
 	if errors.As(meta.PrimitiveDecode(table[key[0]], k), &at) && at.Position.Line > 0 || len(key) == 1 {
@@ -194,7 +196,7 @@ func lineOf(meta *toml.MetaData, table map[string]toml.Primitive, key toml.Key, 
 	return lineOf(meta, below, key[1:], &configKey{set: k.set})
 }
 
-// syntaxProblem is what is wrong with a file that is no TOML.
+// syntaxProblem describes a TOML syntax error.
 func syntaxProblem(path string, err error) Problem {
 	var at toml.ParseError
 	if errors.As(err, &at) {
@@ -204,13 +206,13 @@ func syntaxProblem(path string, err error) Problem {
 	return Problem{file: path, Cause: display.Text(err.Error())}
 }
 
-// A configKey takes the value of one key. It gives an error in any case, because the library tells the line of a key with
-// an error alone.
+// configKey receives the value of one key. It always returns an error to the TOML library, which reports the line of a
+// key only with an error.
 type configKey struct {
 	set     *flag.FlagSet
 	name    string
 	home    string
-	texts   []string // what the flag is given
+	texts   []string // arguments for the flag's Set method
 	problem error
 }
 
@@ -243,7 +245,7 @@ func (k *configKey) take(v any) error {
 	return k.into(k.set)
 }
 
-// into gives the texts to the flag of a set.
+// into sets the key's flag in set.
 func (k *configKey) into(set *flag.FlagSet) error {
 	f := set.Lookup(k.name)
 	for _, text := range k.texts {
@@ -254,7 +256,7 @@ func (k *configKey) into(set *flag.FlagSet) error {
 	return nil
 }
 
-// keysOf lists what a file may set.
+// keysOf lists the keys that a file may set.
 func keysOf(set *flag.FlagSet) []string {
 	var keys []string
 	set.VisitAll(func(f *flag.Flag) {
@@ -265,7 +267,7 @@ func keysOf(set *flag.FlagSet) []string {
 	return keys
 }
 
-// expandHome puts the home directory in for ~. A path from somewhere else than the root means nothing in a file.
+// expandHome replaces a leading ~ with home. It refuses relative paths, which have no meaning in a file.
 func expandHome(paths []string, home string) ([]string, error) {
 	var out []string
 	for _, p := range paths {
@@ -283,13 +285,13 @@ func expandHome(paths []string, home string) ([]string, error) {
 	return out, nil
 }
 
-// ownerTrusted tells whether a file belongs to this user or to root: to somebody who may say what is done here.
+// ownerTrusted reports whether a file belongs to this user or to root.
 func ownerTrusted(st fs.FileInfo) bool {
 	sys, ok := st.Sys().(*syscall.Stat_t)
 	return !ok || sys.Uid == 0 || int(sys.Uid) == os.Geteuid()
 }
 
-// Folder returns the folder that a configuration names, whatever else is wrong with it; "" if it names none.
+// Folder returns the folder that the file names, even if the file has problems. It returns "" if it names none.
 func (f File) Folder(home string) string {
 	s := New()
 	s.Fill(f, home)

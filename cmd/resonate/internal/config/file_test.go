@@ -104,7 +104,7 @@ func TestAllProblemsAreReported(t *testing.T) {
 	}
 }
 
-// Whatever a flag can say, a file can, and as resonate config writes it.
+// Every flag value can be written to a file and read back.
 func TestSettingsAreReadBackAsWritten(t *testing.T) {
 	given := map[string]string{
 		"dir": "/a \"b\"\\c\n\tü\x7f", "port": "0", "listen": "fe80::1", "peer": "a:1,[::1]:2", "hold": "off", "history-age": "1h30m",

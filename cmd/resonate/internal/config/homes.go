@@ -12,10 +12,10 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 )
 
-// Dir is where the configurations of a user's daemons are.
+// Dir returns the directory of the user's configuration files.
 func (h Homes) Dir() string { return filepath.Join(h.Config, "resonate") }
 
-// File returns the file that -config means: NAME, or a path with a slash or with .toml at its end.
+// File returns the file that a value of -config refers to: a name, or a path that has a slash or ends in .toml.
 func (h Homes) File(name string) (File, error) {
 	if strings.ContainsRune(name, filepath.Separator) || strings.HasSuffix(name, configExt) {
 		abs, err := filepath.Abs(name)
@@ -31,9 +31,10 @@ func (h Homes) File(name string) (File, error) {
 	return File{Name: name, Path: h.Path(name)}, nil
 }
 
+// Path returns the path of the configuration with that name.
 func (h Homes) Path(name string) string { return filepath.Join(h.Dir(), name+configExt) }
 
-// Files returns all configurations of the user, by name.
+// Files returns all configuration files of the user, sorted by name.
 func (h Homes) Files() ([]File, error) {
 	entries, err := os.ReadDir(h.Dir())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -51,14 +52,13 @@ func (h Homes) Files() ([]File, error) {
 	return files, nil
 }
 
-// Homes are the base directories for what belongs to the user and not to the folder (XDG Base Directory
-// Specification 0.8).
+// Homes are the user's base directories, as in the XDG Base Directory Specification 0.8.
 type Homes struct {
 	State, Config string
 	Runtime       string // "" if the system offers none
 }
 
-// FindHomes reads them from the environment. A relative path counts as unset, as the specification says.
+// FindHomes reads the base directories from the environment. As the specification requires, it ignores relative paths.
 func FindHomes(env func(string) string) (Homes, error) {
 	home := env("HOME")
 	pick := func(name, fallback string) string {
@@ -81,7 +81,7 @@ func FindHomes(env func(string) string) (Homes, error) {
 	return h, nil
 }
 
-// Select returns the configurations of the given names or paths, all of the user with none given.
+// Select returns the files with the given names or paths, or all files if names is empty.
 func (h Homes) Select(names []string) ([]File, error) {
 	if len(names) == 0 {
 		return h.Files()

@@ -13,17 +13,17 @@ import (
 	"resonate/cmd/resonate/internal/display"
 )
 
-// A valueKind is what a flag looks like as a key of a configuration file.
+// valueKind is the TOML type of a key.
 type valueKind int
 
 const (
-	kindText   valueKind = iota // in quotes; a length of time or a size may be a plain number, if it is a whole one
+	kindText   valueKind = iota // a string; a duration or a size may also be an integer
 	kindSwitch                  // true or false
 	kindNumber
-	kindList // of texts in quotes, or one of them
+	kindList // a list of strings, or a single string
 )
 
-// kindOf tells it by the type of the flag's value, so that a new flag is a key without more ado.
+// kindOf derives the kind from the flag's Go type, so that every new flag is also a key.
 func kindOf(f *flag.Flag) valueKind {
 	if IsSwitch(f) {
 		return kindSwitch
@@ -37,7 +37,7 @@ func kindOf(f *flag.Flag) valueKind {
 	return kindText
 }
 
-// wanted says what a key of this kind takes.
+// wanted describes the values of this kind, for an error message.
 func (k valueKind) wanted() string {
 	switch k {
 	case kindSwitch:
@@ -50,7 +50,7 @@ func (k valueKind) wanted() string {
 	return "want a text in quotes"
 }
 
-// flagTexts turns what TOML has read for a key into what the flag is given: one text, or several for a list.
+// flagTexts converts a TOML value to arguments of the flag's Set method: one, or several for a list.
 func flagTexts(f *flag.Flag, v any) ([]string, error) {
 	kind := kindOf(f)
 	switch v := v.(type) {
@@ -91,7 +91,7 @@ func textsOf(list []any) ([]string, error) {
 	return texts, nil
 }
 
-// literal writes the flag's value as a configuration file has it.
+// literal formats the flag's value as TOML.
 func literal(f *flag.Flag) (string, error) {
 	switch kindOf(f) {
 	case kindSwitch, kindNumber:
@@ -110,7 +110,7 @@ func literal(f *flag.Flag) (string, error) {
 	return quotedText(f.Value.String())
 }
 
-// quotedText writes a basic string of TOML 1.0. Bytes that are not UTF-8 cannot be written.
+// quotedText formats s as a basic string of TOML 1.0. It fails unless s is UTF-8.
 func quotedText(s string) (string, error) {
 	if !utf8.ValidString(s) {
 		return "", fmt.Errorf("%s is not UTF-8, and a configuration file can hold nothing else", display.Name(s))
@@ -132,7 +132,7 @@ func quotedText(s string) (string, error) {
 	return b.String(), nil
 }
 
-// IsSwitch tells whether a flag stands alone.
+// IsSwitch reports whether a flag takes no value.
 func IsSwitch(f *flag.Flag) bool {
 	b, ok := f.Value.(interface{ IsBoolFlag() bool })
 	return ok && b.IsBoolFlag()

@@ -14,10 +14,10 @@ import (
 	"resonate/replica"
 )
 
-// MountAuto is the mountpoint beside the folder, with -resonate behind its name.
+// MountAuto selects the mountpoint DIR-resonate, beside the folder.
 const MountAuto = "auto"
 
-// mountSettings are the daemon's flags about the mount.
+// mountSettings are the settings of the FUSE mount.
 type mountSettings struct {
 	Path       string // "": there is none
 	ReadOnly   bool
@@ -40,7 +40,7 @@ func (m *mountSettings) define(set *flag.FlagSet) {
 	set.TextVar(&m.Publish, "publish", publishLevel(replica.ReachPeer), "`where` a file is to be before fsync returns in the mount: local, peer or majority")
 }
 
-// publishLevel is how far fsync waits, as flags say it.
+// publishLevel is a flag value: where a file must be before fsync returns.
 type publishLevel replica.Reach
 
 var (
@@ -79,7 +79,7 @@ func (m *mountSettings) Mountpoint(dir string) (string, error) {
 	return at, nil
 }
 
-// checkMount tells what is wrong with the mount, or with the folder if that lies in one.
+// checkMount validates the mount settings, and refuses a folder that is inside a mount.
 func (s *Settings) checkMount() error {
 	if real, err := filepath.EvalSymlinks(s.Dir); err == nil && fusefs.Holds(real) {
 		return failure.Usage{Command: "daemon", Cause: display.Name(s.Dir) + " lies in the mount of a folder that is synced", Remedy: "name the folder itself with -dir"}

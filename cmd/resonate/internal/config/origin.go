@@ -9,14 +9,14 @@ import (
 	"resonate/cmd/resonate/internal/display"
 )
 
-// origin is where the value of a flag comes from, if it is not the default.
+// origin is the source of a setting that is not at its default.
 type origin struct {
 	from string // fromFlag, fromVariable or fromFile
 	file string // fromFile: its path
 	line int    // fromFile; 0 if it is not known
 }
 
-// Where a value comes from, in the order in which they count.
+// The sources of a value, in order of precedence.
 const (
 	fromFlag     = "flag"
 	fromVariable = "variable"
@@ -24,7 +24,7 @@ const (
 	fromDefault  = "default"
 )
 
-// name is what a message calls the flag, so that its reader finds the place.
+// name names the flag, the variable or the line of the file, for a message.
 func (o origin) name(flag string) string {
 	switch o.from {
 	case fromVariable:
@@ -35,7 +35,7 @@ func (o origin) name(flag string) string {
 	return "-" + flag
 }
 
-// position is a line of a file as messages name it: FILE:LINE.
+// position formats FILE:LINE.
 func position(file string, line int) string {
 	if line == 0 {
 		return display.Name(file)
@@ -43,7 +43,7 @@ func position(file string, line int) string {
 	return fmt.Sprintf("%s:%d", display.Name(file), line)
 }
 
-// NoteOrigins notes which of the settings args and variables have set. It is called once, after parse.
+// NoteOrigins records which settings come from flags and variables. Call it once, after parsing.
 func (s *Settings) NoteOrigins(env func(string) string) {
 	s.from = map[string]origin{}
 	s.Flags.VisitAll(func(f *flag.Flag) {
@@ -54,11 +54,11 @@ func (s *Settings) NoteOrigins(env func(string) string) {
 	s.Flags.Visit(func(f *flag.Flag) { s.from[f.Name] = origin{from: fromFlag} })
 }
 
-// sourceOf is what a message calls a setting.
+// sourceOf names the source of a setting, for a message.
 func (s *Settings) sourceOf(flag string) string { return s.from[flag].name(flag) }
 
-// FromVariables gives each flag of set that the command line does not have the value of its RESONATE_ variable, if
-// there is one. Set's Visit goes through the flags of the command line, and through no others.
+// FromVariables sets each flag that is not on the command line from its RESONATE_ variable. Afterwards set.Visit still
+// visits only the flags of the command line.
 func FromVariables(set *flag.FlagSet, env func(string) string) error {
 	given := map[string]bool{}
 	set.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -75,7 +75,7 @@ func FromVariables(set *flag.FlagSet, env func(string) string) error {
 	return errors.Join(problems...)
 }
 
-// Variable is the environment variable that stands in for a flag.
+// Variable returns the environment variable for a flag.
 func Variable(name string) string {
 	return "RESONATE_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }

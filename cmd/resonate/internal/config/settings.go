@@ -1,4 +1,5 @@
-// Package config is a part of the command line.
+// Package config holds the daemon's settings. Each setting is a flag, a RESONATE_ variable and a key of a TOML file, in
+// that order of precedence. The package defines, reads, validates, compares and writes them.
 package config
 
 import (
@@ -19,16 +20,16 @@ import (
 	"resonate/replica"
 )
 
-// defaultPort is the port a daemon listens on without -port.
+// defaultPort is the port that a daemon listens on without -port.
 const defaultPort = 7373
 
-// Settings are the daemon's flags: each is a flag, a variable, and a key of a configuration file.
+// Settings are the daemon's settings.
 type Settings struct {
-	Flags *flag.FlagSet     // whose values they are
-	from  map[string]origin // of the flags that are not at their defaults
+	Flags *flag.FlagSet     // the flags that hold these settings
+	from  map[string]origin // the source of each setting that is not at its default
 
-	File   File      // that has filled them; without a path: none
-	before *Settings // what they were before that
+	File   File      // the file that was read; its path is empty if none was
+	before *Settings // the settings before the file was read
 
 	Dir         string
 	Port        Port
@@ -51,12 +52,12 @@ type Settings struct {
 	HTTP        HTTPAddress
 	HTTPKeys    string
 	Mount       mountSettings
-	Witness     bool // dir is made up: no flag
+	Witness     bool // set by "resonate witness", which also chooses the directory
 	LogLevel    slog.Level
 	LogJSON     bool
 }
 
-// Define adds the daemon's flags to set.
+// Define adds the daemon's flags to set, and returns the settings that they fill.
 func Define(set *flag.FlagSet) *Settings {
 	s := &Settings{
 		Flags: set, from: map[string]origin{}, Port: defaultPort, Listen: listenAuto,
@@ -89,14 +90,14 @@ func Define(set *flag.FlagSet) *Settings {
 	return s
 }
 
-// New returns settings at their defaults, with a flag set of their own.
+// New returns the default settings, with their own flag set.
 func New() *Settings {
 	set := flag.NewFlagSet("daemon", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	return Define(set)
 }
 
-// Clone returns settings of the same values, with a flag set of their own.
+// Clone returns a copy of s with its own flag set.
 func (s *Settings) Clone() *Settings {
 	c := New()
 	set := c.Flags
@@ -105,12 +106,13 @@ func (s *Settings) Clone() *Settings {
 	return c
 }
 
-// AnyPort tells whether another port does where the default is in use. A witness has its state by its port.
+// AnyPort reports whether another port may be used if the default one is taken. A witness may not, because its state is
+// stored by port.
 func (s *Settings) AnyPort() bool {
 	return s.Port == defaultPort && s.from["port"].from == "" && !s.Witness
 }
 
-// Check tells what is wrong with the settings as a whole, then what is wrong with the folder.
+// Check validates the settings and the folder, and makes their paths absolute.
 func (s *Settings) Check(operands []string) error {
 	if len(operands) > 0 {
 		return failure.Usage{Command: "daemon", Cause: "unexpected operand " + display.Name(operands[0])}

@@ -15,7 +15,7 @@ import (
 	"resonate/node"
 )
 
-// AddToPort returns the address whose port is n higher. Port 0 stays, and means any that is free.
+// AddToPort returns the address with its port raised by n. Port 0, which means any free port, stays 0.
 func (a HTTPAddress) AddToPort(n int) (address string, free bool) {
 	colon := strings.LastIndexByte(string(a), ':')
 	port, err := strconv.Atoi(string(a[colon+1:]))
@@ -25,7 +25,7 @@ func (a HTTPAddress) AddToPort(n int) (address string, free bool) {
 	return string(a[:colon+1]) + strconv.Itoa(port+n), false
 }
 
-// Duration is a flag's value: Go's own syntax and days before it, as in 7d, 1.5d or 1d12h.
+// Duration is a flag value in Go's duration syntax, with optional leading days: 7d, 1.5d or 1d12h.
 type Duration time.Duration
 
 func (d *Duration) String() string { return display.Duration(time.Duration(*d)) }
@@ -59,8 +59,8 @@ func parseDuration(s string) (time.Duration, error) {
 	return total + d, nil
 }
 
-// sessionLength is a flag's value: how long a node may be silent until it loses its locks. Less than the least would lose them at each
-// hiccup of a network, or of a busy machine; with more than the most, those of a machine that crashed would seem to stick.
+// sessionLength is a flag value: how long a node may be silent before it loses its locks. Below the minimum, every
+// short stall would lose them. Above the maximum, the locks of a crashed machine would seem stuck.
 type sessionLength Duration
 
 const (
@@ -79,7 +79,7 @@ func (l *sessionLength) Set(s string) error {
 	return err
 }
 
-// size is a flag's value in bytes: a number and, perhaps, KiB, MiB, GiB, TiB (powers of 1024) or kB, MB, GB, TB.
+// size is a flag value in bytes: a number with an optional unit, KiB to TiB (powers of 1024) or kB to TB.
 type size int64
 
 var units = []struct {
@@ -91,7 +91,7 @@ var units = []struct {
 	{"B", 1}, {"K", 1 << 10}, {"M", 1 << 20}, {"G", 1 << 30}, {"T", 1 << 40}, {"", 1},
 }
 
-// String writes the size in the greatest unit in which it is whole, so that it is read back as it was.
+// String uses the largest unit in which the size is a whole number, so that Set reads it back exactly.
 func (s *size) String() string {
 	best := strconv.FormatInt(int64(*s), 10)
 	most := 1.0
@@ -119,8 +119,8 @@ func (s *size) Set(text string) error {
 	return errors.New("want a size such as 500MB or 10GiB")
 }
 
-// burst is a flag's value, FILES/SHARE%: a change that deletes or rewrites more than that many files, and more
-// than that share of the folder, is held. "off": none is.
+// burst is a flag value, FILES/SHARE% or "off". Changes are held if they delete or rewrite more than FILES files and
+// more than SHARE of the folder.
 type burst struct {
 	Files int
 	Share float64 // 0 to 1
@@ -150,7 +150,7 @@ func (b *burst) Set(s string) error {
 	return nil
 }
 
-// Port is a flag's value.
+// Port is a flag value: a TCP port.
 type Port int
 
 func (p *Port) String() string { return strconv.Itoa(int(*p)) }
@@ -164,13 +164,13 @@ func (p *Port) Set(s string) error {
 	return nil
 }
 
-// ListenAddress is a flag's value: an address of this machine, or a name of it, without brackets.
+// ListenAddress is a flag value: an address or a name of this machine, without brackets.
 type ListenAddress string
 
-// listenAuto has the node listen where the machines are that it knows: on loopback, or on all addresses.
+// listenAuto lets the node choose between loopback and all addresses.
 const listenAuto = "auto"
 
-// Host is the address; "" leaves it to the node.
+// Host returns the address, or "" to let the node choose.
 func (a ListenAddress) Host() string {
 	if a == listenAuto {
 		return ""
@@ -192,7 +192,7 @@ func (a *ListenAddress) Set(s string) error {
 	return nil
 }
 
-// HTTPAddress is a flag's value: where scripts are served, as control.OpenDoor has it.
+// HTTPAddress is a flag value: the address of the HTTP API, in the form that control.OpenDoor accepts.
 type HTTPAddress string
 
 func (a *HTTPAddress) String() string { return string(*a) }
@@ -202,7 +202,7 @@ func (a *HTTPAddress) Set(s string) error {
 	return control.CheckDoor(s)
 }
 
-// peerList is a flag's value that may be given several times, or several of them with commas between.
+// peerList is a flag value that may be repeated, or hold several addresses separated by commas.
 type peerList []string
 
 func (a *peerList) String() string { return strings.Join(*a, ",") }
@@ -221,7 +221,7 @@ func (a *peerList) Set(s string) error {
 	return nil
 }
 
-// CheckAddress tells what is wrong with a peer's address.
+// CheckAddress validates a peer's HOST:PORT.
 func CheckAddress(s string) error {
 	host, port, err := net.SplitHostPort(s)
 	switch {
@@ -240,8 +240,7 @@ func CheckAddress(s string) error {
 	return nil
 }
 
-// ParseTime reads a point in time as a user writes it: RFC 3339, a date and time in now's zone, or a duration
-// before now. An empty string is the zero time.
+// ParseTime parses RFC 3339, a date and time in now's zone, or a duration before now. It returns the zero time for "".
 func ParseTime(s string, now time.Time) (time.Time, error) {
 	if s == "" {
 		return time.Time{}, nil
@@ -260,12 +259,12 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 	return time.Time{}, errors.New("want a time such as 2026-01-02T15:04:05Z, \"2026-01-02 15:04\", or 2h for two hours ago")
 }
 
-// siteName is a flag's value: what people call a place.
+// siteName is a flag value: the name of a site.
 type siteName string
 
 func (s *siteName) String() string { return string(*s) }
 
-// maxSite is how many bytes the name of a site has at most.
+// maxSite is the maximum length of a site's name, in bytes.
 const maxSite = 64
 
 func (s *siteName) Set(name string) error {

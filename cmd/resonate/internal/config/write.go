@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// configHead is the first line of a configuration that install has written, with a sum over the rest: while that is right,
-// nobody has put anything into the file that would be lost with it.
+// configHead is the first line of a generated configuration. Its checksum covers the rest, and shows whether the user
+// has edited the file.
 const configHead = "# Written by resonate service install, and removed by uninstall as long as nobody has changed it (%x).\n"
 
 func configSum(rest string) []byte {
@@ -19,7 +19,7 @@ func configSum(rest string) []byte {
 	return sum[:4]
 }
 
-// Text writes the folder, and what flags and variables have set, as a configuration.
+// Text formats the folder and the settings from flags and variables as a configuration file.
 func (s *Settings) Text() (string, error) {
 	var b strings.Builder
 	var problems []error
@@ -38,13 +38,13 @@ func (s *Settings) Text() (string, error) {
 	return fmt.Sprintf(configHead, configSum(b.String())) + b.String(), errors.Join(problems...)
 }
 
-// unchanged tells whether a configuration is as install has written it.
+// unchanged reports whether a generated configuration is unedited.
 func unchanged(text string) bool {
 	head, rest, _ := strings.Cut(text, "\n")
 	return head+"\n" == fmt.Sprintf(configHead, configSum(rest))
 }
 
-// Create writes a file that is not there.
+// Create writes a new file. It fails if the file exists.
 func (f File) Create(text string) error {
 	if err := os.MkdirAll(filepath.Dir(f.Path), 0o700); err != nil {
 		return fmt.Errorf("make the folder of configurations: %w", err)
@@ -60,7 +60,7 @@ func (f File) Create(text string) error {
 	return nil
 }
 
-// RemoveUnchanged removes the file if install has written it and nobody has touched it since.
+// RemoveUnchanged removes the file if it is generated and unedited, and reports whether it did.
 func (f File) RemoveUnchanged() (bool, error) {
 	text, err := os.ReadFile(f.Path)
 	if errors.Is(err, os.ErrNotExist) || err == nil && !unchanged(string(text)) {

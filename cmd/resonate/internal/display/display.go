@@ -1,4 +1,5 @@
-// Package display is a part of the command line.
+// Package display formats sizes, times, names, locks and status lines for people. Names and texts that come from a disk
+// or a peer pass through Name, Text or ShellWord before they are printed.
 package display
 
 import (
@@ -10,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// Truncate shortens a line to at most width cells, taking each rune for one.
+// Truncate shortens a line to at most width runes.
 func Truncate(line string, width int) string {
 	runes := []rune(line)
 	if len(runes) <= max(width, 0) {
@@ -22,9 +23,10 @@ func Truncate(line string, width int) string {
 	return string(runes[:width-2]) + ".."
 }
 
+// Day is 24 hours, the unit "d" of durations.
 const Day = 24 * time.Hour
 
-// Duration writes d as a flag takes it, without the zeros of Go's own form.
+// Duration formats d as flags accept it, without trailing zero units.
 func Duration(d time.Duration) string {
 	if d >= Day && d%Day == 0 {
 		return fmt.Sprintf("%dd", d/Day)
@@ -39,7 +41,7 @@ func Duration(d time.Duration) string {
 	return s
 }
 
-// Bytes writes a number of bytes for people, as in 3.4 MiB.
+// Bytes formats a size, such as "3.4 MiB".
 func Bytes(n int64) string {
 	if n < 1<<10 {
 		return fmt.Sprintf("%d B", n)
@@ -52,7 +54,7 @@ func Bytes(n int64) string {
 	return strings.TrimSuffix(s, ".0") + " " + [...]string{"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}[unit]
 }
 
-// Count writes a number with its noun and thousands apart, as in 15,036 files.
+// Count formats a number with its noun, such as "15,036 files".
 func Count[N int | int64 | uint64](n N, one, many string) string {
 	if n == 1 {
 		return "1 " + one
@@ -60,7 +62,7 @@ func Count[N int | int64 | uint64](n N, one, many string) string {
 	return Number(n) + " " + many
 }
 
-// Number writes a number, which is not negative, with commas.
+// Number formats a non-negative number with commas.
 func Number[N int | int64 | uint64](n N) string {
 	s := strconv.FormatUint(uint64(n), 10)
 	for i := len(s) - 3; i > 0; i -= 3 {
@@ -69,7 +71,7 @@ func Number[N int | int64 | uint64](n N) string {
 	return s
 }
 
-// Span writes a length of time for people, in its two greatest units.
+// Span formats a length of time in its two largest units.
 func Span(d time.Duration) string {
 	switch {
 	case d < time.Second:
@@ -84,8 +86,8 @@ func Span(d time.Duration) string {
 	return fmt.Sprintf("%d d %d h", int(d/Day), int(d.Hours())%24)
 }
 
-// Name writes a name from the disk or the network so that it can do nothing to a terminal: quoted, as Go
-// does it, if a character is not printable or the name could be mistaken for something else.
+// Name makes a name safe for a terminal. It uses Go's quoting if the name has an unprintable character, a double quote
+// or surrounding space, or is empty.
 func Name(name string) string {
 	plain := name != "" && utf8.ValidString(name) && !strings.ContainsFunc(name, func(r rune) bool {
 		return !unicode.IsPrint(r) || r == '"'
@@ -96,7 +98,7 @@ func Name(name string) string {
 	return strconv.Quote(name)
 }
 
-// Text takes the control characters out of a line of text that came from elsewhere.
+// Text replaces the unprintable characters in a line of untrusted text with spaces.
 func Text(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -117,7 +119,7 @@ func ShellWord(name string) string {
 	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 }
 
-// Hash is as much of a hash as a person compares.
+// Hash shortens a hash to the part that people compare.
 func Hash(hash string) string {
 	if len(hash) > 16 {
 		return hash[:16]

@@ -8,7 +8,7 @@ import (
 	"resonate/control"
 )
 
-// CommandLine is a command line for people, not too long.
+// CommandLine quotes a command for display, and shortens it to 120 characters.
 func CommandLine(argv []string) string {
 	words := make([]string, len(argv))
 	for i, a := range argv {
@@ -17,7 +17,7 @@ func CommandLine(argv []string) string {
 	return strings.ToValidUTF8(Truncate(strings.Join(words, " "), 120), "?")
 }
 
-// Until tells when a lock is over.
+// Until describes when a lock expires. It returns "" if the expiry is unknown.
 func Until(l control.Lock, zone *time.Location) string {
 	if l.Expires == nil {
 		return ""
@@ -25,7 +25,7 @@ func Until(l control.Lock, zone *time.Location) string {
 	return " until " + l.Expires.In(zone).Format(time.DateTime)
 }
 
-// LockedBy tells who holds something.
+// LockedBy describes the holders that block a lock request.
 func LockedBy(e *control.HeldError, now time.Time) string {
 	text := "it is locked"
 	for i, h := range e.Holders {
@@ -50,7 +50,7 @@ func LockedBy(e *control.HeldError, now time.Time) string {
 // maxHolders is how many holders an error names.
 const maxHolders = 3
 
-// Resource is what a resource is called for people.
+// Resource describes what a lock covers.
 func Resource(r control.Resource) string {
 	switch {
 	case r.Name != "":
@@ -63,7 +63,7 @@ func Resource(r control.Resource) string {
 	return Name(r.Path)
 }
 
-// ResourceOperand is a resource as a command line names it.
+// ResourceOperand formats a resource as the operand of a command.
 func ResourceOperand(r control.Resource) string {
 	switch {
 	case r.Name != "":
@@ -74,7 +74,7 @@ func ResourceOperand(r control.Resource) string {
 	return ShellWord(r.Path)
 }
 
-// Owner tells who holds a lock, or waits, and where.
+// Owner names the user and the machine that hold or wait for a lock.
 func Owner(l control.Lock) string {
 	who, host := Text(l.Owner), Text(l.Host)
 	switch {
@@ -88,7 +88,7 @@ func Owner(l control.Lock) string {
 	return who + " on " + host
 }
 
-// Holder tells all that matters of a lock to whoever is kept from it.
+// Holder describes a lock's owner, mode, times and reason.
 func Holder(l control.Lock, now time.Time, zone *time.Location) string {
 	text := Owner(l)
 	switch l.Mode {
@@ -106,6 +106,7 @@ func Holder(l control.Lock, now time.Time, zone *time.Location) string {
 	return text
 }
 
+// Since describes when a lock was granted or requested.
 func Since(l control.Lock, now time.Time, zone *time.Location) string {
 	return fmt.Sprintf("since %s (%s)", l.Since.In(zone).Format(time.DateTime), Span(now.Sub(l.Since)))
 }

@@ -11,9 +11,8 @@ import (
 // barWidth is the number of cells in a progress bar where there is room.
 const barWidth = 20
 
-// StatusLine renders a status as the one line that the daemon keeps at the foot of a terminal of the given
-// width: a progress bar while long work is under way, else the state and what the folder holds. The line is
-// shorter than the width, so that no terminal wraps it.
+// StatusLine returns the line at the bottom of a terminal: a progress bar during long work, otherwise the state and the
+// size of the folder. It is shorter than width, so that the terminal does not wrap it.
 func StatusLine(s control.Status, width int) string {
 	if s.Progress == nil {
 		return Truncate(Summary(s), width-1)
@@ -21,8 +20,7 @@ func StatusLine(s control.Status, width int) string {
 	return ProgressLine(*s.Progress, width)
 }
 
-// ProgressLine draws progress in fewer cells than width. What says least makes room: the bar, then how many files it
-// is.
+// ProgressLine formats progress in fewer than width cells. If space is short, it drops the bar and then the file count.
 func ProgressLine(p control.Progress, width int) string {
 	for bar := barWidth; bar >= barWidth/4; bar /= 2 {
 		if line := renderProgress(p, bar); len(line) < width {
@@ -37,7 +35,7 @@ func ProgressLine(p control.Progress, width int) string {
 	return Truncate(line, width-1)
 }
 
-// Summary is that line in words alone, of any length.
+// Summary is StatusLine without a bar and without a limit on its length.
 func Summary(s control.Status) string {
 	if s.Progress != nil {
 		return renderProgress(*s.Progress, 0)
@@ -45,7 +43,7 @@ func Summary(s control.Status) string {
 	return strings.Join(append([]string{Text(s.State)}, summaryParts(s)...), ", ")
 }
 
-// summaryParts are the parts of the quiet line after the state.
+// summaryParts returns what follows the state in a summary.
 func summaryParts(s control.Status) []string {
 	parts := []string{Count(s.Files, "file", "files"), Bytes(s.Bytes)}
 	if len(s.Peers) > 0 {
@@ -69,8 +67,8 @@ func summaryParts(s control.Status) []string {
 	return parts
 }
 
-// renderProgress draws a bar of so many cells (0: none) with files, bytes, rate and time left, as far as they are
-// known. Of a single file it is the bytes that count.
+// renderProgress formats files, bytes, rate and time left, as far as they are known, after a bar of the given width. A
+// width of 0 omits the bar.
 func renderProgress(p control.Progress, bar int) string {
 	parts := []string{activity(p.What)}
 	if done, known := fraction(p); known {
@@ -110,7 +108,8 @@ func activity(what string) string {
 	return Text(what)
 }
 
-// fraction tells how much of the work is done, from 0 to 1: by bytes if their total is known, else by files.
+// fraction returns the share of the work that is done, from 0 to 1. It counts bytes if their total is known, otherwise
+// files.
 func fraction(p control.Progress) (done float64, known bool) {
 	switch {
 	case p.BytesTotal > 0:

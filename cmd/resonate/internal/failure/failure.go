@@ -1,4 +1,4 @@
-// Package failure is a part of the command line.
+// Package failure has the errors that the command line prints with a remedy, or maps to an exit code.
 package failure
 
 import (
@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Exit is the end of a command that runs another one.
+// Exit sets the exit code of a command that runs another program.
 type Exit struct {
 	Code int
-	Err  error // nil: what the other one did is all there is to tell
+	Err  error // nil: the other program has reported its own error
 }
 
 func (e Exit) Error() string {
@@ -21,16 +21,17 @@ func (e Exit) Error() string {
 
 func (e Exit) Unwrap() error { return e.Err }
 
-// Usage is a command line that cannot be right, whatever the state of the machine.
+// Usage reports a command line or a configuration that is wrong whatever the state of the machine.
 type Usage struct {
-	Command    string // whose help to point at; "" for the overview
+	Command    string // whose help to suggest; "" for the overview
 	Cause      string
-	Suggestion string // what was probably meant; "": nobody knows
-	Remedy     string // "": read the help
+	Suggestion string // the name that was probably meant, or ""
+	Remedy     string // "": suggest the help
 }
 
 func (e Usage) Error() string { return e.Cause }
 
+// Advice returns the remedy, or else a pointer to the help.
 func (e Usage) Advice() string {
 	if e.Remedy != "" {
 		return e.Remedy
@@ -42,9 +43,9 @@ func (e Usage) Advice() string {
 	return help
 }
 
-// stateError is something about the machine that the user can put right.
+// stateError reports a condition of the machine that the user can fix.
 type stateError struct {
-	what   string // the path or peer, and what was tried with it
+	what   string // the operation, and its path or peer
 	cause  error
 	remedy string
 }
@@ -60,12 +61,13 @@ func (e stateError) Unwrap() error { return e.cause }
 
 func (e stateError) Advice() string { return e.remedy }
 
-// New returns an error about a condition that the user can fix.
+// New returns an error about a condition that the user can fix. what names the operation and its object. what and
+// remedy may be empty.
 func New(what string, cause error, remedy string) error {
 	return stateError{what, cause, remedy}
 }
 
-// Reworded is an error in other words, for people.
+// Reworded gives an error another text, and keeps it for errors.Is and errors.As.
 type Reworded struct {
 	Text string
 	Err  error

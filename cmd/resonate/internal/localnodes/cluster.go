@@ -27,11 +27,11 @@ const (
 	DefaultHTTP  = "localhost:7381"   // of the first node
 	DefaultCount = 3
 	maxNodes     = 9
-	clusterPause = time.Second // until a node that has ended is started again
+	clusterPause = time.Second // before an exited node is restarted
 )
 
-// RunCluster runs nodes on this machine that keep their files, state, tokens and ports, until ctx ends, which is no
-// error.
+// RunCluster runs count nodes below root until ctx is done, which is not an error. Files, state, tokens and ports are
+// kept for the next run.
 func RunCluster(ctx context.Context, out io.Writer, root string, count int, first config.HTTPAddress) error {
 	if count < 1 || count > maxNodes {
 		return failure.Usage{Command: "cluster", Cause: fmt.Sprintf("-nodes %d: want 1 to %d", count, maxNodes)}
@@ -61,8 +61,8 @@ func RunCluster(ctx context.Context, out io.Writer, root string, count int, firs
 	return err
 }
 
-// plan makes the folders of the nodes, or finds them: all that were there before run again, for those that keep the
-// locks may be any of them.
+// plan creates or finds the nodes' folders. All nodes of an earlier run start again, because any of them may be a
+// voter.
 func (d *group) plan(ctx context.Context, count int, first config.HTTPAddress) error {
 	names, err := os.ReadDir(d.root)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -102,7 +102,7 @@ func isDirectory(path string) bool {
 	return err == nil && st.IsDir()
 }
 
-// printEndpoints waits until the nodes grant locks together, and tells how scripts reach them.
+// printEndpoints waits until the nodes share a lock leader, and prints their HTTP addresses.
 func (d *group) printEndpoints(ctx context.Context) error {
 	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("the nodes did not grant locks together in time"))
 	defer cancel()
@@ -123,7 +123,7 @@ func (d *group) printEndpoints(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		n.args[1] = at // started again, it has the same port
+		n.args[1] = at // keep the port after a restart
 		d.printf("scripts of node %s: %s", n.name, urlOf(at))
 	}
 	keys, first := filepath.Join(d.root, locate.MarkerDir), d.nodes[0]
@@ -138,7 +138,7 @@ Ctrl-C ends the nodes. The next run goes on with the same files and tokens.`, sh
 	return nil
 }
 
-// shareLeader tells whether all nodes have the locks of one table, which three of them keep where there are three.
+// shareLeader reports whether all nodes follow one leader, with three voters if there are three nodes or more.
 func (d *group) shareLeader(ctx context.Context) bool {
 	leader := ""
 	for _, n := range d.nodes {
@@ -153,8 +153,7 @@ func (d *group) shareLeader(ctx context.Context) bool {
 
 var servedLine = regexp.MustCompile(`Scripts are served on (?:http://)?([^" ]+)`)
 
-// httpAddress returns where the node serves scripts since its last start, as -http has it. Its log says so: the port may
-// have been any.
+// httpAddress reads the node's current HTTP address from its log, because the port may have been 0.
 func (n *node) httpAddress() (string, error) {
 	log, err := os.ReadFile(n.log)
 	if err != nil {
@@ -167,7 +166,7 @@ func (n *node) httpAddress() (string, error) {
 	return string(all[len(all)-1][1]), nil
 }
 
-// urlOf returns what scripts of this machine put before a call, for a value of -http.
+// urlOf converts a value of -http to a base URL for clients on this machine.
 func urlOf(at string) string {
 	if !strings.HasPrefix(at, "https://") {
 		return "http://" + at
@@ -175,9 +174,9 @@ func urlOf(at string) string {
 	return strings.NewReplacer("//0.0.0.0:", "//localhost:", "//[::]:", "//localhost:").Replace(at)
 }
 
-// supervise starts every node again that ends, as by kill, until ctx ends or one cannot be started.
+// supervise restarts each node that exits, until ctx is done or a restart fails.
 func (d *group) supervise(ctx context.Context) error {
-	var all []string // whoever gets another port tells the others
+	var all []string // a node that gets a new port announces it
 	for _, n := range d.nodes {
 		all = append(all, n.listen)
 	}

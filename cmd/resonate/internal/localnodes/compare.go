@@ -15,7 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 )
 
-// EntryInfo is all that the demo's judge sees of one entry.
+// An EntryInfo holds the attributes that CompareFolders compares.
 type EntryInfo struct {
 	mode   fs.FileMode // kind and permissions
 	size   int64       // of a file
@@ -36,8 +36,8 @@ func (s EntryInfo) String() string {
 	return fmt.Sprintf("%v %d bytes, sha256 %x, changed %s", s.mode, s.size, s.sum[:4], s.Mtime.Format(time.RFC3339Nano))
 }
 
-// CompareFolders looks at every entry of the folders but resonate's own. It returns the number of entries in
-// the first and a line for each path in which the others differ from it.
+// CompareFolders compares all entries of the folders, except resonate's own. It returns the number of entries in the
+// first folder, and a line for each path at which another differs from it.
 func CompareFolders(ctx context.Context, dirs []string) (entries int, differences []string, err error) {
 	all := make([]map[string]EntryInfo, len(dirs))
 	paths := map[string]bool{}
@@ -61,7 +61,7 @@ func CompareFolders(ctx context.Context, dirs []string) (entries int, difference
 	return len(all[0]), differences, nil
 }
 
-// ReadTree walks a folder.
+// ReadTree describes all entries of a folder.
 func ReadTree(ctx context.Context, dir string) (map[string]EntryInfo, error) {
 	seen := map[string]EntryInfo{}
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// demoMarker tells a demo's directory from one that happens to have its name.
+	// demoMarker distinguishes a demo's directory from another one of the same name.
 	demoMarker = ".made-by-resonate-demo"
-	// demoEdits is how long the edits go on when the demo is to stay up.
+	// demoEdits is how long an open-ended demo edits files.
 	demoEdits = 10 * time.Second
 	// syncTimeout bounds every wait for the nodes to agree.
 	syncTimeout = 5 * time.Minute
@@ -32,7 +32,8 @@ type demo struct {
 	tree demoTree // set by fill
 }
 
-// RunDemo is the demo from beginning to end. However it ends, no daemon is left behind.
+// RunDemo runs the demo in root. With a positive length it edits for that long and verifies the folders; otherwise it
+// runs until ctx is done. It always stops its daemons.
 func RunDemo(ctx context.Context, root string, out io.Writer, length time.Duration) error {
 	d := &demo{group: group{root: root, out: out}}
 	if err := d.prepare(ctx); err != nil {
@@ -58,7 +59,7 @@ func RunDemo(ctx context.Context, root string, out io.Writer, length time.Durati
 	return d.interrupted(ctx, d.watch(ctx), length)
 }
 
-// interrupted makes Ctrl-C the good end of a demo that stays up; one with an end of its own must reach it.
+// interrupted treats Ctrl-C as success for an open-ended demo, and as an error for a timed one.
 func (d *demo) interrupted(ctx context.Context, err error, length time.Duration) error {
 	switch {
 	case err == nil || ctx.Err() == nil:
@@ -70,7 +71,7 @@ func (d *demo) interrupted(ctx context.Context, err error, length time.Duration)
 	return nil
 }
 
-// prepare makes an empty resonate-demo, unless another demo is using it.
+// prepare empties the demo's directory, unless another demo is using it.
 func (d *demo) prepare(ctx context.Context) error {
 	if err := d.claim(); err != nil {
 		return err
@@ -97,7 +98,7 @@ func (d *demo) prepare(ctx context.Context) error {
 	return nil
 }
 
-// claim makes the root and its marker, and refuses a directory that is not a demo's.
+// claim creates the root and its marker. It refuses a directory that no demo created.
 func (d *demo) claim() error {
 	if err := os.Mkdir(d.root, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		return fmt.Errorf("make the demo's directory: %w", err)
@@ -117,7 +118,7 @@ func (d *demo) claim() error {
 	return nil
 }
 
-// fill puts the tree into node a and follows it until it is everywhere.
+// fill copies the tree into node a, and waits until all nodes have it.
 func (d *demo) fill(ctx context.Context) error {
 	source := goSources(ctx)
 	began := time.Now()
@@ -142,7 +143,7 @@ func (d *demo) fill(ctx context.Context) error {
 	return nil
 }
 
-// follow prints what has arrived where, until all nodes agree after the tree was copied.
+// follow prints progress until the tree is copied and all nodes agree.
 func (d *demo) follow(ctx context.Context, copied <-chan struct{}) error {
 	quick, slow := time.NewTicker(20*time.Millisecond), time.NewTicker(time.Second)
 	defer quick.Stop()
@@ -174,7 +175,7 @@ func (d *demo) follow(ctx context.Context, copied <-chan struct{}) error {
 	}
 }
 
-// printHints tells the user how to go on.
+// printHints tells the user what to try next.
 func (d *demo) printHints() {
 	a, b := d.nodes[0], d.nodes[1]
 	d.printf(`
@@ -189,8 +190,7 @@ Change, move and delete files in any of them. In another terminal:
 		display.ShellWord(filepath.Join(a.dir, "hello.txt")))
 }
 
-// programName is how the user runs this program from a shell: by its name, or where that is not to be found (go run), by
-// its path.
+// programName returns how to run this program from a shell: its name if it is in PATH, otherwise its path.
 func programName() string {
 	const name = "resonate"
 	if _, err := exec.LookPath(name); err == nil {
@@ -203,7 +203,7 @@ func programName() string {
 	return display.ShellWord(exe)
 }
 
-// watch tells of every change that has become the same everywhere, until ctx ends or a node does.
+// watch prints a line whenever the nodes agree on a new state, until ctx is done or a node exits.
 func (d *demo) watch(ctx context.Context) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -233,7 +233,7 @@ func (d *demo) watch(ctx context.Context) error {
 	}
 }
 
-// verify waits for the nodes to agree, and then believes only the disk.
+// verify waits until the nodes agree, and then compares the folders on disk.
 func (d *demo) verify(ctx context.Context) error {
 	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("the nodes did not agree in time"))
 	defer cancel()

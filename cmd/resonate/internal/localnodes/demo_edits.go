@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// editPause lies between two edits, so that each is measured on its own and its line can be read.
+	// editPause separates edits, so that each is measured alone and its line can be read.
 	editPause = 200 * time.Millisecond
-	// editPoll is how often the other folders are looked at: the resolution of what is measured.
+	// editPoll is the polling interval, and so the resolution of the measurement.
 	editPoll = 300 * time.Microsecond
 	// editTimeout is when an edit counts as lost.
 	editTimeout = 10 * time.Second
@@ -39,8 +39,7 @@ func (e edit) how() string {
 	return "in place"
 }
 
-// editFor edits files on random nodes for the given time, prints how long each edit took to be everywhere, and
-// in the end the median.
+// editFor edits files on random nodes for the given time. It prints each edit's latency, and finally the median.
 func (d *demo) editFor(ctx context.Context, length time.Duration) error {
 	d.printf("edits: the node and how it was made, the file, and how long until the others had it")
 	end := time.Now().Add(length)
@@ -53,7 +52,7 @@ func (d *demo) editFor(ctx context.Context, length time.Duration) error {
 		switch {
 		case err == nil:
 			took = append(took, slowest)
-		case !errors.Is(err, fs.ErrNotExist): // such a one was deleted by somebody who plays already
+		case !errors.Is(err, fs.ErrNotExist): // the user may have deleted the file
 			return d.withLogTail(err)
 		}
 		select {
@@ -105,7 +104,7 @@ func (d *demo) measure(ctx context.Context, e edit) (time.Duration, error) {
 	return last, nil
 }
 
-// apply makes the edit and returns the file's new content, and the moment just before it could be seen.
+// apply makes the edit. It returns the file's new content, and the time just before the edit became visible.
 func (d *demo) apply(e edit) (content []byte, began time.Time, err error) {
 	path := filepath.Join(e.node.dir, e.path)
 	old, err := os.ReadFile(path)
@@ -119,7 +118,7 @@ func (d *demo) apply(e edit) (content []byte, began time.Time, err error) {
 		if err != nil {
 			return nil, began, err
 		}
-		// Outside of the folder, so that there is one change to see and not two.
+		// The draft is outside the folder, so that the daemon sees only one change.
 		draft := filepath.Join(d.root, "state", "edits", "draft")
 		if err := os.WriteFile(draft, content, 0o600); err != nil {
 			return nil, began, err
@@ -139,7 +138,7 @@ func (d *demo) apply(e edit) (content []byte, began time.Time, err error) {
 	return content, began, errors.Join(err, f.Close())
 }
 
-// hasContent tells whether the file at path has exactly this content.
+// hasContent reports whether the file at path has exactly this content.
 func hasContent(path string, content []byte) bool {
 	st, err := os.Stat(path)
 	if err != nil || st.Size() != int64(len(content)) {
@@ -149,7 +148,7 @@ func hasContent(path string, content []byte) bool {
 	return err == nil && bytes.Equal(got, content)
 }
 
-// firstDead returns the error of a node that has ended, or nil.
+// firstDead returns the error of a node that has exited, or nil.
 func (d *demo) firstDead() error {
 	for _, n := range d.nodes {
 		select {

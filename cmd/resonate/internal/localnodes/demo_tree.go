@@ -14,7 +14,7 @@ import (
 	"resonate/cmd/resonate/internal/display"
 )
 
-// generatedFiles is the number of files in the tree that stands in where no Go is installed.
+// generatedFiles is the size of the generated tree, which is used if Go is not installed.
 const generatedFiles = 3000
 
 // editable bounds the size of the files that the demo edits.
@@ -26,7 +26,7 @@ type treeSource struct {
 	title string
 }
 
-// goSources finds the sources of the installed Go, which are a good tree: ten thousand real files.
+// goSources returns the sources of the installed Go, about ten thousand real files, or else the generated tree.
 func goSources(ctx context.Context) treeSource {
 	generated := treeSource{title: "a generated tree"}
 	cmd := exec.CommandContext(ctx, "go", "env", "GOROOT")
@@ -43,13 +43,13 @@ func goSources(ctx context.Context) treeSource {
 	return treeSource{dir: dir, title: dir}
 }
 
-// demoTree is what was put into a folder.
+// demoTree describes the files that were put into a folder.
 type demoTree struct {
 	files    int      // all of them
-	editable []string // those fit to be edited, relative to the folder
+	editable []string // files small enough to edit, relative to the folder
 }
 
-// fillTree puts the tree into dir.
+// fillTree copies or generates the tree in dir.
 func fillTree(ctx context.Context, dir string, source treeSource) (demoTree, error) {
 	if source.dir == "" {
 		return generateTree(ctx, dir)
@@ -122,7 +122,7 @@ func copyFile(dst, src string, info fs.FileInfo) (err error) {
 	return err
 }
 
-// generateTree writes a tree of the shape of source code: many small files, some large, a few levels deep.
+// generateTree writes a tree that resembles source code: many small files, some large ones, a few levels deep.
 func generateTree(ctx context.Context, dir string) (demoTree, error) {
 	random := rand.New(rand.NewPCG(1, 2))
 	p := demoTree{files: generatedFiles}

@@ -4,6 +4,6 @@ package localnodes
 
 import "syscall"
 
-// Detached puts a child into a process group of its own, so that Ctrl-C reaches the demo alone, which ends the
-// children in order.
+// Detached puts a child into its own process group, so that Ctrl-C reaches only the parent, which stops its children in
+// order.
 func Detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -1,4 +1,5 @@
-// Package localnodes is a part of the command line.
+// Package localnodes runs several daemons on this machine as child processes, for "resonate demo" and "resonate cluster
+// run".
 package localnodes
 
 import (
@@ -24,13 +25,13 @@ import (
 )
 
 const (
-	// startTimeout bounds the time from starting a daemon to its first answer.
+	// startTimeout limits the time until a new daemon answers.
 	startTimeout = time.Minute
-	// stopTimeout is what a daemon gets between SIGTERM and SIGKILL.
+	// stopTimeout is the time between SIGTERM and SIGKILL.
 	stopTimeout = 10 * time.Second
 )
 
-// group are daemons on this machine that are children of this process, with what they need in one directory.
+// group is a set of child daemons whose folders and state are in one directory.
 type group struct {
 	root  string
 	out   io.Writer
@@ -39,7 +40,7 @@ type group struct {
 	mu sync.Mutex // one line at a time
 }
 
-// node is one of them.
+// node is one child daemon.
 type node struct {
 	name, dir, log string
 	args           []string // besides its folder and peers
@@ -57,7 +58,7 @@ func (d *group) printf(format string, args ...any) {
 	fmt.Fprintf(d.out, format+"\n", args...)
 }
 
-// start runs the nodes, each with the earlier ones as its peers, so that everyone is connected with everyone.
+// start starts the nodes. Each gets the earlier ones as peers, so that all pairs are connected.
 func (d *group) start(ctx context.Context) error {
 	var peers []string
 	for _, n := range d.nodes {
@@ -73,7 +74,7 @@ func (d *group) start(ctx context.Context) error {
 	return nil
 }
 
-// start runs the daemon of a node. Its log goes to a file.
+// start starts the node's daemon, with its log in a file.
 func (n *node) start(peers, environment []string) error {
 	exe, err := os.Executable()
 	if err != nil {
@@ -85,7 +86,7 @@ func (n *node) start(peers, environment []string) error {
 	}
 	defer log.Close() // the child has its own
 	n.cmd = exec.Command(exe, append([]string{"-dir", n.dir}, n.args...)...)
-	n.cmd.Args[0] = os.Args[0] // a binary of several programs goes by it
+	n.cmd.Args[0] = os.Args[0] // a multi-call binary selects the program by this name
 	for _, p := range peers {
 		n.cmd.Args = append(n.cmd.Args, "-peer", p)
 	}
@@ -103,8 +104,8 @@ func (n *node) start(peers, environment []string) error {
 	return nil
 }
 
-// environment is that of this process, but with state and keys in the nodes' own directory, and without the variables
-// that stand in for flags, which are meant for the user's daemons.
+// environment returns this process's environment with the group's own state directories. It drops the RESONATE_
+// variables of daemon flags, which are meant for the user's daemons.
 func (d *group) environment() []string {
 	flags := config.New().Flags
 	env := slices.DeleteFunc(os.Environ(), func(e string) bool {
@@ -117,7 +118,7 @@ func (d *group) environment() []string {
 		"XDG_RUNTIME_DIR="+filepath.Join(state, "run"))
 }
 
-// awaitStart waits until the daemon answers, and notes where it listens.
+// awaitStart waits until the daemon answers, and records its address.
 func (n *node) awaitStart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("node %s did not answer in %v", n.name, startTimeout))
 	defer cancel()
@@ -144,14 +145,14 @@ func (n *node) awaitStart(ctx context.Context) error {
 	}
 }
 
-// deadNode is a daemon that ended before its time.
+// deadNode reports that a daemon exited unexpectedly.
 type deadNode struct{ node *node }
 
 func (e deadNode) Error() string { return fmt.Sprintf("node %s has ended unasked", e.node.name) }
 
 func (n *node) dead() error { return deadNode{n} }
 
-// withLogTail adds the last lines of a dead node's log.
+// withLogTail adds the last lines of the node's log to a deadNode error.
 func (d *group) withLogTail(err error) error {
 	var dead deadNode
 	if !errors.As(err, &dead) {
@@ -166,7 +167,7 @@ func (d *group) withLogTail(err error) error {
 	return fmt.Errorf("%w; the end of its log, %s:\n    %s", err, display.Name(dead.node.log), last)
 }
 
-// statuses asks all nodes.
+// statuses returns the status of every node.
 func (d *group) statuses(ctx context.Context) ([]control.Status, error) {
 	all := make([]control.Status, len(d.nodes))
 	for i, n := range d.nodes {
@@ -184,7 +185,7 @@ func (d *group) statuses(ctx context.Context) ([]control.Status, error) {
 	return all, nil
 }
 
-// agree tells whether there is nothing left to exchange between the nodes.
+// agree reports whether all nodes have the same root hashes.
 func agree(all []control.Status) bool {
 	for _, s := range all {
 		if s.Roots != all[0].Roots {
@@ -194,7 +195,7 @@ func agree(all []control.Status) bool {
 	return true
 }
 
-// sizesLine tells what each node has.
+// sizesLine formats the number and size of each node's files.
 func sizesLine(nodes []*node, all []control.Status) string {
 	parts := make([]string, len(all))
 	for i, s := range all {
@@ -203,7 +204,7 @@ func sizesLine(nodes []*node, all []control.Status) string {
 	return strings.Join(parts, " | ")
 }
 
-// converge waits until every node's changes are with its peers and all agree.
+// converge waits until all changes are sent and the nodes agree.
 func (d *group) converge(ctx context.Context) error {
 	for _, n := range d.nodes {
 		if err := n.client.Wait(ctx, ""); err != nil {
@@ -225,7 +226,7 @@ func (d *group) converge(ctx context.Context) error {
 	}
 }
 
-// stop ends the nodes that run: asked first, killed when they do not listen.
+// stop stops the nodes with SIGTERM, and kills those that do not exit in time.
 func (d *group) stop() {
 	for _, n := range d.nodes {
 		if n.client != nil {
@@ -244,7 +245,7 @@ func (d *group) stop() {
 		case <-n.ended:
 			continue
 		case <-late:
-			late = time.After(0) // the time is the same for all
+			late = time.After(0) // all nodes share one deadline
 		}
 		d.printf("node %s did not end in %v: killed; its log is %s", n.name, stopTimeout, display.Name(n.log))
 		_ = n.cmd.Process.Kill()

@@ -1,4 +1,4 @@
-// Package locate is a part of the command line.
+// Package locate finds the folder that a command refers to, paths in it, and its daemon.
 package locate
 
 import (
@@ -16,14 +16,14 @@ import (
 	"resonate/folder"
 )
 
-// MarkerDir is the directory in the folder that is resonate's own, and makes a directory a folder.
+// MarkerDir is resonate's own directory in a synced folder. MarkerFile in it marks the folder as synced.
 const (
 	MarkerDir  = ".resonate"
 	MarkerFile = "marker"
 )
 
-// Folder returns the absolute path of the folder a command speaks of: dir if it is given, else the nearest
-// one around the working directory.
+// Folder returns the absolute path of dir or, if dir is empty, of the nearest synced folder at or above the working
+// directory.
 func Folder(dir string) (string, error) {
 	if dir != "" {
 		abs, err := filepath.Abs(dir)
@@ -49,12 +49,13 @@ func Folder(dir string) (string, error) {
 	}
 }
 
+// HasMarker reports whether dir is a synced folder.
 func HasMarker(dir string) bool {
 	st, err := os.Lstat(filepath.Join(dir, MarkerDir, MarkerFile))
 	return err == nil && st.Mode().IsRegular()
 }
 
-// CheckDirectory tells why dir cannot be a folder, with what to do about it; nil if it can.
+// CheckDirectory returns an error with a remedy unless dir is a readable directory.
 func CheckDirectory(dir string) error {
 	what := "open folder " + display.Name(dir)
 	f, err := os.Open(dir)
@@ -77,7 +78,7 @@ func CheckDirectory(dir string) error {
 	return nil
 }
 
-// Dial returns a client of the daemon that runs on the folder.
+// Dial connects to the daemon of the folder top. If none runs, the error wraps control.ErrNoDaemon.
 func Dial(ctx context.Context, top string) (*control.Client, error) {
 	start := "start it with: resonate -dir " + display.ShellWord(top)
 	none := failure.New("", fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(top)), start)
@@ -85,7 +86,7 @@ func Dial(ctx context.Context, top string) (*control.Client, error) {
 		return nil, none
 	}
 	socket, err := folder.ControlSocket(top)
-	if errors.Is(err, fs.ErrNotExist) { // no daemon has ever got as far as that
+	if errors.Is(err, fs.ErrNotExist) { // no daemon has opened a socket yet
 		return nil, none
 	}
 	if err != nil {
@@ -98,9 +99,9 @@ func Dial(ctx context.Context, top string) (*control.Client, error) {
 	return client, err
 }
 
-// Path turns an operand into a path relative to the folder, with slashes; "" is the folder itself. A
-// relative operand is meant from the working directory if that leads into the folder, else from the folder.
-// The last element is never resolved: it may be a symlink that is itself meant, or be gone.
+// Path converts an operand to a slash-separated path relative to the folder top; "" is the folder itself. A relative
+// operand starts at the working directory if that leads into the folder, otherwise at the folder. The last element is
+// not resolved, because it may be a symlink or deleted.
 func Path(top, operand string) (string, error) {
 	if operand == "" {
 		return "", failure.Usage{Cause: "an empty path names nothing"}
@@ -126,7 +127,7 @@ func Path(top, operand string) (string, error) {
 	return "", failure.Usage{Cause: fmt.Sprintf("%s is not in the folder %s", display.Name(operand), display.Name(top)), Remedy: "name a path in it"}
 }
 
-// insideFolder tells whether the working directory is in the folder.
+// insideFolder reports whether the working directory is in the folder.
 func insideFolder(top string) bool {
 	here, err := os.Getwd()
 	if err != nil {
@@ -136,7 +137,7 @@ func insideFolder(top string) bool {
 	return ok
 }
 
-// Below returns path relative to base, with slashes, if it is not outside.
+// Below returns path relative to base, with slashes. It returns false if path is outside base.
 func Below(base, path string) (string, bool) {
 	rel, err := filepath.Rel(base, path)
 	if err != nil || rel == ".." || strings.HasPrefix(rel, ".."+string(filepath.Separator)) {
@@ -148,7 +149,7 @@ func Below(base, path string) (string, bool) {
 	return filepath.ToSlash(rel), true
 }
 
-// RealPath follows the symlinks in path, as far as it exists.
+// RealPath resolves the symlinks in the part of path that exists.
 func RealPath(path string) string {
 	if r, err := filepath.EvalSymlinks(path); err == nil {
 		return r
@@ -160,6 +161,7 @@ func RealPath(path string) string {
 	return filepath.Join(RealPath(parent), filepath.Base(path))
 }
 
+// Status returns the status of the daemon of the folder top.
 func Status(ctx context.Context, top string) (*control.Status, error) {
 	client, err := Dial(ctx, top)
 	if err != nil {

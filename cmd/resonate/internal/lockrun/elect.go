@@ -9,15 +9,15 @@ import (
 	"resonate/control"
 )
 
-// How long elect waits for its turn in one request, and at least and at most between two that failed.
+// electWait limits one lock request. The pause between failed requests grows from electPause to electMaxPause.
 const (
 	ElectWait     = 10 * time.Minute
 	electPause    = 200 * time.Millisecond
 	electMaxPause = 10 * time.Second
 )
 
-// Elect runs the command whenever it is this machine's turn, until it ends by itself.
-func Elect(ctx context.Context, g *guard, q control.LockRequest) error {
+// Elect runs the command whenever this machine holds the lock, until the command exits by itself.
+func Elect(ctx context.Context, g *Guard, q control.LockRequest) error {
 	for {
 		held, err := awaitTurn(ctx, g, q)
 		if err != nil {
@@ -29,7 +29,7 @@ func Elect(ctx context.Context, g *guard, q control.LockRequest) error {
 		}
 		if end.lost == nil {
 			if err := g.release(held); err != nil {
-				g.warnf("%v", err) // it has run, and ended: that it was not alone to the last moment changes nothing
+				g.warnf("%v", err) // the command has finished, so losing the lock now changes nothing
 			}
 			return end.error(q.Resource)
 		}
@@ -40,9 +40,9 @@ func Elect(ctx context.Context, g *guard, q control.LockRequest) error {
 	}
 }
 
-// awaitTurn waits until this machine holds the name. Whatever keeps it from that is told once, and waited out, in whatever words it comes: who stands
-// by has to be there when the holder dies, though its own daemon was started again meanwhile. Only a request that is wrong stays so.
-func awaitTurn(ctx context.Context, g *guard, q control.LockRequest) (held heldLock, err error) {
+// awaitTurn waits until this machine holds the lock. It prints each new error once and retries, so that a standby
+// survives a restart of its daemon. Only an invalid request is final.
+func awaitTurn(ctx context.Context, g *Guard, q control.LockRequest) (held heldLock, err error) {
 	told := ""
 	for pause := electPause; ; pause = min(2*pause, electMaxPause) {
 		begin := time.Now()
@@ -64,7 +64,7 @@ func awaitTurn(ctx context.Context, g *guard, q control.LockRequest) (held heldL
 	}
 }
 
-// sleep returns after a time, or with the error of ctx when that ends.
+// sleep waits for d, or returns the error of ctx.
 func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -76,8 +76,9 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Once runs the command unless somebody else does or did. After success the lock is kept for what is left of length since the start.
-func Once(ctx context.Context, g *guard, q control.LockRequest, length time.Duration) error {
+// Once runs the command unless another machine holds the lock. After a success, the lock stays held until length has
+// passed since the start.
+func Once(ctx context.Context, g *Guard, q control.LockRequest, length time.Duration) error {
 	held, err := g.acquire(ctx, q)
 	if errors.Is(err, control.ErrHeldElsewhere) {
 		return nil

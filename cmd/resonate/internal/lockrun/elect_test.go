@@ -28,7 +28,7 @@ func (r *refusals) Lock(context.Context, control.LockRequest) (control.Lock, err
 	return control.Lock{}, err
 }
 
-// Who stands by goes on to do so when its daemon is started again, in whatever words the end of that reaches it.
+// A standby keeps waiting across a restart of its daemon, whatever error that causes.
 func TestTurnOutlivesDaemon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var told bytes.Buffer
@@ -36,7 +36,7 @@ func TestTurnOutlivesDaemon(t *testing.T) {
 			errors.New("ask the daemon at s: EOF"), errors.New("context canceled"), fmt.Errorf("%w: this node is ending", control.ErrNoLocks),
 			control.ErrNoDaemon, fmt.Errorf("its turn came while nothing was heard of this node: %w", control.ErrNotHeld),
 		}}
-		g := &guard{Console: terminal.Console{Err: &told}, locker: r}
+		g := &Guard{Console: terminal.Console{Err: &told}, locker: r}
 		held, err := awaitTurn(t.Context(), g, control.LockRequest{Resource: control.Resource{Name: "x"}, TTL: time.Minute})
 		if err != nil || held.ID != "granted" {
 			t.Errorf("got %q, %v; want the lock in the end; told:\n%s", held.ID, err, &told)
@@ -44,11 +44,11 @@ func TestTurnOutlivesDaemon(t *testing.T) {
 	})
 }
 
-// What is wrong with the request is so for ever: it is told, and not waited out.
+// An invalid request is reported, and not retried.
 func TestTurnOfBadRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := fmt.Errorf("ttl: %w", control.ErrBadArgument)
-		g := &guard{Console: terminal.Console{Err: new(bytes.Buffer)}, locker: &refusals{left: []error{bad}}}
+		g := &Guard{Console: terminal.Console{Err: new(bytes.Buffer)}, locker: &refusals{left: []error{bad}}}
 		if _, err := awaitTurn(t.Context(), g, control.LockRequest{TTL: time.Minute}); !errors.Is(err, bad) {
 			t.Errorf("got %v, want %v", err, bad)
 		}

@@ -13,7 +13,7 @@ import (
 const noMajorityRemedy = "see who is missing: resonate cluster; if it is lost for good: resonate cluster take-over; " +
 	"with a third voter, locks survive the loss of one machine: resonate witness"
 
-// Explain tells why a resource could not be locked, and what to do about it.
+// Explain adds the holders and a remedy to the error of a lock request.
 func Explain(on control.Resource, err error, now time.Time) error {
 	what := "lock " + display.Resource(on)
 	held := (*control.HeldError)(nil)

@@ -1,4 +1,5 @@
-// Package lockrun is a part of the command line.
+// Package lockrun runs a command under a cluster lock, for "resonate lock", "elect" and "run-once". It renews the lock,
+// and stops the command if the lock is lost.
 package lockrun
 
 import (
@@ -15,45 +16,45 @@ import (
 	"resonate/control"
 )
 
-// keepTimeout bounds the last renewal of a lock that outlives us.
+// keepTimeout limits the final renewal of a lock that outlives this process.
 const keepTimeout = 30 * time.Second
 
-// guard runs a command under a lock: it renews the lock while the command runs, and ends the command when the lock is lost.
-type guard struct {
+// A Guard runs a command under a lock.
+type Guard struct {
 	terminal.Console
 	locker  control.Locker
 	program child.Program
 	signals *child.Signals
 }
 
-// heldLock is a lock that we hold.
+// heldLock is a granted lock.
 type heldLock struct {
 	control.Lock
 	ttl    time.Duration
-	asked  time.Time // it is ours until ttl after this, whatever became of the answer
-	commit bool      // with -rollback: the command has ended well, and is not undone
+	asked  time.Time // the lock is valid until ttl after this time
+	commit bool      // with -rollback: the command succeeded, and its changes stay
 }
 
-// New finds the program, before anything is locked for it, and takes the signals that are meant for it from now on.
-func New(c terminal.Console, locker control.Locker, argv []string) (*guard, error) {
+// New looks the program up before anything is locked, and starts catching the signals that are meant for it.
+func New(c terminal.Console, locker control.Locker, argv []string) (*Guard, error) {
 	p, err := child.Find(argv)
 	if err != nil {
 		return nil, err
 	}
-	p.Shared = terminal.Is(c.In) || child.InForeground() // as it is now: while we wait, we may go to the background, and the command with us
-	return &guard{Console: c, locker: locker, program: p, signals: child.TakeSignals(p.Shared)}, nil
+	p.Shared = terminal.Is(c.In) || child.InForeground() // decided now: we may move to the background while we wait
+	return &Guard{Console: c, locker: locker, program: p, signals: child.TakeSignals(p.Shared)}, nil
 }
 
-// Close gives the signals back.
-func (g *guard) Close() { g.signals.Restore() }
+// Close stops catching signals.
+func (g *Guard) Close() { g.signals.Restore() }
 
 // warnf writes a line to stderr.
-func (g *guard) warnf(format string, args ...any) {
+func (g *Guard) warnf(format string, args ...any) {
 	fmt.Fprintf(g.Err, "resonate: "+format+"\n", args...)
 }
 
-// acquire locks. Where that has taken long the lock is renewed at once: its time is counted from before it was asked for.
-func (g *guard) acquire(ctx context.Context, q control.LockRequest) (heldLock, error) {
+// acquire takes the lock. After a long wait it renews the lock at once, because the TTL counts from the request.
+func (g *Guard) acquire(ctx context.Context, q control.LockRequest) (heldLock, error) {
 	h := heldLock{ttl: q.TTL, asked: time.Now()}
 	var err error
 	if h.Lock, err = g.locker.Lock(ctx, q); err != nil {
@@ -68,10 +69,11 @@ func (g *guard) acquire(ctx context.Context, q control.LockRequest) (heldLock, e
 	return h, nil
 }
 
-// release unlocks, whatever has become of the context. What was changed under the lock is read and let out before, which takes long where it is large:
-// so the lock is renewed until then, and only who does not answer that is not waited for. It fails if the lock was lost before, or not all could be
-// let out; what else goes wrong is told, and mends itself.
-func (g *guard) release(h heldLock) error {
+// release unlocks, even if the context is cancelled. The daemon first reads and publishes the changes made under the
+// lock, which can take long, so the lock is renewed meanwhile; release gives up only if renewals go unanswered. It
+// fails if the lock was lost or some changes could not be published. Other errors are only printed, because the lock
+// expires anyway.
+func (g *Guard) release(h heldLock) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	kept := heldLock{Lock: h.Lock, ttl: min(h.ttl, TTL), asked: time.Now()}
@@ -95,16 +97,16 @@ func (g *guard) release(h heldLock) error {
 	return g.finished(h, err)
 }
 
-// keepFor leaves the lock held for a time after we have ended.
-func (g *guard) keepFor(h heldLock, left time.Duration) error {
+// keepFor leaves the lock held for the given time after this process exits.
+func (g *Guard) keepFor(h heldLock, left time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), keepTimeout)
 	defer cancel()
 	_, err := g.locker.Renew(ctx, h.ID, left)
 	return g.finished(h, err)
 }
 
-// finished returns err if it says that the lock was lost, and else tells it.
-func (g *guard) finished(h heldLock, err error) error {
+// finished returns err if the lock was lost, and prints any other error.
+func (g *Guard) finished(h heldLock, err error) error {
 	if err == nil || isLost(err) {
 		return err
 	}
@@ -112,18 +114,18 @@ func (g *guard) finished(h heldLock, err error) error {
 	return nil
 }
 
-// isLost tells whether an error says that a lock is over.
+// isLost reports whether err means that the lock is no longer held.
 func isLost(err error) bool {
 	return errors.Is(err, control.ErrNotHeld) || errors.Is(err, control.ErrNotFound) || errors.Is(err, errNotRenewed)
 }
 
-// result is how a command under a lock has ended.
+// result is the outcome of a command that ran under a lock.
 type result struct {
 	code int
-	lost error // the lock was lost before that, or could not be let go as it should
+	lost error // the lock was lost, or could not be released
 }
 
-// lostError is the error for a lock that was lost.
+// lostError describes a lock that was lost, or could not be released.
 func (e result) lostError(on control.Resource) error {
 	if !isLost(e.lost) {
 		return fmt.Errorf("lock %s: %w", display.Resource(on), e.lost)
@@ -131,7 +133,7 @@ func (e result) lostError(on control.Resource) error {
 	return fmt.Errorf("lock %s: lost while the command ran, which was ended: %w", display.Resource(on), e.lost)
 }
 
-// error is how we end.
+// error returns the error that sets our exit code, or nil.
 func (e result) error(on control.Resource) error {
 	switch {
 	case e.lost != nil:
@@ -142,10 +144,10 @@ func (e result) error(on control.Resource) error {
 	return nil
 }
 
-// run runs the command under the lock and returns how it ended; the lock is left as it is then. The error is that it could not be run.
-// Signals to us go to the command: it decides whether to end.
-func (g *guard) run(ctx context.Context, h heldLock) (result, error) {
-	if ctx.Err() != nil { // before it had begun
+// run runs the command and returns its result, without releasing the lock. An error means that the command could not
+// start. Signals are forwarded, and the command decides whether to exit.
+func (g *Guard) run(ctx context.Context, h heldLock) (result, error) {
+	if ctx.Err() != nil { // cancelled before the start
 		return result{}, fmt.Errorf("run %s: %w", display.Name(g.program.Name), ctx.Err())
 	}
 	p, err := g.program.Start(g.Console, "RESONATE_LOCK_TOKEN="+h.Token.String(), "RESONATE_LOCK_ID="+h.ID)
@@ -175,19 +177,19 @@ func (g *guard) run(ctx context.Context, h heldLock) (result, error) {
 	}
 	stop()
 	if end.lost == nil {
-		end.lost = <-lost // nil, unless it came in this moment
+		end.lost = <-lost // nil, unless the lock was lost just now
 	}
 	return end, nil
 }
 
-// grace is what a command gets to end by itself when its lock is lost: no longer than until somebody else can have it.
+// grace is how long a command may take to exit after its lock is lost. It ends before another node can get the lock.
 func (h heldLock) grace() time.Duration { return h.ttl / 3 }
 
-// TTL is how long a lock that a command runs under outlives this program, where it is killed.
+// TTL is how long the lock of a command stays held if this process is killed.
 const TTL = 30 * time.Second
 
 // Run takes the lock q, calls granted, runs the command, and releases the lock.
-func Run(ctx context.Context, g *guard, q control.LockRequest, granted func(control.Lock)) error {
+func Run(ctx context.Context, g *Guard, q control.LockRequest, granted func(control.Lock)) error {
 	on := q.Resource
 	held, err := g.acquire(ctx, q)
 	if err != nil {

@@ -43,7 +43,7 @@ func keep(t *testing.T, r *renewals, until time.Duration) (after time.Duration, 
 	return time.Since(r.start), end
 }
 
-// A lock is renewed each third of its time. What fails is tried again, and given up while there is still time for the command to end.
+// A lock is renewed after each third of its TTL. Failed renewals are retried while the command still has time to exit.
 func TestLockIsKept(t *testing.T) {
 	t.Run("renewed", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
@@ -107,7 +107,7 @@ func (s *slowUnlock) Unlock(ctx context.Context, _ string) error {
 	}
 }
 
-// While a lock is let go, which takes as long as reading what was changed under it, it is renewed. Only who does not answer is not waited for.
+// A lock is renewed while it is being released, unless the daemon stops answering.
 func TestLockIsKeptUntilLetGo(t *testing.T) {
 	late := fmt.Errorf("not all is let out: %w", control.ErrTimeout)
 	answers := func(context.Context) error { return nil }
@@ -129,7 +129,7 @@ func TestLockIsKeptUntilLetGo(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				begun := time.Now()
 				s := &slowUnlock{renewals{answer: row.renews, start: begun}, row.takes, row.err}
-				g := &guard{Console: terminal.Console{Err: new(bytes.Buffer)}, locker: s}
+				g := &Guard{Console: terminal.Console{Err: new(bytes.Buffer)}, locker: s}
 				err := g.release(heldLock{ttl: time.Hour, asked: begun.Add(-time.Minute)})
 				if took := time.Since(begun); !errors.Is(err, row.want) || took != row.after || len(s.times) < row.leastTimes {
 					t.Errorf("got %v after %v, renewed %d times; want %v after %v, %d times", err, took, len(s.times), row.want, row.after, row.leastTimes)

@@ -9,15 +9,15 @@ import (
 	"resonate/control"
 )
 
-// errNotRenewed: the lock could not be renewed in time, so that somebody else may have it soon.
+// errNotRenewed means that renewals failed for so long that another node may soon get the lock.
 var errNotRenewed = errors.New("it could not be renewed in time")
 
-// elapsed is the time from a to b by the clock that went further: the monotonic one of Go stops while the machine is suspended, and that
-// of the day may be set back.
+// elapsed returns the time from a to b by whichever clock advanced more. Go's monotonic clock stops during suspend, and
+// the wall clock may be set back.
 func elapsed(a, b time.Time) time.Duration { return max(b.Sub(a), b.Round(0).Sub(a.Round(0))) }
 
-// keepLock renews a lock until ctx ends (nil), or returns why it is lost: it is over, or could not be renewed for two thirds of its TTL. What
-// is left is for the command to end in.
+// keepLock renews a lock until ctx is done, and then returns nil. It returns an error if the lock is lost, or was not
+// renewed for two thirds of its TTL. The last third is for the command to exit.
 func keepLock(ctx context.Context, locker control.Locker, h heldLock) error {
 	watching, stop := context.WithCancel(ctx)
 	over := make(chan error, 1)
@@ -32,12 +32,12 @@ func keepLock(ctx context.Context, locker control.Locker, h heldLock) error {
 	return err
 }
 
-// renewLock is keepLock with what was seen of the lock's end coming through over.
+// renewLock is keepLock for a caller that reports the loss of the lock on over.
 func renewLock(ctx context.Context, locker control.Locker, h heldLock, over <-chan error) error {
 	tick := time.NewTicker(min(max(h.ttl/30, 20*time.Millisecond), time.Second))
 	defer tick.Stop()
 	var last error   // of a renewal
-	tried := h.asked // when the last one was
+	tried := h.asked // time of the last renewal attempt
 	for {
 		select {
 		case <-ctx.Done():
@@ -69,7 +69,7 @@ func renewLock(ctx context.Context, locker control.Locker, h heldLock, over <-ch
 	}
 }
 
-// watchLock returns how a lock ended, as soon as it does, or nil when ctx ends.
+// watchLock returns an error as soon as the lock is lost, or nil when ctx is done.
 func watchLock(ctx context.Context, locker control.Locker, id string) error {
 	for {
 		err := locker.Watch(ctx, id)
@@ -79,7 +79,7 @@ func watchLock(ctx context.Context, locker control.Locker, id string) error {
 		case isLost(err):
 			return err
 		}
-		if sleep(ctx, time.Second) != nil { // no daemon, perhaps: renewals say when that matters
+		if sleep(ctx, time.Second) != nil { // the daemon may be down; failing renewals report that
 			return nil
 		}
 	}

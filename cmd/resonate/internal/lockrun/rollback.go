@@ -7,9 +7,9 @@ import (
 	"resonate/control"
 )
 
-// commitOrUndo lets go of a lock under which a command ran that can be undone: what it did stays if it has ended well, and is
-// undone otherwise.
-func (g *guard) commitOrUndo(h heldLock, end result, on control.Resource) error {
+// commitOrUndo releases the lock of a command that ran with -rollback. Its changes stay if it succeeded, and are undone
+// otherwise.
+func (g *Guard) commitOrUndo(h heldLock, end result, on control.Resource) error {
 	h.commit = end.lost == nil && end.code == 0
 	err := g.release(h)
 	if isLost(err) && end.lost == nil {

@@ -17,12 +17,12 @@ import (
 	"resonate/durable"
 )
 
-// keysPointer is the file in a node's state that says which folder -http-keys named last: for commands, which are not
-// told that flag.
+// keysPointer is the file in a node's state that records the last -http-keys directory, for commands that lack the
+// flag.
 const keysPointer = "http-keys"
 
-// KeysDir returns the folder of tokens and certificate of the node with that state; fs.ErrNotExist: there is no such
-// state.
+// KeysDir returns the directory of a node's tokens and certificate. If the state directory does not exist, the error
+// wraps fs.ErrNotExist.
 func KeysDir(state string) (string, error) {
 	if _, err := os.Stat(state); err != nil {
 		return "", fmt.Errorf("find the tokens: %w", err)
@@ -37,7 +37,7 @@ func KeysDir(state string) (string, error) {
 	return strings.TrimSuffix(string(text), "\n"), nil
 }
 
-// listenHTTP listens for scripts where -http says; nil: nowhere.
+// listenHTTP opens the port of the HTTP API. It returns nil without -http.
 func listenHTTP(s *config.Settings, state string, log *slog.Logger) (*control.Door, error) {
 	if s.HTTP == "" {
 		return nil, nil
@@ -48,7 +48,7 @@ func listenHTTP(s *config.Settings, state string, log *slog.Logger) (*control.Do
 			return nil, fmt.Errorf("forget where the tokens were: %w", err)
 		}
 	} else {
-		keys = filepath.Join(s.HTTPKeys, locate.MarkerDir) // which no node sends, wherever it lies
+		keys = filepath.Join(s.HTTPKeys, locate.MarkerDir) // never synced, wherever it is
 		if err := os.MkdirAll(keys, 0o700); err != nil {
 			return nil, fmt.Errorf("make the folder that -http-keys names: %w", err)
 		}

@@ -18,7 +18,7 @@ import (
 	"resonate/replica"
 )
 
-// serveMount mounts the folder, and unmounts it when ctx ends.
+// serveMount mounts the folder, and unmounts it when ctx is done.
 func serveMount(ctx context.Context, s *config.Settings, n *node.Node, log *slog.Logger) error {
 	at, err := s.Mount.Mountpoint(s.Dir)
 	if err != nil {
@@ -44,7 +44,7 @@ func serveMount(ctx context.Context, s *config.Settings, n *node.Node, log *slog
 	return m.Run(ctx)
 }
 
-// diskReserve is how many bytes of the disk the history leaves free.
+// diskReserve is the disk space, in bytes, that the history leaves free.
 const diskReserve = 1 << 30
 
 // openNode opens the node that the settings describe.

@@ -14,34 +14,34 @@ import (
 )
 
 const (
-	// notifyInterval is how often the service manager is told what has changed, at most.
+	// notifyInterval is the shortest time between two status updates.
 	notifyInterval = time.Second
-	// statusTimeout bounds how long the daemon may take to answer when there is no watchdog.
+	// statusTimeout limits a status request if there is no watchdog.
 	statusTimeout = 30 * time.Second
-	// statusWidth is the length of the line that the service manager is told, in characters.
+	// statusWidth is the maximum length of the status, in characters.
 	statusWidth = 200
 )
 
-// A notifier is what the service manager is told of this daemon, if there is one.
+// notifier reports the daemon's state to the service manager.
 type notifier struct {
 	manager  *service.Manager // nil: none
 	log      *slog.Logger
 	last     string                 // status
-	alive    time.Time              // when it was told that the daemon is
-	ready    atomic.Bool            // the manager knows that the daemon is
-	starting sync.Mutex             // held while the manager is told that the daemon is ready
-	note     atomic.Pointer[string] // what comes after the state; nil: nothing
-	failed   atomic.Bool            // the log has it that the manager cannot be told
+	alive    time.Time              // time of the last watchdog notification
+	ready    atomic.Bool            // READY was sent
+	starting sync.Mutex             // held while READY is sent
+	note     atomic.Pointer[string] // appended to the status; may be nil
+	failed   atomic.Bool            // a failure to notify was logged
 }
 
-// An statusReply is what the daemon has answered.
+// statusReply is the result of a status request.
 type statusReply struct {
 	status control.Status
 	err    error
 }
 
-// run tells until ctx ends: that the daemon is ready, once it has answered; how it is, when that changes; and that it is
-// alive, as long as it answers. So a daemon whose loop is stuck is not kept alive by a part of it that works.
+// run notifies the manager until ctx is done: READY after the first status reply, then each change of the status, and
+// the watchdog as long as replies arrive. So the watchdog also detects a daemon in which only the main loop is stuck.
 func (t *notifier) run(ctx context.Context, d control.Daemon) error {
 	pause, within := notifyInterval, statusTimeout
 	if w := t.manager.Watchdog(); w > 0 {
@@ -50,10 +50,10 @@ func (t *notifier) run(ctx context.Context, d control.Daemon) error {
 	tick := time.NewTicker(pause)
 	defer tick.Stop()
 	answers := make(chan statusReply)
-	var asked time.Time // the last question has no answer yet; zero: it has
+	var asked time.Time // start of the pending status request; zero if there is none
 	ask := func() {
 		asked = time.Now()
-		go func() { // which a stuck loop holds as well; run waits for it
+		go func() { // blocks if the main loop is stuck; run waits for it
 			st, err := d.Status(ctx)
 			answers <- statusReply{st, err}
 		}()
@@ -81,10 +81,10 @@ func (t *notifier) run(ctx context.Context, d control.Daemon) error {
 	}
 }
 
-// handleReply tells what the daemon has answered. It answers about once every pause.
+// handleReply reports one status reply. Replies arrive about once per pause.
 func (t *notifier) handleReply(a statusReply, pause time.Duration) {
 	if a.err != nil {
-		return // it is about to end
+		return // the daemon is stopping
 	}
 	text := display.Summary(a.status)
 	if note := t.note.Load(); note != nil {
@@ -106,7 +106,7 @@ func (t *notifier) handleReply(a statusReply, pause time.Duration) {
 	}
 }
 
-// status tells the state if it has changed.
+// status reports the status if it has changed.
 func (t *notifier) status(text string) {
 	if text != t.last {
 		t.last = text
@@ -114,10 +114,10 @@ func (t *notifier) status(text string) {
 	}
 }
 
-// reloading tells that the configuration is read, and the function returned that it was. What is wrong with it stands in
-// the status until it is put right.
+// reloading reports the start of a reload, and returns a function that reports its result. An error stays in the status
+// until a later reload succeeds.
 func (t *notifier) reloading() func(err error) {
-	t.starting.Lock() // the manager may ask for it in the instant in which it was told that the daemon is ready
+	t.starting.Lock() // the manager may request a reload immediately after READY
 	ready := t.ready.Load()
 	t.starting.Unlock()
 	if ready {
@@ -137,7 +137,7 @@ func (t *notifier) reloading() func(err error) {
 	}
 }
 
-// logOnce logs once that the manager cannot be told.
+// logOnce logs the first failure to notify the manager.
 func (t *notifier) logOnce(err error) {
 	if err != nil && !t.failed.Swap(true) {
 		t.log.Warn("the service manager is not told", "err", err)

@@ -13,7 +13,8 @@ import (
 	"resonate/service"
 )
 
-// TestReloadRightAfterReady asks for a reload in the instant in which the manager is told that the daemon is ready, again and again.
+// TestReloadRightAfterReady asks for a reload in the instant in which the manager is told that the daemon is ready,
+// again and again.
 func TestReloadRightAfterReady(t *testing.T) {
 	level.E2E(t)
 	socket := filepath.Join(t.TempDir(), "notify")

@@ -19,18 +19,18 @@ import (
 	"resonate/node"
 )
 
-// A reloader reads the configuration of a running daemon again.
+// reloader applies a changed configuration file to a running daemon.
 type reloader struct {
 	settings *config.Settings
 	env      func(string) string
 	log      *slog.Logger
 	notifier *notifier
-	current  map[string]string                       // the value of each flag that is in effect
-	setters  map[string]func(*config.Settings) error // how one is changed, by flag
+	current  map[string]string                       // the value in effect, by flag
+	setters  map[string]func(*config.Settings) error // by flag
 }
 
-// newReloader is the one place that says what can change while a daemon runs, and how; what has no way here waits for a
-// restart. The settings that a way is given were checked.
+// newReloader defines which settings can change at run time, and how. All others need a restart. Setters receive
+// validated settings.
 func newReloader(s *config.Settings, env func(string) string, log *slog.Logger, level *slog.LevelVar, t *notifier, n *node.Node) *reloader {
 	r := &reloader{settings: s, env: env, log: log, notifier: t, current: map[string]string{}}
 	s.Flags.VisitAll(func(f *flag.Flag) { r.current[f.Name] = f.Value.String() })
@@ -43,8 +43,7 @@ func newReloader(s *config.Settings, env func(string) string, log *slog.Logger, 
 	return r
 }
 
-// run reads the configuration at each hangup until ctx ends. It ends with the terminal that the daemon was started on:
-// its hangup is no call to read a file.
+// run reloads at each SIGHUP until ctx is done. It returns if the signal means that the daemon's terminal is gone.
 func (r *reloader) run(ctx context.Context, hangups <-chan os.Signal, s *terminal.Screen) error {
 	for {
 		select {
@@ -62,7 +61,7 @@ func (r *reloader) run(ctx context.Context, hangups <-chan os.Signal, s *termina
 	}
 }
 
-// reload reads the file, and puts into effect what it can. Where the file is wrong all stays as it is.
+// reload reads the file and applies what it can. An invalid file changes nothing.
 func (r *reloader) reload() error {
 	path := r.settings.File.Path
 	next, err := r.settings.Reread(r.env)
@@ -81,8 +80,7 @@ func (r *reloader) reload() error {
 	return err
 }
 
-// apply puts the settings into effect that are not what counts now, and can be. It returns which those are, and which
-// wait for a restart.
+// apply applies the changed settings that have a setter. It returns their names, and those that need a restart.
 func (r *reloader) apply(next *config.Settings) (applied, later []string, err error) {
 	var problems []error
 	next.Flags.VisitAll(func(f *flag.Flag) {
@@ -105,13 +103,13 @@ func (r *reloader) apply(next *config.Settings) (applied, later []string, err er
 	return applied, later, errors.Join(problems...)
 }
 
-// takeHangups returns a channel on which SIGHUP arrives from now on, instead of ending the program, until restore is
-// called. Where the signal is ignored (nohup(1)), nothing arrives.
+// takeHangups delivers SIGHUP to a channel, instead of stopping the program, until restore is called. If the signal is
+// ignored, as under nohup(1), the channel is nil.
 func takeHangups() (hangups <-chan os.Signal, restore func()) {
 	if signal.Ignored(syscall.SIGHUP) {
 		return nil, func() {}
 	}
-	signal.Ignore(syscall.SIGHUP) // which takes it from whom it ended
+	signal.Ignore(syscall.SIGHUP) // removes the handler that stops the program
 	ch := make(chan os.Signal, 1)
 	signal.Notify(ch, syscall.SIGHUP)
 	return ch, func() { signal.Stop(ch) }

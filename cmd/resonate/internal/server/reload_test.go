@@ -8,7 +8,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 )
 
-// What apply cannot do is told, and not taken for done.
+// A setting that cannot be applied is reported, and tried again at the next reload.
 func TestSettingThatCannotBeApplied(t *testing.T) {
 	r := newReloader(config.New(), nil, nil, nil, nil, nil)
 	refuse, calls := true, 0

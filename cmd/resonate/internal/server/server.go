@@ -1,4 +1,5 @@
-// Package server is a part of the command line.
+// Package server runs the daemon: it opens the node, and serves the control socket, the HTTP API and the mount. It also
+// notifies the service manager and reloads the configuration.
 package server
 
 import (
@@ -22,11 +23,11 @@ import (
 	"resonate/service"
 )
 
-// ErrDone is what a beginning returns that wants the daemon to end, as it has done what it was started for.
+// ErrDone is returned by the begin function of Run to stop the daemon without an error.
 var ErrDone = errors.New("done")
 
-// Run keeps the folder in step until ctx ends, which is no error. Once commands can reach it, begin is run, unless it is nil; its
-// error ends the daemon.
+// Run syncs the folder until ctx is done, which is not an error. If begin is not nil, Run calls it once the control
+// socket is open; an error from it stops the daemon.
 func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *service.Manager, c terminal.Console, begin func(context.Context, *node.Node) error) error {
 	out, screen := terminal.LogOutput(c.Err)
 	level := new(slog.LevelVar)
@@ -48,18 +49,18 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 	if err != nil {
 		return errors.Join(err, ln.Close(), n.Close())
 	}
-	// Who reads this line may go on to ask the daemon: its socket is there.
+	// The socket is open by now, so a reader of this line can connect.
 	log.Info(fmt.Sprintf("Listening on %s", n.Addr()), "dir", s.Dir)
 
 	told := &notifier{manager: manager, log: log}
 	var hangups <-chan os.Signal
-	if s.File.Path != "" { // from before anybody is told that the daemon is ready
+	if s.File.Path != "" { // catch SIGHUP before the daemon reports that it is ready
 		var restore func()
 		hangups, restore = takeHangups()
 		defer restore()
 	}
 
-	// Whoever ends first ends the others: a replica that must not go on takes its socket along.
+	// The first part that returns stops the others, so a stopped replica closes its socket.
 	var parts errgroup.Group
 	part := func(f func() error) {
 		parts.Go(func() error {
@@ -77,7 +78,7 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 		part(func() error { return control.ServeREST(ctx, scripts, r.Served(), locker, n.Files(), log) })
 	}
 	part(func() error {
-		if begin != nil { // before the line of state: it may ask something
+		if begin != nil { // before the status line, because it may ask a question
 			if err := begin(ctx, n); err != nil {
 				return err
 			}
@@ -111,7 +112,7 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 	return err
 }
 
-// listenControl makes the socket for the user's commands.
+// listenControl opens the control socket.
 func listenControl(socket string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(socket), 0o700); err != nil {
 		return nil, fmt.Errorf("make the folder of the control socket: %w", err)

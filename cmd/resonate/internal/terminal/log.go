@@ -12,14 +12,14 @@ import (
 	"resonate/cmd/resonate/internal/display"
 )
 
-// Handler writes log lines for a person at a terminal: the time of day, what happened, and then the facts as the
-// structured log has them. It may be used by several goroutines.
+// Handler writes log lines for a terminal: the time of day, the message, and the attributes. It is safe for concurrent
+// use.
 type Handler struct {
 	facts  slog.Handler // writes the attributes alone, to line
 	shared *lineBuffer
 }
 
-// lineBuffer is what a handler and those derived from it write to.
+// lineBuffer is shared by a handler and the handlers derived from it.
 type lineBuffer struct {
 	mu   sync.Mutex
 	out  io.Writer
@@ -28,6 +28,7 @@ type lineBuffer struct {
 
 var _ slog.Handler = Handler{}
 
+// NewHandler returns a Handler that writes to w.
 func NewHandler(w io.Writer, level slog.Leveler) Handler {
 	shared := &lineBuffer{out: w}
 	return Handler{shared: shared, facts: slog.NewTextHandler(&shared.line, &slog.HandlerOptions{
@@ -54,8 +55,8 @@ func (h Handler) WithGroup(name string) slog.Handler {
 	return Handler{h.facts.WithGroup(name), h.shared}
 }
 
-// remedyKey is the fact of a log line that says what to do. On a terminal it has a line of its own, and the error is
-// left to resonate status.
+// remedyKey is the log attribute that says what to do. On a terminal it gets its own line, and replaces the error,
+// which "resonate status" shows.
 const remedyKey = "remedy"
 
 // takeRemedy returns a record's remedy, and the record without its error if it has one.
@@ -103,6 +104,7 @@ func (h Handler) Handle(ctx context.Context, r slog.Record) error {
 	return err
 }
 
+// NewLogger returns a logger that writes JSON, short lines for a terminal, or key=value text.
 func NewLogger(w io.Writer, level slog.Leveler, asJSON, terminal bool) *slog.Logger {
 	o := &slog.HandlerOptions{Level: level}
 	switch {

@@ -17,15 +17,15 @@ import (
 // eraseLine goes to the start of the line and clears it (ECMA-48: CR, EL 2).
 const eraseLine = "\r\x1b[2K"
 
-// footer is a terminal whose last line shows the state, and above which log lines scroll by: each Write erases
-// the line, writes, and draws it again, so that the two are never mixed. It may be used by several goroutines.
+// footer keeps a status line below scrolling log lines. Each Write erases the line, writes, and draws the line again.
+// It is safe for concurrent use.
 type footer struct {
 	mu   sync.Mutex
 	out  io.Writer
-	line string // what stands there; "" nothing
+	line string // the current status line, or ""
 }
 
-// Write writes log lines, which end with a newline, above the line of state.
+// Write writes complete log lines above the status line.
 func (f *footer) Write(p []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -41,7 +41,7 @@ func (f *footer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Draw replaces the line of state; "" takes it away. What stands there already costs nothing.
+// Draw replaces the status line; "" erases it. An unchanged line is not written again.
 func (f *footer) Draw(line string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -53,16 +53,16 @@ func (f *footer) Draw(line string) {
 	_, _ = io.WriteString(f.out, eraseLine+line)
 }
 
-// redraw is how often the line of state is looked at.
+// redraw is the interval at which the status line is updated.
 const redraw = 200 * time.Millisecond
 
-// Screen is the terminal that a daemon runs on.
+// Screen is a terminal with a status line.
 type Screen struct {
 	footer
 	FD int
 }
 
-// Width is how many characters a line has.
+// Width returns the number of columns.
 func (s *Screen) Width() int {
 	if width, _, err := term.GetSize(s.FD); err == nil && width > 0 {
 		return width
@@ -70,7 +70,7 @@ func (s *Screen) Width() int {
 	return 80
 }
 
-// LogOutput returns where log lines go, and the terminal behind it, nil if there is none.
+// LogOutput returns the writer for log lines, and its Screen if stderr is a terminal.
 func LogOutput(stderr io.Writer) (io.Writer, *Screen) {
 	f, ok := stderr.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -80,7 +80,7 @@ func LogOutput(stderr io.Writer) (io.Writer, *Screen) {
 	return s, s
 }
 
-// ShowStatus keeps the line of state on the terminal until ctx ends, and then takes it away.
+// ShowStatus updates the status line until ctx is done, and then erases it.
 func ShowStatus(ctx context.Context, s *Screen, d control.Daemon) error {
 	defer s.Draw("")
 	tick := time.NewTicker(redraw)

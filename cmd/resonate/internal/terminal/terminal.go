@@ -1,4 +1,4 @@
-// Package terminal is a part of the command line.
+// Package terminal handles the user's terminal: questions, short log lines, and the status line below them.
 package terminal
 
 import (
@@ -13,16 +13,16 @@ import (
 	"golang.org/x/term"
 )
 
-// Is tells whether what a user types reaches us through in.
+// Is reports whether in is a terminal.
 func Is(in io.Reader) bool {
 	f, ok := in.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// ErrNoTerminal: there is no terminal.
+// ErrNoTerminal means that a question cannot be asked.
 var ErrNoTerminal = errors.New("nobody can be asked")
 
-// Confirm asks on the terminal, and tells whether the answer is yes. Ctrl-C, which ends ctx, is a no.
+// Confirm asks a question and reports whether the answer is yes. Cancelling ctx, as Ctrl-C does, counts as no.
 func Confirm(ctx context.Context, c Console, question string) (bool, error) {
 	if !Is(c.In) {
 		return false, ErrNoTerminal
@@ -33,7 +33,7 @@ func Confirm(ctx context.Context, c Console, question string) (bool, error) {
 		err  error
 	}
 	answers := make(chan answer, 1)
-	go func() { // a read from a terminal cannot be called off: it ends with the process
+	go func() { // a read from a terminal cannot be cancelled; it ends with the process
 		text, err := bufio.NewReader(c.In).ReadString('\n')
 		answers <- answer{strings.ToLower(strings.TrimSpace(text)), err}
 	}()
@@ -49,7 +49,7 @@ func Confirm(ctx context.Context, c Console, question string) (bool, error) {
 	}
 }
 
-// Console is what a command has of the world besides the file system. Env returns "" for what is not set.
+// Console holds a command's standard streams and environment. Env returns "" for an unset variable.
 type Console struct {
 	In  io.Reader
 	Out io.Writer
