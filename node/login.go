@@ -2,12 +2,14 @@ package node
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -101,9 +103,25 @@ func (n *Node) dialLogin(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("log in by %s: %w", addr, err)
+		return nil, l.explain(err)
 	}
 	return loginConn{&greetedConn{Conn: conn, rest: rest}, loginAddr(addr)}, nil
+}
+
+// explain adds a remedy if ssh has failed for lack of an answer from the user, whom it cannot ask.
+func (l login) explain(err error) error {
+	text := err.Error()
+	if !strings.Contains(text, "Host key verification failed") && !strings.Contains(text, "Permission denied (") {
+		return err
+	}
+	target := l.host
+	if l.user != "" {
+		target = l.user + "@" + target
+	}
+	if l.port != "" {
+		target = "-p " + l.port + " " + target
+	}
+	return fmt.Errorf("%w Run \"ssh %s\" once: it must log in without a prompt", cmp.Or(errors.Unwrap(err), err), target)
 }
 
 // loginConn is a connection through ssh(1), which goes by the address that the user gave, and not by ssh's command
@@ -144,7 +162,7 @@ func hearGreeting(r io.Reader) (key members.Key, rest *bufio.Reader, err error) 
 	rest = bufio.NewReaderSize(r, maxGreeting)
 	line, err := rest.ReadSlice('\n')
 	if err != nil {
-		return key, nil, fmt.Errorf("hear of the other side's key: %w", err)
+		return key, nil, fmt.Errorf("no answer from the other side: %w", err)
 	}
 	text, ok := strings.CutPrefix(string(line), greetingWord)
 	if !ok {
@@ -157,26 +175,36 @@ func hearGreeting(r io.Reader) (key members.Key, rest *bufio.Reader, err error) 
 	return keyOf(list[0].Key), rest, nil
 }
 
-// meet makes the node that was met at an address a member: the first one. Any other is refused from then on.
+// meet admits the first node that answers at an address, and refuses any other from then on. It remembers the address
+// for later starts, in place of an earlier one of the same node.
 func (n *Node) meet(ctx context.Context, addr string, key members.Key) error {
 	id := key.ID().String()
 	n.mu.Lock()
-	before := n.reach.met[addr]
+	before, remembered := n.reach.met[addr], slices.Contains(n.reach.logins, addr)
 	n.mu.Unlock()
-	if before == id {
-		return nil
+	switch before {
+	case id:
+		if remembered {
+			return nil
+		}
+	case "":
+		err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
+			_, err := set.Admit(key, "", time.Now())
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	default:
+		return fmt.Errorf("another node is there than before: %s instead of %s; "+
+			"if that is expected, use a different address for it, or join it", id, before)
 	}
-	if before != "" {
-		return fmt.Errorf("another node is there than before: %s instead of %s: if that is right, name it by another address, or join it", id, before)
-	}
-	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
-		_, err := set.Admit(key, "", time.Now())
-		return err
+	return n.remember(func(r *reach) {
+		r.met[addr] = id
+		if slices.Contains(n.peers, addr) { // else a reload has just removed it
+			r.logins = append(slices.DeleteFunc(r.logins, func(old string) bool { return r.met[old] == id }), addr)
+		}
 	})
-	if err != nil {
-		return err
-	}
-	return n.remember(func(r *reach) { r.met[addr] = id })
 }
 
 // greetedConn is a connection of which something was read beyond the greeting.

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"resonate/members"
 )
@@ -125,4 +127,53 @@ func FuzzGreeting(f *testing.F) {
 			t.Errorf("%q: got %v without an error", text, key)
 		}
 	})
+}
+
+// An ssh:// peer is dialled again after a start without -peer, until it is replaced, removed or forgotten.
+func TestLoginIsRemembered(t *testing.T) {
+	t.Setenv("PATH", t.TempDir()) // no ssh is run
+	a, b := newMachine(t, "a", nil), newMachine(t, "b", nil)
+	key := b.replica.Members().Key()
+	connect := func(addr string) {
+		t.Helper()
+		if err := errors.Join(a.SetPeers([]string{addr}), a.meet(t.Context(), addr, key)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	afterRestart := func(want ...string) {
+		t.Helper()
+		a.end()
+		a.start()
+		var got []string
+		for _, addr := range a.dialled() {
+			got = append(got, addr.Name)
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("dials %q, want %q", got, want)
+		}
+	}
+	connect("ssh://old/dir")
+	afterRestart("ssh://old/dir")
+	connect("ssh://new/dir")
+	afterRestart("ssh://new/dir")
+
+	connect("ssh://new/dir")
+	if err := a.SetPeers(nil); err != nil {
+		t.Fatal(err)
+	}
+	afterRestart()
+
+	connect("ssh://new/dir")
+	if _, err := a.Forget(t.Context(), key.ID().String()); err != nil {
+		t.Fatal(err)
+	}
+	afterRestart()
+}
+
+func TestLoginFailureHasARemedy(t *testing.T) {
+	_, _, err := hearGreeting(iotest.ErrReader(errors.New("command ssh ended: Host key verification failed.")))
+	want := `command ssh ended: Host key verification failed. Run "ssh -p 22 me@host" once: it must log in without a prompt`
+	if got := (login{user: "me", host: "host", port: "22"}).explain(err).Error(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

@@ -43,6 +43,10 @@ type Options struct {
 	Session    time.Duration // how long the others may hear nothing of this node until it loses the cluster's locks; 0: 30 s
 	MarkLocked bool          // show what others hold as read-only in the folder
 	Discover   bool          // look for members on the local network, and let them find this node
+
+	// OverSSH marks a node that runs only for one incoming ssh login. It does not dial remembered ssh:// addresses:
+	// two such nodes could start each other.
+	OverSSH bool
 }
 
 // A Node is one running resonate. Make it with Open, and Run it once.
@@ -172,21 +176,25 @@ func (n *Node) Close() error {
 // SetRates changes Options.MaxSend and MaxRecv.
 func (n *Node) SetRates(send, recv int64) { n.endpoint.SetRates(send, recv) }
 
-// SetPeers replaces the configured addresses.
+// SetPeers replaces the configured addresses. An ssh:// address that is removed is no longer remembered either.
 func (n *Node) SetPeers(addrs []string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	before := n.peers
-	n.peers = addrs
-	err := n.mesh.Load().SetPeers(n.dialledLocked())
-	if err != nil {
-		n.peers = before
+	peers, logins := n.peers, n.reach.logins
+	removed := func(addr string) bool { return slices.Contains(peers, addr) && !slices.Contains(addrs, addr) }
+	n.peers, n.reach.logins = addrs, slices.DeleteFunc(slices.Clone(logins), removed)
+	if err := n.mesh.Load().SetPeers(n.dialledLocked()); err != nil {
+		n.peers, n.reach.logins = peers, logins
+		return err
 	}
-	return err
+	if len(n.reach.logins) == len(logins) {
+		return nil
+	}
+	return n.reach.save(n.reachPath())
 }
 
-// dialled returns the addresses that are dialled whoever answers: those that are configured, and those by which this node joined, but for who is forgotten by
-// now.
+// dialled returns the addresses to dial: the configured ones, and those remembered from a join or an ssh login, unless
+// their node is forgotten.
 func (n *Node) dialled() []sshconn.Address {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -194,22 +202,29 @@ func (n *Node) dialled() []sshconn.Address {
 }
 
 func (n *Node) dialledLocked() []sshconn.Address {
+	all := slices.Concat(n.peers, n.reach.joined)
+	if !n.o.OverSSH {
+		all = append(all, n.reach.logins...)
+	}
 	var out []sshconn.Address
-	for i, addr := range slices.Concat(n.peers, n.reach.joined) {
+	for i, addr := range all {
 		a, forgotten := n.addressOf(addr)
-		if configured := i < len(n.peers); (configured || !forgotten) && !slices.ContainsFunc(out, func(b sshconn.Address) bool { return a.Name == b.Name }) {
+		listed := slices.ContainsFunc(out, func(b sshconn.Address) bool { return a.Name == b.Name })
+		if configured := i < len(n.peers); (configured || !forgotten) && !listed {
 			out = append(out, a)
 		}
 	}
 	return out
 }
 
-// addressOf returns an address as it is to be dialled, and whether who was met there first is forgotten. The caller holds the mutex.
+// addressOf returns how to dial an address, and whether the node first met there is forgotten. The caller holds the
+// mutex.
 func (n *Node) addressOf(addr string) (a sshconn.Address, forgotten bool) {
-	if IsLogin(addr) {
-		return sshconn.Address{Name: addr, Dial: func(ctx context.Context) (net.Conn, error) { return n.dialLogin(ctx, addr) }}, false
-	}
 	a = sshconn.TCP(addr)
+	if IsLogin(addr) {
+		dial := func(ctx context.Context) (net.Conn, error) { return n.dialLogin(ctx, addr) }
+		a = sshconn.Address{Name: addr, Dial: dial}
+	}
 	for _, m := range n.replica.Members().List() {
 		if m.ID.String() == n.reach.met[addr] {
 			a.Met, forgotten = meshID(m.Key), m.Forgotten

@@ -26,6 +26,7 @@ type reach struct {
 	open   bool
 	port   int               // that was free when none was asked for; 0: none yet
 	joined []string          // HOST:PORT
+	logins []string          // ssh:// addresses that are dialled even without -peer; one for each node
 	met    map[string]string // for these, and for ssh:// addresses, the ID of the node that was met there first
 }
 
@@ -35,6 +36,7 @@ const (
 	reachOpen   = "open"
 	reachPort   = "port "
 	reachJoined = "joined "
+	reachLogin  = "login "
 	reachMet    = "met "
 )
 
@@ -56,6 +58,7 @@ func parseReach(text []byte) (r reach, err error) {
 	for lines.Scan() {
 		addr, joined := strings.CutPrefix(lines.Text(), reachJoined)
 		met, isMet := strings.CutPrefix(lines.Text(), reachMet)
+		login, isLogin := strings.CutPrefix(lines.Text(), reachLogin)
 		port, isPort := strings.CutPrefix(lines.Text(), reachPort)
 		switch {
 		case lines.Text() == reachOpen:
@@ -63,6 +66,10 @@ func parseReach(text []byte) (r reach, err error) {
 		case isPort:
 			if p, err := strconv.ParseUint(port, 10, 16); err == nil {
 				r.port = int(p)
+			}
+		case isLogin:
+			if IsLogin(login) && CheckLogin(login) == nil && !slices.Contains(r.logins, login) {
+				r.logins = append(r.logins, login)
 			}
 		case isMet:
 			if id, addr, ok := strings.Cut(met, " "); ok {
@@ -88,6 +95,9 @@ func (r reach) text() []byte {
 	for _, addr := range r.joined {
 		fmt.Fprintln(&b, reachJoined+addr)
 	}
+	for _, addr := range r.logins {
+		fmt.Fprintln(&b, reachLogin+addr)
+	}
 	for _, addr := range slices.Sorted(maps.Keys(r.met)) {
 		fmt.Fprintln(&b, reachMet+r.met[addr]+" "+addr)
 	}
@@ -106,7 +116,8 @@ func (r reach) save(path string) error {
 func (n *Node) remember(change func(*reach)) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	r := reach{n.reach.open, n.reach.port, slices.Clone(n.reach.joined), maps.Clone(n.reach.met)}
+	r := n.reach
+	r.joined, r.logins, r.met = slices.Clone(r.joined), slices.Clone(r.logins), maps.Clone(r.met)
 	change(&r)
 	if err := r.save(n.reachPath()); err != nil {
 		return err

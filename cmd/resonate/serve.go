@@ -57,7 +57,7 @@ func serveStdio(ctx context.Context, dir string, c console) error {
 		return err
 	}
 	s := config.New()
-	s.Dir, s.Port, s.Listen = folder, 0, "127.0.0.1"
+	s.Dir, s.Port, s.Listen, s.OverSSH = folder, 0, "127.0.0.1", true
 	if err := s.Check(nil); err != nil {
 		return err
 	}

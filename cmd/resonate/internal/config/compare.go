@@ -112,8 +112,8 @@ func (s *Settings) SameAs(given *Settings) error {
 		}
 	})
 	if len(differ) > 0 {
-		return failure.New(display.Name(s.File.Path), fmt.Errorf("it is there, and says something else than %s", strings.Join(differ, ", ")),
-			"change the file, or leave that out")
+		return failure.New(display.Name(s.File.Path), fmt.Errorf("the file exists, and does not have %s", strings.Join(differ, ", ")),
+			"edit the file and run this again, or omit those flags")
 	}
 	return s.Check(nil)
 }

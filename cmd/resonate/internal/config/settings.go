@@ -53,6 +53,7 @@ type Settings struct {
 	HTTPKeys    string
 	Mount       mountSettings
 	Witness     bool // set by "resonate witness", which also chooses the directory
+	OverSSH     bool // set by "resonate serve"
 	LogLevel    slog.Level
 	LogJSON     bool
 }
