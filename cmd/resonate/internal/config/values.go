@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -208,7 +210,8 @@ type peerList []string
 func (a *peerList) String() string { return strings.Join(*a, ",") }
 
 func (a *peerList) Set(s string) error {
-	for _, one := range strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ' ' }) {
+	for _, one := range splitPeers(s) {
+		one = sshURL(one)
 		check := CheckAddress
 		if node.IsLogin(one) {
 			check = node.CheckLogin
@@ -219,6 +222,61 @@ func (a *peerList) Set(s string) error {
 		*a = append(*a, one)
 	}
 	return nil
+}
+
+// splitPeers splits a list of addresses at commas and spaces. After an ssh address, a word without a colon cannot be
+// another address, so it continues the path.
+func splitPeers(list string) []string {
+	var peers []string
+	for part := range strings.SplitSeq(list, ",") {
+		inPath := false
+		for word := range strings.SplitSeq(strings.Trim(part, " "), " ") {
+			switch {
+			case inPath && !strings.Contains(word, ":"):
+				peers[len(peers)-1] += " " + word
+			case word != "":
+				if inPath {
+					peers[len(peers)-1] = strings.TrimRight(peers[len(peers)-1], " ")
+				}
+				peers, inPath = append(peers, word), node.IsLogin(sshURL(word))
+			}
+		}
+	}
+	return peers
+}
+
+// scpAddress matches [USER@]HOST:PATH. An IPv6 host is in brackets.
+var scpAddress = regexp.MustCompile(`^(?:([^/:]+)@)?(\[[^]]+\]|[^@/:[]+):(.+)$`)
+
+// sshURL converts an address in scp's syntax to an ssh:// URL, and escapes the spaces in such a URL. It returns any
+// other address unchanged. Without a user the path must start with / or ~/, so that a mistyped port is still an error.
+func sshURL(addr string) string {
+	if node.IsLogin(addr) {
+		return strings.ReplaceAll(addr, " ", "%20")
+	}
+	m := scpAddress.FindStringSubmatch(addr)
+	if m == nil {
+		return addr
+	}
+	user, u := m[1], url.URL{Scheme: "ssh", Host: m[2], Path: m[3]}
+	switch {
+	case strings.HasPrefix(u.Path, "//"): // a URL of another scheme
+		return addr
+	case u.Path[0] == '/':
+	case strings.HasPrefix(u.Path, "~/"):
+		u.Path = "/" + u.Path
+	case user == "" || u.Path[0] == '~' || strings.Trim(u.Path, "0123456789") == "":
+		return addr
+	default:
+		u.Path = "/~/" + u.Path
+	}
+	if strings.Trim(u.Path, "/~.") == "" { // never the whole home directory by a slip
+		return addr
+	}
+	if user != "" {
+		u.User = url.User(user)
+	}
+	return u.String()
 }
 
 // CheckAddress validates a peer's HOST:PORT.
@@ -232,7 +290,7 @@ func CheckAddress(s string) error {
 	case host == "":
 		return errors.New("the host is missing; want HOST:PORT, such as localhost:7373")
 	case strings.ContainsAny(host, "@/ \t"):
-		return errors.New("want HOST:PORT, a plain host name or IP address before the port")
+		return errors.New("want HOST:PORT with a plain host name or IP address; -peer also takes USER@HOST:PATH")
 	}
 	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
 		return fmt.Errorf("port %q is not a number from 1 to 65535", port)

@@ -121,3 +121,38 @@ func TestSiteName(t *testing.T) {
 		}
 	}
 }
+
+func TestPeerList(t *testing.T) {
+	const refused = "refused"
+	for in, want := range map[string]string{
+		"a:1, b:2 c:3":                   "a:1,b:2,c:3",
+		"me@desktop:code":                "ssh://me@desktop/~/code",
+		"me@desktop:~/code":              "ssh://me@desktop/~/code",
+		"desktop:/srv/a#b%":              "ssh://desktop/srv/a%23b%25",
+		"me@[::1]:my docs":               "ssh://me@[::1]/~/my%20docs",
+		"ssh://me@desktop/~/my  docs":    "ssh://me@desktop/~/my%20%20docs",
+		"ssh://me@desktop/a  nas:7373":   "ssh://me@desktop/a,nas:7373",
+		"ssh://me@desktop/a%20b, nas:1 ": "ssh://me@desktop/a%20b,nas:1",
+		"me@desktop:7373":                refused,
+		"desktop:http":                   refused,
+		"me@desktop:":                    refused,
+		"me@desktop:~/":                  refused,
+		"me@desktop:.":                   refused,
+		"me@desktop:~other/x":            refused,
+		"-oProxyCommand=x:/dir":          refused,
+		"tcp://desktop:7373":             refused,
+		"a:1 b":                          refused,
+	} {
+		var list, again peerList
+		got := refused
+		if list.Set(in) == nil {
+			got = list.String()
+		}
+		if got != want {
+			t.Errorf("%q: got %s, want %s", in, got, want)
+		}
+		if err := again.Set(got); got != refused && (err != nil || again.String() != got) {
+			t.Errorf("%s is read back as %s, %v", got, again.String(), err)
+		}
+	}
+}
