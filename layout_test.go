@@ -32,8 +32,8 @@ var imports = map[string][]string{
 	// The command line.
 	"cmd/resonate": {
 		cli + "buildinfo", cli + "child", cli + "config", cli + "display", cli + "failure", cli + "localnodes",
-		cli + "locate", cli + "lockrun", cli + "server", cli + "terminal", "control", "folder", "members", "node",
-		"replica", "selftest", "service", "web",
+		cli + "locate", cli + "lockrun", cli + "patterns", cli + "server", cli + "terminal", "control", "folder",
+		"members", "node", "replica", "selftest", "service", "web",
 	},
 	cli + "buildinfo": nil,
 	cli + "child":     {cli + "display", cli + "failure", cli + "terminal"},
@@ -46,6 +46,7 @@ var imports = map[string][]string{
 	cli + "localnodes": {cli + "config", cli + "display", cli + "failure", cli + "locate", "control"},
 	cli + "locate":     {cli + "display", cli + "failure", "control", "folder"},
 	cli + "lockrun":    {cli + "child", cli + "display", cli + "failure", cli + "terminal", "control"},
+	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore"},
 	cli + "server": {
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "terminal",
 		"control", "desktop", "durable", "folder", "fusefs", "node", "reconcile", "replica", "service",

@@ -1,0 +1,80 @@
+package patterns
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/ignore"
+)
+
+// A List is the own patterns of a folder. A control.Client is one, and so is Stopped.
+type List interface {
+	Ignored(ctx context.Context) ([]control.Pattern, error)
+	Ignore(ctx context.Context, patterns []string) (int, error)
+	Unignore(ctx context.Context, patterns []string) (int, error)
+}
+
+// Stopped is the List of a folder whose daemon is not running. It locks the folder during each call.
+type Stopped folder.Options
+
+// Check refuses a pattern that can match nothing, as the daemon does.
+func Check(pattern string) error {
+	if strings.ContainsAny(pattern, "\n\r\x00") || ignore.Parse("", []byte(pattern)).Len() == 0 {
+		return fmt.Errorf("%q is no pattern: it can match nothing: %w", pattern, control.ErrBadArgument)
+	}
+	return nil
+}
+
+// Ignored implements List.
+func (s Stopped) Ignored(context.Context) ([]control.Pattern, error) {
+	list := []control.Pattern{}
+	_, err := s.visit(func(rules *folder.Rules) (int, error) {
+		for _, p := range rules.OwnPatterns() {
+			list = append(list, control.Pattern{Pattern: p})
+		}
+		return 0, nil
+	})
+	return list, err
+}
+
+// Ignore implements List. The patterns are stored with the node's state, so a new folder first gets its node, as at the
+// first start. Nothing is scanned.
+func (s Stopped) Ignore(_ context.Context, patterns []string) (int, error) {
+	for _, p := range patterns {
+		if err := Check(p); err != nil {
+			return 0, err
+		}
+	}
+	if !locate.HasMarker(s.Dir) {
+		return s.claim(patterns)
+	}
+	return s.visit(func(rules *folder.Rules) (int, error) { return rules.AddOwn(patterns) })
+}
+
+// claim opens the folder as a daemon does, which may create a new node, and adds patterns.
+func (s Stopped) claim(patterns []string) (int, error) {
+	fo, err := folder.Claim(folder.Options(s))
+	if err != nil {
+		return 0, err
+	}
+	defer fo.Close()
+	return fo.Rules.AddOwn(patterns)
+}
+
+// Unignore implements List.
+func (s Stopped) Unignore(_ context.Context, patterns []string) (int, error) {
+	return s.visit(func(rules *folder.Rules) (int, error) { return rules.RemoveOwn(patterns) })
+}
+
+func (s Stopped) visit(do func(*folder.Rules) (int, error)) (int, error) {
+	fo, err := folder.Visit(folder.Options(s))
+	if err != nil {
+		return 0, err
+	}
+	defer fo.Close()
+	return do(fo.Rules)
+}
