@@ -31,9 +31,9 @@ const cli = "cmd/resonate/internal/"
 var imports = map[string][]string{
 	// The command line.
 	"cmd/resonate": {
-		cli + "buildinfo", cli + "child", cli + "config", cli + "display", cli + "failure", cli + "localnodes",
-		cli + "locate", cli + "lockrun", cli + "patterns", cli + "server", cli + "terminal", "control", "folder",
-		"members", "node", "replica", "selftest", "service", "web",
+		cli + "buildinfo", cli + "child", cli + "config", cli + "conflicts", cli + "display", cli + "failure",
+		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "patterns", cli + "server", cli + "terminal",
+		"control", "folder", "members", "node", "replica", "selftest", "service", "web",
 	},
 	cli + "buildinfo": nil,
 	cli + "child":     {cli + "display", cli + "failure", cli + "terminal"},
@@ -41,6 +41,7 @@ var imports = map[string][]string{
 		cli + "display", cli + "failure", cli + "locate", "control", "folder", "fusefs", "node", "reconcile",
 		"replica",
 	},
+	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
 	cli + "display":    {"control"},
 	cli + "failure":    nil,
 	cli + "localnodes": {cli + "config", cli + "display", cli + "failure", cli + "locate", "control"},

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/conflicts"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
@@ -20,28 +21,32 @@ func conflictsCommand() command {
 	verbs := []string{"list", "show", "diff", "resolve"}
 	return command{
 		name:     "conflicts",
-		operands: "[list|show|diff|resolve] [PATH] [-keep mine|theirs|both] [-merge-cmd CMD] [-json]",
+		operands: "[list|show|diff|resolve] [PATH] [-keep mine|theirs|newer|both] [-merge-cmd CMD] [-json]",
 		verbs:    verbs,
 		short:    "list files that were changed in two places, and resolve them",
 		example: `resonate conflicts diff report.txt
-resonate conflicts resolve report.txt -keep both`,
-		long: `Where two nodes changed a file and neither had seen the other's change, one version has the name and the other is
-kept beside it: NAME.conflict-NODE-TIME.EXT, by whom and when it was made. PATH is either of the two.
-"list" tells of all, or of those at and below PATH; "show" tells all of one; "diff" prints what makes the copy of
-what has the name. "resolve" ends it, on all nodes:
-    -keep mine      what this machine wrote gets or keeps the name; the other
-                    goes to the history
-    -keep theirs    what another machine wrote does
-    -keep both      both stay; the copy gets a plain name, such as NAME-NODE.EXT
-    -merge-cmd CMD  the shell runs CMD, which finds copies of the two at $MINE
-                    and $THEIRS, and at $BASE what both were made of, where that
-                    is known, else an empty file; if it ends with 0, what it
-                    leaves at $MERGED gets the name, and both go to the history
-Where this machine wrote neither, mine is what has the name now, and theirs the copy. "resonate restore" brings back what
-went to the history. With several copies, "theirs" and CMD want the copy's path.`,
+resonate conflicts resolve report.txt -keep both
+resonate conflicts resolve . -keep newer`,
+		long: `If two machines change a file before either has seen the other's change, one version keeps the name. The other is
+saved beside it as a conflict copy, NAME.conflict-NODE-TIME.EXT. PATH is the file or a copy.
+
+"list" lists all conflicts, or those at and below PATH, with the time of each edit. "show" prints the details of one.
+"diff" prints a unified diff from the file to its copy. "resolve" resolves it on all machines:
+
+    -keep mine      keep the version that this machine wrote
+    -keep theirs    keep the version that another machine wrote
+    -keep newer     keep the version that was modified last
+    -keep both      keep both; the copy gets a plain name, such as NAME-NODE.EXT
+    -merge-cmd CMD  the shell runs CMD with the two versions at $MINE and
+                    $THEIRS, and their common ancestor, or an empty file, at
+                    $BASE; if CMD exits with 0, the file at $MERGED is kept
+
+With -keep, PATH may be a directory, or . for the whole folder: every conflict in it is resolved.
+Versions that are not kept go to the history, where "resonate restore" finds them. If this machine wrote neither
+version, mine is the current file and theirs is the copy. With several copies, "theirs" and CMD need a copy's path.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			keep := set.String("keep", "", "`which` to keep: mine (what this machine wrote), theirs, or both")
+			keep := set.String("keep", "", "`which` to keep: mine (what this machine wrote), theirs, newer or both")
 			tool := set.String("merge-cmd", "", "a `command` that merges the two, for the shell")
 			return func(ctx context.Context, operands []string) error {
 				verb := "list"
@@ -70,7 +75,7 @@ went to the history. With several copies, "theirs" and CMD want the copy's path.
 						err = q.merge(ctx, folder, *tool)
 					}
 					if errors.Is(err, control.ErrNotFound) {
-						return failure.New(display.Name(operands[0]), errors.New("no conflict copy is known of it"), "see which are: resonate conflicts")
+						return failure.New(display.Name(operands[0]), errors.New("it has no conflict copy"), "list the conflicts with: resonate conflicts")
 					}
 					return err
 				})
@@ -101,11 +106,11 @@ func checkConflictFlags(verb string, operands []string, given map[string]bool, k
 		return wrong("diff prints no JSON")
 	case verb != "resolve":
 	case keep == "" && tool == "":
-		return wrong("resolve wants -keep mine, theirs or both, or -merge-cmd")
+		return wrong("resolve wants -keep mine, theirs, newer or both, or -merge-cmd")
 	case given["keep"] && given["merge-cmd"]:
 		return wrong("want either -keep or -merge-cmd")
-	case !slices.Contains([]string{"", "mine", "theirs", "both"}, keep):
-		return wrong(fmt.Sprintf("invalid value %q for -keep: want mine, theirs or both", keep))
+	case !slices.Contains([]string{"", "mine", "theirs", "newer", "both"}, keep):
+		return wrong(fmt.Sprintf("invalid value %q for -keep: want mine, theirs, newer or both", keep))
 	}
 	return nil
 }
@@ -142,32 +147,19 @@ func (q conflictCall) show(ctx context.Context) error {
 	return err
 }
 
+// resolve resolves the conflict of a file, or all conflicts below a directory.
 func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 	one, err := q.client.Conflict(ctx, q.path)
-	if err != nil {
-		return err
-	}
-	path, way, own := q.path, keep, ownCopies(one)
-	switch {
-	case len(own) == 0 || keep == control.KeepBoth: // as the daemon has it: mine is what has the name
-	case len(own) > 1:
-		return failure.Usage{Cause: fmt.Sprintf("%s: %d copies were made on this machine", display.Name(one.Path), len(own)),
-			Remedy: "name the one that is meant: resonate conflicts list " + display.ShellWord(one.Path)}
-	case keep == control.KeepMine:
-		path, way = own[0].Path, control.KeepTheirs
-	case one.Mine != nil && len(one.Copies) == 1:
-		way = control.KeepMine
-	}
-	done, err := q.client.Resolve(ctx, path, way)
-	if err == nil && way != keep && len(one.Copies) > 1 { // what this machine wrote has the name now, and keeps it
-		var rest control.Resolved
-		rest, err = q.client.Resolve(ctx, one.Path, control.KeepMine)
-		done.Copies = append(done.Copies, rest.Copies...)
+	if errors.Is(err, control.ErrNotFound) {
+		return q.resolveAll(ctx, keep)
 	}
 	if err != nil {
 		return err
 	}
-	done.Keep = string(keep)
+	done, err := conflicts.Resolve(ctx, q.client, one, q.path, keep)
+	if err != nil {
+		return err
+	}
 	if err := q.resolved(done); err != nil || q.json || keep == control.KeepBoth {
 		return err
 	}
@@ -175,23 +167,43 @@ func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 	return err
 }
 
-// ownCopies returns the copies that this machine made of a conflict, where another machine made what has the name.
-func ownCopies(c control.Conflict) (own []control.ConflictVersion) {
-	if c.Mine != nil && c.Mine.Here {
-		return nil
+// resolveAll resolves every conflict below a directory. It reports those that it cannot resolve, and continues.
+func (q conflictCall) resolveAll(ctx context.Context, keep control.Keep) error {
+	list, err := q.client.Conflicts(ctx, q.path)
+	if err != nil || len(list) == 0 {
+		return cmp.Or(err, control.ErrNotFound)
 	}
-	for _, v := range c.Copies {
-		if v.Here {
-			own = append(own, v)
+	all := []control.Resolved{}
+	for _, one := range list {
+		done, err := conflicts.Resolve(ctx, q.client, one, one.Path, keep)
+		switch {
+		case err == nil:
+			all = append(all, done)
+			if !q.json {
+				fmt.Fprint(q.c.Out, renderResolved(done))
+			}
+		case ctx.Err() != nil || errors.Is(err, control.ErrNoDaemon):
+			return err
+		default:
+			printError(q.c.Err, err)
 		}
 	}
-	return own
+	if q.json {
+		err = printJSON(q.c.Out, all)
+	} else {
+		_, err = fmt.Fprintf(q.c.Out, "resolved %s\n", display.Count(len(all), "conflict", "conflicts"))
+	}
+	if left := len(list) - len(all); err == nil && left > 0 {
+		cause := errors.New(display.Count(left, "conflict", "conflicts") + " could not be resolved")
+		return failure.New("", cause, "list them with: resonate conflicts")
+	}
+	return err
 }
 
 // role returns how a version is called on this machine: by who wrote it, or by its place, where this machine wrote
 // none.
 func role(c control.Conflict, v control.ConflictVersion) string {
-	own := ownCopies(c)
+	own := conflicts.OwnCopies(c)
 	switch named := v.Path == c.Path; {
 	case len(own) == 0 && (c.Mine == nil || !c.Mine.Here):
 		return map[bool]string{true: "named", false: "copy"}[named]
@@ -205,7 +217,7 @@ func role(c control.Conflict, v control.ConflictVersion) string {
 func renderFates(c control.Conflict, done control.Resolved, zone *time.Location) string {
 	var b strings.Builder
 	tell := func(fate string, v control.ConflictVersion) {
-		fmt.Fprintf(&b, "    %-15s %s  by %s\n", fate, v.Time.In(zone).Format(time.DateTime), by(v))
+		fmt.Fprintf(&b, "    %-15s %s  by %s\n", fate, conflicts.Edited(v).In(zone).Format(time.DateTime), by(v))
 	}
 	inName := slices.IndexFunc(done.Copies, func(r control.ResolvedCopy) bool { return r.Now == done.Path })
 	if c.Mine != nil && inName < 0 {
@@ -241,7 +253,7 @@ func renderConflicts(list []control.Conflict, zone *time.Location) string {
 	}
 	var b strings.Builder
 	line := func(label string, v control.ConflictVersion, path string) {
-		text := fmt.Sprintf("    %-6s %s %10s  by %s", label, v.Time.In(zone).Format(time.DateTime), display.Bytes(v.Size), by(v))
+		text := fmt.Sprintf("    %-6s %s %10s  by %s", label, conflicts.Edited(v).In(zone).Format(time.DateTime), display.Bytes(v.Size), by(v))
 		if path != "" {
 			text += "  " + display.Name(path)
 		}
@@ -270,7 +282,7 @@ func renderConflict(c control.Conflict, zone *time.Location) string {
 	line := func(label, text string) { fmt.Fprintf(&b, "%-6s %s\n", label, text) }
 	version := func(label string, v control.ConflictVersion) {
 		line(label, display.Name(v.Path))
-		line("", display.Text(fmt.Sprintf("made by %s at %s", strings.TrimSpace(v.Node+" "+v.Name), v.Time.In(zone).Format(keptTime))))
+		line("", display.Text(fmt.Sprintf("made by %s, synced at %s", strings.TrimSpace(v.Node+" "+v.Name), v.Time.In(zone).Format(keptTime))))
 		facts := v.Kind + ", " + display.Bytes(v.Size)
 		if v.MTime != nil {
 			facts += ", changed " + v.MTime.In(zone).Format(keptTime)

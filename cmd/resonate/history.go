@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"resonate/cmd/resonate/internal/conflicts"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
@@ -46,6 +47,13 @@ A file that is itself called list is "resonate history list list".`,
 					all, err := list(ctx, path)
 					if err != nil {
 						return err
+					}
+					if path != "" {
+						copies, err := conflicts.Archived(ctx, client, path)
+						if err != nil {
+							return err
+						}
+						all.Versions = append(all.Versions, copies...)
 					}
 					for _, why := range all.Unasked {
 						fmt.Fprintf(c.Err, "resonate: the list may be incomplete: %s\n", display.Text(why))

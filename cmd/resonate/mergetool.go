@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"resonate/cmd/resonate/internal/conflicts"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
@@ -92,7 +93,7 @@ func (q conflictCall) fetchInto(ctx context.Context, files mergeFiles, one contr
 		return err
 	}
 	mine, theirs := one.Mine.Path, one.Copies[0].Path
-	if len(ownCopies(one)) > 0 {
+	if len(conflicts.OwnCopies(one)) > 0 {
 		mine, theirs = theirs, mine
 	}
 	for _, f := range []struct{ name, path string }{{files.mine, mine}, {files.theirs, theirs}, {files.merged, mine}} {

@@ -100,7 +100,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		if s.Conflicts == 1 {
 			verb = "has"
 		}
-		line("conflicts", "%s %s conflict copies; see and end them with: resonate conflicts", display.Count(s.Conflicts, "file", "files"), verb)
+		line("conflicts", "%s %s conflict copies; list and resolve them with: resonate conflicts", display.Count(s.Conflicts, "file", "files"), verb)
 	}
 	renderWatch(&b, s.Watch)
 	renderPeers(&b, s.Peers, s.Blocked != "", now)

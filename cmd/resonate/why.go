@@ -42,7 +42,14 @@ exactly this version. Of a path that is not synced it says why; it exits with 1 
 					if err != nil {
 						return err
 					}
-					return printWhy(c.Out, w, *asJSON)
+					if err := printWhy(c.Out, w, *asJSON); err != nil || *asJSON {
+						return err
+					}
+					list, err := client.Conflicts(ctx, path)
+					if err == nil {
+						_, err = io.WriteString(c.Out, renderWhyConflicts(path, operands[0], list))
+					}
+					return err
 				})
 			}
 		},
@@ -109,6 +116,22 @@ func renderWhy(w control.Why, zone *time.Location) string {
 		line("history", "%s kept (see: resonate history %s)", display.Count(w.Kept, "earlier version", "earlier versions"), display.ShellWord(w.Path))
 	}
 	return b.String()
+}
+
+// renderWhyConflicts describes the conflicts at or below a path, which the user typed as operand.
+func renderWhyConflicts(path, operand string, list []control.Conflict) string {
+	if len(list) == 0 {
+		return ""
+	}
+	c, verb := list[0], "show"
+	text := "it has " + display.Count(len(c.Copies), "conflict copy", "conflict copies")
+	switch {
+	case len(list) > 1 || strings.HasPrefix(c.Path, path+"/"):
+		text, verb = display.Count(len(list), "conflict", "conflicts")+" at or below it", "list"
+	case c.Path != path:
+		text = "it is a conflict copy of " + display.Name(c.Path)
+	}
+	return fmt.Sprintf("%-10s %s (see: resonate conflicts %s %s)\n", "conflict", text, verb, display.ShellWord(operand))
 }
 
 func has(word string) string {

@@ -58,6 +58,9 @@ func summaryParts(s control.Status) []string {
 		}
 		parts = append(parts, fmt.Sprintf("%d of %s", connected, Count(all, "peer", "peers")))
 	}
+	if s.Conflicts > 0 {
+		parts = append(parts, Count(s.Conflicts, "conflict", "conflicts")+" (see: resonate conflicts)")
+	}
 	if n := len(s.Held) + s.HeldMore; n > 0 {
 		parts = append(parts, Number(n)+" held (see: resonate held)")
 	}

@@ -1,0 +1,111 @@
+// Package conflicts resolves conflicts in the user's terms. For the user, "mine" is the version that this machine wrote.
+// For the daemon it is the version that has the file's name.
+package conflicts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"time"
+
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/control"
+	"resonate/reconcile"
+)
+
+// KeepNewer keeps the version that was modified last. The daemon does not know this choice.
+const KeepNewer control.Keep = "newer"
+
+// A Resolver is the part of a daemon that Resolve needs.
+type Resolver interface {
+	Resolve(ctx context.Context, path string, keep control.Keep) (control.Resolved, error)
+}
+
+// Edited returns when a version was last modified. Its Time is when it was synced, which may be much later.
+func Edited(v control.ConflictVersion) time.Time {
+	if v.MTime != nil {
+		return *v.MTime
+	}
+	return v.Time
+}
+
+// OwnCopies returns the conflict copies that this machine wrote, unless it also wrote the current version.
+func OwnCopies(c control.Conflict) (own []control.ConflictVersion) {
+	if c.Mine != nil && c.Mine.Here {
+		return nil
+	}
+	for _, v := range c.Copies {
+		if v.Here {
+			own = append(own, v)
+		}
+	}
+	return own
+}
+
+// Resolve resolves the conflict c, which the daemon returned for name: the file itself, or one of its copies.
+func Resolve(
+	ctx context.Context, d Resolver, c control.Conflict, name string, keep control.Keep,
+) (control.Resolved, error) {
+	way, own := keep, OwnCopies(c)
+	switch {
+	case keep == KeepNewer:
+		newest, err := newestOf(c)
+		if err != nil {
+			return control.Resolved{}, err
+		}
+		if way = control.KeepMine; newest != c.Path {
+			name, way = newest, control.KeepTheirs
+		}
+	case len(own) == 0 || keep == control.KeepBoth:
+	case len(own) > 1:
+		return control.Resolved{}, failure.Usage{
+			Cause:  fmt.Sprintf("%s: %d copies were made on this machine", display.Name(c.Path), len(own)),
+			Remedy: "name the one that is meant: resonate conflicts list " + display.ShellWord(c.Path),
+		}
+	case keep == control.KeepMine:
+		name, way = own[0].Path, control.KeepTheirs
+	case c.Mine != nil && len(c.Copies) == 1:
+		way = control.KeepMine
+	}
+	done, err := d.Resolve(ctx, name, way)
+	if err == nil && way == control.KeepTheirs && way != keep && len(c.Copies) > 1 { // drop the remaining copies
+		var rest control.Resolved
+		rest, err = d.Resolve(ctx, c.Path, control.KeepMine)
+		done.Copies = append(done.Copies, rest.Copies...)
+	}
+	done.Keep = string(keep)
+	return done, err
+}
+
+// newestOf returns the path of the version that was modified last. The current version wins a tie.
+func newestOf(c control.Conflict) (string, error) {
+	if c.Mine == nil || c.Mine.MTime == nil || c.Mine.Kind == "directory" {
+		return "", failure.New(display.Name(c.Path), errors.New("no file is there to compare the copy with"),
+			"resolve it with -keep mine, theirs or both")
+	}
+	newest := *c.Mine
+	for _, v := range c.Copies {
+		if Edited(v).After(Edited(newest)) {
+			newest = v
+		}
+	}
+	return newest.Path, nil
+}
+
+// Archived returns the conflict copies of a file that are in this machine's history, where they have their own names.
+func Archived(ctx context.Context, client *control.Client, file string) ([]control.Version, error) {
+	dir := path.Dir(file)
+	if dir == "." {
+		dir = ""
+	}
+	all, err := client.OwnHistory(ctx, dir)
+	var copies []control.Version
+	for _, v := range all.Versions {
+		if name, ok := reconcile.ParseCopy(v.Path); ok && name.Of(file) {
+			copies = append(copies, v)
+		}
+	}
+	return copies, err
+}

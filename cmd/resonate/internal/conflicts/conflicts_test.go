@@ -1,0 +1,51 @@
+package conflicts
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"resonate/control"
+)
+
+// calls records what a daemon is asked to do.
+type calls []string
+
+func (c *calls) Resolve(_ context.Context, path string, keep control.Keep) (control.Resolved, error) {
+	*c = append(*c, path+" "+string(keep))
+	return control.Resolved{}, nil
+}
+
+func TestResolve(t *testing.T) {
+	// The later a version was edited, the earlier it was synced.
+	version := func(path string, edited int64, here bool) control.ConflictVersion {
+		mtime := time.Unix(edited, 0)
+		return control.ConflictVersion{Path: path, Kind: "file", MTime: &mtime, Time: time.Unix(100-edited, 0), Here: here}
+	}
+	of := func(current control.ConflictVersion, copies ...control.ConflictVersion) control.Conflict {
+		return control.Conflict{Path: "f", Mine: &current, Copies: copies}
+	}
+	for _, row := range []struct {
+		name string
+		c    control.Conflict
+		keep control.Keep
+		want string // "": refused
+	}{
+		{"mine is current", of(version("f", 1, true), version("c", 2, false)), "mine", "f mine"},
+		{"mine is the copy", of(version("f", 1, false), version("c", 2, true)), "mine", "c theirs"},
+		{"theirs is current", of(version("f", 1, false), version("c", 2, true)), "theirs", "f mine"},
+		{"two copies are mine", of(version("f", 1, false), version("c", 2, true), version("d", 3, true)), "mine", ""},
+		{"the copy is newer", of(version("f", 1, true), version("c", 2, false)), KeepNewer, "c theirs"},
+		{"a tie", of(version("f", 2, false), version("c", 2, true)), KeepNewer, "f mine"},
+		{"current is newest", of(version("f", 9, false), version("c", 2, true), version("d", 3, false)), KeepNewer, "f mine"},
+		{"one of two copies", of(version("f", 1, true), version("c", 5, false), version("d", 3, false)), KeepNewer, "c theirs, f mine"},
+		{"deleted since", control.Conflict{Path: "f", Copies: []control.ConflictVersion{version("c", 1, false)}}, KeepNewer, ""},
+	} {
+		var asked calls
+		_, err := Resolve(t.Context(), &asked, row.c, "f", row.keep)
+		if got := strings.Join(asked, ", "); got != row.want || (err != nil) != (row.want == "") {
+			t.Errorf("%s: got %q, %v; want %q", row.name, got, err, row.want)
+		}
+	}
+}
