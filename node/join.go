@@ -41,6 +41,7 @@ func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide 
 		return nil
 	}, code.Secret[:])
 	if errors.Is(err, sshconn.ErrMember) { // it was admitted, and went down before it knew
+		n.mayBeMember.Store(true)
 		return addr, n.joined(ctx, addr, inviter, "", nil)
 	}
 	if err != nil {
@@ -48,12 +49,14 @@ func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide 
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
+	n.o.Folder.Log.Info("connected; waiting for the other machine to list its files", "addr", addr)
 	t := newJoinTalk(stream)
 	welcome, err := n.previewJoin(ctx, t, decide)
 	if err != nil {
 		return "", fmt.Errorf("join at %s: %w", addr, err)
 	}
 	var admitted joinAdmission
+	n.mayBeMember.Store(true)
 	err = t.say(joinDecision{Join: true})
 	if err == nil {
 		err = t.hear(&admitted)
@@ -67,7 +70,11 @@ func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide 
 	return welcome.Name, n.joined(ctx, addr, inviter, welcome.Name, admitted.Members)
 }
 
-var errNotInviter = errors.New("another node than the code is of answers there")
+// MayHaveJoined reports whether a call of Join got far enough for the inviter to admit this node. If so, the code may
+// be used up, and a failed Join can only be repeated by this same node.
+func (n *Node) MayHaveJoined() bool { return n.mayBeMember.Load() }
+
+var errNotInviter = errors.New("the invitation code does not match the machine at that address")
 
 // A JoinError tells why the node that was to let this one in is not reached, or refuses, and what may help.
 type JoinError struct {

@@ -177,3 +177,11 @@ func TestLoginFailureHasARemedy(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestTrustWithCarriageReturns(t *testing.T) {
+	a, b, c := newMachine(t, "a", nil), newMachine(t, "b", nil), newMachine(t, "c", nil)
+	keys := authorized(b.replica.Members().Key()) + " b\r" + authorized(c.replica.Members().Key()) + " c\r"
+	if got, err := a.Trust(t.Context(), keys); err != nil || len(got) != 2 || got[0].Name != "b" {
+		t.Errorf("got %+v, %v; want the members b and c", got, err)
+	}
+}

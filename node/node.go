@@ -47,6 +47,8 @@ type Options struct {
 	// OverSSH marks a node that runs only for one incoming ssh login. It does not dial remembered ssh:// addresses:
 	// two such nodes could start each other.
 	OverSSH bool
+	// Inviting marks a node that is started to invite another machine. It listens on all addresses from the start.
+	Inviting bool
 }
 
 // A Node is one running resonate. Make it with Open, and Run it once.
@@ -63,6 +65,8 @@ type Node struct {
 	locks      *locker.Locker
 	notes      *locker.Notes
 	changed    chan struct{} // the set of members has changed, or this node's addresses may have
+
+	mayBeMember atomic.Bool // see MayHaveJoined
 
 	mu    sync.Mutex
 	reach reach
@@ -238,7 +242,7 @@ func (n *Node) listenAt() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	host := n.o.Listen
-	if host == "" && !n.reach.open {
+	if host == "" && !n.reach.open && !n.o.Inviting {
 		host = "127.0.0.1"
 	}
 	return []string{net.JoinHostPort(host, strconv.Itoa(n.o.Port))}

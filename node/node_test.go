@@ -289,7 +289,7 @@ func TestCodeServesOnce(t *testing.T) {
 	wrong := a.invite()
 	wrong.Secret[0] ^= 1
 	refused("wrong secret", wrong, "code is wrong")
-	refused("another node's", b.invite(), "another node than the code is of")
+	refused("another node's", b.invite(), "the invitation code does not match")
 	cancelled := a.invite()
 	if there, err := a.CancelInvitation(t.Context()); !there || err != nil {
 		t.Errorf("cancel: got %v, %v", there, err)

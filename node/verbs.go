@@ -150,6 +150,7 @@ func (n *Node) now(ctx context.Context, id members.ID) (control.Member, error) {
 
 // Trust implements control.Cluster.
 func (n *Node) Trust(ctx context.Context, keys string) ([]control.Member, error) {
+	keys = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(keys)
 	list, err := sshconn.ParseAuthorizedKeys([]byte(keys))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", err, control.ErrBadArgument)

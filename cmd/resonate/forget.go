@@ -30,15 +30,11 @@ service, which would begin anew: resonate service uninstall.`,
 				if len(operands) == 1 {
 					*dir = operands[0]
 				}
-				top, err := locate.Folder(*dir)
-				if err != nil {
-					return err
-				}
 				h, err := config.FindHomes(c.Env)
 				if err != nil {
 					return err
 				}
-				was, err := folder.ForgetFolder(top, h.State)
+				was, err := locate.Forget(*dir, h.State)
 				if err != nil {
 					return err
 				}

@@ -73,7 +73,7 @@ type inviting struct {
 }
 
 func (i *inviting) withOwnDaemon(ctx context.Context, s *config.Settings) error {
-	s.Dir = i.folder
+	s.Dir, s.Inviting = i.folder, true
 	if err := s.Check(nil); err != nil {
 		return err
 	}

@@ -63,23 +63,31 @@ type joining struct {
 	code      members.Code
 	dir       string
 	yes, once bool
+	admitted  bool // the inviter may have admitted this node, so its key must be kept
 }
 
-func (j *joining) run(ctx context.Context, s *config.Settings) error {
+func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
+	h, err := config.FindHomes(j.Env)
+	if err != nil {
+		return err
+	}
+	undo := locate.Remember(s.Dir, h.State)
 	if err := makeMissing(s.Dir); err != nil {
 		return err
 	}
+	defer func() {
+		if !j.admitted {
+			err = errors.Join(err, undo())
+		}
+	}()
 	if err := s.Check(nil); err != nil {
 		return err
 	}
 	j.dir = s.Dir
 	if client, err := locate.Dial(ctx, s.Dir); err == nil {
 		client.Close()
-		return failure.New("join with folder "+display.Name(s.Dir), errors.New("a daemon runs on it"), "end it first, and start it again when this has joined")
-	}
-	h, err := config.FindHomes(j.Env)
-	if err != nil {
-		return err
+		return failure.New("join with folder "+display.Name(s.Dir), errors.New("its daemon is running"),
+			"stop it first, and start it again after joining")
 	}
 	return server.Run(ctx, s, h, service.FromEnvironment(), j.console, j.join)
 }
@@ -97,8 +105,9 @@ func makeMissing(dir string) error {
 
 func (j *joining) join(ctx context.Context, n *node.Node) error {
 	name, err := n.Join(ctx, j.address, j.code, func(p node.Preview) (bool, error) { return j.decide(ctx, p) })
+	j.admitted = n.MayHaveJoined()
 	if errors.Is(err, node.ErrDeclined) {
-		return failure.New("", node.ErrDeclined, "the code still serves, for as long as it would have")
+		return failure.New("", node.ErrDeclined, "the code is still valid until it expires")
 	}
 	var failed *node.JoinError
 	if errors.As(err, &failed) && failed.Remedy != "" {

@@ -54,6 +54,7 @@ type Settings struct {
 	Mount       mountSettings
 	Witness     bool // set by "resonate witness", which also chooses the directory
 	OverSSH     bool // set by "resonate serve"
+	Inviting    bool // set by "resonate invite"
 	LogLevel    slog.Level
 	LogJSON     bool
 }

@@ -22,6 +22,9 @@ const (
 	MarkerFile = "marker"
 )
 
+// ErrMissing means that a named folder does not exist.
+var ErrMissing = errors.New("it does not exist")
+
 // Folder returns the absolute path of dir or, if dir is empty, of the nearest synced folder at or above the working
 // directory.
 func Folder(dir string) (string, error) {
@@ -61,7 +64,7 @@ func CheckDirectory(dir string) error {
 	f, err := os.Open(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return failure.New(what, errors.New("it does not exist"), "make it first (mkdir "+display.ShellWord(dir)+"), or name another with -dir")
+		return failure.New(what, ErrMissing, "make it first (mkdir "+display.ShellWord(dir)+"), or name another with -dir")
 	case errors.Is(err, fs.ErrPermission):
 		return failure.New(what, errors.New("permission denied"), "give yourself access (chmod u+rwx "+display.ShellWord(dir)+"), or run as its owner")
 	case err != nil:

@@ -60,7 +60,7 @@ func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logg
 		ConfigHome: h.Config, Listen: s.Listen.Host(), Port: int(s.Port), AnyPort: s.AnyPort(), Peers: s.Peers,
 		MaxSend: int64(s.MaxSend), MaxRecv: int64(s.MaxRecv), Discover: s.Discover, MarkLocked: s.MarkLocked, Session: time.Duration(s.Session),
 	}
-	o.OverSSH = s.OverSSH
+	o.OverSSH, o.Inviting = s.OverSSH, s.Inviting
 	if s.Hold.Off {
 		o.Folder.Burst = reconcile.Burst{}
 	}
