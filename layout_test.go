@@ -39,7 +39,7 @@ var imports = map[string][]string{
 	cli + "child":     {cli + "display", cli + "failure", cli + "terminal"},
 	cli + "config": {
 		cli + "display", cli + "failure", cli + "locate", "control", "folder", "fusefs", "node", "reconcile",
-		"replica",
+		"replica", "service",
 	},
 	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
 	cli + "display":    {"control"},

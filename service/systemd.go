@@ -184,3 +184,14 @@ func Journal(unit string, follow bool) []string {
 	}
 	return args
 }
+
+// Installed returns the enabled unit of the configuration with that name. It looks at the files below config, the
+// user's $XDG_CONFIG_HOME, and does not ask systemd.
+func Installed(config, name string) (unit string, ok bool) {
+	for _, t := range []Template{Folder, Mount} {
+		if _, err := os.Lstat(filepath.Join(config, "systemd", "user", wants, t.Unit(name))); err == nil {
+			return t.Unit(name), true
+		}
+	}
+	return "", false
+}

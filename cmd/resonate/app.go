@@ -25,7 +25,14 @@ func appOf(table []command, operands []string, c console) *cli.App {
 	}
 	for _, cmd := range table {
 		set, do := cmd.prepare(c)
-		app.Commands = append(app.Commands, cmd.forCLI(set, c.Env, func(ctx context.Context) error { return do(ctx, operands) }))
+		app.Commands = append(app.Commands, cmd.forCLI(set, c.Env, func(ctx context.Context) error {
+			if cmd.paths {
+				if err := dirFromPaths(set, operands); err != nil {
+					return err
+				}
+			}
+			return do(ctx, operands)
+		}))
 	}
 	return app
 }

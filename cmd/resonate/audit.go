@@ -31,6 +31,7 @@ peer said. Versions are not signed: a peer can name any member, and the record d
 it, the newest last, of all or of what is about PATH. "verify" walks along the chain of hashes that holds it
 together, and tells the first place at which something was changed or taken out. Both work without a daemon.
 A file that is itself called list or verify is "resonate audit list verify".`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			since := set.String("since", "", "list what is newer than this `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" in local time, or 2h for two hours ago")

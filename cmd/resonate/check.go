@@ -34,7 +34,7 @@ start on it meanwhile. It changes nothing without -repair, and exits with 1 if s
 			set.BoolVar(&o.Read, "read", false, "read every file, and compare its content with what was agreed")
 			set.BoolVar(&o.Repair, "repair", false, "put right what differs; nothing that a user wrote is lost by it")
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("check", operands); err != nil {
+				if err := folderOperand("check", dir, operands); err != nil {
 					return err
 				}
 				folder, err := locate.Folder(*dir)

@@ -8,6 +8,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
 )
 
 // daemonName is the command that runs when none is named.
@@ -23,6 +24,7 @@ type command struct {
 	example  string   // command lines, one a line
 	long     string   // what help adds: paragraphs that flow, and indented lines that stay as they are
 	settings bool     // it takes the daemon's flags, too, which help does not list again
+	paths    bool     // its operands are paths in a folder, which they can name instead of -dir
 	runs     bool     // it runs a command that stands after "--", which stays among its operands
 	// define adds the command's flags to the set and returns what it does once they are parsed.
 	define func(set *flag.FlagSet, c console) action
@@ -67,16 +69,20 @@ func commands() []command {
 	}
 	group("Start",
 		daemonCommand(),
+		inviteCommand(),
+		joinCommand(),
 		serviceCommand(),
-		configCommand(),
-		ignoreCommand(),
-		pinCommand(),
-		unpinCommand(),
-		pauseCommand(),
-		resumeCommand(),
-		forgetFolderCommand(),
 		demoCommand(),
 		helpCommand(),
+	)
+	group("Control",
+		ignoreCommand(),
+		pauseCommand(),
+		resumeCommand(),
+		configCommand(),
+		pinCommand(),
+		unpinCommand(),
+		forgetFolderCommand(),
 	)
 	group("Look",
 		statusCommand(),
@@ -94,8 +100,6 @@ func commands() []command {
 		conflictsCommand(),
 	)
 	group("Other machines",
-		inviteCommand(),
-		joinCommand(),
 		peersCommand(),
 		leaveCommand(),
 		serveCommand(),
@@ -143,6 +147,32 @@ func jsonFlag(set *flag.FlagSet) *bool {
 func noOperands(command string, operands []string) error {
 	if len(operands) > 0 {
 		return failure.Usage{Command: command, Cause: "unexpected operand " + display.Name(operands[0])}
+	}
+	return nil
+}
+
+// folderOperand lets a command without other operands take a directory in place of -dir.
+func folderOperand(command string, dir *string, operands []string) error {
+	if len(operands) == 1 && *dir == "" && locate.CheckDirectory(operands[0]) == nil {
+		*dir = operands[0]
+		return nil
+	}
+	return noOperands(command, operands)
+}
+
+// dirFromPaths sets -dir to the folder that an operand is in, if neither -dir nor the working directory names one.
+func dirFromPaths(set *flag.FlagSet, operands []string) error {
+	dir := set.Lookup("dir").Value
+	if _, inside := locate.Enclosing("."); inside || dir.String() != "" {
+		return nil
+	}
+	for _, operand := range operands {
+		if operand == endOfFlags {
+			break
+		}
+		if top, ok := locate.Enclosing(operand); ok {
+			return dir.Set(top)
+		}
 	}
 	return nil
 }

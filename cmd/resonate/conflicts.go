@@ -44,6 +44,7 @@ saved beside it as a conflict copy, NAME.conflict-NODE-TIME.EXT. PATH is the fil
 With -keep, PATH may be a directory, or . for the whole folder: every conflict in it is resolved.
 Versions that are not kept go to the history, where "resonate restore" finds them. If this machine wrote neither
 version, mine is the current file and theirs is the copy. With several copies, "theirs" and CMD need a copy's path.`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			keep := set.String("keep", "", "`which` to keep: mine (what this machine wrote), theirs, newer or both")

@@ -27,7 +27,7 @@ how many. docs/events.md lists the kinds and their fields.`,
 			dir := dirFlag(set)
 			since := set.String("since", "", "first tell what was missed since this `time`: that of the last event that was read, or 2h for two hours ago")
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("events", operands); err != nil {
+				if err := folderOperand("events", dir, operands); err != nil {
 					return err
 				}
 				from, err := config.ParseTime(*since, time.Now())

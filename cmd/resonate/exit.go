@@ -62,8 +62,16 @@ func printError(w io.Writer, err error) {
 		lines[i] = strings.TrimSpace(line)
 	}
 	fmt.Fprintf(w, "resonate: %s\n", strings.Join(lines, "; "))
-	var a interface{ Advice() string }
-	if errors.As(err, &a) && a.Advice() != "" {
-		fmt.Fprintf(w, "  %s\n", a.Advice())
+	if advice := adviceOf(err); advice != "" {
+		fmt.Fprintf(w, "  %s\n", advice)
 	}
+}
+
+// adviceOf returns the remedy that an error carries, or "".
+func adviceOf(err error) string {
+	var a interface{ Advice() string }
+	if errors.As(err, &a) {
+		return a.Advice()
+	}
+	return ""
 }

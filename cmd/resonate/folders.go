@@ -30,10 +30,7 @@ func showFolders(ctx context.Context, asJSON bool, c console) error {
 	}
 	all := []folderStatus{}
 	width := 0
-	for _, top := range folder.Folders(h.State) {
-		if !locate.HasMarker(top) { // it is an ordinary one again, or not there
-			continue
-		}
+	for _, top := range locate.Folders(h.State) {
 		f := folderStatus{Folder: top}
 		f.Status, f.cause = locate.Status(ctx, top)
 		all = append(all, f)
@@ -47,17 +44,17 @@ func showFolders(ctx context.Context, asJSON bool, c console) error {
 		return err
 	}
 	for _, f := range all {
-		if _, err := fmt.Fprintf(c.Out, "%-*s  %s\n", width, display.Name(f.Folder), f.line()); err != nil {
+		if _, err := fmt.Fprintf(c.Out, "%-*s  %s\n", width, display.Name(f.Folder), f.line(c.Env)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (f folderStatus) line() string {
+func (f folderStatus) line(env func(string) string) string {
 	switch {
 	case errors.Is(f.cause, control.ErrNoDaemon):
-		return "no daemon; start it with: resonate -dir " + display.ShellWord(f.Folder)
+		return "no daemon; start it with: " + startCommand(f.Folder, env)
 	case f.cause != nil:
 		return display.Text(f.cause.Error())
 	}

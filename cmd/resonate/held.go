@@ -28,6 +28,7 @@ doubt, is not passed on before somebody has looked at it. "approve" lets it go, 
 there, which takes a peer that has it: "resonate wait" returns when it is done. Without paths both mean everything
 that is held. On a node that only receives, what is changed in its folder is held, too: "revert" undoes it, and
 moves what is new to the history; nothing is approved there.`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {

@@ -13,12 +13,17 @@ import (
 
 const overview = `resonate keeps a folder the same on several machines, live, in both directions.
 
+    resonate invite -dir ~/shared                   on the first machine
+    resonate join HOST:PORT CODE -dir ~/shared      on the second, as printed
+
+Or try it on one machine, in two terminals:
+
     mkdir test1; resonate -dir test1 -port 1234 -peer localhost:4321
     mkdir test2; resonate -dir test2 -port 4321 -peer localhost:1234
 
 Usage:
     resonate -dir DIR [flags]    run the daemon (flags: resonate help daemon)
-    resonate COMMAND [flags]     speak to the daemon of the folder one is in
+    resonate COMMAND [flags]     act on the folder that you are in
     resonate help COMMAND        explain a command, with examples
 `
 

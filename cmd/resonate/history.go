@@ -25,6 +25,7 @@ func historyCommand() command {
 as -history-age and -history-size of the daemon allow. What you changed in this folder yourself, the peers keep:
 their versions are listed with their names. "resonate restore" brings a version back; -at with the time of a line brings back that one.
 A file that is itself called list is "resonate history list list".`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			local := set.Bool("local", false, "list only what this folder keeps, and ask no peer")

@@ -33,6 +33,7 @@ Quote them for the shell, and put one that begins with a dash after --.
 
 A path such as ./private, src/out or ~/shared/secret means that one path, seen from the working directory.
 The daemon need not be running, so you can add patterns before the first start.`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			remove := set.Bool("remove", false, "remove the patterns named")

@@ -36,7 +36,7 @@ Without a daemon on the folder, one is started in the foreground, with the daemo
 			set.Var(&ttl, "ttl", "the code serves for this `time`")
 			cancel := set.Bool("cancel", false, "end the open invitation")
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("invite", operands); err != nil {
+				if err := folderOperand("invite", &s.Dir, operands); err != nil {
 					return err
 				}
 				if ttl <= 0 {

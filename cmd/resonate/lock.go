@@ -35,7 +35,8 @@ of it as one operation. With -rollback it is undone instead, unless CMD ends wit
 else has seen any of it, and what CMD wrote is in the history. CMD finds the lock's number in RESONATE_LOCK_TOKEN. When
 the lock is lost, CMD is sent SIGTERM, and 10 seconds later SIGKILL. Exit codes are then CMD's, 124 (the lock was not
 had), 125 (the lock was lost, or we failed), 126 (CMD cannot be run) and 127 (there is no CMD).`,
-		runs: true,
+		runs:  true,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			l := &lockCall{console: c, ttl: config.Duration(time.Hour)}

@@ -23,6 +23,7 @@ func locksCommand() command {
 		example:  "resonate locks",
 		long: `Lists the locks of the whole cluster: all of them, or those that PATH is subject to and those below it. What a node keeps
 after use and gives up when somebody asks is only counted; -json lists that, too, with "delegated".`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {

@@ -35,7 +35,7 @@ func run(ctx context.Context, args []string, c console) int {
 		return exitDone
 	}
 	if err.Error() != "" { // not the end of a command that has told itself
-		printError(c.Err, err)
+		printError(c.Err, withHints(err, c.Env))
 	}
 	return exitCode(err)
 }
@@ -82,6 +82,12 @@ func dispatch(ctx context.Context, args []string, c console) error {
 
 // unknownCommand is the error for a first word that is no command; a folder there is an easy mistake.
 func unknownCommand(name string) error {
+	if name == "start" {
+		return failure.Usage{
+			Cause:  "unknown command start",
+			Remedy: "to start syncing: resonate -dir DIR; in the background: resonate service install -dir DIR",
+		}
+	}
 	if st, err := os.Stat(name); err == nil && st.IsDir() {
 		return failure.Usage{Cause: "unknown command " + display.Name(name), Remedy: "to keep that folder in step: resonate -dir " + display.ShellWord(name)}
 	}

@@ -27,7 +27,8 @@ func onChangeCommand() command {
 twice at once: what arrives meanwhile has it run once more. What is changed on this machine does not count. Goes on
 until a signal, which ends CMD, too, or until the daemon ends. When CMD fails, that is told, and the next change runs it
 again.`,
-		runs: true,
+		runs:  true,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
 			return func(ctx context.Context, operands []string) error {

@@ -24,7 +24,7 @@ daemon.`,
 			var length config.Duration
 			set.Var(&length, "for", "resume by itself after this `time`; 0: not before resume")
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("pause", operands); err != nil {
+				if err := folderOperand("pause", dir, operands); err != nil {
 					return err
 				}
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
@@ -46,9 +46,9 @@ daemon.`,
 // untilWords tells when a pause ends.
 func untilWords(p control.Paused, zone *time.Location) string {
 	if p.Until == nil {
-		return ", until: resonate resume"
+		return "; to continue: resonate resume"
 	}
-	return " until " + p.Until.In(zone).Format(time.DateTime) + ", or: resonate resume"
+	return " until " + p.Until.In(zone).Format(time.DateTime) + "; to continue earlier: resonate resume"
 }
 
 func resumeCommand() command {
@@ -61,7 +61,7 @@ func resumeCommand() command {
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("resume", operands); err != nil {
+				if err := folderOperand("resume", dir, operands); err != nil {
 					return err
 				}
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {

@@ -20,6 +20,7 @@ func pinCommand() command {
 		example:  "resonate pin music/favourites",
 		long: `What is pinned is on this disk, with all that lies below: it is fetched now, and never makes room for others. Without
 a path it lists what is pinned. This is for a daemon that runs with -lazy; any other has everything.`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {
@@ -46,6 +47,7 @@ func unpinCommand() command {
 		short:    "end resonate pin",
 		example:  "resonate unpin music/favourites",
 		long:     `What is not pinned any more stays here until there is no room for it.`,
+		paths:    true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {

@@ -140,8 +140,8 @@ func TestRenderPaused(t *testing.T) {
 		paused control.Paused
 		want   string
 	}{
-		{control.Paused{Since: noon.Add(-time.Minute)}, "\n           for 1 min 0 s, until: resonate resume\n"},
-		{control.Paused{Since: noon, Until: &until}, "\n           for 0 ms until 2026-11-02 13:00:00, or: resonate resume\n"},
+		{control.Paused{Since: noon.Add(-time.Minute)}, "\n           for 1 min 0 s; to continue: resonate resume\n"},
+		{control.Paused{Since: noon, Until: &until}, "\n           for 0 ms until 2026-11-02 13:00:00; to continue earlier: resonate resume\n"},
 	} {
 		if text := renderStatus(control.Status{State: "paused", Paused: &row.paused}, noon); !strings.Contains(text, row.want) {
 			t.Errorf("no %q in\n%s", row.want, text)

@@ -30,6 +30,7 @@ folder yourself is fetched from a peer's history. If the right version cannot be
 Of a directory comes back what was deleted last; again, and what was deleted before that does. With -at it is all that
 was there at that time, also the earlier versions of what is there now. "." in the folder is the whole of it.
 If anything does not come back, restore lists it and exits with 1.`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			at := set.String("at", "", "the `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" in local time, or 2h for two hours ago")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 )
 
@@ -26,8 +27,11 @@ be synced, with cause and remedy. With -all it has a line for each folder of you
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			all := set.Bool("all", false, "show each folder of this user, in a line")
 			return func(ctx context.Context, operands []string) error {
-				if err := noOperands("status", operands); err != nil {
+				if err := folderOperand("status", dir, operands); err != nil {
 					return err
+				}
+				if top, ok := locate.Enclosing(*dir); ok && len(operands) == 1 {
+					*dir = top
 				}
 				if *all {
 					return showFolders(ctx, *asJSON, c)

@@ -23,6 +23,7 @@ func treeCommand() command {
 		long: `Lists every path with its kind, mode, size, mtime and a short hash: of a file that of its content, of a directory
 those over all that lies below it: content (equal: a person would call the directories equal) and state (equal:
 there is nothing to exchange). What changes while it is listed may show or not.`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			deleted := set.Bool("deleted", false, "list what was deleted, too, as long as it is remembered")

@@ -23,6 +23,7 @@ func unlockCommand() command {
 		long: `Without -force it lets go of what you have locked on this machine. With -force it ends every lock that overlaps PATH,
 or holds NAME, whoever has it. The former holder is told; what is changed there under the old lock from then on does not
 replace what others make meanwhile, but is kept beside it.`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			u := &unlockCall{console: c}

@@ -27,6 +27,7 @@ func waitCommand() command {
 named, one of them must be connected. With -majority, it returns when more than half of all nodes have it, this one
 included, whichever is away or hangs. After the time given, it says what is missing and which peers are waited for, and
 exits with 3; at once on a node that is paused. Where PATH itself is not synced, or nothing is known of it, it says so and exits with 1.`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
 			majority := set.Bool("majority", false, "wait until more than half of all nodes have it, whoever they are")

@@ -24,6 +24,7 @@ func whyCommand() command {
 		long: `Tells all that is known of a path: what is agreed of it and by whose operation, what was recorded of the disk and
 what is there now, what is on its way in, what the node does next or waits for, whether it is held, and which peers have
 exactly this version. Of a path that is not synced it says why; it exits with 1 if nothing was ever heard of it.`,
+		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {

@@ -10,6 +10,8 @@ import (
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/service"
 )
 
 // Dir returns the directory of the user's configuration files.
@@ -95,4 +97,20 @@ func (h Homes) Select(names []string) ([]File, error) {
 		files = append(files, f)
 	}
 	return files, nil
+}
+
+// StartCommand returns the command that starts the daemon of a folder with its usual settings: its service, its
+// configuration file, or else the plain daemon. home replaces ~ in paths.
+func (h Homes) StartCommand(top, home string) string {
+	files, _ := h.Files() // the plain command works without them
+	for _, f := range files {
+		if dir := f.Folder(home); dir == "" || locate.RealPath(dir) != locate.RealPath(top) {
+			continue
+		}
+		if unit, ok := service.Installed(h.Config, f.Name); ok {
+			return "systemctl --user start " + display.ShellWord(unit)
+		}
+		return "resonate -config " + display.ShellWord(f.Name)
+	}
+	return "resonate -dir " + display.ShellWord(top)
 }

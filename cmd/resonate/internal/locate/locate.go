@@ -39,17 +39,29 @@ func Folder(dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("find the working directory: %w", err)
 	}
-	for at := here; ; at = filepath.Dir(at) {
-		if HasMarker(at) {
-			return at, nil
-		}
+	if top, ok := Enclosing(here); ok {
+		return top, nil
+	}
+	return "", OutsideError{failure.Usage{
+		Cause:  fmt.Sprintf("neither %s nor a directory above it is a resonate folder", display.Name(here)),
+		Remedy: "name one with -dir, or see all with: resonate status -all",
+	}}
+}
+
+// An OutsideError means that no folder was named, and the working directory is in none.
+type OutsideError struct{ error }
+
+func (e OutsideError) Unwrap() error { return e.error }
+
+// Enclosing returns the nearest synced folder at or above path.
+func Enclosing(path string) (top string, ok bool) {
+	at, err := filepath.Abs(path)
+	for ; err == nil && !HasMarker(at); at = filepath.Dir(at) {
 		if at == filepath.Dir(at) {
-			return "", failure.Usage{
-				Cause:  fmt.Sprintf("neither %s nor a directory above it is a resonate folder", display.Name(here)),
-				Remedy: "name one with -dir",
-			}
+			return "", false
 		}
 	}
+	return at, err == nil
 }
 
 // HasMarker reports whether dir is a synced folder.
@@ -81,10 +93,18 @@ func CheckDirectory(dir string) error {
 	return nil
 }
 
-// Dial connects to the daemon of the folder top. If none runs, the error wraps control.ErrNoDaemon.
+// A StoppedError means that no daemon runs on a folder. It wraps control.ErrNoDaemon.
+type StoppedError struct{ Folder string }
+
+func (e StoppedError) Error() string {
+	return fmt.Sprintf("%v on %s", control.ErrNoDaemon, display.Name(e.Folder))
+}
+
+func (e StoppedError) Unwrap() error { return control.ErrNoDaemon }
+
+// Dial connects to the daemon of the folder top. If none runs, the error is a StoppedError.
 func Dial(ctx context.Context, top string) (*control.Client, error) {
-	start := "start it with: resonate -dir " + display.ShellWord(top)
-	none := failure.New("", fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(top)), start)
+	none := StoppedError{top}
 	if !HasMarker(top) {
 		return nil, none
 	}
