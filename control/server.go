@@ -107,6 +107,9 @@ func (s *server) routes() *http.ServeMux {
 	if s.c != nil {
 		clusterRoutes(s, mux, s.c)
 	}
+	if stopper, ok := s.c.(Stopper); ok {
+		stopRoute(mux, stopper)
+	}
 	return mux
 }
 

@@ -79,6 +79,7 @@ func commands() []command {
 		ignoreCommand(),
 		pauseCommand(),
 		resumeCommand(),
+		stopCommand(),
 		configCommand(),
 		pinCommand(),
 		unpinCommand(),

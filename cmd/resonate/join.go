@@ -87,7 +87,7 @@ func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
 	if client, err := locate.Dial(ctx, s.Dir); err == nil {
 		client.Close()
 		return failure.New("join with folder "+display.Name(s.Dir), errors.New("its daemon is running"),
-			"stop it first, and start it again after joining")
+			"stop it first, with: resonate stop "+display.ShellWord(s.Dir))
 	}
 	return server.Run(ctx, s, h, service.FromEnvironment(), j.console, j.join)
 }

@@ -70,7 +70,10 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 	}
 	part(func() error { return n.Run(ctx) })
 	locker := LockerOf(n)
-	part(func() error { return control.Serve(ctx, ln, r.Served(), n, locker, n.Files(), log) })
+	stopped := make(chan struct{})
+	defer close(stopped)
+	cluster := stoppable{n, cancel, stopped}
+	part(func() error { return control.Serve(ctx, ln, r.Served(), cluster, locker, n.Files(), log) })
 	if s.Mount.Path != "" {
 		part(func() error { return serveMount(ctx, s, n, log) })
 	}
@@ -110,6 +113,18 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 		log.Info("stopped")
 	}
 	return err
+}
+
+// stoppable adds control.Stopper to a node.
+type stoppable struct {
+	*node.Node
+	cancel  context.CancelFunc
+	stopped <-chan struct{}
+}
+
+func (s stoppable) Stop() <-chan struct{} {
+	s.cancel()
+	return s.stopped
 }
 
 // listenControl opens the control socket.
