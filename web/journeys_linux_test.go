@@ -108,6 +108,18 @@ func TestJourneys(t *testing.T) {
 	phone.until("it has joined", func() error { return phone.has("report.txt", merged) })
 	p.sees("#members", ":phone")
 	p.sees("#trouble", "Nothing needs your attention")
+
+	t.Log("a pause is no alarm")
+	p.press("#folders button", "Pause")
+	p.sees("#folders", "Paused since")
+	p.sees("#trouble", "Nothing needs your attention")
+	p.press("#folders button", "Resume")
+	p.sees("#folders", "connected")
+
+	t.Log("a stopped folder is shown")
+	desktop.run("stop", "-dir", desktop.dir)
+	p.sees("#trouble", desktop.dir+" is not syncing")
+	p.sees("#folders", "stopped")
 }
 
 // conflict has both machines change the same line while they do not hear of each other.

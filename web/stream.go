@@ -2,9 +2,11 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -76,17 +78,29 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	tick := time.NewTicker(lookInterval)
 	defer tick.Stop()
 	out := http.NewResponseController(w)
+	var listed []byte
+	list := func() error { // sends the list of all folders, if it has changed
+		data := s.folderList(ctx)
+		if bytes.Equal(data, listed) {
+			return nil
+		}
+		listed = data
+		_, err := fmt.Fprintf(w, "data: %s\n\n", data)
+		return cmp.Or(err, out.Flush())
+	}
 	look()
-	for {
+	for err := list(); err == nil; {
 		line := []byte(": still here\n\n") // so that the page knows, too
 		select {
 		case <-ctx.Done():
 			return
 		case socket := <-ended:
 			delete(watched, socket)
+			err = list()
 			continue
 		case <-tick.C:
 			look()
+			err = list()
 		case data := <-told:
 			line = append(append([]byte("data: "), data...), "\n\n"...)
 		}
@@ -94,6 +108,21 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+}
+
+// folderList returns the event that lists the stopped folders, and the running ones that the page will hear of.
+func (s *Server) folderList(ctx context.Context) []byte {
+	if s.o.Folders == nil {
+		return nil
+	}
+	sockets, all := s.o.Sockets(), []Folder{}
+	for _, f := range s.o.Folders(ctx) {
+		if f.Start != "" || slices.Contains(sockets, f.Socket) {
+			all = append(all, f)
+		}
+	}
+	data, _ := json.Marshal(map[string][]Folder{"all": all}) // strings always encode
+	return data
 }
 
 // watch tells of one folder until its daemon, or ctx, has ended.

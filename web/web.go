@@ -30,6 +30,15 @@ type Options struct {
 	Sockets func() []string
 	// Past returns what has changed in a daemon's folder lately, the newest last, at most so many.
 	Past func(ctx context.Context, client *control.Client, most int) ([]control.Event, error)
+	// Folders returns all synced folders of the user. If it is nil, the page shows only those with a running daemon.
+	Folders func(ctx context.Context) []Folder
+}
+
+// A Folder is one of the user's synced folders.
+type Folder struct {
+	Path   string `json:"path"`
+	Socket string `json:"-"`               // of its daemon
+	Start  string `json:"start,omitempty"` // the command that starts its daemon; "" if the daemon runs
 }
 
 // A Server shows the page on one address of this machine. Whoever opens its link first is let in, and nobody else.

@@ -165,3 +165,25 @@ func TestNothingIsAskedWhileNobodyLooks(t *testing.T) {
 	resp.Body.Close()
 	<-d.left
 }
+
+// The stream lists folders without a daemon, so that the page does not claim that all is well.
+func TestStoppedFoldersAreListed(t *testing.T) {
+	s, _, _ := open(t)
+	s.o.Folders = func(context.Context) []Folder {
+		return []Folder{
+			{Path: "/up", Socket: s.o.Sockets()[0]}, {Path: "/down", Start: "resonate -dir /down"},
+			{Path: "/in another session", Socket: "/elsewhere"},
+		}
+	}
+	page := httptest.NewServer(http.HandlerFunc(s.stream))
+	defer page.Close()
+	resp, err := page.Client().Get(page.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	want := `data: {"all":[{"path":"/up"},{"path":"/down","start":"resonate -dir /down"}]}` + "\n"
+	if got, err := bufio.NewReader(resp.Body).ReadString('\n'); err != nil || got != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}

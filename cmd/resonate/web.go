@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/replica"
@@ -20,8 +21,8 @@ func webCommand() command {
 		operands: "",
 		short:    "show all your folders on a page in the browser",
 		example:  "resonate web",
-		long: `Prints a link, which opens the page once, in one browser on this machine. The page has the folders of all your daemons that
-run here, and goes when this command ends.`,
+		long: `Prints a link, which opens the page once, in one browser on this machine. The page shows all your synced folders,
+stopped ones too, and works until this command exits.`,
 		define: func(_ *flag.FlagSet, c console) action {
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("web", operands); err != nil {
@@ -34,17 +35,34 @@ run here, and goes when this command ends.`,
 				s, err := web.Listen(web.Options{
 					Sockets: func() []string { return folder.ControlSockets(h.State, h.Runtime) },
 					Past:    pastChanges,
+					Folders: func(ctx context.Context) []web.Folder { return webFolders(ctx, h, c.Env) },
 				})
 				if err != nil {
 					return err
 				}
-				if _, err := fmt.Fprintf(c.Out, "Open this link, which serves once; Ctrl-C ends the page:\n\n  %s\n\n", s.Link()); err != nil {
+				if _, err := fmt.Fprintf(c.Out, "Open this link, which works once; Ctrl-C closes the page:\n\n  %s\n\n", s.Link()); err != nil {
 					return err
 				}
 				return s.Serve(ctx)
 			}
 		},
 	}
+}
+
+// webFolders returns the user's folders, with the start command of those that have no daemon.
+func webFolders(ctx context.Context, h config.Homes, env func(string) string) []web.Folder {
+	var all []web.Folder
+	for _, top := range locate.Folders(h.State) {
+		f := web.Folder{Path: top}
+		f.Socket, _ = folder.ControlSocket(top) // there is none before the first start
+		if client, err := locate.Dial(ctx, top); err == nil {
+			client.Close()
+		} else {
+			f.Start = startCommand(top, env)
+		}
+		all = append(all, f)
+	}
+	return all
 }
 
 // pastTime is how far back the page looks.

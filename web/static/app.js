@@ -16,11 +16,17 @@ const pause = ms => new Promise(done => setTimeout(done, ms))
 async function follow(show) {
   await enter()
   for (;;) {
-    const known = new Map()
+    const known = new Map() // the folders whose daemons have answered
+    let all = []
     try {
       for await (const f of folders()) {
-        if (f) known.set(f.key, f.ended && known.has(f.key) ? { ...known.get(f.key), ended: true } : f)
-        show({ folders: [...known.values()].filter(f => f.status).sort((a, b) => a.status.folder.path < b.status.folder.path ? -1 : 1) })
+        if (!f) continue
+        if (f.all) all = f.all
+        else if (f.ended) known.delete(f.key)
+        else known.set(f.key, f)
+        const running = [...known.values()].sort((a, b) => a.status.folder.path < b.status.folder.path ? -1 : 1)
+        const silent = all.filter(it => !running.some(r => r.status.folder.path === it.path))
+        show({ folders: running, stopped: silent.filter(it => it.start), loading: silent.filter(it => !it.start) })
       }
     } catch (e) {
       if (e.refused) return show({ folders: [], closed: e.message })
@@ -33,9 +39,9 @@ async function follow(show) {
 const sections = [['folders', 'Folders', Folders], ['changes', 'Changes', Changes], ['locks', 'Locks', Locks], ['history', 'History', History], ['members', 'Members', Members]]
 
 function Page() {
-  const [{ folders, closed }, show] = useState({})
+  const [{ folders, stopped, loading, closed }, show] = useState({})
   useEffect(() => { follow(show) }, [])
-  const wrong = folders ? folders.reduce((n, f) => n + troubles(f), 0) : 0
+  const wrong = folders ? folders.reduce((n, f) => n + troubles(f), stopped.length) : 0
   useEffect(() => { document.title = wrong ? `(${wrong}) resonate` : 'resonate' }, [wrong])
   if (closed) return html`<main><p class="closed" role="alert">${closed}</p></main>`
   if (!folders) return html`<main><p class="quiet">Looking for the daemons that run here…</p></main>`
@@ -43,8 +49,8 @@ function Page() {
     <header><h1>resonate</h1><nav aria-label="Sections">
       <a href="#trouble">Trouble${wrong > 0 && html` <b class="badge">${wrong}</b>`}</a>
       ${sections.map(([id, title]) => html`<a key=${id} href=${'#' + id}>${title}</a>`)}</nav></header>
-    <main><${Trouble} folders=${folders} />
-      ${sections.map(([id, title, Part]) => html`<${Part} key=${id} id=${id} title=${title} folders=${folders} />`)}</main>`
+    <main><${Trouble} folders=${folders} stopped=${stopped} loading=${loading} />
+      ${sections.map(([id, title, Part]) => html`<${Part} key=${id} id=${id} title=${title} folders=${folders} stopped=${stopped} loading=${loading} />`)}</main>`
 }
 
 render(html`<${Page} />`, document.body)

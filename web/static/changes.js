@@ -7,7 +7,7 @@ const shown = 30
 // done tells in a word what happened to a path.
 function done(e) {
   if (e.kind === 'conflict') return 'changed on two machines at once'
-  if (e.from) return 'moved here from ' + e.from
+  if (e.from) return html`moved here from <span class="path">${e.from}</span>`
   return e.what === 'deleted' ? 'deleted' : 'changed'
 }
 
@@ -19,11 +19,11 @@ function name(folder, node) {
 
 function Has({ folder, change }) {
   const list = change.has || []
-  if (change.all) return html`<span class="yes">on ${list.length > 1 || list.length === 0 ? 'all machines' : name(folder, list[0])}</span>`
+  if (change.all) return html`<span class="yes">received by ${list.length > 1 || list.length === 0 ? 'all machines' : name(folder, list[0])}</span>`
   const has = list.filter(p => p.has === 'yes'), lacks = list.filter(p => p.has !== 'yes')
   const names = list => list.map(p => name(folder, p)).join(', ')
-  return html`${has.length > 0 && html`<span class="yes">on ${names(has)}</span>`}${has.length > 0 && lacks.length > 0 && '; '}
-    ${lacks.length > 0 && html`<span class="state">not known to be on ${names(lacks)}</span>`}`
+  return html`${has.length > 0 && html`<span class="yes">received by ${names(has)}</span>`}${has.length > 0 && lacks.length > 0 && '; '}
+    ${lacks.length > 0 && html`<span class="state">not confirmed by ${names(lacks)}</span>`}`
 }
 
 export function Changes({ id, title, folders }) {

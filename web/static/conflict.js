@@ -2,20 +2,21 @@
 import { useEffect, useState } from './vendor/hooks.mjs'
 import { html, Do, Of } from './parts.js'
 import { get, post, send, path, field } from './api.js'
-import { count, side, size, when } from './words.js'
+import { count, edited, side, size } from './words.js'
 
-const Version = ({ v, children }) => html`<li><b>${v.name || v.node}</b>, changed ${when(v.time)}, ${v.kind === 'file' ? size(v.size) : v.kind} ${children}</li>`
+const Version = ({ v, children }) => html`<li><b>${v.name || v.node}</b>, changed ${edited(v)}, ${v.kind === 'file' ? size(v.size) : v.kind} ${children}</li>`
 
 export function Conflict({ folder, conflict }) {
   const [merges, setMerges] = useState(null) // the copy that is compared
   const resolve = (of, keep) => () => post(folder, 'conflicts/resolve', path(of), field('keep', keep))
   const named = conflict.mine
+  // Sorted by machine, so that each machine has the same place in every conflict.
+  const versions = [named, ...conflict.copies].filter(Boolean).sort((a, b) => a.node.localeCompare(b.node))
   return html`<li class="trouble"><h3><span class="path">${conflict.path}</span> was changed on two machines at once <${Of} folder=${folder} all=${folder.all} /></h3>
     <ul class="versions">
-      ${named && html`<${Version} v=${named}><${Do} act=${resolve(conflict, 'mine')} aria-label=${'Keep the version of ' + side(named)}>Keep this one<//><//>`}
-      ${conflict.copies.map(c => html`<${Version} key=${c.path} v=${c}>
-        <${Do} act=${resolve(c, 'theirs')} aria-label=${'Keep the version of ' + side(c)}>Keep this one<//>
-        ${named && named.kind === 'file' && c.kind === 'file' && html`<button aria-expanded=${merges === c.path} onClick=${() => setMerges(merges === c.path ? null : c.path)}>Compare and merge</button>`}<//>`)}
+      ${versions.map(c => html`<${Version} key=${c.path} v=${c}>
+        <${Do} act=${c === named ? resolve(conflict, 'mine') : resolve(c, 'theirs')} aria-label=${'Keep the version of ' + side(c)}>Keep this one<//>
+        ${named && c !== named && named.kind === 'file' && c.kind === 'file' && html`<button aria-expanded=${merges === c.path} onClick=${() => setMerges(merges === c.path ? null : c.path)}>Compare and merge</button>`}<//>`)}
     </ul>
     <p><${Do} act=${resolve(conflict, 'both')}>Keep all, under names of their own<//> <span class="quiet">What is not kept stays in the history.</span></p>
     ${conflict.copies.filter(c => c.path === merges).map(c => html`<${Merge} key=${c.path} folder=${folder} copy=${c} close=${() => setMerges(null)} />`)}</li>`

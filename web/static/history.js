@@ -10,13 +10,12 @@ const Kept = ({ folder, it, done }) => html`<li><time datetime=${it.time}>${when
   <${Do} aria-label=${`Restore ${it.path} of ${when(it.time)}`} act=${async () => { await post(folder, 'restore', path(it), field('at', it.time)); done() }}>Restore<//></li>`
 
 export function History({ id, title, folders }) {
-  const live = folders.filter(f => !f.ended)
   const [key, setKey] = useState('')
   const [search, setSearch] = useState('')
-  const [found, setFound] = useState({ kept: [], more: 0 })
+  const [found, setFound] = useState({ kept: [], more: 0, loading: true })
   const [again, setAgain] = useState(0)
   const [at, setAt] = useState('')
-  const folder = live.find(f => f.key === key) || live[0]
+  const folder = folders.find(f => f.key === key) || folders[0]
   const newest = folder && folder.changes[0] && folder.changes[0].event.time // something may have been replaced
   useEffect(() => {
     if (!folder) return
@@ -27,11 +26,12 @@ export function History({ id, title, folders }) {
   if (!folder) return null
   return html`<${Section} id=${id} title=${title}>
     <form onSubmit=${e => e.preventDefault()}>
-      ${live.length > 1 && html`<label>Folder <select value=${folder.key} onChange=${e => setKey(e.target.value)}>
-        ${live.map(f => html`<option key=${f.key} value=${f.key}>${f.status.folder.path}</option>`)}</select></label>`}
+      ${folders.length > 1 && html`<label>Folder <select value=${folder.key} onChange=${e => setKey(e.target.value)}>
+        ${folders.map(f => html`<option key=${f.key} value=${f.key}>${f.status.folder.path}</option>`)}</select></label>`}
       <label>Search <input type="search" value=${search} onInput=${e => setSearch(e.target.value)} placeholder="part of a name" /></label></form>
     ${found.error && html`<p class="error" role="alert">${found.error}</p>`}
-    ${!found.error && found.kept.length === 0 && html`<p class="quiet">Nothing is kept${search && ' under such a name'}. What is deleted on this machine is in the history of the others.</p>`}
+    ${found.loading && html`<p class="quiet">Loading…</p>`}
+    ${!found.error && !found.loading && found.kept.length === 0 && html`<p class="quiet">Nothing is kept${search && ' under such a name'}. What is deleted on this machine is in the history of the others.</p>`}
     <ul class="list">${found.kept.map(k => html`<${Kept} key=${k.file} folder=${folder} it=${k} done=${() => setAgain(again + 1)} />`)}</ul>
     ${found.more > 0 && html`<p class="quiet">and ${found.more.toLocaleString()} more: search for a name</p>`}
     <form onSubmit=${e => e.preventDefault()}><label>The whole folder as it was at <input type="datetime-local" step="1" value=${at} onInput=${e => setAt(e.target.value)} /></label>

@@ -14,8 +14,7 @@ function Lock({ folder, lock, all }) {
 }
 
 export function Locks({ id, title, folders }) {
-  const live = folders.filter(f => !f.ended)
   return html`<${Section} id=${id} title=${title}>
-    ${live.every(f => f.locks.length === 0) && html`<p class="quiet">Nothing is locked.</p>`}
-    <ul class="list">${live.map(f => f.locks.map(l => html`<${Lock} key=${f.key + l.id} folder=${f} lock=${l} all=${live} />`))}</ul><//>`
+    ${folders.every(f => f.locks.length === 0) && html`<p class="quiet">Nothing is locked.</p>`}
+    <ul class="list">${folders.map(f => f.locks.map(l => html`<${Lock} key=${f.key + l.id} folder=${f} lock=${l} all=${folders} />`))}</ul><//>`
 }

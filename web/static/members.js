@@ -35,4 +35,4 @@ function Cluster({ folder }) {
 }
 
 export const Members = ({ id, title, folders }) => html`<${Section} id=${id} title=${title}>
-  <div class="cards">${folders.filter(f => !f.ended).map(f => html`<${Cluster} key=${f.key} folder=${f} />`)}</div><//>`
+  <div class="cards">${folders.map(f => html`<${Cluster} key=${f.key} folder=${f} />`)}</div><//>`

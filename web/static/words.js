@@ -20,6 +20,9 @@ export const short = folder => folder.status.folder.path.replace(/.*\/(?=.)/, ''
 // behind tells what a peer lacks, or what this machine lacks of it.
 export const work = w => `${count(w.files, 'file', 'files')} (${size(w.bytes)})`
 
-export const side = v => `${v.name || v.node}, ${when(v.time)}`
+// edited is when a version of a conflict was last modified. Its time is when it was synced, which may be much later.
+export const edited = v => when(v.mtime || v.time)
+
+export const side = v => `${v.name || v.node}, ${edited(v)}`
 
 export const resource = l => l.resource.replace(/^tree:$/, 'the whole folder').replace(/^tree:(.*)$/, '$1/').replace(/^path:/, '').replace(/^name:/, '')
