@@ -1,33 +1,76 @@
 package control
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/VictoriaMetrics/metrics"
 )
 
-// metricsRoute adds what Prometheus and its like read (docs/rest.md lists it).
+// metricsRoute adds GET /metrics, in Prometheus's text format. docs/rest.md lists the metrics.
 func metricsRoute(s *rest, mux *http.ServeMux) {
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
-		var out bytes.Buffer
+		var out exposition
 		if err := s.measure(r, &out); err != nil {
 			f, status := restFailureOf(err)
 			s.write(w, r, status, f)
 			return
 		}
-		metrics.WriteProcMetrics(&out) // processor time, memory, files
+		out.addProcess()
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-		_, _ = w.Write(out.Bytes()) // else who asked has gone
+		_, _ = io.WriteString(w, out.String()) // fails only if the client has gone
 	})
 }
 
-// measure writes how it stands with the folder, its peers and the locks.
-func (s *rest) measure(r *http.Request, out *bytes.Buffer) error {
+// An exposition collects metrics. The text format wants all lines of a metric together, after its HELP and TYPE.
+type exposition struct {
+	names []string          // in the order of their first sample
+	text  map[string]string // by name
+}
+
+// add appends a sample, which is the rest of the line after the name. A name that ends in _total is a counter.
+func (e *exposition) add(name, help, sample string) {
+	if e.text == nil {
+		e.text = map[string]string{}
+	}
+	if e.text[name] == "" {
+		kind := "gauge"
+		if strings.HasSuffix(name, "_total") {
+			kind = "counter"
+		}
+		e.names = append(e.names, name)
+		e.text[name] = fmt.Sprintf("# HELP %s %s\n# TYPE %[1]s %[3]s\n", name, help, kind)
+	}
+	e.text[name] += name + sample + "\n"
+}
+
+// addProcess adds the process's CPU time, memory and I/O. The library has no help texts for them.
+func (e *exposition) addProcess() {
+	var lines strings.Builder
+	metrics.WriteProcMetrics(&lines)
+	for line := range strings.Lines(lines.String()) {
+		if end := strings.IndexAny(line, "{ "); end > 0 && line[0] != '#' {
+			words := strings.ReplaceAll(strings.TrimPrefix(line[:end], "process_"), "_", " ")
+			e.add(line[:end], "Process statistic: "+words+".", strings.TrimSuffix(line[end:], "\n"))
+		}
+	}
+}
+
+func (e *exposition) String() string {
+	var b strings.Builder
+	for _, name := range e.names {
+		b.WriteString(e.text[name])
+	}
+	return b.String()
+}
+
+// measure adds the metrics of the folder, its peers and the locks.
+func (s *rest) measure(r *http.Request, out *exposition) error {
 	st, err := s.d.Status(r.Context())
 	if err != nil {
 		return err
@@ -36,35 +79,63 @@ func (s *rest) measure(r *http.Request, out *bytes.Buffer) error {
 	if err != nil {
 		return err
 	}
-	gauge := func(name string, value float64) { metrics.WriteGaugeFloat64(out, "resonate_"+name, value) }
-	count := func(name string, value uint64) { metrics.WriteCounterUint64(out, "resonate_"+name+"_total", value) }
-	gauge(fmt.Sprintf("info{version=%s,node=%s,folder=%s}", label(st.Version), label(st.Node), label(st.Folder.Path)), 1)
-	gauge("in_sync", truth(st.State == "in sync"))
-	gauge("files", float64(st.Files))
-	gauge("bytes", float64(st.Bytes))
-	gauge("conflicts", float64(conflicts))
-	gauge("held", float64(len(st.Held)+st.HeldMore))
-	gauge("problems", float64(len(st.Problems)+st.ProblemsMore))
-	count("sent_bytes", st.BytesSent)
-	count("received_bytes", st.BytesReceived)
-	for _, p := range st.Peers {
-		of := "{peer=" + label(cmp.Or(p.Name, p.Address, p.ID)) + "}"
-		gauge("peer_connected"+of, truth(p.State == "connected"))
-		gauge("peer_in_sync"+of, truth(p.InSync))
-		gauge("peer_lacks_files"+of, float64(p.ToSend.Files))
-		gauge("peer_lacks_bytes"+of, float64(p.ToSend.Bytes))
-		gauge("peer_awaited_files"+of, float64(p.ToReceive.Files))
-		gauge("peer_awaited_bytes"+of, float64(p.ToReceive.Bytes))
-		gauge("peer_round_trip_seconds"+of, p.RTTMillis/1000)
+	add := func(name, labels string, value float64, help string) {
+		out.add("resonate_"+name, help, labels+" "+strconv.FormatFloat(value, 'f', -1, 64))
+	}
+	info := fmt.Sprintf("{version=%s,node=%s,folder=%s}", label(st.Version), label(st.Node), label(st.Folder.Path))
+	add("info", info, 1, "Always 1. The labels name the version, the node and the folder.")
+	add("in_sync", "", truth(st.State == "in sync"), "1 if all connected peers have the same files.")
+	add("files", "", float64(st.Files), "Files in the folder.")
+	add("bytes", "", float64(st.Bytes), "Total size of the files in the folder.")
+	add("conflicts", "", float64(conflicts), "Files that have conflict copies.")
+	add("held", "", float64(len(st.Held)+st.HeldMore), "Changes that need approval.")
+	add("problems", "", float64(len(st.Problems)+st.ProblemsMore), "Paths that cannot be synced.")
+	add("sent_bytes_total", "", float64(st.BytesSent), "Bytes sent since the daemon started.")
+	add("received_bytes_total", "", float64(st.BytesReceived), "Bytes received since the daemon started.")
+	for i, of := range peerLabels(st.Peers) {
+		p := st.Peers[i]
+		add("peer_connected", of, truth(p.State == "connected"), "1 if the peer is connected.")
+		add("peer_in_sync", of, truth(p.InSync), "1 if the peer has the same files.")
+		add("peer_lacks_files", of, float64(p.ToSend.Files), "Files still to send to the peer.")
+		add("peer_lacks_bytes", of, float64(p.ToSend.Bytes), "Bytes still to send to the peer.")
+		add("peer_awaited_files", of, float64(p.ToReceive.Files), "Files still to receive from the peer.")
+		add("peer_awaited_bytes", of, float64(p.ToReceive.Bytes), "Bytes still to receive from the peer.")
+		add("peer_round_trip_seconds", of, p.RTTMillis/1000, "Round-trip time to the peer.")
 	}
 	q, err := s.l.Quorum(r.Context())
 	if errors.Is(err, ErrNoLocks) {
 		return nil
 	}
-	gauge("locks_granted", truth(q.Majority))
-	gauge("locks_held", float64(q.Held))
-	gauge("locks_waiting", float64(q.Waiting))
+	add("locks_granted", "", truth(q.Majority), "1 if a majority of the voters is reachable, so that locks are available.")
+	add("locks_held", "", float64(q.Held), "Locks held in the cluster.")
+	add("locks_waiting", "", float64(q.Waiting), "Lock requests that are waiting.")
 	return err
+}
+
+// peerLabels returns distinct labels for the peers. Peers that share a name get their ID as a second label, and the
+// address as a third if one node is listed at several.
+func peerLabels(peers []Peer) []string {
+	labels := make([]string, len(peers))
+	for i, p := range peers {
+		labels[i] = "peer=" + label(cmp.Or(p.Name, p.Address, p.ID))
+	}
+	distinguish := func(extra func(Peer) string) {
+		count := map[string]int{}
+		for _, l := range labels {
+			count[l]++
+		}
+		for i, l := range labels {
+			if count[l] > 1 {
+				labels[i] += "," + extra(peers[i])
+			}
+		}
+	}
+	distinguish(func(p Peer) string { return "id=" + label(p.ID) })
+	distinguish(func(p Peer) string { return "address=" + label(p.Address) })
+	for i, l := range labels {
+		labels[i] = "{" + l + "}"
+	}
+	return labels
 }
 
 func truth(is bool) float64 {

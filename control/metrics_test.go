@@ -49,3 +49,46 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 }
+
+// twins has peers that share a name.
+type twins struct{ measured }
+
+func (twins) Status(context.Context) (control.Status, error) {
+	return control.Status{Peers: []control.Peer{
+		{ID: "a", Name: "pi"}, {ID: "b", Name: "pi", Address: "x:1"}, {ID: "b", Name: "pi", Address: "y:1"},
+	}}, nil
+}
+
+// Each metric has HELP and TYPE once, directly before all of its samples, and no series appears twice.
+func TestMetricsFormat(t *testing.T) {
+	w := httptest.NewRecorder()
+	control.RESTHandler(twins{}, &told{}, nil, quiet()).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	var help, typed string
+	seen := map[string]bool{}
+	for line := range strings.Lines(w.Body.String()) {
+		words := strings.Fields(line)
+		key := words[0]
+		switch name, _, _ := strings.Cut(key, "{"); {
+		case key == "#" && len(words) < 4:
+			t.Fatalf("incomplete line %q", line)
+		case key == "#" && words[1] == "HELP":
+			help, key = words[2], "HELP "+words[2]
+		case key == "#":
+			typed, key = words[2], "TYPE "+words[2]+" "+words[3]
+		case name != help || name != typed:
+			t.Errorf("%s follows HELP of %s and TYPE of %s", name, help, typed)
+		}
+		if seen[key] {
+			t.Errorf("%s appears twice", key)
+		}
+		seen[key] = true
+	}
+	for _, want := range []string{
+		"TYPE resonate_sent_bytes_total counter", "TYPE resonate_files gauge",
+		`resonate_peer_connected{peer="pi",id="a"}`, `resonate_peer_connected{peer="pi",id="b",address="y:1"}`,
+	} {
+		if !seen[want] {
+			t.Errorf("no %s in\n%s", want, w.Body)
+		}
+	}
+}
