@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"resonate/cmd/resonate/internal/conflicts"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/terminal"
 	"resonate/control"
 )
 
@@ -69,7 +71,7 @@ version, mine is the current file and theirs is the copy. With several copies, "
 					case verb == "show":
 						err = q.show(ctx)
 					case verb == "diff":
-						err = client.ConflictDiff(ctx, path, c.Out)
+						err = q.diff(ctx)
 					case *keep != "":
 						err = q.resolve(ctx, control.Keep(*keep))
 					default:
@@ -146,6 +148,17 @@ func (q conflictCall) show(ctx context.Context) error {
 	}
 	_, err = io.WriteString(q.c.Out, renderConflict(one, time.Local))
 	return err
+}
+
+// diff prints the exact bytes to a file or a pipe, as patch needs them, and escapes control characters for a terminal.
+func (q conflictCall) diff(ctx context.Context) error {
+	if out, ok := q.c.Out.(*os.File); !ok || !terminal.Is(out) {
+		return q.client.ConflictDiff(ctx, q.path, q.c.Out)
+	}
+	var diff strings.Builder
+	err := q.client.ConflictDiff(ctx, q.path, &diff)
+	_, writeErr := io.WriteString(q.c.Out, display.Lines(diff.String()))
+	return cmp.Or(err, writeErr)
 }
 
 // resolve resolves the conflict of a file, or all conflicts below a directory.

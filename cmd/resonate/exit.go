@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"resonate/cmd/resonate/internal/child"
+	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/control"
 )
@@ -61,9 +62,9 @@ func printError(w io.Writer, err error) {
 	for i, line := range lines {
 		lines[i] = strings.TrimSpace(line)
 	}
-	fmt.Fprintf(w, "resonate: %s\n", strings.Join(lines, "; "))
+	fmt.Fprintf(w, "resonate: %s\n", display.Lines(strings.Join(lines, "; ")))
 	if advice := adviceOf(err); advice != "" {
-		fmt.Fprintf(w, "  %s\n", advice)
+		fmt.Fprintf(w, "  %s\n", display.Lines(advice))
 	}
 }
 

@@ -151,7 +151,7 @@ func (l *lockCall) resource(folder string, operands []string) (control.Resource,
 // warn tells that what was locked may be something else than was meant: nothing stands there, or a name is a path, too.
 func (l *lockCall) warn(on control.Resource, got control.Lock) {
 	if got.Warning != "" {
-		fmt.Fprintf(l.Err, "resonate: %s\n  for that: resonate lock %s\n", got.Warning, display.ShellWord(on.Name))
+		fmt.Fprintf(l.Err, "resonate: %s\n  for that: resonate lock %s\n", display.Text(got.Warning), display.ShellWord(on.Name))
 	}
 	if l.missing {
 		fmt.Fprintf(l.Err, "resonate: %s does not exist here: locked all the same, for who is to make it\n", display.Name(on.Path))

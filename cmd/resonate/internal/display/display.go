@@ -108,7 +108,8 @@ func Text(text string) string {
 	}, text)
 }
 
-// ShellWord quotes a name for a command line that the user may copy.
+// ShellWord quotes a name for a command line that the user may copy. Unprintable characters are written as escapes
+// in $'...'.
 func ShellWord(name string) string {
 	safe := func(r rune) bool {
 		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) || strings.ContainsRune("/._-+:@%,=", r)
@@ -116,7 +117,36 @@ func ShellWord(name string) string {
 	if name != "" && !strings.ContainsFunc(name, func(r rune) bool { return !safe(r) }) {
 		return name
 	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+	if utf8.ValidString(name) && Text(name) == name {
+		return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+	}
+	name = strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(name)
+	return "$'" + escape(name, unicode.IsPrint) + "'"
+}
+
+// Lines makes the contents of a text file safe for a terminal. It keeps tabs and line ends, and shows other control
+// characters as escapes.
+func Lines(text string) string {
+	return escape(strings.ReplaceAll(text, "\r\n", "\n"), func(r rune) bool {
+		return r == '\n' || r == '\t' || !unicode.IsControl(r) && !unicode.Is(unicode.Bidi_Control, r)
+	})
+}
+
+// escape writes invalid UTF-8, and the characters that keep rejects, as octal escapes of their bytes.
+func escape(text string, keep func(rune) bool) string {
+	var b strings.Builder
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		if keep(r) && (r != utf8.RuneError || size > 1) {
+			b.WriteString(text[:size])
+		} else {
+			for i := range size {
+				fmt.Fprintf(&b, `\%03o`, text[i])
+			}
+		}
+		text = text[size:]
+	}
+	return b.String()
 }
 
 // Hash shortens a hash to the part that people compare.

@@ -50,7 +50,7 @@ func (g *Guard) Close() { g.signals.Restore() }
 
 // warnf writes a line to stderr.
 func (g *Guard) warnf(format string, args ...any) {
-	fmt.Fprintf(g.Err, "resonate: "+format+"\n", args...)
+	fmt.Fprintf(g.Err, "resonate: %s\n", display.Lines(fmt.Sprintf(format, args...)))
 }
 
 // acquire takes the lock. After a long wait it renews the lock at once, because the TTL counts from the request.
