@@ -38,8 +38,8 @@ var imports = map[string][]string{
 	cli + "buildinfo": nil,
 	cli + "child":     {cli + "display", cli + "failure", cli + "terminal"},
 	cli + "config": {
-		cli + "display", cli + "failure", cli + "locate", "control", "folder", "fusefs", "node", "reconcile",
-		"replica", "service",
+		cli + "display", cli + "failure", cli + "locate", cli + "patterns", "control", "folder", "fusefs", "node",
+		"reconcile", "replica", "service",
 	},
 	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
 	cli + "display":    {"control"},
@@ -49,8 +49,9 @@ var imports = map[string][]string{
 	cli + "lockrun":    {cli + "child", cli + "display", cli + "failure", cli + "terminal", "control"},
 	cli + "patterns":   {cli + "display", cli + "failure", cli + "locate", "control", "folder", "ignore"},
 	cli + "server": {
-		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "terminal",
-		"control", "desktop", "durable", "folder", "fusefs", "node", "reconcile", "replica", "service",
+		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
+		cli + "terminal", "control", "desktop", "durable", "folder", "fusefs", "node", "reconcile", "replica",
+		"service",
 	},
 	cli + "terminal": {cli + "display", "control"},
 

@@ -55,6 +55,12 @@ Without a daemon on the folder, one is started in the foreground, with the daemo
 					return err
 				}
 				defer client.Close()
+				if len(s.Exclude) > 0 && !*cancel { // else the guest would get what the user meant to leave out
+					return failure.Usage{
+						Cause:  "-exclude has no effect on a daemon that is already running",
+						Remedy: "add the patterns with resonate ignore, then invite without -exclude",
+					}
+				}
 				if *cancel {
 					return i.cancel(ctx, client)
 				}

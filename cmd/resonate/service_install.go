@@ -110,6 +110,9 @@ func (o serviceOptions) configText(v served) (string, error) {
 	given := o.settings
 	given.Dir = v.folder
 	given.NoteOrigins(o.Env)
+	if err := given.ResolveExclude(); err != nil {
+		return "", err
+	}
 	there := config.New()
 	switch _, err := os.Lstat(v.config.Path); {
 	case err == nil:

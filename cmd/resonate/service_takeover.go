@@ -47,7 +47,7 @@ func adoptFlags(s *config.Settings, args []string, dir string) error {
 	if !ok {
 		cmd = daemonCommand()
 	}
-	given := map[string]bool{"dir": true, "config": true, "fresh": true} // of the folder, or of that one start
+	given := map[string]bool{"dir": true, "config": true, "fresh": true, "exclude": true} // of the folder, or of that one start
 	s.Flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	takes := takesValue(cmd.flags())
 	flags, _, _ := partition(rest, takes)

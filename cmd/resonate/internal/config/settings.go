@@ -11,11 +11,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/patterns"
 	"resonate/reconcile"
 	"resonate/replica"
 )
@@ -35,6 +38,7 @@ type Settings struct {
 	Port        Port
 	Listen      ListenAddress
 	Peers       peerList
+	Exclude     patternList
 	Hold        burst
 	HistoryAge  Duration
 	HistorySize size
@@ -70,6 +74,7 @@ func Define(set *flag.FlagSet) *Settings {
 	set.Var(&s.Port, "port", "listen on this TCP `port`; 0 takes a free one and says which. Where the default is in use, the next free one serves, and stays the folder's")
 	set.Var(&s.Listen, "listen", "listen on this `address`; auto: on loopback and, once another machine was invited or joined, on all of this one")
 	set.Var(&s.Peers, "peer", "connect to this `host:port`, or through ssh to USER@HOST:PATH or ssh://USER@HOST/PATH; may be given any number of times")
+	set.Var(&s.Exclude, "exclude", "add this `pattern` to this machine's ignore patterns before the first scan; it stays until resonate ignore removes it. May be repeated")
 	set.Var(&s.Hold, "hold", "hold a burst that deletes or rewrites more files than this, and more than this share of the folder: `files/share%`; off: never")
 	set.Var(&s.HistoryAge, "history-age", "keep what was replaced or deleted for this `time`")
 	set.Var(&s.HistorySize, "history-size", "keep at most this `size` of it")
@@ -139,7 +144,23 @@ func (s *Settings) Check(operands []string) error {
 			return fmt.Errorf("find folder %s: %w", display.Name(s.HTTPKeys), err)
 		}
 	}
-	return cmp.Or(locate.CheckDirectory(abs), s.checkMount())
+	return cmp.Or(locate.CheckDirectory(abs), s.checkMount(), s.ResolveExclude())
+}
+
+// ResolveExclude converts the paths that -exclude has on a command line to patterns. A configuration file has no
+// working directory, so there only a path that starts with ./ or / is converted, from the top of the folder.
+func (s *Settings) ResolveExclude() (err error) {
+	s.Exclude = slices.Clone(s.Exclude)
+	for i, p := range s.Exclude {
+		if s.from["exclude"].from == fromFile && !filepath.IsAbs(p) {
+			if rest, ok := strings.CutPrefix(p, "./"); ok {
+				s.Exclude[i] = "/" + rest
+			}
+		} else if s.Exclude[i], err = patterns.FromOperand(s.Dir, p); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *Settings) checkOwner(user int) error {

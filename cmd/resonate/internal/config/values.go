@@ -13,6 +13,7 @@ import (
 	"unicode"
 
 	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/patterns"
 	"resonate/control"
 	"resonate/node"
 )
@@ -334,5 +335,18 @@ func (s *siteName) Set(name string) error {
 		return errors.New("want a name, such as berlin")
 	}
 	*s = siteName(name)
+	return nil
+}
+
+// patternList is a flag value that may be repeated: ignore patterns, or paths.
+type patternList []string
+
+func (l *patternList) String() string { return strings.Join(*l, ",") }
+
+func (l *patternList) Set(s string) error {
+	if patterns.Check(s) != nil {
+		return errors.New("it can match nothing")
+	}
+	*l = append(*l, s)
 	return nil
 }

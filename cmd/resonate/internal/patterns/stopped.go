@@ -55,6 +55,19 @@ func (s Stopped) Ignore(_ context.Context, patterns []string) (int, error) {
 	return s.visit(func(rules *folder.Rules) (int, error) { return rules.AddOwn(patterns) })
 }
 
+// BeforeStart adds valid patterns for a daemon that is about to start. Unlike Ignore, it also creates the new node of a
+// copied folder, or of -fresh. It does not claim a folder that keeps its node: that would update the marker, from which
+// the daemon detects a restored backup.
+func (s Stopped) BeforeStart(patterns []string) error {
+	if locate.HasMarker(s.Dir) && !s.Fresh {
+		if _, err := s.Ignore(context.Background(), patterns); err == nil {
+			return nil
+		}
+	}
+	_, err := s.claim(patterns)
+	return err
+}
+
 // claim opens the folder as a daemon does, which may create a new node, and adds patterns.
 func (s Stopped) claim(patterns []string) (int, error) {
 	fo, err := folder.Claim(folder.Options(s))

@@ -11,6 +11,7 @@ import (
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/patterns"
 	"resonate/folder"
 	"resonate/fusefs"
 	"resonate/node"
@@ -67,7 +68,7 @@ func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logg
 	if err := Instrument(&o.Folder); err != nil {
 		return nil, err
 	}
-	n, err := node.Open(o)
+	n, err := openExcluding(o, s.Exclude)
 	var port *node.ListenError
 	if errors.As(err, &port) {
 		remedy := "choose an address of this machine with -listen, and a port with -port"
@@ -81,4 +82,19 @@ func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logg
 		return nil, failure.New("", errors.New(nested.Cause), nested.Remedy)
 	}
 	return n, err
+}
+
+// openExcluding adds the patterns of -exclude to the machine's own, and then opens the node.
+func openExcluding(o node.Options, exclude []string) (*node.Node, error) {
+	if len(exclude) > 0 {
+		f := o.Folder
+		stopped := patterns.Stopped{
+			Dir: f.Dir, StateHome: f.StateHome, ConfigHome: o.ConfigHome, RuntimeDir: f.RuntimeDir, Fresh: f.Fresh, Log: f.Log,
+		}
+		if err := stopped.BeforeStart(exclude); err != nil {
+			return nil, err
+		}
+		o.Folder.Fresh = false // the new node exists now, and has the patterns
+	}
+	return node.Open(o)
 }
