@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -33,9 +35,12 @@ func (n *Node) listen(c sshconn.Config) (*sshconn.Endpoint, error) {
 		time.Sleep(portPatience / 60)
 		e, err = sshconn.Listen(n.listenAt(), c)
 	}
+	kept := n.keptPorts()
 	for i := 0; i <= portsNear && errors.Is(err, syscall.EADDRINUSE); i++ {
 		if n.o.Port = wanted + i; i == portsNear {
 			n.o.Port = 0
+		} else if i > 0 && kept[n.o.Port] {
+			continue
 		}
 		e, err = sshconn.Listen(n.listenAt(), c)
 	}
@@ -55,4 +60,17 @@ func (n *Node) listen(c sshconn.Config) (*sshconn.Endpoint, error) {
 		return nil, errors.Join(err, e.Close())
 	}
 	return e, nil
+}
+
+// keptPorts returns the ports that the user's folders have remembered, whether their daemons run or not.
+func (n *Node) keptPorts() map[int]bool {
+	home := filepath.Dir(n.replica.State())
+	states, _ := os.ReadDir(home) // at worst a stopped folder has to take another port
+	kept := map[int]bool{}
+	for _, state := range states {
+		if r, err := loadReach(filepath.Join(home, state.Name(), filepath.Base(n.reachPath()))); err == nil {
+			kept[r.port] = true
+		}
+	}
+	return kept
 }

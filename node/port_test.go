@@ -36,6 +36,19 @@ func TestPortInUse(t *testing.T) {
 	}
 }
 
+// A new folder does not take the port that a stopped folder of the same user keeps.
+func TestPortOfAStoppedFolder(t *testing.T) {
+	wanted, home := freePort(t), t.TempDir()
+	want := tuned(func(o *Options) { o.Port, o.AnyPort, o.Folder.StateHome = wanted, true, home })
+	newMachine(t, "a", nil, want)
+	b := newMachine(t, "b", nil, want)
+	kept := b.o.Port
+	b.end()
+	if c := newMachine(t, "c", nil, want); c.o.Port == kept {
+		t.Errorf("got port %d, which the stopped folder keeps", kept)
+	}
+}
+
 // freePort returns a port that is free, and that the system gives to nobody who asks for any.
 func freePort(t *testing.T) int {
 	for {
