@@ -113,7 +113,12 @@ func zshCompletion(table []command) string {
         _files
     fi
 }
-compdef _resonate resonate
+# Loaded from fpath, this file is the body of _resonate, and has to complete the first word itself.
+if [[ $funcstack[1] == _resonate ]]; then
+    _resonate "$@"
+else
+    compdef _resonate resonate
+fi
 `)
 	return b.String()
 }
