@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"maps"
 	"os"
@@ -66,18 +67,21 @@ var imports = map[string][]string{
 	},
 	"locker": {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
-		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking", "locking/desk",
-		"replica/internal/history", "replica/internal/fresh", "replica/internal/inquiry",
-		"members", "merkle", "reconcile", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
-		"replica/internal/boot", "replica/internal/crash", "replica/internal/fence", "replica/internal/flush", "replica/internal/oldcopy",
-		"replica/internal/reread",
+		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
+		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/crash",
+		"replica/internal/fence", "replica/internal/flush", "replica/internal/fresh", "replica/internal/history",
+		"replica/internal/inquiry", "replica/internal/oldcopy", "replica/internal/reread", "syncproto",
+		"syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
-	"replica/internal/boot":    nil,
-	"replica/internal/crash":   {"beneath", "control", "folder", "index", "merkle", "reconcile"},
-	"replica/internal/flush":   nil,
-	"replica/internal/fresh":   {"bases", "merkle"},
+	"replica/internal/boot":  nil,
+	"replica/internal/crash": {"beneath", "control", "folder", "index", "merkle", "reconcile"},
+	"replica/internal/fence": {"durable", "merkle"},
+	"replica/internal/flush": nil,
+	"replica/internal/fresh": {"bases", "merkle"},
+	"replica/internal/history": {
+		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "wire",
+	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
-	"replica/internal/fence":   {"durable", "merkle"},
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/reread":  {"control"},
 
@@ -112,8 +116,7 @@ var imports = map[string][]string{
 	"web":               {"control", "textmerge"},
 	"wire":              nil,
 
-	"fusefs/internal/shown":    {"durable"},
-	"replica/internal/history": {"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "wire"},
+	"fusefs/internal/shown": {"durable"},
 }
 
 // libraries says which of our packages may import which library of somebody else, or what lies below it.
@@ -386,4 +389,54 @@ func TestFilesAndFunctionsCanBeReadInOneSitting(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The size of package replica and of its main type. These limits may only be lowered: a new feature gets a package of
+// its own below replica/internal.
+const (
+	maxReplicaLines   = 28384 // without tests
+	maxReplicaMethods = 1062
+	maxReplicaFields  = 191 // with those of embedded structs
+)
+
+func TestReplicaDoesNotGrow(t *testing.T) {
+	lines, methods, structs := 0, 0, make(map[string]*ast.StructType)
+	for _, s := range sources(t) {
+		if s.pkg != "replica" {
+			continue
+		}
+		lines += s.set.File(s.file.Pos()).LineCount()
+		for n := range ast.Preorder(s.file) {
+			switch n := n.(type) {
+			case *ast.FuncDecl:
+				if n.Recv != nil && types.ExprString(n.Recv.List[0].Type) == "*Replica" {
+					methods++
+				}
+			case *ast.TypeSpec:
+				structs[n.Name.Name], _ = n.Type.(*ast.StructType)
+			}
+		}
+	}
+	check := func(what string, got, most int) {
+		t.Logf("%d %s", got, what)
+		if got > most {
+			t.Errorf("%d %s, want at most %d: move a feature into a package below replica/internal", got, what, most)
+		}
+	}
+	check("lines in package replica", lines, maxReplicaLines)
+	check("methods of Replica", methods, maxReplicaMethods)
+	check("fields of Replica", countFields(structs, "Replica"), maxReplicaFields)
+}
+
+// countFields returns how many fields a struct has. An embedded struct counts with its own fields.
+func countFields(structs map[string]*ast.StructType, name string) (n int) {
+	if structs[name] == nil {
+		return 1
+	}
+	for _, f := range structs[name].Fields.List {
+		if n += len(f.Names); len(f.Names) == 0 {
+			n += countFields(structs, types.ExprString(f.Type))
+		}
+	}
+	return n
 }
