@@ -75,7 +75,7 @@ func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) 
 		r.recordAt(job.path) != nil || r.ignores(job.path, false) {
 		return false
 	}
-	return r.at(job.path).facts&^(inbound|runnable|retrying) == 0 && r.stillAsRead(job, res, survey)
+	return r.isIdle(job.path, inbound|runnable|retrying) && r.stillAsRead(job, res, survey)
 }
 
 // lockBelow uses the locks of all below some directories. ok is false if this node lacks one, or if something else keeps
@@ -134,7 +134,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 	version := &r.backups.lineage.Mark(reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by), nil, r.horizon).Version
 	for _, i := range jobs {
 		path, res := t.jobs[i].path, &t.results[i]
-		if r.at(path).facts != 0 || r.tree.Get(path) != nil {
+		if !r.isIdle(path, 0) || r.tree.Get(path) != nil {
 			left = append(left, i)
 			continue
 		}

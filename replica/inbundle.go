@@ -169,7 +169,7 @@ func (r *Replica) goesInWhole(in *incoming) bool {
 	for i, path := range b.paths {
 		name := b.files[i].Name
 		_, isCopy := reconcile.ParseCopy(name)
-		if isCopy || folder.RulesDependOn(name) || r.at(path).facts != 0 || r.rules.Ignored(path, false) {
+		if isCopy || folder.RulesDependOn(name) || !r.isIdle(path, 0) || r.rules.Ignored(path, false) {
 			return false
 		}
 	}

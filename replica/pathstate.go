@@ -108,6 +108,12 @@ const (
 // unpublished is true of a path at which something was found that no peer knows yet.
 const unpublished = changedHere | beingRead | onHold
 
+// isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
+// directories handle only such paths. Every queue of paths counts, also one that is kept outside the path table.
+func (r *Replica) isIdle(path string, except fact) bool {
+	return r.at(path).facts&^except == 0
+}
+
 // standsFor tells whether covers is true of a path, or of a file that has no state of its own because it is read or
 // received with that directory.
 func (p *pathState) standsFor(covers func(string) bool) bool {

@@ -94,13 +94,18 @@ func (r *Replica) plainlyGone(dir string) []deleted {
 			gone = append(gone, deleted{path, e})
 		}
 	}
-	const chores = dirty | recordedAnew | baseUnkept | mtimeDue | mtimeSet
 	for _, g := range gone {
-		p := r.at(g.path)
-		if c := p.change; p.facts&^chores != changedHere || c.attrs != nil || c.cause != reconcile.Edited || c.together ||
+		if c := r.at(g.path).change; !r.isOnlyChanged(g.path) || c.attrs != nil || c.cause != reconcile.Edited || c.together ||
 			!g.agreed.Live() || !c.judged && !g.agreed.IsDir() {
 			return nil
 		}
 	}
 	return gone
+}
+
+// isOnlyChanged reports whether a path has a local change, and nothing else is under way there but bookkeeping: writing
+// its record, keeping its merge base, or setting its mtime. Compare isIdle.
+func (r *Replica) isOnlyChanged(path string) bool {
+	const chores = dirty | recordedAnew | baseUnkept | mtimeDue | mtimeSet
+	return r.at(path).facts&^chores == changedHere
 }
