@@ -70,8 +70,8 @@ var imports = map[string][]string{
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/crash",
 		"replica/internal/fence", "replica/internal/flush", "replica/internal/fresh", "replica/internal/history",
-		"replica/internal/inquiry", "replica/internal/oldcopy", "replica/internal/reread", "syncproto",
-		"syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"replica/internal/inquiry", "replica/internal/loop", "replica/internal/oldcopy", "replica/internal/reread",
+		"syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/boot":  nil,
 	"replica/internal/crash": {"beneath", "control", "folder", "index", "merkle", "reconcile"},
@@ -82,6 +82,7 @@ var imports = map[string][]string{
 		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "wire",
 	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
+	"replica/internal/loop":    nil,
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/reread":  {"control"},
 

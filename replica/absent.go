@@ -55,12 +55,12 @@ func (s silence) absent(now time.Time) bool { return s.left(now) <= 0 }
 // they ask on to p. So all nodes find out at the same time, and not one after the other.
 func (p *peer) watchSilence(r *Replica, now time.Time) {
 	s := &p.silence
-	r.wakeIn(s.left(now))
+	r.loop.WakeIn(s.left(now))
 	if s.since.IsZero() || s.shared || len(r.peers) > syncproto.MaxAsked {
 		return
 	}
 	if early := probeAfter + 2*p.link.RTT() - now.Sub(s.since); early > 0 {
-		r.wakeIn(early)
+		r.loop.WakeIn(early)
 		return
 	}
 	s.shared = true
@@ -89,8 +89,8 @@ func (r *Replica) awaitsAbsentNode(p *permit, now time.Time) bool {
 		holder = b.Session.Node
 	}
 	if early := probeAfter - now.Sub(p.since); early > 0 {
-		r.wakeIn(early)
-	} else if r.wakeIn(absentStep); now.Sub(p.probed) >= probeAgain {
+		r.loop.WakeIn(early)
+	} else if r.loop.WakeIn(absentStep); now.Sub(p.probed) >= probeAgain {
 		p.probed = now
 		r.locks.Refresh(p.id) // a user may have locked the path meanwhile
 		for _, id := range []locking.NodeID{r.locks.Probe(), holder} {

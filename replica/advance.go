@@ -50,7 +50,7 @@ func (r *Replica) resume(path string) {
 // retryAt has the loop go on with a path at a time.
 func (r *Replica) retryAt(path string, at, now time.Time) {
 	r.paths.setRetryAt(path, at)
-	r.wakeIn(at.Sub(now))
+	r.loop.WakeIn(at.Sub(now))
 }
 
 // advanceAll works on all versions that can go on.
@@ -66,7 +66,7 @@ func (r *Replica) advanceAll(now time.Time) {
 		}
 	}
 	if !next.IsZero() {
-		r.wakeIn(next.Sub(now))
+		r.loop.WakeIn(next.Sub(now))
 	}
 	r.advanceRunnable(now)
 	for r.applyWholeBatch(now) {
@@ -135,7 +135,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			r.release(path).unseen = true
 			r.doubtContent(path) // it was read from the disk, and peers are served from the cache
 			r.look(path, false)
-			r.wakeIn(0)
+			r.loop.WakeIn(0)
 			return false
 		case in == nil || f.Change.Found || s.Do == reconcile.DoRead: // the step is about what was changed here
 			return false
@@ -343,7 +343,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		r.keeper.Failed(in.theirs.Size, err)
 		if noRoom(err) && in.tries > 1 { // the history has given way after the first try
 			in.noRoom = err
-			r.wakeIn(0)
+			r.loop.WakeIn(0)
 		}
 		r.problem(in.path, "the peers' version cannot be put in place: "+err.Error(), remedyFor(err))
 	}

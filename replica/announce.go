@@ -207,11 +207,11 @@ func (r *Replica) pump(p *peer) {
 	}
 	for len(p.out) > 0 && p.loading < maxLoading && p.conn.Queued() < maxQueued {
 		if ok, wait := p.admits(time.Now()); !ok {
-			r.wakeIn(wait)
+			r.loop.WakeIn(wait)
 			return
 		}
 		if p.full() {
-			r.wakeIn(dealtTime)
+			r.loop.WakeIn(dealtTime)
 			return
 		}
 		o := p.out[0]
@@ -369,7 +369,7 @@ func (r *Replica) announceFrom(ctx context.Context, p *peer) {
 			for m := range syncproto.SplitAnnouncements(list, announceSize) {
 				p.transmit(m)
 			}
-			r.post(func() {
+			r.loop.Post(func() {
 				p.loading--
 				r.pump(p)
 			})

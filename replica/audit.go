@@ -226,13 +226,13 @@ func (r *Replica) writeAuditWhenDue(now time.Time) {
 		return
 	}
 	if wait := a.due.Sub(now); wait > 0 && a.audit.Waiting() < auditMany {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 		return
 	}
 	a.due, a.writing = time.Time{}, true
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		err := r.writeAudit()
-		r.post(func() { r.auditWritten(err) })
+		r.loop.Post(func() { r.auditWritten(err) })
 	})
 }
 
@@ -279,7 +279,7 @@ func (r *Replica) Events(ctx context.Context, report func(control.Event) error) 
 
 // Audit implements control.Daemon.
 func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) {
-	if err := r.do(ctx, func() {}); err != nil { // what was done up to now is noted
+	if err := r.loop.Do(ctx, func() {}); err != nil { // what was done up to now is noted
 		return control.AuditPlace{}, err
 	}
 	p := control.AuditPlace{State: r.folder.State}

@@ -260,7 +260,7 @@ func (g *backupGuard) tend() {
 		*m = index.Mismatch{}
 	}
 	r.commit.later()
-	r.wakeIn(0)
+	r.loop.WakeIn(0)
 }
 
 // publishForgotten sends the files of which a peer with the same tree has announced no newer version.

@@ -10,6 +10,7 @@ import (
 	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/replica/internal/loop"
 	"resonate/syncproto"
 )
 
@@ -22,7 +23,7 @@ const (
 	newestTime  = 3 * time.Second // how long a barrier waits for peers
 	contentTime = time.Minute     // how long a new lock holder waits for their versions to arrive
 	maxBarriers = 256             // unanswered barriers per peer
-	awaitStep   = 5 * time.Millisecond
+	awaitStep   = loop.PollInterval
 )
 
 // knowing is the loop's state of barriers.
@@ -31,7 +32,6 @@ type knowing struct {
 	lastBarrier uint64     // the last one's ID
 	passing     []*passing // peers' barriers that await an answer
 	lingered    settling
-	expected    []*awaited
 	owed        merkle.Vector // what earlier lock holders left: a node with the newest versions has seen it
 }
 
@@ -122,7 +122,7 @@ func (r *Replica) beginBarrier(b barrier, peers ...*peer) *barrier {
 		}
 	}
 	r.askCompared(&b)
-	r.wakeIn(probeAfter) // tendBarriers finds out when it ends
+	r.loop.WakeIn(probeAfter) // tendBarriers finds out when it ends
 	return &b
 }
 
@@ -279,7 +279,7 @@ func (r *Replica) tendBarriers(now time.Time) {
 		if b.passed() {
 			delete(r.barriers, id)
 		} else {
-			r.wakeIn(b.until.Sub(now))
+			r.loop.WakeIn(b.until.Sub(now))
 		}
 	}
 }
@@ -288,7 +288,7 @@ func (r *Replica) tendBarriers(now time.Time) {
 // holders left. It may be called at any time, and waits for the loop.
 func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
 	var seen merkle.Vector
-	if err := r.do(r.ctx, func() { seen = r.seenOrMade().Join(r.owed) }); err != nil {
+	if err := r.loop.Do(r.ctx, func() { seen = r.seenOrMade().Join(r.owed) }); err != nil {
 		seen = nil // unknown
 	}
 	version := merkle.EncodeVector(seen)
@@ -310,12 +310,12 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	ctx, cancel := context.WithTimeout(ctx, contentTime)
 	defer cancel()
 	var b *barrier
-	if err := r.do(ctx, func() { b = r.startBarrier(g, s) }); err != nil {
+	if err := r.loop.Do(ctx, func() { b = r.startBarrier(g, s) }); err != nil {
 		return err
 	}
 	inside := func(path string) bool { return s.Covers(onePath(path)) }
 	comes := func(path string) bool { return inside(path) && !r.at(path).first().undoesInVain() }
-	return r.await(ctx, func() bool {
+	return r.loop.Await(ctx, func() bool {
 		r.hurry(inside)
 		return b.passed() && !r.busyAt(arriving, comes)
 	})
@@ -327,47 +327,10 @@ func (r *Replica) AwaitPublished(ctx context.Context, scopes []locking.Scope) er
 		return err
 	}
 	inside := func(path string) bool { return inScopes(scopes, path) }
-	return r.await(ctx, func() bool { return !r.busyAt(unsent, inside) })
+	return r.loop.Await(ctx, func() bool { return !r.busyAt(unsent, inside) })
 }
 
 // inScopes tells whether path lies in one of scopes.
 func inScopes(scopes []locking.Scope, path string) bool {
 	return slices.ContainsFunc(scopes, func(s locking.Scope) bool { return s.Covers(onePath(path)) })
-}
-
-// An awaited is a condition that a goroutine waits for.
-type awaited struct {
-	cond func() bool
-	held chan struct{} // closed when it holds
-}
-
-// await returns when cond holds, which the loop finds out after each turn.
-func (r *Replica) await(ctx context.Context, cond func() bool) error {
-	a := &awaited{cond, make(chan struct{})}
-	if err := r.do(ctx, func() { r.expected = append(r.expected, a) }); err != nil {
-		return err
-	}
-	select {
-	case <-a.held:
-		return nil
-	case <-r.ended:
-		return ErrStopped
-	case <-ctx.Done():
-		_ = r.do(context.WithoutCancel(ctx), func() {
-			r.expected = slices.DeleteFunc(r.expected, func(o *awaited) bool { return o == a })
-		})
-		return context.Cause(ctx)
-	}
-}
-
-// answerAwaited releases the goroutines whose conditions hold.
-func (r *Replica) answerAwaited() {
-	r.expected = slices.DeleteFunc(r.expected, func(a *awaited) bool {
-		if !a.cond() {
-			r.wakeIn(awaitStep) // a condition may come true by time alone
-			return false
-		}
-		close(a.held)
-		return true
-	})
 }

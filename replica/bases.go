@@ -166,7 +166,7 @@ func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) er
 	}
 	var base *merkle.Entry
 	var inMemory []byte
-	if err := r.do(ctx, func() {
+	if err := r.loop.Do(ctx, func() {
 		if rec := r.recordAt(c.Copies[0].Path); rec != nil && len(rec.before()) > 0 {
 			base = rec.before()[0]
 			inMemory = r.fresh.Get(base.Content)
@@ -194,7 +194,7 @@ func (r *Replica) keepBases(now time.Time) {
 	}
 	if !r.opening {
 		r.opening, r.reading = true, true
-		r.workers.Go(r.openBases)
+		r.loop.Go(r.openBases)
 		return
 	}
 	unkept, unlisted := r.paths.count(baseUnkept), !r.listing || len(r.listed) > 0
@@ -206,16 +206,16 @@ func (r *Replica) keepBases(now time.Time) {
 	case unkept > 0 && rush <= 0 && !r.fresh.Crowded():
 		r.readBases(r.nextUnkept(false))
 	case rush > 0:
-		r.wakeIn(rush)
+		r.loop.WakeIn(rush)
 	case r.fresh.Len() > 0 && young <= 0:
 		r.packBases(r.fresh.Take(keepFiles, keepBytes, now, func(path string, h merkle.Hash) bool {
 			return mayNeedBase(r, path, h)
 		}), nil)
 	case !unlisted || !r.scanned || r.fetchedFrom(now): // do not slow a first sync down
-		r.wakeIn(cmp.Or(young, fresh.Delay))
+		r.loop.WakeIn(cmp.Or(young, fresh.Delay))
 	case !r.listing:
 		r.listing, r.reading = true, true
-		r.workers.Go(r.listBases)
+		r.loop.Go(r.listBases)
 	default:
 		r.packBases(nil, r.nextUnkept(true))
 	}
@@ -237,9 +237,9 @@ func mayNeedBase(r *Replica, path string, content merkle.Hash) bool {
 // readBases has files read into memory that have just been agreed.
 func (r *Replica) readBases(files []unkept) {
 	r.reading = true
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		texts := r.readTexts(files)
-		r.post(func() {
+		r.loop.Post(func() {
 			r.reading = false
 			for i, f := range files {
 				r.keepFresh(f.path, f.content, texts[i])
@@ -251,7 +251,7 @@ func (r *Replica) readBases(files []unkept) {
 // packBases has texts from memory stored, and those of some files that are texts.
 func (r *Replica) packBases(texts []bases.Text, files []unkept) {
 	r.reading = true
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		all, end := slices.Clone(texts), r.folder.Turn.Last()
 		for i, data := range r.readTexts(files) {
 			if data != nil {
@@ -260,7 +260,7 @@ func (r *Replica) packBases(texts []bases.Text, files []unkept) {
 		}
 		err := r.bases.Put(all)
 		end()
-		r.post(func() {
+		r.loop.Post(func() {
 			if r.reading = false; err != nil {
 				r.log.Debug("contents cannot be kept for merges", "cause", err)
 			}
@@ -283,11 +283,11 @@ func (r *Replica) fetchedFrom(now time.Time) bool {
 // openBases opens the store.
 func (r *Replica) openBases() {
 	err := r.bases.Open()
-	r.post(func() {
+	r.loop.Post(func() {
 		if r.reading = false; err != nil {
 			r.log.Warn("no contents are kept for merges: changes of one file at once make conflict copies", "cause", err)
 		}
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	})
 }
 
@@ -346,7 +346,7 @@ func (r *Replica) readTexts(files []unkept) [][]byte {
 		case err == nil:
 			texts[i] = data
 		case errors.Is(err, textmerge.ErrBinary):
-			r.post(func() { r.noteNoText(f.content) })
+			r.loop.Post(func() { r.noteNoText(f.content) })
 		}
 	}
 	return texts
@@ -390,7 +390,7 @@ func (r *Replica) listBases() {
 	}
 	part := merkle.Listing{}
 	for more := true; more; {
-		err := r.do(r.ctx, func() {
+		err := r.loop.Do(r.ctx, func() {
 			n := 0
 			more = false
 			for path, e := range r.tree.List(part) {
@@ -418,9 +418,9 @@ func (r *Replica) listBases() {
 		listed = append(listed, found[len(listed)].path)
 	}
 	slices.Reverse(listed)
-	r.post(func() {
+	r.loop.Post(func() {
 		r.listed, r.reading = listed, false
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	})
 }
 

@@ -131,7 +131,7 @@ func (r *Replica) beginBuild(in *incoming, plan reconcile.Plan) {
 	}
 	r.joinBuild(b, in, plan)
 	r.noteArrival(b)
-	r.wakeIn(gatherPause)
+	r.loop.WakeIn(gatherPause)
 }
 
 // joinBuild makes a version part of a build.
@@ -188,7 +188,7 @@ func (r *Replica) closeBuilds(now time.Time) {
 		switch wait := min(gatherPause-now.Sub(b.fresh), gatherTime-now.Sub(b.begun)); {
 		case b.closed:
 		case wait > 0:
-			r.wakeIn(wait)
+			r.loop.WakeIn(wait)
 		default:
 			r.closeBuild(b)
 		}
@@ -203,7 +203,7 @@ func (r *Replica) closeBuild(b *build) {
 		return
 	}
 	b.temp = r.folder.TempName() + folder.Partial
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		select {
 		case r.builders <- struct{}{}:
 			defer func() { <-r.builders }()
@@ -211,7 +211,7 @@ func (r *Replica) closeBuild(b *build) {
 			return
 		}
 		r.writeBuild(b)
-		r.post(func() { r.flushBuild(b) })
+		r.loop.Post(func() { r.flushBuild(b) })
 	})
 }
 

@@ -67,7 +67,7 @@ func notifyMovedFar(r *Replica, from, to string, e *merkle.Entry) {
 // SetElsewhere changes the mode and the mtime of a file that is not downloaded; nil: it stays. The caller has a Hold. It
 // returns false if the file has to be changed on the disk.
 func (r *Replica) SetElsewhere(path string, mode *uint32, mtime *int64) (done bool) {
-	_ = r.do(r.ctx, func() {
+	_ = r.loop.Do(r.ctx, func() {
 		if !r.isElsewhere(path) || len(r.at(path).incoming) > 0 || r.at(path).demand != nil {
 			return
 		}

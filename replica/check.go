@@ -66,7 +66,7 @@ const maxRounds = 10
 func (r *Replica) Check(ctx context.Context, o control.CheckOptions, report func(control.CheckReport) error) error {
 	c := &checker{
 		r: r, ctx: ctx, o: o, report: report, live: true, begun: time.Now(),
-		loop: func(f func()) error { return r.do(ctx, f) },
+		loop: func(f func()) error { return r.loop.Do(ctx, f) },
 	}
 	if err := c.until(func() bool { return r.scanned }); err != nil {
 		return err

@@ -40,7 +40,7 @@ func (r *Replica) Conflicts(ctx context.Context, path string) ([]control.Conflic
 	}
 	covers := folder.Below(path)
 	var list []control.Conflict
-	err := r.do(ctx, func() {
+	err := r.loop.Do(ctx, func() {
 		for of, paths := range copies {
 			if covers(of) || slices.ContainsFunc(paths, covers) {
 				if c := r.conflict(of, paths); len(c.Copies) > 0 {
@@ -56,7 +56,7 @@ func (r *Replica) Conflicts(ctx context.Context, path string) ([]control.Conflic
 // CountConflicts implements control.Resolver. The copies are looked for once, and then noted as they come and go.
 func (r *Replica) CountConflicts(ctx context.Context) (n int, err error) {
 	known := false
-	if err := r.do(ctx, func() {
+	if err := r.loop.Do(ctx, func() {
 		if known = r.copies != nil; !known {
 			r.copies = make(map[string]bool) // noteCopy fills it from now on
 		}
@@ -67,7 +67,7 @@ func (r *Replica) CountConflicts(ctx context.Context) (n int, err error) {
 	if !known {
 		err = r.findCopies(ctx, merkle.Listing{}, found)
 	}
-	doErr := r.do(context.WithoutCancel(ctx), func() {
+	doErr := r.loop.Do(context.WithoutCancel(ctx), func() {
 		if err != nil {
 			r.copies = nil
 			return
@@ -103,7 +103,7 @@ func (r *Replica) noteCopy(path string, e *merkle.Entry) {
 // findCopies adds the conflict copies in a part of the tree to found.
 func (r *Replica) findCopies(ctx context.Context, part merkle.Listing, found map[string][]string) error {
 	for more := true; more; {
-		err := r.do(ctx, func() {
+		err := r.loop.Do(ctx, func() {
 			n := 0
 			more = false
 			for path, e := range r.tree.List(part) {

@@ -31,7 +31,7 @@ func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
 	if r.o.Network != nil {
 		s.Listen, network = r.o.Network()
 	}
-	err = r.do(ctx, func() { r.status(&s, network) })
+	err = r.loop.Do(ctx, func() { r.status(&s, network) })
 	return s, err
 }
 
@@ -349,13 +349,13 @@ func (r *Replica) WaitMajority(ctx context.Context, path string) error {
 
 func (r *Replica) wait(ctx context.Context, w *waiter) error {
 	var watched *watcher.Watcher
-	if err := r.do(ctx, func() { watched = r.watcher }); err != nil { // it is there once the loop runs
+	if err := r.loop.Do(ctx, func() { watched = r.watcher }); err != nil { // it is there once the loop runs
 		return waitEnded(ctx, err)
 	}
 	if err := watched.Flush(ctx); err != nil {
 		return waitEnded(ctx, err)
 	}
-	if err := r.do(ctx, func() {
+	if err := r.loop.Do(ctx, func() {
 		r.waiters = append(r.waiters, w)
 		r.lookFor(w)
 	}); err != nil {
@@ -367,11 +367,11 @@ func (r *Replica) wait(ctx context.Context, w *waiter) error {
 			(*settle)(ctx)
 		}
 		return err
-	case <-r.ended:
+	case <-r.loop.Ended():
 		return ErrStopped
 	case <-ctx.Done():
 		var why error
-		r.do(context.WithoutCancel(ctx), func() {
+		r.loop.Do(context.WithoutCancel(ctx), func() {
 			r.waiters = slices.DeleteFunc(r.waiters, func(o *waiter) bool { return o == w })
 			why = r.missingFor(w)
 		})
@@ -389,13 +389,13 @@ func waitEnded(ctx context.Context, err error) error {
 // answerWaiters releases the waiters whose wait is over.
 func (r *Replica) answerWaiters() {
 	r.endPublished(time.Now())
-	r.answerAwaited()
+	r.loop.CheckConditions()
 	if r.paused != nil {
 		r.endWaits()
 	}
 	r.waiters = slices.DeleteFunc(r.waiters, func(w *waiter) bool {
 		if r.missingFor(w) != nil {
-			r.wakeIn(20 * time.Millisecond)
+			r.loop.WakeIn(20 * time.Millisecond)
 			return false
 		}
 		w.done <- nil
@@ -531,18 +531,18 @@ func (r *Replica) expectsPeers() bool {
 
 // Held implements control.Daemon.
 func (r *Replica) Held(ctx context.Context) (out []control.Held, err error) {
-	err = r.do(ctx, func() { out = r.heldList() })
+	err = r.loop.Do(ctx, func() { out = r.heldList() })
 	return out, err
 }
 
 // Approve implements control.Daemon.
 func (r *Replica) Approve(ctx context.Context, paths []string) (n int, err error) {
-	doErr := r.do(ctx, func() { n, err = r.approve(paths) })
+	doErr := r.loop.Do(ctx, func() { n, err = r.approve(paths) })
 	return n, errors.Join(doErr, err)
 }
 
 // Revert implements control.Daemon.
 func (r *Replica) Revert(ctx context.Context, paths []string) (n int, err error) {
-	err = r.do(ctx, func() { n = r.revert(paths) })
+	err = r.loop.Do(ctx, func() { n = r.revert(paths) })
 	return n, err
 }

@@ -206,8 +206,8 @@ func TestEndWhileCallsComeIn(t *testing.T) {
 	n := startNode(t, "n", tree{"f": "x"})
 	n.inLoop(func(r *Replica) {
 		for range 8 {
-			r.workers.Go(func() {
-				for r.do(context.Background(), func() {}) == nil {
+			r.loop.Go(func() {
+				for r.loop.Do(context.Background(), func() {}) == nil {
 				}
 			})
 		}

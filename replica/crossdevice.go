@@ -64,9 +64,9 @@ func (r *Replica) bringBeside(in *incoming, cause error) bool {
 	job := r.newJob(in, r.tempAt(in.path)+folder.Partial)
 	job.Blocks = in.fetched
 	in.fetching, in.temp, in.linked = true, "", false
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		disk, err := r.folder.CopyTemp(old.temp, job.Temp, old.disk)
-		r.post(func() {
+		r.loop.Post(func() {
 			r.unneeded(&old)
 			job.Ended(disk, err)
 		})
@@ -92,9 +92,9 @@ func (r *Replica) keepCopy(from, p string) error {
 	if info.Size <= r.atOnce {
 		return r.keepCopied(from, p)
 	}
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		if err := r.keepCopied(from, p); err != nil {
-			r.post(func() { r.leave(from, p, err) })
+			r.loop.Post(func() { r.leave(from, p, err) })
 		}
 	})
 	return nil

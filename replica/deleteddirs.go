@@ -19,7 +19,7 @@ func (r *Replica) settleDirs(now time.Time) {
 		return
 	}
 	if wait := quietTime - now.Sub(r.lastChange); (r.paths.count(lingering) > 0 || r.paths.count(mtimeDue) > 0) && wait > 0 {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 		return
 	}
 	if r.paths.count(lingering) > 0 && (r.asking() || !r.allTold(now)) {
@@ -144,7 +144,7 @@ func (r *Replica) endLinger(dir string) {
 		if r.at(dir).change == c {
 			r.paths.mark(dir, lingering)
 		}
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 		return
 	}
 	r.announceDeletedDir(dir)

@@ -33,7 +33,7 @@ func newFlusher(r *Replica) *flush.Flusher {
 		return nil
 	}
 	return flush.New(flush.Options{
-		Disk: r.root, Log: r.intents, Go: r.workers.Go, Post: r.post,
+		Disk: r.root, Log: r.intents, Go: r.loop.Go, Post: r.loop.Post,
 		Failed: func() {
 			r.commit.unsynced = true
 			r.commit.gathers()
@@ -105,7 +105,7 @@ func afterIntent(r *Replica, i index.Intent, put func() error) error {
 		}
 		outcome <- err
 	}
-	r.post(func() {
+	r.loop.Post(func() {
 		if r.flusher == nil {
 			ended(nil)
 		} else if err := r.appendIntent(i); err != nil {
@@ -117,7 +117,7 @@ func afterIntent(r *Replica, i index.Intent, put func() error) error {
 	select {
 	case err := <-outcome:
 		return err
-	case <-r.ended:
+	case <-r.loop.Ended():
 		return ErrStopped
 	}
 }

@@ -84,7 +84,7 @@ func (r *Replica) tendCache(now time.Time) {
 		due = r.after
 	}
 	if wait := due.Sub(now); wait > 0 {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 		return
 	}
 	r.still, r.counted = true, now
@@ -97,7 +97,7 @@ func (r *Replica) tendCache(now time.Time) {
 	}
 	here += r.parts.Limit(max(r.o.CacheSize-here, r.o.CacheSize/4))
 	r.room, r.roomDue = r.o.CacheSize-here, true
-	r.wakeIn(0)
+	r.loop.WakeIn(0)
 	if here <= r.o.CacheSize {
 		return
 	}
@@ -106,7 +106,7 @@ func (r *Replica) tendCache(now time.Time) {
 		return // until something changes
 	}
 	r.proving = true
-	r.workers.Go(func() { r.makeRoom(keepers, list) })
+	r.loop.Go(func() { r.makeRoom(keepers, list) })
 }
 
 // makeRoom evicts the files that a peer proves to have. It runs beside the loop, and hands the loop a few at a time.
@@ -116,12 +116,12 @@ func (r *Replica) makeRoom(keepers []*peer, list []cached) {
 	}
 	gone := 0
 	for some := range slices.Chunk(list, 32) {
-		if r.do(r.ctx, func() { gone += r.evictAll(some) }) != nil {
+		if r.loop.Do(r.ctx, func() { gone += r.evictAll(some) }) != nil {
 			return
 		}
 	}
 	r.log.Debug("made room", "files", gone, "of", len(list))
-	r.post(func() {
+	r.loop.Post(func() {
 		r.proving, r.still = false, false // there may be more
 		if gone == 0 {
 			r.after = time.Now().Add(proofRest)

@@ -280,7 +280,7 @@ func (r *Replica) tellRoot(p *peer, now time.Time, knowledge func() merkle.Hash)
 	rests := now.Sub(r.lastChange)
 	// more may come, and a root costs the hashes of all directories on the way
 	if wait := r.rootRest() - rests; wait > 0 {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 		return
 	}
 	r.unrooted = 0
@@ -293,7 +293,7 @@ func (r *Replica) tellRoot(p *peer, now time.Time, knowledge func() merkle.Hash)
 		r.compareLate(p, now)
 		return
 	case key.state == p.told.state && rests < knowledgeDelay:
-		r.wakeIn(knowledgeDelay - rests)
+		r.loop.WakeIn(knowledgeDelay - rests)
 		return
 	}
 	p.told, p.toldAt = key, now
@@ -329,7 +329,7 @@ func (r *Replica) compareLate(p *peer, now time.Time) {
 	switch wait := r.answerIn(p, now); {
 	case p.toldAt.IsZero():
 	case wait > 0 && r.tree.Root().State != p.root:
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 	default:
 		p.toldAt = time.Time{}
 		r.compareRoots(p)

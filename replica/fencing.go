@@ -88,7 +88,7 @@ func (f *fencer) tend(now time.Time) {
 		if f.open[s.Section] == nil {
 			f.open[s.Section] = new(resolution)
 		}
-		if r.wakeIn(askAgainTime); r.scanned {
+		if r.loop.WakeIn(askAgainTime); r.scanned {
 			f.advance(s, f.open[s.Section], now)
 		}
 	}
@@ -99,7 +99,7 @@ func (f *fencer) tend(now time.Time) {
 		return r.reached(path) || len(r.peers) == 0 && r.locks.Status().Leading
 	})
 	if f.failed(err); more {
-		r.wakeIn(time.Second)
+		r.loop.WakeIn(time.Second)
 	}
 }
 
@@ -163,9 +163,9 @@ func (f *fencer) isYielding(s fence.Snapshot) bool {
 func (f *fencer) lock(s fence.Snapshot, o *resolution) {
 	r := f.r
 	o.locking = true
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		h, err := r.HoldWith(r.ctx, []locking.Scope{onePath(s.Lock)}, HoldOptions{Sure: true, Wait: time.Second, resolves: true})
-		r.post(func() {
+		r.loop.Post(func() {
 			switch o.locking = false; {
 			case err != nil:
 				o.after = time.Now().Add(askAgainTime)
@@ -188,7 +188,7 @@ func (f *fencer) ask(s fence.Snapshot, o *resolution) {
 		}
 	}
 	o.asking, o.asked = true, r.beginBarrier(barrier{about: onePath(s.Lock), lost: s.Token}, peers...)
-	r.wakeIn(0)
+	r.loop.WakeIn(0)
 }
 
 // hasLostLater reports whether this node withholds changes that it has made under a later lock than a peer's lost one.
@@ -230,7 +230,7 @@ func (f *fencer) resolve(s *fence.Section, paths ...string) {
 		}
 		r.resume(path)
 	}
-	r.wakeIn(0)
+	r.loop.WakeIn(0)
 }
 
 // yield has a path of an overtaken section get what the peers have announced.

@@ -141,7 +141,7 @@ func (r *Replica) widenIfFar(p *peer) {
 	p.far = true
 	p.source.OpenAhead()
 	for range farStreams - nearStreams {
-		r.workers.Go(func() { r.receiver.FetchFrom(p.source) })
+		r.loop.Go(func() { r.receiver.FetchFrom(p.source) })
 	}
 }
 

@@ -61,7 +61,7 @@ func (r *Replica) awaitsVerdict(now time.Time) bool {
 		}
 	}
 	if wait := r.judgeAt.Sub(now); wait > 0 {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 		return true
 	}
 	return r.paths.count(changedHere) > fewChanges && !r.drained(r.judgeAt)
@@ -99,7 +99,7 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 		verdict, again = reconcile.Wait, maxDrain
 	}
 	if verdict == reconcile.Wait {
-		r.wakeIn(again)
+		r.loop.WakeIn(again)
 	}
 	return verdict, counted
 }
@@ -187,7 +187,7 @@ func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) b
 			r.paths.setChange(c.path, nil)
 		}
 		r.lookAfter(c)
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	}
 }
 

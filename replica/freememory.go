@@ -19,7 +19,7 @@ func (r *Replica) freeMemory(now time.Time) {
 		return
 	}
 	if wait := restDelay - now.Sub(r.lastChange); wait > 0 {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 		return
 	}
 	r.worked = 0
@@ -40,7 +40,7 @@ func (r *Replica) freeMemory(now time.Time) {
 	if len(r.hashQueue)+len(r.scanQueue) == 0 {
 		r.hashQueue, r.scanQueue = nil, nil
 	}
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		r.index.Unmap()
 		debug.FreeOSMemory()
 		debug.FreeOSMemory() // what pools hold goes the second time

@@ -26,7 +26,7 @@ func TestRestGivesMemoryBack(t *testing.T) {
 	})
 	n.inLoop(func(r *Replica) {
 		r.worked = muchWork
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	})
 	eventually(t, "rest", func() (why string) {
 		n.inLoop(func(r *Replica) {

@@ -32,7 +32,7 @@ func ForDesk(r *Replica, c desk.Config) desk.Config {
 // awaitPeer returns when a peer has all that this node has published.
 func awaitPeer(ctx context.Context, r *Replica, id merkle.NodeID) error {
 	all := &waiter{since: time.Now()}
-	return r.await(ctx, func() bool {
+	return r.loop.Await(ctx, func() bool {
 		p := r.peers[id]
 		if p == nil {
 			return false

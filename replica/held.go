@@ -161,13 +161,13 @@ func (r *Replica) drained(upTo time.Time) bool {
 	}
 	r.draining = true
 	begun, most := time.Now(), r.drainWait
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, most)
 		defer cancel()
 		if err := r.watcher.Flush(ctx); err != nil {
 			r.log.Debug("deletions go on without all events", "cause", err)
 		}
-		r.post(func() { r.draining, r.drainedUpTo = false, begun })
+		r.loop.Post(func() { r.draining, r.drainedUpTo = false, begun })
 	})
 	return false
 }

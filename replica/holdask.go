@@ -61,7 +61,7 @@ func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Ti
 			return h.takeBack(id, told, err, false)
 		}
 		var unlocked, busy bool
-		err := h.r.do(ctx, func() { unlocked, busy = h.judgeWait(waiting, begun, time.Now()) })
+		err := h.r.loop.Do(ctx, func() { unlocked, busy = h.judgeWait(waiting, begun, time.Now()) })
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return false, err
@@ -114,5 +114,5 @@ func (h *Hold) had(a desk.Asked) (bool, error) {
 	if a.Grant == nil {
 		return false, nil // the caller asks again: there may be a new leader
 	}
-	return true, h.r.do(context.Background(), func() { h.keep(a.Grant) })
+	return true, h.r.loop.Do(context.Background(), func() { h.keep(a.Grant) })
 }

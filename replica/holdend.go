@@ -93,7 +93,7 @@ func (r *Replica) EndHolds(ctx context.Context) {
 			for _, h := range fresh {
 				h.until = time.Now().Add(publishMost)
 			}
-			if r.do(ctx, func() { r.ending = append(r.ending, fresh...) }) != nil {
+			if r.loop.Do(ctx, func() { r.ending = append(r.ending, fresh...) }) != nil {
 				return // the loop has ended, or is about to
 			}
 		}
@@ -127,10 +127,10 @@ func (r *Replica) endPublished(now time.Time) {
 			return false
 		}
 		h.drop()
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 		return true
 	})
-	r.wakeIn(awaitStep)
+	r.loop.WakeIn(awaitStep)
 }
 
 // Wrote has the loop look at a file that a mount has closed. The watcher reports it, too, but waits first, because it
@@ -142,16 +142,14 @@ func (r *Replica) Wrote(path string) {
 	if many {
 		return // the watcher tells of all at once
 	}
-	select {
-	case r.calls <- func() { r.observe(watcher.Batch{Paths: []string{path}}) }:
-	default: // there is enough to do until the watcher tells
-	}
+	// If the queue is full, the loop has enough to do until the watcher reports the file.
+	r.loop.TryPost(func() { r.observe(watcher.Batch{Paths: []string{path}}) })
 }
 
 // flushWatcher returns when all that was changed so far is known to the loop.
 func (r *Replica) flushWatcher(ctx context.Context) error {
 	var w *watcher.Watcher
-	if err := r.do(ctx, func() { w = r.watcher }); err != nil { // it is there once the loop runs
+	if err := r.loop.Do(ctx, func() { w = r.watcher }); err != nil { // it is there once the loop runs
 		return err
 	}
 	return w.Flush(ctx)

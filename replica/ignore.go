@@ -138,7 +138,7 @@ func (r *Replica) missingIgnored(path string) bool {
 func (r *Replica) noteLeftShrank(path string) {
 	if dir, _ := merkle.SplitPath(path); r.at(dir).is(leftBehind) {
 		r.paths.mark(dir, lingering)
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	}
 }
 
@@ -400,7 +400,7 @@ func (r *Replica) Unignore(ctx context.Context, patterns []string) (int, error) 
 }
 
 func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n int, err error) {
-	doErr := r.do(ctx, func() {
+	doErr := r.loop.Do(ctx, func() {
 		if n, err = change(); n > 0 {
 			r.tellOwnRules()
 			r.rulesChanged("")

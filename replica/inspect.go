@@ -18,7 +18,7 @@ func (r *Replica) Tree(ctx context.Context, q control.TreeQuery) (page control.T
 	if q.Limit <= 0 || q.Limit > control.MaxTreePage {
 		q.Limit = control.MaxTreePage
 	}
-	doErr := r.do(ctx, func() { page, err = r.treePage(q) })
+	doErr := r.loop.Do(ctx, func() { page, err = r.treePage(q) })
 	if doErr != nil {
 		err = doErr
 	}

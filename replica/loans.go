@@ -82,7 +82,7 @@ func (r *Replica) borrow(p *permit, now time.Time) bool {
 		r.send(other, ask)
 		other.silence.asked(now)
 	}
-	r.wakeIn(loanPatience)
+	r.loop.WakeIn(loanPatience)
 	return true
 }
 
@@ -95,7 +95,7 @@ func (r *Replica) changedByOther(path string) bool {
 // awaitLoan asks the table for p if no node of the site has lent its paths in time.
 func (r *Replica) awaitLoan(p *permit, now time.Time) {
 	if wait := loanPatience - now.Sub(p.since); wait > 0 && len(p.loan.silent) > 0 {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 		return
 	}
 	r.dropPermit(p)
@@ -182,10 +182,10 @@ func (r *Replica) tendLoans() {
 			r.locks.EndLoan(l.Loan)
 		}
 		if r.locks.Lends(l.Loan) {
-			r.wakeIn(loanLook)
+			r.loop.WakeIn(loanLook)
 			return false
 		}
-		r.wakeIn(0) // changes here may have waited for it
+		r.loop.WakeIn(0) // changes here may have waited for it
 		return true
 	})
 }

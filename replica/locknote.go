@@ -32,7 +32,7 @@ func (r *Replica) NoteLocks(notes []LockNote) {
 	if len(notes) == 0 {
 		return
 	}
-	r.post(func() {
+	r.loop.Post(func() {
 		for _, n := range notes {
 			switch {
 			case n.Only == ToListeners || n.Delegated:

@@ -119,12 +119,12 @@ func (r *Replica) lockState(now time.Time) (state reconcile.Locks) {
 	over := alone || r.leaderAbsent() || now.Sub(r.unsure) >= lockPatience || r.lockFree.After(now)
 	switch {
 	case over && r.o.Partition == ReadOnly:
-		r.wakeIn(time.Second)
+		r.loop.WakeIn(time.Second)
 		return reconcile.LocksCutOff
 	case over:
 		return reconcile.NoLocks
 	}
-	r.wakeIn(50 * time.Millisecond)
+	r.loop.WakeIn(50 * time.Millisecond)
 	return reconcile.LocksSoon
 }
 
@@ -267,12 +267,12 @@ func (r *Replica) askLocks(need []*change, now time.Time) {
 		for _, c := range need {
 			c.waived = true
 		}
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 		return
 	}
 	pending := r.unanswered(now)
 	if wait := lockGather<<min(pending, maxGather) - now.Sub(r.asked); (pending > 0 || r.denied) && wait > 0 || r.crowded() {
-		r.wakeIn(max(wait, time.Millisecond))
+		r.loop.WakeIn(max(wait, time.Millisecond))
 		return
 	}
 	p := &permit{paths: make(map[string]bool, len(need))}
@@ -369,20 +369,18 @@ func (r *Replica) ask(p *permit, now time.Time) {
 	var err error
 	p.id, err = r.locks.Ask(p.scopes, locking.MaxWait, func(a desk.Asked) {
 		f := func() { r.lockTold(p, a) }
-		select {
-		case r.calls <- f:
-		default: // the loop is busy, and the desk does not wait for it
-			go r.post(f)
+		if !r.loop.TryPost(f) { // the loop is busy, and the desk does not wait for it
+			go r.loop.Post(f)
 		}
 	})
 	if err != nil {
 		r.log.Debug("no lock can be asked for: changes go out without", "cause", err)
 		r.lockFree = now.Add(lockPatience)
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 		return
 	}
 	r.permits = append(r.permits, p)
-	r.wakeIn(probeAfter)
+	r.loop.WakeIn(probeAfter)
 }
 
 // lockTold takes in what became of a request.
@@ -405,7 +403,7 @@ func (r *Replica) lockTold(p *permit, a desk.Asked) {
 	default:
 		p.block = a.Blocker
 	}
-	r.wakeIn(0)
+	r.loop.WakeIn(0)
 }
 
 // tendPermits advances the permits. It runs before changes are published.
@@ -429,7 +427,7 @@ func (r *Replica) tendPermits(now time.Time) {
 			r.lockFree = now.Add(lockPatience)
 			r.cancelPermit(p)
 		default:
-			r.wakeIn(shrinkAfter)
+			r.loop.WakeIn(shrinkAfter)
 		}
 	}
 }
@@ -441,7 +439,7 @@ func (r *Replica) endPermits(now time.Time) {
 			continue
 		}
 		if paths := r.rebasingUnder(p); len(paths) > 0 {
-			r.wakeIn(p.shrink(r.locks, paths, now))
+			r.loop.WakeIn(p.shrink(r.locks, paths, now))
 			continue
 		}
 		if p.loan != nil {
@@ -494,5 +492,5 @@ func (r *Replica) dropPermit(p *permit) {
 		}
 		r.resume(path)
 	}
-	r.wakeIn(0)
+	r.loop.WakeIn(0)
 }

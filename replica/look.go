@@ -316,8 +316,8 @@ func hashers() int { return max(2, runtime.NumCPU()) }
 // startHashers starts the readers. Scans have their own, so that a file from an event does not wait behind a scan.
 func (r *Replica) startHashers() {
 	for range hashers() {
-		r.workers.Go(func() { r.hashFrom(r.hashJobs) })
-		r.workers.Go(func() { r.hashFrom(r.scanJobs) })
+		r.loop.Go(func() { r.hashFrom(r.hashJobs) })
+		r.loop.Go(func() { r.hashFrom(r.scanJobs) })
 	}
 }
 
@@ -330,7 +330,7 @@ func (r *Replica) hashFrom(jobs <-chan []hashJob) {
 		case batch := <-jobs:
 			var results []hashResult
 			results, buf = r.readAll(batch, buf)
-			r.post(func() {
+			r.loop.Post(func() {
 				survey := r.root.Survey()
 				defer survey.Close()
 				for i, job := range batch {

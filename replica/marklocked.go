@@ -62,7 +62,7 @@ func marksOf(list iter.Seq[*lockMark]) (marks []folder.Mark) {
 
 // MarkLocked shows as read-only exactly the files in scopes, which other nodes hold. The loop must not call it.
 func (r *Replica) MarkLocked(scopes []locking.Scope) {
-	r.post(func() { r.markScopes(scopes) })
+	r.loop.Post(func() { r.markScopes(scopes) })
 }
 
 func (r *Replica) markScopes(scopes []locking.Scope) {
@@ -190,7 +190,7 @@ func (r *Replica) tendMarks(now time.Time) {
 			list = append(list, m)
 		}
 		if n++; n == markPortion {
-			r.wakeIn(0)
+			r.loop.WakeIn(0)
 			break
 		}
 	}
@@ -201,9 +201,9 @@ func (r *Replica) tendMarks(now time.Time) {
 	if err := r.markFile.Shorten(r.folder, func() []folder.Mark { return marksOf(maps.Values(r.marks)) }); err != nil {
 		r.log.Debug("it cannot be written anew which files are marked", "cause", err)
 	}
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		err := r.markFile.Add(r.root, marksOf(slices.Values(list)))
-		r.post(func() { r.markNow(list, err) })
+		r.loop.Post(func() { r.markNow(list, err) })
 	})
 }
 
@@ -300,10 +300,10 @@ func (r *Replica) undoMarks(now time.Time) {
 			delete(r.undo, inode)
 			continue
 		case due.After(now):
-			r.wakeIn(due.Sub(now))
+			r.loop.WakeIn(due.Sub(now))
 			continue
 		case n == markPortion:
-			r.wakeIn(0)
+			r.loop.WakeIn(0)
 			return
 		}
 		n++
@@ -321,7 +321,7 @@ func (r *Replica) unmark(m *lockMark, now time.Time) {
 	}
 	m.lost = gone
 	r.undo[m.Inode] = now.Add(markAgain)
-	r.wakeIn(markAgain)
+	r.loop.WakeIn(markAgain)
 	if !gone {
 		r.log.Warn("a file stays read-only: it cannot get its mode back", "path", m.Path, "cause", err, "remedy", "make it writable by hand: chmod u+w")
 	}

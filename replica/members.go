@@ -62,7 +62,7 @@ func (r *Replica) Members() *members.Set { return r.cluster }
 // ChangeMembers runs change, which may change the set of members. It then saves the set, sends it to all peers, and
 // ends the sessions with forgotten nodes.
 func (r *Replica) ChangeMembers(ctx context.Context, change func(*members.Set) error) (err error) {
-	failed := r.do(ctx, func() {
+	failed := r.loop.Do(ctx, func() {
 		err = change(r.cluster)
 		r.membersChanged()
 	})
@@ -101,7 +101,7 @@ func (r *Replica) spreadMembers(now time.Time) {
 		return
 	}
 	if now.Before(r.spreadNext) {
-		r.wakeIn(r.spreadNext.Sub(now))
+		r.loop.WakeIn(r.spreadNext.Sub(now))
 		return
 	}
 	r.spread, r.spreadNext = r.settled, now.Add(time.Duration(len(r.peers)-fewPeers)*spreadRest)
@@ -158,7 +158,7 @@ func (r *Replica) endForgotten() {
 
 // AwaitAlone returns when no session is open any more, or with the cause for which ctx has ended.
 func (r *Replica) AwaitAlone(ctx context.Context) error {
-	return r.await(ctx, func() bool { return len(r.peers) == 0 })
+	return r.loop.Await(ctx, func() bool { return len(r.peers) == 0 })
 }
 
 // Refuses returns why a node gets no session: it is forgotten, or this node is. Otherwise it returns nil. It may be

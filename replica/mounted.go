@@ -116,7 +116,7 @@ func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOp
 	for begun := time.Now(); ; {
 		var state reconcile.Locks
 		var had, here bool
-		err := r.do(ctx, func() {
+		err := r.loop.Do(ctx, func() {
 			state = r.lockState(time.Now())
 			h.alone = r.locks == nil || !r.sharesLocks()
 			h.addOtherNames()
@@ -154,7 +154,7 @@ func (h *Hold) awaitRename(ctx context.Context) error {
 		return nil
 	}
 	var unknown bool
-	if err := h.r.do(ctx, func() { unknown = h.r.diskAt(h.path).Kind == 0 }); err != nil || !unknown {
+	if err := h.r.loop.Do(ctx, func() { unknown = h.r.diskAt(h.path).Kind == 0 }); err != nil || !unknown {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -220,7 +220,7 @@ func (h *Hold) awaitsVersion() bool {
 
 // arrived returns when the newest version is here. A version that cannot come now is met later, as a conflict.
 func (h *Hold) arrived(ctx context.Context) error {
-	err := h.r.await(ctx, h.here)
+	err := h.r.loop.Await(ctx, h.here)
 	if err == nil {
 		return nil
 	}

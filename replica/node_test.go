@@ -198,7 +198,7 @@ func (n *node) status() control.Status {
 func (n *node) inLoop(f func(r *Replica)) {
 	n.t.Helper()
 	r := n.replica()
-	if err := r.do(context.Background(), func() { f(r) }); err != nil {
+	if err := r.loop.Do(context.Background(), func() { f(r) }); err != nil {
 		n.t.Fatalf("%s: %v", n.name, err)
 	}
 }

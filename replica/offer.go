@@ -91,7 +91,7 @@ func (r *Replica) readLong(path string, source io.ReaderAt, info beneath.Info) (
 	defer r.offers.end()
 	list, err := r.folder.SplitLong(source, info.Size, func(l merkle.BlockList) { r.grown(o, l) })
 	if o.made {
-		r.post(func() { r.tellOffer(o) })
+		r.loop.Post(func() { r.tellOffer(o) })
 		if err == nil {
 			err = r.root.At("offer.read")
 		}
@@ -109,7 +109,7 @@ func (r *Replica) grown(o *offer, list merkle.BlockList) {
 	}
 	o.mu.Unlock()
 	if due {
-		r.post(func() { r.tellOffer(o) })
+		r.loop.Post(func() { r.tellOffer(o) })
 	}
 }
 

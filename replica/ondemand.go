@@ -63,7 +63,7 @@ func (r *Replica) isElsewhere(path string) bool {
 // Fetch returns when the content that is agreed of a path is here, or nothing of it is to be had any more.
 func (r *Replica) Fetch(ctx context.Context, path string) error {
 	var d *demand
-	err := r.do(ctx, func() {
+	err := r.loop.Do(ctx, func() {
 		if !r.isElsewhere(path) && r.at(path).demand == nil {
 			return
 		}
@@ -80,10 +80,10 @@ func (r *Replica) Fetch(ctx context.Context, path string) error {
 	select {
 	case <-d.over:
 		return d.err
-	case <-r.ended:
+	case <-r.loop.Ended():
 		return ErrStopped
 	case <-ctx.Done():
-		r.post(func() {
+		r.loop.Post(func() {
 			if d.users--; d.users == 0 && r.at(path).demand == d {
 				r.endDemand(path, context.Canceled)
 			}
@@ -106,7 +106,7 @@ func (r *Replica) tendDemands(now time.Time) {
 			r.log.Warn("a program cannot read a file whose content is not here: connect a machine that has it", "path", path, "machines", has)
 			r.endDemand(path, fmt.Errorf("%s: %w: %s", path, ErrElsewhere, has))
 		case len(r.peers) == 0:
-			r.wakeIn(peerPatience - now.Sub(d.since))
+			r.loop.WakeIn(peerPatience - now.Sub(d.since))
 		case len(queue) == 0:
 			r.fetchAbsent(path)
 		}
@@ -159,7 +159,7 @@ func (r *Replica) askedInVain(path string) {
 	r.paths.setMisses(path, r.at(path).misses+1)
 	if r.at(path).misses%vainTries == 0 && r.at(path).demand == nil {
 		r.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	}
 }
 
@@ -194,7 +194,7 @@ type Elsewhere struct {
 
 // Elsewhere tells of a path whose content is not here; nil: it is here, or nothing is.
 func (r *Replica) Elsewhere(path string) (out *Elsewhere) {
-	err := r.do(r.ctx, func() {
+	err := r.loop.Do(r.ctx, func() {
 		if r.isElsewhere(path) {
 			out = &Elsewhere{Attributes: r.tree.Get(path).Attributes}
 		}
@@ -214,7 +214,7 @@ func (r *Replica) Elsewhere(path string) (out *Elsewhere) {
 
 // ElsewhereIn returns the names of the files in a directory whose content is not here.
 func (r *Replica) ElsewhereIn(dir string) (names []string) {
-	_ = r.do(r.ctx, func() { // at the end there are none
+	_ = r.loop.Do(r.ctx, func() { // at the end there are none
 		for name := range r.tree.Children(dir) {
 			if r.isElsewhere(merkle.Join(dir, name)) {
 				names = append(names, name)
@@ -226,7 +226,7 @@ func (r *Replica) ElsewhereIn(dir string) (names []string) {
 
 // ElsewhereBelow tells whether there is such a file anywhere below a directory.
 func (r *Replica) ElsewhereBelow(dir string) (has bool) {
-	_ = r.do(r.ctx, func() { has = r.elsewhereBelow(dir) })
+	_ = r.loop.Do(r.ctx, func() { has = r.elsewhereBelow(dir) })
 	return has
 }
 
@@ -242,7 +242,7 @@ func (r *Replica) elsewhereBelow(dir string) bool {
 // RemoveElsewhere deletes a file whose content is not here. It returns false if there is none. It records the file as
 // being here, so that its absence is an ordinary deletion, also after a kill.
 func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
-	doErr := r.do(r.ctx, func() {
+	doErr := r.loop.Do(r.ctx, func() {
 		if was = r.isElsewhere(path); !was {
 			return
 		}
@@ -260,7 +260,7 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 // EmptyElsewhere puts an empty file in the place of one whose content is not here. That counts as a user's edit. It
 // returns false if there is no such file, or if its content is on its way.
 func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
-	doErr := r.do(r.ctx, func() {
+	doErr := r.loop.Do(r.ctx, func() {
 		if was = r.isElsewhere(path) && len(r.at(path).incoming) == 0 && r.at(path).demand == nil; was {
 			err = r.putEmpty(path, r.tree.Get(path))
 		}
@@ -299,7 +299,7 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 
 // WouldIgnore reports whether a synced path at or below from would be ignored after a rename, or hold rules.
 func (r *Replica) WouldIgnore(from, to string) (would bool) {
-	err := r.do(r.ctx, func() {
+	err := r.loop.Do(r.ctx, func() {
 		defer r.rules.Forget(to) // rules come along with what is moved there
 		_, name := merkle.SplitPath(to)
 		would = r.rules.Ignored(to, r.tree.Get(from).IsDir()) || folder.RulesDependOn(name) // rules must be on the disk, too
@@ -314,11 +314,11 @@ func (r *Replica) WouldIgnore(from, to string) (would bool) {
 // has the locks.
 func (r *Replica) Rename(ctx context.Context, from, to string) error {
 	var done bool
-	err := r.do(ctx, func() { r.look(to, false) }) // the caller may just have removed it
+	err := r.loop.Do(ctx, func() { r.look(to, false) }) // the caller may just have removed it
 	if err != nil {
 		return err
 	}
-	wait := r.await(ctx, func() bool {
+	wait := r.loop.Await(ctx, func() bool {
 		done, err = r.renameNow(from, to)
 		return done || err != nil
 	})

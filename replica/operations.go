@@ -42,7 +42,7 @@ func (q *operationQueue) deliver(ctx context.Context, r *Replica, p *peer, m syn
 			q.last, q.unawaited = nil, 0
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-r.ended:
+		case <-r.loop.Ended():
 			return ErrStopped
 		}
 	}
@@ -53,7 +53,7 @@ func (q *operationQueue) deliver(ctx context.Context, r *Replica, p *peer, m syn
 		q.unawaited++
 		take = func() { q.add(r, p, o, op) }
 	}
-	if stopped := r.do(ctx, take); stopped != nil {
+	if stopped := r.loop.Do(ctx, take); stopped != nil {
 		return stopped
 	}
 	return err

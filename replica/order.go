@@ -25,11 +25,11 @@ func (r *Replica) inOrder(list []cleared, now time.Time) []*change {
 			out = append(out, c)
 		case reconcile.DoLook:
 			r.lookAfter(c)
-			r.wakeIn(awaitStep)
+			r.loop.WakeIn(awaitStep)
 		default:
 			r.paths.setChange(c.path, c)
 			if s.Delay > 0 {
-				r.wakeIn(s.Delay)
+				r.loop.WakeIn(s.Delay)
 			}
 		}
 	}

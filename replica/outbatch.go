@@ -21,7 +21,7 @@ import (
 
 // HoldBatch has changes in a scope gather from now on, for the lock id.
 func (r *Replica) HoldBatch(id locking.RequestID, s locking.Scope) {
-	r.post(func() {
+	r.loop.Post(func() {
 		r.batches[id] = s
 		r.noteBatches()
 	})
@@ -57,7 +57,7 @@ func (r *Replica) loadBatches() {
 
 // Batches returns for which locks changes gather.
 func (r *Replica) Batches(ctx context.Context) (held map[locking.RequestID]locking.Scope, err error) {
-	err = r.do(ctx, func() { held = maps.Clone(r.batches) })
+	err = r.loop.Do(ctx, func() { held = maps.Clone(r.batches) })
 	return held, err
 }
 
@@ -66,14 +66,14 @@ func (r *Replica) Batches(ctx context.Context) (held map[locking.RequestID]locki
 func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	var s locking.Scope
 	var held bool
-	if err := r.do(ctx, func() { s, held = r.batches[id] }); err != nil || !held {
+	if err := r.loop.Do(ctx, func() { s, held = r.batches[id] }); err != nil || !held {
 		return err
 	}
 	err := r.watcher.Flush(ctx)
 	if err == nil {
-		err = r.await(ctx, func() bool { return !r.readsIn(s) })
+		err = r.loop.Await(ctx, func() bool { return !r.readsIn(s) })
 	}
-	r.post(func() {
+	r.loop.Post(func() {
 		for path, c := range r.paths.changes() {
 			if s.Covers(onePath(path)) {
 				c.together, c.judged = true, true // what a command did under a lock was asked for: it is no burst
@@ -95,18 +95,18 @@ const (
 // takes longer than reading can: then a program keeps changing them.
 func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 	// The first scan finds what was changed while no daemon ran. No rewrite is published before it ends.
-	if err := r.await(ctx, func() bool { return r.scanned }); err != nil {
+	if err := r.loop.Await(ctx, func() bool { return r.scanned }); err != nil {
 		return err
 	}
 	if err := r.watcher.Flush(ctx); err != nil {
 		return err
 	}
 	// If events were lost, only the scan that follows finds the changes.
-	if err := r.await(ctx, func() bool { return !r.vouching.eventsMissing(r.scans > 0) }); err != nil {
+	if err := r.loop.Await(ctx, func() bool { return !r.vouching.eventsMissing(r.scans > 0) }); err != nil {
 		return err
 	}
 	most := leastToRead
-	if err := r.do(ctx, func() {
+	if err := r.loop.Do(ctx, func() {
 		for path, h := range r.paths.hashings() {
 			for _, f := range append(h.unread(), standing{path, h.info}) {
 				if s.Covers(onePath(f.path)) {
@@ -119,7 +119,7 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	return r.await(ctx, func() bool { return !r.readsIn(s) })
+	return r.loop.Await(ctx, func() bool { return !r.readsIn(s) })
 }
 
 // readsIn tells whether a file in s is being read, or is about to be. A resting file does not count: another program
@@ -132,7 +132,7 @@ func (r *Replica) readsIn(s locking.Scope) bool {
 
 // DropBatch has changes gather no more.
 func (r *Replica) DropBatch(id locking.RequestID) {
-	r.post(func() { r.dropBatch(id) })
+	r.loop.Post(func() { r.dropBatch(id) })
 }
 
 func (r *Replica) dropBatch(id locking.RequestID) {

@@ -38,12 +38,12 @@ func (r *Replica) mayPatch(in *incoming) bool {
 // patch has a worker make the patch for which a job has fetched the blocks.
 func (r *Replica) patch(in *incoming, j *transfer.Job) {
 	in.fetching = true
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		err := r.folder.MakePatch(r.ctx, j.Patch, j.Temp, j.Entry, func(temp string, disk index.Disk) error {
 			i := index.Intent{Path: j.Path, Entry: j.Entry, Disk: disk, Temp: temp}
 			return afterIntent(r, i, func() error { return r.putPatched(in, j, temp, disk) })
 		})
-		r.post(func() {
+		r.loop.Post(func() {
 			if err != nil {
 				r.log.Info("a patch has not ended as planned", "path", j.Path, "cause", err)
 			}

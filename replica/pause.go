@@ -112,7 +112,7 @@ func (r *Replica) Pause(ctx context.Context, length time.Duration) (out control.
 	if r.locks != nil {
 		defer r.locks.StepAside()()
 	}
-	doErr := r.do(ctx, func() {
+	doErr := r.loop.Do(ctx, func() {
 		if err = r.pause(length, time.Now()); err == nil {
 			out = *r.paused.forUser()
 		}
@@ -128,7 +128,7 @@ func (r *Replica) pause(length time.Duration, now time.Time) error {
 	}
 	if length > 0 {
 		p.until = now.Add(length)
-		r.wakeIn(length)
+		r.loop.WakeIn(length)
 	}
 	if err := durable.ReplaceFile(r.pauseName(), []byte(p.String())); err != nil {
 		return fmt.Errorf("write down that this node is paused: %w", err)
@@ -149,7 +149,7 @@ func (r *Replica) pause(length time.Duration, now time.Time) error {
 
 // Resume implements control.Daemon.
 func (r *Replica) Resume(ctx context.Context) (was bool, err error) {
-	doErr := r.do(ctx, func() {
+	doErr := r.loop.Do(ctx, func() {
 		if was = r.paused != nil; was {
 			err = r.resumeAll()
 		}
@@ -180,7 +180,7 @@ func (r *Replica) endPause(now time.Time) {
 	switch {
 	case r.paused == nil || r.paused.until.IsZero():
 	case !r.paused.over(now):
-		r.wakeIn(r.paused.until.Sub(now))
+		r.loop.WakeIn(r.paused.until.Sub(now))
 	default:
 		if err := r.resumeAll(); err != nil {
 			r.log.Warn("the pause is over, and could not be taken back for the next start", "cause", err)

@@ -153,18 +153,18 @@ func (r *Replica) Serve(ctx context.Context, link Link) error {
 // startPeerWorkers starts the goroutines of a session. They end with ctx, with the source, or when stop is closed.
 func (r *Replica) startPeerWorkers(ctx context.Context, p *peer, stop <-chan struct{}) {
 	for range nearStreams {
-		r.workers.Go(func() { r.receiver.FetchFrom(p.source) })
+		r.loop.Go(func() { r.receiver.FetchFrom(p.source) })
 	}
-	r.workers.Go(func() { r.serveBlocks(ctx, p) })
+	r.loop.Go(func() { r.serveBlocks(ctx, p) })
 	if r.o.Met != nil {
-		r.workers.Go(func() { r.o.Met(ctx, p.link) })
+		r.loop.Go(func() { r.o.Met(ctx, p.link) })
 	}
-	r.workers.Go(func() { r.announceFrom(ctx, p) })
-	r.workers.Go(func() { // the queue to the peer has room again
+	r.loop.Go(func() { r.announceFrom(ctx, p) })
+	r.loop.Go(func() { // the queue to the peer has room again
 		for {
 			select {
 			case <-p.conn.Drained():
-				r.post(func() { r.pump(p) })
+				r.loop.Post(func() { r.pump(p) })
 			case <-stop:
 				return
 			}
@@ -174,16 +174,16 @@ func (r *Replica) startPeerWorkers(ctx context.Context, p *peer, stop <-chan str
 
 // serve runs an accepted session: one reader of messages, some fetchers, some servers of blocks.
 func (r *Replica) serve(ctx context.Context, p *peer, hello *syncproto.Hello) error {
-	if err := r.do(ctx, func() { r.join(p, hello) }); err != nil {
+	if err := r.loop.Do(ctx, func() { r.join(p, hello) }); err != nil {
 		return nil
 	}
 	stop := make(chan struct{})
 	// The loop starts them: once it has ended, Run waits for the workers and none may be added.
-	_ = r.do(context.WithoutCancel(ctx), func() { r.startPeerWorkers(ctx, p, stop) })
+	_ = r.loop.Do(context.WithoutCancel(ctx), func() { r.startPeerWorkers(ctx, p, stop) })
 	err := r.receive(ctx, p)
 	close(stop)
 	left := p.source.Close()
-	r.post(func() { r.part(p, left, err) })
+	r.loop.Post(func() { r.part(p, left, err) })
 	var lied *protocolError
 	if errors.As(err, &lied) {
 		p.conn.Send(&syncproto.Bye{Reason: err.Error()})
@@ -229,7 +229,7 @@ func (r *Replica) serveBlocks(ctx context.Context, p *peer) {
 		if err != nil {
 			return
 		}
-		r.workers.Go(func() {
+		r.loop.Go(func() {
 			stop := context.AfterFunc(ctx, func() { stream.Close() })
 			defer stop()
 			defer stream.Close()
@@ -272,7 +272,7 @@ func (r *Replica) shakeHands(ctx context.Context, p *peer) (_ *syncproto.Hello, 
 		}
 	}()
 	var mine *syncproto.Hello
-	doErr := r.do(ctx, func() {
+	doErr := r.loop.Do(ctx, func() {
 		if mine = r.hello(p); r.paused != nil {
 			err = r.whyPaused()
 		}
@@ -361,11 +361,11 @@ func (r *Replica) checkHello(p *peer, h *syncproto.Hello) error {
 func (r *Replica) agreeOnFolder(ctx context.Context, p *peer, mine, theirs *syncproto.Hello) error {
 	var id reconcile.FolderID
 	var err error
-	doErr := r.do(ctx, func() { id, err = r.proposeFolder(p, mine, theirs) })
+	doErr := r.loop.Do(ctx, func() { id, err = r.proposeFolder(p, mine, theirs) })
 	if err = errors.Join(doErr, err); err != nil {
 		return err
 	}
-	defer r.post(func() {
+	defer r.loop.Post(func() {
 		if r.adopting == p {
 			r.adopting = nil
 		}
@@ -384,7 +384,7 @@ func (r *Replica) agreeOnFolder(ctx context.Context, p *peer, mine, theirs *sync
 	if reconcile.FolderID(accept.Folder) != id {
 		return errRetry
 	}
-	doErr = r.do(ctx, func() { err = r.adoptFolder(id) })
+	doErr = r.loop.Do(ctx, func() { err = r.adoptFolder(id) })
 	return errors.Join(doErr, err)
 }
 

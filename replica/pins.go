@@ -85,7 +85,7 @@ func (r *Replica) isPinned(path string) bool {
 
 // Pinned implements control.Pinner.
 func (r *Replica) Pinned(ctx context.Context) (paths []string, err error) {
-	err = r.do(ctx, func() { paths = slices.Sorted(maps.Keys(r.pins)) })
+	err = r.loop.Do(ctx, func() { paths = slices.Sorted(maps.Keys(r.pins)) })
 	return paths, err
 }
 
@@ -113,7 +113,7 @@ func (r *Replica) Unpin(ctx context.Context, paths []string) (int, error) {
 
 // changePins changes what is pinned, all of it or nothing, and tells by how many paths.
 func (r *Replica) changePins(ctx context.Context, paths []string, change func(pins map[string]bool, path string) error) (n int, err error) {
-	doErr := r.do(ctx, func() {
+	doErr := r.loop.Do(ctx, func() {
 		if !r.o.Lazy {
 			err = fmt.Errorf("everything is on this disk, as the daemon runs without -lazy: %w", control.ErrBadArgument)
 			return
@@ -139,7 +139,7 @@ func (r *Replica) changePins(ctx context.Context, paths []string, change func(pi
 // Whereabouts tells in a word where the content of a path is.
 func (r *Replica) Whereabouts(path string) string {
 	where := "here"
-	_ = r.do(r.ctx, func() {
+	_ = r.loop.Do(r.ctx, func() {
 		switch {
 		case r.isElsewhere(path): // also what is pinned, until it has come
 			where = "elsewhere"

@@ -82,7 +82,7 @@ func (r *Replica) startPrefetch(p *peer, m *syncproto.Offer) {
 }
 
 // endPrefetch stops asking for blocks. Those already asked for still come, and then prefetched runs.
-func (r *Replica) endPrefetch(j *prefetch) { r.workers.Go(r.receiver.EndPrefetch(j.Job)) }
+func (r *Replica) endPrefetch(j *prefetch) { r.loop.Go(r.receiver.EndPrefetch(j.Job)) }
 
 // awaitPrefetch ends the prefetch of the file at path, or of the same content under another name. It returns a
 // waitError until that prefetch is over.

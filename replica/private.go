@@ -20,7 +20,7 @@ func (d served) Status(ctx context.Context) (control.Status, error) {
 		return s, err
 	}
 	s.History = d.keeper.Size()
-	err = d.do(ctx, func() {
+	err = d.loop.Do(ctx, func() {
 		s.OnDemand = d.onDemand()
 		problems := append(s.Problems, d.tellOurs(&s)...)
 		list, more := cutTo(problems, maxListed)

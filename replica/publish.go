@@ -186,7 +186,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 			r.paths.setChange(c.path, c)
 		}
 		r.problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+r.folder.State)
-		r.wakeIn(time.Second)
+		r.loop.WakeIn(time.Second)
 		return
 	}
 	slices.SortFunc(out, publishOrder)
@@ -250,7 +250,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if err := r.root.At("publish"); err != nil {
 		r.problem(c.path, "cannot be published: "+err.Error(), "it is tried again")
 		r.paths.setChange(c.path, c)
-		r.wakeIn(time.Second)
+		r.loop.WakeIn(time.Second)
 		return
 	}
 	r.completeChange(c)

@@ -29,7 +29,7 @@ func (r *Replica) besideDir(p *putting) error {
 	now := time.Now()
 	if now.Sub(r.lastChange) < quietTime || now.Sub(p.in.came) < besideDelay || r.moreToCome(p.in, now) {
 		r.paths.setRetryAt(p.in.path, now.Add(quietTime))
-		r.wakeIn(quietTime)
+		r.loop.WakeIn(quietTime)
 		return waitError{p.in.path}
 	}
 	by, err := r.author()

@@ -37,11 +37,11 @@ func (r *Replica) awaitReach(ctx context.Context, paths []string, reach Reach, s
 		return nil
 	}
 	// The watcher would wait before it reports the files.
-	if err := r.do(ctx, func() { r.observe(watcher.Batch{Paths: paths}) }); err != nil {
+	if err := r.loop.Do(ctx, func() { r.observe(watcher.Batch{Paths: paths}) }); err != nil {
 		return err
 	}
 	var w deliveryWait
-	return r.await(ctx, func() bool {
+	return r.loop.Await(ctx, func() bool {
 		now := time.Now()
 		reached := !slices.ContainsFunc(paths, func(path string) bool {
 			if r.at(path).is(unpublished) {

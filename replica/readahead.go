@@ -63,13 +63,13 @@ func (r *Replica) fits(ctx context.Context, path string, size int64) bool {
 		return false
 	}
 	pinned := false
-	return r.o.CacheSize == 0 || size <= r.o.CacheSize || r.do(ctx, func() { pinned = r.isPinned(path) }) != nil || pinned
+	return r.o.CacheSize == 0 || size <= r.o.CacheSize || r.loop.Do(ctx, func() { pinned = r.isPinned(path) }) != nil || pinned
 }
 
 // newComing returns a Coming that is not fetched.
 func (r *Replica) newComing(path string, e *Elsewhere, cancel func()) *Coming {
 	locate := func() (places []transfer.Location) {
-		_ = r.do(r.ctx, func() { // after the end there are none
+		_ = r.loop.Do(r.ctx, func() { // after the end there are none
 			for _, id := range slices.SortedStableFunc(slices.Values(sortedNodes(r.peers)), r.lazyLast) {
 				for _, name := range r.formerNames(path) {
 					places = append(places, transfer.Location{Source: r.peers[id].source, Path: name})
@@ -90,8 +90,8 @@ func (r *Replica) fetchToRead(ctx context.Context, path string, e *Elsewhere) (*
 	fetching, stop := context.WithCancel(r.ctx)
 	c := r.newComing(path, e, stop)
 	var failed error
-	err := r.do(ctx, func() {
-		r.workers.Go(func() {
+	err := r.loop.Do(ctx, func() {
+		r.loop.Go(func() {
 			failed = r.Fetch(fetching, path)
 			close(c.over) // from now on nobody asks
 			c.hangUp()
@@ -126,7 +126,7 @@ func (r *Replica) fetchToRead(ctx context.Context, path string, e *Elsewhere) (*
 // begin opens the file that is being put together, if somebody has begun with it.
 func (c *Coming) begin(path string, content merkle.Hash) error {
 	var job *transfer.Job
-	err := c.r.do(c.r.ctx, func() {
+	err := c.r.loop.Do(c.r.ctx, func() {
 		if queue := c.r.at(path).incoming; len(queue) > 0 && queue[0].fetching && queue[0].theirs.Content == content {
 			job = queue[0].job
 		}
@@ -196,9 +196,9 @@ func (c *Coming) Await(ctx context.Context, offset, size int64) error {
 // begun fetches blocks that no other stream is fetching. It returns a channel that is closed when that has ended.
 func (c *Coming) begun(blocks []int) <-chan struct{} {
 	done := make(chan struct{})
-	err := c.r.do(c.r.ctx, func() {
+	err := c.r.loop.Do(c.r.ctx, func() {
 		p := c.source()
-		c.r.workers.Go(func() {
+		c.r.loop.Go(func() {
 			defer close(done)
 			if p == nil && !c.Over() {
 				time.Sleep(awaitStep) // another may connect

@@ -52,7 +52,7 @@ func (r *Replica) beginMeeting(path string) {
 		path: path, cause: reconcile.Meeting, attrs: &r.tree.Get(path).Attributes, disk: r.diskAt(path),
 		keepBlocks: true, judged: true, joined: true,
 	})
-	r.wakeIn(0)
+	r.loop.WakeIn(0)
 }
 
 // conflictFacts finds out whether this node could merge a peer's version with what is agreed here.
@@ -116,7 +116,7 @@ func (r *Replica) keepLockFor(b *rebase, used bool, now time.Time) {
 	if left := reconcile.RebaseTime - now.Sub(b.since); left > 0 {
 		wait = min(left, wait)
 	}
-	r.wakeIn(wait)
+	r.loop.WakeIn(wait)
 }
 
 // beginRebase returns the rebase that a change needs; nil: none.
@@ -180,7 +180,7 @@ func (r *Replica) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) re
 		}
 	case reconcile.DoFetch:
 		if err := r.fetch(b.in); errors.As(err, new(waitError)) {
-			r.wakeIn(rebaseAgain)
+			r.loop.WakeIn(rebaseAgain)
 		} else if err != nil {
 			r.log.Debug("not merged", "path", b.c.path, "cause", err)
 			b.text = reconcile.TextFailed
@@ -190,7 +190,7 @@ func (r *Replica) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) re
 		r.startMerge(b)
 	}
 	if s.Delay > 0 {
-		r.wakeIn(s.Delay)
+		r.loop.WakeIn(s.Delay)
 	}
 	return s
 }
@@ -206,9 +206,9 @@ func (r *Replica) startMerge(b *rebase) {
 	// The temporary file may be handed on meanwhile: then the merge finds it gone or changed.
 	fresh, temp := r.fresh.Get(b.base.Content), b.in.temp
 	attrs := *b.c.attrs // another rebase of the change may begin before this is over
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		m, err := r.mergeTexts(b, &attrs, fresh, temp)
-		r.post(func() {
+		r.loop.Post(func() {
 			r.merging -= size
 			r.textsMerged(b, m, err)
 		})
@@ -269,13 +269,13 @@ func (r *Replica) mergeTexts(b *rebase, attrs *merkle.Attributes, fresh []byte, 
 // removeMerged removes a merged file that is not to go in. It may be called from any goroutine but the loop.
 func (r *Replica) removeMerged(temp string) {
 	if err := r.root.Remove("rebase.remove", temp); err != nil && !folder.Absent(err) {
-		r.post(func() { r.leave(temp, "", err) })
+		r.loop.Post(func() { r.leave(temp, "", err) })
 	}
 }
 
 // textsMerged goes on with a rebase whose texts were merged, or not.
 func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
-	r.wakeIn(0)
+	r.loop.WakeIn(0)
 	switch over := r.at(b.c.path).rebase != b; {
 	case over:
 		if m.temp != "" && err == nil {
@@ -363,7 +363,7 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 			b.made.busy = b.in.busy
 		}
 		r.paths.setChange(c.path, c)
-		r.wakeIn(rebaseAgain)
+		r.loop.WakeIn(rebaseAgain)
 	case errors.Is(err, errChangedHere): // what was found there comes as a change of its own
 		r.endRebase(c.path)
 	default:

@@ -95,7 +95,7 @@ func (w *Received) Discard() {
 			w.r.removeOrLeave("put.remove", w.temp)
 		}
 	}
-	if w.r.do(context.Background(), gone) != nil {
+	if w.r.loop.Do(context.Background(), gone) != nil {
 		return // it is removed at the next start
 	}
 }

@@ -259,7 +259,7 @@ func (r *Replica) commitWhenDue(now time.Time) {
 		return
 	}
 	if wait := r.commit.due.Sub(now); wait > 0 {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 		return
 	}
 	changes := r.gather()
@@ -270,10 +270,10 @@ func (r *Replica) commitWhenDue(now time.Time) {
 		return
 	}
 	r.commit.running, r.commit.writing = true, changes
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		err := r.writeGroup(changes, meta, done)
 		took := time.Since(now)
-		r.post(func() {
+		r.loop.Post(func() {
 			r.commit.took = took
 			r.commitEnded(err, changes)
 		})

@@ -62,7 +62,7 @@ func (r *Replica) noteUnfit(now time.Time) {
 	}
 	r.compareAgreed(slices.Values(r.paths.sorted(recordedAnew)), now)
 	if r.paths.count(misfit) > 0 {
-		r.wakeIn(quietTime)
+		r.loop.WakeIn(quietTime)
 	}
 	r.paths.unmarkAll(recordedAnew)
 }
@@ -163,7 +163,7 @@ func (r *Replica) refit(now time.Time) {
 	}
 	for path, p := range r.paths.with(misfit) {
 		if wait := p.refitAt.Sub(now); wait > 0 {
-			r.wakeIn(wait)
+			r.loop.WakeIn(wait)
 			continue
 		}
 		if r.at(path).held.rests() { // looked at again when it is undone
@@ -172,7 +172,7 @@ func (r *Replica) refit(now time.Time) {
 		}
 		if r.anyNameChanges(path) {
 			r.paths.setRefitAt(path, now.Add(quietTime))
-			r.wakeIn(quietTime)
+			r.loop.WakeIn(quietTime)
 			continue
 		}
 		r.paths.setRefitAt(path, time.Time{})
@@ -188,7 +188,7 @@ func (r *Replica) compareAtRest(now time.Time) {
 		return
 	}
 	if wait := quietTime - now.Sub(r.lastChange); wait > 0 {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 		return
 	}
 	links := r.links
@@ -199,7 +199,7 @@ func (r *Replica) compareAtRest(now time.Time) {
 		}
 	}
 	r.compareNames(links, now)
-	r.wakeIn(0) // peers may be told the root now
+	r.loop.WakeIn(0) // peers may be told the root now
 }
 
 // lookSince looks at one name of a file if the inode has changed since the last look. The kernel reports a change only

@@ -36,10 +36,10 @@ type taken struct {
 }
 
 func (t *taken) run(ctx context.Context) (err error) {
-	if err := t.r.do(ctx, func() { t.r.look(t.to, false) }); err != nil { // it may just have been created or removed
+	if err := t.r.loop.Do(ctx, func() { t.r.look(t.to, false) }); err != nil { // it may just have been created or removed
 		return err
 	}
-	wait := t.r.await(ctx, func() (done bool) {
+	wait := t.r.loop.Await(ctx, func() (done bool) {
 		defer t.r.asMount()()
 		done, err = t.try()
 		return done || err != nil

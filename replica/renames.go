@@ -98,7 +98,7 @@ func (r *Replica) forgetRenames() {
 func (r *Replica) repeatRename(to string) {
 	for _, from := range r.formerNames(to)[1:] {
 		if e := r.tree.Get(from); r.isElsewhere(from) && e.Version.Author != r.self {
-			r.workers.Go(func() {
+			r.loop.Go(func() {
 				ctx, cancel := context.WithTimeout(r.ctx, repeatTime)
 				defer cancel()
 				if err := r.renameLocked(ctx, from, to); err != nil && r.ctx.Err() == nil {
@@ -119,7 +119,7 @@ func (r *Replica) renameLocked(ctx context.Context, from, to string) error {
 		return err
 	}
 	if h.grant != nil {
-		defer r.post(h.drop) // the rename is published when it returns
+		defer r.loop.Post(h.drop) // the rename is published when it returns
 	}
 	return r.Rename(ctx, from, to)
 }

@@ -8,7 +8,7 @@
 //
 // The files by subject, in each line the one to begin with first:
 //
-//	the loop and its state         replica loop pathstate pathtable facts record recordtable freememory
+//	the loop and its state         replica turn pathstate pathtable facts record recordtable freememory
 //	what is written down           records stored writeahead stamps durable recover leftswap damage syncerror backup
 //	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady reread
 //	beside a file's content        attributes links refit
@@ -40,7 +40,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,6 +53,7 @@ import (
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/history"
+	"resonate/replica/internal/loop"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -102,7 +102,7 @@ func (o Options) folder() folder.Options {
 }
 
 // ErrStopped is wrapped by the error with which Run ends when the folder must not be touched any more.
-var ErrStopped = errors.New("stopped: the folder must not be touched")
+var ErrStopped = loop.ErrStopped
 
 // A stopError is an ErrStopped with a text of its own.
 type stopError struct {
@@ -129,11 +129,9 @@ type Replica struct {
 	boot     [16]byte // this process, for hellos
 	started  time.Time
 
-	calls   chan func()   // run by the loop, in order
-	ended   chan struct{} // closed when the loop has ended
-	workers sync.WaitGroup
-	ctx     context.Context // ends with Run
-	stop    context.CancelCauseFunc
+	loop *loop.Loop
+	ctx  context.Context // ends with Run
+	stop context.CancelCauseFunc
 
 	rules     *folder.Rules
 	ownWrites folder.OwnWrites
@@ -193,8 +191,6 @@ type state struct {
 	leftovers  map[string]leftover // by temporary file
 	commit     committing
 	waiters    []*waiter
-	timer      *time.Timer
-	due        time.Time // when timer fires; zero: never
 	lastChange time.Time // of any agreed entry
 	unrooted   int       // changes agreed since the root was last announced
 	nextMarker time.Time // when the marker is looked at next
@@ -218,17 +214,16 @@ func Open(o Options) (*Replica, error) {
 	}
 	r := &Replica{
 		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
-		calls: make(chan func(), 256), ended: make(chan struct{}),
 		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()),
 		released:  released{more: make(chan struct{}, 1)},
 		builders:  make(chan struct{}, buildersMost),
 		receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking),
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
-	r.timer = time.NewTimer(time.Hour) // what is left undone from here on is due in the loop
+	r.loop = loop.New(r.ctx) // what is left undone from here on is due in the loop
 	r.initState()
 	r.receiver = transfer.NewReceiver(r.ctx, transfer.Options{
-		Folder: p, Post: r.post, Leave: func(temp string, cause error) { r.leave(temp, "", cause) },
+		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.leave(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
@@ -280,8 +275,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	defer r.stop(nil)
 	defer context.AfterFunc(ctx, func() { r.stop(context.Cause(ctx)) })()
 	defer r.closeFiles()
-	ended := sync.OnceFunc(func() { close(r.ended) })
-	defer ended()
+	defer r.loop.End()
 	if err := r.folder.NoteSocket(); err != nil {
 		return err
 	}
@@ -294,19 +288,20 @@ func (r *Replica) Run(ctx context.Context) error {
 		return err
 	}
 	r.watcher = w
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		if err := w.Run(r.ctx); err != nil && r.ctx.Err() == nil {
 			r.stop(&stopError{fmt.Sprintf("watch %s: %v", r.root.Name(), err), err})
 		}
 	})
 	r.startHashers()
 	for range smallWriters {
-		r.workers.Go(r.receiver.WriteSmall)
+		r.loop.Go(r.receiver.WriteSmall)
 	}
 	r.startScan("", true)
-	r.workers.Go(func() { r.keeper.Run(r.ctx) })
-	r.loop()
-	ended() // from now on no caller waits for the loop
+	r.loop.Go(func() { r.keeper.Run(r.ctx) })
+	r.loop.WakeIn(markerInterval)
+	loop.Run(r.loop, w.Batches(), r.observe, r.turn)
+	r.loop.End() // from now on no caller waits for the loop
 	r.unmarkAtEnd()
 	r.dropFetched()
 	err = context.Cause(r.ctx)
@@ -325,7 +320,7 @@ func (r *Replica) end(clean bool) error {
 	r.endPeers()
 	done := make(chan error, 1)
 	go func() {
-		r.drainWorkers()
+		r.loop.Drain()
 		done <- r.finalCommit(clean)
 	}()
 	select {
@@ -339,22 +334,6 @@ func (r *Replica) end(clean bool) error {
 			r.giveBack()
 		}()
 		return nil
-	}
-}
-
-// drainWorkers waits for all goroutines, and drops the calls that they still post.
-func (r *Replica) drainWorkers() {
-	done := make(chan struct{})
-	go func() {
-		r.workers.Wait()
-		close(done)
-	}()
-	for {
-		select {
-		case <-r.calls:
-		case <-done:
-			return
-		}
 	}
 }
 

@@ -70,9 +70,9 @@ func (x *rereader) tend(now time.Time) {
 	}
 	x.reading = true
 	paths := x.Batch(now)
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		found := x.read(paths)
-		r.post(func() {
+		r.loop.Post(func() {
 			if x.reading = false; r.ctx.Err() == nil {
 				x.compare(paths, found)
 			}

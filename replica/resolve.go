@@ -32,7 +32,7 @@ func (r *Replica) Resolve(ctx context.Context, path string, keep control.Keep) (
 	if err != nil {
 		return done, err
 	}
-	doErr := r.do(ctx, func() {
+	doErr := r.loop.Do(ctx, func() {
 		for _, v := range c.Copies {
 			now := ""
 			if err = r.copyThere(v.Path); err == nil {
@@ -144,7 +144,7 @@ func (r *Replica) ResolveMerged(ctx context.Context, c control.Conflict, merged 
 	if err := r.writeMerged(temp, c.Path, merged); err != nil {
 		return done, fmt.Errorf("merge %s: %w", c.Path, err)
 	}
-	doErr := r.do(ctx, func() {
+	doErr := r.loop.Do(ctx, func() {
 		if err = errors.Join(r.stillIs(c.Path, c.Mine.Hash), r.stillIs(theirs.Path, theirs.Hash)); err != nil {
 			r.removeOrLeave("resolve.unneeded", temp)
 			return

@@ -54,19 +54,19 @@ type historyHost struct{ r *Replica }
 func (h historyHost) Settle(ctx context.Context, path string, patience time.Duration) (s history.Settled, err error) {
 	r, covers := h.r, folder.Below(path)
 	var watched *watcher.Watcher
-	if err := r.do(ctx, func() { watched = r.watcher }); err != nil { // it is there once the loop runs
+	if err := r.loop.Do(ctx, func() { watched = r.watcher }); err != nil { // it is there once the loop runs
 		return s, err
 	}
 	within, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	// What is left when the time is over is part of the result.
 	if watched.Flush(within) == nil {
-		_ = r.await(within, func() bool {
+		_ = r.loop.Await(within, func() bool {
 			return r.scanned && !r.busyAt(unsent|reconcile.Settling, covers) &&
 				!anyKey(r.peers, func(id merkle.NodeID) bool { return h.lacks(r.peers[id], covers) })
 		})
 	}
-	err = r.do(ctx, func() { s = history.Settled{Peers: h.peers(covers), Unsent: h.unsent(covers)} })
+	err = r.loop.Do(ctx, func() { s = history.Settled{Peers: h.peers(covers), Unsent: h.unsent(covers)} })
 	return s, err
 }
 
@@ -113,7 +113,7 @@ func (h historyHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, erro
 
 // Put implements history.Host.
 func (h historyHost) Put(ctx context.Context, temp, path string) (err error) {
-	doErr := h.r.do(context.WithoutCancel(ctx), func() {
+	doErr := h.r.loop.Do(context.WithoutCancel(ctx), func() {
 		if err = h.r.putBack(temp, path); err == nil {
 			h.r.look(path, false)
 		}
@@ -123,7 +123,7 @@ func (h historyHost) Put(ctx context.Context, temp, path string) (err error) {
 
 // Mkdir implements history.Host.
 func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) (err error) {
-	doErr := h.r.do(ctx, func() {
+	doErr := h.r.loop.Do(ctx, func() {
 		if err = h.r.inWritable(path, func() error { return h.r.root.Mkdir("restore.mkdir", path, mode) }); err == nil {
 			h.r.passGroup(path, nil)
 		}

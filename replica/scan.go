@@ -44,7 +44,7 @@ func (r *Replica) startScan(dir string, first bool) {
 	r.readAgainNow(folder.Below(dir))
 	begun := time.Now()
 	ready := r.watcher.Ready()
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		if first {
 			select { // once all is watched, nothing changes unseen behind the scan
 			case <-ready:
@@ -55,7 +55,7 @@ func (r *Replica) startScan(dir string, first bool) {
 		s := &scan{r: r, queued: make(chan struct{}, 1)}
 		s.dir(dir)
 		s.send()
-		r.post(func() { r.scanEnded(dir, first, begun) })
+		r.loop.Post(func() { r.scanEnded(dir, first, begun) })
 	})
 }
 
@@ -119,7 +119,7 @@ func (s *scan) dir(dir string) {
 		}
 		if e.Info.Kind == beneath.Dir && !folder.IsOurs(path) {
 			if s.r.rules.NoteMount(path, e.Info.Device) {
-				s.r.post(func() { s.r.mountChanged(path) })
+				s.r.loop.Post(func() { s.r.mountChanged(path) })
 			}
 			dirs = append(dirs, path)
 		}
@@ -156,7 +156,7 @@ func (s *scan) failed(path string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	s.r.post(func() {
+	s.r.loop.Post(func() {
 		if s.r.unknown(path) { // its listing does not come
 			s.r.look(path, true)
 		}
@@ -174,10 +174,10 @@ func (s *scan) send() {
 	}
 	select {
 	case s.queued <- struct{}{}:
-	case <-s.r.ended:
+	case <-s.r.loop.Ended():
 		return
 	}
-	s.r.post(func() {
+	s.r.loop.Post(func() {
 		<-s.queued
 		for _, l := range batch {
 			s.r.compare(l)

@@ -57,7 +57,7 @@ func (r *Replica) OpenAgreed(ctx context.Context, path string) (*control.OpenFil
 // versionOutside is versionOf for goroutines other than the loop.
 func (r *Replica) versionOutside(ctx context.Context, e *merkle.Entry) *control.FileVersion {
 	v := new(control.FileVersion)
-	if r.do(ctx, func() { *v = *r.versionOf(e) }) != nil { // the replica ends, and the names of its peers with it
+	if r.loop.Do(ctx, func() { *v = *r.versionOf(e) }) != nil { // the replica ends, and the names of its peers with it
 		*v = control.FileVersion{Kind: e.Kind.String(), Hash: e.Content.String(), Size: e.Size, MTime: timeOf(e.MTime)}
 	}
 	return v
@@ -65,7 +65,7 @@ func (r *Replica) versionOutside(ctx context.Context, e *merkle.Entry) *control.
 
 // tryOpen opens what is agreed at path by now, and returns it.
 func (r *Replica) tryOpen(ctx context.Context, path string) (e *merkle.Entry, f *os.File, err error) {
-	doErr := r.do(ctx, func() {
+	doErr := r.loop.Do(ctx, func() {
 		if e, err = r.agreedFile(path); err == nil {
 			f, err = r.openHere(path, e)
 		}
@@ -150,7 +150,7 @@ func (r *Replica) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry
 		got <- result{f, err}
 	}
 	var err error
-	if doErr := r.do(ctx, func() { err = r.fetch(in) }); doErr != nil {
+	if doErr := r.loop.Do(ctx, func() { err = r.fetch(in) }); doErr != nil {
 		return nil, doErr
 	}
 	var wait waitError
@@ -173,9 +173,9 @@ func (r *Replica) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry
 		}
 		return nil, laterError{"it is not on this disk, and a peer did not send it: " + res.err.Error()}
 	case <-ctx.Done():
-	case <-r.ended:
+	case <-r.loop.Ended():
 	}
-	_ = r.do(context.WithoutCancel(ctx), func() { // when the loop has ended, nothing more comes
+	_ = r.loop.Do(context.WithoutCancel(ctx), func() { // when the loop has ended, nothing more comes
 		in.onFetch = func(temp string, err error) {
 			r.forgetUnderway(in)
 			if err == nil {

@@ -56,7 +56,7 @@ func (r *Replica) PutTogether(ctx context.Context, changes []*ScriptChange) ([]c
 		return nil, err
 	}
 	lost := false
-	err = r.await(ctx, func() bool {
+	err = r.loop.Await(ctx, func() bool {
 		all := true
 		for _, c := range changes {
 			lost = lost || !r.locks.Check(onePath(c.Path), c.Token)
@@ -77,14 +77,14 @@ func (r *Replica) PutTogether(ctx context.Context, changes []*ScriptChange) ([]c
 // putAllWhenFree makes all changes as soon as nothing stands against any of them. told are the peers that were told.
 func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange) (versions []control.FileVersion, told map[*peer]bool, err error) {
 	for {
-		doErr := r.do(ctx, func() { err = r.mayPutAll(changes) })
+		doErr := r.loop.Do(ctx, func() { err = r.mayPutAll(changes) })
 		for _, c := range changes {
 			if err == nil && doErr == nil && c.File != nil {
 				err = c.File.dress(c.mine)
 			}
 		}
 		if err == nil && doErr == nil {
-			doErr = r.do(ctx, func() { versions, told, err = r.putAllNow(changes) })
+			doErr = r.loop.Do(ctx, func() { versions, told, err = r.putAllNow(changes) })
 		}
 		var later laterError
 		if doErr != nil || !errors.As(err, &later) {

@@ -73,7 +73,7 @@ func (r *Replica) PutReceived(ctx context.Context, w *Received, q control.FilePu
 // told holds the peers to which that version was announced.
 func (r *Replica) reachMost(ctx context.Context, path string, token locking.Token, told map[*peer]bool) error {
 	lost := false
-	err := r.await(ctx, func() bool {
+	err := r.loop.Await(ctx, func() bool {
 		lost = !r.locks.Check(onePath(path), token)
 		return lost || r.mostHave(path, told)
 	})
@@ -92,7 +92,7 @@ func (r *Replica) tooLate(ctx context.Context, path string, token locking.Token,
 		return err
 	}
 	var told map[*peer]bool // nil: a majority has it
-	reachErr := r.do(ctx, func() {
+	reachErr := r.loop.Do(ctx, func() {
 		if r.tree.Get(path) == nil || r.mostHave(path, nil) {
 			return
 		}
@@ -188,11 +188,11 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 		}
 		b = r.beginBarrier(barrier{hasty: true}, slices.Collect(maps.Values(r.peers))...)
 	}
-	if err := r.do(ctx, ask); err != nil {
+	if err := r.loop.Do(ctx, ask); err != nil {
 		return nil, err
 	}
 	var heard []merkle.NodeID
-	err := r.await(ctx, func() bool {
+	err := r.loop.Await(ctx, func() bool {
 		if b != nil {
 			heard = b.answered
 		}
@@ -227,14 +227,14 @@ func isMost(n, all int) bool { return all > 0 && 2*n > all }
 func (r *Replica) putWhenFree(ctx context.Context, w *Received, q control.FilePut, token locking.Token) (created bool, err error) {
 	for {
 		var mine *merkle.Entry
-		if doErr := r.do(ctx, func() { mine, err = r.mayPut(q) }); doErr != nil {
+		if doErr := r.loop.Do(ctx, func() { mine, err = r.mayPut(q) }); doErr != nil {
 			return false, doErr
 		}
 		if err == nil {
 			err = w.dress(mine)
 		}
 		if err == nil {
-			doErr := r.do(ctx, func() { created, err = r.putNow(w, q, mine, token) })
+			doErr := r.loop.Do(ctx, func() { created, err = r.putNow(w, q, mine, token) })
 			if doErr != nil {
 				return false, doErr
 			}

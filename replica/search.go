@@ -51,7 +51,7 @@ func (r *Replica) searchContent(in *incoming) {
 		}
 	}
 	in.kept, in.fetching = "", true
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		var lacking []merkle.NodeID
 		file, blocks := r.search.Find(r.ctx, r.folder, e.Size, e.Content)
 		for i := 0; i < len(ask) && blocks == nil; i++ {
@@ -60,7 +60,7 @@ func (r *Replica) searchContent(in *incoming) {
 				lacking = append(lacking, ask[i].id)
 			}
 		}
-		r.post(func() {
+		r.loop.Post(func() {
 			in.fetching, in.lacking = false, append(in.lacking, lacking...)
 			if in.kept = file; blocks != nil {
 				in.blocks = blocks
@@ -112,7 +112,7 @@ func (s blockSource) Search(_ string, content merkle.Hash, size int64) error {
 	if r.noSearch {
 		return nil
 	}
-	err := r.do(r.ctx, func() {
+	err := r.loop.Do(r.ctx, func() {
 		if !r.scanned {
 			outcome = errChanging
 		}
@@ -134,7 +134,7 @@ func (s blockSource) Search(_ string, content merkle.Hash, size int64) error {
 	if err = errors.Join(err, r.ctx.Err()); err != nil || file == "" {
 		return cmp.Or(err, outcome)
 	}
-	return r.do(r.ctx, func() {
+	return r.loop.Do(r.ctx, func() {
 		if r.searched == nil || len(r.searched) >= mostFound {
 			r.searched = make(map[merkle.Hash]string)
 		}

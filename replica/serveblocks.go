@@ -37,7 +37,7 @@ func (s blockSource) find(path string, content merkle.Hash) (syncproto.Content, 
 	}
 	var has, evicts bool
 	at := path
-	err := s.r.do(s.r.ctx, func() {
+	err := s.r.loop.Do(s.r.ctx, func() {
 		e := s.r.tree.Get(path)
 		if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
 			at, has = s.r.contentAt(path, e)
@@ -94,7 +94,7 @@ func (s blockSource) List(path string, content merkle.Hash) (list merkle.BlockLi
 		return nil, err
 	}
 	defer f.Close()
-	if doErr := s.r.do(s.r.ctx, func() { list, err = s.r.blockList(path) }); doErr != nil {
+	if doErr := s.r.loop.Do(s.r.ctx, func() { list, err = s.r.blockList(path) }); doErr != nil {
 		return nil, syncproto.ErrGone
 	}
 	if err == nil && list.Root() == content {

@@ -62,7 +62,7 @@ func differing(want tree, nodes []*node) string {
 func (n *node) settling(ctx context.Context) (settle.State, error) {
 	r := n.replica()
 	var w *watcher.Watcher
-	if err := r.do(ctx, func() { w = r.watcher }); err != nil {
+	if err := r.loop.Do(ctx, func() { w = r.watcher }); err != nil {
 		n.t.Fatalf("%s: %v", n.name, err)
 	}
 	if err := w.Flush(ctx); err != nil {

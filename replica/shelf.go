@@ -290,7 +290,7 @@ func (r *Replica) unshelve(path string) {
 func (r *Replica) noteVacated(path string) {
 	if r.paths.count(shelvedName) > 0 {
 		r.paths.mark(path, vacated)
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	}
 }
 
@@ -352,7 +352,7 @@ func (r *Replica) relocateShelved(path, there string) {
 	if r.isShelved(path) {
 		r.dropDisk(path)
 		r.paths.mark(there, unshelving)
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	}
 }
 

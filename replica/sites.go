@@ -178,7 +178,7 @@ func (r *Replica) speaksAfter(long time.Duration, now time.Time) bool {
 	}
 	wait := max(long-now.Sub(r.siting.should), speakAfter-now.Sub(r.started))
 	if wait > 0 {
-		r.wakeIn(max(wait, time.Second))
+		r.loop.WakeIn(max(wait, time.Second))
 		return false
 	}
 	r.siting.should = time.Time{}
@@ -215,7 +215,7 @@ func (r *Replica) heldBack(p *peer, now time.Time) bool {
 	}
 	wait := tellAfter + r.siting.patience + time.Duration(len(p.out))*time.Millisecond - now.Sub(p.held)
 	if p.urged = p.urged || p.asks > 0 || p.batch || wait <= 0; !p.urged {
-		r.wakeIn(wait)
+		r.loop.WakeIn(wait)
 	}
 	return !p.urged
 }
@@ -224,7 +224,7 @@ func (r *Replica) heldBack(p *peer, now time.Time) bool {
 func (r *Replica) urge(p *peer) {
 	if p.indirect && !p.urged && len(p.out) > 0 {
 		p.urged = true
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	}
 }
 
@@ -310,7 +310,7 @@ func (r *Replica) hurry(covers func(string) bool) {
 		for _, in := range queue {
 			if in.hurry() {
 				r.resume(path)
-				r.wakeIn(0)
+				r.loop.WakeIn(0)
 			}
 		}
 	}

@@ -88,7 +88,7 @@ func (r *Replica) saveBefore(ctx context.Context, s locking.Scope, dir string) e
 // noneBeyond fails if a file has a hard link outside the scope, through which peers would see the command's writes.
 // Ignored files do not count: no peer sees them.
 func (v *saving) noneBeyond() (err error) {
-	doErr := v.r.do(v.ctx, func() {
+	doErr := v.r.loop.Do(v.ctx, func() {
 		for _, one := range v.list {
 			if one.Info.Kind == beneath.File && one.Info.Links > v.names[one.Info.Inode] && !v.r.ignores(string(one.Path), false) {
 				err = fmt.Errorf("%s has another name outside of what is locked, by which it would be changed, too: "+

@@ -140,7 +140,7 @@ func (r *Replica) readSubtrees(now time.Time) {
 		t := l.begin(r.reports)
 		if t.left == 0 {
 			r.subtreeRead(t)
-			r.wakeIn(0)
+			r.loop.WakeIn(0)
 		}
 		r.queueJobs(t.jobs...)
 	}
@@ -150,7 +150,7 @@ func (r *Replica) readSubtrees(now time.Time) {
 // being sent earlier ones. It waits only for those that have answered lately.
 func (r *Replica) outruns(now time.Time) bool {
 	if r.paths.count(changedHere) >= maxBuild/2 && (r.granting == reconcile.LocksSoon || now.Sub(r.asked) < dealtTime) {
-		r.wakeIn(dealtTime)
+		r.loop.WakeIn(dealtTime)
 		return true
 	}
 	behind := false
@@ -164,7 +164,7 @@ func (r *Replica) outruns(now time.Time) bool {
 		}
 	}
 	if behind {
-		r.wakeIn(dealtTime)
+		r.loop.WakeIn(dealtTime)
 	}
 	return behind
 }

@@ -102,14 +102,14 @@ func (r *Replica) readDoubted() {
 		return
 	}
 	r.log.Info("the disk has failed to write: what was written since it last did is read again", "files", len(list))
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		for _, it := range list {
 			if r.ctx.Err() != nil {
 				return
 			}
 			r.readPast(it)
 		}
-		r.post(func() {
+		r.loop.Post(func() {
 			d.reading = false
 			for _, it := range list {
 				r.judgeDoubt(it)

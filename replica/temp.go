@@ -64,14 +64,14 @@ func (r *Replica) dropFetched() {
 func (r *Replica) leave(temp, path string, cause error) {
 	r.leftovers[temp] = leftover{path, time.Now().Add(leftoverInterval)}
 	r.problem(folder.StateDir, "the history cannot be written: "+cause.Error(), remedyFor(cause))
-	r.wakeIn(leftoverInterval)
+	r.loop.WakeIn(leftoverInterval)
 }
 
 // clearLeftovers tries again what is due.
 func (r *Replica) clearLeftovers(now time.Time) {
 	for temp, l := range r.leftovers {
 		if wait := l.next.Sub(now); wait > 0 {
-			r.wakeIn(wait)
+			r.loop.WakeIn(wait)
 			continue
 		}
 		delete(r.leftovers, temp)

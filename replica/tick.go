@@ -92,11 +92,11 @@ func readAfterLanding(r *Replica, path string, now time.Time) {
 func (r *Replica) readAgain(now time.Time) {
 	for path, p := range r.paths.with(rereadDue) {
 		if wait := p.rereadAt.Sub(now); wait > 0 {
-			r.wakeIn(wait)
+			r.loop.WakeIn(wait)
 			continue
 		}
 		if r.busy(reconcile.Hashing | reconcile.Receiving) {
-			r.wakeIn(quietTime)
+			r.loop.WakeIn(quietTime)
 			return
 		}
 		r.paths.setRereadAt(path, time.Time{})

@@ -46,7 +46,7 @@ func (r *Replica) HoldUndoable(ctx context.Context, id locking.RequestID, s lock
 	within, cancel := context.WithTimeoutCause(ctx, undoPatience, errors.New("the folder is still being scanned, or something "+
 		"there is still on its way in or being undone: see resonate status, and try again later"))
 	defer cancel()
-	err := r.await(within, func() bool {
+	err := r.loop.Await(within, func() bool {
 		if r.undoables[id] == nil && !r.mayBegin(s) {
 			return false
 		}
@@ -55,13 +55,13 @@ func (r *Replica) HoldUndoable(ctx context.Context, id locking.RequestID, s lock
 	})
 	saved := make(chan error, 1)
 	if err == nil {
-		err = r.do(ctx, func() { r.workers.Go(func() { saved <- r.saveOrDiscard(ctx, s, u.dir) }) })
+		err = r.loop.Do(ctx, func() { r.loop.Go(func() { saved <- r.saveOrDiscard(ctx, s, u.dir) }) })
 	}
 	if err == nil {
 		err = <-saved
 	}
 	if err != nil {
-		r.post(func() { r.endUndoable(id, u) })
+		r.loop.Post(func() { r.endUndoable(id, u) })
 		return err
 	}
 	r.HoldBatch(id, s)
@@ -104,7 +104,7 @@ func (r *Replica) mayBeUndone(path string) bool {
 
 // Withheld is mayBeUndone for goroutines other than the loop.
 func (r *Replica) Withheld(ctx context.Context, path string) (is bool) {
-	return r.do(ctx, func() { is = r.mayBeUndone(path) }) == nil && is
+	return r.loop.Do(ctx, func() { is = r.mayBeUndone(path) }) == nil && is
 }
 
 // mayBeUndoneBelow is mayBeUndone for anything at or below the paths. It skips "".
@@ -121,13 +121,13 @@ func (r *Replica) mayBeUndoneBelow(paths ...string) bool {
 
 // Undoable tells whether the command under a lock may still be undone.
 func (r *Replica) Undoable(ctx context.Context, id locking.RequestID) (is bool) {
-	return r.do(ctx, func() { is = r.undoables[id] != nil }) == nil && is
+	return r.loop.Do(ctx, func() { is = r.undoables[id] != nil }) == nil && is
 }
 
 // KeepBatch keeps the changes of a command, for EndBatch to publish. It fails if their undo has begun.
 func (r *Replica) KeepBatch(ctx context.Context, id locking.RequestID) error {
 	var u *undoable
-	if err := r.do(ctx, func() {
+	if err := r.loop.Do(ctx, func() {
 		if u = r.undoables[id]; u != nil {
 			u.stays = u.undone == nil
 		}
@@ -138,7 +138,7 @@ func (r *Replica) KeepBatch(ctx context.Context, id locking.RequestID) error {
 		return errors.New("what the command did was undone")
 	}
 	err := r.over(u)
-	return errors.Join(err, r.do(context.WithoutCancel(ctx), func() {
+	return errors.Join(err, r.loop.Do(context.WithoutCancel(ctx), func() {
 		if u.stays = err == nil; u.stays {
 			r.endUndoable(id, u)
 			r.discardLater(u.dir)
@@ -160,7 +160,7 @@ func (r *Replica) over(u *undoable) error {
 
 // discardLater removes copies that are not needed any more, while the loop goes on.
 func (r *Replica) discardLater(dir string) {
-	r.workers.Go(func() {
+	r.loop.Go(func() {
 		if err := r.discardCopies(dir); folder.IgnoreMissing(err) != nil {
 			r.log.Warn("copies of what a command could change cannot be removed: they go at the next start", "path", dir, "cause", err)
 		}
@@ -178,14 +178,14 @@ func (r *Replica) endUndoable(id locking.RequestID, u *undoable) {
 			r.resume(path)
 		}
 	}
-	r.wakeIn(0)
+	r.loop.WakeIn(0)
 }
 
 // UndoBatch puts everything back as it was before the command under the lock id began. The error says what could not be
 // put back, and where it is instead.
 func (r *Replica) UndoBatch(ctx context.Context, id locking.RequestID) error {
 	var u *undoable
-	if err := r.do(ctx, func() {
+	if err := r.loop.Do(ctx, func() {
 		if u = r.undoables[id]; u != nil && u.stays {
 			u = nil
 		}
@@ -193,7 +193,7 @@ func (r *Replica) UndoBatch(ctx context.Context, id locking.RequestID) error {
 			return
 		}
 		u.undone = make(chan struct{})
-		r.workers.Go(func() {
+		r.loop.Go(func() {
 			defer close(u.undone)
 			u.err = r.undoCommand(id, u)
 		})
@@ -211,13 +211,13 @@ func (r *Replica) UndoBatch(ctx context.Context, id locking.RequestID) error {
 // undoCommand restores the scope of a command. The waiting changes go on only after the restored files were read.
 // Otherwise the command's changes would be sent.
 func (r *Replica) undoCommand(id locking.RequestID, u *undoable) error {
-	if err := r.await(r.ctx, func() bool { return r.scanned }); err != nil {
+	if err := r.loop.Await(r.ctx, func() bool { return r.scanned }); err != nil {
 		return err
 	}
 	_, list, err := r.savedIn(path.Join(u.dir, beforeList))
 	if err != nil {
 		r.log.Error("what a command did cannot be undone, and stays", "scope", u.scope.String(), "cause", err)
-		return errors.Join(err, r.do(r.ctx, func() { r.dropUndoable(id, u) }))
+		return errors.Join(err, r.loop.Do(r.ctx, func() { r.dropUndoable(id, u) }))
 	}
 	b := &puttingBack{r: r, dir: u.dir, was: make(map[string]*savedPath, len(list)), first: make(map[int]string)}
 	b.all(u.scope.Path, list)
@@ -234,7 +234,7 @@ func (r *Replica) undoCommand(id locking.RequestID, u *undoable) error {
 	}
 	r.log.Info("what a command did under its lock was undone", "scope", u.scope.String(), "changed", b.changed, "failed", b.failed)
 	r.discardLater(u.dir)
-	return errors.Join(b.error(), r.do(r.ctx, func() { r.dropUndoable(id, u) }))
+	return errors.Join(b.error(), r.loop.Do(r.ctx, func() { r.dropUndoable(id, u) }))
 }
 
 // dropUndoable is endUndoable, and drops the command's batch too.
@@ -250,10 +250,10 @@ func (r *Replica) seenUndone(s locking.Scope) error {
 		if err := r.watcher.Flush(r.ctx); err != nil {
 			return err
 		}
-		if err := r.await(r.ctx, func() bool { return !r.readsIn(s) }); err != nil {
+		if err := r.loop.Await(r.ctx, func() bool { return !r.readsIn(s) }); err != nil {
 			return err
 		}
-		if err := r.do(r.ctx, func() {
+		if err := r.loop.Do(r.ctx, func() {
 			for path := range r.paths.with(changedHere) {
 				if s.Covers(onePath(path)) {
 					r.paths.setChange(path, nil)
@@ -264,7 +264,7 @@ func (r *Replica) seenUndone(s locking.Scope) error {
 			return err
 		}
 	}
-	return r.await(r.ctx, func() bool { return !r.readsIn(s) })
+	return r.loop.Await(r.ctx, func() bool { return !r.readsIn(s) })
 }
 
 // A puttingBack brings what stands in a scope to what a list says.
@@ -301,7 +301,7 @@ func (b *puttingBack) each(list iter.Seq2[int, savedPath], do func(one *savedPat
 	next, stop := iter.Pull2(list)
 	defer stop()
 	for more := true; more; {
-		stopped := b.r.do(b.r.ctx, func() {
+		stopped := b.r.loop.Do(b.r.ctx, func() {
 			for end := time.Now().Add(undoTurn); more && time.Now().Before(end); {
 				var one savedPath
 				if _, one, more = next(); more {
@@ -317,7 +317,7 @@ func (b *puttingBack) each(list iter.Seq2[int, savedPath], do func(one *savedPat
 
 // try does something to a path, in the loop.
 func (b *puttingBack) try(path string, do func() error) {
-	_ = b.r.do(b.r.ctx, func() { b.failedAt(path, do()) }) // when the node ends, its next run goes on
+	_ = b.r.loop.Do(b.r.ctx, func() { b.failedAt(path, do()) }) // when the node ends, its next run goes on
 }
 
 // failedAt notes a failure, if err is one. A failure does not stop the undo.

@@ -21,7 +21,7 @@ func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 	wait := min(restFor*took, longestRest)
 	r.paths.setHashing(job.path, &hashState{info: h.info, rests: h.rests + 1, until: time.Now().Add(wait)})
 	r.paths.mark(job.path, unsteady)
-	r.wakeIn(wait)
+	r.loop.WakeIn(wait)
 	if h.rests+1 >= restsToTell {
 		r.problem(job.path, "it is written to all the time, and changes while it is read", "nothing is to be done: it is sent when it was read whole")
 	}
@@ -32,7 +32,7 @@ func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 func (r *Replica) endRest(path string) {
 	if h := r.at(path).hashing; h.resting() {
 		h.until = time.Now()
-		r.wakeIn(0)
+		r.loop.WakeIn(0)
 	}
 }
 
@@ -42,7 +42,7 @@ func (r *Replica) readUnsteady(now time.Time) {
 	for path, p := range r.paths.with(unsteady) {
 		h := p.hashing
 		if h.until.After(now) {
-			r.wakeIn(h.until.Sub(now))
+			r.loop.WakeIn(h.until.Sub(now))
 			continue
 		}
 		r.dropHashing(path)

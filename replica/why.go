@@ -25,7 +25,7 @@ func (r *Replica) Why(ctx context.Context, path string) (w control.Why, err erro
 	if err := argument(path); err != nil {
 		return w, err
 	}
-	if err := r.do(ctx, func() { w = r.why(path, time.Now()) }); err != nil {
+	if err := r.loop.Do(ctx, func() { w = r.why(path, time.Now()) }); err != nil {
 		return w, err
 	}
 	dir, name := merkle.SplitPath(path)

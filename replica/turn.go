@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -10,43 +9,6 @@ import (
 	"resonate/folder"
 	"resonate/reconcile"
 )
-
-// loop runs what is handed to it, one thing at a time, until the context ends.
-func (r *Replica) loop() {
-	defer r.timer.Stop()
-	r.wakeIn(markerInterval)
-	for {
-		select {
-		case <-r.ctx.Done():
-			return
-		case f := <-r.calls:
-			f()
-		case b := <-r.watcher.Batches():
-			r.observe(b)
-		case <-r.timer.C:
-			r.due = time.Time{}
-		}
-		r.takeReady()
-		r.turn(time.Now())
-	}
-}
-
-// takeReady goes on with what is ready, for a few milliseconds at most, so that one turn serves many.
-func (r *Replica) takeReady() {
-	for end := time.Now().Add(3 * time.Millisecond); time.Now().Before(end); {
-		select {
-		case f := <-r.calls:
-			f()
-		case b, open := <-r.watcher.Batches():
-			if !open {
-				return
-			}
-			r.observe(b)
-		default:
-			return
-		}
-	}
-}
 
 // turn ends each round of the loop. Its stages follow the way of a change, so that one turn takes a change as far as it
 // can go: what was found here is published before a peer's version meets it, and peers are told when both are in the
@@ -85,7 +47,7 @@ func (r *Replica) tendFolder(now time.Time) {
 		}
 		retryBlocked(r, now)
 	}
-	r.wakeIn(r.nextMarker.Sub(now))
+	r.loop.WakeIn(r.nextMarker.Sub(now))
 	if r.scanned && now.Sub(r.lastScan) >= rescanInterval && r.scans == 0 {
 		r.startScan("", false)
 	}
@@ -162,40 +124,4 @@ func (r *Replica) checkMarker() bool {
 			"Nothing was taken for a deletion. Put it back, and start again", r.root.Name(), err), err})
 	}
 	return false
-}
-
-// wakeIn makes the loop turn again after d at the latest.
-func (r *Replica) wakeIn(d time.Duration) {
-	due := time.Now().Add(d)
-	if r.due.IsZero() || due.Before(r.due) {
-		r.due = due
-		r.timer.Reset(d)
-	}
-}
-
-// post hands f to the loop. It must not be called by the loop itself. When the loop has ended, f is dropped.
-func (r *Replica) post(f func()) {
-	select {
-	case r.calls <- f:
-	case <-r.ended:
-	}
-}
-
-// do has the loop run f, and waits for it.
-func (r *Replica) do(ctx context.Context, f func()) error {
-	done := make(chan struct{})
-	call := func() { defer close(done); f() }
-	select {
-	case r.calls <- call:
-	case <-r.ended:
-		return ErrStopped
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	select {
-	case <-done:
-		return nil
-	case <-r.ended:
-		return ErrStopped
-	}
 }

@@ -1,0 +1,187 @@
+// Package loop is the event loop of a replica: one goroutine that owns the replica's state and runs functions on it,
+// one at a time.
+//
+// Other goroutines never touch that state. They hand a function to the loop with Post or Do, or wait for a condition
+// with Await. Slow work runs in workers, which are started with Go and post their results back.
+package loop
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+)
+
+// ErrStopped is returned to callers that wait for a loop that has ended.
+var ErrStopped = errors.New("stopped: the folder must not be touched")
+
+// PollInterval is how often the loop checks a condition that does not hold yet.
+const PollInterval = 5 * time.Millisecond
+
+// A Loop is a queue of functions, a timer and a group of workers. WakeIn and CheckConditions may only be called on the
+// loop's goroutine, or before Run. Post, Do and Await must not be called there: the loop would wait for itself.
+type Loop struct {
+	ctx     context.Context
+	calls   chan func()   // run by the loop, in order
+	ended   chan struct{} // closed by End
+	endOnce sync.Once
+	workers sync.WaitGroup
+
+	timer      *time.Timer
+	due        time.Time // when timer fires; zero: never
+	conditions []*condition
+}
+
+// New returns a loop that runs until ctx ends.
+func New(ctx context.Context) *Loop {
+	return &Loop{ctx: ctx, calls: make(chan func(), 256), ended: make(chan struct{}), timer: time.NewTimer(time.Hour)}
+}
+
+// Context returns the context that ends the loop.
+func (l *Loop) Context() context.Context { return l.ctx }
+
+// Run runs l until its context ends. It runs the posted functions, and passes each event to handle. After each group of
+// these, and when the timer fires, it calls turn.
+func Run[E any](l *Loop, events <-chan E, handle func(E), turn func(now time.Time)) {
+	defer l.timer.Stop()
+	for {
+		select {
+		case <-l.ctx.Done():
+			return
+		case f := <-l.calls:
+			f()
+		case e := <-events:
+			handle(e)
+		case <-l.timer.C:
+			l.due = time.Time{}
+		}
+		runReady(l, events, handle)
+		turn(time.Now())
+	}
+}
+
+// runReady handles further calls and events that are ready, for a few milliseconds at most, so that they share a turn.
+func runReady[E any](l *Loop, events <-chan E, handle func(E)) {
+	for end := time.Now().Add(3 * time.Millisecond); time.Now().Before(end); {
+		select {
+		case f := <-l.calls:
+			f()
+		case e, open := <-events:
+			if !open {
+				return
+			}
+			handle(e)
+		default:
+			return
+		}
+	}
+}
+
+// End releases all callers that wait for the loop, now and later. Call it when Run has returned or will not be called.
+func (l *Loop) End() { l.endOnce.Do(func() { close(l.ended) }) }
+
+// Ended returns a channel that End closes.
+func (l *Loop) Ended() <-chan struct{} { return l.ended }
+
+// WakeIn makes the loop take a turn after d at the latest.
+func (l *Loop) WakeIn(d time.Duration) {
+	due := time.Now().Add(d)
+	if l.due.IsZero() || due.Before(l.due) {
+		l.due = due
+		l.timer.Reset(d)
+	}
+}
+
+// Go runs f in a worker goroutine, for which Drain waits.
+func (l *Loop) Go(f func()) { l.workers.Go(f) }
+
+// Drain waits for all workers after the loop has ended, and drops the calls that they still post.
+func (l *Loop) Drain() {
+	done := make(chan struct{})
+	go func() {
+		l.workers.Wait()
+		close(done)
+	}()
+	for {
+		select {
+		case <-l.calls:
+		case <-done:
+			return
+		}
+	}
+}
+
+// Post queues f for the loop. It blocks while the queue is full. If the loop has ended, f is dropped.
+func (l *Loop) Post(f func()) {
+	select {
+	case l.calls <- f:
+	case <-l.ended:
+	}
+}
+
+// TryPost queues f for the loop unless the queue is full, and reports whether it did.
+func (l *Loop) TryPost(f func()) bool {
+	select {
+	case l.calls <- f:
+		return true
+	default:
+		return false
+	}
+}
+
+// Do runs f on the loop and waits for it. Once f is queued, the end of ctx no longer ends the wait.
+func (l *Loop) Do(ctx context.Context, f func()) error {
+	done := make(chan struct{})
+	call := func() { defer close(done); f() }
+	select {
+	case l.calls <- call:
+	case <-l.ended:
+		return ErrStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	select {
+	case <-done:
+		return nil
+	case <-l.ended:
+		return ErrStopped
+	}
+}
+
+// A condition is what a goroutine waits for in Await.
+type condition struct {
+	holds func() bool
+	met   chan struct{} // closed when it holds
+}
+
+// Await returns when cond holds. CheckConditions calls cond on the loop.
+func (l *Loop) Await(ctx context.Context, cond func() bool) error {
+	c := &condition{cond, make(chan struct{})}
+	if err := l.Do(ctx, func() { l.conditions = append(l.conditions, c) }); err != nil {
+		return err
+	}
+	select {
+	case <-c.met:
+		return nil
+	case <-l.ended:
+		return ErrStopped
+	case <-ctx.Done():
+		_ = l.Do(context.WithoutCancel(ctx), func() {
+			l.conditions = slices.DeleteFunc(l.conditions, func(o *condition) bool { return o == c })
+		})
+		return context.Cause(ctx)
+	}
+}
+
+// CheckConditions releases the goroutines in Await whose conditions hold. Each turn must call it.
+func (l *Loop) CheckConditions() {
+	l.conditions = slices.DeleteFunc(l.conditions, func(c *condition) bool {
+		if !c.holds() {
+			l.WakeIn(PollInterval) // a condition may come true by time alone
+			return false
+		}
+		close(c.met)
+		return true
+	})
+}
