@@ -16,6 +16,7 @@ import (
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/loop"
 	"resonate/transfer"
 	"resonate/watcher"
 )
@@ -537,8 +538,7 @@ func (r *Replica) Held(ctx context.Context) (out []control.Held, err error) {
 
 // Approve implements control.Daemon.
 func (r *Replica) Approve(ctx context.Context, paths []string) (n int, err error) {
-	doErr := r.loop.Do(ctx, func() { n, err = r.approve(paths) })
-	return n, errors.Join(doErr, err)
+	return loop.Call(ctx, r.loop, func() (int, error) { return r.approve(paths) })
 }
 
 // Revert implements control.Daemon.

@@ -18,6 +18,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
+	"resonate/replica/internal/loop"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -359,10 +360,8 @@ func (r *Replica) checkHello(p *peer, h *syncproto.Hello) error {
 // agreeOnFolder settles under which ID the two folders are one. An ID is taken over only when both sides have said so,
 // and with one peer at a time, so that nodes that all meet at once end with one ID.
 func (r *Replica) agreeOnFolder(ctx context.Context, p *peer, mine, theirs *syncproto.Hello) error {
-	var id reconcile.FolderID
-	var err error
-	doErr := r.loop.Do(ctx, func() { id, err = r.proposeFolder(p, mine, theirs) })
-	if err = errors.Join(doErr, err); err != nil {
+	id, err := loop.Call(ctx, r.loop, func() (reconcile.FolderID, error) { return r.proposeFolder(p, mine, theirs) })
+	if err != nil {
 		return err
 	}
 	defer r.loop.Post(func() {
@@ -384,8 +383,7 @@ func (r *Replica) agreeOnFolder(ctx context.Context, p *peer, mine, theirs *sync
 	if reconcile.FolderID(accept.Folder) != id {
 		return errRetry
 	}
-	doErr = r.loop.Do(ctx, func() { err = r.adoptFolder(id) })
-	return errors.Join(doErr, err)
+	return r.loop.Try(ctx, func() error { return r.adoptFolder(id) })
 }
 
 func (r *Replica) proposeFolder(p *peer, mine, theirs *syncproto.Hello) (reconcile.FolderID, error) {

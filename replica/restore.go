@@ -112,23 +112,25 @@ func (h historyHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, erro
 }
 
 // Put implements history.Host.
-func (h historyHost) Put(ctx context.Context, temp, path string) (err error) {
-	doErr := h.r.loop.Do(context.WithoutCancel(ctx), func() {
-		if err = h.r.putBack(temp, path); err == nil {
+func (h historyHost) Put(ctx context.Context, temp, path string) error {
+	return h.r.loop.Try(context.WithoutCancel(ctx), func() error {
+		err := h.r.putBack(temp, path)
+		if err == nil {
 			h.r.look(path, false)
 		}
+		return err
 	})
-	return errors.Join(doErr, err)
 }
 
 // Mkdir implements history.Host.
-func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) (err error) {
-	doErr := h.r.loop.Do(ctx, func() {
-		if err = h.r.inWritable(path, func() error { return h.r.root.Mkdir("restore.mkdir", path, mode) }); err == nil {
+func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) error {
+	return h.r.loop.Try(ctx, func() error {
+		err := h.r.inWritable(path, func() error { return h.r.root.Mkdir("restore.mkdir", path, mode) })
+		if err == nil {
 			h.r.passGroup(path, nil)
 		}
+		return err
 	})
-	return errors.Join(doErr, err)
 }
 
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.

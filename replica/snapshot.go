@@ -87,17 +87,16 @@ func (r *Replica) saveBefore(ctx context.Context, s locking.Scope, dir string) e
 
 // noneBeyond fails if a file has a hard link outside the scope, through which peers would see the command's writes.
 // Ignored files do not count: no peer sees them.
-func (v *saving) noneBeyond() (err error) {
-	doErr := v.r.loop.Do(v.ctx, func() {
+func (v *saving) noneBeyond() error {
+	return v.r.loop.Try(v.ctx, func() error {
 		for _, one := range v.list {
 			if one.Info.Kind == beneath.File && one.Info.Links > v.names[one.Info.Inode] && !v.r.ignores(string(one.Path), false) {
-				err = fmt.Errorf("%s has another name outside of what is locked, by which it would be changed, too: "+
+				return fmt.Errorf("%s has another name outside of what is locked, by which it would be changed, too: "+
 					"lock a directory with both", one.Path)
-				return
 			}
 		}
+		return nil
 	})
-	return errors.Join(doErr, err)
 }
 
 // at saves what stands at a path, and all below it.

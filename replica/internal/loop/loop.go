@@ -149,6 +149,18 @@ func (l *Loop) Do(ctx context.Context, f func()) error {
 	}
 }
 
+// Try is Do for a function that can fail. It returns that function's error, or why it did not run.
+func (l *Loop) Try(ctx context.Context, f func() error) (err error) {
+	stopped := l.Do(ctx, func() { err = f() })
+	return errors.Join(stopped, err)
+}
+
+// Call is Try for a function that also returns a value.
+func Call[T any](ctx context.Context, l *Loop, f func() (T, error)) (v T, err error) {
+	stopped := l.Do(ctx, func() { v, err = f() })
+	return v, errors.Join(stopped, err)
+}
+
 // A condition is what a goroutine waits for in Await.
 type condition struct {
 	holds func() bool

@@ -74,3 +74,18 @@ func TestAwait(t *testing.T) {
 		})
 	})
 }
+
+func TestCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, stop := start(t, func(time.Time) {})
+		failed := errors.New("failed")
+		f := func() (int, error) { return 7, failed }
+		if n, err := Call(t.Context(), l, f); n != 7 || !errors.Is(err, failed) {
+			t.Errorf("Call = %d, %v, want 7, %v", n, err, failed)
+		}
+		stop()
+		if n, err := Call(t.Context(), l, f); n != 0 || !errors.Is(err, ErrStopped) {
+			t.Errorf("Call after the end = %d, %v, want 0, %v", n, err, ErrStopped)
+		}
+	})
+}
