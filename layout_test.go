@@ -68,12 +68,15 @@ var imports = map[string][]string{
 	"locker": {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
-		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/crash",
-		"replica/internal/fence", "replica/internal/flush", "replica/internal/fresh", "replica/internal/history",
-		"replica/internal/inquiry", "replica/internal/loop", "replica/internal/oldcopy", "replica/internal/reread",
-		"syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/catalog",
+		"replica/internal/crash", "replica/internal/fence", "replica/internal/flush", "replica/internal/fresh",
+		"replica/internal/history", "replica/internal/inquiry", "replica/internal/loop", "replica/internal/oldcopy",
+		"replica/internal/reread", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
-	"replica/internal/boot":  nil,
+	"replica/internal/boot": nil,
+	"replica/internal/catalog": {
+		"beneath", "folder", "index", "merkle", "reconcile", "replica/internal/loop", "replica/internal/pathset",
+	},
 	"replica/internal/crash": {"beneath", "control", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/fence": {"durable", "merkle"},
 	"replica/internal/flush": nil,
@@ -84,6 +87,7 @@ var imports = map[string][]string{
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
 	"replica/internal/loop":    nil,
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
+	"replica/internal/pathset": nil,
 	"replica/internal/reread":  {"control"},
 
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},

@@ -294,7 +294,7 @@ func (r *Replica) keepAgreed(in *incoming) error {
 	} else if r.hasNoSource(in) {
 		r.crash.Report(in.path, crash.NoSource)
 	}
-	r.publishEntry(in.path, r.crash.Mark(reconcile.Keep(mine, in.theirs, by), mine, crash.Found{}, r.horizon), nil, false)
+	r.publishEntry(in.path, r.crash.Mark(reconcile.Keep(mine, in.theirs, by), mine, crash.Found{}, r.catalog.Horizon()), nil, false)
 	return nil
 }
 

@@ -256,7 +256,7 @@ type announceRound struct {
 
 // pumpPaths announces the next paths, up to an operation.
 func (r *Replica) pumpPaths(p *peer) {
-	_ = r.writeDown()
+	_ = r.catalog.WriteAhead()
 	o := &announceRound{r: r, p: p, room: p.room(), list: make([]syncproto.Announcement, 0, min(len(p.out), maxBatch))}
 	for n := 0; n < maxBatch && len(p.out) > 0 && !p.out[0].single() && !p.full(); {
 		path := p.out[0].path
@@ -298,9 +298,9 @@ func (o *announceRound) addPath(path string, along bool) *syncproto.Announcement
 	if data := r.inline.data[path]; len(data) <= o.room && p.along < most {
 		a.Data, u.along = data, len(data)
 	}
-	if rec := r.recordAt(path); rec != nil {
+	if rec := r.catalog.Record(path); rec != nil {
 		r.describe(a, e)
-		if along && len(a.Data) == 0 && p.along < most && goesAlong(e) && e.Size <= int64(o.room) && r.diskAt(path).Kind == merkle.File {
+		if along && len(a.Data) == 0 && p.along < most && goesAlong(e) && e.Size <= int64(o.room) && r.catalog.CurrentDisk(path).Kind == merkle.File {
 			a.Data, u.along, o.loads = toLoad, int(e.Size), true
 		}
 	}
@@ -405,7 +405,7 @@ func (r *Replica) describe(a *syncproto.Announcement, e *merkle.Entry) {
 			a.Hint = info.MTime
 		}
 	case merkle.File:
-		list := r.unsavedBlocks(a.Path, r.recordAt(a.Path), e)
+		list := r.catalog.UnsavedBlocks(a.Path, r.catalog.Record(a.Path), e)
 		if list == nil {
 			if known, err := r.index.Blocks(a.Path); err == nil && known.Root() == e.Content {
 				list = known

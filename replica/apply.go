@@ -12,6 +12,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
 )
 
@@ -43,7 +44,7 @@ func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, by reconcile.Autho
 	} else if err := r.apply(in, plan); err != nil {
 		return err
 	}
-	r.stamped(by)
+	r.catalog.Stamped(by)
 	return nil
 }
 
@@ -84,7 +85,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.noteBase(in.path, c.Path, e)
 	}
 	r.log.Debug("applied", "path", in.path, "kind", e.Kind.String())
-	if dir, _ := merkle.SplitPath(in.path); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 && !isHiddenDownload(r, in) {
+	if dir, _ := merkle.SplitPath(in.path); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 && !isHiddenDownload(r, in) {
 		r.paths.mark(dir, mtimeDue)
 	}
 }
@@ -133,7 +134,7 @@ func (r *Replica) asRecorded(in *incoming) error {
 	if r.reread.readNow(in.path) {
 		return errChangedHere
 	}
-	have := r.leftAt(in.path)
+	have := r.catalog.LastDisk(in.path)
 	if have.Kind == 0 && r.scanned && (in.theirs.Kind == merkle.File || in.theirs.Kind == merkle.Symlink) {
 		return nil // The put replaces nothing. Before the first scan, though, the same file may already be there.
 	}
@@ -164,22 +165,6 @@ func (r *Replica) otherHere(path string) error {
 	return errChangedHere
 }
 
-// diskAt returns the disk record of a path, unless that is of an older version than the agreed one.
-func (r *Replica) diskAt(path string) index.Disk {
-	if rec := r.recordAt(path); rec != nil && !rec.behind {
-		return rec.disk()
-	}
-	return index.Disk{}
-}
-
-// leftAt returns what was last left on disk at a path, which may be of an earlier version than what is agreed.
-func (r *Replica) leftAt(path string) index.Disk {
-	if rec := r.recordAt(path); rec != nil {
-		return rec.disk()
-	}
-	return index.Disk{}
-}
-
 // A putting is one replacement of what stands at a path.
 type putting struct {
 	in       *incoming
@@ -196,16 +181,16 @@ type putting struct {
 // put changes the path on disk from its record to the entry, and updates the record. A new inode gets the group that
 // its directory passes on.
 func (r *Replica) put(p *putting) error {
-	before := r.leftAt(p.in.path).Inode
+	before := r.catalog.LastDisk(p.in.path).Inode
 	if isHiddenDownload(r, p.in) && p.over == nil {
 		done := beginDownload(r, p.in.path)
-		defer func() { done(r.leftAt(p.in.path).Kind == merkle.File) }()
+		defer func() { done(r.catalog.LastDisk(p.in.path).Kind == merkle.File) }()
 	}
 	err := r.replace(p)
 	if errors.Is(err, syscall.EXDEV) {
 		err = r.putAcrossDevices(p, err)
 	}
-	if now := r.diskAt(p.in.path); now.Kind != 0 && now.Inode != before {
+	if now := r.catalog.CurrentDisk(p.in.path); now.Kind != 0 && now.Inode != before {
 		r.passGroup(p.in.path, p.entry)
 	}
 	return err
@@ -213,7 +198,7 @@ func (r *Replica) put(p *putting) error {
 
 func (r *Replica) replace(p *putting) error {
 	path, e := p.in.path, p.entry
-	have := r.leftAt(path)
+	have := r.catalog.LastDisk(path)
 	if r.at(path).held != nil {
 		have = r.diskNow(path)
 	}
@@ -226,7 +211,7 @@ func (r *Replica) replace(p *putting) error {
 			r.paths.mark(path, lingering)
 		}
 		noteMovedFar(r, path, arrivedAs(r, path, e))
-		if r.isShelved(path) || r.diskAt(path).Kind != 0 { // it had gone already
+		if r.isShelved(path) || r.catalog.CurrentDisk(path).Kind != 0 { // it had gone already
 			r.dropDisk(path)
 		}
 		return nil
@@ -287,7 +272,7 @@ func (r *Replica) sameOnDisk(p *putting) bool {
 	if p.over != nil {
 		return p.over.attrs.Content == p.entry.Content
 	}
-	here := r.diskAt(p.in.path).Kind == p.entry.Kind
+	here := r.catalog.CurrentDisk(p.in.path).Kind == p.entry.Kind
 	return mine != nil && here && merkle.SameContent(mine, p.entry) && !r.needsOwnInode(p.in)
 }
 
@@ -313,7 +298,7 @@ func (r *Replica) intend(p *putting, temp string, disk index.Disk) error {
 	if p.over != nil {
 		i.Old = p.over.attrs.Content
 	}
-	if len(p.in.fetched) <= maxIntentBlocks {
+	if len(p.in.fetched) <= catalog.MaxIntentBlocks {
 		i.Blocks = p.in.fetched
 	}
 	switch err := r.appendIntent(i); {
@@ -332,9 +317,6 @@ func (r *Replica) appendIntent(intents ...index.Intent) error {
 	}
 	return r.intents.Append(intents...)
 }
-
-// maxIntentBlocks is the longest block list that an intent carries; a longer file is read again after a crash.
-const maxIntentBlocks = 1024
 
 // inWritable runs an operation in the directory of path, which is made writable for the moment if need be. An intent
 // tells the next run to make it read-only again.

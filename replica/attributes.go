@@ -42,7 +42,7 @@ func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, a
 		attrs.Owner, disk.Owner = r.folder.OwnerName(info), r.folder.OwnerOnDisk(info)
 		if mine := r.tree.Get(path); mine.Live() && mine.Kind == attrs.Kind {
 			attrs.Xattrs, attrs.Owner = mine.Xattrs, mine.Owner
-			*disk = folder.WithAttributes(*disk, r.diskAt(path))
+			*disk = folder.WithAttributes(*disk, r.catalog.CurrentDisk(path))
 		}
 		return false
 	}
@@ -56,21 +56,21 @@ func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, a
 // lookedAt notes that path was found as recorded. It saves the record after a scan, or the next start would read the
 // attributes again. It also saves a file's new ctime, or the next start would read the content again.
 func (r *Replica) lookedAt(path string, disk index.Disk, scan bool) {
-	rec := r.recordAt(path)
-	if rec == nil || rec.looked == disk.Looked && rec.ctime == disk.CTime {
+	rec := r.catalog.Record(path)
+	if rec == nil || rec.Looked == disk.Looked && rec.CTime == disk.CTime {
 		return
 	}
-	write := scan || rec.ctime != disk.CTime && rec.kind != merkle.Dir
-	rec.looked, rec.ctime = disk.Looked, disk.CTime
+	write := scan || rec.CTime != disk.CTime && rec.Kind != merkle.Dir
+	rec.Looked, rec.CTime = disk.Looked, disk.CTime
 	if write {
-		r.paths.mark(path, dirty)
-		r.commit.later()
+		r.catalog.MarkDirty(path)
+		r.catalog.CommitLater()
 	}
 }
 
 // attributesAsRecorded tells whether the attributes at path are as recorded, mode and times aside.
 func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
-	disk := r.diskAt(path)
+	disk := r.catalog.CurrentDisk(path)
 	var attrs merkle.Attributes
 	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
 }
@@ -88,7 +88,7 @@ func (r *Replica) lookAtAttributes(path string) {
 func (r *Replica) unroundedMTime(c *change) int64 {
 	mine := r.tree.Get(c.path)
 	same := mine.Live() && mine.Kind == c.attrs.Kind && mine.Content == c.attrs.Content && mine.Target == c.attrs.Target
-	if same && r.diskAt(c.path).MTime == c.disk.MTime {
+	if same && r.catalog.CurrentDisk(c.path).MTime == c.disk.MTime {
 		return mine.MTime
 	}
 	return c.attrs.MTime
@@ -101,7 +101,7 @@ func (r *Replica) completeChange(c *change) {
 	if c.attrs == nil || !mine.Live() || mine.Kind != c.attrs.Kind {
 		return
 	}
-	have, rewritten := r.diskAt(c.path), c.attrs.Content != mine.Content
+	have, rewritten := r.catalog.CurrentDisk(c.path), c.attrs.Content != mine.Content
 	attrs := *c.attrs
 	if attrs.Owner == "" || have.Owner == c.disk.Owner { // not kept here, or as it was left
 		attrs.Owner = mine.Owner
@@ -155,10 +155,10 @@ var recoverLabels = folder.Labels{Owner: "recover.owner", Xattrs: "recover.xattr
 // leftHalfway records what is at path after only some attributes could be set, so that it is not taken for a user's
 // change.
 func (r *Replica) leftHalfway(path string) {
-	rec, now := r.record(path), r.diskNow(path)
-	if now.Kind == rec.disk().Kind && now.Inode == rec.disk().Inode {
-		rec.setDisk(folder.WithAttributes(rec.disk(), now))
-		rec.mode = now.Mode
+	rec, now := r.catalog.EnsureRecord(path), r.diskNow(path)
+	if now.Kind == rec.Disk().Kind && now.Inode == rec.Disk().Inode {
+		rec.SetDisk(folder.WithAttributes(rec.Disk(), now))
+		rec.Mode = now.Mode
 	}
 }
 
@@ -180,7 +180,7 @@ func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes
 // disk. mine is the agreed entry in the index. Attributes that a user has set since stay, and are later found as a
 // change.
 func (r *Replica) recoverAttributes(i index.Intent, mine *merkle.Entry, disk *index.Disk) {
-	before := r.diskAt(i.Path)
+	before := r.catalog.CurrentDisk(i.Path)
 	switch {
 	case i.Temp != "" && !i.Entry.IsDir() || i.Entry.Kind == merkle.Symlink: // it came in with them
 		return

@@ -154,7 +154,7 @@ func TestAttributesTravel(t *testing.T) {
 
 // diskHash returns what the record says of the extended attributes at p.
 func (n *node) diskHash(p string) (h merkle.Hash) {
-	n.inLoop(func(r *Replica) { h = r.diskAt(p).XattrHash })
+	n.inLoop(func(r *Replica) { h = r.catalog.CurrentDisk(p).XattrHash })
 	return h
 }
 
@@ -268,8 +268,8 @@ func TestScanSeesAttributes(t *testing.T) {
 		n.setXattr("dir/made", "user.tag", n.name)
 		var changed []string
 		n.tune = func(r *Replica) {
-			for p, rec := range r.allRecords() {
-				if info, err := r.root.Lstat(p); err == nil && info.Kind == beneath.File && r.unread(rec.disk(), info, false) {
+			for p, rec := range r.catalog.AllRecords() {
+				if info, err := r.root.Lstat(p); err == nil && info.Kind == beneath.File && r.unread(rec.Disk(), info, false) {
 					changed = append(changed, p)
 				}
 			}
@@ -293,7 +293,7 @@ func TestAttributesAfterTheClockWasSetBack(t *testing.T) {
 	a, b := startNode(t, "a", tree{"file": "content"}), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tree{"file": "content"}, a, b)
-	a.inLoop(func(r *Replica) { r.recordAt("file").looked = time.Now().Add(time.Hour).UnixNano() })
+	a.inLoop(func(r *Replica) { r.catalog.Record("file").Looked = time.Now().Add(time.Hour).UnixNano() })
 	a.setXattr("file", "user.tag", "a")
 	until(t, "the attribute is published", func() bool { return len(a.entry("file").Xattrs) == 1 })
 	sameMeta(t, "file", a, b)
@@ -514,10 +514,10 @@ func TestXattrsAsTheyWereLeft(t *testing.T) {
 		agreed, left := *r.tree.Get("f"), []merkle.Xattr{{Name: "user.a", Value: []byte("left")}}
 		agreed.Xattrs = []merkle.Xattr{{Name: "user.a", Value: []byte("agreed")}}
 		r.tree.Put("f", &agreed)
-		rec := r.record("f")
-		rec.setDisk(folder.WithAttributes(rec.disk(), index.Disk{XattrHash: merkle.XattrHash(left), Looked: 1}))
+		rec := r.catalog.EnsureRecord("f")
+		rec.SetDisk(folder.WithAttributes(rec.Disk(), index.Disk{XattrHash: merkle.XattrHash(left), Looked: 1}))
 		found := func(list []merkle.Xattr) []merkle.Xattr {
-			c := &change{path: "f", attrs: &merkle.Attributes{Kind: merkle.File, Content: agreed.Content, Xattrs: list}, disk: rec.disk()}
+			c := &change{path: "f", attrs: &merkle.Attributes{Kind: merkle.File, Content: agreed.Content, Xattrs: list}, disk: rec.Disk()}
 			c.disk.XattrHash = merkle.XattrHash(list)
 			r.completeChange(c)
 			return c.attrs.Xattrs
@@ -540,7 +540,7 @@ func TestModeAndAttributesOfOneMoment(t *testing.T) {
 	until(t, "both are known", func() bool { return n.entry("f") != nil && n.entry("d") != nil })
 	n.inLoop(func(r *Replica) {
 		for _, path := range []string{"f", "d"} {
-			r.record(path).looked = 0
+			r.catalog.EnsureRecord(path).Looked = 0
 			info, err := r.root.Lstat(path)
 			if err = errors.Join(err, os.Chmod(n.path(path), 0o700), unix.Setxattr(n.path(path), "user.a", []byte("new"), 0)); err != nil {
 				t.Fatal(err)

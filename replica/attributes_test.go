@@ -30,7 +30,7 @@ func TestDiskWithOneModeForAll(t *testing.T) {
 		if err := os.Chmod(b.path("d/f"), 0o777); err != nil {
 			t.Error(err)
 		}
-		r.recordAt("d/f").mode = 0o777 // it was left like that
+		r.catalog.Record("d/f").Mode = 0o777 // it was left like that
 	})
 	b.write("d/f", "2")
 	holds(t, tree{"d/f": "2"}, a, b)

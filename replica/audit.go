@@ -150,7 +150,7 @@ func (r *Replica) claim(path string, mine, e *merkle.Entry) audit.Claim {
 		if op.Node != r.self {
 			continue
 		}
-		yes, perhaps := r.stamps.gave(op.Stamp)
+		yes, perhaps := r.catalog.Stamps.Issued(op.Stamp)
 		switch {
 		case !yes && !perhaps:
 			return audit.Disowned
@@ -159,10 +159,10 @@ func (r *Replica) claim(path string, mine, e *merkle.Entry) audit.Claim {
 		}
 	}
 	// A version that this run published stays in the tree until a newer one replaces it. Any other is not this node's.
-	if yes, _ := r.stamps.gave(v.Stamp); v.Author != r.self || !yes || reconcile.IsCopy(path, e) {
+	if yes, _ := r.catalog.Stamps.Issued(v.Stamp); v.Author != r.self || !yes || reconcile.IsCopy(path, e) {
 		return claim
 	}
-	if mine == nil && r.horizon.Covers(v.Vector) { // deleted so long ago that it is not known any more
+	if mine == nil && r.catalog.Horizon().Covers(v.Vector) { // deleted so long ago that it is not known any more
 		return claim
 	}
 	if mine == nil || mine.Version.Vector.Of(r.self) < v.Stamp || sameOperation(mine, e) {

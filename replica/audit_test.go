@@ -250,7 +250,7 @@ func TestAuditAfterStateWasRestored(t *testing.T) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	copyState(t, a.o.StateHome, backup)
 	// Stamps of a later time than what is reserved.
-	a.tune = func(r *Replica) { r.stamps.clock = func() time.Time { return time.Now().Add(2 * time.Minute) } }
+	a.tune = func(r *Replica) { r.catalog.Stamps.Clock = func() time.Time { return time.Now().Add(2 * time.Minute) } }
 	a.start()
 	w.restore()
 	a.write("f", "2")
@@ -261,8 +261,8 @@ func TestAuditAfterStateWasRestored(t *testing.T) {
 	}
 	copyState(t, backup, a.o.StateHome)
 	a.write("f", "1")
-	a.remove("f")                                                                              // it has never heard of the second content
-	a.tune = func(r *Replica) { r.stamps.floor += merkle.Stamp(time.Hour / time.Microsecond) } // it is an hour later
+	a.remove("f")                                                                                      // it has never heard of the second content
+	a.tune = func(r *Replica) { r.catalog.Stamps.Floor += merkle.Stamp(time.Hour / time.Microsecond) } // it is an hour later
 	a.start()
 	settled(t, a)
 	w.restore()

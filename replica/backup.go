@@ -40,15 +40,15 @@ func (g *backupGuard) begin(r *Replica, meta index.Meta) {
 // detect compares the folder with the recovered records. It commits the result before it overwrites the evidence.
 func (g *backupGuard) detect(meta index.Meta) error {
 	r := g.r
-	g.lineage = oldcopy.Lineage{Self: r.self, Started: r.stamps.last, Merged: r.folder.NewNode}
+	g.lineage = oldcopy.Lineage{Self: r.self, Started: r.catalog.Stamps.Last(), Merged: r.folder.NewNode}
 	for _, seen := range r.members {
 		g.lineage.Sent = max(g.lineage.Sent, seen.Of(r.self))
 	}
 	found, number := oldcopy.Detect(oldcopy.Start{
 		Root: r.root, Meta: meta, Unclean: r.unclean, NewRoot: r.folder.NewRoot, Files: r.tree.Root().Files,
 		Recorded: func(yield func(string, index.Disk) bool) {
-			for path, rec := range r.recordsWhere(holdsAgreedFile) {
-				if !yield(path, rec.disk()) {
+			for path, rec := range r.catalog.RecordsWhere(holdsAgreedFile) {
+				if !yield(path, rec.Disk()) {
 					return
 				}
 			}
@@ -130,7 +130,7 @@ func (g *backupGuard) markPart(e, old *merkle.Entry) *merkle.Entry {
 	if len(g.r.peers) > 0 {
 		return e
 	}
-	return g.lineage.Mark(e, old, g.r.horizon)
+	return g.lineage.Mark(e, old, g.r.catalog.Horizon())
 }
 
 // forked reports whether theirs comes from a clone of this node, and was made without mine.
@@ -147,7 +147,7 @@ func (g *backupGuard) forked(mine, theirs *merkle.Entry) bool {
 // conflict as it is.
 func (g *backupGuard) isOutdated(p *peer, path string, mine *merkle.Entry) bool {
 	r := g.r
-	return mine.Live() && !r.lazy[p.id] && !g.lineage.Unsent(mine) && reconcile.Forgotten(path, mine, r.seen, p.seen, r.horizon)
+	return mine.Live() && !r.lazy[p.id] && !g.lineage.Unsent(mine) && reconcile.Forgotten(path, mine, r.catalog.Seen(), p.seen, r.catalog.Horizon())
 }
 
 // resolvedBefore reports whether the conflict between mine and an incoming version was resolved before this node was
@@ -155,7 +155,7 @@ func (g *backupGuard) isOutdated(p *peer, path string, mine *merkle.Entry) bool 
 func (g *backupGuard) resolvedBefore(mine *merkle.Entry, in *incoming) bool {
 	r, theirs := g.r, in.theirs.Version.Vector
 	hadTheirs := func(k syncproto.Known) bool {
-		return k.Node == r.self && k.Seen.Covers(theirs) && r.horizon.Covers(theirs)
+		return k.Node == r.self && k.Seen.Covers(theirs) && r.catalog.Horizon().Covers(theirs)
 	}
 	return slices.ContainsFunc(in.from, func(p *peer) bool {
 		return g.isOutdated(p, in.path, mine) && (reconcile.Concurrent(mine, in.theirs) || slices.ContainsFunc(p.known, hadTheirs))
@@ -182,7 +182,7 @@ func (g *backupGuard) takes(c *change) bool {
 	switch verdict {
 	case oldcopy.Refit: // a record that differs from its entry gets the agreed metadata again
 		if c.keepBlocks {
-			c.blocks = r.record(c.path).blocks()
+			c.blocks = r.catalog.EnsureRecord(c.path).Blocks()
 		}
 		r.setDisk(c.path, c.disk, c.blocks)
 	case oldcopy.Forgotten:
@@ -206,7 +206,7 @@ func (g *backupGuard) judge(c *change) oldcopy.Verdict {
 		return oldcopy.Edit
 	case m.Scanned && !r.at(c.path).is(onHoldBefore):
 		return oldcopy.Edit
-	case m.Scanned && agreed.Live() && r.record(c.path).suspect && (c.attrs == nil || c.disk.MTime < m.Restored):
+	case m.Scanned && agreed.Live() && r.catalog.EnsureRecord(c.path).Suspect && (c.attrs == nil || c.disk.MTime < m.Restored):
 		return oldcopy.Outdated // the last run had begun to restore it
 	case m.Scanned && (c.attrs == nil || !agreed.Live() || r.holdsNew(c)):
 		return oldcopy.Unclear
@@ -229,7 +229,7 @@ func (g *backupGuard) judge(c *change) oldcopy.Verdict {
 func (g *backupGuard) newer(path string) bool {
 	r := g.r
 	postdates := func(path string, e *merkle.Entry) bool {
-		return e.Live() && oldcopy.Postdates(g.mismatch, e, r.diskAt(path))
+		return e.Live() && oldcopy.Postdates(g.mismatch, e, r.catalog.CurrentDisk(path))
 	}
 	for below, e := range r.tree.All(path) {
 		if postdates(below, e) {
@@ -259,7 +259,7 @@ func (g *backupGuard) tend() {
 	default:
 		*m = index.Mismatch{}
 	}
-	r.commit.later()
+	r.catalog.CommitLater()
 	r.loop.WakeIn(0)
 }
 

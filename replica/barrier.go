@@ -63,7 +63,7 @@ func (r *Replica) startBarrier(g *locking.Grant, about locking.Scope) *barrier {
 	missing := g.Unknown
 	for _, l := range g.Left {
 		v, err := merkle.DecodeVector([]byte(l.Version))
-		missing = missing || err != nil || !r.seen.Covers(v)
+		missing = missing || err != nil || !r.catalog.Seen().Covers(v)
 		r.owed = r.owed.Join(v)
 	}
 	if !missing {
@@ -288,7 +288,7 @@ func (r *Replica) tendBarriers(now time.Time) {
 // holders left. It may be called at any time, and waits for the loop.
 func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
 	var seen merkle.Vector
-	if err := r.loop.Do(r.ctx, func() { seen = r.seenOrMade().Join(r.owed) }); err != nil {
+	if err := r.loop.Do(r.ctx, func() { seen = r.catalog.SeenOrMade().Join(r.owed) }); err != nil {
 		seen = nil // unknown
 	}
 	version := merkle.EncodeVector(seen)

@@ -107,8 +107,8 @@ func (r *Replica) noteBefore(path string, old, now *merkle.Entry) {
 	if len(r.peers) == 0 && old.Version.Author == r.self && old.Version.Stamp > r.othersKnow {
 		return
 	}
-	rec := r.record(path)
-	rec.setBefore(reconcile.Before(rec.before(), old, r.horizon, index.MaxBefore))
+	rec := r.catalog.EnsureRecord(path)
+	rec.SetBefore(reconcile.Before(rec.Before(), old, r.catalog.Horizon(), index.MaxBefore))
 	r.branched[path] = true
 	r.touch(path)
 }
@@ -116,7 +116,7 @@ func (r *Replica) noteBefore(path string, old, now *merkle.Entry) {
 // dropBefore forgets the earlier versions of entries that all members have seen.
 func (r *Replica) dropBefore(horizon merkle.Vector) {
 	for path := range r.branched {
-		rec, e := r.recordAt(path), r.tree.Get(path)
+		rec, e := r.catalog.Record(path), r.tree.Get(path)
 		if rec != nil && e != nil && !horizon.Covers(e.Version.Vector) {
 			continue
 		}
@@ -124,33 +124,33 @@ func (r *Replica) dropBefore(horizon merkle.Vector) {
 		if _, isCopy := reconcile.ParseCopy(path); isCopy {
 			continue // the user's merge tool may still ask for the base
 		}
-		if rec != nil && rec.before() != nil {
-			rec.setBefore(nil)
-			r.paths.mark(path, dirty) // if a kill brings them back, they are dropped again
-			r.commit.later()
+		if rec != nil && rec.Before() != nil {
+			rec.SetBefore(nil)
+			r.catalog.MarkDirty(path) // if a kill brings them back, they are dropped again
+			r.catalog.CommitLater()
 		}
 	}
 }
 
 // baseOf returns the common base of the local change at path and theirs, or nil if none is known.
 func (r *Replica) baseOf(path string, theirs *merkle.Entry) *merkle.Entry {
-	before := r.record(path).before()
+	before := r.catalog.EnsureRecord(path).Before()
 	return reconcile.Base(append(before[:len(before):len(before)], r.tree.Get(path)), theirs)
 }
 
 // noteBase remembers the common base of a conflict copy and the file at path, if it is known.
 func (r *Replica) noteBase(copyPath, path string, loser *merkle.Entry) {
-	rec, mine := r.recordAt(copyPath), r.tree.Get(path)
-	if rec == nil || rec.before() != nil || !mine.Live() {
+	rec, mine := r.catalog.Record(copyPath), r.tree.Get(path)
+	if rec == nil || rec.Before() != nil || !mine.Live() {
 		return
 	}
-	before := append(slices.Clone(r.record(path).before()), mine)
+	before := append(slices.Clone(r.catalog.EnsureRecord(path).Before()), mine)
 	// a version that has seen the loser cannot be the base
 	before = slices.DeleteFunc(before, func(e *merkle.Entry) bool {
 		return e.Version.Vector.Covers(loser.Version.Vector) || merkle.SameContent(e, loser)
 	})
 	if base := reconcile.Base(before, loser); base != nil {
-		rec.setBefore([]*merkle.Entry{base})
+		rec.SetBefore([]*merkle.Entry{base})
 		r.touch(copyPath)
 	}
 }
@@ -167,8 +167,8 @@ func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) er
 	var base *merkle.Entry
 	var inMemory []byte
 	if err := r.loop.Do(ctx, func() {
-		if rec := r.recordAt(c.Copies[0].Path); rec != nil && len(rec.before()) > 0 {
-			base = rec.before()[0]
+		if rec := r.catalog.Record(c.Copies[0].Path); rec != nil && len(rec.Before()) > 0 {
+			base = rec.Before()[0]
 			inMemory = r.fresh.Get(base.Content)
 		}
 	}); err != nil {
@@ -228,7 +228,7 @@ func mayNeedBase(r *Replica, path string, content merkle.Hash) bool {
 	if e := r.tree.Get(path); !e.Live() || has(e) { // it may have moved with its directory
 		return true
 	}
-	if rec := r.recordAt(path); rec != nil && slices.ContainsFunc(rec.before(), has) {
+	if rec := r.catalog.Record(path); rec != nil && slices.ContainsFunc(rec.Before(), has) {
 		return true
 	}
 	return slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return has(in.theirs) })
@@ -310,7 +310,7 @@ func (r *Replica) nextUnkept(listed bool) (files []unkept) {
 	size := int64(0)
 	take := func(path string) bool {
 		e := r.tree.Get(path)
-		if mayBeBase(e) && r.diskAt(path).Kind == merkle.File && !r.at(path).is(changedHere|onHold) &&
+		if mayBeBase(e) && r.catalog.CurrentDisk(path).Kind == merkle.File && !r.at(path).is(changedHere|onHold) &&
 			!r.fresh.Use(path, e.Content) {
 			files = append(files, unkept{path, e.Content, e.Size})
 			size += e.Size

@@ -91,7 +91,7 @@ func TestEarlierVersionsAreRemembered(t *testing.T) {
 		until(t, "it is published", func() bool { e := a.entry("f"); return e.Size == int64(len(content)) && e.Content == blockOf(content) })
 	}
 	known := func() (before []*merkle.Entry) {
-		a.inLoop(func(r *Replica) { before = r.record("f").before() })
+		a.inLoop(func(r *Replica) { before = r.catalog.EnsureRecord("f").Before() })
 		return before
 	}
 	check := func(when string) {

@@ -107,9 +107,9 @@ func (r *Replica) gatherInBuild(in *incoming, plan reconcile.Plan) {
 
 // vacant tells whether e can be part of a build at a path: nothing is or was there, and e is small.
 func (r *Replica) vacant(path string, e *merkle.Entry) bool {
-	rec := r.recordAt(path)
+	rec := r.catalog.Record(path)
 	switch {
-	case e == nil || rec != nil && (rec.kind != 0 || rec.ignored || rec.behind):
+	case e == nil || rec != nil && (rec.Kind != 0 || rec.Ignored || rec.Behind):
 		return false
 	case r.folds || r.isShelved(path): // two names in it may be one here
 		return false

@@ -67,13 +67,13 @@ func (r *Replica) landBuild(b *build) {
 // landable returns an error if the paths or rules of a build have changed since it was planned.
 func (r *Replica) landable(b *build) error {
 	dir, _ := merkle.SplitPath(b.top)
-	if b.spoiled || (dir != "" && r.diskAt(dir).Kind != merkle.Dir) {
+	if b.spoiled || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir) {
 		return errChangedHere
 	}
 	for _, w := range b.built {
 		path := w.in.path
-		rec, mine := r.recordAt(path), r.tree.Get(path)
-		if r.at(path).is(unpublished) || (rec != nil && rec.disk().Kind != 0) || (mine != w.mine && mine.Hash() != w.mine.Hash()) {
+		rec, mine := r.catalog.Record(path), r.tree.Get(path)
+		if r.at(path).is(unpublished) || (rec != nil && rec.Disk().Kind != 0) || (mine != w.mine && mine.Hash() != w.mine.Hash()) {
 			return fmt.Errorf("%s: %w", path, errChangedHere)
 		}
 		if w.bundle != nil && (w.in.bundle != w.bundle || !r.isNewHere(w.in)) {

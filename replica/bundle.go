@@ -5,6 +5,7 @@ import (
 
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 )
 
 // The small plain files of a new directory are a bundle. They have no state of their own, here or at a peer: the
@@ -43,9 +44,9 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 		each(path, &e)
 		r.keepFresh(path, e.Content, b.contents[i])
 		r.enter(path, &e)
-		var rec record
-		rec.setDisk(disk)
-		r.packRecord(path, rec)
+		var rec catalog.Record
+		rec.SetDisk(disk)
+		r.catalog.PackRecord(path, rec)
 		r.tellRefused(path, disk)
 		r.noteForMark(path)
 		if !r.plainlyFits(path, disk, &e) {
@@ -57,30 +58,6 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 	}
 	r.worked += len(b.paths)
 	r.rush.Add(len(b.paths), r.lastChange)
-	r.commit.unsaved[dir] = b.Bundle
-	r.commit.log.isNewBundle(dir, b.Bundle)
+	r.catalog.AddBundle(dir, b.Bundle)
 	r.touch(dir)
-}
-
-// unsavedBundle returns the bundle that has the file at path, and where in it; nil if the index has all bundles of that
-// directory. The file may have changed since.
-func (r *Replica) unsavedBundle(path string) (*index.Bundle, int) {
-	dir, name := merkle.SplitPath(path)
-	if b := r.commit.unsaved[dir]; b != nil {
-		if i, found := b.Files.Find(name); found {
-			return b, i
-		}
-	}
-	return nil, 0
-}
-
-// unsavedBlocks returns the block list of the file e at path, if that is in memory. Otherwise the index has it.
-func (r *Replica) unsavedBlocks(path string, rec *record, e *merkle.Entry) merkle.BlockList {
-	if rec != nil && rec.blocks() != nil {
-		return rec.blocks()
-	}
-	if b, i := r.unsavedBundle(path); b != nil && e.Live() && e.Content == b.Files[i].Content {
-		return b.Blocks(i)
-	}
-	return nil
 }

@@ -46,7 +46,7 @@ func TestBundledFilesHaveNoState(t *testing.T) {
 		}
 		settled(t, b)
 		b.on("commit.index", func() error { return errKilled })
-		b.inLoop(func(r *Replica) { r.commit.running = true })
+		b.inLoop(func(r *Replica) { r.catalog.HoldCommits(true) })
 		connect(a, b)
 		if !late {
 			settled(t, a, b)
@@ -54,13 +54,13 @@ func TestBundledFilesHaveNoState(t *testing.T) {
 		}
 		eventually(t, "b has it all", func() string { return b.tree().diff(tr) })
 		b.inLoop(func(r *Replica) {
-			if len(r.commit.unsaved) != 2 || r.paths.count(dirty) != 5 { // four directories and a link
-				t.Errorf("connected late: %v: b is to write %d bundles and %d records, want 2 and 5", late, len(r.commit.unsaved), r.paths.count(dirty))
+			if r.catalog.UnsavedBundles() != 2 || r.catalog.DirtyCount() != 5 { // four directories and a link
+				t.Errorf("connected late: %v: b is to write %d bundles and %d records, want 2 and 5", late, r.catalog.UnsavedBundles(), r.catalog.DirtyCount())
 			}
-			if list, err := r.blockList("d/f7"); err != nil || list.Root() != r.tree.Get("d/f7").Content {
+			if list, err := r.catalog.BlockList("d/f7"); err != nil || list.Root() != r.tree.Get("d/f7").Content {
 				t.Errorf("block list before the index has it: %v, %v", list, err)
 			}
-			r.commit.running = false
+			r.catalog.HoldCommits(false)
 		})
 		b.on("commit.index", nil)
 		for _, n := range []*node{a, b} {

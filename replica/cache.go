@@ -30,7 +30,7 @@ func isHiddenDownload(r *Replica, in *incoming) bool {
 
 // beginDownload notifies the mount that a file which is not downloaded is about to be put on the disk.
 func beginDownload(r *Replica, path string) (done func(placed bool)) {
-	if c := r.cacheMount.Load(); c != nil && r.leftAt(path).Kind == 0 && r.at(path).held == nil {
+	if c := r.cacheMount.Load(); c != nil && r.catalog.LastDisk(path).Kind == 0 && r.at(path).held == nil {
 		return (*c).Download(path)
 	}
 	return func(bool) {}
@@ -52,7 +52,7 @@ func evictHidden(r *Replica, path string) error {
 
 // noteMovedFar notifies the mount of a rename, if that is of one file that is not downloaded. The tree has the new name.
 func noteMovedFar(r *Replica, from, to string) {
-	if r.cacheMount.Load() != nil && to != "" && r.leftAt(from).Kind == 0 && r.isElsewhere(to) {
+	if r.cacheMount.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && r.isElsewhere(to) {
 		notifyMovedFar(r, from, to, r.tree.Get(to))
 	}
 }
@@ -102,11 +102,11 @@ func publishElsewhere(r *Replica, path string, attrs *merkle.Attributes) bool {
 	}
 	by.Token = token
 	old := r.tree.Get(path)
-	if e := reconcile.MarkReplaced(reconcile.Publish(old, attrs, by), old, false, r.horizon); e != nil {
-		e = r.backups.lineage.Mark(e, old, r.horizon)
+	if e := reconcile.MarkReplaced(reconcile.Publish(old, attrs, by), old, false, r.catalog.Horizon()); e != nil {
+		e = r.backups.lineage.Mark(e, old, r.catalog.Horizon())
 		r.noteBefore(path, old, e)
 		r.publishEntry(path, e, nil, false)
-		_ = r.writeDown() // on failure it is logged with what comes next
+		_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
 	}
 	return true
 }

@@ -228,8 +228,8 @@ func (c *checker) page(dir string, names []string) (dirs []string, err error) {
 // recorded returns what is known of a path.
 func (r *Replica) recorded(path string) checked {
 	it := checked{path: path, entry: r.tree.Get(path)}
-	if rec := r.recordAt(path); rec != nil {
-		it.disk, it.suspect = rec.disk(), rec.suspect
+	if rec := r.catalog.Record(path); rec != nil {
+		it.disk, it.suspect = rec.Disk(), rec.Suspect
 	}
 	it.ignored, it.left = r.ignoresKnown(path) || r.isShelved(path), r.at(path).is(leftBehind)
 	it.holds = it.entry.IsDir() || it.disk.Kind == merkle.Dir || r.tree.HasLive(path)

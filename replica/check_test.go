@@ -122,7 +122,7 @@ func TestLiveCheckMends(t *testing.T) {
 	}{
 		{"changed bytes, same size and mtime", func(n *node) { n.rot("d/a") }, []string{"d/a: content"}},
 		{"changed bytes of a long file", func(n *node) { n.rot("long") }, []string{"long: content"}},
-		{"a record that was lost", func(n *node) { n.inLoop(func(r *Replica) { r.setRecord("d/a", nil) }) }, []string{"d/a: record"}},
+		{"a record that was lost", func(n *node) { n.inLoop(func(r *Replica) { r.catalog.SetRecord("d/a", nil) }) }, []string{"d/a: record"}},
 		{"a wrong block list", func(n *node) {
 			var x *index.Index
 			n.inLoop(func(r *Replica) { x = r.index })

@@ -111,8 +111,8 @@ func (n *node) rot(p string) {
 		return
 	}
 	n.inLoop(func(r *Replica) { // which does not look meanwhile
-		rec, ctime := r.recordAt(p), n.behind(p)
-		rec.ctime, rec.checked = ctime, ctime+int64(time.Minute)
+		rec, ctime := r.catalog.Record(p), n.behind(p)
+		rec.CTime, rec.Checked = ctime, ctime+int64(time.Minute)
 	})
 }
 

@@ -54,7 +54,7 @@ func (c *checker) checkIndex() error {
 // rootAtRest returns the state root, or zero if a part of the state is not written to the index yet.
 func (c *checker) rootAtRest() (root merkle.Hash, err error) {
 	err = c.loop(func() {
-		if c.r.paths.count(dirty) == 0 && !c.r.commit.running {
+		if c.r.catalog.DirtyCount() == 0 && !c.r.catalog.Committing() {
 			root = c.r.tree.Root().State
 		}
 	})
@@ -93,7 +93,7 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 
 // touchAll marks every known path to be written to the index again.
 func (r *Replica) touchAll() {
-	for path := range r.allRecords() {
+	for path := range r.catalog.AllRecords() {
 		r.touch(path)
 	}
 	for path := range r.tree.All("") {
@@ -202,11 +202,11 @@ func describeVersion(e *merkle.Entry) string {
 // absent.
 func (c *checker) written(path string, also func()) (rec *index.Record, list merkle.BlockList, ok bool, err error) {
 	err = c.until(func() bool {
-		unsaved, _ := c.r.unsavedBundle(path)
-		if ok = !c.r.at(path).is(dirty) && unsaved == nil; !ok {
+		unsaved, _ := c.r.catalog.UnsavedBundle(path)
+		if ok = !c.r.catalog.IsDirty(path) && unsaved == nil; !ok {
 			return true
 		}
-		if c.r.commit.running {
+		if c.r.catalog.Committing() {
 			return false
 		}
 		rec, list, _ = c.r.index.Read(path)

@@ -7,6 +7,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 )
 
 // mend repairs a difference, or starts its repair, and says so in d.
@@ -53,11 +54,11 @@ func (c *checker) mendList(it checked, d *control.Difference) error {
 		return c.broken
 	}
 	return c.loop(func() {
-		rec := c.r.recordAt(it.path)
-		if !merkle.SameEntry(c.r.tree.Get(it.path), it.entry) || rec == nil || rec.disk() != it.disk {
+		rec := c.r.catalog.Record(it.path)
+		if !merkle.SameEntry(c.r.tree.Get(it.path), it.entry) || rec == nil || rec.Disk() != it.disk {
 			return
 		}
-		rec.setBlocks(list)
+		rec.SetBlocks(list)
 		if c.live {
 			c.r.touch(it.path)
 		} else {
@@ -70,7 +71,7 @@ func (c *checker) mendList(it checked, d *control.Difference) error {
 // mendContent fetches the agreed content again for a file that changed although no program wrote to it. The damaged
 // content goes to the history. It is never published unless the user approves it.
 func (r *Replica) mendContent(it checked) (done string, mended bool) {
-	rec := r.recordAt(it.path)
+	rec := r.catalog.Record(it.path)
 	if rec == nil || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.at(it.path).is(unpublished) {
 		return "it changed meanwhile: check again", false
 	}
@@ -89,9 +90,9 @@ func (r *Replica) mendContent(it checked) (done string, mended bool) {
 
 // suspected marks a file's content as untrusted. The file is then read again whatever its stat says, and is not
 // published.
-func (r *Replica) suspected(rec *record) {
-	rec.suspect = true
-	rec.inode = 0
+func (r *Replica) suspected(rec *catalog.Record) {
+	rec.Suspect = true
+	rec.Inode = 0
 }
 
 // fromPeers returns the report of a repair that needs a peer, and whether one is connected.
@@ -119,14 +120,14 @@ func (r *Replica) mendRecord(it checked) (done string, mended bool) {
 // mendAlone notes in the index what the daemon is to put right when it starts: it scans the folder then.
 func (c *checker) mendAlone(it checked, d *control.Difference) {
 	r := c.r
-	rec := r.recordAt(it.path)
+	rec := r.catalog.Record(it.path)
 	switch d.What {
 	case "content":
 		r.suspected(rec)
 		d.Repair = "marked: once the daemon runs, what is here goes to the history, and what was agreed is fetched again from a peer"
 	case "record":
 		if rec != nil {
-			rec.setDisk(index.Disk{})
+			rec.SetDisk(index.Disk{})
 		}
 		if it.entry.Live() && it.info.Kind == 0 {
 			d.Repair = "check again once the daemon runs, and peers are connected"

@@ -7,6 +7,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 	"resonate/transfer"
 	"resonate/watcher"
 )
@@ -94,7 +95,7 @@ func (r *Replica) scanDoubts(dir string) {
 // mayBeFleeting notes when an event may be about another name of a known file. That file may then have been written
 // without an event of its own. Until the next full scan ends, events vouch for no earlier record.
 func (r *Replica) mayBeFleeting(path string, info beneath.Info, gone bool) {
-	if rec := r.recordAt(path); rec != nil && rec.kind != 0 && rec.inode == info.Inode {
+	if rec := r.catalog.Record(path); rec != nil && rec.Kind != 0 && rec.Inode == info.Inode {
 		return
 	}
 	h, c := r.at(path).hashing, r.at(path).change
@@ -114,19 +115,19 @@ func (r *Replica) comparedAll() {
 const written = -1
 
 // doubtContent has the next look read a file whose bytes are not those that its times say.
-func (r *Replica) doubtContent(path string) { r.record(path).ctime = written }
+func (r *Replica) doubtContent(path string) { r.catalog.EnsureRecord(path).CTime = written }
 
 // inodeMoved tells whether a file's content or metadata changed since it was recorded. It ignores directories. A file
 // that was last read in the tick in which it changed may have changed again after the daemon ended.
-func (r *Replica) inodeMoved(rec *record, info beneath.Info) bool {
-	if touchedSince(rec.disk(), info) {
+func (r *Replica) inodeMoved(rec *catalog.Record, info beneath.Info) bool {
+	if touchedSince(rec.Disk(), info) {
 		return true
 	}
-	if rec.ctime == 0 {
-		rec.ctime = info.CTime
+	if rec.CTime == 0 {
+		rec.CTime = info.CTime
 	}
-	read := rec.kind == merkle.File && rec.checked >= rec.ctime // and not only put in place
-	return !r.scanned && r.tick >= coarse && (read && r.sameTick(rec.disk()) || r.racyTimes(rec.disk()))
+	read := rec.Kind == merkle.File && rec.Checked >= rec.CTime // and not only put in place
+	return !r.scanned && r.tick >= coarse && (read && r.sameTick(rec.Disk()) || r.racyTimes(rec.Disk()))
 }
 
 // touchedSince is inodeMoved without changing the record.
@@ -145,8 +146,8 @@ func leftBefore(d index.Disk, info beneath.Info) bool {
 // unwritten tells whether a file still holds its recorded content, as far as that is known without reading it. It
 // updates disk, which begins as the record.
 func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *index.Disk) bool {
-	rec := r.recordAt(path)
-	if rec == nil || rec.kind != merkle.File || rec.inode != info.Inode || rec.size != info.Size || rec.mtime != info.MTime {
+	rec := r.catalog.Record(path)
+	if rec == nil || rec.Kind != merkle.File || rec.Inode != info.Inode || rec.Size != info.Size || rec.MTime != info.MTime {
 		return false
 	}
 	moved := r.inodeMoved(rec, info) || r.vouching.told == nil && !r.at(path).rereadAt.IsZero()
@@ -158,23 +159,23 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 	}
 	switch r.vouching.mostAt(path) {
 	case watcher.Attributes:
-		return rec.ctime > r.vouching.fleeting.UnixNano() || r.vouching.fleeting.IsZero() || !moved && !r.sameTick(rec.disk())
+		return rec.CTime > r.vouching.fleeting.UnixNano() || r.vouching.fleeting.IsZero() || !moved && !r.sameTick(rec.Disk())
 	case watcher.Content, watcher.Shared: // perhaps in the tick of the clock in which it was read
-		return !moved && (scan || r.vouching.told == nil || !r.sameTick(rec.disk()))
+		return !moved && (scan || r.vouching.told == nil || !r.sameTick(rec.Disk()))
 	}
-	return !moved && (scan || !r.racyTimes(rec.disk()))
+	return !moved && (scan || !r.racyTimes(rec.Disk()))
 }
 
 // knownAt returns the file at a path if its record is sure to be of the agreed content; else nil.
 func (r *Replica) knownAt(path string) *transfer.KnownFile {
-	rec, e := r.recordAt(path), r.tree.Get(path)
-	if rec == nil || rec.suspect || rec.ignored || rec.behind || !e.Live() || e.Kind != merkle.File {
+	rec, e := r.catalog.Record(path), r.tree.Get(path)
+	if rec == nil || rec.Suspect || rec.Ignored || rec.Behind || !e.Live() || e.Kind != merkle.File {
 		return nil
 	}
-	if r.at(path).is(openForWriting) || r.at(path).is(inDoubt) || r.reread.Has(path) || r.tick >= coarse || r.sameTick(rec.disk()) {
+	if r.at(path).is(openForWriting) || r.at(path).is(inDoubt) || r.reread.Has(path) || r.tick >= coarse || r.sameTick(rec.Disk()) {
 		return nil // it may have been written to since it was read
 	}
-	return &transfer.KnownFile{Disk: rec.disk(), Content: e.Content}
+	return &transfer.KnownFile{Disk: rec.Disk(), Content: e.Content}
 }
 
 // lookAfter looks again at the path of a change that is stale and will not be published. If the change kept the
@@ -192,8 +193,8 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 		return
 	}
 	for q := range r.linked[p.entry.Link] {
-		if rec := r.recordAt(q); rec != nil && rec.kind == merkle.File && rec.inode == disk.Inode {
-			rec.ctime, rec.checked = disk.CTime, disk.Checked
+		if rec := r.catalog.Record(q); rec != nil && rec.Kind == merkle.File && rec.Inode == disk.Inode {
+			rec.CTime, rec.Checked = disk.CTime, disk.Checked
 			r.touch(q)
 		}
 	}
@@ -201,10 +202,10 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 
 // noteMissing notes that a recorded path is gone. Its inode may turn up elsewhere.
 func (r *Replica) noteMissing(path string) {
-	rec := r.recordAt(path)
-	r.missingInodes[rec.inode] = path
-	if r.vouching.mostAt(path) >= watcher.Content && rec.kind == merkle.File {
-		rec.ctime = written
+	rec := r.catalog.Record(path)
+	r.missingInodes[rec.Inode] = path
+	if r.vouching.mostAt(path) >= watcher.Content && rec.Kind == merkle.File {
+		rec.CTime = written
 	}
 }
 
@@ -212,7 +213,7 @@ func (r *Replica) noteMissing(path string) {
 // one, even with the same size and date.
 func (r *Replica) detectMove(path string, info beneath.Info) {
 	from, ok := r.missingInodes[info.Inode]
-	if !ok || r.diskAt(from).Kind != folder.KindOf(info.Kind) {
+	if !ok || r.catalog.CurrentDisk(from).Kind != folder.KindOf(info.Kind) {
 		return
 	}
 	same, read := r.isMovedFile(from, path, info)
@@ -221,15 +222,15 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 		return
 	}
 	r.movedTo(path, info)
-	if rec := r.recordAt(path); read && rec != nil && rec.kind != merkle.Dir && rec.inode == info.Inode {
-		rec.ctime = info.CTime // to which the rename has set it
+	if rec := r.catalog.Record(path); read && rec != nil && rec.Kind != merkle.Dir && rec.Inode == info.Inode {
+		rec.CTime = info.CTime // to which the rename has set it
 	}
 }
 
 // isMovedFile tells whether info, found at path, is the file that went missing at from. read tells that its content is
 // known to be the same. Otherwise the file is read after the move is announced.
 func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read bool) {
-	d, e := r.diskAt(from), r.tree.Get(from)
+	d, e := r.catalog.CurrentDisk(from), r.tree.Get(from)
 	since := d.CTime
 	if since <= 0 {
 		since = d.Checked - int64(racy)
@@ -255,13 +256,13 @@ func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read 
 // touchedHere notes that this node has renamed a file to path, or changed its mode. had is the stat from before: only
 // the ctime differs.
 func (r *Replica) touchedHere(path string, had beneath.Info) {
-	rec := r.recordAt(path)
-	if rec == nil || rec.kind == merkle.Dir || rec.ctime != had.CTime {
+	rec := r.catalog.Record(path)
+	if rec == nil || rec.Kind == merkle.Dir || rec.CTime != had.CTime {
 		return
 	}
 	if info, err := r.root.Lstat(path); err == nil && info.Inode == had.Inode && info.Size == had.Size && info.MTime == had.MTime {
-		rec.ctime = info.CTime
-		r.paths.mark(path, dirty)
-		r.commit.later()
+		rec.CTime = info.CTime
+		r.catalog.MarkDirty(path)
+		r.catalog.CommitLater()
 	}
 }

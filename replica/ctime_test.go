@@ -119,8 +119,8 @@ func TestSameSizeAndDate(t *testing.T) {
 	holds(t, want, a, b)
 
 	a.inLoop(func(r *Replica) {
-		for path, rec := range r.allRecords() {
-			rec.ctime = 0
+		for path, rec := range r.catalog.AllRecords() {
+			rec.CTime = 0
 			r.touch(path)
 		}
 	})

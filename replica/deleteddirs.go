@@ -120,8 +120,8 @@ const quietTime = 100 * time.Millisecond
 // it, and removes it otherwise.
 func (r *Replica) endLinger(dir string) {
 	r.paths.unmark(dir, lingering)
-	rec := r.recordAt(dir)
-	if rec == nil || rec.disk().Kind != merkle.Dir || r.tree.Get(dir).Live() {
+	rec := r.catalog.Record(dir)
+	if rec == nil || rec.Disk().Kind != merkle.Dir || r.tree.Get(dir).Live() {
 		r.endLeft(dir)
 		r.announceDeletedDir(dir)
 		return
@@ -136,7 +136,7 @@ func (r *Replica) endLinger(dir string) {
 			r.announceDeletedDir(dir) // other nodes wait for the same peer
 			return
 		}
-		disk := rec.disk()
+		disk := rec.Disk()
 		attrs := r.dirAttributes(dir, &disk)
 		c := &change{path: dir, attrs: attrs, disk: disk, cause: reconcile.Implied}
 		r.changed(c)
@@ -176,14 +176,14 @@ func (r *Replica) announceDeletedDir(dir string) {
 func (r *Replica) endEmptied(dir string) {
 	for (r.at(dir).is(lingering) || r.at(dir).is(deleterAway)) && !r.tree.Get(dir).Live() && !r.at(dir).is(unpublished) && !r.hasLive(dir) {
 		switch {
-		case r.diskAt(dir).Kind == merkle.Dir:
+		case r.catalog.CurrentDisk(dir).Kind == merkle.Dir:
 			if r.removeDir(dir) != nil {
 				return // something else is in it: settleDirs deals with that
 			}
 			r.dropDisk(dir)
 			r.endLeft(dir)
 			r.noteLeftShrank(dir)
-		case r.leftAt(dir).Kind != 0:
+		case r.catalog.LastDisk(dir).Kind != 0:
 			return
 		}
 		r.paths.unmark(dir, lingering)
@@ -210,24 +210,24 @@ func (r *Replica) endLingerBelow(dir string) {
 
 // hint notes a directory's mtime as a peer has it.
 func (r *Replica) hint(dir string, mtime int64) {
-	if rec := r.record(dir); rec.hint() != mtime {
-		rec.setHint(mtime)
+	if rec := r.catalog.EnsureRecord(dir); rec.DirMTime() != mtime {
+		rec.SetDirMTime(mtime)
 		r.touch(dir)
 	}
 	r.paths.mark(dir, mtimeDue)
 }
 
 func (r *Replica) setHint(dir string) {
-	rec := r.recordAt(dir)
-	if rec == nil || rec.hint() == 0 || rec.disk().Kind != merkle.Dir {
+	rec := r.catalog.Record(dir)
+	if rec == nil || rec.DirMTime() == 0 || rec.Disk().Kind != merkle.Dir {
 		return
 	}
 	info, err := r.root.Lstat(dir)
 	// a directory with another inode must be scanned first
-	if err != nil || info.Kind != beneath.Dir || info.MTime == rec.hint() || info.Inode != rec.inode {
+	if err != nil || info.Kind != beneath.Dir || info.MTime == rec.DirMTime() || info.Inode != rec.Inode {
 		return
 	}
-	if err := r.root.SetMTime("apply.hint", dir, rec.hint()); err != nil { // a hint: nothing depends on it
+	if err := r.root.SetMTime("apply.hint", dir, rec.DirMTime()); err != nil { // a hint: nothing depends on it
 		r.log.Debug("mtime of a directory cannot be set", "path", dir, "cause", err)
 	}
 }

@@ -35,8 +35,8 @@ func newFlusher(r *Replica) *flush.Flusher {
 	return flush.New(flush.Options{
 		Disk: r.root, Log: r.intents, Go: r.loop.Go, Post: r.loop.Post,
 		Failed: func() {
-			r.commit.unsynced = true
-			r.commit.gathers()
+			r.doubts.unsynced = true
+			r.catalog.CommitSoon()
 		},
 	})
 }

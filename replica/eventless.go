@@ -63,8 +63,8 @@ func (r *Replica) lookAtWritten(path string) {
 	if r.tick >= coarse {
 		defer r.vouch(func(string) watcher.Change { return watcher.Content })()
 	}
-	rec := r.recordAt(path)
-	doubted := rec != nil && rec.suspect
+	rec := r.catalog.Record(path)
+	doubted := rec != nil && rec.Suspect
 	r.look(path, doubted && r.tick < coarse)
 }
 
@@ -77,15 +77,15 @@ func (r *Replica) beingRead(path string, info beneath.Info) bool {
 
 // asFound tells whether a file is unchanged since it was found. It may still be being read, or wait to be published.
 func (r *Replica) asFound(path string, info beneath.Info) bool {
-	c, rec := r.at(path).change, r.recordAt(path)
+	c, rec := r.at(path).change, r.catalog.Record(path)
 	var d index.Disk
 	switch {
 	case r.at(path).hashing != nil:
 		return r.beingRead(path, info)
 	case c != nil && c.attrs != nil:
 		d = c.disk
-	case c == nil && rec != nil && !rec.behind:
-		d = rec.disk()
+	case c == nil && rec != nil && !rec.Behind:
+		d = rec.Disk()
 	}
 	return folder.SameDisk(d, info) && !touchedSince(d, info) && (r.tick < coarse || !r.sameTick(d))
 }

@@ -65,7 +65,7 @@ type cached struct {
 
 // tendCache evicts files when they exceed the cache size.
 func (r *Replica) tendCache(now time.Time) {
-	r.still = r.still && r.paths.count(dirty) == 0
+	r.still = r.still && r.catalog.DirtyCount() == 0
 	hasAll := func(p *peer) bool { return p.root == r.tree.Root().State }
 	if r.still && r.roomDue && slices.ContainsFunc(r.keepers(), hasAll) { // so no peer needs this history
 		r.keeper.LimitCached(r.room)
@@ -133,13 +133,13 @@ func (r *Replica) makeRoom(keepers []*peer, list []cached) {
 func (r *Replica) evictable() (list []cached, here int64) {
 	r.uses.mu.Lock()
 	defer r.uses.mu.Unlock()
-	for path, rec := range r.allRecords() {
-		if rec.kind != merkle.File || rec.ignored {
+	for path, rec := range r.catalog.AllRecords() {
+		if rec.Kind != merkle.File || rec.Ignored {
 			continue
 		}
-		here += rec.size
+		here += rec.Size
 		if e := r.tree.Get(path); r.mayEvict(path, e) {
-			c := cached{path: path, size: rec.size, content: e.Content, used: rec.ctime}
+			c := cached{path: path, size: rec.Size, content: e.Content, used: rec.CTime}
 			if at, ok := r.uses.at[path]; ok {
 				c.used = max(c.used, at.UnixNano())
 			}
@@ -152,8 +152,8 @@ func (r *Replica) evictable() (list []cached, here int64) {
 // mayEvict tells whether a file is exactly as agreed, and no work on it is pending. A file with attributes that this
 // disk refused stays: only its record knows of them.
 func (r *Replica) mayEvict(path string, e *merkle.Entry) bool {
-	rec := r.recordAt(path)
-	return rec != nil && rec.kind == merkle.File && !rec.ignored && !rec.behind && !rec.suspect && rec.more().refused == "" && r.mayLack(path, e) &&
+	rec := r.catalog.Record(path)
+	return rec != nil && rec.Kind == merkle.File && !rec.Ignored && !rec.Behind && !rec.Suspect && rec.Refused() == "" && r.mayLack(path, e) &&
 		!r.at(path).is(unpublished) && len(r.at(path).incoming) == 0 && !r.at(path).is(inDoubt) && !r.reread.Has(path)
 }
 
@@ -237,7 +237,7 @@ func (r *Replica) evictAll(list []cached) (gone int) {
 	for i, c := range list {
 		records[i] = index.Intent{Path: c.path, Known: &index.Record{Entry: r.tree.Get(c.path)}, KeepBlocks: true}
 	}
-	err := cmp.Or(r.writeDown(records...), r.flusher.Now())
+	err := cmp.Or(r.catalog.WriteAhead(records...), r.flusher.Now())
 	for _, c := range list {
 		if r.touch(c.path); err != nil {
 			continue
@@ -268,7 +268,7 @@ func (r *Replica) evict(path string) error {
 	if r.root.InUse(path) {
 		return errInUse
 	}
-	rec := r.recordAt(path)
+	rec := r.catalog.Record(path)
 	before := *rec
 	back := func() {
 		*rec = before
@@ -276,10 +276,10 @@ func (r *Replica) evict(path string) error {
 	}
 	r.unmarkAt(path)
 	r.dropDisk(path)
-	rec.setBefore(before.before())
+	rec.SetBefore(before.Before())
 	err := r.root.At("evict.intent")
 	if err == nil {
-		err = r.writeDown()
+		err = r.catalog.WriteAhead()
 	}
 	if err != nil {
 		back()
@@ -293,7 +293,7 @@ func (r *Replica) evict(path string) error {
 	}
 	info, err := r.root.Lstat(temp)
 	// somebody has written to it, or opened it, in this moment
-	if err != nil || !r.isAsAgreed(path, temp, before.disk(), info) || r.root.InUse(temp) {
+	if err != nil || !r.isAsAgreed(path, temp, before.Disk(), info) || r.root.InUse(temp) {
 		if err := r.root.Move("evict.back", temp, path); err != nil {
 			r.keepOrLeave(temp, path)
 			return err
@@ -303,7 +303,7 @@ func (r *Replica) evict(path string) error {
 		return errInUse
 	}
 	r.removeOrLeave("evict.remove", temp)
-	if dir, _ := merkle.SplitPath(path); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 && r.cacheMount.Load() == nil {
+	if dir, _ := merkle.SplitPath(path); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 && r.cacheMount.Load() == nil {
 		r.paths.mark(dir, mtimeDue)
 	}
 	r.uses.mu.Lock()

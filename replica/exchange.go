@@ -39,7 +39,7 @@ func (p *peer) tells(root merkle.Hash, known []syncproto.Known) {
 
 // send writes down all that a message may reveal, and then sends it.
 func (r *Replica) send(p *peer, m syncproto.Message) {
-	_ = r.writeDown()
+	_ = r.catalog.WriteAhead()
 	p.transmit(m)
 }
 
@@ -77,7 +77,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 			r.compareRoots(p)
 		}
 	case *syncproto.AskLevels:
-		for _, answer := range syncproto.Answer(&r.tree, m) {
+		for _, answer := range syncproto.Answer(r.tree, m) {
 			r.send(p, answer)
 		}
 	case *syncproto.Levels:
@@ -206,7 +206,7 @@ func (r *Replica) startDiff(p *peer) {
 	}
 	p.diffed = roots
 	p.lacking, p.more = make(map[string]bool), false
-	p.diff, p.before = syncproto.NewDiff(), r.seen
+	p.diff, p.before = syncproto.NewDiff(), r.catalog.Seen()
 	r.send(p, p.diff.Start())
 }
 
@@ -214,7 +214,7 @@ func (r *Replica) handleLevels(p *peer, m *syncproto.Levels) error {
 	if p.diff == nil {
 		return errors.New("levels that nobody asked for")
 	}
-	found, err := p.diff.Take(&r.tree, m)
+	found, err := p.diff.Take(r.tree, m)
 	if err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (r *Replica) askFor(p *peer, found syncproto.Found) {
 		r.send(p, ask)
 	}
 	for _, path := range found.Absent {
-		if e := r.tree.Get(path); e.Live() && reconcile.Forgotten(path, e, p.before, p.seen, r.horizon) {
+		if e := r.tree.Get(path); e.Live() && reconcile.Forgotten(path, e, p.before, p.seen, r.catalog.Horizon()) {
 			r.take(&incoming{path: path, theirs: e, forgottenBy: p})
 		}
 	}
@@ -316,9 +316,9 @@ func (r *Replica) rootRest() time.Duration {
 
 // rootNow returns a Root message with the tree's root, and what each member has seen.
 func (r *Replica) rootNow() *syncproto.Root {
-	r.writeDownSeen()
+	r.catalog.WriteAheadSeen(r.knowledge())
 	root := r.tree.Root()
-	m := &syncproto.Root{State: root.State, Content: root.Content, Members: r.known(), Horizon: r.horizon}
+	m := &syncproto.Root{State: root.State, Content: root.Content, Members: r.known(), Horizon: r.catalog.Horizon()}
 	m.Time = time.Now().UnixMicro()
 	m.Fit()
 	return m
@@ -340,7 +340,7 @@ func (r *Replica) compareLate(p *peer, now time.Time) {
 // roots start a comparison.
 func (r *Replica) compareRoots(p *peer) {
 	root := r.tree.Root().State
-	if r.o.Mode == Send && p.seen.Covers(r.seen) {
+	if r.o.Mode == Send && p.seen.Covers(r.catalog.Seen()) {
 		p.equal, p.compared = true, true // in all that counts
 	}
 	if root != p.root {
@@ -365,14 +365,14 @@ func (r *Replica) hasSeen(p *peer) {
 	if !r.compares(p) {
 		return
 	}
-	r.seen = r.seen.Join(p.seen)
-	r.countOwn()
+	r.catalog.AddSeen(p.seen)
+	r.catalog.NoteEqual()
 	r.advanceHorizon()
 	if l := &r.backups.lineage; !l.Merged {
 		l.Merged = r.hasAllOfMembers()
 	}
-	if r.crash.Saved() != nil && r.reread.Len() == 0 && !r.busy(scanning|unsent|arriving) && r.crash.Settle(r.hasAllOfMembers(), r.horizon) {
-		r.commit.later()
+	if r.crash.Saved() != nil && r.reread.Len() == 0 && !r.busy(scanning|unsent|arriving) && r.crash.Settle(r.hasAllOfMembers(), r.catalog.Horizon()) {
+		r.catalog.CommitLater()
 	}
 }
 
@@ -387,7 +387,7 @@ func (r *Replica) hasAllOfMembers() bool {
 
 // known returns what every member is known to have seen.
 func (r *Replica) known() []syncproto.Known {
-	out := []syncproto.Known{{Node: r.self, Seen: r.seenForGood()}}
+	out := []syncproto.Known{{Node: r.self, Seen: r.catalog.SeenDurably()}}
 	for _, n := range sortedNodes(r.members) {
 		if n != r.self {
 			out = append(out, syncproto.Known{Node: n, Seen: r.members[n]})
@@ -403,7 +403,7 @@ func (r *Replica) knowledge() merkle.Hash {
 		b = append(b, k.Node[:]...)
 		b = merkle.AppendVector(b, 1, k.Seen)
 	}
-	return merkle.HashBlock(merkle.AppendVector(b, 2, r.horizon))
+	return merkle.HashBlock(merkle.AppendVector(b, 2, r.catalog.Horizon()))
 }
 
 // learn takes in what a peer knows of the members, and its horizon. It skips nodes that are not members, or not yet:
@@ -413,16 +413,16 @@ func (r *Replica) learn(known []syncproto.Known, horizon merkle.Vector, p *peer)
 	for _, k := range known {
 		if m, ok := r.cluster.Member(members.ID(k.Node)); k.Node != r.self && !m.Forgotten && (ok || k.Node == p.id) {
 			r.members[k.Node] = r.members[k.Node].Join(k.Seen)
-			r.noteStamps(k.Seen)
+			r.catalog.NoteStamps(k.Seen)
 		}
 	}
 	if _, known := r.members[p.id]; !known && !r.cluster.Forgotten(members.ID(p.id)) {
 		r.members[p.id] = nil
 	}
-	r.raiseHorizon(r.horizon.Join(horizon))
+	r.raiseHorizon(r.catalog.Horizon().Join(horizon))
 	if !met { // that there is a peer must not be forgotten
-		r.writeDownSeen()
-		r.commit.gathers()
+		r.catalog.WriteAheadSeen(r.knowledge())
+		r.catalog.CommitSoon()
 	}
 }
 
@@ -430,43 +430,31 @@ func (r *Replica) learn(known []syncproto.Known, horizon merkle.Vector, p *peer)
 // may be restored from a backup made before it met them, and what it lost would pass for deleted. It still drops its
 // tombstones, which no peer needs.
 func (r *Replica) advanceHorizon() {
-	h, alone := r.seenForGood(), true
+	h, alone := r.catalog.SeenDurably(), true
 	for id, seen := range r.members {
 		if !r.isWitness(id) {
 			h, alone = h.Meet(seen), false
 		}
 	}
 	if alone {
-		r.dropSeen(r.seenOrMade())
+		r.dropSeen(r.catalog.SeenOrMade())
 		return
 	}
-	r.raiseHorizon(r.horizon.Join(h))
+	r.raiseHorizon(r.catalog.Horizon().Join(h))
 }
 
 // raiseHorizon drops the tombstones that everybody has seen.
 func (r *Replica) raiseHorizon(h merkle.Vector) {
-	if h.Equal(r.horizon) {
+	if h.Equal(r.catalog.Horizon()) {
 		return
 	}
-	r.horizon = h
-	r.commit.later()
+	r.catalog.SetHorizon(h)
+	r.catalog.CommitLater()
 	r.dropSeen(h)
 }
 
 // dropSeen drops the tombstones and the earlier versions at or below h.
 func (r *Replica) dropSeen(h merkle.Vector) {
-	r.dropTombstones(h)
+	r.catalog.DropTombstones(h)
 	r.dropBefore(h)
-}
-
-// dropTombstones drops the tombstones at or below the horizon. If one comes back, as after a crash between two commits,
-// it must be dropped again: no peer would take it, and the trees would differ for ever.
-func (r *Replica) dropTombstones(horizon merkle.Vector) {
-	for _, path := range r.tree.DropTombstones(horizon) {
-		if rec := r.recordAt(path); rec != nil && rec.disk().Kind == 0 {
-			r.setRecord(path, nil)
-		}
-		r.paths.mark(path, dirty)
-		r.commit.later()
-	}
 }

@@ -82,7 +82,7 @@ func (r *Replica) toldFacts(p *pathState, in *incoming, now time.Time) reconcile
 func (r *Replica) examine(f *reconcile.Facts, now time.Time) {
 	p := r.at(f.Path)
 	f.Examined = true
-	f.Place = reconcile.Place{Agreed: r.tree.Get(f.Path), OnDisk: r.diskAt(f.Path).Kind, Left: r.leftAt(f.Path).Kind}
+	f.Place = reconcile.Place{Agreed: r.tree.Get(f.Path), OnDisk: r.catalog.CurrentDisk(f.Path).Kind, Left: r.catalog.LastDisk(f.Path).Kind}
 	switch {
 	case f.Change.Found:
 		f.Place.BelowUnjudged = f.Node.Burst == reconcile.Wait && r.unjudged(p.change.under)
@@ -97,7 +97,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p, mine, path := &f.Place, f.Place.Agreed, f.Path
 	p.Bygone = r.isObsolete(in, mine)
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
-	p.Fits = in.own && mine != nil && r.asAgreed(r.diskAt(path), mine) && !r.leaves(path)
+	p.Fits = in.own && mine != nil && r.asAgreed(r.catalog.CurrentDisk(path), mine) && !r.leaves(path)
 	p.Forked = len(in.from) > 0 && r.backups.forked(mine, in.theirs)
 	p.Yields = r.fences.yielding[path] != nil
 	p.Resolved = r.backups.resolvedBefore(mine, in)
@@ -114,7 +114,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.obstacle(path) != nil, r.onShelf[in.theirs.Content]
 	p.StaleLink, p.Content = r.linkIsStale(in, plan), !r.needsContent(in, mine, plan)
 	p.Twin = r.awaitedTwin(in, mine)
-	p.DirReady = dir == "" || !in.theirs.Live() || !r.at(dir).held.local() && r.leftAt(dir).Kind == merkle.Dir
+	p.DirReady = dir == "" || !in.theirs.Live() || !r.at(dir).held.local() && r.catalog.LastDisk(dir).Kind == merkle.Dir
 	p.InBuild, p.Vacant, p.Gathers = r.openBuild(dir) != nil, r.vacant(path, plan.Entry), r.mayGather(in)
 	p.Replaced = mine != nil && slices.ContainsFunc(r.at(path).incoming[1:], func(later *incoming) bool {
 		return later.theirs.Version.Vector.Compare(mine.Version.Vector) == merkle.After
@@ -140,7 +140,7 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 	if e == nil || e.Kind != merkle.File {
 		return false
 	}
-	here := mine != nil && r.at(path).held == nil && merkle.SameContent(e, mine) && r.diskAt(path).Kind == merkle.File &&
+	here := mine != nil && r.at(path).held == nil && merkle.SameContent(e, mine) && r.catalog.CurrentDisk(path).Kind == merkle.File &&
 		!r.partsFrom(path, e) && !r.needsOwnInode(in)
 	return !here && !r.holdsContent(path, e)
 }

@@ -252,7 +252,7 @@ func (f *fencer) yield(s *fence.Section, path string) {
 	r.paths.setChange(path, nil)
 	r.dropDisk(path)
 	if !delivered && len(p.incoming) == 0 { // no peer has heard of the path
-		r.putEntry(path, nil)
+		r.catalog.PutEntry(path, nil)
 		r.touch(path)
 	}
 	if r.fetchAbsent(path); len(r.at(path).incoming) == 0 {
@@ -266,14 +266,14 @@ func (f *fencer) yield(s *fence.Section, path string) {
 // isRecorded reports whether the file at a path is the one that was last read there. The watcher may not have reported
 // the last write before the machine slept.
 func (f *fencer) isRecorded(path string, now index.Disk) bool {
-	d := f.r.diskAt(path)
+	d := f.r.catalog.CurrentDisk(path)
 	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime
 }
 
 // moveAside makes a conflict copy of the file at a path.
 func (f *fencer) moveAside(path string) bool {
 	r := f.r
-	beside := ownCopyPath(path, r.self, r.stamps.spend())
+	beside := ownCopyPath(path, r.self, r.catalog.Stamps.Spend())
 	if err := r.inWritable(path, func() error { return r.root.Move("fence.aside", path, beside) }); err != nil {
 		r.problem(path, "was written under a lock that was lost, and cannot be kept under another name: "+err.Error(), remedyFor(err))
 		return false
@@ -302,7 +302,7 @@ func (r *Replica) lacksAgreed(in *incoming) bool {
 	if !in.theirs.Live() {
 		return agreed.Live()
 	}
-	return !merkle.SameEntry(agreed, in.theirs) || r.diskAt(in.path).Kind == 0 && !r.mayLack(in.path, agreed) && !r.ignoresIncoming(in)
+	return !merkle.SameEntry(agreed, in.theirs) || r.catalog.CurrentDisk(in.path).Kind == 0 && !r.mayLack(in.path, agreed) && !r.ignoresIncoming(in)
 }
 
 // errUndelivered is what a change under a Hold ends with if the lock was lost, or may be before a peer has the change.

@@ -74,7 +74,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	e := in.theirs
 	twin := cmp.Or(r.twin(e), in.kept)
 	if twin != "" && job.Blocks == nil {
-		if list, err := r.blockList(twin); err == nil && list.Root() == e.Content {
+		if list, err := r.catalog.BlockList(twin); err == nil && list.Root() == e.Content {
 			job.Blocks = list
 		}
 	}
@@ -86,8 +86,8 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 		return nil, waitError{path}
 	}
 	own := transfer.Own{Twin: twin, Kept: r.parts.Take(in.path, e.Content), Old: r.knownAt(in.path), Patches: r.triesPatch(in)}
-	if rec := r.recordAt(in.path); rec != nil {
-		own.Base = rec.blocks()
+	if rec := r.catalog.Record(in.path); rec != nil {
+		own.Base = rec.Blocks()
 	}
 	sources := make([]*transfer.Source, len(peers))
 	for i, p := range peers {

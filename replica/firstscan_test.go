@@ -95,7 +95,7 @@ func TestUserBeforeTheFirstScan(t *testing.T) {
 		},
 		{
 			name: "changes a directory", disk: func(a *node) { a.remove("d/x") }, user: func(a *node) { a.chmod("d", 0o700) },
-			seen: func(r *Replica) bool { return r.diskAt("d").Mode == 0o700 }, scan: "d/x",
+			seen: func(r *Replica) bool { return r.catalog.CurrentDisk("d").Mode == 0o700 }, scan: "d/x",
 			want: tree{"f": "agreed", "d/y": "y"},
 		},
 	} {

@@ -14,7 +14,7 @@ const (
 
 // freeMemory gives memory back, once, when all is done after much work.
 func (r *Replica) freeMemory(now time.Time) {
-	if r.worked < max(muchWork, r.records.len()/4) || r.paths.count(dirty) > 0 || r.commit.running || r.reading ||
+	if r.worked < max(muchWork, r.catalog.RecordCount()/4) || r.catalog.DirtyCount() > 0 || r.catalog.Committing() || r.reading ||
 		r.busy(changing|telling) {
 		return
 	}
@@ -28,7 +28,7 @@ func (r *Replica) freeMemory(now time.Time) {
 	}
 	r.paths.shrink()
 	r.tree.Compact()
-	r.packRecords()
+	r.catalog.Pack()
 	if len(r.listed) == 0 {
 		r.listed = nil
 	}

@@ -2,20 +2,20 @@ package replica
 
 import (
 	"fmt"
-	"reflect"
 	"runtime"
 	"testing"
 	"time"
 
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 )
 
 // TestRestGivesMemoryBack has a replica come to rest after much work: block lists that lie in the index leave the memory, and are
 // still there when asked for.
 func TestRestGivesMemoryBack(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "content"})
-	known := func(r *Replica) bool { rec := r.recordAt("f"); return rec != nil && rec.blocks() != nil }
+	known := func(r *Replica) bool { rec := r.catalog.Record("f"); return rec != nil && rec.Blocks() != nil }
 	eventually(t, "the file to be published", func() (why string) {
 		n.inLoop(func(r *Replica) {
 			if !known(r) {
@@ -37,54 +37,11 @@ func TestRestGivesMemoryBack(t *testing.T) {
 		return why
 	})
 	n.inLoop(func(r *Replica) {
-		list, err := r.blockList("f")
+		list, err := r.catalog.BlockList("f")
 		if err != nil || list.Root() != r.tree.Get("f").Content {
 			t.Errorf("block list at rest = %v, %v, want that of the content", list, err)
 		}
 	})
-}
-
-// TestLargeGroupDropsItsLists holds that short block lists leave the memory with a large group, and with no other.
-func TestLargeGroupDropsItsLists(t *testing.T) {
-	for _, n := range []int{largeGroup - 1, largeGroup} {
-		r := &Replica{}
-		var group []index.Change
-		for i := range n {
-			group = append(group, index.Change{Path: fmt.Sprint(i)})
-			r.record(fmt.Sprint(i)).setBlocks(merkle.BlockList{{Size: 1}})
-		}
-		r.paths.mark("0", dirty)
-		r.dropLists(group)
-		if r.recordAt("0").blocks() == nil {
-			t.Errorf("group of %d: the list of a path that has changed again is dropped", n)
-		}
-		if got, want := r.recordAt("1").blocks() == nil, n == largeGroup; got != want {
-			t.Errorf("group of %d: list dropped = %v, want %v", n, got, want)
-		}
-	}
-}
-
-// TestRecordHoldsAll holds that a record gives back what it was given.
-func TestRecordHoldsAll(t *testing.T) {
-	disk := index.Disk{Kind: merkle.File, Mode: 0o644, Inode: 1, Size: 2, MTime: 3, Checked: 4, Looked: 5}
-	full := disk
-	full.XattrHash, full.Refused, full.Owner = merkle.Hash{6}, "user.a\x00", "0:0"
-	list := merkle.BlockList{{Hash: merkle.Hash{7}, Size: 8}}
-	var rec record
-	for _, d := range []index.Disk{disk, full, disk} {
-		rec.setBlocks(list)
-		rec.setHint(9)
-		if rec.setDisk(d); rec.disk() != d || rec.hint() != 9 || !reflect.DeepEqual(rec.blocks(), list) {
-			t.Errorf("record = %+v, %d, %v, want %+v, 9, %v", rec.disk(), rec.hint(), rec.blocks(), d, list)
-		}
-		rec.setHint(0)
-		if rec.setBlocks(nil); rec.disk() != d || rec.hint() != 0 || rec.blocks() != nil {
-			t.Errorf("record without hint and list = %+v, %d, %v, want %+v", rec.disk(), rec.hint(), rec.blocks(), d)
-		}
-	}
-	if rec.rare != nil {
-		t.Error("what is rare is kept although there is nothing")
-	}
 }
 
 // maxFileMemory is how many bytes of memory a file may take, names included.
@@ -94,7 +51,8 @@ const maxFileMemory = 200
 func fileMemory(n int) float64 {
 	const each = 100 // files in a directory, and entries that one operation touched
 	r := &Replica{}
-	r.highest = make(map[merkle.NodeID]merkle.Stamp)
+	r.catalog = catalog.New(catalog.Options{})
+	r.tree = &r.catalog.Tree
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)

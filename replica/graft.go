@@ -72,7 +72,7 @@ func (r *Replica) setApart(t *subtree) (plain []int) {
 func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) bool {
 	_, missing := r.missingInodes[res.info.Inode]
 	if !res.stable || res.open || len(res.Over) > 0 || res.info.Links > 1 || missing || r.marks[res.info.Inode] != nil ||
-		r.recordAt(job.path) != nil || r.ignores(job.path, false) {
+		r.catalog.Record(job.path) != nil || r.ignores(job.path, false) {
 		return false
 	}
 	return r.isIdle(job.path, inbound|runnable|retrying) && r.stillAsRead(job, res, survey)
@@ -126,12 +126,12 @@ func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int
 // graftDir is graft for the files of one directory. The first small ones that it gets are its bundle.
 func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Author) (left []int) {
 	dir := p.path
-	if len(jobs) == 0 || !r.tree.Get(dir).IsDir() || r.diskAt(dir).Kind != merkle.Dir || r.at(dir).is(changedHere|onHold) {
+	if len(jobs) == 0 || !r.tree.Get(dir).IsDir() || r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.at(dir).is(changedHere|onHold) {
 		return jobs
 	}
 	slices.SortFunc(jobs, func(i, j int) int { return strings.Compare(t.jobs[i].path, t.jobs[j].path) })
-	b, first := newBundled(len(jobs)), p.first && len(r.tree.Bundle(dir)) == 0 && r.commit.unsaved[dir] == nil
-	version := &r.backups.lineage.Mark(reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by), nil, r.horizon).Version
+	b, first := newBundled(len(jobs)), p.first && len(r.tree.Bundle(dir)) == 0 && !r.catalog.HasUnsavedBundle(dir)
+	version := &r.backups.lineage.Mark(reconcile.Publish(nil, &merkle.Attributes{Kind: merkle.File}, by), nil, r.catalog.Horizon()).Version
 	for _, i := range jobs {
 		path, res := t.jobs[i].path, &t.results[i]
 		if !r.isIdle(path, 0) || r.tree.Get(path) != nil {
@@ -151,7 +151,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 		r.noteFit(path, disk, e)
 	}
 	if len(b.Files) > 0 {
-		r.stamped(by)
+		r.catalog.Stamped(by)
 		r.agreeBundle(dir, b, "published", r.notePublished)
 		r.tellBundle(dir, b, nil)
 	}

@@ -179,9 +179,9 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 		size, mtime int64
 	}
 	there := make(map[file]bool)
-	for path, rec := range r.allRecords() {
-		if c := r.at(path).change; rec.disk().Kind != merkle.Dir && (c == nil || c.attrs != nil) {
-			there[file{rec.disk().Inode, rec.disk().Size, rec.disk().MTime}] = true
+	for path, rec := range r.catalog.AllRecords() {
+		if c := r.at(path).change; rec.Disk().Kind != merkle.Dir && (c == nil || c.attrs != nil) {
+			there[file{rec.Disk().Inode, rec.Disk().Size, rec.Disk().MTime}] = true
 		}
 	}
 	for _, c := range r.paths.changes() {
@@ -196,7 +196,7 @@ func (r *Replica) notMoved(guarded []*change) (out []*change) {
 		}
 	}
 	for _, c := range guarded {
-		if d := r.diskAt(c.path); c.attrs != nil || !there[file{d.Inode, d.Size, d.MTime}] {
+		if d := r.catalog.CurrentDisk(c.path); c.attrs != nil || !there[file{d.Inode, d.Size, d.MTime}] {
 			out = append(out, c)
 		}
 	}

@@ -156,7 +156,7 @@ func TestRestoredIndexResurrectsNothing(t *testing.T) {
 			w := connect(a, b)
 			holds(t, base, a, b)
 			until(t, "both know what the other has seen", func() (know bool) {
-				a.inLoop(func(r *Replica) { know = r.members[b.replica().Node()].Covers(r.seen) })
+				a.inLoop(func(r *Replica) { know = r.members[b.replica().Node()].Covers(r.catalog.Seen()) })
 				return know
 			})
 			w.cut()
@@ -224,7 +224,7 @@ func TestWhatIsLostHereWasNotDeleted(t *testing.T) {
 			holds(t, want, a, b)
 			stamp := max(a.entry("f").Version.Stamp, a.entry("d/g").Version.Stamp)
 			until(t, "everybody is known to have seen it", func() (seen bool) {
-				b.inLoop(func(r *Replica) { seen = r.horizon.Of(a.replica().Node()) >= stamp })
+				b.inLoop(func(r *Replica) { seen = r.catalog.Horizon().Of(a.replica().Node()) >= stamp })
 				return seen
 			})
 			w.cut()
@@ -310,7 +310,7 @@ func TestSeenGoesWithTheRootItWasToldWith(t *testing.T) {
 			}
 			r.members[p.id] = r.members[p.id].With(newer, 1) // as a third node may tell
 			r.compareRoots(p)
-			if got := r.seen.Of(newer); got != 0 {
+			if got := r.catalog.Seen().Of(newer); got != 0 {
 				t.Errorf("a takes itself to have seen stamp %d of a node that it knows nothing of", got)
 			}
 		})

@@ -12,6 +12,7 @@ import (
 	"resonate/ignore"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 )
 
 // Ignored paths follow one rule: a local change never changes the tree, and a peer's change changes the tree but never
@@ -42,7 +43,7 @@ func isRuleFile(path string) bool {
 // staysBehind tells whether the directory of path stands here although it is not agreed any more.
 func (r *Replica) staysBehind(path string) bool {
 	dir, _ := merkle.SplitPath(path)
-	if dir == "" || r.diskAt(dir).Kind != merkle.Dir {
+	if dir == "" || r.catalog.CurrentDisk(dir).Kind != merkle.Dir {
 		return false
 	}
 	e := r.tree.Get(dir)
@@ -52,8 +53,8 @@ func (r *Replica) staysBehind(path string) bool {
 // ignoresKnown tells whether what is recorded at a path, or else agreed, is ignored here.
 func (r *Replica) ignoresKnown(path string) bool {
 	kind := merkle.Kind(0)
-	if rec := r.recordAt(path); rec != nil {
-		kind = rec.disk().Kind
+	if rec := r.catalog.Record(path); rec != nil {
+		kind = rec.Disk().Kind
 	}
 	if kind == 0 {
 		if e := r.tree.Get(path); e != nil {
@@ -78,12 +79,12 @@ func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 	} else if len(r.at(path).incoming) == 0 {
 		r.problem(path, "", "")
 	}
-	if have := r.diskAt(path).Kind; have != 0 && (have == merkle.Dir) != (info.Kind == beneath.Dir) && !r.ignoresKnown(path) {
+	if have := r.catalog.CurrentDisk(path).Kind; have != 0 && (have == merkle.Dir) != (info.Kind == beneath.Dir) && !r.ignoresKnown(path) {
 		r.foundMissing(path, scan) // what was synced is gone; what stands in its place is another matter
 		return
 	}
 	r.markIgnored(path)
-	if rec := r.recordAt(path); info.Kind == beneath.Dir || (rec != nil && rec.disk().Kind == merkle.Dir) {
+	if rec := r.catalog.Record(path); info.Kind == beneath.Dir || (rec != nil && rec.Disk().Kind == merkle.Dir) {
 		for below := range r.tree.All(path) {
 			r.markIgnored(below)
 		}
@@ -101,9 +102,9 @@ func (r *Replica) markIgnored(path string) {
 			r.withdraw(path)
 		}
 	}
-	if rec := r.recordAt(path); rec != nil && rec.disk().Kind != 0 && !rec.ignored {
-		rec.ignored = true
-		rec.acquit()
+	if rec := r.catalog.Record(path); rec != nil && rec.Disk().Kind != 0 && !rec.Ignored {
+		rec.Ignored = true
+		rec.Acquit()
 		r.touch(path)
 	}
 }
@@ -112,17 +113,17 @@ func (r *Replica) markIgnored(path string) {
 // deletion.
 func (r *Replica) missingIgnored(path string) bool {
 	r.noteLeftShrank(path)
-	rec := r.recordAt(path)
+	rec := r.catalog.Record(path)
 	if r.ignoresKnown(path) {
 		r.markIgnored(path)
 		r.resume(path)
 		return true
 	}
 	r.paths.unmark(path, leftBehind)
-	if rec != nil && rec.ignored {
+	if rec != nil && rec.Ignored {
 		r.dropDisk(path)
 	}
-	if rec == nil || rec.disk().Kind == 0 {
+	if rec == nil || rec.Disk().Kind == 0 {
 		if h := r.at(path).held; h.fact() == reconcile.Undoing && h.attrs == nil { // it is as it was found
 			return true
 		}
@@ -145,16 +146,16 @@ func (r *Replica) noteLeftShrank(path string) {
 // unmarkIgnored unmarks a path that is on disk and no longer ignored. It returns true if the file is unchanged, and a
 // newer version will replace it.
 func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
-	rec := r.recordAt(path)
-	if rec == nil || (!rec.ignored && !rec.behind) {
+	rec := r.catalog.Record(path)
+	if rec == nil || (!rec.Ignored && !rec.Behind) {
 		return false
 	}
-	rec.ignored = false
+	rec.Ignored = false
 	r.touch(path)
-	if !rec.behind {
+	if !rec.Behind {
 		return false
 	}
-	if !folder.SameDisk(rec.disk(), info) || !r.tree.Get(path).Live() {
+	if !folder.SameDisk(rec.Disk(), info) || !r.tree.Get(path).Live() {
 		r.dropDisk(path)
 		return false
 	}
@@ -166,7 +167,7 @@ func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 // fetchAbsent queues the agreed version of a path that is missing here because it was ignored.
 func (r *Replica) fetchAbsent(path string) {
 	e := r.tree.Get(path)
-	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.leftAt(path).Kind == 0 && !r.isShelved(path) {
+	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.catalog.LastDisk(path).Kind == 0 && !r.isShelved(path) {
 		return
 	}
 	r.take(r.agreedVersion(path))
@@ -181,12 +182,12 @@ func (r *Replica) wanted(path string) bool {
 
 // unseenHere tells whether a change was made without knowledge of what is agreed at its path.
 func (r *Replica) unseenHere(c *change) bool {
-	return reconcile.Unseen(r.tree.Get(c.path), r.diskAt(c.path).Kind, c.attrs)
+	return reconcile.Unseen(r.tree.Get(c.path), r.catalog.CurrentDisk(c.path).Kind, c.attrs)
 }
 
 // agreeUnseen makes a plan for what is ignored here agreed, and leaves the disk alone.
 func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
-	mine, rec := r.tree.Get(in.path), r.recordAt(in.path)
+	mine, rec := r.tree.Get(in.path), r.catalog.Record(in.path)
 	if r.isElsewhere(in.path) && plan.Copy == mine && mine.Version.Author == r.self {
 		return // it may be a rename that no peer knows of yet
 	}
@@ -194,12 +195,12 @@ func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 		return
 	}
 	switch {
-	case rec == nil || rec.disk().Kind == 0 || mine.ContentHash() == plan.Entry.ContentHash():
-	case plan.Entry.Kind != rec.disk().Kind:
+	case rec == nil || rec.Disk().Kind == 0 || mine.ContentHash() == plan.Entry.ContentHash():
+	case plan.Entry.Kind != rec.Disk().Kind:
 		r.dropDisk(in.path)
-	case rec.disk().Kind != merkle.Dir:
-		rec.ignored, rec.behind = true, true
-		rec.setBlocks(nil)
+	case rec.Disk().Kind != merkle.Dir:
+		rec.Ignored, rec.Behind = true, true
+		rec.SetBlocks(nil)
 		r.touch(in.path)
 	}
 	in.hint = 0
@@ -346,7 +347,7 @@ func (r *Replica) leaveDir(dir string) {
 
 // findLeft finds the directories that stand here and are not agreed, as an earlier run has left them.
 func (r *Replica) findLeft() {
-	for path := range r.recordsWhere(func(rec *record) bool { return rec.kind == merkle.Dir }) {
+	for path := range r.catalog.RecordsWhere(func(rec *catalog.Record) bool { return rec.Kind == merkle.Dir }) {
 		if !r.tree.Get(path).Live() {
 			r.paths.mark(path, leftBehind)
 		}
@@ -356,7 +357,7 @@ func (r *Replica) findLeft() {
 // lingerLeft looks again at the directories that stayed: their contents may be gone.
 func (r *Replica) lingerLeft() {
 	for dir := range r.paths.with(leftBehind) {
-		if r.recordAt(dir) == nil || r.diskAt(dir).Kind != merkle.Dir || r.tree.Get(dir).Live() {
+		if r.catalog.Record(dir) == nil || r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.tree.Get(dir).Live() {
 			r.endLeft(dir)
 			continue
 		}

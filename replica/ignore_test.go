@@ -52,7 +52,7 @@ func settledAs(t testing.TB, live []string, want map[*node]tree) {
 func (n *node) marked(path string, want bool) {
 	n.t.Helper()
 	until(n.t, n.name+" has judged "+path, func() (is bool) {
-		n.inLoop(func(r *Replica) { is = r.recordAt(path) != nil && r.recordAt(path).ignored == want })
+		n.inLoop(func(r *Replica) { is = r.catalog.Record(path) != nil && r.catalog.Record(path).Ignored == want })
 		return is
 	})
 }
@@ -331,9 +331,9 @@ func TestDeletedDirectoryOfAgreedAndIgnored(t *testing.T) {
 // that is on its way may give it something new to tell.
 func (n *node) toldAll() (all bool) {
 	n.inLoop(func(r *Replica) {
-		all = len(r.peers) > 0 && r.horizon.Equal(r.seen)
+		all = len(r.peers) > 0 && r.catalog.Horizon().Equal(r.catalog.Seen())
 		for _, p := range r.peers {
-			all = all && r.members[p.id].Equal(r.seen) && p.toldAt.IsZero() &&
+			all = all && r.members[p.id].Equal(r.catalog.Seen()) && p.toldAt.IsZero() &&
 				p.told == rootKey{r.tree.Root().State, r.knowledge()}
 		}
 	})

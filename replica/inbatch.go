@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/flush"
 	"resonate/syncproto"
 )
@@ -208,7 +209,7 @@ func (r *Replica) intendBatch(parts []*incoming) error {
 	intents := make([]index.Intent, len(parts))
 	for n, in := range parts {
 		intents[n] = index.Intent{Path: in.path, Entry: in.theirs, Disk: in.disk, Hint: in.hint, Temp: in.temp, Batch: true}
-		if len(in.fetched) <= maxIntentBlocks {
+		if len(in.fetched) <= catalog.MaxIntentBlocks {
 			intents[n].Blocks = in.fetched
 		}
 	}

@@ -93,7 +93,7 @@ func (r *Replica) attach(in *incoming, b *inBundle) {
 	r.received.sum += b.files.Bytes()
 	for i := range b.files {
 		if i == 0 || b.files[i].Version != b.files[i-1].Version {
-			r.noteStamps(b.files[i].Version.Vector)
+			r.catalog.NoteStamps(b.files[i].Version.Vector)
 		}
 	}
 }
@@ -187,8 +187,8 @@ func (r *Replica) isNewHere(in *incoming) bool {
 	}
 	for i, path := range b.paths {
 		v := b.files[i].Version
-		seen := (i == 0 || v != b.files[i-1].Version) && r.horizon.Covers(v.Vector) && r.seen.Covers(v.Vector)
-		if seen || r.at(path).is(unpublished) || r.records.loose[path] != nil {
+		seen := (i == 0 || v != b.files[i-1].Version) && r.catalog.Horizon().Covers(v.Vector) && r.catalog.Seen().Covers(v.Vector)
+		if seen || r.at(path).is(unpublished) || r.catalog.HasLooseRecord(path) {
 			return false
 		}
 	}

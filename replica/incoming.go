@@ -157,7 +157,7 @@ func (r *Replica) take(in *incoming) {
 		r.paths.mark(in.path, lingering)
 	}
 	noteLink(r.coming, in.path, in.theirs)
-	r.noteStamps(in.theirs.Version.Vector)
+	r.catalog.NoteStamps(in.theirs.Version.Vector)
 	queue := r.at(in.path).incoming
 	if n := len(queue); n > 0 {
 		last := queue[n-1]
@@ -215,7 +215,7 @@ func (r *Replica) fetchFirst(path string, data []byte) {
 // agreedVersion returns what is agreed at a path, as a version that is to be put on disk.
 func (r *Replica) agreedVersion(path string) *incoming {
 	e := r.tree.Get(path)
-	blocks, err := r.blockList(path)
+	blocks, err := r.catalog.BlockList(path)
 	// the list is damaged, or of an earlier version: a peer is asked for it
 	if err != nil || blocks.Root() != e.Content {
 		blocks = nil

@@ -31,7 +31,7 @@ func endSwap(r *Replica, i index.Intent, held []string) error {
 	}
 	for _, name := range held {
 		old, err := r.root.Lstat(name)
-		if err != nil || old.Inode == i.Disk.Inode || old.Inode != r.diskAt(i.Path).Inode && !r.holdsOld(i, name) {
+		if err != nil || old.Inode == i.Disk.Inode || old.Inode != r.catalog.CurrentDisk(i.Path).Inode && !r.holdsOld(i, name) {
 			continue
 		}
 		now, err := r.root.Lstat(i.Path)

@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/watcher"
 )
 
@@ -58,14 +59,14 @@ func dropLink(links map[merkle.Hash]map[string]bool, path string, e *merkle.Entr
 
 // siblings returns the other names that path shares an inode with here, by what is agreed and recorded, in order.
 func (r *Replica) siblings(path string) (out []string) {
-	mine, inode := r.tree.Get(path), r.diskAt(path).Inode
+	mine, inode := r.tree.Get(path), r.catalog.CurrentDisk(path).Inode
 	if mine == nil || mine.Link.IsZero() || inode == 0 {
 		return nil
 	}
 	for q := range r.linked[mine.Link] {
 		if e := r.tree.Get(q); e == nil || e.Link != mine.Link {
 			delete(r.linked[mine.Link], q)
-		} else if d := r.diskAt(q); q != path && d.Kind == merkle.File && d.Inode == inode {
+		} else if d := r.catalog.CurrentDisk(q); q != path && d.Kind == merkle.File && d.Inode == inode {
 			out = append(out, q)
 		}
 	}
@@ -89,7 +90,7 @@ func (l *linking) noteInode(inode uint64, path string, e *merkle.Entry) {
 
 // strangers returns the names that share an inode with path here and are agreed to be another file.
 func (r *Replica) strangers(path string) (out []string) {
-	inode := r.diskAt(path).Inode
+	inode := r.catalog.CurrentDisk(path).Inode
 	if r.inodes[inode] == nil {
 		return nil
 	}
@@ -98,7 +99,7 @@ func (r *Replica) strangers(path string) (out []string) {
 		return nil
 	}
 	for q := range r.inodes[inode] {
-		e, d := r.tree.Get(q), r.diskAt(q)
+		e, d := r.tree.Get(q), r.catalog.CurrentDisk(q)
 		switch {
 		case d.Kind != merkle.File || d.Inode != inode:
 			delete(r.inodes[inode], q)
@@ -143,14 +144,14 @@ func (r *Replica) joinLinks() {
 		names[inode] = append(names[inode], c.path)
 		found[inode] = c
 		siblings := r.siblings(c.path)
-		if r.diskAt(c.path).Inode != inode || len(siblings) == 0 {
+		if r.catalog.CurrentDisk(c.path).Inode != inode || len(siblings) == 0 {
 			unknown = true
 		}
 		names[inode] = append(names[inode], siblings...)
 	}
 	if unknown {
-		for path, rec := range r.recordsWhere(func(rec *record) bool { return found[rec.inode] != nil && rec.kind == merkle.File }) {
-			names[rec.inode] = append(names[rec.inode], path)
+		for path, rec := range r.catalog.RecordsWhere(func(rec *catalog.Record) bool { return found[rec.Inode] != nil && rec.Kind == merkle.File }) {
+			names[rec.Inode] = append(names[rec.Inode], path)
 		}
 	}
 	for path, c := range r.paths.changes() { // new names whose changes wait, and that have no record yet
@@ -167,7 +168,7 @@ func (r *Replica) joinLinks() {
 // readAsRecorded tells whether a name of a file was read again and found to be what it was. Nobody has made a link
 // there: where names of different files share the inode, these are about to part (see refit).
 func (r *Replica) readAsRecorded(c *change) bool {
-	mine, disk := r.tree.Get(c.path), r.diskAt(c.path)
+	mine, disk := r.tree.Get(c.path), r.catalog.CurrentDisk(c.path)
 	return mine.Live() && !mine.Link.IsZero() && mine.Content == c.attrs.Content && disk.Inode == c.disk.Inode && disk.Size == c.disk.Size &&
 		disk.MTime == c.disk.MTime && disk.Mode == c.disk.Mode && disk.XattrHash == c.disk.XattrHash && disk.Owner == c.disk.Owner
 }
@@ -176,7 +177,7 @@ func (r *Replica) readAsRecorded(c *change) bool {
 func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 	var id merkle.Hash
 	for _, path := range paths {
-		if e := r.tree.Get(path); e.Live() && id.IsZero() && r.diskAt(path).Inode == c.disk.Inode {
+		if e := r.tree.Get(path); e.Live() && id.IsZero() && r.catalog.CurrentDisk(path).Inode == c.disk.Inode {
 			id = e.Link
 			// A new name gets the agreed mtime too, which this disk may have rounded. Peers link only equal entries.
 			c.attrs.MTime = r.unroundedMTime(&change{path: path, attrs: c.attrs, disk: c.disk})
@@ -258,7 +259,7 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 			continue
 		}
 		mine := r.tree.Get(path)
-		here := mine.Live() && mine.Content == e.Content && r.diskAt(path).Kind == merkle.File && r.at(path).held == nil
+		here := mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File && r.at(path).held == nil
 		if first := queue[0]; path != in.path && first.theirs.Content == e.Content && (first.fetching || first.temp != "" || here) {
 			return false, waitError{path}
 		}
@@ -290,9 +291,9 @@ var errNoLink = errors.New("no hard link")
 
 // linkWith is linkTo for one path; where links are refused, an error that wraps errNoLink tells why.
 func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, error) {
-	other, disk := r.tree.Get(path), r.diskAt(path)
+	other, disk := r.tree.Get(path), r.catalog.CurrentDisk(path)
 	if path == in.path || !other.Live() || !sameFile(other, e) || disk.Kind != merkle.File || !r.asAgreed(disk, other) ||
-		disk.Inode == r.diskAt(in.path).Inode || r.at(path).held != nil || r.leaves(path) {
+		disk.Inode == r.catalog.CurrentDisk(in.path).Inode || r.at(path).held != nil || r.leaves(path) {
 		return false, nil
 	}
 	if r.at(path).is(unpublished) {
@@ -334,12 +335,12 @@ func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
 // (nil) until it is read again. Then the link has none either.
 func (r *Replica) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockList, bool) {
 	for _, p := range []string{from, path} {
-		if blocks, err := r.blockList(p); err == nil && blocks.Root() == e.Content {
+		if blocks, err := r.catalog.BlockList(p); err == nil && blocks.Root() == e.Content {
 			return blocks, true
 		}
 	}
 	mine := r.tree.Get(path)
-	return nil, mine.Live() && mine.Content == e.Content && r.diskAt(path).Kind == merkle.File
+	return nil, mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
 // sameFile tells whether two entries may be names of one file: they share an ID and all that an inode holds.
@@ -365,16 +366,16 @@ func (r *Replica) partsFrom(path string, e *merkle.Entry) bool {
 // It returns the names whose record differs from had: a program wrote to the file through one of them, and that change
 // is yet to be found. For a moment, names of other files may share the inode: see refit.
 func (r *Replica) recordOtherNames(path string, had index.Disk) (written []string) {
-	from := r.diskAt(path)
+	from := r.catalog.CurrentDisk(path)
 	for _, q := range append(r.siblings(path), r.strangers(path)...) {
-		rec := r.record(q)
-		if rec.disk().Size != had.Size || rec.disk().MTime != had.MTime {
+		rec := r.catalog.EnsureRecord(q)
+		if rec.Disk().Size != had.Size || rec.Disk().MTime != had.MTime {
 			written = append(written, q)
 			continue
 		}
 		disk := from
-		disk.Refused = rec.disk().Refused
-		rec.setDisk(disk)
+		disk.Refused = rec.Disk().Refused
+		rec.SetDisk(disk)
 		r.touch(q)
 	}
 	return written
@@ -383,10 +384,10 @@ func (r *Replica) recordOtherNames(path string, had index.Disk) (written []strin
 // lookAtOtherNames looks at the other names of the file that was at path. A change made through path has raised no
 // event for them. The caller must not have replaced the record of path yet.
 func (r *Replica) lookAtOtherNames(path string) {
-	inode := r.diskAt(path).Inode
+	inode := r.catalog.CurrentDisk(path).Inode
 	names := r.siblings(path)
 	for q := range r.inodes[inode] { // path may not be agreed as a name of this file yet
-		if d := r.diskAt(q); q != path && d.Kind == merkle.File && d.Inode == inode && !slices.Contains(names, q) {
+		if d := r.catalog.CurrentDisk(q); q != path && d.Kind == merkle.File && d.Inode == inode && !slices.Contains(names, q) {
 			names = append(names, q)
 		}
 	}

@@ -110,7 +110,7 @@ func TestAttributeSetInTheSameTick(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.recordAt("f").looked, r.recordAt("f").ctime = info.CTime+int64(time.Millisecond), info.CTime
+		r.catalog.Record("f").Looked, r.catalog.Record("f").CTime = info.CTime+int64(time.Millisecond), info.CTime
 		if r.lookSince("f"); r.at("f").change == nil {
 			t.Error("it is not found when all is at rest")
 		}

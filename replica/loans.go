@@ -140,7 +140,7 @@ func (r *Replica) loanAnswered(from *peer, m *syncproto.Loan) {
 
 // returnLoan gives a loan back, behind the changes that were made under it.
 func (r *Replica) returnLoan(b *borrowing) {
-	b.lender.tellInOrder(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: r.highest[r.self]})
+	b.lender.tellInOrder(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: r.catalog.Highest(r.self)})
 }
 
 // lend answers a node that asks for a loan.

@@ -130,11 +130,11 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	if r.unmarkIgnored(path, info) {
 		return
 	}
-	rec := r.recordAt(path)
-	if info.Kind != beneath.Dir && rec != nil && rec.disk().Kind == merkle.Dir {
+	rec := r.catalog.Record(path)
+	if info.Kind != beneath.Dir && rec != nil && rec.Disk().Kind == merkle.Dir {
 		r.foundMissingBelow(path, scan)
 	}
-	if rec != nil && rec.inode != info.Inode {
+	if rec != nil && rec.Inode != info.Inode {
 		r.lookAtOtherNames(path)
 	}
 	r.detectMove(path, info)
@@ -170,7 +170,7 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 	if r.holdsAsFound(path, info, scan) || scan && r.beingRead(path, info) {
 		return
 	}
-	rec, disk := r.recordAt(path), r.leftAt(path)
+	rec, disk := r.catalog.Record(path), r.catalog.LastDisk(path)
 	if r.unwritten(path, info, scan, &disk) {
 		var attrs merkle.Attributes
 		e := r.tree.Get(path)
@@ -178,7 +178,7 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 			attrs = e.Attributes
 		}
 		second := info.Links > 1 && e.Live() && e.Link.IsZero()
-		if !r.attributesDiffer(path, info, !scan, &attrs, &disk) && rec.disk().Mode == info.Mode && !second {
+		if !r.attributesDiffer(path, info, !scan, &attrs, &disk) && rec.Disk().Mode == info.Mode && !second {
 			r.lookedAt(path, disk, scan)
 			r.unchanged(path)
 			return
@@ -198,14 +198,14 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 
 // foundSimple handles what has no content to be read: directories and symlinks.
 func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath.Info, scan bool) {
-	rec := r.recordAt(path)
+	rec := r.catalog.Record(path)
 	disk := folder.DiskOf(info)
-	same := rec != nil && folder.SameDisk(rec.disk(), info)
+	same := rec != nil && folder.SameDisk(rec.Disk(), info)
 	if e := r.tree.Get(path); same && attrs.Kind == merkle.Symlink && e.Live() {
 		same = e.Target == attrs.Target
 	}
 	if same {
-		disk = rec.disk()
+		disk = rec.Disk()
 		disk.CTime = info.CTime
 	}
 	differ := r.attributesDiffer(path, info, !scan, &attrs, &disk)
@@ -214,9 +214,9 @@ func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath
 		r.lookedAt(path, disk, scan)
 		r.unchanged(path)
 		return
-	case rec != nil && attrs.Kind == merkle.Dir && rec.disk().Kind == merkle.Dir && rec.disk().Mode == info.Mode &&
-		disk.XattrHash == rec.disk().XattrHash && disk.Owner == rec.disk().Owner:
-		disk.Refused = rec.disk().Refused
+	case rec != nil && attrs.Kind == merkle.Dir && rec.Disk().Kind == merkle.Dir && rec.Disk().Mode == info.Mode &&
+		disk.XattrHash == rec.Disk().XattrHash && disk.Owner == rec.Disk().Owner:
+		disk.Refused = rec.Disk().Refused
 		r.setDisk(path, disk, nil) // another directory of the same name: what lies in it is looked at by itself
 		r.unchanged(path)
 		return
@@ -238,13 +238,13 @@ func (r *Replica) modeChanged(path string, info beneath.Info) bool {
 // unchanged notes that path is as recorded: an earlier change that waits has been taken back.
 func (r *Replica) unchanged(path string) {
 	r.paths.setChange(path, nil)
-	if rec := r.recordAt(path); rec != nil && (rec.suspect || r.at(path).held != nil || r.at(path).is(onHoldBefore)) {
-		rec.acquit()
+	if rec := r.catalog.Record(path); rec != nil && (rec.Suspect || r.at(path).held != nil || r.at(path).is(onHoldBefore)) {
+		rec.Acquit()
 		r.touch(path)
 	}
 	r.paths.setHeld(path, nil)
 	r.paths.unmark(path, onHoldBefore)
-	unlisted := r.unreadable(path) && r.diskAt(path).Kind == merkle.Dir // only a listing ends that problem
+	unlisted := r.unreadable(path) && r.catalog.CurrentDisk(path).Kind == merkle.Dir // only a listing ends that problem
 	if !r.at(path).is(leftBehind) && !unlisted {
 		r.problem(path, "", "")
 	}

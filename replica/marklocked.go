@@ -148,7 +148,7 @@ func (r *Replica) adopt(m *lockMark) {
 // noteForMark takes note of a path whose record has changed: what stands there is another file, perhaps.
 func (r *Replica) noteForMark(path string) {
 	if len(r.marks) > 0 {
-		if m := r.marks[r.diskAt(path).Inode]; m != nil {
+		if m := r.marks[r.catalog.CurrentDisk(path).Inode]; m != nil {
 			r.movedMark(m, path)
 		}
 	}
@@ -214,7 +214,7 @@ func (r *Replica) markable(path string) *lockMark {
 		return nil
 	}
 	info, err := r.root.Lstat(path)
-	if err != nil || !folder.SameDisk(r.diskAt(path), info) || info.Links > 1 || info.Mode&folder.WriteBits == 0 || r.stillMarked(path, info.Inode) {
+	if err != nil || !folder.SameDisk(r.catalog.CurrentDisk(path), info) || info.Links > 1 || info.Mode&folder.WriteBits == 0 || r.stillMarked(path, info.Inode) {
 		return nil // of several names, only some may lie in the scope
 	}
 	return &lockMark{Mark: folder.Mark{Path: path, Inode: info.Inode, Bits: info.Mode & folder.WriteBits}, scope: s}

@@ -223,7 +223,8 @@ func TestMeetsWhereManyHaveWritten(t *testing.T) {
 				all = append(all, merkle.Component{Node: merkle.NodeID{1, byte(i >> 8), byte(i)}, Stamp: merkle.Stamp(time.Now().UnixMicro())})
 			}
 			a.inLoop(func(r *Replica) {
-				r.seen, r.horizon = r.seen.Join(all), all
+				r.catalog.AddSeen(all)
+				r.catalog.SetHorizon(all)
 				for _, c := range all[:row.members] {
 					r.members[c.Node] = all
 				}
@@ -232,7 +233,7 @@ func TestMeetsWhereManyHaveWritten(t *testing.T) {
 			holds(t, tree{"a": "a", "b": "b"}, a, b)
 			eventually(t, "b knows what a has seen", func() (missing string) {
 				b.inLoop(func(r *Replica) {
-					if !r.seen.Covers(all) || !r.horizon.Covers(all) {
+					if !r.catalog.Seen().Covers(all) || !r.catalog.Horizon().Covers(all) {
 						missing = "it does not"
 					}
 				})

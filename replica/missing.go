@@ -53,7 +53,7 @@ func (r *Replica) foundGoneIn(dir string) {
 	}
 	for name := range r.tree.Children(dir) {
 		path := merkle.Join(dir, name)
-		if there[name] || r.diskAt(path).Kind == 0 {
+		if there[name] || r.catalog.CurrentDisk(path).Kind == 0 {
 			continue
 		}
 		if _, err := r.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {

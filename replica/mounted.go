@@ -154,7 +154,7 @@ func (h *Hold) awaitRename(ctx context.Context) error {
 		return nil
 	}
 	var unknown bool
-	if err := h.r.loop.Do(ctx, func() { unknown = h.r.diskAt(h.path).Kind == 0 }); err != nil || !unknown {
+	if err := h.r.loop.Do(ctx, func() { unknown = h.r.catalog.CurrentDisk(h.path).Kind == 0 }); err != nil || !unknown {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -174,7 +174,7 @@ func (h *Hold) addOtherNames() {
 	if e := r.tree.Get(h.path); e.Live() && h.o.Linked {
 		names = slices.Collect(maps.Keys(r.linked[e.Link]))
 	}
-	if len(r.missingInodes) > 0 && r.diskAt(h.path).Kind == 0 {
+	if len(r.missingInodes) > 0 && r.catalog.CurrentDisk(h.path).Kind == 0 {
 		if former, ok := r.missingInodes[r.diskNow(h.path).Inode]; ok && r.at(former).is(changedHere) {
 			names = append(names, former)
 		}

@@ -10,6 +10,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/syncproto"
 )
 
@@ -109,7 +110,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	}
 	op := &operation{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: by}
 	moved := reconcile.Moved(r.tree.Get(from), r.tree.Get(to), by)
-	_ = r.writeDown(index.Intent{Path: to, Entry: moved, Disk: r.diskAt(from), From: from, LetOut: true})
+	_ = r.catalog.WriteAhead(index.Intent{Path: to, Entry: moved, Disk: r.catalog.CurrentDisk(from), From: from, LetOut: true})
 	r.takeChanges(from)
 	r.reserveNewNames(from, to)
 	r.tellAll(op, nil)
@@ -117,7 +118,7 @@ func (r *Replica) publishMove(from, to string) bool {
 		r.pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 	}
 	op.entries = r.relocate(from, to, by)
-	r.stamped(by)
+	r.catalog.Stamped(by)
 	r.noteOperation(op, nil)
 	r.log.Debug("published a move", "from", from, "to", to)
 	return true
@@ -133,7 +134,7 @@ func (r *Replica) publishLateMove(from, to string) {
 	}
 	covers := folder.Below(to)
 	for path, h := range r.paths.hashings() {
-		if covers(path) && folder.SameDisk(r.diskAt(path), h.info) {
+		if covers(path) && folder.SameDisk(r.catalog.CurrentDisk(path), h.info) {
 			r.dropHashing(path)
 			wasRead(h.waiting)
 		}
@@ -164,7 +165,7 @@ func (r *Replica) giveChanges(taken map[string]*change) {
 
 // movable tells whether info, found at to, is what was agreed and on disk at from, and gone from there.
 func (r *Replica) movable(from, to string, info beneath.Info) bool {
-	c, e, d := r.at(from).change, r.tree.Get(from), r.diskAt(from)
+	c, e, d := r.at(from).change, r.tree.Get(from), r.catalog.CurrentDisk(from)
 	switch {
 	case c == nil || c.attrs != nil || !e.Live() || folder.Below(from)(to) || folder.Below(to)(from):
 		return false
@@ -178,7 +179,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	case d.Kind != merkle.Dir && (d.Size != info.Size || d.MTime != info.MTime):
 		return false
-	case r.diskAt(to).Kind != 0 || r.tree.Get(to).Live() || r.tree.HasLive(to):
+	case r.catalog.CurrentDisk(to).Kind != 0 || r.tree.Get(to).Live() || r.tree.HasLive(to):
 		return false
 	}
 	if r.ignoresPart(from, to) {
@@ -196,7 +197,7 @@ func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
 		return true
 	}
 	for name := range r.tree.Children(from) {
-		d := r.diskAt(merkle.Join(from, name))
+		d := r.catalog.CurrentDisk(merkle.Join(from, name))
 		if d.Kind == 0 {
 			continue
 		}
@@ -222,10 +223,10 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 	for _, path := range paths {
 		there := to + path[len(from):]
 		e := r.tree.Get(path)
-		rec := r.recordAt(path)
-		if e.Live() && e.Kind == merkle.File && rec != nil && rec.blocks() == nil && e.Size > 0 {
-			list, _ := r.blockList(path) // they lie under the old name there
-			rec.setBlocks(list)
+		rec := r.catalog.Record(path)
+		if e.Live() && e.Kind == merkle.File && rec != nil && rec.Blocks() == nil && e.Size > 0 {
+			list, _ := r.catalog.BlockList(path) // they lie under the old name there
+			rec.SetBlocks(list)
 		}
 		if e.Live() {
 			stood := r.tree.Get(there)
@@ -233,9 +234,9 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 			r.agreeUntold(path, r.backups.markPart(reconcile.Publish(e, nil, by), e))
 			n++
 		}
-		if rec != nil && rec.disk().Kind != 0 {
-			r.setRecord(there, rec)
-			r.setRecord(path, new(record))
+		if rec != nil && rec.Disk().Kind != 0 {
+			r.catalog.SetRecord(there, rec)
+			r.catalog.SetRecord(path, new(catalog.Record))
 			r.ownWrites.Drop(path)
 			r.touch(there)
 			r.touch(path)
@@ -316,18 +317,18 @@ func (r *Replica) derivable(op *operation) bool {
 // move renames op.from to op.to, if nothing stands there. Unpublished changes below it move along, and are published
 // under their new names.
 func (r *Replica) move(op *operation) bool {
-	rec := r.recordAt(op.from)
+	rec := r.catalog.Record(op.from)
 	dir, _ := merkle.SplitPath(op.to)
 	switch {
 	case folder.Below(op.from)(op.to), folder.Below(op.to)(op.from), r.tree.State(op.to) != op.stood:
 		return false
-	case r.tree.Get(op.to).Live(), r.tree.HasLive(op.to), r.diskAt(op.to).Kind != 0, r.at(op.to).is(unpublished):
+	case r.tree.Get(op.to).Live(), r.tree.HasLive(op.to), r.catalog.CurrentDisk(op.to).Kind != 0, r.at(op.to).is(unpublished):
 		return false
-	case rec == nil || rec.disk().Kind != r.tree.Get(op.from).Kind || (dir != "" && r.diskAt(dir).Kind != merkle.Dir):
+	case rec == nil || rec.Disk().Kind != r.tree.Get(op.from).Kind || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir):
 		return false
 	}
 	info, err := r.root.Lstat(op.from)
-	if err != nil || folder.KindOf(info.Kind) != rec.disk().Kind || info.Inode != rec.disk().Inode {
+	if err != nil || folder.KindOf(info.Kind) != rec.Disk().Kind || info.Inode != rec.Disk().Inode {
 		return false
 	}
 	intent, err := op.intend(r)
@@ -335,8 +336,8 @@ func (r *Replica) move(op *operation) bool {
 		return r.notDoneAsOne(op, err)
 	}
 	r.forgetOwnWrites(op.from)
-	if rec.disk().Kind != merkle.Dir {
-		r.noteOwnWrite(op.to, rec.disk())
+	if rec.Disk().Kind != merkle.Dir {
+		r.noteOwnWrite(op.to, rec.Disk())
 	}
 	err = r.inWritable(op.from, func() error {
 		return r.inWritable(op.to, func() error { return r.rename(op, intent.Temp) })
@@ -346,9 +347,9 @@ func (r *Replica) move(op *operation) bool {
 	}
 	op.entries = r.relocate(op.from, op.to, op.by)
 	r.touchedHere(op.to, info)
-	r.noteStamps(intent.Entry.Version.Vector)
+	r.catalog.NoteStamps(intent.Entry.Version.Vector)
 	for _, d := range []string{op.from, op.to} {
-		if dir, _ := merkle.SplitPath(d); r.recordAt(dir) != nil && r.recordAt(dir).hint() != 0 {
+		if dir, _ := merkle.SplitPath(d); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 {
 			r.paths.mark(dir, mtimeDue)
 		}
 	}

@@ -402,7 +402,7 @@ func TestNewDirectoryOfAnOldInode(t *testing.T) {
 		if err = errors.Join(err, statErr); err != nil {
 			t.Fatal(err)
 		}
-		r.recordAt("d").inode = info.Inode
+		r.catalog.Record("d").Inode = info.Inode
 		r.look("d", false)
 		if r.movedTo("e", info); r.tree.Get("e").Live() {
 			t.Error("d, which was removed, passes for moved to e")

@@ -57,7 +57,7 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 // isElsewhere tells whether the content of a path is on other machines alone, and may stay there.
 func (r *Replica) isElsewhere(path string) bool {
 	e := r.tree.Get(path)
-	return r.o.Lazy && e.Live() && e.Kind == merkle.File && r.leftAt(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path) && !r.ignores(path, false)
+	return r.o.Lazy && e.Live() && e.Kind == merkle.File && r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path) && !r.ignores(path, false)
 }
 
 // Fetch returns when the content that is agreed of a path is here, or nothing of it is to be had any more.
@@ -248,7 +248,7 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 		}
 		e := r.tree.Get(path)
 		r.setDisk(path, index.Disk{Kind: merkle.File, Mode: e.Mode & r.folder.AppliedMode(), Size: e.Size, MTime: e.MTime}, nil)
-		if err = r.writeDown(); err != nil {
+		if err = r.catalog.WriteAhead(); err != nil {
 			r.dropDisk(path)
 			return
 		}
@@ -292,7 +292,7 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 		return errors.Join(err, r.root.Remove("ondemand.remove", temp))
 	}
 	r.setDisk(path, disk, nil)
-	_ = r.writeDown() // where that fails, it is written down with what comes next
+	_ = r.catalog.WriteAhead() // where that fails, it is written down with what comes next
 	r.look(path, false)
 	return nil
 }
@@ -336,7 +336,7 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 	switch {
 	case !r.tree.Get(from).Live():
 		return false, syscall.ENOENT
-	case r.tree.Get(to).Live() || r.diskAt(to).Kind != 0:
+	case r.tree.Get(to).Live() || r.catalog.CurrentDisk(to).Kind != 0:
 		return false, syscall.EEXIST
 	}
 	_, uses, admitted := r.admitMove(from, to, time.Now())
@@ -352,7 +352,7 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 			return false, err
 		}
 		moved := reconcile.Moved(r.tree.Get(from), r.tree.Get(to), by)
-		if err := r.appendIntent(index.Intent{Path: to, Entry: moved, Disk: r.diskAt(from), From: from}); err != nil {
+		if err := r.appendIntent(index.Intent{Path: to, Entry: moved, Disk: r.catalog.CurrentDisk(from), From: from}); err != nil {
 			return false, err
 		}
 		if err := r.root.Move("ondemand.move", from, to); err != nil {

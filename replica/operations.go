@@ -110,9 +110,9 @@ func (o *operation) intent(r *Replica) index.Intent {
 	from := r.tree.Get(o.from)
 	if o.to == "" {
 		away := folder.KeptPath(o.from, time.Now())
-		return index.Intent{Path: o.from, Entry: reconcile.Publish(from, nil, o.by), Disk: r.diskAt(o.from), Temp: away}
+		return index.Intent{Path: o.from, Entry: reconcile.Publish(from, nil, o.by), Disk: r.catalog.CurrentDisk(o.from), Temp: away}
 	}
-	i := index.Intent{Path: o.to, Entry: reconcile.Moved(from, r.tree.Get(o.to), o.by), Disk: r.leftAt(o.from), From: o.from}
+	i := index.Intent{Path: o.to, Entry: reconcile.Moved(from, r.tree.Get(o.to), o.by), Disk: r.catalog.LastDisk(o.from), From: o.from}
 	if r.respells(o) {
 		i.Temp = r.folder.TempName()
 	}

@@ -91,7 +91,7 @@ func (r *Replica) precedingDir(path string) string {
 // the path then lay in a directory that stood there for a moment. No event need tell that it has gone.
 func (r *Replica) belowFile(path string) bool {
 	for dir, _ := merkle.SplitPath(path); dir != "" && !r.tree.Get(dir).IsDir(); dir, _ = merkle.SplitPath(dir) {
-		if kind := r.diskAt(dir).Kind; kind != 0 && kind != merkle.Dir && r.at(dir).held == nil {
+		if kind := r.catalog.CurrentDisk(dir).Kind; kind != 0 && kind != merkle.Dir && r.at(dir).held == nil {
 			return true
 		}
 	}

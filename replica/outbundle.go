@@ -113,7 +113,7 @@ func (o *announceRound) contentOf(path string, f *merkle.BundledFile) (data []by
 		return nil, false
 	}
 	data = o.r.inline.data[path]
-	return data, int64(len(data)) == f.Size || o.r.diskAt(path).Kind == merkle.File
+	return data, int64(len(data)) == f.Size || o.r.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
 // readBundled reads those files of an announcement that are not in memory. If one cannot be read, no content goes

@@ -171,7 +171,7 @@ func TestOwnerIsReadWithAttributes(t *testing.T) {
 		before.CTime = time.Now().UnixNano() // something else has changed, too
 		a.chown("f", 1, 1, 0o644)
 		var attrs merkle.Attributes
-		disk := r.diskAt("f")
+		disk := r.catalog.CurrentDisk("f")
 		if !r.attributesDiffer("f", before, true, &attrs, &disk) || disk.Owner != "1:1" || attrs.Owner != r.folder.Owners.Name(1, 1) {
 			t.Errorf("the owner is read as %q, %q; want 1:1", disk.Owner, attrs.Owner)
 		}

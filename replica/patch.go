@@ -96,7 +96,7 @@ func (r *Replica) spareBlocks(p *putting, have index.Disk) merkle.BlockList {
 	if err != nil || known == nil || !known.Is(info) {
 		return nil
 	}
-	list, err := r.blockList(path)
+	list, err := r.catalog.BlockList(path)
 	if err != nil || list.Root() != known.Content {
 		return nil
 	}

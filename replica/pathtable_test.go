@@ -12,11 +12,11 @@ import (
 // TestPathTableIsLikeMaps changes a table and a map for each fact alike, also while it walks the table.
 func TestPathTableIsLikeMaps(t *testing.T) {
 	var s state
-	want := map[fact]map[string]bool{dirty: {}, changedHere: {}, retrying: {}}
+	want := map[fact]map[string]bool{runnable: {}, changedHere: {}, retrying: {}}
 	chance := rand.New(rand.NewPCG(1, 1))
 	flip := func() {
 		path, has := fmt.Sprint(chance.IntN(12)), chance.IntN(3) == 0
-		f := []fact{dirty, changedHere, retrying}[chance.IntN(3)]
+		f := []fact{runnable, changedHere, retrying}[chance.IntN(3)]
 		switch {
 		case f == changedHere && has:
 			s.paths.setChange(path, &change{path: path})
@@ -34,8 +34,8 @@ func TestPathTableIsLikeMaps(t *testing.T) {
 		}
 	}
 	for range 5000 {
-		for path := range s.paths.with(dirty) {
-			if !want[dirty][path] {
+		for path := range s.paths.with(runnable) {
+			if !want[runnable][path] {
 				t.Fatalf("%s is yielded after it has lost the fact", path)
 			}
 			flip()

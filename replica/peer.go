@@ -46,7 +46,6 @@ type peering struct {
 
 	sentBytes atomic.Int64 // of blocks; not the loop's alone
 	past      traffic      // of sessions that have ended
-	claims
 }
 
 type traffic struct {
@@ -325,13 +324,13 @@ func sayBye(m syncproto.Message, wanted string) error {
 }
 
 func (r *Replica) hello(p *peer) *syncproto.Hello {
-	r.writeDownSeen()
+	r.catalog.WriteAheadSeen(r.knowledge())
 	name := r.Name()
 	m := r.folder.Marker.Folder
 	h := &syncproto.Hello{
 		Protocol: syncproto.Protocol, Node: r.self, Instance: r.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + r.o.Version,
-		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: r.highest[p.id],
-		Members: r.known(), Horizon: r.horizon, Root: r.tree.Root().State, SendsOnly: r.o.Mode == Send, Lazy: r.o.Lazy, Site: r.o.Site,
+		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: r.catalog.Highest(p.id),
+		Members: r.known(), Horizon: r.catalog.Horizon(), Root: r.tree.Root().State, SendsOnly: r.o.Mode == Send, Lazy: r.o.Lazy, Site: r.o.Site,
 		Bundles: true, History: true, MergeQueries: true, Time: time.Now().UnixMicro(),
 	}
 	if m.Shared {
@@ -448,10 +447,10 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 	p.history = h.History
 	r.inquiries.Joined(p.id, querySender(r, p, h))
 	r.lazy[p.id] = h.Lazy
-	if h.Highest > r.stamps.last {
+	if h.Highest > r.catalog.Stamps.Last() {
 		r.noteBehind(p, h.Highest)
 	}
-	r.stamps.above(h.Highest)
+	r.catalog.Stamps.Above(h.Highest)
 	if old == nil {
 		r.tellEvent(control.Event{Kind: control.EventPeerUp, Peer: r.nodeName(p.id)})
 	}
@@ -510,7 +509,7 @@ func whyParted(l Link, err error) string {
 func (r *Replica) parted(p *peer) {
 	delete(r.peers, p.id)
 	r.inquiries.Parted(p.id)
-	r.othersKnow = r.stamps.last
+	r.othersKnow = r.catalog.Stamps.Last()
 	r.lookAtSites()
 	r.dropBatchesOf(p)
 	for path, queue := range r.paths.queues() {

@@ -176,10 +176,10 @@ func (r *Replica) onDemand() *control.OnDemand {
 			out.PartialBytes += there
 		}
 	}
-	for _, rec := range r.allRecords() {
-		if rec.kind == merkle.File && !rec.ignored {
+	for _, rec := range r.catalog.AllRecords() {
+		if rec.Kind == merkle.File && !rec.Ignored {
 			out.Here++
-			out.HereBytes += rec.size
+			out.HereBytes += rec.Size
 		}
 	}
 	return out

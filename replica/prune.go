@@ -48,7 +48,7 @@ func (r *Replica) prune(dir string) {
 	if !r.tellPruned(op) {
 		return
 	}
-	r.stamped(by)
+	r.catalog.Stamped(by)
 	for _, g := range gone {
 		tombstone := reconcile.Publish(g.agreed, nil, by)
 		r.paths.setChange(g.path, nil)
@@ -68,7 +68,7 @@ func (r *Replica) tellPruned(op *operation) bool {
 		return true
 	}
 	tombstone := reconcile.Publish(r.tree.Get(op.from), nil, op.by)
-	if r.writeDown(index.Intent{Path: op.from, Entry: tombstone, Disk: r.diskAt(op.from), LetOut: true}) != nil {
+	if r.catalog.WriteAhead(index.Intent{Path: op.from, Entry: tombstone, Disk: r.catalog.CurrentDisk(op.from), LetOut: true}) != nil {
 		return false
 	}
 	r.tellAll(op, nil)
@@ -106,6 +106,6 @@ func (r *Replica) plainlyGone(dir string) []deleted {
 // isOnlyChanged reports whether a path has a local change, and nothing else is under way there but bookkeeping: writing
 // its record, keeping its merge base, or setting its mtime. Compare isIdle.
 func (r *Replica) isOnlyChanged(path string) bool {
-	const chores = dirty | recordedAnew | baseUnkept | mtimeDue | mtimeSet
+	const chores = recordedAnew | baseUnkept | mtimeDue | mtimeSet
 	return r.at(path).facts&^chores == changedHere
 }

@@ -10,6 +10,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/fence"
 )
@@ -129,7 +130,7 @@ func (r *Replica) changed(c *change) {
 	if r.guards(c) {
 		r.guarded = time.Now()
 	}
-	if r.replacedAt.IsZero() && c.replacesEqual(r.tree.Get(c.path), r.diskAt(c.path)) {
+	if r.replacedAt.IsZero() && c.replacesEqual(r.tree.Get(c.path), r.catalog.CurrentDisk(c.path)) {
 		r.replacedAt = time.Now()
 	}
 	dir, _ := merkle.SplitPath(c.path)
@@ -240,7 +241,7 @@ func publishOrder(a, b *change) int {
 
 // author returns who makes a change now: this node, with its next stamp.
 func (r *Replica) author() (reconcile.Author, error) {
-	stamp, err := r.stamps.next()
+	stamp, err := r.catalog.Stamps.Next()
 	return reconcile.Author{Node: r.self, Stamp: stamp}, err
 }
 
@@ -267,7 +268,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		agreed = nil
 	}
 	e := reconcile.Publish(agreed, c.attrs, by)
-	if agreed.Live() && c.attrs != nil && c.renamedOver(r.at(c.path), r.diskAt(c.path)) {
+	if agreed.Live() && c.attrs != nil && c.renamedOver(r.at(c.path), r.catalog.CurrentDisk(c.path)) {
 		e = reconcile.Moved(&merkle.Entry{Attributes: *c.attrs}, agreed, by)
 	}
 	if c.attrs == nil {
@@ -275,8 +276,8 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	} else {
 		e = markReplaced(r, c, e, agreed)
 		blocks := c.blocks
-		if rec := r.recordAt(c.path); c.keepBlocks && rec != nil {
-			blocks = rec.blocks()
+		if rec := r.catalog.Record(c.path); c.keepBlocks && rec != nil {
+			blocks = rec.Blocks()
 		}
 		r.setDisk(c.path, c.disk, blocks)
 	}
@@ -284,8 +285,8 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		return
 	}
 	if !isPart { // peers derive the parts of an operation
-		e = r.crash.Mark(e, old, crash.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen}, r.horizon)
-		e = r.backups.lineage.Mark(e, old, r.horizon)
+		e = r.crash.Mark(e, old, crash.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen}, r.catalog.Horizon())
+		e = r.backups.lineage.Mark(e, old, r.catalog.Horizon())
 	} else {
 		e = r.backups.markPart(e, old)
 	}
@@ -295,7 +296,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 
 // publishEntry makes a new version of this node agreed. data is the content of a small file, if that is at hand.
 func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart bool) {
-	r.stamped(reconcile.Author{Node: e.Version.Author, Stamp: e.Version.Stamp})
+	r.catalog.Stamped(reconcile.Author{Node: e.Version.Author, Stamp: e.Version.Stamp})
 	r.keepFresh(path, e.Content, data)
 	if isPart {
 		r.agreeUntold(path, e)
@@ -309,10 +310,10 @@ func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart
 
 // dropDisk notes that nothing stands at path any more.
 func (r *Replica) dropDisk(path string) {
-	if rec := r.recordAt(path); rec != nil {
-		*rec = record{}
+	if rec := r.catalog.Record(path); rec != nil {
+		*rec = catalog.Record{}
 		r.ownWrites.Drop(path)
-		r.tellRefused(path, rec.disk())
+		r.tellRefused(path, rec.Disk())
 		r.touch(path)
 		r.noteVacated(path)
 	}
@@ -349,13 +350,13 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 // enter puts e into the tree, and tells those who keep track of entries. It keeps no reference to e. The caller sees to
 // it that the path is written down.
 func (r *Replica) enter(path string, e *merkle.Entry) {
-	r.putEntry(path, e)
+	r.catalog.PutEntry(path, e)
 	r.guard.Agreed(path, e.Live())
 	noteLink(r.linked, path, e)
-	if r.bygone(e) {
-		r.putEntry(path, nil)
+	if r.catalog.Expired(e) {
+		r.catalog.PutEntry(path, nil)
 	}
-	r.noteStamps(e.Version.Vector)
+	r.catalog.NoteStamps(e.Version.Vector)
 	r.lastChange = time.Now()
 	r.unrooted++
 	r.inline.drop(path)

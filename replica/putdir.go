@@ -49,7 +49,7 @@ func (r *Replica) besideDir(p *putting) error {
 	}
 	p.entry = plan.Entry
 	r.setDisk(p.in.path, disk, nil)
-	r.stamped(by)
+	r.catalog.Stamped(by)
 	return nil
 }
 
@@ -110,7 +110,7 @@ func (r *Replica) implyDir(dir string) error {
 	r.setDisk(dir, disk, nil)
 	r.passGroup(dir, nil)
 	r.paths.mark(dir, lingering)
-	_ = r.writeDown() // with its attributes
+	_ = r.catalog.WriteAhead() // with its attributes
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (r *Replica) putNoDir(p *putting, have index.Disk) error {
 		}
 		r.lookInside(path)
 	}
-	if r.diskAt(path).Kind != merkle.Dir { // it was a held change, and what lies in it needs its record
+	if r.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and what lies in it needs its record
 		r.setDisk(path, have, nil)
 	}
 	r.paths.mark(path, lingering)
@@ -160,7 +160,7 @@ func (r *Replica) lastToGo(dir string) (last string) {
 
 func (r *Replica) removeDir(path string) error {
 	err := r.inWritable(path, func() error { return r.root.RemoveDir("apply.rmdir", path) })
-	if was := r.diskAt(path); err == nil && was.Kind == merkle.Dir && was.Mode&0o1777 != defaultDirMode {
+	if was := r.catalog.CurrentDisk(path); err == nil && was.Kind == merkle.Dir && was.Mode&0o1777 != defaultDirMode {
 		if err := r.folder.KeepMode(path, was.Mode); err != nil {
 			r.log.Warn("the mode of a deleted directory is not in the history", "path", path, "cause", err)
 		}
@@ -222,7 +222,7 @@ func (r *Replica) makeWay(in *incoming) error {
 	if r.undoInWay(dir) {
 		return waitError{dir}
 	}
-	if rec := r.recordAt(dir); rec != nil && rec.disk().Kind == merkle.Dir {
+	if rec := r.catalog.Record(dir); rec != nil && rec.Disk().Kind == merkle.Dir {
 		return nil
 	}
 	if len(r.at(dir).incoming) > 0 || r.at(dir).is(unpublished) {
@@ -264,7 +264,7 @@ const defaultDirMode = 0o755
 // put at path, and may be nil.
 func (r *Replica) passGroup(path string, e *merkle.Entry) {
 	dir, _ := merkle.SplitPath(path)
-	if r.o.KeepOwner && (e == nil || e.Owner != "") || dir != "" && r.recordAt(dir) != nil && r.recordAt(dir).mode&folder.SetGroup == 0 {
+	if r.o.KeepOwner && (e == nil || e.Owner != "") || dir != "" && r.catalog.Record(dir) != nil && r.catalog.Record(dir).Mode&folder.SetGroup == 0 {
 		return
 	}
 	above, err := r.root.Lstat(cmp.Or(dir, "."))
@@ -285,8 +285,8 @@ func (r *Replica) passGroup(path string, e *merkle.Entry) {
 		r.tellPartly(cmp.Or(dir, "."), "what is put here is not of its group: "+err.Error(), "make this user a member of the group")
 		return
 	}
-	if rec := r.recordAt(path); rec != nil && rec.inode == info.Inode && info.Kind == beneath.Dir {
-		rec.mode |= folder.SetGroup
+	if rec := r.catalog.Record(path); rec != nil && rec.Inode == info.Inode && info.Kind == beneath.Dir {
+		rec.Mode |= folder.SetGroup
 		r.touch(path)
 	}
 }

@@ -163,7 +163,7 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 
 // keepBeside makes a conflict copy of what a user wrote at path in the instant of a swap, and has not seen replaced.
 func (r *Replica) keepBeside(temp, path string) {
-	beside := ownCopyPath(path, r.self, r.stamps.spend())
+	beside := ownCopyPath(path, r.self, r.catalog.Stamps.Spend())
 	if r.inWritable(beside, func() error { return r.root.Move("apply.beside", temp, beside) }) != nil {
 		r.keepOrLeave(temp, path)
 		return
@@ -240,7 +240,7 @@ func (r *Replica) cameOut(p *putting, temp string, have index.Disk) error {
 // rewrittenUnseen tells whether a short file that a swap has brought out holds other bytes than its times say.
 func (r *Replica) rewrittenUnseen(p *putting, temp string, have index.Disk) bool {
 	mine := r.tree.Get(p.in.path)
-	if !r.racyTimes(have) || r.at(p.in.path).is(onHold) || r.diskAt(p.in.path).Kind == 0 || !mine.Live() {
+	if !r.racyTimes(have) || r.at(p.in.path).is(onHold) || r.catalog.CurrentDisk(p.in.path).Kind == 0 || !mine.Live() {
 		return false
 	}
 	want := mine.Content
@@ -373,15 +373,15 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 			r.leftHalfway(path)
 			return err
 		}
-		rec := r.record(path)
-		rec.setDisk(folder.WithAttributes(rec.disk(), have)) // should the rest fail, this was no user
-		rec.mode = have.Mode
+		rec := r.catalog.EnsureRecord(path)
+		rec.SetDisk(folder.WithAttributes(rec.Disk(), have)) // should the rest fail, this was no user
+		rec.Mode = have.Mode
 	}
 	if goal.Mode != have.Mode {
 		if err := r.root.Expect(path, have.Inode).Chmod("apply.chmod", goal.Mode&r.folder.AppliedMode()); err != nil {
 			return err
 		}
-		r.record(path).mode = goal.Mode
+		r.catalog.EnsureRecord(path).Mode = goal.Mode
 	}
 	if e.MTime != have.MTime {
 		if err := r.root.SetMTime("apply.mtime", path, e.MTime); err != nil {
@@ -399,11 +399,11 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	}
 	disk := folder.DiskOf(info)
 	disk.Checked = disk.CTime - 1 // a write in this very instant would not show: the event of one has it read again
-	rec := r.record(path)
+	rec := r.catalog.EnsureRecord(path)
 	disk = folder.WithAttributes(disk, have)
-	rec.setDisk(disk)
+	rec.SetDisk(disk)
 	if h != nil && !h.keepBlocks {
-		rec.setBlocks(h.blocks)
+		rec.SetBlocks(h.blocks)
 	}
 	r.tellRefused(path, disk)
 	r.touch(path)
@@ -416,7 +416,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 // keepUsersMetadata gives a repaired file the mode and the attributes that a user has set on the damaged one, which is
 // at temp. The event of that makes them a change like any other.
 func keepUsersMetadata(r *Replica, temp, path string) {
-	recorded, damaged := r.diskAt(path), r.diskNow(temp)
+	recorded, damaged := r.catalog.CurrentDisk(path), r.diskNow(temp)
 	if recorded.Kind != merkle.File || damaged.Kind != merkle.File || damaged.MTime != recorded.MTime ||
 		damaged.Mode == recorded.Mode && damaged.XattrHash == recorded.XattrHash {
 		return

@@ -49,7 +49,7 @@ type rebase struct {
 // beginMeeting begins to resolve, under a lock, the conflict between the agreed version of a path and a peer's.
 func (r *Replica) beginMeeting(path string) {
 	r.paths.setChange(path, &change{
-		path: path, cause: reconcile.Meeting, attrs: &r.tree.Get(path).Attributes, disk: r.diskAt(path),
+		path: path, cause: reconcile.Meeting, attrs: &r.tree.Get(path).Attributes, disk: r.catalog.CurrentDisk(path),
 		keepBlocks: true, judged: true, joined: true,
 	})
 	r.loop.WakeIn(0)
@@ -421,8 +421,8 @@ func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 // recordAsFound has what was found of a change be what is recorded.
 func (r *Replica) recordAsFound(c *change) {
 	blocks := c.blocks
-	if rec := r.recordAt(c.path); c.keepBlocks && rec != nil {
-		blocks = rec.blocks()
+	if rec := r.catalog.Record(c.path); c.keepBlocks && rec != nil {
+		blocks = rec.Blocks()
 	}
 	r.setDisk(c.path, c.disk, blocks)
 }
@@ -437,7 +437,7 @@ func (r *Replica) putMetadataOver(b *rebase, e *merkle.Entry) error {
 		return err
 	}
 	if !b.c.keepBlocks { // those recorded are of what was there before
-		r.setDisk(b.c.path, r.diskAt(b.c.path), b.c.blocks)
+		r.setDisk(b.c.path, r.catalog.CurrentDisk(b.c.path), b.c.blocks)
 	}
 	return nil
 }
@@ -465,8 +465,8 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) 
 // agreeRebased makes the result of a rebase agreed, and announces it.
 func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Author) {
 	path := b.c.path
-	e = r.crash.Mark(e, mine, crash.Found{}, r.horizon)
-	r.stamped(by)
+	e = r.crash.Mark(e, mine, crash.Found{}, r.catalog.Horizon())
+	r.catalog.Stamped(by)
 	r.noteBefore(path, mine, e)
 	if b.outcome == reconcile.Merged {
 		r.noteBefore(path, b.in.theirs, e)

@@ -87,7 +87,7 @@ func (w *Received) Discard() {
 	gone := func() {
 		if w.temp == "" {
 			if w.r.folder.Marker.Folder.Shared {
-				_ = w.r.writeDown()
+				_ = w.r.catalog.WriteAhead()
 			}
 			return
 		}

@@ -1,28 +1,6 @@
 package replica
 
-import (
-	"testing"
-	"time"
-)
-
-// TestWrittenDownInTime has a change come when what is in less of a hurry is to be written down already.
-func TestWrittenDownInTime(t *testing.T) {
-	t.Parallel()
-	for _, row := range []struct {
-		name string
-		c    committing
-		most time.Duration
-	}{
-		{"nothing is due", committing{}, commitDelay},
-		{"the last took long", committing{took: time.Minute}, commitMost},
-		{"a horizon is due later", committing{due: time.Now().Add(time.Hour)}, commitDelay},
-	} {
-		row.c.gathers()
-		if late := time.Until(row.c.due); late > row.most {
-			t.Errorf("%s: the change is written down in %v, want %v at most", row.name, late, row.most)
-		}
-	}
-}
+import "testing"
 
 // TestMisfitIsFoundAtTheStart holds that a start marks a record which differs from its entry, and no other.
 func TestMisfitIsFoundAtTheStart(t *testing.T) {
@@ -33,8 +11,8 @@ func TestMisfitIsFoundAtTheStart(t *testing.T) {
 		return done
 	})
 	n.inLoop(func(r *Replica) {
-		r.recordAt("d/differs").mode ^= 0o100
-		r.paths.mark("d/differs", dirty)
+		r.catalog.Record("d/differs").Mode ^= 0o100
+		r.catalog.MarkDirty("d/differs")
 	})
 	n.stopNode()
 	var got []string

@@ -86,7 +86,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		return nil
 	}
 	if i.Entry == nil {
-		implied := i.Disk.Kind == merkle.Dir && r.leftAt(i.Path).Kind == 0 && !r.tree.Get(i.Path).Live()
+		implied := i.Disk.Kind == merkle.Dir && r.catalog.LastDisk(i.Path).Kind == 0 && !r.tree.Get(i.Path).Live()
 		if implied && r.diskNow(i.Path).Kind == merkle.Dir {
 			r.setDisk(i.Path, r.diskNow(i.Path), nil)
 		}
@@ -123,7 +123,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		r.recoverLockedOut(i, info)
 		return nil
 	}
-	before := r.diskAt(i.Path)
+	before := r.catalog.CurrentDisk(i.Path)
 	info = r.finishMetadata(i, info, before)
 	happened := false
 	switch i.Entry.Kind {
@@ -138,8 +138,8 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		info, err = r.root.Lstat(i.Path)
 		happened = err == nil
 	}
-	mine, rec := r.tree.Get(i.Path), r.recordAt(i.Path)
-	suspect := rec != nil && rec.suspect
+	mine, rec := r.tree.Get(i.Path), r.catalog.Record(i.Path)
+	suspect := rec != nil && rec.Suspect
 	switch {
 	case happened:
 		r.recoverEntry(i, info)
@@ -250,7 +250,7 @@ func (r *Replica) recoverMove(i index.Intent, info beneath.Info) {
 	told := i.LetOut && !r.unclean
 	alike := info.Inode == i.Disk.Inode || r.unclean && info.Size == i.Disk.Size && info.MTime == i.Disk.MTime // see wasPut
 	done := told || info.Kind != 0 && folder.KindOf(info.Kind) == i.Disk.Kind && alike
-	if !done || folder.Allowed(i.From) != nil || !e.Live() || r.diskAt(i.From).Inode != i.Disk.Inode || r.tree.Get(i.Path).Live() {
+	if !done || folder.Allowed(i.From) != nil || !e.Live() || r.catalog.CurrentDisk(i.From).Inode != i.Disk.Inode || r.tree.Get(i.Path).Live() {
 		return
 	}
 	if _, err := r.root.Lstat(i.From); !folder.Absent(err) && !told {
@@ -266,7 +266,7 @@ func (r *Replica) recoverRemoval(i index.Intent, info beneath.Info) {
 	away, err := r.root.Lstat(i.Temp)
 	kept := err == nil && strings.HasPrefix(i.Temp, folder.HistoryDir+"/") && away.Inode == i.Disk.Inode && info.Kind == 0
 	told := i.LetOut && !r.unclean
-	if !kept && !told || !r.tree.Get(i.Path).Live() || r.diskAt(i.Path).Inode != i.Disk.Inode {
+	if !kept && !told || !r.tree.Get(i.Path).Live() || r.catalog.CurrentDisk(i.Path).Inode != i.Disk.Inode {
 		return
 	}
 	r.removed(i.Path, madeBy(i.Entry.Version))
@@ -275,7 +275,7 @@ func (r *Replica) recoverRemoval(i index.Intent, info beneath.Info) {
 
 // recoverLocked makes a directory read-only again that was made writable for a moment: see inWritable.
 func (r *Replica) recoverLocked(i index.Intent, dir string, info beneath.Info) {
-	if info.Inode != i.Disk.Inode || info.Mode != i.Disk.Mode|0o300 || r.diskAt(dir).Mode != i.Disk.Mode {
+	if info.Inode != i.Disk.Inode || info.Mode != i.Disk.Mode|0o300 || r.catalog.CurrentDisk(dir).Mode != i.Disk.Mode {
 		return
 	}
 	if err := r.root.Chmod("recover.relock", dir, i.Disk.Mode); err != nil {
@@ -288,7 +288,7 @@ func (r *Replica) recoverLocked(i index.Intent, dir string, info beneath.Info) {
 func (r *Replica) recoverLockedOut(i index.Intent, info beneath.Info) {
 	kept, err := r.root.Lstat(i.Kept)
 	if info.Kind == 0 && err == nil && kept.Inode == i.Disk.Inode && r.tree.Get(i.Path).Live() {
-		r.record(i.Path).condemn(new(change).fingerprint())
+		r.catalog.EnsureRecord(i.Path).Condemn(new(change).fingerprint())
 		r.touch(i.Path)
 	}
 }
@@ -308,7 +308,7 @@ func (r *Replica) recoverCopy(i index.Intent, loser *merkle.Entry, before index.
 		return
 	}
 	r.noteRecovered(i.Kept, "", loser)
-	r.putEntry(i.Kept, loser)
+	r.catalog.PutEntry(i.Kept, loser)
 	noteLink(r.linked, i.Kept, loser)
 	r.setDisk(i.Kept, before, nil)
 }
@@ -356,9 +356,9 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 	}
 	if plan.Entry != nil {
 		r.noteRecovered(i.Path, "", i.Entry)
-		r.putEntry(i.Path, i.Entry)
+		r.catalog.PutEntry(i.Path, i.Entry)
 		noteLink(r.linked, i.Path, i.Entry)
-		r.noteStamps(i.Entry.Version.Vector)
+		r.catalog.NoteStamps(i.Entry.Version.Vector)
 	}
 	switch i.Entry.Kind {
 	case merkle.Tombstone:
@@ -371,13 +371,13 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 		r.recoverAttributes(i, mine, &disk)
 		r.setDisk(i.Path, disk, nil)
 	default:
-		disk, blocks, before := i.Disk, i.Blocks, r.diskAt(i.Path)
+		disk, blocks, before := i.Disk, i.Blocks, r.catalog.CurrentDisk(i.Path)
 		if i.Temp == "" {
 			disk.MTime = info.MTime // as the disk has rounded it
 		}
 		switch {
 		case i.Temp == "" && (len(blocks) == 0 || blocks.Root() != i.Entry.Content): // the content is as before
-			blocks = r.record(i.Path).blocks()
+			blocks = r.catalog.EnsureRecord(i.Path).Blocks()
 		case blocks == nil:
 			blocks = merkle.BlockList{}
 		}
@@ -387,10 +387,10 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 			r.recordOtherNames(i.Path, before) // the scan looks at what it leaves
 		}
 		if r.unclean {
-			r.recordAt(i.Path).inode = 0 // it is read again: earlier releases renamed it before it was on the disk
+			r.catalog.Record(i.Path).Inode = 0 // it is read again: earlier releases renamed it before it was on the disk
 		}
 	}
-	r.record(i.Path).setHint(i.Hint)
+	r.catalog.EnsureRecord(i.Path).SetDirMTime(i.Hint)
 	r.touch(i.Path)
 }
 
@@ -415,7 +415,7 @@ func (r *Replica) recoverTemp(i index.Intent, before index.Disk, suspect bool) e
 		if r.root.Move("recover.back", i.Temp, i.Path) == nil {
 			return nil
 		}
-		if !suspect && r.root.Move("recover.beside", i.Temp, ownCopyPath(i.Path, r.self, r.stamps.spend())) == nil {
+		if !suspect && r.root.Move("recover.beside", i.Temp, ownCopyPath(i.Path, r.self, r.catalog.Stamps.Spend())) == nil {
 			return nil
 		}
 	case i.Kept != "" && folder.Allowed(i.Kept) == nil && (!suspect || info.Kind != beneath.File || r.holdsOld(i, i.Temp)):
@@ -524,7 +524,7 @@ func (r *Replica) contents() map[merkle.Hash][]string {
 // standsAt tells whether what is recorded of a file is still there.
 func (r *Replica) standsAt(path string) bool {
 	info, err := r.root.Lstat(path)
-	return err == nil && folder.SameDisk(r.diskAt(path), info)
+	return err == nil && folder.SameDisk(r.catalog.CurrentDisk(path), info)
 }
 
 func (r *Replica) contentOf(name string, buf []byte) (merkle.Hash, []byte, error) {

@@ -106,7 +106,7 @@ func TestDiskThatKeptAll(t *testing.T) {
 	a.write("touch", "")
 	before := inodeOf(t, a.path("long"))
 	until(t, "all was read again", func() (done bool) {
-		a.inLoop(func(r *Replica) { done = failed.Load() && r.paths.count(inDoubt) == 0 && !r.commit.unsynced })
+		a.inLoop(func(r *Replica) { done = failed.Load() && r.paths.count(inDoubt) == 0 && !r.doubts.unsynced })
 		return done
 	})
 	if inodeOf(t, a.path("long")) != before || strings.Contains(a.log.String(), "has lost") {

@@ -48,11 +48,11 @@ func (r *Replica) asAgreed(d index.Disk, e *merkle.Entry) bool {
 
 // agreedFit returns the entry and the record of path. It returns false if the two need not match.
 func (r *Replica) agreedFit(path string) (*merkle.Entry, index.Disk, bool) {
-	e, rec := r.tree.Get(path), r.recordAt(path)
-	if !e.Live() || rec == nil || rec.behind || rec.ignored || rec.suspect || rec.kind != e.Kind || r.at(path).held != nil {
+	e, rec := r.tree.Get(path), r.catalog.Record(path)
+	if !e.Live() || rec == nil || rec.Behind || rec.Ignored || rec.Suspect || rec.Kind != e.Kind || r.at(path).held != nil {
 		return nil, index.Disk{}, false
 	}
-	return e, rec.disk(), true
+	return e, rec.Disk(), true
 }
 
 // noteUnfit marks the paths whose new record differs from the agreed entry.
@@ -113,7 +113,7 @@ func (r *Replica) compareNames(links map[merkle.Hash]bool, now time.Time) {
 	for link := range links {
 		for path, first := range r.firstNames(link) {
 			switch {
-			case r.diskAt(path).Inode != r.diskAt(first).Inode:
+			case r.catalog.CurrentDisk(path).Inode != r.catalog.CurrentDisk(first).Inode:
 				r.noteUnfitAt(path, r.tree.Get(path), now)
 			case r.at(path).refitAt.IsZero():
 				r.paths.setAttempts(path, attempts{})
@@ -242,7 +242,7 @@ func (r *Replica) refitAt(path string) {
 	}
 	first, tried := r.firstNames(e.Link)[path], r.attemptsAt(path, e)
 	fit := r.asAgreed(disk, e) && !r.leaves(path)
-	if fit && (first == "" || r.diskAt(first).Inode == disk.Inode) || !fit && tried.put || tried.n >= maxAttempts {
+	if fit && (first == "" || r.catalog.CurrentDisk(first).Inode == disk.Inode) || !fit && tried.put || tried.n >= maxAttempts {
 		return
 	}
 	info, err := r.root.Lstat(path)
@@ -267,7 +267,7 @@ func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
 	linked, err := r.linkWith(in, e, first)
 	if linked {
 		if err = r.asRecorded(in); err == nil {
-			err = r.putOver(&putting{in: in, entry: e}, r.diskAt(path))
+			err = r.putOver(&putting{in: in, entry: e}, r.catalog.CurrentDisk(path))
 		}
 		if in.temp != "" {
 			r.unneeded(in)

@@ -69,7 +69,7 @@ func TestConflictOfLinkedFiles(t *testing.T) {
 	})
 }
 
-// recordAt has what stands at paths of n recorded, as if it was agreed, and long after it was written: the events of
+// Record has what stands at paths of n recorded, as if it was agreed, and long after it was written: the events of
 // that are to find it so.
 func recordAt(n *node, r *Replica, paths ...string) {
 	for _, p := range paths {
@@ -84,7 +84,7 @@ func recordAt(n *node, r *Replica, paths ...string) {
 		}
 		a.On(&disk)
 		disk.Checked += int64(time.Minute)
-		r.record(p).setDisk(disk)
+		r.catalog.EnsureRecord(p).SetDisk(disk)
 		r.touch(p)
 	}
 }
@@ -110,14 +110,14 @@ func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
 			recordAt(n, r, "g")
 		}},
 		{"no link", func(n *node, r *Replica) {
-			mtime := n.replica().diskAt("h").MTime
+			mtime := n.replica().catalog.CurrentDisk("h").MTime
 			n.remove("h")
 			n.write("h", "linked")
 			n.age("h", time.Unix(0, mtime))
 			recordAt(n, r, "h")
 		}},
 		{"no link, after something else was put in again", func(n *node, r *Replica) {
-			mtime := n.replica().diskAt("h").MTime
+			mtime := n.replica().catalog.CurrentDisk("h").MTime
 			n.remove("h")
 			n.write("h", "linked")
 			n.age("h", time.Unix(0, mtime))

@@ -100,7 +100,7 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 func (r *Replica) removeWhole(op *operation) bool {
 	dir := op.from
 	covers := folder.Below(dir)
-	if r.diskAt(dir).Kind != merkle.Dir || r.busyAt(unsent, covers) || !r.wholeAt(dir, dir) {
+	if r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.busyAt(unsent, covers) || !r.wholeAt(dir, dir) {
 		return false
 	}
 	r.unmarkBelow(dir)
@@ -125,7 +125,7 @@ func (r *Replica) removeWhole(op *operation) bool {
 	}
 	op.entries = r.removed(dir, op.by)
 	parent, _ := merkle.SplitPath(dir)
-	if r.recordAt(parent) != nil && r.recordAt(parent).hint() != 0 {
+	if r.catalog.Record(parent) != nil && r.catalog.Record(parent).DirMTime() != 0 {
 		r.paths.mark(parent, mtimeDue)
 	}
 	r.resume(dir)
@@ -164,13 +164,13 @@ func (r *Replica) wholeAt(dir, at string) bool {
 	}
 	recorded := 0
 	for name := range r.tree.Children(dir) {
-		if r.diskAt(merkle.Join(dir, name)).Kind != 0 {
+		if r.catalog.CurrentDisk(merkle.Join(dir, name)).Kind != 0 {
 			recorded++
 		}
 	}
 	for _, s := range stats {
 		path := merkle.Join(dir, s.Name)
-		if s.Err != nil || !folder.SameDisk(r.diskAt(path), s.Info) {
+		if s.Err != nil || !folder.SameDisk(r.catalog.CurrentDisk(path), s.Info) {
 			return false
 		}
 		if s.Info.Kind == beneath.Dir && !r.wholeAt(path, merkle.Join(at, s.Name)) {

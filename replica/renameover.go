@@ -103,7 +103,7 @@ func (t *taken) try() (bool, error) {
 func (t *taken) isSynced(path string) (bool, error) {
 	r := t.r
 	info, err := r.root.Lstat(path)
-	kind, have := folder.KindOf(info.Kind), r.diskAt(path)
+	kind, have := folder.KindOf(info.Kind), r.catalog.CurrentDisk(path)
 	switch {
 	case folder.Absent(err) && r.isElsewhere(path):
 		return true, nil
@@ -129,7 +129,7 @@ func (t *taken) moveOnDisk(here, far string) error {
 	}
 	r.setDisk(far, index.Disk{Kind: merkle.File, Mode: e.Mode & r.folder.AppliedMode(), Size: e.Size, MTime: e.MTime}, nil)
 	if t.via == "" { // else the caller has more to log with it
-		_ = r.writeDown() // on failure it is logged with what comes next
+		_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
 		r.look(far, false)
 		r.look(here, false)
 	}
@@ -167,7 +167,7 @@ func (t *taken) renameFile(by reconcile.Author) error {
 		notifyMovedFar(r, to, from, target)
 		notifyMovedFar(r, t.via, to, source)
 	}
-	_ = r.writeDown() // on failure it is logged with what comes next
+	_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
 	if t.via != "" {
 		r.movePins(to, from)
 	}
@@ -185,15 +185,15 @@ func (t *taken) publish(path string, file *merkle.Entry, by reconcile.Author) {
 	r, old := t.r, t.r.tree.Get(path)
 	e := reconcile.Publish(old, nil, by)
 	if file != nil {
-		e = reconcile.MarkReplaced(reconcile.Moved(file, old, by), old, true, r.horizon)
+		e = reconcile.MarkReplaced(reconcile.Moved(file, old, by), old, true, r.catalog.Horizon())
 	}
-	r.publishEntry(path, r.backups.lineage.Mark(e, old, r.horizon), nil, false)
+	r.publishEntry(path, r.backups.lineage.Mark(e, old, r.catalog.Horizon()), nil, false)
 }
 
 // replaceDir renames a directory onto an empty one.
 func (t *taken) replaceDir(by reconcile.Author) (bool, error) {
 	r := t.r
-	old, disk := r.tree.Get(t.to), r.diskAt(t.to)
+	old, disk := r.tree.Get(t.to), r.catalog.CurrentDisk(t.to)
 	if entries, err := r.root.ReadDir(t.to); err != nil || len(entries) > 0 || r.elsewhereBelow(t.to) {
 		return false, cmp.Or(err, error(syscall.ENOTEMPTY))
 	}
@@ -205,7 +205,7 @@ func (t *taken) replaceDir(by reconcile.Author) (bool, error) {
 	}
 	r.dropDisk(t.to)
 	t.publish(t.to, nil, by)
-	err := r.writeDown() // recovery takes over a move only if its target is free
+	err := r.catalog.WriteAhead() // recovery takes over a move only if its target is free
 	if err == nil {
 		err = t.step(t.from, t.to)
 	}

@@ -11,13 +11,13 @@ import (
 
 // markReplaced returns e, the new version of a change. agreed is the one before; nil: there is none.
 func markReplaced(r *Replica, c *change, e, agreed *merkle.Entry) *merkle.Entry {
-	recorded := r.diskAt(c.path)
+	recorded := r.catalog.CurrentDisk(c.path)
 	other := recorded.Kind != merkle.File || recorded.Inode != c.disk.Inode
 	if !other && !c.keepBlocks && recorded.CTime > 0 { // a new file may have the number of a deleted one
 		born, err := r.root.Born(c.path)
 		other = err == nil && born > recorded.CTime
 	}
-	return reconcile.MarkReplaced(e, agreed, other, r.horizon)
+	return reconcile.MarkReplaced(e, agreed, other, r.catalog.Horizon())
 }
 
 // An Editor is a mount that is told what becomes of files which programs may have open: see fusefs.Editor.

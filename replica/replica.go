@@ -8,8 +8,8 @@
 //
 // The files by subject, in each line the one to begin with first:
 //
-//	the loop and its state         replica turn pathstate pathtable facts record recordtable freememory
-//	what is written down           records stored writeahead stamps durable recover leftswap damage syncerror backup
+//	the loop and its state         replica turn pathstate pathtable facts freememory
+//	what is written down           records stored writeahead durable recover leftswap damage syncerror backup
 //	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady reread
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
@@ -50,6 +50,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/boot"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/history"
@@ -154,15 +155,11 @@ type Replica struct {
 
 // state is what the loop owns: no other goroutine touches it.
 type state struct {
-	tree    merkle.Tree
-	records recordTable
-	paths   pathTable // the paths at which something is under way
-	worked  int       // as muchWork counts, since the last rest
-	stamps  stamps
-	seen    merkle.Vector // all changes up to here are in the tree
-	horizon merkle.Vector
+	catalog *catalog.Catalog
+	tree    *merkle.Tree                    // the catalog's
+	paths   pathTable                       // the paths at which something is under way
+	worked  int                             // as muchWork counts, since the last rest
 	members map[merkle.NodeID]merkle.Vector // what each member says it has seen
-	highest map[merkle.NodeID]merkle.Stamp  // the highest stamp met anywhere
 
 	publishing
 	lockWaiting
@@ -189,15 +186,12 @@ type state struct {
 	fences     fencer
 	paused     *pause              // nil: not paused
 	leftovers  map[string]leftover // by temporary file
-	commit     committing
+	doubts     doubting
 	waiters    []*waiter
 	lastChange time.Time // of any agreed entry
 	unrooted   int       // changes agreed since the root was last announced
 	nextMarker time.Time // when the marker is looked at next
 }
-
-// maxListInMemory is the longest block list kept in memory.
-const maxListInMemory = 1
 
 // Open claims the folder and loads its state. It refuses a folder that another daemon has claimed, that lies inside
 // another synced one, that cannot be written, or whose marker is gone. The error then names the remedy.
@@ -245,7 +239,10 @@ func Open(o Options) (*Replica, error) {
 // initState makes the empty tables of the loop's state.
 func (r *Replica) initState() {
 	r.members = make(map[merkle.NodeID]merkle.Vector)
-	r.highest = make(map[merkle.NodeID]merkle.Stamp)
+	r.catalog = catalog.New(catalog.Options{
+		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
+	})
+	r.tree = &r.catalog.Tree
 	r.leftovers = make(map[string]leftover)
 	r.publishing.init(r.o.Burst)
 	r.keeping.init(r.folder.State)
@@ -253,7 +250,6 @@ func (r *Replica) initState() {
 	r.linking.init()
 	r.shelving.init()
 	r.peering.init(r.self)
-	r.commit.unsaved = make(map[string]*index.Bundle)
 	r.demanding.init()
 }
 

@@ -10,6 +10,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/reread"
 )
 
@@ -47,9 +48,9 @@ func (x *rereader) load(r *Replica) {
 		return
 	}
 	var files []reread.File
-	for path, rec := range r.allRecords() {
-		if holdsAgreedFile(rec) && rec.size > 0 && rec.mtime <= x.upTo {
-			files = append(files, reread.File{Path: path, MTime: rec.mtime, Size: rec.size})
+	for path, rec := range r.catalog.AllRecords() {
+		if holdsAgreedFile(rec) && rec.Size > 0 && rec.MTime <= x.upTo {
+			files = append(files, reread.File{Path: path, MTime: rec.MTime, Size: rec.Size})
 		}
 	}
 	if x.Queue = reread.New(files); len(files) > 0 {
@@ -58,8 +59,8 @@ func (x *rereader) load(r *Replica) {
 }
 
 // holdsAgreedFile reports whether a record says that the agreed version of a file is on disk.
-func holdsAgreedFile(rec *record) bool {
-	return rec != nil && rec.kind == merkle.File && !rec.ignored && !rec.behind
+func holdsAgreedFile(rec *catalog.Record) bool {
+	return rec != nil && rec.Kind == merkle.File && !rec.Ignored && !rec.Behind
 }
 
 // tend starts to read the next batch, once the first scan has ended.
@@ -125,7 +126,7 @@ func (x *rereader) compare(paths []string, found []merkle.Hash) {
 			x.readNow(path)
 		}
 	}
-	r.commit.later() // the position
+	r.catalog.CommitLater() // the position
 	if x.Len() == 0 {
 		r.log.Info("all files have been read again")
 	}
@@ -138,7 +139,7 @@ func (x *rereader) readNow(path string) bool {
 	if !x.Remove(path) {
 		return false
 	}
-	if r.commit.later(); holdsAgreedFile(r.recordAt(path)) {
+	if r.catalog.CommitLater(); holdsAgreedFile(r.catalog.Record(path)) {
 		r.doubtContent(path)
 		r.touch(path)
 		r.look(path, true)

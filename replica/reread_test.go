@@ -224,7 +224,9 @@ func TestRereadFindsDebris(t *testing.T) {
 	settled(t, a)
 	b.write("h", "h")
 	until(t, "the peer has had the same tree", func() (equal bool) {
-		a.inLoop(func(r *Replica) { equal = r.tree.Get("h") != nil && r.seen.Covers(r.tree.Get("h").Version.Vector) })
+		a.inLoop(func(r *Replica) {
+			equal = r.tree.Get("h") != nil && r.catalog.Seen().Covers(r.tree.Get("h").Version.Vector)
+		})
 		return equal
 	})
 	close(release)

@@ -165,7 +165,7 @@ func (r *Replica) ResolveMerged(ctx context.Context, c control.Conflict, merged 
 func (r *Replica) stillIs(path, hash string) error {
 	e := r.tree.Get(path)
 	info, err := r.root.Lstat(path)
-	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.at(path).is(unpublished) || !folder.SameDisk(r.diskAt(path), info) {
+	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.at(path).is(unpublished) || !folder.SameDisk(r.catalog.CurrentDisk(path), info) {
 		return fmt.Errorf("%s has changed meanwhile, and nothing was done: look at it again", path)
 	}
 	return nil

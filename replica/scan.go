@@ -209,7 +209,7 @@ func (r *Replica) compare(l listing) {
 		if r.interrupted && !r.scanned && e.Info.Kind != beneath.Dir && r.hasLive(path) {
 			r.foundMissingBelow(path, true) // the last run had recorded the file, and not yet the end of the directory
 		}
-		switch rec := r.recordAt(path); {
+		switch rec := r.catalog.Record(path); {
 		case folder.IsOurs(path):
 		case folder.IsBeside(path):
 			r.tidyBeside(path)
@@ -218,7 +218,7 @@ func (r *Replica) compare(l listing) {
 		case rec == nil && e.Info.Kind == beneath.File:
 			r.found(path, e.Info, true)
 		case e.Info.Kind == beneath.Dir && r.lookLater(path):
-		case rec == nil || rec.ignored || rec.behind || !folder.SameDisk(rec.disk(), e.Info) || r.inodeMoved(rec, e.Info) || r.unread(rec.disk(), e.Info, false):
+		case rec == nil || rec.Ignored || rec.Behind || !folder.SameDisk(rec.Disk(), e.Info) || r.inodeMoved(rec, e.Info) || r.unread(rec.Disk(), e.Info, false):
 			r.look(path, true)
 		}
 	}
@@ -232,7 +232,7 @@ func (r *Replica) lookLater(dir string) bool {
 
 // unknown tells whether nothing is known of a path, not even that it has changed.
 func (r *Replica) unknown(path string) bool {
-	return path != "" && r.recordAt(path) == nil && r.at(path).change == nil
+	return path != "" && r.catalog.Record(path) == nil && r.at(path).change == nil
 }
 
 // compareMissing looks at what was known in a directory and is not listed.

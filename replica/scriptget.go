@@ -105,7 +105,7 @@ func (r *Replica) openHere(path string, e *merkle.Entry) (*os.File, error) {
 	if r.isShelved(path) && r.onShelf[e.Content] {
 		return r.root.OpenFile(onShelf(e.Content))
 	}
-	disk := r.diskAt(path)
+	disk := r.catalog.CurrentDisk(path)
 	if disk.Kind != merkle.File || r.at(path).held != nil {
 		return nil, errNowhere
 	}

@@ -144,7 +144,7 @@ func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVer
 	if err := r.putParts(work, by); err != nil {
 		return nil, nil, err
 	}
-	r.stamped(by)
+	r.catalog.Stamped(by)
 	r.tellBatch(by, len(work), func() {
 		for _, c := range work {
 			r.agreePut(c.Path, c.entry, c.File)
@@ -181,7 +181,7 @@ func (r *Replica) planPut(c *ScriptChange, by reconcile.Author) error {
 	if c.entry = reconcile.MarkReplaced(reconcile.Publish(c.mine, attrs, by), c.mine, true, nil); c.entry == nil {
 		return nil
 	}
-	c.in.theirs, c.was = c.entry, r.leftAt(c.Path)
+	c.in.theirs, c.was = c.entry, r.catalog.LastDisk(c.Path)
 	err := r.makeWay(&c.in)
 	if err == nil {
 		err = r.asRecorded(&c.in)

@@ -270,7 +270,7 @@ func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
 	if mine.IsDir() || r.tree.HasLive(q.Path) {
 		return nil, fmt.Errorf("%s is a directory: %w", q.Path, control.ErrNotAFile)
 	}
-	if r.diskAt(q.Path).Kind == 0 {
+	if r.catalog.CurrentDisk(q.Path).Kind == 0 {
 		if o := r.obstacle(q.Path); o != nil {
 			return nil, fmt.Errorf("%s cannot be on this disk as it is spelled: %w", q.Path, control.ErrNotSynced)
 		}
@@ -388,7 +388,7 @@ func (r *Replica) putNow(w *Received, q control.FilePut, mine *merkle.Entry, tok
 	if err != nil {
 		return false, r.putFailed(in, err)
 	}
-	r.stamped(by)
+	r.catalog.Stamped(by)
 	r.agreePut(q.Path, e, w)
 	w.version, w.told = *r.versionOf(e), r.toldNow()
 	return !mine.Live(), nil
@@ -396,8 +396,8 @@ func (r *Replica) putNow(w *Received, q control.FilePut, mine *merkle.Entry, tok
 
 // agreePut publishes a script's put. If w is nil, the script has deleted the file.
 func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
-	if rec := r.record(path); rec.before() != nil { // a put replaces one version whole, and is never merged
-		rec.setBefore(nil)
+	if rec := r.catalog.EnsureRecord(path); rec.Before() != nil { // a put replaces one version whole, and is never merged
+		rec.SetBefore(nil)
 	}
 	r.agree(path, e, nil)
 	r.notePublished(path, e)

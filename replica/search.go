@@ -78,7 +78,7 @@ func (r *Replica) soughtFile(content merkle.Hash) string {
 	if now := time.Now(); now.After(r.listAt) { // one walk serves all the files of a renamed directory
 		r.sought = make(map[merkle.Hash]string)
 		for path, e := range r.tree.All("") {
-			if e.Kind == merkle.File && len(r.arriving[e.Content]) > 0 && r.diskAt(path).Kind == merkle.File {
+			if e.Kind == merkle.File && len(r.arriving[e.Content]) > 0 && r.catalog.CurrentDisk(path).Kind == merkle.File {
 				r.sought[e.Content] = path
 			}
 		}

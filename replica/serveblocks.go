@@ -42,7 +42,7 @@ func (s blockSource) find(path string, content merkle.Hash) (syncproto.Content, 
 		if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
 			at, has = s.r.contentAt(path, e)
 			evicts = s.r.lazy[s.to.id] && e.Version.Origin().Node == s.to.id && s.r.flusher != nil &&
-				time.Since(time.Unix(0, s.r.diskAt(path).CTime)) < writeBackTime
+				time.Since(time.Unix(0, s.r.catalog.CurrentDisk(path).CTime)) < writeBackTime
 		}
 		if c := s.r.at(path).change; has && c != nil && c.destroysContent(e) {
 			s.to.noteMissed(path)
@@ -94,7 +94,7 @@ func (s blockSource) List(path string, content merkle.Hash) (list merkle.BlockLi
 		return nil, err
 	}
 	defer f.Close()
-	if doErr := s.r.loop.Do(s.r.ctx, func() { list, err = s.r.blockList(path) }); doErr != nil {
+	if doErr := s.r.loop.Do(s.r.ctx, func() { list, err = s.r.catalog.BlockList(path) }); doErr != nil {
 		return nil, syncproto.ErrGone
 	}
 	if err == nil && list.Root() == content {
@@ -125,7 +125,7 @@ func (r *Replica) rememberList(path string) {
 	if !e.Live() || e.Kind != merkle.File || e.Size < transfer.MinOldList*merkle.MinBlock {
 		return
 	}
-	if list, err := r.blockList(path); err == nil && list.Size() == e.Size {
+	if list, err := r.catalog.BlockList(path); err == nil && list.Size() == e.Size {
 		r.oldLists.Add(path, e.Content, list, time.Now())
 	}
 }

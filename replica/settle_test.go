@@ -83,10 +83,10 @@ func (n *node) settling(ctx context.Context) (settle.State, error) {
 				s.Busy = fmt.Sprintf("%s: %v", p.path, r.next(p.path, time.Now()))
 				break
 			}
-		case commits && (r.commit.running || !r.commit.due.IsZero() || r.paths.count(dirty) > 0):
+		case commits && (r.catalog.Committing() || r.catalog.CommitScheduled() || r.catalog.DirtyCount() > 0):
 			s.Busy = "committing"
-			if !r.commit.due.IsZero() {
-				r.commit.due = time.Now() // nothing more will join the group
+			if r.catalog.CommitScheduled() {
+				r.catalog.CommitAt(time.Now()) // nothing more will join the group
 			}
 		}
 	})

@@ -100,8 +100,8 @@ func (r *Replica) openShelf() error {
 
 // isShelved tells whether what is agreed of a path cannot be on this disk.
 func (r *Replica) isShelved(path string) bool {
-	rec := r.recordAt(path)
-	return rec != nil && rec.disk().Kind == 0 && saysShelved(rec.disk())
+	rec := r.catalog.Record(path)
+	return rec != nil && rec.Disk().Kind == 0 && saysShelved(rec.Disk())
 }
 
 func saysShelved(d index.Disk) bool { return slices.Contains(refusedNames(d), refusedName) }
@@ -165,7 +165,7 @@ type obstacle struct {
 // isOffDisk tells whether nothing stands at a path: nothing is recorded there, or its removal is being undone.
 func (r *Replica) isOffDisk(path string) bool {
 	h := r.at(path).held
-	return r.diskAt(path).Kind == 0 || h != nil && h.reinstated && h.attrs == nil
+	return r.catalog.CurrentDisk(path).Kind == 0 || h != nil && h.reinstated && h.attrs == nil
 }
 
 // obstacle returns what keeps an absent path off this disk, or nil if it finds nothing.
@@ -188,7 +188,7 @@ func (r *Replica) obstacle(path string) *obstacle {
 		if i := strings.IndexByte(path[start:], '/'); i >= 0 {
 			end = start + i
 		}
-		if r.diskAt(path[:end]).Kind != 0 {
+		if r.catalog.CurrentDisk(path[:end]).Kind != 0 {
 			continue
 		}
 		name := path[start:end]
@@ -214,16 +214,16 @@ func (r *Replica) shelve(in *incoming, e *merkle.Entry) error {
 		}
 	}
 	mine := r.tree.Get(in.path)
-	rec := r.record(in.path)
+	rec := r.catalog.EnsureRecord(in.path)
 	switch {
 	case in.fetched != nil && in.fetched.Root() == e.Content:
-		rec.setBlocks(in.fetched)
+		rec.SetBlocks(in.fetched)
 	case mine == nil || mine.Content != e.Content:
-		rec.setBlocks(nil)
+		rec.SetBlocks(nil)
 	}
-	rec.setDisk(index.Disk{Refused: refusedName + "\x00"})
-	rec.acquit()
-	rec.ignored, rec.behind = false, false
+	rec.SetDisk(index.Disk{Refused: refusedName + "\x00"})
+	rec.Acquit()
+	rec.Ignored, rec.Behind = false, false
 	r.touch(in.path)
 	r.paths.shelve(in.path, o.twin)
 	r.cluttered = true
@@ -303,7 +303,7 @@ func (r *Replica) foundOtherwise(path string, err error, scan bool) {
 	case scan || !r.folds:
 	case errors.As(err, &other):
 		r.look(other.Respelled(path), false)
-	case r.diskAt(path).Kind == 0:
+	case r.catalog.CurrentDisk(path).Kind == 0:
 		dir, _ := merkle.SplitPath(path)
 		r.foundGoneLike(dir)
 	}
@@ -317,7 +317,7 @@ func (r *Replica) foundOtherSpellingsGone(paths []string) {
 	}
 	listed := make(map[string]bool)
 	for _, path := range paths {
-		if dir, _ := merkle.SplitPath(path); !listed[dir] && !folder.IsOurs(path) && r.diskAt(path).Kind == 0 {
+		if dir, _ := merkle.SplitPath(path); !listed[dir] && !folder.IsOurs(path) && r.catalog.CurrentDisk(path).Kind == 0 {
 			listed[dir] = true
 			r.foundGoneLike(dir)
 		}
@@ -336,7 +336,7 @@ func (r *Replica) foundGoneLike(dir string) {
 	}
 	var gone []string
 	for name := range r.tree.Children(dir) {
-		if path := merkle.Join(dir, name); !there[name] && r.diskAt(path).Kind != 0 {
+		if path := merkle.Join(dir, name); !there[name] && r.catalog.CurrentDisk(path).Kind != 0 {
 			gone = append(gone, path)
 		}
 	}
@@ -402,7 +402,7 @@ func (r *Replica) clearShelf() {
 	}
 	needed := make(map[merkle.Hash]bool)
 	for path, e := range r.tree.All("") {
-		if e.Live() && e.Kind == merkle.File && r.diskAt(path).Kind == 0 {
+		if e.Live() && e.Kind == merkle.File && r.catalog.CurrentDisk(path).Kind == 0 {
 			needed[e.Content] = true
 		}
 	}
@@ -416,8 +416,8 @@ func (r *Replica) clearShelf() {
 
 // contentAt returns where the content agreed of a path is on this disk, and whether it is.
 func (r *Replica) contentAt(path string, e *merkle.Entry) (string, bool) {
-	if r.onShelf[e.Content] && r.diskAt(path).Kind == 0 {
+	if r.onShelf[e.Content] && r.catalog.CurrentDisk(path).Kind == 0 {
 		return onShelf(e.Content), true
 	}
-	return path, r.diskAt(path).Kind == merkle.File
+	return path, r.catalog.CurrentDisk(path).Kind == merkle.File
 }

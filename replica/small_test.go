@@ -62,7 +62,7 @@ func TestOwnFiles(t *testing.T) {
 	l.tells(syncproto.Announcement{Path: "f", Entry: l.entry(file("x")), Data: []byte("x")})
 	next[*syncproto.Ack](l)
 	n.inLoop(func(r *Replica) {
-		if info, err := os.Lstat(n.path("f")); err != nil || !r.ownWrites.Has("f", r.diskAt("f").Inode, info) {
+		if info, err := os.Lstat(n.path("f")); err != nil || !r.ownWrites.Has("f", r.catalog.CurrentDisk("f").Inode, info) {
 			t.Errorf("f is not known as a file that this node has put in place: %v", err)
 		}
 	})

@@ -209,7 +209,7 @@ func (r *Replica) recordedFor(path string, info beneath.Info) *recordedBlocks {
 	if known == nil || !known.Is(from) {
 		return nil
 	}
-	list, err := r.blockList(path)
+	list, err := r.catalog.BlockList(path)
 	if err != nil || list.Size() != from.Size || list.Root() != known.Content {
 		return nil
 	}

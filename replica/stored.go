@@ -4,6 +4,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 )
 
 // Only these two functions convert between the state of a path and its stored form, for the index and for the log of
@@ -12,14 +13,14 @@ import (
 
 // loadPath takes over what an earlier run has saved of a path.
 func (r *Replica) loadPath(path string, from index.Record) {
-	var rec record
-	rec.suspect, rec.ignored, rec.behind = from.Suspect, from.Ignored, from.Behind
+	var rec catalog.Record
+	rec.Suspect, rec.Ignored, rec.Behind = from.Suspect, from.Ignored, from.Behind
 	if !from.Unwanted.IsZero() {
-		rec.condemn(from.Unwanted)
+		rec.Condemn(from.Unwanted)
 	}
-	rec.setDisk(from.Disk)
-	rec.setHint(from.Hint)
-	rec.setBefore(from.Before)
+	rec.SetDisk(from.Disk)
+	rec.SetDirMTime(from.Hint)
+	rec.SetBefore(from.Before)
 	r.worked++
 	r.tellRefused(path, from.Disk)
 	if len(from.Before) > 0 {
@@ -30,32 +31,32 @@ func (r *Replica) loadPath(path string, from index.Record) {
 		r.paths.mark(path, inDoubt)
 	}
 	if from.Entry != nil {
-		r.putEntry(path, from.Entry)
+		r.catalog.PutEntry(path, from.Entry)
 		noteLink(r.linked, path, from.Entry)
-		r.noteStamps(from.Entry.Version.Vector)
+		r.catalog.NoteStamps(from.Entry.Version.Vector)
 	}
-	r.packRecord(path, rec)
+	r.catalog.PackRecord(path, rec)
 }
 
 // savePath returns what the index is to hold of a path.
 func (r *Replica) savePath(path string) index.Change {
-	e, rec, p := r.tree.Get(path), r.recordAt(path), r.at(path)
+	e, rec, p := r.tree.Get(path), r.catalog.Record(path), r.at(path)
 	if rec == nil && e == nil && !p.held.ofCopy() && !p.is(onHoldBefore) {
 		return index.Change{Path: path}
 	}
 	if rec == nil {
-		rec = &record{}
+		rec = &catalog.Record{}
 	}
-	blocks := r.unsavedBlocks(path, rec, e)
-	unwanted := rec.more().unwanted
+	blocks := r.catalog.UnsavedBlocks(path, rec, e)
+	unwanted := rec.Unwanted()
 	if p.held.fact() == reconcile.Undoing {
 		unwanted = p.held.fingerprint()
 	}
 	return index.Change{
 		Path: path,
 		Record: &index.Record{
-			Entry: e, Disk: rec.disk(), Hint: rec.hint(), Ignored: rec.ignored, Behind: rec.behind, Before: rec.before(),
-			Suspect: rec.suspect || p.held.fact() == reconcile.Undoing || p.is(inDoubt),
+			Entry: e, Disk: rec.Disk(), Hint: rec.DirMTime(), Ignored: rec.Ignored, Behind: rec.Behind, Before: rec.Before(),
+			Suspect: rec.Suspect || p.held.fact() == reconcile.Undoing || p.is(inDoubt),
 			Held:    p.held.ofBurst() || p.held.ofCopy() || p.is(onHoldBefore), Unwanted: unwanted,
 		},
 		Blocks:     blocks,

@@ -16,7 +16,7 @@ func TestLoadUndoesSave(t *testing.T) {
 	n := startNode(t, "n", tree{"f": "f"})
 	settled(t, n)
 	n.inLoop(func(r *Replica) {
-		e, disk := r.tree.Get("f"), r.diskAt("f")
+		e, disk := r.tree.Get("f"), r.catalog.CurrentDisk("f")
 		for bits := range 1 << 8 {
 			has := func(bit int) bool { return bits>>bit&1 == 1 }
 			want := index.Record{Suspect: has(0), Ignored: has(1), Behind: has(2), Held: has(3)}

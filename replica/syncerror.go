@@ -45,12 +45,12 @@ func (r *Replica) syncFolder() error {
 }
 
 // uncertain tells whether it is not known yet that the disk has all that was written.
-func (r *Replica) uncertain() bool { return r.commit.unsynced || r.paths.count(inDoubt) > 0 }
+func (r *Replica) uncertain() bool { return r.doubts.unsynced || r.paths.count(inDoubt) > 0 }
 
 // synced handles the result of a group's sync.
 func (r *Replica) synced(err error, changes []index.Change) {
 	var failed *syncError
-	d := &r.commit.doubting
+	d := &r.doubts
 	if errors.As(err, &failed) {
 		d.unsynced = true
 	}
@@ -61,13 +61,13 @@ func (r *Replica) synced(err error, changes []index.Change) {
 				paths = append(paths, c.Bundle.Files.Paths(c.Path)...)
 			}
 			for _, path := range paths {
-				if r.diskAt(path).Kind == merkle.File && !r.at(path).is(inDoubt) {
+				if r.catalog.CurrentDisk(path).Kind == merkle.File && !r.at(path).is(inDoubt) {
 					r.paths.mark(path, inDoubt) // the index has it as suspect, so that a kill changes nothing
 					r.touch(path)
 				}
 			}
 		}
-		_ = r.writeDown()
+		_ = r.catalog.WriteAhead()
 	}
 	if err == nil {
 		d.unsynced = false
@@ -84,7 +84,7 @@ type doubt struct {
 
 // readDoubted reads the doubted files on another goroutine.
 func (r *Replica) readDoubted() {
-	d := &r.commit.doubting
+	d := &r.doubts
 	if d.reading || r.paths.count(inDoubt) == 0 {
 		return
 	}
@@ -158,14 +158,14 @@ func (r *Replica) readPast(it *doubt) {
 // judgeDoubt acts on a doubted file that was read. A file that has changed meanwhile is checked again when that change
 // is published.
 func (r *Replica) judgeDoubt(it *doubt) {
-	rec := r.recordAt(it.path)
+	rec := r.catalog.Record(it.path)
 	switch {
 	// an unreadable file is reported when it changes
 	case it.good || it.err != nil && !errors.Is(it.err, errChangedHere):
 		r.trust(it.path)
 		return
-	case it.err != nil || rec == nil || rec.disk() != it.disk || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.at(it.path).is(unpublished):
-		r.commit.later()
+	case it.err != nil || rec == nil || rec.Disk() != it.disk || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.at(it.path).is(unpublished):
+		r.catalog.CommitLater()
 		return
 	}
 	r.log.Error("the disk has lost what was written to a file: what was agreed goes in again", "path", it.path)

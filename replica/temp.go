@@ -80,7 +80,7 @@ func (r *Replica) clearLeftovers(now time.Time) {
 		} else if _, err := r.root.Lstat(temp); !folder.Absent(err) {
 			r.keepOrLeave(temp, l.path)
 		}
-		if len(r.leftovers) == 0 && r.commit.failed == nil {
+		if len(r.leftovers) == 0 && !r.catalog.CommitFailed() {
 			r.problem(folder.StateDir, "", "")
 		}
 	}

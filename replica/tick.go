@@ -83,7 +83,7 @@ func (r *Replica) readOnceMore(path string, d index.Disk) {
 // readAfterLanding schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
 // the directory is watched, a write raises no event, and would leave the times as they are.
 func readAfterLanding(r *Replica, path string, now time.Time) {
-	if d := r.diskAt(path); d.Kind == merkle.File && r.withinTick(now.UnixNano(), d.MTime) {
+	if d := r.catalog.CurrentDisk(path); d.Kind == merkle.File && r.withinTick(now.UnixNano(), d.MTime) {
 		r.paths.setRereadAt(path, now.Add(r.tick))
 	}
 }
@@ -100,7 +100,7 @@ func (r *Replica) readAgain(now time.Time) {
 			return
 		}
 		r.paths.setRereadAt(path, time.Time{})
-		if info, err := r.root.Lstat(path); err == nil && r.diskAt(path).Kind == merkle.File && folder.SameDisk(r.diskAt(path), info) {
+		if info, err := r.root.Lstat(path); err == nil && r.catalog.CurrentDisk(path).Kind == merkle.File && folder.SameDisk(r.catalog.CurrentDisk(path), info) {
 			r.hash(path, info, true)
 		}
 	}

@@ -52,7 +52,7 @@ func TestGoneBeforeItsDirectoryIsWatched(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-		r.record("d").setHint(time.Unix(1_700_000_000, 0).UnixNano())
+		r.catalog.EnsureRecord("d").SetDirMTime(time.Unix(1_700_000_000, 0).UnixNano())
 		r.setHint("d")
 	})
 	holds(t, tree{"d/stays": "2"}, a, b)
@@ -68,7 +68,7 @@ func TestTimedAfterASwap(t *testing.T) {
 		b.rename("f", "d")
 		b.rename("e", "f")
 		for _, dir := range []string{"d", "f"} {
-			r.record(dir).setHint(time.Unix(1_700_000_000, 0).UnixNano())
+			r.catalog.EnsureRecord(dir).SetDirMTime(time.Unix(1_700_000_000, 0).UnixNano())
 			r.setHint(dir)
 		}
 	})

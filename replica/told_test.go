@@ -138,7 +138,7 @@ func TestImpliedDirectoryThatIsTold(t *testing.T) {
 		e := r.tree.Get("d")
 		attrs := e.Attributes
 		attrs.Mode = defaultDirMode
-		r.paths.setChange("d", &change{path: "d", attrs: &attrs, disk: r.diskAt("d"), cause: reconcile.Implied})
+		r.paths.setChange("d", &change{path: "d", attrs: &attrs, disk: r.catalog.CurrentDisk("d"), cause: reconcile.Implied})
 		r.take(&incoming{path: "d", theirs: e})
 	})
 	sameFolders(t, a, b)

@@ -22,7 +22,7 @@ func (r *Replica) turn(now time.Time) {
 	r.readSubtrees(now) // when the peers have been sent the last ones
 	r.expireFlushes()
 	r.flusher.Start()
-	r.commitWhenDue(now)
+	r.catalog.CommitWhenDue(now)
 	r.writeAuditWhenDue(now)
 	r.freeMemory(now)
 	r.answerWaiters()
@@ -53,7 +53,7 @@ func (r *Replica) tendFolder(now time.Time) {
 	}
 	if r.scanned && r.unclean && !r.busy(reconcile.Hashing) {
 		r.unclean = false
-		r.commit.due = now
+		r.catalog.CommitAt(now)
 	}
 	r.readUnsteady(now)
 	r.reread.tend(now)

@@ -37,7 +37,7 @@ func (r *Replica) twin(e *merkle.Entry) string {
 	r.noteContents()
 	path := r.twins[e.Content]
 	there := r.tree.Get(path)
-	if path == "" || !there.Live() || there.Kind != merkle.File || there.Content != e.Content || r.diskAt(path).Kind != merkle.File {
+	if path == "" || !there.Live() || there.Kind != merkle.File || there.Content != e.Content || r.catalog.CurrentDisk(path).Kind != merkle.File {
 		return ""
 	}
 	return path
@@ -70,7 +70,7 @@ func (r *Replica) noteContent(path string, e *merkle.Entry) {
 	if e.Size >= longFile {
 		r.sizes[e.Size] = true
 	}
-	if r.stale++; r.stale > r.records.len()+1024 { // of paths that have changed since
+	if r.stale++; r.stale > r.catalog.RecordCount()+1024 { // of paths that have changed since
 		r.twins, r.sizes = nil, nil
 	}
 }

@@ -62,7 +62,7 @@ func TestAttributesAreLookedAtNoLaterThanRead(t *testing.T) {
 		a.write(row.path, "new "+row.path)
 		until(t, "it has come", func() bool { return b.tree()[row.path] == "new "+row.path })
 		b.inLoop(func(r *Replica) {
-			if looked, from := time.Unix(0, r.diskAt(row.path).Looked), <-begun; looked.Sub(from) > racy {
+			if looked, from := time.Unix(0, r.catalog.CurrentDisk(row.path).Looked), <-begun; looked.Sub(from) > racy {
 				t.Errorf("%s counts as looked at %v after it was to be put there, of which %v it was not", row.path, looked.Sub(from), 2*racy)
 			}
 		})

@@ -41,11 +41,11 @@ func (r *Replica) Why(ctx context.Context, path string) (w control.Why, err erro
 // why gathers what is known of path.
 func (r *Replica) why(path string, now time.Time) control.Why {
 	w := control.Why{Path: path, Ignored: r.ignoreRule(path), Problem: r.at(path).problem}
-	e, rec := r.tree.Get(path), r.recordAt(path)
+	e, rec := r.tree.Get(path), r.catalog.Record(path)
 	w.Agreed = r.agreed(path, e)
-	if rec != nil && rec.disk().Kind != 0 {
-		w.Recorded = seenOf(rec.disk())
-		w.Recorded.Suspect = rec.suspect
+	if rec != nil && rec.Disk().Kind != 0 {
+		w.Recorded = seenOf(rec.Disk())
+		w.Recorded.Suspect = rec.Suspect
 	}
 	found := r.findNow(path, &w)
 	next := r.next(path, now)
@@ -206,8 +206,8 @@ func (r *Replica) agreed(path string, e *merkle.Entry) *control.Agreed {
 	for _, c := range v.Vector {
 		a.Vector = append(a.Vector, r.stampOf(c.Node, c.Stamp))
 	}
-	if rec := r.recordAt(path); rec != nil && rec.hint() != 0 {
-		a.Hint = timeOf(rec.hint())
+	if rec := r.catalog.Record(path); rec != nil && rec.DirMTime() != 0 {
+		a.Hint = timeOf(rec.DirMTime())
 	}
 	return a
 }

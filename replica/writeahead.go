@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"resonate/beneath"
 	"resonate/control"
@@ -14,156 +13,26 @@ import (
 	"resonate/merkle"
 )
 
-// After a kill, a node must still know all that it has told its peers. A peer may act on a message at once, and a file
-// that this node has deleted or moved would otherwise come back from there. So the node writes its new state to the log
-// of intents before it sends any message. It uses write(2) without a sync, which outlives a kill. The next group commit
-// puts the state into the index, and cuts the log.
-
-// logging is the state of this write-ahead log. A node that meets no peer writes nothing to it.
-type logging struct {
-	begun    bool           // from then on, what the log has of a path is never older than what the index has
-	unlogged []string       // paths of which more is known than the log has; some more than once
-	bundles  []index.Intent // that the log lacks. They are older than what is known of unlogged
-	seen     merkle.Hash    // what was last written of what the members have seen, as knowledge has it
-	again    time.Time      // when it is tried again after an error
-	err      error
-}
-
-// logMany is how many records are written at a time.
-const logMany = 4096
-
-// isNews notes that the state of path must be logged before the next message is sent.
-func (l *logging) isNews(path string) {
-	if n := len(l.unlogged); l.begun && (n == 0 || l.unlogged[n-1] != path) {
-		l.unlogged = append(l.unlogged, path)
-	}
-}
-
-// isNewBundle is isNews for the files of a bundle.
-func (l *logging) isNewBundle(dir string, b *index.Bundle) {
-	if l.begun {
-		l.bundles = append(l.bundles, index.Intent{Path: dir, Bundle: b, More: true})
-	}
-}
-
-// writeDown logs the new state, and then last. The loop calls it before it sends any message. If the write fails, the
-// message is sent all the same, and a later call tries again.
-func (r *Replica) writeDown(last ...index.Intent) error {
-	l := &r.commit.log
-	if !l.begun {
-		l.begun = true
-		for dir, b := range r.commit.unsaved {
-			l.isNewBundle(dir, b)
-		}
-		l.unlogged = append(l.unlogged, r.paths.sorted(dirty)...)
-		for _, c := range r.commit.writing {
-			l.unlogged = append(l.unlogged, c.Path)
-		}
-	}
-	if len(l.unlogged)+len(last) == 0 {
-		return nil
-	}
-	if l.err != nil && time.Now().Before(l.again) {
-		return l.err
-	}
-	if l.err = r.logKnown(last); l.err != nil {
-		l.again = time.Now().Add(time.Second)
-		r.log.Debug("if this node is killed now, it does not know what it has just told", "cause", l.err)
-	}
-	return l.err
-}
-
-// logKnown logs the state of the unlogged paths, and then last. After a kill either all of it counts, or none.
-func (r *Replica) logKnown(last []index.Intent) error {
-	if err := r.root.At("publish.intent"); err != nil {
-		return err
-	}
-	l := &r.commit.log
-	slices.Sort(l.unlogged)
-	paths := slices.Compact(l.unlogged)
-	for more, bundles := true, l.bundles; more; bundles = nil {
-		n := min(len(paths), logMany)
-		list := append(make([]index.Intent, 0, len(bundles)+n+len(last)), bundles...)
-		for _, path := range paths[:n] {
-			list = append(list, r.logged(path))
-		}
-		if paths = paths[n:]; len(paths) == 0 {
-			list, more = append(list, last...), false
-			list[len(list)-1].More = false
-		}
-		if err := r.intents.Append(list...); err != nil {
-			return err
-		}
-	}
-	l.bundles = nil
-	if l.unlogged = l.unlogged[:0]; cap(l.unlogged) > logMany {
-		l.unlogged = nil
-	}
-	return nil
-}
-
-// logged returns the log's record of path. It leaves out a long block list, which can be rebuilt from the file.
-func (r *Replica) logged(path string) index.Intent {
-	c := r.savePath(path)
-	i := index.Intent{Path: path, Known: c.Record, KeepBlocks: c.KeepBlocks, More: true}
-	if i.Known == nil {
-		i.Known = new(index.Record)
-	}
-	if len(c.Blocks) <= maxIntentBlocks {
-		i.Blocks = c.Blocks
-	}
-	return i
-}
-
-// writeDownSeen is writeDown, for a message that tells what the members have seen, too.
-func (r *Replica) writeDownSeen() {
-	seen := r.knowledge()
-	if seen == r.commit.log.seen {
-		_ = r.writeDown()
-	} else if r.writeDown(index.Intent{Meta: r.meta(false)}) == nil {
-		r.commit.log.seen = seen
-	}
-}
+// This file recovers, at the start, what an earlier run has written ahead (see package catalog).
 
 // takeUp loads the logged state. It returns for each such path the index of its last intent. After a loss of power the
 // folder may be older than the log, so takeUp leaves the paths to takeUpProved.
 func (r *Replica) takeUp(intents []index.Intent) map[string]int {
-	l, told := &r.commit.log, make(map[string]int)
-	var seen *index.Meta
-	for n, i := range intents {
-		switch {
-		case i.Meta != nil:
-			seen = i.Meta
-		case i.Known == nil || folder.Allowed(i.Path) != nil:
-			continue
-		case r.unclean:
-			l.unlogged = append(l.unlogged, i.Path) // the next start must not trust it either
-		default:
-			told[i.Path] = n
-		}
-		l.begun = true
-	}
-	unlogged := l.unlogged
-	for n, i := range intents {
-		if last, ok := told[i.Path]; ok && last == n {
-			r.know(i)
-		}
-	}
-	l.unlogged = unlogged // logging these again would hide the later intents from the next start
+	told, seen := r.catalog.Replay(intents, r.unclean, r.know)
 	if seen == nil {
 		return told
 	}
 	for _, k := range seen.Members { // what others have seen is so, whatever this node has lost
 		if !r.cluster.Forgotten(members.ID(k.Node)) {
 			r.members[k.Node] = r.members[k.Node].Join(k.Seen)
-			r.noteStamps(k.Seen)
+			r.catalog.NoteStamps(k.Seen)
 		}
 	}
-	if r.unclean || len(r.seen) == 0 { // or the index was damaged: what is lost of it must not pass for deleted
-		r.writeDownSeen()
+	if r.unclean || len(r.catalog.Seen()) == 0 { // or the index was damaged: what is lost of it must not pass for deleted
+		r.catalog.WriteAheadSeen(r.knowledge())
 	} else {
-		r.seen = r.seen.Join(seen.Seen)
-		r.horizon = r.horizon.Join(seen.Horizon)
+		r.catalog.AddSeen(seen.Seen)
+		r.catalog.SetHorizon(r.catalog.Horizon().Join(seen.Horizon))
 	}
 	return told
 }
@@ -196,7 +65,7 @@ func (r *Replica) know(i index.Intent) {
 	delete(r.branched, i.Path)
 	switch {
 	case now == nil:
-		r.putEntry(i.Path, nil)
+		r.catalog.PutEntry(i.Path, nil)
 	case before == nil || before.Hash() != now.Hash():
 		r.noteRecovered(i.Path, "", now)
 	}
@@ -204,9 +73,9 @@ func (r *Replica) know(i index.Intent) {
 	switch {
 	case i.KeepBlocks:
 	case i.Blocks == nil && now.Live() && now.Kind == merkle.File:
-		r.recordAt(i.Path).setBlocks(merkle.BlockList{})
+		r.catalog.Record(i.Path).SetBlocks(merkle.BlockList{})
 	default:
-		r.recordAt(i.Path).setBlocks(i.Blocks)
+		r.catalog.Record(i.Path).SetBlocks(i.Blocks)
 	}
 	r.touch(i.Path)
 }
@@ -220,7 +89,7 @@ func (r *Replica) recoverPublished(i index.Intent, info beneath.Info) {
 		return
 	}
 	r.setDisk(i.Path, i.Disk, i.Blocks)
-	r.record(i.Path).setHint(i.Hint)
+	r.catalog.EnsureRecord(i.Path).SetDirMTime(i.Hint)
 	r.noteBefore(i.Path, mine, i.Entry)
 	r.agreeUntold(i.Path, i.Entry)
 	r.noteRecovered(i.Path, "", i.Entry)

@@ -1,0 +1,217 @@
+package catalog
+
+import (
+	"fmt"
+	"time"
+
+	"resonate/index"
+)
+
+// commitState is the state of the group commit.
+type commitState struct {
+	due      time.Time // when the next group is written; zero: none is scheduled
+	gathered int64     // when the last group was gathered, in nanoseconds since 1970
+	running  bool
+	took     time.Duration            // by the last group
+	failed   error                    // why the last group could not be written
+	writing  []index.Change           // the group that is being written
+	unsaved  map[string]*index.Bundle // by directory: the bundles that the index lacks
+	log      writeAheadLog
+}
+
+// MarkChanged has a path written to the write-ahead log before the next message, and committed with the next group.
+func (cat *Catalog) MarkChanged(path string) {
+	cat.dirty.Add(path)
+	cat.commit.log.add(path)
+	cat.CommitSoon()
+}
+
+// MarkDirty has a path committed with the next group. It neither schedules that group nor logs the path.
+func (cat *Catalog) MarkDirty(path string) { cat.dirty.Add(path) }
+
+// IsDirty reports whether a path waits for the next group.
+func (cat *Catalog) IsDirty(path string) bool { return cat.dirty.Has(path) }
+
+// DirtyCount returns how many paths wait for the next group.
+func (cat *Catalog) DirtyCount() int { return cat.dirty.Len() }
+
+// Committing reports whether a group is being written.
+func (cat *Catalog) Committing() bool { return cat.commit.running }
+
+// HoldCommits keeps further groups from being written, or allows them again. It is for tests.
+func (cat *Catalog) HoldCommits(hold bool) { cat.commit.running = hold }
+
+// CommitScheduled reports whether a time is set for the next group.
+func (cat *Catalog) CommitScheduled() bool { return !cat.commit.due.IsZero() }
+
+// CommitFailed reports whether the last group could not be written.
+func (cat *Catalog) CommitFailed() bool { return cat.commit.failed != nil }
+
+// Gathered returns when the last group was gathered, in nanoseconds since 1970.
+func (cat *Catalog) Gathered() int64 { return cat.commit.gathered }
+
+// CommitAt schedules the next group for the given time.
+func (cat *Catalog) CommitAt(due time.Time) { cat.commit.due = due }
+
+// CommitSoon schedules the next group after the usual delay, unless it is due sooner.
+func (cat *Catalog) CommitSoon() {
+	c := &cat.commit
+	if due := time.Now().Add(max(commitDelay, min(commitRest*c.took, commitMost))); c.due.IsZero() || due.Before(c.due) {
+		c.due = due
+	}
+}
+
+// CommitLater schedules the next group in a second, unless one is scheduled. It is for changes that are not urgent.
+func (cat *Catalog) CommitLater() {
+	if cat.commit.due.IsZero() {
+		cat.commit.due = time.Now().Add(time.Second)
+	}
+}
+
+// FinalCommit writes what is left when the loop and its workers have ended. clean is passed to Host.Meta.
+func (cat *Catalog) FinalCommit(clean bool) error {
+	for _, c := range cat.commit.writing { // the loop has ended before it got the result
+		cat.dirty.Add(c.Path)
+	}
+	changes := cat.gather()
+	done, err := cat.rotate()
+	if err != nil {
+		return err
+	}
+	if err = cat.writeGroup(changes, cat.o.Host.Meta(clean), done); err != nil {
+		cat.o.Host.Committed(err, changes)
+	}
+	return err
+}
+
+// Changes are committed in groups. A group waits commitRest times as long as the last one took, but at least
+// commitDelay and at most commitMost. So a busy node spends most of its time on its work.
+const (
+	commitDelay = 100 * time.Millisecond
+	commitRest  = 20
+	commitMost  = 500 * time.Millisecond
+)
+
+// CommitWhenDue starts to write a group if one is due and none is being written.
+func (cat *Catalog) CommitWhenDue(now time.Time) {
+	if cat.commit.running || cat.commit.due.IsZero() {
+		return
+	}
+	if wait := cat.commit.due.Sub(now); wait > 0 {
+		cat.o.Loop.WakeIn(wait)
+		return
+	}
+	changes := cat.gather()
+	meta := cat.o.Host.Meta(false)
+	done, err := cat.rotate()
+	if err != nil {
+		cat.commitEnded(err, changes)
+		return
+	}
+	cat.commit.running, cat.commit.writing = true, changes
+	cat.o.Loop.Go(func() {
+		err := cat.writeGroup(changes, meta, done)
+		took := time.Since(now)
+		cat.o.Loop.Post(func() {
+			cat.commit.took = took
+			cat.commitEnded(err, changes)
+		})
+	})
+}
+
+// rotate starts a new generation of the log before a group is written, and returns the function that cuts the log. The
+// node may be killed between the commit and the cut, so the log must not be older than the group.
+func (cat *Catalog) rotate() (done func() error, err error) {
+	if cat.commit.log.begun {
+		err = cat.WriteAhead()
+	}
+	if err == nil {
+		done, err = cat.intents.RotateKeeping(cat.o.Host.OldestIntent())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("rotate intents: %w", err)
+	}
+	return done, nil
+}
+
+// writeGroup makes a group durable: first what the host has to write, then the index. Then it cuts the log.
+func (cat *Catalog) writeGroup(changes []index.Change, meta *index.Meta, done func() error) error {
+	if err := cat.o.Host.BeforeIndex(meta, len(changes) > 0); err != nil {
+		return err
+	}
+	if err := cat.o.Root.At("commit.index"); err != nil {
+		return err
+	}
+	if err := cat.index.Commit(changes, meta); err != nil {
+		return fmt.Errorf("write index: %w", err)
+	}
+	if err := cat.o.Root.At("commit.intents"); err != nil {
+		return err
+	}
+	return done()
+}
+
+// gather takes all dirty paths for a group.
+func (cat *Catalog) gather() []index.Change {
+	changes := make([]index.Change, 0, cat.dirty.Len())
+	for path := range cat.dirty.All() {
+		c := cat.o.Host.Save(path)
+		c.Bundle = cat.commit.unsaved[path]
+		changes = append(changes, c)
+	}
+	cat.dirty.Clear()
+	cat.commit.due, cat.commit.gathered = time.Time{}, time.Now().UnixNano()
+	return changes
+}
+
+// commitEnded handles the result of a commit. After a failure the paths become dirty again, and are retried.
+func (cat *Catalog) commitEnded(err error, changes []index.Change) {
+	cat.commit.running, cat.commit.writing = false, nil
+	cat.o.Host.Committed(err, changes)
+	if err == nil {
+		for _, c := range changes {
+			if c.Bundle != nil && cat.commit.unsaved[c.Path] == c.Bundle {
+				delete(cat.commit.unsaved, c.Path)
+			}
+		}
+		if cat.commit.failed != nil {
+			cat.o.Host.Failed(nil)
+		}
+		cat.commit.failed = nil
+		cat.dropLists(changes)
+		if cat.dirty.Len() > 0 {
+			cat.CommitSoon()
+		}
+		return
+	}
+	cat.commit.failed = err
+	cat.o.Host.Failed(err)
+	for _, c := range changes {
+		cat.dirty.Add(c.Path)
+		if rec := cat.Record(c.Path); rec != nil && rec.Blocks() == nil {
+			rec.SetBlocks(c.Blocks)
+		}
+	}
+	cat.commit.due = time.Now().Add(2 * time.Second)
+}
+
+// dropLists drops the block lists of a committed group from memory. Short lists stay until the next Pack, unless the
+// group is large: they take two thirds as much memory as all else that is known of a small file. They stay in any case
+// while they are to be announced.
+func (cat *Catalog) dropLists(group []index.Change) {
+	for _, c := range group {
+		rec := cat.Record(c.Path)
+		if rec == nil || rec.Blocks() == nil || cat.dirty.Has(c.Path) {
+			continue
+		}
+		if len(rec.Blocks()) > maxListInMemory || len(group) >= largeGroup && !cat.o.Host.Queued(c.Path) {
+			rec.SetBlocks(nil)
+		}
+	}
+}
+
+// maxListInMemory is the longest block list kept in memory.
+const maxListInMemory = 1
+
+// largeGroup is the number of changes from which a group counts as large.
+const largeGroup = 256

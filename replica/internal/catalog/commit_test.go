@@ -1,0 +1,55 @@
+package catalog
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// TestLargeGroupDropsItsLists holds that short block lists leave the memory with a large group, and with no other.
+func TestLargeGroupDropsItsLists(t *testing.T) {
+	for _, n := range []int{largeGroup - 1, largeGroup} {
+		r := New(Options{Host: noPeers{}})
+		var group []index.Change
+		for i := range n {
+			group = append(group, index.Change{Path: fmt.Sprint(i)})
+			r.EnsureRecord(fmt.Sprint(i)).SetBlocks(merkle.BlockList{{Size: 1}})
+		}
+		r.dirty.Add("0")
+		r.dropLists(group)
+		if r.Record("0").Blocks() == nil {
+			t.Errorf("group of %d: the list of a path that has changed again is dropped", n)
+		}
+		if got, want := r.Record("1").Blocks() == nil, n == largeGroup; got != want {
+			t.Errorf("group of %d: list dropped = %v, want %v", n, got, want)
+		}
+	}
+}
+
+// noPeers is a host without peers.
+type noPeers struct{ Host }
+
+func (noPeers) Queued(string) bool { return false }
+
+// TestWrittenDownInTime checks that a change is committed soon, also if a less urgent commit is scheduled already.
+func TestWrittenDownInTime(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name string
+		c    commitState
+		most time.Duration
+	}{
+		{"nothing is due", commitState{}, commitDelay},
+		{"the last took long", commitState{took: time.Minute}, commitMost},
+		{"a horizon is due later", commitState{due: time.Now().Add(time.Hour)}, commitDelay},
+	} {
+		cat := Catalog{commit: row.c}
+		cat.CommitSoon()
+		if late := time.Until(cat.commit.due); late > row.most {
+			t.Errorf("%s: the change is written down in %v, want %v at most", row.name, late, row.most)
+		}
+	}
+}

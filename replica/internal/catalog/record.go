@@ -1,0 +1,122 @@
+package catalog
+
+import (
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// A Record describes a path as this node last found or left it on disk. A folder of a million files has a million
+// records, so the fields that most paths lack are kept apart.
+type Record struct {
+	Inode           uint64 // this and the next ones as in index.Disk
+	Size            int64
+	MTime           int64
+	Checked, Looked int64
+	CTime           int64
+	Mode            uint32
+	Kind            merkle.Kind
+	Suspect         bool
+	Ignored         bool // the path was ignored when it was last scanned: Disk is what was there before
+	Behind          bool // Disk is of an earlier version: the synced one arrived while the path was ignored
+	extra           *recordExtra
+}
+
+// recordExtra has the fields that few records need. It is not allocated while all are zero.
+type recordExtra struct {
+	xattrHash      merkle.Hash
+	refused, owner string
+	dirMTime       int64            // a directory's mtime as announced
+	blocks         merkle.BlockList // of a file; nil if the list is only in the index
+	before         []*merkle.Entry  // as in index.Record
+	unwanted       merkle.Hash      // as in index.Record
+}
+
+// Disk returns what the path looks like on disk.
+func (rec *Record) Disk() index.Disk {
+	d := index.Disk{
+		Kind: rec.Kind, Mode: rec.Mode, Inode: rec.Inode, Size: rec.Size, MTime: rec.MTime,
+		Checked: rec.Checked, Looked: rec.Looked, CTime: rec.CTime,
+	}
+	if rec.extra != nil {
+		d.XattrHash, d.Refused, d.Owner = rec.extra.xattrHash, rec.extra.refused, rec.extra.owner
+	}
+	return d
+}
+
+// SetDisk sets what Disk returns.
+func (rec *Record) SetDisk(d index.Disk) {
+	rec.Kind, rec.Mode, rec.Inode, rec.Size, rec.MTime = d.Kind, d.Mode, d.Inode, d.Size, d.MTime
+	rec.Checked, rec.Looked, rec.CTime = d.Checked, d.Looked, d.CTime
+	more := rec.more()
+	more.xattrHash, more.refused, more.owner = d.XattrHash, d.Refused, d.Owner
+	rec.setMore(more)
+}
+
+// DirMTime returns a directory's mtime as it was announced, or 0.
+func (rec *Record) DirMTime() int64 { return rec.more().dirMTime }
+
+// SetDirMTime sets what DirMTime returns.
+func (rec *Record) SetDirMTime(mtime int64) {
+	more := rec.more()
+	more.dirMTime = mtime
+	rec.setMore(more)
+}
+
+// Blocks returns the block list of a file, or nil if the list is only in the index.
+func (rec *Record) Blocks() merkle.BlockList { return rec.more().blocks }
+
+// SetBlocks sets what Blocks returns.
+func (rec *Record) SetBlocks(list merkle.BlockList) {
+	more := rec.more()
+	more.blocks = list
+	rec.setMore(more)
+}
+
+// Before returns the earlier synced versions that may still be the base of a merge.
+func (rec *Record) Before() []*merkle.Entry { return rec.more().before }
+
+// SetBefore sets what Before returns.
+func (rec *Record) SetBefore(list []*merkle.Entry) {
+	more := rec.more()
+	more.before = list
+	rec.setMore(more)
+}
+
+// Condemn marks the record as suspect, and notes the fingerprint of the content that is to be replaced.
+func (rec *Record) Condemn(fingerprint merkle.Hash) {
+	more := rec.more()
+	more.unwanted = fingerprint
+	rec.setMore(more)
+	rec.Suspect = true
+}
+
+// Acquit undoes Condemn.
+func (rec *Record) Acquit() {
+	rec.Condemn(merkle.Hash{})
+	rec.Suspect = false
+}
+
+func (rec *Record) more() recordExtra {
+	if rec.extra == nil {
+		return recordExtra{}
+	}
+	return *rec.extra
+}
+
+func (rec *Record) setMore(more recordExtra) {
+	switch {
+	case more.xattrHash.IsZero() && more.refused == "" && more.owner == "" && more.dirMTime == 0 && more.blocks == nil && more.before == nil &&
+		more.unwanted.IsZero():
+		rec.extra = nil
+	case rec.extra == nil:
+		rec.extra = new(more) // not its address: every call would allocate
+	default:
+		*rec.extra = more
+	}
+}
+
+// Unwanted returns the fingerprint that Condemn has noted, or zero.
+func (rec *Record) Unwanted() merkle.Hash { return rec.more().unwanted }
+
+// Refused returns the attributes that this disk has refused, as index.Disk has them.
+func (rec *Record) Refused() string { return rec.more().refused }
