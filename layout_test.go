@@ -71,7 +71,8 @@ var imports = map[string][]string{
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/catalog",
 		"replica/internal/crash", "replica/internal/fence", "replica/internal/flush", "replica/internal/fresh",
 		"replica/internal/history", "replica/internal/inquiry", "replica/internal/loop", "replica/internal/oldcopy",
-		"replica/internal/reread", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"replica/internal/reread", "replica/internal/spans", "syncproto", "syncproto/sshconn", "textmerge", "transfer",
+		"watcher",
 	},
 	"replica/internal/boot": nil,
 	"replica/internal/catalog": {
@@ -89,6 +90,7 @@ var imports = map[string][]string{
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/pathset": nil,
 	"replica/internal/reread":  {"control"},
+	"replica/internal/spans":   {"beneath", "merkle"},
 
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto"},

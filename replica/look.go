@@ -12,6 +12,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/spans"
 	"resonate/syncproto"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -33,7 +34,7 @@ type hashJob struct {
 
 	moved bool // its inode has just gone from another path
 
-	recorded *recordedBlocks // what it held before a mount wrote to it; nil: not known
+	recorded *spans.Recorded // what it held before a mount wrote to it; nil: not known
 
 	subtree *subtree // that it is read with; nil: none
 	at      int      // its place there
@@ -374,13 +375,13 @@ func (r *Replica) read(f *beneath.Reader, job hashJob, buf []byte) (res hashResu
 	var err error
 	res.begun, res.open = time.Now().UnixNano(), r.root.BusyWritingTo(f)
 	before := r.folder.Shown.Of(f.Opened()) // if a mark is taken away now, it is not as it was afterwards
-	spans := r.spanned.reads(f, job.recorded)
+	tracked := r.spans.BeginRead(f, job.recorded)
 	switch source := r.folder.Reader(r.ctx, f, job.scan); {
 	case before.Size <= inlineData:
 		res.data, err = readShort(f, before.Size)
 		res.blocks = transfer.BlocksIn(res.data)
-	case spans.recuts():
-		res.blocks, err = spans.recut(source, before.Size)
+	case tracked.IsPartial():
+		res.blocks, err = tracked.Recut(source, before.Size)
 	case before.Size < longFile:
 		res.blocks, buf, err = merkle.Split(source, buf)
 	default:
@@ -394,7 +395,7 @@ func (r *Replica) read(f *beneath.Reader, job hashJob, buf []byte) (res hashResu
 	}
 	res.info, res.err = r.folder.Unmarked(f.Stat)
 	res.stable = res.err == nil && before == res.info && res.blocks.Size() == res.info.Size
-	r.spanned.wasRead(spans, &res)
+	res.stable = r.spans.EndRead(tracked, res.info, res.blocks, res.stable)
 	return res, buf
 }
 

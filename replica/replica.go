@@ -55,6 +55,7 @@ import (
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/spans"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -139,7 +140,7 @@ type Replica struct {
 	hashJobs  chan []hashJob // of events
 	scanJobs  chan []hashJob // of scans: one slot for each reader, so that the rest gathers
 	offers    offers
-	spanned   spanned
+	spans     spans.Tracker
 	keeper    *history.Keeper
 	restorer  *history.Restorer
 	builders  chan struct{} // a token for each new directory that is being written
@@ -356,7 +357,7 @@ func (r *Replica) giveBack() {
 	}
 	r.closeBases()
 	r.closeMarks()
-	r.spanned.end()
+	r.spans.Close()
 	r.fences.close()
 	r.folder.Close()
 }
