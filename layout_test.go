@@ -70,9 +70,9 @@ var imports = map[string][]string{
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/catalog",
 		"replica/internal/crash", "replica/internal/fence", "replica/internal/flush", "replica/internal/fresh",
-		"replica/internal/history", "replica/internal/inquiry", "replica/internal/loop", "replica/internal/oldcopy",
-		"replica/internal/reread", "replica/internal/spans", "syncproto", "syncproto/sshconn", "textmerge", "transfer",
-		"watcher",
+		"replica/internal/history", "replica/internal/inquiry", "replica/internal/loop", "replica/internal/marks",
+		"replica/internal/oldcopy", "replica/internal/reread", "replica/internal/spans", "syncproto",
+		"syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/boot": nil,
 	"replica/internal/catalog": {
@@ -87,6 +87,10 @@ var imports = map[string][]string{
 	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
 	"replica/internal/loop":    nil,
+	"replica/internal/marks": {
+		"beneath", "folder", "locking", "merkle", "replica/internal/catalog", "replica/internal/loop",
+		"replica/internal/pathset",
+	},
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/pathset": nil,
 	"replica/internal/reread":  {"control"},

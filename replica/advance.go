@@ -10,6 +10,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
 	"resonate/transfer"
 )
@@ -17,7 +18,7 @@ import (
 // This file takes the steps that reconcile.Next names for versions on their way in.
 
 // errChangedHere tells that a path is not as recorded: what was found there is published first.
-var errChangedHere = errors.New("changed here meanwhile")
+var errChangedHere = catalog.ErrChanged
 
 // errBusy tells that somebody has the file open for writing.
 var errBusy = errors.New("open for writing")

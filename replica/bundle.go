@@ -48,7 +48,7 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 		rec.SetDisk(disk)
 		r.catalog.PackRecord(path, rec)
 		r.tellRefused(path, disk)
-		r.noteForMark(path)
+		r.marks.RecordChanged(path)
 		if !r.plainlyFits(path, disk, &e) {
 			r.paths.mark(path, recordedAnew)
 		}

@@ -25,10 +25,10 @@ func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report
 	defer p.Close()
 	r := &Replica{o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node}
 	r.initState()
-	if err := r.loadMarks(); err != nil {
+	if err := r.marks.Load(); err != nil {
 		return err
 	}
-	defer r.closeMarks()
+	defer r.marks.Close()
 	c := &checker{
 		r: r, ctx: ctx, o: how, report: report, begun: time.Now(), left: make(map[string][]index.Intent),
 		loop: func(f func()) error { f(); return context.Cause(ctx) },

@@ -274,7 +274,7 @@ func (r *Replica) evict(path string) error {
 		*rec = before
 		r.touch(path)
 	}
-	r.unmarkAt(path)
+	r.marks.UndoAt(path)
 	r.dropDisk(path)
 	rec.SetBefore(before.Before())
 	err := r.root.At("evict.intent")

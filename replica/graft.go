@@ -71,7 +71,7 @@ func (r *Replica) setApart(t *subtree) (plain []int) {
 // isPlain tells whether a file was read as it is, and nothing else is known of its path or its inode.
 func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) bool {
 	_, missing := r.missingInodes[res.info.Inode]
-	if !res.stable || res.open || len(res.Over) > 0 || res.info.Links > 1 || missing || r.marks[res.info.Inode] != nil ||
+	if !res.stable || res.open || len(res.Over) > 0 || res.info.Links > 1 || missing || r.marks.Has(res.info.Inode) ||
 		r.catalog.Record(job.path) != nil || r.ignores(job.path, false) {
 		return false
 	}

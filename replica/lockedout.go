@@ -246,7 +246,7 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 		if err != nil {
 			return false
 		}
-		r.unmarkAt(c.path)
+		r.marks.UndoAt(c.path)
 		rec.Other = reconcile.ConflictPath(c.path, reconcile.Publish(mine, c.attrs, by))
 		err = r.appendIntent(index.Intent{Path: c.path, Entry: mine, Disk: c.disk, Kept: rec.Other})
 		if err == nil {

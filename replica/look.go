@@ -120,7 +120,7 @@ func (r *Replica) look(path string, scan bool) {
 // found compares what stands at path with the record.
 func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	r.ownWrites.Drop(path)
-	r.foundMark(path, info)
+	r.marks.Found(path, info)
 	if info.Kind == beneath.Dir {
 		r.noteMount(path, info.Device)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"resonate/control"
 	"resonate/locking"
+	"resonate/replica/internal/marks"
 )
 
 // hasModes waits until files of n have these modes.
@@ -30,14 +31,14 @@ func treeScope(path string) locking.Scope { return locking.Scope{Kind: locking.T
 // bound is passed by files that come later.
 func TestMarksAreBounded(t *testing.T) {
 	t.Parallel()
-	const most = 2 * markPortion
+	const most = 2 * marks.PerTurn
 	files := tree{"small/f": "f"}
 	for i := range most {
 		files[fmt.Sprintf("big/%d", i)] = ""
 	}
 	a := startNode(t, "a", files)
 	settled(t, a)
-	a.inLoop(func(r *Replica) { r.most = most })
+	a.inLoop(func(r *Replica) { r.marks.Limit = most })
 	a.replica().MarkLocked([]locking.Scope{treeScope("big"), treeScope("small")})
 	a.hasModes("all are marked", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o444, fmt.Sprintf("big/%d", most-1): 0o444})
 	a.write("big/more", "one more")

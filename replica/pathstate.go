@@ -99,7 +99,6 @@ const (
 	inDoubt       // it was written before a sync that failed
 	unansweredPut // an earlier run has put it for a script that got no answer
 	baseUnkept    // its content may not be kept for merges yet
-	markDue       // it may have to be shown as read-only
 
 	factCount = iota
 )
@@ -110,7 +109,7 @@ const unpublished = changedHere | beingRead | onHold
 // isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
 // directories handle only such paths. Every queue of paths counts, also one that is kept outside the path table.
 func (r *Replica) isIdle(path string, except fact) bool {
-	return r.at(path).facts&^except == 0 && !r.catalog.IsDirty(path)
+	return r.at(path).facts&^except == 0 && !r.catalog.IsDirty(path) && !r.marks.IsDue(path)
 }
 
 // standsFor tells whether covers is true of a path, or of a file that has no state of its own because it is read or

@@ -107,5 +107,5 @@ func (r *Replica) plainlyGone(dir string) []deleted {
 // its record, keeping its merge base, or setting its mtime. Compare isIdle.
 func (r *Replica) isOnlyChanged(path string) bool {
 	const chores = recordedAnew | baseUnkept | mtimeDue | mtimeSet
-	return r.at(path).facts&^chores == changedHere
+	return r.at(path).facts&^chores == changedHere && !r.marks.IsDue(path)
 }

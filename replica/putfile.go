@@ -263,7 +263,7 @@ func (r *Replica) notBusy(in *incoming, path string) error {
 
 // keepDisplaced takes the displaced file to where it is kept: beside the path as a conflict copy, or in the history.
 func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
-	r.unmarkAt(temp)
+	r.marks.UndoAt(temp)
 	if p.copyPath == "" {
 		if mine := r.tree.Get(p.in.path); r.o.CacheSize > 0 && p.over == nil && r.at(p.in.path).held == nil &&
 			mine.Live() && !p.in.own && p.in.theirs.Version.Vector.Covers(mine.Version.Vector) {
@@ -351,7 +351,7 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 // putMetadata sets mode and mtime of what holds the right content already.
 func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	path, e := p.in.path, p.entry
-	r.unmarkAt(path)
+	r.marks.UndoAt(path)
 	goal := have
 	goal.MTime = e.MTime
 	if e.Kind == merkle.File {

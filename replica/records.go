@@ -188,7 +188,7 @@ func (r *Replica) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 func (r *Replica) touch(path string) {
 	r.catalog.MarkChanged(path)
 	r.paths.mark(path, recordedAnew)
-	r.noteForMark(path)
+	r.marks.RecordChanged(path)
 	r.worked++
 }
 

@@ -103,7 +103,7 @@ func (r *Replica) removeWhole(op *operation) bool {
 	if r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.busyAt(unsent, covers) || !r.wholeAt(dir, dir) {
 		return false
 	}
-	r.unmarkBelow(dir)
+	r.marks.UndoBelow(dir)
 	intent, err := op.intend(r)
 	away := intent.Temp
 	if err == nil {

@@ -147,7 +147,7 @@ func (t *taken) renameFile(by reconcile.Author) error {
 	case t.via != "":
 		err = t.moveOnDisk(to, from)
 	default:
-		r.unmarkAt(to)
+		r.marks.UndoAt(to)
 		err = r.keep(to, to)
 	}
 	if err != nil {

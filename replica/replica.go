@@ -55,6 +55,7 @@ import (
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/marks"
 	"resonate/replica/internal/spans"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
@@ -177,11 +178,11 @@ type state struct {
 	membership
 	auditing
 	ownContent
-	marking
 	demanding
 	caching
 	renaming
 
+	marks      *marks.Marker
 	reread     rereader
 	backups    backupGuard
 	fences     fencer
@@ -230,7 +231,7 @@ func Open(o Options) (*Replica, error) {
 	r.learnNames()
 	r.learnTick()
 	r.loadBatches()
-	if err := errors.Join(r.fences.load(r), r.loadMembers(), r.loadMarks(), r.loadPins(), r.load(), r.openShelf(), r.loadPause(), r.loadRenames()); err != nil {
+	if err := errors.Join(r.fences.load(r), r.loadMembers(), r.marks.Load(), r.loadPins(), r.load(), r.openShelf(), r.loadPause(), r.loadRenames()); err != nil {
 		r.closeFiles()
 		return nil, err
 	}
@@ -244,6 +245,7 @@ func (r *Replica) initState() {
 		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
 	})
 	r.tree = &r.catalog.Tree
+	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
 	r.leftovers = make(map[string]leftover)
 	r.publishing.init(r.o.Burst)
 	r.keeping.init(r.folder.State)
@@ -299,7 +301,9 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.loop.WakeIn(markerInterval)
 	loop.Run(r.loop, w.Batches(), r.observe, r.turn)
 	r.loop.End() // from now on no caller waits for the loop
-	r.unmarkAtEnd()
+	if r.marks.Len() > 0 && r.checkMarker() {
+		r.marks.UndoAll()
+	}
 	r.dropFetched()
 	err = context.Cause(r.ctx)
 	if ctx.Err() != nil {
@@ -356,7 +360,7 @@ func (r *Replica) giveBack() {
 		r.audit.Close()
 	}
 	r.closeBases()
-	r.closeMarks()
+	r.marks.Close()
 	r.spans.Close()
 	r.fences.close()
 	r.folder.Close()

@@ -20,7 +20,7 @@ const leftoverInterval = time.Second
 // keepOrLeave moves a displaced file to the history. If that fails, the file stays displaced, as a temporary file,
 // until the history can take it.
 func (r *Replica) keepOrLeave(temp, path string) {
-	r.unmarkAt(temp)
+	r.marks.UndoAt(temp)
 	if err := r.keep(temp, path); err != nil {
 		r.leave(temp, path, err)
 	}

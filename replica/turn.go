@@ -98,7 +98,7 @@ func (r *Replica) tidy(now time.Time) {
 	r.clearShelf()
 	r.keepBases(now)
 	r.dropOldParts(now)
-	r.tendMarks(now)
+	r.marks.Tend(now)
 }
 
 // markerInterval is how often the loop checks that the folder is still there. It also checks whenever that matters, and

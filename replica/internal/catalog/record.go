@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"errors"
+
 	"resonate/index"
 	"resonate/merkle"
 )
@@ -120,3 +122,6 @@ func (rec *Record) Unwanted() merkle.Hash { return rec.more().unwanted }
 
 // Refused returns the attributes that this disk has refused, as index.Disk has them.
 func (rec *Record) Refused() string { return rec.more().refused }
+
+// ErrChanged means that a file on disk is no longer as it was recorded, or as it was last seen.
+var ErrChanged = errors.New("changed here meanwhile")
