@@ -15,6 +15,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/fresh"
 	"resonate/textmerge"
 	"resonate/transfer"
@@ -30,6 +31,7 @@ const (
 	keepFiles   = 64      // files read or packed at a time
 	keepBytes   = 1 << 20 // bytes read or packed at a time
 	keptBases   = 2       // how many of the newest versions in the history are searched for a base
+	listStep    = 4096    // paths that are listed in one turn of the loop
 	keptListing = 2 * bases.DefaultMaxTexts
 )
 
@@ -157,9 +159,9 @@ func (r *Replica) noteBase(copyPath, path string, loser *merkle.Entry) {
 
 // ConflictBase implements control.Resolver.
 func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) error {
-	c, err := r.oneConflict(ctx, path)
+	c, err := r.conflicts.Find(ctx, path)
 	if err == nil {
-		err = oneCopy(c)
+		err = conflicts.OneCopy(c)
 	}
 	if err != nil {
 		return err

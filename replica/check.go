@@ -13,6 +13,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 )
 
 // A checker compares what is known of a folder with the folder. With a daemon it runs beside the loop, and asks the
@@ -509,7 +510,7 @@ func describeInfo(info beneath.Info) string {
 func describe(name string, k merkle.Kind, mode uint32, size, mtime int64, inode uint64) string {
 	parts := []string{name}
 	if k != merkle.Symlink {
-		parts = append(parts, "mode "+octal(mode))
+		parts = append(parts, "mode "+catalog.Octal(mode))
 	}
 	if k != merkle.Dir {
 		parts = append(parts, fmt.Sprintf("%d bytes", size), "changed "+time.Unix(0, mtime).UTC().Format(time.RFC3339Nano), fmt.Sprintf("inode %d", inode))

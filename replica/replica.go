@@ -27,7 +27,7 @@
 //	files on demand                ondemand readahead evict pins renames renameover search cache
 //	nodes that differ              mode sendonly receiveonly witness pause
 //	files locked by others         marklocked
-//	what users ask for             control blocked why inspect conflicts resolve
+//	what users ask for             control blocked why inspect conflicts
 //	proofs and records             check checkindex checkmend checkalone audit auditread
 //	what scripts ask for           scriptput scriptmany scriptget received unanswered
 //	names of earlier releases      deprecated
@@ -51,6 +51,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/boot"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/history"
@@ -183,6 +184,7 @@ type state struct {
 	renaming
 
 	marks      *marks.Marker
+	conflicts  *conflicts.Resolver
 	reread     rereader
 	backups    backupGuard
 	fences     fencer
@@ -247,6 +249,7 @@ func (r *Replica) initState() {
 	r.tree = &r.catalog.Tree
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
 	r.leftovers = make(map[string]leftover)
+	r.conflicts = conflicts.New(r.folder, r.catalog, r.loop, conflictsHost{r}, r.log)
 	r.publishing.init(r.o.Burst)
 	r.keeping.init(r.folder.State)
 	r.applying.init()

@@ -16,6 +16,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/history"
 	"resonate/watcher"
 )
@@ -28,7 +29,7 @@ func (r *Replica) Restore(ctx context.Context, p string, at time.Time) (control.
 
 // RestoreVersion implements control.HistoryAsker.
 func (d served) RestoreVersion(ctx context.Context, p string, at time.Time) (control.Version, error) {
-	if err := argument(p); err != nil {
+	if err := catalog.CheckPath(p); err != nil {
 		return control.Version{}, err
 	}
 	return d.restorer.Restore(ctx, p, at)
@@ -41,7 +42,7 @@ func (r *Replica) History(_ context.Context, p string) ([]control.Kept, error) {
 
 // AllHistory implements control.HistoryAsker.
 func (d served) AllHistory(ctx context.Context, p string) (control.AllHistory, error) {
-	if err := argument(p); err != nil {
+	if err := catalog.CheckPath(p); err != nil {
 		return control.AllHistory{}, err
 	}
 	return d.restorer.All(ctx, p)

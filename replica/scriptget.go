@@ -14,6 +14,7 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 	"resonate/transfer"
 )
 
@@ -58,7 +59,7 @@ func (r *Replica) OpenAgreed(ctx context.Context, path string) (*control.OpenFil
 func (r *Replica) versionOutside(ctx context.Context, e *merkle.Entry) *control.FileVersion {
 	v := new(control.FileVersion)
 	if r.loop.Do(ctx, func() { *v = *r.versionOf(e) }) != nil { // the replica ends, and the names of its peers with it
-		*v = control.FileVersion{Kind: e.Kind.String(), Hash: e.Content.String(), Size: e.Size, MTime: timeOf(e.MTime)}
+		*v = control.FileVersion{Kind: e.Kind.String(), Hash: e.Content.String(), Size: e.Size, MTime: catalog.TimeOf(e.MTime)}
 	}
 	return v
 }

@@ -17,6 +17,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 )
 
 // A script's put replaces a file only if the file is as the script expects. Of several scripts that try the same in the
@@ -123,7 +124,7 @@ func ScriptPath(path string) error {
 	if folder.IsOurs(path) {
 		return fmt.Errorf("%s is resonate's own: %w", path, control.ErrBadArgument)
 	}
-	return cmp.Or(argument(path), noFolder(path))
+	return cmp.Or(catalog.CheckPath(path), noFolder(path))
 }
 
 func noFolder(path string) error {
@@ -322,7 +323,7 @@ func (r *Replica) versionOf(e *merkle.Entry) *control.FileVersion {
 		Kind: e.Kind.String(), Size: e.Size, Node: by.Node, Name: cmp.Or(by.Name, r.nameKnown(v.Author)), Stamp: by.Stamp, Time: by.Time.UTC(),
 	}
 	if e.Kind == merkle.File {
-		mtime := timeOf(e.MTime).UTC()
+		mtime := catalog.TimeOf(e.MTime).UTC()
 		out.Hash, out.MTime = e.Content.String(), &mtime
 	}
 	if v.Token != (merkle.Token{}) {

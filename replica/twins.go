@@ -18,8 +18,6 @@ type ownContent struct {
 	underway map[merkle.Hash]string // by content: the path of a long file that is being fetched, or waits
 
 	oldLists transfer.OldLists
-
-	copies map[string]bool // the conflict copies that are agreed; nil: to be found when they are asked for
 }
 
 // minTwin is the least size in bytes of a file whose content is indexed, so that a copy of it need not be sent. Smaller
@@ -62,7 +60,7 @@ func (r *Replica) noteContents() {
 
 // noteContent remembers that path has the content of e from now on.
 func (r *Replica) noteContent(path string, e *merkle.Entry) {
-	r.noteCopy(path, e)
+	r.conflicts.Note(path, e)
 	if r.twins == nil || e.Kind != merkle.File || e.Size < minTwin {
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 )
 
 // Why implements control.Daemon.
@@ -22,7 +23,7 @@ func (r *Replica) Why(ctx context.Context, path string) (w control.Why, err erro
 	if path == "" {
 		return w, fmt.Errorf("want a path below the folder: %w", control.ErrBadArgument)
 	}
-	if err := argument(path); err != nil {
+	if err := catalog.CheckPath(path); err != nil {
 		return w, err
 	}
 	if err := r.loop.Do(ctx, func() { w = r.why(path, time.Now()) }); err != nil {
@@ -94,7 +95,7 @@ func (r *Replica) findNow(path string, w *control.Why) beneath.Info {
 }
 
 func seenOf(d index.Disk) *control.Seen {
-	return &control.Seen{Kind: d.Kind.String(), Mode: octal(d.Mode), Size: d.Size, MTime: time.Unix(0, d.MTime), Inode: d.Inode}
+	return &control.Seen{Kind: d.Kind.String(), Mode: catalog.Octal(d.Mode), Size: d.Size, MTime: time.Unix(0, d.MTime), Inode: d.Inode}
 }
 
 // judge says in a word and a sentence how things stand.
@@ -188,7 +189,7 @@ func (r *Replica) agreed(path string, e *merkle.Entry) *control.Agreed {
 	if e == nil {
 		return nil
 	}
-	t, v := r.treeEntry(path, e), e.Version
+	t, v := r.catalog.Describe(path, e), e.Version
 	a := &control.Agreed{
 		Kind: t.Kind, Mode: t.Mode, Size: t.Size, MTime: t.MTime, Hash: t.Hash, Target: t.Target, Below: t.Below,
 		Owner: e.Owner, Entry: e.Hash().String(), Token: "0",
@@ -207,7 +208,7 @@ func (r *Replica) agreed(path string, e *merkle.Entry) *control.Agreed {
 		a.Vector = append(a.Vector, r.stampOf(c.Node, c.Stamp))
 	}
 	if rec := r.catalog.Record(path); rec != nil && rec.DirMTime() != 0 {
-		a.Hint = timeOf(rec.DirMTime())
+		a.Hint = catalog.TimeOf(rec.DirMTime())
 	}
 	return a
 }

@@ -1,4 +1,4 @@
-package replica
+package conflicts
 
 import (
 	"cmp"
@@ -16,17 +16,14 @@ import (
 	"resonate/reconcile"
 )
 
-// The daemon resolves a conflict as a user would: by renames in the folder. So the result is published as ordinary
-// changes, and a crash half-way leaves both versions where a user finds them.
-
 // maxPlainNames is how many names are tried for a conflict copy that is to become an ordinary file.
 const maxPlainNames = 1000
 
-// Resolve implements control.Resolver.
-func (r *Replica) Resolve(ctx context.Context, path string, keep control.Keep) (control.Resolved, error) {
-	c, err := r.oneConflict(ctx, path)
+// Resolve resolves the conflict that path belongs to, by keeping one version or both.
+func (r *Resolver) Resolve(ctx context.Context, path string, keep control.Keep) (control.Resolved, error) {
+	c, err := r.Find(ctx, path)
 	if err == nil && keep == control.KeepTheirs {
-		err = oneCopy(c)
+		err = OneCopy(c)
 	}
 	done := control.Resolved{Path: c.Path, Keep: string(keep), Copies: []control.ResolvedCopy{}}
 	if err != nil {
@@ -52,7 +49,7 @@ func (r *Replica) Resolve(ctx context.Context, path string, keep control.Keep) (
 }
 
 // copyThere fails unless the conflict copy at path is on disk.
-func (r *Replica) copyThere(path string) error {
+func (r *Resolver) copyThere(path string) error {
 	info, err := r.root.Lstat(path)
 	switch {
 	case folder.Absent(err):
@@ -64,36 +61,25 @@ func (r *Replica) copyThere(path string) error {
 }
 
 // resolve resolves the conflict for one copy. It returns the copy's new name, if it gets one.
-func (r *Replica) resolve(path string, v control.ConflictVersion, keep control.Keep) (now string, err error) {
+func (r *Resolver) resolve(path string, v control.ConflictVersion, keep control.Keep) (now string, err error) {
 	switch keep {
 	case control.KeepMine:
-		err = r.keep(v.Path, v.Path)
+		err = r.host.Archive(v.Path, v.Path)
 	case control.KeepTheirs:
 		now, err = path, r.putCopy(v.Path, path)
 	case control.KeepBoth:
 		now, err = r.makePlain(path, v)
 	}
-	r.lookAtMeant(v.Path) // even after an error, and the old name first
+	r.host.Decided(v.Path) // even after an error, and the old name first
 	if now != "" {
-		r.lookAtMeant(now)
+		r.host.Decided(now)
 	}
 	return now, err
 }
 
-// lookAtMeant looks at a path that the user has just decided about. The change does not count towards a burst.
-func (r *Replica) lookAtMeant(path string) {
-	r.look(path, false)
-	if c := r.at(path).change; c != nil {
-		c.judged = true
-	}
-	if r.at(path).hashing != nil {
-		r.paths.mark(path, approved)
-	}
-}
-
 // putCopy renames the conflict copy file to path, and moves the old file to the history. It swaps the two first, so a
 // crash half-way loses neither.
-func (r *Replica) putCopy(file, path string) error {
+func (r *Resolver) putCopy(file, path string) error {
 	info, err := r.root.Lstat(path)
 	switch {
 	case folder.Absent(err):
@@ -106,14 +92,14 @@ func (r *Replica) putCopy(file, path string) error {
 	if err := r.root.Exchange("resolve.exchange", file, path); err != nil {
 		return err
 	}
-	if err := r.keep(file, path); err != nil {
+	if err := r.host.Archive(file, path); err != nil {
 		return errors.Join(err, r.root.Exchange("resolve.back", file, path))
 	}
 	return nil
 }
 
 // makePlain renames a conflict copy to a free, ordinary name.
-func (r *Replica) makePlain(path string, v control.ConflictVersion) (string, error) {
+func (r *Resolver) makePlain(path string, v control.ConflictVersion) (string, error) {
 	for n := range maxPlainNames {
 		to := reconcile.PlainPath(path, cmp.Or(v.Name, v.Node), n+1)
 		if r.tree.Get(to).Live() {
@@ -126,13 +112,14 @@ func (r *Replica) makePlain(path string, v control.ConflictVersion) (string, err
 	return "", fmt.Errorf("%d names such as %s are taken: rename it yourself", maxPlainNames, reconcile.PlainPath(path, cmp.Or(v.Name, v.Node), 1))
 }
 
-// ResolveMerged implements control.Resolver.
-func (r *Replica) ResolveMerged(ctx context.Context, c control.Conflict, merged io.Reader) (control.Resolved, error) {
+// ResolveMerged replaces the file of a conflict with merged, and moves its one copy to the history. It fails if either
+// has changed since c was read.
+func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged io.Reader) (control.Resolved, error) {
 	if c.Mine == nil || len(c.Copies) != 1 {
 		return control.Resolved{}, fmt.Errorf("merge %s: want what has the name, and one copy: %w", c.Path, control.ErrBadArgument)
 	}
 	theirs := c.Copies[0]
-	known, err := r.oneConflict(ctx, theirs.Path)
+	known, err := r.Find(ctx, theirs.Path)
 	if err == nil && known.Path != c.Path {
 		err = fmt.Errorf("%s is no conflict copy of %s: %w", theirs.Path, c.Path, control.ErrBadArgument)
 	}
@@ -146,14 +133,14 @@ func (r *Replica) ResolveMerged(ctx context.Context, c control.Conflict, merged 
 	}
 	doErr := r.loop.Do(ctx, func() {
 		if err = errors.Join(r.stillIs(c.Path, c.Mine.Hash), r.stillIs(theirs.Path, theirs.Hash)); err != nil {
-			r.removeOrLeave("resolve.unneeded", temp)
+			r.host.RemoveTemp("resolve.unneeded", temp)
 			return
 		}
-		if err = r.putBack(temp, c.Path); err == nil {
-			err = r.keep(theirs.Path, theirs.Path)
+		if err = r.host.Replace(temp, c.Path); err == nil {
+			err = r.host.Archive(theirs.Path, theirs.Path)
 		}
-		r.lookAtMeant(theirs.Path)
-		r.lookAtMeant(c.Path)
+		r.host.Decided(theirs.Path)
+		r.host.Decided(c.Path)
 	})
 	if doErr == nil && err == nil {
 		r.log.Info("conflict resolved", "path", c.Path, "keep", "merged")
@@ -162,17 +149,17 @@ func (r *Replica) ResolveMerged(ctx context.Context, c control.Conflict, merged 
 }
 
 // stillIs checks that a file is as it was when its content was read.
-func (r *Replica) stillIs(path, hash string) error {
+func (r *Resolver) stillIs(path, hash string) error {
 	e := r.tree.Get(path)
 	info, err := r.root.Lstat(path)
-	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.at(path).is(unpublished) || !folder.SameDisk(r.catalog.CurrentDisk(path), info) {
+	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.host.Unpublished(path) || !folder.SameDisk(r.catalog.CurrentDisk(path), info) {
 		return fmt.Errorf("%s has changed meanwhile, and nothing was done: look at it again", path)
 	}
 	return nil
 }
 
 // writeMerged writes the merged text to a temporary file, with the attributes of the file at path.
-func (r *Replica) writeMerged(temp, path string, merged io.Reader) error {
+func (r *Resolver) writeMerged(temp, path string, merged io.Reader) error {
 	from, err := r.root.OpenFile(path)
 	if err != nil {
 		return err

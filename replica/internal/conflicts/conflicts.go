@@ -1,0 +1,337 @@
+// Package conflicts lists, shows and resolves the conflict copies in a folder.
+//
+// A conflict copy is recognised by its name. A node that only received the file has no other way to tell. So a user who
+// edits the copy does not resolve the conflict.
+//
+// A conflict is resolved as a user would do it: by renames in the folder. So the result is published as ordinary
+// changes, and a crash half-way leaves both versions where a user finds them.
+package conflicts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/loop"
+	"resonate/textmerge"
+)
+
+// A Host is what a Resolver needs of its replica. All methods are called on the loop.
+type Host interface {
+	// NodeName returns the name of the node with a short ID, or "" if it is unknown.
+	NodeName(short string) string
+	// Unpublished reports whether a path has a change that no peer knows yet.
+	Unpublished(path string) bool
+	// Decided has a path scanned that the user has just decided about. The change does not count towards a burst.
+	Decided(path string)
+	// Archive moves the file at from to the history of path.
+	Archive(from, path string) error
+	// Replace moves temp to path, and the old file there to the history. If that fails, it removes temp.
+	Replace(temp, path string) error
+	// RemoveTemp removes a temporary file, now or later.
+	RemoveTemp(l beneath.Label, temp string)
+}
+
+// A Resolver serves the conflict commands of one folder. Its exported methods, except Note, wait for the replica's
+// loop, which therefore must not call them.
+type Resolver struct {
+	self    merkle.NodeID
+	folder  *folder.Folder
+	root    *beneath.Root
+	catalog *catalog.Catalog
+	tree    *merkle.Tree
+	loop    *loop.Loop
+	host    Host
+	log     *slog.Logger
+
+	copies map[string]bool // the paths of all conflict copies; nil until they are first counted
+}
+
+// New returns the Resolver of a folder.
+func New(f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, host Host, log *slog.Logger) *Resolver {
+	return &Resolver{self: f.Marker.Node, folder: f, root: f.Root, catalog: cat, tree: &cat.Tree, loop: l, host: host, log: log}
+}
+
+// List returns the conflicts at or below path, sorted. path may also be a conflict copy.
+func (r *Resolver) List(ctx context.Context, path string) ([]control.Conflict, error) {
+	if err := catalog.CheckPath(path); err != nil {
+		return nil, err
+	}
+	copies := make(map[string][]string) // by the path that they are copies of
+	if path != "" {                     // it may be a file, or a copy itself
+		dir, _ := merkle.SplitPath(path)
+		if err := r.findCopies(ctx, merkle.Listing{Path: dir, Depth: 1}, copies); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.findCopies(ctx, merkle.Listing{Path: path}, copies); err != nil {
+		return nil, err
+	}
+	covers := folder.Below(path)
+	var list []control.Conflict
+	err := r.loop.Do(ctx, func() {
+		for of, paths := range copies {
+			if covers(of) || slices.ContainsFunc(paths, covers) {
+				if c := r.describe(of, paths); len(c.Copies) > 0 {
+					list = append(list, c)
+				}
+			}
+		}
+	})
+	slices.SortFunc(list, func(a, b control.Conflict) int { return cmp.Compare(a.Path, b.Path) })
+	return list, err
+}
+
+// Count returns how many paths have conflict copies. The first call searches the tree. From then on, Note keeps the
+// list current.
+func (r *Resolver) Count(ctx context.Context) (n int, err error) {
+	known := false
+	if err := r.loop.Do(ctx, func() {
+		if known = r.copies != nil; !known {
+			r.copies = make(map[string]bool) // Note fills it from now on
+		}
+	}); err != nil {
+		return 0, err
+	}
+	found := make(map[string][]string)
+	if !known {
+		err = r.findCopies(ctx, merkle.Listing{}, found)
+	}
+	doErr := r.loop.Do(context.WithoutCancel(ctx), func() {
+		if err != nil {
+			r.copies = nil
+			return
+		}
+		for _, paths := range found {
+			for _, path := range paths {
+				r.Note(path, r.tree.Get(path))
+			}
+		}
+		of := make(map[string]bool)
+		for path := range r.copies {
+			if c, ok := reconcile.ParseCopy(path); ok {
+				of[r.copyOf(c)] = true
+			}
+		}
+		n = len(of)
+	})
+	return n, errors.Join(err, doErr)
+}
+
+// Note is called on the loop with each entry that enters the tree.
+func (r *Resolver) Note(path string, e *merkle.Entry) {
+	if r.copies == nil {
+		return
+	}
+	if _, ok := reconcile.ParseCopy(path); ok && e.Live() && !e.IsDir() {
+		r.copies[path] = true
+	} else if ok {
+		delete(r.copies, path)
+	}
+}
+
+// listStep is how many paths are looked at in one turn of the loop.
+const listStep = 4096
+
+// findCopies adds the conflict copies in a part of the tree to found.
+func (r *Resolver) findCopies(ctx context.Context, part merkle.Listing, found map[string][]string) error {
+	for more := true; more; {
+		err := r.loop.Do(ctx, func() {
+			n := 0
+			more = false
+			for path, e := range r.tree.List(part) {
+				if n++; n > listStep {
+					more = true
+					break
+				}
+				part.After = path
+				if c, ok := reconcile.ParseCopy(path); ok && e.Live() && !e.IsDir() {
+					of := r.copyOf(c)
+					found[of] = append(found[of], path)
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyOf returns the path that a conflict copy belongs to. If the name was cut, it looks for a live neighbour that
+// fits.
+func (r *Resolver) copyOf(c reconcile.CopyName) string {
+	if !c.Cut || r.tree.Get(c.Path).Live() {
+		return c.Path
+	}
+	dir, _ := merkle.SplitPath(c.Path)
+	for name, e := range r.tree.Children(dir) {
+		if path := merkle.Join(dir, name); e.Live() && c.Of(path) {
+			return path
+		}
+	}
+	return c.Path
+}
+
+// describe describes the file at path and those of its copies that still exist.
+func (r *Resolver) describe(path string, copies []string) control.Conflict {
+	out := control.Conflict{Path: path, Copies: []control.ConflictVersion{}}
+	if e := r.tree.Get(path); e.Live() {
+		made := e.Version.Origin()
+		mine := r.describeVersion(path, e, made.Node.Short(), made.Stamp)
+		out.Mine = &mine
+	}
+	slices.Sort(copies)
+	for _, p := range slices.Compact(copies) {
+		c, ok := reconcile.ParseCopy(p)
+		if e := r.tree.Get(p); ok && e.Live() {
+			out.Copies = append(out.Copies, r.describeVersion(p, e, c.Node, c.Stamp))
+		}
+	}
+	slices.SortStableFunc(out.Copies, func(a, b control.ConflictVersion) int { return a.Time.Compare(b.Time) })
+	return out
+}
+
+func (r *Resolver) describeVersion(path string, e *merkle.Entry, node string, stamp merkle.Stamp) control.ConflictVersion {
+	t := r.catalog.Describe(path, e)
+	return control.ConflictVersion{
+		Path: path, Node: node, Here: node == r.self.Short(), Name: r.host.NodeName(node), Time: time.UnixMicro(int64(stamp)), Kind: t.Kind, Size: t.Size, MTime: t.MTime,
+		Hash: t.Hash, Target: t.Target,
+	}
+}
+
+// Find returns the conflict that path belongs to. If path is a copy, the result lists only that copy.
+func (r *Resolver) Find(ctx context.Context, path string) (control.Conflict, error) {
+	list, err := r.List(ctx, path)
+	if err != nil {
+		return control.Conflict{}, err
+	}
+	for _, c := range list {
+		for _, v := range c.Copies {
+			if v.Path == path {
+				c.Copies = []control.ConflictVersion{v}
+				return c, nil
+			}
+		}
+	}
+	for _, c := range list {
+		if c.Path == path {
+			return c, nil
+		}
+	}
+	return control.Conflict{}, fmt.Errorf("%s: no conflict copy is known of it: resonate conflicts lists those that are: %w", path, control.ErrNotFound)
+}
+
+// OneCopy returns an error if a conflict has several copies.
+func OneCopy(c control.Conflict) error {
+	if len(c.Copies) == 1 {
+		return nil
+	}
+	var names []string
+	for _, v := range c.Copies {
+		names = append(names, v.Path)
+	}
+	return fmt.Errorf("%s has %d conflict copies: name the one that is meant: %s: %w", c.Path, len(names), strings.Join(names, ", "), control.ErrBadArgument)
+}
+
+// Show is Find, and also reports for each version whether it is a text that can be compared.
+func (r *Resolver) Show(ctx context.Context, path string) (control.Conflict, error) {
+	c, err := r.Find(ctx, path)
+	if err != nil {
+		return c, err
+	}
+	if c.Mine != nil {
+		c.Mine.Text = r.whetherText(*c.Mine)
+	}
+	for i, v := range c.Copies {
+		c.Copies[i].Text = r.whetherText(v)
+	}
+	return c, nil
+}
+
+// whetherText returns "yes" if a version is text, or why it cannot be compared. It returns "" if it is no file.
+func (r *Resolver) whetherText(v control.ConflictVersion) string {
+	if v.Kind != merkle.File.String() {
+		return ""
+	}
+	if _, err := r.textOf(&v); err != nil {
+		return err.Error()
+	}
+	return "yes"
+}
+
+// textOf reads a version. It fails unless that is a text short enough to compare.
+func (r *Resolver) textOf(v *control.ConflictVersion) ([]byte, error) {
+	if v.Kind != merkle.File.String() {
+		return nil, fmt.Errorf("%s is a %s: only files can be compared: %w", v.Path, v.Kind, control.ErrBadArgument)
+	}
+	f, err := r.root.OpenFile(v.Path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, textmerge.MaxBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	return text, textmerge.Check(text)
+}
+
+// Diff writes the differences between the file and each of its copies to w, in unified format.
+func (r *Resolver) Diff(ctx context.Context, path string, w io.Writer) error {
+	c, err := r.Find(ctx, path)
+	if err != nil {
+		return err
+	}
+	name, mine := "/dev/null", []byte(nil)
+	if c.Mine != nil {
+		if mine, err = r.textOf(c.Mine); err != nil {
+			return fmt.Errorf("compare %s: %w", c.Mine.Path, err)
+		}
+		name = c.Mine.Path
+	}
+	for _, v := range c.Copies {
+		theirs, err := r.textOf(&v)
+		if err != nil {
+			return fmt.Errorf("compare %s: %w", v.Path, err)
+		}
+		diff, err := textmerge.Unified(name, mine, v.Path, theirs)
+		if err == nil && len(diff) > 0 {
+			_, err = w.Write(diff)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Text writes the content of one version of a conflict to w.
+func (r *Resolver) Text(ctx context.Context, path string, w io.Writer) error {
+	c, err := r.Find(ctx, path)
+	if err != nil {
+		return err
+	}
+	if c.Path == path && c.Mine == nil {
+		return fmt.Errorf("%s: nothing stands there now: %w", path, control.ErrNotFound)
+	}
+	f, err := r.root.OpenFile(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.Copy(w, f)
+	return err
+}
