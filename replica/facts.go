@@ -29,7 +29,7 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := reconcile.Facts{
 		Path: path, Held: p.held.fact(),
-		Undoable: r.mayBeUndone(path), Fenced: r.fences.defers(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
+		Undoable: r.rollback.Covers(path), Fenced: r.fences.defers(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
 		Node: reconcile.Node{
 			Policy: r.o.Policy, Locks: r.granting, Paused: r.paused != nil,
 			Recovering: !r.scanned && (r.unclean || r.backups.judging()),

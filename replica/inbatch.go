@@ -117,7 +117,7 @@ func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	switch {
 	case !slices.Contains(queue, in) || in.packed():
 		return false
-	case queue[0].fetching || in.inBatch.parts[in] == partComing || r.mayBeUndone(in.path):
+	case queue[0].fetching || in.inBatch.parts[in] == partComing || r.rollback.Covers(in.path):
 		return true
 	case queue[0] != in:
 		return false

@@ -40,17 +40,16 @@ const (
 
 // lockWaiting is the loop's state of the locks that changes need.
 type lockWaiting struct {
-	locks     *desk.Desk // nil: no change needs one
-	permits   []*permit
-	granting  reconcile.Locks                     // as lockState has last found
-	unsure    time.Time                           // since when no lock is to be had; zero: they are
-	lockFree  time.Time                           // until then changes need no locks: no node has answered
-	batches   map[locking.RequestID]locking.Scope // in which changes gather until their lock is let go
-	undoables map[locking.RequestID]*undoable     // those of them that may have to be undone
-	asked     time.Time                           // when a lock was last asked for
-	denied    bool                                // and was not had
-	streak    int                                 // how many requests followed each other until then
-	away      map[locking.NodeID]time.Time        // holders that do not answer: since when changes have waited
+	locks    *desk.Desk // nil: no change needs one
+	permits  []*permit
+	granting reconcile.Locks                     // as lockState has last found
+	unsure   time.Time                           // since when no lock is to be had; zero: they are
+	lockFree time.Time                           // until then changes need no locks: no node has answered
+	batches  map[locking.RequestID]locking.Scope // in which changes gather until their lock is let go
+	asked    time.Time                           // when a lock was last asked for
+	denied   bool                                // and was not had
+	streak   int                                 // how many requests followed each other until then
+	away     map[locking.NodeID]time.Time        // holders that do not answer: since when changes have waited
 }
 
 // A permit is a lock that changes wait for.
@@ -150,7 +149,7 @@ func (r *Replica) sharesLocks() bool {
 func (r *Replica) lockAwaited(path string) reconcile.Reason {
 	h := r.holdOn(path)
 	switch {
-	case r.mayBeUndone(path), h == nil && r.inCommand(path):
+	case r.rollback.Covers(path), h == nil && r.inCommand(path):
 		return reconcile.ForCommand
 	case r.fences.withholds(path):
 		return reconcile.ForFence

@@ -311,7 +311,7 @@ func (r *Replica) derivable(op *operation) bool {
 	} else if len(r.reread.below(op.from)) > 0 {
 		return false
 	}
-	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.mayBeUndoneBelow(op.from, op.to)
+	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.rollback.CoversBelow(op.from, op.to)
 }
 
 // move renames op.from to op.to, if nothing stands there. Unpublished changes below it move along, and are published

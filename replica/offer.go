@@ -115,7 +115,7 @@ func (r *Replica) grown(o *offer, list merkle.BlockList) {
 
 // tellOffer tells each peer of the blocks that it was not told of yet.
 func (r *Replica) tellOffer(o *offer) {
-	if o.refused = o.refused || r.mayBeUndone(o.path) || len(o.told) == 0 && !r.mayOffer(o); o.refused {
+	if o.refused = o.refused || r.rollback.Covers(o.path) || len(o.told) == 0 && !r.mayOffer(o); o.refused {
 		return
 	}
 	o.mu.Lock()

@@ -52,7 +52,7 @@ func (r *Replica) loadBatches() {
 			r.batches[locking.RequestID(id)] = s
 		}
 	}
-	r.loadUndoables()
+	maps.Copy(r.batches, r.rollback.Load()) // their changes go on gathering
 }
 
 // Batches returns for which locks changes gather.

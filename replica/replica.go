@@ -17,7 +17,7 @@
 //	under the cluster's locks      locks loans barrier lockedout absent outbatch locknote handover
 //	for a mount                    mounted holdask holduse holdend reach fencing replaced
 //	merges                         rebase bases mergequery
-//	undoing what a command did     undo snapshot
+//	undoing what a command did     undo
 //	sessions with peers            peer exchange seen members announce serveblocks offer sites
 //	what peers have told           incoming operations advance fetch prefetch twins
 //	putting it in place            apply putfile patch putdir inbatch crossdevice deleteddirs temp restore
@@ -57,6 +57,7 @@ import (
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/marks"
+	"resonate/replica/internal/rollback"
 	"resonate/replica/internal/spans"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
@@ -185,6 +186,7 @@ type state struct {
 
 	marks      *marks.Marker
 	conflicts  *conflicts.Resolver
+	rollback   *rollback.Undoer
 	reread     rereader
 	backups    backupGuard
 	fences     fencer
@@ -232,6 +234,7 @@ func Open(o Options) (*Replica, error) {
 	rand.Read(r.boot[:])
 	r.learnNames()
 	r.learnTick()
+	r.rollback = rollback.New(p, r.tick, r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
 	r.loadBatches()
 	if err := errors.Join(r.fences.load(r), r.loadMembers(), r.marks.Load(), r.loadPins(), r.load(), r.openShelf(), r.loadPause(), r.loadRenames()); err != nil {
 		r.closeFiles()

@@ -102,7 +102,7 @@ func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange) (
 func (r *Replica) mayPutAll(changes []*ScriptChange) error {
 	var later error
 	for _, c := range changes {
-		if r.mayBeUndone(c.Path) {
+		if r.rollback.Covers(c.Path) {
 			return fmt.Errorf("%s: %w", c.Path, ErrWithheld)
 		}
 		mine, err := r.mayPut(c.FilePut)

@@ -264,7 +264,7 @@ func (r *Replica) inUnreadDir(path string) bool {
 func (r *Replica) anyHold() bool {
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
-	return len(r.holds)+len(r.trees)+len(r.ending)+len(r.batches)+len(r.undoables) > 0
+	return len(r.holds)+len(r.trees)+len(r.ending)+len(r.batches)+r.rollback.Len() > 0
 }
 
 // filesUnread returns how many files are being read, or wait for that.

@@ -1,4 +1,4 @@
-package replica
+package rollback
 
 import (
 	"context"
@@ -17,23 +17,22 @@ import (
 	"resonate/merkle"
 )
 
-// The node copies the whole scope of a command that may have to be undone (undo.go), before the command begins.
-// Otherwise a write in place would destroy the old content. The copies share their blocks if the file system can do
-// that.
+// The whole scope is copied before the command begins. Otherwise a write in place would destroy the old content. The
+// copies share their blocks with the originals if the file system can do that.
 
 const (
 	beforeDir  = folder.StateDir + "/before" // a directory for each running command, with numbered copies
-	beforeList = "list"                      // what stood where; while it exists, the command may be undone
+	beforeList = "list"                      // the saved paths; while it exists, the command may be undone
 	beforeOver = "over"                      // the list's name once the command is undone, or will not be
 )
 
-// copyTries is how often a file is copied that changes meanwhile.
+// copyTries is how often a file that keeps changing is copied.
 const copyTries = 3
 
 // spareSpace is what copies leave free on the disk, in bytes.
 const spareSpace = 64 << 20
 
-// A savedPath is what stood at a path before a command began.
+// A savedPath describes a path as it was before a command began.
 type savedPath struct {
 	Path   []byte          `json:"path"`
 	Info   beneath.Info    `json:"info"`
@@ -42,39 +41,39 @@ type savedPath struct {
 	Inode  uint64          `json:"inode,omitempty"`  // of the copy
 }
 
-// A savedScope begins the list: where the command may change something.
+// A savedScope is the first line of the list: the scope of the command.
 type savedScope struct {
 	Kind locking.ScopeKind `json:"kind"`
 	Path []byte            `json:"path"`
 }
 
-// A saving is the copying of all that stands in a scope.
-type saving struct {
-	r      *Replica
+// A snapshot is the copying of all files in a scope.
+type snapshot struct {
+	un     *Undoer
 	ctx    context.Context
 	dir    string
 	list   []savedPath
 	first  map[uint64]int    // by inode: the first of its names in list
 	names  map[uint64]uint64 // by inode: how many of its names are in list
-	latest int64             // when any of it was last changed
+	latest int64             // the newest ctime in list
 }
 
-// saveBefore copies all that stands in s to dir, and writes the list. If a path could not be put back later, it fails
-// and names that path.
-func (r *Replica) saveBefore(ctx context.Context, s locking.Scope, dir string) error {
-	v := &saving{r: r, ctx: ctx, dir: dir, first: make(map[uint64]int), names: make(map[uint64]uint64)}
-	if err := r.root.MkdirAll("before.mkdir", dir, 0o700); err != nil {
+// save copies all files in s to dir, and writes the list. If a path could not be restored later, it fails and names
+// that path.
+func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
+	v := &snapshot{un: un, ctx: ctx, dir: dir, first: make(map[uint64]int), names: make(map[uint64]uint64)}
+	if err := un.root.MkdirAll("before.mkdir", dir, 0o700); err != nil {
 		return err
 	}
-	if err := v.at(s.Path); err != nil {
+	if err := v.addTree(s.Path); err != nil {
 		return err
 	}
-	if err := v.noneBeyond(); err != nil {
+	if err := v.checkLinks(); err != nil {
 		return err
 	}
-	if wait := time.Until(time.Unix(0, v.latest).Add(r.tick)); wait > 0 { // else a change in this tick would not show
+	if wait := time.Until(time.Unix(0, v.latest).Add(un.tick)); wait > 0 { // else a change in this tick would not show
 		select {
-		case <-time.After(min(wait, r.tick)):
+		case <-time.After(min(wait, un.tick)):
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -82,15 +81,15 @@ func (r *Replica) saveBefore(ctx context.Context, s locking.Scope, dir string) e
 	if err := v.write(s); err != nil {
 		return err
 	}
-	return r.root.SyncFS()
+	return un.root.SyncFS()
 }
 
-// noneBeyond fails if a file has a hard link outside the scope, through which peers would see the command's writes.
+// checkLinks fails if a file has a hard link outside the scope, through which peers would see the command's writes.
 // Ignored files do not count: no peer sees them.
-func (v *saving) noneBeyond() error {
-	return v.r.loop.Try(v.ctx, func() error {
+func (v *snapshot) checkLinks() error {
+	return v.un.loop.Try(v.ctx, func() error {
 		for _, one := range v.list {
-			if one.Info.Kind == beneath.File && one.Info.Links > v.names[one.Info.Inode] && !v.r.ignores(string(one.Path), false) {
+			if one.Info.Kind == beneath.File && one.Info.Links > v.names[one.Info.Inode] && !v.un.host.Ignores(string(one.Path)) {
 				return fmt.Errorf("%s has another name outside of what is locked, by which it would be changed, too: "+
 					"lock a directory with both", one.Path)
 			}
@@ -99,13 +98,13 @@ func (v *saving) noneBeyond() error {
 	})
 }
 
-// at saves what stands at a path, and all below it.
-func (v *saving) at(p string) error {
+// addTree saves a path and all below it.
+func (v *snapshot) addTree(p string) error {
 	if v.ctx.Err() != nil {
 		return context.Cause(v.ctx)
 	}
 	if p != "" {
-		info, err := v.r.root.Lstat(p)
+		info, err := v.un.root.Lstat(p)
 		if folder.Absent(err) {
 			return nil
 		}
@@ -119,7 +118,7 @@ func (v *saving) at(p string) error {
 			return nil
 		}
 	}
-	entries, err := v.r.root.ReadDir(dirPath(p))
+	entries, err := v.un.root.ReadDir(dirPath(p))
 	if err != nil {
 		return err
 	}
@@ -131,7 +130,7 @@ func (v *saving) at(p string) error {
 		case e.Name == folder.StateDir:
 			return fmt.Errorf("%s is a synced folder of its own, in which nothing can be undone: lock what is beside it", p)
 		}
-		if err := v.at(below); err != nil {
+		if err := v.addTree(below); err != nil {
 			return err
 		}
 	}
@@ -146,14 +145,14 @@ func dirPath(p string) string {
 	return p
 }
 
-// add saves what stands at a path, of which info tells. A file with several names is copied once.
-func (v *saving) add(p string, info beneath.Info) (err error) {
+// add saves one path, whose stat is info. A file with several hard links is copied once.
+func (v *snapshot) add(p string, info beneath.Info) (err error) {
 	one := savedPath{Path: []byte(p), Info: info}
 	switch first, known := v.first[info.Inode]; {
 	case info.Kind == beneath.Other: // a socket, a pipe or a device is left alone
 		return nil
 	case info.Kind == beneath.Dir:
-		one.Xattrs, _, err = v.r.root.Xattrs(p)
+		one.Xattrs, _, err = v.un.root.Xattrs(p)
 	case known:
 		one.Copy, one.Inode = v.list[first].Copy, v.list[first].Inode
 	default:
@@ -170,59 +169,59 @@ func (v *saving) add(p string, info beneath.Info) (err error) {
 	return nil
 }
 
-// copy copies a file or link with all that it has. It returns what stood there, and the inode of the copy.
-func (v *saving) copy(p, to string) (info beneath.Info, inode uint64, err error) {
+// copy copies a file or symlink with its attributes. It returns the stat of the original, and the inode of the copy.
+func (v *snapshot) copy(p, to string) (info beneath.Info, inode uint64, err error) {
 	for range copyTries {
 		var after beneath.Info
-		if info, err = v.r.root.Lstat(p); err == nil {
-			err = v.r.saveAs(p, to, info)
+		if info, err = v.un.root.Lstat(p); err == nil {
+			err = v.un.saveAs(p, to, info)
 		}
 		if err == nil {
-			after, err = v.r.root.Lstat(p)
+			after, err = v.un.root.Lstat(p)
 		}
 		if err != nil {
 			return info, 0, err
 		}
 		if after == info {
-			now, err := v.r.root.Lstat(to)
+			now, err := v.un.root.Lstat(to)
 			return info, now.Inode, err
 		}
-		if err := v.r.root.Remove("before.remove", to); err != nil {
+		if err := v.un.root.Remove("before.remove", to); err != nil {
 			return info, 0, err
 		}
 	}
 	return info, 0, errors.New("somebody writes to it")
 }
 
-// saveAs copies what stands at p, of which info tells.
-func (r *Replica) saveAs(p, to string, info beneath.Info) error {
+// saveAs copies the file or symlink at p, whose stat is info.
+func (un *Undoer) saveAs(p, to string, info beneath.Info) error {
 	if info.Kind == beneath.Symlink {
-		target, err := r.root.Readlink(p)
+		target, err := un.root.Readlink(p)
 		if err == nil {
-			err = r.root.Symlink("before.symlink", target, to)
+			err = un.root.Symlink("before.symlink", target, to)
 		}
 		if err == nil {
-			r.ownAs(to, info)
-			err = r.root.SetMTime("before.mtime", to, info.MTime)
+			un.ownAs(to, info)
+			err = un.root.SetMTime("before.mtime", to, info.MTime)
 		}
 		return err
 	}
-	from, err := r.root.OpenFile(p)
+	from, err := un.root.OpenFile(p)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	f, err := r.root.Create("before.create", to, 0o600)
+	f, err := un.root.Create("before.create", to, 0o600)
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.fillAs(f, from, info), f.Close())
+	return errors.Join(un.fillAs(f, from, info), f.Close())
 }
 
 // fillAs copies the content and all attributes of a file to a new one.
-func (r *Replica) fillAs(to, from *os.File, info beneath.Info) error {
+func (un *Undoer) fillAs(to, from *os.File, info beneath.Info) error {
 	if !beneath.Clone(to, from) {
-		if free, err := r.root.Free(); err == nil && free < uint64(info.Size)+spareSpace {
+		if free, err := un.root.Free(); err == nil && free < uint64(info.Size)+spareSpace {
 			return fmt.Errorf("the disk has no room for a copy of its %d bytes", info.Size)
 		}
 		if err := folder.CopySparse(to, from); err != nil {
@@ -234,7 +233,7 @@ func (r *Replica) fillAs(to, from *os.File, info beneath.Info) error {
 	if err != nil {
 		return err
 	}
-	refused, err := r.root.FSetXattrs("before.xattrs", to, xattrs)
+	refused, err := un.root.FSetXattrs("before.xattrs", to, xattrs)
 	if err == nil && len(refused) > 0 {
 		err = fmt.Errorf("its attribute %s: %w", refused[0].Name, refused[0].Err)
 	}
@@ -242,16 +241,16 @@ func (r *Replica) fillAs(to, from *os.File, info beneath.Info) error {
 }
 
 // ownAs gives the file at p the owner in info, if this process may do that.
-func (r *Replica) ownAs(p string, info beneath.Info) {
-	if now, err := r.root.Lstat(p); err == nil && (now.UID != info.UID || now.GID != info.GID) {
-		_ = r.root.Chown("before.owner", p, info.UID, info.GID)
+func (un *Undoer) ownAs(p string, info beneath.Info) {
+	if now, err := un.root.Lstat(p); err == nil && (now.UID != info.UID || now.GID != info.GID) {
+		_ = un.root.Chown("before.owner", p, info.UID, info.GID)
 	}
 }
 
-// write writes the list down: from then on, the command can be undone.
-func (v *saving) write(s locking.Scope) error {
+// write stores the list. From then on, the command can be undone.
+func (v *snapshot) write(s locking.Scope) error {
 	temp := v.dir + "/" + beforeList + folder.Partial
-	f, err := v.r.root.Create("before.create", temp, 0o600)
+	f, err := v.un.root.Create("before.create", temp, 0o600)
 	if err != nil {
 		return err
 	}
@@ -263,12 +262,12 @@ func (v *saving) write(s locking.Scope) error {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return v.r.root.Move("before.list", temp, v.dir+"/"+beforeList)
+	return v.un.root.Move("before.list", temp, v.dir+"/"+beforeList)
 }
 
-// savedIn reads the list of what stood where.
-func (r *Replica) savedIn(file string) (s locking.Scope, list []savedPath, err error) {
-	f, err := r.root.OpenFile(file)
+// readList reads a list of saved paths.
+func (un *Undoer) readList(file string) (s locking.Scope, list []savedPath, err error) {
+	f, err := un.root.OpenFile(file)
 	if err != nil {
 		return s, nil, err
 	}
@@ -293,8 +292,8 @@ func (r *Replica) savedIn(file string) (s locking.Scope, list []savedPath, err e
 
 // discardCopies removes the copies in dir once their command cannot be undone any more. A file that an undo has swapped
 // out of the folder may still lie in a copy's place. That file goes to the history.
-func (r *Replica) discardCopies(dir string) error {
-	_, list, err := r.savedIn(path.Join(dir, beforeOver))
+func (un *Undoer) discardCopies(dir string) error {
+	_, list, err := un.readList(path.Join(dir, beforeOver))
 	if err != nil && !folder.Absent(err) {
 		return err
 	}
@@ -305,18 +304,18 @@ func (r *Replica) discardCopies(dir string) error {
 		}
 		seen[one.Copy] = true
 		name := path.Join(dir, strconv.Itoa(one.Copy))
-		info, err := r.root.Lstat(name)
+		info, err := un.root.Lstat(name)
 		switch {
 		case folder.Absent(err):
 			continue
 		case err == nil && info.Inode == one.Inode:
-			err = r.root.Remove("before.remove", name)
+			err = un.root.Remove("before.remove", name)
 		case err == nil:
-			err = r.keep(name, string(one.Path))
+			err = un.files.Archive(name, string(one.Path))
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return r.folder.RemoveTree(dir) // of a command that never began, all are copies
+	return un.folder.RemoveTree(dir) // of a command that never began, all are copies
 }
