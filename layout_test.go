@@ -70,9 +70,10 @@ var imports = map[string][]string{
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/catalog",
 		"replica/internal/conflicts", "replica/internal/crash", "replica/internal/fence", "replica/internal/flush",
-		"replica/internal/fresh", "replica/internal/history", "replica/internal/inquiry", "replica/internal/loop",
-		"replica/internal/marks", "replica/internal/oldcopy", "replica/internal/reread", "replica/internal/rollback",
-		"replica/internal/spans", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"replica/internal/fresh", "replica/internal/history", "replica/internal/inquiry", "replica/internal/journal",
+		"replica/internal/loop", "replica/internal/marks", "replica/internal/oldcopy", "replica/internal/reread",
+		"replica/internal/rollback", "replica/internal/spans", "syncproto", "syncproto/sshconn", "textmerge",
+		"transfer", "watcher",
 	},
 	"replica/internal/boot": nil,
 	"replica/internal/catalog": {
@@ -91,7 +92,11 @@ var imports = map[string][]string{
 		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "wire",
 	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
-	"replica/internal/loop":    nil,
+	"replica/internal/journal": {
+		"audit", "control", "folder", "members", "merkle", "reconcile", "replica/internal/catalog",
+		"replica/internal/loop", "syncproto/sshconn",
+	},
+	"replica/internal/loop": nil,
 	"replica/internal/marks": {
 		"beneath", "folder", "locking", "merkle", "replica/internal/catalog", "replica/internal/loop",
 		"replica/internal/pathset",

@@ -15,6 +15,7 @@ import (
 	"resonate/control"
 	"resonate/internal/level"
 	"resonate/merkle"
+	"resonate/replica/internal/journal"
 	"resonate/syncproto"
 )
 
@@ -292,7 +293,7 @@ func TestFullDiskStopsNoSync(t *testing.T) {
 	holds(t, tree{"f": "1"}, a, b)
 	until(t, "the user is told", func() bool {
 		return slices.ContainsFunc(b.status().Problems, func(p control.Problem) bool {
-			return p.Path == auditPath && strings.Contains(p.Cause, "no space left") && p.Remedy != ""
+			return p.Path == journal.ProblemPath && strings.Contains(p.Cause, "no space left") && p.Remedy != ""
 		})
 	})
 	if p, err := b.replica().Audit(t.Context()); err != nil || p.Unwritten == 0 || p.Cause == "" {

@@ -290,7 +290,7 @@ func (g *backupGuard) report() {
 		}
 	}
 	if n > 0 {
-		g.r.tellEvent(control.Event{Kind: control.EventHeld, Count: uint64(n), Cause: oldFolderCause})
+		g.r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(n), Cause: oldFolderCause})
 		g.r.log.Warn("some differences may come from an older copy of the folder: held, not sent to any peer", "paths", n,
 			"remedy", "look with resonate held, then resonate held revert or resonate held approve")
 	}

@@ -283,7 +283,7 @@ func (f *fencer) moveAside(path string) bool {
 	}
 	const cause = "written under a lock that was lost, and another machine has gone on since"
 	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
-	r.note(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
+	r.journal.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
 	r.dropDisk(path)
 	r.look(beside, false)
 	return true

@@ -152,7 +152,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 	}
 	if len(b.Files) > 0 {
 		r.catalog.Stamped(by)
-		r.agreeBundle(dir, b, "published", r.notePublished)
+		r.agreeBundle(dir, b, "published", r.journal.Published)
 		r.tellBundle(dir, b, nil)
 	}
 	return left

@@ -105,7 +105,7 @@ func (r *Replica) holdBurst(burst []*change, files int, now time.Time) {
 		r.touch(c.path) // over a restart, too
 		r.paths.setChange(c.path, nil)
 	}
-	r.tellEvent(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: heldAsBurst})
+	r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: heldAsBurst})
 	r.log.Warn("many files were deleted or rewritten at once: held, not sent to any peer",
 		"files", files, "remedy", "look with resonate held, then resonate held approve or resonate held revert")
 }

@@ -238,7 +238,7 @@ func (r *Replica) landBundle(w *built) {
 	r.agreeBundle(in.path, done, "applied", func(path string, e *merkle.Entry) {
 		r.passGroup(path, e)
 		noteArrived(r, path, e)
-		r.noteAgreed(path, nil, e, e, b.from[0])
+		r.journal.Synced(path, nil, e, e, idOf(b.from[0]))
 		r.resume(path)
 	})
 	now := time.Now()

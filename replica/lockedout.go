@@ -12,6 +12,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/journal"
 )
 
 // This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
@@ -224,9 +225,9 @@ func (r *Replica) undoMove(p *permit) {
 		return
 	}
 	r.log.Warn("renamed here while somebody else holds a lock on it: undone", "path", p.from, "name", p.to, "cause", lockedBy(b), "remedy", locksMine)
-	rec := recordOf(p.from, mine)
+	rec := journal.RecordOf(p.from, mine)
 	rec.Kind, rec.Peer, rec.Cause = audit.Conflict, merkle.NodeID{}, lockedBy(b)
-	r.note(rec)
+	r.journal.Add(rec)
 	for _, path := range slices.Sorted(maps.Keys(r.takeChanges(p.from))) {
 		r.look(path, false)
 	}
@@ -239,7 +240,7 @@ func (r *Replica) undoMove(p *permit) {
 // if it cannot do that now.
 func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 	mine, now := r.tree.Get(c.path), time.Now()
-	rec := recordOf(c.path, mine)
+	rec := journal.RecordOf(c.path, mine)
 	rec.Kind, rec.Peer, rec.Cause = audit.Conflict, merkle.NodeID{}, lockedBy(b)
 	if r.holdsNew(c) {
 		by, err := r.author()
@@ -264,7 +265,7 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 	r.paths.setChange(c.path, nil)
 	r.keepBack(c, heldLocked, now).cause = lockedBy(b)
 	r.log.Warn("changed here while somebody else holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", lockedBy(b), "remedy", locksMine)
-	r.note(rec)
+	r.journal.Add(rec)
 	r.reinstate(c.path)
 	if rec.Other != "" {
 		r.look(rec.Other, false)

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"resonate/audit"
-	"resonate/merkle"
 )
 
 // A LockNote tells what became of a lock of the cluster.
@@ -36,45 +35,18 @@ func (r *Replica) NoteLocks(notes []LockNote) {
 		for _, n := range notes {
 			switch {
 			case n.Only == ToListeners || n.Delegated:
-				r.tellLock(n)
+				r.journal.EmitLock(n.Record, n.Delegated, n.Since)
 			case n.Only == ToAudit:
-				r.keepRecord(n.Record)
+				r.journal.AddSilently(n.Record)
 			default:
-				r.note(n.Record)
+				r.journal.Add(n.Record)
 			}
 		}
 	})
 }
 
-// tellLock tells the current listeners what became of a lock.
-func (r *Replica) tellLock(n LockNote) {
-	if !r.feed.Heard() {
-		return
-	}
-	if n.Time.IsZero() {
-		n.Time = time.Now()
-	}
-	e := eventOf(n.Record, r.self, r.nameKnown)
-	e.Delegated = n.Delegated
-	if !n.Since.IsZero() {
-		e.Since = &n.Since
-	}
-	r.feed.Tell(e)
-}
-
 // Listened tells whether anybody listens to events. It may be called at any time.
-func (r *Replica) Listened() bool { return r.feed.Heard() }
-
-// holderOf returns whose lock a record is about.
-func holderOf(rec *audit.Record, self merkle.NodeID) merkle.NodeID {
-	switch {
-	case !rec.Author.IsZero():
-		return rec.Author
-	case !rec.Peer.IsZero():
-		return rec.Peer
-	}
-	return self
-}
+func (r *Replica) Listened() bool { return r.journal.HasListeners() }
 
 // StandsAt tells whether something stands at path in the folder. It may be called at any time.
 func (r *Replica) StandsAt(path string) bool {

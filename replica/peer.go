@@ -448,11 +448,11 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 	r.inquiries.Joined(p.id, querySender(r, p, h))
 	r.lazy[p.id] = h.Lazy
 	if h.Highest > r.catalog.Stamps.Last() {
-		r.noteBehind(p, h.Highest)
+		r.journal.Behind(p.id, h.Highest)
 	}
 	r.catalog.Stamps.Above(h.Highest)
 	if old == nil {
-		r.tellEvent(control.Event{Kind: control.EventPeerUp, Peer: r.nodeName(p.id)})
+		r.journal.Emit(control.Event{Kind: control.EventPeerUp, Peer: r.journal.NodeName(p.id)})
 	}
 	r.log.Info("connected", "peer", p.id.Short(), "name", h.Name, "address", p.link.Addr())
 	p.checkClock(r.log, time.Now())
@@ -489,7 +489,7 @@ func (r *Replica) part(p *peer, left []*transfer.Job, err error) {
 	if r.ctx.Err() == nil {
 		cause := whyParted(p.link, err)
 		r.log.Info("disconnected", "peer", p.id.Short(), "name", p.name, "cause", cause)
-		r.tellEvent(control.Event{Kind: control.EventPeerDown, Peer: r.nodeName(p.id), Cause: cause})
+		r.journal.Emit(control.Event{Kind: control.EventPeerDown, Peer: r.journal.NodeName(p.id), Cause: cause})
 	}
 }
 

@@ -302,7 +302,7 @@ func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart
 		r.agreeUntold(path, e)
 	} else {
 		r.agree(path, e, nil)
-		r.notePublished(path, e)
+		r.journal.Published(path, e)
 	}
 	r.inline.put(path, data)
 	r.log.Debug("published", "path", path, "kind", e.Kind.String())

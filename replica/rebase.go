@@ -472,7 +472,7 @@ func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Au
 		r.noteBefore(path, b.in.theirs, e)
 	}
 	r.agree(path, e, nil)
-	r.notePublished(path, e)
+	r.journal.Published(path, e)
 	switch b.outcome {
 	case reconcile.Merged:
 		r.log.Info("merged with a peer's change", "path", path)

@@ -64,7 +64,7 @@ func (r *Replica) load() error {
 	if err := r.index.Commit(nil, r.meta(false)); err != nil { // from now on the run has not ended cleanly
 		return err
 	}
-	r.openAudit()
+	r.journal.Open(r.o.Version)
 	if err := r.recover(r.undoPuts(left)); err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (r *Replica) touch(path string) {
 // finalCommit writes down what is left when Run ends; clean tells that the files are as the records say.
 func (r *Replica) finalCommit(clean bool) error {
 	if clean {
-		r.note(audit.Record{Kind: audit.Ended})
+		r.journal.Add(audit.Record{Kind: audit.Ended})
 	}
 	for path := range r.paths.with(changedHere) { // the times may not show a change of attributes to the next scan
 		if rec := r.catalog.Record(path); rec != nil && rec.Looked > 0 {
@@ -219,7 +219,7 @@ func (h catalogHost) Committed(err error, group []index.Change) { h.r.synced(err
 // and reports that.
 func (h catalogHost) BeforeIndex(meta *index.Meta, changed bool) error {
 	r := h.r
-	if err := r.writeAudit(); err != nil {
+	if err := r.journal.Write(); err != nil {
 		r.log.Debug("the audit is not written before the index", "cause", err)
 	}
 	r.backups.advance(meta, changed)

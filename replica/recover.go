@@ -257,7 +257,7 @@ func (r *Replica) recoverMove(i index.Intent, info beneath.Info) {
 		return
 	}
 	r.relocate(i.From, i.Path, madeBy(i.Entry.Version))
-	r.noteRecovered(i.Path, i.From, i.Entry)
+	r.journal.Recovered(i.Path, i.From, i.Entry)
 }
 
 // recoverRemoval makes the deletion of a directory and all below it agreed that has happened. One that peers were
@@ -270,7 +270,7 @@ func (r *Replica) recoverRemoval(i index.Intent, info beneath.Info) {
 		return
 	}
 	r.removed(i.Path, madeBy(i.Entry.Version))
-	r.noteRecovered(i.Path, "", i.Entry)
+	r.journal.Recovered(i.Path, "", i.Entry)
 }
 
 // recoverLocked makes a directory read-only again that was made writable for a moment: see inWritable.
@@ -307,7 +307,7 @@ func (r *Replica) recoverCopy(i index.Intent, loser *merkle.Entry, before index.
 	if err != nil || !folder.SameDisk(before, info) {
 		return
 	}
-	r.noteRecovered(i.Kept, "", loser)
+	r.journal.Recovered(i.Kept, "", loser)
 	r.catalog.PutEntry(i.Kept, loser)
 	noteLink(r.linked, i.Kept, loser)
 	r.setDisk(i.Kept, before, nil)
@@ -355,7 +355,7 @@ func (r *Replica) recoverEntry(i index.Intent, info beneath.Info) {
 		return
 	}
 	if plan.Entry != nil {
-		r.noteRecovered(i.Path, "", i.Entry)
+		r.journal.Recovered(i.Path, "", i.Entry)
 		r.catalog.PutEntry(i.Path, i.Entry)
 		noteLink(r.linked, i.Path, i.Entry)
 		r.catalog.NoteStamps(i.Entry.Version.Vector)

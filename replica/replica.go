@@ -55,6 +55,7 @@ import (
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/history"
+	"resonate/replica/internal/journal"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/marks"
 	"resonate/replica/internal/rollback"
@@ -178,7 +179,6 @@ type state struct {
 	siting siting
 	puts   openPuts
 	membership
-	auditing
 	ownContent
 	demanding
 	caching
@@ -187,6 +187,7 @@ type state struct {
 	marks      *marks.Marker
 	conflicts  *conflicts.Resolver
 	rollback   *rollback.Undoer
+	journal    *journal.Journal
 	reread     rereader
 	backups    backupGuard
 	fences     fencer
@@ -253,6 +254,7 @@ func (r *Replica) initState() {
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
 	r.leftovers = make(map[string]leftover)
 	r.conflicts = conflicts.New(r.folder, r.catalog, r.loop, conflictsHost{r}, r.log)
+	r.journal = journal.New(r.folder, r.catalog, r.loop, journalHost{r}, r.log)
 	r.publishing.init(r.o.Burst)
 	r.keeping.init(r.folder.State)
 	r.applying.init()
@@ -362,9 +364,7 @@ func (r *Replica) giveBack() {
 	if r.index != nil {
 		r.index.Close()
 	}
-	if r.audit != nil {
-		r.audit.Close()
-	}
+	r.journal.Close()
 	r.closeBases()
 	r.marks.Close()
 	r.spans.Close()

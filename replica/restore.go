@@ -18,6 +18,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/history"
+	"resonate/replica/internal/journal"
 	"resonate/watcher"
 )
 
@@ -106,10 +107,10 @@ func (h historyHost) unsent(covers func(string) bool) (out []history.Unsent) {
 
 // ReadAudit implements history.Host.
 func (h historyHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, error) {
-	if err := h.r.writeAudit(); err != nil {
+	if err := h.r.journal.Write(); err != nil {
 		return audit.Verdict{}, fmt.Errorf("write the audit, which shows the versions in their order: %w", err)
 	}
-	return audit.Read(auditDir(h.r.folder.State), each)
+	return audit.Read(journal.Dir(h.r.folder.State), each)
 }
 
 // Put implements history.Host.

@@ -401,7 +401,7 @@ func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
 		rec.SetBefore(nil)
 	}
 	r.agree(path, e, nil)
-	r.notePublished(path, e)
+	r.journal.Published(path, e)
 	if w != nil {
 		r.inline.put(path, w.data)
 	}

@@ -23,7 +23,7 @@ func (r *Replica) turn(now time.Time) {
 	r.expireFlushes()
 	r.flusher.Start()
 	r.catalog.CommitWhenDue(now)
-	r.writeAuditWhenDue(now)
+	r.journal.WriteWhenDue(now)
 	r.freeMemory(now)
 	r.answerWaiters()
 }

@@ -67,7 +67,7 @@ func (r *Replica) know(i index.Intent) {
 	case now == nil:
 		r.catalog.PutEntry(i.Path, nil)
 	case before == nil || before.Hash() != now.Hash():
-		r.noteRecovered(i.Path, "", now)
+		r.journal.Recovered(i.Path, "", now)
 	}
 	r.loadPath(i.Path, *i.Known)
 	switch {
@@ -92,7 +92,7 @@ func (r *Replica) recoverPublished(i index.Intent, info beneath.Info) {
 	r.catalog.EnsureRecord(i.Path).SetDirMTime(i.Hint)
 	r.noteBefore(i.Path, mine, i.Entry)
 	r.agreeUntold(i.Path, i.Entry)
-	r.noteRecovered(i.Path, "", i.Entry)
+	r.journal.Recovered(i.Path, "", i.Entry)
 }
 
 // recoverLeft handles the temporary file of a swap that had ended, well or not, when the node was killed. It removes

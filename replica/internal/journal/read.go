@@ -1,0 +1,117 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"resonate/audit"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/members"
+	"resonate/merkle"
+	"resonate/syncproto/sshconn"
+)
+
+// Read calls each with the audit records in a node's state directory that are about path and not older than since. It
+// verifies their chain, notes a break in the verdict, and goes on.
+func Read(state, path string, since time.Time, each func(control.Audited) error) (audit.Verdict, error) {
+	self, err := merkle.ParseNodeID(filepath.Base(state))
+	if err != nil {
+		return audit.Verdict{}, fmt.Errorf("%s is no state directory of a node: %w", state, err)
+	}
+	names := namesIn(state)
+	v, err := audit.Read(Dir(state), func(it audit.Item) error {
+		if it.Time.Before(since) || !it.Covers(path) {
+			return nil
+		}
+		return each(control.Audited{Event: eventOf(it.Record, self, names), Number: it.Number, Chain: it.Hash.String(), Broken: it.Broken})
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return v, fmt.Errorf("no audit is kept in %s yet: it begins when the daemon is started: %w", state, control.ErrNotFound)
+	}
+	return v, err
+}
+
+// namesIn returns a function that gives members' names from the state directory. If it cannot read them, all names are
+// empty.
+func namesIn(state string) func(merkle.NodeID) string {
+	none := func(merkle.NodeID) string { return "" }
+	key := filepath.Join(state, "key")
+	if _, err := os.Stat(key); err != nil {
+		return none
+	}
+	id, err := sshconn.LoadOrCreateIdentity(key)
+	if err != nil {
+		return none
+	}
+	file := members.File{Path: folder.MembersPath(state)}
+	set, err := file.Load(id.Private())
+	if err != nil {
+		return none
+	}
+	return func(n merkle.NodeID) string {
+		m, _ := set.Member(members.ID(n))
+		return m.Name
+	}
+}
+
+// eventOf converts a record to an event. self is the node whose audit it is.
+func eventOf(rec audit.Record, self merkle.NodeID, name func(merkle.NodeID) string) control.Event {
+	node := func(n merkle.NodeID) *control.NodeName { return &control.NodeName{ID: n.String(), Name: name(n)} }
+	e := control.Event{
+		Time: rec.Time, Kind: rec.Kind.String(), Path: rec.Path, Hash: rec.Content.String(), Count: rec.Count,
+		Stamp: uint64(rec.Stamp), Claim: rec.Claim.String(), Name: rec.Name, Cause: rec.Cause,
+	}
+	if rec.What != 0 {
+		e.What = rec.What.String()
+	}
+	if rec.Token != (merkle.Token{}) {
+		e.Token = fmt.Sprintf("%d.%d", rec.Token.Generation, rec.Token.Index)
+	}
+	if !rec.Peer.IsZero() {
+		e.Peer = node(rec.Peer)
+	}
+	switch author := rec.Author; {
+	case rec.Kind.Lock():
+		e.Author = node(holderOf(&rec, self))
+	case !author.IsZero():
+		e.Author = node(author)
+	case rec.Stamp != 0 && !rec.Peer.IsZero():
+		e.Author = node(rec.Peer)
+	case rec.Stamp != 0:
+		e.Author = node(self)
+	}
+	switch {
+	case rec.Kind == audit.Conflict:
+		e.Copy = rec.Other
+	case rec.Kind.Lock():
+		e.Mode = lockMode(rec.Mode)
+	default:
+		e.From = rec.Other
+	}
+	return e
+}
+
+// holderOf returns the node whose lock a record is about.
+func holderOf(rec *audit.Record, self merkle.NodeID) merkle.NodeID {
+	switch {
+	case !rec.Author.IsZero():
+		return rec.Author
+	case !rec.Peer.IsZero():
+		return rec.Peer
+	}
+	return self
+}
+
+// lockMode names the mode of a lock.
+func lockMode(m uint8) string {
+	names := []string{"exclusive", "shared", "permits"}
+	if int(m) >= len(names) {
+		return fmt.Sprintf("mode %d", m)
+	}
+	return names[m]
+}

@@ -1,0 +1,94 @@
+package journal
+
+import (
+	"resonate/audit"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// RecordOf returns the audit record of a version, without its Kind.
+func RecordOf(path string, e *merkle.Entry) audit.Record {
+	return audit.Record{
+		Path: path, What: e.Kind, Content: audit.ContentHash(e.Content[:len(audit.ContentHash{})]),
+		Author: e.Version.Author, Stamp: e.Version.Stamp, Token: e.Version.Token,
+	}
+}
+
+// Published records that a change of this node became the synced version of path.
+func (j *Journal) Published(path string, e *merkle.Entry) {
+	rec := RecordOf(path, e)
+	rec.Kind = audit.Published
+	j.Add(rec)
+}
+
+// Synced records that e became the synced version of path. It follows from the earlier version mine, which may be nil,
+// and from theirs, which the peer from has announced. from is zero if no peer has.
+func (j *Journal) Synced(path string, mine, theirs, e *merkle.Entry, from merkle.NodeID) {
+	if j.audit == nil {
+		return
+	}
+	rec := RecordOf(path, e)
+	rec.Kind = audit.Applied
+	rec.Peer = from
+	switch made := !sameOperation(e, theirs) && !sameOperation(e, mine); {
+	case made || from.IsZero() && e.Version.Author == j.self: // this node made e in response
+		rec.Kind = audit.Published
+	case !from.IsZero():
+		rec.Claim = j.claim(path, mine, e)
+	}
+	if rec.Claim == audit.Disowned {
+		j.log.Warn("a peer hands on a version as this node's that it never made: that peer, or who told it, is wrong or lies",
+			"path", path, "peer", from.Short(), "stamp", e.Version.Stamp)
+	}
+	j.Add(rec)
+}
+
+// sameOperation reports whether two entries result from the same operation.
+func sameOperation(a, b *merkle.Entry) bool {
+	return a != nil && b != nil && a.Version.Author == b.Version.Author && a.Version.Stamp == b.Version.Stamp
+}
+
+// claim returns what this node knows of a peer's version that names it as author or origin. mine is the agreed entry.
+func (j *Journal) claim(path string, mine, e *merkle.Entry) audit.Claim {
+	v := e.Version
+	if sameOperation(mine, e) && mine.ContentHash() == e.ContentHash() {
+		return audit.NoClaim // the very version that is here, joined with another
+	}
+	claim := audit.NoClaim
+	for _, op := range []merkle.Component{{Node: v.Author, Stamp: v.Stamp}, v.Origin()} {
+		if op.Node != j.self {
+			continue
+		}
+		yes, perhaps := j.catalog.Stamps.Issued(op.Stamp)
+		switch {
+		case !yes && !perhaps:
+			return audit.Disowned
+		case !yes:
+			claim = audit.Earlier
+		}
+	}
+	// A version that this run published stays in the tree until a newer one replaces it. Any other is not this node's.
+	if yes, _ := j.catalog.Stamps.Issued(v.Stamp); v.Author != j.self || !yes || reconcile.IsCopy(path, e) {
+		return claim
+	}
+	if mine == nil && j.catalog.Horizon().Covers(v.Vector) { // deleted so long ago that it is not known any more
+		return claim
+	}
+	if mine == nil || mine.Version.Vector.Of(j.self) < v.Stamp || sameOperation(mine, e) {
+		return audit.Disowned
+	}
+	return claim
+}
+
+// Recovered records a change that was in place before a crash. from is the old path of a move, or "".
+func (j *Journal) Recovered(path, from string, e *merkle.Entry) {
+	rec := RecordOf(path, e)
+	rec.Kind, rec.Other = audit.Recovered, from
+	j.Add(rec)
+}
+
+// Behind records that a peer claims to have seen a later stamp of this node than this node knows.
+func (j *Journal) Behind(peer merkle.NodeID, stamp merkle.Stamp) {
+	j.log.Warn("a peer knows a later state of this node than it does itself: was its state restored from a backup? It continues above it", "peer", peer.Short())
+	j.Add(audit.Record{Kind: audit.Behind, Peer: peer, Author: j.self, Stamp: stamp})
+}
