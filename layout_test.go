@@ -71,9 +71,9 @@ var imports = map[string][]string{
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/catalog",
 		"replica/internal/conflicts", "replica/internal/crash", "replica/internal/fence", "replica/internal/flush",
 		"replica/internal/fresh", "replica/internal/history", "replica/internal/inquiry", "replica/internal/journal",
-		"replica/internal/loop", "replica/internal/marks", "replica/internal/oldcopy", "replica/internal/reread",
-		"replica/internal/rollback", "replica/internal/spans", "syncproto", "syncproto/sshconn", "textmerge",
-		"transfer", "watcher",
+		"replica/internal/loop", "replica/internal/marks", "replica/internal/mergebase", "replica/internal/oldcopy",
+		"replica/internal/reread", "replica/internal/rollback", "replica/internal/spans", "syncproto",
+		"syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/boot": nil,
 	"replica/internal/catalog": {
@@ -100,6 +100,10 @@ var imports = map[string][]string{
 	"replica/internal/marks": {
 		"beneath", "folder", "locking", "merkle", "replica/internal/catalog", "replica/internal/loop",
 		"replica/internal/pathset",
+	},
+	"replica/internal/mergebase": {
+		"bases", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/fresh",
+		"replica/internal/loop", "replica/internal/pathset", "textmerge", "transfer",
 	},
 	"replica/internal/oldcopy":  {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/pathset":  nil,

@@ -82,7 +82,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.noteVacated(in.path)
 	}
 	if c, ok := reconcile.ParseCopy(in.path); ok && reconcile.IsCopy(in.path, e) {
-		r.noteBase(in.path, c.Path, e)
+		r.bases.NoteConflict(in.path, c.Path, e)
 	}
 	r.log.Debug("applied", "path", in.path, "kind", e.Kind.String())
 	if dir, _ := merkle.SplitPath(in.path); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 && !isHiddenDownload(r, in) {

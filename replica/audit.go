@@ -54,7 +54,7 @@ func (r *Replica) noteOperation(op *operation, from *peer) {
 
 // noteConflict records that a peer's version conflicted with this node's, and that loser is kept at copyPath.
 func (r *Replica) noteConflict(in *incoming, copyPath string, loser *merkle.Entry) {
-	r.noteBase(copyPath, in.path, loser)
+	r.bases.NoteConflict(copyPath, in.path, loser)
 	rec := journal.RecordOf(in.path, loser)
 	rec.Kind, rec.Other = audit.Conflict, copyPath
 	if from := in.teller(); from != nil {

@@ -8,6 +8,7 @@ import (
 
 	"resonate/bases"
 	"resonate/merkle"
+	"resonate/replica/internal/mergebase"
 )
 
 // keptText returns what n has kept of a content, and whether it has.
@@ -17,7 +18,7 @@ func (n *node) keptText(content string) bool {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	text, err := n.replica().bases.Get(list.Root())
+	text, err := n.replica().bases.Store.Get(list.Root())
 	if err != nil && !errors.Is(err, bases.ErrAbsent) {
 		n.t.Fatal(err)
 	}
@@ -32,7 +33,7 @@ func TestOtherBytesAreNotJudged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.replica().readText("f", list.Root(), list.Size()); !errors.Is(err, errChangedHere) {
+	if _, err := n.replica().bases.ReadText("f", list.Root(), list.Size()); !errors.Is(err, errChangedHere) {
 		t.Errorf("read a file that holds other bytes by now: got %v, want %v", err, errChangedHere)
 	}
 }
@@ -41,12 +42,12 @@ func TestOtherBytesAreNotJudged(t *testing.T) {
 func TestTextsAreKept(t *testing.T) {
 	large := strings.Repeat("a line of text\n", bases.MaxText/15+1)
 	files := tree{"f": "first\n", "no text": "first\x00", "large": large, "empty": ""}
-	for i := range 3 * keepFiles {
+	for i := range 3 * mergebase.FilesPerStep {
 		files[fmt.Sprintf("many/%d", i)] = fmt.Sprintf("number %d\n", i)
 	}
 	a, b := startNode(t, "a", files), startNode(t, "b", nil)
 	until(t, "a has seen its folder", func() bool { return a.status().State == "alone" })
-	if a.replica().bases.Opened() {
+	if a.replica().bases.Store.Opened() {
 		t.Error("a node alone keeps texts")
 	}
 	connect(a, b)
@@ -70,7 +71,7 @@ func TestTextsAreKept(t *testing.T) {
 	until(t, "there is nothing more to do", func() bool {
 		done := false
 		b.inLoop(func(r *Replica) {
-			done = r.listing && !r.reading && r.fresh.Len()+r.paths.count(baseUnkept)+len(r.listed) == 0
+			done = r.bases.Done()
 		})
 		return done
 	})

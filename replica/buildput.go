@@ -155,7 +155,7 @@ func (r *Replica) landBuilt(b *build) {
 				in.temp = ""
 			}
 			if w.fromData {
-				r.keepFresh(in.path, w.entry.Content, in.data)
+				r.bases.Keep(in.path, w.entry.Content, in.data)
 			}
 			r.finish(in, w.entry)
 			r.noteFit(in.path, w.disk, w.entry)

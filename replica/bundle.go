@@ -42,7 +42,7 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 		e = b.Files[i].Entry()
 		disk := b.Disk(i)
 		each(path, &e)
-		r.keepFresh(path, e.Content, b.contents[i])
+		r.bases.Keep(path, e.Content, b.contents[i])
 		r.enter(path, &e)
 		var rec catalog.Record
 		rec.SetDisk(disk)
@@ -57,7 +57,7 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 		}
 	}
 	r.worked += len(b.paths)
-	r.rush.Add(len(b.paths), r.lastChange)
+	r.bases.CountNew(len(b.paths), r.lastChange)
 	r.catalog.AddBundle(dir, b.Bundle)
 	r.touch(dir)
 }

@@ -456,5 +456,5 @@ func (r *Replica) raiseHorizon(h merkle.Vector) {
 // dropSeen drops the tombstones and the earlier versions at or below h.
 func (r *Replica) dropSeen(h merkle.Vector) {
 	r.catalog.DropTombstones(h)
-	r.dropBefore(h)
+	r.bases.DropSeen(h)
 }

@@ -173,7 +173,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		return
 	case err == nil:
 		in.temp, in.disk, in.fetched = j.Temp, disk, j.Blocks
-		r.keepFresh(in.path, j.Entry.Content, data)
+		r.bases.Keep(in.path, j.Entry.Content, data)
 	case errors.Is(err, syncproto.ErrGone), errors.Is(err, context.Canceled),
 		errors.Is(err, syncproto.ErrWrongHash) && in.tries < triesOfTellers: // the peer may not have noticed the write yet
 		in.tries++

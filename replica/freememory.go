@@ -14,7 +14,7 @@ const (
 
 // freeMemory gives memory back, once, when all is done after much work.
 func (r *Replica) freeMemory(now time.Time) {
-	if r.worked < max(muchWork, r.catalog.RecordCount()/4) || r.catalog.DirtyCount() > 0 || r.catalog.Committing() || r.reading ||
+	if r.worked < max(muchWork, r.catalog.RecordCount()/4) || r.catalog.DirtyCount() > 0 || r.catalog.Committing() || r.bases.Working() ||
 		r.busy(changing|telling) {
 		return
 	}
@@ -29,9 +29,7 @@ func (r *Replica) freeMemory(now time.Time) {
 	r.paths.shrink()
 	r.tree.Compact()
 	r.catalog.Pack()
-	if len(r.listed) == 0 {
-		r.listed = nil
-	}
+	r.bases.Shrink()
 	for _, p := range r.peers {
 		p.queued, p.unacked = shrunk(p.queued), shrunk(p.unacked)
 		p.theirs, p.withFiles = shrunk(p.theirs), shrunk(p.withFiles)

@@ -268,10 +268,7 @@ func (r *Replica) relocateMarks(path, there string) {
 		r.paths.unmark(path, leftBehind)
 		r.paths.mark(there, leftBehind)
 	}
-	if r.branched[path] {
-		delete(r.branched, path)
-		r.branched[there] = true
-	}
+	r.bases.Moved(path, there)
 }
 
 // handleMove does what a peer did: one rename(2) for all of it.

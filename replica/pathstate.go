@@ -98,7 +98,6 @@ const (
 	// What is to be written down.
 	inDoubt       // it was written before a sync that failed
 	unansweredPut // an earlier run has put it for a script that got no answer
-	baseUnkept    // its content may not be kept for merges yet
 
 	factCount = iota
 )
@@ -109,7 +108,7 @@ const unpublished = changedHere | beingRead | onHold
 // isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
 // directories handle only such paths. Every queue of paths counts, also one that is kept outside the path table.
 func (r *Replica) isIdle(path string, except fact) bool {
-	return r.at(path).facts&^except == 0 && !r.catalog.IsDirty(path) && !r.marks.IsDue(path)
+	return r.at(path).facts&^except == 0 && !r.catalog.IsDirty(path) && !r.marks.IsDue(path) && !r.bases.IsQueued(path)
 }
 
 // standsFor tells whether covers is true of a path, or of a file that has no state of its own because it is read or

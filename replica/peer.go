@@ -509,7 +509,7 @@ func whyParted(l Link, err error) string {
 func (r *Replica) parted(p *peer) {
 	delete(r.peers, p.id)
 	r.inquiries.Parted(p.id)
-	r.othersKnow = r.catalog.Stamps.Last()
+	r.bases.SetKnownToPeers()
 	r.lookAtSites()
 	r.dropBatchesOf(p)
 	for path, queue := range r.paths.queues() {

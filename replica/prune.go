@@ -53,7 +53,7 @@ func (r *Replica) prune(dir string) {
 		tombstone := reconcile.Publish(g.agreed, nil, by)
 		r.paths.setChange(g.path, nil)
 		r.dropDisk(g.path)
-		r.noteBefore(g.path, g.agreed, tombstone)
+		r.bases.NoteReplaced(g.path, g.agreed, tombstone)
 		r.agreeUntold(g.path, tombstone)
 		r.paths.unmark(g.path, recordedAnew) // nothing is left to compare
 	}
@@ -106,6 +106,6 @@ func (r *Replica) plainlyGone(dir string) []deleted {
 // isOnlyChanged reports whether a path has a local change, and nothing else is under way there but bookkeeping: writing
 // its record, keeping its merge base, or setting its mtime. Compare isIdle.
 func (r *Replica) isOnlyChanged(path string) bool {
-	const chores = recordedAnew | baseUnkept | mtimeDue | mtimeSet
+	const chores = recordedAnew | mtimeDue | mtimeSet
 	return r.at(path).facts&^chores == changedHere && !r.marks.IsDue(path)
 }

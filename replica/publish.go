@@ -290,14 +290,14 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	} else {
 		e = r.backups.markPart(e, old)
 	}
-	r.noteBefore(c.path, agreed, e)
+	r.bases.NoteReplaced(c.path, agreed, e)
 	r.publishEntry(c.path, e, c.data, isPart)
 }
 
 // publishEntry makes a new version of this node agreed. data is the content of a small file, if that is at hand.
 func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart bool) {
 	r.catalog.Stamped(reconcile.Author{Node: e.Version.Author, Stamp: e.Version.Stamp})
-	r.keepFresh(path, e.Content, data)
+	r.bases.Keep(path, e.Content, data)
 	if isPart {
 		r.agreeUntold(path, e)
 	} else {
@@ -342,7 +342,7 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 	}
 	r.enter(path, e)
 	if old == nil {
-		r.rush.Add(1, r.lastChange)
+		r.bases.CountNew(1, r.lastChange)
 	}
 	r.touch(path)
 }
@@ -361,5 +361,5 @@ func (r *Replica) enter(path string, e *merkle.Entry) {
 	r.unrooted++
 	r.inline.drop(path)
 	r.noteContent(path, e)
-	r.keepLater(path, e)
+	r.bases.KeepLater(path, e)
 }

@@ -57,12 +57,12 @@ func (r *Replica) beginMeeting(path string) {
 
 // conflictFacts finds out whether this node could merge a peer's version with what is agreed here.
 func (r *Replica) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Conflict {
-	c := reconcile.Conflict{StoreOpen: r.bases.Opened()}
+	c := reconcile.Conflict{StoreOpen: r.bases.Store.Opened()}
 	isAuthor := mine.Version.Author == r.self || in.theirs.Version.Author == r.self // else it cannot know whether it may
 	if isAuthor && !in.baseless {
-		c.Base = r.baseOf(in.path, in.theirs)
+		c.Base = r.bases.Common(in.path, in.theirs)
 	}
-	c.Binary = c.Base != nil && r.noTexts[c.Base.Content] || r.looksBinary(in.path)
+	c.Binary = c.Base != nil && r.bases.IsBinary(c.Base.Content) || r.looksBinary(in.path)
 	if r.holdOn(in.path) == nil { // else no other node gets the lock
 		c.Authors = r.inquiries.State(in.question, time.Now())
 	}
@@ -143,7 +143,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 			in.hurry()
 			in.after = time.Time{} // others wait for the lock
 			return &rebase{
-				c: c, in: in, base: r.baseOf(c.path, in.theirs), plan: plan, since: now, tries: in.tries, attrs: *c.attrs,
+				c: c, in: in, base: r.bases.Common(c.path, in.theirs), plan: plan, since: now, tries: in.tries, attrs: *c.attrs,
 			}
 		}
 	}
@@ -156,7 +156,7 @@ func (r *Replica) redressed(path string, theirs *merkle.Entry) bool {
 	if theirs.Kind != merkle.File {
 		return false
 	}
-	base := r.baseOf(path, theirs)
+	base := r.bases.Common(path, theirs)
 	return base != nil && base.Content == theirs.Content && !reconcile.SameMetadata(&base.Attributes, &theirs.Attributes)
 }
 
@@ -204,7 +204,7 @@ func (r *Replica) startMerge(b *rebase) {
 	r.merging += size
 	b.text = reconcile.TextMerging
 	// The temporary file may be handed on meanwhile: then the merge finds it gone or changed.
-	fresh, temp := r.fresh.Get(b.base.Content), b.in.temp
+	fresh, temp := r.bases.InMemory(b.base.Content), b.in.temp
 	attrs := *b.c.attrs // another rebase of the change may begin before this is over
 	r.loop.Go(func() {
 		m, err := r.mergeTexts(b, &attrs, fresh, temp)
@@ -229,15 +229,15 @@ type mergedText struct {
 // runs outside the loop.
 func (r *Replica) mergeTexts(b *rebase, attrs *merkle.Attributes, fresh []byte, theirs string) (m mergedText, err error) {
 	path, v := b.c.path, b.in.theirs
-	base, err := r.baseText(path, b.base, fresh)
+	base, err := r.bases.Text(path, b.base, fresh)
 	if err != nil {
 		return m, err
 	}
-	mine, err := r.readText(path, attrs.Content, attrs.Size)
+	mine, err := r.bases.ReadText(path, attrs.Content, attrs.Size)
 	if err != nil {
 		return m, err
 	}
-	other, err := r.readText(theirs, v.Content, v.Size)
+	other, err := r.bases.ReadText(theirs, v.Content, v.Size)
 	if err != nil {
 		return m, err
 	}
@@ -294,8 +294,8 @@ func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
 	case m.temp == "":
 		b.attrs, b.text = m.attrs, reconcile.TextAsFound
 	default:
-		r.keepFresh(b.c.path, b.in.theirs.Content, m.theirs)
-		r.keepFresh(b.c.path, m.attrs.Content, m.text)
+		r.bases.Keep(b.c.path, b.in.theirs.Content, m.theirs)
+		r.bases.Keep(b.c.path, m.attrs.Content, m.text)
 		b.attrs, b.text = m.attrs, reconcile.TextMerged
 		b.made = &incoming{path: b.c.path, temp: m.temp, disk: m.disk, fetched: m.blocks, from: b.in.from, busy: b.in.busy}
 	}
@@ -467,9 +467,9 @@ func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Au
 	path := b.c.path
 	e = r.crash.Mark(e, mine, crash.Found{}, r.catalog.Horizon())
 	r.catalog.Stamped(by)
-	r.noteBefore(path, mine, e)
+	r.bases.NoteReplaced(path, mine, e)
 	if b.outcome == reconcile.Merged {
-		r.noteBefore(path, b.in.theirs, e)
+		r.bases.NoteReplaced(path, b.in.theirs, e)
 	}
 	r.agree(path, e, nil)
 	r.journal.Published(path, e)

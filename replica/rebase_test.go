@@ -28,7 +28,7 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 			holds(t, a.tree(), a, b)
 			until(t, "what is in the folder was looked through", func() (done bool) {
 				a.inLoop(func(r *Replica) {
-					done = r.listing && !r.reading && len(r.listed)+r.paths.count(baseUnkept)+r.fresh.Len() == 0
+					done = r.bases.Done()
 				})
 				return done
 			})
@@ -40,7 +40,7 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 			theirs := b.entry("f")
 			a.inLoop(func(r *Replica) {
 				got := r.conflictFacts(&incoming{path: "f", theirs: theirs}, r.tree.Get("f"))
-				if kept := r.bases.Has(blockOf(row.base)); got.Base == nil || kept != row.merges || got.Binary == row.merges {
+				if kept := r.bases.Store.Has(blockOf(row.base)); got.Base == nil || kept != row.merges || got.Binary == row.merges {
 					t.Errorf("got %+v; want a base that is kept: %v, and else one that is known to be no text", got, row.merges)
 				}
 			})
@@ -75,7 +75,7 @@ func TestBaseOfWhatWasSavedOften(t *testing.T) {
 	for _, n := range [][2]*node{{a, b}, {b, a}} {
 		theirs := n[1].entry("f")
 		n[0].inLoop(func(r *Replica) {
-			if base := r.baseOf("f", theirs); base == nil || base.Hash() != last.Hash() {
+			if base := r.bases.Common("f", theirs); base == nil || base.Hash() != last.Hash() {
 				t.Errorf("%s takes %v for what both were made of, want %v", n[0].name, base, last)
 			}
 		})

@@ -32,7 +32,8 @@ func (r *Replica) load() error {
 		r.catalog.NoteStamps(k.Seen)
 	}
 	r.catalog.NoteStamps(nil) // the records may know higher ones of this node's own
-	r.othersKnow, r.interrupted = r.catalog.Stamps.Last(), !meta.Clean
+	r.bases.SetKnownToPeers()
+	r.interrupted = !meta.Clean
 	r.unclean = !meta.Clean && !meta.Node.IsZero() && meta.Boot != r.o.BootID
 	r.before = meta.Boot
 	if r.unclean {

@@ -58,6 +58,7 @@ import (
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/marks"
+	"resonate/replica/internal/mergebase"
 	"resonate/replica/internal/rollback"
 	"resonate/replica/internal/spans"
 	"resonate/syncproto/sshconn"
@@ -170,7 +171,6 @@ type state struct {
 	lockWaiting
 	lending
 	holding
-	keeping
 	knowing
 	applying
 	linking
@@ -188,6 +188,8 @@ type state struct {
 	conflicts  *conflicts.Resolver
 	rollback   *rollback.Undoer
 	journal    *journal.Journal
+	bases      *mergebase.Keeper
+	merging    int64 // the sum of the sizes of the texts that are being merged
 	reread     rereader
 	backups    backupGuard
 	fences     fencer
@@ -256,7 +258,8 @@ func (r *Replica) initState() {
 	r.conflicts = conflicts.New(r.folder, r.catalog, r.loop, conflictsHost{r}, r.log)
 	r.journal = journal.New(r.folder, r.catalog, r.loop, journalHost{r}, r.log)
 	r.publishing.init(r.o.Burst)
-	r.keeping.init(r.folder.State)
+	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
+	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
 	r.applying.init()
 	r.linking.init()
 	r.shelving.init()
@@ -365,7 +368,7 @@ func (r *Replica) giveBack() {
 		r.index.Close()
 	}
 	r.journal.Close()
-	r.closeBases()
+	r.bases.Close()
 	r.marks.Close()
 	r.spans.Close()
 	r.fences.close()

@@ -24,7 +24,7 @@ func (r *Replica) loadPath(path string, from index.Record) {
 	r.worked++
 	r.tellRefused(path, from.Disk)
 	if len(from.Before) > 0 {
-		r.branched[path] = true
+		r.bases.Track(path)
 	}
 	r.paths.note(path, onHoldBefore, from.Held)
 	if from.Suspect && from.Unwanted.IsZero() && from.Disk.Kind == merkle.File && from.Disk.Inode != 0 {

@@ -125,8 +125,10 @@ func TestTextsOfASubtreeAreKeptFromMemory(t *testing.T) {
 	for _, n := range []*node{a, b} {
 		until(t, n.name+" has listed what it keeps", func() (done bool) {
 			n.inLoop(func(r *Replica) {
-				done = r.listing && !r.reading && r.fresh.Len() == 0
-				r.reading = r.reading || done
+				done = r.bases.Done()
+				if done {
+					r.bases.Hold(true)
+				}
 			})
 			return done
 		})
@@ -136,10 +138,10 @@ func TestTextsOfASubtreeAreKeptFromMemory(t *testing.T) {
 	sameFolders(t, a, b)
 	for _, n := range []*node{a, b} {
 		n.inLoop(func(r *Replica) {
-			if r.at("d/one").is(baseUnkept) || r.at("d/sub/two").is(baseUnkept) {
+			if r.bases.IsQueued("d/one") || r.bases.IsQueued("d/sub/two") {
 				t.Errorf("%s is going to read the texts again", n.name)
 			}
-			r.reading = false
+			r.bases.Hold(false)
 		})
 		until(t, n.name+" has kept both", func() bool { return n.keptText(tr["d/one"]) && n.keptText(tr["d/sub/two"]) })
 	}

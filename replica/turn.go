@@ -96,7 +96,7 @@ func (r *Replica) tidy(now time.Time) {
 	r.backups.tend()
 	r.clearLeftovers(now)
 	r.clearShelf()
-	r.keepBases(now)
+	r.bases.Tend(now)
 	r.dropOldParts(now)
 	r.marks.Tend(now)
 }

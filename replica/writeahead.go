@@ -62,7 +62,7 @@ func (r *Replica) takeUpProved(intents []index.Intent) {
 func (r *Replica) know(i index.Intent) {
 	before, now := r.tree.Get(i.Path), i.Known.Entry
 	dropLink(r.linked, i.Path, before)
-	delete(r.branched, i.Path)
+	r.bases.Untrack(i.Path)
 	switch {
 	case now == nil:
 		r.catalog.PutEntry(i.Path, nil)
@@ -90,7 +90,7 @@ func (r *Replica) recoverPublished(i index.Intent, info beneath.Info) {
 	}
 	r.setDisk(i.Path, i.Disk, i.Blocks)
 	r.catalog.EnsureRecord(i.Path).SetDirMTime(i.Hint)
-	r.noteBefore(i.Path, mine, i.Entry)
+	r.bases.NoteReplaced(i.Path, mine, i.Entry)
 	r.agreeUntold(i.Path, i.Entry)
 	r.journal.Recovered(i.Path, "", i.Entry)
 }

@@ -1,0 +1,83 @@
+package mergebase
+
+import (
+	"slices"
+
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// SetKnownToPeers notes that peers may know all versions that this node has made so far.
+func (k *Keeper) SetKnownToPeers() { k.othersKnow = k.catalog.Stamps.Last() }
+
+// Track notes that the record of a path, which was just loaded, lists earlier versions.
+func (k *Keeper) Track(path string) { k.branched[path] = true }
+
+// Untrack undoes Track, before the record is replaced.
+func (k *Keeper) Untrack(path string) { delete(k.branched, path) }
+
+// Moved notes that a record has moved to another path.
+func (k *Keeper) Moved(from, to string) {
+	if k.branched[from] {
+		delete(k.branched, from)
+		k.branched[to] = true
+	}
+}
+
+// NoteReplaced remembers the synced version old, which the local change now is about to replace. It skips a version
+// that no peer ever had: that is no peer's base, and would only displace one that is.
+func (k *Keeper) NoteReplaced(path string, old, now *merkle.Entry) {
+	if !k.host.HasMembers() || !old.Live() || old.Kind != merkle.File || merkle.SameContent(old, now) {
+		return
+	}
+	if !k.host.HasPeers() && old.Version.Author == k.self && old.Version.Stamp > k.othersKnow {
+		return
+	}
+	rec := k.catalog.EnsureRecord(path)
+	rec.SetBefore(reconcile.Before(rec.Before(), old, k.catalog.Horizon(), index.MaxBefore))
+	k.branched[path] = true
+	k.host.RecordChanged(path)
+}
+
+// DropSeen forgets the earlier versions of entries that all members have seen.
+func (k *Keeper) DropSeen(horizon merkle.Vector) {
+	for path := range k.branched {
+		rec, e := k.catalog.Record(path), k.tree.Get(path)
+		if rec != nil && e != nil && !horizon.Covers(e.Version.Vector) {
+			continue
+		}
+		delete(k.branched, path)
+		if _, isCopy := reconcile.ParseCopy(path); isCopy {
+			continue // the user's merge tool may still ask for the base
+		}
+		if rec != nil && rec.Before() != nil {
+			rec.SetBefore(nil)
+			k.catalog.MarkDirty(path) // if a kill brings them back, they are dropped again
+			k.catalog.CommitLater()
+		}
+	}
+}
+
+// Common returns the common base of the local change at path and theirs, or nil if none is known.
+func (k *Keeper) Common(path string, theirs *merkle.Entry) *merkle.Entry {
+	before := k.catalog.EnsureRecord(path).Before()
+	return reconcile.Base(append(before[:len(before):len(before)], k.tree.Get(path)), theirs)
+}
+
+// NoteConflict remembers the common base of a conflict copy and the file at path, if it is known.
+func (k *Keeper) NoteConflict(copyPath, path string, loser *merkle.Entry) {
+	rec, mine := k.catalog.Record(copyPath), k.tree.Get(path)
+	if rec == nil || rec.Before() != nil || !mine.Live() {
+		return
+	}
+	before := append(slices.Clone(k.catalog.EnsureRecord(path).Before()), mine)
+	// a version that has seen the loser cannot be the base
+	before = slices.DeleteFunc(before, func(e *merkle.Entry) bool {
+		return e.Version.Vector.Covers(loser.Version.Vector) || merkle.SameContent(e, loser)
+	})
+	if base := reconcile.Base(before, loser); base != nil {
+		rec.SetBefore([]*merkle.Entry{base})
+		k.host.RecordChanged(copyPath)
+	}
+}
