@@ -69,16 +69,19 @@ var imports = map[string][]string{
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/catalog",
-		"replica/internal/conflicts", "replica/internal/crash", "replica/internal/fence", "replica/internal/flush",
-		"replica/internal/fresh", "replica/internal/history", "replica/internal/inquiry", "replica/internal/journal",
-		"replica/internal/loop", "replica/internal/marks", "replica/internal/mergebase", "replica/internal/oldcopy",
-		"replica/internal/reread", "replica/internal/rollback", "replica/internal/spans", "syncproto",
-		"syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"replica/internal/check", "replica/internal/conflicts", "replica/internal/crash", "replica/internal/fence",
+		"replica/internal/flush", "replica/internal/fresh", "replica/internal/history", "replica/internal/inquiry",
+		"replica/internal/journal", "replica/internal/loop", "replica/internal/marks", "replica/internal/mergebase",
+		"replica/internal/oldcopy", "replica/internal/reread", "replica/internal/rollback", "replica/internal/spans",
+		"syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/boot": nil,
 	"replica/internal/catalog": {
 		"beneath", "control", "folder", "index", "merkle", "reconcile", "replica/internal/loop",
 		"replica/internal/pathset",
+	},
+	"replica/internal/check": {
+		"beneath", "control", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/loop",
 	},
 	"replica/internal/conflicts": {
 		"beneath", "control", "folder", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/loop",

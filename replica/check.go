@@ -2,10 +2,6 @@ package replica
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"resonate/beneath"
@@ -13,514 +9,112 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
-	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/check"
 )
-
-// A checker compares what is known of a folder with the folder. With a daemon it runs beside the loop, and asks the
-// loop for one page at a time. A difference may then be only a change in flight. So the checker looks again when the
-// loop has caught up, and reports the difference only if it is still the same.
-type checker struct {
-	r      *Replica
-	ctx    context.Context
-	o      control.CheckOptions
-	report func(control.CheckReport) error
-	loop   func(f func()) error // runs f where the replica's state may be used
-	live   bool                 // a daemon's loop runs beside the check
-	left   map[string][]index.Intent
-	moved  []string       // sources and targets of moves that are not in the index yet
-	fixes  []index.Change // to be committed when no loop is there to do it
-
-	sum   control.CheckSummary
-	total merkle.Summary
-	told  time.Time // when progress was last reported
-	begun time.Time
-	buf   []byte
-
-	broken error // the error of report while a file was being read
-}
-
-// A checked is one path as it is known and as it is.
-type checked struct {
-	path    string
-	entry   *merkle.Entry
-	disk    index.Disk // as recorded
-	suspect bool
-	ignored bool             // or shelved
-	left    bool             // a directory that stays although it was deleted elsewhere
-	holds   bool             // something may be known below it
-	info    beneath.Info     // as it is; zero: nothing is there
-	target  string           // of a symlink, as it is
-	err     error            // why it cannot be examined
-	content merkle.BlockList // of a file whose content differs: as it is
-}
-
-// A finding is how a path differs.
-type finding struct{ what, expected, found string }
-
-// checkPage is how many names of a directory are compared at a time.
-const checkPage = 512
-
-// maxRounds is how often the checker looks again at a path that keeps changing.
-const maxRounds = 10
 
 // Check implements control.Daemon.
 func (r *Replica) Check(ctx context.Context, o control.CheckOptions, report func(control.CheckReport) error) error {
-	c := &checker{
-		r: r, ctx: ctx, o: o, report: report, live: true, begun: time.Now(),
-		loop: func(f func()) error { return r.loop.Do(ctx, f) },
-	}
-	if err := c.until(func() bool { return r.scanned }); err != nil {
-		return err
-	}
-	if err := c.checkIndex(); err != nil {
-		return err
-	}
-	return c.checkFolder()
+	q := check.Request{Folder: r.folder, Catalog: r.catalog, Log: r.log, Options: o, Report: report}
+	return check.Run(ctx, q, r.index, r.loop, checkHost{r})
 }
 
-// checkFolder compares the whole folder with what is known, and ends with the summary.
-func (c *checker) checkFolder() error {
-	if err := c.loop(func() { c.total = c.r.tree.Root() }); err != nil {
-		return err
-	}
-	if err := c.dir(""); err != nil {
-		return err
-	}
-	return c.report(control.CheckReport{Summary: &c.sum})
-}
-
-// until waits until cond holds. It calls cond in the loop.
-func (c *checker) until(cond func() bool) error {
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		var done bool
-		if err := c.loop(func() { done = cond() }); err != nil || done {
-			return err
-		}
-		select {
-		case <-tick.C:
-		case <-c.ctx.Done():
-			return context.Cause(c.ctx)
-		}
-		if err := c.progress(); err != nil {
-			return err
-		}
-	}
-}
-
-// dir compares what lies in a directory with what is known to lie in it, name by name, and then looks into those below.
-func (c *checker) dir(dir string) error {
-	names, err := c.list(dir)
+// CheckAlone is Check for a folder on which no daemon runs. It claims the folder as a daemon does, for as long as it
+// takes. Without Repair nothing changes, neither in the folder nor in the state. Of o it needs Dir, StateHome and Log.
+func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report func(control.CheckReport) error) (err error) {
+	p, err := folder.Visit(o.folder())
 	if err != nil {
-		return c.found(checked{path: dir, err: err}, &finding{"unreadable", "a directory that can be listed", err.Error()})
+		return err
 	}
-	var dirs []string
-	for after, more := "", true; more; {
-		var known []string
-		last := ""
-		if err := c.loop(func() { known, last, more = c.r.knownIn(dir, after) }); err != nil {
-			return err
-		}
-		n := len(names)
-		if more {
-			n, _ = slices.BinarySearch(names, last+"\x00")
-		}
-		page := slices.Compact(sorted(append(known, names[:n]...)))
-		names, after = names[n:], last
-		below, err := c.page(dir, page)
-		if err != nil {
-			return err
-		}
-		dirs = append(dirs, below...)
+	defer p.Close()
+	r := &Replica{o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node}
+	r.initState()
+	if err := r.marks.Load(); err != nil {
+		return err
 	}
-	for _, d := range dirs {
-		if err := c.dir(d); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func sorted(names []string) []string {
-	slices.Sort(names)
-	return names
-}
-
-// list returns the names in a directory, sorted; none where it is not there.
-func (c *checker) list(dir string) ([]string, error) {
-	at := dir
-	if at == "" {
-		at = "."
-	}
-	entries, err := c.r.root.ReadDir(at)
-	if folder.Absent(err) && dir != "" {
-		return nil, nil
-	}
-	names := make([]string, 0, len(entries))
-	for _, e := range entries {
-		if !folder.IsOurs(merkle.Join(dir, e.Name)) {
-			names = append(names, e.Name)
-		}
-	}
-	return sorted(names), err
-}
-
-// knownIn returns a page of the names that are known in a directory: those after a name, up to last.
-func (r *Replica) knownIn(dir, after string) (known []string, last string, more bool) {
-	l := merkle.Listing{Path: dir, Depth: 1, Deleted: true}
-	if after != "" {
-		l.After = merkle.Join(dir, after)
-	}
-	for path := range r.tree.List(l) {
-		if len(known) == checkPage {
-			return known, last, true
-		}
-		_, last = merkle.SplitPath(path)
-		known = append(known, last)
-	}
-	return known, last, false
-}
-
-// page compares some names of a directory, and returns the paths of the directories among them.
-func (c *checker) page(dir string, names []string) (dirs []string, err error) {
-	var differ, files []checked
-	for part := range slices.Chunk(names, checkPage) {
-		items := make([]checked, 0, len(part))
-		if err := c.loop(func() {
-			for _, name := range part {
-				items = append(items, c.r.recorded(merkle.Join(dir, name)))
-			}
-		}); err != nil {
-			return nil, err
-		}
-		for i := range items {
-			it := &items[i]
-			it.look(c.r.root)
-			if !it.ignored && c.r.rules.Ignored(it.path, it.info.Kind == beneath.Dir) {
-				it.ignored = true
-			}
-			if it.ignored {
-				continue
-			}
-			c.count(it)
-			if it.info.Kind == beneath.Dir || it.holds {
-				dirs = append(dirs, it.path)
-			}
-			switch {
-			case c.differs(*it) != nil:
-				differ = append(differ, *it)
-			case it.entry.Live() && it.entry.Kind == merkle.File:
-				files = append(files, *it)
-			}
-		}
-	}
-	if err := c.settle(differ); err != nil {
-		return nil, err
-	}
-	for _, it := range files {
-		if err := c.file(it); err != nil {
-			return nil, err
-		}
-	}
-	return dirs, c.progress()
+	defer r.marks.Close()
+	return check.RunAlone(ctx, check.Request{Folder: p, Catalog: r.catalog, Log: r.log, Options: how, Report: report}, checkHost{r})
 }
 
 // recorded returns what is known of a path.
-func (r *Replica) recorded(path string) checked {
-	it := checked{path: path, entry: r.tree.Get(path)}
+func (r *Replica) recorded(path string) check.Item {
+	it := check.Item{Path: path, Entry: r.tree.Get(path)}
 	if rec := r.catalog.Record(path); rec != nil {
-		it.disk, it.suspect = rec.Disk(), rec.Suspect
+		it.Disk, it.Suspect = rec.Disk(), rec.Suspect
 	}
-	it.ignored, it.left = r.ignoresKnown(path) || r.isShelved(path), r.at(path).is(leftBehind)
-	it.holds = it.entry.IsDir() || it.disk.Kind == merkle.Dir || r.tree.HasLive(path)
+	it.Ignored, it.Left = r.ignoresKnown(path) || r.isShelved(path), r.at(path).is(leftBehind)
+	it.HasBelow = it.Entry.IsDir() || it.Disk.Kind == merkle.Dir || r.tree.HasLive(path)
 	return it
 }
 
-// look adds what stands at the path.
-func (it *checked) look(root *beneath.Root) {
-	it.info, it.err = root.Lstat(it.path)
-	if folder.Absent(it.err) {
-		it.info, it.err = beneath.Info{}, nil
-	}
-	if it.info.Kind == beneath.Symlink {
-		it.target, _ = root.Readlink(it.path)
-	}
+// A checkHost is a replica as package check needs it.
+type checkHost struct{ r *Replica }
+
+func (h checkHost) Recorded(path string) check.Item             { return h.r.recorded(path) }
+func (h checkHost) Ignores(path string, isDir bool) bool        { return h.r.ignores(path, isDir) }
+func (h checkHost) BusyWriting(path string) bool                { return h.r.busyWriting(path) }
+func (h checkHost) Touched(d index.Disk, now beneath.Info) bool { return touchedSince(d, now) }
+func (h checkHost) Scanned() bool                               { return h.r.scanned }
+func (h checkHost) Scanning() bool                              { return h.r.scans > 0 || len(h.r.rescan) > 0 }
+func (h checkHost) FlushEvents(ctx context.Context) error       { return h.r.watcher.Flush(ctx) }
+func (h checkHost) RecordChanged(path string)                   { h.r.touch(path) }
+func (h checkHost) Load(path string, rec index.Record)          { h.r.loadPath(path, rec) }
+func (h checkHost) Loaded()                                     { h.r.findLeft() }
+func (h checkHost) Save(path string) index.Change               { return h.r.savePath(path) }
+
+func (h checkHost) Settled(path string) bool {
+	p := h.r.at(path)
+	return !p.is(unpublished) && !h.r.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(lingering)
 }
 
-func (c *checker) count(it *checked) {
-	switch it.info.Kind {
-	case beneath.File:
-		c.sum.Files++
-	case beneath.Dir:
-		c.sum.Directories++
-	case beneath.Symlink:
-		c.sum.Symlinks++
+func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
+	h.r.look(it.Path, false)
+	p := h.r.at(it.Path)
+	if p.held.local() {
+		return "held: it was made here, and this node only receives", p.is(unpublished)
 	}
+	return "published as a change", p.is(unpublished)
 }
 
-// differs tells how a path is not as it is known; nil if it is.
-func (c *checker) differs(it checked) *finding {
-	e, d := it.entry, it.disk
-	switch {
-	case it.err != nil:
-		return &finding{"unreadable", "something that can be looked at", it.err.Error()}
-	case c.explained(it), it.ignored, it.left:
-		return nil
-	case !e.Live() && d.Kind == 0:
-		if it.info.Kind == 0 || it.info.Kind == beneath.Other {
-			return nil
-		}
-		return &finding{"unknown", "nothing", describeInfo(it.info)}
-	case !e.Live():
-		return &finding{"record", "an agreed version of what is recorded: " + describeDisk(d), "none"}
-	case d.Kind == 0:
-		return &finding{"record", "a record of what is on disk: " + describeEntry(e), "none"}
-	case d.Kind != e.Kind || (e.Kind == merkle.File && d.Size != e.Size):
-		return &finding{"record", "a record of " + describeEntry(e), describeDisk(d)}
-	case it.suspect:
-		return &finding{"content", "what was agreed", "something else, found earlier: the peers' version is to go in"}
-	case it.info.Kind == 0:
-		return &finding{"missing", describeDisk(d), "nothing"}
-	case d.Kind == merkle.Dir && it.info.Kind == beneath.Dir && d.Mode == it.info.Mode:
-		return nil // the inode may differ: the contents are checked by themselves
-	case !folder.SameDisk(d, it.info):
-		return &finding{"changed", describeDisk(d), describeInfo(it.info)}
-	case e.Kind == merkle.Symlink && it.target != e.Target:
-		return &finding{"changed", "symlink to " + e.Target, "symlink to " + it.target}
+// RepairContent fetches the agreed content again for a file that changed although no program wrote to it. The damaged
+// content goes to the history. It is never published unless the user approves it.
+func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
+	r := h.r
+	rec := r.catalog.Record(it.Path)
+	if rec == nil || !merkle.SameEntry(r.tree.Get(it.Path), it.Entry) || r.at(it.Path).is(unpublished) {
+		return "it changed meanwhile: check again", false
 	}
-	return nil
+	if it.Content.Root() == it.Entry.Content {
+		r.look(it.Path, true)
+		return "it holds what was agreed by now: recorded anew", true
+	}
+	attrs := it.Entry.Attributes
+	attrs.Content = it.Content.Root()
+	r.keepBack(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, heldSuspect, time.Now())
+	rec.Distrust()
+	r.touch(it.Path)
+	r.reinstate(it.Path)
+	return h.fromPeers("what is here goes to the history, and what was agreed is fetched again from a peer")
 }
 
-// explained tells whether a swap that is not in the index yet accounts for a path. The next start takes that swap in.
-func (c *checker) explained(it checked) bool {
-	if folder.Below(c.moved...)(it.path) {
-		return true
+// RepairRecord records a path again from what is on disk. A synced file that is missing is fetched again.
+func (h checkHost) RepairRecord(it check.Item) (done string, mended bool) {
+	r := h.r
+	if r.at(it.Path).is(unpublished) || len(r.at(it.Path).incoming) > 0 {
+		return "it changed meanwhile: check again", false
 	}
-	return slices.ContainsFunc(c.left[it.path], func(i index.Intent) bool {
-		switch {
-		case i.Entry == nil: // a conflict copy that the swap has left
-			return it.info.Kind != 0
-		case i.Entry.Kind == merkle.Tombstone:
-			return it.info.Kind == 0
-		case i.Entry.Kind == merkle.Dir:
-			return it.info.Kind == beneath.Dir
-		}
-		return it.info.Inode == i.Disk.Inode && it.info.Size == i.Disk.Size && it.info.MTime == i.Disk.MTime
-	})
+	r.dropDisk(it.Path)
+	if it.Entry.Live() && it.Info.Kind == 0 {
+		r.fetchFirst(it.Path, nil)
+		return h.fromPeers("fetched again from a peer")
+	}
+	r.look(it.Path, false)
+	return "recorded anew", true
 }
 
-// settle looks again at paths that differ, after the loop has caught up. It reports those that still differ in the same
-// way.
-func (c *checker) settle(differ []checked) error {
-	for round := 0; len(differ) > 0 && round < maxRounds; round++ {
-		if err := c.takenIn(); err != nil {
-			return err
-		}
-		var again []checked
-		for _, it := range differ {
-			now, settled, err := c.lookAgain(it.path)
-			if err != nil {
-				return err
-			}
-			f := c.differs(now)
-			switch {
-			case !settled || f == nil:
-			case now.sameAs(it):
-				if err := c.found(now, f); err != nil {
-					return err
-				}
-			default:
-				again = append(again, now)
-			}
-		}
-		differ = again
+// fromPeers returns the report of a repair that needs a peer, and whether one is connected.
+func (h checkHost) fromPeers(done string) (string, bool) {
+	if len(h.r.peers) == 0 {
+		return done + ", as soon as one is connected", false
 	}
-	return nil
-}
-
-// takenIn waits until the loop has seen and compared all changes made in the folder so far.
-func (c *checker) takenIn() error {
-	if !c.live {
-		return nil
-	}
-	if err := c.r.watcher.Flush(c.ctx); err != nil {
-		return err
-	}
-	return c.until(func() bool { return c.r.scans == 0 && len(c.r.rescan) == 0 })
-}
-
-// lookAgain looks at one path in the loop. settled tells whether nothing is under way there. A file that is open for
-// writing is not settled: a truncation may pause with the new size, the old time and no event yet. lookAgain tests for
-// a writer first, so that what it sees afterwards is finished.
-func (c *checker) lookAgain(path string) (it checked, settled bool, err error) {
-	err = c.loop(func() {
-		busy := c.r.busyWriting(path)
-		it = c.r.recorded(path)
-		it.look(c.r.root)
-		it.ignored = it.ignored || c.r.ignores(path, it.info.Kind == beneath.Dir)
-		p := c.r.at(path)
-		settled = !busy && !p.is(unpublished) && !c.r.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(lingering)
-	})
-	return it, settled, err
-}
-
-// sameAs tells whether a path's record and its state on disk are both as at an earlier look.
-func (it checked) sameAs(other checked) bool {
-	mine, others := it.disk, other.disk
-	mine.Looked, others.Looked = 0, 0
-	same := merkle.SameEntry(it.entry, other.entry) && mine == others && it.suspect == other.suspect && (it.err == nil) == (other.err == nil)
-	if it.info.Kind == beneath.Dir && it.disk.Kind == merkle.Dir { // changes inside it do not count
-		return same && other.info.Kind == beneath.Dir && it.info.Mode == other.info.Mode && it.info.Inode == other.info.Inode
-	}
-	return same && it.info == other.info
-}
-
-// file checks the block list of a file that is as recorded and, if asked to, its content.
-func (c *checker) file(it checked) error {
-	if err := c.checkList(it); err != nil || !c.o.Read {
-		return err
-	}
-	for range maxRounds {
-		if bad, err := c.contentDiffers(&it); !bad {
-			return err
-		}
-		if err := c.takenIn(); err != nil {
-			return err
-		}
-		now, settled, err := c.lookAgain(it.path)
-		if err != nil || c.differs(now) != nil || !now.entry.Live() || now.entry.Kind != merkle.File {
-			return err // it changed since
-		}
-		if !settled || !now.sameAs(it) { // perhaps it was only looked at
-			it = now
-			continue
-		}
-		if bad, err := c.contentDiffers(&now); !bad {
-			return err
-		}
-		if now.err != nil {
-			return c.found(now, &finding{"unreadable", "a file that can be read", now.err.Error()})
-		}
-		f := &finding{"content", "content " + now.entry.Content.String(),
-			"content " + now.content.Root().String() + ", while size and time are as recorded"}
-		if touchedSince(now.disk, now.info) { // somebody has written to it, and put its time back
-			f.what = "changed"
-		}
-		return c.found(now, f)
-	}
-	return nil
-}
-
-// contentDiffers tells whether a file cannot be read, or does not hold the agreed content. An error means that the
-// check itself failed.
-func (c *checker) contentDiffers(it *checked) (bool, error) {
-	info, list, err := c.read(it.path)
-	switch {
-	case c.broken != nil:
-		return false, c.broken
-	case c.ctx.Err() != nil:
-		return false, context.Cause(c.ctx)
-	case folder.Absent(err), err == nil && !folder.SameDisk(it.disk, info):
-		return false, nil // it changed since
-	}
-	it.err, it.content = err, list
-	return err != nil || list.Root() != it.entry.Content, nil
-}
-
-// read reads a file into blocks.
-func (c *checker) read(path string) (info beneath.Info, list merkle.BlockList, err error) {
-	f, err := c.r.root.OpenFile(path)
-	if err != nil {
-		return info, nil, err
-	}
-	defer f.Close()
-	list, c.buf, err = merkle.Split(checkReader{c, f}, c.buf)
-	if err == nil {
-		info, err = c.r.folder.Fstat(f)
-	}
-	return info, list, err
-}
-
-// A checkReader counts the bytes that a check reads, and stops when the check ends.
-type checkReader struct {
-	c *checker
-	f io.Reader
-}
-
-func (r checkReader) Read(p []byte) (int, error) {
-	if err := r.c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	n, err := r.f.Read(p)
-	r.c.sum.BytesRead += int64(n)
-	if r.c.broken = r.c.progress(); r.c.broken != nil {
-		return n, r.c.broken
-	}
-	return n, err
-}
-
-// found reports a difference, and mends it if asked to.
-func (c *checker) found(it checked, f *finding) error {
-	d := &control.Difference{Path: it.path, What: f.what, Expected: f.expected, Found: f.found}
-	if c.o.Repair {
-		if err := c.mend(it, d); err != nil {
-			return err
-		}
-	}
-	return c.tell(d)
-}
-
-func (c *checker) tell(d *control.Difference) error {
-	c.sum.Differences++
-	if d.Mended {
-		c.sum.Mended++
-	}
-	return c.report(control.CheckReport{Difference: d})
-}
-
-// progressInterval is how often a check tells how far it is.
-const progressInterval = 200 * time.Millisecond
-
-func (c *checker) progress() error {
-	now := time.Now()
-	if now.Sub(c.told) < progressInterval {
-		return nil
-	}
-	c.told = now
-	p := &control.Progress{What: "check", Files: c.sum.Files, FilesTotal: max(c.total.Files, c.sum.Files), SecondsLeft: -1}
-	if c.o.Read {
-		p.Bytes, p.BytesTotal = c.sum.BytesRead, max(c.total.Bytes, c.sum.BytesRead)
-		if took := now.Sub(c.begun).Seconds(); took > 0.5 && p.Bytes > 0 {
-			p.BytesPerSecond = float64(p.Bytes) / took
-			p.SecondsLeft = float64(p.BytesTotal-p.Bytes) / p.BytesPerSecond
-		}
-	}
-	return c.report(control.CheckReport{Progress: p})
-}
-
-func describeDisk(d index.Disk) string {
-	return describe(d.Kind.String(), d.Kind, d.Mode, d.Size, d.MTime, d.Inode)
-}
-
-func describeInfo(info beneath.Info) string {
-	return describe(info.Kind.String(), folder.KindOf(info.Kind), info.Mode, info.Size, info.MTime, info.Inode)
-}
-
-func describe(name string, k merkle.Kind, mode uint32, size, mtime int64, inode uint64) string {
-	parts := []string{name}
-	if k != merkle.Symlink {
-		parts = append(parts, "mode "+catalog.Octal(mode))
-	}
-	if k != merkle.Dir {
-		parts = append(parts, fmt.Sprintf("%d bytes", size), "changed "+time.Unix(0, mtime).UTC().Format(time.RFC3339Nano), fmt.Sprintf("inode %d", inode))
-	}
-	return strings.Join(parts, ", ")
-}
-
-func describeEntry(e *merkle.Entry) string {
-	if e.Kind == merkle.File {
-		return fmt.Sprintf("%s, %d bytes", e.Kind, e.Size)
-	}
-	return e.Kind.String()
+	return done, true
 }

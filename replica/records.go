@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
 )
 
@@ -101,7 +101,7 @@ func (r *Replica) openIndex() (err error) {
 		if r.index != nil {
 			r.index.Close()
 		}
-		if failed := setAside(path, err, r.log); failed != nil {
+		if failed := catalog.SetAside(path, err, r.log); failed != nil {
 			return failed
 		}
 	}
@@ -137,13 +137,6 @@ func (r *Replica) readIndex() error {
 		}
 		return nil
 	})
-}
-
-// setAside moves a damaged index away.
-func setAside(path string, cause error, log *slog.Logger) error {
-	aside := fmt.Sprintf("%s.damaged-%s", path, time.Now().UTC().Format("20060102T150405"))
-	log.Error("the index is damaged: it is set aside and built anew; nothing is deleted", "cause", cause, "aside", aside)
-	return os.Rename(path, aside)
 }
 
 // meta returns what is to be kept about the replica as a whole.

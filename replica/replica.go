@@ -28,7 +28,7 @@
 //	nodes that differ              mode sendonly receiveonly witness pause
 //	files locked by others         marklocked
 //	what users ask for             control blocked why inspect conflicts
-//	proofs and records             check checkindex checkmend checkalone audit auditread
+//	proofs and records             check audit auditread
 //	what scripts ask for           scriptput scriptmany scriptget received unanswered
 //	names of earlier releases      deprecated
 package replica

@@ -11,6 +11,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/check"
 )
 
 // scanBatch is how many entries a scan hands to the loop at a time.
@@ -144,7 +145,7 @@ func (s *scan) statDir(dir string) ([]beneath.Stat, error) {
 }
 
 // makeReadable is the remedy for what cannot be read.
-const makeReadable = "make it readable for this user"
+const makeReadable = check.MakeReadable
 
 // unreadable tells whether a directory could not be listed when last tried.
 func (r *Replica) unreadable(dir string) bool {

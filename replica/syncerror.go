@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/check"
 	"resonate/transfer"
 )
 
@@ -77,7 +78,7 @@ func (r *Replica) synced(err error, changes []index.Change) {
 
 // A doubt is a file to be read again, and what came of that.
 type doubt struct {
-	checked
+	check.Item
 	data []byte // what was agreed, from memory, where it is short
 	good bool
 }
@@ -90,8 +91,8 @@ func (r *Replica) readDoubted() {
 	}
 	list := make([]*doubt, 0, r.paths.count(inDoubt))
 	for path := range r.paths.with(inDoubt) {
-		it := &doubt{checked: r.recorded(path)}
-		if it.ignored || r.at(path).held != nil || !it.entry.Live() || it.entry.Kind != merkle.File || it.disk.Kind != merkle.File {
+		it := &doubt{Item: r.recorded(path)}
+		if it.Ignored || r.at(path).held != nil || !it.Entry.Live() || it.Entry.Kind != merkle.File || it.Disk.Kind != merkle.File {
 			r.trust(path)
 			continue
 		}
@@ -126,30 +127,30 @@ func (r *Replica) trust(path string) {
 
 // readPast reads a file from the disk itself. If the content is wrong there, it reads a short file from memory too.
 func (r *Replica) readPast(it *doubt) {
-	f, err := r.root.OpenFile(it.path)
+	f, err := r.root.OpenFile(it.Path)
 	if err != nil {
-		it.err = err
+		it.Err = err
 		return
 	}
 	defer f.Close()
-	if it.info, it.err = r.folder.Fstat(f); it.err != nil {
+	if it.Info, it.Err = r.folder.Fstat(f); it.Err != nil {
 		return
 	}
-	if !folder.SameDisk(it.disk, it.info) {
-		it.err = errChangedHere
+	if !folder.SameDisk(it.Disk, it.Info) {
+		it.Err = errChangedHere
 		return
 	}
 	err = r.root.At("commit.reread")
 	if err == nil {
-		it.content, _, err = merkle.Split(folder.PastCache(f), nil)
+		it.Content, _, err = merkle.Split(folder.PastCache(f), nil)
 	}
-	if it.good = err == nil && it.content.Root() == it.entry.Content; it.good || it.entry.Size > merkle.MinBlock {
+	if it.good = err == nil && it.Content.Root() == it.Entry.Content; it.good || it.Entry.Size > merkle.MinBlock {
 		return
 	}
-	data := make([]byte, it.entry.Size)
-	if again, err := r.root.OpenFile(it.path); err == nil {
+	data := make([]byte, it.Entry.Size)
+	if again, err := r.root.OpenFile(it.Path); err == nil {
 		defer again.Close()
-		if _, err := io.ReadFull(again, data); err == nil && transfer.BlocksIn(data).Root() == it.entry.Content {
+		if _, err := io.ReadFull(again, data); err == nil && transfer.BlocksIn(data).Root() == it.Entry.Content {
 			it.data = data
 		}
 	}
@@ -158,23 +159,23 @@ func (r *Replica) readPast(it *doubt) {
 // judgeDoubt acts on a doubted file that was read. A file that has changed meanwhile is checked again when that change
 // is published.
 func (r *Replica) judgeDoubt(it *doubt) {
-	rec := r.catalog.Record(it.path)
+	rec := r.catalog.Record(it.Path)
 	switch {
 	// an unreadable file is reported when it changes
-	case it.good || it.err != nil && !errors.Is(it.err, errChangedHere):
-		r.trust(it.path)
+	case it.good || it.Err != nil && !errors.Is(it.Err, errChangedHere):
+		r.trust(it.Path)
 		return
-	case it.err != nil || rec == nil || rec.Disk() != it.disk || !merkle.SameEntry(r.tree.Get(it.path), it.entry) || r.at(it.path).is(unpublished):
+	case it.Err != nil || rec == nil || rec.Disk() != it.Disk || !merkle.SameEntry(r.tree.Get(it.Path), it.Entry) || r.at(it.Path).is(unpublished):
 		r.catalog.CommitLater()
 		return
 	}
-	r.log.Error("the disk has lost what was written to a file: what was agreed goes in again", "path", it.path)
-	attrs := it.entry.Attributes
-	attrs.Content = it.content.Root()
-	h := r.keepBack(&change{path: it.path, attrs: &attrs, disk: folder.DiskOf(it.info), blocks: it.content, scan: true}, heldSuspect, time.Now())
+	r.log.Error("the disk has lost what was written to a file: what was agreed goes in again", "path", it.Path)
+	attrs := it.Entry.Attributes
+	attrs.Content = it.Content.Root()
+	h := r.keepBack(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, heldSuspect, time.Now())
 	h.reinstated = true
-	r.suspected(rec)
-	r.trust(it.path)
-	r.tellHeld(it.path)
-	r.fetchFirst(it.path, it.data)
+	rec.Distrust()
+	r.trust(it.Path)
+	r.tellHeld(it.Path)
+	r.fetchFirst(it.Path, it.data)
 }

@@ -10,7 +10,9 @@
 package catalog
 
 import (
+	"fmt"
 	"log/slog"
+	"os"
 	"time"
 
 	"resonate/beneath"
@@ -98,3 +100,10 @@ func (cat *Catalog) UseIntents(log *index.Intents) { cat.intents = log }
 
 // Clear drops all entries and records, so that they can be loaded again.
 func (cat *Catalog) Clear() { cat.Tree, cat.records = merkle.Tree{}, recordTable{} }
+
+// SetAside renames a damaged index, so that a new one can be built.
+func SetAside(path string, cause error, log *slog.Logger) error {
+	aside := fmt.Sprintf("%s.damaged-%s", path, time.Now().UTC().Format("20060102T150405"))
+	log.Error("the index is damaged: it is set aside and built anew; nothing is deleted", "cause", cause, "aside", aside)
+	return os.Rename(path, aside)
+}

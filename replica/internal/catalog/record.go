@@ -125,3 +125,7 @@ func (rec *Record) Refused() string { return rec.more().refused }
 
 // ErrChanged means that a file on disk is no longer as it was recorded, or as it was last seen.
 var ErrChanged = errors.New("changed here meanwhile")
+
+// Distrust marks a file's content as untrusted. The file is then read again whatever its stat says, and is not
+// published.
+func (rec *Record) Distrust() { rec.Suspect, rec.Inode = true, 0 }

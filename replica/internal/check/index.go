@@ -1,4 +1,4 @@
-package replica
+package check
 
 import (
 	"errors"
@@ -16,14 +16,14 @@ func (c *checker) checkIndex() error {
 		return err
 	}
 	var x merkle.Tree
-	flaws, err := c.r.index.Verify(func(path string, rec index.Record, _ merkle.BlockList) error {
+	flaws, err := c.index.Verify(func(path string, rec index.Record, _ merkle.BlockList) error {
 		if rec.Entry != nil {
 			x.Put(path, rec.Entry)
 		}
 		return c.ctx.Err()
 	})
 	if errors.Is(err, index.ErrDamaged) {
-		return c.tell(&control.Difference{
+		return c.reportDifference(&control.Difference{
 			What: "index", Expected: "an index that can be read", Found: err.Error(),
 			Repair: "end the daemon and start it again: the index is built anew by a scan; nothing is deleted",
 		})
@@ -43,7 +43,7 @@ func (c *checker) checkIndex() error {
 		return err
 	}
 	if got := x.Root().State; rootBefore == rootAfter && !rootBefore.IsZero() && got != rootBefore {
-		return c.tell(&control.Difference{
+		return c.reportDifference(&control.Difference{
 			What: "index", Expected: "records whose tree has the root " + rootBefore.String(), Found: "root " + got.String(),
 			Repair: "end the daemon and start it again, and report this: it is a defect of resonate",
 		})
@@ -54,8 +54,8 @@ func (c *checker) checkIndex() error {
 // rootAtRest returns the state root, or zero if a part of the state is not written to the index yet.
 func (c *checker) rootAtRest() (root merkle.Hash, err error) {
 	err = c.loop(func() {
-		if c.r.catalog.DirtyCount() == 0 && !c.r.catalog.Committing() {
-			root = c.r.tree.Root().State
+		if c.catalog.DirtyCount() == 0 && !c.catalog.Committing() {
+			root = c.tree.Root().State
 		}
 	})
 	return root, err
@@ -68,13 +68,13 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 	}
 	done, mended := "", false
 	if c.o.Repair {
-		if _, err := c.r.index.Mend(); err != nil {
+		if _, err := c.index.Mend(); err != nil {
 			return err
 		}
 		done, mended = "dropped: the next start scans the folder for it", true
-		if c.live {
+		if c.daemon != nil {
 			done = "written anew from what the daemon knows"
-			if err := c.loop(c.r.touchAll); err != nil {
+			if err := c.loop(c.rewriteAll); err != nil {
 				return err
 			}
 		}
@@ -84,20 +84,20 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 			Path: f.Path, What: "index", Expected: "an index of which every value is as it was written", Found: f.Cause.Error(),
 			Repair: done, Mended: mended,
 		}
-		if err := c.tell(d); err != nil {
+		if err := c.reportDifference(d); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// touchAll marks every known path to be written to the index again.
-func (r *Replica) touchAll() {
-	for path := range r.catalog.AllRecords() {
-		r.touch(path)
+// rewriteAll marks every known path to be written to the index again.
+func (c *checker) rewriteAll() {
+	for path := range c.catalog.AllRecords() {
+		c.daemon.RecordChanged(path)
 	}
-	for path := range r.tree.All("") {
-		r.touch(path)
+	for path := range c.tree.All("") {
+		c.daemon.RecordChanged(path)
 	}
 }
 
@@ -108,7 +108,7 @@ func (c *checker) knownNotIndexed(x *merkle.Tree) error {
 		more = false
 		if err := c.loop(func() {
 			n := 0
-			for path, e := range c.r.tree.List(merkle.Listing{After: after, Deleted: true}) {
+			for path, e := range c.tree.List(merkle.Listing{After: after, Deleted: true}) {
 				if n++; n > checkPage {
 					more = true
 					return
@@ -143,7 +143,7 @@ func (c *checker) indexedNotKnown(x *merkle.Tree) error {
 		}
 		if err := c.loop(func() {
 			for _, path := range page {
-				if c.r.tree.Get(path) == nil {
+				if c.tree.Get(path) == nil {
 					differ = append(differ, path)
 				}
 			}
@@ -162,7 +162,7 @@ func (c *checker) indexedNotKnown(x *merkle.Tree) error {
 func (c *checker) indexDiffers(paths []string) error {
 	for _, path := range paths {
 		var known *merkle.Entry
-		rec, _, ok, err := c.written(path, func() { known = c.r.tree.Get(path) })
+		rec, _, ok, err := c.written(path, func() { known = c.tree.Get(path) })
 		if err != nil {
 			return err
 		}
@@ -178,12 +178,12 @@ func (c *checker) indexDiffers(paths []string) error {
 		}
 		d := &control.Difference{Path: path, What: "index", Expected: describeVersion(known), Found: describeVersion(stored)}
 		if c.o.Repair {
-			if err := c.loop(func() { c.r.touch(path) }); err != nil {
+			if err := c.loop(func() { c.daemon.RecordChanged(path) }); err != nil {
 				return err
 			}
 			d.Repair, d.Mended = "written anew from what the daemon knows", true
 		}
-		if err := c.tell(d); err != nil {
+		if err := c.reportDifference(d); err != nil {
 			return err
 		}
 	}
@@ -202,14 +202,14 @@ func describeVersion(e *merkle.Entry) string {
 // absent.
 func (c *checker) written(path string, also func()) (rec *index.Record, list merkle.BlockList, ok bool, err error) {
 	err = c.until(func() bool {
-		unsaved, _ := c.r.catalog.UnsavedBundle(path)
-		if ok = !c.r.catalog.IsDirty(path) && unsaved == nil; !ok {
+		unsaved, _ := c.catalog.UnsavedBundle(path)
+		if ok = !c.catalog.IsDirty(path) && unsaved == nil; !ok {
 			return true
 		}
-		if c.r.catalog.Committing() {
+		if c.catalog.Committing() {
 			return false
 		}
-		rec, list, _ = c.r.index.Read(path)
+		rec, list, _ = c.index.Read(path)
 		also()
 		return true
 	})
@@ -217,21 +217,21 @@ func (c *checker) written(path string, also func()) (rec *index.Record, list mer
 }
 
 // checkList checks a file's stored block list. A missing list is no flaw: it is made on demand.
-func (c *checker) checkList(it checked) error {
-	_, list, _ := c.r.index.Read(it.path)
+func (c *checker) checkList(it Item) error {
+	_, list, _ := c.index.Read(it.Path)
 	sound := func(list merkle.BlockList) bool {
-		return len(list) == 0 || (list.Root() == it.entry.Content && list.Size() == it.entry.Size)
+		return len(list) == 0 || (list.Root() == it.Entry.Content && list.Size() == it.Entry.Size)
 	}
 	if sound(list) {
 		return nil
 	}
 	same := true
-	_, list, ok, err := c.written(it.path, func() { same = merkle.SameEntry(c.r.tree.Get(it.path), it.entry) })
+	_, list, ok, err := c.written(it.Path, func() { same = merkle.SameEntry(c.tree.Get(it.Path), it.Entry) })
 	if err != nil || !ok || !same || sound(list) {
 		return err
 	}
 	return c.found(it, &finding{
-		"blocks", fmt.Sprintf("a block list of content %s and %d bytes", it.entry.Content, it.entry.Size),
+		"blocks", fmt.Sprintf("a block list of content %s and %d bytes", it.Entry.Content, it.Entry.Size),
 		fmt.Sprintf("content %s, %d bytes", list.Root(), list.Size()),
 	})
 }

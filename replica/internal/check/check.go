@@ -1,0 +1,189 @@
+// Package check verifies the index and the catalog against the folder, and optionally repairs what differs.
+//
+// Run checks beside a running replica, and asks its loop for one page of paths at a time. A difference may then be only
+// a change in flight. So the check looks again when the loop has caught up, and reports the difference only if it is
+// still the same. RunAlone checks a folder on which no daemon runs.
+package check
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/loop"
+)
+
+// MakeReadable is the remedy for a file or directory that cannot be read.
+const MakeReadable = "make it readable for this user"
+
+// A Host is what every check needs of a replica. Its methods are called on the loop, if there is one.
+type Host interface {
+	// Recorded returns what is known of a path.
+	Recorded(path string) Item
+	// Ignores reports whether a path is ignored.
+	Ignores(path string, isDir bool) bool
+	// BusyWriting reports whether a program has a file open for writing.
+	BusyWriting(path string) bool
+	// Settled reports whether no change and no peer's version is under way at a path.
+	Settled(path string) bool
+	// Touched reports whether a file's ctime shows a change since it was recorded. Any goroutine may call it.
+	Touched(recorded index.Disk, now beneath.Info) bool
+}
+
+// A Daemon is a running replica. All methods but FlushEvents are called on its loop. Each Repair method returns what
+// it has done, in words, and whether that repairs the difference.
+type Daemon interface {
+	Host
+	// Scanned reports whether the first scan of the folder has ended.
+	Scanned() bool
+	// Scanning reports whether a scan is running or due.
+	Scanning() bool
+	// FlushEvents returns when the loop has been given the events of all changes so far.
+	FlushEvents(ctx context.Context) error
+	// RecordChanged has a path committed to the index again.
+	RecordChanged(path string)
+	// RepairContent fetches the synced content of a damaged file again.
+	RepairContent(it Item) (done string, repaired bool)
+	// RepairRecord records a path again from what is on disk.
+	RepairRecord(it Item) (done string, repaired bool)
+	// RepairChange publishes a change that the replica had missed.
+	RepairChange(it Item) (done string, repaired bool)
+}
+
+// An Offline is a replica that does not run, and whose catalog is empty at first.
+type Offline interface {
+	Host
+	// Load puts a record of the index into the catalog.
+	Load(path string, rec index.Record)
+	// Loaded is called after the last Load.
+	Loaded()
+	// Save returns what the index is to store for a path.
+	Save(path string) index.Change
+}
+
+// A Request is a check of one folder.
+type Request struct {
+	Folder  *folder.Folder
+	Catalog *catalog.Catalog
+	Log     *slog.Logger
+	Options control.CheckOptions
+	Report  func(control.CheckReport) error // gets the differences, the progress, and at last the summary
+}
+
+// A checker is the state of one check.
+type checker struct {
+	ctx     context.Context
+	folder  *folder.Folder
+	root    *beneath.Root
+	catalog *catalog.Catalog
+	tree    *merkle.Tree
+	index   *index.Index
+	log     *slog.Logger
+	o       control.CheckOptions
+	report  func(control.CheckReport) error
+
+	host    Host
+	daemon  Daemon               // nil in RunAlone
+	offline Offline              // nil in Run
+	loop    func(f func()) error // runs f where the replica's state may be used
+
+	left  map[string][]index.Intent // by path: the intents that are not in the index yet
+	moved []string                  // sources and targets of moves that are not in the index yet
+	fixes []index.Change            // what RunAlone commits at its end
+
+	sum   control.CheckSummary
+	total merkle.Summary
+	told  time.Time // when progress was last reported
+	begun time.Time
+	buf   []byte
+
+	broken error // the error of report while a file was being read
+}
+
+func newChecker(ctx context.Context, q Request, host Host) *checker {
+	return &checker{
+		ctx: ctx, folder: q.Folder, root: q.Folder.Root, catalog: q.Catalog, tree: &q.Catalog.Tree, log: q.Log,
+		o: q.Options, report: q.Report, host: host, begun: time.Now(),
+	}
+}
+
+// Run checks the index x and the folder of a running replica, whose loop is l.
+func Run(ctx context.Context, q Request, x *index.Index, l *loop.Loop, d Daemon) error {
+	c := newChecker(ctx, q, d)
+	c.index, c.daemon, c.loop = x, d, func(f func()) error { return l.Do(ctx, f) }
+	if err := c.until(d.Scanned); err != nil {
+		return err
+	}
+	if err := c.checkIndex(); err != nil {
+		return err
+	}
+	return c.checkFolder()
+}
+
+// maxRounds is how often the checker looks again at a path that keeps changing.
+const maxRounds = 10
+
+// until waits until cond holds. It calls cond in the loop.
+func (c *checker) until(cond func() bool) error {
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		var done bool
+		if err := c.loop(func() { done = cond() }); err != nil || done {
+			return err
+		}
+		select {
+		case <-tick.C:
+		case <-c.ctx.Done():
+			return context.Cause(c.ctx)
+		}
+		if err := c.progress(); err != nil {
+			return err
+		}
+	}
+}
+
+// found reports a difference, and mends it if asked to.
+func (c *checker) found(it Item, f *finding) error {
+	d := &control.Difference{Path: it.Path, What: f.what, Expected: f.expected, Found: f.found}
+	if c.o.Repair {
+		if err := c.repair(it, d); err != nil {
+			return err
+		}
+	}
+	return c.reportDifference(d)
+}
+
+func (c *checker) reportDifference(d *control.Difference) error {
+	c.sum.Differences++
+	if d.Mended {
+		c.sum.Mended++
+	}
+	return c.report(control.CheckReport{Difference: d})
+}
+
+// progressInterval is how often a check reports its progress.
+const progressInterval = 200 * time.Millisecond
+
+func (c *checker) progress() error {
+	now := time.Now()
+	if now.Sub(c.told) < progressInterval {
+		return nil
+	}
+	c.told = now
+	p := &control.Progress{What: "check", Files: c.sum.Files, FilesTotal: max(c.total.Files, c.sum.Files), SecondsLeft: -1}
+	if c.o.Read {
+		p.Bytes, p.BytesTotal = c.sum.BytesRead, max(c.total.Bytes, c.sum.BytesRead)
+		if took := now.Sub(c.begun).Seconds(); took > 0.5 && p.Bytes > 0 {
+			p.BytesPerSecond = float64(p.Bytes) / took
+			p.SecondsLeft = float64(p.BytesTotal-p.Bytes) / p.BytesPerSecond
+		}
+	}
+	return c.report(control.CheckReport{Progress: p})
+}

@@ -1,0 +1,292 @@
+package check
+
+import (
+	"context"
+	"io"
+	"slices"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/merkle"
+)
+
+// checkPage is how many names of a directory are compared at a time.
+const checkPage = 512
+
+// checkFolder compares the whole folder with what is known, and ends with the summary.
+func (c *checker) checkFolder() error {
+	if err := c.loop(func() { c.total = c.tree.Root() }); err != nil {
+		return err
+	}
+	if err := c.dir(""); err != nil {
+		return err
+	}
+	return c.report(control.CheckReport{Summary: &c.sum})
+}
+
+// dir compares what lies in a directory with what is known to lie in it, name by name, and then looks into those below.
+func (c *checker) dir(dir string) error {
+	names, err := c.list(dir)
+	if err != nil {
+		return c.found(Item{Path: dir, Err: err}, &finding{"unreadable", "a directory that can be listed", err.Error()})
+	}
+	var dirs []string
+	for after, more := "", true; more; {
+		var known []string
+		last := ""
+		if err := c.loop(func() { known, last, more = c.knownIn(dir, after) }); err != nil {
+			return err
+		}
+		n := len(names)
+		if more {
+			n, _ = slices.BinarySearch(names, last+"\x00")
+		}
+		page := slices.Compact(sorted(append(known, names[:n]...)))
+		names, after = names[n:], last
+		below, err := c.page(dir, page)
+		if err != nil {
+			return err
+		}
+		dirs = append(dirs, below...)
+	}
+	for _, d := range dirs {
+		if err := c.dir(d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func sorted(names []string) []string {
+	slices.Sort(names)
+	return names
+}
+
+// list returns the sorted names in a directory, or none if it does not exist.
+func (c *checker) list(dir string) ([]string, error) {
+	at := dir
+	if at == "" {
+		at = "."
+	}
+	entries, err := c.root.ReadDir(at)
+	if folder.Absent(err) && dir != "" {
+		return nil, nil
+	}
+	names := make([]string, 0, len(entries))
+	for _, e := range entries {
+		if !folder.IsOurs(merkle.Join(dir, e.Name)) {
+			names = append(names, e.Name)
+		}
+	}
+	return sorted(names), err
+}
+
+// knownIn returns a page of the names that are known in a directory: those after a name, up to last.
+func (c *checker) knownIn(dir, after string) (known []string, last string, more bool) {
+	l := merkle.Listing{Path: dir, Depth: 1, Deleted: true}
+	if after != "" {
+		l.After = merkle.Join(dir, after)
+	}
+	for path := range c.tree.List(l) {
+		if len(known) == checkPage {
+			return known, last, true
+		}
+		_, last = merkle.SplitPath(path)
+		known = append(known, last)
+	}
+	return known, last, false
+}
+
+// page compares some names of a directory, and returns the paths of the directories among them.
+func (c *checker) page(dir string, names []string) (dirs []string, err error) {
+	var differ, files []Item
+	for part := range slices.Chunk(names, checkPage) {
+		items := make([]Item, 0, len(part))
+		if err := c.loop(func() {
+			for _, name := range part {
+				items = append(items, c.host.Recorded(merkle.Join(dir, name)))
+			}
+		}); err != nil {
+			return nil, err
+		}
+		for i := range items {
+			it := &items[i]
+			it.stat(c.root)
+			if !it.Ignored && c.folder.Rules.Ignored(it.Path, it.Info.Kind == beneath.Dir) {
+				it.Ignored = true
+			}
+			if it.Ignored {
+				continue
+			}
+			c.count(it)
+			if it.Info.Kind == beneath.Dir || it.HasBelow {
+				dirs = append(dirs, it.Path)
+			}
+			switch {
+			case c.differs(*it) != nil:
+				differ = append(differ, *it)
+			case it.Entry.Live() && it.Entry.Kind == merkle.File:
+				files = append(files, *it)
+			}
+		}
+	}
+	if err := c.settle(differ); err != nil {
+		return nil, err
+	}
+	for _, it := range files {
+		if err := c.file(it); err != nil {
+			return nil, err
+		}
+	}
+	return dirs, c.progress()
+}
+
+func (c *checker) count(it *Item) {
+	switch it.Info.Kind {
+	case beneath.File:
+		c.sum.Files++
+	case beneath.Dir:
+		c.sum.Directories++
+	case beneath.Symlink:
+		c.sum.Symlinks++
+	}
+}
+
+// settle looks again at paths that differ, after the loop has caught up. It reports those that still differ in the same
+// way.
+func (c *checker) settle(differ []Item) error {
+	for round := 0; len(differ) > 0 && round < maxRounds; round++ {
+		if err := c.catchUp(); err != nil {
+			return err
+		}
+		var again []Item
+		for _, it := range differ {
+			now, settled, err := c.lookAgain(it.Path)
+			if err != nil {
+				return err
+			}
+			f := c.differs(now)
+			switch {
+			case !settled || f == nil:
+			case now.sameAs(it):
+				if err := c.found(now, f); err != nil {
+					return err
+				}
+			default:
+				again = append(again, now)
+			}
+		}
+		differ = again
+	}
+	return nil
+}
+
+// catchUp waits until the loop has seen and compared all changes made in the folder so far.
+func (c *checker) catchUp() error {
+	if c.daemon == nil {
+		return nil
+	}
+	if err := c.daemon.FlushEvents(c.ctx); err != nil {
+		return err
+	}
+	return c.until(func() bool { return !c.daemon.Scanning() })
+}
+
+// lookAgain looks at one path in the loop. settled tells whether nothing is under way there. A file that is open for
+// writing is not settled: a truncation may pause with the new size, the old time and no event yet. lookAgain tests for
+// a writer first, so that what it sees afterwards is finished.
+func (c *checker) lookAgain(path string) (it Item, settled bool, err error) {
+	err = c.loop(func() {
+		busy := c.host.BusyWriting(path)
+		it = c.host.Recorded(path)
+		it.stat(c.root)
+		it.Ignored = it.Ignored || c.host.Ignores(path, it.Info.Kind == beneath.Dir)
+		settled = !busy && c.host.Settled(path)
+	})
+	return it, settled, err
+}
+
+// file checks the block list of a file that is as recorded and, if asked to, its content.
+func (c *checker) file(it Item) error {
+	if err := c.checkList(it); err != nil || !c.o.Read {
+		return err
+	}
+	for range maxRounds {
+		if bad, err := c.contentDiffers(&it); !bad {
+			return err
+		}
+		if err := c.catchUp(); err != nil {
+			return err
+		}
+		now, settled, err := c.lookAgain(it.Path)
+		if err != nil || c.differs(now) != nil || !now.Entry.Live() || now.Entry.Kind != merkle.File {
+			return err // it changed since
+		}
+		if !settled || !now.sameAs(it) { // perhaps it was only looked at
+			it = now
+			continue
+		}
+		if bad, err := c.contentDiffers(&now); !bad {
+			return err
+		}
+		if now.Err != nil {
+			return c.found(now, &finding{"unreadable", "a file that can be read", now.Err.Error()})
+		}
+		f := &finding{"content", "content " + now.Entry.Content.String(),
+			"content " + now.Content.Root().String() + ", while size and time are as recorded"}
+		if c.host.Touched(now.Disk, now.Info) { // somebody has written to it, and put its time back
+			f.what = "changed"
+		}
+		return c.found(now, f)
+	}
+	return nil
+}
+
+// contentDiffers tells whether a file cannot be read, or does not hold the agreed content. An error means that the
+// check itself failed.
+func (c *checker) contentDiffers(it *Item) (bool, error) {
+	info, list, err := c.read(it.Path)
+	switch {
+	case c.broken != nil:
+		return false, c.broken
+	case c.ctx.Err() != nil:
+		return false, context.Cause(c.ctx)
+	case folder.Absent(err), err == nil && !folder.SameDisk(it.Disk, info):
+		return false, nil // it changed since
+	}
+	it.Err, it.Content = err, list
+	return err != nil || list.Root() != it.Entry.Content, nil
+}
+
+// read reads a file into blocks.
+func (c *checker) read(path string) (info beneath.Info, list merkle.BlockList, err error) {
+	f, err := c.root.OpenFile(path)
+	if err != nil {
+		return info, nil, err
+	}
+	defer f.Close()
+	list, c.buf, err = merkle.Split(checkReader{c, f}, c.buf)
+	if err == nil {
+		info, err = c.folder.Fstat(f)
+	}
+	return info, list, err
+}
+
+// A checkReader counts the bytes that a check reads, and stops when the check ends.
+type checkReader struct {
+	c *checker
+	f io.Reader
+}
+
+func (r checkReader) Read(p []byte) (int, error) {
+	if err := r.c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := r.f.Read(p)
+	r.c.sum.BytesRead += int64(n)
+	if r.c.broken = r.c.progress(); r.c.broken != nil {
+		return n, r.c.broken
+	}
+	return n, err
+}

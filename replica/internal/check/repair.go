@@ -1,0 +1,86 @@
+package check
+
+import (
+	"resonate/control"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+)
+
+// repair repairs a difference, or starts its repair, and says so in d.
+func (c *checker) repair(it Item, d *control.Difference) error {
+	if d.What == "blocks" {
+		return c.repairList(it, d)
+	}
+	if d.What == "unreadable" {
+		d.Repair = MakeReadable
+		return nil
+	}
+	if c.daemon == nil {
+		c.repairAlone(it, d)
+		return nil
+	}
+	if d.What == "content" && it.Content == nil { // found earlier
+		var err error
+		if _, it.Content, err = c.read(it.Path); err != nil {
+			d.Repair = MakeReadable
+			return c.broken
+		}
+	}
+	return c.loop(func() {
+		switch d.What {
+		case "content":
+			d.Repair, d.Mended = c.daemon.RepairContent(it)
+		case "record":
+			d.Repair, d.Mended = c.daemon.RepairRecord(it)
+		default:
+			d.Repair, d.Mended = c.daemon.RepairChange(it)
+		}
+	})
+}
+
+// repairList makes a new block list from the file, if that has the synced content.
+func (c *checker) repairList(it Item, d *control.Difference) error {
+	info, list, err := c.read(it.Path)
+	if err != nil || !folder.SameDisk(it.Disk, info) || list.Root() != it.Entry.Content {
+		d.Repair = "the file itself is not as it was agreed: check it with -read"
+		return c.broken
+	}
+	return c.loop(func() {
+		rec := c.catalog.Record(it.Path)
+		if !merkle.SameEntry(c.tree.Get(it.Path), it.Entry) || rec == nil || rec.Disk() != it.Disk {
+			return
+		}
+		rec.SetBlocks(list)
+		if c.daemon != nil {
+			c.daemon.RecordChanged(it.Path)
+		} else {
+			c.fixes = append(c.fixes, c.offline.Save(it.Path))
+		}
+		d.Repair, d.Mended = "made anew from the file", true
+	})
+}
+
+// repairAlone notes in the index what the daemon is to repair when it starts and scans the folder.
+func (c *checker) repairAlone(it Item, d *control.Difference) {
+	rec := c.catalog.Record(it.Path)
+	switch d.What {
+	case "content":
+		rec.Distrust()
+		d.Repair = "marked: once the daemon runs, what is here goes to the history, and what was agreed is fetched again from a peer"
+	case "record":
+		if rec != nil {
+			rec.SetDisk(index.Disk{})
+		}
+		if it.Entry.Live() && it.Info.Kind == 0 {
+			d.Repair = "check again once the daemon runs, and peers are connected"
+			return
+		}
+		d.Repair = "recorded anew when the daemon starts"
+	default:
+		d.Repair, d.Mended = "published as a change when the daemon starts", true
+		return
+	}
+	c.fixes = append(c.fixes, c.offline.Save(it.Path))
+	d.Mended = true
+}
