@@ -68,12 +68,16 @@ var imports = map[string][]string{
 	"locker": {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
-		"locking/desk", "members", "merkle", "reconcile", "replica/internal/boot", "replica/internal/catalog",
-		"replica/internal/check", "replica/internal/conflicts", "replica/internal/crash", "replica/internal/fence",
-		"replica/internal/flush", "replica/internal/fresh", "replica/internal/history", "replica/internal/inquiry",
-		"replica/internal/journal", "replica/internal/loop", "replica/internal/marks", "replica/internal/mergebase",
-		"replica/internal/oldcopy", "replica/internal/reread", "replica/internal/rollback", "replica/internal/spans",
-		"syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/boot",
+		"replica/internal/catalog", "replica/internal/check", "replica/internal/conflicts", "replica/internal/crash",
+		"replica/internal/fence", "replica/internal/flush", "replica/internal/fresh", "replica/internal/history",
+		"replica/internal/inquiry", "replica/internal/journal", "replica/internal/loop", "replica/internal/marks",
+		"replica/internal/mergebase", "replica/internal/oldcopy", "replica/internal/reread",
+		"replica/internal/rollback", "replica/internal/spans", "syncproto", "syncproto/sshconn", "textmerge",
+		"transfer", "watcher",
+	},
+	"replica/internal/barriers": {
+		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "syncproto",
 	},
 	"replica/internal/boot": nil,
 	"replica/internal/catalog": {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/barriers"
 	"resonate/syncproto"
 )
 
@@ -135,7 +136,7 @@ func (a *announcing) tellOperation(op *operation) {
 // tellPassed queues the answer to a peer's barrier, behind all that is queued now. It drops the answer if very many are
 // queued already: the peer would give up long before it arrives.
 func (a *announcing) tellPassed(id uint64) {
-	if a.asks < maxBarriers {
+	if a.asks < barriers.MaxUnanswered {
 		a.asks++
 		a.out = append(a.out, outgoing{passed: &syncproto.Barrier{ID: id, Passed: true}})
 	}

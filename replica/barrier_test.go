@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"resonate/locking"
+	"resonate/merkle"
+	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/loop"
 	"resonate/syncproto"
 )
 
@@ -19,7 +22,7 @@ func TestNewestIsAskedForOverAThird(t *testing.T) {
 	last.inLoop(func(*Replica) { // and so it answers nothing
 		go func() { came <- next.replica().AwaitNewest(t.Context(), onePath("f"), &locking.Grant{Unknown: true}) }()
 		until(t, "the hub asks who had the lock, or has answered", func() (asks bool) {
-			hub.inLoop(func(r *Replica) { asks = len(r.barriers) > 0 })
+			hub.inLoop(func(r *Replica) { asks = r.barriers.Len() > 0 })
 			return asks || len(came) > 0
 		})
 		if len(came) > 0 {
@@ -40,13 +43,13 @@ func TestManyBarriersAtATime(t *testing.T) {
 	holds(t, a.tree(), a, b)
 	a.inLoop(func(r *Replica) {
 		p := r.peers[b.replica().Node()]
-		for i := range uint64(2 * maxBarriers) { // all of them in one turn
+		for i := range uint64(2 * barriers.MaxUnanswered) { // all of them in one turn
 			if err := r.handle(p, &syncproto.Barrier{ID: 1000 + i}); err != nil {
 				t.Errorf("after %d: %v", i, err)
 				break
 			}
 		}
-		if len(p.out) > maxBarriers {
+		if len(p.out) > barriers.MaxUnanswered {
 			t.Errorf("%d answers wait to be sent", len(p.out))
 		}
 	})
@@ -58,3 +61,27 @@ func TestManyBarriersAtATime(t *testing.T) {
 		}
 	})
 }
+
+// A silentPeer is the only peer of a set of barriers, and answers when a test says so.
+type silentPeer struct {
+	barriers.Peer
+	silence barriers.Silence
+}
+
+// openBarrier returns a barrier that stays open until pass is called, and its set.
+func openBarrier(t *testing.T) (set *barriers.Set, b *barriers.Barrier, pass func()) {
+	p := new(silentPeer)
+	set = barriers.New(merkle.NodeID{}, nil, loop.New(t.Context()), silentHost{})
+	b = set.Probe(p)
+	return set, b, func() { set.TakeAnswer(p, &syncproto.Barrier{ID: b.ID(), Passed: true}) }
+}
+
+func (p *silentPeer) ID() merkle.NodeID          { return merkle.NodeID{1} }
+func (p *silentPeer) Silence() *barriers.Silence { return &p.silence }
+func (p *silentPeer) Compared() bool             { return true }
+func (p *silentPeer) Compare() bool              { return false }
+func (p *silentPeer) Send(syncproto.Message)     {}
+
+type silentHost struct{ barriers.Host }
+
+func (silentHost) Expect() {}

@@ -256,7 +256,8 @@ func TestBuildDoesNotWaitForever(t *testing.T) {
 func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
-	lock := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, barrier: &barrier{silent: map[*peer]bool{nil: true}}}
+	_, open, pass := openBarrier(t)
+	lock := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, barrier: open}
 	n.inLoop(func(r *Replica) { r.permits = append(r.permits, lock) })
 	n.write("d/f", "x")
 	until(t, "both wait", func() (wait bool) {
@@ -269,7 +270,7 @@ func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 		if err := os.Chmod(n.path("d"), 0o700); err != nil {
 			t.Error(err)
 		}
-		lock.barrier = nil
+		pass()
 	})
 	until(t, "both are let out", func() bool { return n.entry("d") != nil && n.entry("d/f") != nil })
 	log := n.log.String()

@@ -172,16 +172,16 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 	l.tells(l.directoryOf(tree{"a": "one"}, 0))
 	n.gathersBundle()
 	n.inLoop(func(r *Replica) {
-		barrier := &passing{to: &peer{}, asks: &syncproto.Barrier{Path: "d/a"}}
+		asker := lockPeer{r, &peer{}}
 		dir := r.at("d").first()
-		dir.from = append(dir.from, barrier.to) // which has told of the directory alone
+		dir.from = append(dir.from, asker.p) // which has told of the directory alone
 		defer func() { dir.from = dir.from[:1] }()
 		hold := &Hold{r: r, scopes: []locking.Scope{onePath("d/a")}}
 		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.lastChange}
 		_, receive := r.workFor(r.peers[l.id])
 		for who, waits := range map[string]bool{
 			"a lock":                         r.busyAt(arriving, folder.Below("d/a")),
-			"a peer's barrier":               len(r.pathsToRelay(barrier)) == 1,
+			"a peer's barrier":               len(barriersHost{r}.ToRelay(asker, &syncproto.Barrier{Path: "d/a"})) == 1,
 			"the mount":                      hold.awaitsVersion(),
 			"a script":                       r.awaitRest("d/a") != nil,
 			"the deletion of its other name": r.awaitedTwin(gone, r.tree.Get("old")) == "d",

@@ -10,6 +10,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
 )
 
 // settleDirs does the work that waits until nothing is in flight. It publishes again the directories that a peer
@@ -55,23 +56,23 @@ func (r *Replica) asking() bool {
 // settling is the loop's state of directories that a peer deleted although something lives in them.
 type settling struct {
 	asked time.Time
-	told  *barrier // the barrier begun at that time
+	told  *barriers.Barrier // the barrier begun at that time
 }
 
 // allTold tells whether the peers have passed a barrier since something was last agreed. A busy peer that deletes a
 // directory may take a while to announce what became of its contents.
 func (r *Replica) allTold(now time.Time) bool {
 	s := &r.lingered
-	if s.told.passed() && !(s.asked.After(r.lastChange) && r.allHeard(s.told)) {
-		s.asked, s.told = now, r.askAll(locking.Scope{})
+	if s.told.Passed() && !(s.asked.After(r.lastChange) && r.allHeard(s.told)) {
+		s.asked, s.told = now, r.barriers.AskAll(locking.Scope{})
 	}
-	return s.told.passed()
+	return s.told.Passed()
 }
 
 // allHeard tells whether all peers have answered b. passed is not enough: it is also true after a timeout.
-func (r *Replica) allHeard(b *barrier) bool {
+func (r *Replica) allHeard(b *barriers.Barrier) bool {
 	for id := range r.peers {
-		if b == nil || !slices.Contains(b.answered, id) {
+		if b == nil || !slices.Contains(b.Answered(), id) {
 			return false
 		}
 	}

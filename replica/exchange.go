@@ -11,6 +11,7 @@ import (
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
 	"resonate/syncproto"
 )
 
@@ -55,7 +56,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	if r.peers[p.id] != p {
 		return errors.New("session is over")
 	}
-	p.silence = silence{}
+	p.silence = barriers.Silence{}
 	if r.o.Mode == Send && r.turnsAway(p, m) {
 		return nil
 	}
@@ -256,7 +257,7 @@ func withoutTops(entries, subtrees []string) []string {
 
 // talk ends a turn of the loop towards the peers: acknowledgements, announcements, and the root when all is quiet.
 func (r *Replica) talk(now time.Time) {
-	r.passBarriers()
+	r.barriers.SendReplies()
 	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return mayResolve(r, m, now) })
 	r.spreadMembers(now)
 	knowledge := sync.OnceValue(r.knowledge) // it grows with the members, and is the same for all peers

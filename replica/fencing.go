@@ -13,6 +13,7 @@ import (
 	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/fence"
 	"resonate/syncproto"
 )
@@ -40,10 +41,10 @@ type fencer struct {
 
 // A resolution is the state of one lost section.
 type resolution struct {
-	locking bool     // the lock is being asked for
-	hold    *Hold    // nil: it is not held
-	asking  bool     // the peers were asked for their versions
-	asked   *barrier // behind these; nil: there is no peer
+	locking bool              // the lock is being asked for
+	hold    *Hold             // nil: it is not held
+	asking  bool              // the peers were asked for their versions
+	asked   *barriers.Barrier // behind these; nil: there is no peer
 	after   time.Time
 }
 
@@ -121,7 +122,7 @@ func (f *fencer) advance(s fence.Snapshot, o *resolution, now time.Time) {
 		o.unlock()
 	}
 	switch {
-	case o.asking && !o.asked.passed(), now.Before(o.after):
+	case o.asking && !o.asked.Passed(), now.Before(o.after):
 	case o.asking:
 		o.asking, o.after = false, now.Add(askAgainTime)
 		f.answered(s, o)
@@ -187,7 +188,7 @@ func (f *fencer) ask(s fence.Snapshot, o *resolution) {
 			r.send(p, m)
 		}
 	}
-	o.asking, o.asked = true, r.beginBarrier(barrier{about: onePath(s.Lock), lost: s.Token}, peers...)
+	o.asking, o.asked = true, r.barriers.AskLost(onePath(s.Lock), s.Token, lockPeers(r, slices.Values(peers))...)
 	r.loop.WakeIn(0)
 }
 
@@ -205,7 +206,7 @@ func (f *fencer) answered(s fence.Snapshot, o *resolution) {
 	b, hold := o.asked, o.hold
 	defer o.unlock()
 	switch {
-	case b != nil && (b.later || len(b.answered) == 0):
+	case b != nil && (b.LostLater() || len(b.Answered()) == 0):
 	case s.State == fence.Overtaken && b != nil:
 		for _, path := range s.Paths {
 			f.yield(s.Section, path)
@@ -374,7 +375,7 @@ func (f *fencer) mayEnd(h *Hold, now time.Time) bool {
 	}
 	h.delivery.probe(r, now)
 	waited := now.Sub(h.delivery.since)
-	return (waited > deliverMost || waited > silentTime && len(r.takers(now)) == 0) && r.locks.Unheard() < probeAgain
+	return (waited > deliverMost || waited > barriers.SilentTime && len(r.takers(now)) == 0) && r.locks.Unheard() < probeAgain
 }
 
 // isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only

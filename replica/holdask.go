@@ -8,6 +8,7 @@ import (
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/merkle"
+	"resonate/replica/internal/barriers"
 )
 
 // This file asks the lock table for the lock of a Hold, and decides how long to wait for it.
@@ -87,11 +88,11 @@ func (h *Hold) judgeWait(p *permit, begun, now time.Time) (unlocked, busy bool) 
 		return false, false
 	}
 	b := p.block
-	if b == nil || r.locks.Unheard() > probeAfter {
+	if b == nil || r.locks.Unheard() > barriers.ProbeAfter {
 		return false, r.leaderAbsent() || !h.sure && r.o.Partition == ReadOnly
 	}
 	holder := r.peers[merkle.NodeID(b.Session.Node)]
-	answers := holder != nil && holder.silence.left(now) > silentTime-probeAfter
+	answers := holder != nil && holder.silence.Left(now) > barriers.SilentTime-barriers.ProbeAfter
 	return false, h.sure || answers || !b.Delegation || r.o.Partition == ReadOnly
 }
 

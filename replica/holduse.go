@@ -7,6 +7,7 @@ import (
 	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/replica/internal/barriers"
 )
 
 // This file has a Hold use the locks that this node has already, and keeps the list of holds.
@@ -27,7 +28,7 @@ func (h *Hold) useNow() bool {
 func (r *Replica) allowFastHolds(had bool) {
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
-	r.atRest = (had || r.atRest) && r.locksAsked+len(r.permits)+len(r.barriers)+r.paths.count(inbound) == 0
+	r.atRest = (had || r.atRest) && r.locksAsked+len(r.permits)+r.barriers.Len()+r.paths.count(inbound) == 0
 }
 
 // countLockRequests adds n to the number of requests that wait for an answer. Even with 0, it makes the next hold ask
@@ -55,14 +56,14 @@ func (h *Hold) use() bool {
 
 // pendingBarrier returns the latest open barrier of a hold whose grant overlaps scopes. A hold that uses a lock before
 // its newest versions are here must wait for them, too. The caller is the loop, and holds the mutex.
-func (r *Replica) pendingBarrier(scopes []locking.Scope) (last *barrier) {
-	if len(r.barriers) == 0 {
+func (r *Replica) pendingBarrier(scopes []locking.Scope) (last *barriers.Barrier) {
+	if r.barriers.Len() == 0 {
 		return nil
 	}
 	for _, holds := range r.holds {
 		for _, o := range holds {
 			about := func(s locking.Scope) bool { return slices.ContainsFunc(grantedScopes(o.grant, o.scopes), s.Overlaps) }
-			if !o.ready() && (last == nil || last.id < o.barrier.id) && slices.ContainsFunc(scopes, about) {
+			if !o.ready() && (last == nil || last.ID() < o.barrier.ID()) && slices.ContainsFunc(scopes, about) {
 				last = o.barrier
 			}
 		}

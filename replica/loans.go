@@ -59,7 +59,7 @@ func (r *Replica) sharesLoans(p *peer) bool {
 func (r *Replica) borrow(p *permit, now time.Time) bool {
 	near := make(map[*peer]bool)
 	for _, other := range r.peers {
-		if r.sharesLoans(other) && !other.silence.absent(now) {
+		if r.sharesLoans(other) && !other.silence.Absent(now) {
 			near[other] = true
 		}
 	}
@@ -80,7 +80,7 @@ func (r *Replica) borrow(p *permit, now time.Time) bool {
 	ask := &syncproto.Loan{ID: p.loan.id, Step: syncproto.LoanAsked, Paths: slices.Sorted(maps.Keys(p.paths))}
 	for other := range near {
 		r.send(other, ask)
-		other.silence.asked(now)
+		other.silence.Asked(now)
 	}
 	r.loop.WakeIn(loanPatience)
 	return true
@@ -113,7 +113,7 @@ func (r *Replica) handleLoan(p *peer, m *syncproto.Loan) {
 		for _, l := range r.lent {
 			if l.to == p && l.id == m.ID {
 				l.returned = true
-				r.owed = r.owed.Join(merkle.Vector{}.With(p.id, m.Stamp))
+				r.barriers.Owe(merkle.Vector{}.With(p.id, m.Stamp))
 			}
 		}
 	}
@@ -165,7 +165,7 @@ func (r *Replica) lend(p *peer, m *syncproto.Loan) {
 // waits neither for a lock nor for the versions that a lock brings.
 func (r *Replica) hasNewest(paths []string) bool {
 	r.holdsMu.Lock()
-	awaited := r.locksAsked + len(r.permits) + len(r.barriers)
+	awaited := r.locksAsked + len(r.permits) + r.barriers.Len()
 	r.holdsMu.Unlock()
 	return awaited == 0 && r.lockState(time.Now()) == reconcile.LocksGranted && !slices.ContainsFunc(paths, r.anyNameChanges)
 }

@@ -10,6 +10,7 @@ import (
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
 )
 
 // To publish is to lock, rebase and commit: this node publishes a change when it has the lock of its path. Mostly that
@@ -66,14 +67,14 @@ type permit struct {
 	from   string         // of a move, that all of this is about; "": there is none
 	to     string
 
-	grant   *locking.Grant // nil: not yet
-	loan    *borrowing     // nil: the table was asked
-	barrier *barrier       // nil: all is here
-	shrunk  time.Time      // when it last released what no rebase needs
+	grant   *locking.Grant    // nil: not yet
+	loan    *borrowing        // nil: the table was asked
+	barrier *barriers.Barrier // nil: all is here
+	shrunk  time.Time         // when it last released what no rebase needs
 }
 
 // ready tells whether the lock is granted and the newest versions are here.
-func (p *permit) ready() bool { return p.grant != nil && p.barrier.passed() }
+func (p *permit) ready() bool { return p.grant != nil && p.barrier.Passed() }
 
 // covers tells whether a change of path waits for p.
 func (p *permit) covers(path string) bool {
@@ -379,7 +380,7 @@ func (r *Replica) ask(p *permit, now time.Time) {
 		return
 	}
 	r.permits = append(r.permits, p)
-	r.loop.WakeIn(probeAfter)
+	r.loop.WakeIn(barriers.ProbeAfter)
 }
 
 // lockTold takes in what became of a request.

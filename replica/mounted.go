@@ -12,6 +12,7 @@ import (
 
 	"resonate/locking"
 	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/fence"
 )
 
@@ -31,12 +32,12 @@ type Hold struct {
 	o       HoldOptions
 	path    string // of the first scope that was asked for
 	scopes  []locking.Scope
-	sure    bool            // it needs a real lock, unless this node is alone
-	alone   bool            // the cluster has no other member
-	grant   *locking.Grant  // nil: no lock can be had, and changes are published without one
-	tokens  []locking.Token // of the locks that this node had before, if the hold uses several
-	barrier *barrier        // nil: all is here
-	until   time.Time       // when it ends at the latest, once it was released
+	sure    bool              // it needs a real lock, unless this node is alone
+	alone   bool              // the cluster has no other member
+	grant   *locking.Grant    // nil: no lock can be had, and changes are published without one
+	tokens  []locking.Token   // of the locks that this node had before, if the hold uses several
+	barrier *barriers.Barrier // nil: all is here
+	until   time.Time         // when it ends at the latest, once it was released
 
 	reserved map[locking.Scope]locking.Token // see reserveNewNames; guarded by holdsMu
 
@@ -95,7 +96,7 @@ func (r *Replica) holdOn(path string) *Hold {
 	return nil
 }
 
-func (h *Hold) ready() bool { return h.barrier.passed() }
+func (h *Hold) ready() bool { return h.barrier.Passed() }
 
 // Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no lock
 // can be had, or the lock holder has gone away, it returns a Hold without a lock. It does not do so if sure is set, nor
@@ -208,7 +209,7 @@ func (h *Hold) here() bool {
 // says which files it has changed, so the lock waits some seconds for all.
 func (h *Hold) awaitsVersion() bool {
 	r := h.r
-	all := h.sure && h.barrier != nil && h.barrier.fence && time.Since(h.barrier.since) < 2*newestTime
+	all := h.sure && h.barrier.FencedWithin(2*barriers.AnswerTime)
 	return r.paths.any(inbound, func(path string) bool {
 		p := r.at(path)
 		if !p.standsFor(h.covers) {

@@ -57,18 +57,19 @@ func TestLocksEndInRush(t *testing.T) {
 // TestLockIsUsedWhenItsNewestIsHere has a second file be changed under a lock on a directory that was granted for a
 // first one, of which the newest version is still asked for.
 func TestLockIsUsedWhenItsNewestIsHere(t *testing.T) {
-	first := &Hold{scopes: []locking.Scope{onePath("d/a")}, barrier: &barrier{id: 7, silent: map[*peer]bool{nil: true}}}
+	set, open, pass := openBarrier(t)
+	first := &Hold{scopes: []locking.Scope{onePath("d/a")}, barrier: open}
 	first.grant = &locking.Grant{Scopes: []locking.Scope{treeScope("d")}}
 	r := &Replica{}
 	r.holds = map[string][]*Hold{"d/a": {first}}
-	r.barriers = map[uint64]*barrier{7: first.barrier}
+	r.barriers = set
 	if got := r.pendingBarrier([]locking.Scope{onePath("d/b")}); got != first.barrier {
 		t.Errorf("below the directory: got %v, want to wait", got)
 	}
 	if got := r.pendingBarrier([]locking.Scope{onePath("e")}); got != nil {
 		t.Errorf("beside it: got %v, want not to wait", got)
 	}
-	clear(first.barrier.silent)
+	pass()
 	if got := r.pendingBarrier([]locking.Scope{onePath("d/b")}); got != nil {
 		t.Errorf("when all is told: got %v, want not to wait", got)
 	}

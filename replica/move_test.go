@@ -62,7 +62,8 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	a, b := startNode(t, "a", tr), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tr, a, b)
-	other := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, barrier: &barrier{silent: map[*peer]bool{nil: true}}}
+	_, open, pass := openBarrier(t)
+	other := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, barrier: open}
 	a.inLoop(func(r *Replica) { r.permits = append(r.permits, other) })
 	a.write("new", "new")
 	a.rename("d", "e")
@@ -74,7 +75,7 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	if a.entry("new") != nil {
 		t.Error("the change does not wait for the newest version")
 	}
-	a.inLoop(func(r *Replica) { other.barrier = nil })
+	a.inLoop(func(r *Replica) { pass() })
 	want := some("e")
 	want["new"] = "new"
 	holds(t, want, a, b)

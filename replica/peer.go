@@ -16,6 +16,7 @@ import (
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/loop"
@@ -75,7 +76,7 @@ type peer struct {
 
 	history bool // it serves history streams
 	skew    history.Skew
-	silence silence
+	silence barriers.Silence
 
 	operations operationQueue // that it has announced
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/folder"
+	"resonate/replica/internal/barriers"
 	"resonate/watcher"
 )
 
@@ -65,7 +66,7 @@ func (r *Replica) awaitReach(ctx context.Context, paths []string, reach Reach, s
 // presentPeers returns the peers that take changes, and are not absent.
 func (r *Replica) presentPeers(now time.Time) (list []*peer) {
 	for _, p := range r.peers {
-		if !p.deaf && !p.silence.absent(now) {
+		if !p.deaf && !p.silence.Absent(now) {
 			list = append(list, p)
 		}
 	}
@@ -102,12 +103,13 @@ func (w *deliveryWait) probe(r *Replica, now time.Time) {
 	if w.since.IsZero() {
 		w.since = now
 	}
-	if now.Sub(w.since) < probeAfter || now.Sub(w.probed) < probeAgain {
+	if now.Sub(w.since) < barriers.ProbeAfter || now.Sub(w.probed) < probeAgain {
 		return
 	}
 	w.probed = now
 	if r.locks != nil {
 		r.locks.Probe()
 	}
-	r.beginBarrier(barrier{hasty: true}, slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return !p.silence.since.IsZero() })...)
+	unasked := slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return p.silence.Waiting() })
+	r.barriers.Probe(lockPeers(r, slices.Values(unasked))...)
 }

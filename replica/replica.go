@@ -49,6 +49,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/boot"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/conflicts"
@@ -171,7 +172,6 @@ type state struct {
 	lockWaiting
 	lending
 	holding
-	knowing
 	applying
 	linking
 	shelving
@@ -190,6 +190,8 @@ type state struct {
 	journal    *journal.Journal
 	bases      *mergebase.Keeper
 	merging    int64 // the sum of the sizes of the texts that are being merged
+	barriers   *barriers.Set
+	lingered   settling
 	reread     rereader
 	backups    backupGuard
 	fences     fencer
@@ -257,6 +259,7 @@ func (r *Replica) initState() {
 	r.leftovers = make(map[string]leftover)
 	r.conflicts = conflicts.New(r.folder, r.catalog, r.loop, conflictsHost{r}, r.log)
 	r.journal = journal.New(r.folder, r.catalog, r.loop, journalHost{r}, r.log)
+	r.barriers = barriers.New(r.self, r.catalog, r.loop, barriersHost{r})
 	r.publishing.init(r.o.Burst)
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)

@@ -17,6 +17,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
 )
 
@@ -180,14 +181,14 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	var b *barrier
+	var b *barriers.Barrier
 	ask := func() {
 		for _, p := range r.peers {
 			if !p.compared && p.root != (merkle.Hash{}) {
 				r.startDiff(p)
 			}
 		}
-		b = r.beginBarrier(barrier{hasty: true}, slices.Collect(maps.Values(r.peers))...)
+		b = r.barriers.Probe(lockPeers(r, maps.Values(r.peers))...)
 	}
 	if err := r.loop.Do(ctx, ask); err != nil {
 		return nil, err
@@ -195,9 +196,9 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 	var heard []merkle.NodeID
 	err := r.loop.Await(ctx, func() bool {
 		if b != nil {
-			heard = b.answered
+			heard = b.Answered()
 		}
-		return b.passed()
+		return b.Passed()
 	})
 	return heard, err
 }

@@ -9,6 +9,7 @@ import (
 	"resonate/control"
 	"resonate/locking"
 	"resonate/locking/desk"
+	"resonate/replica/internal/barriers"
 )
 
 // withLocks gives n a lock table of its own at each start.
@@ -87,28 +88,28 @@ func TestPutAsksThePeers(t *testing.T) {
 	connect(a, b)
 	sameFolders(t, a, b)
 	var before, after uint64
-	a.inLoop(func(r *Replica) { before = r.lastBarrier })
+	a.inLoop(func(r *Replica) { before = r.barriers.AskAll(locking.Scope{}).ID() })
 	if _, _, err := a.put(control.FilePut{Path: "f"}, "new"); err != nil {
 		t.Fatal(err)
 	}
-	if a.inLoop(func(r *Replica) { after = r.lastBarrier }); after == before {
+	if a.inLoop(func(r *Replica) { after = r.barriers.AskAll(locking.Scope{}).ID() }); after == before+1 {
 		t.Error("nobody was asked")
 	}
-	var asked *barrier
+	var asked *barriers.Barrier
 	a.inLoop(func(r *Replica) {
 		for _, p := range r.peers {
-			p.compared = false
+			p.compared, p.silence = false, barriers.Silence{}
 		}
-		asked = r.askAll(locking.Scope{})
-		for p, was := range asked.silent {
-			if p.compared = true; was {
+		asked = r.barriers.AskAll(locking.Scope{})
+		for _, p := range r.peers {
+			if p.compared = true; p.silence.Waiting() && p.diff == nil {
 				t.Error("a peer was asked of which it is not known what it had when its session began")
 			}
 		}
 	})
 	heard := 0
 	until(t, "the peer has answered", func() (passed bool) {
-		a.inLoop(func(*Replica) { passed, heard = asked.passed(), len(asked.answered) })
+		a.inLoop(func(*Replica) { passed, heard = asked.Passed(), len(asked.Answered()) })
 		return passed
 	})
 	if heard != 1 {

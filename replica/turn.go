@@ -62,7 +62,7 @@ func (r *Replica) tendFolder(now time.Time) {
 
 // tendOutgoing publishes what was changed here. It lets go of locks last, when the changes under them are in the tree.
 func (r *Replica) tendOutgoing(now time.Time) {
-	r.tendBarriers(now)
+	r.barriers.Tend(now)
 	r.fences.tend(now)
 	r.tendPermits(now)
 	r.publishMoves() // before flush, which would publish their parts one by one

@@ -12,6 +12,7 @@ import (
 	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/replica/internal/barriers"
 )
 
 // A node may be killed when it has told peers of a script's put, and has not answered the script. It cannot undo that
@@ -24,8 +25,8 @@ const putsDir = "puts"
 
 // openPuts is the loop's state of the puts that an earlier run has left unanswered.
 type openPuts struct {
-	notes []string // their files in putsDir
-	asked *barrier // nil: no peer was asked yet
+	notes []string          // their files in putsDir
+	asked *barriers.Barrier // nil: no peer was asked yet
 }
 
 // notePuts writes down that scripts are about to put contents. The function that it returns is called before they get
@@ -82,8 +83,8 @@ func (r *Replica) tendPuts() {
 		}
 		r.puts.notes = nil
 	case len(r.peers) == 0 || r.puts.asked == nil:
-		r.puts.asked = r.askAll(locking.Scope{})
-	case r.puts.asked.passed():
+		r.puts.asked = r.barriers.AskAll(locking.Scope{})
+	case r.puts.asked.Passed():
 		r.tellPuts()
 	}
 }

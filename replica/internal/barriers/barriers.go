@@ -1,0 +1,262 @@
+// Package barriers makes sure that a node that gets a lock also gets the newest versions under it.
+//
+// A lock holder leaves behind a vector of what it has seen. If the next holder has not seen all of that, it sends each
+// peer a barrier: a request to answer when the peer has announced all its versions. Announcements arrive in order, so
+// the new holder then knows every version that the peer had. It does not wait long for a silent peer: that peer's
+// versions are reconciled later, like any others.
+//
+// A barrier also serves to find out whether a peer still answers (silence.go).
+package barriers
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/loop"
+	"resonate/syncproto"
+)
+
+const (
+	AnswerTime    = 3 * time.Second // how long a barrier waits for peers
+	ContentTime   = time.Minute     // how long a new lock holder waits for their versions to arrive
+	MaxUnanswered = 256             // barriers per peer
+)
+
+// A Peer is a session with another node. Two values are equal if they are the same session.
+type Peer interface {
+	ID() merkle.NodeID
+	RTT() time.Duration
+	Silence() *Silence
+	// Compared reports whether the peer's tree has been compared with this node's.
+	Compared() bool
+	// Compare starts that comparison if it does not start by itself, and reports whether one is running.
+	Compare() bool
+	// Send sends a message at once.
+	Send(m syncproto.Message)
+	// SendPassed answers the peer's barrier, behind all announcements that are queued now.
+	SendPassed(id uint64)
+	// Close ends the session.
+	Close(cause error)
+}
+
+// A Host is what a Set needs of its replica.
+type Host interface {
+	// Peer returns the current session with a node, or nil.
+	Peer(id merkle.NodeID) Peer
+	// Peers returns a new slice of all sessions.
+	Peers() []Peer
+	// Expect is called when a barrier begins: versions may arrive soon.
+	Expect()
+	// ToRelay returns the paths in the scope of a peer's barrier whose incoming versions that peer may hear of only
+	// through this node.
+	ToRelay(to Peer, m *syncproto.Barrier) []string
+	// Relays reports whether such a version is still on its way in, and arrives by itself.
+	Relays(to Peer, path string) bool
+}
+
+// A Set has the open barriers of one replica, and those of its peers that it has yet to answer. It belongs to the
+// replica's loop.
+type Set struct {
+	self    merkle.NodeID
+	catalog *catalog.Catalog
+	loop    *loop.Loop
+	host    Host
+
+	open    map[uint64]*Barrier // by ID
+	lastID  uint64
+	replies []*reply
+	owed    merkle.Vector // what earlier lock holders left: a node with the newest versions has seen it
+}
+
+// New returns an empty Set.
+func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, host Host) *Set {
+	return &Set{self: self, catalog: cat, loop: l, host: host}
+}
+
+// Len returns how many barriers of this node are open.
+func (bs *Set) Len() int { return len(bs.open) }
+
+// Owed returns what earlier lock holders had seen.
+func (bs *Set) Owed() merkle.Vector { return bs.owed }
+
+// Owe adds to what Owed returns.
+func (bs *Set) Owe(v merkle.Vector) { bs.owed = bs.owed.Join(v) }
+
+// Probe begins a barrier that does not wait for absent peers. It returns nil if there is nobody to wait for.
+func (bs *Set) Probe(peers ...Peer) *Barrier { return bs.begin(Barrier{hasty: true}, peers...) }
+
+// AskLost begins a barrier for a node that has lost the lock of a scope, which it held with token.
+func (bs *Set) AskLost(about locking.Scope, token merkle.Token, peers ...Peer) *Barrier {
+	return bs.begin(Barrier{about: about, lost: token}, peers...)
+}
+
+// ID returns the number of b. A later barrier has a higher one.
+func (b *Barrier) ID() uint64 { return b.id }
+
+// Answered returns the peers that have answered b so far. b may be nil.
+func (b *Barrier) Answered() []merkle.NodeID {
+	if b == nil {
+		return nil
+	}
+	return b.answered
+}
+
+// LostLater reports whether a peer has answered AskLost that it has lost the same lock later.
+func (b *Barrier) LostLater() bool { return b.later }
+
+// FencedWithin reports whether b was begun less than d ago, for a lock whose last holder did not release it. b may be
+// nil.
+func (b *Barrier) FencedWithin(d time.Duration) bool {
+	return b != nil && b.fence && time.Since(b.since) < d
+}
+
+// TakeAnswer handles a peer's answer to a barrier of this node.
+func (bs *Set) TakeAnswer(p Peer, m *syncproto.Barrier) {
+	b := bs.open[m.ID]
+	switch {
+	case b == nil || !b.silent[p]:
+	case m.Comes:
+		b.until = b.since.Add(ContentTime)
+	default:
+		b.answered, b.later = append(b.answered, p.ID()), b.later || m.Later
+		delete(b.silent, p)
+	}
+}
+
+// A Barrier has passed when every peer has said that it has announced all that it knew when the barrier began.
+type Barrier struct {
+	id       uint64
+	silent   map[Peer]bool   // the peers that have not answered; true: it was asked
+	answered []merkle.NodeID // the peers that have answered
+	since    time.Time
+	until    time.Time
+	// Peers also wait for versions that they are receiving in this scope, since this node may hear of those through
+	// them alone. Zero: no scope.
+	about locking.Scope
+	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not ask on
+	hasty bool            // a change waits for it, so it does not wait for absent peers
+
+	fence  bool         // the connections to peers that do not answer are closed: see syncproto.Barrier
+	passOn bool         // and the peers are asked to do the same
+	lost   merkle.Token // of the lock that this node has lost: see AskLost
+	later  bool         // a peer has lost the same lock later
+}
+
+// Passed reports whether b waits for no peer any more, because all have answered or were given up. nil has passed.
+func (b *Barrier) Passed() bool { return b == nil || len(b.silent) == 0 }
+
+// AfterGrant asks every peer to announce all that it has, and what it is receiving in about. It returns nil if this
+// node already has the version that the last lock holder left. If that holder has left nothing and mounted is true,
+// the sessions with absent peers are closed.
+func (bs *Set) AfterGrant(g *locking.Grant, about locking.Scope, mounted bool) *Barrier {
+	missing := g.Unknown
+	for _, l := range g.Left {
+		v, err := merkle.DecodeVector([]byte(l.Version))
+		missing = missing || err != nil || !bs.catalog.Seen().Covers(v)
+		bs.owed = bs.owed.Join(v)
+	}
+	if !missing {
+		return nil
+	}
+	fence := g.Unknown && mounted
+	return bs.askOn(Barrier{about: about, fence: fence, passOn: fence}, nil)
+}
+
+// askOn is AskAll for the peers that are not in asked. They ask their own peers in turn: the last lock holder may be
+// connected to only one of them.
+func (bs *Set) askOn(b Barrier, asked []merkle.NodeID) *Barrier {
+	asked = append(slices.Clone(asked), bs.self)
+	var peers []Peer
+	for _, p := range bs.host.Peers() {
+		if !slices.Contains(asked, p.ID()) {
+			peers = append(peers, p)
+		}
+	}
+	for _, p := range peers {
+		asked = append(asked, p.ID())
+	}
+	if len(asked) > syncproto.MaxAsked {
+		asked = nil
+	}
+	b.asked, b.hasty = asked, true
+	return bs.begin(b, peers...)
+}
+
+// AskAll asks every peer to announce all that it has, and what it is receiving in about. It returns nil if there are no
+// peers.
+func (bs *Set) AskAll(about locking.Scope) *Barrier {
+	return bs.begin(Barrier{about: about}, bs.host.Peers()...)
+}
+
+// begin starts the barrier b with the given peers.
+func (bs *Set) begin(b Barrier, peers ...Peer) *Barrier {
+	now := time.Now()
+	peers = slices.DeleteFunc(peers, func(p Peer) bool { return b.hasty && p.Silence().Absent(now) && b.giveUp(bs, p, now) })
+	if len(peers) == 0 {
+		return nil
+	}
+	bs.host.Expect()
+	bs.lastID++
+	b.id, b.silent, b.since, b.until = bs.lastID, make(map[Peer]bool), now, now.Add(AnswerTime)
+	if bs.open == nil {
+		bs.open = make(map[uint64]*Barrier)
+	}
+	bs.open[b.id] = &b
+	for _, p := range peers {
+		if b.silent[p] = false; p.Compare() {
+			p.Silence().Asked(now)
+		}
+	}
+	bs.askCompared(&b)
+	bs.loop.WakeIn(ProbeAfter) // Tend finds out when it ends
+	return &b
+}
+
+// errSilent ends the session with a peer that may have lost a lock.
+var errSilent = errors.New("it does not answer, and may have lost a lock")
+
+// giveUp notes that b does not wait for a peer any more. It returns true.
+func (b *Barrier) giveUp(bs *Set, p Peer, now time.Time) bool {
+	if b.fence && p.Silence().Absent(now) && bs.host.Peer(p.ID()) == p {
+		p.Close(errSilent)
+	}
+	return true
+}
+
+// askCompared sends b to each unasked peer whose tree has been compared with this node's. It must not ask earlier: a
+// peer does not announce by itself what it had before the session.
+func (bs *Set) askCompared(b *Barrier) {
+	for p, asked := range b.silent {
+		if !asked && p.Compared() {
+			b.silent[p] = true
+			p.Silence().Asked(time.Now())
+			p.Send(&syncproto.Barrier{
+				ID: b.id, Path: b.about.Path, Below: b.about.Kind == locking.Tree, Asked: b.asked, Fence: b.passOn, Lost: b.lost,
+			})
+		}
+	}
+}
+
+// Tend stops waiting for peers that have gone or take too long.
+func (bs *Set) Tend(now time.Time) {
+	for id, b := range bs.open {
+		for p := range b.silent {
+			if bs.host.Peer(p.ID()) != p || !now.Before(b.until) || b.hasty && p.Silence().Absent(now) {
+				b.giveUp(bs, p, now)
+				delete(b.silent, p)
+			} else if b.hasty {
+				bs.watchSilence(p, now)
+			}
+		}
+		bs.askCompared(b)
+		if b.Passed() {
+			delete(bs.open, id)
+		} else {
+			bs.loop.WakeIn(b.until.Sub(now))
+		}
+	}
+}
