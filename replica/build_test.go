@@ -257,8 +257,8 @@ func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	_, open, pass := openBarrier(t)
-	lock := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, barrier: open}
-	n.inLoop(func(r *Replica) { r.permits = append(r.permits, lock) })
+	whole := &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}
+	n.inLoop(func(r *Replica) { r.permits.AddGranted(whole, open) })
 	n.write("d/f", "x")
 	until(t, "both wait", func() (wait bool) {
 		n.inLoop(func(r *Replica) {

@@ -95,7 +95,7 @@ func publishElsewhere(r *Replica, path string, attrs *merkle.Attributes) bool {
 	if !ok {
 		return false
 	}
-	defer r.endUses(uses)
+	defer r.permits.EndUses(uses)
 	by, err := r.author()
 	if err != nil {
 		return false

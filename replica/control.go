@@ -55,7 +55,7 @@ func (r *Replica) status(s *control.Status, network []control.Peer) {
 	if s.Mode = r.o.Mode.String(); r.o.Witness {
 		s.Mode = "witness"
 	}
-	s.Locks = r.lockWords()
+	s.Locks = r.permits.Warning()
 	if r.paused != nil {
 		s.Paused = r.paused.forUser()
 	}

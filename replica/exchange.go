@@ -106,7 +106,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	case *syncproto.Site:
 		r.handleSite(p, m)
 	case *syncproto.Loan:
-		r.handleLoan(p, m)
+		r.permits.HandleLoan(lockPeer{r, p}, m)
 	case *syncproto.MergeQuery:
 		err = handleMergeQuery(r, p, m)
 	case *syncproto.Bye:

@@ -31,7 +31,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 		Path: path, Held: p.held.fact(),
 		Undoable: r.rollback.Covers(path), Fenced: r.fences.defers(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
 		Node: reconcile.Node{
-			Policy: r.o.Policy, Locks: r.granting, Paused: r.paused != nil,
+			Policy: r.o.Policy, Locks: r.permits.LastState(), Paused: r.paused != nil,
 			Recovering: !r.scanned && (r.unclean || r.backups.judging()),
 			Connected:  len(r.peers) > 0, Quiet: now.Sub(r.lastChange),
 		},
@@ -125,7 +125,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.CopyKnown = r.tree.Get(plan.CopyPath) != nil
 	p.Merges = r.o.Mode == Both && r.locks != nil && r.sharesLocks()
 	if f.MayMerge(plan) {
-		f.Node.Locks, p.Conflict = r.lockState(now), r.conflictFacts(in, mine)
+		f.Node.Locks, p.Conflict = r.permits.State(now), r.conflictFacts(in, mine)
 	}
 }
 

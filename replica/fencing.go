@@ -15,6 +15,7 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/fence"
+	"resonate/replica/internal/permits"
 	"resonate/syncproto"
 )
 
@@ -348,7 +349,7 @@ func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmTime)
 	defer cancel()
-	if r.leaderAbsent() {
+	if r.permits.LeaderAbsent() {
 		return errUndelivered
 	}
 	if _, err := r.locks.Claims(ctx, onePath(h.path)); err != nil {
@@ -375,7 +376,7 @@ func (f *fencer) mayEnd(h *Hold, now time.Time) bool {
 	}
 	h.delivery.probe(r, now)
 	waited := now.Sub(h.delivery.since)
-	return (waited > deliverMost || waited > barriers.SilentTime && len(r.takers(now)) == 0) && r.locks.Unheard() < probeAgain
+	return (waited > deliverMost || waited > barriers.SilentTime && len(r.takers(now)) == 0) && r.locks.Unheard() < permits.ProbeAgain
 }
 
 // isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only

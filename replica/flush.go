@@ -168,7 +168,7 @@ type cleared struct {
 func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) bool) {
 	r.joinLinks()
 	o := &round{r: r, now: time.Now(), lost: r.lostDirs(), survey: r.root.Survey()}
-	r.lockState(o.now)
+	r.permits.State(o.now)
 	for path, p := range r.paths.with(changedHere) {
 		if only != nil && !only(p.change) {
 			continue
@@ -181,7 +181,7 @@ func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) b
 	r.askLocks(o.need, o.now)
 	r.publishOrdered(o.unlocked, merkle.Token{})
 	r.publishOrdered(o.locked, o.token)
-	r.endUses(o.uses)
+	r.permits.EndUses(o.uses)
 	for _, c := range o.stale { // they stayed until now: what is in a new directory had to wait for it
 		if r.at(c.path).change == c {
 			r.paths.setChange(c.path, nil)

@@ -30,7 +30,7 @@ func (r *Replica) subtreeRead(t *subtree) {
 	if token, uses, ok := r.lockBelow(slices.Collect(maps.Keys(dirs))); ok {
 		r.publishChanges(reconcile.Go, func(c *change) bool { return dirs[c.path] && !r.guards(c) })
 		plain = r.graft(t, plain, token)
-		r.endUses(uses)
+		r.permits.EndUses(uses)
 	}
 	for _, i := range plain {
 		r.foundContent(t.jobs[i], &t.results[i])
@@ -81,8 +81,8 @@ func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) 
 // lockBelow uses the locks of all below some directories. ok is false if this node lacks one, or if something else keeps
 // a directory from being published now.
 func (r *Replica) lockBelow(dirs []string) (token merkle.Token, uses []locking.Scope, ok bool) {
-	state := r.lockState(time.Now())
-	if r.o.Mode == Receive || r.anyHold() || len(r.lent) > 0 || state != reconcile.NoLocks && state != reconcile.LocksGranted {
+	state := r.permits.State(time.Now())
+	if r.o.Mode == Receive || r.anyHold() || r.permits.Lends() || state != reconcile.NoLocks && state != reconcile.LocksGranted {
 		return token, nil, false
 	}
 	for _, dir := range dirs {
@@ -97,7 +97,7 @@ func (r *Replica) lockBelow(dirs []string) (token merkle.Token, uses []locking.S
 			token = higher(token, had)
 		}
 		if !ok {
-			r.endUses(uses)
+			r.permits.EndUses(uses)
 			return token, nil, false
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"resonate/locking/desk"
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/permits"
 )
 
 // This file asks the lock table for the lock of a Hold, and decides how long to wait for it.
@@ -16,7 +17,7 @@ import (
 // ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
 // If the leader or the lock holder has gone away, it returns true without a lock, unless the hold is to be sure.
 func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
-	if (h.o.Shared || !h.sure && h.r.o.Partition != ReadOnly) && h.r.leaderAbsent() {
+	if (h.o.Shared || !h.sure && h.r.o.Partition != ReadOnly) && h.r.permits.LeaderAbsent() {
 		return true, nil
 	}
 	borrowed, others := h.borrowAll()
@@ -24,7 +25,7 @@ func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 		had, err = h.askFor(ctx, others, begun)
 	}
 	if h.grant == nil {
-		h.r.endUses(borrowed)
+		h.r.permits.EndUses(borrowed)
 	}
 	return had, err
 }
@@ -43,13 +44,13 @@ func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Ti
 	if err != nil {
 		return false, err
 	}
-	waiting := &permit{scopes: scopes, since: time.Now()}
-	tick := time.NewTicker(absentStep)
+	waiting := &permits.Request{Since: time.Now()}
+	tick := time.NewTicker(permits.AbsentStep)
 	defer tick.Stop()
 	for {
 		select {
 		case a := <-told:
-			waiting.block = a.Blocker
+			waiting.Blocker = a.Blocker
 			if a.Over() {
 				return h.had(a)
 			}
@@ -68,7 +69,7 @@ func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Ti
 			return false, err
 		case unlocked:
 			return h.takeBack(id, told, nil, true)
-		case busy && h.sure && h.r.leaderAbsent():
+		case busy && h.sure && h.r.permits.LeaderAbsent():
 			return h.takeBack(id, told, ErrCutOff, false)
 		case busy:
 			return h.takeBack(id, told, ErrHeld, false)
@@ -78,18 +79,18 @@ func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Ti
 
 // judgeWait tells whether a hold that waits for its lock goes on without it, or has waited long enough. The time counts
 // only while another node is known to use the lock: an absent one takes longer to find out.
-func (h *Hold) judgeWait(p *permit, begun, now time.Time) (unlocked, busy bool) {
+func (h *Hold) judgeWait(p *permits.Request, begun, now time.Time) (unlocked, busy bool) {
 	r := h.r
-	absent := r.awaitsAbsentNode(p, now)
-	if h.o.Shared && r.leaderAbsent() || absent && !h.sure {
+	absent := r.permits.AwaitsAbsentNode(p, now)
+	if h.o.Shared && r.permits.LeaderAbsent() || absent && !h.sure {
 		return true, false
 	}
 	if h.o.Wait == 0 || now.Sub(begun) < h.o.Wait {
 		return false, false
 	}
-	b := p.block
+	b := p.Blocker
 	if b == nil || r.locks.Unheard() > barriers.ProbeAfter {
-		return false, r.leaderAbsent() || !h.sure && r.o.Partition == ReadOnly
+		return false, r.permits.LeaderAbsent() || !h.sure && r.o.Partition == ReadOnly
 	}
 	holder := r.peers[merkle.NodeID(b.Session.Node)]
 	answers := holder != nil && holder.silence.Left(now) > barriers.SilentTime-barriers.ProbeAfter

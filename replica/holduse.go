@@ -8,6 +8,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/permits"
 )
 
 // This file has a Hold use the locks that this node has already, and keeps the list of holds.
@@ -28,7 +29,7 @@ func (h *Hold) useNow() bool {
 func (r *Replica) allowFastHolds(had bool) {
 	r.holdsMu.Lock()
 	defer r.holdsMu.Unlock()
-	r.atRest = (had || r.atRest) && r.locksAsked+len(r.permits)+r.barriers.Len()+r.paths.count(inbound) == 0
+	r.atRest = (had || r.atRest) && r.locksAsked+r.permits.Len()+r.barriers.Len()+r.paths.count(inbound) == 0
 }
 
 // countLockRequests adds n to the number of requests that wait for an answer. Even with 0, it makes the next hold ask
@@ -44,7 +45,7 @@ func (r *Replica) countLockRequests(n int) {
 func (h *Hold) use() bool {
 	r := h.r
 	for _, s := range h.scopes {
-		if slices.ContainsFunc(r.permits, func(p *permit) bool { return p.grant != nil && !p.ready() && p.granted(s) }) {
+		if r.permits.AwaitsNewestIn(s) {
 			return false // the newest version may not be here yet
 		}
 	}
@@ -62,7 +63,9 @@ func (r *Replica) pendingBarrier(scopes []locking.Scope) (last *barriers.Barrier
 	}
 	for _, holds := range r.holds {
 		for _, o := range holds {
-			about := func(s locking.Scope) bool { return slices.ContainsFunc(grantedScopes(o.grant, o.scopes), s.Overlaps) }
+			about := func(s locking.Scope) bool {
+				return slices.ContainsFunc(permits.GrantedScopes(o.grant, o.scopes), s.Overlaps)
+			}
 			if !o.ready() && (last == nil || last.ID() < o.barrier.ID()) && slices.ContainsFunc(scopes, about) {
 				last = o.barrier
 			}
@@ -82,7 +85,7 @@ func (h *Hold) useAll() bool {
 			t, ok = h.borrow(s)
 		}
 		if !ok {
-			r.endUses(h.scopes[:i])
+			r.permits.EndUses(h.scopes[:i])
 			return false
 		}
 		if token = higher(token, merkle.Token(t)); len(h.scopes) > 1 {
@@ -205,9 +208,9 @@ func (h *Hold) drop() {
 		r.fences.table.Release(s, validity{h})
 	}
 	h.dropped.Store(true)
-	r.endUses(h.scopes)
+	r.permits.EndUses(h.scopes)
 	r.holdsMu.Lock()
-	r.endUses(slices.Collect(maps.Keys(h.reserved)))
+	r.permits.EndUses(slices.Collect(maps.Keys(h.reserved)))
 	r.programs = slices.DeleteFunc(r.programs, same)
 	r.trees = slices.DeleteFunc(r.trees, same)
 	for _, s := range h.scopes {

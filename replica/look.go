@@ -458,7 +458,7 @@ func (r *Replica) stillAsRead(job hashJob, res *hashResult, survey *beneath.Surv
 
 // foundContent notes the change of a file that was read.
 func (r *Replica) foundContent(job hashJob, res *hashResult) {
-	if !r.parkedAt(job.path) {
+	if !r.permits.IsParked(job.path) {
 		r.problem(job.path, "", "")
 	}
 	r.tellOver(job.path, res.Over)

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"slices"
 	"time"
 
 	"resonate/folder"
@@ -67,7 +66,7 @@ func mayResolve(r *Replica, m *syncproto.MergeQuery, now time.Time) bool {
 	case in == nil:
 		return false
 	case p.is(changedHere | beingRead):
-		return !p.is(unsteady) && !awaitsHolder(r, m.Path) && r.lockAwaited(m.Path) != reconcile.ForCommand
+		return !p.is(unsteady) && !r.permits.AwaitsHolder(m.Path) && r.lockAwaited(m.Path) != reconcile.ForCommand
 	case in.fetching:
 		return true
 	case in.question != nil:
@@ -75,11 +74,4 @@ func mayResolve(r *Replica, m *syncproto.MergeQuery, now time.Time) bool {
 	}
 	waits := r.next(m.Path, now).For
 	return waits == reconcile.ForMajority || waits == reconcile.ForMerge
-}
-
-// awaitsHolder reports whether the change of a path waits for the end of an explicit lock.
-func awaitsHolder(r *Replica, path string) bool {
-	return slices.ContainsFunc(r.permits, func(p *permit) bool {
-		return p.covers(path) && (p.parked || p.grant == nil && p.block != nil && p.block.Held && !p.block.Delegation)
-	})
 }

@@ -14,6 +14,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/fence"
+	"resonate/replica/internal/permits"
 )
 
 // A mount takes the lock of a path before it changes the path: see package fusefs. The replica finds the change on
@@ -118,7 +119,7 @@ func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOp
 		var state reconcile.Locks
 		var had, here bool
 		err := r.loop.Do(ctx, func() {
-			state = r.lockState(time.Now())
+			state = r.permits.State(time.Now())
 			h.alone = r.locks == nil || !r.sharesLocks()
 			h.addOtherNames()
 			had = state == reconcile.LocksGranted && h.use()
@@ -185,7 +186,7 @@ func (h *Hold) addOtherNames() {
 		scopes = append(scopes, onePath(name))
 	}
 	slices.SortFunc(scopes, locking.Scope.Compare)
-	if scopes = slices.Compact(scopes); !tooMany(scopes) {
+	if scopes = slices.Compact(scopes); !permits.TooMany(scopes) {
 		h.scopes = scopes
 	}
 }

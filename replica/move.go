@@ -95,7 +95,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	if !ok {
 		return false
 	}
-	defer r.endUses(uses)
+	defer r.permits.EndUses(uses)
 	by, err := r.author()
 	by.Token = token
 	if err == nil {

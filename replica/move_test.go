@@ -63,8 +63,8 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	connect(a, b)
 	holds(t, tr, a, b)
 	_, open, pass := openBarrier(t)
-	other := &permit{grant: &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}, barrier: open}
-	a.inLoop(func(r *Replica) { r.permits = append(r.permits, other) })
+	whole := &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}
+	a.inLoop(func(r *Replica) { r.permits.AddGranted(whole, open) })
 	a.write("new", "new")
 	a.rename("d", "e")
 	until(t, "the move is published", func() bool { return strings.Contains(a.log.String(), `msg="published a move" from=d to=e`) })

@@ -341,10 +341,10 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 	}
 	_, uses, admitted := r.admitMove(from, to, time.Now())
 	if !admitted || r.belowFile(to) { // a rename that is taken back would wake the loop, and be tried again at once
-		r.endUses(uses)
+		r.permits.EndUses(uses)
 		return false, nil
 	}
-	defer r.endUses(uses)
+	defer r.permits.EndUses(uses)
 	here := !r.isElsewhere(from)
 	if here {
 		by, err := r.author()

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"cmp"
-	"slices"
 	"sync"
 	"time"
 
@@ -43,8 +42,7 @@ func (r *Replica) orderOf(c *change, aboveDeletions func() map[string]bool, now 
 		o.BelowFile = r.belowFile(c.path)
 	}
 	if o.Dir != "" {
-		queued := func(p *permit) bool { return p.covers(o.Dir) && p.blocked(now) && !p.block.Held }
-		if c.since.IsZero() || !r.awaitsNewest(o.Dir) && !slices.ContainsFunc(r.permits, queued) {
+		if c.since.IsZero() || !r.awaitsNewest(o.Dir) && !r.permits.Queued(o.Dir, now) {
 			c.since = now
 		}
 		o.DirStuck = now.Sub(c.since)

@@ -34,7 +34,7 @@ func (r *Replica) prune(dir string) {
 	if !ok {
 		return
 	}
-	defer r.endUses(uses)
+	defer r.permits.EndUses(uses)
 	gone := r.plainlyGone(dir)
 	if _, err := r.root.Lstat(dir); gone == nil || !errors.Is(err, fs.ErrNotExist) || r.root.At("publish") != nil {
 		return

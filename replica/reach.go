@@ -8,6 +8,7 @@ import (
 
 	"resonate/folder"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/permits"
 	"resonate/watcher"
 )
 
@@ -103,7 +104,7 @@ func (w *deliveryWait) probe(r *Replica, now time.Time) {
 	if w.since.IsZero() {
 		w.since = now
 	}
-	if now.Sub(w.since) < barriers.ProbeAfter || now.Sub(w.probed) < probeAgain {
+	if now.Sub(w.since) < barriers.ProbeAfter || now.Sub(w.probed) < permits.ProbeAgain {
 		return
 	}
 	w.probed = now

@@ -109,7 +109,7 @@ func (r *Replica) rebaseOf(c *change, token merkle.Token, now time.Time) *rebase
 // keepLockFor has a rebase that is not over keep the delegation that was just taken for it, if used.
 func (r *Replica) keepLockFor(b *rebase, used bool, now time.Time) {
 	if used && b.used {
-		r.endUses([]locking.Scope{onePath(b.c.path)}) // one is enough
+		r.permits.EndUses([]locking.Scope{onePath(b.c.path)}) // one is enough
 	}
 	b.used = b.used || used
 	wait := time.Second
@@ -309,7 +309,7 @@ func (r *Replica) endRebase(path string) {
 	}
 	r.paths.setRebase(path, nil)
 	if b.used {
-		r.endUses([]locking.Scope{onePath(path)})
+		r.permits.EndUses([]locking.Scope{onePath(path)})
 	}
 	if b.made != nil && b.made.temp != "" {
 		r.removeOrLeave("rebase.remove", b.made.temp)
@@ -323,16 +323,6 @@ func (r *Replica) tendRebases() {
 			r.endRebase(path)
 		}
 	}
-}
-
-// rebasingUnder returns the paths whose rebases still need what p has.
-func (r *Replica) rebasingUnder(p *permit) (paths []string) {
-	for path, s := range r.paths.with(beingRebased) {
-		if p.covers(path) && s.change == s.rebase.c {
-			paths = append(paths, path)
-		}
-	}
-	return paths
 }
 
 // publishRebased publishes the result of a change's rebase. It returns false if the change is to be published as it is.

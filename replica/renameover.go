@@ -85,7 +85,7 @@ func (t *taken) try() (bool, error) {
 	if !ok {
 		return false, nil
 	}
-	defer r.endUses(uses)
+	defer r.permits.EndUses(uses)
 	by, err := r.author()
 	by.Token = token
 	switch {

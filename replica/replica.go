@@ -14,7 +14,7 @@
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore private
 //	changes made here              flush publish graft order newdirs held move removeall prune
-//	under the cluster's locks      locks loans barrier lockedout absent outbatch locknote handover
+//	under the cluster's locks      locks barrier lockedout outbatch locknote handover
 //	for a mount                    mounted holdask holduse holdend reach fencing replaced
 //	merges                         rebase bases mergequery
 //	undoing what a command did     undo
@@ -47,6 +47,8 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
+	"resonate/locking"
+	"resonate/locking/desk"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
@@ -60,6 +62,7 @@ import (
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/marks"
 	"resonate/replica/internal/mergebase"
+	"resonate/replica/internal/permits"
 	"resonate/replica/internal/rollback"
 	"resonate/replica/internal/spans"
 	"resonate/syncproto/sshconn"
@@ -169,8 +172,6 @@ type state struct {
 	members map[merkle.NodeID]merkle.Vector // what each member says it has seen
 
 	publishing
-	lockWaiting
-	lending
 	holding
 	applying
 	linking
@@ -192,6 +193,9 @@ type state struct {
 	merging    int64 // the sum of the sizes of the texts that are being merged
 	barriers   *barriers.Set
 	lingered   settling
+	locks      *desk.Desk // nil: no change needs a lock
+	permits    *permits.Manager
+	batches    map[locking.RequestID]locking.Scope // in which changes gather until their lock is released
 	reread     rereader
 	backups    backupGuard
 	fences     fencer
@@ -260,6 +264,10 @@ func (r *Replica) initState() {
 	r.conflicts = conflicts.New(r.folder, r.catalog, r.loop, conflictsHost{r}, r.log)
 	r.journal = journal.New(r.folder, r.catalog, r.loop, journalHost{r}, r.log)
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, barriersHost{r})
+	r.permits = permits.New(permits.Options{
+		Self: r.self, Started: r.started, ReadOnly: r.o.Partition == ReadOnly, Catalog: r.catalog, Barriers: r.barriers,
+		Loop: r.loop, Host: permitsHost{r}, Changes: permitsHost{r}, Log: r.log,
+	})
 	r.publishing.init(r.o.Burst)
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)

@@ -149,7 +149,7 @@ func (r *Replica) readSubtrees(now time.Time) {
 // outruns tells whether files that are read now would only wait in memory: for locks, or for a near peer that is still
 // being sent earlier ones. It waits only for those that have answered lately.
 func (r *Replica) outruns(now time.Time) bool {
-	if r.paths.count(changedHere) >= maxBuild/2 && (r.granting == reconcile.LocksSoon || now.Sub(r.asked) < dealtTime) {
+	if r.paths.count(changedHere) >= maxBuild/2 && (r.permits.LastState() == reconcile.LocksSoon || now.Sub(r.permits.LastAsked()) < dealtTime) {
 		r.loop.WakeIn(dealtTime)
 		return true
 	}

@@ -64,11 +64,11 @@ func (r *Replica) tendFolder(now time.Time) {
 func (r *Replica) tendOutgoing(now time.Time) {
 	r.barriers.Tend(now)
 	r.fences.tend(now)
-	r.tendPermits(now)
-	r.publishMoves() // before flush, which would publish their parts one by one
+	r.permits.Tend(now)
+	r.permits.PublishMoves() // before flush, which would publish their parts one by one
 	r.flush(now)
 	r.tendRebases()
-	r.endPermits(now)
+	r.permits.ReleaseDone(now)
 }
 
 // tendIncoming puts in place what peers have told, and what is agreed and not on disk.
@@ -85,7 +85,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 	r.advanceAll(now)
 
 	// These have waited for versions to be in.
-	r.tendLoans()
+	r.permits.TendLoans()
 	r.tendPuts()
 	r.settleDirs(now)
 	r.noteUnfit(now)

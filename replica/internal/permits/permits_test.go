@@ -1,4 +1,4 @@
-package replica
+package permits
 
 import (
 	"fmt"
@@ -21,7 +21,7 @@ func TestTooManyForARequest(t *testing.T) {
 			scopes = append(scopes, onePath(fmt.Sprint(strings.Repeat("d", row.length), i)))
 		}
 		slices.SortFunc(scopes, locking.Scope.Compare)
-		if got := tooMany(scopes); got != row.many {
+		if got := TooMany(scopes); got != row.many {
 			t.Errorf("%d paths of %d bytes: got %v, want %v", row.count, row.length, got, row.many)
 		}
 		if _, err := locking.Encode(&locking.Acquire{Session: locking.Session{Node: locking.NodeID{1}, Epoch: 1}, Request: locking.RequestID{1}, Scopes: scopes}); !row.many && err != nil {

@@ -1,0 +1,81 @@
+package permits
+
+import (
+	"time"
+
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/replica/internal/barriers"
+)
+
+// A node keeps the lock for its changes after use (a delegation), and returns it within milliseconds when another node
+// asks. A node that disappears, like a laptop whose lid is closed, keeps the lock until its session ends. That may take
+// half a minute. Changes do not wait that long, for a holder or for a leader of the lock table: they are published
+// without a lock. What the absent node changes meanwhile is reconciled with them as after a partition.
+//
+// The leader and the holder are probed at the same time, and their silence is remembered until they speak again. So an
+// absent node costs one wait of ProbeAfter plus SilentTime, whatever its roles, and later changes none.
+
+// LeaderAbsent reports whether no leader of the lock table has answered for so long that changes do not wait for one.
+// Any goroutine may call it.
+func (pm *Manager) LeaderAbsent() bool { return pm.locks.Unheard() >= barriers.SilentTime }
+
+const (
+	ProbeAgain   = 500 * time.Millisecond // between the probes of one request
+	AbsentStep   = 100 * time.Millisecond // between looks at whether they have answered
+	awayPatience = 2 * time.Second        // the wait for an unconnected lock holder, which others may still reach
+)
+
+// AwaitsAbsentNode reports whether p waits for a leader that has gone away, or for the delegation of such a node. It
+// probes both.
+func (pm *Manager) AwaitsAbsentNode(p *Request, now time.Time) bool {
+	b := p.Blocker
+	if b != nil && b.Held && !b.Delegation || pm.o.ReadOnly {
+		return false
+	}
+	if pm.LeaderAbsent() {
+		return true
+	}
+	var holder locking.NodeID
+	if b != nil && b.Held && b.Session.Node != locking.NodeID(pm.o.Self) {
+		holder = b.Session.Node
+	}
+	if early := barriers.ProbeAfter - now.Sub(p.Since); early > 0 {
+		pm.o.Loop.WakeIn(early)
+	} else if pm.o.Loop.WakeIn(AbsentStep); now.Sub(p.probed) >= ProbeAgain {
+		p.probed = now
+		pm.locks.Refresh(p.id) // a user may have locked the path meanwhile
+		for _, id := range []locking.NodeID{pm.locks.Probe(), holder} {
+			if peer := pm.o.Host.Peer(merkle.NodeID(id)); peer != nil && !peer.Silence().Waiting() {
+				pm.o.Barriers.Probe(peer)
+			}
+		}
+	}
+	return holder != (locking.NodeID{}) && pm.holderAbsent(holder, p.Since, now)
+}
+
+// holderAbsent reports whether a node has gone away. A change has waited for its delegation since the given time.
+func (pm *Manager) holderAbsent(id locking.NodeID, since, now time.Time) bool {
+	peer := pm.o.Host.Peer(merkle.NodeID(id))
+	if peer != nil && !peer.Silence().Waiting() {
+		delete(pm.away, id)
+		return false
+	}
+	if pm.away == nil {
+		pm.away = make(map[locking.NodeID]time.Time)
+	}
+	if pm.away[id].IsZero() {
+		pm.away[id] = since
+	}
+	if peer != nil {
+		return peer.Silence().Absent(now)
+	}
+	return now.Sub(pm.away[id]) >= awayPatience
+}
+
+// waive lets the changes that wait for p be published without a lock. None of them is known to be under an explicit
+// lock, or p would be waiting for that one. A move is published in parts.
+func (pm *Manager) waive(p *permit) {
+	pm.o.Changes.Waive(p.covers)
+	pm.cancel(p)
+}

@@ -1,0 +1,113 @@
+package permits
+
+import (
+	"slices"
+	"time"
+
+	"resonate/folder"
+	"resonate/locking"
+	"resonate/locking/desk"
+	"resonate/replica/internal/barriers"
+)
+
+// A Request is a lock request that is not granted yet.
+type Request struct {
+	Since   time.Time      // when it was sent
+	Blocker *locking.Claim // what the lock table has last said that it waits for
+
+	id     locking.RequestID
+	probed time.Time // when the nodes that it waits for were last probed
+}
+
+// A permit is a lock that changes wait for.
+type permit struct {
+	Request
+	scopes   []locking.Scope
+	paths    map[string]bool // of the changes
+	queued   bool            // the lock table has the request
+	over     bool            // nobody waits for it any more
+	parked   bool            // it waits for the end of another node's explicit lock
+	from, to string          // of the move that it is for; "": none
+
+	grant   *locking.Grant    // nil: not yet
+	loan    *borrowing        // nil: the lock table was asked
+	barrier *barriers.Barrier // nil: the newest versions are here
+	shrunk  time.Time         // when it last released what no rebase needs
+}
+
+// ready tells whether the lock is granted and the newest versions are here.
+func (p *permit) ready() bool { return p.grant != nil && p.barrier.Passed() }
+
+// covers tells whether a change of path waits for p.
+func (p *permit) covers(path string) bool {
+	return p.paths[path] || p.moves() && folder.Below(p.from, p.to)(path)
+}
+
+func (p *permit) moves() bool { return p.from != "" }
+
+// granted tells whether s lies in what was granted.
+func (p *permit) granted(s locking.Scope) bool {
+	// With more than two scopes, there is one for each path.
+	if p.grant != nil && p.grant.Scopes == nil && len(p.scopes) > 2 && s.Kind == locking.OnePath {
+		return p.paths[s.Path]
+	}
+	return p.grant != nil && slices.ContainsFunc(GrantedScopes(p.grant, p.scopes), s.Overlaps)
+}
+
+// GrantedScopes returns the scopes of g, which answers a request for asked.
+func GrantedScopes(g *locking.Grant, asked []locking.Scope) []locking.Scope {
+	if g.Scopes == nil {
+		return asked
+	}
+	return g.Scopes
+}
+
+// blocked tells whether p waits for a lock that another node does not give up at once.
+func (p *permit) blocked(now time.Time) bool {
+	return p.parked || p.grant == nil && p.Blocker != nil && now.Sub(p.Since) >= shrinkAfter
+}
+
+// isNeedless tells whether this node has come to hold the lock of a path of p, as when its user has locked it. The
+// request may then be queued behind one that waits for that very lock. A move that waits for a holder is not given up.
+func (p *permit) isNeedless(locks *desk.Desk) bool {
+	return !(p.moves() && p.Blocker.Held) && anyPath(p.paths, func(path string) bool {
+		_, ok := locks.Use(onePath(path))
+		if ok {
+			locks.EndUse(onePath(path))
+		}
+		return ok
+	})
+}
+
+// shrink releases what p has beyond some paths, so that other nodes do not wait for a slow rebase of another path. It
+// returns when to call it again.
+func (p *permit) shrink(locks *desk.Desk, paths []string, now time.Time) time.Duration {
+	if p.shrunk.IsZero() {
+		p.shrunk = now
+	}
+	if wait := shrinkAfter - now.Sub(p.shrunk); wait > 0 {
+		return wait
+	}
+	p.shrunk = now
+	if p.loan != nil { // it lapses soon
+		return shrinkAfter
+	}
+	scopes := make([]locking.Scope, len(paths))
+	clear(p.paths)
+	for i, path := range paths {
+		scopes[i], p.paths[path] = onePath(path), true
+	}
+	locks.NarrowUse(p.scopes, scopes)
+	p.scopes, p.from, p.to = scopes, "", ""
+	return shrinkAfter
+}
+
+// anyPath reports whether match is true for one of paths.
+func anyPath(paths map[string]bool, match func(string) bool) bool {
+	for path := range paths {
+		if match(path) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,182 @@
+// Package permits gets the locks that a node's changes need before they are published.
+//
+// To publish is to lock, rebase and commit. Mostly the lock costs nothing, because an earlier delegation covers the
+// path. Otherwise the changes wait, and one request asks for all their locks: that is a permit. A node that gets a lock
+// first gets the newest versions in its scope (package barriers). A change made here without having seen such a version
+// conflicts with it as any two versions do, and has the higher token. If no lock can be had, as when no majority can be
+// reached, the node publishes without a token.
+//
+// A permit may also be borrowed from another node of the site (loans.go), be given up because the lock's holder is
+// absent (absent.go), or wait for the end of another user's explicit lock (parked.go).
+package permits
+
+import (
+	"log/slog"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/desk"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/loop"
+	"resonate/syncproto"
+)
+
+// A Peer is a session with another node.
+type Peer interface {
+	barriers.Peer
+	// SharesLoans reports whether the peer is of this node's site, and each of the two gets all changes of the other.
+	SharesLoans() bool
+	// Backlogged reports whether many announcements are queued for the peer.
+	Backlogged() bool
+	// SendInOrder queues a message behind those announcements.
+	SendInOrder(m syncproto.Message)
+}
+
+// A Host is what a Manager needs to know of its replica, apart from the changes.
+type Host interface {
+	// SharesLocks reports whether the cluster has another member, which locks must keep out.
+	SharesLocks() bool
+	// Peer returns the current session with a node, or nil.
+	Peer(id merkle.NodeID) Peer
+	// Peers returns all sessions.
+	Peers() []Peer
+	// Requested is called when a lock is requested.
+	Requested()
+	// Granted is called with each grant, and returns the barrier that brings the newest versions, or nil.
+	Granted(g *locking.Grant) *barriers.Barrier
+	// MountRequests returns how many lock requests of a mount await their answer.
+	MountRequests() int
+	// Problem shows a problem in the status. An empty cause clears it.
+	Problem(path, cause, remedy string)
+}
+
+// Changes are the local changes and the incoming versions of a replica.
+type Changes interface {
+	// Resume has the next step of a path decided again.
+	Resume(path string)
+	// Busy reports whether the file at path is changing, under this name or another.
+	Busy(path string) bool
+	// Arriving reports whether a peer's version of path is on its way in, and arrives by itself.
+	Arriving(path string) bool
+	// Rebasing returns the covered paths whose changes are being rebased.
+	Rebasing(covers func(path string) bool) []string
+	// Waive lets the covered changes be published without a lock.
+	Waive(covers func(path string) bool)
+	// PublishMove publishes a move whose locks are granted.
+	PublishMove(from, to string)
+	// UndoMove reverts a rename, if the lock b of another node covers all that was renamed.
+	UndoMove(from, to string, b *locking.Claim)
+	// Refuse handles the changes of those paths that b, another node's explicit lock, blocks. It returns the paths that
+	// are to wait for the end of b. touched is true if a change no longer needs its lock. undecided is true if one has
+	// to wait for a message of the holder.
+	Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool)
+}
+
+// Options are the surroundings of a Manager.
+type Options struct {
+	Self     merkle.NodeID
+	Started  time.Time // of the node
+	ReadOnly bool      // without a majority, changes wait rather than being published without a lock
+	Catalog  *catalog.Catalog
+	Barriers *barriers.Set
+	Loop     *loop.Loop
+	Host     Host
+	Changes  Changes
+	Log      *slog.Logger
+}
+
+// A Manager has the permits of one replica, and the loans that it has given. It belongs to the replica's loop, except
+// where a method says otherwise.
+type Manager struct {
+	o     Options
+	locks *desk.Desk // nil: no change needs a lock
+
+	permits  []*permit
+	granting reconcile.Locks              // the last result of State
+	unsure   time.Time                    // since when no lock can be had; zero: locks work
+	lockFree time.Time                    // until then changes need no locks, because no node has answered
+	asked    time.Time                    // when a lock was last requested
+	denied   bool                         // the last request was refused
+	streak   int                          // how many requests have followed each other closely
+	away     map[locking.NodeID]time.Time // holders that do not answer: since when changes have waited
+
+	lent      []*lentPaths
+	lastLoan  uint64 // the ID of the last loan that this node has asked for
+	loneLoans int    // in a row: see maxLoneLoans
+}
+
+// New returns a Manager that needs no locks until UseDesk is called.
+func New(o Options) *Manager { return &Manager{o: o} }
+
+// UseDesk makes changes wait for locks, which are requested from d.
+func (pm *Manager) UseDesk(d *desk.Desk) { pm.locks = d }
+
+func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
+
+// Times and limits of lock requests.
+const (
+	// How long to wait for a node that grants locks. An election is over by then, even on a busy machine.
+	lockPatience = 5 * time.Second
+	// How long to wait for members after the start: one may have a lock on what was changed meanwhile.
+	connectPatience = 2 * time.Second
+	lockGather      = 20 * time.Millisecond // between requests; twice as long for each that has no answer yet
+	maxGather       = 5                     // how often lockGather is doubled at most
+	// After this, a waiting request is made anew: another lock may block it by now.
+	lockAgain    = 5 * time.Second
+	maxPermits   = 16   // requests under way
+	maxLockPaths = 1000 // in one request: beyond that, the tree around them is asked for
+	// After so many requests in a row, the node asks for the tree around the paths.
+	maxStreak  = 4
+	streakEnds = 500 * time.Millisecond
+	// After this, a request that waits for another node's use of a path delays no further requests. And a lock that was
+	// granted is kept only for the paths that are still being rebased.
+	shrinkAfter = 100 * time.Millisecond
+)
+
+// State finds out whether changes need locks now, and whether these can be had.
+func (pm *Manager) State(now time.Time) (state reconcile.Locks) {
+	defer func() { pm.granting = state }()
+	switch {
+	case pm.locks == nil, !pm.o.Host.SharesLocks():
+		return reconcile.NoLocks
+	case pm.locks.Sure() && !pm.lockFree.After(now):
+		pm.unsure = time.Time{}
+		return reconcile.LocksGranted
+	case pm.unsure.IsZero():
+		pm.unsure = now
+	}
+	alone := len(pm.o.Host.Peers()) == 0 && now.Sub(pm.o.Started) > connectPatience
+	// No peer would hear of a change now, or no node grants locks.
+	over := alone || pm.LeaderAbsent() || now.Sub(pm.unsure) >= lockPatience || pm.lockFree.After(now)
+	switch {
+	case over && pm.o.ReadOnly:
+		pm.o.Loop.WakeIn(time.Second)
+		return reconcile.LocksCutOff
+	case over:
+		return reconcile.NoLocks
+	}
+	pm.o.Loop.WakeIn(50 * time.Millisecond)
+	return reconcile.LocksSoon
+}
+
+// Warning returns the text that tells the user that no lock can be had, and what follows. It is "" if locks work.
+func (pm *Manager) Warning() string {
+	if pm.locks == nil || !pm.o.Host.SharesLocks() || pm.locks.Sure() {
+		return ""
+	}
+	text := "none is granted: no majority of those who vote on them can be reached; "
+	if pm.o.ReadOnly {
+		return text + "what is changed here waits"
+	}
+	return text + "what is changed goes out without"
+}
+
+// EndUses tells the desk that the changes under these scopes are published. Any goroutine may call it.
+func (pm *Manager) EndUses(uses []locking.Scope) {
+	if len(uses) > 0 {
+		pm.locks.EndUse(uses...)
+	}
+}

@@ -1,0 +1,199 @@
+package permits
+
+import (
+	"slices"
+	"time"
+
+	"resonate/locking"
+	"resonate/locking/desk"
+	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
+)
+
+// Ask asks for the locks of the changes at paths, with one request. It does nothing if earlier requests are too recent
+// or too many: the caller asks again in a later turn.
+func (pm *Manager) Ask(paths []string, now time.Time) {
+	pending := pm.unanswered(now)
+	if wait := lockGather<<min(pending, maxGather) - now.Sub(pm.asked); (pending > 0 || pm.denied) && wait > 0 || pm.crowded() {
+		pm.o.Loop.WakeIn(max(wait, time.Millisecond))
+		return
+	}
+	p := &permit{paths: make(map[string]bool, len(paths))}
+	for _, path := range paths {
+		p.paths[path] = true
+		p.scopes = append(p.scopes, onePath(path))
+	}
+	if pm.streak++; now.Sub(pm.asked) > streakEnds {
+		pm.streak = 0
+	}
+	if !pm.borrow(p, now) {
+		pm.askSorted(p, pm.streak >= maxStreak, now)
+	}
+}
+
+// MayAskMove reports whether AskMove may be called now.
+func (pm *Manager) MayAskMove(now time.Time) bool {
+	return pm.State(now) == reconcile.LocksGranted && !pm.LeaderAbsent() && !pm.crowded()
+}
+
+// AskMove asks for scopes, which are the locks of a move. All changes below its two paths wait for them.
+func (pm *Manager) AskMove(from, to string, scopes []locking.Scope, now time.Time) {
+	p := &permit{paths: map[string]bool{from: true, to: true}, scopes: scopes, from: from, to: to}
+	slices.SortFunc(p.scopes, locking.Scope.Compare)
+	pm.ask(p, now)
+}
+
+// unanswered returns how many recent requests are not granted yet. Blocked requests do not count.
+func (pm *Manager) unanswered(now time.Time) (n int) {
+	for _, p := range pm.permits {
+		if p.grant == nil && !p.blocked(now) && now.Sub(p.Since) < lockPatience {
+			n++
+		}
+	}
+	return n
+}
+
+// crowded tells whether maxPermits requests are under way. Parked requests do not count: they delay no others.
+func (pm *Manager) crowded() bool {
+	n := 0
+	for _, p := range pm.permits {
+		if !p.parked {
+			n++
+		}
+	}
+	return n >= maxPermits
+}
+
+// TooMany tells whether sorted scopes are more than one request is to name, or can.
+func TooMany(scopes []locking.Scope) bool {
+	return len(scopes) > maxLockPaths || len(locking.SplitScopes(scopes)) > 1
+}
+
+// askSorted asks for the scopes of p. It asks for the tree around them if they are too many, or if wide says that more
+// changes are expected.
+func (pm *Manager) askSorted(p *permit, wide bool, now time.Time) {
+	slices.SortFunc(p.scopes, locking.Scope.Compare)
+	if TooMany(p.scopes) || wide && len(p.scopes) > 1 {
+		p.scopes = []locking.Scope{locking.Around(p.scopes)}
+	}
+	pm.ask(p, now)
+}
+
+// ask sends the request for p.
+func (pm *Manager) ask(p *permit, now time.Time) {
+	p.Since, pm.asked = now, now
+	pm.o.Host.Requested()
+	var err error
+	p.id, err = pm.locks.Ask(p.scopes, locking.MaxWait, func(a desk.Asked) {
+		f := func() { pm.answered(p, a) }
+		if !pm.o.Loop.TryPost(f) { // the loop is busy, and the desk does not wait for it
+			go pm.o.Loop.Post(f)
+		}
+	})
+	if err != nil {
+		pm.o.Log.Debug("no lock can be asked for: changes go out without", "cause", err)
+		pm.lockFree = now.Add(lockPatience)
+		pm.o.Loop.WakeIn(0)
+		return
+	}
+	pm.permits = append(pm.permits, p)
+	pm.o.Loop.WakeIn(barriers.ProbeAfter)
+}
+
+// answered handles the desk's news about a request.
+func (pm *Manager) answered(p *permit, a desk.Asked) {
+	p.queued = true
+	pm.denied = a.Err != nil
+	switch {
+	case p.over && a.Grant != nil:
+		pm.EndUses(p.scopes)
+	case p.over:
+	case a.Grant != nil:
+		p.grant, p.barrier = a.Grant, pm.o.Host.Granted(a.Grant)
+		if p.Blocker != nil {
+			delete(pm.away, p.Blocker.Session.Node)
+		}
+		pm.o.Log.Debug("locked", "scope", p.scopes[0].String(), "paths", len(p.paths), "granted", a.Grant.Scopes, "wait", time.Since(p.Since).Round(time.Microsecond))
+	case a.Err != nil:
+		pm.o.Log.Debug("a lock was not had", "scope", p.scopes[0].String(), "cause", a.Err)
+		pm.drop(p)
+	default:
+		p.Blocker = a.Blocker
+	}
+	pm.o.Loop.WakeIn(0)
+}
+
+// Tend advances the permits. It runs before changes are published.
+func (pm *Manager) Tend(now time.Time) {
+	for _, p := range slices.Clone(pm.permits) {
+		switch waited := now.Sub(p.Since); {
+		case p.loan != nil && p.grant == nil:
+			pm.awaitLoan(p, now)
+		case p.moves() && p.grant == nil && p.Blocker != nil && p.Blocker.Held && !p.Blocker.Delegation:
+			pm.o.Changes.UndoMove(p.from, p.to, p.Blocker) // otherwise some of its parts may still be published
+			pm.cancel(p)
+		case p.grant != nil, p.queued && pm.refusesUnder(p, now):
+		case p.blocked(now) && !p.parked && p.isNeedless(pm.locks):
+			pm.cancel(p)
+		case pm.AwaitsAbsentNode(&p.Request, now):
+			pm.waive(p)
+		case p.queued && waited >= lockAgain, !pm.locks.Sure() && waited >= lockPatience:
+			pm.o.Log.Debug("a lock is asked for anew", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.Blocker)
+			pm.cancel(p)
+		case !p.queued && waited >= lockPatience:
+			pm.lockFree = now.Add(lockPatience)
+			pm.cancel(p)
+		default:
+			pm.o.Loop.WakeIn(shrinkAfter)
+		}
+	}
+}
+
+// PublishMoves publishes the moves that have their locks by now.
+func (pm *Manager) PublishMoves() {
+	for _, p := range pm.permits {
+		if p.moves() && p.ready() {
+			pm.o.Changes.PublishMove(p.from, p.to)
+		}
+	}
+}
+
+// ReleaseDone releases the locks of changes that are published by now.
+func (pm *Manager) ReleaseDone(now time.Time) {
+	for _, p := range slices.Clone(pm.permits) {
+		if !p.ready() {
+			continue
+		}
+		if paths := pm.o.Changes.Rebasing(p.covers); len(paths) > 0 {
+			pm.o.Loop.WakeIn(p.shrink(pm.locks, paths, now))
+			continue
+		}
+		if p.loan != nil {
+			pm.returnLoan(p.loan)
+		} else {
+			pm.EndUses(p.scopes)
+		}
+		pm.drop(p)
+	}
+}
+
+// cancel gives up waiting for p.
+func (pm *Manager) cancel(p *permit) {
+	pm.drop(p)
+	if pm.locks.Cancel(p.id) {
+		return
+	}
+	p.over = true
+}
+
+// drop forgets p. Its changes ask anew, if they are still there.
+func (pm *Manager) drop(p *permit) {
+	pm.permits = slices.DeleteFunc(pm.permits, func(o *permit) bool { return o == p })
+	for path := range p.paths {
+		if p.parked {
+			pm.o.Host.Problem(path, "", "")
+		}
+		pm.o.Changes.Resume(path)
+	}
+	pm.o.Loop.WakeIn(0)
+}
