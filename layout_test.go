@@ -73,8 +73,8 @@ var imports = map[string][]string{
 		"replica/internal/fence", "replica/internal/flush", "replica/internal/fresh", "replica/internal/history",
 		"replica/internal/inquiry", "replica/internal/journal", "replica/internal/loop", "replica/internal/marks",
 		"replica/internal/mergebase", "replica/internal/oldcopy", "replica/internal/permits",
-		"replica/internal/reread", "replica/internal/rollback", "replica/internal/spans", "syncproto",
-		"syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"replica/internal/reread", "replica/internal/rollback", "replica/internal/spans", "replica/internal/temps",
+		"syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "syncproto",
@@ -121,6 +121,9 @@ var imports = map[string][]string{
 	"replica/internal/reread":   {"control"},
 	"replica/internal/rollback": {"beneath", "folder", "locking", "merkle", "replica/internal/loop"},
 	"replica/internal/spans":    {"beneath", "merkle"},
+	"replica/internal/temps": {
+		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
+	},
 
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto"},

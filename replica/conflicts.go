@@ -49,9 +49,9 @@ func (r *Replica) ResolveMerged(ctx context.Context, c control.Conflict, merged 
 type conflictsHost struct{ r *Replica }
 
 func (h conflictsHost) Unpublished(path string) bool            { return h.r.at(path).is(unpublished) }
-func (h conflictsHost) Archive(from, path string) error         { return h.r.keep(from, path) }
+func (h conflictsHost) Archive(from, path string) error         { return h.r.temps.Archive(from, path) }
 func (h conflictsHost) Replace(temp, path string) error         { return h.r.putBack(temp, path) }
-func (h conflictsHost) RemoveTemp(l beneath.Label, temp string) { h.r.removeOrLeave(l, temp) }
+func (h conflictsHost) RemoveTemp(l beneath.Label, temp string) { h.r.temps.RemoveOrRetry(l, temp) }
 
 func (h conflictsHost) NodeName(short string) string {
 	for _, m := range h.r.cluster.List() {

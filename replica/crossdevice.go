@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"slices"
-	"strings"
 	"syscall"
 
 	"resonate/folder"
@@ -13,9 +12,6 @@ import (
 // A directory with its own encryption policy or quota project refuses renames and links across its border (EXDEV). So a
 // new file is first copied to a temporary file beside its path, and a displaced file is copied to the history
 // afterwards. This node finds such directories by trying.
-
-// copiedAtOnce is the size in bytes up to which the loop copies files itself. A worker copies longer ones.
-const copiedAtOnce = 32 << 20
 
 // tempAt returns the name of a temporary file that what stands at path can be renamed to.
 func (r *Replica) tempAt(path string) string {
@@ -33,7 +29,7 @@ func (r *Replica) putAcrossDevices(p *putting, cause error) error {
 	}
 	r.paths.mark(dir, noRenames)
 	if r.elsewhere(p.in) {
-		if p.in.disk.Size > r.atOnce && p.over == nil && slices.Contains(r.at(p.in.path).incoming, p.in) {
+		if p.in.disk.Size > r.temps.CopyLimit && p.over == nil && slices.Contains(r.at(p.in.path).incoming, p.in) {
 			return cause // blocked then calls bringBeside
 		}
 		temp := r.tempAt(p.in.path) + folder.Partial
@@ -72,60 +68,4 @@ func (r *Replica) bringBeside(in *incoming, cause error) bool {
 		})
 	})
 	return true
-}
-
-// keep takes what lies at from, displaced from the path p, to the history.
-func (r *Replica) keep(from, p string) error {
-	err := r.folder.Keep(from, p)
-	if errors.Is(err, syscall.EXDEV) && !strings.HasPrefix(from, folder.TmpDir+"/") {
-		return r.keepCopy(from, p)
-	}
-	return err
-}
-
-// keepCopy copies what was displaced from the path p to the history, when it cannot be renamed there.
-func (r *Replica) keepCopy(from, p string) error {
-	info, err := r.root.Lstat(from)
-	if err != nil {
-		return err
-	}
-	if info.Size <= r.atOnce {
-		return r.keepCopied(from, p)
-	}
-	r.loop.Go(func() {
-		if err := r.keepCopied(from, p); err != nil {
-			r.loop.Post(func() { r.leave(from, p, err) })
-		}
-	})
-	return nil
-}
-
-func (r *Replica) keepCopied(from, p string) error {
-	before, err := r.root.Lstat(from)
-	if err != nil {
-		return err
-	}
-	temp := r.folder.TempName()
-	if _, err = r.folder.CopyFile(from, temp+folder.Partial); err != nil {
-		return err
-	}
-	if after, err := r.root.Lstat(from); err != nil || after != before { // somebody goes on writing to it
-		return errors.Join(err, errChangedHere, r.root.Remove("apart.remove", temp+folder.Partial))
-	}
-	if err := r.keep(temp+folder.Partial, p); err != nil {
-		return err
-	}
-	return r.root.Remove("apart.remove", from)
-}
-
-// tidyBeside deals with a temporary file that an earlier run left beside its path. It may be a user's displaced file.
-func (r *Replica) tidyBeside(path string) {
-	_, name := merkle.SplitPath(path)
-	switch {
-	case r.folder.OfThisRun(name): // still in use
-	case strings.HasSuffix(name, folder.Partial):
-		r.removeOrLeave("recover.remove", path)
-	default:
-		r.keepOrLeave(path, "lost+found/"+name)
-	}
 }

@@ -48,7 +48,7 @@ func TestDirectoryThatStaysApart(t *testing.T) {
 	w := connect(a, b)
 	holds(t, a.tree(), a, b)
 	b.keepsApart("enc")
-	b.inLoop(func(r *Replica) { r.atOnce = int64(len(long)) - 1 })
+	b.inLoop(func(r *Replica) { r.temps.CopyLimit = int64(len(long)) - 1 })
 	a.write("enc/new", "2")
 	a.write("enc/old", "3")
 	a.write("enc/long", long)

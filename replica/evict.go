@@ -295,14 +295,14 @@ func (r *Replica) evict(path string) error {
 	// somebody has written to it, or opened it, in this moment
 	if err != nil || !r.isAsAgreed(path, temp, before.Disk(), info) || r.root.InUse(temp) {
 		if err := r.root.Move("evict.back", temp, path); err != nil {
-			r.keepOrLeave(temp, path)
+			r.temps.ArchiveOrRetry(temp, path)
 			return err
 		}
 		back()
 		r.look(path, false)
 		return errInUse
 	}
-	r.removeOrLeave("evict.remove", temp)
+	r.temps.RemoveOrRetry("evict.remove", temp)
 	if dir, _ := merkle.SplitPath(path); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 && r.cacheMount.Load() == nil {
 		r.paths.mark(dir, mtimeDue)
 	}

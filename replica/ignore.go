@@ -329,7 +329,7 @@ func (r *Replica) rulesAlone(dir string) bool {
 // else is there.
 func (r *Replica) removeLeft(dir string) error {
 	if file := merkle.Join(dir, ignore.Name); r.rulesAlone(dir) && !r.tree.Get(file).Live() {
-		if err := r.keep(file, file); err != nil {
+		if err := r.temps.Archive(file, file); err != nil {
 			return err
 		}
 	}

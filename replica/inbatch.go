@@ -248,7 +248,7 @@ func (r *Replica) unfetch(in *incoming) {
 	case in.fetching:
 		in.onFetch = func(temp string, err error) {
 			if err == nil {
-				r.removeOrLeave("apply.unneeded", temp)
+				r.temps.RemoveOrRetry("apply.unneeded", temp)
 			}
 		}
 	case in.temp != "":

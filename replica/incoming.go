@@ -109,7 +109,6 @@ type ack struct {
 // applying is the loop's state of what comes in.
 type applying struct {
 	inBatches       map[batchID]*inBatch     // on their way in
-	atOnce          int64                    // the size up to which the loop copies files across devices
 	arriving        map[merkle.Hash][]string // by content: the paths of files on their way in
 	bundlesIn       map[*incoming]bool       // the versions that have a bundle
 	bundledContents map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
@@ -127,7 +126,6 @@ type reception struct {
 func (a *applying) init() {
 	a.inBatches = make(map[batchID]*inBatch)
 	a.bundlesIn = make(map[*incoming]bool)
-	a.atOnce = copiedAtOnce
 	a.arriving = make(map[merkle.Hash][]string)
 }
 

@@ -44,7 +44,7 @@ func endSwap(r *Replica, i index.Intent, held []string) error {
 		case err != nil:
 			return err
 		case temp.Inode != now.Inode && temp.Inode != old.Inode: // a user has made a new file at the path
-			return r.keep(name, i.Path)
+			return r.temps.Archive(name, i.Path)
 		default: // a second link
 			if err := r.root.Remove("recover.remove", i.Temp); err != nil {
 				return err

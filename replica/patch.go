@@ -47,7 +47,7 @@ func (r *Replica) patch(in *incoming, j *transfer.Job) {
 			if err != nil {
 				r.log.Info("a patch has not ended as planned", "path", j.Path, "cause", err)
 			}
-			r.removeOrLeave("patch.fetched", j.Temp)
+			r.temps.RemoveOrRetry("patch.fetched", j.Temp)
 			in.fetching = false
 			r.resume(in.path)
 		})

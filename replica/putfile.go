@@ -28,7 +28,7 @@ func (r *Replica) tempFor(p *putting) (string, index.Disk, error) {
 	temp := r.folder.TempName()
 	disk, err := r.folder.WriteLink(temp, p.entry)
 	if err != nil {
-		r.removeOrLeave("apply.unneeded", temp)
+		r.temps.RemoveOrRetry("apply.unneeded", temp)
 		return "", index.Disk{}, err
 	}
 	p.in.temp, p.in.disk = temp, disk
@@ -165,7 +165,7 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 func (r *Replica) keepBeside(temp, path string) {
 	beside := ownCopyPath(path, r.self, r.catalog.Stamps.Spend())
 	if r.inWritable(beside, func() error { return r.root.Move("apply.beside", temp, beside) }) != nil {
-		r.keepOrLeave(temp, path)
+		r.temps.ArchiveOrRetry(temp, path)
 		return
 	}
 	r.look(beside, false)
@@ -270,7 +270,7 @@ func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 			defer func(from time.Time) { r.keeper.Replaced(from, time.Now()) }(time.Now())
 		}
 		if p.spare == nil || r.folder.KeepSpare(temp, p.in.path, displaced, p.spare) != nil {
-			r.keepOrLeave(temp, p.in.path)
+			r.temps.ArchiveOrRetry(temp, p.in.path)
 		}
 		r.keeper.Displaced(displaced.Size)
 		return
@@ -282,7 +282,7 @@ func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 	})
 	if err != nil { // it is there already, or cannot be: the bytes are kept all the same
 		r.log.Warn("conflict copy cannot be made: it is kept in the history", "path", p.copyPath, "cause", err)
-		r.keepOrLeave(temp, p.in.path)
+		r.temps.ArchiveOrRetry(temp, p.in.path)
 		return
 	}
 	if r.tree.Get(p.copyPath) == nil {

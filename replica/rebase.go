@@ -269,7 +269,7 @@ func (r *Replica) mergeTexts(b *rebase, attrs *merkle.Attributes, fresh []byte, 
 // removeMerged removes a merged file that is not to go in. It may be called from any goroutine but the loop.
 func (r *Replica) removeMerged(temp string) {
 	if err := r.root.Remove("rebase.remove", temp); err != nil && !folder.Absent(err) {
-		r.loop.Post(func() { r.leave(temp, "", err) })
+		r.loop.Post(func() { r.temps.Retry(temp, "", err) })
 	}
 }
 
@@ -279,7 +279,7 @@ func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
 	switch over := r.at(b.c.path).rebase != b; {
 	case over:
 		if m.temp != "" && err == nil {
-			r.removeOrLeave("rebase.remove", m.temp)
+			r.temps.RemoveOrRetry("rebase.remove", m.temp)
 		}
 	case errors.Is(err, textmerge.ErrConflict), errors.Is(err, textmerge.ErrBinary), errors.Is(err, textmerge.ErrTooLarge):
 		r.log.Debug("not merged", "path", b.c.path, "cause", err)
@@ -312,7 +312,7 @@ func (r *Replica) endRebase(path string) {
 		r.permits.EndUses([]locking.Scope{onePath(path)})
 	}
 	if b.made != nil && b.made.temp != "" {
-		r.removeOrLeave("rebase.remove", b.made.temp)
+		r.temps.RemoveOrRetry("rebase.remove", b.made.temp)
 	}
 }
 

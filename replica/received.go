@@ -91,8 +91,8 @@ func (w *Received) Discard() {
 			}
 			return
 		}
-		if _, left := w.r.leftovers[w.temp]; !left { // else it is by now what was displaced
-			w.r.removeOrLeave("put.remove", w.temp)
+		if !w.r.temps.IsPending(w.temp) { // else it is by now what was displaced
+			w.r.temps.RemoveOrRetry("put.remove", w.temp)
 		}
 	}
 	if w.r.loop.Do(context.Background(), gone) != nil {

@@ -125,7 +125,7 @@ func (r *Replica) dismiss(path string) bool {
 		if r.diskNow(path).Kind == merkle.Dir {
 			return r.root.RemoveDir("revert.rmdir", path)
 		}
-		return r.keep(path, path)
+		return r.temps.Archive(path, path)
 	})
 	if folder.IgnoreMissing(err) != nil {
 		r.log.Warn("what is held here stays", "path", path, "cause", err)

@@ -155,7 +155,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		}
 	}
 	if err := r.recoverTemp(i, before, suspect); err != nil {
-		r.leftovers[i.Temp] = leftover{path: i.Path}
+		r.temps.RetryNext(i.Temp, i.Path)
 	}
 	if happened {
 		r.recoverCopy(i, mine, before)
@@ -423,7 +423,7 @@ func (r *Replica) recoverTemp(i index.Intent, before index.Disk, suspect bool) e
 			return nil
 		}
 	}
-	return r.keep(i.Temp, i.Path)
+	return r.temps.Archive(i.Temp, i.Path)
 }
 
 // displaces tells whether the temporary file of an intent holds the content that was to be displaced. That is a change
@@ -459,7 +459,7 @@ func (r *Replica) clearTemporary() error {
 	stands := r.standing()
 	for _, e := range entries {
 		name := path.Join(folder.TmpDir, e.Name)
-		if _, left := r.leftovers[name]; left || incoming[name] || r.parts.Recover(name) {
+		if r.temps.IsPending(name) || incoming[name] || r.parts.Recover(name) {
 			continue
 		}
 		kept, part := "lost+found/"+e.Name, strings.HasSuffix(e.Name, folder.Partial)
@@ -469,13 +469,13 @@ func (r *Replica) clearTemporary() error {
 		case info.Kind == beneath.Dir && part: // a build that was never in place
 			err = r.folder.RemoveTree(name)
 		case info.Kind == beneath.Dir, !part && !stands(name):
-			err = r.keep(name, kept)
+			err = r.temps.Archive(name, kept)
 		default:
 			kept = ""
 			err = r.root.Remove("recover.remove", name)
 		}
 		if err != nil {
-			r.leftovers[name] = leftover{path: kept}
+			r.temps.RetryNext(name, kept)
 		}
 	}
 	return nil

@@ -148,7 +148,7 @@ func (t *taken) renameFile(by reconcile.Author) error {
 		err = t.moveOnDisk(to, from)
 	default:
 		r.marks.UndoAt(to)
-		err = r.keep(to, to)
+		err = r.temps.Archive(to, to)
 	}
 	if err != nil {
 		return err

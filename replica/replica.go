@@ -65,6 +65,7 @@ import (
 	"resonate/replica/internal/permits"
 	"resonate/replica/internal/rollback"
 	"resonate/replica/internal/spans"
+	"resonate/replica/internal/temps"
 	"resonate/syncproto/sshconn"
 	"resonate/transfer"
 	"resonate/watcher"
@@ -199,8 +200,8 @@ type state struct {
 	reread     rereader
 	backups    backupGuard
 	fences     fencer
-	paused     *pause              // nil: not paused
-	leftovers  map[string]leftover // by temporary file
+	paused     *pause // nil: not paused
+	temps      *temps.Manager
 	doubts     doubting
 	waiters    []*waiter
 	lastChange time.Time // of any agreed entry
@@ -232,12 +233,12 @@ func Open(o Options) (*Replica, error) {
 	r.loop = loop.New(r.ctx) // what is left undone from here on is due in the loop
 	r.initState()
 	r.receiver = transfer.NewReceiver(r.ctx, transfer.Options{
-		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.leave(temp, "", cause) },
+		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive}
-	r.parts = transfer.NewParts(r.root, r.removeOrLeave)
+	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.underway = make(map[merkle.Hash]string)
 	r.offers.pause = offerPause
 	rand.Read(r.boot[:])
@@ -260,7 +261,7 @@ func (r *Replica) initState() {
 	})
 	r.tree = &r.catalog.Tree
 	r.marks = marks.New(r.folder, r.catalog, r.loop, marksHost{r}, r.log)
-	r.leftovers = make(map[string]leftover)
+	r.temps = temps.New(r.folder, r.loop, tempsHost{r})
 	r.conflicts = conflicts.New(r.folder, r.catalog, r.loop, conflictsHost{r}, r.log)
 	r.journal = journal.New(r.folder, r.catalog, r.loop, journalHost{r}, r.log)
 	r.barriers = barriers.New(r.self, r.catalog, r.loop, barriersHost{r})

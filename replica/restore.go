@@ -143,13 +143,13 @@ func (r *Replica) putBack(temp, p string) error {
 		r.paths.mark(dir, noRenames)
 		beside := r.tempAt(p)
 		if _, err = r.folder.CopyFile(temp, beside); err == nil {
-			r.removeOrLeave("restore.remove", temp)
+			r.temps.RemoveOrRetry("restore.remove", temp)
 			temp = beside
 			err = r.swapBack(temp, p)
 		}
 	}
 	if err != nil {
-		r.removeOrLeave("restore.remove", temp)
+		r.temps.RemoveOrRetry("restore.remove", temp)
 	}
 	return err
 }
@@ -182,7 +182,7 @@ func (r *Replica) swapBack(temp, p string) error {
 		return err
 	}
 	r.passGroup(p, nil)
-	r.keepOrLeave(temp, p)
+	r.temps.ArchiveOrRetry(temp, p)
 	return nil
 }
 

@@ -213,7 +213,7 @@ func (r *Replica) compare(l listing) {
 		switch rec := r.catalog.Record(path); {
 		case folder.IsOurs(path):
 		case folder.IsBeside(path):
-			r.tidyBeside(path)
+			r.temps.Recover(path)
 		case r.ignores(path, e.Info.Kind == beneath.Dir):
 			r.foundIgnored(path, e.Info, true)
 		case rec == nil && e.Info.Kind == beneath.File:

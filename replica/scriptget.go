@@ -180,7 +180,7 @@ func (r *Replica) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry
 		in.onFetch = func(temp string, err error) {
 			r.forgetUnderway(in)
 			if err == nil {
-				r.removeOrLeave("get.remove", temp)
+				r.temps.RemoveOrRetry("get.remove", temp)
 			}
 		}
 	})
@@ -197,6 +197,6 @@ func (r *Replica) fetchUnnamed(ctx context.Context, path string, e *merkle.Entry
 // openUnnamed opens a temporary file and unlinks it.
 func (r *Replica) openUnnamed(temp string) (*os.File, error) {
 	f, err := r.root.OpenFile(temp)
-	r.removeOrLeave("get.remove", temp)
+	r.temps.RemoveOrRetry("get.remove", temp)
 	return f, err
 }

@@ -89,7 +89,7 @@ func (r *Replica) openShelf() error {
 		if r.unclean {
 			var found merkle.Hash
 			if found, buf, err = r.contentOf(onShelf(hash), buf); err != nil || found != hash {
-				r.removeOrLeave("shelf.remove", onShelf(hash))
+				r.temps.RemoveOrRetry("shelf.remove", onShelf(hash))
 				continue
 			}
 		}
@@ -128,7 +128,7 @@ func (r *Replica) refusal(name string) error {
 			err = errOtherwise
 		}
 	}
-	r.removeOrLeave("shelf.probe", at)
+	r.temps.RemoveOrRetry("shelf.probe", at)
 	return err
 }
 
@@ -240,7 +240,7 @@ func (r *Replica) putOnShelf(in *incoming, content merkle.Hash) error {
 		err = r.root.Move("shelf.put", in.temp, onShelf(content))
 	}
 	if errors.Is(err, fs.ErrExist) {
-		r.removeOrLeave("apply.unneeded", in.temp)
+		r.temps.RemoveOrRetry("apply.unneeded", in.temp)
 		err = nil
 	}
 	if err != nil {
@@ -409,7 +409,7 @@ func (r *Replica) clearShelf() {
 	for content := range r.onShelf {
 		if !needed[content] {
 			delete(r.onShelf, content)
-			r.removeOrLeave("shelf.remove", onShelf(content))
+			r.temps.RemoveOrRetry("shelf.remove", onShelf(content))
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (r *Replica) learnTick() {
 	if err != nil {
 		r.log.Debug("it cannot be found out how exact times are here", "dir", r.root.Name(), "cause", err)
 	}
-	r.removeOrLeave("tick.remove", name)
+	r.temps.RemoveOrRetry("tick.remove", name)
 }
 
 // sameTick tells whether a file may have been written again in the tick in which it was read.

@@ -94,7 +94,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 // tidy does chores that depend on nothing else, in any order.
 func (r *Replica) tidy(now time.Time) {
 	r.backups.tend()
-	r.clearLeftovers(now)
+	r.temps.Tend(now)
 	r.clearShelf()
 	r.bases.Tend(now)
 	r.dropOldParts(now)

@@ -49,7 +49,7 @@ type rollbackHost struct{ r *Replica }
 func (h rollbackHost) Scanned() bool                                 { return h.r.scanned }
 func (h rollbackHost) Ignores(path string) bool                      { return h.r.ignores(path, false) }
 func (h rollbackHost) DropBatch(id locking.RequestID)                { h.r.dropBatch(id) }
-func (h rollbackHost) Archive(from, path string) error               { return h.r.keep(from, path) }
+func (h rollbackHost) Archive(from, path string) error               { return h.r.temps.Archive(from, path) }
 func (h rollbackHost) InWritable(path string, do func() error) error { return h.r.inWritable(path, do) }
 
 func (h rollbackHost) Fetching(s locking.Scope) bool {
@@ -100,11 +100,11 @@ func (h rollbackHost) Swap(temp, p string) error {
 			err = r.swapBack(beside, p)
 		}
 		if err != nil {
-			r.removeOrLeave("undo.remove", beside)
+			r.temps.RemoveOrRetry("undo.remove", beside)
 		}
 	}
 	if err != nil {
-		err = errors.Join(err, r.keep(temp, p))
+		err = errors.Join(err, r.temps.Archive(temp, p))
 	}
 	return err
 }

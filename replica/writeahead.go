@@ -105,7 +105,7 @@ func (r *Replica) recoverLeft(i index.Intent) error {
 	if err == nil && i.Disk.Inode != 0 && !changedSince(i.Disk, info) {
 		err = r.root.Remove("recover.remove", i.Temp)
 	} else if err == nil {
-		err = r.keep(i.Temp, i.Path)
+		err = r.temps.Archive(i.Temp, i.Path)
 	}
 	return folder.IgnoreMissing(err)
 }
@@ -171,7 +171,7 @@ func (r *Replica) undoPut(i index.Intent) error {
 		return errChangedHere
 	}
 	if i.Old.IsZero() {
-		return r.keep(i.Path, i.Path)
+		return r.temps.Archive(i.Path, i.Path)
 	}
 	displaced := i.Temp
 	if _, err := r.root.Lstat(displaced); folder.Absent(err) {
@@ -185,7 +185,7 @@ func (r *Replica) undoPut(i index.Intent) error {
 	if err := r.root.Exchange("recover.back", displaced, i.Path); err != nil || displaced != i.Temp {
 		return err
 	}
-	r.keepOrLeave(i.Temp, i.Path)
+	r.temps.ArchiveOrRetry(i.Temp, i.Path)
 	return nil
 }
 
