@@ -6,6 +6,10 @@
 // each path at which something is under way. It alone changes the folder's files. Hashing, fetching and writing the
 // index run beside it, and hand their results back as functions that the loop runs.
 //
+// The loop is package internal/loop, and the tree and the records are package internal/catalog. Features that need
+// little else have packages beside these, which never import this one. Each declares an interface Host for what it
+// needs, and a small type here implements that, such as marksHost. A new feature gets such a package too.
+//
 // The files by subject, in each line the one to begin with first:
 //
 //	the loop and its state         replica turn pathstate pathtable facts freememory
@@ -150,7 +154,6 @@ type Replica struct {
 	hashJobs  chan []hashJob // of events
 	scanJobs  chan []hashJob // of scans: one slot for each reader, so that the rest gathers
 	offers    offers
-	spans     spans.Tracker
 	keeper    *history.Keeper
 	restorer  *history.Restorer
 	builders  chan struct{} // a token for each new directory that is being written
@@ -160,6 +163,17 @@ type Replica struct {
 	uses      uses          // of files on demand
 	scanTook  atomic.Int64
 	abandoned bool // Run ended before all was written down
+
+	// The features that have packages of their own. Each says which of its methods only the loop may call.
+	barriers  *barriers.Set
+	bases     *mergebase.Keeper
+	conflicts *conflicts.Resolver
+	journal   *journal.Journal
+	marks     *marks.Marker
+	permits   *permits.Manager
+	rollback  *rollback.Undoer
+	spans     spans.Tracker
+	temps     *temps.Manager
 
 	state // owned by the loop
 }
@@ -186,22 +200,14 @@ type state struct {
 	caching
 	renaming
 
-	marks      *marks.Marker
-	conflicts  *conflicts.Resolver
-	rollback   *rollback.Undoer
-	journal    *journal.Journal
-	bases      *mergebase.Keeper
 	merging    int64 // the sum of the sizes of the texts that are being merged
-	barriers   *barriers.Set
 	lingered   settling
-	locks      *desk.Desk // nil: no change needs a lock
-	permits    *permits.Manager
+	locks      *desk.Desk                          // nil: no change needs a lock
 	batches    map[locking.RequestID]locking.Scope // in which changes gather until their lock is released
 	reread     rereader
 	backups    backupGuard
 	fences     fencer
 	paused     *pause // nil: not paused
-	temps      *temps.Manager
 	doubts     doubting
 	waiters    []*waiter
 	lastChange time.Time // of any agreed entry
@@ -253,7 +259,7 @@ func Open(o Options) (*Replica, error) {
 	return r, nil
 }
 
-// initState makes the empty tables of the loop's state.
+// initState makes the catalog, the features and the empty tables of the loop's state.
 func (r *Replica) initState() {
 	r.members = make(map[merkle.NodeID]merkle.Vector)
 	r.catalog = catalog.New(catalog.Options{

@@ -38,10 +38,10 @@ func (s Silence) Left(now time.Time) time.Duration {
 	return SilentTime - now.Sub(s.since)
 }
 
-// Absent tells whether the peer has been silent for so long that nothing waits for it any more.
+// Absent reports whether the peer has been silent for so long that nothing waits for it any more.
 func (s Silence) Absent(now time.Time) bool { return s.Left(now) <= 0 }
 
-// watchSilence has the loop look again when p counts as absent. If p is late, the other peers are sent a barrier that
+// watchSilence has the loop check again when p counts as absent. If p is late, the other peers are sent a barrier that
 // they ask on to p. So all nodes find out at the same time, and not one after the other.
 func (bs *Set) watchSilence(p Peer, now time.Time) {
 	s := p.Silence()

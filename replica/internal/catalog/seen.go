@@ -76,7 +76,7 @@ func (cat *Catalog) SeenDurably() merkle.Vector {
 	return cat.safe.Join(cat.seen.Meet(cat.horizon)).With(cat.o.Self, cat.seen.Of(cat.o.Self))
 }
 
-// deletionUnsaved tells whether the index still lacks a tombstone that seen covers.
+// deletionUnsaved reports whether the index still lacks a tombstone that seen covers.
 func (cat *Catalog) deletionUnsaved(seen merkle.Vector) bool {
 	covered := func(path string) bool {
 		e := cat.Tree.Get(path)

@@ -35,7 +35,8 @@ func RunAlone(ctx context.Context, q Request, r Offline) (err error) {
 	return c.index.Commit(c.fixes, nil)
 }
 
-// openAlone reads the index and the log of swaps. readable tells whether there is anything to compare the folder with.
+// openAlone reads the index and the log of swaps. readable reports whether there is anything to compare the folder
+// with.
 func (c *checker) openAlone() (readable bool, err error) {
 	name := filepath.Join(c.folder.State, "index.db")
 	open := index.OpenReadOnly

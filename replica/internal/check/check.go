@@ -149,7 +149,7 @@ func (c *checker) until(cond func() bool) error {
 	}
 }
 
-// found reports a difference, and mends it if asked to.
+// found reports a difference, and repairs it if asked to.
 func (c *checker) found(it Item, f *finding) error {
 	d := &control.Difference{Path: it.Path, What: f.what, Expected: f.expected, Found: f.found}
 	if c.o.Repair {

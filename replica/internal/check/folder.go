@@ -25,7 +25,7 @@ func (c *checker) checkFolder() error {
 	return c.report(control.CheckReport{Summary: &c.sum})
 }
 
-// dir compares what lies in a directory with what is known to lie in it, name by name, and then looks into those below.
+// dir compares a directory with the tree, name by name, and then its subdirectories.
 func (c *checker) dir(dir string) error {
 	names, err := c.list(dir)
 	if err != nil {
@@ -193,7 +193,7 @@ func (c *checker) catchUp() error {
 	return c.until(func() bool { return !c.daemon.Scanning() })
 }
 
-// lookAgain looks at one path in the loop. settled tells whether nothing is under way there. A file that is open for
+// lookAgain looks at one path in the loop. settled reports whether nothing is under way there. A file that is open for
 // writing is not settled: a truncation may pause with the new size, the old time and no event yet. lookAgain tests for
 // a writer first, so that what it sees afterwards is finished.
 func (c *checker) lookAgain(path string) (it Item, settled bool, err error) {
@@ -243,7 +243,7 @@ func (c *checker) file(it Item) error {
 	return nil
 }
 
-// contentDiffers tells whether a file cannot be read, or does not hold the agreed content. An error means that the
+// contentDiffers reports whether a file cannot be read, or does not hold the synced content. An error means that the
 // check itself failed.
 func (c *checker) contentDiffers(it *Item) (bool, error) {
 	info, list, err := c.read(it.Path)

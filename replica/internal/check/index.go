@@ -101,7 +101,7 @@ func (c *checker) rewriteAll() {
 	}
 }
 
-// knownNotIndexed finds agreed entries that are missing or different in the index.
+// knownNotIndexed finds synced entries that are missing or different in the index.
 func (c *checker) knownNotIndexed(x *merkle.Tree) error {
 	for after, more := "", true; more; {
 		var differ []string
@@ -127,7 +127,7 @@ func (c *checker) knownNotIndexed(x *merkle.Tree) error {
 	return nil
 }
 
-// indexedNotKnown finds what the index has and the daemon has never agreed.
+// indexedNotKnown finds what the index has and the daemon does not know.
 func (c *checker) indexedNotKnown(x *merkle.Tree) error {
 	for after, more := "", true; more; {
 		var page, differ []string

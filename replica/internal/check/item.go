@@ -39,7 +39,7 @@ func (it *Item) stat(root *beneath.Root) {
 	}
 }
 
-// sameAs tells whether a path's record and its state on disk are both as at an earlier look.
+// sameAs reports whether a path's record and its state on disk are both as at an earlier look.
 func (it Item) sameAs(other Item) bool {
 	mine, others := it.Disk, other.Disk
 	mine.Looked, others.Looked = 0, 0
@@ -86,7 +86,7 @@ func (c *checker) differs(it Item) *finding {
 	return nil
 }
 
-// explained tells whether a swap that is not in the index yet accounts for a path. The next start takes that swap in.
+// explained reports whether a swap that is not in the index yet accounts for a path. The next start takes that swap in.
 func (c *checker) explained(it Item) bool {
 	if folder.Below(c.moved...)(it.Path) {
 		return true

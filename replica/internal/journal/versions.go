@@ -48,7 +48,7 @@ func sameOperation(a, b *merkle.Entry) bool {
 	return a != nil && b != nil && a.Version.Author == b.Version.Author && a.Version.Stamp == b.Version.Stamp
 }
 
-// claim returns what this node knows of a peer's version that names it as author or origin. mine is the agreed entry.
+// claim returns what this node knows of a peer's version that names it as author or origin. mine is the synced entry.
 func (j *Journal) claim(path string, mine, e *merkle.Entry) audit.Claim {
 	v := e.Version
 	if sameOperation(mine, e) && mine.ContentHash() == e.ContentHash() {

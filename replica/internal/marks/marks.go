@@ -271,8 +271,8 @@ func (mk *Marker) markable(path string) *mark {
 	return &mark{Mark: folder.Mark{Path: path, Inode: info.Inode, Bits: info.Mode & folder.WriteBits}, scope: s}
 }
 
-// stillMarked tells whether the file at path has a mark. It has none if a user has made it writable, or if it is a new
-// file that reuses the inode of a marked one.
+// stillMarked reports whether the file at path has a mark. It has none if a user has made it writable, or if it is a
+// new file that reuses the inode of a marked one.
 func (mk *Marker) stillMarked(path string, inode uint64) bool {
 	m := mk.marks[inode]
 	if m == nil {

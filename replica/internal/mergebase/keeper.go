@@ -122,7 +122,7 @@ const (
 	keptListing  = 2 * bases.DefaultMaxTexts
 )
 
-// mayBeBase tells from an entry alone whether its content may be worth keeping.
+// mayBeBase reports, from an entry alone, whether its content may be worth keeping.
 func mayBeBase(e *merkle.Entry) bool {
 	return e.Live() && e.Kind == merkle.File && e.Size > 0 && e.Size <= bases.MaxText
 }
@@ -195,7 +195,7 @@ func (k *Keeper) Tend(now time.Time) {
 	}
 }
 
-// mayNeedBase tells whether a content that a path has had can still be the base of a merge. If all contents of a file
+// mayNeedBase reports whether a content that a path has had can still be the base of a merge. If all contents of a file
 // that changes all the time were stored, they would displace those of all other files.
 func (k *Keeper) mayNeedBase(path string, content merkle.Hash) bool {
 	has := func(e *merkle.Entry) bool { return e.Content == content }

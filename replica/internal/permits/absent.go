@@ -22,7 +22,7 @@ func (pm *Manager) LeaderAbsent() bool { return pm.locks.Unheard() >= barriers.S
 
 const (
 	ProbeAgain   = 500 * time.Millisecond // between the probes of one request
-	AbsentStep   = 100 * time.Millisecond // between looks at whether they have answered
+	AbsentStep   = 100 * time.Millisecond // between checks of whether they have answered
 	awayPatience = 2 * time.Second        // the wait for an unconnected lock holder, which others may still reach
 )
 

@@ -21,7 +21,7 @@ func (pm *Manager) Lends() bool { return len(pm.lent) > 0 }
 
 const (
 	loanPatience = locking.LoanLength / 2 // how long a node waits for its site before it asks the table
-	loanLook     = 50 * time.Millisecond  // between looks at whether a loan has lapsed
+	loanLook     = 50 * time.Millisecond  // between checks of whether a loan has lapsed
 	maxLent      = 64                     // loans of one lender at a time
 
 	// After so many loans of paths that no other node has changed, a node asks the table. It works alone there, and
@@ -77,7 +77,7 @@ func (pm *Manager) borrow(p *permit, now time.Time) bool {
 	return true
 }
 
-// changedByOther tells whether another node has made the version that is agreed at a path.
+// changedByOther reports whether another node has made the version that is synced at a path.
 func (pm *Manager) changedByOther(path string) bool {
 	e := pm.o.Catalog.Tree.Get(path)
 	return e != nil && e.Version.Author != pm.o.Self
@@ -153,14 +153,14 @@ func (pm *Manager) lend(p Peer, m *syncproto.Loan) {
 	p.SendInOrder(&syncproto.Loan{ID: m.ID, Step: syncproto.LoanGranted, Token: merkle.Token(loan.Token)})
 }
 
-// hasNewest tells whether this node has the newest versions of paths, given that it has their lock. That is so if it
+// hasNewest reports whether this node has the newest versions of paths, given that it has their lock. That is so if it
 // waits neither for a lock nor for the versions that a lock brings.
 func (pm *Manager) hasNewest(paths []string) bool {
 	awaited := pm.o.Host.MountRequests() + len(pm.permits) + pm.o.Barriers.Len()
 	return awaited == 0 && pm.State(time.Now()) == reconcile.LocksGranted && !slices.ContainsFunc(paths, pm.o.Changes.Busy)
 }
 
-// IsLent tells whether another node has borrowed the lock of a path from this one.
+// IsLent reports whether another node has borrowed the lock of a path from this one.
 func (pm *Manager) IsLent(path string) bool {
 	return slices.ContainsFunc(pm.lent, func(l *lentPaths) bool { return slices.Contains(l.paths, path) })
 }

@@ -74,9 +74,9 @@ func (pm *Manager) IsParked(path string) bool {
 	return slices.ContainsFunc(pm.permits, func(p *permit) bool { return p.parked && p.covers(path) })
 }
 
-// askParked asks for the locks of new paths that lie in b. The request may wait for long, and blocks others meanwhile.
-// So if the paths are too many, it asks for the scope of b, not for the tree around them. Paths that join a waiting
-// request ask for their own locks when that one is granted.
+// askParked asks for the locks of new paths under the lock b. The request may wait for long, and blocks others
+// meanwhile. So if the paths are too many, it asks for the scope of b, not for the tree around them. Paths that join a
+// waiting request ask for their own locks when that one is granted.
 func (pm *Manager) askParked(fresh []string, b *locking.Claim, now time.Time) {
 	if p := pm.parkedFor(b); p != nil {
 		for _, path := range fresh {
@@ -119,7 +119,7 @@ func (pm *Manager) narrow(p *permit, now time.Time) bool {
 	return true
 }
 
-// park has p wait for the end of a lock, and tells the user.
+// park has p wait for the end of a lock, and shows that in the status.
 func (pm *Manager) park(p *permit, b *locking.Claim) {
 	p.parked, p.Blocker = true, b
 	for path := range p.paths {

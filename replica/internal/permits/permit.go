@@ -35,17 +35,17 @@ type permit struct {
 	shrunk  time.Time         // when it last released what no rebase needs
 }
 
-// ready tells whether the lock is granted and the newest versions are here.
+// ready reports whether the lock is granted and the newest versions are here.
 func (p *permit) ready() bool { return p.grant != nil && p.barrier.Passed() }
 
-// covers tells whether a change of path waits for p.
+// covers reports whether a change of path waits for p.
 func (p *permit) covers(path string) bool {
 	return p.paths[path] || p.moves() && folder.Below(p.from, p.to)(path)
 }
 
 func (p *permit) moves() bool { return p.from != "" }
 
-// granted tells whether s lies in what was granted.
+// granted reports whether s is within what was granted.
 func (p *permit) granted(s locking.Scope) bool {
 	// With more than two scopes, there is one for each path.
 	if p.grant != nil && p.grant.Scopes == nil && len(p.scopes) > 2 && s.Kind == locking.OnePath {
@@ -62,12 +62,12 @@ func GrantedScopes(g *locking.Grant, asked []locking.Scope) []locking.Scope {
 	return g.Scopes
 }
 
-// blocked tells whether p waits for a lock that another node does not give up at once.
+// blocked reports whether p waits for a lock that another node does not give up at once.
 func (p *permit) blocked(now time.Time) bool {
 	return p.parked || p.grant == nil && p.Blocker != nil && now.Sub(p.Since) >= shrinkAfter
 }
 
-// isNeedless tells whether this node has come to hold the lock of a path of p, as when its user has locked it. The
+// isNeedless reports whether this node has come to hold the lock of a path of p, as when its user has locked it. The
 // request may then be queued behind one that waits for that very lock. A move that waits for a holder is not given up.
 func (p *permit) isNeedless(locks *desk.Desk) bool {
 	return !(p.moves() && p.Blocker.Held) && anyPath(p.paths, func(path string) bool {

@@ -124,7 +124,7 @@ const (
 	connectPatience = 2 * time.Second
 	lockGather      = 20 * time.Millisecond // between requests; twice as long for each that has no answer yet
 	maxGather       = 5                     // how often lockGather is doubled at most
-	// After this, a waiting request is made anew: another lock may block it by now.
+	// After this, a waiting request is made again: another lock may block it by now.
 	lockAgain    = 5 * time.Second
 	maxPermits   = 16   // requests under way
 	maxLockPaths = 1000 // in one request: beyond that, the tree around them is asked for

@@ -53,7 +53,7 @@ func (pm *Manager) unanswered(now time.Time) (n int) {
 	return n
 }
 
-// crowded tells whether maxPermits requests are under way. Parked requests do not count: they delay no others.
+// crowded reports whether maxPermits requests are under way. Parked requests do not count: they delay no others.
 func (pm *Manager) crowded() bool {
 	n := 0
 	for _, p := range pm.permits {
@@ -64,7 +64,7 @@ func (pm *Manager) crowded() bool {
 	return n >= maxPermits
 }
 
-// TooMany tells whether sorted scopes are more than one request is to name, or can.
+// TooMany reports whether sorted scopes are more than one request is to name, or can.
 func TooMany(scopes []locking.Scope) bool {
 	return len(scopes) > maxLockPaths || len(locking.SplitScopes(scopes)) > 1
 }
@@ -186,7 +186,7 @@ func (pm *Manager) cancel(p *permit) {
 	p.over = true
 }
 
-// drop forgets p. Its changes ask anew, if they are still there.
+// drop forgets p. Its changes ask again, if they are still there.
 func (pm *Manager) drop(p *permit) {
 	pm.permits = slices.DeleteFunc(pm.permits, func(o *permit) bool { return o == p })
 	for path := range p.paths {

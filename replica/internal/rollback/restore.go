@@ -63,7 +63,7 @@ func (b *restorer) each(list iter.Seq2[int, savedPath], do func(one *savedPath) 
 
 // try runs do on the loop, and notes its failure.
 func (b *restorer) try(path string, do func() error) {
-	_ = b.un.loop.Do(b.un.ctx, func() { b.failedAt(path, do()) }) // when the node ends, its next run goes on
+	_ = b.un.loop.Do(b.un.ctx, func() { b.failedAt(path, do()) }) // when the node ends, its next run continues
 }
 
 // failedAt notes a failure, if err is one. A failure does not stop the undo.

@@ -259,7 +259,7 @@ func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
 	b := &restorer{un: un, dir: u.dir, was: make(map[string]*savedPath, len(list)), first: make(map[int]string)}
 	b.all(u.scope.Path, list)
 	if err := un.host.Rescan(u.scope); err != nil {
-		return err // the node ends: the next run goes on
+		return err // the node ends: the next run continues
 	}
 	for err := un.markOver(u); err != nil; err = un.markOver(u) {
 		un.log.Warn("it cannot be written down that a command was undone: until then, nothing there goes out", "scope", u.scope.String(), "cause", err)

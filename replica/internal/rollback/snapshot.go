@@ -291,7 +291,7 @@ func (un *Undoer) readList(file string) (s locking.Scope, list []savedPath, err 
 }
 
 // discardCopies removes the copies in dir once their command cannot be undone any more. A file that an undo has swapped
-// out of the folder may still lie in a copy's place. That file goes to the history.
+// out of the folder may still be in a copy's place. That file goes to the history.
 func (un *Undoer) discardCopies(dir string) error {
 	_, list, err := un.readList(path.Join(dir, beforeOver))
 	if err != nil && !folder.Absent(err) {

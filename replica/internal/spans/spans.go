@@ -235,7 +235,7 @@ func (s *Tracker) BeginRead(file *beneath.Reader, recorded *Recorded) *Read {
 	return read
 }
 
-// few tells whether spans are a small part of a file.
+// few reports whether spans are a small part of a file.
 func few(spans []merkle.Span, size int64) bool {
 	var sum int64
 	for _, s := range spans {
