@@ -1,0 +1,42 @@
+package conflicts
+
+import (
+	"slices"
+	"testing"
+
+	"resonate/control"
+	"resonate/folder"
+	"resonate/reconcile"
+	"resonate/replica/internal/fixture"
+)
+
+// A fakeHost archives files, and notes which paths it is to scan.
+type fakeHost struct {
+	Host
+	folder  *folder.Folder
+	decided []string
+}
+
+func (*fakeHost) NodeName(string) string            { return "other" }
+func (h *fakeHost) Decided(path string)             { h.decided = append(h.decided, path) }
+func (h *fakeHost) Archive(from, path string) error { return h.folder.Keep(from, path) }
+
+func TestKeepTheirs(t *testing.T) {
+	f := fixture.New(t)
+	host := &fakeHost{folder: f.Folder}
+	r := New(f.Folder, f.Catalog, f.Loop, host, f.Log)
+	copyPath := reconcile.ConflictPath("f", f.Sync("f", "mine"))
+	f.Sync(copyPath, "theirs")
+	if n, err := r.Count(t.Context()); n != 1 || err != nil {
+		t.Errorf("Count = %d, %v, want 1", n, err)
+	}
+	if _, err := r.Resolve(t.Context(), "f", control.KeepTheirs); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{copyPath, "f"}; f.Read("f") != "theirs" || !slices.Equal(host.decided, want) {
+		t.Errorf("f has %q, and %q are scanned, want theirs and %q", f.Read("f"), host.decided, want)
+	}
+	if kept := f.Folder.KeptVersions("f", 2); len(kept) != 1 || f.Read(kept[0].File) != "mine" {
+		t.Errorf("the history has %v, want the replaced file", kept)
+	}
+}

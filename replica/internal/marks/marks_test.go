@@ -1,0 +1,43 @@
+package marks
+
+import (
+	"os"
+	"testing"
+
+	"resonate/beneath"
+	"resonate/locking"
+	"resonate/replica/internal/fixture"
+)
+
+// A fakeHost has an unpublished change at the path "changed".
+type fakeHost struct{}
+
+func (fakeHost) Scanned() bool                    { return true }
+func (fakeHost) MayMark(path string) bool         { return path != "changed" }
+func (fakeHost) ModeChanged(string, beneath.Info) {}
+
+func TestFilesAreReadOnlyWhileLocked(t *testing.T) {
+	f := fixture.New(t)
+	f.Sync("plain", "1")
+	f.Sync("changed", "2")
+	writable := func(name string) bool {
+		info, err := os.Stat(f.Path(name))
+		return err == nil && info.Mode()&0o200 != 0
+	}
+	mk := New(f.Folder, f.Catalog, f.Loop, fakeHost{}, f.Log)
+	if err := mk.Load(); err != nil {
+		t.Fatal(err)
+	}
+	defer f.Do(mk.Close)
+	f.EachTurn(mk.Tend)
+	f.Do(func() { mk.SetLocked([]locking.Scope{{Kind: locking.Tree}}) })
+	f.Until(func() bool { return mk.Len() > 0 })
+	if writable("plain") || !writable("changed") {
+		t.Errorf("under the lock, writable: plain %v, changed %v, want false, true", writable("plain"), writable("changed"))
+	}
+	f.Do(func() { mk.SetLocked(nil) })
+	f.Until(func() bool { return mk.Len() == 0 })
+	if !writable("plain") {
+		t.Error("the file stays read-only after the lock has ended")
+	}
+}

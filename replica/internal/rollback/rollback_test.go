@@ -1,0 +1,49 @@
+package rollback
+
+import (
+	"errors"
+	"testing"
+
+	"resonate/folder"
+	"resonate/locking"
+	"resonate/replica/internal/fixture"
+)
+
+// A fakeHost is a replica in which nothing else happens.
+type fakeHost struct{ *folder.Folder }
+
+func (fakeHost) Scanned() bool                              { return true }
+func (fakeHost) Fetching(locking.Scope) bool                { return false }
+func (fakeHost) Ignores(string) bool                        { return false }
+func (fakeHost) Rescan(locking.Scope) error                 { return nil }
+func (fakeHost) Resume(locking.Scope)                       {}
+func (fakeHost) DropBatch(locking.RequestID)                {}
+func (h fakeHost) Archive(from, path string) error          { return h.Keep(from, path) }
+func (fakeHost) InWritable(_ string, do func() error) error { return do() }
+
+func (h fakeHost) Swap(temp, path string) error {
+	return errors.Join(folder.IgnoreMissing(h.Keep(path, path)), h.Root.Move("undo.move", temp, path))
+}
+
+func TestNextRunUndoesACommand(t *testing.T) {
+	f, id, all := fixture.New(t), locking.RequestID{1}, locking.Scope{Kind: locking.Tree}
+	start := func() *Undoer { return New(f.Folder, 0, f.Loop, fakeHost{f.Folder}, fakeHost{f.Folder}, f.Log) }
+	f.Write("edited", "before")
+	if err := start().Begin(t.Context(), id, all); err != nil {
+		t.Fatal(err)
+	}
+	f.Write("edited", "by the command")
+	f.Write("new", "by the command")
+	un := start()
+	f.Do(func() {
+		if scopes := un.Load(); scopes[id] != all || !un.Covers("new") {
+			t.Errorf("the next run finds the commands %v, want the one in %v", scopes, all)
+		}
+	})
+	if err := un.Undo(t.Context(), id); err != nil {
+		t.Fatal(err)
+	}
+	if f.Read("edited") != "before" || f.Read("new") != "" || un.Has(t.Context(), id) {
+		t.Errorf("edited = %q, new = %q, want the state before the command, and no command left", f.Read("edited"), f.Read("new"))
+	}
+}

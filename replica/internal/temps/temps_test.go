@@ -1,0 +1,34 @@
+package temps
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"resonate/replica/internal/fixture"
+)
+
+// A fakeHost notes the last cause that it was given.
+type fakeHost struct{ cause error }
+
+func (*fakeHost) Unmark(string)        {}
+func (h *fakeHost) Failed(cause error) { h.cause = cause }
+
+func TestStrayIsArchivedWhenItIsDue(t *testing.T) {
+	f, host, full := fixture.New(t), new(fakeHost), errors.New("disk full")
+	m, temp := New(f.Folder, f.Loop, host), f.Folder.TempName()
+	f.Write(temp, "displaced")
+	f.Do(func() {
+		begun := time.Now()
+		m.Retry(temp, "f", full)
+		if m.Tend(begun); !m.IsPending(temp) || host.cause != full {
+			t.Errorf("before it is due: pending = %v, cause = %v, want true, %v", m.IsPending(temp), host.cause, full)
+		}
+		if m.Tend(time.Now().Add(retryInterval)); m.IsPending(temp) || host.cause != nil {
+			t.Errorf("when it is due: pending = %v, cause = %v, want false, nil", m.IsPending(temp), host.cause)
+		}
+	})
+	if kept := f.Folder.KeptVersions("f", 2); len(kept) != 1 || f.Read(kept[0].File) != "displaced" {
+		t.Errorf("the history has %v, want the displaced file", kept)
+	}
+}
