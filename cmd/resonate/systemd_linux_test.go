@@ -183,7 +183,7 @@ func TestServiceUnderSystemd(t *testing.T) {
 	u.want(0, "resonate service status -name my-notes", "^service +"+unit+`: active \(running\), enabled$`, "^daemon +alone, 1 file, 1 B$", "^logout +ends it")
 	u.want(0, "resonate service status -dir my+notes -json", `"active": "active"`, `"state": "alone"`)
 	u.want(0, "resonate service install -dir my+notes", "is enabled and active")
-	u.want(1, "resonate service install -dir my+notes -port 5", "it is there, and says something else than -port = 5")
+	u.want(1, "resonate service install -dir my+notes -port 5", "the file exists, and does not have -port = 5")
 
 	// What it is denied is denied, and its work is not.
 	pid := u.property(unit, "MainPID")
