@@ -25,6 +25,9 @@ func Base(before []*merkle.Entry, theirs *merkle.Entry) *merkle.Entry {
 		if content == nil || e.Kind != merkle.File || content.Kind != merkle.File || !content.Version.Vector.Covers(common) {
 			return nil
 		}
+		if movedOver(theirs, content) || movedOver(before[len(before)-1], content) {
+			return nil
+		}
 		if content == e {
 			return e
 		}
@@ -33,6 +36,12 @@ func Base(before []*merkle.Entry, theirs *merkle.Entry) *merkle.Entry {
 		return base
 	}
 	return nil
+}
+
+// movedOver reports whether e is another file with the content of base, that a user has renamed over it. A merge would
+// take it for unchanged, and drop the only name that it has left. A file that was edited back has a later mtime.
+func movedOver(e, base *merkle.Entry) bool {
+	return merkle.SameContent(e, base) && e.Version.Origin() != base.Version.Origin() && e.MTime <= base.MTime
 }
 
 // Related reports whether two versions may have a common ancestor: both include changes of the same node.

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -63,7 +64,7 @@ type cached struct {
 	proved  bool
 }
 
-// tendCache evicts files when they exceed the cache size.
+// tendCache downloads pinned files, and evicts others when they exceed the cache size.
 func (r *Replica) tendCache(now time.Time) {
 	r.still = r.still && r.catalog.DirtyCount() == 0
 	hasAll := func(p *peer) bool { return p.root == r.tree.Root().State }
@@ -71,12 +72,12 @@ func (r *Replica) tendCache(now time.Time) {
 		r.keeper.LimitCached(r.room)
 		r.roomDue = false
 	}
-	if !r.o.Lazy || r.o.CacheSize == 0 || r.still || r.proving || !r.scanned {
+	if !r.o.Lazy || r.o.CacheSize == 0 && len(r.pins) == 0 || r.still || r.proving || !r.scanned {
 		return
 	}
 	keepers := r.keepers()
 	if len(keepers) == 0 {
-		r.parts.Limit(r.o.CacheSize)
+		r.parts.Limit(cmp.Or(r.o.CacheSize, math.MaxInt64))
 		return // until one connects
 	}
 	due := r.counted.Add(max(countRest, scanRest*r.took))
@@ -88,8 +89,13 @@ func (r *Replica) tendCache(now time.Time) {
 		return
 	}
 	r.still, r.counted = true, now
+	for pin := range r.pins { // a rename may have brought files there
+		r.fetchPinned(pin)
+	}
 	list, here := r.evictable()
-	r.took = time.Since(now)
+	if r.took = time.Since(now); r.o.CacheSize == 0 {
+		return
+	}
 	for _, p := range r.paths.with(demanded) {
 		if in := p.first(); in != nil {
 			here += in.theirs.Size

@@ -158,6 +158,9 @@ func askAgainAfter(tries int, missed time.Duration) time.Duration {
 func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err error) {
 	data := j.Data
 	in.fetching, in.data, j.Data = false, nil, nil
+	if errors.Is(err, syncproto.ErrWrongHash) { // perhaps the list that was announced
+		in.blocks = nil
+	}
 	if j.IsLong() {
 		r.parts.Keep(j, err)
 		if err != nil {

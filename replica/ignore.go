@@ -188,7 +188,8 @@ func (r *Replica) unseenHere(c *change) bool {
 // agreeUnseen makes a plan for what is ignored here agreed, and leaves the disk alone.
 func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 	mine, rec := r.tree.Get(in.path), r.catalog.Record(in.path)
-	if r.isElsewhere(in.path) && plan.Copy == mine && mine.Version.Author == r.self {
+	loses := merkle.SameEntry(plan.Copy, mine) && mine != nil && reconcile.Concurrent(mine, in.theirs)
+	if loses && r.isElsewhere(in.path) && mine.Version.Author == r.self {
 		return // it may be a rename that no peer knows of yet
 	}
 	if plan = plan.LeftToOthers(in.theirs); plan.Entry == nil {

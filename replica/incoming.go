@@ -160,7 +160,7 @@ func (r *Replica) take(in *incoming) {
 	if n := len(queue); n > 0 {
 		last := queue[n-1]
 		switch order := in.theirs.Version.Vector.Compare(last.theirs.Version.Vector); {
-		case r.undoes(last):
+		case r.undoes(last), last.own && in.forgottenBy != nil:
 		case order == merkle.Same && in.theirs.Hash() == last.theirs.Hash(), order == merkle.Before:
 			last.acks = append(last.acks, in.acks...)
 			if order == merkle.Same {

@@ -225,8 +225,10 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		e := r.tree.Get(path)
 		rec := r.catalog.Record(path)
 		if e.Live() && e.Kind == merkle.File && rec != nil && rec.Blocks() == nil && e.Size > 0 {
-			list, _ := r.catalog.BlockList(path) // they lie under the old name there
-			rec.SetBlocks(list)
+			// The index has them under the old name. Those of a file that is not downloaded may be outdated.
+			if list, _ := r.catalog.BlockList(path); rec.Disk().Kind != 0 || list.Root() == e.Content {
+				rec.SetBlocks(list)
+			}
 		}
 		if e.Live() {
 			stood := r.tree.Get(there)
@@ -247,7 +249,6 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 	noteMovedFar(r, from, to)
 	r.rules.Forget(from)
 	r.rules.Forget(to)
-	r.fetchPinned(to) // it was on its way, or has moved into a pinned directory
 	return n
 }
 

@@ -155,7 +155,9 @@ func (r *Replica) fetchPinned(path string) {
 	if !r.isPinned(path) {
 		return
 	}
-	r.fetchAbsent(path)
+	if r.isElsewhere(path) {
+		r.fetchAbsent(path)
+	}
 	for at := range r.tree.All(path) {
 		if r.isElsewhere(at) {
 			r.fetchAbsent(at)

@@ -142,9 +142,11 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		if plan := reconcile.Merge(c.path, e, in.theirs); plan.Copy != nil || plan.Entry != nil && r.redressed(c.path, in.theirs) {
 			in.hurry()
 			in.after = time.Time{} // others wait for the lock
-			return &rebase{
-				c: c, in: in, base: r.bases.Common(c.path, in.theirs), plan: plan, since: now, tries: in.tries, attrs: *c.attrs,
+			base := r.bases.Common(c.path, in.theirs)
+			if base != nil && base.Content == c.attrs.Content && c.renamedOver(r.at(c.path), r.catalog.CurrentDisk(c.path)) {
+				base = nil // another file, which must not pass for unchanged
 			}
+			return &rebase{c: c, in: in, base: base, plan: plan, since: now, tries: in.tries, attrs: *c.attrs}
 		}
 	}
 	return nil
