@@ -20,7 +20,8 @@ type download struct {
 
 // became reports whether st describes that version. Any other must not be mixed with what was read of it.
 func (d *download) became(st *unix.Statx_t) bool {
-	return st.Size == d.stat.Size && st.Mtime.Sec == d.stat.Mtime.Sec
+	sameTime := st.Mtime.Sec == d.stat.Mtime.Sec && (!isFar(st) || st.Mtime.Nsec == d.stat.Mtime.Nsec) // a disk may round it
+	return st.Size == d.stat.Size && sameTime
 }
 
 // openComing opens a file that is not downloaded, before all of it is there. It returns nil if the file is in the store.

@@ -108,7 +108,9 @@ func (d directory) enter(name string, st *unix.Statx_t, kept bool, out *fuse.Ent
 	if before := d.child(name); before != nil && d.m.o.Far != nil {
 		before.mu.Lock()
 		is, _, _ := before.lastSeen()
-		before.adopt(is, st)
+		if f := before.file; !before.adopt(is, st) && f != nil && f.coming != nil && is == identityOf(st) {
+			d.m.nodes.detach(before) // its readers go on with the old version, and new ones get another node
+		}
 		before.mu.Unlock()
 	}
 	child := d.m.nodes.refer(d.m, identityOf(st), d.m.numberOf(st), d.node, name)

@@ -141,6 +141,13 @@ func (t *table) unlist(n *node) {
 	}
 }
 
+// detach is unlist for a caller that does not hold the mutex.
+func (t *table) detach(n *node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unlist(n)
+}
+
 // link notes that n was seen under a name.
 func (t *table) link(n, parent *node, name string) {
 	if n.parent != parent || n.name != name {

@@ -50,8 +50,8 @@ func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, by reconcile.Autho
 
 // finish makes what was put in place the agreed version.
 func (r *Replica) finish(in *incoming, e *merkle.Entry) {
-	h := r.at(in.path).held
-	if h != nil && h.debris && e.Live() || r.crash.Replaces(e, r.tree.Get(in.path)) {
+	h, before := r.at(in.path).held, r.tree.Get(in.path)
+	if h != nil && h.debris && e.Live() || r.crash.Replaces(e, before) {
 		r.crash.Report(in.path, crash.Debris)
 	}
 	if h != nil {
@@ -68,7 +68,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.agree(in.path, e, from)
 	}
 	if r.at(in.path).is(missed) {
-		r.endMisses(in.path, e)
+		r.endMisses(in.path, before, e)
 	}
 	if in.hint != 0 && e.IsDir() {
 		r.hint(in.path, in.hint)

@@ -72,7 +72,7 @@ func (r *Replica) tendCache(now time.Time) {
 		r.keeper.LimitCached(r.room)
 		r.roomDue = false
 	}
-	if !r.o.Lazy || r.o.CacheSize == 0 && len(r.pins) == 0 || r.still || r.proving || !r.scanned {
+	if !r.o.Lazy || r.o.CacheSize == 0 && r.pins.Len() == 0 || r.still || r.proving || !r.scanned {
 		return
 	}
 	keepers := r.keepers()
@@ -89,30 +89,43 @@ func (r *Replica) tendCache(now time.Time) {
 		return
 	}
 	r.still, r.counted = true, now
-	for pin := range r.pins { // a rename may have brought files there
+	r.pins.Follow(r.tree, now)
+	for _, pin := range r.pins.List() { // a rename may have brought files there
 		r.fetchPinned(pin)
 	}
 	list, here := r.evictable()
 	if r.took = time.Since(now); r.o.CacheSize == 0 {
 		return
 	}
+	most := min(r.o.CacheSize, here+spareRoom(r.root, r.o.DiskReserve))
 	for _, p := range r.paths.with(demanded) {
 		if in := p.first(); in != nil {
 			here += in.theirs.Size
 		}
 	}
-	here += r.parts.Limit(max(r.o.CacheSize-here, r.o.CacheSize/4))
-	r.room, r.roomDue = r.o.CacheSize-here, true
+	here += r.parts.Limit(max(most-here, most/4, 0))
+	r.room, r.roomDue = most-here, true
 	r.loop.WakeIn(0)
-	if here <= r.o.CacheSize {
+	if here <= most {
 		return
 	}
-	list = oldest(list, here-r.o.CacheSize+r.o.CacheSize/10) // some more, so that the next file finds room
+	list = oldest(list, here-most+most/10) // some more, so that the next file finds room
 	if len(list) == 0 {
 		return // until something changes
 	}
 	r.proving = true
 	r.loop.Go(func() { r.makeRoom(keepers, list) })
+}
+
+// spareRoom returns how many more bytes the cache may take of the disk, or a negative number. It leaves a reserve free,
+// which is at most a quarter of the disk.
+func spareRoom(root *beneath.Root, reserve int64) int64 {
+	free, err := root.Free()
+	capacity, capErr := root.Capacity()
+	if err != nil || capErr != nil || capacity == 0 { // some file systems do not know
+		return math.MaxInt64 / 2
+	}
+	return int64(min(free, math.MaxInt64/2)) - min(reserve, int64(capacity/4))
 }
 
 // makeRoom evicts the files that a peer proves to have. It runs beside the loop, and hands the loop a few at a time.

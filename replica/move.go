@@ -245,7 +245,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		}
 		r.relocateMarks(path, there)
 	}
-	r.movePins(from, to)
+	r.pins.Move(from, to, r.tree.Get(to).IsDir())
 	noteMovedFar(r, from, to)
 	r.rules.Forget(from)
 	r.rules.Forget(to)

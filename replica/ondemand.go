@@ -14,6 +14,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/pins"
 )
 
 // With -lazy a file is fetched when a program reads it through the mount. Until then it is elsewhere: it is agreed, but
@@ -22,7 +23,7 @@ import (
 
 // demanding is the loop's state of files that programs wait for.
 type demanding struct {
-	pins map[string]bool        // what the user wants here always
+	pins *pins.Set
 	lazy map[merkle.NodeID]bool // members that do not keep everything either, as they have told
 }
 
@@ -38,6 +39,11 @@ func (d *demanding) init() {
 	d.lazy = make(map[merkle.NodeID]bool)
 }
 
+func (r *Replica) loadPins() (err error) {
+	r.pins, err = pins.Load(r.folder.State, r.log)
+	return err
+}
+
 // ErrElsewhere is what Fetch returns if no node that has the file can be reached.
 var ErrElsewhere = errors.New("its content is on other machines, none of which can be reached")
 
@@ -51,7 +57,7 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 		return false
 	}
 	_, name := merkle.SplitPath(path)
-	return !folder.RulesDependOn(name) && !r.isPinned(path)
+	return !folder.RulesDependOn(name) && !r.pins.Covers(path)
 }
 
 // isElsewhere tells whether the content of a path is on other machines alone, and may stay there.
@@ -122,7 +128,7 @@ func (r *Replica) endDemand(path string, err error) {
 	if err == nil {
 		return
 	}
-	if !r.at(path).is(onHold) {
+	if !r.at(path).is(onHold) && !r.pins.Covers(path) {
 		r.withdraw(path)
 	}
 	r.problem(path, "", "")
@@ -164,8 +170,11 @@ func (r *Replica) askedInVain(path string) {
 }
 
 // endMisses is called when a version was applied to a path that peers have asked for in vain.
-func (r *Replica) endMisses(path string, e *merkle.Entry) {
-	if !e.Live() && r.at(path).misses > triesToTell-vainTries { // a peer that finds the content asks less often
+func (r *Replica) endMisses(path string, before, e *merkle.Entry) {
+	// A peer that gives a version up puts back what was there. One that finds the content asks less often.
+	origin := e.Version.Origin()
+	undone := !e.Live() || before != nil && !merkle.SameContent(before, e) && before.Version.Vector.Of(origin.Node) >= origin.Stamp
+	if undone && r.at(path).misses > triesToTell-vainTries {
 		r.repeatRename(path)
 	}
 	r.paths.setMisses(path, 0)

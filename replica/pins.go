@@ -4,131 +4,53 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"maps"
-	"os"
-	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
+	"time"
 
 	"resonate/control"
-	"resonate/durable"
-	"resonate/folder"
 	"resonate/merkle"
 )
 
-// What is pinned is always on the disk of a lazy node, with all that lies below: it comes at once, and never goes. That
-// is the user's word, and so it outlives the process.
-
-// pinsFile has a line for each path that is pinned, quoted as in Go, in the node's state directory.
-const pinsFile = "pinned"
-
-// loadPins takes over what an earlier run was told.
-func (r *Replica) loadPins() error {
-	r.pins = make(map[string]bool)
-	text, err := os.ReadFile(filepath.Join(r.folder.State, pinsFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read what is pinned: %w", err)
-	}
-	for line := range strings.Lines(string(text)) {
-		if path, err := strconv.Unquote(strings.TrimSuffix(line, "\n")); err == nil {
-			r.pins[path] = true
-		}
-	}
-	return nil
-}
-
-func savePins(state string, pins map[string]bool) error {
-	var text strings.Builder
-	for _, path := range slices.Sorted(maps.Keys(pins)) {
-		text.WriteString(strconv.Quote(path) + "\n")
-	}
-	if err := durable.ReplaceFile(filepath.Join(state, pinsFile), []byte(text.String())); err != nil {
-		return fmt.Errorf("save the pins: %w", err)
-	}
-	return nil
-}
-
-// movePins has the pins at and below from follow a rename. A file's old name stays pinned, too: editors save by renaming
-// the file away, and writing a new one.
-func (r *Replica) movePins(from, to string) {
-	moved := slices.DeleteFunc(slices.Collect(maps.Keys(r.pins)), func(pin string) bool { return !folder.Below(from)(pin) })
-	if len(moved) == 0 {
-		return
-	}
-	for _, pin := range moved {
-		if r.pins[to+pin[len(from):]] = true; r.tree.Get(to).IsDir() {
-			delete(r.pins, pin)
-		}
-	}
-	if err := savePins(r.folder.State, r.pins); err != nil {
-		r.log.Warn("a pin follows a rename only until the next start", "path", to, "cause", err)
-	}
-}
-
-// isPinned tells whether a path is pinned, or a directory above it.
-func (r *Replica) isPinned(path string) bool {
-	if len(r.pins) == 0 {
-		return false
-	}
-	for ; path != ""; path, _ = merkle.SplitPath(path) {
-		if r.pins[path] {
-			return true
-		}
-	}
-	return r.pins[""]
-}
-
 // Pinned implements control.Pinner.
 func (r *Replica) Pinned(ctx context.Context) (paths []string, err error) {
-	err = r.loop.Do(ctx, func() { paths = slices.Sorted(maps.Keys(r.pins)) })
+	err = r.loop.Do(ctx, func() { paths = r.pins.List() })
 	return paths, err
 }
 
 // Pin implements control.Pinner.
 func (r *Replica) Pin(ctx context.Context, paths []string) (int, error) {
-	return r.changePins(ctx, paths, func(pins map[string]bool, path string) error {
+	return r.changePins(ctx, paths, true, func(path string) error {
 		if path != "" && !r.tree.Get(path).Live() && !r.tree.HasLive(path) && !r.at(path).is(unpublished) {
 			return fmt.Errorf("%s: %w", path, control.ErrNotFound)
 		}
-		pins[path] = true
 		return nil
 	})
 }
 
 // Unpin implements control.Pinner.
 func (r *Replica) Unpin(ctx context.Context, paths []string) (int, error) {
-	return r.changePins(ctx, paths, func(pins map[string]bool, path string) error {
-		if !pins[path] && r.isPinned(path) {
+	return r.changePins(ctx, paths, false, func(path string) error {
+		if !r.pins.Has(path) && r.pins.Covers(path) {
 			return fmt.Errorf("%s is pinned with a directory above it: unpin that: %w", path, control.ErrBadArgument)
 		}
-		delete(pins, path)
 		return nil
 	})
 }
 
-// changePins changes what is pinned, all of it or nothing, and tells by how many paths.
-func (r *Replica) changePins(ctx context.Context, paths []string, change func(pins map[string]bool, path string) error) (n int, err error) {
+// changePins pins or unpins paths if all pass a check, and returns how many have changed.
+func (r *Replica) changePins(ctx context.Context, paths []string, pinned bool, check func(string) error) (n int, err error) {
 	doErr := r.loop.Do(ctx, func() {
 		if !r.o.Lazy {
 			err = fmt.Errorf("everything is on this disk, as the daemon runs without -lazy: %w", control.ErrBadArgument)
 			return
 		}
-		pins := maps.Clone(r.pins)
 		for _, path := range paths {
-			if err = change(pins, path); err != nil {
+			if err = check(path); err != nil {
 				return
 			}
 		}
-		if err = savePins(r.folder.State, pins); err != nil {
-			return
-		}
-		n = max(len(pins)-len(r.pins), len(r.pins)-len(pins))
-		r.pins, r.still = pins, false
+		n, err = r.pins.Change(paths, pinned)
+		r.pins.Follow(r.tree, time.Now())
+		r.still = false
 		for _, path := range paths {
 			r.fetchPinned(path)
 		}
@@ -143,7 +65,7 @@ func (r *Replica) Whereabouts(path string) string {
 		switch {
 		case r.isElsewhere(path): // also what is pinned, until it has come
 			where = "elsewhere"
-		case r.isPinned(path):
+		case r.pins.Covers(path):
 			where = "pinned"
 		}
 	})
@@ -152,7 +74,7 @@ func (r *Replica) Whereabouts(path string) string {
 
 // fetchPinned has all that is pinned at and below a path come, as far as it is elsewhere.
 func (r *Replica) fetchPinned(path string) {
-	if !r.isPinned(path) {
+	if !r.pins.Covers(path) {
 		return
 	}
 	if r.isElsewhere(path) {
@@ -170,7 +92,7 @@ func (r *Replica) onDemand() *control.OnDemand {
 	if !r.o.Lazy {
 		return nil
 	}
-	out := &control.OnDemand{CacheSize: r.o.CacheSize, Pinned: len(r.pins)}
+	out := &control.OnDemand{CacheSize: r.o.CacheSize, Pinned: r.pins.Len()}
 	out.PartialBytes, out.HistoryBytes = r.parts.Bytes(), r.keeper.CachedBytes()
 	for _, p := range r.paths.with(demanded) {
 		if in := p.first(); in != nil && in.job.IsLong() {

@@ -63,7 +63,7 @@ func (r *Replica) fits(ctx context.Context, path string, size int64) bool {
 		return false
 	}
 	pinned := false
-	return r.o.CacheSize == 0 || size <= r.o.CacheSize || r.loop.Do(ctx, func() { pinned = r.isPinned(path) }) != nil || pinned
+	return r.o.CacheSize == 0 || size <= r.o.CacheSize || r.loop.Do(ctx, func() { pinned = r.pins.Covers(path) }) != nil || pinned
 }
 
 // newComing returns a Coming that is not fetched.

@@ -169,9 +169,9 @@ func (t *taken) renameFile(by reconcile.Author) error {
 	}
 	_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
 	if t.via != "" {
-		r.movePins(to, from)
+		r.pins.Move(to, from, r.tree.Get(from).IsDir())
 	}
-	r.movePins(from, to)
+	r.pins.Move(from, to, r.tree.Get(to).IsDir())
 	for _, path := range []string{to, from} {
 		r.look(path, false)
 		r.resume(path)

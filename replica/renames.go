@@ -121,7 +121,7 @@ func (r *Replica) renameLocked(ctx context.Context, from, to string) error {
 	if h.grant != nil {
 		defer r.loop.Post(h.drop) // the rename is published when it returns
 	}
-	return r.Rename(ctx, from, to)
+	return r.RenameOver(ctx, from, to)
 }
 
 // repeatTime is how long a repeated rename waits for its locks.

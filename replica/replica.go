@@ -256,6 +256,7 @@ func Open(o Options) (*Replica, error) {
 		r.closeFiles()
 		return nil, err
 	}
+	r.pins.Follow(r.tree, time.Now()) // before any peer has renamed their files
 	return r, nil
 }
 

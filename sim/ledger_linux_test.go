@@ -322,6 +322,9 @@ func (l *ledger) forgive(n *node, before listing) {
 		}
 	}
 	left, kept := after.lines(), l.keptLines()
+	if slices.Contains(l.restored, n) && l.c.hasLazy() { // a lazy node may know of a later move, without its content
+		left = nil
+	}
 	for path, f := range before {
 		rewritten := slices.ContainsFunc(l.deeds, func(d *deed) bool { return d.node == n && d.inPlace == f.content })
 		for line := range (listing{path: f}).lines() {

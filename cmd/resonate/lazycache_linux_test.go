@@ -79,7 +79,7 @@ func openInMount(t *testing.T, d *daemon, name string) *os.File {
 func TestLazyReadsMoreThanTheCache(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
-	c, _, lazy := besideFull(t, func(dir string) {
+	c, full, lazy := besideFull(t, func(dir string) {
 		putNoise(t, filepath.Join(dir, "film"), 1, *filmSize)
 		putNoise(t, filepath.Join(dir, "moved"), 2, 8<<20+*filmCache)
 		putNoise(t, filepath.Join(dir, "deleted"), 3, 8<<20+*filmCache)
@@ -97,6 +97,14 @@ func TestLazyReadsMoreThanTheCache(t *testing.T) {
 	c.settled()
 	wantNoise(t, moved, 2, 8<<20+*filmCache, func() {})
 	wantNoise(t, deleted, 3, 8<<20+*filmCache, func() {})
+
+	// The old version is still open. A new reader must not get it.
+	putNoise(t, filepath.Join(full.dir, "moved2"), 4, 8<<20+*filmCache)
+	c.settled()
+	if _, err := moved.ReadAt(make([]byte, 1), 0); err != nil && !errors.Is(err, syscall.EIO) {
+		t.Error(err)
+	}
+	wantNoise(t, openInMount(t, lazy, "moved2"), 4, 8<<20+*filmCache, func() {})
 }
 
 // TestLazyCacheBoundsTheHistory has a peer replace a cached file again and again. An older version that only this
