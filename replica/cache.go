@@ -110,3 +110,20 @@ func publishElsewhere(r *Replica, path string, attrs *merkle.Attributes) bool {
 	}
 	return true
 }
+
+// followedName returns the name that a deletion waits for, or "". A peer has renamed a file that is open here, and the
+// new name is not downloaded. The open file can only follow to a file on the disk, so this starts that download.
+func followedName(r *Replica, p *putting) string {
+	if !r.o.Lazy || time.Since(p.in.came) > maxArrival {
+		return ""
+	}
+	to := arrivedAs(r, p.in.path, p.entry)
+	if to == "" || !r.isElsewhere(to) || !r.root.InUse(p.in.path) {
+		return ""
+	}
+	if r.at(to).demand == nil {
+		r.paths.setDemand(to, &demand{since: time.Now(), over: make(chan struct{})})
+		r.loop.WakeIn(0)
+	}
+	return to
+}

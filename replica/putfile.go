@@ -313,6 +313,9 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 	if err := r.notBusy(p.in, path); err != nil {
 		return err
 	}
+	if to := followedName(r, p); to != "" {
+		return waitError{to}
+	}
 	if p.in.away == "" {
 		p.in.away = r.tempAt(path)
 	}

@@ -39,9 +39,12 @@ func TestMountModelLazy(t *testing.T) {
 			b.args = []string{"-mount", "auto", "-lazy", "-cache-size", "1"}
 			b.startMounted()
 			m := &model{t: t, c: c, local: t.TempDir(), random: rand.New(rand.NewPCG(seed, 0)), lazy: true}
+			for _, root := range []string{c.daemons[0].dir, m.local} {
+				putFiles(t, root, map[string]string{"f": "1", "g": "22", "d/f": "333", "d/g": "4444", "e/f": "55555", "e/g": "666666"})
+			}
 			m.meet()
 			defer m.closeAll()
-			for range *modelSteps {
+			for range *modelSteps / 3 { // they take longer
 				m.lazyStep()
 			}
 			m.closeAll()
@@ -57,16 +60,17 @@ func TestMountModelLazy(t *testing.T) {
 
 func (m *model) lazyStep() {
 	full, lazy := m.c.daemons[0], m.c.daemons[lazyNode]
-	switch draw := m.random.IntN(200); {
-	case draw < 8 && m.offline:
+	switch draw := m.random.IntN(100); {
+	case draw < 4 && m.offline:
 		m.comeBack()
 	case draw < 2:
+		m.awaitEviction()
 		m.closeAt(0)
 		m.unlockAll()
 		m.calls = append(m.calls, "a goes away")
 		[]func(){full.stop, full.kill}[draw]()
 		m.offline = true
-	case draw == 8:
+	case draw == 4:
 		m.closeAt(lazyNode)
 		m.unlockAll()
 		m.calls = append(m.calls, "b is killed")
@@ -74,11 +78,11 @@ func (m *model) lazyStep() {
 		if lazy.startMounted(); !m.offline {
 			m.meet()
 		}
-	case draw < 12 && !m.offline:
+	case draw < 7 && !m.offline:
 		m.awaitEviction()
-	case draw < 30:
+	case draw < 22:
 		m.renameInLazy()
-	case draw < 40:
+	case draw < 27:
 		m.compareNames()
 	default:
 		m.step()

@@ -196,3 +196,25 @@ func TestLazyFailedRenameKeepsTarget(t *testing.T) {
 		})
 	}
 }
+
+// TestLazyOpenFileFollowsPeersRename has a peer rename an open file over one that is not downloaded.
+func TestLazyOpenFileFollowsPeersRename(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	c, full, lazy := besideFull(t, func(dir string) { putFiles(t, dir, map[string]string{"open": "one", "far": "other"}) })
+	f, err := os.OpenFile(filepath.Join(lazy.mount(), "open"), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err := os.Rename(filepath.Join(full.dir, "open"), filepath.Join(full.dir, "far")); err != nil {
+		t.Fatal(err)
+	}
+	c.settled()
+	_, err = f.WriteString(" more")
+	if err := errors.Join(err, f.Sync()); err != nil {
+		t.Fatal(err)
+	}
+	c.settled()
+	lazy.mustPrint("far one more", "cd '"+full.dir+"'; echo * $(cat far)")
+}
