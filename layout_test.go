@@ -436,9 +436,9 @@ func TestFilesAndFunctionsCanBeReadInOneSitting(t *testing.T) {
 // The size of package replica and of its main type. These limits may only be lowered: a new feature gets a package of
 // its own below replica/internal.
 const (
-	maxReplicaLines   = 23774 // without tests
-	maxReplicaMethods = 897
-	maxReplicaFields  = 152 // with those of embedded structs
+	maxReplicaLines   = 23254 // without tests
+	maxReplicaMethods = 880
+	maxReplicaFields  = 144 // with those of embedded structs
 )
 
 func TestReplicaDoesNotGrow(t *testing.T) {
