@@ -25,7 +25,7 @@ type caching struct {
 	still   bool      // nothing was put here since the last count
 	counted time.Time // the time of that count
 	took    time.Duration
-	after   time.Time // not to be counted again before
+	after   time.Time // no file is evicted before; zero: at any time
 	room    int64     // what that count has left for old versions
 	roomDue bool      // the history has yet to be told
 	proving bool      // peers are being asked to prove that they have the files to evict
@@ -67,6 +67,11 @@ type cached struct {
 // tendCache downloads pinned files, and evicts others when they exceed the cache size.
 func (r *Replica) tendCache(now time.Time) {
 	r.still = r.still && r.catalog.DirtyCount() == 0
+	if !r.after.IsZero() && !now.Before(r.after) {
+		r.still, r.after = false, time.Time{}
+	} else if !r.after.IsZero() {
+		r.loop.WakeIn(r.after.Sub(now))
+	}
 	hasAll := func(p *peer) bool { return p.root == r.tree.Root().State }
 	if r.still && r.roomDue && slices.ContainsFunc(r.keepers(), hasAll) { // so no peer needs this history
 		r.keeper.LimitCached(r.room)
@@ -80,11 +85,7 @@ func (r *Replica) tendCache(now time.Time) {
 		r.parts.Limit(cmp.Or(r.o.CacheSize, math.MaxInt64))
 		return // until one connects
 	}
-	due := r.counted.Add(max(countRest, scanRest*r.took))
-	if r.after.After(due) {
-		due = r.after
-	}
-	if wait := due.Sub(now); wait > 0 {
+	if wait := max(countRest, scanRest*r.took) - now.Sub(r.counted); wait > 0 {
 		r.loop.WakeIn(wait)
 		return
 	}
@@ -106,7 +107,7 @@ func (r *Replica) tendCache(now time.Time) {
 	here += r.parts.Limit(max(most-here, most/4, 0))
 	r.room, r.roomDue = most-here, true
 	r.loop.WakeIn(0)
-	if here <= most {
+	if here <= most || !r.after.IsZero() {
 		return
 	}
 	list = oldest(list, here-most+most/10) // some more, so that the next file finds room
