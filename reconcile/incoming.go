@@ -33,7 +33,7 @@ func (f *Facts) receive() Step {
 		return wait(ForCommand)
 	case f.Fenced:
 		return wait(ForFence)
-	case f.undoes() && t.Lost && f.Node.Complete: // no node has the synced content any more
+	case f.undoes() && t.Lost && f.Node.Complete, f.Held == Undoing && t.Sourceless: // no node has the synced content any more
 		return do(DoRelease)
 	case t.Awaits != "":
 		return waitAt(t.Awaits)

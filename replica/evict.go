@@ -98,7 +98,7 @@ func (r *Replica) tendCache(now time.Time) {
 	if r.took = time.Since(now); r.o.CacheSize == 0 {
 		return
 	}
-	most := min(r.o.CacheSize, here+spareRoom(r.root, r.o.DiskReserve))
+	most := min(r.o.CacheSize, here+r.keeper.Spare())
 	for _, p := range r.paths.with(demanded) {
 		if in := p.first(); in != nil {
 			here += in.theirs.Size
@@ -116,17 +116,6 @@ func (r *Replica) tendCache(now time.Time) {
 	}
 	r.proving = true
 	r.loop.Go(func() { r.makeRoom(keepers, list) })
-}
-
-// spareRoom returns how many more bytes the cache may take of the disk, or a negative number. It leaves a reserve free,
-// which is at most a quarter of the disk.
-func spareRoom(root *beneath.Root, reserve int64) int64 {
-	free, err := root.Free()
-	capacity, capErr := root.Capacity()
-	if err != nil || capErr != nil || capacity == 0 { // some file systems do not know
-		return math.MaxInt64 / 2
-	}
-	return int64(min(free, math.MaxInt64/2)) - min(reserve, int64(capacity/4))
 }
 
 // makeRoom evicts the files that a peer proves to have. It runs beside the loop, and hands the loop a few at a time.

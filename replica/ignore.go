@@ -188,8 +188,13 @@ func (r *Replica) unseenHere(c *change) bool {
 // agreeUnseen makes a plan for what is ignored here agreed, and leaves the disk alone.
 func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 	mine, rec := r.tree.Get(in.path), r.catalog.Record(in.path)
-	loses := merkle.SameEntry(plan.Copy, mine) && mine != nil && reconcile.Concurrent(mine, in.theirs)
-	if loses && r.isElsewhere(in.path) && mine.Version.Author == r.self {
+	switch {
+	case plan.Copy == nil || !merkle.SameEntry(plan.Copy, mine) || !r.isElsewhere(in.path):
+	case !reconcile.Concurrent(mine, in.theirs): // a save that a disk has lost: perhaps no other node knows of it
+		if r.tree.Get(plan.CopyPath) == nil {
+			r.agree(plan.CopyPath, plan.Copy, nil)
+		}
+	case mine.Version.Author == r.self:
 		return // it may be a rename that no peer knows of yet
 	}
 	if plan = plan.LeftToOthers(in.theirs); plan.Entry == nil {

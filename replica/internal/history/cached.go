@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -58,6 +59,15 @@ func (k *Keeper) CachedBytes() int64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.cached.bytes
+}
+
+// Spare returns how many bytes of the disk are free beyond the reserve. It is negative if the reserve is not free.
+func (k *Keeper) Spare() int64 {
+	free, capacity, err := k.space()
+	if err != nil || capacity == 0 { // some file systems do not know
+		return math.MaxInt64 / 2
+	}
+	return min(free, math.MaxInt64/2) - min(k.bounds.Reserve, capacity/4)
 }
 
 func (k *Keeper) cachedName() string { return filepath.Join(k.folder.State, cachedFile) }
