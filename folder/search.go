@@ -3,30 +3,29 @@ package folder
 import (
 	"context"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"resonate/control"
 	"resonate/merkle"
 )
 
-// relistTime is how long a HistorySearch uses one listing of the history. Very many files may be looked for at once.
-const relistTime = 2 * time.Second
-
 // A HistorySearch finds files in the history by their content. It reads only those of the right size, and each once.
 // The zero value is ready, and safe for concurrent use.
 type HistorySearch struct {
-	mu     sync.Mutex
-	listed time.Time
-	unread map[int64][]string     // by size
-	read   map[string]merkle.Hash // by file
-	files  map[merkle.Hash]string
+	mu       sync.Mutex
+	listings atomic.Uint64          // how many have begun
+	unread   map[int64][]string     // by size
+	read     map[string]merkle.Hash // by file
+	files    map[merkle.Hash]string
 }
 
 // Find returns a whole file in the history that has a content, and its blocks; "" if there is none.
 func (s *HistorySearch) Find(ctx context.Context, fo *Folder, size int64, content merkle.Hash) (string, merkle.BlockList) {
+	before := s.listings.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.files[content] == "" && time.Since(s.listed) > relistTime {
+	// The file may just have come to the history. Calls that wait at the same time share one listing.
+	if s.files[content] == "" && s.listings.Load() == before {
 		s.list(fo)
 	}
 	for s.files[content] == "" && len(s.unread[size]) > 0 && ctx.Err() == nil {
@@ -49,6 +48,7 @@ func (s *HistorySearch) Find(ctx context.Context, fo *Folder, size int64, conten
 }
 
 func (s *HistorySearch) list(fo *Folder) {
+	s.listings.Add(1)
 	before := s.read
 	s.unread, s.read, s.files = make(map[int64][]string), make(map[string]merkle.Hash), make(map[merkle.Hash]string)
 	_ = fo.Kept("", func(k control.Kept) error { // what cannot be listed is not found
@@ -59,5 +59,4 @@ func (s *HistorySearch) list(fo *Folder) {
 		}
 		return nil
 	})
-	s.listed = time.Now()
 }
