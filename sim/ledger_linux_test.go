@@ -294,7 +294,9 @@ func (l *ledger) doubtAll(n *node) {
 func (l *ledger) distrust(n *node, underWay ...*deed) {
 	l.distrusted = append(l.distrusted, n)
 	for _, d := range slices.Concat(l.deeds, underWay) {
-		if d.node == n {
+		// Once is enough: a daemon on a full disk may be restarted a hundred times.
+		doubted := func(e *deed) bool { return e.node == n && e.doubtful && slices.Equal(e.paths, d.paths) }
+		if d.node == n && !slices.ContainsFunc(l.deeds, doubted) {
 			l.deeds = append(l.deeds, l.newDeed(n, d.paths))
 		}
 	}
