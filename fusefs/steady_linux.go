@@ -13,8 +13,8 @@ import (
 	"resonate/fusefs/internal/shown"
 )
 
-// With a Far, programs must not see downloads and evictions. The folder announces them (see Cache), and the mount carries
-// the attributes that it has shown over to the new state of the file and of its directory.
+// With a Far, programs must not see downloads and evictions. The folder announces them (see Cache), and the mount
+// carries the attributes that it has shown over to the new state of the file and of its directory.
 //
 // Without an entry in the table, the inode number of a file is a hash. That is so for files in the store, too: the disk
 // reuses the inode of an evicted file, whose number is still shown.
@@ -326,8 +326,8 @@ func (n *node) changedFar(before *unix.Statx_t) {
 	s.put(&st, a)
 }
 
-// takeOver gives n the identity of a file that is not downloaded. A node that has it is left from an earlier file of that
-// name. The caller holds the mutex of n.
+// takeOver gives n the identity of a file that is not downloaded. A node that has it is left from an earlier file of
+// that name. The caller holds the mutex of n.
 func (n *node) takeOver(is identity) {
 	t := &n.m.nodes
 	t.mu.Lock()

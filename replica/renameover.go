@@ -14,11 +14,11 @@ import (
 )
 
 // This file has the mount's renames onto a name that is taken, where one side is not downloaded. Each waits until it can
-// be done within one call of the loop, so a rename that fails has changed nothing. A kill in the middle loses no content:
-// at worst a replaced file is in the history already, or there is a conflict copy or a temporary name.
+// be done within one call of the loop, so a rename that fails has changed nothing. A kill in the middle loses no
+// content: at worst a replaced file is in the history already, or there is a conflict copy or a temporary name.
 
-// RenameOver is Rename for a caller with a Hold. The target may exist. It returns errors.ErrUnsupported if the source has
-// to be downloaded and renamed on the disk.
+// RenameOver is Rename for a caller with a Hold. The target may exist. It returns errors.ErrUnsupported if the source
+// has to be downloaded and renamed on the disk.
 func (r *Replica) RenameOver(ctx context.Context, from, to string) error {
 	return (&taken{r: r, from: from, to: to}).run(ctx)
 }

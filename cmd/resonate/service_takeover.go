@@ -39,7 +39,7 @@ func (o serviceOptions) takeFrom(ctx context.Context, v served, systemd *service
 	return running.PID, adoptFlags(o.settings, args[1:], dir)
 }
 
-// adoptFlags takes over the settings of the command line of a daemon that runs in dir, but for those that were given here.
+// adoptFlags takes over the settings of the command line of a daemon that runs in dir, except those given here.
 func adoptFlags(s *config.Settings, args []string, dir string) error {
 	table := commands()
 	name, rest := splitCommand(args, table)
