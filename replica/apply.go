@@ -338,7 +338,7 @@ func remedyFor(err error) string {
 		return "repair the .resonateignore above it; it is tried again by itself"
 	case errors.Is(err, folder.ErrNoSymlinks):
 		return "put a copy of what it leads to in its place, or leave it: everything else is synchronised all the same"
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case noRoom(err):
 		return "free some space; it is tried again by itself"
 	case errors.Is(err, fs.ErrPermission):
 		return "make the directory writable for this user; it is tried again by itself"

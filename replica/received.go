@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"syscall"
 
 	"resonate/control"
 	"resonate/folder"
@@ -102,7 +101,7 @@ func (w *Received) Discard() {
 
 // ofScript is an error of the file system as scripts can tell it from others.
 func ofScript(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if noRoom(err) {
 		return fmt.Errorf("%w: %w", control.ErrNoSpace, err)
 	}
 	return err

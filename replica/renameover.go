@@ -23,7 +23,7 @@ func (r *Replica) RenameOver(ctx context.Context, from, to string) error {
 	return (&taken{r: r, from: from, to: to}).run(ctx)
 }
 
-// Exchange swaps two paths, like RenameOver. via is a free name, which directories pass through. The caller has its lock.
+// Exchange swaps two paths, like RenameOver. via is a free name, which directories pass through. The caller locks it.
 func (r *Replica) Exchange(ctx context.Context, a, b, via string) error {
 	return (&taken{r: r, from: a, to: b, via: via}).run(ctx)
 }

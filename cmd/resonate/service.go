@@ -142,7 +142,7 @@ func (v served) systemd(ctx context.Context) (*service.Systemd, error) {
 	} {
 		if row.mine != row.theirs {
 			return nil, failure.New("", fmt.Errorf("%s leads to %s here, and to %s for services", row.name, display.Name(row.mine), display.Name(row.theirs)),
-				"unset it, or set it for services, too: in ~/.config/environment.d/resonate.conf, and log in anew")
+				"unset it, or set it for services, too: in ~/.config/environment.d/resonate.conf, and log in again")
 		}
 	}
 	return s, nil

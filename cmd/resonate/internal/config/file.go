@@ -101,7 +101,7 @@ func (f File) read() (string, []Problem) {
 func (f File) decode(saved []byte) (string, []Problem) {
 	text, sure := folder.DecodeText(saved)
 	if !sure {
-		return "", []Problem{{file: f.Path, Cause: "some of it is in UTF-16 and some is not: save it anew, in UTF-8"}}
+		return "", []Problem{{file: f.Path, Cause: "some of it is in UTF-16 and some is not: save it again, in UTF-8"}}
 	}
 	number := 0
 	for line := range bytes.Lines(text) {

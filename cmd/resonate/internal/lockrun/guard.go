@@ -197,7 +197,7 @@ func Run(ctx context.Context, g *Guard, q control.LockRequest, granted func(cont
 	}
 	granted(held.Lock)
 	if q.Undo && !held.Undo {
-		return errors.Join(errors.New("the daemon is older than this program, and cannot undo what a command did: start it anew"), g.release(held))
+		return errors.Join(errors.New("the daemon is older than this program, and cannot undo what a command did: restart it"), g.release(held))
 	}
 	end, err := g.run(ctx, held)
 	if err != nil {
