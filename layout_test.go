@@ -34,13 +34,14 @@ var imports = map[string][]string{
 	"cmd/resonate": {
 		cli + "buildinfo", cli + "child", cli + "config", cli + "conflicts", cli + "display", cli + "failure",
 		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "patterns", cli + "server", cli + "terminal",
+		cli + "manage",
 		"control", "folder", "members", "node", "replica", "selftest", "service", "web",
 	},
 	cli + "buildinfo": nil,
 	cli + "child":     {cli + "display", cli + "failure", cli + "terminal"},
 	cli + "config": {
 		cli + "display", cli + "failure", cli + "locate", cli + "patterns", "control", "folder", "fusefs", "node",
-		"reconcile", "replica", "service",
+		"durable", "reconcile", "replica", "service",
 	},
 	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
 	cli + "display":    {"control"},
@@ -53,6 +54,10 @@ var imports = map[string][]string{
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
 		cli + "terminal", "control", "desktop", "durable", "folder", "fusefs", "node", "reconcile", "replica",
 		"service",
+	},
+	cli + "manage": {
+		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
+		cli + "terminal", "control", "folder", "members", "node", "service", "web",
 	},
 	cli + "terminal": {cli + "display", "control"},
 

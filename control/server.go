@@ -110,6 +110,9 @@ func (s *server) routes() *http.ServeMux {
 	if stopper, ok := s.c.(Stopper); ok {
 		stopRoute(mux, stopper)
 	}
+	if configurer, ok := s.c.(Configurer); ok {
+		settingsRoute(s, mux, configurer)
+	}
 	return mux
 }
 

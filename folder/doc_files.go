@@ -37,6 +37,7 @@ package folder
 //	audit/          hash-chained records of published and applied changes, their senders, and granted locks
 //	bases/          synced contents of small text files, for merges; at most 64 MiB; may be deleted while no daemon runs
 //	history-clock   jumps of the clock, which do not age the history
+//	flags.toml      the daemon's settings, if it last ran without a named configuration; the web page starts it with them
 //	paused          the start and end of a pause; exists only during one
 //	batches         the locks of running commands whose changes are published together: one line "ID KIND PATH" each;
 //	                KIND is 1 for a path, and 2 for a directory with its contents
@@ -71,4 +72,5 @@ package folder
 //	CONFIG/resonate/trusted_keys           keys that may connect, in OpenSSH's authorized_keys format
 //	CONFIG/systemd/user/resonate@.service  written by "resonate service install"
 //	RUNTIME/resonate/NODE.sock             the control socket; recreated if it is removed, as after a logout
+//	STATE/resonate/logs/NAME.log           the log of a daemon that the web page started without systemd
 //	STATE/resonate/NODE/control.sock       the control socket if there is no runtime directory

@@ -32,6 +32,8 @@ type Options struct {
 	Past func(ctx context.Context, client *control.Client, most int) ([]control.Event, error)
 	// Folders returns all synced folders of the user. If it is nil, the page shows only those with a running daemon.
 	Folders func(ctx context.Context) []Folder
+	// Manager adds, starts, stops and removes folders. If it is nil, the page cannot.
+	Manager Manager
 }
 
 // A Folder is one of the user's synced folders.
@@ -106,6 +108,7 @@ func (s *Server) handler() http.Handler {
 	mux.HandleFunc("GET /folder/{folder}/merge", s.known(s.merge))
 	mux.HandleFunc("GET /folder/{folder}/v1/", s.known(s.pass))
 	mux.HandleFunc("POST /folder/{folder}/v1/", s.known(s.pass))
+	s.manageRoutes(mux)
 	return guarded(mux)
 }
 

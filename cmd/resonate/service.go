@@ -10,7 +10,6 @@ import (
 	"syscall"
 
 	"resonate/cmd/resonate/internal/config"
-	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/service"
@@ -110,42 +109,8 @@ func (o serviceOptions) findConfig() (served, error) {
 	if err != nil {
 		return served{}, err
 	}
-	files, err := h.Files()
-	if err != nil {
-		return served{}, err
-	}
-	for _, f := range files {
-		if dir := f.Folder(o.Env("HOME")); dir != "" && locate.RealPath(dir) == locate.RealPath(folder) && service.CheckName(f.Name) == nil {
-			return served{folder: folder, config: f, homes: h}, nil
-		}
-	}
-	name := service.FitName(folder)
-	return served{folder: folder, config: config.File{Name: name, Path: h.Path(name)}, homes: h}, nil
-}
-
-// systemd returns the user's systemd, if its services would find what this shell finds.
-func (v served) systemd(ctx context.Context) (*service.Systemd, error) {
-	s, err := service.Find(ctx, v.homes.Config)
-	if err != nil {
-		return nil, err
-	}
-	env, err := s.Environment(ctx)
-	if err != nil {
-		return nil, err
-	}
-	theirs, err := config.FindHomes(func(name string) string { return env[name] })
-	if err != nil {
-		return nil, fmt.Errorf("in the environment of services: %w", err)
-	}
-	for _, row := range []struct{ name, mine, theirs string }{
-		{"XDG_CONFIG_HOME", v.homes.Config, theirs.Config}, {"XDG_STATE_HOME", v.homes.State, theirs.State},
-	} {
-		if row.mine != row.theirs {
-			return nil, failure.New("", fmt.Errorf("%s leads to %s here, and to %s for services", row.name, display.Name(row.mine), display.Name(row.theirs)),
-				"unset it, or set it for services, too: in ~/.config/environment.d/resonate.conf, and log in again")
-		}
-	}
-	return s, nil
+	f, _, err := h.FileOf(folder, o.Env("HOME"))
+	return served{folder: folder, config: f, homes: h}, err
 }
 
 // logs becomes journalctl.

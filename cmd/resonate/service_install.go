@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"resonate/cmd/resonate/internal/config"
@@ -29,11 +27,11 @@ func (o serviceOptions) install(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	program, err := installable()
+	program, err := config.Installable()
 	if err != nil {
 		return err
 	}
-	systemd, err := v.systemd(ctx)
+	systemd, err := v.homes.Systemd(ctx)
 	if err != nil {
 		return err
 	}
@@ -90,18 +88,6 @@ func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Sy
 			"logout: loginctl enable-linger\n")
 	}
 	return nil
-}
-
-// installable returns the path of this program, unless it will not be there for long.
-func installable() (string, error) {
-	program, err := os.Executable()
-	if err != nil {
-		return "", fmt.Errorf("find the program: %w", err)
-	}
-	if strings.Contains(program, "/go-build") && filepath.Base(filepath.Dir(program)) == "exe" {
-		return "", failure.New("install a service", errors.New("go run removes this program when it ends"), "install it first: go install ./cmd/resonate")
-	}
-	return program, nil
 }
 
 // configText returns the text of the configuration that is to be written; "" if it is there. One that is there must be

@@ -23,7 +23,7 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	systemd, err := v.systemd(ctx)
+	systemd, err := v.homes.Systemd(ctx)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (o serviceOptions) status(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	systemd, err := v.systemd(ctx)
+	systemd, err := v.homes.Systemd(ctx)
 	if err != nil {
 		return err
 	}

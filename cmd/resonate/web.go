@@ -9,6 +9,7 @@ import (
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/manage"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/replica"
@@ -36,6 +37,7 @@ stopped ones too, and works until this command exits.`,
 					Sockets: func() []string { return folder.ControlSockets(h.State, h.Runtime) },
 					Past:    pastChanges,
 					Folders: func(ctx context.Context) []web.Folder { return webFolders(ctx, h, c.Env) },
+					Manager: manage.New(h, c.Env),
 				})
 				if err != nil {
 					return err

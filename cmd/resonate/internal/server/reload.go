@@ -6,9 +6,11 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 
 	"golang.org/x/term"
@@ -16,6 +18,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/terminal"
+	"resonate/control"
 	"resonate/node"
 )
 
@@ -25,8 +28,10 @@ type reloader struct {
 	env      func(string) string
 	log      *slog.Logger
 	notifier *notifier
-	current  map[string]string                       // the value in effect, by flag
 	setters  map[string]func(*config.Settings) error // by flag
+
+	mu      sync.Mutex
+	current map[string]string // the value in effect, by flag
 }
 
 // newReloader defines which settings can change at run time, and how. All others need a restart. Setters receive
@@ -69,7 +74,9 @@ func (r *reloader) reload() error {
 		r.log.Error("the configuration is wrong; what was counts on", "file", path, "err", err)
 		return err
 	}
-	applied, later, err := r.apply(next)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	applied, later, err := r.apply(next, everyKey)
 	if err != nil {
 		r.log.Error("not all of the configuration could be put into effect", "file", path, "err", err)
 	}
@@ -80,12 +87,38 @@ func (r *reloader) reload() error {
 	return err
 }
 
-// apply applies the changed settings that have a setter. It returns their names, and those that need a restart.
-func (r *reloader) apply(next *config.Settings) (applied, later []string, err error) {
+func everyKey(string) bool { return true }
+
+// Configure implements control.Configurer.
+func (r *reloader) Configure(_ context.Context, changes map[string]string) (restart []string, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// The setter of either limit applies both.
+	values := map[string]string{"max-send": r.current["max-send"], "max-recv": r.current["max-recv"]}
+	maps.Copy(values, changes)
+	next := config.New()
+	for key, value := range values {
+		if _, err := config.Value(key, value); err != nil {
+			return nil, fmt.Errorf("%w: %w", err, control.ErrBadArgument)
+		}
+		if value != "" {
+			_ = next.Flags.Set(key, value) // config.Value has accepted it
+		}
+	}
+	applied, restart, err := r.apply(next, func(key string) bool { _, ok := changes[key]; return ok })
+	if len(applied) > 0 {
+		r.log.Info("settings changed", "changed", strings.Join(applied, " "))
+	}
+	return restart, err
+}
+
+// apply applies the wanted settings that have changed and have a setter. It returns their names, and those that need a
+// restart. The caller holds the mutex.
+func (r *reloader) apply(next *config.Settings, wanted func(key string) bool) (applied, later []string, err error) {
 	var problems []error
 	next.Flags.VisitAll(func(f *flag.Flag) {
 		value := f.Value.String()
-		if value == r.current[f.Name] {
+		if value == r.current[f.Name] || !wanted(f.Name) {
 			return
 		}
 		way := r.setters[f.Name]

@@ -72,7 +72,8 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 	locker := LockerOf(n)
 	stopped := make(chan struct{})
 	defer close(stopped)
-	cluster := stoppable{n, cancel, stopped}
+	reload := newReloader(s, c.Env, log, level, told, n)
+	cluster := controlled{n, reload, cancel, stopped}
 	part(func() error { return control.Serve(ctx, ln, r.Served(), cluster, locker, n.Files(), log) })
 	if s.Mount.Path != "" {
 		part(func() error { return serveMount(ctx, s, n, log) })
@@ -84,6 +85,11 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 		if begin != nil { // before the status line, because it may ask a question
 			if err := begin(ctx, n); err != nil {
 				return err
+			}
+		}
+		if !s.OverSSH && !s.Witness {
+			if err := h.RecordFlags(s); err != nil {
+				log.Warn("cannot store the flags; the web page would start this folder without them", "err", err)
 			}
 		}
 		if screen == nil {
@@ -102,7 +108,6 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 		})
 	}
 	if hangups != nil {
-		reload := newReloader(s, c.Env, log, level, told, n)
 		part(func() error { return reload.run(ctx, hangups, screen) })
 	}
 	err = parts.Wait()
@@ -115,14 +120,15 @@ func Run(ctx context.Context, s *config.Settings, h config.Homes, manager *servi
 	return err
 }
 
-// stoppable adds control.Stopper to a node.
-type stoppable struct {
+// controlled adds control.Stopper and control.Configurer to a node.
+type controlled struct {
 	*node.Node
+	control.Configurer
 	cancel  context.CancelFunc
 	stopped <-chan struct{}
 }
 
-func (s stoppable) Stop() <-chan struct{} {
+func (s controlled) Stop() <-chan struct{} {
 	s.cancel()
 	return s.stopped
 }

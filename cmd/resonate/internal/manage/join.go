@@ -1,0 +1,111 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/server"
+	"resonate/cmd/resonate/internal/terminal"
+	"resonate/members"
+	"resonate/node"
+	"resonate/web"
+)
+
+// Join implements web.Manager.
+func (m *Manager) Join(ctx context.Context, f web.NewFolder, address, code string) (web.Joined, error) {
+	address = strings.TrimSpace(address)
+	if err := config.CheckAddress(address); err != nil {
+		return web.Joined{}, fmt.Errorf("address %s: %w", display.Name(address), err)
+	}
+	parsed, err := members.ParseCode(strings.TrimSpace(code))
+	if err != nil {
+		return web.Joined{}, failure.New("", err, "check the code, or create a new invitation on the other machine")
+	}
+	return m.joinForPage(ctx, f, func(ctx context.Context, n *node.Node, decide decider) (string, error) {
+		return n.Join(ctx, address, parsed, decide)
+	})
+}
+
+// A decider is asked whether a folder that is not empty may be merged.
+type decider = func(node.Preview) (bool, error)
+
+// A joiner has a running node join a cluster, and returns the name of the peer that admitted it.
+type joiner func(context.Context, *node.Node, decider) (string, error)
+
+// joinForPage joins, unless the folder is not empty and the user has yet to see the preview.
+func (m *Manager) joinForPage(ctx context.Context, f web.NewFolder, join joiner) (joined web.Joined, err error) {
+	if joined.Path, err = m.absolute(f.Path); err != nil {
+		return joined, err
+	}
+	peer, err := m.join(ctx, joined.Path, f.Exclude, join, func(p node.Preview) (bool, error) {
+		if !f.Merge {
+			joined.Peer, joined.Preview = p.Inviter, previewOf(p)
+		}
+		return f.Merge, nil
+	})
+	if errors.Is(err, node.ErrDeclined) {
+		return joined, nil
+	}
+	joined.Peer = peer
+	return joined, err
+}
+
+func previewOf(p node.Preview) *web.Preview {
+	paths := func(p node.Paths) web.Paths {
+		return web.Paths{Count: p.Count, Examples: append([]string{}, p.Examples...)}
+	}
+	return &web.Preview{
+		Files: p.Files, Bytes: p.Bytes, Same: p.Compared.Same,
+		OnlyHere: paths(p.Compared.OnlyHere), OnlyThere: paths(p.Compared.OnlyThere), Differing: paths(p.Compared.Differing),
+	}
+}
+
+// join runs the node of the folder top in this process until it has joined, and then starts its daemon.
+func (m *Manager) join(ctx context.Context, top string, exclude []string, join joiner, decide decider) (peer string, err error) {
+	err = m.act(top, func(steps *rollback) error {
+		if running(ctx, top) {
+			return failure.New("join with folder "+display.Name(top), errors.New("its daemon is running"), "stop the folder first, or choose another")
+		}
+		if err := m.create(top, exclude, steps); err != nil {
+			return err
+		}
+		draft, err := m.homes.Draft(top, m.env("HOME"))
+		if err != nil {
+			return err
+		}
+		s := draft.Settings()
+		if err := s.Check(nil); err != nil {
+			return err
+		}
+		joined := false
+		quiet := terminal.Console{Out: io.Discard, Err: io.Discard, Env: func(string) string { return "" }}
+		err = server.Run(ctx, s, m.homes, nil, quiet, func(ctx context.Context, n *node.Node) (err error) {
+			peer, err = join(ctx, n, decide)
+			if n.MayHaveJoined() {
+				*steps = nil // the peer may have admitted this node, so its key must be kept
+			}
+			if joined = err == nil; joined {
+				return server.ErrDone
+			}
+			return err
+		})
+		if failed, ok := errors.AsType[*node.JoinError](err); ok {
+			return failure.New("", failed, failed.Remedy)
+		}
+		if err != nil || !joined {
+			return cmp.Or(err, errors.New("the join was interrupted"))
+		}
+		if err := m.start(ctx, top, steps); err != nil {
+			return fmt.Errorf("joined %s, but the folder is stopped: %w", display.Text(peer), err)
+		}
+		return nil
+	})
+	return peer, err
+}

@@ -1,0 +1,122 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/service"
+	"resonate/web"
+)
+
+// logSize is the size above which a log is rotated when its daemon starts, and the most that is read from its end.
+const logSize = 1 << 20
+
+// logPath returns the log of a detached daemon with that configuration.
+func (m *Manager) logPath(file config.File) string {
+	return filepath.Join(m.homes.State, "resonate", "logs", file.Name+".log")
+}
+
+// openLog opens a detached daemon's log for appending.
+func (m *Manager) openLog(file config.File) (log *os.File, isNew bool, err error) {
+	path := m.logPath(file)
+	st, missing := os.Stat(path)
+	if missing != nil {
+		err = os.MkdirAll(filepath.Dir(path), 0o700)
+	} else if st.Size() > logSize {
+		err = os.Rename(path, path+".old")
+	}
+	if err == nil {
+		log, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("open the log: %w", err)
+	}
+	return log, missing != nil, nil
+}
+
+func (m *Manager) removeLogs(file config.File) {
+	path := m.logPath(file)
+	for _, p := range []string{path, path + ".old", filepath.Dir(path)} {
+		_ = os.Remove(p) // the files may be missing, and the directory may have other logs
+	}
+}
+
+// Log implements web.Manager.
+func (m *Manager) Log(ctx context.Context, path string, lines int) (web.Log, error) {
+	top, err := m.known(path)
+	if err != nil {
+		return web.Log{}, err
+	}
+	file, configured, err := m.homes.FileOf(top, m.env("HOME"))
+	if err != nil {
+		return web.Log{}, err
+	}
+	elsewhere := web.Log{Lines: []string{}, Note: "This folder was started by a command, and its log goes to that command's " +
+		"output. To see the log here, stop the folder and start it on this page."}
+	if !configured {
+		return elsewhere, nil
+	}
+	if unit, ok := service.Installed(m.homes.Config, file.Name); ok {
+		return journal(ctx, unit, lines), nil
+	}
+	found, err := tail(m.logPath(file), lines)
+	if errors.Is(err, fs.ErrNotExist) || logsElsewhere(ctx, top, m.logPath(file)) {
+		return elsewhere, nil
+	}
+	return web.Log{Lines: found}, err
+}
+
+// logsElsewhere reports whether the folder's daemon is known to write to another file than log.
+func logsElsewhere(ctx context.Context, top, log string) bool {
+	st, err := locate.Status(ctx, top)
+	if err != nil {
+		return false
+	}
+	target, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/2", st.PID))
+	return err == nil && target != locate.RealPath(log)
+}
+
+// journal returns the last lines that a unit has logged.
+func journal(ctx context.Context, unit string, lines int) web.Log {
+	args := append(service.Journal(unit, false), "--no-pager", "--quiet", "--output=cat", "--lines="+strconv.Itoa(lines))
+	out, _ := exec.CommandContext(ctx, args[0], args[1:]...).Output() // the note covers every failure
+	log := web.Log{Lines: lastLines(string(out), lines)}
+	if len(log.Lines) == 0 {
+		log.Note = "The journal has no entries for " + unit + " that you may read. The group systemd-journal gives access."
+	}
+	return log
+}
+
+// tail returns at most n lines from the end of a file.
+func tail(path string, n int) ([]string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("read the log: %w", err)
+	}
+	defer f.Close()
+	_, short := f.Seek(-logSize, io.SeekEnd) // fails if the file is shorter
+	data, err := io.ReadAll(io.LimitReader(f, logSize))
+	if err != nil {
+		return nil, fmt.Errorf("read the log: %w", err)
+	}
+	text := string(data)
+	if short == nil {
+		_, text, _ = strings.Cut(text, "\n") // the first line is incomplete
+	}
+	return lastLines(text, n), nil
+}
+
+func lastLines(text string, n int) []string {
+	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
+	return lines[max(0, len(lines)-n):]
+}

@@ -1,0 +1,202 @@
+// Package manage adds, joins, starts, stops, configures and removes the user's folders, for the web page. It runs a
+// folder's daemon as a service if the user has a systemd, and otherwise as a detached process. Either way the daemon
+// reads its settings from a configuration file. An action that fails is undone.
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/patterns"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/web"
+)
+
+// A Manager manages the folders of one user.
+type Manager struct {
+	homes config.Homes
+	env   func(string) string
+	busy  sync.Map // the real paths of the folders with an action in progress
+}
+
+var _ web.Manager = (*Manager)(nil)
+
+// New returns the Manager for the user with these base directories and this environment.
+func New(h config.Homes, env func(string) string) *Manager { return &Manager{homes: h, env: env} }
+
+// A rollback collects the functions that undo the steps of an action.
+type rollback []func() error
+
+func (r *rollback) add(undo func() error) { *r = append(*r, undo) }
+
+// act runs an action on the folder top, unless another is in progress. If it fails, its steps are undone.
+func (m *Manager) act(top string, action func(*rollback) error) error {
+	key := locate.RealPath(top)
+	if _, busy := m.busy.LoadOrStore(key, true); busy {
+		return failure.New(display.Name(top), errors.New("another action on this folder is in progress"), "try again when it has finished")
+	}
+	defer m.busy.Delete(key)
+	var steps rollback
+	err := action(&steps)
+	if err != nil {
+		for _, undo := range slices.Backward(steps) {
+			err = errors.Join(err, undo())
+		}
+	}
+	return err
+}
+
+// absolute resolves a path that the user has typed. A page has no working directory, so the home directory is used.
+func (m *Manager) absolute(path string) (string, error) {
+	home := m.env("HOME")
+	switch {
+	case strings.TrimSpace(path) == "":
+		return "", failure.New("", errors.New("no folder is named"), "enter a path, such as ~/shared")
+	case filepath.IsAbs(path):
+		return filepath.Clean(path), nil
+	case home == "":
+		return "", failure.New(display.Name(path), errors.New("HOME is not set"), "enter an absolute path")
+	case path == "~":
+		return home, nil
+	}
+	return filepath.Join(home, strings.TrimPrefix(path, "~/")), nil
+}
+
+// known returns the synced folder that path names. Its directory may be missing.
+func (m *Manager) known(path string) (string, error) {
+	abs, err := m.absolute(path)
+	if err != nil {
+		return "", err
+	}
+	for _, top := range folder.Folders(m.homes.State) {
+		if locate.RealPath(top) == locate.RealPath(abs) {
+			return top, nil
+		}
+	}
+	return "", fmt.Errorf("%s is not a synced folder", display.Name(abs))
+}
+
+// Add implements web.Manager.
+func (m *Manager) Add(ctx context.Context, f web.NewFolder) (string, error) {
+	top, err := m.absolute(f.Path)
+	if err != nil {
+		return "", err
+	}
+	if _, err := m.known(top); err == nil && locate.HasMarker(top) {
+		return "", failure.New(display.Name(top), errors.New("this folder is already synced"), "if it is stopped, start it")
+	}
+	return top, m.act(top, func(steps *rollback) error {
+		if err := m.create(top, f.Exclude, steps); err != nil {
+			return err
+		}
+		return m.start(ctx, top, steps)
+	})
+}
+
+// create makes the directory top if it is missing, and gives it a node with these ignore patterns.
+func (m *Manager) create(top string, exclude []string, steps *rollback) error {
+	exclude, err := patternsOf(top, exclude)
+	if err != nil {
+		return err
+	}
+	steps.add(locate.Remember(top, m.homes.State))
+	if err := os.Mkdir(top, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+		return failure.New("create folder "+display.Name(top), errors.Unwrap(err), "choose a path in a directory that exists and that you may write to")
+	}
+	if err := locate.CheckDirectory(top); err != nil {
+		return failure.New("", err, "choose a directory that you may read and write")
+	}
+	h := m.homes
+	err = patterns.Stopped{Dir: top, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime}.BeforeStart(exclude)
+	if nested, ok := errors.AsType[*folder.NestedError](err); ok {
+		return failure.New("", errors.New(nested.Cause), nested.Remedy)
+	}
+	return err
+}
+
+// patternsOf checks ignore patterns that the user has typed, and converts paths in the folder top to patterns.
+func patternsOf(top string, typed []string) ([]string, error) {
+	var all []string
+	for _, p := range typed {
+		if p = strings.TrimSpace(p); p == "" {
+			continue
+		}
+		if rel, ok := locate.Below(top, p); ok && rel != "" {
+			p = "/" + rel
+		} else if strings.HasPrefix(p, "./") {
+			p = p[1:]
+		}
+		if err := patterns.Check(p); err != nil {
+			return nil, err
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+// Remove implements web.Manager.
+func (m *Manager) Remove(ctx context.Context, path string) (removed web.Removed, err error) {
+	top, err := m.known(path)
+	if err != nil {
+		return removed, err
+	}
+	ctx = context.WithoutCancel(ctx) // a closed page must not leave the folder half removed
+	err = m.act(top, func(*rollback) error {
+		file, configured, err := m.homes.FileOf(top, m.env("HOME"))
+		if err != nil {
+			return err
+		}
+		uninstall, err := m.uninstaller(ctx, file, configured)
+		if err != nil {
+			return err
+		}
+		left := leave(ctx, top)
+		if err := errors.Join(uninstall(), stop(ctx, top)); err != nil {
+			return err
+		}
+		was, err := locate.Forget(top, m.homes.State)
+		if err != nil {
+			return err
+		}
+		removed = web.Removed{Path: top, History: was.Kept}
+		if was.Shared && !left {
+			removed.Forget = was.Node
+		}
+		if !configured {
+			return nil
+		}
+		m.removeLogs(file)
+		gone, err := file.RemoveUnchanged()
+		if !gone {
+			removed.Config = file.Path
+		}
+		return err
+	})
+	return removed, err
+}
+
+// leave has the folder's node leave its cluster if a peer is connected, and reports whether the peers know of it.
+func leave(ctx context.Context, top string) bool {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	client, err := locate.Dial(ctx, top)
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	st, err := client.Status(ctx)
+	connected := slices.ContainsFunc(st.Peers, func(p control.Peer) bool { return p.State == "connected" })
+	return err == nil && connected && client.Leave(ctx) == nil
+}

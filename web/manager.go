@@ -1,0 +1,185 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"resonate/control"
+)
+
+// The routes that manage folders. All need the page's token. Arguments are form values: in the query of a GET, in the
+// body of a POST. "path" is a folder's path, as in Folder.Path; a new folder's may also start with ~/, or be relative
+// to the home directory.
+//
+//	route                  arguments                                 answer
+//	POST /manage/add       path, exclude (any number)                {"path"}
+//	POST /manage/join      path, address, code, exclude, merge=true  Joined
+//	POST /manage/start     path                                      {}
+//	POST /manage/stop      path                                      {}
+//	POST /manage/remove    path                                      Removed
+//	GET  /manage/settings  path                                      Settings
+//	POST /manage/settings  path, and the settings to change          Settings
+//	GET  /manage/log       path, lines (default 200, at most 2000)   Log
+//
+// A failure has status 400 or 500, and the body {"message", "remedy"}. Show both; the remedy may be missing. A request
+// returns when its action is complete, which can take a while: a join scans the folder first.
+
+// A Manager adds, starts, stops and removes the user's folders. An action that fails changes nothing. Its methods may
+// be called concurrently. An error may have the method Advice() string, which returns a remedy.
+type Manager interface {
+	// Add makes a directory a synced folder, starts its daemon, and returns its absolute path.
+	Add(ctx context.Context, f NewFolder) (string, error)
+	// Join pairs a folder with the machine at address that made the invitation code, and starts its daemon.
+	Join(ctx context.Context, f NewFolder, address, code string) (Joined, error)
+	// Start starts the daemon of a folder with its previous settings and peers. The daemon outlives the caller.
+	Start(ctx context.Context, path string) error
+	// Stop stops the daemon of a folder, if it runs.
+	Stop(ctx context.Context, path string) error
+	// Remove stops syncing a folder for good. The user's files and their history stay.
+	Remove(ctx context.Context, path string) (Removed, error)
+	// Settings returns the settings of a folder that the page can change.
+	Settings(ctx context.Context, path string) (Settings, error)
+	// Configure stores some settings of a folder, applies them to its daemon, and returns all. The daemon is restarted
+	// if it cannot apply them while it runs.
+	Configure(ctx context.Context, path string, changes Settings) (Settings, error)
+	// Log returns at most so many lines from the end of a folder's log.
+	Log(ctx context.Context, path string, lines int) (Log, error)
+}
+
+// A NewFolder is a directory that is about to be synced.
+type NewFolder struct {
+	Path    string   // created if it is missing and its parent exists
+	Exclude []string // ignore patterns that apply from the first scan
+	Merge   bool     // the user has seen the Preview, and agrees
+}
+
+// Joined is the result of a join. If Preview is set, the folder is not empty and nothing has changed: show the preview,
+// and repeat the request with merge=true if the user agrees.
+type Joined struct {
+	Path    string   `json:"path"`
+	Peer    string   `json:"peer"` // the other machine's name
+	Preview *Preview `json:"preview,omitempty"`
+}
+
+// A Preview describes the merge of two folders. A merge deletes nothing.
+type Preview struct {
+	Files     int   `json:"files"` // in the other machine's folder
+	Bytes     int64 `json:"bytes"`
+	Same      int   `json:"same"`
+	OnlyHere  Paths `json:"only_here"`  // will be sent
+	OnlyThere Paths `json:"only_there"` // will be received
+	Differing Paths `json:"differing"`  // both versions are kept, one as a conflict copy
+}
+
+// Paths counts files, and names the first few.
+type Paths struct {
+	Count    int      `json:"count"`
+	Examples []string `json:"examples"`
+}
+
+// Removed describes what is left of a removed folder besides its files.
+type Removed struct {
+	Path    string `json:"path"`
+	History string `json:"history,omitempty"` // the directory that still holds old versions
+	Config  string `json:"config,omitempty"`  // the configuration file, which stays because the user has edited it
+	// Forget is this node's ID if no other machine could be notified. They show it as away until it is forgotten there.
+	Forget string `json:"forget,omitempty"`
+}
+
+// Settings maps configuration keys to values, written as on the command line: "max-send" and "max-recv" are bytes a
+// second, such as "500KiB" or "2MB", and "0" is no limit. An empty value restores the default.
+type Settings map[string]string
+
+// Log is the end of a daemon's log.
+type Log struct {
+	Lines []string `json:"lines"`          // the newest last
+	Note  string   `json:"note,omitempty"` // why there are no lines
+}
+
+const (
+	maxManageBody   = 1 << 20
+	defaultLogLines = 200
+	maxLogLines     = 2000
+)
+
+// A manageCall answers one route, given its form values.
+type manageCall func(context.Context, url.Values) (any, error)
+
+// manageRoutes adds the routes of Options.Manager, if there is one.
+func (s *Server) manageRoutes(mux *http.ServeMux) {
+	if s.o.Manager == nil {
+		return
+	}
+	for route, call := range manageCalls(s.o.Manager) {
+		mux.HandleFunc(route, s.known(call.serve))
+	}
+}
+
+func manageCalls(m Manager) map[string]manageCall {
+	return map[string]manageCall{
+		"POST /manage/add": func(ctx context.Context, form url.Values) (any, error) {
+			path, err := m.Add(ctx, newFolderOf(form))
+			return map[string]string{"path": path}, err
+		},
+		"POST /manage/join": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Join(ctx, newFolderOf(form), form.Get("address"), form.Get("code"))
+		},
+		"POST /manage/start": func(ctx context.Context, form url.Values) (any, error) {
+			return struct{}{}, m.Start(ctx, form.Get("path"))
+		},
+		"POST /manage/stop": func(ctx context.Context, form url.Values) (any, error) {
+			return struct{}{}, m.Stop(ctx, form.Get("path"))
+		},
+		"POST /manage/remove": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Remove(ctx, form.Get("path"))
+		},
+		"GET /manage/settings": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Settings(ctx, form.Get("path"))
+		},
+		"POST /manage/settings": func(ctx context.Context, form url.Values) (any, error) {
+			changes := Settings{}
+			for key := range form {
+				changes[key] = form.Get(key)
+			}
+			delete(changes, "path")
+			return m.Configure(ctx, form.Get("path"), changes)
+		},
+		"GET /manage/log": func(ctx context.Context, form url.Values) (any, error) {
+			lines, err := strconv.Atoi(form.Get("lines"))
+			if err != nil || lines <= 0 {
+				lines = defaultLogLines
+			}
+			return m.Log(ctx, form.Get("path"), min(lines, maxLogLines))
+		},
+	}
+}
+
+func newFolderOf(form url.Values) NewFolder {
+	return NewFolder{Path: form.Get("path"), Exclude: form["exclude"], Merge: form.Get("merge") == "true"}
+}
+
+func (call manageCall) serve(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxManageBody)
+	if err := r.ParseForm(); err != nil {
+		refuse(w, http.StatusBadRequest, fmt.Errorf("read the request: %w", err))
+		return
+	}
+	v, err := call(r.Context(), r.Form)
+	if err == nil {
+		answer(w, v)
+		return
+	}
+	body := map[string]string{"message": control.Words(err)}
+	var advised interface{ Advice() string }
+	if errors.As(err, &advised) && advised.Advice() != "" {
+		body["remedy"] = advised.Advice()
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusInternalServerError)
+	_ = json.NewEncoder(w).Encode(body) // fails only if the browser has gone
+}
