@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"net"
+	"net/netip"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -17,10 +18,10 @@ const rejectDuplicate ssh.RejectionReason = 0xFE000001
 const maxUnpaired = 8
 
 // admit starts the handshake of an incoming connection, unless its source exceeds the rate limit.
-func (m *Mesh) admit(ctx context.Context, conn net.Conn) {
+func (m *Mesh) admit(ctx context.Context, conn net.Conn, source netip.Prefix) {
 	e := m.endpoint
 	ctx, cancel := context.WithCancel(ctx)
-	g := &pendingConn{wire: newWire(conn, &e.rates), source: sourceOf(conn.RemoteAddr()), evict: cancel}
+	g := &pendingConn{wire: newWire(conn, &e.rates), source: source, evict: cancel}
 	a := e.handshakes.enter(g, time.Now())
 	for a.wait > 0 && ctx.Err() == nil {
 		pause(ctx, a.wait)

@@ -18,11 +18,16 @@ type dialler struct {
 	name   string // the configured address, or the member's ID
 	member bool
 	wake   chan struct{}
-	pause  backoff // used only by keepDialling
+
+	// Used only by keepDialling.
+	pause  backoff
+	moved  bool     // the last session was ended in order to leave the relay
+	direct *reached // the first connection of the next session, if this side ended it
 
 	// Guarded by the mesh's mutex.
 	cancel context.CancelFunc // nil until it is launched
 	addrs  []Address          // in the order in which they are tried
+	relay  string             // the relay that the member announces, or ""
 	id     NodeID
 	known  bool
 	state  PeerState // while there is no session
@@ -47,11 +52,20 @@ func (d *dialler) hurry() {
 	}
 }
 
+// discardDirect closes the connection that was kept for the next session, if any.
+func (d *dialler) discardDirect() {
+	if d.direct != nil {
+		d.direct.discard()
+		d.direct = nil
+	}
+}
+
 // errNoAddress means that a member has published no address.
 var errNoAddress = errors.New("no address of it is known: it has to dial")
 
 // keepDialling dials whenever there is no session with the peer, in either direction.
 func (m *Mesh) keepDialling(ctx context.Context, d *dialler) {
+	defer d.discardDirect()
 	for ctx.Err() == nil {
 		err := m.connect(ctx, d)
 		if errors.Is(err, errSelf) {
@@ -85,12 +99,15 @@ func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 		}
 		m.wg.Go(func() { m.runSession(c) }) // in its own goroutine: the session outlives a stopped dialler
 	}
+	d.discardDirect()
+	d.direct = m.leaveRelay(ctx, d, c)
 	select {
 	case <-c.gone:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if c.lasted >= m.endpoint.timing.settled && stateAfter(c.err) != Refused {
+	d.moved = isMove(c.err)
+	if d.direct != nil || c.lasted >= m.endpoint.timing.settled && stateAfter(c.err) != Refused {
 		d.pause.reset()
 		return nil
 	}
@@ -203,28 +220,68 @@ func (m *Mesh) currentClaim(d *dialler) *claim {
 
 // dialSession opens both connections to the first address that reaches the peer. It does not start the session.
 func (m *Mesh) dialSession(ctx context.Context, d *dialler) (*claim, error) {
-	m.mu.Lock()
-	addrs := slices.Clone(d.addrs)
-	m.mu.Unlock()
-	failed := attempts{errNoAddress}
-	for i, addr := range addrs {
-		c, err := m.dialAt(ctx, d, addr)
-		switch {
-		case err == nil:
-			m.prefer(d, addr)
+	r, advice := m.raceFor(d)
+	var failed attempts
+	for len(r.addrs) > 0 {
+		first, errs := d.direct, attempts(nil)
+		if d.direct = nil; first == nil {
+			first, errs = m.race(ctx, r)
+		}
+		if first == nil {
+			failed = append(failed, errs...)
+			break
+		}
+		c, err := m.setUp(ctx, d, first)
+		if err == nil {
+			m.prefer(d, first.addr)
 			return c, nil
-		case ctx.Err() != nil, errors.Is(err, errDuplicate), errors.Is(err, ErrRefused):
-			return nil, err // the peer itself has answered
 		}
-		failed = append(failed[:i], err)
-		if m.currentClaim(d) != nil {
-			return nil, errDuplicate
+		if failed = append(failed, err); isFinal(err) {
+			break
 		}
+		r.addrs = slices.DeleteFunc(slices.Clone(r.addrs), func(a Address) bool { return a.Name == first.addr.Name })
 	}
-	if len(failed) == 1 {
-		return nil, failed[0]
+	if len(failed) == 0 {
+		failed = attempts{errNoAddress}
+	}
+	switch last := failed[len(failed)-1]; {
+	case isFinal(last):
+		return nil, last
+	case m.currentClaim(d) != nil:
+		return nil, errDuplicate
+	case advice != nil:
+		return nil, append(failed, advice)
+	case len(failed) == 1:
+		return nil, last
 	}
 	return nil, failed
+}
+
+// isFinal reports whether err makes it pointless to try further addresses.
+func isFinal(err error) bool {
+	return errors.Is(err, errDuplicate) || errors.Is(err, ErrRefused) || errors.Is(err, context.Canceled)
+}
+
+// raceFor returns the next attempt to reach the dialler's peer, and advice to add to its errors, if there is any.
+func (m *Mesh) raceFor(d *dialler) (r race, advice error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r = race{addrs: slices.Clone(d.addrs), needless: func() bool { return m.currentClaim(d) != nil }}
+	if !d.member {
+		return r, nil
+	}
+	id := d.id
+	r.want = &id
+	switch {
+	case d.moved:
+		d.moved, r.headStart = false, moveHeadStart
+	case len(r.addrs) > 0:
+		r.headStart = relayHeadStart
+	}
+	if m.relay != nil {
+		r.addrs = append(r.addrs, relayAddress(m.relay, id))
+	}
+	return r, m.relayAdvice(d)
 }
 
 // attempts holds the error for each address that was tried.
@@ -249,29 +306,18 @@ func (m *Mesh) prefer(d *dialler, addr Address) {
 	}
 }
 
-// dialAt makes both connections to one address.
-func (m *Mesh) dialAt(ctx context.Context, d *dialler, addr Address) (*claim, error) {
-	limit := m.endpoint.timing.handshake
-	if addr.Dial != nil {
-		limit = m.endpoint.timing.command
-	}
-	soon, cancel := context.WithTimeout(ctx, limit)
+// setUp makes a session of a first connection, and dials the second one at the same address.
+func (m *Mesh) setUp(ctx context.Context, d *dialler, first *reached) (*claim, error) {
+	l, addr := first.link, first.addr
+	soon, cancel := context.WithTimeout(ctx, m.endpoint.timeLimit(addr))
 	defer cancel()
-	var want *NodeID
-	if d.member {
-		want = &d.id // never changes
-	}
-	l, err := m.endpoint.dial(soon, addr, want)
-	if err != nil {
-		return nil, err
-	}
 	l.start(nil)
 	c := newClaim(l, true)
 	c.token = newToken()
 	m.mu.Lock()
 	d.id, d.known = l.peer, true
 	delete(m.departed, l.peer)
-	err = m.takeClaim(c)
+	err := m.takeClaim(c)
 	m.mu.Unlock()
 	if err != nil {
 		l.shut()
@@ -303,7 +349,7 @@ func (m *Mesh) pair(soon context.Context, c *claim, addr Address) error {
 		addr = TCP(c.control.conn.RemoteAddr().String())
 	}
 	var more *extraLinks
-	if far := m.endpoint.timing.far; addr.Dial == nil && time.Since(began) >= far && c.control.isFar(soon, far) {
+	if far := m.endpoint.timing.far; !addr.isCommand() && time.Since(began) >= far && c.control.isFar(soon, far) {
 		more = m.dialExtra(soon, c.id, addr)
 	}
 	err = m.pairBlocks(soon, c, addr)

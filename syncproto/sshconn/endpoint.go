@@ -83,6 +83,8 @@ type timing struct {
 	far       time.Duration // round trip above which blocks use several connections
 	redial    span
 	refused   span
+	direct    span // until a relayed session first looks for a direct way, and between further tries
+	idle      span // how long it must then be idle before it moves, and how long that is awaited
 }
 
 // Endpoint is where a node listens, with its key. A Mesh runs on it.
@@ -141,6 +143,8 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 			far:       farRTT,
 			redial:    span{100 * time.Millisecond, 5 * time.Second},
 			refused:   span{time.Second, 30 * time.Second},
+			direct:    span{settledAfter, time.Minute},
+			idle:      span{time.Second, time.Minute},
 		},
 	}
 	e.SetRates(c.MaxSend, c.MaxRecv)

@@ -169,10 +169,15 @@ func unpaired(err error) bool {
 // dial connects to addr and does the client's half of the handshake, until ctx ends. If want is not nil, only that node
 // is accepted. The link is not started.
 func (e *Endpoint) dial(ctx context.Context, addr Address, want *NodeID) (*link, error) {
-	conn, err := e.open(ctx, addr)
+	conn, err := addr.open(ctx, e.timing.connect)
 	if err != nil {
 		return nil, err
 	}
+	return e.handshake(ctx, conn, addr, want)
+}
+
+// handshake is the second half of dial. On error the connection is closed.
+func (e *Endpoint) handshake(ctx context.Context, conn net.Conn, addr Address, want *NodeID) (*link, error) {
 	host := hostCheck{want: want, permit: e.permit}
 	l, err := clientHandshake(ctx, newWire(conn, &e.rates), addr.Name, &host, clientConfig(e.identity, memberUser, &host))
 	if err != nil && host.err == nil && host.banner == forgottenRefusal {
@@ -192,13 +197,14 @@ func (e *Endpoint) dial(ctx context.Context, addr Address, want *NodeID) (*link,
 	return l, nil
 }
 
-func (e *Endpoint) open(ctx context.Context, addr Address) (net.Conn, error) {
-	if addr.Dial == nil {
-		return dialTCP(ctx, addr.Name, e.timing.connect)
+// open connects to a. limit applies to a TCP aess.
+func (a Address) open(ctx context.Context, limit time.Duration) (net.Conn, error) {
+	if a.Dial == nil {
+		return dialTCP(ctx, a.Name, limit)
 	}
-	conn, err := addr.Dial(ctx)
+	conn, err := a.Dial(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", addr.Name, err)
+		return nil, fmt.Errorf("connect to %s: %w", a.Name, err)
 	}
 	return conn, nil
 }

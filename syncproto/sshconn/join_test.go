@@ -348,7 +348,7 @@ func TestJoinOverALineThatBreaksUnseen(t *testing.T) {
 	i := listenInviter(t, keepaliveOf(keepalive))
 	i.run(t)
 	p := newProxy(t, i.addr())
-	s, _, err := dialJoin(t.Context(), p.addr(), newTestIdentity(t), i.isHost, []byte(sesame), keepalive)
+	s, _, err := dialJoin(t.Context(), TCP(p.addr()), newTestIdentity(t), i.isHost, []byte(sesame), keepalive)
 	if err != nil {
 		t.Fatal(err)
 	}

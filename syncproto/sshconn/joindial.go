@@ -18,13 +18,19 @@ import (
 // The error wraps ErrMember if this node is already a member there, and ErrRefused if it is not admitted. It also wraps
 // ErrUninvited if the secret is invalid or no invitation is open.
 func DialJoin(ctx context.Context, addr string, id *Identity, check func(host ssh.PublicKey) error, secret []byte) (Stream, ssh.PublicKey, error) {
-	return dialJoin(ctx, addr, id, check, secret, defaultKeepalive)
+	return DialJoinAt(ctx, TCP(addr), id, check, secret)
 }
 
-func dialJoin(ctx context.Context, addr string, id *Identity, check func(host ssh.PublicKey) error, secret []byte, keepalive time.Duration) (Stream, ssh.PublicKey, error) {
+// DialJoinAt is DialJoin for any kind of address.
+func DialJoinAt(ctx context.Context, at Address, id *Identity, check func(host ssh.PublicKey) error, secret []byte) (Stream, ssh.PublicKey, error) {
+	return dialJoin(ctx, at, id, check, secret, defaultKeepalive)
+}
+
+func dialJoin(ctx context.Context, at Address, id *Identity, check func(host ssh.PublicKey) error, secret []byte, keepalive time.Duration) (Stream, ssh.PublicKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout+maxGuessPause+goodbyeTime)
 	defer cancel()
-	conn, err := dialTCP(ctx, addr, connectTimeout)
+	addr := at.Name
+	conn, err := at.open(ctx, connectTimeout)
 	if err != nil {
 		return nil, nil, err
 	}

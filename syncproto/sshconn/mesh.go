@@ -20,6 +20,7 @@ type Mesh struct {
 	mu       sync.Mutex
 	ctx      context.Context // passed to Run; nil until then
 	peers    []*dialler      // one for each configured address, in their order
+	relay    Relay           // nil: none
 	members  map[NodeID]*dialler
 	claims   map[NodeID]*claim
 	unpaired map[NodeID]int       // accepted connections that are not part of a session
@@ -51,7 +52,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 	m.eachDialler(m.launch)
 	m.mu.Unlock()
 	m.wg.Go(func() { m.watchNetwork(ctx) })
-	m.endpoint.accepting(func(conn net.Conn) { m.admit(ctx, conn) })
+	m.endpoint.accepting(func(conn net.Conn) { m.admit(ctx, conn, sourceOf(conn.RemoteAddr())) })
 	var err error
 	select {
 	case <-ctx.Done():

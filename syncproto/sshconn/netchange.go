@@ -85,6 +85,9 @@ func (m *Mesh) watchNetwork(ctx context.Context) {
 func (m *Mesh) recheckPeers(now netState) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.relay != nil {
+		m.relay.NetworkChanged()
+	}
 	m.eachDialler((*dialler).hurry)
 	for _, c := range m.claims {
 		switch {

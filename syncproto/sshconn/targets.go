@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Address is where a peer is reached.
@@ -18,12 +19,17 @@ type Address struct {
 	// Met is the node that answered at this address when it was configured, or zero if unknown. The address is not
 	// dialled while there is any session with that node. The next node to answer there replaces it.
 	Met NodeID
+
+	relay bool // Dial calls through the mesh's relay
 }
+
+// isCommand reports whether a is dialled by the user's own means, such as ssh(1), where each connection is expensive.
+func (a Address) isCommand() bool { return a.Dial != nil && !a.relay }
 
 // TCP returns the address HOST:PORT, as NewMesh and SetPeers take it.
 func TCP(hostPort string) Address { return Address{Name: hostPort} }
 
-// Target is a member to dial: its ID and its possible addresses (HOST:PORT).
+// Target is a member to dial: its ID and its possible addresses (HOST:PORT). One may name its relay: see RelayPrefix.
 type Target struct {
 	ID        NodeID
 	Addresses []string
@@ -106,7 +112,7 @@ func (m *Mesh) SetPeers(addrs []Address) error {
 }
 
 // SetMembers replaces the members that are dialled in addition to the configured addresses. Whenever there is no
-// session with a member, its addresses are tried in turn until that node answers. This node itself is skipped, and so
+// session with a member, its addresses are tried until that node answers. This node itself is skipped, and so
 // are invalid addresses, since other nodes supply them. A member without addresses has to dial us. A removed member is
 // no longer dialled; use Drop to end its session.
 func (m *Mesh) SetMembers(targets []Target) {
@@ -124,10 +130,14 @@ func (m *Mesh) SetMembers(targets []Target) {
 		switch {
 		case d == nil:
 			d = newDialler(t.ID.String(), addrs...)
-			d.member, d.id, d.known = true, t.ID, true
+			d.member, d.id, d.known, d.relay = true, t.ID, true, t.announcedRelay()
 			m.launch(d)
 		case !sameNames(d.addrs, addrs): // ignoring order: see prefer
 			d.addrs = addrs
+			d.hurry()
+		}
+		if relay := t.announcedRelay(); relay != d.relay {
+			d.relay = relay
 			d.hurry()
 		}
 		m.members[t.ID] = d
@@ -144,6 +154,9 @@ func sameNames(a, b []Address) bool {
 func (t Target) usable() []Address {
 	var out []Address
 	for _, name := range t.Addresses {
+		if strings.HasPrefix(name, RelayPrefix) {
+			continue
+		}
 		if a := TCP(name); a.check() == nil && len(out) < maxAddresses && !slices.Contains(names(out), name) {
 			out = append(out, a)
 		}

@@ -21,6 +21,7 @@ type wire struct {
 	began time.Time
 	last  atomic.Int64 // time of the last read, in nanoseconds since began
 	bytes atomic.Int64 // received
+	sent  atomic.Int64 // bytes
 	asked atomic.Int64 // time of the last keep-alive request, in nanoseconds since began
 }
 
@@ -61,6 +62,7 @@ func (w *wire) Read(p []byte) (int, error) {
 }
 
 func (w *wire) Write(p []byte) (int, error) {
+	w.sent.Add(int64(len(p)))
 	if w.rates == nil || !w.bulk.Load() {
 		n, err := w.Conn.Write(p)
 		if w.rates != nil {

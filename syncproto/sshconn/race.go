@@ -1,0 +1,121 @@
+package sshconn
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// The addresses of a peer are dialled in order, without waiting for the earlier ones to fail (as in RFC 8305). Most of
+// a member's addresses are private ones, which from elsewhere only time out.
+const (
+	raceStep       = 40 * time.Millisecond  // between two addresses
+	handshakeStep  = time.Second            // the same after an address has accepted the connection
+	relayHeadStart = 300 * time.Millisecond // of the addresses over the relay
+	moveHeadStart  = 3 * time.Second        // the same after a session was ended in order to leave the relay
+)
+
+// race describes one attempt to reach a peer.
+type race struct {
+	addrs     []Address     // a relay comes last
+	want      *NodeID       // nil accepts any permitted node
+	headStart time.Duration // the relay is not called earlier
+	needless  func() bool   // if set, it is asked before each address whether the peer has connected meanwhile
+}
+
+// reached is an authenticated connection that is not started yet, and the address at which it was made.
+type reached struct {
+	link *link
+	addr Address
+}
+
+func (r *reached) discard() {
+	r.link.start(nil)
+	r.link.shut()
+}
+
+// raceResult is the outcome for one address.
+type raceResult struct {
+	index int
+	link  *link
+	err   error
+}
+
+// race returns the first connection that reaches the peer, or else an error for each address. An error that makes
+// further tries pointless is returned alone.
+func (m *Mesh) race(ctx context.Context, r race) (*reached, attempts) {
+	racing, stop := context.WithCancel(ctx)
+	defer stop()
+	began, next := time.Now(), time.NewTimer(0)
+	defer next.Stop()
+	opened, results := make(chan struct{}, len(r.addrs)), make(chan raceResult)
+	failed, started, ended := make(attempts, len(r.addrs)), 0, 0
+	startNext := func(after time.Duration) {
+		if started == len(r.addrs) {
+			return
+		}
+		if r.addrs[started].relay {
+			after = max(after, r.headStart-time.Since(began))
+		}
+		next.Reset(after)
+	}
+	for startNext(0); ended < len(r.addrs); {
+		select {
+		case <-next.C:
+			if r.needless != nil && r.needless() {
+				return nil, attempts{errDuplicate}
+			}
+			i := started
+			m.wg.Go(func() { m.runRacer(racing, r, i, opened, results) }) // safe: the dialler is in m.wg
+			started++
+			startNext(raceStep)
+		case <-opened:
+			startNext(handshakeStep)
+		case result := <-results:
+			switch {
+			case result.err == nil:
+				return &reached{result.link, r.addrs[result.index]}, nil
+			case errors.Is(result.err, ErrRefused): // the peer itself has answered
+				return nil, attempts{result.err}
+			}
+			failed[result.index] = result.err
+			if ended++; ended == started {
+				startNext(0)
+			}
+		case <-ctx.Done():
+			return nil, attempts{ctx.Err()}
+		}
+	}
+	return nil, failed
+}
+
+// runRacer dials one address. If the race ends during the handshake, it completes that and then closes the connection,
+// so that the peer does not log a stranger.
+func (m *Mesh) runRacer(racing context.Context, r race, i int, opened chan<- struct{}, results chan<- raceResult) {
+	e, addr, result := m.endpoint, r.addrs[i], raceResult{index: i}
+	deadline := time.Now().Add(e.timeLimit(addr))
+	opening, cancel := context.WithDeadline(racing, deadline)
+	defer cancel()
+	conn, err := addr.open(opening, e.timing.connect)
+	if result.err = err; err == nil {
+		opened <- struct{}{}
+		ctx, cancel := context.WithDeadline(m.ctx, deadline)
+		defer cancel()
+		result.link, result.err = e.handshake(ctx, conn, addr, r.want)
+	}
+	select {
+	case results <- result:
+	case <-racing.Done():
+		if result.link != nil {
+			(&reached{link: result.link}).discard()
+		}
+	}
+}
+
+// timeLimit returns the time allowed for each step from dialling addr to a session.
+func (e *Endpoint) timeLimit(addr Address) time.Duration {
+	if addr.isCommand() {
+		return e.timing.command
+	}
+	return e.timing.handshake
+}
