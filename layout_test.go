@@ -35,13 +35,13 @@ var imports = map[string][]string{
 		cli + "buildinfo", cli + "child", cli + "config", cli + "conflicts", cli + "display", cli + "failure",
 		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "patterns", cli + "server", cli + "terminal",
 		cli + "manage",
-		"control", "folder", "members", "node", "replica", "selftest", "service", "web",
+		"control", "folder", "internal/relay", "members", "node", "replica", "selftest", "service", "web",
 	},
 	cli + "buildinfo": nil,
 	cli + "child":     {cli + "display", cli + "failure", cli + "terminal"},
 	cli + "config": {
 		cli + "display", cli + "failure", cli + "locate", cli + "patterns", "control", "folder", "fusefs", "node",
-		"durable", "reconcile", "replica", "service",
+		"durable", "internal/relay", "reconcile", "replica", "service",
 	},
 	cli + "conflicts":  {cli + "display", cli + "failure", "control", "reconcile"},
 	cli + "display":    {"control"},
@@ -53,7 +53,7 @@ var imports = map[string][]string{
 	cli + "server": {
 		cli + "buildinfo", cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns",
 		cli + "terminal", "control", "desktop", "durable", "folder", "fusefs", "node", "reconcile", "replica",
-		"service",
+		"internal/relay", "service",
 	},
 	cli + "manage": {
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
@@ -68,9 +68,10 @@ var imports = map[string][]string{
 	"bench/mount":   nil,
 	"node": {
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
-		"replica", "syncproto/sshconn",
+		"internal/relay", "replica", "syncproto/sshconn",
 	},
-	"locker": {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
+	"internal/relay": {"chores", "durable", "syncproto/sshconn"},
+	"locker":         {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/boot",
@@ -183,13 +184,13 @@ var libraries = map[string][]string{
 	"github.com/xrash/smetrics":                     {"cmd/resonate"}, // as cli needs it, for what was probably meant
 	"github.com/zeebo/blake3":                       {"merkle"},
 	"go.etcd.io/bbolt":                              {"index"},
-	"golang.org/x/crypto/ssh":                       {"syncproto/sshconn"},
+	"golang.org/x/crypto/ssh":                       {"internal/relay", "syncproto/sshconn"},
 	"golang.org/x/net":                              {"discover"},
 	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "node"},
-	"golang.org/x/sys/unix":                         {"beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher"},
+	"golang.org/x/sys/unix":                         {"beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/relay", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher"},
 	"golang.org/x/term":                             {cli + "server", cli + "terminal"},
 	"golang.org/x/text":                             {"fusefs/foldtest"},
-	"golang.org/x/time/rate":                        {"syncproto/sshconn"},
+	"golang.org/x/time/rate":                        {"internal/relay", "syncproto/sshconn"},
 	"google.golang.org/protobuf/encoding/protowire": {"merkle", "wire"},
 }
 

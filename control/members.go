@@ -53,7 +53,9 @@ type Member struct {
 type Invitation struct {
 	Code      string    `json:"code"`
 	Until     time.Time `json:"until"`
-	Addresses []string  `json:"addresses"` // HOST:PORT of this node, the likeliest first
+	Addresses []string  `json:"addresses"` // HOST:PORT of this node, the likeliest first; before them, the address of its relay
+	// RelayError is why the node's relay is missing from Addresses.
+	RelayError string `json:"relay_error,omitempty"`
 }
 
 const (

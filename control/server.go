@@ -107,6 +107,9 @@ func (s *server) routes() *http.ServeMux {
 	if s.c != nil {
 		clusterRoutes(s, mux, s.c)
 	}
+	if u, ok := s.c.(RelayUser); ok {
+		relayRoute(s, mux, u)
+	}
 	if stopper, ok := s.c.(Stopper); ok {
 		stopRoute(mux, stopper)
 	}
@@ -147,6 +150,9 @@ func (s *server) status(r *http.Request) (any, error) {
 	st, err := s.d.Status(r.Context())
 	if err == nil {
 		st.Conflicts, err = s.d.CountConflicts(r.Context())
+	}
+	if u, ok := s.c.(RelayUser); ok {
+		st.Relay = u.Relay()
 	}
 	// Scripts iterate over these: an empty list is [], never null.
 	st.Peers, st.Held, st.Problems, st.Untaken = notNil(st.Peers), notNil(st.Held), notNil(st.Problems), notNil(st.Untaken)

@@ -29,6 +29,7 @@ type Status struct {
 	Bytes       int64 `json:"bytes"` // of all files
 
 	Peers []Peer `json:"peers"`
+	Relay *Relay `json:"relay,omitempty"` // nil if the node has none
 	Sites []Site `json:"sites,omitempty"` // with -site: the own one first
 
 	// Traffic since the start, keep-alives apart.
@@ -82,8 +83,9 @@ type Peer struct {
 	ID        string     `json:"id"` // "" as long as it was never reached
 	Name      string     `json:"name"`
 	Address   string     `json:"address"`
-	State     string     `json:"state"` // "connected", "connecting", "away", "refused"
-	Since     time.Time  `json:"since"` // of State
+	State     string     `json:"state"`           // "connected", "connecting", "away", "refused"
+	Route     string     `json:"route,omitempty"` // while connected: "direct", "punched" (direct through NAT) or "relay"
+	Since     time.Time  `json:"since"`           // of State
 	NextTry   *time.Time `json:"next_try,omitempty"`
 	RTTMillis float64    `json:"rtt_millis"` // the last round trip; 0: not measured
 	InSync    bool       `json:"in_sync"`

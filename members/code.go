@@ -44,6 +44,9 @@ func (c Code) Of(key Key) bool {
 	return c.fingerprint == [fingerprintSize]byte(sum[:])
 }
 
+// Fingerprint returns the start of the SHA-256 of the inviter's key, by which a relay finds that node.
+func (c Code) Fingerprint() [10]byte { return c.fingerprint }
+
 const crockford = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
 // String returns the code as it is read out: 8 groups of 4, joined by '-'.

@@ -16,7 +16,7 @@ import (
 )
 
 // Invite implements control.Cluster. From the first invitation on, this node listens beyond its machine.
-func (n *Node) Invite(_ context.Context, ttl time.Duration) (control.Invitation, error) {
+func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitation, error) {
 	set := n.replica.Members()
 	if err := n.replica.Refuses(set.Key().ID()); err != nil {
 		return control.Invitation{}, err
@@ -27,7 +27,9 @@ func (n *Node) Invite(_ context.Context, ttl time.Duration) (control.Invitation,
 	now := time.Now()
 	code := n.invitation.New(set.Key(), ttl, now)
 	n.o.Folder.Log.Info("invited: one machine may join", "until", now.Add(ttl).Format(time.DateTime))
-	return control.Invitation{Code: code.String(), Until: now.Add(ttl), Addresses: n.namedAddresses()}, nil
+	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), Addresses: n.namedAddresses()}
+	n.addRelay(ctx, &made)
+	return made, nil
 }
 
 // CancelInvitation implements control.Cluster.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"resonate/control"
+	"resonate/internal/relay"
 	"resonate/locking"
 	"resonate/members"
 	"resonate/syncproto/sshconn"
@@ -26,15 +27,23 @@ type Preview struct {
 
 // Join has this node join the cluster of the node at addr that made the code. It is called while Run goes on, and begins when the
 // folder was scanned. Where the folder here is not empty, decide is asked whether to go on: on false nothing has
-// changed anywhere, and the code serves again. It returns the inviter's name.
+// changed anywhere, and the code serves again. It returns the inviter's name. addr is HOST:PORT, or the address of a relay.
 func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide func(Preview) (bool, error)) (string, error) {
+	if relay.IsAddress(addr) {
+		return n.joinByRelay(ctx, addr, code, decide)
+	}
+	return n.join(ctx, sshconn.TCP(addr), code, decide)
+}
+
+func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, decide func(Preview) (bool, error)) (string, error) {
 	if err := n.awaitScan(ctx); err != nil {
 		return "", err
 	}
+	addr := at.Name
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var inviter members.Key
-	stream, _, err := sshconn.DialJoin(ctx, addr, n.replica.Identity(), func(host sshconn.PublicKey) error {
+	stream, _, err := sshconn.DialJoinAt(ctx, at, n.replica.Identity(), func(host sshconn.PublicKey) error {
 		if inviter = keyOf(host); !code.Of(inviter) {
 			return errNotInviter
 		}
@@ -42,7 +51,7 @@ func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide 
 	}, code.Secret[:])
 	if errors.Is(err, sshconn.ErrMember) { // it was admitted, and went down before it knew
 		n.mayBeMember.Store(true)
-		return addr, n.joined(ctx, addr, inviter, "", nil)
+		return addr, n.joined(ctx, at, inviter, "", nil)
 	}
 	if err != nil {
 		return "", joinFailed(err)
@@ -67,7 +76,7 @@ func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide 
 	if err != nil {
 		return "", fmt.Errorf("join at %s: %w", addr, err)
 	}
-	return welcome.Name, n.joined(ctx, addr, inviter, welcome.Name, admitted.Members)
+	return welcome.Name, n.joined(ctx, at, inviter, welcome.Name, admitted.Members)
 }
 
 // MayHaveJoined reports whether a call of Join got far enough for the inviter to admit this node. If so, the code may
@@ -93,10 +102,12 @@ func joinFailed(err error) error {
 		e.Remedy = "check the address, and each letter of the code"
 	case errors.Is(err, sshconn.ErrUninvited):
 		e.Remedy = "read it again where it was made, or make another: resonate invite"
+	case errors.Is(err, relay.ErrAbsent):
+		e.Remedy = "check the code, and that resonate status on the inviting machine shows this relay as connected"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		e.Remedy = "is the daemon running there, and is that its port? resonate invite tells it"
 	case errors.As(err, &network):
-		e.Remedy = "check the address, and that no firewall is in the way"
+		e.Remedy = "check the address, and that no firewall is in the way; if both machines are behind NAT, see resonate help relay"
 	}
 	return e
 }
@@ -150,7 +161,7 @@ func (n *Node) treePages(ctx context.Context) func() (control.TreePage, error) {
 }
 
 // joined makes the inviter and its members known here, and has them dialled.
-func (n *Node) joined(ctx context.Context, addr string, inviter members.Key, name string, encoded []byte) error {
+func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.Key, name string, encoded []byte) error {
 	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
 		if _, err := set.Admit(inviter, members.FitName(name), time.Now()); err != nil {
 			return err
@@ -162,9 +173,12 @@ func (n *Node) joined(ctx context.Context, addr string, inviter members.Key, nam
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("take over the members that %s tells: %w", addr, err)
+		return fmt.Errorf("take over the members that %s tells: %w", at.Name, err)
 	}
-	return n.openUp(addr, inviter)
+	if at.Dial != nil { // a relay is no address to dial
+		return n.openUp("", inviter)
+	}
+	return n.openUp(at.Name, inviter)
 }
 
 const (

@@ -29,6 +29,9 @@ func (n *Node) controlPeers(states []sshconn.PeerState) []control.Peer {
 				p.Since = n.seen.at(p.ID, s.Since)
 			}
 		}
+		if s.Session != nil {
+			p.Route = string(s.Session.Route())
+		}
 		if !s.NextTry.IsZero() && s.Session == nil {
 			p.NextTry = &s.NextTry
 		}

@@ -44,6 +44,11 @@ type Options struct {
 	MarkLocked bool          // show what others hold as read-only in the folder
 	Discover   bool          // look for members on the local network, and let them find this node
 
+	// Relay is the address of the relay to use and remember, RelayOff, or "" for the remembered one.
+	Relay string
+	// RelayConfigured marks a Relay from a configuration file: see ConfigureRelay.
+	RelayConfigured bool
+
 	// OverSSH marks a node that runs only for one incoming ssh login. It does not dial remembered ssh:// addresses:
 	// two such nodes could start each other.
 	OverSSH bool
@@ -58,6 +63,7 @@ type Node struct {
 	trust      sshconn.TrustFile
 	endpoint   *sshconn.Endpoint
 	mesh       atomic.Pointer[sshconn.Mesh]
+	relay      relaying
 	invitation members.Invitation
 	seen       *seen
 	tickets    tickets
@@ -116,8 +122,11 @@ func (n *Node) connect() (err error) {
 	mesh, err := sshconn.NewMesh(n.endpoint, n.dialled(), func(ctx context.Context, s *sshconn.Session) error {
 		return n.replica.Serve(ctx, link{s})
 	})
+	if err != nil {
+		return err
+	}
 	n.mesh.Store(mesh)
-	return err
+	return n.openRelay()
 }
 
 // A ListenError tells why the port cannot be had.
@@ -134,6 +143,7 @@ func (n *Node) Addr() net.Addr { return n.endpoint.Addr() }
 // Run keeps the folder in step until ctx ends, which is no error, or until it must not be touched any more. When ctx ends, the cluster's locks are
 // let go of first, while the sessions are still there.
 func (n *Node) Run(ctx context.Context) error {
+	defer n.closeRelay()
 	asked := ctx
 	ctx, cancel := context.WithCancel(context.WithoutCancel(asked))
 	defer cancel()
@@ -166,6 +176,7 @@ func (n *Node) Run(ctx context.Context) error {
 
 // Close gives back what Open took, where Run is never called.
 func (n *Node) Close() error {
+	n.closeRelay()
 	var err error
 	if n.endpoint != nil {
 		err = n.endpoint.Close()
@@ -279,7 +290,7 @@ func (n *Node) keep(ctx context.Context) error {
 			}
 			toldHere = own
 		}
-		if own := n.ownAddresses(); first || !slices.Equal(own, told) {
+		if own := n.announcedAddresses(); first || !slices.Equal(own, told) {
 			if err := n.tellProfile(ctx, own); err == nil {
 				told, first = own, false
 			}

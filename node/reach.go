@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"resonate/durable"
+	"resonate/internal/relay"
 	"resonate/members"
 )
 
@@ -27,6 +28,7 @@ type reach struct {
 	port   int               // that was free when none was asked for; 0: none yet
 	joined []string          // HOST:PORT
 	logins []string          // ssh:// addresses that are dialled even without -peer; one for each node
+	relay  string            // the address of its relay, with the secret; "": none
 	met    map[string]string // for these, and for ssh:// addresses, the ID of the node that was met there first
 }
 
@@ -37,6 +39,7 @@ const (
 	reachPort   = "port "
 	reachJoined = "joined "
 	reachLogin  = "login "
+	reachRelay  = "relay "
 	reachMet    = "met "
 )
 
@@ -60,7 +63,12 @@ func parseReach(text []byte) (r reach, err error) {
 		met, isMet := strings.CutPrefix(lines.Text(), reachMet)
 		login, isLogin := strings.CutPrefix(lines.Text(), reachLogin)
 		port, isPort := strings.CutPrefix(lines.Text(), reachPort)
+		via, isRelay := strings.CutPrefix(lines.Text(), reachRelay)
 		switch {
+		case isRelay:
+			if _, err := relay.ParseAddress(via); err == nil {
+				r.relay = via
+			}
 		case lines.Text() == reachOpen:
 			r.open = true
 		case isPort:
@@ -91,6 +99,9 @@ func (r reach) text() []byte {
 	}
 	if r.port != 0 {
 		fmt.Fprintln(&b, reachPort+strconv.Itoa(r.port))
+	}
+	if r.relay != "" {
+		fmt.Fprintln(&b, reachRelay+r.relay)
 	}
 	for _, addr := range r.joined {
 		fmt.Fprintln(&b, reachJoined+addr)

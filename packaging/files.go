@@ -94,15 +94,20 @@ func (r *release) copyDocs() error {
 
 // copyUnits adds the systemd units, which expect the program in /usr/bin.
 func (r *release) copyUnits() error {
-	paths, err := filepath.Glob("service/units/*.service")
-	for _, path := range paths {
-		data, err := os.ReadFile(path)
+	for _, units := range []struct{ pattern, dir string }{{"*.service", "user"}, {"system/*.service", "system"}} {
+		paths, err := filepath.Glob("service/units/" + units.pattern)
 		if err != nil {
 			return err
 		}
-		r.files = append(r.files, file{pack: "/usr/lib/systemd/user/" + filepath.Base(path), data: data, mode: 0o644})
+		for _, path := range paths {
+			data, err := os.ReadFile(path)
+			if err != nil {
+				return err
+			}
+			r.files = append(r.files, file{pack: "/usr/lib/systemd/" + units.dir + "/" + filepath.Base(path), data: data, mode: 0o644})
+		}
 	}
-	return err
+	return nil
 }
 
 func zipped(data []byte) []byte {

@@ -76,6 +76,18 @@ func TestSystemdTakesTheUnits(t *testing.T) {
 			}
 		}
 	}
+	text, err := os.ReadFile("units/system/resonate-relay.service")
+	unit := filepath.Join(t.TempDir(), "resonate-relay.service")
+	text = bytes.Replace(text, []byte("="+packagedProgram), []byte("=/bin/true"), 1)
+	if err = errors.Join(err, os.WriteFile(unit, text, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"verify", "--man=no"}, {"security", "--offline=true", "--threshold=20"}} {
+		out, err := exec.Command("systemd-analyze", append(args, "--no-pager", unit)...).CombinedOutput()
+		if args[0] == "verify" && bytes.Contains(out, []byte("resonate-relay")) || err != nil {
+			t.Errorf("%s the relay's unit: %v\n%s", args[0], err, out)
+		}
+	}
 }
 
 // The mount needs fusermount3 to gain privileges, and to be seen by others.

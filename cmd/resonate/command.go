@@ -103,6 +103,7 @@ func commands() []command {
 	group("Other machines",
 		peersCommand(),
 		leaveCommand(),
+		relayCommand(),
 		serveCommand(),
 	)
 	group("Locks",

@@ -38,6 +38,17 @@ func TestDiscover(t *testing.T) {
 	runHosts(t, "discover.sh", "go")
 }
 
+// TestRelayBehindRouters and TestRelayBehindSymmetricNAT pair machines behind NAT by the README's commands.
+func TestRelayBehindRouters(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "relay-home.sh")
+}
+
+func TestRelayBehindSymmetricNAT(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "relay-symmetric.sh")
+}
+
 func runHosts(t *testing.T, script string, tools ...string) {
 	if testing.Short() {
 		t.Skip("takes some seconds")

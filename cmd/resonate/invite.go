@@ -28,7 +28,8 @@ func inviteCommand() command {
 		long: `Prints what to enter on the other machine. The code serves once, and soon ends: -ttl says when. It holds the
 fingerprint of this node, so that the other machine knows that it has reached the right one, and a secret. A new code replaces an
 earlier one; -cancel ends it. From the first invitation on the daemon listens on all addresses of this machine, unless -listen says where.
-Without a daemon on the folder, one is started in the foreground, with the daemon's flags.`,
+Without a daemon on the folder, one is started in the foreground, with the daemon's flags. With -relay, the other machine joins through that
+relay, and both keep using it.`,
 		define: func(set *flag.FlagSet, c console) action {
 			s := config.Define(set)
 			asJSON := jsonFlag(set)
@@ -46,7 +47,7 @@ Without a daemon on the folder, one is started in the foreground, with the daemo
 				if err != nil {
 					return err
 				}
-				i := &inviting{console: c, asJSON: *asJSON, ttl: time.Duration(ttl), folder: folder}
+				i := &inviting{console: c, asJSON: *asJSON, ttl: time.Duration(ttl), folder: folder, relay: string(s.Relay)}
 				client, err := locate.Dial(ctx, folder)
 				switch {
 				case errors.Is(err, control.ErrNoDaemon) && !*cancel:
@@ -76,10 +77,18 @@ type inviting struct {
 	asJSON bool
 	ttl    time.Duration
 	folder string
+	relay  string // the address of -relay, or ""
+}
+
+// inviter is a node, or a client of its daemon.
+type inviter interface {
+	Invite(ctx context.Context, ttl time.Duration) (control.Invitation, error)
+	UseRelay(ctx context.Context, address string) error
 }
 
 func (i *inviting) withOwnDaemon(ctx context.Context, s *config.Settings) error {
 	s.Dir, s.Inviting = i.folder, true
+	s.Relay = "" // invite sets it, so that one that does not work is not remembered
 	if err := s.Check(nil); err != nil {
 		return err
 	}
@@ -90,7 +99,12 @@ func (i *inviting) withOwnDaemon(ctx context.Context, s *config.Settings) error 
 	return server.Run(ctx, s, h, service.FromEnvironment(), i.console, func(ctx context.Context, n *node.Node) error { return i.invite(ctx, n) })
 }
 
-func (i *inviting) invite(ctx context.Context, cluster control.Cluster) error {
+func (i *inviting) invite(ctx context.Context, cluster inviter) error {
+	if i.relay != "" {
+		if err := cluster.UseRelay(ctx, i.relay); err != nil {
+			return failure.New("", err, "check the address, that resonate relay is running there, and that its port is open")
+		}
+	}
 	made, err := cluster.Invite(ctx, i.ttl)
 	if err != nil {
 		return err
@@ -98,13 +112,16 @@ func (i *inviting) invite(ctx context.Context, cluster control.Cluster) error {
 	if i.asJSON {
 		return printJSON(i.Out, made)
 	}
+	if made.RelayError != "" {
+		fmt.Fprintf(i.Err, "resonate: inviting without the %s\n", display.Text(made.RelayError))
+	}
 	fmt.Fprintf(i.Out, "On the other machine, within %s:\n", display.Duration(i.ttl))
 	for at, addr := range made.Addresses {
 		if at == 1 {
 			fmt.Fprintf(i.Out, "or, if it cannot be reached there, with another address of this machine:\n")
 		}
 		if at == 0 {
-			fmt.Fprintf(i.Out, "\n  resonate join %s %s -dir %s\n\n", addr, made.Code, fromHome(i.folder, i.Env("HOME")))
+			fmt.Fprintf(i.Out, "\n  resonate join %s %s -dir %s\n\n", addressWord(addr), made.Code, fromHome(i.folder, i.Env("HOME")))
 		} else {
 			fmt.Fprintf(i.Out, "  %s\n", addr)
 		}

@@ -41,7 +41,7 @@ flags; with -no-daemon it ends when it has joined. Who has joined knows all memb
 				if len(operands) != 2 {
 					return failure.Usage{Command: "join", Cause: "want an address and a code, as resonate invite prints them"}
 				}
-				if err := config.CheckAddress(operands[0]); err != nil {
+				if err := config.CheckJoinAddress(operands[0]); err != nil {
 					return failure.Usage{Command: "join", Cause: fmt.Sprintf("address %s: %v", display.Name(operands[0]), err)}
 				}
 				code, err := members.ParseCode(operands[1])

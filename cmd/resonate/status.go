@@ -92,6 +92,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	}
 	line("roots", "content %s, state %s", display.Hash(s.Roots.Content), display.Hash(s.Roots.State))
 	line("node", "%s at %s, pid %d, up %s, version %s", s.Node, s.Listen, s.PID, display.Span(now.Sub(s.Started)), s.Version)
+	if s.Relay != nil {
+		line("relay", "%s", relayLine(*s.Relay))
+	}
 	line("traffic", "sent %s (%s), received %s (%s), keep-alives %s and %s",
 		display.Count(s.MessagesSent, "message", "messages"), display.Bytes(int64(s.BytesSent)),
 		display.Count(s.MessagesReceived, "message", "messages"), display.Bytes(int64(s.BytesReceived)),
@@ -107,7 +110,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		line("conflicts", "%s %s conflict copies; list and resolve them with: resonate conflicts", display.Count(s.Conflicts, "file", "files"), verb)
 	}
 	renderWatch(&b, s.Watch)
-	renderPeers(&b, s.Peers, s.Blocked != "", now)
+	renderPeers(&b, s.Peers, s.Relay, s.Blocked != "", now)
 	renderHeld(&b, s.Held, s.HeldMore)
 	renderUntaken(&b, s.Untaken, s.UntakenMore)
 	renderProblems(&b, "not synced", s.Problems, s.ProblemsMore)
@@ -157,7 +160,7 @@ func renderWatch(b *strings.Builder, w control.Watch) {
 	}
 }
 
-func renderPeers(b *strings.Builder, peers []control.Peer, blocked bool, now time.Time) {
+func renderPeers(b *strings.Builder, peers []control.Peer, relay *control.Relay, blocked bool, now time.Time) {
 	if len(peers) == 0 {
 		fmt.Fprintf(b, "%-10s none\n", "peers")
 		return
@@ -177,6 +180,9 @@ func renderPeers(b *strings.Builder, peers []control.Peer, blocked bool, now tim
 			parts = append(parts, "witness")
 		case p.SendsOnly:
 			parts = append(parts, "only sends")
+		}
+		if relay != nil && p.Route != "" {
+			parts = append(parts, routeWords(p, *relay))
 		}
 		if p.RTTMillis > 0 {
 			parts = append(parts, fmt.Sprintf("round trip %.1f ms", p.RTTMillis))

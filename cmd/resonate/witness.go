@@ -26,7 +26,7 @@ func witnessCommand() command {
 state. On a machine of its own, join it once with the address and the code that resonate invite prints elsewhere; later it needs neither.`,
 		define: func(set *flag.FlagSet, c console) action {
 			s := config.New()
-			for _, name := range []string{"port", "listen", "peer", "discover", "session", "fresh", "log-level", "log-json"} {
+			for _, name := range []string{"port", "listen", "peer", "relay", "discover", "session", "fresh", "log-level", "log-json"} {
 				f := s.Flags.Lookup(name)
 				set.Var(f.Value, f.Name, f.Usage)
 			}
@@ -66,7 +66,7 @@ func witnessBegin(operands []string, c console) (func(context.Context, *node.Nod
 	default:
 		return nil, failure.Usage{Command: "witness", Cause: "want an address and a code, as resonate invite prints them, or neither"}
 	}
-	if err := config.CheckAddress(operands[0]); err != nil {
+	if err := config.CheckJoinAddress(operands[0]); err != nil {
 		return nil, failure.Usage{Command: "witness", Cause: fmt.Sprintf("address %s: %v", display.Name(operands[0]), err)}
 	}
 	code, err := members.ParseCode(operands[1])

@@ -38,6 +38,7 @@ type Settings struct {
 	Port        Port
 	Listen      ListenAddress
 	Peers       peerList
+	Relay       RelayAddress
 	Exclude     patternList
 	Hold        burst
 	HistoryAge  Duration
@@ -74,6 +75,7 @@ func Define(set *flag.FlagSet) *Settings {
 	set.Var(&s.Port, "port", "listen on this TCP `port`; 0 takes a free one and says which. Where the default is in use, the next free one serves, and stays the folder's")
 	set.Var(&s.Listen, "listen", "listen on this `address`; auto: on loopback and, once another machine was invited or joined, on all of this one")
 	set.Var(&s.Peers, "peer", "connect to this `host:port`, or through ssh to USER@HOST:PATH or ssh://USER@HOST/PATH; may be given any number of times")
+	set.Var(&s.Relay, "relay", "reach members through the relay at this `address`, which resonate relay prints; it is remembered, and off forgets it")
 	set.Var(&s.Exclude, "exclude", "add this `pattern` to this machine's ignore patterns before the first scan; it stays until resonate ignore removes it. May be repeated")
 	set.Var(&s.Hold, "hold", "hold a burst that deletes or rewrites more files than this, and more than this share of the folder: `files/share%`; off: never")
 	set.Var(&s.HistoryAge, "history-age", "keep what was replaced or deleted for this `time`")

@@ -62,6 +62,7 @@ func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logg
 		MaxSend: int64(s.MaxSend), MaxRecv: int64(s.MaxRecv), Discover: s.Discover, MarkLocked: s.MarkLocked, Session: time.Duration(s.Session),
 	}
 	o.OverSSH, o.Inviting = s.OverSSH, s.Inviting
+	o.Relay, o.RelayConfigured = string(s.Relay), s.RelayInFile()
 	if s.Hold.Off {
 		o.Folder.Burst = reconcile.Burst{}
 	}

@@ -42,6 +42,7 @@ func newReloader(s *config.Settings, env func(string) string, log *slog.Logger, 
 	r.setters = map[string]func(*config.Settings) error{
 		"log-level": func(s *config.Settings) error { level.Set(s.LogLevel); return nil },
 		"peer":      func(s *config.Settings) error { return n.SetPeers(s.Peers) },
+		"relay":     func(s *config.Settings) error { return n.ConfigureRelay(string(s.Relay)) },
 		"max-send":  func(s *config.Settings) error { n.SetRates(int64(s.MaxSend), int64(s.MaxRecv)); return nil },
 		"max-recv":  func(s *config.Settings) error { n.SetRates(int64(s.MaxSend), int64(s.MaxRecv)); return nil },
 	}

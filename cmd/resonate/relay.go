@@ -1,0 +1,93 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/server"
+	"resonate/control"
+	"resonate/internal/relay"
+	"resonate/service"
+)
+
+func relayCommand() command {
+	return command{
+		name:     "relay",
+		operands: "[-listen ADDRESS] [-host NAME]",
+		short:    "connect machines that cannot reach each other, such as two behind NAT",
+		example:  "resonate relay -host relay.example.net",
+		long: `Run it on a host that all machines can reach, and give the address that it prints to resonate invite -relay. The address
+contains a secret: whoever has it can use the relay, for any number of folders. The relay stores no files, and sees only encrypted
+data. Machines connect directly where their routers allow it.`,
+		define: func(set *flag.FlagSet, c console) action {
+			var s server.RelaySettings
+			set.StringVar(&s.Listen, "listen", ":7300", "listen on this `address`, as HOST:PORT or :PORT")
+			set.StringVar(&s.Host, "host", "", "the `name` or IP address by which nodes reach this host, with :PORT if that differs; by default an address of this machine")
+			set.StringVar(&s.State, "state", "", "keep the relay's key and secret in this `directory`; by default ~/.local/state/resonate/relay")
+			set.StringVar(&s.Metrics, "metrics", "", "serve /metrics for Prometheus at this `host:port`, without authentication")
+			set.IntVar(&s.Limits.Nodes, "max-nodes", relay.DefaultLimits.Nodes, "admit at most this `number` of nodes")
+			set.IntVar(&s.Limits.Pairs, "max-connections", relay.DefaultLimits.Pairs, "relay at most this `number` of connections; two nodes need 2 to 5")
+			config.SizeVar(set, &s.Limits.Rate, "max-rate", "relay at most this `size` a second in total, at least 64KiB; 0 means no limit")
+			set.TextVar(&s.LogLevel, "log-level", slog.LevelInfo, "log from this `level` on: debug, info, warn or error")
+			set.BoolVar(&s.LogJSON, "log-json", false, "log as JSON lines")
+			return func(ctx context.Context, operands []string) error {
+				if err := noOperands("relay", operands); err != nil {
+					return err
+				}
+				return runRelay(ctx, s, c)
+			}
+		},
+	}
+}
+
+func runRelay(ctx context.Context, s server.RelaySettings, c console) error {
+	if s.Limits.Nodes < 2 || s.Limits.Pairs < 2 {
+		return failure.Usage{Command: "relay", Cause: "-max-nodes and -max-connections must be at least 2"}
+	}
+	if s.State == "" {
+		h, err := config.FindHomes(c.Env)
+		if err != nil {
+			return err
+		}
+		s.State = filepath.Join(h.State, "resonate", "relay")
+	}
+	return server.RunRelay(ctx, s, service.FromEnvironment(), c, func(address string) {
+		fmt.Fprintf(c.Out, "On a machine that has a folder to share:\n\n  resonate invite -relay %s\n\n", addressWord(address))
+	})
+}
+
+// addressWord formats an address for a command line. The brackets of an IPv6 address need quotes.
+func addressWord(address string) string {
+	if relay.IsAddress(address) {
+		return display.ShellWord(address)
+	}
+	return address
+}
+
+// relayLine describes a node's relay for the status.
+func relayLine(r control.Relay) string {
+	switch {
+	case r.Connected:
+		return r.Address + ", connected"
+	case r.Error == "":
+		return r.Address + ", connecting"
+	}
+	return r.Address + ", not connected: " + display.Text(r.Error)
+}
+
+// routeWords says which way a connected peer takes.
+func routeWords(p control.Peer, r control.Relay) string {
+	switch p.Route {
+	case "relay":
+		return "by relay " + r.Address
+	case "punched":
+		return "direct through NAT"
+	}
+	return "direct"
+}
