@@ -21,7 +21,7 @@ import (
 // Join implements web.Manager.
 func (m *Manager) Join(ctx context.Context, f web.NewFolder, address, code string) (web.Joined, error) {
 	address = strings.TrimSpace(address)
-	if err := config.CheckAddress(address); err != nil {
+	if err := config.CheckJoinAddress(address); err != nil {
 		return web.Joined{}, fmt.Errorf("address %s: %w", display.Name(address), err)
 	}
 	parsed, err := members.ParseCode(strings.TrimSpace(code))
