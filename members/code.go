@@ -80,7 +80,7 @@ func ParseCode(text string) (c Code, err error) {
 		letters++
 		value := strings.IndexRune(crockford, digitOf(r))
 		if value < 0 {
-			return Code{}, fmt.Errorf("code: character %d is %q, which no code has: compare it with what the inviter shows", letters, r)
+			return Code{}, fmt.Errorf("invalid code: character %d is %q: compare it with the code on the inviting machine", letters, r)
 		}
 		bits, n = bits<<5|uint(value), n+5
 		if n >= 8 {
@@ -88,7 +88,7 @@ func ParseCode(text string) (c Code, err error) {
 		}
 	}
 	if letters != codeLetters {
-		return Code{}, fmt.Errorf("code has %d letters and digits, want %d: compare it with what the inviter shows", letters, codeLetters)
+		return Code{}, fmt.Errorf("the code has %d letters and digits, want %d: compare it with the code on the inviting machine", letters, codeLetters)
 	}
 	copy(c.fingerprint[:], raw)
 	copy(c.Secret[:], raw[fingerprintSize:])

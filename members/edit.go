@@ -18,14 +18,14 @@ func (s *Set) Admit(key Key, name string, now time.Time) (changed bool, err erro
 	id := key.ID()
 	switch own := v.admits[v.self.ID()]; {
 	case key == v.self:
-		return false, fmt.Errorf("admit node %s: that is this node itself: join from another folder", id)
+		return false, fmt.Errorf("admit node %s: a node cannot join itself: join from another folder", id)
 	case v.forgotten[id] != nil:
-		return false, fmt.Errorf("admit node %s: %w by node %s: its key never serves again: let that folder start as a new node",
+		return false, fmt.Errorf("admit node %s: %w by node %s: its key is no longer valid: start that folder with -fresh",
 			id, ErrForgotten, v.forgotten[id].by)
 	case slices.ContainsFunc(own, func(st *Statement) bool { return st.whom == id }):
 		return false, nil
 	case len(v.broughtBy(v.self.ID())) >= maxAdmits:
-		return false, fmt.Errorf("admit node %s: this node has admitted %d already: forget those that are gone, or invite from another member", id, maxAdmits)
+		return false, fmt.Errorf("admit node %s: this node has already admitted %d nodes: forget unused ones, or invite from another member", id, maxAdmits)
 	}
 	return s.addStatement(kindAdmit, about{key: key, name: name}, now)
 }
@@ -94,7 +94,7 @@ func (s *Set) Rename(id ID, name string, now time.Time) (changed bool, err error
 		return false, nil
 	case old == nil || v.forgotten[old.by] != nil: // any new name takes precedence
 	case old.time >= maxNumber:
-		return false, fmt.Errorf("rename node %s: node %s has named it for all times: forget that node first", id, old.by)
+		return false, fmt.Errorf("rename node %s: node %s has given it a name that cannot be replaced: forget that node first", id, old.by)
 	default: // a rename must beat the one that it has seen, whatever the clocks say
 		if next := timeOf(old).Add(time.Microsecond); now.Before(next) {
 			now = next
@@ -124,11 +124,11 @@ func (s *Set) Profile(name string, addresses []string, witness bool, now time.Ti
 func (s *Set) addStatement(k kind, a about, now time.Time) (changed bool, err error) {
 	v := s.current.Load()
 	if f := v.forgotten[v.self.ID()]; f != nil {
-		return false, fmt.Errorf("this node is %w by node %s: nobody takes its word any more: join again as a new node", ErrForgotten, f.by)
+		return false, fmt.Errorf("this node is %w by node %s, and is no longer a member: join again with -fresh", ErrForgotten, f.by)
 	}
 	clock := uint64(max(1, now.UnixMicro()))
 	if v.last >= maxNumber || clock > maxNumber {
-		return false, errors.New("no numbers are left for statements of this node: start it anew with another key")
+		return false, errors.New("this node has used up its membership statement numbers: restart it with -fresh")
 	}
 	st, err := newStatement(s.private, k, max(v.last+1, clock), clock, a)
 	if err != nil {

@@ -53,7 +53,7 @@ func (f *File) Load(private ed25519.PrivateKey) (*Set, error) {
 		return nil, err
 	}
 	if err := s.restore(b); err != nil {
-		return nil, fmt.Errorf("read members %s: %w: restore it from a backup, or move it away and be invited again", f.Path, err)
+		return nil, fmt.Errorf("read members %s: %w: restore the file from a backup, or move it away and join again", f.Path, err)
 	}
 	return s, nil
 }
@@ -104,7 +104,7 @@ func sealed(message []byte) []byte {
 func (s *Set) restore(b []byte) error {
 	rest, ok := bytes.CutPrefix(b, []byte(fileMagic))
 	if !ok || len(b) > maxFile || len(rest) < sha256.Size {
-		return fmt.Errorf("neither whole nor of a version that is known: %w", ErrFormat)
+		return fmt.Errorf("truncated file or unknown version: %w", ErrFormat)
 	}
 	message := rest[sha256.Size:]
 	if sha256.Sum256(message) != [sha256.Size]byte(rest) {
@@ -115,7 +115,7 @@ func (s *Set) restore(b []byte) error {
 	case err != nil:
 		return err
 	case file.key != s.Key():
-		return fmt.Errorf("it is of node %s, and this is node %s: %w", file.key.ID(), s.Key().ID(), ErrFormat)
+		return fmt.Errorf("the file belongs to node %s, but this is node %s: %w", file.key.ID(), s.Key().ID(), ErrFormat)
 	}
 	statements, err := Decode(file.set)
 	if err != nil {

@@ -110,7 +110,7 @@ func (k kept) fits() error {
 	}
 	if count > maxStatements || size > MaxMessage ||
 		count-forgets > maxStatements-reservedStatements || size-forgetSize > MaxMessage-reservedBytes {
-		return fmt.Errorf("%w: %d statements of %d bytes in all: forget who filled it; if that does not help, let all nodes join anew",
+		return fmt.Errorf("%w: %d statements of %d bytes in total: forget the node that filled it; if that does not help, have all nodes join again with -fresh",
 			ErrFull, count, size)
 	}
 	return nil

@@ -57,7 +57,7 @@ var (
 	// forgotten.
 	ErrForgotten = errors.New("forgotten")
 	// ErrFull is wrapped when a set has no room for more statements, except those that forget a node.
-	ErrFull = errors.New("set of members is full")
+	ErrFull = errors.New("member list is full")
 	// ErrUnknown is wrapped by errors from making a statement about an unknown node.
 	ErrUnknown = errors.New("no such member")
 )
@@ -95,7 +95,7 @@ func ParseKey(wire []byte) (k Key, err error) {
 		k = Key(wire[rest:])
 	}
 	if string(k.Wire()) != string(wire) {
-		return Key{}, fmt.Errorf("node key is no Ed25519 key in SSH's wire form: %w", ErrFormat)
+		return Key{}, fmt.Errorf("node key is not an Ed25519 key in SSH wire format: %w", ErrFormat)
 	}
 	return k, nil
 }

@@ -206,7 +206,7 @@ func parseStatement(body, signature []byte) (*Statement, error) {
 	case err != nil:
 		return nil, err
 	case s.kind == 0 || s.signer == Key{} || s.seq == 0 || s.time == 0:
-		return nil, fmt.Errorf("kind, signer, number or time left out: %w", ErrFormat)
+		return nil, fmt.Errorf("kind, signer, number or time is missing: %w", ErrFormat)
 	case s.seq > maxNumber || s.time > maxNumber:
 		return nil, fmt.Errorf("number or time too high: %w", ErrFormat)
 	case s.signedSize() > maxStatement:
@@ -226,7 +226,7 @@ func parseAbout(k kind, may uint64, b []byte) (a about, err error) {
 		seen = c.Seen()
 	})
 	if err == nil && (seen&^may != 0 || may&(1<<aboutWhom)&^seen != 0) {
-		err = fmt.Errorf("statement of kind %d has fields that it must not have, or lacks one: %w", k, ErrFormat)
+		err = fmt.Errorf("statement of kind %d has unexpected or missing fields: %w", k, ErrFormat)
 	}
 	err = cmp.Or(err, checkName(a.name))
 	for _, address := range a.addresses {
@@ -264,7 +264,7 @@ func checkName(name string) error {
 	case len(name) > MaxName:
 		return fmt.Errorf("name of %d bytes, want at most %d: %w", len(name), MaxName, ErrFormat)
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return fmt.Errorf("name %q has characters that cannot be printed: %w", name, ErrFormat)
+		return fmt.Errorf("name %q has unprintable characters: %w", name, ErrFormat)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (n *Node) invited(key sshconn.PublicKey, secret []byte, _ net.Addr) error {
 	}
 	ticket, pause := n.invitation.Take(s, time.Now())
 	if ticket == 0 || !right {
-		return &sshconn.GuessError{Err: errors.New("wrong code, or one that does not serve any more"), Pause: pause}
+		return &sshconn.GuessError{Err: errors.New("the code is wrong or no longer valid"), Pause: pause}
 	}
 	n.tickets.note(keyOf(key), s, ticket)
 	return nil

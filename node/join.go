@@ -105,7 +105,7 @@ func joinFailed(err error) error {
 	case errors.Is(err, relay.ErrAbsent):
 		e.Remedy = "check the code, and that resonate status on the inviting machine shows this relay as connected"
 	case errors.Is(err, syscall.ECONNREFUSED):
-		e.Remedy = "is the daemon running there, and is that its port? resonate invite tells it"
+		e.Remedy = "check that the daemon is running there, and the port that resonate invite printed"
 	case errors.As(err, &network):
 		e.Remedy = "check the address, and that no firewall is in the way; if both machines are behind NAT, see resonate help relay"
 	}
@@ -223,7 +223,7 @@ func (n *Node) letIn(ctx context.Context, key sshconn.PublicKey, remote net.Addr
 		return err
 	}
 	if !n.invitation.Use(ticket) {
-		return t.say(joinAdmission{Refused: "the invitation was cancelled, or has served since"})
+		return t.say(joinAdmission{Refused: "the invitation was cancelled or already used"})
 	}
 	name := members.FitName(hello.Name)
 	err = n.replica.ChangeMembers(ctx, func(set *members.Set) error {
@@ -263,10 +263,10 @@ func (n *Node) welcome(ctx context.Context, t *joinTalk) (hello joinHello, err e
 	}
 	switch {
 	case hello.Protocol != joinProtocol:
-		w.Refused = fmt.Sprintf("%s speaks version %d of joining, you %d: bring both to the same version of resonate", w.Name, joinProtocol, hello.Protocol)
+		w.Refused = fmt.Sprintf("%s uses version %d of the join protocol, and this node %d: install the same version of resonate on both", w.Name, joinProtocol, hello.Protocol)
 	case hello.Shared && w.Shared && hello.Folder != w.Folder:
-		w.Refused = "both folders are shared with others already, and two shared folders are never mixed: " +
-			"join with an empty folder, or with -fresh, which has yours leave what it belongs to"
+		w.Refused = "both folders are already shared with other nodes, and cannot be merged: join " +
+			"with an empty folder, or with -fresh to leave this folder's current members"
 	}
 	if err := t.say(w); err != nil || w.Refused != "" {
 		return hello, errors.Join(err, refusal(w.Refused))

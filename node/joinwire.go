@@ -74,7 +74,7 @@ func (t *joinTalk) hear(v any) error {
 	for {
 		part, err := t.in.ReadSlice('\n')
 		if len(line)+len(part) > maxJoinLine {
-			return fmt.Errorf("the other side says too much: over %d bytes in a line", maxJoinLine)
+			return fmt.Errorf("the other machine sent a line of more than %d bytes", maxJoinLine)
 		}
 		line = append(line, part...)
 		switch {
@@ -86,7 +86,7 @@ func (t *joinTalk) hear(v any) error {
 			return err
 		}
 		if err := json.Unmarshal(line, v); err != nil {
-			return fmt.Errorf("the other side says what cannot be understood: %w", err)
+			return fmt.Errorf("the other machine sent an invalid message: %w", err)
 		}
 		return nil
 	}

@@ -35,7 +35,7 @@ func (n *Node) openDesk() (err error) {
 // handBack lets a lock of this node go for somebody who has asked another node.
 func (n *Node) handBack(ctx context.Context, id locking.RequestID) {
 	if err := n.locks.Unlock(ctx, hex.EncodeToString(id[:])); err != nil {
-		n.o.Folder.Log.Debug("a lock is let go through another node", "cause", err)
+		n.o.Folder.Log.Debug("releasing a lock through another node", "cause", err)
 	}
 }
 
@@ -50,7 +50,7 @@ func (n *Node) met(ctx context.Context, l replica.Link) {
 				return err
 			}
 			if err := n.desk.Accept(ctx, id, kind, stream); err != nil && ctx.Err() == nil {
-				n.o.Folder.Log.Debug("a stream for locks ended", "peer", l.Peer().Short(), "cause", err)
+				n.o.Folder.Log.Debug("lock service stream closed", "peer", l.Peer().Short(), "cause", err)
 			}
 			return nil
 		})

@@ -43,7 +43,7 @@ func parseLogin(addr string) (l login, err error) {
 	case l.host == "" || strings.HasPrefix(l.host, "-") || strings.HasPrefix(l.user, "-"):
 		err = errors.New("no host")
 	case password:
-		err = errors.New("a password has no place there: ssh asks the agent, or uses a key")
+		err = errors.New("a password is not supported: use an SSH key or agent")
 	case u.RawQuery != "" || u.Fragment != "" || strings.ContainsRune(l.path, 0):
 		err = errors.New("only a path may follow the host")
 	case strings.Trim(l.path, "/") == "":
@@ -166,7 +166,7 @@ func hearGreeting(r io.Reader) (key members.Key, rest *bufio.Reader, err error) 
 	}
 	text, ok := strings.CutPrefix(string(line), greetingWord)
 	if !ok {
-		return key, nil, fmt.Errorf("the other side is no resonate serve -stdio: it begins with %.60q: is something printed at each login there?", line)
+		return key, nil, fmt.Errorf("the remote command is not resonate serve -stdio: its output starts with %.60q: check that the login scripts there print nothing", line)
 	}
 	list, err := sshconn.ParseAuthorizedKeys([]byte(text))
 	if err != nil {
@@ -196,7 +196,7 @@ func (n *Node) meet(ctx context.Context, addr string, key members.Key) error {
 			return err
 		}
 	default:
-		return fmt.Errorf("another node is there than before: %s instead of %s; "+
+		return fmt.Errorf("the node at this address has changed: %s instead of %s; "+
 			"if that is expected, use a different address for it, or join it", id, before)
 	}
 	return n.remember(func(r *reach) {

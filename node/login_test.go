@@ -107,7 +107,7 @@ func TestMeet(t *testing.T) {
 		a.end() // it is remembered
 		a.start()
 	}
-	if err := a.meet(t.Context(), addr, c.replica.Members().Key()); err == nil || !strings.Contains(err.Error(), "another node") {
+	if err := a.meet(t.Context(), addr, c.replica.Members().Key()); err == nil || !strings.Contains(err.Error(), "the node at this address has changed") {
 		t.Errorf("got %v, want a refusal", err)
 	}
 	if !a.replica.Members().Is(b.replica.Members().Key()) || a.replica.Members().Is(c.replica.Members().Key()) {

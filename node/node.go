@@ -286,7 +286,7 @@ func (n *Node) keep(ctx context.Context) error {
 	for {
 		if own := n.loopbacks(); !slices.Equal(own, toldHere) {
 			if err := n.tellNeighbours(own); err != nil {
-				n.o.Folder.Log.Warn("other folders on this machine cannot be told where this one is", "cause", err)
+				n.o.Folder.Log.Warn("cannot register this folder's address for other folders on this machine", "cause", err)
 			}
 			toldHere = own
 		}
@@ -312,7 +312,7 @@ func (n *Node) keep(ctx context.Context) error {
 // noteSeen remembers who is connected.
 func (n *Node) noteSeen(end bool) {
 	if err := n.seen.note(n.mesh.Load().Peers(), time.Now(), end); err != nil {
-		n.o.Folder.Log.Warn("it cannot be written down when members were seen", "cause", err)
+		n.o.Folder.Log.Warn("cannot save when members were last seen", "cause", err)
 	}
 }
 
@@ -323,7 +323,7 @@ func (n *Node) tellProfile(ctx context.Context, addresses []string) error {
 		return err
 	})
 	if err != nil && !errors.Is(err, members.ErrForgotten) && ctx.Err() == nil {
-		n.o.Folder.Log.Warn("the members cannot be told where this node is", "cause", err)
+		n.o.Folder.Log.Warn("cannot announce this node's address to the members", "cause", err)
 	}
 	return err
 }

@@ -507,7 +507,7 @@ func TestMemberWithTheSameAddress(t *testing.T) {
 		if err != nil || len(s.Peers) != 1 || s.Peers[0].Error == "" {
 			return fmt.Sprintf("%+v, %v", s.Peers, err)
 		}
-		if want := "no address of it is known"; !strings.Contains(s.Peers[0].Error, want) {
+		if want := "no known address"; !strings.Contains(s.Peers[0].Error, want) {
 			t.Errorf("got %q, want %q", s.Peers[0].Error, want)
 		}
 		return ""

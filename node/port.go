@@ -54,7 +54,7 @@ func (n *Node) listen(c sshconn.Config) (*sshconn.Endpoint, error) {
 		return e, nil
 	}
 	if taken := cmp.Or(last, wanted); n.o.Port != taken {
-		n.o.Folder.Log.Warn(fmt.Sprintf("port %d is in use: this folder has port %d from now on, unless -port names another", taken, n.o.Port))
+		n.o.Folder.Log.Warn(fmt.Sprintf("port %d is in use: this folder uses port %d from now on, unless -port is set", taken, n.o.Port))
 	}
 	if err := n.remember(func(r *reach) { r.port = n.o.Port }); err != nil {
 		return nil, errors.Join(err, e.Close())

@@ -49,7 +49,7 @@ func loadReach(path string) (reach, error) {
 		return reach{met: map[string]string{}}, nil
 	}
 	if err != nil {
-		return reach{}, fmt.Errorf("read how this node is reached: %w", err)
+		return reach{}, fmt.Errorf("read this node's saved addresses: %w", err)
 	}
 	return parseReach(text)
 }
@@ -118,7 +118,7 @@ func (r reach) text() []byte {
 // save replaces the file as a whole.
 func (r reach) save(path string) error {
 	if err := durable.ReplaceFile(path, r.text()); err != nil {
-		return fmt.Errorf("write down how this node is reached: %w", err)
+		return fmt.Errorf("save this node's addresses: %w", err)
 	}
 	return nil
 }

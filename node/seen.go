@@ -44,7 +44,7 @@ func loadSeen(path string) (*seen, error) {
 	s := &seen{path: path, last: make(map[string]time.Time)}
 	text, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read when members were seen: %w", err)
+		return nil, fmt.Errorf("read when members were last seen: %w", err)
 	}
 	s.parse(text)
 	return s, nil

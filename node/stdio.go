@@ -46,7 +46,7 @@ func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in 
 		return err
 	}
 	if len(list) == 0 || !list[0].Self {
-		return errors.New("the daemon does not tell its own key")
+		return errors.New("the daemon did not report its key")
 	}
 	if _, err := io.WriteString(out, greeting(list[0].Key)); err != nil {
 		return err

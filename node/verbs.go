@@ -94,7 +94,7 @@ func (n *Node) find(node string) (members.Member, error) {
 	case 0:
 		return members.Member{}, fmt.Errorf("node %q: no such member: %w", node, control.ErrNotFound)
 	}
-	return members.Member{}, fmt.Errorf("node %q: %d members are meant by that: name one by its ID: %w", node, len(found), control.ErrBadArgument)
+	return members.Member{}, fmt.Errorf("node %q matches %d members: use its ID: %w", node, len(found), control.ErrBadArgument)
 }
 
 // Forget implements control.Cluster.
@@ -104,7 +104,7 @@ func (n *Node) Forget(ctx context.Context, node string) (control.Member, error) 
 		return control.Member{}, err
 	}
 	if m.ID == n.replica.Members().Key().ID() {
-		return control.Member{}, fmt.Errorf("%s is this node: to have it forgotten, leave: %w", nameOf(m), control.ErrBadArgument)
+		return control.Member{}, fmt.Errorf("%s is this node: to remove it, use resonate leave: %w", nameOf(m), control.ErrBadArgument)
 	}
 	err = n.replica.ChangeMembers(ctx, func(set *members.Set) error {
 		_, err := set.Forget(m.ID, time.Now())

@@ -135,7 +135,7 @@ func (a *Announcement) appendContents(b []byte) []byte {
 // cutContents splits a copy of all into the contents of Files.
 func (a *Announcement) cutContents(all []byte) error {
 	if int64(len(all)) != a.Files.Bytes() || len(all) > MaxBundleBytes {
-		return malformed("%d bytes with the files in %.200q, which have %d", len(all), a.Path, a.Files.Bytes())
+		return malformed("%d bytes of content for the files in %.200q, whose size is %d", len(all), a.Path, a.Files.Bytes())
 	}
 	all = bytes.Clone(all)
 	a.Contents = make([][]byte, len(a.Files))
@@ -150,11 +150,11 @@ func (a *Announcement) cutContents(all []byte) error {
 func (a *Announcement) checkFiles() error {
 	switch {
 	case a.Entry.Kind != merkle.Dir || len(a.Path) > MaxBundlePath:
-		return malformed("files with %.200q, which is no directory or has more than %d bytes", a.Path, MaxBundlePath)
+		return malformed("files attached to %.200q, which is not a directory or has more than %d bytes", a.Path, MaxBundlePath)
 	case len(a.Files) > merkle.MaxBundle || a.Files.Bytes() > MaxBundleBytes:
 		return malformed("%d files of %d bytes with %.200q", len(a.Files), a.Files.Bytes(), a.Path)
 	case a.Contents != nil && !slices.EqualFunc(a.Files, a.Contents, func(f merkle.BundledFile, data []byte) bool { return f.Size == int64(len(data)) }):
-		return malformed("contents of other sizes than the files in %.200q", a.Path)
+		return malformed("content sizes do not match the files in %.200q", a.Path)
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func (a *Announcement) check() error {
 	case len(a.Files) > 0 && a.Difference == nil:
 		return a.checkFiles()
 	case len(a.Files) > 0:
-		return malformed("files and a difference with %.200q", a.Path)
+		return malformed("both files and a delta attached to %.200q", a.Path)
 	case a.Difference != nil:
 		return a.Difference.check()
 	}
@@ -278,7 +278,7 @@ func (m *Ack) fields(c *wire.Codec) {
 	for b, _ := c.ReadItem(1); len(b) > 0; {
 		seq, n := binary.Uvarint(b)
 		if n <= 0 || len(m.Seqs) == MaxAcks {
-			c.Fail(malformed("number cut short, or more than %d of them", MaxAcks))
+			c.Fail(malformed("truncated number, or more than %d numbers", MaxAcks))
 			return
 		}
 		m.Seqs, b = append(m.Seqs, seq), b[n:]

@@ -41,7 +41,7 @@ func (m *Barrier) fields(c *wire.Codec) {
 	wire.Bool(c, 4, &m.Below)
 	wire.Bool(c, 5, &m.Comes)
 	if c.Next() == 6 && len(m.Asked) == MaxAsked {
-		c.Fail(malformed("more than %d nodes that are asked", MaxAsked))
+		c.Fail(malformed("barrier for more than %d nodes", MaxAsked))
 	} else if c.Next() == 6 {
 		m.Asked = append(m.Asked, merkle.NodeID{})
 		wire.FullArray(c, 6, m.Asked[len(m.Asked)-1][:])

@@ -100,9 +100,9 @@ func (m *ListReply) check() error {
 	case m.Status == 0:
 		return malformed("list reply without status")
 	case m.Status != OK && (!m.Last || len(m.Edits) > 0):
-		return malformed("list reply of status %d that goes on", m.Status)
+		return malformed("list reply with status %d has a continuation", m.Status)
 	case len(m.Edits) == 0 && !m.Last:
-		return malformed("list reply with nothing in it")
+		return malformed("empty list reply")
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (m *BlockRequest) fields(c *wire.Codec) {
 
 func (m *BlockRequest) check() error {
 	if len(m.Wants) > MaxWants {
-		return malformed("more than %d wants", MaxWants)
+		return malformed("more than %d requested blocks", MaxWants)
 	}
 	for i := range m.Wants {
 		if err := m.Wants[i].check(); err != nil {
@@ -140,7 +140,7 @@ func (w *Want) fields(c *wire.Codec) {
 	if b, read := c.Read(4); read {
 		list, err := merkle.DecodeBlockList(b)
 		if err != nil || len(list) != 1 {
-			c.Fail(malformed("want of %d bytes for a block", len(b)))
+			c.Fail(malformed("request for a block of %d bytes", len(b)))
 			return
 		}
 		w.Block = list[0]
@@ -152,7 +152,7 @@ func (w *Want) check() error {
 		return err
 	}
 	if w.Offset < 0 || w.Block.Size == 0 || w.Block.Size > merkle.MaxBlock {
-		return malformed("want of %d bytes at %d of %.200q", w.Block.Size, w.Offset, w.Path)
+		return malformed("request for %d bytes at %d of %.200q", w.Block.Size, w.Offset, w.Path)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func (d *Diff) Take(t *merkle.Tree, levels *Levels) (Found, error) {
 	var found Found
 	for _, l := range levels.List {
 		if !d.asked[l.Place] {
-			return Found{}, malformed("level of %.200q %q, which nobody asked for", l.Dir, l.Prefix)
+			return Found{}, malformed("unrequested level of %.200q %q", l.Dir, l.Prefix)
 		}
 		if err := checkLevel(l); err != nil {
 			return Found{}, err

@@ -30,7 +30,7 @@ func (d *Difference) fields(c *wire.Codec) {
 
 func (d *Difference) check() error {
 	if d.Base.IsZero() || len(d.Edits) == 0 {
-		return malformed("difference to nothing, or of nothing")
+		return malformed("delta without a base or a result")
 	}
 	return checkEdits(d.Edits)
 }
@@ -100,7 +100,7 @@ func newBlocks(at map[merkle.Hash]int, list merkle.BlockList) int {
 // extend appends the piece r to list, which holds the earlier pieces. The total must not exceed most blocks.
 func (r *ListReply) extend(list, base merkle.BlockList, most uint64) (merkle.BlockList, error) {
 	if r.From != uint64(len(list)) || r.Total > most {
-		return nil, malformed("piece from %d of %d blocks where %d of at most %d were due", r.From, r.Total, len(list), most)
+		return nil, malformed("piece starts at %d with %d blocks, want start %d and at most %d blocks", r.From, r.Total, len(list), most)
 	}
 	for _, e := range r.Edits {
 		have := uint64(len(base))

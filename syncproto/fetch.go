@@ -55,7 +55,7 @@ func (f *Fetcher) start() error {
 	err := f.err
 	f.mu.Unlock()
 	if err == nil && f.reader.r.Buffered() > 0 {
-		err = f.fail(malformed("reply that nobody asked for"))
+		err = f.fail(malformed("unrequested reply"))
 	}
 	return err
 }

@@ -59,7 +59,7 @@ func (r *frameReader) length() (size uint64, err error) {
 			return size, nil
 		}
 	}
-	return 0, malformed("uvarint without end")
+	return 0, malformed("unterminated uvarint")
 }
 
 // fill reads size bytes into r.buf. The buffer at most doubles per step, so it grows only as data really arrives.

@@ -88,7 +88,7 @@ func (s *server) answer(frame []byte) error {
 	case *BlockRequest:
 		err = s.blocks(m)
 	default:
-		err = malformed("%v is no request", m.kind()) // skipping it would put the replies out of order
+		err = malformed("%v is not a request", m.kind()) // skipping it would put the replies out of order
 	}
 	if err != nil {
 		return err

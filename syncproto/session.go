@@ -119,7 +119,7 @@ func (m *Hello) fields(c *wire.Codec) {
 func (m *Hello) check() error {
 	switch {
 	case m.Node.IsZero():
-		return malformed("hello of no node")
+		return malformed("hello without node ID")
 	case max(len(m.Name), len(m.Software), len(m.Site)) > MaxText:
 		return malformed("name, software or site of more than %d bytes", MaxText)
 	}

@@ -46,9 +46,9 @@ var (
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("stream closed")
 	// ErrSlow is returned when the peer does not read fast enough. The Conn is closed.
-	ErrSlow = errors.New("peer too slow: too much is waiting to be sent")
+	ErrSlow = errors.New("peer is too slow: the send queue is full")
 	// ErrGone is returned for a content that the peer no longer has at that path. A Source returns it too.
-	ErrGone = errors.New("content no longer there")
+	ErrGone = errors.New("the content is no longer available")
 	// ErrFailed is returned if the peer could not read a content for any other reason.
 	ErrFailed = errors.New("peer could not read it")
 	// ErrWrongHash is returned for data that is not what was asked for.

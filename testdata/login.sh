@@ -53,5 +53,5 @@ kill -TERM $(comm -12 <(pgrep -f "^resonate -dir shared$" | sort) <(ip netns pid
 until_true 60 "desktop's daemon has ended" bash -c "! ip netns exec $tag-desktop ss -ltn | grep -q 7373"
 rm -r "$hosts/desktop/shared/.resonate" "$hosts/desktop/.local"
 in_background laptop laptop.log resonate -dir shared -peer "ssh://root@desktop.local$hosts/desktop/shared"
-refused() { grep -q 'another node is there than before' "$hosts/laptop.log"; }
+refused() { grep -q 'the node at this address has changed' "$hosts/laptop.log"; }
 until_true 60 "another node at that address is refused" refused

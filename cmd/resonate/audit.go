@@ -23,18 +23,19 @@ func auditCommand() command {
 		name:     "audit",
 		operands: "[list] [PATH] [-since T] [-json] | verify",
 		verbs:    []string{"list", "verify"},
-		short:    "list what has changed and who said so, or prove that list",
+		short:    "list who changed which files, or verify that log",
 		example: `resonate audit report.txt -since 7d
 resonate audit verify`,
-		long: `Each node keeps a record of its own: what was changed here, what came from which peer, and who made that, as the
-peer said. Versions are not signed: a peer can name any member, and the record does not claim more. "list" prints
-it, the newest last, of all or of what is about PATH. "verify" walks along the chain of hashes that holds it
-together, and tells the first place at which something was changed or taken out. Both work without a daemon.
-A file that is itself called list or verify is "resonate audit list verify".`,
+		long: `Each node keeps its own audit log: local changes, changes received from each peer, and their authors as
+the peer reported them. Versions are not signed, so a peer can name any member as the author.
+
+"list" prints the log, or the records about PATH, newest last. "verify" checks the log's hash chain, and reports the
+first record that was changed or removed. Both work without a daemon. For a file named list or verify, use "resonate
+audit list verify".`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			since := set.String("since", "", "list what is newer than this `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" in local time, or 2h for two hours ago")
+			since := set.String("since", "", "list records newer than this `time`: 2026-01-02T15:04:05Z, \"2026-01-02 15:04\" in local time, or 2h for two hours ago")
 			return func(ctx context.Context, operands []string) error {
 				a := auditCall{console: c, asJSON: *asJSON}
 				verb := "list"
@@ -47,7 +48,7 @@ A file that is itself called list or verify is "resonate audit list verify".`,
 				}
 				switch {
 				case verb == "verify" && (len(operands) > 0 || *since != ""):
-					return failure.Usage{Command: "audit", Cause: "verify proves all of it: it takes no path and no -since"}
+					return failure.Usage{Command: "audit", Cause: "verify checks the whole log: it takes no path and no -since"}
 				case len(operands) > 1:
 					return failure.Usage{Command: "audit", Cause: "one path at most"}
 				}
@@ -121,7 +122,7 @@ func (a *auditCall) list() error {
 	case a.asJSON:
 		err = list.end()
 	case count == 0:
-		_, err = out.WriteString("nothing is recorded\n")
+		_, err = out.WriteString("no audit records\n")
 	}
 	if err = errors.Join(err, out.Flush()); err != nil {
 		return err
@@ -172,12 +173,12 @@ func (a *auditCall) verify() error {
 
 // renderVerdict writes for people that all is as it was written.
 func renderVerdict(v replica.AuditVerdict) string {
-	text := "nothing is recorded\n"
+	text := "no audit records\n"
 	if v.Last > 0 {
-		text = fmt.Sprintf("records %s to %s are as they were written\nhead %s\n", display.Number(v.First), display.Number(v.Last), v.Head)
+		text = fmt.Sprintf("records %s to %s are intact\nhead %s\n", display.Number(v.First), display.Number(v.Last), v.Head)
 	}
 	if v.Torn > 0 {
-		text += fmt.Sprintf("the last %s are no whole record: being written just now, or torn by a crash\n", display.Bytes(v.Torn))
+		text += fmt.Sprintf("the last %s are an incomplete record: it is being written, or a crash interrupted it\n", display.Bytes(v.Torn))
 	}
 	return text
 }
@@ -187,6 +188,6 @@ func brokenError(state string, v replica.AuditVerdict) error {
 	if v.Broken == nil {
 		return nil
 	}
-	return failure.New("audit", v.Broken, "what it tells from there on proves nothing: keep a copy of "+display.ShellWord(filepath.Join(state, "audit"))+
-		" for whoever looks into it, and compare with the audits of other members")
+	return failure.New("audit", v.Broken, "later records cannot be trusted: keep a copy of "+display.ShellWord(filepath.Join(state, "audit"))+
+		" for investigation, and compare it with the audit logs of other members")
 }

@@ -21,7 +21,7 @@ func renderAudited(a control.Audited, self string, zone *time.Location) string {
 		add("moved from %s", display.Name(a.From))
 	}
 	if a.Count > 0 && a.Path != "" {
-		add("with all in it, %s", display.Count(a.Count, "entry", "entries"))
+		add("including its contents, %s", display.Count(a.Count, "entry", "entries"))
 	}
 	switch {
 	case strings.HasPrefix(a.Kind, "lock-"):
@@ -29,17 +29,17 @@ func renderAudited(a control.Audited, self string, zone *time.Location) string {
 	case a.Copy != "":
 		add("the version by %s is kept as %s", nodeShown(a.Author, self), display.Name(a.Copy))
 		if a.Peer != nil {
-			add("they met when %s handed one on", nodeShown(a.Peer, self))
+			add("the conflicting version came from %s", nodeShown(a.Peer, self))
 		}
 	case a.Kind == "published" && a.Peer != nil:
-		add("because of what %s told", nodeShown(a.Peer, self))
+		add("caused by an update from %s", nodeShown(a.Peer, self))
 	case a.Kind == "applied" || a.Kind == "recovered":
 		add("%s", describeOrigin(a, self))
 	case a.Kind == "behind":
-		add("%s says that it has seen an operation of this node of %s, which is later than all that this node knows",
+		add("%s has seen a change by this node from %s, later than any that this node remembers",
 			nodeShown(a.Peer, self), time.UnixMicro(int64(a.Stamp)).In(zone).Format(keptTime))
 	case a.Kind == "dropped":
-		add("all records up to %s, for age or size", display.Number(a.Count))
+		add("all records up to %s, because of the age or size limit", display.Number(a.Count))
 	case a.Kind == "lost":
 		add("%s", display.Count(a.Count, "record", "records"))
 	}
@@ -65,18 +65,18 @@ func describeOrigin(a control.Audited, self string) string {
 	author := nodeShown(a.Author, self)
 	switch {
 	case a.Kind == "recovered":
-		return "found in place after a crash; made by " + author + ", as was said"
+		return "found after a crash; made by " + author + ", as reported"
 	case a.Peer == nil:
-		return "made by " + author + ", as was said"
+		return "made by " + author + ", as reported"
 	case a.Author == nil || a.Author.ID == a.Peer.ID:
-		return "from " + nodeShown(a.Peer, self) + ", as its own"
+		return "from " + nodeShown(a.Peer, self) + ", its author"
 	}
 	from := "from " + nodeShown(a.Peer, self) + ", who says that " + author + " made it"
 	switch a.Claim {
 	case "never made":
 		return from + ": IT DID NOT"
 	case "not known":
-		return from + ", which may be so: before it was started last"
+		return from + ", possibly before its last restart"
 	}
 	return from
 }

@@ -23,16 +23,17 @@ func checkCommand() command {
 	return command{
 		name:     "check",
 		operands: "[-read] [-repair] [-json]",
-		short:    "prove the index against the folder, or put right what differs",
+		short:    "verify the index against the folder, and optionally repair it",
 		example:  "resonate check -read",
-		long: `Compares all that is recorded with the folder, and the index with itself. A running daemon does it beside its
-work: what is on its way in or out is no difference. Without a daemon the folder is checked as it lies; no daemon can
-start on it meanwhile. It changes nothing without -repair, and exits with 1 if something is not as recorded.`,
+		long: `Compares the index with the folder, and checks that the index is consistent. A running daemon keeps
+syncing during the check, and changes in transit do not count as differences. If no daemon is running,
+none can start until the check is done. Nothing is changed without -repair. Exits with 1 if there are
+differences.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			var o control.CheckOptions
-			set.BoolVar(&o.Read, "read", false, "read every file, and compare its content with what was agreed")
-			set.BoolVar(&o.Repair, "repair", false, "put right what differs; nothing that a user wrote is lost by it")
+			set.BoolVar(&o.Read, "read", false, "read every file, and compare its content with the synced version")
+			set.BoolVar(&o.Repair, "repair", false, "repair the differences; no user data is lost")
 			return func(ctx context.Context, operands []string) error {
 				if err := folderOperand("check", dir, operands); err != nil {
 					return err
@@ -124,14 +125,14 @@ func (p *checkPrinter) end(o control.CheckOptions) error {
 	if left == 0 {
 		return nil
 	}
-	remedy := "put it right with: resonate check -repair"
+	remedy := "repair with: resonate check -repair"
 	if o.Read {
 		remedy += " -read"
 	}
 	if o.Repair {
-		remedy = "what could not be put right is told above; check again when that is done"
+		remedy = "fix the remaining differences listed above, then check again"
 	}
-	return failure.New("check", errors.New(display.Count(left, "thing is", "things are")+" not as recorded"), remedy)
+	return failure.New("check", errors.New(display.Count(left, "difference", "differences")+" found"), remedy)
 }
 
 func (p *checkPrinter) printSummary() error {
@@ -146,12 +147,12 @@ func (p *checkPrinter) printSummary() error {
 	}
 	switch {
 	case s.Differences == 0:
-		text += ": all is as recorded"
+		text += ": no differences"
 	default:
 		text += ": " + display.Count(s.Differences, "difference", "differences")
 	}
 	if s.Mended > 0 {
-		text += fmt.Sprintf(", %s mended", display.Number(s.Mended))
+		text += fmt.Sprintf(", %s repaired", display.Number(s.Mended))
 	}
 	_, err := fmt.Fprintln(p.out, text)
 	return err

@@ -18,17 +18,18 @@ import (
 func clientsCommand() command {
 	return command{
 		name:     "clients",
-		operands: "[list|add NAME|revoke NAME] [-rights WHAT] [-json]",
+		operands: "[list|add NAME|revoke NAME] [-rights RIGHTS] [-json]",
 		verbs:    []string{"list", "add", "revoke"},
-		short:    "let scripts in from machines without a node",
+		short:    "manage HTTP access for scripts on other machines",
 		example: `resonate clients add build-7 -rights locks
 resonate clients revoke build-7`,
-		long: `"add" prints the token that a client shows to a daemon that runs with -http; it is kept nowhere else. "revoke" has it serve no more,
-from the next call on. Each counts for the folder's node, and for those that share its -http-keys.`,
+		long: `"add" prints a token with which a client can call a daemon that runs with -http. The token is shown only
+once. "revoke" invalidates it immediately. Tokens apply to this folder's node, and to nodes that share its
+-http-keys.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			rights := control.RightBoth
-			set.TextVar(&rights, "rights", control.RightBoth, "`what` a client that is added may use: locks, files or both")
+			set.TextVar(&rights, "rights", control.RightBoth, "the new client's `rights`: locks, files or both")
 			return func(ctx context.Context, operands []string) error {
 				verb := "list"
 				if len(operands) > 0 {
@@ -48,7 +49,7 @@ from the next call on. Each counts for the folder's node, and for those that sha
 				}
 				keys, err := server.KeysDir(state)
 				if errors.Is(err, fs.ErrNotExist) { // its daemon had another environment
-					err = failure.New("", fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(folder)), "start it first, as it was started before")
+					err = failure.New("", fmt.Errorf("%w on %s", control.ErrNoDaemon, display.Name(folder)), "start the daemon first, with its usual flags")
 				}
 				if err != nil {
 					return err
@@ -70,7 +71,7 @@ func addClient(c console, clients control.Clients, name string, rights control.R
 	token, err := clients.Add(name, rights)
 	switch {
 	case errors.Is(err, fs.ErrExist):
-		return failure.New("add client "+display.Name(name), errors.New("there is one of that name"), "choose another name, or first: resonate clients revoke "+name)
+		return failure.New("add client "+display.Name(name), errors.New("a client with that name already exists"), "choose another name, or first: resonate clients revoke "+name)
 	case err != nil:
 		return err
 	case asJSON:
@@ -83,7 +84,7 @@ func addClient(c console, clients control.Clients, name string, rights control.R
 func revokeClient(c console, clients control.Clients, name string) error {
 	err := clients.Revoke(name)
 	if errors.Is(err, control.ErrNotFound) {
-		return failure.New("", err, "see who there is: resonate clients")
+		return failure.New("", err, "list the clients with: resonate clients")
 	}
 	if err == nil {
 		_, err = fmt.Fprintf(c.Out, "revoked: %s\n", name)

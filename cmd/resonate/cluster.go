@@ -21,24 +21,26 @@ func clusterCommand() command {
 		name:     "cluster",
 		operands: "[status|take-over|run] [-yes] [-json] [-nodes N] [-http HOST:PORT]",
 		verbs:    []string{"status", "take-over", "run"},
-		short:    "tell who grants locks, let this machine carry on alone, or run a whole cluster here",
+		short:    "show the lock service, take it over, or run a local test cluster",
 		example: `resonate cluster status
 resonate cluster run -nodes 3`,
-		long: `"status" tells who keeps the cluster's locks, who of them is connected, and whether there are enough of them.
+		long: `"status" lists the voters (the nodes that run the lock service), and shows whether a majority of them is
+connected.
 
-"take-over" is for when those are lost for good: this machine alone keeps the locks from then on, with a new generation of
-numbers. All locks are free. If one of the others comes back, it joins as a node among others, and what was changed there
-under an old lock does not replace what was made meanwhile. Never do that while the others are only out of sight: they would
-go on to grant locks on their side. You are asked, unless -yes is given.
+"take-over" makes this machine the only voter, for when the others are permanently lost. It releases all locks, and
+starts a new generation of fencing tokens. A node that returns later rejoins as an ordinary node, and changes that
+it made under an old lock do not overwrite newer ones. Never take over while the others are merely unreachable: both
+sides would grant locks. It asks for confirmation unless -yes is given.
 
-"run" is for scripts and for trying things out: it runs nodes on this machine, in ./resonate-cluster or -dir, until Ctrl-C. Each has a folder,
-1, 2 and so on, and serves scripts over HTTP. All is kept for the next run.`,
+"run" starts a cluster on this machine, in ./resonate-cluster or -dir, until Ctrl-C. Use it for scripts and
+experiments. Each node has a folder (1, 2 and so on) and serves the HTTP API. Files and tokens are kept for the next
+run.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			yes := set.Bool("yes", false, "take over without asking")
-			nodes := set.Int("nodes", localnodes.DefaultCount, "with run: this `number` of nodes")
+			nodes := set.Int("nodes", localnodes.DefaultCount, "with run: the `number` of nodes")
 			http := config.HTTPAddress(localnodes.DefaultHTTP)
-			set.Var(&http, "http", "with run: where the first node serves scripts, `host:port` or https://ADDRESS:PORT; the others have the next ports. Port 0: any")
+			set.Var(&http, "http", "with run: the first node's HTTP address, `host:port` or https://ADDRESS:PORT; the others use the following ports. Port 0: any free port")
 			return func(ctx context.Context, operands []string) error {
 				verb := "status"
 				if len(operands) > 0 {
@@ -72,15 +74,15 @@ go on to grant locks on their side. You are asked, unless -yes is given.
 // takeOver makes this node the only voter, when its user has seen whom that leaves out.
 func takeOver(ctx context.Context, c console, locker control.Locker, q control.Quorum, yes bool) (control.Quorum, error) {
 	if q.Majority {
-		return q, failure.New("take over", errors.New("a majority is connected, and grants locks"), "there is nothing to take over: resonate cluster")
+		return q, failure.New("take over", errors.New("a majority of the voters is connected, and locks are available"), "no take-over is needed; see: resonate cluster")
 	}
 	if !yes {
 		if _, err := io.WriteString(c.Out, renderQuorum(q)); err != nil {
 			return q, err
 		}
-		ok, err := terminal.Confirm(ctx, c, "Are those that are not connected lost for good, or never to be reached again? [y/N] ")
+		ok, err := terminal.Confirm(ctx, c, "Are the disconnected voters permanently lost? [y/N] ")
 		if errors.Is(err, terminal.ErrNoTerminal) {
-			return q, failure.New("take over", err, "look at the above, and then give -yes")
+			return q, failure.New("take over", err, "review the list above, then repeat with -yes")
 		}
 		if err != nil {
 			return q, err

@@ -85,7 +85,7 @@ func commands() []command {
 		unpinCommand(),
 		forgetFolderCommand(),
 	)
-	group("Look",
+	group("Inspect",
 		statusCommand(),
 		webCommand(),
 		whyCommand(),
@@ -137,7 +137,7 @@ func find(table []command, name string) (command, bool) {
 
 // dirFlag adds -dir, the folder that a command speaks of.
 func dirFlag(set *flag.FlagSet) *string {
-	return set.String("dir", "", "the synchronised `folder`; by default the one around the working directory")
+	return set.String("dir", "", "the synced `folder`; by default the one that contains the working directory")
 }
 
 // jsonFlag adds -json.

@@ -17,12 +17,12 @@ func configCommand() command {
 		name:     "config",
 		operands: "[show|check] [NAME...] [-json]",
 		verbs:    []string{"show", "check"},
-		short:    "print or check the configuration files of daemons",
+		short:    "show or check the daemons' configuration files",
 		example:  "resonate config check",
-		long: `A daemon that is started with -config NAME takes what flags and variables leave open from NAME.toml, which lies
-below the folder of configurations, ~/.config/resonate. "show" prints all settings as a daemon would have them that is
-started here and now, and where each comes from; "check" tells all that is wrong, and exits with 2 if there is
-anything. Both take all files, or those named, which may be paths, too.`,
+		long: `A daemon started with -config NAME reads ~/.config/resonate/NAME.toml. Flags and environment variables
+override the file. "show" prints the settings that a daemon started now would use, and the source of each.
+"check" lists all errors, and exits with 2 if there are any. Both use all configuration files, unless you
+give names or paths.`,
 		settings: true,
 		define: func(set *flag.FlagSet, c console) action {
 			s, asJSON := config.Define(set), jsonFlag(set)

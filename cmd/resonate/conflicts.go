@@ -50,7 +50,7 @@ version, mine is the current file and theirs is the copy. With several copies, "
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			keep := set.String("keep", "", "`which` to keep: mine (what this machine wrote), theirs, newer or both")
-			tool := set.String("merge-cmd", "", "a `command` that merges the two, for the shell")
+			tool := set.String("merge-cmd", "", "a shell `command` that merges the two versions")
 			return func(ctx context.Context, operands []string) error {
 				verb := "list"
 				if len(operands) > 0 && slices.Contains(verbs, operands[0]) {
@@ -102,14 +102,14 @@ func checkConflictFlags(verb string, operands []string, given map[string]bool, k
 	case verb == "list" && len(operands) > 1:
 		return wrong("one path at most")
 	case verb != "list" && len(operands) != 1:
-		return wrong(verb + " wants one path")
+		return wrong(verb + " needs one path")
 	case verb != "resolve" && (given["keep"] || given["merge-cmd"]):
-		return wrong("-keep and -merge-cmd go with resolve")
+		return wrong("-keep and -merge-cmd can only be used with resolve")
 	case verb == "diff" && given["json"]:
-		return wrong("diff prints no JSON")
+		return wrong("diff does not support -json")
 	case verb != "resolve":
 	case keep == "" && tool == "":
-		return wrong("resolve wants -keep mine, theirs, newer or both, or -merge-cmd")
+		return wrong("resolve needs -keep mine, theirs, newer or both, or -merge-cmd")
 	case given["keep"] && given["merge-cmd"]:
 		return wrong("want either -keep or -merge-cmd")
 	case !slices.Contains([]string{"", "mine", "theirs", "newer", "both"}, keep):
@@ -278,7 +278,7 @@ func renderConflicts(list []control.Conflict, zone *time.Location) string {
 		if c.Mine != nil {
 			line(role(c, *c.Mine), *c.Mine, "")
 		} else {
-			b.WriteString("    named  nothing: deleted or moved since\n")
+			b.WriteString("    file   deleted or moved since the conflict\n")
 		}
 		for _, v := range c.Copies {
 			line(role(c, v), v, v.Path)
@@ -319,7 +319,7 @@ func renderConflict(c control.Conflict, zone *time.Location) string {
 	if c.Mine != nil {
 		version(role(c, *c.Mine), *c.Mine)
 	} else {
-		line("named", "nothing stands at "+display.Name(c.Path)+" now")
+		line("named", "no file exists at "+display.Name(c.Path)+" now")
 	}
 	for _, v := range c.Copies {
 		version(role(c, v), v)
@@ -340,7 +340,7 @@ func renderResolved(done control.Resolved) string {
 		case "":
 			fmt.Fprintf(&b, "kept %s: %s is in the history\n", path, display.Name(c.Path))
 		case done.Path:
-			fmt.Fprintf(&b, "kept %s as %s: what was there is in the history\n", display.Name(c.Path), path)
+			fmt.Fprintf(&b, "kept %s as %s: the replaced version is in the history\n", display.Name(c.Path), path)
 		default:
 			fmt.Fprintf(&b, "kept both: %s is now %s\n", display.Name(c.Path), display.Name(c.Now))
 		}

@@ -14,16 +14,17 @@ func daemonCommand() command {
 	return command{
 		name:     daemonName,
 		operands: "-dir DIR [-port N] [-peer HOST:PORT]...",
-		short:    "keep a folder in step with its peers, until a signal ends it",
+		short:    "sync a folder with its peers, in the foreground",
 		example: `resonate -dir ~/shared
 resonate -dir ~/shared -peer ssh://you@desktop/~/shared`,
-		long: `DIR may be empty or filled, here and at the peers: at the first meeting the folders become their union, nothing
-is deleted, and files that differ are kept both. A peer that is away is tried again; nothing is lost meanwhile.
-Daemons of one user on one machine trust each other with nothing set up; everyone else is refused.
-SIGINT and SIGTERM end the daemon cleanly; a second one kills it.`,
+		long: `DIR may already contain files, here and on the peers. The first sync merges the folders: nothing is
+deleted, and if a file differs, both versions are kept. The daemon keeps trying to reach peers that are
+offline, and they catch up when they return. Daemons of the same user on one machine trust each other
+automatically; all others must be paired first (resonate invite). SIGINT or SIGTERM stops the daemon
+cleanly; a second signal kills it.`,
 		define: func(set *flag.FlagSet, c console) action {
 			s := config.Define(set)
-			file := set.String("config", "", "read what flags and variables leave open from this `file`: NAME in the folder of configurations, or a path")
+			file := set.String("config", "", "read settings from this `file`: NAME for ~/.config/resonate/NAME.toml, or a path. Flags and environment variables override it")
 			return func(ctx context.Context, operands []string) error {
 				manager := service.FromEnvironment()
 				err := startDaemon(ctx, s, *file, operands, manager, c)

@@ -20,14 +20,14 @@ func demoCommand() command {
 		operands: "[-for TIME]",
 		short:    "run three nodes on this machine and watch them",
 		example:  "resonate demo -for 20s",
-		long: `Starts three daemons on ./resonate-demo/a, b and c, puts a real tree into one of them (the sources of Go, if they
-are installed), and edits files on all three, telling how long each edit took to be everywhere. Then it stays
-up to be played with until Ctrl-C. With -for it edits for that long, ends by itself, and exits 0 only if all
-three folders are equal. State and keys go to ./resonate-demo/state; your own are not touched. Nothing is removed
-at the end; the next run starts anew.`,
+		long: `Starts three daemons on ./resonate-demo/a, b and c, and copies a tree into one of them (Go's sources, if
+they are installed). It edits files on all three, and shows how long each edit takes to sync. Then it
+keeps running until Ctrl-C, so that you can experiment. With -for it edits for that long, and exits with 0
+only if the three folders are equal. State and keys are stored in ./resonate-demo/state; your own are not
+used. The files remain afterwards, until the next run deletes them.`,
 		define: func(set *flag.FlagSet, c console) action {
 			var length config.Duration
-			set.Var(&length, "for", "edit for this `time`, compare the folders, and end; 0: stay up until Ctrl-C")
+			set.Var(&length, "for", "edit for this `time`, compare the folders, and exit; 0: run until Ctrl-C")
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("demo", operands); err != nil {
 					return err

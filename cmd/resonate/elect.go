@@ -16,20 +16,22 @@ func electCommand() command {
 	return command{
 		name:     "elect",
 		operands: "NAME [-ttl T] [-why TEXT] -- CMD...",
-		short:    "run a command on one machine; when that dies, on another",
+		short:    "run a command on one machine at a time, with failover",
 		example:  "resonate elect mailer -- ./send-mail",
-		long: `Waits until this machine is the one that holds NAME, and then runs CMD for as long as it is. When that is lost, because
-the machine was cut off or somebody has unlocked NAME by force, CMD is sent SIGTERM, and SIGKILL after a third of -ttl;
-then it waits for its turn again. When CMD ends by itself, elect ends with its exit code, and another machine has its turn.
-Before another one begins, CMD has been ended here: but after an unlock by force the next one begins at once, and a machine
-that is suspended meanwhile notices only when it wakes up. So what CMD works on should check the number in
-RESONATE_LOCK_TOKEN, which only grows.`,
+		long: `Waits until this machine holds the lock NAME, and runs CMD for as long as it does. If the lock is lost,
+because the machine was disconnected or NAME was unlocked by force, CMD gets SIGTERM, and SIGKILL a third
+of -ttl later. Then elect waits for the lock again. If CMD exits by itself, elect exits with its exit
+code, and another machine takes over.
+
+CMD stops here before it starts elsewhere, with two exceptions: after unlock -force the next machine starts
+immediately, and a suspended machine notices the loss only when it wakes. So the resource that CMD uses should check
+the fencing token in RESONATE_LOCK_TOKEN, which increases with each grant.`,
 		runs: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
 			ttl := config.Duration(lockrun.TTL)
-			set.Var(&ttl, "ttl", "let another machine have its turn when this one was not heard of for this `time`")
-			why := set.String("why", "", "tell this `text` in resonate locks")
+			set.Var(&ttl, "ttl", "fail over when this machine has been unreachable for this `time`")
+			why := set.String("why", "", "show this `text` in resonate locks")
 			return func(ctx context.Context, operands []string) error {
 				name, argv, err := nameAndCommand("elect", operands)
 				if err != nil {

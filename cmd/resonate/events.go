@@ -17,15 +17,15 @@ func eventsCommand() command {
 	return command{
 		name:     "events",
 		operands: "[-since T]",
-		short:    "print what happens, as it happens, a line of JSON each",
+		short:    "print events as they happen, one JSON object per line",
 		example:  "resonate events | grep conflict",
-		long: `Prints a line for each change that is published here or applied from a peer, for conflicts, for peers that
-come and go, for the locks of all nodes, for what is held, and when the node is paused; from the first line,
-"listening", until a signal ends it (exit code 0) or the daemon does (5). Who reads too slowly loses events, and is told
-how many. docs/events.md lists the kinds and their fields.`,
+		long: `Prints a line for each change that is sent or received, and for conflicts, peer connections, locks, held
+changes and pauses. The first line is the event "listening". It runs until a signal (exit code 0) or until
+the daemon stops (5). A slow reader loses events, and gets an event with their number. docs/events.md
+lists the kinds and their fields.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
-			since := set.String("since", "", "first tell what was missed since this `time`: that of the last event that was read, or 2h for two hours ago")
+			since := set.String("since", "", "first print the events since this `time`: the time of the last event you read, or 2h for two hours ago")
 			return func(ctx context.Context, operands []string) error {
 				if err := folderOperand("events", dir, operands); err != nil {
 					return err

@@ -27,11 +27,11 @@ func tellMissed(ctx context.Context, client *control.Client, since, until time.T
 	}
 	events := []control.Event{{
 		Time: until, Kind: "missed", Since: &since,
-		Cause: "what became of other nodes' locks meanwhile is not known here: those that are held now follow",
+		Cause: "missed lock events of other nodes cannot be replayed: the locks that are held now follow",
 	}}
 	locks, err := client.Locks(ctx, control.Resource{})
 	if err != nil {
-		events[0].Cause = "it is not known which locks are held: " + err.Error()
+		events[0].Cause = "cannot list the current locks: " + err.Error()
 	}
 	for _, l := range locks {
 		if l.State == "held" && !l.Delegated {

@@ -40,7 +40,7 @@ func showFolders(ctx context.Context, asJSON bool, c console) error {
 		return printJSON(c.Out, all)
 	}
 	if len(all) == 0 {
-		_, err := fmt.Fprintln(c.Out, "no folders yet: resonate -dir DIR makes one")
+		_, err := fmt.Fprintln(c.Out, "no synced folders yet; start one with: resonate -dir DIR")
 		return err
 	}
 	for _, f := range all {

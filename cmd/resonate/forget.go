@@ -16,11 +16,11 @@ func forgetFolderCommand() command {
 	return command{
 		name:     "forget-folder",
 		operands: "[FOLDER] [-json]",
-		short:    "make a folder one like any other again, which is not synced",
+		short:    "stop syncing a folder permanently, and keep its files",
 		example:  "resonate forget-folder ~/shared",
-		long: `All files stay. What makes the folder a synced one is removed: its marker, and this node's key and state; so it may lie in
-another synced folder, or around one. What is kept of deleted files stays in FOLDER/.resonate. End its daemon first, and its
-service, which would begin anew: resonate service uninstall.`,
+		long: `Removes the folder's marker, and this node's key and state. All files stay, and so does the history in
+FOLDER/.resonate. The folder can then be inside another synced folder, or contain one. Stop its daemon
+first, and remove its service (resonate service uninstall), which would otherwise start syncing it again.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(_ context.Context, operands []string) error {
@@ -48,12 +48,12 @@ service, which would begin anew: resonate service uninstall.`,
 }
 
 func tellForgotten(c console, was folder.Forgotten) error {
-	_, err := fmt.Fprintf(c.Out, "%s is not synced any more; all files stay\n", display.Name(was.Path))
+	_, err := fmt.Fprintf(c.Out, "%s is no longer synced; all files are kept\n", display.Name(was.Path))
 	if err == nil && was.Kept != "" {
-		_, err = fmt.Fprintf(c.Out, "what was deleted or replaced is still in %s: remove that when you do not need it\n", display.Name(was.Kept))
+		_, err = fmt.Fprintf(c.Out, "deleted and replaced files are still in %s: remove it when you no longer need them\n", display.Name(was.Kept))
 	}
 	if err == nil && was.Shared {
-		_, err = fmt.Fprintf(c.Out, "on one of the others, have this node forgotten, too: resonate peers forget %s\n", was.Node)
+		_, err = fmt.Fprintf(c.Out, "to remove this node from the members, run on another one: resonate peers forget %s\n", was.Node)
 	}
 	return err
 }

@@ -20,14 +20,16 @@ func heldCommand() command {
 		name:     "held",
 		operands: "[list|approve|revert] [PATH...] [-json]",
 		verbs:    []string{"list", "approve", "revert"},
-		short:    "list the changes that are held, let them go, or undo them",
+		short:    "list, approve or revert changes that need approval",
 		example: `resonate held
 resonate held revert photos`,
-		long: `A burst that deletes or rewrites a large part of the folder (-hold of the daemon), and what a crash left in
-doubt, is not passed on before somebody has looked at it. "approve" lets it go, "revert" brings back what was
-there, which takes a peer that has it: "resonate wait" returns when it is done. Without paths both mean everything
-that is held. On a node that only receives, what is changed in its folder is held, too: "revert" undoes it, and
-moves what is new to the history; nothing is approved there.`,
+		long: `The daemon holds back a burst that deletes or rewrites a large part of the folder (see its flag -hold),
+and files that a crash may have damaged. "approve" sends them to the peers. "revert" fetches the previous
+versions from a peer; "resonate wait" returns when that is done. Without paths, both apply to all held
+changes.
+
+On a receive-only node all local changes are held, and cannot be approved. "revert" undoes them, and moves new files
+to the history.`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
@@ -77,7 +79,7 @@ func settled(c console, asJSON bool, done string, operands []string, n int, err 
 		return err
 	}
 	if n == 0 && len(operands) > 0 {
-		return failure.New(display.Name(strings.Join(operands, " ")), errors.New("nothing is held there"), "see what is held: resonate held")
+		return failure.New(display.Name(strings.Join(operands, " ")), errors.New("no changes are held at that path"), "list the held changes with: resonate held")
 	}
 	if asJSON {
 		return printJSON(c.Out, map[string]int{done: n})
@@ -120,7 +122,7 @@ func heldBelow(held []control.Held, paths []string) []control.Held {
 // renderHeldList writes held changes for people, with times in the given zone: each cause once, and below it what it holds.
 func renderHeldList(held []control.Held, zone *time.Location) string {
 	if len(held) == 0 {
-		return "nothing is held\n"
+		return "no changes are held\n"
 	}
 	var b strings.Builder
 	for _, group := range byCause(held) {

@@ -27,10 +27,11 @@ Usage:
     resonate help COMMAND        explain a command, with examples
 `
 
-const conventions = `Flags take one dash or two, before or after operands; "--" ends them. Each has a variable (-history-age:
-RESONATE_HISTORY_AGE), over which the flag wins. Durations are written as 90s, 2h30m or 7d.
+const conventions = `Flags take one dash or two, before or after operands; "--" ends them. Each flag can also be set by an
+environment variable (-history-age: RESONATE_HISTORY_AGE); the flag overrides it. Durations are written as
+90s, 2h30m or 7d.
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not in sync or timed out, 4 held elsewhere, 5 no daemon.`
+Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not in sync or timed out, 4 locked by someone else, 5 no daemon.`
 
 func helpCommand() command {
 	return command{

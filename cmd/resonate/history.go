@@ -19,16 +19,16 @@ func historyCommand() command {
 		name:     "history",
 		operands: "[list] [PATH] [-local] [-json]",
 		verbs:    []string{"list"},
-		short:    "list the earlier versions that are kept, of all or of PATH",
+		short:    "list earlier versions of all files, or of PATH",
 		example:  "resonate history report.txt",
-		long: `Whatever resonate replaced or deleted in this folder is kept below .resonate in it, as plain files, for as long
-as -history-age and -history-size of the daemon allow. What you changed in this folder yourself, the peers keep:
-their versions are listed with their names. "resonate restore" brings a version back; -at with the time of a line brings back that one.
-A file that is itself called list is "resonate history list list".`,
+		long: `Files that resonate replaced or deleted in this folder are kept in its .resonate directory, within the
+daemon's limits -history-age and -history-size. Files that you changed here yourself are in the peers'
+histories, and are listed with the peer's name. To bring a version back, run "resonate restore PATH -at
+TIME" with the time in its line. For a file named list, use "resonate history list list".`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			local := set.Bool("local", false, "list only what this folder keeps, and ask no peer")
+			local := set.Bool("local", false, "list only this folder's history, without asking the peers")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) > 0 && operands[0] == "list" {
 					operands = operands[1:]
@@ -77,7 +77,7 @@ const keptTime = "2006-01-02 15:04:05.000"
 // renderHistory writes kept versions for people, one a line, with times in the given zone.
 func renderHistory(kept []control.Version, zone *time.Location) string {
 	if len(kept) == 0 {
-		return "nothing is kept\n"
+		return "no earlier versions\n"
 	}
 	var b strings.Builder
 	for _, k := range kept {

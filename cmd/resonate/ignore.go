@@ -36,7 +36,7 @@ The daemon need not be running, so you can add patterns before the first start.`
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			remove := set.Bool("remove", false, "remove the patterns named")
+			remove := set.Bool("remove", false, "remove the given patterns")
 			return func(ctx context.Context, operands []string) error {
 				verb, operands, err := ignoreVerb(operands, *remove)
 				if err != nil {

@@ -23,7 +23,7 @@ func inviteCommand() command {
 		name:     "invite",
 		operands: "[-ttl T] [-cancel] [-json]",
 		settings: true,
-		short:    "make a code by which one other machine may join",
+		short:    "create a code with which another machine can join",
 		example:  "resonate invite -dir ~/shared",
 		long: `Prints what to enter on the other machine. The code serves once, and soon ends: -ttl says when. It holds the
 fingerprint of this node, so that the other machine knows that it has reached the right one, and a secret. A new code replaces an
@@ -34,8 +34,8 @@ relay, and both keep using it.`,
 			s := config.Define(set)
 			asJSON := jsonFlag(set)
 			ttl := config.Duration(members.DefaultTTL)
-			set.Var(&ttl, "ttl", "the code serves for this `time`")
-			cancel := set.Bool("cancel", false, "end the open invitation")
+			set.Var(&ttl, "ttl", "the code is valid for this `time`")
+			cancel := set.Bool("cancel", false, "cancel the open invitation")
 			return func(ctx context.Context, operands []string) error {
 				if err := folderOperand("invite", &s.Dir, operands); err != nil {
 					return err
@@ -118,7 +118,7 @@ func (i *inviting) invite(ctx context.Context, cluster inviter) error {
 	fmt.Fprintf(i.Out, "On the other machine, within %s:\n", display.Duration(i.ttl))
 	for at, addr := range made.Addresses {
 		if at == 1 {
-			fmt.Fprintf(i.Out, "or, if it cannot be reached there, with another address of this machine:\n")
+			fmt.Fprintf(i.Out, "or, if that address is unreachable, with another address of this machine:\n")
 		}
 		if at == 0 {
 			fmt.Fprintf(i.Out, "\n  resonate join %s %s -dir %s\n\n", addressWord(addr), made.Code, fromHome(i.folder, i.Env("HOME")))
@@ -147,7 +147,7 @@ func (i *inviting) cancel(ctx context.Context, cluster control.Cluster) error {
 	case !there:
 		_, err = fmt.Fprintln(i.Out, "there was no open invitation")
 	default:
-		_, err = fmt.Fprintln(i.Out, "cancelled: the code does not serve any more")
+		_, err = fmt.Fprintln(i.Out, "cancelled: the code is no longer valid")
 	}
 	return err
 }

@@ -27,16 +27,19 @@ func joinCommand() command {
 		name:     "join",
 		operands: "HOST:PORT CODE -dir DIR [-yes] [-no-daemon]",
 		settings: true,
-		short:    "join the folder of another machine, with a code of its invite",
+		short:    "join another machine's folder with an invitation code",
 		example:  "resonate join desktop.local:7373 7J3K-... -dir ~/shared",
-		long: `The code holds the fingerprint of the node that made it: any other is refused before anything is sent to it. A folder
-that does not exist is made. One that is not empty is compared first, and you are asked: the folders become their union, nothing is
-deleted, and files that differ are kept both. Then this is the daemon of the folder, as with resonate -dir DIR and the same
-flags; with -no-daemon it ends when it has joined. Who has joined knows all members and is known by all.`,
+		long: `The code contains the inviting node's fingerprint; nothing is sent to a node that does not match it. DIR
+is created if it does not exist. If it is not empty, join shows how the folders differ, and asks before it
+merges them: nothing is deleted, and if a file differs, both versions are kept. The new node then syncs
+with all members, not only the inviter.
+
+After joining, the command runs as the folder's daemon, like resonate -dir DIR and with the same flags. With
+-no-daemon it exits instead.`,
 		define: func(set *flag.FlagSet, c console) action {
 			s := config.Define(set)
 			yes := set.Bool("yes", false, "join without asking")
-			once := set.Bool("no-daemon", false, "end when joined")
+			once := set.Bool("no-daemon", false, "exit after joining, instead of running the daemon")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) != 2 {
 					return failure.Usage{Command: "join", Cause: "want an address and a code, as resonate invite prints them"}
@@ -46,7 +49,7 @@ flags; with -no-daemon it ends when it has joined. Who has joined knows all memb
 				}
 				code, err := members.ParseCode(operands[1])
 				if err != nil {
-					return failure.Usage{Command: "join", Cause: err.Error(), Remedy: "read it again where it was made, or make another: resonate invite"}
+					return failure.Usage{Command: "join", Cause: err.Error(), Remedy: "compare it with the code on the inviting machine, or create a new one there: resonate invite"}
 				}
 				s.NoteOrigins(c.Env)
 				j := &joining{console: c, address: operands[0], code: code, yes: *yes, once: *once}
@@ -95,10 +98,10 @@ func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
 // makeMissing makes a folder that does not exist.
 func makeMissing(dir string) error {
 	if dir == "" {
-		return failure.Usage{Command: "join", Cause: "no folder is named", Remedy: "name it with -dir: it may exist, or not"}
+		return failure.Usage{Command: "join", Cause: "no folder was given", Remedy: "name one with -dir; it is created if necessary"}
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-		return failure.New("make folder "+display.Name(dir), err, "make the directory above it first, or name another with -dir")
+		return failure.New("create folder "+display.Name(dir), err, "create its parent directory first, or name another with -dir")
 	}
 	return nil
 }
@@ -121,7 +124,7 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 		return server.ErrDone
 	}
 	if runtime.GOOS == "linux" && terminal.Is(j.In) { // the service is systemd's
-		fmt.Fprintf(j.Out, "Ctrl-C ends it here. To have it go on by itself, from another terminal:\n  resonate service install -dir %s\n", display.ShellWord(j.dir))
+		fmt.Fprintf(j.Out, "Ctrl-C stops syncing. To keep syncing in the background, run in another terminal:\n  resonate service install -dir %s\n", display.ShellWord(j.dir))
 	}
 	return nil
 }
@@ -133,7 +136,7 @@ func (j *joining) decide(ctx context.Context, p node.Preview) (bool, error) {
 	}
 	ok, err := terminal.Confirm(ctx, j.console, "Join? [y/N] ")
 	if errors.Is(err, terminal.ErrNoTerminal) {
-		return false, failure.New("", fmt.Errorf("the folder is not empty, and %w", err), "look at the above, and then join with -yes")
+		return false, failure.New("", fmt.Errorf("the folder is not empty, and %w", err), "review the differences above, then join with -yes")
 	}
 	return ok, err
 }
@@ -145,9 +148,9 @@ func renderPreview(p node.Preview) string {
 		paths node.Paths
 		what  string
 	}{
-		{p.Compared.OnlyHere, "only here: they go to the others"},
-		{p.Compared.OnlyThere, "only there: they come here"},
-		{p.Compared.Differing, "differing: both are kept, one of them as a conflict copy"},
+		{p.Compared.OnlyHere, "only here: will be sent"},
+		{p.Compared.OnlyThere, "only there: will be received"},
+		{p.Compared.Differing, "different: both versions will be kept, one as a conflict copy"},
 	} {
 		fmt.Fprintf(&b, "  %6d %s\n", part.paths.Count, part.what)
 		for _, path := range part.paths.Examples {
@@ -157,6 +160,6 @@ func renderPreview(p node.Preview) string {
 			fmt.Fprintf(&b, "           and %d more\n", more)
 		}
 	}
-	fmt.Fprintf(&b, "  %6d the same\nNothing is deleted.\n", p.Compared.Same)
+	fmt.Fprintf(&b, "  %6d identical\nNothing is deleted.\n", p.Compared.Same)
 	return b.String()
 }

@@ -13,11 +13,11 @@ import (
 func leaveCommand() command {
 	return command{
 		name:    "leave",
-		short:   "have this node forgotten by all others",
+		short:   "remove this node from the folder's members",
 		example: "resonate leave -dir ~/shared",
-		long: `The folder stays as it is; what is changed in it from now on stays here. To take part again, end the daemon, start it with
--fresh, and join anew. Members that are not connected hear of it from the others; if nobody is connected, nobody hears: then
-forget this node on another one.`,
+		long: `The files stay, but changes are no longer synced. Members that are offline learn of it from the others. If
+no member is connected, run "resonate peers forget" on another node instead. To rejoin, stop the daemon,
+and join again with -fresh.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
 			return func(ctx context.Context, operands []string) error {
@@ -28,10 +28,10 @@ forget this node on another one.`,
 					err := client.Leave(ctx)
 					if errors.Is(err, control.ErrTimeout) {
 						return failure.New("leave", errors.New("this node has left, but not all connected members have answered"),
-							"see on another node whether it knows: resonate peers")
+							"check on another node that it was removed: resonate peers")
 					}
 					if err == nil {
-						_, err = fmt.Fprintln(c.Out, "left: the folder stays, and is nobody else's any more")
+						_, err = fmt.Fprintln(c.Out, "left: the files stay, and are no longer synced")
 					}
 					return err
 				})

@@ -23,28 +23,29 @@ func lockCommand() command {
 	return command{
 		name:     "lock",
 		operands: "PATH|-name NAME [-ttl T] [-wait T] [-shared] [-permits N] [-offline T] [-why TEXT] [-json] [-rollback] [-- CMD...]",
-		short:    "lock a path or a name everywhere, for a time or for a command",
+		short:    "lock a path or a name on all nodes, for a time or for a command",
 		example: `resonate lock report.txt -ttl 1h -why "final edits"
 resonate lock -name deploy -wait 5m -- ./deploy.sh`,
-		long: `Nobody else in the cluster can lock PATH until it is unlocked, its time is over, or somebody ends the lock by force. What
-they change there all the same is not let out. A directory is locked with all that is below it. -name locks a name instead, which has nothing
-to do with files: scripts agree on it. Who holds it already is told, with exit code 4.
+		long: `Nobody else in the cluster can lock PATH until it is unlocked or the lock expires. Changes that others
+still make there are not synced. A directory is locked with everything in it. -name locks an arbitrary
+name instead, for scripts to coordinate on. If someone else holds the lock, the command shows who, and
+exits with 4.
 
-With CMD the lock is held while CMD runs, and renewed; what is changed there meanwhile is let out when CMD has ended, all
-of it as one operation. With -rollback it is undone instead, unless CMD ends with exit code 0: PATH is as before, nobody
-else has seen any of it, and what CMD wrote is in the history. CMD finds the lock's number in RESONATE_LOCK_TOKEN. When
-the lock is lost, CMD is sent SIGTERM, and 10 seconds later SIGKILL. Exit codes are then CMD's, 124 (the lock was not
-had), 125 (the lock was lost, or we failed), 126 (CMD cannot be run) and 127 (there is no CMD).`,
+With CMD, the lock is held and renewed while CMD runs. Changes in PATH are sent when CMD exits, as one operation.
+With -rollback they are undone unless CMD exits with 0: no other node sees them, and the files that CMD wrote go to
+the history. CMD gets the fencing token in RESONATE_LOCK_TOKEN. If the lock is lost, CMD gets SIGTERM, and SIGKILL a
+third of -ttl later (10 seconds at most). The exit code is then CMD's, or 124 (lock not acquired), 125 (lock lost,
+or another failure), 126 (CMD cannot be run) or 127 (CMD not found).`,
 		runs:  true,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			l := &lockCall{console: c, ttl: config.Duration(time.Hour)}
 			l.resourceFlags(set)
-			set.Var(&l.ttl, "ttl", "hold it for this `time`; with CMD: renew it by so much at a time, 30s at most")
-			set.Var(&l.wait, "wait", "wait for it for this `time`; 0: not at all")
-			set.Var(&l.offline, "offline", "check it out for this `time`, in which this machine may be off or away; 0: no")
-			set.BoolVar(&l.undo, "rollback", false, "undo all that CMD did in PATH, unless it ends with exit code 0")
+			set.Var(&l.ttl, "ttl", "hold the lock for this `time`; with CMD: renew it for this long each time, 30s at most")
+			set.Var(&l.wait, "wait", "wait up to this `time` for the lock; 0: do not wait")
+			set.Var(&l.offline, "offline", "keep the lock for this `time`, even if this machine is off or disconnected; 0: do not")
+			set.BoolVar(&l.undo, "rollback", false, "undo CMD's changes in PATH unless it exits with 0")
 			return func(ctx context.Context, operands []string) error {
 				operands, argv, err := splitRun("lock", operands)
 				if err != nil {
@@ -101,9 +102,9 @@ type lockCall struct {
 // resourceFlags adds the flags that say what is locked, and how.
 func (l *lockCall) resourceFlags(set *flag.FlagSet) {
 	set.StringVar(&l.name, "name", "", "lock this `name` instead of a path")
-	set.BoolVar(&l.shared, "shared", false, "hold it together with others that share it")
-	set.IntVar(&l.permits, "permits", 0, "hold one of `n` permits, which so many may hold at a time; 0: hold it alone")
-	set.StringVar(&l.why, "why", "", "tell this `text` whoever is kept from it")
+	set.BoolVar(&l.shared, "shared", false, "take a shared lock, which others can hold at the same time")
+	set.IntVar(&l.permits, "permits", 0, "take one of `n` permits, so that up to n holders run at a time; 0: an exclusive lock")
+	set.StringVar(&l.why, "why", "", "show this `text` to anyone whom the lock blocks")
 }
 
 // check tells what is wrong with the command line.
@@ -113,11 +114,11 @@ func (l *lockCall) check(operands, argv []string) error {
 	}
 	switch {
 	case argv != nil && l.offline != 0:
-		return failure.Usage{Command: "lock", Cause: "-offline is for a lock that is held while no command runs"}
+		return failure.Usage{Command: "lock", Cause: "-offline cannot be used with a command"}
 	case l.undo && (argv == nil || l.name != "" || l.shared || l.permits > 0):
-		return failure.Usage{Command: "lock", Cause: "-rollback is for a command, and a path that it has alone"}
+		return failure.Usage{Command: "lock", Cause: "-rollback needs a command and an exclusive lock on a path"}
 	case l.offline != 0 && time.Duration(l.offline) < time.Minute:
-		return failure.Usage{Command: "lock", Cause: "-offline wants a minute or more"}
+		return failure.Usage{Command: "lock", Cause: "-offline must be at least one minute"}
 	}
 	return nil
 }
@@ -128,7 +129,7 @@ func checkResource(command, name string, operands []string) error {
 	case name == "" && len(operands) != 1:
 		return failure.Usage{Command: command, Cause: "want one path, or -name NAME"}
 	case name != "" && len(operands) > 0:
-		return failure.Usage{Command: command, Cause: "want a path or -name, and not both"}
+		return failure.Usage{Command: command, Cause: "want a path or -name, not both"}
 	}
 	return nil
 }
@@ -151,10 +152,10 @@ func (l *lockCall) resource(folder string, operands []string) (control.Resource,
 // warn tells that what was locked may be something else than was meant: nothing stands there, or a name is a path, too.
 func (l *lockCall) warn(on control.Resource, got control.Lock) {
 	if got.Warning != "" {
-		fmt.Fprintf(l.Err, "resonate: %s\n  for that: resonate lock %s\n", display.Text(got.Warning), display.ShellWord(on.Name))
+		fmt.Fprintf(l.Err, "resonate: %s\n  to lock the file: resonate lock %s\n", display.Text(got.Warning), display.ShellWord(on.Name))
 	}
 	if l.missing {
-		fmt.Fprintf(l.Err, "resonate: %s does not exist here: locked all the same, for who is to make it\n", display.Name(on.Path))
+		fmt.Fprintf(l.Err, "resonate: %s does not exist here; the path is locked, so nobody else can create it\n", display.Name(on.Path))
 	}
 }
 

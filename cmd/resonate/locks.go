@@ -19,10 +19,10 @@ func locksCommand() command {
 		name:     "locks",
 		operands: "[list] [PATH] [-json]",
 		verbs:    []string{"list"},
-		short:    "list what is locked, by whom, since when, and who waits for it",
+		short:    "list locks, their holders, and who is waiting",
 		example:  "resonate locks",
-		long: `Lists the locks of the whole cluster: all of them, or those that PATH is subject to and those below it. What a node keeps
-after use and gives up when somebody asks is only counted; -json lists that, too, with "delegated".`,
+		long: `Lists all locks in the cluster, or those that cover PATH or are below it. Nodes cache locks after use, and
+release them on request. Cached locks are only counted; -json lists them, marked "delegated".`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
@@ -76,7 +76,7 @@ func renderLocks(list []control.Lock, now time.Time, zone *time.Location) string
 		b.WriteString("nothing is locked\n")
 	}
 	if delegated > 0 {
-		fmt.Fprintf(&b, "%s %s ready, given up when somebody asks\n", display.Count(len(nodes), "node keeps", "nodes keep"), display.Count(delegated, "scope", "scopes"))
+		fmt.Fprintf(&b, "%s %s, released on request\n", display.Count(len(nodes), "node has", "nodes have"), display.Count(delegated, "cached lock", "cached locks"))
 	}
 	return b.String()
 }

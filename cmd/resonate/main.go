@@ -89,7 +89,7 @@ func unknownCommand(name string) error {
 		}
 	}
 	if st, err := os.Stat(name); err == nil && st.IsDir() {
-		return failure.Usage{Cause: "unknown command " + display.Name(name), Remedy: "to keep that folder in step: resonate -dir " + display.ShellWord(name)}
+		return failure.Usage{Cause: "unknown command " + display.Name(name), Remedy: "to sync that folder: resonate -dir " + display.ShellWord(name)}
 	}
 	return failure.Usage{Cause: "unknown command " + display.Name(name), Suggestion: nearest(name, commandNames(commands()))}
 }

@@ -25,11 +25,11 @@ func (q conflictCall) merge(ctx context.Context, folder, tool string) error {
 	switch {
 	case len(one.Copies) > 1:
 		return failure.Usage{Cause: fmt.Sprintf("%s has %d conflict copies", display.Name(one.Path), len(one.Copies)),
-			Remedy: "name the copy that is to be merged with it: resonate conflicts list " + display.ShellWord(one.Path)}
+			Remedy: "name the copy to merge; list them with: resonate conflicts list " + display.ShellWord(one.Path)}
 	case one.Mine == nil:
-		return failure.New("merge "+display.Name(one.Path), errors.New("nothing stands there now"), "keep the copy: -keep theirs")
+		return failure.New("merge "+display.Name(one.Path), errors.New("the file no longer exists"), "keep the copy: -keep theirs")
 	case one.Mine.Kind != "file" || one.Copies[0].Kind != "file":
-		return failure.New("merge "+display.Name(one.Path), errors.New("only a file can be merged with a file"), "resolve it with -keep")
+		return failure.New("merge "+display.Name(one.Path), errors.New("only regular files can be merged"), "resolve it with -keep")
 	}
 	dir, err := mergeDir(folder)
 	if err != nil {
@@ -41,11 +41,11 @@ func (q conflictCall) merge(ctx context.Context, folder, tool string) error {
 		return fmt.Errorf("merge %s: %w", display.Name(one.Path), err)
 	}
 	if err := q.run(ctx, tool, files); err != nil {
-		return failure.New("merge "+display.Name(one.Path), fmt.Errorf("%s: %w", display.Name(tool), err), "nothing was changed; a tool ends with 0 when it is done")
+		return failure.New("merge "+display.Name(one.Path), fmt.Errorf("%s: %w", display.Name(tool), err), "nothing was changed; the merge command must exit with 0")
 	}
 	merged, err := os.Open(files.merged)
 	if err != nil {
-		return failure.New("merge "+display.Name(one.Path), err, "nothing was changed; the tool is to leave its result at $MERGED")
+		return failure.New("merge "+display.Name(one.Path), err, "nothing was changed; the merge command must write its result to $MERGED")
 	}
 	defer merged.Close()
 	done, err := q.client.ResolveMerged(ctx, one, merged)
@@ -62,8 +62,8 @@ func mergeDir(folder string) (string, error) {
 		return "", err
 	}
 	if _, inside := locate.Below(locate.RealPath(folder), locate.RealPath(dir)); inside {
-		return "", errors.Join(failure.New("make a directory for temporary files",
-			fmt.Errorf("%s is in the folder", display.Name(os.TempDir())), "set TMPDIR to one that is not"), os.Remove(dir))
+		return "", errors.Join(failure.New("create a temporary directory",
+			fmt.Errorf("%s is inside the synced folder", display.Name(os.TempDir())), "set TMPDIR to a directory outside it"), os.Remove(dir))
 	}
 	return dir, nil
 }

@@ -21,12 +21,12 @@ func onChangeCommand() command {
 	return command{
 		name:     "on-change",
 		operands: "[PATH] -- CMD...",
-		short:    "run a command when something has arrived from elsewhere",
+		short:    "run a command when changes arrive from other machines",
 		example:  "resonate on-change site -- make publish",
-		long: `CMD runs when changes of others are in the folder, or at or below PATH, and none has followed for a second. It never runs
-twice at once: what arrives meanwhile has it run once more. What is changed on this machine does not count. Goes on
-until a signal, which ends CMD, too, or until the daemon ends. When CMD fails, that is told, and the next change runs it
-again.`,
+		long: `Runs CMD one second after the last change from another machine has arrived in the folder, or at or below
+PATH. Local changes do not count. CMD never runs twice at once: changes that arrive during a run cause one
+more run. If CMD fails, the error is printed, and the next change runs it again. on-change continues until
+the daemon stops, or until a signal, which also stops CMD.`,
 		runs:  true,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
@@ -131,7 +131,7 @@ func (o *onChange) run(ctx context.Context) error {
 	select {
 	case code := <-r.Exited:
 		if code != exitDone {
-			fmt.Fprintf(o.Err, "resonate: %s ended with code %d\n", display.Name(o.program.Name), code)
+			fmt.Fprintf(o.Err, "resonate: %s exited with code %d\n", display.Name(o.program.Name), code)
 		}
 		return nil
 	case <-ctx.Done():

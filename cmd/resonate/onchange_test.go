@@ -71,7 +71,7 @@ func TestOnChange(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if want := "resonate: sh ended with code 3\n"; !strings.HasPrefix(told.String(), want) {
+	if want := "resonate: sh exited with code 3\n"; !strings.HasPrefix(told.String(), want) {
 		t.Errorf("told %q, want %q", told.String(), want)
 	}
 }

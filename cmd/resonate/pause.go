@@ -14,15 +14,14 @@ func pauseCommand() command {
 	return command{
 		name:     "pause",
 		operands: "[-for T] [-json]",
-		short:    "stop all exchange with peers, until resume or for a time",
+		short:    "pause syncing, until resume or for a time",
 		example:  "resonate pause -for 2h",
-		long: `Ends the connections of this folder's daemon with its peers, and refuses new ones. What is done in the folder is
-seen all the same, and what was done here and there is merged when it is resumed. A pause outlives a restart of the
-daemon.`,
+		long: `Disconnects this folder's daemon from its peers, and refuses new connections. Local changes are still
+detected, and are merged with the peers' changes when syncing resumes. A pause persists across restarts.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			var length config.Duration
-			set.Var(&length, "for", "resume by itself after this `time`; 0: not before resume")
+			set.Var(&length, "for", "resume automatically after this `time`; 0: stay paused until resonate resume")
 			return func(ctx context.Context, operands []string) error {
 				if err := folderOperand("pause", dir, operands); err != nil {
 					return err
@@ -55,9 +54,9 @@ func resumeCommand() command {
 	return command{
 		name:     "resume",
 		operands: "[-json]",
-		short:    "end a pause",
+		short:    "resume syncing after a pause",
 		example:  "resonate resume",
-		long:     `Lets peers in again. They are back within half a minute, and what was done meanwhile, here and there, is merged.`,
+		long:     `Reconnects to the peers, within half a minute. Changes made on either side during the pause are merged.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {

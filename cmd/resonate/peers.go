@@ -20,17 +20,18 @@ func peersCommand() command {
 		name:     "peers",
 		operands: "[list|forget NODE|rename NODE NAME|id|trust KEYFILE] [-json]",
 		verbs:    []string{"list", "forget", "rename", "id", "trust"},
-		short:    "list the members, forget one, name one",
+		short:    "list, remove or rename the folder's members",
 		example: `resonate peers
 resonate peers rename laptop-2 travel`,
-		long: `Lists all nodes that belong together: name, ID, addresses, whether connected or since when not, and what each still lacks. NODE is
-a name, an ID, or four letters or more of its beginning.
+		long: `Lists the members with name, ID, addresses, connection state, and the changes that each is missing. NODE
+is a name, an ID, or at least the first four characters of one.
 
-"forget" takes a node out for good: its connections end, its key is refused by every member that hears of it, and deletions no longer
-wait for it. It keeps its files, and what is changed there stays there. To come back, it joins anew, started with -fresh.
+"forget" removes a node permanently. Members disconnect it and refuse its key, and deletions no longer wait for it.
+It keeps its files, but no longer syncs. To come back, it must join again with -fresh.
 
-"rename" gives a node a name on all nodes. "id" prints this node's key in OpenSSH's form; "trust" makes the owners of the keys in
-such a file members ("-" is standard input), for those who distribute keys themselves: do so on both sides, and name a -peer on one.`,
+"rename" changes a node's name on all nodes. "id" prints this node's public key in OpenSSH format. "trust" adds the
+keys in KEYFILE ("-" for standard input) as members. To pair two nodes that way, run it on both, and give one of
+them a -peer.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {
@@ -86,7 +87,7 @@ func (p *peersCall) verb(operands []string) (func(context.Context, control.Clust
 func (p *peersCall) done(m control.Member, format string, err error) error {
 	switch {
 	case errors.Is(err, control.ErrNotFound):
-		return failure.New("", err, "see who there is: resonate peers")
+		return failure.New("", err, "list the members with: resonate peers")
 	case err != nil:
 		return err
 	case p.asJSON:
@@ -105,7 +106,7 @@ func (p *peersCall) trust(ctx context.Context, cluster control.Cluster, file str
 		text, err = os.ReadFile(file)
 	}
 	if err != nil {
-		return failure.New("read keys", err, "name a file with lines as resonate peers id prints them")
+		return failure.New("read keys", err, "name a file that contains the output of resonate peers id")
 	}
 	list, err := cluster.Trust(ctx, string(text))
 	if err != nil {
@@ -138,7 +139,7 @@ func (p *peersCall) id(ctx context.Context, cluster control.Cluster) error {
 		_, err := fmt.Fprintf(p.Out, "%s %s\n", m.Key, display.Text(m.Name))
 		return err
 	}
-	return errors.New("this node is not among its members: please report that")
+	return errors.New("this node is missing from its own list of members: please report this bug")
 }
 
 func (p *peersCall) list(ctx context.Context, cluster control.Cluster) error {
@@ -195,7 +196,7 @@ func memberState(m control.Member, now time.Time) string {
 		state := "connected for " + display.Span(now.Sub(*m.Since))
 		switch {
 		case m.Lacks.Files > 0:
-			return fmt.Sprintf("%s, lacks %s, %s", state, display.Count(m.Lacks.Files, "change", "changes"), display.Bytes(m.Lacks.Bytes))
+			return fmt.Sprintf("%s, missing %s, %s", state, display.Count(m.Lacks.Files, "change", "changes"), display.Bytes(m.Lacks.Bytes))
 		case m.InSync:
 			return state + ", in sync"
 		}

@@ -16,10 +16,10 @@ func pinCommand() command {
 	return command{
 		name:     "pin",
 		operands: "[PATH...] [-json]",
-		short:    "always keep PATH here, where files are fetched when read",
+		short:    "always keep PATH downloaded on a -lazy node",
 		example:  "resonate pin music/favourites",
-		long: `What is pinned is on this disk, with all that lies below: it is fetched now, and never makes room for others. Without
-a path it lists what is pinned. This is for a daemon that runs with -lazy; any other has everything.`,
+		long: `Downloads PATH and everything in it now, and never evicts it from the cache. Without a path, lists the
+pinned paths. This applies only to a daemon that runs with -lazy; any other keeps all files.`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
@@ -44,15 +44,15 @@ func unpinCommand() command {
 	return command{
 		name:     "unpin",
 		operands: "PATH... [-json]",
-		short:    "end resonate pin",
+		short:    "remove a pin",
 		example:  "resonate unpin music/favourites",
-		long:     `What is not pinned any more stays here until there is no room for it.`,
+		long:     `Unpinned files stay on this disk until the cache needs the space.`,
 		paths:    true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) == 0 {
-					return failure.Usage{Command: "unpin", Cause: "name what is pinned", Remedy: "see it: resonate pin"}
+					return failure.Usage{Command: "unpin", Cause: "name the path to unpin", Remedy: "list the pinned paths with: resonate pin"}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					paths, err := allInFolder(folder, operands)
@@ -116,10 +116,10 @@ func onDemandLine(d control.OnDemand, files int, bytes int64) string {
 		text += ", " + display.Bytes(d.HistoryBytes) + " of old versions"
 	}
 	if d.CacheSize > 0 {
-		text += ", room for " + display.Bytes(d.CacheSize)
+		text += ", cache limit " + display.Bytes(d.CacheSize)
 	}
 	if d.Pinned > 0 {
 		text += "; " + display.Count(d.Pinned, "path is", "paths are") + " pinned"
 	}
-	return text + "; the others come when they are read"
+	return text + "; other files are downloaded when read"
 }

@@ -82,7 +82,7 @@ func TestTerminalThatGoesAway(t *testing.T) {
 		return c.answersNow(time.Second)
 	})
 	a.signal(syscall.SIGHUP)
-	a.logs("configuration read")
+	a.logs("configuration reloaded")
 	watcher.Close()
 	<-copied
 	select {

@@ -53,7 +53,7 @@ func TestReload(t *testing.T) {
 	}
 	a.configure("log-level = \"debug\"\nmax-send = \"100MB\"\nmax-recv = \"100MB\"\nhistory-age = \"9d\"\n")
 	a.signal(syscall.SIGHUP)
-	a.logs("level=INFO", "configuration read", "file="+c.root+"/a.toml", `changed="log-level max-recv max-send"`)
+	a.logs("level=INFO", "configuration reloaded", "file="+c.root+"/a.toml", `changed="log-level max-recv max-send"`)
 	s.tells("RELOADING=1\nMONOTONIC_USEC=")
 	s.until(func() error {
 		if last := s.all[len(s.all)-1]; last != "READY=1" && !strings.HasPrefix(last, "STATUS=alone") {
@@ -75,8 +75,8 @@ func TestReload(t *testing.T) {
 	// What is wrong changes nothing, and is told.
 	a.configure("log-level = \"warn\"\nhold = \"half\"\n")
 	a.signal(syscall.SIGHUP)
-	a.logs("level=ERROR", "the configuration is wrong; what was counts on", "a.toml:3: hold: invalid value")
-	s.tells("; the configuration is wrong, and what was counts on: " + c.root + "/a.toml:3: hold: invalid value")
+	a.logs("level=ERROR", "invalid configuration; keeping the previous settings", "a.toml:3: hold: invalid value")
+	s.tells("; invalid configuration, keeping the previous settings: " + c.root + "/a.toml:3: hold: invalid value")
 	if err := os.Remove(filepath.Join(c.root, "a.toml")); err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestReload(t *testing.T) {
 	a.configure("")
 	s.all = nil
 	a.signal(syscall.SIGHUP)
-	a.logs("configuration read", `changed="log-level max-recv max-send"`)
+	a.logs("configuration reloaded", `changed="log-level max-recv max-send"`)
 	s.until(func() error {
 		if len(s.all) == 0 || s.all[len(s.all)-1] != "STATUS=alone, 2 files, 2 B" {
 			return fmt.Errorf("it tells %q", s.all)

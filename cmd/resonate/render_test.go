@@ -31,7 +31,7 @@ func TestRenderLocks(t *testing.T) {
 	want := `docs/                             anna on nas, since 2026-11-02 10:19:00 (1 min 0 s) until 2026-11-02 11:20:00: figures [2J
     this machine waits for docs/a, since 2026-11-02 10:19:57 (3 s)
 name pool                         bert on nas (one of 3), since 2026-11-02 10:20:00 (0 ms)
-1 node keeps 1 scope ready, given up when somebody asks
+1 node has 1 cached lock, released on request
 `
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
@@ -114,7 +114,7 @@ func TestRenderModes(t *testing.T) {
 	s.Untaken[0] = control.Untaken{Path: "a\x1b", Peer: "nas"}
 	text := renderStatus(s, noon)
 	for _, want := range []string{
-		"mode       this node only sends", "not taken (12)", "12 changes of peers are not taken: this node only sends", "\"a\\x1b\"  (nas)",
+		"mode       send-only", "not applied (12)", "12 changes from peers are not applied: this node is send-only", "\"a\\x1b\"  (nas)",
 		"and 2 more (see: resonate status -json)", "in sync, only sends",
 	} {
 		if !strings.Contains(text, want) {
@@ -122,7 +122,7 @@ func TestRenderModes(t *testing.T) {
 		}
 	}
 	s = control.Status{Mode: "witness", Peers: []control.Peer{{ID: "p", State: "connected", SendsOnly: true, Witness: true, InSync: true}}}
-	if text := renderStatus(s, noon); !strings.Contains(text, "this node is a witness") || !strings.Contains(text, "in sync, witness") || strings.Contains(text, "only sends") {
+	if text := renderStatus(s, noon); !strings.Contains(text, "witness: this node has no files") || !strings.Contains(text, "in sync, witness") || strings.Contains(text, "send-only") {
 		t.Errorf("of a witness among witnesses:\n%s", text)
 	}
 	list := renderMembers([]control.Member{{Name: "nas", Short: "abc", State: "away", Witness: true}}, noon)

@@ -24,12 +24,14 @@ func restoreCommand() command {
 		short:    "bring back an earlier version of PATH",
 		example: `resonate restore report.txt
 resonate restore . -at "2026-12-21 18:00"`,
-		long: `Undoes the last deletion or change of PATH, or with -at brings back the version that was there at that time.
-What it replaces is kept in turn, so that a restore can be undone by another. What you deleted or overwrote in this
-folder yourself is fetched from a peer's history. If the right version cannot be had, no older one is put in its place.
-Of a directory comes back what was deleted last; again, and what was deleted before that does. With -at it is all that
-was there at that time, also the earlier versions of what is there now. "." in the folder is the whole of it.
-If anything does not come back, restore lists it and exits with 1.`,
+		long: `Undoes the last deletion or change of PATH, or with -at restores the version from that time. The replaced
+file goes to the history, so a restore can be undone too. A file that you deleted or overwrote here
+yourself is fetched from a peer's history. If the right version is unavailable, restore never substitutes
+an older one.
+
+For a directory, restore undoes the latest deletion in it; run it again to undo the one before. With -at it restores
+everything that the directory contained at that time, including earlier versions of existing files. Use "." at the
+top of the folder for the whole folder. If anything cannot be restored, it is listed, and the exit code is 1.`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
@@ -55,7 +57,7 @@ If anything does not come back, restore lists it and exits with 1.`,
 						return err
 					}
 					if kept.Note != "" {
-						fmt.Fprintf(c.Err, "resonate: not all peers could be asked: %s\n", display.Text(kept.Note))
+						fmt.Fprintf(c.Err, "resonate: some peers could not be reached: %s\n", display.Text(kept.Note))
 					}
 					if *asJSON {
 						return printJSON(c.Out, kept)

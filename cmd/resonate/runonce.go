@@ -20,26 +20,28 @@ func runOnceCommand() command {
 	return command{
 		name:     "run-once",
 		operands: "NAME [-for T] [-wait T] [-why TEXT] -- CMD...",
-		short:    "run a command on one of the machines that are told to at once",
+		short:    "run a command on only one of several machines",
 		example:  "resonate run-once nightly -for 1h -- ./backup.sh",
-		long: `For cron on several machines: the first one to ask runs CMD, the others do nothing and exit with 0. A run counts for
-all for -for after its start, or until its end where that is later: choose more than the machines' clocks differ, and less
-than the time between two runs. When CMD fails, or its machine dies, the run does not count: who is told to the next time
-runs it, or, with -wait, who stands by for so long. The exit code of the one that has run CMD is that of CMD.`,
+		long: `For a cron job on several machines: the first machine runs CMD, and the others exit with 0. A run counts
+for all machines until -for after its start, or until it finishes if that is later. Set -for above the
+difference between the machines' clocks, and below the interval between runs.
+
+If CMD fails or its machine dies, the run does not count: a machine that is waiting with -wait runs CMD, or else the
+next one that calls run-once. The machine that runs CMD exits with CMD's exit code.`,
 		runs: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
 			length, wait := config.Duration(runOnceFor), config.Duration(0)
-			set.Var(&length, "for", "a run that succeeds counts for this `time` from its start")
-			set.Var(&wait, "wait", "stand by for this `time`, should the run elsewhere fail; less than -for; 0: not at all")
-			why := set.String("why", "", "tell this `text` in resonate locks")
+			set.Var(&length, "for", "a successful run counts for this `time` from its start")
+			set.Var(&wait, "wait", "wait up to this `time` to take over if the other machine's run fails; less than -for; 0: do not wait")
+			why := set.String("why", "", "show this `text` in resonate locks")
 			return func(ctx context.Context, operands []string) error {
 				name, argv, err := nameAndCommand("run-once", operands)
 				if err != nil {
 					return err
 				}
 				if wait > 0 && wait >= length { // it would run a second time, when the first run does not count any more
-					return failure.Usage{Command: "run-once", Cause: "-wait has to be less than -for"}
+					return failure.Usage{Command: "run-once", Cause: "-wait must be less than -for"}
 				}
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
 					g, err := lockrun.New(c, client, argv)

@@ -25,23 +25,23 @@ func selftestCommand() command {
 		operands: "[-for TIME] [-json]",
 		short:    "test the running cluster: edits, locks, and equal folders",
 		example:  "resonate selftest -for 1m",
-		long: `Measures, beside the daemons as they run, how long an edit of this folder takes until every connected peer has it, and how
-long locks take; has 14 workers contend for 10 locks and sees that none of them ever has two holders; and compares the folders. It
-works in a directory of its own, ` + selftest.DirPrefix + `..., and on lock names of its own, and removes both, also when it is interrupted. The
-peers' histories keep the versions of its files, as of any others. It may run on several nodes at once.
+		long: `Tests the cluster while it is in use. It measures how long an edit takes to reach all connected peers, and how
+long locks take. It has 14 workers contend for 10 locks, checks that no lock has two holders, and compares the folders.
+It uses its own directory, ` + selftest.DirPrefix + `..., and its own lock names, and removes both even if it is interrupted.
+Versions of its files remain in the peers' histories. It can run on several nodes at once.
 
-error_flags=0x000000 tells that all is well. The low byte is about what locks promise, the middle one about the tester, the high one about
-the folders: docs/commands.md lists the bits. If any is set, the exit code is 1.`,
+error_flags=0x000000 means success. The low byte reports lock errors, the middle byte errors of the test itself, and
+the high byte sync errors; docs/commands.md lists the bits. If any bit is set, the exit code is 1.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			length := config.Duration(20 * time.Second)
-			set.Var(&length, "for", "test for this `time`, and a little longer to make and to compare the files")
+			set.Var(&length, "for", "test for this `time`, plus the time to create and compare the files")
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("selftest", operands); err != nil {
 					return err
 				}
 				if time.Duration(length) < minSelftest {
-					return failure.Usage{Command: "selftest", Cause: fmt.Sprintf("-for wants %s or more", display.Duration(minSelftest))}
+					return failure.Usage{Command: "selftest", Cause: fmt.Sprintf("-for must be at least %s", display.Duration(minSelftest))}
 				}
 				return withDaemon(ctx, *dir, func(folder string, client *control.Client) error {
 					return runSelftest(ctx, c, folder, client, time.Duration(length), *asJSON)
@@ -76,7 +76,7 @@ func runSelftest(ctx context.Context, c console, folder string, client *control.
 		_, err = io.WriteString(c.Out, renderSelftest(r))
 	}
 	if err == nil && r.Flags != 0 {
-		err = failure.New("selftest", fmt.Errorf("not all is as it should be: error_flags=%v", r.Flags), "what was found is told above")
+		err = failure.New("selftest", fmt.Errorf("the test found errors: error_flags=%v", r.Flags), "see the details above")
 	}
 	return err
 }
@@ -88,9 +88,9 @@ func selftestFailed(err error) error {
 	case errors.Is(err, context.Canceled):
 		return failure.New("selftest", failure.Reworded{Text: strings.TrimSuffix(err.Error(), ": "+context.Canceled.Error()), Err: err}, "")
 	case errors.Is(err, selftest.ErrNoPeer):
-		remedy = "see who is missing: resonate status"
+		remedy = "see which peers are offline: resonate status"
 	case errors.Is(err, control.ErrNoMajority):
-		remedy = "see who is missing: resonate cluster"
+		remedy = "see which voters are offline: resonate cluster"
 	case errors.Is(err, control.ErrPaused):
 		remedy = "resonate resume"
 	}

@@ -180,7 +180,7 @@ func TestSelftestFindsALockGrantedTwice(t *testing.T) {
 		MatchString(out) || code != exitFailed {
 		t.Errorf("exit code %d, %s%s\nwant %d, and the flag and words of a lock that two were granted", code, out, problems, exitFailed)
 	}
-	if want := "resonate: selftest: not all is as it should be: error_flags=0x00000"; !strings.HasPrefix(problems, want) {
+	if want := "resonate: selftest: the test found errors: error_flags=0x00000"; !strings.HasPrefix(problems, want) {
 		t.Errorf("stderr: got %q, want %q", problems, want)
 	}
 	c.until(time.Minute, c.selftestLeft)

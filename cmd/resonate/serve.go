@@ -19,19 +19,19 @@ func serveCommand() command {
 	return command{
 		name:     "serve",
 		operands: "-stdio -dir DIR",
-		short:    "be the far end of -peer ssh://USER@HOST/PATH; ssh starts it",
+		short:    "serve a connection from an ssh:// peer (started by ssh)",
 		example:  "resonate -dir ~/shared -peer ssh://you@desktop/~/shared",
-		long: `What is read and written is a connection to the daemon of DIR. Where none runs, this is one for as long as the connection lasts. The
-login stands for an invitation: the other side's node is made a member.`,
+		long: `Connects standard input and output to the daemon of DIR. If no daemon is running, serve acts as one until
+the connection closes. The SSH login replaces an invitation: the connecting node becomes a member.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
-			stdio := set.Bool("stdio", false, "serve standard input and output; needed")
+			stdio := set.Bool("stdio", false, "use standard input and output; required")
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("serve", operands); err != nil {
 					return err
 				}
 				if !*stdio {
-					return failure.Usage{Command: "serve", Cause: "want -stdio: there is no other way to serve"}
+					return failure.Usage{Command: "serve", Cause: "-stdio is required"}
 				}
 				return serveStdio(ctx, *dir, c)
 			}
@@ -68,7 +68,7 @@ func serveStdio(ctx context.Context, dir string, c console) error {
 	in, isFile := c.In.(*os.File)
 	out, alsoFile := c.Out.(*os.File)
 	if !isFile || !alsoFile {
-		return errors.New("serve: standard input and output are no files")
+		return errors.New("serve: standard input and output are not files")
 	}
 	return server.Run(ctx, s, h, service.FromEnvironment(), c, func(ctx context.Context, n *node.Node) error {
 		if err := n.ServeStdio(ctx, in, out); err != nil {

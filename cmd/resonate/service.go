@@ -20,23 +20,23 @@ func serviceCommand() command {
 		name:     "service",
 		operands: "install|uninstall|status|logs [-dir DIR] [-name NAME]",
 		verbs:    []string{"install", "uninstall", "status", "logs"},
-		short:    "have systemd keep the daemon of a folder running",
+		short:    "run a folder's daemon in the background, as a systemd service",
 		example: `resonate service install -dir ~/shared
 resonate service logs -dir ~/shared`,
-		long: `"install" makes the daemon of a folder a service of this user: it writes NAME.toml, if the folder has no
-configuration, with what flags and variables say; a unit for systemd --user; and starts it, now and with every session.
-It takes over from a daemon that runs in a terminal.
+		long: `"install" creates a systemd user service for the folder, and starts it now and at every login. If the
+folder has no configuration file, it writes NAME.toml from the flags and environment variables. The
+service takes over from a daemon that is running in a terminal.
 
-"uninstall" ends it and takes away what install made, and nothing else: the folder stays, and so does its state.
+"uninstall" stops the service, and removes only the files that install created. The folder and its state stay.
 
-"status" is what systemd and the daemon say, "logs" is journalctl. NAME is by default that of the folder's configuration,
-or else the folder's own name.`,
+"status" shows the state of the service and the daemon. "logs" runs journalctl. NAME defaults to the name of the
+folder's configuration, or else the name of the folder.`,
 		settings: true,
 		define: func(set *flag.FlagSet, c console) action {
 			o := serviceOptions{settings: config.Define(set), console: c}
-			set.Lookup("dir").Usage = "the `folder`; by default the one around the working directory"
+			set.Lookup("dir").Usage = "the `folder`; by default the one that contains the working directory"
 			set.StringVar(&o.name, "name", "", "`name` of the service and of its configuration")
-			set.BoolVar(&o.follow, "follow", false, "with logs: go on printing")
+			set.BoolVar(&o.follow, "follow", false, "with logs: keep printing new lines")
 			set.BoolVar(&o.asJSON, "json", false, "with status: print JSON")
 			return func(ctx context.Context, operands []string) error {
 				verbs := map[string]func(context.Context) error{
@@ -122,7 +122,7 @@ func (o serviceOptions) logs(context.Context) error {
 	args := service.Journal(v.unit(), o.follow)
 	path, err := exec.LookPath(args[0])
 	if errors.Is(err, exec.ErrNotFound) {
-		return failure.New("show the log", errors.New("there is no journal of systemd here: journalctl is not in PATH"), "look where your service manager keeps logs")
+		return failure.New("show the log", errors.New("the systemd journal is unavailable: journalctl is not in PATH"), "see the logs of your service manager")
 	}
 	if err != nil {
 		return fmt.Errorf("show the log: %w", err)

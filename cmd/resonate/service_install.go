@@ -21,7 +21,7 @@ func (o serviceOptions) install(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, serviceDeadline)
 	defer cancel()
 	if o.settings.Fresh {
-		return failure.Usage{Command: "service", Cause: "-fresh would begin anew at every start: run resonate -dir DIR -fresh once by hand, then install the service"}
+		return failure.Usage{Command: "service", Cause: "-fresh would reset the node at every start: run resonate -dir DIR -fresh once by hand, then install the service"}
 	}
 	v, err := o.find()
 	if err != nil {
@@ -61,7 +61,7 @@ func (o serviceOptions) install(ctx context.Context) error {
 		if err := endDaemon(ctx, other); err != nil {
 			return err
 		}
-		fmt.Fprintf(o.Out, "ended the daemon with pid %d: the service takes over\n", other)
+		fmt.Fprintf(o.Out, "stopped the daemon with pid %d: the service takes over\n", other)
 	}
 	return o.start(ctx, v, systemd)
 }
@@ -80,12 +80,12 @@ func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Sy
 		return failure.New("start "+v.unit(), err, "see: resonate service logs -name "+v.config.Name+"; then try again, or resonate service uninstall")
 	}
 	fmt.Fprintf(o.Out, "%s is enabled and %s: %s\n", v.unit(), st.Active, display.Text(st.Said))
-	fmt.Fprintf(o.Out, "    how it is:    resonate service status -name %s\n", v.config.Name)
-	fmt.Fprintf(o.Out, "    its log:      resonate service logs -name %s\n", v.config.Name)
-	fmt.Fprintf(o.Out, "    its settings: %s; then systemctl --user reload %s\n", display.Name(v.config.Path), v.unit())
+	fmt.Fprintf(o.Out, "    status:   resonate service status -name %s\n", v.config.Name)
+	fmt.Fprintf(o.Out, "    log:      resonate service logs -name %s\n", v.config.Name)
+	fmt.Fprintf(o.Out, "    settings: %s; after editing, run: systemctl --user reload %s\n", display.Name(v.config.Path), v.unit())
 	if !service.Lingers() {
-		fmt.Fprintf(o.Out, "It ends when you log out of your last session, and starts when you log in. To have it run from boot on and after\n"+
-			"logout: loginctl enable-linger\n")
+		fmt.Fprintf(o.Out, "The service starts when you log in, and stops when you log "+
+			"out. To run it from boot, without a login:\nloginctl enable-linger\n")
 	}
 	return nil
 }

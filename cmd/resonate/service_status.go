@@ -32,12 +32,12 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 		return err
 	}
 	if st.File == "" && st.Active == "inactive" {
-		return failure.New(v.unit(), errors.New("there is no such service"), "see which configurations there are: resonate config")
+		return failure.New(v.unit(), errors.New("there is no such service"), "list the configurations with: resonate config")
 	}
 	if err := systemd.Stop(ctx, v.unit()); err != nil {
-		return fmt.Errorf("end the service: %w", err)
+		return fmt.Errorf("stop the service: %w", err)
 	}
-	fmt.Fprintf(o.Out, "%s is ended and disabled\n", v.unit())
+	fmt.Fprintf(o.Out, "%s is stopped and disabled\n", v.unit())
 	path, err := systemd.Withdraw(ctx, v.template())
 	if err != nil {
 		return err
@@ -52,9 +52,9 @@ func (o serviceOptions) uninstall(ctx context.Context) error {
 	case removed:
 		fmt.Fprintf(o.Out, "removed %s\n", display.Name(v.config.Path))
 	case missing == nil:
-		fmt.Fprintf(o.Out, "%s stays: it is not as install wrote it\n", display.Name(v.config.Path))
+		fmt.Fprintf(o.Out, "kept %s: it was not written by install, or was edited\n", display.Name(v.config.Path))
 	}
-	_, err = fmt.Fprintf(o.Out, "%s stays, with its history and its state\n", display.Name(v.folder))
+	_, err = fmt.Fprintf(o.Out, "kept %s, with its history and state\n", display.Name(v.folder))
 	return err
 }
 
@@ -131,7 +131,7 @@ func renderService(s serviceStatus) string {
 			parts[1] = "enabled"
 		}
 		if y.Result != "success" {
-			parts = append(parts, "failed last by "+y.Result)
+			parts = append(parts, "last failure: "+y.Result)
 		}
 		if y.Restarts > 0 {
 			parts = append(parts, "restarted "+display.Count(y.Restarts, "time", "times"))
@@ -142,16 +142,16 @@ func renderService(s serviceStatus) string {
 	line("folder", "%s", display.Name(s.Folder))
 	switch d := s.Daemon; {
 	case d == nil && s.System.Said != "":
-		line("daemon", "none; the last said: %s", s.System.Said)
+		line("daemon", "not running; its last status: %s", s.System.Said)
 	case d == nil:
 		line("daemon", "none")
 	case d.PID != s.System.PID:
-		line("daemon", "%s; it is not the service's: pid %d", display.Summary(*d), d.PID)
+		line("daemon", "%s; not started by the service: pid %d", display.Summary(*d), d.PID)
 	default:
 		line("daemon", "%s", display.Summary(*d))
 	}
 	if s.System.Enabled && !s.Lingers {
-		line("logout", "ends it; loginctl enable-linger has it go on")
+		line("logout", "stops the service; loginctl enable-linger keeps it running")
 	}
 	return b.String()
 }

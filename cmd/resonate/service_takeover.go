@@ -30,11 +30,11 @@ func (o serviceOptions) takeFrom(ctx context.Context, v served, systemd *service
 	}
 	args := commandLine(running.PID)
 	if len(args) == 0 {
-		return 0, failure.New(display.Name(v.folder), fmt.Errorf("a daemon runs on it already, with pid %d", running.PID), "end it, and try again")
+		return 0, failure.New(display.Name(v.folder), fmt.Errorf("a daemon is already running on it, with pid %d", running.PID), "stop it, and try again")
 	}
 	dir, err := os.Readlink(fmt.Sprintf("/proc/%d/cwd", running.PID))
 	if err != nil {
-		return 0, fmt.Errorf("find where the daemon with pid %d runs: %w", running.PID, err)
+		return 0, fmt.Errorf("find the working directory of the daemon with pid %d: %w", running.PID, err)
 	}
 	return running.PID, adoptFlags(o.settings, args[1:], dir)
 }
@@ -68,7 +68,7 @@ func adoptFlags(s *config.Settings, args []string, dir string) error {
 			value = filepath.Join(dir, value)
 		}
 		if err := s.Flags.Set(name, value); err != nil {
-			return fmt.Errorf("take over -%s of the daemon that runs: %w", name, err)
+			return fmt.Errorf("copy -%s from the running daemon: %w", name, err)
 		}
 	}
 	return nil
@@ -86,14 +86,14 @@ func commandLine(pid int) []string {
 // endDaemon has a daemon end as Ctrl-C does, and waits until it has.
 func endDaemon(ctx context.Context, pid int) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
-		return fmt.Errorf("end the daemon with pid %d: %w", pid, err)
+		return fmt.Errorf("stop the daemon with pid %d: %w", pid, err)
 	}
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for commandLine(pid) != nil {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("wait for the end of the daemon with pid %d: %w", pid, ctx.Err())
+			return fmt.Errorf("wait for the daemon with pid %d to exit: %w", pid, ctx.Err())
 		case <-tick.C:
 		}
 	}

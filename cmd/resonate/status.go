@@ -20,12 +20,13 @@ func statusCommand() command {
 		short:    "show the daemon's state, its peers, and what cannot be synced",
 		example: `resonate status
 resonate status -all`,
-		long: `Shows the folder, its root hashes (equal content: equal folders), the peers with what is still to send and
-to receive, the messages sent, how the folder is watched, and every change that is held or path that cannot
-be synced, with cause and remedy. With -all it has a line for each folder of yours.`,
+		long: `Shows the folder, its root hashes (folders with the same content hash are equal), the peers with the
+changes still to send and receive, the traffic, and how the folder is watched. It lists every held change
+and every path that cannot be synced, with the cause and a remedy. With -all it prints one line for each
+of your folders.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			all := set.Bool("all", false, "show each folder of this user, in a line")
+			all := set.Bool("all", false, "show all your folders, one per line")
 			return func(ctx context.Context, operands []string) error {
 				if err := folderOperand("status", dir, operands); err != nil {
 					return err
@@ -100,7 +101,7 @@ func renderStatus(s control.Status, now time.Time) string {
 		display.Count(s.MessagesReceived, "message", "messages"), display.Bytes(int64(s.BytesReceived)),
 		display.Number(s.KeepalivesSent), display.Number(s.KeepalivesReceived))
 	if len(s.Own) > 0 {
-		line("own", "%s: resonate's own, never synced", firstPaths(s.Own))
+		line("own", "%s: resonate's own files, never synced", firstPaths(s.Own))
 	}
 	if s.Conflicts > 0 {
 		verb := "have"
@@ -137,11 +138,11 @@ func firstPaths(paths []string) string {
 func modeWord(mode string) string {
 	switch mode {
 	case "send":
-		return "this node only sends: nothing of the peers' is taken"
+		return "send-only: changes from peers are not applied"
 	case "receive":
-		return "this node only receives: what is changed here is held"
+		return "receive-only: local changes are held"
 	case "witness":
-		return "this node is a witness: it has no files, and votes on locks"
+		return "witness: this node has no files, and only votes on locks"
 	}
 	return ""
 }
@@ -179,7 +180,7 @@ func renderPeers(b *strings.Builder, peers []control.Peer, relay *control.Relay,
 		case p.Witness:
 			parts = append(parts, "witness")
 		case p.SendsOnly:
-			parts = append(parts, "only sends")
+			parts = append(parts, "send-only")
 		}
 		if relay != nil && p.Route != "" {
 			parts = append(parts, routeWords(p, *relay))
@@ -259,12 +260,12 @@ func renderUntaken(b *strings.Builder, untaken []control.Untaken, more int) {
 		return
 	}
 	all := len(untaken) + more
-	fmt.Fprintf(b, "\nnot taken (%s)\n", display.Number(all))
+	fmt.Fprintf(b, "\nnot applied (%s)\n", display.Number(all))
 	verb := "are"
 	if all == 1 {
 		verb = "is"
 	}
-	fmt.Fprintf(b, "  %s of peers %s not taken: this node only sends; run it without -mode send to take them\n", display.Count(all, "change", "changes"), verb)
+	fmt.Fprintf(b, "  %s from peers %s not applied: this node is send-only; run it without -mode send to apply them\n", display.Count(all, "change", "changes"), verb)
 	more += max(0, len(untaken)-heldShown)
 	for _, u := range untaken[:min(len(untaken), heldShown)] {
 		fmt.Fprintf(b, "      %s  (%s)\n", display.Name(u.Path), display.Name(u.Peer))

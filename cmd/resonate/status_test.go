@@ -11,7 +11,7 @@ import (
 func TestStatusTellsOnceWhatIsOwn(t *testing.T) {
 	s := control.Status{Own: []string{".config/resonate", ".local/state/resonate", "p/.resonate", "q/.resonate"}}
 	got := renderStatus(s, time.Now())
-	if want := "own        .config/resonate, .local/state/resonate and 2 more: resonate's own, never synced\n"; strings.Count(got, want) != 1 {
+	if want := "own        .config/resonate, .local/state/resonate and 2 more: resonate's own files, never synced\n"; strings.Count(got, want) != 1 {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 	if got := renderStatus(control.Status{}, time.Now()); strings.Contains(got, "own") {

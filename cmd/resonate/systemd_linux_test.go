@@ -201,7 +201,7 @@ func TestServiceUnderSystemd(t *testing.T) {
 	u.becomes(unit, "ActiveState", "^active$")
 	u.put(config, good+"log-level = \"loud\"\n")
 	u.want(0, "systemctl --user reload "+unit)
-	u.becomes(unit, "StatusText", `; the configuration is wrong, and what was counts on: .*my-notes.toml:\d+: log-level: invalid value "loud"`)
+	u.becomes(unit, "StatusText", `; invalid configuration, keeping the previous settings: .*my-notes.toml:\d+: log-level: invalid value "loud"`)
 	u.becomes(unit, "ActiveState", "^active$")
 	u.put(config, good)
 	u.want(0, "systemctl --user reload "+unit)
@@ -219,7 +219,7 @@ func TestServiceUnderSystemd(t *testing.T) {
 // takesOver has a service be installed on the folder of a daemon that runs by itself: it goes on as that one was told.
 func (u *userSession) takesOver() {
 	u.t.Helper()
-	u.want(0, "resonate service install -dir other", "^ended the daemon with pid [0-9]+: the service takes over$", "^resonate@other.service is enabled and active: ")
+	u.want(0, "resonate service install -dir other", "^stopped the daemon with pid [0-9]+: the service takes over$", "^resonate@other.service is enabled and active: ")
 	if got := u.get(".config/resonate/other.toml"); !regexp.MustCompile(`(?m)^port = 0$`).MatchString(got) || !regexp.MustCompile(`(?m)^peer = \["127\.`).MatchString(got) {
 		u.t.Errorf("the service was not told what the daemon was:\n%s", got)
 	}
@@ -305,10 +305,10 @@ func (u *userSession) ends(unit, config, good string) {
 	if got := u.property(unit, "NRestarts"); got != "0" {
 		u.t.Errorf("a daemon whose configuration is wrong was started %s times again", got)
 	}
-	u.want(5, "resonate service status -name my-notes", `: failed \(failed\), enabled, failed last by exit-code`,
-		`the last said: failed: .*toml:\d+: prot: there is no such key`, "resonate service logs -name my-notes")
-	u.want(0, "resonate service uninstall -dir my+notes", unit+" is ended and disabled", "removed .*/resonate@.service$",
-		"my-notes.toml stays: it is not as install wrote it", "my[+]notes stays")
+	u.want(5, "resonate service status -name my-notes", `: failed \(failed\), enabled, last failure: exit-code`,
+		`its last status: failed: .*toml:\d+: prot: unknown key`, "resonate service logs -name my-notes")
+	u.want(0, "resonate service uninstall -dir my+notes", unit+" is stopped and disabled", "removed .*/resonate@.service$",
+		"my-notes.toml: it was not written by install, or was edited", "kept .*my[+]notes, with")
 	u.want(1, "resonate service uninstall -dir my+notes -name my-notes", "there is no such service")
 
 	// As install wrote it, the configuration goes with the service.

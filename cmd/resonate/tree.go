@@ -18,15 +18,16 @@ func treeCommand() command {
 	return command{
 		name:     "tree",
 		operands: "[PATH] [-depth N] [-deleted] [-json]",
-		short:    "list what is agreed, of the whole folder or below PATH",
+		short:    "list the synced files, in the whole folder or below PATH",
 		example:  "resonate tree photos -depth 1",
-		long: `Lists every path with its kind, mode, size, mtime and a short hash: of a file that of its content, of a directory
-those over all that lies below it: content (equal: a person would call the directories equal) and state (equal:
-there is nothing to exchange). What changes while it is listed may show or not.`,
+		long: `Lists every synced path with its kind, mode, size, modification time and a short hash. A file's hash is
+that of its content. A directory has two hashes over everything in it: equal "content" means the same
+files, and equal "state" means that nothing is left to sync. Changes made during the listing may not
+appear.`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			deleted := set.Bool("deleted", false, "list what was deleted, too, as long as it is remembered")
+			deleted := set.Bool("deleted", false, "also list deleted paths that are still in the index")
 			depth := set.Uint("depth", 0, "list `n` levels below PATH; 0: all")
 			return func(ctx context.Context, operands []string) error {
 				if len(operands) > 1 {
@@ -40,7 +41,7 @@ there is nothing to exchange). What changes while it is listed may show or not.`
 					q := control.TreeQuery{Path: path, Depth: int(min(*depth, 1<<20)), Deleted: *deleted}
 					err = printTree(ctx, c, client, q, *asJSON)
 					if errors.Is(err, control.ErrNotFound) {
-						return failure.New(display.Name(operands[0]), errors.New("nothing is agreed there"), "ask what is known of it: resonate why "+display.ShellWord(operands[0]))
+						return failure.New(display.Name(operands[0]), errors.New("nothing is synced at that path"), "for details: resonate why "+display.ShellWord(operands[0]))
 					}
 					return err
 				})

@@ -18,18 +18,18 @@ func unlockCommand() command {
 	return command{
 		name:     "unlock",
 		operands: "PATH|-name NAME [-force] [-why TEXT] [-json]",
-		short:    "let go of a lock of yours, or end somebody's by force",
+		short:    "release your lock, or break someone else's",
 		example:  "resonate unlock report.txt",
-		long: `Without -force it lets go of what you have locked on this machine. With -force it ends every lock that overlaps PATH,
-or holds NAME, whoever has it. The former holder is told; what is changed there under the old lock from then on does not
-replace what others make meanwhile, but is kept beside it.`,
+		long: `Releases a lock that you took on this machine. With -force it breaks every lock that overlaps PATH or
+holds NAME, whoever holds it. The former holder is notified. Its later changes under the old lock do not
+overwrite other nodes' changes, but are kept as conflict copies.`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			u := &unlockCall{console: c}
 			set.StringVar(&u.name, "name", "", "unlock this `name` instead of a path")
-			force := set.Bool("force", false, "end the lock of somebody else, too")
-			set.StringVar(&u.why, "why", "", "with -force: tell this `text` its holder")
+			force := set.Bool("force", false, "also break locks held by others")
+			set.StringVar(&u.why, "why", "", "with -force: show this `text` to the lock's holder")
 			return func(ctx context.Context, operands []string) error {
 				if err := checkResource("unlock", u.name, operands); err != nil {
 					return err
@@ -83,9 +83,9 @@ func (u *unlockCall) unlock(ctx context.Context, locker control.Locker, on contr
 	switch {
 	case len(mine) == 0 && len(others) > 0:
 		held := &control.HeldError{Resource: others[0].Resource, Holders: others}
-		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, time.Now()), Err: held}, "end it by force: resonate unlock -force "+display.ResourceOperand(on))
+		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, time.Now()), Err: held}, "to break the lock: resonate unlock -force "+display.ResourceOperand(on))
 	case len(mine) == 0:
-		return failure.New(what, errors.New("it is not locked"), "see what is: resonate locks")
+		return failure.New(what, errors.New("it is not locked"), "list the locks with: resonate locks")
 	}
 	for _, l := range mine {
 		// Over by itself meanwhile: that is what was wanted.
@@ -116,7 +116,7 @@ func (u *unlockCall) force(ctx context.Context, locker control.Locker, on contro
 	case err != nil:
 		return lockrun.Explain(on, err, time.Now())
 	case len(list) == 0:
-		return failure.New("unlock "+display.Resource(on), errors.New("it is not locked"), "see what is: resonate locks")
+		return failure.New("unlock "+display.Resource(on), errors.New("it is not locked"), "list the locks with: resonate locks")
 	}
 	now := time.Now()
 	if u.asJSON {

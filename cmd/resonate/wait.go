@@ -21,16 +21,18 @@ func waitCommand() command {
 	return command{
 		name:     "wait",
 		operands: "[PATH] [-majority] [-timeout T]",
-		short:    "wait until all connected peers have everything, or PATH",
+		short:    "wait until all connected peers have the whole folder, or PATH",
 		example:  "resonate wait report.txt -timeout 30s && ssh desktop make",
-		long: `Returns when all connected peers have what is in the folder now, or what is at and below PATH. Where peers are
-named, one of them must be connected. With -majority, it returns when more than half of all nodes have it, this one
-included, whichever is away or hangs. After the time given, it says what is missing and which peers are waited for, and
-exits with 3; at once on a node that is paused. Where PATH itself is not synced, or nothing is known of it, it says so and exits with 1.`,
+		long: `Returns when all connected peers have the current state of the folder, or of PATH and everything in it. If
+the node has peers, at least one must be connected. With -majority, it returns when more than half of all
+nodes, including this one, have it.
+
+On timeout it lists the missing changes and peers, and exits with 3; on a paused node it does so immediately. If
+PATH is unknown or not synced, it exits with 1.`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
-			majority := set.Bool("majority", false, "wait until more than half of all nodes have it, whoever they are")
+			majority := set.Bool("majority", false, "wait for more than half of all nodes, instead of all connected peers")
 			timeout := config.Duration(time.Minute)
 			set.Var(&timeout, "timeout", "give up after this `time`; 0: never")
 			return func(ctx context.Context, operands []string) error {
@@ -92,13 +94,13 @@ func whetherSynced(ctx context.Context, client *control.Client, path string) err
 	agreed := w.Agreed != nil && w.Agreed.Kind != "deleted" || len(w.Incoming) > 0
 	switch {
 	case w.State == "ignored" || w.State == "own" || w.State == "not synced" && !agreed:
-		return failure.New(display.Name(path), errors.New("no peer gets it: "+display.Text(w.Cause)), display.Text(w.Remedy))
+		return failure.New(display.Name(path), errors.New("it is not sent to peers: "+display.Text(w.Cause)), display.Text(w.Remedy))
 	case w.Held != nil && w.Held.Kind == "local":
-		return failure.New(display.Name(path), errors.New("no peer gets it: "+display.Text(w.Held.Cause)), display.Text(w.Held.Remedy))
+		return failure.New(display.Name(path), errors.New("it is not sent to peers: "+display.Text(w.Held.Cause)), display.Text(w.Held.Remedy))
 	case w.Found == nil && w.State == "unknown":
 		was, err := wasThere(ctx, client, path)
 		if err == nil && !was {
-			err = failure.New(display.Name(path), errors.New(display.Text(w.Cause)), "see what there is: resonate tree")
+			err = failure.New(display.Name(path), errors.New(display.Text(w.Cause)), "list the synced paths with: resonate tree")
 		}
 		return err
 	}

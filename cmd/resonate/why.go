@@ -19,11 +19,11 @@ func whyCommand() command {
 	return command{
 		name:     "why",
 		operands: "PATH [-json]",
-		short:    "explain why a path is as it is, or why it is not synced",
+		short:    "explain the sync state of a path",
 		example:  "resonate why report.txt",
-		long: `Tells all that is known of a path: what is agreed of it and by whose operation, what was recorded of the disk and
-what is there now, what is on its way in, what the node does next or waits for, whether it is held, and which peers have
-exactly this version. Of a path that is not synced it says why; it exits with 1 if nothing was ever heard of it.`,
+		long: `Shows the synced version of PATH and its author, the recorded and the current state on disk, incoming
+changes, the node's next step, whether the path is held, and which peers have this version. If the path is
+not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
@@ -37,7 +37,7 @@ exactly this version. Of a path that is not synced it says why; it exits with 1 
 						return err
 					}
 					if path == "" {
-						return failure.Usage{Command: "why", Cause: "want a path in the folder", Remedy: "of the folder as a whole: resonate status"}
+						return failure.Usage{Command: "why", Cause: "want a path in the folder", Remedy: "for the whole folder, use: resonate status"}
 					}
 					w, err := client.Why(ctx, path)
 					if err != nil {
@@ -142,7 +142,7 @@ func has(word string) string {
 	case "no":
 		return "does not have this version"
 	}
-	return "not known whether it has this version"
+	return "unknown whether it has this version"
 }
 
 // renderAgreed writes what is agreed of a path, and its version.
@@ -203,7 +203,7 @@ func describeSeen(s control.Seen, zone *time.Location) string {
 		parts = append(parts, fmt.Sprintf("inode %d", s.Inode))
 	}
 	if s.Suspect {
-		parts = append(parts, "in doubt")
+		parts = append(parts, "unverified")
 	}
 	return strings.Join(parts, ", ")
 }

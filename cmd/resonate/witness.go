@@ -20,17 +20,18 @@ func witnessCommand() command {
 	return command{
 		name:     "witness",
 		operands: "[HOST:PORT CODE] [-port N] [-peer HOST:PORT]...",
-		short:    "vote on the cluster's locks, without a folder",
+		short:    "vote on locks, without storing any files",
 		example:  "resonate witness desktop.local:7373 7J3K-...",
-		long: `Two machines and a witness grant locks while any one of the three is away. It keeps no files; what it needs lies in the user's
-state. On a machine of its own, join it once with the address and the code that resonate invite prints elsewhere; later it needs neither.`,
+		long: `With two machines and a witness, locks stay available when any one of the three is offline. A witness
+stores no files, only a little state in the user's state directory. On a separate machine, start it once
+with the address and code that resonate invite prints; later starts need neither.`,
 		define: func(set *flag.FlagSet, c console) action {
 			s := config.New()
 			for _, name := range []string{"port", "listen", "peer", "relay", "discover", "session", "fresh", "log-level", "log-json"} {
 				f := s.Flags.Lookup(name)
 				set.Var(f.Value, f.Name, f.Usage)
 			}
-			set.Lookup("fresh").Usage = "be a new node: for one that has served another cluster"
+			set.Lookup("fresh").Usage = "start as a new node, to join a different cluster"
 			return func(ctx context.Context, operands []string) error {
 				return runWitness(ctx, s, operands, c)
 			}
@@ -49,7 +50,7 @@ func runWitness(ctx context.Context, s *config.Settings, operands []string, c co
 	}
 	s.Witness, s.Dir = true, filepath.Join(h.State, "resonate", "witness", s.Port.String())
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
-		return fmt.Errorf("make the witness's state: %w", err)
+		return fmt.Errorf("create the witness's state: %w", err)
 	}
 	if err := s.Check(nil); err != nil {
 		return err
@@ -71,7 +72,7 @@ func witnessBegin(operands []string, c console) (func(context.Context, *node.Nod
 	}
 	code, err := members.ParseCode(operands[1])
 	if err != nil {
-		return nil, failure.Usage{Command: "witness", Cause: err.Error(), Remedy: "read it again where it was made, or make another: resonate invite"}
+		return nil, failure.Usage{Command: "witness", Cause: err.Error(), Remedy: "compare it with the code on the inviting machine, or create a new one there: resonate invite"}
 	}
 	j := &joining{console: c, address: operands[0], code: code, yes: true}
 	return j.join, nil

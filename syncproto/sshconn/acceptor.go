@@ -28,10 +28,10 @@ func (m *Mesh) admit(ctx context.Context, conn net.Conn, source netip.Prefix) {
 		a = e.handshakes.enter(g, time.Now())
 	}
 	if a.crowded && e.notices.due("listener", "crowded", time.Now()) {
-		e.log.Warn("closed a connection: too many others have not authenticated yet", "newest", conn.RemoteAddr().String(), "limit", maxHandshakes, "of one address", maxOfOneSource)
+		e.log.Warn("closed a connection: too many connections are waiting to authenticate", "newest", conn.RemoteAddr().String(), "limit", maxHandshakes, "from one address", maxOfOneSource)
 	}
 	if a.refused && e.notices.due("listener", "flood", time.Now()) {
-		e.log.Warn("closed a connection: its address makes too many", "remote", conn.RemoteAddr().String(), "a second", newRate)
+		e.log.Warn("closed a connection: too many attempts from its address", "remote", conn.RemoteAddr().String(), "per second", newRate)
 	}
 	if a.refused || a.wait > 0 {
 		cancel()
@@ -128,7 +128,7 @@ func (m *Mesh) abandon(l *link) (*claim, bool) {
 func (m *Mesh) acceptControl(l *link, c ssh.NewChannel) {
 	h, ok := parseHello(c.ExtraData())
 	if !ok {
-		c.Reject(ssh.Prohibited, "the greeting cannot be read")
+		c.Reject(ssh.Prohibited, "cannot read the peer's greeting")
 		return
 	}
 	claim, err := m.takeAccepted(l, h)

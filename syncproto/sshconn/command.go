@@ -30,7 +30,7 @@ func DialCommand(ctx context.Context, argv []string) (net.Conn, error) {
 		return nil, err
 	}
 	if len(argv) == 0 {
-		return nil, errors.New("start command: none is given")
+		return nil, errors.New("start command: the command is empty")
 	}
 	c := &commandConn{cmd: exec.Command(argv[0], argv[1:]...), reaped: make(chan struct{})}
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -112,9 +112,9 @@ func (c *commandConn) exitError() error {
 	words := c.stderr.lastLine()
 	switch {
 	case words != "":
-		return fmt.Errorf("command %s ended: %s", c.cmd.Args[0], words)
+		return fmt.Errorf("command %s exited: %s", c.cmd.Args[0], words)
 	case c.ended != nil && !errors.Is(c.ended, exec.ErrWaitDelay):
-		return fmt.Errorf("command %s ended: %w", c.cmd.Args[0], c.ended)
+		return fmt.Errorf("command %s exited: %w", c.cmd.Args[0], c.ended)
 	}
 	return io.EOF
 }

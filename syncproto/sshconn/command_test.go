@@ -144,16 +144,16 @@ func TestCommandThatFails(t *testing.T) {
 		addr Address
 		want string
 	}{
-		"says why":          {shell("echo warning >&2; echo 'Permission denied (publickey).' >&2; echo >&2; exit 255"), "command sh ended: Permission denied (publickey)."},
-		"says what to do":   {shell("echo 'it is not there' >&2; echo '  make it' >&2; exit 1"), "command sh ended: it is not there; make it"},
-		"steers a terminal": {shell(`printf 'red \033[31m' >&2; exit 1`), "command sh ended: red  [31m"},
+		"says why":          {shell("echo warning >&2; echo 'Permission denied (publickey).' >&2; echo >&2; exit 255"), "command sh exited: Permission denied (publickey)."},
+		"says what to do":   {shell("echo 'it is not there' >&2; echo '  make it' >&2; exit 1"), "command sh exited: it is not there; make it"},
+		"steers a terminal": {shell(`printf 'red \033[31m' >&2; exit 1`), "command sh exited: red  [31m"},
 		"says nothing":      {shell("exit 3"), "exit status 3"},
-		"says too much":     {shell("yes | head -c 1000000 >&2; echo the end >&2; exit 1"), "command sh ended: the end"},
-		"leaves a child":    {shell("sleep 1000 >/dev/null & echo it forked >&2"), "command sh ended: it forked"},
+		"says too much":     {shell("yes | head -c 1000000 >&2; echo the end >&2; exit 1"), "command sh exited: the end"},
+		"leaves a child":    {shell("sleep 1000 >/dev/null & echo it forked >&2"), "command sh exited: it forked"},
 		"is not there": {Address{Name: "ssh://x", Dial: func(ctx context.Context) (net.Conn, error) {
 			return DialCommand(ctx, []string{"resonate-no-such-command"})
 		}}, "executable file not found"},
-		"is none": {Address{Name: "ssh://x", Dial: func(ctx context.Context) (net.Conn, error) { return DialCommand(ctx, nil) }}, "none is given"},
+		"is none": {Address{Name: "ssh://x", Dial: func(ctx context.Context) (net.Conn, error) { return DialCommand(ctx, nil) }}, "the command is empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
@@ -196,7 +196,7 @@ func TestCommandIsGivenUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the attempt to end", func() bool { return b.mesh.Peers()[0].State == Away })
-	if got := b.mesh.Peers()[0].Err; !strings.Contains(got.Error(), "no SSH answer in time") {
+	if got := b.mesh.Peers()[0].Err; !strings.Contains(got.Error(), "the SSH handshake timed out") {
 		t.Errorf("got %v, want that no answer came", got)
 	}
 	text, err := os.ReadFile(file)

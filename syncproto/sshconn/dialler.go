@@ -61,7 +61,7 @@ func (d *dialler) discardDirect() {
 }
 
 // errNoAddress means that a member has published no address.
-var errNoAddress = errors.New("no address of it is known: it has to dial")
+var errNoAddress = errors.New("no known address: add one with -peer, or wait for the peer to connect")
 
 // keepDialling dials whenever there is no session with the peer, in either direction.
 func (m *Mesh) keepDialling(ctx context.Context, d *dialler) {
@@ -70,7 +70,7 @@ func (m *Mesh) keepDialling(ctx context.Context, d *dialler) {
 		err := m.connect(ctx, d)
 		if errors.Is(err, errSelf) {
 			if m.endpoint.notices.due(d.notice(), "self", time.Now()) {
-				m.endpoint.log.Warn("not dialling this address while the network stays the same: if it is always this machine's, remove it from the peers (-peer)", "addr", d.name, "err", err)
+				m.endpoint.log.Warn("this address leads to this node, and is skipped until the network changes: if it always does, remove it from -peer", "addr", d.name, "err", err)
 			}
 			m.setState(d, PeerState{State: Self, ID: m.endpoint.identity.id, Err: err})
 			select {
@@ -129,10 +129,10 @@ func (m *Mesh) logDialError(ctx context.Context, d *dialler, err error) {
 		}
 		if unpaired(err) {
 			m.endpoint.log.Log(ctx, level, "cannot connect to peer: not paired", d.attr(), "err", err,
-				"remedy", "pair them: resonate invite there; here, end this and run the line it prints")
+				"remedy", "pair them: run resonate invite there, then stop this daemon and run the command that invite prints")
 			return
 		}
-		m.endpoint.log.Log(ctx, level, "cannot connect to peer; trying again", d.attr(), "err", err)
+		m.endpoint.log.Log(ctx, level, "cannot connect to peer; retrying", d.attr(), "err", err)
 	}
 }
 
@@ -376,7 +376,7 @@ func (m *Mesh) pairBlocks(soon context.Context, c *claim, addr Address) error {
 	ok, answer, err := blocks.conn.SendRequest(blocksRequest, true, c.token[:])
 	stop()
 	if err == nil && !ok {
-		err = errors.New("peer does not pair the second connection")
+		err = errors.New("peer refused the second connection")
 	}
 	if err == nil {
 		err = m.complete(c, s, answer)

@@ -36,7 +36,7 @@ var (
 	// The key's owner is notified, since pairing again would not help.
 	ErrForgotten = errors.New("node was forgotten")
 	// errSelf means that the other end has this node's own key.
-	errSelf = errors.New("that is this node itself, or another process with the same key")
+	errSelf = errors.New("the address leads to this node itself, or to another process with the same key")
 )
 
 const (
@@ -171,7 +171,7 @@ func algorithms() ssh.Config {
 // permit checks the other end's key, in either direction.
 func (e *Endpoint) permit(key ssh.PublicKey) error {
 	if key.Type() != ssh.KeyAlgoED25519 {
-		return fmt.Errorf("%w: %s is of type %s, nodes have Ed25519 keys", ErrUntrusted, ssh.FingerprintSHA256(key), key.Type())
+		return fmt.Errorf("%w: %s is of type %s, but node keys must be Ed25519", ErrUntrusted, ssh.FingerprintSHA256(key), key.Type())
 	}
 	if idOf(key) == e.identity.id {
 		return errSelf

@@ -67,7 +67,7 @@ func (x *extras) enter(kind Kind) (Handler, error) {
 	case h == nil:
 		return nil, errors.New("not served here, or not yet")
 	case x.open[kind] == maxInbound[kind]:
-		return nil, fmt.Errorf("%d are open, and no more are served", maxInbound[kind])
+		return nil, fmt.Errorf("limit of %d open streams reached", maxInbound[kind])
 	default:
 		x.open[kind]++
 		return h, nil

@@ -22,7 +22,7 @@ type FarewellError struct {
 	refused bool
 }
 
-func (e *FarewellError) Error() string { return "peer ended the session: " + e.Reason }
+func (e *FarewellError) Error() string { return "peer closed the session: " + e.Reason }
 
 // Is matches ErrRefused if the peer ended the session because of an error.
 func (e *FarewellError) Is(target error) bool { return target == ErrRefused && e.refused }
@@ -50,7 +50,7 @@ func farewellFor(cause error) ([]byte, bool) {
 	case errors.As(cause, &ours):
 		return ssh.Marshal(&farewell{Refused: true, Reason: printable(ours.Error(), maxReasonSize)}), true
 	case errors.Is(cause, context.Canceled):
-		return ssh.Marshal(&farewell{Reason: "it shuts down"}), true
+		return ssh.Marshal(&farewell{Reason: "it is shutting down"}), true
 	}
 	return ssh.Marshal(&farewell{Reason: printable(cause.Error(), maxReasonSize)}), true
 }
@@ -58,7 +58,7 @@ func farewellFor(cause error) ([]byte, bool) {
 func parseFarewell(payload []byte) *FarewellError {
 	var f farewell
 	if err := ssh.Unmarshal(payload, &f); err != nil {
-		return &FarewellError{Reason: "(its reason cannot be read)"}
+		return &FarewellError{Reason: "(unreadable reason)"}
 	}
 	return &FarewellError{Reason: printable(f.Reason, maxReasonSize), refused: f.Refused}
 }

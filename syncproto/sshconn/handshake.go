@@ -114,7 +114,7 @@ func (e *Endpoint) accept(ctx context.Context, g *pendingConn) (*acceptedConn, e
 	v := &serverAuth{endpoint: e, ctx: ctx}
 	c, channels, requests, err := ssh.NewServerConn(w, v.serverConfig())
 	if !e.handshakes.leave(g) && err == nil {
-		err = errors.New("others came after it")
+		err = errors.New("dropped in favour of newer connections")
 	}
 	if err != nil {
 		if v.joins {
@@ -181,7 +181,7 @@ func (e *Endpoint) handshake(ctx context.Context, conn net.Conn, addr Address, w
 	host := hostCheck{want: want, permit: e.permit}
 	l, err := clientHandshake(ctx, newWire(conn, &e.rates), addr.Name, &host, clientConfig(e.identity, memberUser, &host))
 	if err != nil && host.err == nil && host.banner == forgottenRefusal {
-		err = fmt.Errorf("%w: node %s says that this node was forgotten there: to take part again, end it, start it with -fresh, and join anew", ErrRefused, idOf(host.got))
+		err = fmt.Errorf("%w: node %s reports that this node was forgotten: to rejoin, stop this daemon and join again with -fresh", ErrRefused, idOf(host.got))
 	} else if err != nil && host.err == nil && host.banner != "" {
 		err = fmt.Errorf("%w: node %s says of this node's key %s: %s: pair the two, with resonate invite there and resonate join here, or have the key trusted there: %s",
 			ErrRefused, idOf(host.got), e.identity.id, host.banner, e.identity.AuthorizedKey())
@@ -263,7 +263,7 @@ func explain(ctx context.Context, host *hostCheck, err error) error {
 	case host.err != nil:
 		return host.err
 	case ctx.Err() != nil, errors.As(err, &timeout) && timeout.Timeout():
-		return fmt.Errorf("no SSH answer in time: is it a resonate? %w", err)
+		return fmt.Errorf("the SSH handshake timed out: check that resonate listens at this address: %w", err)
 	}
 	return err
 }

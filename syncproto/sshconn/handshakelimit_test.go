@@ -242,7 +242,7 @@ func TestFloodFromOneAddress(t *testing.T) {
 	if closed == 0 {
 		t.Error("all of a flood were greeted")
 	}
-	wantLog(t, a, "too many others", "its address makes too many")
+	wantLog(t, a, "too many connections are waiting", "too many attempts from its address")
 	flood(t, net.JoinHostPort(outside, port), 100, "SSH-2.0-OpenSSH_9.2\r\n")
 	listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t, net.JoinHostPort("127.0.0.1", port)).next(t)
 }

@@ -70,7 +70,7 @@ func LoadOrCreateIdentity(path string) (*Identity, error) {
 		return id, err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("create key folder: %w", err)
+		return nil, fmt.Errorf("create key directory: %w", err)
 	}
 	unlock, err := lockFolder(filepath.Dir(path))
 	if err != nil {

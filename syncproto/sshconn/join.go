@@ -11,7 +11,7 @@ import (
 )
 
 // ErrMember is wrapped by the error for a joining node that is already a member, and can simply connect.
-var ErrMember = errors.New("this node is a member there already")
+var ErrMember = errors.New("this node is already a member there")
 
 const (
 	memberUser  = "resonate"
@@ -27,7 +27,7 @@ const (
 	// Banners sent to a refused joiner.
 	memberRefusal = "its key is a member's already"
 	guessRefusal  = "the code is wrong, has expired or was used"
-	crowdRefusal  = "too many are joining at once: try again in a moment"
+	crowdRefusal  = "too many machines are joining at once: try again in a moment"
 )
 
 // Joining admits strangers that present the secret of an invitation. They get one stream and nothing else. Its
@@ -87,7 +87,7 @@ func (v *serverAuth) checkSecret(key ssh.PublicKey, meta ssh.ConnMetadata, secre
 	v.refused = true
 	host, _, _ := net.SplitHostPort(meta.RemoteAddr().String())
 	if e.notices.due(host, "guess", time.Now()) {
-		e.log.Warn("refused a stranger that tried to join", "remote", meta.RemoteAddr().String(), "key", ssh.FingerprintSHA256(key), "err", err)
+		e.log.Warn("refused a machine that tried to join", "remote", meta.RemoteAddr().String(), "key", ssh.FingerprintSHA256(key), "err", err)
 	}
 	var guess *GuessError
 	if errors.As(err, &guess) {
@@ -105,7 +105,7 @@ func (e *Endpoint) serveJoin(ctx context.Context, a *acceptedConn) {
 	defer stop()
 	late := time.AfterFunc(e.timing.handshake, cancel) // if no channel is opened
 	defer late.Stop()
-	e.log.Info("a stranger joins with a code", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key))
+	e.log.Info("a new machine is joining with an invitation code", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key))
 	var wg sync.WaitGroup
 	wg.Go(func() { ssh.DiscardRequests(a.requests) })
 	wg.Go(func() {
@@ -116,7 +116,7 @@ func (e *Endpoint) serveJoin(ctx context.Context, a *acceptedConn) {
 	opened := false
 	for c := range a.channels {
 		if opened || c.ChannelType() != joinChannel {
-			c.Reject(ssh.Prohibited, "who joins gets one channel, and nothing else")
+			c.Reject(ssh.Prohibited, "a joining machine may open only one channel")
 			continue
 		}
 		opened = true
@@ -156,7 +156,7 @@ func keepAlive(ctx context.Context, conn ssh.Conn, w *wire, every time.Duration)
 // serveJoinStream runs Joining.Serve on the stream, and then gives the stranger time to read to the end.
 func (e *Endpoint) serveJoinStream(ctx context.Context, a *acceptedConn, s *stream) {
 	if err := e.joining.Serve(ctx, a.key, a.conn.RemoteAddr(), s); err != nil && ctx.Err() == nil {
-		e.log.Warn("a stranger did not join", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key), "err", err)
+		e.log.Warn("the new machine did not join", "remote", a.conn.RemoteAddr().String(), "key", ssh.FingerprintSHA256(a.key), "err", err)
 	}
 	s.Close()
 	pause(ctx, partingTime)

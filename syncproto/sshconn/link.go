@@ -97,7 +97,7 @@ func (l *link) serveChannels(p *pairing) {
 			}
 			c.Reject(ssh.Prohibited, "not here")
 		default:
-			c.Reject(ssh.UnknownChannelType, "nodes synchronise folders, and offer nothing else")
+			c.Reject(ssh.UnknownChannelType, "this is a resonate node: it offers no shell, commands or forwarding")
 		}
 	}
 }

@@ -173,7 +173,7 @@ func (e *Endpoint) ListenOn(addrs []string) error {
 func rebind(old []*listener) (again []*listener, err error) {
 	for _, l := range old {
 		if l, failed := l.place.bind(); failed != nil {
-			err = errors.Join(err, fmt.Errorf("cannot go back: %w", failed))
+			err = errors.Join(err, fmt.Errorf("cannot listen on the previous address: %w", failed))
 		} else {
 			again = append(again, l)
 		}

@@ -84,7 +84,7 @@ func TestListenOnFailureLeavesAllAsItWas(t *testing.T) {
 		"no port":                         {"[::]:http"},
 	} {
 		err := a.ListenOn(addrs)
-		if err == nil || strings.Contains(err.Error(), "go back") {
+		if err == nil || strings.Contains(err.Error(), "previous address") {
 			t.Errorf("%s: got %v, want an error, and nothing lost", name, err)
 		}
 		if got := a.Addrs(); len(got) != 1 || got[0].String() != "127.0.0.1:"+port {

@@ -73,7 +73,7 @@ func TestRestartReconnects(t *testing.T) {
 	a, b, sa, sb := connected(t)
 	addr, id := a.addr(), a.identity
 	a.stop()
-	if err := wantEnd(t, sb); !strings.Contains(err.Error(), "shuts down") {
+	if err := wantEnd(t, sb); !strings.Contains(err.Error(), "shutting down") {
 		t.Errorf("reason: got %v, want that the peer shuts down", err)
 	}
 	if !errors.Is(sa.Err(), context.Canceled) {

@@ -39,7 +39,7 @@ func (now netState) changeSince(then netState) string {
 	}
 	for a := range now.addrs {
 		if !then.addrs[a] {
-			return "the machine has the address " + a
+			return "the machine has a new address, " + a
 		}
 	}
 	return ""
@@ -93,7 +93,7 @@ func (m *Mesh) recheckPeers(now netState) {
 		switch {
 		case c.session == nil:
 		case now.lost(c.control.conn.LocalAddr()):
-			c.session.end(fmt.Errorf("%w: this machine has the address %s no longer", ErrGone, c.control.conn.LocalAddr()))
+			c.session.end(fmt.Errorf("%w: this machine no longer has the address %s", ErrGone, c.control.conn.LocalAddr()))
 		default:
 			c.session.probe()
 		}

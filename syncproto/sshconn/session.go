@@ -131,7 +131,7 @@ func (s *Session) end(cause error) { s.cancel(cause) }
 // finishSoon ends the session after a timeout. It runs when the control stream is closed, because the SSH library
 // unblocks the stream's reader only once the peer has replied.
 func (s *Session) finishSoon() {
-	time.AfterFunc(s.answer, func() { s.end(fmt.Errorf("%w: the messages have ended", ErrGone)) })
+	time.AfterFunc(s.answer, func() { s.end(fmt.Errorf("%w: the message stream was closed", ErrGone)) })
 }
 
 // OpenBlocks opens a block channel towards the peer.
@@ -256,7 +256,7 @@ func (s *Session) watchSilence(l *link) {
 				l.close()
 				return
 			}
-			s.end(fmt.Errorf("%w: nothing heard for %v", ErrGone, silence.Round(time.Millisecond)))
+			s.end(fmt.Errorf("%w: nothing received for %v", ErrGone, silence.Round(time.Millisecond)))
 			return
 		case probed && since > 0: // a later keep-alive is unanswered
 			timer.Reset(s.answer - since)

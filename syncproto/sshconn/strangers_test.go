@@ -55,7 +55,7 @@ func TestSilentServerIsGivenUp(t *testing.T) {
 		run(t, listener.Addr().String())
 	eventually(t, "the attempt to end", func() bool {
 		p := a.mesh.Peers()[0]
-		return p.State == Away && strings.Contains(p.Err.Error(), "no SSH answer in time")
+		return p.State == Away && strings.Contains(p.Err.Error(), "the SSH handshake timed out")
 	})
 }
 
@@ -85,7 +85,7 @@ func TestHandshakesAreBounded(t *testing.T) {
 	}
 	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t, a.addr())
 	b.next(t)
-	wantLog(t, a, "too many others")
+	wantLog(t, a, "too many connections are waiting")
 }
 
 func TestGarbageIsSurvived(t *testing.T) {

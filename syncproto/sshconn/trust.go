@@ -34,7 +34,7 @@ type TrustFile struct{ Path string }
 // folder (0700). Lines that a person wrote stay as they are.
 func (t TrustFile) Add(key ssh.PublicKey, comment string) error {
 	if err := os.MkdirAll(filepath.Dir(t.Path), 0o700); err != nil {
-		return fmt.Errorf("create folder of trusted keys: %w", err)
+		return fmt.Errorf("create directory of trusted keys: %w", err)
 	}
 	path := t.Path
 	if target, err := filepath.EvalSymlinks(path); err == nil {
@@ -94,7 +94,7 @@ func (t TrustFile) read() ([]byte, error) {
 		return nil, fmt.Errorf("stat trusted keys %s: %w", t.Path, err)
 	}
 	if info.Mode().Perm()&0o022 != 0 {
-		return nil, fmt.Errorf("use trusted keys %s: mode %04o lets others add to it: look through it, then run chmod 600 %[1]s",
+		return nil, fmt.Errorf("use trusted keys %s: mode %04o lets other users add keys: review the file, then run chmod 600 %[1]s",
 			t.Path, info.Mode().Perm())
 	}
 	data, err := io.ReadAll(io.LimitReader(f, maxTrustFileSize+1))
@@ -127,14 +127,14 @@ func ParseAuthorizedKeys(text []byte) ([]NamedKey, error) {
 		case err != nil:
 			return nil, fmt.Errorf("read key %q: %w: want a line such as `ssh-ed25519 AAAA... name`", printable(string(line), 40), err)
 		case key.Type() != ssh.KeyAlgoED25519:
-			return nil, fmt.Errorf("read key %s: it is of type %s: nodes have Ed25519 keys", ssh.FingerprintSHA256(key), key.Type())
+			return nil, fmt.Errorf("read key %s: it is of type %s, but node keys must be Ed25519", ssh.FingerprintSHA256(key), key.Type())
 		case len(options) > 0:
-			return nil, fmt.Errorf("read key %s: it has options, which mean nothing here: take them out", ssh.FingerprintSHA256(key))
+			return nil, fmt.Errorf("read key %s: key options are not supported: remove them", ssh.FingerprintSHA256(key))
 		}
 		out = append(out, NamedKey{key, comment})
 	}
 	if len(out) == 0 {
-		return nil, errors.New("read keys: there is none: want lines such as `ssh-ed25519 AAAA... name`")
+		return nil, errors.New("read keys: no key found: want lines such as `ssh-ed25519 AAAA... name`")
 	}
 	return out, nil
 }

@@ -33,7 +33,7 @@ func Find(argv []string) (Program, error) {
 	p := Program{Name: argv[0], path: path, args: argv[1:]}
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		return p, failure.Exit{Code: ExitNotFound, Err: fmt.Errorf("run %s: there is no such command", display.Name(argv[0]))}
+		return p, failure.Exit{Code: ExitNotFound, Err: fmt.Errorf("run %s: command not found", display.Name(argv[0]))}
 	case err != nil:
 		return p, failure.Exit{Code: exitCannotRun, Err: fmt.Errorf("run %s: %w", display.Name(argv[0]), err)}
 	}

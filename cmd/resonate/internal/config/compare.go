@@ -88,11 +88,11 @@ func (s *Settings) Clashes(others []*Settings) []Problem {
 	var problems []Problem
 	for _, o := range others {
 		if locate.RealPath(s.Dir) == locate.RealPath(o.Dir) {
-			problems = append(problems, Problem{s.File.Path, s.from["dir"].line, "dir", "it is the folder of " + display.Name(o.File.Path) + ": take one of the two away"})
+			problems = append(problems, Problem{s.File.Path, s.from["dir"].line, "dir", "the same folder is configured in " + display.Name(o.File.Path) + ": remove one of the two"})
 		}
 		if s.Port == o.Port && s.Port != 0 && s.Listen == o.Listen && !(s.AnyPort() && o.AnyPort()) {
 			problems = append(problems, Problem{s.File.Path, s.from["port"].line, "port",
-				fmt.Sprintf("%d is the port of %s: choose another", s.Port, display.Name(o.File.Path))})
+				fmt.Sprintf("%d is already used by %s: choose another", s.Port, display.Name(o.File.Path))})
 		}
 	}
 	return problems

@@ -33,7 +33,7 @@ const (
 )
 
 // flagOnly lists the flags that a file may not set, with the reason.
-var flagOnly = map[string]string{"fresh": "it would begin anew at every start: give it as a flag, once"}
+var flagOnly = map[string]string{"fresh": "it would reset the node at every start: give it once, as a flag"}
 
 // Problem is an error in a configuration file.
 type Problem struct {
@@ -58,7 +58,7 @@ func ProblemsError(problems []Problem) error {
 	case 0:
 		return nil
 	case 1:
-		return failure.Usage{Cause: problems[0].Error(), Remedy: "look again with: resonate config check"}
+		return failure.Usage{Cause: problems[0].Error(), Remedy: "check the file again with: resonate config check"}
 	}
 	return failure.Usage{Cause: fmt.Sprintf("%s (and %d more)", problems[0], len(problems)-1), Remedy: "see all: resonate config check"}
 }
@@ -72,15 +72,15 @@ func (f File) read() (string, []Problem) {
 	st, err := os.Stat(f.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", wrong("it does not exist: make it with resonate service install, or by hand (docs/service.md)")
+		return "", wrong("it does not exist: create it with resonate service install, or by hand (docs/service.md)")
 	case err != nil:
 		return "", wrong("%v", errors.Unwrap(err))
 	case !st.Mode().IsRegular():
-		return "", wrong("it is not a file: put one in its place")
+		return "", wrong("it is not a regular file: replace it with one")
 	case st.Mode().Perm()&0o022 != 0:
-		return "", wrong("mode %04o lets others write it: look through it, then run chmod go-w %s", st.Mode().Perm(), display.ShellWord(f.Path))
+		return "", wrong("mode %04o lets other users write it: review it, then run chmod go-w %s", st.Mode().Perm(), display.ShellWord(f.Path))
 	case !ownerTrusted(st):
-		return "", wrong("it belongs to another user, who can write it: look through it, then take it over with chown")
+		return "", wrong("another user owns it and can write it: review it, then change its owner with chown")
 	}
 	file, err := os.Open(f.Path)
 	if err != nil {
@@ -92,7 +92,7 @@ func (f File) read() (string, []Problem) {
 	case err != nil:
 		return "", wrong("%v", err)
 	case len(text) > maxConfigSize:
-		return "", wrong("over %s: shorten it", display.Bytes(maxConfigSize))
+		return "", wrong("larger than %s: shorten it", display.Bytes(maxConfigSize))
 	}
 	return f.decode(text)
 }
@@ -101,12 +101,12 @@ func (f File) read() (string, []Problem) {
 func (f File) decode(saved []byte) (string, []Problem) {
 	text, sure := folder.DecodeText(saved)
 	if !sure {
-		return "", []Problem{{file: f.Path, Cause: "some of it is in UTF-16 and some is not: save it again, in UTF-8"}}
+		return "", []Problem{{file: f.Path, Cause: "it is partly in UTF-16: save it again in UTF-8"}}
 	}
 	number := 0
 	for line := range bytes.Lines(text) {
 		if number++; !utf8.Valid(line) {
-			return "", []Problem{{file: f.Path, line: number, Cause: "it has letters in an old code page: save the file in UTF-8"}}
+			return "", []Problem{{file: f.Path, line: number, Cause: "it has characters in a legacy encoding: save the file in UTF-8"}}
 		}
 	}
 	return string(text), nil
@@ -201,7 +201,7 @@ func syntaxProblem(path string, err error) Problem {
 	var at toml.ParseError
 	if errors.As(err, &at) {
 		cause := strings.TrimSuffix(display.Text(at.Message), ".")
-		return Problem{path, at.Position.Line, at.LastKey, cause + `; put the line right: lines are such as port = 7373 or dir = "~/shared"`}
+		return Problem{path, at.Position.Line, at.LastKey, cause + `; fix the line: valid lines look like port = 7373 or dir = "~/shared"`}
 	}
 	return Problem{file: path, Cause: display.Text(err.Error())}
 }
@@ -227,7 +227,7 @@ func (k *configKey) UnmarshalTOML(v any) error {
 func (k *configKey) take(v any) error {
 	f := k.set.Lookup(k.name)
 	if f == nil {
-		return fmt.Errorf("there is no such key: want one of %s", strings.Join(keysOf(k.set), ", "))
+		return fmt.Errorf("unknown key: want one of %s", strings.Join(keysOf(k.set), ", "))
 	}
 	if why := flagOnly[k.name]; why != "" {
 		return errors.New(why)
@@ -273,12 +273,12 @@ func expandHome(paths []string, home string) ([]string, error) {
 	for _, p := range paths {
 		if p == "~" || strings.HasPrefix(p, "~/") {
 			if home == "" {
-				return nil, errors.New("HOME is not set: write the path from the root")
+				return nil, errors.New("HOME is not set: use an absolute path")
 			}
 			p = filepath.Join(home, p[1:])
 		}
 		if !filepath.IsAbs(p) {
-			return nil, fmt.Errorf("invalid value %q: want a path from the root, or from ~/", p)
+			return nil, fmt.Errorf("invalid value %q: want an absolute path, or one that starts with ~/", p)
 		}
 		out = append(out, p)
 	}

@@ -77,7 +77,7 @@ func FindHomes(env func(string) string) (Homes, error) {
 		h.Runtime = v
 	}
 	if h.State == "" || h.Config == "" {
-		return Homes{}, failure.New("find where to keep the state", errors.New("HOME is not set"),
+		return Homes{}, failure.New("find the state directory", errors.New("HOME is not set"),
 			"set HOME, or both XDG_STATE_HOME and XDG_CONFIG_HOME")
 	}
 	return h, nil

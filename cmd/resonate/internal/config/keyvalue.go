@@ -45,9 +45,9 @@ func (k valueKind) wanted() string {
 	case kindNumber:
 		return "want a number, without quotes"
 	case kindList:
-		return `want a list of texts in quotes, such as ["a", "b"]`
+		return `want a list of quoted strings, such as ["a", "b"]`
 	}
-	return "want a text in quotes"
+	return "want a quoted string"
 }
 
 // flagTexts converts a TOML value to arguments of the flag's Set method: one, or several for a list.
@@ -113,7 +113,7 @@ func literal(f *flag.Flag) (string, error) {
 // quotedText formats s as a basic string of TOML 1.0. It fails unless s is UTF-8.
 func quotedText(s string) (string, error) {
 	if !utf8.ValidString(s) {
-		return "", fmt.Errorf("%s is not UTF-8, and a configuration file can hold nothing else", display.Name(s))
+		return "", fmt.Errorf("%s is not valid UTF-8, which a configuration file requires", display.Name(s))
 	}
 	var b strings.Builder
 	b.WriteByte('"')

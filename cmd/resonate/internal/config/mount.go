@@ -30,14 +30,14 @@ type mountSettings struct {
 
 func (m *mountSettings) define(set *flag.FlagSet) {
 	m.Wait = Duration(10 * time.Second)
-	set.StringVar(&m.Path, "mount", "", "show the folder at this `path`, too, where a file is locked before it is changed; auto: at DIR-resonate, beside it")
-	set.BoolVar(&m.ReadOnly, "mount-readonly", false, "have nothing be changed through the mount")
-	set.BoolVar(&m.AllowOther, "allow-other", false, "let other users of this machine into the mount, too")
-	set.Var(&m.Wait, "lock-timeout", "have a write through the mount wait for this `time` for another machine's lock")
-	set.BoolVar(&m.Lazy, "lazy", false, "fetch a file's content when a program reads it in the mount, not before; needs -mount")
+	set.StringVar(&m.Path, "mount", "", "also mount the folder at this `path`, where files are locked before they are changed; auto: at DIR-resonate")
+	set.BoolVar(&m.ReadOnly, "mount-readonly", false, "make the mount read-only")
+	set.BoolVar(&m.AllowOther, "allow-other", false, "let other users of this machine access the mount")
+	set.Var(&m.Wait, "lock-timeout", "a write in the mount waits up to this `time` for another machine's lock")
+	set.BoolVar(&m.Lazy, "lazy", false, "download a file only when a program reads it in the mount; needs -mount")
 	m.Cache = 10 << 30
-	set.Var(&m.Cache, "cache-size", "with -lazy, keep at most this `size` of files here that another machine has; 0: any")
-	set.TextVar(&m.Publish, "publish", publishLevel(replica.ReachPeer), "`where` a file is to be before fsync returns in the mount: local, peer or majority")
+	set.Var(&m.Cache, "cache-size", "with -lazy, the maximum `size` of cached files that another machine also has; 0: no limit")
+	set.TextVar(&m.Publish, "publish", publishLevel(replica.ReachPeer), "`where` a file must be stored before fsync returns in the mount: local, peer or majority")
 }
 
 // publishLevel is a flag value: where a file must be before fsync returns.
@@ -73,8 +73,8 @@ func (m *mountSettings) Mountpoint(dir string) (string, error) {
 	}
 	inside := func(a, b string) bool { rel, err := filepath.Rel(a, b); return err == nil && filepath.IsLocal(rel) }
 	if inside(dir, at) || inside(at, dir) {
-		return "", failure.Usage{Command: "daemon", Cause: fmt.Sprintf("the mount %s and the folder %s lie in each other", display.Name(at), display.Name(dir)),
-			Remedy: "name a mountpoint beside the folder, such as -mount auto"}
+		return "", failure.Usage{Command: "daemon", Cause: fmt.Sprintf("the mount %s and the folder %s must not contain each other", display.Name(at), display.Name(dir)),
+			Remedy: "choose a mount point outside the folder, such as -mount auto"}
 	}
 	return at, nil
 }
@@ -82,10 +82,10 @@ func (m *mountSettings) Mountpoint(dir string) (string, error) {
 // checkMount validates the mount settings, and refuses a folder that is inside a mount.
 func (s *Settings) checkMount() error {
 	if real, err := filepath.EvalSymlinks(s.Dir); err == nil && fusefs.Holds(real) {
-		return failure.Usage{Command: "daemon", Cause: display.Name(s.Dir) + " lies in the mount of a folder that is synced", Remedy: "name the folder itself with -dir"}
+		return failure.Usage{Command: "daemon", Cause: display.Name(s.Dir) + " is inside the mount of a synced folder", Remedy: "name the folder itself with -dir"}
 	}
 	if s.Mount.Path == "" && s.Mount.Lazy {
-		return failure.Usage{Command: "daemon", Cause: s.sourceOf("lazy") + " needs a mount: in the plain folder nothing tells that a file is read", Remedy: "add -mount auto"}
+		return failure.Usage{Command: "daemon", Cause: s.sourceOf("lazy") + " needs a mount: reads cannot be detected in the plain folder", Remedy: "add -mount auto"}
 	}
 	if s.Mount.Path == "" {
 		return nil

@@ -77,24 +77,24 @@ func Define(set *flag.FlagSet) *Settings {
 	set.Var(&s.Peers, "peer", "connect to this `host:port`, or through ssh to USER@HOST:PATH or ssh://USER@HOST/PATH; may be given any number of times")
 	set.Var(&s.Relay, "relay", "reach members through the relay at this `address`, which resonate relay prints; it is remembered, and off forgets it")
 	set.Var(&s.Exclude, "exclude", "add this `pattern` to this machine's ignore patterns before the first scan; it stays until resonate ignore removes it. May be repeated")
-	set.Var(&s.Hold, "hold", "hold a burst that deletes or rewrites more files than this, and more than this share of the folder: `files/share%`; off: never")
-	set.Var(&s.HistoryAge, "history-age", "keep what was replaced or deleted for this `time`")
-	set.Var(&s.HistorySize, "history-size", "keep at most this `size` of it")
-	set.Var(&s.MaxSend, "max-send", "send at most this `size` a second to all peers together; 0: any")
-	set.Var(&s.MaxRecv, "max-recv", "receive at most this `size` a second from all peers together; 0: any")
-	set.BoolVar(&s.Discover, "discover", false, "look for members on the local network by multicast DNS, and let them find this node")
-	set.Var(&s.Session, "session", "lose the cluster's locks when the others have not heard of this node for this `time`, 5s to 10m")
-	set.Var(&s.Site, "site", "where this node is, as a `name` such as berlin: what is new crosses the line to another site once, whatever the number of nodes there")
-	set.TextVar(&s.Mode, "mode", replica.Both, "which `way` changes go: both, send (nothing of the peers' is taken) or receive (what is changed here is held)")
-	set.TextVar(&s.Partition, "partition", replica.Writable, "`what` to do with changes made while no majority can be reached: writable (they go out, and are reconciled later) or readonly (they wait)")
-	set.TextVar(&s.Conflict, "conflict", reconcile.KeepMerged, "what is done about changes of one file that have not seen each other: merge (texts; others as copy), copy (both are kept) or latest (what is let out last has the name): a `policy`")
-	set.BoolVar(&s.MarkLocked, "mark-locked", false, "show what others hold by a lock as read-only in the folder")
-	set.BoolVar(&s.KeepOwner, "keep-owner", false, "keep owner and group, by name, setuid and setgid bits, and capabilities; needs root")
-	set.BoolVar(&s.Fresh, "fresh", false, "treat the folder as a new one: what was agreed before is forgotten, nothing is deleted")
-	set.Var(&s.HTTP, "http", "serve scripts over HTTP at this `host:port` of the loopback interface, too, with a token; or with TLS, for other machines, at https://ADDRESS:PORT")
-	set.StringVar(&s.HTTPKeys, "http-keys", "", "keep what -http needs in .resonate of this `folder`, which the nodes of a machine may share: tokens and certificate")
+	set.Var(&s.Hold, "hold", "hold for approval a burst that deletes or rewrites more than this many files and this share of the folder: `files/share%`; off: never")
+	set.Var(&s.HistoryAge, "history-age", "keep replaced and deleted files for this `time`")
+	set.Var(&s.HistorySize, "history-size", "the maximum `size` of the history")
+	set.Var(&s.MaxSend, "max-send", "upload limit, as a `size` per second for all peers together; 0: no limit")
+	set.Var(&s.MaxRecv, "max-recv", "download limit, as a `size` per second for all peers together; 0: no limit")
+	set.BoolVar(&s.Discover, "discover", false, "find members on the local network by multicast DNS, and announce this node")
+	set.Var(&s.Session, "session", "this node's locks expire when it has been unreachable for this `time`, 5s to 10m")
+	set.Var(&s.Site, "site", "the `name` of this node's site, such as berlin: each change is sent to another site only once, however many nodes it has")
+	set.TextVar(&s.Mode, "mode", replica.Both, "the sync `direction`: both, send (changes from peers are not applied) or receive (local changes are held)")
+	set.TextVar(&s.Partition, "partition", replica.Writable, "the `policy` for local changes while no majority of the voters is reachable: writable (sync them, and reconcile later) or readonly (they wait)")
+	set.TextVar(&s.Conflict, "conflict", reconcile.KeepMerged, "the `policy` for concurrent changes of a file: merge (merge text files, copy others), copy (keep both) or latest (the change sent last wins)")
+	set.BoolVar(&s.MarkLocked, "mark-locked", false, "make files that others have locked read-only in the folder")
+	set.BoolVar(&s.KeepOwner, "keep-owner", false, "sync owner and group (by name), setuid and setgid bits, and capabilities; needs root")
+	set.BoolVar(&s.Fresh, "fresh", false, "start as a new node: the sync state is discarded, and no files are deleted")
+	set.Var(&s.HTTP, "http", "serve the HTTP API at this loopback `host:port`, with a token; or to other machines, with TLS, at https://ADDRESS:PORT")
+	set.StringVar(&s.HTTPKeys, "http-keys", "", "store the tokens and certificate for -http in .resonate of this `folder`, which several nodes on a machine can share")
 	s.Mount.define(set)
-	set.TextVar(&s.LogLevel, "log-level", slog.LevelInfo, "log from this `level` on: debug, info, warn or error")
+	set.TextVar(&s.LogLevel, "log-level", slog.LevelInfo, "the minimum log `level`: debug, info, warn or error")
 	set.BoolVar(&s.LogJSON, "log-json", false, "log as JSON lines")
 	return s
 }
@@ -131,7 +131,7 @@ func (s *Settings) Check(operands []string) error {
 		if s.File.Path != "" {
 			remedy = `add a line such as dir = "~/shared"`
 		}
-		return failure.Usage{Cause: "no folder is named", Remedy: remedy}
+		return failure.Usage{Cause: "no folder was given", Remedy: remedy}
 	}
 	if err := s.checkOwner(os.Geteuid()); err != nil {
 		return err
@@ -170,7 +170,7 @@ func (s *Settings) checkOwner(user int) error {
 		return nil
 	}
 	return failure.Usage{
-		Command: "daemon", Cause: s.sourceOf("keep-owner") + " needs root: nobody else may give files away",
-		Remedy: "run resonate as root, or leave it out",
+		Command: "daemon", Cause: s.sourceOf("keep-owner") + " needs root, because only root can change a file's owner",
+		Remedy: "run resonate as root, or omit the flag",
 	}
 }

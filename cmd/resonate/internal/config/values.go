@@ -36,7 +36,7 @@ func (d *Duration) String() string { return display.Duration(time.Duration(*d)) 
 func (d *Duration) Set(s string) error {
 	v, err := parseDuration(s)
 	if err == nil && v < 0 {
-		err = errors.New("it is negative")
+		err = errors.New("it must not be negative")
 	}
 	*d = Duration(v)
 	return err
@@ -186,7 +186,7 @@ func (a *ListenAddress) String() string { return string(*a) }
 func (a *ListenAddress) Set(s string) error {
 	s = strings.TrimSuffix(strings.TrimPrefix(s, "["), "]")
 	if host, port, err := net.SplitHostPort(s); err == nil && net.ParseIP(s) == nil {
-		return fmt.Errorf("the port has a flag of its own; want -listen %s -port %s", host, port)
+		return fmt.Errorf("set the port separately: -listen %s -port %s", host, port)
 	}
 	if s == "" || strings.ContainsAny(s, "/ \t") {
 		return errors.New("want an address, such as 127.0.0.1, or 0.0.0.0 for all")
@@ -345,7 +345,7 @@ func (l *patternList) String() string { return strings.Join(*l, ",") }
 
 func (l *patternList) Set(s string) error {
 	if patterns.Check(s) != nil {
-		return errors.New("it can match nothing")
+		return errors.New("the pattern cannot match any path")
 	}
 	*l = append(*l, s)
 	return nil

@@ -47,7 +47,7 @@ func unchanged(text string) bool {
 // Create writes a new file. It fails if the file exists.
 func (f File) Create(text string) error {
 	if err := os.MkdirAll(filepath.Dir(f.Path), 0o700); err != nil {
-		return fmt.Errorf("make the folder of configurations: %w", err)
+		return fmt.Errorf("create the configuration directory: %w", err)
 	}
 	file, err := os.OpenFile(f.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

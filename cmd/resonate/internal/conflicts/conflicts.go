@@ -62,7 +62,7 @@ func Resolve(
 	case len(own) > 1:
 		return control.Resolved{}, failure.Usage{
 			Cause:  fmt.Sprintf("%s: %d copies were made on this machine", display.Name(c.Path), len(own)),
-			Remedy: "name the one that is meant: resonate conflicts list " + display.ShellWord(c.Path),
+			Remedy: "name one of them; list them with: resonate conflicts list " + display.ShellWord(c.Path),
 		}
 	case keep == control.KeepMine:
 		name, way = own[0].Path, control.KeepTheirs
@@ -82,7 +82,7 @@ func Resolve(
 // newestOf returns the path of the version that was modified last. The current version wins a tie.
 func newestOf(c control.Conflict) (string, error) {
 	if c.Mine == nil || c.Mine.MTime == nil || c.Mine.Kind == "directory" {
-		return "", failure.New(display.Name(c.Path), errors.New("no file is there to compare the copy with"),
+		return "", failure.New(display.Name(c.Path), errors.New("the file does not exist, so the copy cannot be compared with it"),
 			"resolve it with -keep mine, theirs or both")
 	}
 	newest := *c.Mine

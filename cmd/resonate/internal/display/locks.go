@@ -42,7 +42,7 @@ func LockedBy(e *control.HeldError, now time.Time) string {
 		text += " by " + Holder(h, now, time.Local)
 	}
 	if e.Waiting > 0 {
-		text += fmt.Sprintf("; %d wait for it", e.Waiting)
+		text += fmt.Sprintf("; %d waiting", e.Waiting)
 	}
 	return text
 }

@@ -69,14 +69,14 @@ func (d *group) plan(ctx context.Context, count int, first config.HTTPAddress) e
 		return fmt.Errorf("read the cluster's directory: %w", err)
 	}
 	if ours := isDirectory(filepath.Join(d.root, "1")) && isDirectory(filepath.Join(d.root, "state")); !ours && len(names) > 0 {
-		return failure.New("use "+display.Name(d.root), errors.New("it was not made by resonate cluster run"), "name another directory with -dir")
+		return failure.New("use "+display.Name(d.root), errors.New("it was not created by resonate cluster run"), "name another directory with -dir")
 	}
 	for i := 1; i <= count || isDirectory(filepath.Join(d.root, strconv.Itoa(i))); i++ {
 		name := strconv.Itoa(i)
 		n := &node{name: name, dir: filepath.Join(d.root, name), log: filepath.Join(d.root, "state", name+".log")}
 		if client, err := locate.Dial(ctx, n.dir); err == nil {
 			client.Close()
-			return failure.New("start the cluster in "+display.Name(d.root), errors.New("it runs already"), "end that one first, or name another directory with -dir")
+			return failure.New("start the cluster in "+display.Name(d.root), errors.New("it is already running"), "stop that one first, or name another directory with -dir")
 		}
 		address, free := first.AddToPort(i - 1)
 		if n.args = []string{"-http", address, "-http-keys", d.root}; free {
@@ -86,12 +86,12 @@ func (d *group) plan(ctx context.Context, count int, first config.HTTPAddress) e
 	}
 	for _, n := range d.nodes {
 		if err := os.MkdirAll(n.dir, 0o700); err != nil {
-			return fmt.Errorf("make the cluster's folders: %w", err)
+			return fmt.Errorf("create the cluster's folders: %w", err)
 		}
 	}
 	for _, name := range []string{"state/state", "state/config", "state/run"} {
 		if err := os.MkdirAll(filepath.Join(d.root, name), 0o700); err != nil {
-			return fmt.Errorf("make the cluster's folders: %w", err)
+			return fmt.Errorf("create the cluster's folders: %w", err)
 		}
 	}
 	return nil
@@ -104,7 +104,7 @@ func isDirectory(path string) bool {
 
 // printEndpoints waits until the nodes share a lock leader, and prints their HTTP addresses.
 func (d *group) printEndpoints(ctx context.Context) error {
-	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("the nodes did not grant locks together in time"))
+	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("timed out waiting for the lock service to start"))
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -124,7 +124,7 @@ func (d *group) printEndpoints(ctx context.Context) error {
 			return err
 		}
 		n.args[1] = at // keep the port after a restart
-		d.printf("scripts of node %s: %s", n.name, urlOf(at))
+		d.printf("HTTP API of node %s: %s", n.name, urlOf(at))
 	}
 	keys, first := filepath.Join(d.root, locate.MarkerDir), d.nodes[0]
 	d.printf("\nAll nodes grant locks. To try it:")
@@ -134,7 +134,7 @@ func (d *group) printEndpoints(ctx context.Context) error {
 		show = "--cacert " + display.ShellWord(filepath.Join(keys, control.CertificateFile)) + ` -H "Authorization: Bearer $token"`
 	}
 	d.printf(`    curl %s %s/lock -d '{"resource":"payment-42"}'
-Ctrl-C ends the nodes. The next run goes on with the same files and tokens.`, show, urlOf(first.args[1]))
+Ctrl-C stops the nodes. The next run uses the same files and tokens.`, show, urlOf(first.args[1]))
 	return nil
 }
 
@@ -157,11 +157,11 @@ var servedLine = regexp.MustCompile(`Scripts are served on (?:http://)?([^" ]+)`
 func (n *node) httpAddress() (string, error) {
 	log, err := os.ReadFile(n.log)
 	if err != nil {
-		return "", fmt.Errorf("find where node %s serves scripts: %w", n.name, err)
+		return "", fmt.Errorf("find the HTTP address of node %s: %w", n.name, err)
 	}
 	all := servedLine.FindAllSubmatch(log, -1)
 	if len(all) == 0 {
-		return "", fmt.Errorf("find where node %s serves scripts: its log, %s, does not say", n.name, display.Name(n.log))
+		return "", fmt.Errorf("find the HTTP address of node %s: it is not in its log, %s", n.name, display.Name(n.log))
 	}
 	return string(all[len(all)-1][1]), nil
 }
@@ -190,7 +190,7 @@ func (d *group) supervise(ctx context.Context) error {
 					return nil
 				case <-n.ended:
 				}
-				d.printf("node %s has ended, and is started again", n.name)
+				d.printf("node %s has exited; restarting it", n.name)
 				select {
 				case <-ctx.Done():
 					return nil

@@ -81,18 +81,18 @@ func (d *demo) prepare(ctx context.Context) error {
 		n := &node{name: name, dir: filepath.Join(d.root, name), log: filepath.Join(state, name+".log"), args: []string{"-port", "0"}}
 		if client, err := locate.Dial(ctx, n.dir); err == nil {
 			client.Close()
-			return failure.New("start the demo in "+display.Name(d.root), errors.New("another one is running there"), "end that one first")
+			return failure.New("start the demo in "+display.Name(d.root), errors.New("another demo is running there"), "stop that one first")
 		}
 		d.nodes = append(d.nodes, n)
 	}
 	for _, name := range []string{"a", "b", "c", "state"} {
 		if err := os.RemoveAll(filepath.Join(d.root, name)); err != nil {
-			return fmt.Errorf("empty the demo of an earlier run: %w", err)
+			return fmt.Errorf("delete the files of the previous demo: %w", err)
 		}
 	}
 	for _, name := range []string{"a", "b", "c", "state/state", "state/config", "state/run", "state/edits"} {
 		if err := os.MkdirAll(filepath.Join(d.root, name), 0o700); err != nil {
-			return fmt.Errorf("make the demo's folders: %w", err)
+			return fmt.Errorf("create the demo's folders: %w", err)
 		}
 	}
 	return nil
@@ -101,7 +101,7 @@ func (d *demo) prepare(ctx context.Context) error {
 // claim creates the root and its marker. It refuses a directory that no demo created.
 func (d *demo) claim() error {
 	if err := os.Mkdir(d.root, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("make the demo's directory: %w", err)
+		return fmt.Errorf("create the demo's directory: %w", err)
 	}
 	names, err := os.ReadDir(d.root)
 	if err != nil {
@@ -109,10 +109,10 @@ func (d *demo) claim() error {
 	}
 	marker := filepath.Join(d.root, demoMarker)
 	if _, err := os.Lstat(marker); err != nil && len(names) > 0 {
-		return failure.New("use "+display.Name(d.root), errors.New("it was not made by resonate demo"),
+		return failure.New("use "+display.Name(d.root), errors.New("it was not created by resonate demo"),
 			"move it away, or run the demo in another directory")
 	}
-	if err := os.WriteFile(marker, []byte("Everything here is emptied by the next run of resonate demo.\n"), 0o644); err != nil {
+	if err := os.WriteFile(marker, []byte("The next run of resonate demo deletes everything here.\n"), 0o644); err != nil {
 		return fmt.Errorf("mark the demo's directory: %w", err)
 	}
 	return nil
@@ -122,7 +122,7 @@ func (d *demo) claim() error {
 func (d *demo) fill(ctx context.Context) error {
 	source := goSources(ctx)
 	began := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("the tree was not everywhere in time"))
+	ctx, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("timed out waiting for the tree to sync"))
 	defer cancel()
 	work, ctx := errgroup.WithContext(ctx)
 	copied := make(chan struct{})
@@ -131,7 +131,7 @@ func (d *demo) fill(ctx context.Context) error {
 		var err error
 		d.tree, err = fillTree(ctx, d.nodes[0].dir, source)
 		if err == nil {
-			d.printf("put %s into a in %s", source.title, display.Span(time.Since(began)))
+			d.printf("copied %s into a in %s", source.title, display.Span(time.Since(began)))
 		}
 		return err
 	})
@@ -139,7 +139,7 @@ func (d *demo) fill(ctx context.Context) error {
 	if err := work.Wait(); err != nil {
 		return d.withLogTail(err)
 	}
-	d.printf("the whole tree was everywhere %s after the first file was put into a", display.Span(time.Since(began)))
+	d.printf("all nodes had the whole tree %s after the copy started", display.Span(time.Since(began)))
 	return nil
 }
 
@@ -179,7 +179,7 @@ func (d *demo) follow(ctx context.Context, copied <-chan struct{}) error {
 func (d *demo) printHints() {
 	a, b := d.nodes[0], d.nodes[1]
 	d.printf(`
-The three folders are yours to play with until Ctrl-C:
+You can experiment with the three folders until Ctrl-C:
     %s
     %s
     %s
@@ -225,7 +225,7 @@ func (d *demo) watch(ctx context.Context) error {
 			}
 			apart = true
 		case now != last:
-			d.printf("the same everywhere: %s, %s, content %s", display.Count(all[0].Files, "file", "files"), display.Bytes(all[0].Bytes), display.Hash(now))
+			d.printf("identical on all nodes: %s, %s, content %s", display.Count(all[0].Files, "file", "files"), display.Bytes(all[0].Bytes), display.Hash(now))
 			last, apart = now, false
 		default:
 			apart = false
@@ -235,7 +235,7 @@ func (d *demo) watch(ctx context.Context) error {
 
 // verify waits until the nodes agree, and then compares the folders on disk.
 func (d *demo) verify(ctx context.Context) error {
-	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("the nodes did not agree in time"))
+	wait, cancel := context.WithTimeoutCause(ctx, syncTimeout, errors.New("timed out waiting for the nodes to sync"))
 	defer cancel()
 	if err := d.converge(wait); err != nil {
 		return d.withLogTail(err)

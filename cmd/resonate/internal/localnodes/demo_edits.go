@@ -41,7 +41,7 @@ func (e edit) how() string {
 
 // editFor edits files on random nodes for the given time. It prints each edit's latency, and finally the median.
 func (d *demo) editFor(ctx context.Context, length time.Duration) error {
-	d.printf("edits: the node and how it was made, the file, and how long until the others had it")
+	d.printf("edits: node, method, file, and the time until each other node had it")
 	end := time.Now().Add(length)
 	pause := time.NewTicker(editPause)
 	defer pause.Stop()
@@ -62,10 +62,10 @@ func (d *demo) editFor(ctx context.Context, length time.Duration) error {
 		}
 	}
 	if len(took) == 0 {
-		return errors.New("not one edit could be made")
+		return errors.New("no edit could be made")
 	}
 	slices.Sort(took)
-	d.printf("%s; everywhere after p50 %s, slowest %s", display.Count(len(took), "edit", "edits"),
+	d.printf("%s; time to sync: p50 %s, slowest %s", display.Count(len(took), "edit", "edits"),
 		formatMillis(took[len(took)/2]), formatMillis(took[len(took)-1]))
 	return nil
 }
@@ -77,7 +77,7 @@ func (d *demo) measure(ctx context.Context, e edit) (time.Duration, error) {
 		return 0, fmt.Errorf("edit %s on node %s: %w", display.Name(e.path), e.node.name, err)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, editTimeout,
-		fmt.Errorf("an edit of %s on node %s was not everywhere in %v", display.Name(e.path), e.node.name, editTimeout))
+		fmt.Errorf("an edit of %s on node %s did not reach all nodes within %v", display.Name(e.path), e.node.name, editTimeout))
 	defer cancel()
 	missing := slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return n == e.node })
 	var seen []string

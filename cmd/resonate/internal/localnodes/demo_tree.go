@@ -132,14 +132,14 @@ func generateTree(ctx context.Context, dir string) (demoTree, error) {
 		}
 		rel := filepath.Join(fmt.Sprintf("part%02d", i%40), fmt.Sprintf("section%d", i%7), fmt.Sprintf("file%04d.txt", i))
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, rel)), 0o755); err != nil {
-			return demoTree{}, fmt.Errorf("make the tree: %w", err)
+			return demoTree{}, fmt.Errorf("generate the tree: %w", err)
 		}
 		var text strings.Builder
 		for range 1 << random.IntN(11) {
 			fmt.Fprintf(&text, "line %d of %s\n", random.Uint32(), rel)
 		}
 		if err := os.WriteFile(filepath.Join(dir, rel), []byte(text.String()), 0o644); err != nil {
-			return demoTree{}, fmt.Errorf("make the tree: %w", err)
+			return demoTree{}, fmt.Errorf("generate the tree: %w", err)
 		}
 		p.editable = append(p.editable, rel)
 	}

@@ -82,7 +82,7 @@ func (n *node) start(peers, environment []string) error {
 	}
 	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("make the log of node %s: %w", n.name, err)
+		return fmt.Errorf("create the log of node %s: %w", n.name, err)
 	}
 	defer log.Close() // the child has its own
 	n.cmd = exec.Command(exe, append([]string{"-dir", n.dir}, n.args...)...)
@@ -148,7 +148,7 @@ func (n *node) awaitStart(ctx context.Context) error {
 // deadNode reports that a daemon exited unexpectedly.
 type deadNode struct{ node *node }
 
-func (e deadNode) Error() string { return fmt.Sprintf("node %s has ended unasked", e.node.name) }
+func (e deadNode) Error() string { return fmt.Sprintf("node %s exited unexpectedly", e.node.name) }
 
 func (n *node) dead() error { return deadNode{n} }
 
@@ -247,7 +247,7 @@ func (d *group) stop() {
 		case <-late:
 			late = time.After(0) // all nodes share one deadline
 		}
-		d.printf("node %s did not end in %v: killed; its log is %s", n.name, stopTimeout, display.Name(n.log))
+		d.printf("node %s did not exit within %v, and was killed; its log is %s", n.name, stopTimeout, display.Name(n.log))
 		_ = n.cmd.Process.Kill()
 		<-n.ended
 	}

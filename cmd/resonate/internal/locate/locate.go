@@ -43,7 +43,7 @@ func Folder(dir string) (string, error) {
 		return top, nil
 	}
 	return "", OutsideError{failure.Usage{
-		Cause:  fmt.Sprintf("neither %s nor a directory above it is a resonate folder", display.Name(here)),
+		Cause:  fmt.Sprintf("%s is not inside a synced folder", display.Name(here)),
 		Remedy: "name one with -dir, or see all with: resonate status -all",
 	}}
 }
@@ -76,7 +76,7 @@ func CheckDirectory(dir string) error {
 	f, err := os.Open(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return failure.New(what, ErrMissing, "make it first (mkdir "+display.ShellWord(dir)+"), or name another with -dir")
+		return failure.New(what, ErrMissing, "create it first (mkdir "+display.ShellWord(dir)+"), or name another with -dir")
 	case errors.Is(err, fs.ErrPermission):
 		return failure.New(what, errors.New("permission denied"), "give yourself access (chmod u+rwx "+display.ShellWord(dir)+"), or run as its owner")
 	case err != nil:
@@ -127,7 +127,7 @@ func Dial(ctx context.Context, top string) (*control.Client, error) {
 // not resolved, because it may be a symlink or deleted.
 func Path(top, operand string) (string, error) {
 	if operand == "" {
-		return "", failure.Usage{Cause: "an empty path names nothing"}
+		return "", failure.Usage{Cause: "the path is empty"}
 	}
 	abs, err := filepath.Abs(operand)
 	if err != nil {
@@ -147,7 +147,7 @@ func Path(top, operand string) (string, error) {
 			return rel, nil
 		}
 	}
-	return "", failure.Usage{Cause: fmt.Sprintf("%s is not in the folder %s", display.Name(operand), display.Name(top)), Remedy: "name a path in it"}
+	return "", failure.Usage{Cause: fmt.Sprintf("%s is not in the folder %s", display.Name(operand), display.Name(top)), Remedy: "name a path inside the folder"}
 }
 
 // insideFolder reports whether the working directory is in the folder.

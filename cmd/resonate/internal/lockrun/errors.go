@@ -10,8 +10,8 @@ import (
 	"resonate/control"
 )
 
-const noMajorityRemedy = "see who is missing: resonate cluster; if it is lost for good: resonate cluster take-over; " +
-	"with a third voter, locks survive the loss of one machine: resonate witness"
+const noMajorityRemedy = "see which voters are offline: resonate cluster; if they are permanently lost: resonate " +
+	"cluster take-over; with a third voter, locks survive the loss of one machine: resonate witness"
 
 // Explain adds the holders and a remedy to the error of a lock request.
 func Explain(on control.Resource, err error, now time.Time) error {
@@ -20,11 +20,11 @@ func Explain(on control.Resource, err error, now time.Time) error {
 	switch {
 	case errors.As(err, &held):
 		return failure.New(what, failure.Reworded{Text: display.LockedBy(held, now), Err: err},
-			"wait for it with -wait 10m; see more with: resonate locks; end it by force with: resonate unlock -force "+display.ResourceOperand(on))
+			"wait for it with -wait 10m; see details with: resonate locks; break it with: resonate unlock -force "+display.ResourceOperand(on))
 	case errors.Is(err, control.ErrNoMajority):
 		return failure.New(what, err, noMajorityRemedy)
 	case errors.Is(err, control.ErrQueueFull):
-		return failure.New(what, err, "see who waits: resonate locks")
+		return failure.New(what, err, "see who is waiting: resonate locks")
 	case errors.Is(err, control.ErrNoLocks):
 		return failure.New(what, err, "")
 	case errors.Is(err, context.Canceled):

@@ -110,7 +110,7 @@ func (g *Guard) finished(h heldLock, err error) error {
 	if err == nil || isLost(err) {
 		return err
 	}
-	g.warnf("could not release %s; it expires after %v, and that time begins again if the locks get a new leader: %v", display.Resource(h.Resource), h.ttl, err)
+	g.warnf("could not release %s; it expires after %v, or later if the lock service gets a new leader: %v", display.Resource(h.Resource), h.ttl, err)
 	return nil
 }
 
@@ -130,7 +130,7 @@ func (e result) lostError(on control.Resource) error {
 	if !isLost(e.lost) {
 		return fmt.Errorf("lock %s: %w", display.Resource(on), e.lost)
 	}
-	return fmt.Errorf("lock %s: lost while the command ran, which was ended: %w", display.Resource(on), e.lost)
+	return fmt.Errorf("lock %s: the lock was lost, so the command was stopped: %w", display.Resource(on), e.lost)
 }
 
 // error returns the error that sets our exit code, or nil.
@@ -197,7 +197,7 @@ func Run(ctx context.Context, g *Guard, q control.LockRequest, granted func(cont
 	}
 	granted(held.Lock)
 	if q.Undo && !held.Undo {
-		return errors.Join(errors.New("the daemon is older than this program, and cannot undo what a command did: restart it"), g.release(held))
+		return errors.Join(errors.New("the daemon is older than this program, and does not support -rollback: restart it"), g.release(held))
 	}
 	end, err := g.run(ctx, held)
 	if err != nil {

@@ -17,12 +17,12 @@ func (g *Guard) commitOrUndo(h heldLock, end result, on control.Resource) error 
 	}
 	switch {
 	case h.commit && err != nil:
-		end.lost = fmt.Errorf("it is not sure that what the command did stays; if not, all of it is undone: %w", err)
+		end.lost = fmt.Errorf("cannot confirm that the command's changes were kept; if not, all of them are undone: %w", err)
 	case h.commit:
 	case err == nil || isLost(err):
-		g.warnf("undone: %s is as it was before; for what the command had written: resonate history %s", display.Name(on.Path), display.ResourceOperand(on))
+		g.warnf("rolled back %s; the command's files are in the history: resonate history %s", display.Name(on.Path), display.ResourceOperand(on))
 	default:
-		end.lost = fmt.Errorf("undo what the command did: %w", err)
+		end.lost = fmt.Errorf("roll back the command's changes: %w", err)
 	}
 	return end.error(on)
 }

@@ -24,7 +24,7 @@ type Stopped folder.Options
 // Check refuses a pattern that can match nothing, as the daemon does.
 func Check(pattern string) error {
 	if strings.ContainsAny(pattern, "\n\r\x00") || ignore.Parse("", []byte(pattern)).Len() == 0 {
-		return fmt.Errorf("%q is no pattern: it can match nothing: %w", pattern, control.ErrBadArgument)
+		return fmt.Errorf("invalid pattern %q: it cannot match any path: %w", pattern, control.ErrBadArgument)
 	}
 	return nil
 }

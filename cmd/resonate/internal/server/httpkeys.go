@@ -45,15 +45,15 @@ func listenHTTP(s *config.Settings, state string, log *slog.Logger) (*control.Do
 	keys, pointer := state, filepath.Join(state, keysPointer)
 	if s.HTTPKeys == "" {
 		if err := os.Remove(pointer); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("forget where the tokens were: %w", err)
+			return nil, fmt.Errorf("remove the recorded location of the tokens: %w", err)
 		}
 	} else {
 		keys = filepath.Join(s.HTTPKeys, locate.MarkerDir) // never synced, wherever it is
 		if err := os.MkdirAll(keys, 0o700); err != nil {
-			return nil, fmt.Errorf("make the folder that -http-keys names: %w", err)
+			return nil, fmt.Errorf("create the -http-keys folder: %w", err)
 		}
 		if err := durable.ReplaceFile(pointer, []byte(keys+"\n")); err != nil {
-			return nil, fmt.Errorf("write down where the tokens are: %w", err)
+			return nil, fmt.Errorf("record the location of the tokens: %w", err)
 		}
 	}
 	door, err := control.OpenDoor(string(s.HTTP), keys)

@@ -74,7 +74,7 @@ func openNode(s *config.Settings, h config.Homes, version string, log *slog.Logg
 	if errors.As(err, &port) {
 		remedy := "choose an address of this machine with -listen, and a port with -port"
 		if errors.Is(err, syscall.EADDRINUSE) {
-			remedy = "stop what uses it, or choose another with -port"
+			remedy = "stop the program that uses it, or choose another with -port"
 		}
 		return nil, failure.New("", err, remedy)
 	}

@@ -127,7 +127,7 @@ func (t *notifier) reloading() func(err error) {
 		var note *string
 		if err != nil {
 			first, _, _ := strings.Cut(err.Error(), "\n")
-			first = "the configuration is wrong, and what was counts on: " + display.Text(first)
+			first = "invalid configuration, keeping the previous settings: " + display.Text(first)
 			note = &first
 		}
 		t.note.Store(note)
@@ -140,6 +140,6 @@ func (t *notifier) reloading() func(err error) {
 // logOnce logs the first failure to notify the manager.
 func (t *notifier) logOnce(err error) {
 	if err != nil && !t.failed.Swap(true) {
-		t.log.Warn("the service manager is not told", "err", err)
+		t.log.Warn("cannot notify the service manager", "err", err)
 	}
 }

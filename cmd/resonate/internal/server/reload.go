@@ -72,18 +72,18 @@ func (r *reloader) reload() error {
 	path := r.settings.File.Path
 	next, err := r.settings.Reread(r.env)
 	if err != nil {
-		r.log.Error("the configuration is wrong; what was counts on", "file", path, "err", err)
+		r.log.Error("invalid configuration; keeping the previous settings", "file", path, "err", err)
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	applied, later, err := r.apply(next, everyKey)
 	if err != nil {
-		r.log.Error("not all of the configuration could be put into effect", "file", path, "err", err)
+		r.log.Error("some settings could not be applied", "file", path, "err", err)
 	}
-	r.log.Info("configuration read", "file", path, "changed", strings.Join(applied, " "))
+	r.log.Info("configuration reloaded", "file", path, "changed", strings.Join(applied, " "))
 	if len(later) > 0 {
-		r.log.Warn("settings have changed that need a restart of the daemon", "file", path, "settings", strings.Join(later, " "))
+		r.log.Warn("some changed settings need a restart of the daemon", "file", path, "settings", strings.Join(later, " "))
 	}
 	return err
 }

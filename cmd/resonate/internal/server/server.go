@@ -136,7 +136,7 @@ func (s controlled) Stop() <-chan struct{} {
 // listenControl opens the control socket.
 func listenControl(socket string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(socket), 0o700); err != nil {
-		return nil, fmt.Errorf("make the folder of the control socket: %w", err)
+		return nil, fmt.Errorf("create the directory of the control socket: %w", err)
 	}
 	return control.Listen(socket)
 }

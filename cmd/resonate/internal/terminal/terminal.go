@@ -20,7 +20,7 @@ func Is(in io.Reader) bool {
 }
 
 // ErrNoTerminal means that a question cannot be asked.
-var ErrNoTerminal = errors.New("nobody can be asked")
+var ErrNoTerminal = errors.New("there is no terminal to ask for confirmation")
 
 // Confirm asks a question and reports whether the answer is yes. Cancelling ctx, as Ctrl-C does, counts as no.
 func Confirm(ctx context.Context, c Console, question string) (bool, error) {
