@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/lockrun"
 	"resonate/control"
 )
 
@@ -18,7 +19,7 @@ func withDaemon(ctx context.Context, dir string, do func(top string, client *con
 		return err
 	}
 	defer client.Close()
-	return do(top, client)
+	return lockrun.ExplainPause(ctx, client, do(top, client))
 }
 
 // optionalPath is the one operand, as a path in the folder, or "" for the whole of it.

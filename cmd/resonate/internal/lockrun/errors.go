@@ -32,3 +32,17 @@ func Explain(on control.Resource, err error, now time.Time) error {
 	}
 	return err
 }
+
+// ExplainPause replaces the remedy of a missing majority if the cause is that the node is paused: a take-over would
+// then split the cluster. It returns any other error unchanged.
+func ExplainPause(ctx context.Context, client *control.Client, err error) error {
+	if !errors.Is(err, control.ErrNoMajority) {
+		return err
+	}
+	if status, statusErr := client.Status(ctx); statusErr != nil || status.Paused == nil {
+		return err
+	}
+	// The result does not wrap control.ErrPaused, which has another exit code.
+	return failure.New("", failure.Reworded{Text: err.Error() + ": this node is paused", Err: err},
+		"resume syncing with: resonate resume")
+}
