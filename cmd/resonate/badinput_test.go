@@ -174,7 +174,7 @@ func TestStrangers(t *testing.T) {
 	b := others.add("b", a)
 	b.write("own", "own")
 	b.start()
-	a.logs("level=WARN", "refused a connection", "127.0.0.1")
+	a.logs("closed before it authenticated", "not paired", "127.0.0.1")
 	b.logs("level=WARN", fmt.Sprintf("127.0.0.1:%d", a.port))
 	b.c.until(time.Minute, func() error {
 		s, err := b.status()

@@ -82,12 +82,13 @@ func (e *Endpoint) refuse(remote net.Addr, key ssh.PublicKey, err error) {
 	}
 }
 
-// unauthenticated logs a connection that presented no trusted key, such as a stranger's daemon that hangs up as soon as
-// it sees our key.
+// unauthenticated logs a connection that closed during the handshake. That is no warning: a daemon that does not know
+// our key hangs up in the same way as a paired one that is stopping.
 func (e *Endpoint) unauthenticated(remote net.Addr, err error) {
 	host, _, _ := net.SplitHostPort(remote.String())
 	if e.notices.due(host, "", time.Now()) {
-		e.log.Warn("refused a connection: the other side did not show a key that is trusted here", "remote", remote.String(), "err", err)
+		e.log.Info("a connection closed before it authenticated: the other side is stopping, or is not paired with this node",
+			"remote", remote.String(), "err", err)
 	}
 }
 

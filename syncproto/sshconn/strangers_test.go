@@ -352,3 +352,13 @@ func TestWeakAlgorithmsAndMethodsAreOff(t *testing.T) {
 		t.Errorf("algorithms: got %+v", got)
 	}
 }
+
+// A paired peer that stops while it dials hangs up in the handshake. That says nothing about its key.
+func TestHangUpInTheHandshakeIsNoWarning(t *testing.T) {
+	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
+	greeted(t, a.addr()).Close()
+	eventually(t, "the log line", func() bool { return strings.Contains(a.logs.String(), "closed before it authenticated") })
+	if log := a.logs.String(); strings.Contains(log, "WARN") {
+		t.Errorf("log: got a warning, want none:\n%s", log)
+	}
+}
