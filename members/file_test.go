@@ -48,7 +48,7 @@ func TestDamagedFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		s, err := file.Load(keyOf(by))
-		if s != nil || err == nil || !strings.Contains(err.Error(), file.Path) || !strings.Contains(err.Error(), "restore it") {
+		if s != nil || err == nil || !strings.Contains(err.Error(), file.Path) || !strings.Contains(err.Error(), "restore the file") {
 			t.Errorf("%s: got %v, %v; want path and remedy", name, s, err)
 		}
 	}

@@ -26,7 +26,7 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitatio
 	}
 	now := time.Now()
 	code := n.invitation.New(set.Key(), ttl, now)
-	n.o.Folder.Log.Info("invited: one machine may join", "until", now.Add(ttl).Format(time.DateTime))
+	n.o.Folder.Log.Info("invitation created: one machine can join", "until", now.Add(ttl).Format(time.DateTime))
 	made := control.Invitation{Code: code.String(), Until: now.Add(ttl), Addresses: n.namedAddresses()}
 	n.addRelay(ctx, &made)
 	return made, nil

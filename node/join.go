@@ -101,7 +101,7 @@ func joinFailed(err error) error {
 	case errors.Is(err, errNotInviter):
 		e.Remedy = "check the address, and each letter of the code"
 	case errors.Is(err, sshconn.ErrUninvited):
-		e.Remedy = "read it again where it was made, or make another: resonate invite"
+		e.Remedy = "compare it with the code on the inviting machine, or create a new one there: resonate invite"
 	case errors.Is(err, relay.ErrAbsent):
 		e.Remedy = "check the code, and that resonate status on the inviting machine shows this relay as connected"
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -173,7 +173,7 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("take over the members that %s tells: %w", at.Name, err)
+		return fmt.Errorf("import the members reported by %s: %w", at.Name, err)
 	}
 	if at.Dial != nil { // a relay is no address to dial
 		return n.openUp("", inviter)

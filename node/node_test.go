@@ -368,7 +368,7 @@ func TestSharedFolderDoesNotJoin(t *testing.T) {
 		}
 		return ""
 	})
-	if _, err := c.Join(t.Context(), a.address(), a.invite(), yes); err == nil || !strings.Contains(err.Error(), "never mixed") {
+	if _, err := c.Join(t.Context(), a.address(), a.invite(), yes); err == nil || !strings.Contains(err.Error(), "cannot be merged") {
 		t.Errorf("got %v, want a refusal", err)
 	}
 }
@@ -512,7 +512,7 @@ func TestMemberWithTheSameAddress(t *testing.T) {
 		}
 		return ""
 	})
-	if log := a.log.String(); strings.Contains(log, "refused a connection") {
+	if log := a.log.String(); strings.Contains(log, "refused a connection") || strings.Contains(log, "not paired") {
 		t.Errorf("it has dialled itself, and logs:\n%s", log)
 	}
 }

@@ -395,7 +395,7 @@ func (r *Replica) Ignored(context.Context) ([]control.Pattern, error) {
 func (r *Replica) Ignore(ctx context.Context, patterns []string) (int, error) {
 	for _, p := range patterns {
 		if p == "" || p[0] == '#' || strings.ContainsAny(p, "\n\r\x00") || ignore.Parse("", []byte(p)).Len() == 0 {
-			return 0, fmt.Errorf("%q is no pattern: it can match nothing: %w", p, control.ErrBadArgument)
+			return 0, fmt.Errorf("invalid pattern %q: it cannot match any path: %w", p, control.ErrBadArgument)
 		}
 	}
 	return r.changeOwn(ctx, func() (int, error) { return r.rules.AddOwn(patterns) })

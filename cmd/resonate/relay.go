@@ -34,7 +34,7 @@ data. Machines connect directly where their routers allow it.`,
 			set.IntVar(&s.Limits.Nodes, "max-nodes", relay.DefaultLimits.Nodes, "admit at most this `number` of nodes")
 			set.IntVar(&s.Limits.Pairs, "max-connections", relay.DefaultLimits.Pairs, "relay at most this `number` of connections; two nodes need 2 to 5")
 			config.SizeVar(set, &s.Limits.Rate, "max-rate", "relay at most this `size` a second in total, at least 64KiB; 0 means no limit")
-			set.TextVar(&s.LogLevel, "log-level", slog.LevelInfo, "log from this `level` on: debug, info, warn or error")
+			set.TextVar(&s.LogLevel, "log-level", slog.LevelInfo, "the minimum log `level`: debug, info, warn or error")
 			set.BoolVar(&s.LogJSON, "log-json", false, "log as JSON lines")
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("relay", operands); err != nil {

@@ -115,7 +115,7 @@ func TestRenderModes(t *testing.T) {
 	text := renderStatus(s, noon)
 	for _, want := range []string{
 		"mode       send-only", "not applied (12)", "12 changes from peers are not applied: this node is send-only", "\"a\\x1b\"  (nas)",
-		"and 2 more (see: resonate status -json)", "in sync, only sends",
+		"and 2 more (see: resonate status -json)", "in sync, send-only",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)

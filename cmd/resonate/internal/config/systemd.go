@@ -48,7 +48,7 @@ func (h Homes) Systemd(ctx context.Context) (*service.Systemd, error) {
 		{"XDG_CONFIG_HOME", h.Config, theirs.Config}, {"XDG_STATE_HOME", h.State, theirs.State},
 	} {
 		if row.mine != row.theirs {
-			return nil, failure.New("", fmt.Errorf("%s leads to %s here, and to %s for services", row.name, display.Name(row.mine), display.Name(row.theirs)),
+			return nil, failure.New("", fmt.Errorf("%s resolves to %s here, but to %s for services", row.name, display.Name(row.mine), display.Name(row.theirs)),
 				"unset it, or set it for services, too: in ~/.config/environment.d/resonate.conf, and log in again")
 		}
 	}
@@ -62,7 +62,7 @@ func Installable() (string, error) {
 		return "", fmt.Errorf("find the program: %w", err)
 	}
 	if strings.Contains(program, "/go-build") && filepath.Base(filepath.Dir(program)) == "exe" {
-		return "", failure.New("install a service", errors.New("go run removes this program when it ends"), "install it first: go install ./cmd/resonate")
+		return "", failure.New("install a service", errors.New("go run deletes this program when it exits"), "install it first: go install ./cmd/resonate")
 	}
 	return program, nil
 }
