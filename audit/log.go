@@ -97,7 +97,7 @@ func (l *Log) Flush() error {
 	}
 	if err != nil {
 		l.giveBack(batch)
-		return fmt.Errorf("write the audit in %s: %w", l.Dir, err)
+		return fmt.Errorf("write the audit log in %s: %w", l.Dir, err)
 	}
 	return nil
 }

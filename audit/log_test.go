@@ -165,7 +165,7 @@ func TestWhatIsTakenOutIsTold(t *testing.T) {
 			if err := os.Remove(names[0]); err != nil {
 				t.Fatal(err)
 			}
-		}, "audit.2", 1, "none tells that they were dropped"},
+		}, "audit.2", 1, "no record shows that they expired"},
 		{"a segment in the middle", func(t *testing.T, names []string, _ map[string][]byte) {
 			if err := os.Remove(names[1]); err != nil {
 				t.Fatal(err)
@@ -174,7 +174,7 @@ func TestWhatIsTakenOutIsTold(t *testing.T) {
 		{"a record in the middle", func(t *testing.T, names []string, contents map[string][]byte) {
 			frame := int(contents[names[0]][headSize]) + frameSize
 			write(t, names[0], slices.Delete(slices.Clone(contents[names[0]]), headSize+frame, headSize+2*frame))
-		}, "audit.1", 2, "not what was written"},
+		}, "audit.1", 2, "it was modified"},
 		{"the last record of a segment", func(t *testing.T, names []string, contents map[string][]byte) {
 			b := contents[names[0]]
 			frame := int(b[headSize]) + frameSize

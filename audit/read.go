@@ -39,13 +39,13 @@ func (b *Break) Error() string { return fmt.Sprintf("%s: record %d: %s", b.File,
 func Read(dir string, each func(Item) error) (Verdict, error) {
 	segments, err := listSegments(dir)
 	if err != nil {
-		return Verdict{}, fmt.Errorf("read the audit: %w", err)
+		return Verdict{}, fmt.Errorf("read the audit log: %w", err)
 	}
 	w := walk{}
 	for i, n := range segments {
 		w.final = i == len(segments)-1
 		if err := w.file(segmentPath(dir, n), each); err != nil {
-			return Verdict{}, fmt.Errorf("read the audit: %w", err)
+			return Verdict{}, fmt.Errorf("read the audit log: %w", err)
 		}
 	}
 	w.proveDropped()
@@ -142,7 +142,7 @@ func (w *walk) segment(r io.ReaderAt, size int64, each func(Item) error) (good i
 func (w *walk) tear(bytes int64, cause error) {
 	w.torn = bytes
 	if w.name != "" && !w.final {
-		w.breaks(w.last+1, cause.Error()+", though another file follows")
+		w.breaks(w.last+1, cause.Error()+", although another file follows")
 	}
 }
 
@@ -167,7 +167,7 @@ func (w *walk) take(f frame, whole bool) Item {
 	switch {
 	case !whole:
 		item.Broken = true
-		w.breaks(item.Number, "it is not what was written, or something before it was taken out or put in")
+		w.breaks(item.Number, "it was modified, or an earlier record was removed or inserted")
 	case err != nil:
 		item.Broken = true
 		w.breaks(item.Number, err.Error())
@@ -182,6 +182,6 @@ func (w *walk) take(f frame, whole bool) Item {
 // proveDropped checks that a Dropped record accounts for the records missing at the start.
 func (w *walk) proveDropped() {
 	if w.first > 1 && !w.dropped {
-		w.broken = &Break{File: w.oldest, Record: 1, Cause: fmt.Sprintf("records 1 to %d are missing, and none tells that they were dropped for their age or size", w.first-1)}
+		w.broken = &Break{File: w.oldest, Record: 1, Cause: fmt.Sprintf("records 1 to %d are missing, and no record shows that they expired", w.first-1)}
 	}
 }

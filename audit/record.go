@@ -127,7 +127,7 @@ func (r *Record) set(f merkle.Field) error {
 
 func setSmall[T ~uint8](into *T, v uint64) error {
 	if v > 255 {
-		return fmt.Errorf("%d is no such number", v)
+		return fmt.Errorf("%d is out of range", v)
 	}
 	*into = T(v)
 	return nil

@@ -40,13 +40,13 @@ func (h head) append(b []byte) []byte {
 // decodeHead reads what append wrote.
 func decodeHead(b []byte) (h head, err error) {
 	if len(b) != headSize || !bytes.HasPrefix(b, []byte(magic)) {
-		return h, errors.New("it does not begin as a file of the audit does")
+		return h, errors.New("it has no audit log header")
 	}
 	b = b[len(magic):]
 	h.first = binary.LittleEndian.Uint64(b)
 	h.before = Hash(b[8:])
 	if h.first == 0 || (h.first == 1) != (h.before == Hash{}) {
-		return h, errors.New("its head makes no sense")
+		return h, errors.New("its header is invalid")
 	}
 	return h, nil
 }

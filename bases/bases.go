@@ -34,7 +34,7 @@ const (
 )
 
 // ErrAbsent means that a content was never stored, was evicted, or is damaged.
-var ErrAbsent = errors.New("this content is not kept")
+var ErrAbsent = errors.New("this content is not stored")
 
 // A Text is a file's content together with its content hash.
 type Text struct {
@@ -172,7 +172,7 @@ func (s *Store) Put(texts []Text) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if !s.Opened() {
-		return errors.New("texts cannot be kept: the store is not open")
+		return errors.New("cannot store merge bases: the store is not open")
 	}
 	size := 0
 	for _, t := range texts {

@@ -106,7 +106,7 @@ func readAt(f *os.File, offset int64, want merkle.Hash) ([]byte, error) {
 	}
 	h, ok := parseHeader(b[:])
 	if !ok || h.hash != want {
-		return nil, damaged(errors.New("another text stands there"))
+		return nil, damaged(errors.New("a different text is stored there"))
 	}
 	packed := make([]byte, h.packed)
 	if _, err := f.ReadAt(packed, offset+headerSize); err != nil {
@@ -123,13 +123,13 @@ func readAt(f *os.File, offset int64, want merkle.Hash) ([]byte, error) {
 		return nil, damaged(err)
 	}
 	if got, err := hashOf(text); err != nil || got != want || len(text) != int(h.size) {
-		return nil, damaged(errors.New("its hash is another"))
+		return nil, damaged(errors.New("its hash does not match"))
 	}
 	return text, nil
 }
 
 func damaged(cause error) error {
-	return fmt.Errorf("damaged, and as if it were not kept: %w: %w", cause, ErrAbsent)
+	return fmt.Errorf("damaged, and treated as missing: %w: %w", cause, ErrAbsent)
 }
 
 // newEncoder returns an encoder for whole texts. It starts no goroutine.

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrOtherInode means that a path names another file or directory than the expected one.
-var ErrOtherInode = errors.New("another file has taken its name")
+var ErrOtherInode = errors.New("it was replaced by another file")
 
 // An Inode is the file or directory that is expected at a path. If a program has renamed another file to that path, its
 // methods change nothing and fail with ErrOtherInode.

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrInUse means that some process has the file open or mapped.
-var ErrInUse = errors.New("somebody has it open")
+var ErrInUse = errors.New("a program has it open")
 
 // A Leased is a regular file, open for reading and writing under a write lease (F_SETLEASE of fcntl(2)). Nobody else
 // has it open or mapped, and any other open blocks until it is closed. The kernel then sends SIGIO, which a Go program

@@ -42,7 +42,7 @@ func Valid(path string) error {
 		case element == "":
 			return invalid("it has an empty element")
 		case element == "." || element == "..":
-			return invalid("it has an element that is a dot or two")
+			return invalid("it has a . or .. element")
 		case len(element) > MaxElement:
 			return invalid("it has an element longer than 255 bytes")
 		}

@@ -35,16 +35,16 @@ const certificateYears = 10
 func loadCertificate(dir string) (*tls.Certificate, error) {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		if err := makeCertificate(dir); err != nil {
-			return nil, fmt.Errorf("make a certificate in %s: %w", dir, err)
+			return nil, fmt.Errorf("create a certificate in %s: %w", dir, err)
 		}
 	}
 	key := filepath.Join(dir, keyName)
 	if st, err := os.Stat(key); err == nil && st.Mode().Perm()&0o007 != 0 {
-		return nil, fmt.Errorf("read the certificate's key: %s has mode %v, so that everybody may know it: run chmod 600 on it", key, st.Mode())
+		return nil, fmt.Errorf("read the certificate's key: %s has mode %v, so other users can read it: run chmod 600 on it", key, st.Mode())
 	}
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, certificateName), key)
 	if err != nil {
-		return nil, fmt.Errorf("read the certificate: %w: put %s and %s into %s, or remove that, and one is made", err, certificateName, keyName, dir)
+		return nil, fmt.Errorf("read the certificate: %w: put %s and %s into %s, or remove that directory to get a new certificate", err, certificateName, keyName, dir)
 	}
 	return &pair, nil
 }

@@ -23,7 +23,7 @@ const waitGrace = time.Second
 const maxIdle = 64
 
 // errNoCall: the daemon is of before this call was made.
-var errNoCall = errors.New("the daemon knows no such call: start it anew")
+var errNoCall = errors.New("the daemon does not support this request: restart it")
 
 // Client is a daemon reached through its socket. It may be used by several goroutines at once.
 type Client struct {
@@ -196,7 +196,7 @@ func (c *Client) send(ctx context.Context, method, route string, form url.Values
 func (c *Client) do(ctx context.Context, method, target, contentType string, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://resonate"+target, body)
 	if err != nil {
-		return nil, fmt.Errorf("make request: %w", err)
+		return nil, fmt.Errorf("create request: %w", err)
 	}
 	req.Header.Set("Content-Type", contentType)
 	resp, err := c.http.Do(req)

@@ -78,7 +78,7 @@ func (c Clients) Add(name string, rights Rights) (token string, err error) {
 		return "", err
 	}
 	if err := os.MkdirAll(string(c), 0o700); err != nil {
-		return "", fmt.Errorf("make the folder of clients: %w", err)
+		return "", fmt.Errorf("create the clients directory: %w", err)
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, tokenMode)
 	if err != nil {
@@ -139,7 +139,7 @@ func (c Clients) read(name string) (a ClientAccess, hash string, err error) {
 	}
 	rights, hash, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
 	if st.Mode().Perm()&0o022 != 0 || a.Rights.UnmarshalText([]byte(rights)) != nil || len(hash) != hex.EncodedLen(sha256.Size) {
-		return a, "", fmt.Errorf("read client %s: others can write %s, or it is damaged: revoke it, and add it anew", name, path)
+		return a, "", fmt.Errorf("read client %s: %s is damaged, or other users can write it: revoke the client, and add it again", name, path)
 	}
 	a.Name, a.Made = name, st.ModTime()
 	return a, hash, nil

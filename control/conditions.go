@@ -23,7 +23,7 @@ func readConditions(h http.Header, q *FilePut) error {
 	} else if lines := h.Values("If-Unmodified-Since"); len(lines) > 0 {
 		t, err := http.ParseTime(strings.Join(lines, ", "))
 		if err != nil {
-			return fmt.Errorf("If-Unmodified-Since %.100q: want what GET gave as Last-Modified: %w", lines, ErrBadArgument)
+			return fmt.Errorf("If-Unmodified-Since %.100q: want the Last-Modified value of a GET: %w", lines, ErrBadArgument)
 		}
 		q.Since = t
 	}
@@ -49,7 +49,7 @@ type entityTag struct {
 // parseTags reads the lines of a header that has tags with commas between. A hash may stand without its quotes, which
 // shells lose.
 func parseTags(name string, lines []string) (tags []entityTag, err error) {
-	bad := fmt.Errorf("%s %.100q: want what GET gave as ETag, or *: %w", name, lines, ErrBadArgument)
+	bad := fmt.Errorf("%s %.100q: want the ETag of a GET, or *: %w", name, lines, ErrBadArgument)
 	for rest := strings.Join(lines, ","); ; {
 		if rest = strings.TrimLeft(rest, ", \t"); rest == "" {
 			break

@@ -121,7 +121,7 @@ func (c *Client) copyFrom(ctx context.Context, route, path string, w io.Writer) 
 // ResolveMerged implements [Resolver].
 func (c *Client) ResolveMerged(ctx context.Context, of Conflict, r io.Reader) (done Resolved, err error) {
 	if of.Mine == nil || len(of.Copies) != 1 {
-		return done, fmt.Errorf("merge %s: want what has the name, and one copy: %w", of.Path, ErrBadArgument)
+		return done, fmt.Errorf("merge %s: want the file and one conflict copy: %w", of.Path, ErrBadArgument)
 	}
 	theirs := of.Copies[0]
 	q := url.Values{"path": {of.Path}, "mine": {of.Mine.Hash}, "copy": {theirs.Path}, "theirs": {theirs.Hash}}

@@ -26,7 +26,7 @@ var (
 	// ErrPaused: the node is paused, so that no peer will have anything before it is resumed.
 	ErrPaused = errors.New("this node is paused")
 	// ErrBusy: as many as may do that at once are doing it.
-	ErrBusy = errors.New("too many at once")
+	ErrBusy = errors.New("too many requests")
 	// ErrNoDaemon: nobody answers at the socket. Only [Client] returns it.
 	ErrNoDaemon = errors.New("no daemon is running")
 	// ErrInUse: a live daemon answers at the socket already. Only [Listen] returns it.

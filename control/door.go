@@ -45,7 +45,7 @@ func CheckDoor(address string) error {
 		return errors.New("want https://ADDRESS:PORT, such as https://0.0.0.0:7380")
 	}
 	if _, err := netip.ParseAddr(host); err != nil && host != "localhost" {
-		return errors.New("want an address of this machine: https://0.0.0.0:PORT is all of them")
+		return errors.New("want an address of this machine, or https://0.0.0.0:PORT for all of them")
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (d *Door) admit(r *http.Request) (*http.Request, error) {
 	}
 	for _, header := range []string{"Origin", "Sec-Fetch-Site"} {
 		if r.Header.Get(header) != "" {
-			return nil, fmt.Errorf("header %s: web pages are not served: %w", header, errForeign)
+			return nil, fmt.Errorf("header %s: requests from web pages are refused: %w", header, errForeign)
 		}
 	}
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
@@ -147,7 +147,7 @@ func (d *Door) admit(r *http.Request) (*http.Request, error) {
 	}
 	admitted, err := d.clients.admit(r, given)
 	if errors.Is(err, errNoToken) {
-		return nil, fmt.Errorf("no header Authorization: Bearer TOKEN with a token that serves here: %w", err)
+		return nil, fmt.Errorf("missing or invalid header Authorization: Bearer TOKEN: %w", err)
 	}
 	return admitted, err
 }

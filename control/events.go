@@ -93,7 +93,7 @@ func (c *Client) Events(ctx context.Context, report func(Event) error) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			return fmt.Errorf("%w any more: it has ended", ErrNoDaemon)
+			return fmt.Errorf("%w any more: it has stopped", ErrNoDaemon)
 		case err != nil:
 			return c.transportError(err)
 		}

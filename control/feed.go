@@ -85,7 +85,7 @@ func (f *Feed) join() (*listener, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.listeners) >= maxListeners {
-		return nil, fmt.Errorf("%d listen to events already: %w", maxListeners, ErrBusy)
+		return nil, fmt.Errorf("%d clients are already listening to events: %w", maxListeners, ErrBusy)
 	}
 	if f.listeners == nil {
 		f.listeners = make(map[*listener]struct{})

@@ -14,13 +14,13 @@ var (
 	// ErrNoFile: nothing is agreed at that path, also by the peers that were asked.
 	ErrNoFile = errors.New("no such file")
 	// ErrNotAFile: a directory, a link or something else is in the way.
-	ErrNotAFile = errors.New("no plain file can be there")
+	ErrNotAFile = errors.New("the path cannot hold a regular file")
 	// ErrNotSynced: this node has no part in what is agreed there, or not now.
-	ErrNotSynced = errors.New("not synchronised on this node")
+	ErrNotSynced = errors.New("not synced on this node")
 	// ErrTooLarge: the content has more than MaxFile bytes.
 	ErrTooLarge = fmt.Errorf("want at most %d bytes", MaxFile)
 	// ErrTooMany: a request for several files is beyond MaxTogether or MaxChanges.
-	ErrTooMany = fmt.Errorf("want at most %d files, in %d bytes of JSON: put long ones by themselves", MaxChanges, MaxTogether)
+	ErrTooMany = fmt.Errorf("want at most %d files, in %d bytes of JSON: upload large files separately", MaxChanges, MaxTogether)
 	// ErrNoSpace: the disk of this node is full.
 	ErrNoSpace = errors.New("no space left on the disk")
 )
@@ -125,11 +125,11 @@ func (e *ChangedError) Is(target error) bool { return target == errChanged }
 func (e *ChangedError) Error() string {
 	switch c := e.Current; {
 	case c == nil:
-		return e.Path + ": nothing is there"
+		return e.Path + ": it does not exist"
 	case c.Kind == deletedKind:
-		return fmt.Sprintf("%s: nothing is there, since it was deleted on %s at %s", e.Path, e.author(), c.Time.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("%s: it does not exist: it was deleted on %s at %s", e.Path, e.author(), c.Time.UTC().Format(time.RFC3339))
 	default:
-		return fmt.Sprintf("%s: a %s is there, made on %s at %s", e.Path, c.Kind, e.author(), c.Time.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("%s: a %s exists, written on %s at %s", e.Path, c.Kind, e.author(), c.Time.UTC().Format(time.RFC3339))
 	}
 }
 

@@ -191,7 +191,7 @@ func (c *Client) Check(ctx context.Context, o CheckOptions, report func(CheckRep
 		var line checkLine
 		if err := lines.Decode(&line); err != nil {
 			if errors.Is(err, io.EOF) {
-				err = errors.New("it ended before the check did")
+				err = errors.New("it stopped before the check was complete")
 			}
 			return c.transportError(err)
 		}

@@ -58,7 +58,7 @@ func TestCheckEndsEarly(t *testing.T) {
 	f := &fake{reports: []CheckReport{{Difference: &Difference{Path: "a"}}}}
 	c := start(t, socketName(t), f)
 	every := func(CheckReport) error { return nil }
-	if err := c.Check(t.Context(), CheckOptions{}, every); err == nil || !strings.Contains(err.Error(), "ended before") {
+	if err := c.Check(t.Context(), CheckOptions{}, every); err == nil || !strings.Contains(err.Error(), "stopped before") {
 		t.Errorf("check without a summary: got %v", err)
 	}
 	f.err = fmt.Errorf("disk: %w", ErrNotFound)

@@ -32,7 +32,7 @@ func lockRoutes(s *server, mux *http.ServeMux, l Locker) {
 	}))
 	mux.HandleFunc("POST "+routeTaken, s.answer(func(r *http.Request) (any, error) {
 		if !clientOf(r.Context()).taken() {
-			return nil, fmt.Errorf("the connection was lost, and the lock let go: %w", ErrNotHeld)
+			return nil, fmt.Errorf("the connection was lost, and the lock was released: %w", ErrNotHeld)
 		}
 		return struct{}{}, nil
 	}))

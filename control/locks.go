@@ -15,13 +15,13 @@ var (
 	// ErrHeldElsewhere: somebody else holds it. The error is a *HeldError, which says who.
 	ErrHeldElsewhere = errors.New("held elsewhere")
 	// ErrNotHeld: that lock is over; the error says what ended it.
-	ErrNotHeld = errors.New("not held any more")
+	ErrNotHeld = errors.New("no longer held")
 	// ErrNoMajority: the nodes that keep the locks cannot be reached, or are not enough. Nothing was granted.
-	ErrNoMajority = errors.New("no majority of the nodes that keep the locks is connected")
+	ErrNoMajority = errors.New("no majority of the voters is reachable")
 	// ErrQueueFull: too many wait for it, or too much is held.
-	ErrQueueFull = errors.New("too many wait already")
+	ErrQueueFull = errors.New("too many requests are waiting")
 	// ErrNoLocks: this node has no part in the cluster's locks.
-	ErrNoLocks = errors.New("this node has no locks")
+	ErrNoLocks = errors.New("this node has no lock service")
 )
 
 // The bounds of a request.
@@ -168,9 +168,9 @@ func (q LockRequest) Check() error {
 	case q.Permits < 0 || q.Permits > MaxPermits:
 		return bad("%d permits: want at most %d", q.Permits, MaxPermits)
 	case q.Permits > 0 && q.Shared:
-		return bad("a lock is shared, or has permits, and not both")
+		return bad("a lock cannot both be shared and have permits")
 	case q.Batch && (q.Resource.Name != "" || q.Shared || q.Permits > 0):
-		return bad("only who has a path alone changes it in a batch")
+		return bad("a batch needs an exclusive lock on a path")
 	case q.Undo && !q.Batch:
 		return bad("only a batch can be undone")
 	case q.Wait < 0 || q.Wait > MaxWait:
@@ -180,7 +180,7 @@ func (q LockRequest) Check() error {
 	case len(q.Why) > maxWhy || !utf8.ValidString(q.Why):
 		return bad("why: want text of at most %d bytes", maxWhy)
 	case q.RequestID != "" && !validRequestID(q.RequestID):
-		return bad("request ID: want %d to %d printable ASCII characters that nobody else picks", minRequestID, maxRequestID)
+		return bad("request ID: want a unique string of %d to %d printable ASCII characters", minRequestID, maxRequestID)
 	}
 	return checkTTL(q.TTL, MaxTTL)
 }

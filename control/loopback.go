@@ -35,7 +35,7 @@ func loopback(address string) (string, error) {
 		host = "127.0.0.1"
 	}
 	if ip, err := netip.ParseAddr(host); err != nil || !ip.IsLoopback() {
-		return "", errors.New("only this machine may reach it: want localhost:PORT, 127.0.0.1:PORT or [::1]:PORT; or https://0.0.0.0:PORT, with TLS, for others, too")
+		return "", errors.New("plain HTTP is limited to this machine: want localhost:PORT, 127.0.0.1:PORT or [::1]:PORT; for other machines, use TLS: https://0.0.0.0:PORT")
 	}
 	return net.JoinHostPort(host, port), nil
 }
@@ -77,7 +77,7 @@ func RESTToken(file string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("read the token for scripts: %w", err)
 	case !st.Mode().IsRegular() || st.Mode().Perm()&0o077 != 0:
-		return "", fmt.Errorf("read the token for scripts: %s has mode %v, so that others may know it: remove it, and a new one is made", file, st.Mode())
+		return "", fmt.Errorf("read the token for scripts: %s has mode %v, so other users can read it: remove it to get a new token", file, st.Mode())
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -85,7 +85,7 @@ func RESTToken(file string) (string, error) {
 	}
 	token := strings.TrimSpace(string(text))
 	if b, err := base64.RawURLEncoding.DecodeString(token); err != nil || len(b) != tokenBytes {
-		return "", fmt.Errorf("read the token for scripts: %s does not hold one: remove it, and a new one is made", file)
+		return "", fmt.Errorf("read the token for scripts: %s does not contain one: remove it to get a new token", file)
 	}
 	return token, nil
 }
@@ -96,7 +96,7 @@ func makeToken(file string) (string, error) {
 	rand.Read(secret) // never fails (crypto/rand)
 	token := base64.RawURLEncoding.EncodeToString(secret)
 	if err := durable.ReplaceFile(file, []byte(token+"\n")); err != nil {
-		return "", fmt.Errorf("make the token for scripts: %w", err)
+		return "", fmt.Errorf("create the token for scripts: %w", err)
 	}
 	return token, nil
 }

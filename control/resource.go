@@ -72,25 +72,25 @@ func (r Resource) Check() error {
 	}
 	switch {
 	case r.Name != "" && (r.Path != "" || r.Below):
-		return bad("it is a name or a path, and not both")
+		return bad("want a name or a path, not both")
 	case r.Name != "":
 		switch {
 		case len(r.Name) > maxName:
 			return bad("the name has %d bytes, at most %d", len(r.Name), maxName)
 		case !utf8.ValidString(r.Name) || strings.ContainsFunc(r.Name, unicode.IsControl):
-			return bad("name %q has bytes that are not text", r.Name)
+			return bad("name %q is not valid text", r.Name)
 		}
 		return nil
 	case r.Path == "" && r.Below:
 		return nil
 	case r.Path == "":
-		return bad("none is named: want a name, path:PATH, or tree:PATH")
+		return bad("it is missing: want a name, path:PATH, or tree:PATH")
 	case len(r.Path) > maxPath:
 		return bad("the path has %d bytes, at most %d", len(r.Path), maxPath)
 	case strings.ContainsRune(r.Path, 0):
 		return bad("path %q has a zero byte", r.Path)
 	case path.Clean(r.Path) != r.Path || path.IsAbs(r.Path) || r.Path == "." || r.Path == ".." || strings.HasPrefix(r.Path, "../"):
-		return bad("path %q: want one relative to the folder, such as docs/a.txt, without . or .. and without a slash at its end", r.Path)
+		return bad("path %q: want one relative to the folder, such as docs/a.txt, without . or .. and without a trailing slash", r.Path)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func restRoutes(s *rest, mux *http.ServeMux) {
 		fileRoutes(s, mux)
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		f, _ := restFailureOf(fmt.Errorf("%s %s: there is no such call: %w", r.Method, r.URL.Path, ErrBadArgument))
+		f, _ := restFailureOf(fmt.Errorf("%s %s: unknown API call: %w", r.Method, r.URL.Path, ErrBadArgument))
 		s.write(w, r, http.StatusNotFound, f)
 	})
 }

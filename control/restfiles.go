@@ -104,7 +104,7 @@ func readPut(r *http.Request) (q FilePut, err error) {
 		return q, err
 	}
 	if r.Header.Get("Content-Range") != "" {
-		return q, fmt.Errorf("Content-Range: a content is put as a whole: %w", ErrBadArgument)
+		return q, fmt.Errorf("Content-Range: partial uploads are not supported: %w", ErrBadArgument)
 	}
 	if q.Wait, err = queryTime(r, "wait", restFileWait); err != nil {
 		return q, err

@@ -111,7 +111,7 @@ func (b filesBody) changes() (list []FileChange, wait time.Duration, err error) 
 	slices.Sort(paths)
 	for i := 1; i < len(paths); i++ {
 		if strings.HasPrefix(paths[i], paths[i-1]) {
-			return nil, 0, fmt.Errorf("%.200q is there twice, or lies below %.200q: %w", strings.TrimSuffix(paths[i], "/"), strings.TrimSuffix(paths[i-1], "/"), ErrBadArgument)
+			return nil, 0, fmt.Errorf("%.200q is listed twice, or is inside %.200q: %w", strings.TrimSuffix(paths[i], "/"), strings.TrimSuffix(paths[i-1], "/"), ErrBadArgument)
 		}
 	}
 	return list, wait, nil

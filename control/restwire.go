@@ -33,7 +33,7 @@ func decodeBody(body []byte, out any) error {
 		return bad(err.Error())
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return bad("something follows the object")
+		return bad("unexpected data after the JSON object")
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ const maxLockID = 128
 
 func checkLockID(id string) error {
 	if id == "" || len(id) > maxLockID {
-		return fmt.Errorf("lock_id of %d bytes: want the one that the lock came with: %w", len(id), ErrBadArgument)
+		return fmt.Errorf("lock_id of %d bytes: want the ID that was returned with the lock: %w", len(id), ErrBadArgument)
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func Listen(path string) (net.Listener, error) {
 // refuseLive fails if somebody answers at path, or if something other than a socket is there.
 func refuseLive(path string) error {
 	if st, err := os.Lstat(path); err == nil && st.Mode().Type() != os.ModeSocket {
-		return fmt.Errorf("make control socket %s: something else is there; move it away", path)
+		return fmt.Errorf("create control socket %s: another file is in the way; move it away", path)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
@@ -50,11 +50,11 @@ func refuseLive(path string) error {
 	switch {
 	case err == nil:
 		conn.Close()
-		return fmt.Errorf("make control socket %s: %w", path, ErrInUse)
+		return fmt.Errorf("create control socket %s: %w", path, ErrInUse)
 	case errors.Is(err, ErrNoDaemon):
 		return nil
 	case errors.Is(err, context.DeadlineExceeded): // a full backlog: it lives, but does not answer
-		return fmt.Errorf("make control socket %s: %w", path, ErrInUse)
+		return fmt.Errorf("create control socket %s: %w", path, ErrInUse)
 	}
 	return err
 }
@@ -86,7 +86,7 @@ type socketListener struct {
 // bind makes the socket, and has it accept in place of the one before. The caller holds the mutex, unless nobody else knows of l.
 func (l *socketListener) bind() error {
 	if err := os.MkdirAll(filepath.Dir(l.path), 0o700); err != nil {
-		return fmt.Errorf("make the directory of the control socket: %w", err)
+		return fmt.Errorf("create the directory of the control socket: %w", err)
 	}
 	// The socket is made beside its place and renamed into it: whoever sees it sees its final mode.
 	fresh := l.path + staging
@@ -95,19 +95,19 @@ func (l *socketListener) bind() error {
 	}
 	near, release, err := reach(fresh)
 	if err != nil {
-		return fmt.Errorf("make control socket %s: %w", l.path, err)
+		return fmt.Errorf("create control socket %s: %w", l.path, err)
 	}
 	defer release()
 	bound, err := net.ListenUnix("unix", &net.UnixAddr{Name: near, Net: "unix"})
 	if err != nil {
-		return fmt.Errorf("make control socket %s: %w", l.path, err)
+		return fmt.Errorf("create control socket %s: %w", l.path, err)
 	}
 	bound.SetUnlinkOnClose(false) // its own idea of the name is the temporary one
 	made, err := settle(fresh, l.path)
 	if err != nil {
 		bound.Close()
 		os.Remove(fresh)
-		return fmt.Errorf("make control socket %s: %w", l.path, err)
+		return fmt.Errorf("create control socket %s: %w", l.path, err)
 	}
 	before := l.bound
 	l.bound, l.made = bound, made

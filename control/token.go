@@ -28,7 +28,7 @@ func (t Token) String() string { return fmt.Sprintf(tokenFormat, t.Generation, t
 func ParseToken(s string) (Token, error) {
 	var t Token
 	if _, err := fmt.Sscanf(s, "%16x.%16x", &t.Generation, &t.Index); err != nil || t.String() != s {
-		return Token{}, fmt.Errorf("read token %.40q: want 16 hexadecimal digits, a point, and 16 more: %w", s, ErrBadArgument)
+		return Token{}, fmt.Errorf("read token %.40q: want 16 hexadecimal digits, a dot, and 16 more: %w", s, ErrBadArgument)
 	}
 	return t, nil
 }

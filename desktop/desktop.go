@@ -43,7 +43,7 @@ func Watch(ctx context.Context, bus, name string, d Source, log *slog.Logger) {
 			if before != nil { // problems present at startup were reported earlier
 				for _, n := range news(*before, now) {
 					if err := notify(ctx, bus, name+": "+n.title, n.text); err != nil {
-						log.Debug("the desktop takes no notification", "err", err)
+						log.Debug("cannot show a desktop notification", "err", err)
 					}
 				}
 			}
@@ -85,10 +85,10 @@ func news(before, now state) (list []note) {
 		list = append(list, note{title, "All versions are kept. To choose or merge: resonate web, or resonate conflicts."})
 	}
 	if now.held > 0 && before.held == 0 {
-		list = append(list, note{"changes are held", "They are not sent before you have looked at them: resonate web, or resonate held."})
+		list = append(list, note{"changes need approval", "They are not sent until you review them: resonate web, or resonate held."})
 	}
 	if now.full && !before.full {
-		list = append(list, note{"the disk is full", "What others change cannot come in. Free some space; it goes on by itself."})
+		list = append(list, note{"the disk is full", "Changes from other machines cannot be saved. Free some space, and syncing continues automatically."})
 	}
 	return list
 }

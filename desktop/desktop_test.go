@@ -23,11 +23,11 @@ func TestNews(t *testing.T) {
 		{"a conflict", state{}, state{conflicts: 1}, []string{"a file was changed on two machines at once"}},
 		{"two more", state{conflicts: 1}, state{conflicts: 3}, []string{"2 files were changed on two machines at once"}},
 		{"one is solved", state{conflicts: 3}, state{conflicts: 2}, nil},
-		{"a burst", state{}, state{held: 200}, []string{"changes are held"}},
+		{"a burst", state{}, state{held: 200}, []string{"changes need approval"}},
 		{"it grows", state{held: 200}, state{held: 300}, nil},
 		{"a full disk", state{}, state{full: true}, []string{"the disk is full"}},
 		{"still", state{full: true}, state{full: true}, nil},
-		{"all at once", state{}, state{1, 1, true}, []string{"a file was changed on two machines at once", "changes are held", "the disk is full"}},
+		{"all at once", state{}, state{1, 1, true}, []string{"a file was changed on two machines at once", "changes need approval", "the disk is full"}},
 	} {
 		var got []string
 		for _, n := range news(test.before, test.now) {
@@ -56,11 +56,11 @@ func TestTell(t *testing.T) {
 		defer conn.Close()
 		serveBus(conn, notified)
 	}()
-	if err := notify(context.Background(), "unix:path="+ln.Addr().String(), "shared: changes are held", "Look."); err != nil {
+	if err := notify(context.Background(), "unix:path="+ln.Addr().String(), "shared: changes need approval", "Look."); err != nil {
 		t.Fatal(err)
 	}
 	body := <-notified
-	if len(body) != 8 || body[0] != "resonate" || body[3] != "shared: changes are held" || body[4] != "Look." {
+	if len(body) != 8 || body[0] != "resonate" || body[3] != "shared: changes need approval" || body[4] != "Look." {
 		t.Errorf("the desktop got %q", body)
 	}
 }

@@ -91,7 +91,7 @@ func (s *searcher) renew(now time.Time) {
 	}
 	if err.Error() != s.problem {
 		s.problem = err.Error()
-		s.Log.Warn("members cannot be looked for on the local network; trying again", "cause", err)
+		s.Log.Warn("cannot search the local network for members; retrying", "cause", err)
 	}
 }
 
@@ -100,7 +100,7 @@ func (s *searcher) close() {
 		return
 	}
 	if err := s.conn.Close(); err != nil {
-		s.Log.Debug("end the search of the local network", "err", err)
+		s.Log.Debug("stop searching the local network", "err", err)
 	}
 	s.conn = nil
 }
@@ -138,7 +138,7 @@ func (s *searcher) hear(e mdns.ServiceEvent, wanted []Key, now time.Time) {
 	}
 	i := slices.IndexFunc(wanted, func(k Key) bool { return k.made(e.Instance.Instance) })
 	if i >= 0 && s.seen.note(wanted[i], at, now) {
-		s.Log.Debug("found what may be a member on the local network", "addr", at.String())
+		s.Log.Debug("found a possible member on the local network", "addr", at.String())
 		s.Found(s.seen.addresses())
 	}
 }
@@ -160,7 +160,7 @@ func (p place) open(tag string) (*mdns.Conn, error) {
 	if err != nil {
 		v4.close()
 		v6.close()
-		return nil, fmt.Errorf("speak multicast DNS: %w", err)
+		return nil, fmt.Errorf("use multicast DNS: %w", err)
 	}
 	return conn, nil
 }

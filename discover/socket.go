@@ -16,7 +16,7 @@ import (
 var silence = &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}
 
 // errNoSocket: neither IPv4 nor IPv6 can be listened on.
-var errNoSocket = errors.New("no socket for multicast DNS on UDP port 5353: another program may keep it for itself")
+var errNoSocket = errors.New("cannot open UDP port 5353 for multicast DNS: another program may be using it exclusively")
 
 // A socket hears multicast DNS; nil where the machine lacks that version of IP.
 type socket struct{ conn *net.UDPConn }

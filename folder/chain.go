@@ -108,7 +108,7 @@ func (fo *Folder) openChain(ctx context.Context, files []string, x blockIndex, n
 	return nil, errNoBase
 }
 
-var errNoBase = errors.New("it is kept as the difference to a newer version, which was changed or removed by hand")
+var errNoBase = errors.New("it is stored as a difference from a newer version, which was changed or removed by hand")
 
 // read returns a verified block. It is valid until the next call.
 func (c *chain) read(b merkle.Block) (data []byte, err error) {

@@ -85,8 +85,8 @@ func readSmall(root *beneath.Root, path string) (string, error) {
 func missingMarker(o Options, dir string) error {
 	for _, state := range statesIn(filepath.Join(o.StateHome, programDir)) {
 		if recordedPlace(state) == dir {
-			return fmt.Errorf("folder %s was synchronised here before, but its marker %s is gone: is a disk not mounted, or was the folder emptied? "+
-				"Put it back; or start with -fresh to begin anew with what is there (nothing is deleted)", dir, MarkerPath)
+			return fmt.Errorf("folder %s was synced here before, but its marker %s is gone: is a disk not mounted, or was the "+
+				"folder emptied? Restore it, or start with -fresh to sync its current contents as a new node (nothing is deleted)", dir, MarkerPath)
 		}
 	}
 	return nil
@@ -141,7 +141,7 @@ func (fo *Folder) prepare(dir string) error {
 func (fo *Folder) lockFolder(dir string) (err error) {
 	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
 	if errors.Is(err, beneath.ErrLocked) {
-		return fmt.Errorf("folder %s is in use by another resonate: end that one first (resonate status -dir %s tells its pid)", dir, dir)
+		return fmt.Errorf("folder %s is in use by another resonate: stop that one first (resonate status -dir %s shows its pid)", dir, dir)
 	}
 	return cannotLock(dir, err)
 }
@@ -151,7 +151,7 @@ func cannotLock(dir string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("folder %s cannot be locked against a second resonate: %w; over NFS, mount it with local_lock=flock, or have the server keep locks", dir, err)
+	return fmt.Errorf("folder %s cannot be locked against a second resonate: %w; over NFS, mount it with local_lock=flock, or enable locking on the server", dir, err)
 }
 
 // hideFromGit keeps git from adding or cleaning away StateDir, if the folder is a git work tree.
@@ -176,7 +176,7 @@ func (fo *Folder) loadIdentity(o Options, known bool) error {
 			fo.State = state
 			fo.Identity, err = sshconn.LoadOrCreateIdentity(filepath.Join(state, "key"))
 			if err == nil && nodeID(fo.Identity.ID()) != fo.Marker.Node {
-				err = fmt.Errorf("key %s/key is not that of the node its folder is named for; start with -fresh to become a new node", state)
+				err = fmt.Errorf("key %s/key does not belong to the node that its directory is named after; start with -fresh to become a new node", state)
 			}
 			if err != nil || fo.Marker.madeFor(info, birth) && fo.Marker.Birth == birth {
 				return err
@@ -219,11 +219,11 @@ func (fo *Folder) belongsTo(state string, info beneath.Info, birth int64) bool {
 // newIdentity creates a key, and a state directory named after its ID.
 func (fo *Folder) newIdentity(home string) error {
 	if err := os.MkdirAll(home, 0o700); err != nil {
-		return fmt.Errorf("make state directory: %w", err)
+		return fmt.Errorf("create state directory: %w", err)
 	}
 	tmp, err := os.MkdirTemp(home, "new-")
 	if err != nil {
-		return fmt.Errorf("make state directory: %w", err)
+		return fmt.Errorf("create state directory: %w", err)
 	}
 	if fo.Identity, err = sshconn.LoadOrCreateIdentity(filepath.Join(tmp, "key")); err != nil {
 		return err
@@ -290,12 +290,11 @@ func Visit(o Options) (_ *Folder, err error) {
 	}
 	fo.State = filepath.Join(o.StateHome, programDir, fo.Marker.Node.String())
 	if !known || !fo.belongsTo(fo.State, info, beneath.Birth(fo.Root.Name())) {
-		return nil, fmt.Errorf("folder %s is not one that was kept in step here: nothing is recorded to check it against; "+
-			"start the daemon on it first", dir)
+		return nil, fmt.Errorf("folder %s was never synced here, so it has no index to check; start the daemon on it first", dir)
 	}
 	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
 	if errors.Is(err, beneath.ErrLocked) {
-		return nil, fmt.Errorf("folder %s is in use by another resonate, which does not answer: end that one first, or try again", dir)
+		return nil, fmt.Errorf("folder %s is in use by another resonate, which does not respond: stop that one first, or try again", dir)
 	}
 	if err = cannotLock(dir, err); err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ const (
 	differenceRow        = merkle.HashSize + 4 + 1      // hash, size, and whether the block is included
 )
 
-var errBadDifference = errors.New("it is damaged, or of a newer resonate")
+var errBadDifference = errors.New("it is damaged, or was written by a newer resonate")
 
 // differencePath returns the name of the difference for a file in the history: its time ends with D instead of Z.
 func differencePath(kept string) string { return kept[:len(kept)-1] + "D" }

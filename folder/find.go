@@ -52,7 +52,7 @@ func Folders(stateHome string) []string {
 func StateOf(dir, stateHome string) (string, error) {
 	text, err := os.ReadFile(filepath.Join(dir, MarkerPath))
 	if err != nil {
-		return "", fmt.Errorf("read whose folder it is: %w", err)
+		return "", fmt.Errorf("read the folder's marker: %w", err)
 	}
 	m, err := ParseMarker(string(text))
 	if err != nil {

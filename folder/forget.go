@@ -39,7 +39,7 @@ func ForgetFolder(dir, stateHome string) (f Forgotten, err error) {
 	}
 	switch {
 	case !known && len(states) == 0 && err == nil:
-		return f, fmt.Errorf("folder %s is no synced one", root.Name())
+		return f, fmt.Errorf("folder %s is not a synced folder", root.Name())
 	case known:
 		f.Node, f.Shared = fo.Marker.Node.String(), fo.Marker.Folder.Shared
 	}

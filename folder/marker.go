@@ -47,7 +47,7 @@ func (m Marker) madeFor(info beneath.Info, birth int64) bool {
 
 // ParseMarker parses the text of a marker file.
 func ParseMarker(text string) (m Marker, err error) {
-	bad := func(line string) error { return fmt.Errorf("marker line %q not understood", line) }
+	bad := func(line string) error { return fmt.Errorf("invalid marker line %q", line) }
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
 		if len(f) < 2 {
@@ -56,7 +56,7 @@ func ParseMarker(text string) (m Marker, err error) {
 		switch f[0] {
 		case "resonate":
 			if f[1] != "1" {
-				return m, fmt.Errorf("marker of format %s: made by a newer resonate", f[1])
+				return m, fmt.Errorf("marker of format %s: written by a newer resonate", f[1])
 			}
 		case "folder":
 			b, err := hex.DecodeString(f[1])
@@ -105,14 +105,14 @@ func (fo *Folder) readMarker() (known bool, err error) {
 		fo.Marker, err = ParseMarker(text)
 	}
 	if err != nil {
-		return false, fmt.Errorf("%s/%s: %w; if the folder is to begin anew, start with -fresh after removing that file",
+		return false, fmt.Errorf("%s/%s: %w; to start as a new node, remove that file and use -fresh",
 			fo.Root.Name(), MarkerPath, err)
 	}
 	return true, nil
 }
 
 // ErrOthersFolder means that the marker names another node.
-var ErrOthersFolder = errors.New("the folder is another node's")
+var ErrOthersFolder = errors.New("the folder belongs to another node")
 
 // StillOurs fails unless the marker exists and names this node. A user may remove all of resonate's files, even the
 // lock, and start a new node in the folder.

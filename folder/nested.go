@@ -33,14 +33,14 @@ func refuseNested(o Options, dir string) error {
 		case there == at:
 		case Below(there)(at):
 			if !ignoresInner(o, there, state, at) {
-				return &NestedError{fmt.Sprintf("folder %s lies inside the synced folder %s", dir, other),
-					"move it out, or have it ignored there; if that one is not synced any more: resonate forget-folder " + other}
+				return &NestedError{fmt.Sprintf("folder %s is inside the synced folder %s", dir, other),
+					"move it out, or ignore it there; if that folder is no longer synced: resonate forget-folder " + other}
 			}
 		case Below(at)(there):
 			if !ignoresInner(o, at, filepath.Join(home, "none"), there) {
 				rel, _ := filepath.Rel(at, there)
-				return &NestedError{fmt.Sprintf("folder %s holds the synced folder %s", dir, rel), fmt.Sprintf(
-					"leave that out by a line /%s/ in %s; if it is not synced any more: resonate forget-folder %s",
+				return &NestedError{fmt.Sprintf("folder %s contains the synced folder %s", dir, rel), fmt.Sprintf(
+					"exclude it with a line /%s/ in %s; if it is no longer synced: resonate forget-folder %s",
 					filepath.ToSlash(rel), filepath.Join(dir, ignore.Name), other)}
 			}
 		}

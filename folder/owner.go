@@ -101,7 +101,7 @@ func number(name string, lookup func() (string, error)) (uint32, error) {
 		}
 	}
 	if err == nil && n == 1<<32-1 {
-		err = fmt.Errorf("%d is no user or group", n)
+		err = fmt.Errorf("%d is not a valid user or group ID", n)
 	}
 	return uint32(n), err
 }

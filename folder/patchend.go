@@ -96,7 +96,7 @@ func (fo *Folder) recoverPatches() error {
 	notes, err := fo.readNotes()
 	for _, n := range notes {
 		if failed := fo.settlePatched(n); failed != nil {
-			err = errors.Join(err, fmt.Errorf("end the patch of %s: %w", n.path, failed))
+			err = errors.Join(err, fmt.Errorf("finish the patch of %s: %w", n.path, failed))
 		} else if failed := fo.settleSpare(n); failed != nil {
 			fo.o.Log.Warn("a version is not back in the history yet", "path", n.path, "cause", failed)
 		}
@@ -180,7 +180,7 @@ func (fo *Folder) keepCopy(p string) error {
 func (fo *Folder) reclaimPatched(n patchNote) error {
 	f, err := fo.Root.Lease("patch.undo", n.patched())
 	if err != nil {
-		fo.o.Log.Debug("a patch is not undone", "path", n.path, "cause", err)
+		fo.o.Log.Debug("cannot undo a patch", "path", n.path, "cause", err)
 		return fo.Keep(n.patched(), n.path)
 	}
 	defer f.Close()

@@ -20,7 +20,7 @@ func Allowed(path string) error {
 		return fmt.Errorf("path %.200q: %w", path, err)
 	}
 	if IsOurs(path) {
-		return fmt.Errorf("path %.200q is resonate's own: %w", path, merkle.ErrFormat)
+		return fmt.Errorf("path %.200q is reserved for resonate: %w", path, merkle.ErrFormat)
 	}
 	return nil
 }

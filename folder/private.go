@@ -51,7 +51,7 @@ func findOurs(root string, o Options) ownPaths {
 func refuseOurs(o Options, dir string) error {
 	at := resolved(dir)
 	if i := strings.Index(at+"/", "/"+StateDir+"/"); i >= 0 {
-		return fmt.Errorf("folder %s belongs to resonate itself, which keeps there what it needs for %s: name another folder with -dir", dir, at[:i])
+		return fmt.Errorf("folder %s belongs to resonate itself, which stores the data of %s there: name another folder with -dir", dir, at[:i])
 	}
 	for _, home := range []string{o.StateHome, o.ConfigHome, o.RuntimeDir} {
 		if home == "" {

@@ -160,13 +160,13 @@ type unsureError struct{ error }
 // RulesProblem returns the cause and the remedy that the user sees for an error of a rule file.
 func RulesProblem(err error) (cause, remedy string) {
 	if errors.Is(err, ErrBeingWritten) {
-		return "its rules cannot be used: a program has it open for writing", "have the program close it; until then nothing beside it is synced"
+		return "its rules cannot be used: a program has it open for writing", "close it in that program; until then, nothing in its directory is synced"
 	}
 	if errors.As(err, new(unsureError)) {
-		return "not sure what it leaves out: " + err.Error(), "save it in UTF-8; until then it leaves out all that it may mean"
+		return "its patterns are ambiguous: " + err.Error(), "save it in UTF-8; until then, every path that they could match is ignored"
 	}
 	return "its rules cannot be used: " + err.Error(),
-		"make it a readable file of at most 1 MiB; until then what was known of it counts, or else nothing beside it is synced"
+		"make it a readable file of at most 1 MiB; until then its last known rules apply, or else nothing in its directory is synced"
 }
 
 // read parses a directory's rule file. It returns nil if there is none, or only a symbolic link. It returns a file even

@@ -80,7 +80,7 @@ func (fo *Folder) KeepSpare(from, p string, disk index.Disk, list merkle.BlockLi
 }
 
 // errNoSpare means that the history has no version from which a patch could start.
-var errNoSpare = errors.New("the history keeps no whole version of about that size")
+var errNoSpare = errors.New("the history has no full version of a similar size")
 
 // findSpare returns the spare of a path, if it is usable for a version of size bytes. It reads the file unless its
 // blocks are cached.
@@ -146,4 +146,4 @@ func (fo *Folder) readSpare(ctx context.Context, s *spare) error {
 	return nil
 }
 
-var errSpareChanged = errors.New("somebody has changed the version in the history")
+var errSpareChanged = errors.New("the version in the history was modified")

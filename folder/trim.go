@@ -165,13 +165,13 @@ func spared(all []control.Kept, now time.Time) []control.Kept {
 func (fo *Folder) trim(ctx context.Context, k control.Kept) error {
 	if k.Size >= MinThinned || isDifference(k.File) {
 		if err := fo.bridge(ctx, k.File); err != nil {
-			return fmt.Errorf("%s stays, because an older version needs it: %w", k.File, err)
+			return fmt.Errorf("%s is kept, because an older version needs it: %w", k.File, err)
 		}
 		delete(fo.unlike, k.File)
 		err := fo.lockHistory()
 		defer fo.thinning.Unlock()
 		if err != nil {
-			return fmt.Errorf("%s stays, because a patch may need it: %w", k.File, err)
+			return fmt.Errorf("%s is kept, because a patch may need it: %w", k.File, err)
 		}
 	}
 	remove := fo.Root.Remove

@@ -78,7 +78,7 @@ func (fo *Folder) Dress(f *os.File, e *merkle.Entry) (index.Disk, error) {
 }
 
 // ErrNoSymlinks means that the file system has no symbolic links, like FAT.
-var ErrNoSymlinks = errors.New("the file system here has no symbolic links")
+var ErrNoSymlinks = errors.New("this file system does not support symbolic links")
 
 // WriteLink creates the symlink temp with the target and metadata of an entry. It may exist even after an error.
 func (fo *Folder) WriteLink(temp string, e *merkle.Entry) (index.Disk, error) {

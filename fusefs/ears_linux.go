@@ -263,7 +263,7 @@ func (m *Mount) hear() {
 		err = errors.Join(err, failed)
 	}
 	if _, closed := m.ears.file.Read(nil); !errors.Is(closed, os.ErrClosed) { // err is not to be told from others
-		m.o.Log.Error("the mount hears no more of changes in the folder: mount it anew", "cause", err)
+		m.o.Log.Error("the mount no longer sees changes in the folder: restart the daemon", "cause", err)
 	}
 }
 

@@ -100,7 +100,7 @@ type Section interface {
 // Why a Hold is not to be had.
 var (
 	ErrHeld   = errors.New("another node holds it")
-	ErrCutOff = errors.New("no majority can be reached, and then nothing is to be changed")
+	ErrCutOff = errors.New("no majority of the voters is reachable, and -partition readonly forbids changes")
 )
 
 // Options say where the mount goes. Dir, Store, Folder and Log must be set.

@@ -124,7 +124,7 @@ func (m *Mount) openStore() (err error) {
 	}
 	if err != nil {
 		ref.Close()
-		return errors.Join(fmt.Errorf("look at %s: %w", m.o.Store, err), m.root.Close())
+		return errors.Join(fmt.Errorf("inspect %s: %w", m.o.Store, err), m.root.Close())
 	}
 	m.prefix = strings.TrimSuffix(m.prefix, "/") + "/"
 	m.nodes.begin(m, identityOf(&st)).file = newFile(ref, false)
@@ -172,7 +172,7 @@ func prepare(dir string) error {
 	case err != nil:
 		return fmt.Errorf("mount at %s: %w", dir, err)
 	case len(entries) > 0:
-		return fmt.Errorf("mount at %s: there is something in it, which the mount would hide: %s\nMove that away, or name another -mount", dir, entries[0].Name())
+		return fmt.Errorf("mount at %s: the directory is not empty, and the mount would hide %s\nMove that away, or name another -mount", dir, entries[0].Name())
 	}
 	return nil
 }
@@ -190,11 +190,11 @@ func unmountDead(dir string) error {
 
 // cannotMount names what is lacking where a mount is refused.
 func cannotMount(dir string, err error) error {
-	remedy := "Start without -mount to go on with the plain folder"
+	remedy := "Start without -mount to use the plain folder"
 	if _, lacks := os.Stat("/dev/fuse"); lacks != nil {
 		remedy = "There is no /dev/fuse: load the module fuse, or give the container that device"
 	} else if _, lacks := exec.LookPath("fusermount3"); lacks != nil && os.Geteuid() != 0 {
-		remedy = "Install fusermount3 (package fuse3), by which users may mount"
+		remedy = "Install fusermount3 (package fuse3), which lets ordinary users mount"
 	}
 	return fmt.Errorf("mount at %s: %w\n%s", dir, err, remedy)
 }
@@ -204,7 +204,7 @@ func (m *Mount) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case <-m.closed:
-		m.o.Log.Warn("the mount was taken away: the plain folder is synced as before", "mount", m.o.Dir)
+		m.o.Log.Warn("the mount was unmounted: the plain folder is still synced", "mount", m.o.Dir)
 		<-ctx.Done()
 	}
 	return m.Close()
@@ -228,11 +228,11 @@ func (m *Mount) Close() error {
 	select {
 	case err = <-unmounted:
 	case <-time.After(unmountTime):
-		m.o.Log.Warn("a container has the mount, too: there it ends with this process", "mount", m.o.Dir)
+		m.o.Log.Warn("the mount is also visible in a container, where it stops working when this process exits", "mount", m.o.Dir)
 		return nil
 	}
 	if err != nil {
-		m.o.Log.Warn("the mount is still in use, and ends all the same", "mount", m.o.Dir, "by", users(m.o.Dir))
+		m.o.Log.Warn("the mount is still in use; unmounting anyway", "mount", m.o.Dir, "by", users(m.o.Dir))
 		if err := unmountDead(m.o.Dir); err != nil {
 			return fmt.Errorf("unmount %s: %w\nUnmount it by: fusermount3 -uz %s", m.o.Dir, err, m.o.Dir)
 		}

@@ -12,7 +12,7 @@ type Mount struct{}
 
 // New fails: only Linux has mounts.
 func New(Options) (*Mount, error) {
-	return nil, errors.New("there is no mount on this system: start without -mount, and use the plain folder")
+	return nil, errors.New("mounting is not supported on this system: start without -mount, and use the plain folder")
 }
 
 // Run is never called.

@@ -99,7 +99,7 @@ func (m *Mount) saveInodes() {
 		return
 	}
 	if err := m.steady.table.Save(m.o.Inodes); err != nil {
-		m.o.Log.Warn("cannot save inode numbers: files in the mount will have other ones after the next start", "cause", err)
+		m.o.Log.Warn("cannot save inode numbers: files in the mount will have different ones after the next start", "cause", err)
 	}
 }
 

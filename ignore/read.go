@@ -10,7 +10,7 @@ import (
 )
 
 // errMixed means that the lines of a file have different encodings.
-var errMixed = errors.New("some of it is in UTF-16 and some is not, as after >> in PowerShell")
+var errMixed = errors.New("it is partly in UTF-16, as after >> in PowerShell")
 
 // Read is like Parse, but first decodes the file as editors save it, whereas git takes the raw bytes. unsure explains
 // why the meaning of some line is uncertain. Such a line ignores everything that it might mean, so that nothing is
@@ -32,7 +32,7 @@ func Read(source string, data []byte) (f *File, unsure error) {
 				continue
 			}
 			if unsure == nil {
-				unsure = fmt.Errorf("line %d is in an old code page, and not in UTF-8", r.Line)
+				unsure = fmt.Errorf("line %d is in a legacy encoding, not UTF-8", r.Line)
 			}
 			if !r.Negated {
 				f.rules = append(f.rules, r.widened(string(bytes.TrimSuffix(line, []byte("\r")))))

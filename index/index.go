@@ -91,7 +91,7 @@ func Open(path string) (*Index, error) {
 	case err == nil:
 		return x, nil
 	case errors.Is(err, ErrInUse):
-		err = fmt.Errorf("%w: does resonate already run on this folder?", err)
+		err = fmt.Errorf("%w: is resonate already running on this folder?", err)
 	case errors.Is(err, ErrDamaged):
 		err = fmt.Errorf("%w (move the file away, and a scan rebuilds it)", err)
 	case errors.Is(err, ErrNewer):
@@ -160,7 +160,7 @@ func (x *Index) inspect() (fresh bool, err error) {
 	}
 	err = x.db.View(func(tx *bbolt.Tx) error {
 		if tx.Size() > info.Size() {
-			return fmt.Errorf("%w: file of %d bytes is cut short, %d expected", ErrDamaged, info.Size(), tx.Size())
+			return fmt.Errorf("%w: file is truncated: %d bytes, %d expected", ErrDamaged, info.Size(), tx.Size())
 		}
 		if name, _ := tx.Cursor().First(); name == nil {
 			fresh = true

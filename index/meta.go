@@ -110,7 +110,7 @@ func checkFormat(b []byte) error {
 	case found == 0 || found > math.MaxUint32:
 		return fmt.Errorf("format %d: %w", found, merkle.ErrFormat)
 	case found > bundleFormat:
-		return fmt.Errorf("%w (format %d, this one knows %d)", ErrNewer, found, bundleFormat)
+		return fmt.Errorf("%w (format %d, this version supports %d)", ErrNewer, found, bundleFormat)
 	}
 	return nil
 }

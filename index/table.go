@@ -66,7 +66,7 @@ func attach(tx *bbolt.Tx) *table {
 func begin(tx *bbolt.Tx) (*table, error) {
 	t := attach(tx)
 	if t.state == nil || t.records == nil || t.blocks == nil {
-		return nil, fmt.Errorf("%w: a database, but no index", ErrDamaged)
+		return nil, fmt.Errorf("%w: the database is not an index", ErrDamaged)
 	}
 	message, err := unseal(countersKey, t.state.Get(countersKey))
 	if err != nil {

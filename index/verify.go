@@ -59,7 +59,7 @@ func (x *Index) Mend() ([]Flaw, error) {
 		})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("mend index %s: %w", x.path, err)
+		return nil, fmt.Errorf("repair index %s: %w", x.path, err)
 	}
 	x.mu.Lock()
 	x.meta = meta
@@ -119,7 +119,7 @@ func (v *verification) all(t *table) error {
 		v.flaw("", "%d records, %d expected", v.total, v.count)
 	}
 	if v.highest > v.last {
-		v.flaw("", "directory ID %d, where %d is the last given out", v.highest, v.last)
+		v.flaw("", "directory ID %d, but the highest assigned is %d", v.highest, v.last)
 	}
 	return nil
 }
@@ -136,7 +136,7 @@ func (v *verification) record(path string, key, value []byte) error {
 		r, err = decodeRecord(message)
 	}
 	if err == nil && v.ids[p.dir] {
-		err = fmt.Errorf("directory ID %d, which another has", p.dir)
+		err = fmt.Errorf("duplicate directory ID %d", p.dir)
 	}
 	if err != nil {
 		v.flaw(path, "record: %w", err)
@@ -212,7 +212,7 @@ func (v *verification) strayLists() {
 	c := v.blocks.Cursor()
 	for key, _ := c.First(); key != nil; key, _ = c.Next() {
 		if stored, p, err := v.get(key); err == nil && (stored == nil || p.separateBlocks == 0) {
-			v.flaw("", "block list of a name %q that no record knows of", key[min(len(key), 8):])
+			v.flaw("", "block list of a name %q without a record", key[min(len(key), 8):])
 			v.strays = append(v.strays, key)
 		}
 	}

@@ -19,7 +19,7 @@ func flagField(c *wire.Codec, n wire.Number, v *bool) {
 		value = 1
 	}
 	if u, read := c.Varint(n, value); u > 1 {
-		c.Fail(fmt.Errorf("truth value %d: %w", u, merkle.ErrFormat))
+		c.Fail(fmt.Errorf("invalid boolean %d: %w", u, merkle.ErrFormat))
 	} else if read {
 		*v = u == 1
 	}

@@ -20,7 +20,7 @@ import (
 func (l *Locker) Lock(ctx context.Context, q control.LockRequest) (control.Lock, error) {
 	lock, err := l.take(ctx, q)
 	if err == nil && q.Resource.Name != "" && l.files != nil && l.files.StandsAt(q.Resource.Name) {
-		lock.Warning = fmt.Sprintf("%s is a path of the folder, too: a lock of a name neither keeps others from changing that nor brings its newest version",
+		lock.Warning = fmt.Sprintf("%s is also a path in the folder: locking the name neither protects that file nor fetches its newest version",
 			q.Resource.Name)
 	}
 	return lock, err
@@ -78,11 +78,11 @@ func (l *Locker) alreadyHeld(id locking.RequestID, q control.LockRequest) (bool,
 	case o == nil:
 		return false, nil
 	case o.lock.Resource != q.Resource || o.lock.Mode != modeOf(q) || o.lock.Permits != q.Permits:
-		return false, fmt.Errorf("request ID %q was for %s, and not for this: %w", q.RequestID, o.lock.Resource, control.ErrBadArgument)
+		return false, fmt.Errorf("request ID %q was already used for %s: %w", q.RequestID, o.lock.Resource, control.ErrBadArgument)
 	}
 	select {
 	case <-o.done:
-		return false, fmt.Errorf("the lock of request ID %q is over: %w", q.RequestID, control.ErrNotHeld)
+		return false, fmt.Errorf("the lock of request ID %q was released or has expired: %w", q.RequestID, control.ErrNotHeld)
 	default:
 		return true, nil
 	}
@@ -220,9 +220,9 @@ func (l *Locker) explain(ctx context.Context, q control.LockRequest, err error) 
 	case refused.Reason == locking.Taken || refused.Cause == locking.TimedOut:
 		return l.heldError(ctx, q.Resource, refused.Blocker)
 	case (refused.Reason == locking.Over || refused.Reason == locking.Freed) && q.RequestID == "":
-		return fmt.Errorf("%s: its turn came while nothing was heard of this node, or somebody has ended the request: %w", q.Resource, control.ErrNotHeld)
+		return fmt.Errorf("%s: the lock was granted while this node was unreachable, or the request was cancelled: %w", q.Resource, control.ErrNotHeld)
 	case refused.Reason == locking.Over || refused.Reason == locking.Freed:
-		return fmt.Errorf("the lock of request ID %q is over: %w", q.RequestID, control.ErrNotHeld)
+		return fmt.Errorf("the lock of request ID %q was released or has expired: %w", q.RequestID, control.ErrNotHeld)
 	case refused.Reason == locking.Invalid:
 		return fmt.Errorf("%w: %w", control.ErrBadArgument, err)
 	}

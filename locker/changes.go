@@ -20,7 +20,7 @@ func (l *Locker) fetchNewest(ctx context.Context, held *desk.Lock, s locking.Sco
 	}
 	granted, err := l.renewing(ctx, held, ttl, granted, func() error { return l.files.AwaitNewest(ctx, s, held.Grant) })
 	if err != nil {
-		l.log.Debug("a lock may not have brought the newest version", "scope", s.String(), "cause", err)
+		l.log.Debug("the newest version may not have been fetched with a lock", "scope", s.String(), "cause", err)
 	}
 	return granted
 }
@@ -32,7 +32,7 @@ func (l *Locker) awaitRead(ctx context.Context, s locking.Scope) error {
 		return nil
 	}
 	if err := l.files.AwaitRead(ctx, s); errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("it is unlocked, but not all that was changed under it is let out, as it changes while it is read: %w", control.ErrTimeout)
+		return fmt.Errorf("the lock is released, but some changes are not sent yet, because the files keep changing: %w", control.ErrTimeout)
 	}
 	return nil
 }
@@ -48,10 +48,10 @@ func (l *Locker) publish(ctx context.Context, id locking.RequestID, s locking.Sc
 	ctx, cancel := context.WithTimeout(ctx, PublishTime)
 	defer cancel()
 	if err := l.files.EndBatch(ctx, id); err != nil {
-		l.log.Debug("not all that was changed under a lock is let out as one", "scope", s.String(), "cause", err)
+		l.log.Debug("the changes under a lock were not all sent as one operation", "scope", s.String(), "cause", err)
 	}
 	if err := l.files.AwaitPublished(ctx, []locking.Scope{s}); err != nil {
-		l.log.Debug("a lock goes before all that was changed under it is let out", "scope", s.String(), "cause", err)
+		l.log.Debug("a lock is released before all changes under it are sent", "scope", s.String(), "cause", err)
 	}
 }
 

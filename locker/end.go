@@ -90,7 +90,7 @@ func (l *Locker) unwatched(id locking.RequestID, o *ownLock) {
 	l.mu.Unlock()
 	if dead {
 		if err := l.unlock(context.Background(), o.lock.ID); err != nil {
-			l.log.Debug("the lock of a runner that was killed ends by itself", "cause", err)
+			l.log.Debug("cannot release the lock of a killed command: it will expire", "cause", err)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (l *Locker) ready(t *testing.T, leader locking.NodeID) {
 // TestRequestThatIsOver asks for the words of a refusal: of a request ID only where the script has given one.
 func TestRequestThatIsOver(t *testing.T) {
 	t.Parallel()
-	for id, want := range map[string]string{"": "n: its turn came while nothing was heard of this node", "given": `the lock of request ID "given" is over`} {
+	for id, want := range map[string]string{"": "n: the lock was granted while this node was unreachable", "given": `the lock of request ID "given" was released or has expired`} {
 		q := control.LockRequest{Resource: control.Resource{Name: "n"}, RequestID: id}
 		err := new(Locker).explain(t.Context(), q, &desk.RefusedError{Reason: locking.Over})
 		if !errors.Is(err, control.ErrNotHeld) || !strings.HasPrefix(err.Error(), want) {
@@ -264,7 +264,7 @@ func TestWithoutLocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	for holds, want := range map[bool]string{false: "files are synchronised all the same", true: "what is changed here waits until then"} {
+	for holds, want := range map[bool]string{false: "changes still sync, without locks", true: "local changes wait"} {
 		l := &Locker{desk: d, members: func() map[merkle.NodeID]members.Member { return nil }, readOnly: holds}
 		if q, err := l.Quorum(t.Context()); err != nil || !strings.Contains(q.Line, want) {
 			t.Errorf("changes wait: %v: got %q, %v", holds, q.Line, err)

@@ -90,7 +90,7 @@ func (t *lockReporter) heard(h desk.Heard, now time.Time) (out []replica.LockNot
 	if h.Gap {
 		missed := audit.Record{
 			Kind: audit.Missed, Count: uint64(len(h.News)),
-			Cause: "what became of locks meanwhile is not known here: those that are held now follow",
+			Cause: "missed lock events cannot be replayed: the locks that are held now follow",
 		}
 		out = append(out, replica.LockNote{Record: missed, Only: replica.ToListeners, Since: h.Last})
 	}

@@ -98,7 +98,7 @@ func (q *noteQueue) next() []lockNote {
 	defer q.mu.Unlock()
 	list := q.list
 	if q.lost > 0 {
-		lost := audit.Record{Kind: audit.Lost, Count: q.lost, Cause: "locks changed faster than that was noted"}
+		lost := audit.Record{Kind: audit.Lost, Count: q.lost, Cause: "locks changed too fast to be recorded"}
 		list = append(list, lockNote{LockNote: replica.LockNote{Record: lost}})
 	}
 	q.list, q.lost, q.busy = nil, 0, len(list) > 0
@@ -151,7 +151,7 @@ func (n *Notes) Note(what desk.Note) {
 	case what.Cause == locking.Expired:
 		rec.Kind = audit.Expired
 	case what.Cause == locking.Closed:
-		rec.Kind, rec.Cause = audit.Released, "the daemon ends"
+		rec.Kind, rec.Cause = audit.Released, "the daemon is stopping"
 	default:
 		rec.Kind = audit.Released
 	}

@@ -43,24 +43,24 @@ func (l *Locker) Quorum(ctx context.Context) (control.Quorum, error) {
 	}
 	switch {
 	case q.Majority && q.Leader == "":
-		q.Line = "locks are granted; who leads is reached through " + called(s.Through)
+		q.Line = "locks are available; the leader is reached through " + called(s.Through)
 	case q.Majority:
-		q.Line = "locks are granted; " + q.Leader + " leads"
+		q.Line = "locks are available; " + q.Leader + " leads"
 	case s.Restored && !led:
-		q.Line = "no lock is granted: this node's state was restored from a backup, or copied; " + l.meanwhile() + ". " +
+		q.Line = "locks are unavailable: this node's state was restored from a backup, or copied; " + l.meanwhile() + ". " +
 			recoveryWords(s.Awaited, called)
 	default:
-		q.Line = "no lock is granted: no majority of the nodes that keep the locks can be reached; " + l.meanwhile() +
-			". Wait for them, or, if they are lost for good, run resonate cluster take-over"
+		q.Line = "locks are unavailable: no majority of the voters is reachable; " + l.meanwhile() +
+			". Wait for the voters, or, if they are permanently lost, run resonate cluster take-over"
 		if len(q.Voters) == 0 {
-			q.Line += "; none of them was met since this daemon was started"
+			q.Line += "; none of them has connected since this daemon started"
 		}
 		if len(q.Voters) <= 1 {
 			q.Line += ". With a third voter, locks survive the loss of one machine: resonate witness"
 		}
 	}
 	if s.Problem != nil {
-		q.Line += "; this node cannot keep the locks: " + s.Problem.Error()
+		q.Line += "; this node cannot run the lock service: " + s.Problem.Error()
 	}
 	return q, nil
 }
@@ -75,16 +75,16 @@ func recoveryWords(awaited []locking.NodeID, called func(locking.NodeID) string)
 		names = append(names, called(id))
 	}
 	slices.Sort(names)
-	return "It waits for " + strings.Join(names, ", ") + ", which may hold or grant locks that it has forgotten. " +
-		"If they are lost for good, run resonate cluster take-over"
+	return "It waits for " + strings.Join(names, ", ") + ", which may hold or grant locks that " +
+		"it has forgotten. If they are permanently lost, run resonate cluster take-over"
 }
 
 // meanwhile says what happens to changes while locks are unavailable.
 func (l *Locker) meanwhile() string {
 	if l.readOnly {
-		return "what is changed here waits until then, as -partition readonly says"
+		return "local changes wait, because of -partition readonly"
 	}
-	return "files are synchronised all the same"
+	return "changes still sync, without locks"
 }
 
 // TakeOver implements control.Locker. It makes this node the only voter.

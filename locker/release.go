@@ -28,7 +28,7 @@ func (l *Locker) unlock(ctx context.Context, id string) error {
 	key, o, err := l.find(id)
 	if l.files != nil && (o == nil || o.lock.Undo) { // only the replica knows locks of an earlier run
 		if undoErr := l.files.UndoBatch(ctx, key); undoErr != nil { // a no-op if Settle kept the changes
-			l.log.Warn("what a command did is not undone in all", "cause", undoErr)
+			l.log.Warn("a command's changes were only partly rolled back", "cause", undoErr)
 		}
 	}
 	switch {

@@ -39,7 +39,7 @@ func (l *Locker) startBatch(ctx context.Context, q control.LockRequest, held *de
 	granted, err := l.renewing(ctx, held, q.TTL, granted, func() error { return l.files.HoldUndoable(ctx, held.ID, s) })
 	if err != nil {
 		_ = l.free(context.WithoutCancel(ctx), held.ID, []locking.Scope{s}) // otherwise its TTL ends it
-		return granted, fmt.Errorf("nothing was begun, for it could not be undone: %w", err)
+		return granted, fmt.Errorf("the command was not started, because a rollback would be impossible: %w", err)
 	}
 	return granted, nil
 }
@@ -82,7 +82,7 @@ func (l *Locker) undoLater(id locking.RequestID, after time.Duration) {
 		}
 	}
 	if err := l.files.UndoBatch(ctx, id); err != nil {
-		l.log.Warn("what a command did is not undone in all", "cause", err)
+		l.log.Warn("a command's changes were only partly rolled back", "cause", err)
 	}
 }
 

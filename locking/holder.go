@@ -281,7 +281,7 @@ func (h *Holder) Lock(now time.Duration, c *Acquire) (RequestID, error) {
 		return c.Request, err
 	}
 	if len(h.claims) >= maxNodeClaims {
-		return c.Request, fmt.Errorf("lock %v: this node has %d locks already", c.Scopes[0], len(h.claims))
+		return c.Request, fmt.Errorf("lock %v: this node already has %d locks", c.Scopes[0], len(h.claims))
 	}
 	if h.claims[c.Request] == nil {
 		k := &holding{Acquire: c, scopes: c.Scopes}

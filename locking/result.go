@@ -48,9 +48,9 @@ const (
 )
 
 var reasonNames = [...]string{
-	"", "taken", "too many wait for it", "the session is over", "the request is over", "malformed command", "too many locks",
-	"not held", "too many parts are left out", "log index out of order",
-	"asked for through another node", "it was let go",
+	"", "taken", "too many requests are waiting for it", "the session has expired", "the request is no longer active", "malformed command", "too many locks",
+	"not held", "too many parts are excluded", "log index out of order",
+	"requested through another node", "it was released",
 }
 
 func (r Reason) String() string {

@@ -191,7 +191,7 @@ func (l Level) Check() error {
 	}
 	for i, item := range l.Items {
 		if !isName(item.Name) || (i > 0 && l.Items[i-1].Name >= item.Name) {
-			return fmt.Errorf("item %q out of order or no name: %w", item.Name, ErrFormat)
+			return fmt.Errorf("item %q is out of order or has an invalid name: %w", item.Name, ErrFormat)
 		}
 	}
 	return nil

@@ -249,7 +249,7 @@ func addXattr(list []Xattr, b []byte) ([]Xattr, error) {
 		return nil
 	})
 	if err == nil && (x.Name == "" || (len(list) > 0 && list[len(list)-1].Name >= x.Name)) {
-		err = fmt.Errorf("extended attribute %q out of order or no name: %w", x.Name, ErrFormat)
+		err = fmt.Errorf("extended attribute %q is out of order or has an invalid name: %w", x.Name, ErrFormat)
 	}
 	return append(list, x), err
 }

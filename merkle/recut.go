@@ -41,7 +41,7 @@ func Recut(r io.ReaderAt, size int64, old BlockList, written []Span) (BlockList,
 		}
 		n, err := r.ReadAt(buf[:min(MaxBlock, size-at)], at)
 		if int64(n) < min(MaxBlock, size-at) {
-			return nil, fmt.Errorf("cut %d bytes anew: %w", size, err)
+			return nil, fmt.Errorf("split %d bytes again: %w", size, err)
 		}
 		n = Cut(buf[:n])
 		list = append(list, Block{HashBlock(buf[:n]), uint32(n)})

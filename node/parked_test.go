@@ -191,7 +191,7 @@ func TestRenamedWhereLocked(t *testing.T) {
 					t.Errorf("%s has %q with %q; of %s is agreed %+v", m.name, m.names(), got, row.to, m.agreed(row.to))
 				}
 			}
-			if !strings.Contains(b.log.String(), "renamed here while somebody else holds a lock on it") {
+			if !strings.Contains(b.log.String(), "renamed here while another node holds a lock on it") {
 				t.Error("nobody is told")
 			}
 		})

@@ -466,7 +466,7 @@ func TestBatch(t *testing.T) {
 	}
 	soon, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	if err := a.Replica().Wait(soon, "d/7"); !errors.Is(err, control.ErrTimeout) || !strings.Contains(err.Error(), "d/7 was changed by a command that runs under a lock") {
+	if err := a.Replica().Wait(soon, "d/7"); !errors.Is(err, control.ErrTimeout) || !strings.Contains(err.Error(), "d/7 was changed by a command under a lock") {
 		t.Errorf("to wait for what gathers ends with %v", err)
 	}
 	if err := a.Locks().Unlock(t.Context(), held.ID); err != nil {

@@ -33,7 +33,7 @@ type target struct {
 func (t target) String() string { return t.os + "/" + t.arch }
 
 func main() {
-	out := flag.String("out", "dist", "the `folder` for what is built; what is in it stays")
+	out := flag.String("out", "dist", "the output `folder`; existing files in it are kept")
 	flag.Parse()
 	if err := build(*out, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "packaging:", err)
@@ -104,7 +104,7 @@ func compile(t target, path string) (*release, error) {
 		}
 	}
 	if err != nil || r.time.IsZero() {
-		return nil, errors.Join(errors.New("the program does not know its version: build in a clone (no worktree of one), with git in the PATH"), err)
+		return nil, errors.Join(errors.New("the program has no version: build in a clone (not a linked worktree), with git in the PATH"), err)
 	}
 	r.modules, err = modulesOf(t, info)
 	return r, err

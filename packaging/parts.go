@@ -112,7 +112,7 @@ func licenceTexts(modules []module) string {
 		}
 	}
 	var b strings.Builder
-	b.WriteString("The program resonate has code of these modules, under these licences.\n")
+	b.WriteString("The program resonate includes code from these modules, under these licences.\n")
 	for _, text := range order {
 		fmt.Fprintf(&b, "\n%s\n%s\n\n%s\n", strings.Repeat("=", 80), strings.Join(has[text], "\n"), text)
 	}

@@ -221,7 +221,7 @@ func (r *Replica) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts)
 func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 	switch s.Do {
 	case reconcile.DoRefuse:
-		return fmt.Errorf("%s: a newer resonate made it", in.theirs.Kind)
+		return fmt.Errorf("%s: a newer version of resonate created it", in.theirs.Kind)
 	case reconcile.DoDelete:
 		return r.deleteForgotten(in)
 	case reconcile.DoAgree:
@@ -346,7 +346,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 			in.noRoom = err
 			r.loop.WakeIn(0)
 		}
-		r.problem(in.path, "the peers' version cannot be put in place: "+err.Error(), remedyFor(err))
+		r.problem(in.path, "the peer's version cannot be applied: "+err.Error(), remedyFor(err))
 	}
 	r.retryAt(in.path, in.after, now)
 }

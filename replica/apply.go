@@ -244,7 +244,7 @@ func (r *Replica) replace(p *putting) error {
 		}
 		if err := r.removeDir(path); err != nil {
 			r.lookInside(path)
-			return fmt.Errorf("%s: a directory that holds what is not synchronised is in the way: %w", path, err)
+			return fmt.Errorf("%s: a directory with unsynced files is in the way: %w", path, err)
 		}
 		r.dropDisk(path)
 		return r.putNew(p)
@@ -333,19 +333,19 @@ func (r *Replica) inWritable(path string, op func() error) error {
 func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, errIgnoredInTheWay):
-		return "move what stands there away; it is tried again by itself"
+		return "move it out of the way; resonate retries automatically"
 	case errors.Is(err, errRulesUnread):
-		return "repair the .resonateignore above it; it is tried again by itself"
+		return "repair the .resonateignore above it; resonate retries automatically"
 	case errors.Is(err, folder.ErrNoSymlinks):
-		return "put a copy of what it leads to in its place, or leave it: everything else is synchronised all the same"
+		return "replace the link with a copy of its target, or leave it: everything else still syncs"
 	case noRoom(err):
-		return "free some space; it is tried again by itself"
+		return "free some space; resonate retries automatically"
 	case errors.Is(err, fs.ErrPermission):
-		return "make the directory writable for this user; it is tried again by itself"
+		return "make the directory writable for this user; resonate retries automatically"
 	case errors.Is(err, syscall.EROFS):
-		return "mount the file system writable; it is tried again by itself"
+		return "mount the file system writable; resonate retries automatically"
 	case errors.Is(err, syscall.ENAMETOOLONG), errors.Is(err, syscall.EINVAL), errors.Is(err, syscall.EILSEQ):
-		return "rename it where it was made: the file system here has no such names; until then it is tried again by itself"
+		return "this file system does not allow the name: rename it on the machine that created it"
 	}
-	return "it is tried again by itself"
+	return "resonate retries automatically"
 }

@@ -49,7 +49,7 @@ func TestDiskWithoutSymlinks(t *testing.T) {
 	until(t, "the user is told", func() (told bool) {
 		b.inLoop(func(r *Replica) {
 			p := r.at("link").problem
-			told = p != nil && strings.Contains(p.Cause, "no symbolic links") && strings.Contains(p.Remedy, "a copy")
+			told = p != nil && strings.Contains(p.Cause, "does not support symbolic links") && strings.Contains(p.Remedy, "a copy")
 		})
 		return told
 	})

@@ -60,7 +60,7 @@ func (r *Replica) noteConflict(in *incoming, copyPath string, loser *merkle.Entr
 	if from := in.teller(); from != nil {
 		rec.Peer = from.id
 	}
-	r.log.Info("conflict: both are kept", "path", in.path, "copy", copyPath)
+	r.log.Info("conflict: both versions are kept", "path", in.path, "copy", copyPath)
 	r.journal.Add(rec)
 }
 

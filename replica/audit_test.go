@@ -119,7 +119,7 @@ func TestAuditTellsWhoSaidIt(t *testing.T) {
 	n.wantAudit("mine", nodes, "published file mine by victim", "applied file mine < liar by victim: never made")
 	tell("other", "g", victim, now+2_000_000, n.entry("other").Version.Vector)
 	n.wantAudit("other", nodes, "published file other by victim", "applied file other < liar by victim: never made")
-	if !strings.Contains(n.log.String(), "never made") {
+	if !strings.Contains(n.log.String(), "never created") {
 		t.Error("the log does not tell of versions that the node never made")
 	}
 

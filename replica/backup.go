@@ -15,8 +15,8 @@ import (
 
 // What the user is told of changes that are held after a backup was restored.
 const (
-	oldFolderCause = "the folder seems to be an older copy, and this may come from the copy or be your change"
-	oldStateCause  = "the state of this node is older than its folder: waits to be compared with a peer"
+	oldFolderCause = "the folder seems to be an older copy, so this may be an old version rather than your change"
+	oldStateCause  = "this node's state is older than its folder: waiting to compare the file with a peer's"
 )
 
 // A backupGuard keeps an old copy of the folder, or of the state, from passing for a set of edits. It acts on the
@@ -67,7 +67,7 @@ func (g *backupGuard) detect(meta index.Meta) error {
 		r.log.Warn("the state is older than the folder: was it restored from a backup? Files are compared with a peer's before they are sent")
 	default:
 		g.mismatch = found
-		r.log.Warn("the folder is older than its state: was it restored from a backup? Newer versions are fetched, and what is unclear is held")
+		r.log.Warn("the folder is older than its state: was it restored from a backup? Newer versions are fetched, and unclear differences are held")
 	}
 	if g.mismatch == meta.Mismatch && number == meta.Generation && number != 0 {
 		return nil
@@ -119,7 +119,7 @@ func (g *backupGuard) advance(meta *index.Meta, changes bool) {
 func (g *backupGuard) write(number uint64, meta *index.Meta) bool {
 	err := oldcopy.WriteNow(g.r.root, number, meta.Synced)
 	if err != nil {
-		g.r.log.Debug("the generation of the folder cannot be written", "cause", err)
+		g.r.log.Debug("cannot save the folder's generation", "cause", err)
 	}
 	return err == nil
 }
@@ -292,7 +292,7 @@ func (g *backupGuard) report() {
 	if n > 0 {
 		g.r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(n), Cause: oldFolderCause})
 		g.r.log.Warn("some differences may come from an older copy of the folder: held, not sent to any peer", "paths", n,
-			"remedy", "look with resonate held, then resonate held revert or resonate held approve")
+			"remedy", "review them with resonate held, then run resonate held revert or resonate held approve")
 	}
 }
 

@@ -37,7 +37,7 @@ func (r *Replica) ConflictBase(ctx context.Context, path string, w io.Writer) er
 		return err
 	}
 	if base == nil {
-		return fmt.Errorf("what %s was made of is not known: %w", path, control.ErrNotFound)
+		return fmt.Errorf("the merge base of %s is unknown: %w", path, control.ErrNotFound)
 	}
 	text, err := r.bases.Text(c.Path, base, inMemory)
 	if errors.Is(err, bases.ErrAbsent) {

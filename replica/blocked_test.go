@@ -96,7 +96,7 @@ func TestVersionThatCannotComeInBlocks(t *testing.T) {
 	})
 	connect(a, b)
 	a.write("f", "f")
-	b.isBlocked("cannot be put in place")
+	b.isBlocked("cannot be applied")
 	repaired.Store(true)
 	holds(t, tree{"f": "f"}, a, b)
 	b.isFree()

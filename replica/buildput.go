@@ -55,7 +55,7 @@ func (r *Replica) landBuild(b *build) {
 		err = r.putBuild(b)
 	}
 	if err != nil {
-		r.log.Debug("not put in place as a whole", "path", b.top, "cause", err)
+		r.log.Debug("cannot apply the directory in one step", "path", b.top, "cause", err)
 		r.dismantleBuild(b)
 		r.dissolveBuild(b)
 		return
@@ -141,7 +141,7 @@ func (r *Replica) landBuilt(b *build) {
 		}
 		switch {
 		case w.err != nil:
-			r.log.Debug("not put in place with its directory", "path", in.path, "cause", w.err)
+			r.log.Debug("file was not applied with its directory", "path", in.path, "cause", w.err)
 			if in.alone = true; errors.Is(w.err, transfer.ErrOtherBytes) {
 				in.data = nil
 			}
@@ -229,6 +229,6 @@ func (r *Replica) dismantleBuild(b *build) {
 		}
 	}
 	if err := r.folder.RemoveTree(b.temp); err != nil && !folder.Absent(err) {
-		r.log.Warn("a temporary directory cannot be removed: it goes at the next start", "path", b.temp, "cause", err)
+		r.log.Warn("cannot remove a temporary directory: it will be removed at the next start", "path", b.temp, "cause", err)
 	}
 }

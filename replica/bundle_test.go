@@ -155,7 +155,7 @@ func TestBundleNamesNothingOutside(t *testing.T) {
 	l := newLiar(n, 0x11)
 	l.meet()
 	l.tells(l.directoryOf(tree{"..": "x"}, 0))
-	l.wantEnd("breaks the protocol", "d/..")
+	l.wantEnd("violated the protocol", "d/..")
 }
 
 // TestWaitersSeeABundledFile asks about one file, of which only its directory's state knows.

@@ -70,9 +70,9 @@ func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
 	h.r.look(it.Path, false)
 	p := h.r.at(it.Path)
 	if p.held.local() {
-		return "held: it was made here, and this node only receives", p.is(unpublished)
+		return "held: it was created here, and this node is receive-only", p.is(unpublished)
 	}
-	return "published as a change", p.is(unpublished)
+	return "sent as a change", p.is(unpublished)
 }
 
 // RepairContent fetches the agreed content again for a file that changed although no program wrote to it. The damaged
@@ -81,11 +81,11 @@ func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 	r := h.r
 	rec := r.catalog.Record(it.Path)
 	if rec == nil || !merkle.SameEntry(r.tree.Get(it.Path), it.Entry) || r.at(it.Path).is(unpublished) {
-		return "it changed meanwhile: check again", false
+		return "it changed during the check: check again", false
 	}
 	if it.Content.Root() == it.Entry.Content {
 		r.look(it.Path, true)
-		return "it holds what was agreed by now: recorded anew", true
+		return "it now matches the synced version: record updated", true
 	}
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
@@ -93,14 +93,14 @@ func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 	rec.Distrust()
 	r.touch(it.Path)
 	r.reinstate(it.Path)
-	return h.fromPeers("what is here goes to the history, and what was agreed is fetched again from a peer")
+	return h.fromPeers("the file goes to the history, and the synced version is fetched from a peer")
 }
 
 // RepairRecord records a path again from what is on disk. A synced file that is missing is fetched again.
 func (h checkHost) RepairRecord(it check.Item) (done string, mended bool) {
 	r := h.r
 	if r.at(it.Path).is(unpublished) || len(r.at(it.Path).incoming) > 0 {
-		return "it changed meanwhile: check again", false
+		return "it changed during the check: check again", false
 	}
 	r.dropDisk(it.Path)
 	if it.Entry.Live() && it.Info.Kind == 0 {
@@ -108,7 +108,7 @@ func (h checkHost) RepairRecord(it check.Item) (done string, mended bool) {
 		return h.fromPeers("fetched again from a peer")
 	}
 	r.look(it.Path, false)
-	return "recorded anew", true
+	return "record updated", true
 }
 
 // fromPeers returns the report of a repair that needs a peer, and whether one is connected.

@@ -222,7 +222,7 @@ func (r *Replica) watchStatus() control.Watch {
 		Mode: events(), Directories: w.Watched, Uncovered: w.Uncovered, Overflows: w.Overflows, Cause: w.Cause, Remedy: w.Remedy,
 	}
 	if w.Cause != "" && w.Remedy == "" {
-		out.Remedy = "nothing is to be done: it is compared every few seconds"
+		out.Remedy = "no action is needed: it is polled every few seconds"
 	}
 	if len(w.Uncovered) > 0 {
 		out.Mode = "mixed"
@@ -412,13 +412,13 @@ func (r *Replica) missingFor(w *waiter) error {
 		return errors.New("the folder is still being scanned")
 	case !w.since.IsZero():
 	case !w.looked && (r.scans > 0 || len(r.rescan) > 0):
-		return errors.New("the folder is still being compared with what is known of it")
+		return errors.New("the folder is still being compared with the index")
 	case w.path == "" && r.reread.Len() > 0:
 		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", r.reread.Len())
 	case r.busyAt(unsent|reconcile.Settling, covers):
 		return r.keptHere(covers)
 	case r.uncertain():
-		return errors.New("the disk has failed to write: what was written since is being read again")
+		return errors.New("a disk write failed: recently written files are being read again")
 	case r.busyAt(reconcile.Holding, covers):
 		return errors.New("changes are held: resonate held approve, or resonate held revert")
 	default:
@@ -432,7 +432,7 @@ func (r *Replica) missingFor(w *waiter) error {
 	case len(r.peers) == 0 && (len(r.members) > 0 || r.expectsPeers()):
 		return errors.New("no peer is connected")
 	case len(r.peers) > 0 && !r.anyTakes():
-		return errors.New("no connected peer takes what is changed here: they only send")
+		return errors.New("no connected peer accepts changes: all are send-only")
 	}
 	if err := blockedAt(r, w.path); err != nil {
 		return fmt.Errorf("sync is blocked: %w", err)
@@ -480,7 +480,7 @@ func (r *Replica) keptHere(covers func(string) bool) error {
 	for p := range r.unrest(unsent|reconcile.Settling, covers) {
 		s := r.next(p.path, time.Now())
 		if s.For == reconcile.ForCommand {
-			return fmt.Errorf("%s was changed by a command that runs under a lock: all it changes is sent when it has ended", p.path)
+			return fmt.Errorf("%s was changed by a command under a lock: its changes are sent when it exits", p.path)
 		}
 		return fmt.Errorf("%s: %v", p.path, s)
 	}

@@ -215,7 +215,7 @@ func TestEndWhileCallsComeIn(t *testing.T) {
 	if err := n.end(); err != nil {
 		t.Error(err)
 	}
-	if log := n.log.String(); strings.Contains(log, "the rest is written down at the next start") {
+	if log := n.log.String(); strings.Contains(log, "the remaining state will be saved at the next start") {
 		t.Errorf("it did not end in time:\n%s", log)
 	}
 }

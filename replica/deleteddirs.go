@@ -150,7 +150,7 @@ func (r *Replica) endLinger(dir string) {
 	}
 	r.announceDeletedDir(dir)
 	if err := r.removeLeft(dir); err != nil {
-		r.log.Debug("directory stays", "path", dir, "cause", err)
+		r.log.Debug("directory is kept", "path", dir, "cause", err)
 		r.leaveDir(dir)
 		return
 	}
@@ -229,6 +229,6 @@ func (r *Replica) setHint(dir string) {
 		return
 	}
 	if err := r.root.SetMTime("apply.hint", dir, rec.DirMTime()); err != nil { // a hint: nothing depends on it
-		r.log.Debug("mtime of a directory cannot be set", "path", dir, "cause", err)
+		r.log.Debug("cannot set a directory's modification time", "path", dir, "cause", err)
 	}
 }

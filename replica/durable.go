@@ -25,7 +25,7 @@ const (
 )
 
 // errUnflushed ends the first pass through apply.
-var errUnflushed = errors.New("not on the disk yet")
+var errUnflushed = errors.New("not flushed to disk yet")
 
 // newFlusher returns the flusher of a replica, or nil if the folder is in memory.
 func newFlusher(r *Replica) *flush.Flusher {

@@ -129,7 +129,7 @@ func (r *Replica) makeRoom(keepers []*peer, list []cached) {
 			return
 		}
 	}
-	r.log.Debug("made room", "files", gone, "of", len(list))
+	r.log.Debug("evicted files from the cache", "files", gone, "of", len(list))
 	r.loop.Post(func() {
 		r.proving, r.still = false, false // there may be more
 		if gone == 0 {
@@ -214,7 +214,7 @@ func (r *Replica) prove(p *peer, list []cached) {
 		return nil
 	})
 	if err != nil {
-		r.log.Debug("a peer does not show what it has", "peer", p.id.Short(), "cause", err)
+		r.log.Debug("a peer did not confirm that it has the file", "peer", p.id.Short(), "cause", err)
 	}
 }
 
@@ -252,7 +252,7 @@ func (r *Replica) evictAll(list []cached) (gone int) {
 			continue
 		}
 		if err := evictHidden(r, c.path); err != nil {
-			r.log.Debug("a file stays though there is no room for it", "path", c.path, "cause", err)
+			r.log.Debug("cannot evict a file, although the cache is full", "path", c.path, "cause", err)
 			continue
 		}
 		gone++

@@ -54,7 +54,7 @@ func (p *peer) transmit(m syncproto.Message) {
 // handle takes in one message. An error ends the session.
 func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	if r.peers[p.id] != p {
-		return errors.New("session is over")
+		return errors.New("session is closed")
 	}
 	p.silence = barriers.Silence{}
 	if r.o.Mode == Send && r.turnsAway(p, m) {
@@ -112,7 +112,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	case *syncproto.Bye:
 		return &ByeError{m.Reason}
 	case *syncproto.Unknown:
-		r.log.Debug("message of a kind not known here: skipped", "peer", p.id.Short(), "kind", m.Kind)
+		r.log.Debug("skipped a message of an unknown kind", "peer", p.id.Short(), "kind", m.Kind)
 	default:
 		err = fmt.Errorf("%T out of order", m)
 	}
@@ -213,7 +213,7 @@ func (r *Replica) startDiff(p *peer) {
 
 func (r *Replica) handleLevels(p *peer, m *syncproto.Levels) error {
 	if p.diff == nil {
-		return errors.New("levels that nobody asked for")
+		return errors.New("unrequested tree levels")
 	}
 	found, err := p.diff.Take(r.tree, m)
 	if err != nil {

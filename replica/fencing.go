@@ -277,13 +277,13 @@ func (f *fencer) moveAside(path string) bool {
 	r := f.r
 	beside := ownCopyPath(path, r.self, r.catalog.Stamps.Spend())
 	if err := r.inWritable(path, func() error { return r.root.Move("fence.aside", path, beside) }); err != nil {
-		r.problem(path, "was written under a lock that was lost, and cannot be kept under another name: "+err.Error(), remedyFor(err))
+		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))
 		return false
 	}
 	if editor := r.editor.Load(); editor != nil {
 		(*editor).CutOff(beside)
 	}
-	const cause = "written under a lock that was lost, and another machine has gone on since"
+	const cause = "written under a lost lock, and since changed by another machine"
 	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
 	r.journal.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
 	r.dropDisk(path)

@@ -184,7 +184,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))
 		r.searchContent(in)
 		if in.tries > triesToTell && r.ctx.Err() == nil {
-			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: one that ignores it, as perhaps the one between, does not pass it on")
+			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: a peer that ignores the path does not forward it")
 		}
 	case errors.Is(err, transfer.ErrOtherBytes): // it changed during the announcement: it is fetched, or announced anew
 	case errors.Is(err, transfer.ErrNotBegun): // another peer is asked

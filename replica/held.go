@@ -107,7 +107,7 @@ func (r *Replica) holdBurst(burst []*change, files int, now time.Time) {
 	}
 	r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: heldAsBurst})
 	r.log.Warn("many files were deleted or rewritten at once: held, not sent to any peer",
-		"files", files, "remedy", "look with resonate held, then resonate held approve or resonate held revert")
+		"files", files, "remedy", "review them with resonate held, then run resonate held approve or resonate held revert")
 }
 
 // heldWith counts the held files that belong with the waiting changes. These are the files of a burst that goes on. The
@@ -165,7 +165,7 @@ func (r *Replica) drained(upTo time.Time) bool {
 		ctx, cancel := context.WithTimeout(r.ctx, most)
 		defer cancel()
 		if err := r.watcher.Flush(ctx); err != nil {
-			r.log.Debug("deletions go on without all events", "cause", err)
+			r.log.Debug("evaluating deletions before all events have arrived", "cause", err)
 		}
 		r.loop.Post(func() { r.draining, r.drainedUpTo = false, begun })
 	})
@@ -221,13 +221,13 @@ func (h *heldChange) item(path string) control.Held {
 	item := control.Held{Path: path, Kind: h.kind, Since: h.since}
 	switch h.kind {
 	case heldLocal:
-		item.Cause = "made here, and this node only receives"
+		item.Cause = "created here, and this node is receive-only"
 		item.Remedy = "resonate held revert, or run without -mode receive"
 		if h.awaitsPeer() {
 			item.Cause, item.Remedy = h.cause, "wait for a peer, or resonate held approve"
 		}
 	case heldCopy:
-		item.Cause, item.Remedy = oldFolderCause, "resonate held revert to get what the peers have, or resonate held approve to send it"
+		item.Cause, item.Remedy = oldFolderCause, "run resonate held revert to get the peers' version, or resonate held approve to send this one"
 	case heldLocked:
 		item.Cause, item.Remedy = "being undone: "+h.cause, "wait for a peer that has it"
 		return item
@@ -243,8 +243,8 @@ func (h *heldChange) item(path string) control.Held {
 		item.Remedy = "resonate held approve, or resonate held revert"
 	}
 	if h.reinstated && h.kind != heldSuspect {
-		item.Cause = "being reverted: waits for a peer that has it"
-		item.Remedy = "wait for one, or send what is here with resonate held approve " + path
+		item.Cause = "being reverted: waiting for a peer that has it"
+		item.Remedy = "wait for one, or send the local version with resonate held approve " + path
 	}
 	return item
 }

@@ -22,7 +22,7 @@ import (
 // not count as deleted.
 
 // errIgnoredInTheWay tells that what is ignored here stands where a peer's version is to go.
-var errIgnoredInTheWay = errors.New("what stands here is ignored, and is never replaced")
+var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never replaced")
 
 // ignoredBy returns the rule that matches a path, or the zero Rule, and whether the path is ignored. The rule names its
 // file by the path in the folder, or by the absolute path for the machine's own rules.
@@ -343,12 +343,12 @@ func (r *Replica) removeLeft(dir string) error {
 }
 
 // toldLeft is the problem reported for a directory that stays although it was deleted elsewhere.
-const toldLeft = "deleted elsewhere, but it holds what is ignored, held, or cannot be synchronised, which stays"
+const toldLeft = "deleted on another machine, but kept here because it contains ignored, held or unsyncable files"
 
 // leaveDir notes that a directory stays that was deleted elsewhere.
 func (r *Replica) leaveDir(dir string) {
 	r.paths.mark(dir, leftBehind)
-	r.problem(dir, toldLeft, "remove it when you do not need what is in it; or keep it")
+	r.problem(dir, toldLeft, "remove it if you no longer need its contents")
 }
 
 // findLeft finds the directories that stand here and are not agreed, as an earlier run has left them.

@@ -61,7 +61,7 @@ func (in *incoming) pack() { in.inBatch.parts[in] = partPacked }
 func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 	switch {
 	case m.End == (p.inBatch == nil):
-		return errors.New("a batch in another, or the end of none")
+		return errors.New("nested batch, or end of a batch that was not started")
 	case m.End:
 		p.inBatch.told = true
 		p.inBatch = nil
@@ -160,7 +160,7 @@ func (r *Replica) flushBatch(b *inBatch, now time.Time) {
 	parts := b.packedParts(r)
 	if len(parts) > 0 {
 		if err := r.intendBatch(parts); err != nil {
-			r.log.Debug("if this node is killed now, the rest of a batch comes from a peer", "cause", err)
+			r.log.Debug("cannot log the batch: after a crash, its remainder must be fetched from a peer", "cause", err)
 		}
 	}
 	if r.flusher == nil || len(parts) == 0 {

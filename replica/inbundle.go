@@ -209,7 +209,7 @@ func (r *Replica) writeBundle(w *built, dir *openDir) error {
 		if err == nil && w.written.add(b.paths[i], b.files[i], disk, blocks, b.contents[i]) {
 			continue
 		}
-		r.log.Debug("not put in place with its directory", "path", b.paths[i], "cause", err)
+		r.log.Debug("file was not applied with its directory", "path", b.paths[i], "cause", err)
 		w.unwritten = append(w.unwritten, b.paths[i])
 		if err := r.removeBuilt(temp); err != nil {
 			return err

@@ -29,7 +29,7 @@ func (r *Replica) treePage(q control.TreeQuery) (page control.TreePage, err erro
 		top := r.tree.Get(q.Path)
 		listed := top.Live() || r.tree.HasLive(q.Path) || (q.Deleted && (top != nil || r.tree.Below(q.Path) != merkle.Summary{}))
 		if q.Path != "" && !listed {
-			return page, fmt.Errorf("%s: nothing is agreed there: %w", q.Path, control.ErrNotFound)
+			return page, fmt.Errorf("%s: nothing is synced at that path: %w", q.Path, control.ErrNotFound)
 		}
 		page.Entries = append(page.Entries, r.catalog.Describe(q.Path, top))
 	}

@@ -123,12 +123,12 @@ func TestWhyOfWhatIsNotSynced(t *testing.T) {
 	until(t, "the pipe was noticed", func() bool { return len(a.status().Problems) > 0 })
 	a.remove("d/g")
 	settled(t, a)
-	a.wantWhy("none", "unknown", "nothing is known of that name", false)
-	a.wantWhy("none/at/all", "unknown", "nothing is known", false)
-	a.wantWhy("l/g", "not synced", "l on the way to it is no directory", false)
-	a.wantWhy("f/g", "not synced", "f on the way to it is no directory", false)
+	a.wantWhy("none", "unknown", "is not in the index", false)
+	a.wantWhy("none/at/all", "unknown", "is not in the index", false)
+	a.wantWhy("l/g", "not synced", "l in its path is not a directory", false)
+	a.wantWhy("f/g", "not synced", "f in its path is not a directory", false)
 	a.wantWhy("pipe", "not synced", "sockets, pipes and devices", false)
-	a.wantWhy(folder.MarkerPath, "own", "resonate's own", false)
+	a.wantWhy(folder.MarkerPath, "own", "reserved for resonate", false)
 	a.wantWhy(folder.TmpDir+"/x", "own", "temporary", false)
 	a.wantWhy("d/g", "deleted", "deleted by "+a.replica().Node().Short(), true)
 	for _, p := range []string{"", "../x", "/etc"} {
@@ -146,7 +146,7 @@ func TestWhyOfWhatIsAgreed(t *testing.T) {
 	holds(t, tree{"d/f": "two", "l": "-> d"}, a, b)
 	until(t, "b's root is known", func() bool { return a.status().Peers[0].InSync })
 
-	got := b.wantWhy("d/f", "agreed", "as it was agreed", true)
+	got := b.wantWhy("d/f", "agreed", "matches the synced version", true)
 	self := a.replica().Node().String()
 	e := b.entry("d/f")
 	switch x := got.Agreed; {
@@ -204,7 +204,7 @@ func TestWhyOfWhatIsOnItsWay(t *testing.T) {
 	if in.Kind != "file" || in.Size != 40_000 || in.Hash != content.Content.String() || len(in.From) != 1 || in.Waits == "" {
 		t.Errorf("incoming: got %+v", in)
 	}
-	if p := w.Peers; len(p) == 0 || p[0].Has != "no" || !strings.Contains(p[0].Cause, "on its way here") {
+	if p := w.Peers; len(p) == 0 || p[0].Has != "no" || !strings.Contains(p[0].Cause, "being received") {
 		t.Errorf("peers: got %+v", p)
 	}
 }

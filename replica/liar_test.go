@@ -166,18 +166,18 @@ func TestLiesEndTheSession(t *testing.T) {
 		{"absolute path", announce("/etc/x"), "/etc/x"},
 		{"dot", announce("."), "path"},
 		{"doubled slash", announce("d//x"), "d//x"},
-		{"our state", announce(".resonate"), "resonate's own"},
-		{"in our state", announce(".resonate/marker"), "resonate's own"},
+		{"our state", announce(".resonate"), "reserved for resonate"},
+		{"in our state", announce(".resonate/marker"), "reserved for resonate"},
 		{"path with NUL", func(l *liar) {
 			m := &syncproto.Announcements{List: []syncproto.Announcement{{Seq: 1, Path: "a?b", Entry: l.entry(file("x"))}}}
 			l.raw(bytes.Replace(l.encode(m), []byte("a?b"), []byte("a\x00b"), 1))
 		}, "malformed"},
 		{"asks for what is outside", func(l *liar) { l.send(&syncproto.AskEntries{Paths: []string{"../x"}}) }, "../x"},
 		{"asks for a subtree outside", func(l *liar) { l.send(&syncproto.AskSubtrees{Paths: []string{"d/../.."}}) }, "d/../.."},
-		{"asks for our state", func(l *liar) { l.send(&syncproto.AskSubtrees{Paths: []string{".resonate"}}) }, "resonate's own"},
+		{"asks for our state", func(l *liar) { l.send(&syncproto.AskSubtrees{Paths: []string{".resonate"}}) }, "reserved for resonate"},
 		{"offers what is outside", func(l *liar) { l.send(&syncproto.Offer{Path: "../x", Name: merkle.Hash{1}}) }, "../x"},
-		{"offers our state", func(l *liar) { l.send(&syncproto.Offer{Path: ".resonate/key", Name: merkle.Hash{1}}) }, "resonate's own"},
-		{"levels that nobody asked for", func(l *liar) { l.send(&syncproto.Levels{List: []merkle.Level{{Place: merkle.Place{Dir: "never"}}}}) }, "breaks the protocol"},
+		{"offers our state", func(l *liar) { l.send(&syncproto.Offer{Path: ".resonate/key", Name: merkle.Hash{1}}) }, "reserved for resonate"},
+		{"unrequested tree levels", func(l *liar) { l.send(&syncproto.Levels{List: []merkle.Level{{Place: merkle.Place{Dir: "never"}}}}) }, "violated the protocol"},
 		{"another hello", func(l *liar) { l.send(&syncproto.Hello{Protocol: 1, Node: l.id}) }, "out of order"},
 		{"another accept", func(l *liar) { l.send(&syncproto.Accept{}) }, "out of order"},
 		{"garbage", func(l *liar) { l.raw([]byte("\x05garbage that is no frame")) }, "malformed"},
@@ -287,17 +287,17 @@ func TestHandshakeRefusals(t *testing.T) {
 		want []string
 	}{
 		{"another protocol", func(l *liar) { h := l.hello(); h.Protocol = 9; l.send(h) }, []string{"protocol 9", "same version"}},
-		{"another node's ID", func(l *liar) { h := l.hello(); h.Node[0]++; l.send(h) }, []string{"hello of another node"}},
+		{"another node's ID", func(l *liar) { h := l.hello(); h.Node[0]++; l.send(h) }, []string{"does not match the peer's key"}},
 		{"another shared folder", func(l *liar) {
 			h := l.hello()
 			h.Folder[0]++
 			h.Shared, h.SharedAt = true, 1
 			l.send(h)
 		}, []string{"another folder", "-fresh"}},
-		{"no hello", func(l *liar) { l.send(&syncproto.Ack{Seqs: []uint64{1}}) }, []string{"breaks the protocol", "hello"}},
+		{"no hello", func(l *liar) { l.send(&syncproto.Ack{Seqs: []uint64{1}}) }, []string{"violated the protocol", "hello"}},
 		{"garbage", func(l *liar) {
 			l.raw([]byte("GET / HTTP/1.1\r\nHost: a-host-with-a-name\r\nAccept: */*\r\nUser-Agent: something\r\n\r\n"))
-		}, []string{"breaks the protocol"}},
+		}, []string{"violated the protocol"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -471,7 +471,7 @@ func TestUnknownMessagesAreSkipped(t *testing.T) {
 	if got := n.tree()["f"]; got != "x" {
 		t.Errorf("f: got %q, want x", got)
 	}
-	if !strings.Contains(n.log.String(), "kind not known here") {
+	if !strings.Contains(n.log.String(), "of an unknown kind") {
 		t.Error("the unknown message is not told in the log")
 	}
 }

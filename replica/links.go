@@ -276,7 +276,7 @@ func (r *Replica) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 	for path := range r.linked[e.Link] {
 		linked, err := r.linkWith(in, e, path)
 		if errors.Is(err, errNoLink) {
-			r.log.Debug("hard link cannot be made", "path", in.path, "to", path, "cause", err)
+			r.log.Debug("cannot create hard link", "path", in.path, "to", path, "cause", err)
 			return false, nil
 		}
 		if linked || err != nil {

@@ -106,11 +106,11 @@ func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
 		})
 	}
 	if err != nil {
-		r.log.Debug("a new name is not undone", "path", from, "name", to, "cause", err)
+		r.log.Debug("cannot undo a rename", "path", from, "name", to, "cause", err)
 		r.giveChanges(found)
 		return
 	}
-	r.log.Warn("renamed here while somebody else holds a lock on it: undone", "path", from, "name", to, "cause", permits.LockedBy(b), "remedy", permits.Remedy)
+	r.log.Warn("renamed here while another node holds a lock on it: undone", "path", from, "name", to, "cause", permits.LockedBy(b), "remedy", permits.Remedy)
 	rec := journal.RecordOf(from, mine)
 	rec.Kind, rec.Peer, rec.Cause = audit.Conflict, merkle.NodeID{}, permits.LockedBy(b)
 	r.journal.Add(rec)
@@ -143,14 +143,14 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 			err = r.inWritable(c.path, func() error { return r.root.Move("aside.move", c.path, rec.Other) })
 		}
 		if err != nil {
-			r.problem(c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be kept under another name: "+err.Error(), permits.Remedy)
+			r.problem(c.path, "not sent to any peer: "+permits.LockedBy(b)+"; and it cannot be saved as a conflict copy: "+err.Error(), permits.Remedy)
 			return false
 		}
 		c = &change{path: c.path}
 	}
 	r.paths.setChange(c.path, nil)
 	r.keepBack(c, heldLocked, now).cause = permits.LockedBy(b)
-	r.log.Warn("changed here while somebody else holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.Remedy)
+	r.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.Remedy)
 	r.journal.Add(rec)
 	r.reinstate(c.path)
 	if rec.Other != "" {

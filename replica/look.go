@@ -163,7 +163,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.foundFile(path, info, scan)
 	default:
 		r.foundMissing(path, scan)
-		r.problem(path, "sockets, pipes and devices are not synchronised", "remove it, or leave it here: everything else is synchronised all the same")
+		r.problem(path, "sockets, pipes and devices are not synced", "remove it, or leave it: everything else still syncs")
 	}
 }
 

@@ -170,7 +170,7 @@ func TestRefusedFolders(t *testing.T) {
 		name, dir string
 		want      []string
 	}{
-		{"in use", a.dir, []string{a.dir, "in use by another resonate", "end that one first"}},
+		{"in use", a.dir, []string{a.dir, "in use by another resonate", "stop that one first"}},
 		{"inside a synced folder", a.path("sub/deep"), []string{a.path("sub/deep"), "inside the synced folder " + a.dir, "move it out"}},
 		{"the state of a synced folder", a.path(folder.StateDir), []string{"belongs to resonate itself"}},
 		{"the state of a node", filepath.Join(a.o.StateHome, "resonate", a.replica().Node().String()), []string{"belongs to resonate itself"}},

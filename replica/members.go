@@ -38,9 +38,9 @@ type ForgottenError struct {
 
 func (e *ForgottenError) Error() string {
 	if e.Self {
-		return "this node was forgotten by " + e.By + ": what changes here stays here; to take part again, end it, start it with -fresh, and join anew"
+		return "this node was forgotten by " + e.By + ": local changes are no longer synced; to rejoin, stop the daemon and join again with -fresh"
 	}
-	return "node " + e.Node + " was forgotten by " + e.By + ": to come back, it is to start with -fresh and to join anew"
+	return "node " + e.Node + " was forgotten by " + e.By + ": to rejoin, it must join again with -fresh"
 }
 
 // Is makes it an sshconn.ErrForgotten where it is the other node.
@@ -122,7 +122,7 @@ func (r *Replica) saveMembers() {
 	err := r.file.Save(r.cluster)
 	switch {
 	case err != nil:
-		r.problem(folder.StateDir, "the members cannot be written down: "+err.Error(), "free space on the disk of "+r.folder.State)
+		r.problem(folder.StateDir, "cannot save the member list: "+err.Error(), "free space on the disk of "+r.folder.State)
 	case r.unsaved:
 		r.problem(folder.StateDir, "", "")
 		r.tellForgotten()
@@ -134,7 +134,7 @@ func (r *Replica) saveMembers() {
 func (r *Replica) tellForgotten() {
 	var e *ForgottenError
 	if errors.As(forgottenIn(r.cluster, members.ID(r.self)), &e) {
-		r.problem(folder.StateDir, "this node was forgotten by "+e.By+": what changes here stays here", "to take part again, end the daemon, start it with -fresh, and join anew")
+		r.problem(folder.StateDir, "this node was forgotten by "+e.By+": local changes are no longer synced", "to rejoin, stop the daemon and join again with -fresh")
 	}
 }
 
@@ -210,8 +210,8 @@ func (r *Replica) handleMembers(p *peer, m *syncproto.Members) error {
 		return err
 	}
 	if err != nil { // there are too many: the peers can do nothing about that
-		r.problem(folder.StateDir, fmt.Sprintf("not all that peer %s tells of members could be taken: %v", p.id.Short(), err),
-			"forget members that are gone (resonate peers forget), or begin anew with fewer")
+		r.problem(folder.StateDir, fmt.Sprintf("cannot accept all membership changes from peer %s: %v", p.id.Short(), err),
+			"forget unused members (resonate peers forget), or start again with fewer")
 	}
 	r.membersChanged()
 	return nil
@@ -224,6 +224,6 @@ func (r *Replica) admit(p *peer) {
 		return
 	}
 	if _, err := r.cluster.Admit(key, members.FitName(p.name), time.Now()); err != nil {
-		r.log.Warn("peer cannot be made a member", "peer", p.id.Short(), "cause", err)
+		r.log.Warn("cannot add the peer as a member", "peer", p.id.Short(), "cause", err)
 	}
 }

@@ -55,7 +55,7 @@ func TestForgottenOnAFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if told := a.problemAt(folder.StateDir); !strings.Contains(told, "members cannot be written") {
+	if told := a.problemAt(folder.StateDir); !strings.Contains(told, "cannot save the member list") {
 		t.Errorf("the user is told %q", told)
 	}
 	a.inLoop(func(r *Replica) { r.file.Path = path })

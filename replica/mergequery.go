@@ -35,7 +35,7 @@ func querySender(r *Replica, p *peer, h *syncproto.Hello) func(*syncproto.MergeQ
 func askAuthors(r *Replica, in *incoming, f *reconcile.Facts) {
 	now := time.Now()
 	if in.question == nil {
-		r.log.Debug("cannot be merged here: the authors are asked", "path", in.path)
+		r.log.Debug("cannot merge here: asking the nodes that changed the file", "path", in.path)
 		in.question = r.inquiries.Begin(in.path, f.Place.Agreed, in.theirs, now)
 	}
 	r.inquiries.Ask(in.question)

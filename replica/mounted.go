@@ -25,7 +25,7 @@ import (
 var ErrHeld = errors.New("another node holds the lock")
 
 // ErrCutOff is what Hold returns if no majority can be reached and the change must not be made without a lock.
-var ErrCutOff = errors.New("no majority of those who vote on locks can be reached")
+var ErrCutOff = errors.New("no majority of the voters is reachable")
 
 // A Hold is the right to change some paths, with the newest version of them in the folder.
 type Hold struct {

@@ -368,7 +368,7 @@ func (r *Replica) forgetOwnWrites(path string) {
 
 // notDoneAsOne tells why an operation is not done as one; it is then done in parts, which tell what is in their way.
 func (r *Replica) notDoneAsOne(op *operation, cause error) bool {
-	r.log.Debug("not done as one", "from", op.from, "to", op.to, "cause", cause)
+	r.log.Debug("not applied as one operation", "from", op.from, "to", op.to, "cause", cause)
 	return false
 }
 

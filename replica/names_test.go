@@ -146,7 +146,7 @@ func TestRefusedNames(t *testing.T) {
 			holds(t, tree{"refused?": "content"}, a, c)
 			eventually(t, "it is told", func() string {
 				for _, problem := range b.status().Problems {
-					if problem.Path == "refused?" && strings.Contains(problem.Remedy, "rename it where it was made") {
+					if problem.Path == "refused?" && strings.Contains(problem.Remedy, "rename it on the machine that created it") {
 						return ""
 					}
 				}

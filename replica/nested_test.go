@@ -42,7 +42,7 @@ func TestFolderAroundASyncedOne(t *testing.T) {
 			t.Errorf("the refusal left %s: %v", n.path(folder.StateDir), err)
 		}
 	}
-	refused(out, "holds the synced folder in:", "/in/ in "+out.path(rule), "resonate forget-folder "+in.dir)
+	refused(out, "contains the synced folder in:", "/in/ in "+out.path(rule), "resonate forget-folder "+in.dir)
 	out.write(rule, "/in/\n/other/\n")
 	out.write("f", "f")
 	out.start()

@@ -45,7 +45,7 @@ func (r *Replica) loadPins() (err error) {
 }
 
 // ErrElsewhere is what Fetch returns if no node that has the file can be reached.
-var ErrElsewhere = errors.New("its content is on other machines, none of which can be reached")
+var ErrElsewhere = errors.New("its content is only on machines that are unreachable")
 
 // peerPatience is how long a program waits for a peer with the file to connect.
 const peerPatience = 2 * time.Second
@@ -109,7 +109,7 @@ func (r *Replica) tendDemands(now time.Time) {
 			r.endDemand(path, fmt.Errorf("download %s: %w", path, queue[0].noRoom))
 		case len(r.peers) == 0 && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToTell:
 			has := r.holders(path)
-			r.log.Warn("a program cannot read a file whose content is not here: connect a machine that has it", "path", path, "machines", has)
+			r.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "machines", has)
 			r.endDemand(path, fmt.Errorf("%s: %w: %s", path, ErrElsewhere, has))
 		case len(r.peers) == 0:
 			r.loop.WakeIn(peerPatience - now.Sub(d.since))
@@ -190,7 +190,7 @@ func (r *Replica) holders(path string) string {
 		}
 	}
 	if len(names) == 0 {
-		return "none that is known"
+		return "none known"
 	}
 	return strings.Join(names, ", ")
 }

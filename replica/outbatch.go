@@ -37,7 +37,7 @@ func (r *Replica) noteBatches() {
 		text = fmt.Appendf(text, "%x %d %q\n", id, s.Kind, s.Path)
 	}
 	if err := os.WriteFile(filepath.Join(r.folder.State, batchesFile), text, 0o600); err != nil {
-		r.log.Debug("it cannot be written down what gathers under locks", "cause", err)
+		r.log.Debug("cannot save the list of changes made under locks", "cause", err)
 	}
 }
 

@@ -45,7 +45,7 @@ func (r *Replica) patch(in *incoming, j *transfer.Job) {
 		})
 		r.loop.Post(func() {
 			if err != nil {
-				r.log.Info("a patch has not ended as planned", "path", j.Path, "cause", err)
+				r.log.Info("a patch did not complete normally", "path", j.Path, "cause", err)
 			}
 			r.temps.RemoveOrRetry("patch.fetched", j.Temp)
 			in.fetching = false

@@ -89,7 +89,7 @@ func (r *Replica) loadPause() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read whether this node is paused: %w", err)
+		return fmt.Errorf("read the pause state: %w", err)
 	}
 	written := time.Now()
 	if info, err := os.Stat(r.pauseName()); err == nil {
@@ -131,7 +131,7 @@ func (r *Replica) pause(length time.Duration, now time.Time) error {
 		r.loop.WakeIn(length)
 	}
 	if err := durable.ReplaceFile(r.pauseName(), []byte(p.String())); err != nil {
-		return fmt.Errorf("write down that this node is paused: %w", err)
+		return fmt.Errorf("save the pause state: %w", err)
 	}
 	r.paused = &p
 	r.journal.Emit(control.Event{Kind: control.EventPaused, Until: p.forUser().Until})
@@ -160,7 +160,7 @@ func (r *Replica) Resume(ctx context.Context) (was bool, err error) {
 // resumeAll ends a pause: peers are let in again.
 func (r *Replica) resumeAll() error {
 	if err := os.Remove(r.pauseName()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("take back that this node is paused: %w", err)
+		return fmt.Errorf("clear the pause state: %w", err)
 	}
 	r.pauseEnded()
 	r.log.Info("resumed")
@@ -183,7 +183,7 @@ func (r *Replica) endPause(now time.Time) {
 		r.loop.WakeIn(r.paused.until.Sub(now))
 	default:
 		if err := r.resumeAll(); err != nil {
-			r.log.Warn("the pause is over, and could not be taken back for the next start", "cause", err)
+			r.log.Warn("the pause has expired, but its saved state could not be cleared", "cause", err)
 			r.pauseEnded()
 		}
 	}

@@ -117,7 +117,7 @@ func (p *peer) checkClock(log *slog.Logger, now time.Time) {
 	case !changed:
 		return
 	case ahead == 0:
-		log.Info("the clocks agree again", "peer", p.id.Short(), "name", p.name)
+		log.Info("the peer's clock matches this machine's again", "peer", p.id.Short(), "name", p.name)
 	default:
 		log.Warn("a peer's clock differs from this machine's: correct the one that is wrong",
 			"peer", p.id.Short(), "name", p.name, "ahead", ahead.Round(time.Second))
@@ -126,7 +126,7 @@ func (p *peer) checkClock(log *slog.Logger, now time.Time) {
 }
 
 // errRetry ends a session that is to be tried again at once.
-var errRetry = errors.New("folder is just being shared with another node: try again")
+var errRetry = errors.New("the folder is being shared with another node right now: try again")
 
 // Serve keeps the folder in step with the node at the other end of link until the session ends or ctx does. It returns
 // why the peer must be refused, or nil where the session simply ended.
@@ -204,7 +204,7 @@ type protocolError struct {
 }
 
 func (e *protocolError) Error() string {
-	return fmt.Sprintf("peer %s breaks the protocol: %v", e.peer, e.err)
+	return fmt.Sprintf("peer %s violated the protocol: %v", e.peer, e.err)
 }
 func (e *protocolError) Unwrap() error { return e.err }
 
@@ -269,7 +269,7 @@ func (r *Replica) shakeHands(ctx context.Context, p *peer) (_ *syncproto.Hello, 
 	timer := time.AfterFunc(handshakeTime, func() { p.conn.Close() })
 	defer func() {
 		if !timer.Stop() && err != nil {
-			err = fmt.Errorf("peer %s does not greet within %v: %w", p.id.Short(), handshakeTime, err)
+			err = fmt.Errorf("peer %s sent no greeting within %v: %w", p.id.Short(), handshakeTime, err)
 		}
 	}()
 	var mine *syncproto.Hello
@@ -315,7 +315,7 @@ func malformed(err error) bool {
 // A ByeError is what a peer said when it left.
 type ByeError struct{ Reason string }
 
-func (e *ByeError) Error() string { return "peer says: " + e.Reason }
+func (e *ByeError) Error() string { return "peer reports: " + e.Reason }
 
 func sayBye(m syncproto.Message, wanted string) error {
 	if bye, ok := m.(*syncproto.Bye); ok {
@@ -344,9 +344,9 @@ func (r *Replica) hello(p *peer) *syncproto.Hello {
 func (r *Replica) checkHello(p *peer, h *syncproto.Hello) error {
 	switch {
 	case h.Protocol != syncproto.Protocol:
-		return fmt.Errorf("peer %s speaks protocol %d, this node %d: bring both to the same version of resonate", p.id.Short(), h.Protocol, syncproto.Protocol)
+		return fmt.Errorf("peer %s uses protocol %d, and this node %d: install the same version of resonate on both", p.id.Short(), h.Protocol, syncproto.Protocol)
 	case h.Node != p.id:
-		return &protocolError{p.id.Short(), errors.New("hello of another node than its key's")}
+		return &protocolError{p.id.Short(), errors.New("the node ID in the greeting does not match the peer's key")}
 	case h.Node == r.self && h.Instance == r.boot:
 		return errors.New("peer is this node itself: remove that -peer")
 	case h.Node == r.self:
@@ -395,8 +395,8 @@ func (r *Replica) proposeFolder(p *peer, mine, theirs *syncproto.Hello) (reconci
 	case syncproto.FolderID(f.ID) != mine.Folder || f.Shared != mine.Shared:
 		return id, errRetry // it changed since the hello
 	case !ok:
-		return id, fmt.Errorf("peer %s shares another folder (ID %.8x, here %.8x): two folders that were each shared before are never mixed; "+
-			"name the right -peer, or start one of the two with -fresh in an empty directory", p.id.Short(), other.ID, f.ID)
+		return id, fmt.Errorf("peer %s shares another folder (ID %.8x, here %.8x): two folders that were already shared "+
+			"cannot be merged; name the right -peer, or start one of the two with -fresh in an empty directory", p.id.Short(), other.ID, f.ID)
 	case f.Shared && f.ID == id:
 		return id, nil
 	case r.adopting != nil:
@@ -414,7 +414,7 @@ func (r *Replica) adoptFolder(id reconcile.FolderID) error {
 	}
 	before, changed := *f, f.ID != id
 	if changed && f.Shared {
-		r.log.Warn("this folder was shared under another ID only just now: it becomes one with the peer's", "before", fmt.Sprintf("%x", f.ID), "now", fmt.Sprintf("%x", id))
+		r.log.Warn("this folder was only just shared under another ID: merging it with the peer's", "before", fmt.Sprintf("%x", f.ID), "now", fmt.Sprintf("%x", id))
 	}
 	f.ID, f.Shared, f.Since = id, true, time.Now()
 	if err := r.folder.WriteMarker(); err != nil {

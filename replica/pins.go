@@ -30,7 +30,7 @@ func (r *Replica) Pin(ctx context.Context, paths []string) (int, error) {
 func (r *Replica) Unpin(ctx context.Context, paths []string) (int, error) {
 	return r.changePins(ctx, paths, false, func(path string) error {
 		if !r.pins.Has(path) && r.pins.Covers(path) {
-			return fmt.Errorf("%s is pinned with a directory above it: unpin that: %w", path, control.ErrBadArgument)
+			return fmt.Errorf("%s is pinned through a parent directory: unpin that: %w", path, control.ErrBadArgument)
 		}
 		return nil
 	})
@@ -40,7 +40,7 @@ func (r *Replica) Unpin(ctx context.Context, paths []string) (int, error) {
 func (r *Replica) changePins(ctx context.Context, paths []string, pinned bool, check func(string) error) (n int, err error) {
 	doErr := r.loop.Do(ctx, func() {
 		if !r.o.Lazy {
-			err = fmt.Errorf("everything is on this disk, as the daemon runs without -lazy: %w", control.ErrBadArgument)
+			err = fmt.Errorf("all files are already on this disk, because the daemon runs without -lazy: %w", control.ErrBadArgument)
 			return
 		}
 		for _, path := range paths {

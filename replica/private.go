@@ -46,6 +46,6 @@ func (r *Replica) tellOurs(s *control.Status) (problems []control.Problem) {
 
 // What the user is told of a synced folder in this one.
 const (
-	ownFolder       = "a synced folder of its own: what is in it is not synced with this one"
-	ownFolderRemedy = "have it ignored here; or, to have it synced with this folder alone: resonate forget-folder "
+	ownFolder       = "a separate synced folder: its contents are not synced with this one"
+	ownFolderRemedy = "ignore it here; or, to sync it as part of this folder: resonate forget-folder "
 )

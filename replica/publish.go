@@ -249,7 +249,7 @@ func (r *Replica) author() (reconcile.Author, error) {
 // it with its operation instead.
 func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if err := r.root.At("publish"); err != nil {
-		r.problem(c.path, "cannot be published: "+err.Error(), "it is tried again")
+		r.problem(c.path, "cannot be published: "+err.Error(), "resonate retries automatically")
 		r.paths.setChange(c.path, c)
 		r.loop.WakeIn(time.Second)
 		return

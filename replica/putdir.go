@@ -282,7 +282,7 @@ func (r *Replica) passGroup(path string, e *merkle.Entry) {
 		err = r.root.Chmod("apply.group", path, info.Mode|folder.SetGroup)
 	}
 	if err != nil {
-		r.tellPartly(cmp.Or(dir, "."), "what is put here is not of its group: "+err.Error(), "make this user a member of the group")
+		r.tellPartly(cmp.Or(dir, "."), "new files cannot get this directory's group: "+err.Error(), "make this user a member of the group")
 		return
 	}
 	if rec := r.catalog.Record(path); rec != nil && rec.Inode == info.Inode && info.Kind == beneath.Dir {

@@ -281,7 +281,7 @@ func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 		return err
 	})
 	if err != nil { // it is there already, or cannot be: the bytes are kept all the same
-		r.log.Warn("conflict copy cannot be made: it is kept in the history", "path", p.copyPath, "cause", err)
+		r.log.Warn("cannot create a conflict copy: the version is kept in the history", "path", p.copyPath, "cause", err)
 		r.temps.ArchiveOrRetry(temp, p.in.path)
 		return
 	}

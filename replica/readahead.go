@@ -29,7 +29,7 @@ type Coming struct {
 }
 
 // errNotComing tells that the rest of a file will not come: it was changed, renamed or deleted, or no peer has it.
-var errNotComing = errors.New("the file is not being fetched any more")
+var errNotComing = errors.New("the file is no longer being downloaded")
 
 // FetchAhead begins to fetch the agreed content of a path, and returns as soon as it is known what is to come. It
 // returns nil if the file is here, is short, or cannot be had any more. The caller closes the Coming.

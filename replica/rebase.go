@@ -359,7 +359,7 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 	case errors.Is(err, errChangedHere): // what was found there comes as a change of its own
 		r.endRebase(c.path)
 	default:
-		r.log.Warn("what was merged cannot be put in place: both versions are kept", "path", c.path, "cause", err)
+		r.log.Warn("cannot write the merged file: both versions are kept", "path", c.path, "cause", err)
 		r.endRebase(c.path)
 		if c.cause == reconcile.Meeting {
 			r.endMeeting(c)
@@ -448,7 +448,7 @@ func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) 
 	}
 	dressed := reconcile.Rebase(mine, v, &attrs, by)
 	if err := r.put(&putting{in: &incoming{path: b.c.path, theirs: dressed}, entry: dressed, metadata: true}); err != nil {
-		r.log.Warn("a change of metadata alone is lost", "path", b.c.path, "cause", err)
+		r.log.Warn("cannot apply a metadata-only change: it is dropped", "path", b.c.path, "cause", err)
 		return e, nil
 	}
 	return dressed, nil
@@ -470,6 +470,6 @@ func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Au
 		r.log.Info("merged with a peer's change", "path", path)
 	case reconcile.Beside: // noteConflict has told
 	default:
-		r.log.Info("a peer's change was seen to", "path", path, "policy", r.o.Policy.String())
+		r.log.Info("handled a peer's concurrent change", "path", path, "policy", r.o.Policy.String())
 	}
 }

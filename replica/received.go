@@ -74,7 +74,7 @@ func (w *Received) readInto(f *os.File, content io.Reader) (err error) {
 // open opens the file again.
 func (w *Received) open() (*os.File, error) {
 	if w.temp == "" {
-		return nil, errors.New("the content was in place for a moment, and was changed there: put it again")
+		return nil, errors.New("the file was changed locally right after it was written: upload it again")
 	}
 	_ = w.r.root.Chmod("put.open", w.temp, 0o600) // it may be dressed already as one that cannot be opened
 	return w.r.root.Reopen("put.open", w.temp)

@@ -18,7 +18,7 @@ import (
 // local file goes to the history, so nothing is lost. A path stays held if the newer version says nothing new about it.
 
 // errOnlyReceives tells that what is held here cannot be published.
-var errOnlyReceives = errors.New("this node only receives, and publishes nothing: undo it with resonate held revert, or run without -mode receive")
+var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or run without -mode receive")
 
 // rests tells whether a held change stays as it is until the user has it undone: nobody waits for that.
 func (h *heldChange) rests() bool { return h != nil && h.kind == heldLocal && !h.reinstated }
@@ -45,7 +45,7 @@ func (r *Replica) holdLocal(c *change) bool {
 	if h == nil {
 		h = r.keepBack(c, heldLocal, time.Now())
 		r.tellHeld(c.path)
-		r.log.Debug("changed here, and held: this node only receives", "path", c.path)
+		r.log.Debug("local change is held: this node is receive-only", "path", c.path)
 	}
 	h.note(c)
 	r.resume(c.path) // a peer's version that waits goes in over it
@@ -128,7 +128,7 @@ func (r *Replica) dismiss(path string) bool {
 		return r.temps.Archive(path, path)
 	})
 	if folder.IgnoreMissing(err) != nil {
-		r.log.Warn("what is held here stays", "path", path, "cause", err)
+		r.log.Warn("the held local change is kept", "path", path, "cause", err)
 		return false
 	}
 	r.paths.setHeld(path, nil)

@@ -89,10 +89,10 @@ func TestReceiverHoldsWhatIsDoneHere(t *testing.T) {
 		t.Errorf("at the peer: %s", d)
 	}
 	h := b.status().Held[0]
-	if h.Cause != "made here, and this node only receives" || !strings.Contains(h.Remedy, "resonate held revert") || !strings.Contains(h.Remedy, "-mode receive") {
+	if h.Cause != "created here, and this node is receive-only" || !strings.Contains(h.Remedy, "resonate held revert") || !strings.Contains(h.Remedy, "-mode receive") {
 		t.Errorf("held: got %+v, want cause and remedy", h)
 	}
-	if _, err := b.replica().Approve(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "only receives") {
+	if _, err := b.replica().Approve(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "receive-only") {
 		t.Errorf("approve: got %v, want that it is refused", err)
 	}
 

@@ -122,7 +122,7 @@ func (r *Replica) loadRecords() error {
 	if err != nil {
 		return err
 	}
-	r.log.Error("the index is damaged: what cannot be read of it is dropped and found again by a scan; nothing is deleted",
+	r.log.Error("the index is damaged: unreadable entries are dropped and scanned again; no files are deleted",
 		"values", len(flaws), "first", cause)
 	r.catalog.Clear()
 	return r.readIndex()
@@ -214,7 +214,7 @@ func (h catalogHost) Committed(err error, group []index.Change) { h.r.synced(err
 func (h catalogHost) BeforeIndex(meta *index.Meta, changed bool) error {
 	r := h.r
 	if err := r.journal.Write(); err != nil {
-		r.log.Debug("the audit is not written before the index", "cause", err)
+		r.log.Debug("cannot write the audit log before the index", "cause", err)
 	}
 	r.backups.advance(meta, changed)
 	return r.syncFolder()

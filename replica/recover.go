@@ -145,7 +145,7 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		r.recoverEntry(i, info)
 	case info.Kind == 0 && before.Kind == merkle.Dir && i.Temp == "": // gone to make way for what did not come
 		if err := r.remakeDir(i.Path, before, mine); err != nil { // it is found to be gone, then
-			r.log.Debug("directory cannot be made again", "path", i.Path, "cause", err)
+			r.log.Debug("cannot recreate a directory", "path", i.Path, "cause", err)
 		}
 		return nil
 	case info.Kind == 0 && before.Kind != 0 && i.Entry.Kind == merkle.Dir:

@@ -109,7 +109,7 @@ func TestDiskThatKeptAll(t *testing.T) {
 		a.inLoop(func(r *Replica) { done = failed.Load() && r.paths.count(inDoubt) == 0 && !r.doubts.unsynced })
 		return done
 	})
-	if inodeOf(t, a.path("long")) != before || strings.Contains(a.log.String(), "has lost") {
+	if inodeOf(t, a.path("long")) != before || strings.Contains(a.log.String(), "the disk lost") {
 		t.Error("what is there was taken for lost")
 	}
 }

@@ -257,7 +257,7 @@ func (r *Replica) refitAt(path string) {
 	}
 	tried.put = true
 	r.paths.setAttempts(path, tried)
-	r.log.Debug("put in again: not all was as agreed", "path", path)
+	r.log.Debug("applying the file again: it did not match the synced version", "path", path)
 	r.fetchFirst(path, nil)
 }
 
@@ -276,7 +276,7 @@ func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
 	if linked && err == nil {
 		return
 	}
-	r.log.Debug("hard link cannot be made", "path", path, "to", first, "cause", err)
+	r.log.Debug("cannot create hard link", "path", path, "to", first, "cause", err)
 	if errors.Is(err, errNoLink) && !folder.Absent(err) {
 		r.tryAgain(path, e, maxAttempts)
 		return

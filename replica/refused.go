@@ -32,32 +32,32 @@ func (r *Replica) tellRefused(path string, d index.Disk) {
 	}
 	switch {
 	case d.Refused == "" && d.Kind != merkle.Dir && beneath.Far(d.MTime):
-		r.tellPartly(path, "its date is before 1678, or after 2261: other machines have it cut to that", "give it another date, with touch, or leave it: the date here stays")
+		r.tellPartly(path, "its modification time is before 1678 or after 2261: other machines get the nearest time in that range", "set another time with touch, or leave it: the time on this machine is kept")
 		return
 	case d.Refused == "":
 		r.paths.setRefusal(path, nil)
 		return
 	}
 	var names []string
-	remedy := "move the folder to a file system that has extended attributes and ACLs, or leave it: they are kept, and sent on"
+	remedy := "move the folder to a file system with extended attributes and ACLs, or leave it: peers still receive them"
 	for _, name := range refusedNames(d) {
 		switch name {
 		case folder.RefusedOwner:
 			name = "its owner"
-			remedy = "make the user and the group known on this machine, or leave it: the owner is kept, and sent on"
+			remedy = "create the user and the group on this machine, or leave it: peers still receive the owner"
 		case beneath.XattrCapability:
-			remedy = "run resonate as root with -keep-owner, or leave it: they are kept, and sent on"
+			remedy = "run resonate as root with -keep-owner, or leave it: peers still receive them"
 		}
 		names = append(names, name)
 	}
-	r.tellPartly(path, "cannot have here: "+strings.Join(names, ", "), remedy)
+	r.tellPartly(path, "cannot be set on this machine: "+strings.Join(names, ", "), remedy)
 }
 
 // tellOver tells of extended attributes that are too large to be synchronised.
 func (r *Replica) tellOver(path string, over []string) {
 	if len(over) > 0 {
-		cause := fmt.Sprintf("more than %d KiB of extended attributes: not synchronised are %s", beneath.MaxXattrs>>10, strings.Join(over, ", "))
-		r.tellPartly(path, cause, "remove some of them, or leave it: the file itself is synchronised")
+		cause := fmt.Sprintf("more than %d KiB of extended attributes; not synced: %s", beneath.MaxXattrs>>10, strings.Join(over, ", "))
+		r.tellPartly(path, cause, "remove some of them, or leave it: the file itself is synced")
 	}
 }
 
@@ -67,15 +67,15 @@ func (r *Replica) tellPartly(path, cause, remedy string) {
 		return
 	}
 	r.paths.setRefusal(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
-	r.log.Warn("cannot be synchronised in all", "path", path, "cause", cause, "remedy", remedy)
+	r.log.Warn("only partly synced", "path", path, "cause", cause, "remedy", remedy)
 }
 
 // tellOtherDevice reports a directory that lies on another device than the folder. Renames cannot cross devices, and
 // the same inode number may occur on both.
 func (r *Replica) tellOtherDevice(path string) {
 	if mounted, err := r.root.IsMount(path); err == nil && !mounted {
-		r.problem(path, "a subvolume of its own (btrfs), and what is in that is not synchronised", "share it as a folder of its own, or copy it to a plain directory")
+		r.problem(path, "a separate btrfs subvolume: its contents are not synced", "share it as a separate folder, or copy it to a plain directory")
 		return
 	}
-	r.problem(path, "another file system is mounted here, and what is in that is not synchronised", "share it as a folder of its own, or unmount it")
+	r.problem(path, "another file system is mounted here: its contents are not synced", "share it as a separate folder, or unmount it")
 }

@@ -230,7 +230,7 @@ func (t *taken) exchangeVia() (bool, error) {
 		err = errors.Join(err, t.step(t.from, t.to))
 	}
 	if back := t.step(t.via, t.from); back != nil {
-		t.r.log.Warn("an exchange of two names has failed halfway: rename the temporary name back", "path", t.from, "temporary", t.via, "cause", back)
+		t.r.log.Warn("swapping two names failed halfway: rename the temporary file back", "path", t.from, "temporary", t.via, "cause", back)
 	}
 	return true, err
 }

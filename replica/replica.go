@@ -358,7 +358,7 @@ func (r *Replica) end(clean bool) error {
 	case err := <-done:
 		return err
 	case <-time.After(cmp.Or(r.o.EndTime, endTime)):
-		r.log.Warn("the disk is busy: the rest is written down at the next start")
+		r.log.Warn("the disk is busy: the remaining state will be saved at the next start")
 		r.abandoned = true
 		go func() { // ends with the disk's work, or the process
 			<-done
@@ -406,5 +406,5 @@ func (r *Replica) problem(path, cause, remedy string) {
 		return
 	}
 	r.paths.setProblem(path, &control.Problem{Path: path, Cause: cause, Remedy: remedy, Since: time.Now()})
-	r.log.Warn("cannot be synchronised", "path", path, "cause", cause, "remedy", remedy)
+	r.log.Warn("cannot be synced", "path", path, "cause", cause, "remedy", remedy)
 }

@@ -179,7 +179,7 @@ func TestResolveMerged(t *testing.T) {
 	}
 	old := c
 	old.Mine = &control.ConflictVersion{Path: "f", Hash: c.Copies[0].Hash}
-	if _, err := b.replica().ResolveMerged(t.Context(), old, strings.NewReader("merged")); err == nil || !strings.Contains(err.Error(), "changed meanwhile") {
+	if _, err := b.replica().ResolveMerged(t.Context(), old, strings.NewReader("merged")); err == nil || !strings.Contains(err.Error(), "changed in the meantime") {
 		t.Errorf("made of something else: got %v, want that it has changed", err)
 	}
 	holds(t, tree{"other": "o", "f": "b's", copied: "a's"}, a, b)

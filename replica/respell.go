@@ -37,7 +37,7 @@ func (r *Replica) respelled(i index.Intent) bool {
 	}
 	if info, err := r.root.Lstat(i.Temp); err == nil && info.Inode == i.Disk.Inode {
 		if err := r.root.Move("recover.respell", i.Temp, i.Path); err != nil {
-			r.log.Warn("a move cannot be ended", "from", i.From, "to", i.Path, "cause", err)
+			r.log.Warn("cannot complete a move", "from", i.From, "to", i.Path, "cause", err)
 		}
 	}
 	return true

@@ -108,7 +108,7 @@ func (h historyHost) unsent(covers func(string) bool) (out []history.Unsent) {
 // ReadAudit implements history.Host.
 func (h historyHost) ReadAudit(each func(audit.Item) error) (audit.Verdict, error) {
 	if err := h.r.journal.Write(); err != nil {
-		return audit.Verdict{}, fmt.Errorf("write the audit, which shows the versions in their order: %w", err)
+		return audit.Verdict{}, fmt.Errorf("write the audit log, which orders the versions: %w", err)
 	}
 	return audit.Read(journal.Dir(h.r.folder.State), each)
 }
@@ -176,7 +176,7 @@ func (r *Replica) swapBack(temp, p string) error {
 	case err == nil && info.Kind == beneath.Dir:
 		return fmt.Errorf("%s is a directory now: move it away first", p)
 	case errors.As(err, &other):
-		return fmt.Errorf("%s and %s are one name on this disk: move %s away first", other.Asked, other.Found, other.Found)
+		return fmt.Errorf("%s and %s are the same name on this file system: move %s away first", other.Asked, other.Found, other.Found)
 	}
 	if err := r.root.Exchange("restore.exchange", temp, p); err != nil {
 		return err

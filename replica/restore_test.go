@@ -114,7 +114,7 @@ func TestRestoreNeverTakesAnOlderVersion(t *testing.T) {
 	}
 	w.restore()
 	holds(t, tree{}, a, b)
-	b.cannotRestore("d", "here or at any peer", "d/f")
+	b.cannotRestore("d", "here or on any peer", "d/f")
 	holds(t, tree{"d/g": "g"}, a, b)
 }
 
@@ -162,7 +162,7 @@ func TestRestoreLongNamesWithoutNotes(t *testing.T) {
 		t.Fatalf("notes: got %q, want one", notes)
 	}
 	b.write(folder.KeptPath(lost, time.Now()), "lost")
-	b.cannotRestore("d", "long name is not known", "d/"+folder.KeptName(lost[2:]))
+	b.cannotRestore("d", "long name is unknown", "d/"+folder.KeptName(lost[2:]))
 	holds(t, base, a, b)
 	b.restores(lost, time.Time{})
 	if err := b.replica().folder.TrimHistory(t.Context(), time.Now().Add(time.Hour), time.Minute, 0); err != nil {
@@ -272,7 +272,7 @@ func TestHistoryIsNotSharedWhereItIsPrivate(t *testing.T) {
 	if want := []string{"before-the-audit", "open"}; !slices.Equal(got, want) {
 		t.Errorf("listed: got %q, want %q", got, want)
 	}
-	a.cannotRestore("secret", "not kept", "secret")
+	a.cannotRestore("secret", "not in the history", "secret")
 }
 
 func TestReceiveOnlyNodeSharesOnlyWhatWasSynced(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 // batch.
 
 // ErrWithheld tells that a command runs at the path, and that all changes there may still be undone with it.
-var ErrWithheld = fmt.Errorf("a command runs there with -rollback: %w", control.ErrNotSynced)
+var ErrWithheld = fmt.Errorf("a command with -rollback is running there: %w", control.ErrNotSynced)
 
 // A ScriptChange is one of several that a script makes together.
 type ScriptChange struct {
@@ -68,7 +68,7 @@ func (r *Replica) PutTogether(ctx context.Context, changes []*ScriptChange) ([]c
 		err = ErrLockLost
 	}
 	if err != nil {
-		return nil, fmt.Errorf("all stands on this node, but not yet on more than half of those that keep the locks, so it may lose: %w: %w",
+		return nil, fmt.Errorf("the files are stored on this node, but not yet on a majority of the voters, so they may be superseded: %w: %w",
 			control.ErrTimeout, err)
 	}
 	return versions, nil
@@ -93,7 +93,7 @@ func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange) (
 		select {
 		case <-time.After(awaitStep):
 		case <-ctx.Done():
-			return nil, nil, fmt.Errorf("nothing was put: %w: %w: %w", later, control.ErrTimeout, context.Cause(ctx))
+			return nil, nil, fmt.Errorf("nothing was written: %w: %w: %w", later, control.ErrTimeout, context.Cause(ctx))
 		}
 	}
 }
@@ -248,7 +248,7 @@ func (r *Replica) putRest(work []*ScriptChange, cause error) error {
 	}
 	// The cause is not wrapped: it may say that something is to be tried again, and that would begin anew with what is
 	// half in place.
-	return fmt.Errorf("not all is in place yet, and the node goes on with it: %w: %v", control.ErrTimeout, cause)
+	return fmt.Errorf("some files are not written yet; the node continues to write them: %w: %v", control.ErrTimeout, cause)
 }
 
 // takeAway takes back one change: the old file returns to its path.
@@ -289,7 +289,7 @@ func (r *Replica) keptWithInode(path string, inode uint64) (file string, err err
 		return nil
 	})
 	if err == nil && file == "" {
-		err = fmt.Errorf("%s: what stood there is not in the history", path)
+		err = fmt.Errorf("%s: the replaced file is not in the history", path)
 	}
 	return file, err
 }

@@ -65,7 +65,7 @@ func (r *Replica) PutReceived(ctx context.Context, w *Received, q control.FilePu
 		return v, false, r.tooLate(ctx, q.Path, token, err)
 	}
 	if err := r.reachMost(ctx, q.Path, token, w.told); err != nil {
-		return v, false, fmt.Errorf("%s: it stands on this node, but not yet on more than half of those that keep the locks, so it may lose: %w: %w",
+		return v, false, fmt.Errorf("%s: it is stored on this node, but not yet on a majority of the voters, so it may be superseded: %w: %w",
 			q.Path, control.ErrTimeout, err)
 	}
 	return w.version, created, nil
@@ -116,21 +116,21 @@ func (r *Replica) tooLate(ctx context.Context, path string, token locking.Token,
 	case errors.Is(reachErr, ErrLockLost):
 		return reachErr
 	}
-	return fmt.Errorf("%s: nothing was put: what is there is not yet on more than half of the nodes that keep the locks, so it may lose: %w: %w",
+	return fmt.Errorf("%s: nothing was written: the current version is not yet on a majority of the voters, so it may be superseded: %w: %w",
 		path, control.ErrTimeout, reachErr)
 }
 
 // ScriptPath checks a path that a script names, for a file or a lock. PutReceived takes only paths that pass.
 func ScriptPath(path string) error {
 	if folder.IsOurs(path) {
-		return fmt.Errorf("%s is resonate's own: %w", path, control.ErrBadArgument)
+		return fmt.Errorf("%s is reserved for resonate: %w", path, control.ErrBadArgument)
 	}
 	return cmp.Or(catalog.CheckPath(path), noFolder(path))
 }
 
 func noFolder(path string) error {
 	if path == "" {
-		return fmt.Errorf("want a path below the folder: %w", control.ErrBadArgument)
+		return fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func (r *Replica) areMost(heard []merkle.NodeID) error {
 		}
 	}
 	if !isMost(n, all) {
-		return fmt.Errorf("%d of %d nodes that keep the locks say what they know of the folder: %w", n, all, control.ErrNoMajority)
+		return fmt.Errorf("only %d of %d voters reported their state of the folder: %w", n, all, control.ErrNoMajority)
 	}
 	return nil
 }
@@ -248,7 +248,7 @@ func (r *Replica) putWhenFree(ctx context.Context, w *Received, q control.FilePu
 		select {
 		case <-time.After(awaitStep):
 		case <-ctx.Done():
-			return false, fmt.Errorf("%s: nothing was put: %w: %w: %w", q.Path, later, control.ErrTimeout, context.Cause(ctx))
+			return false, fmt.Errorf("%s: nothing was written: %w: %w: %w", q.Path, later, control.ErrTimeout, context.Cause(ctx))
 		}
 	}
 }
@@ -265,7 +265,7 @@ func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
 	}
 	for dir, _ := merkle.SplitPath(q.Path); dir != ""; dir, _ = merkle.SplitPath(dir) {
 		if e := r.tree.Get(dir); e.Live() && !e.IsDir() {
-			return nil, fmt.Errorf("%s is a %s, and no directory: %w", dir, e.Kind, control.ErrNotAFile)
+			return nil, fmt.Errorf("%s is a %s, not a directory: %w", dir, e.Kind, control.ErrNotAFile)
 		}
 	}
 	mine := r.tree.Get(q.Path)
@@ -274,7 +274,7 @@ func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
 	}
 	if r.catalog.CurrentDisk(q.Path).Kind == 0 {
 		if o := r.obstacle(q.Path); o != nil {
-			return nil, fmt.Errorf("%s cannot be on this disk as it is spelled: %w", q.Path, control.ErrNotSynced)
+			return nil, fmt.Errorf("this file system does not allow the name %s: %w", q.Path, control.ErrNotSynced)
 		}
 	}
 	if now := r.versionOf(mine); !q.Wants(now) {
@@ -308,7 +308,7 @@ func (r *Replica) awaitRest(path string) error {
 		return laterError{s.String()}
 	}
 	if r.carrier(path) != nil {
-		return laterError{"a version is on its way in with its directory"}
+		return laterError{"another version is arriving with its directory"}
 	}
 	return nil
 }
@@ -427,22 +427,22 @@ func (r *Replica) putFailed(in *incoming, err error) error {
 	var wait waitError
 	switch {
 	case errors.As(err, &wait):
-		return laterError{"something else happens at " + wait.path}
+		return laterError{"another operation is in progress at " + wait.path}
 	case errors.Is(err, errChangedHere):
 		return laterError{"it was changed here just now"}
 	case errors.Is(err, errBusy):
 		if in.busy.IsZero() {
 			in.busy = time.Now()
 		}
-		return laterError{"somebody has it open for writing"}
+		return laterError{"a program has it open for writing"}
 	case errors.Is(err, errIgnoredInTheWay):
-		return fmt.Errorf("%s: something that is ignored here is in the way: %w", in.path, control.ErrNotSynced)
+		return fmt.Errorf("%s: an ignored file is in the way: %w", in.path, control.ErrNotSynced)
 	case folder.Absent(err): // a directory went from under it
 		dir, _ := merkle.SplitPath(in.path)
 		r.look(dir, false)
-		return laterError{"its directory has just gone"}
+		return laterError{"its directory was just removed"}
 	case errors.Is(err, fs.ErrExist):
-		return laterError{"something stands there just now"}
+		return laterError{"a file was just created there"}
 	}
 	return fmt.Errorf("put %s: %w", in.path, ofScript(err))
 }

@@ -131,7 +131,7 @@ func TestSenderTakesNothing(t *testing.T) {
 		t.Errorf("at the sender: %s", d)
 	}
 	w, err := a.replica().Why(t.Context(), "edited")
-	if err != nil || w.State != "agreed" || len(w.Peers) != 1 || w.Peers[0].Has != "no" || !strings.Contains(w.Peers[0].Cause, "only sends") {
+	if err != nil || w.State != "agreed" || len(w.Peers) != 1 || w.Peers[0].Has != "no" || !strings.Contains(w.Peers[0].Cause, "send-only") {
 		t.Errorf("why: got %+v, %v, want agreed here, and the peer's to be another", w, err)
 	}
 }
@@ -177,7 +177,7 @@ func TestPeersOfASenderDoNotWaitForIt(t *testing.T) {
 	a.start()
 	connect(a, b)
 	eventually(t, "b has it", func() string { return b.tree().diff(tree{"f": "f", "g": "g"}) })
-	b.waitsInVain("", "they only send")
+	b.waitsInVain("", "all are send-only")
 	connect(b, c)
 	until(t, "b and c are connected", func() bool { return len(c.status().Peers) == 1 })
 	if err := b.wait("", patience); err != nil {

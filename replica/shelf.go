@@ -45,15 +45,15 @@ func (s *shelving) init() {
 // the file system behaves well.
 func (r *Replica) learnNames() {
 	if err := r.root.TryLeases("lease.probe", folder.TmpDir); err != nil {
-		r.log.Debug("it cannot be found out whether leases are granted here", "dir", r.root.Name(), "cause", err)
+		r.log.Debug("cannot determine whether this file system supports leases", "dir", r.root.Name(), "cause", err)
 	}
 	folds, err := r.root.FoldsNames("shelf.probe", folder.TmpDir)
 	if err != nil {
-		r.log.Warn("it cannot be found out how names are taken here", "dir", r.root.Name(), "cause", err)
+		r.log.Warn("cannot determine how this file system compares names", "dir", r.root.Name(), "cause", err)
 	}
 	if r.folds = folds; folds {
 		r.root.ExactNames(folder.StateDir)
-		r.log.Info("this file system takes names for one that differ in case or in their form of Unicode", "dir", r.root.Name())
+		r.log.Info("this file system ignores case or Unicode normalization in names", "dir", r.root.Name())
 	}
 	for _, name := range []string{"a:b", "a\x01", "a.", "\u00e9", "\xff", strings.Repeat("n", 255)} {
 		r.refuses = r.refuses || r.refusal(name) != nil
@@ -153,7 +153,7 @@ func (r *Replica) doubtName(path string) (news bool) {
 }
 
 // errOtherwise tells that a name is not kept as it was given.
-var errOtherwise = errors.New("it would be spelled otherwise")
+var errOtherwise = errors.New("the file system would change its spelling")
 
 // An obstacle is why a path cannot be on this disk.
 type obstacle struct {
@@ -255,16 +255,16 @@ func (r *Replica) putOnShelf(in *incoming, content merkle.Hash) error {
 func onShelf(content merkle.Hash) string { return path.Join(folder.ShelfDir, content.String()) }
 
 // shelvedRemedy is what a user can do about what is shelved.
-const shelvedRemedy = "rename it, or leave it: it is kept, and sent on"
+const shelvedRemedy = "rename it, or leave it: peers still receive it"
 
 // tellShelved reports to the user the topmost path that this disk cannot store.
 func (r *Replica) tellShelved(at string, o *obstacle) {
 	if at != o.path {
 		r.paths.setRefusal(at, nil)
 	}
-	cause := fmt.Sprintf("not here: %s and %s are one name on this disk", o.path, o.twin)
+	cause := fmt.Sprintf("not stored here: %s and %s are the same name on this file system", o.path, o.twin)
 	if o.twin == "" {
-		cause = "not here: this disk has no such name: " + o.err.Error()
+		cause = "not stored here: this file system does not allow the name: " + o.err.Error()
 	}
 	r.tellPartly(o.path, cause, shelvedRemedy)
 }
@@ -272,9 +272,9 @@ func (r *Replica) tellShelved(at string, o *obstacle) {
 // whyShelved returns why a path cannot be here.
 func (r *Replica) whyShelved(path string) string {
 	if o := r.obstacle(path); o != nil && o.twin != "" {
-		return fmt.Sprintf("%s and %s are one name on this disk", o.path, o.twin)
+		return fmt.Sprintf("%s and %s are the same name on this file system", o.path, o.twin)
 	}
-	return "this disk has no such name"
+	return "this file system does not allow the name"
 }
 
 // unshelve notes that a path is not shelved any more: it is on disk now, or deleted.

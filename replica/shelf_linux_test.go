@@ -183,7 +183,7 @@ func TestTwinGivesWay(t *testing.T) {
 				return err != nil || len(left) == 0
 			})
 			if row.name == "deleted elsewhere" {
-				if _, err := b.replica().Restore(t.Context(), here, time.Time{}); err == nil || !strings.Contains(err.Error(), "one name on this disk") {
+				if _, err := b.replica().Restore(t.Context(), here, time.Time{}); err == nil || !strings.Contains(err.Error(), "the same name on this file system") {
 					t.Errorf("restore over the twin: %v, want that it is refused", err)
 				}
 				holds(t, want, a, b)

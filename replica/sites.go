@@ -193,7 +193,7 @@ func (r *Replica) placePeer(p *peer) {
 		return
 	}
 	p.indirect = indirect
-	r.log.Debug("what is new goes another way", "peer", p.id.Short(), "site", p.site, "through others", indirect)
+	r.log.Debug("the route for changes to a site has changed", "peer", p.id.Short(), "site", p.site, "through others", indirect)
 	if indirect {
 		return
 	}
@@ -268,7 +268,7 @@ type detouring struct {
 }
 
 // errDetour tells that a content is to come from a nearer peer than those that have announced it.
-var errDetour = fmt.Errorf("a nearer peer is to have it first: %w", waitError{})
+var errDetour = fmt.Errorf("waiting for a closer peer to get it first: %w", waitError{})
 
 // takesDetour tells whether the fetch of in waits for a nearer peer, because only indirect peers have announced it.
 func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {

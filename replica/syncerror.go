@@ -102,7 +102,7 @@ func (r *Replica) readDoubted() {
 	if !d.reading {
 		return
 	}
-	r.log.Info("the disk has failed to write: what was written since it last did is read again", "files", len(list))
+	r.log.Info("a disk write failed: files written since the last successful flush are read again", "files", len(list))
 	r.loop.Go(func() {
 		for _, it := range list {
 			if r.ctx.Err() != nil {
@@ -169,7 +169,7 @@ func (r *Replica) judgeDoubt(it *doubt) {
 		r.catalog.CommitLater()
 		return
 	}
-	r.log.Error("the disk has lost what was written to a file: what was agreed goes in again", "path", it.Path)
+	r.log.Error("the disk lost data written to a file: the synced version is applied again", "path", it.Path)
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
 	h := r.keepBack(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, heldSuspect, time.Now())

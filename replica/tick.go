@@ -38,7 +38,7 @@ func (r *Replica) learnTick() {
 		}
 	}
 	if err != nil {
-		r.log.Debug("it cannot be found out how exact times are here", "dir", r.root.Name(), "cause", err)
+		r.log.Debug("cannot determine this file system's timestamp precision", "dir", r.root.Name(), "cause", err)
 	}
 	r.temps.RemoveOrRetry("tick.remove", name)
 }

@@ -118,10 +118,10 @@ func (r *Replica) checkMarker() bool {
 		return true
 	case r.ctx.Err() != nil:
 	case errors.Is(err, folder.ErrOthersFolder):
-		r.stop(&stopError{fmt.Sprintf("folder %s was begun anew, with -fresh, while this daemon ran: it is another node's now. Start again", r.root.Name()), err})
+		r.stop(&stopError{fmt.Sprintf("folder %s was reset with -fresh while this daemon was running, and now belongs to another node. Restart the daemon", r.root.Name()), err})
 	default:
-		r.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder emptied or replaced? "+
-			"Nothing was taken for a deletion. Put it back, and start again", r.root.Name(), err), err})
+		r.stop(&stopError{fmt.Sprintf("folder %s: its marker is gone (%v): was a disk unmounted, or the folder "+
+			"emptied or replaced? No deletions were sent. Restore the folder, and restart the daemon", r.root.Name(), err), err})
 	}
 	return false
 }

@@ -40,7 +40,7 @@ func (r *Replica) notePuts(changes ...*ScriptChange) (answered func()) {
 	}
 	note := filepath.Join(r.folder.State, putsDir, rand.Text())
 	if err := errors.Join(os.MkdirAll(filepath.Dir(note), 0o700), os.WriteFile(note, text, 0o600)); err != nil {
-		r.log.Debug("if this node is killed now, a put may come back as a conflict copy", "cause", err)
+		r.log.Debug("cannot log an upload: after a crash it may reappear as a conflict copy", "cause", err)
 	}
 	return func() {
 		if r.ctx.Err() == nil { // else the end of this node has cut the request short

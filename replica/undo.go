@@ -13,7 +13,7 @@ import (
 // path prevents that, the error names it.
 func (r *Replica) HoldUndoable(ctx context.Context, id locking.RequestID, s locking.Scope) error {
 	if r.o.Lazy {
-		return errors.New("nothing can be undone where some files are elsewhere: this node runs with -lazy")
+		return errors.New("rollback is unavailable on a node that runs with -lazy")
 	}
 	if err := r.rollback.Begin(ctx, id, s); err != nil {
 		return err

@@ -23,7 +23,7 @@ func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 	r.paths.mark(job.path, unsteady)
 	r.loop.WakeIn(wait)
 	if h.rests+1 >= restsToTell {
-		r.problem(job.path, "it is written to all the time, and changes while it is read", "nothing is to be done: it is sent when it was read whole")
+		r.problem(job.path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
 	}
 	return true
 }

@@ -21,7 +21,7 @@ import (
 // Why implements control.Daemon.
 func (r *Replica) Why(ctx context.Context, path string) (w control.Why, err error) {
 	if path == "" {
-		return w, fmt.Errorf("want a path below the folder: %w", control.ErrBadArgument)
+		return w, fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
 	}
 	if err := catalog.CheckPath(path); err != nil {
 		return w, err
@@ -52,15 +52,15 @@ func (r *Replica) why(path string, now time.Time) control.Why {
 	next := r.next(path, now)
 	w.Next = next.String()
 	if in := r.carrier(path); in != nil {
-		w.Incoming = append(w.Incoming, r.pendingOf(in.bundle.version(path), "it comes with its directory"))
+		w.Incoming = append(w.Incoming, r.pendingOf(in.bundle.version(path), "it arrives with its directory"))
 	}
 	for i, in := range r.at(path).incoming {
 		waits := w.Next
 		switch {
 		case i > 0:
-			waits = "an earlier version of the same path goes first"
+			waits = "an earlier version of the same path is applied first"
 		case next.Left&unsent != 0:
-			waits = "a change made here is published first"
+			waits = "a local change is sent first"
 		}
 		w.Incoming = append(w.Incoming, r.pendingOf(in, waits))
 	}
@@ -103,15 +103,15 @@ func (r *Replica) judge(w *control.Why, e *merkle.Entry, found beneath.Info, lef
 	say := func(state, cause, remedy string) { w.State, w.Cause, w.Remedy = state, cause, remedy }
 	switch {
 	case folder.IsOurs(w.Path) && strings.HasPrefix(w.Path, folder.TmpDir+"/"):
-		say("own", "a temporary file of resonate's own, which is never synced", "")
+		say("own", "one of resonate's temporary files, which are never synced", "")
 	case folder.IsOurs(w.Path):
-		say("own", "resonate's own: nothing below "+folder.StateDir+" is ever synced", "")
+		say("own", "reserved for resonate: nothing below "+folder.StateDir+" is ever synced", "")
 	case r.rules.IsPrivate(w.Path):
-		say("own", "resonate's own keys, state or settings, or another user's: never synced", "")
+		say("own", "resonate's keys, state or settings, of this or another user: never synced", "")
 	case r.rules.Synced(w.Path) != "":
 		say("ignored", r.rules.Synced(w.Path)+" is "+ownFolder, ownFolderRemedy+r.rules.Synced(w.Path))
 	case w.Ignored != "":
-		say("ignored", "ignored by the rule "+w.Ignored, "change the rule to have it synced")
+		say("ignored", "ignored by the rule "+w.Ignored, "change the rule to sync it")
 	case w.Held != nil:
 		say("held", w.Held.Cause, w.Held.Remedy)
 	case r.isShelved(w.Path):
@@ -123,13 +123,13 @@ func (r *Replica) judge(w *control.Why, e *merkle.Entry, found beneath.Info, lef
 	case left&arriving != 0:
 		say("incoming", "a peer has another version: "+w.Next, "")
 	case r.isElsewhere(w.Path):
-		say("elsewhere", "its content is on other machines, and comes when it is read in the mount", "resonate pin has it here always")
+		say("elsewhere", "it is not downloaded: it is fetched when it is read in the mount", "to keep it downloaded: resonate pin")
 	case !e.Live():
 		r.judgeNothing(w, e, found, say)
 	case !sameSeen(w.Recorded, w.Found):
-		say("changed", "what is on disk is not what was recorded: it will be noticed soon", "if it is not: resonate check -repair")
+		say("changed", "the file on disk differs from the index: the change will be detected soon", "if it is not: resonate check -repair")
 	default:
-		say("agreed", "on disk as it was agreed", "")
+		say("agreed", "the file on disk matches the synced version", "")
 	}
 }
 
@@ -140,19 +140,19 @@ func (r *Replica) judgeNothing(w *control.Why, e *merkle.Entry, found beneath.In
 	case found.Kind == beneath.Other:
 		say("not synced", "sockets, pipes and devices are not synced", "")
 	case found.Kind != 0 && !r.scanned:
-		say("unknown", "it is there, and was not reached yet: the folder is being scanned", "ask again in a while")
+		say("unknown", "it exists, but the folder scan has not reached it yet", "try again later")
 	case found.Kind != 0 && r.at(w.Path).is(lingering):
-		say("incoming", "deleted by a peer; it goes when nothing is left in it", "")
+		say("incoming", "deleted by a peer; it is removed when it is empty", "")
 	case found.Kind != 0:
-		say("unknown", "it is there, and was not noticed yet", "ask again in a moment; if that does not help: resonate check -repair")
+		say("unknown", "it exists, but has not been detected yet", "try again in a moment; if that does not help: resonate check -repair")
 	case w.FoundFail != "":
 		say("not synced", w.FoundFail, makeReadable)
 	case e != nil:
-		say("deleted", "deleted by "+strings.TrimSpace(e.Version.Author.Short()+" "+w.Agreed.Author.Name), "see what is kept of it: resonate history")
+		say("deleted", "deleted by "+strings.TrimSpace(e.Version.Author.Short()+" "+w.Agreed.Author.Name), "list its earlier versions, here and on the peers, with: resonate history")
 	case link != "":
-		say("not synced", link+" on the way to it is no directory: what a symlink leads to is not part of the folder", "")
+		say("not synced", link+" in its path is not a directory: the target of a symlink is not part of the folder", "")
 	default:
-		say("unknown", "nothing is there, and nothing is known of that name", "")
+		say("unknown", "it does not exist, and is not in the index", "")
 	}
 }
 
@@ -264,9 +264,9 @@ func (r *Replica) whoHas(path string, e *merkle.Entry) []control.PeerHas {
 		if r.peers[n] != nil || n == r.self {
 			continue
 		}
-		h := control.PeerHas{ID: n.String(), Has: "not known", Cause: "not connected; when last heard of, it had not seen this version"}
+		h := control.PeerHas{ID: n.String(), Has: "not known", Cause: "not connected; at last contact it had not seen this version"}
 		if r.members[n].Covers(e.Version.Vector) {
-			h.Cause = "not connected; when last heard of, it had seen this version, or a later one"
+			h.Cause = "not connected; at last contact it had seen this version, or a later one"
 		}
 		out = append(out, h)
 	}
@@ -285,25 +285,25 @@ func (r *Replica) peerHas(p *peer, path string, e *merkle.Entry) (has, cause str
 	}
 	switch {
 	case announced:
-		return "no", "it has another version, which is on its way here"
+		return "no", "it has another version, which is being received"
 	case r.lazy[p.id]:
-		return "not known", "it has the content of what was read there"
+		return "not known", "it runs with -lazy, and has only the files that were read there"
 	case !r.compares(p):
 		return "no", "one of the two is a witness, which has no files"
 	case p.root == r.tree.Root().State:
-		return "yes", "its tree and this one are equal"
+		return "yes", "its tree equals this node's"
 	case slices.Contains(p.untaken.paths, path):
-		return "no", "it has another version, which is not taken here: this node only sends"
+		return "no", "it has another version, which is not applied: this node is send-only"
 	case p.theirs[path] == e.Hash():
-		return "yes", "it has told so"
+		return "yes", "it has reported this version"
 	case p.deaf:
-		return "not known", "it only sends, and takes nothing"
+		return "not known", "it is send-only, and applies no changes"
 	case slices.ContainsFunc(p.out, about), p.withFiles[dir] && e.FitsBundle():
-		return "no", "it has not been told yet"
+		return "no", "the change has not been sent to it yet"
 	case told:
-		return "not known", "it was told, and has not answered yet"
+		return "not known", "the change was sent, and is not acknowledged yet"
 	case p.equal:
-		return "yes", "it was told, and has answered; or the trees were equal and this path has not changed since"
+		return "yes", "it has acknowledged the change, or the trees were equal and this path has not changed since"
 	}
 	return "not known", "the trees are still being compared"
 }

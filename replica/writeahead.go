@@ -123,10 +123,10 @@ func (r *Replica) undoPuts(intents []index.Intent) []index.Intent {
 		if r.isUntoldPut(i, intents[:n], intents[n+1:]) {
 			err := r.undoPut(i)
 			if err == nil {
-				r.log.Info("taken back, as this node was killed before anybody knew of it", "path", i.Path, "by", "a script")
+				r.log.Info("undid an upload that no peer had received before this node was killed", "path", i.Path, "by", "a script")
 				continue
 			}
-			r.log.Debug("what a script has put stays", "path", i.Path, "cause", err)
+			r.log.Debug("a script's upload is kept", "path", i.Path, "cause", err)
 		}
 		left = append(left, i)
 	}

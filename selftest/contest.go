@@ -104,7 +104,7 @@ func (t *Tester) compete(ctx context.Context, worker int, p *prize) error {
 	case broken&TwoHolders != 0:
 		t.found(broken, "%s was granted to worker %d, token %v, while worker %d held it", p.on, worker, l.Token, other)
 	case broken != 0:
-		t.found(broken, "%s was granted with token %v, which is not above one before", p.on, l.Token)
+		t.found(broken, "%s was granted with token %v, which is not higher than an earlier one", p.on, l.Token)
 	}
 	err = pause(ctx, contestHold)
 	p.leave(worker, time.Now())

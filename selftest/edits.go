@@ -48,12 +48,12 @@ func content(name string, edits int) []byte {
 // makeFiles makes the directory and the files that will be edited, and waits until the peers have them.
 func (t *Tester) makeFiles(ctx context.Context) error {
 	if err := os.Mkdir(t.onDisk(""), 0o755); err != nil {
-		return fmt.Errorf("make the directory to test in: %w", err)
+		return fmt.Errorf("create the test directory: %w", err)
 	}
 	for i := range editedFiles {
 		name := fileName(i)
 		if err := os.WriteFile(t.onDisk(name), content(name, 0), 0o644); err != nil {
-			return fmt.Errorf("make a file to test with: %w", err)
+			return fmt.Errorf("create a test file: %w", err)
 		}
 	}
 	if err := t.ignored(ctx); err != nil {
@@ -71,7 +71,7 @@ func (t *Tester) makeFiles(ctx context.Context) error {
 func (t *Tester) ignored(ctx context.Context) error {
 	w, err := t.c.Daemon.Why(ctx, t.name)
 	if err == nil && w.State == "ignored" {
-		err = fmt.Errorf("%s, in which is tested, is ignored by the rule %s: add the rule !%s*/", t.name, w.Ignored, DirPrefix)
+		err = fmt.Errorf("the test directory %s is ignored by the rule %s: add the rule !%s*/", t.name, w.Ignored, DirPrefix)
 	}
 	return err
 }
@@ -84,7 +84,7 @@ func (t *Tester) edits(ctx context.Context, end time.Time) (Latency, error) {
 		name := fileName(i % editedFiles)
 		began, err := t.edit(name, i/editedFiles%2 == 0)
 		if err != nil {
-			return Latency{}, fmt.Errorf("edit a file to test with: %w", err)
+			return Latency{}, fmt.Errorf("edit a test file: %w", err)
 		}
 		arrived, err := t.arrives(ctx, name)
 		switch {
@@ -139,7 +139,7 @@ func (t *Tester) arrives(ctx context.Context, name string) (bool, error) {
 			return true, nil
 		}
 		if time.Now().After(late) {
-			t.found(NotArrived, "an edit of %s was not everywhere in %v: %s", t.path(name), editPatience, lacking)
+			t.found(NotArrived, "an edit of %s did not reach all peers within %v: %s", t.path(name), editPatience, lacking)
 			return false, nil
 		}
 		select {
@@ -153,7 +153,7 @@ func (t *Tester) arrives(ctx context.Context, name string) (bool, error) {
 // lacking says why some connected peer lacks the version of a file with the given size. It returns "" if all have it.
 func (t *Tester) lacking(w control.Why, size int64) string {
 	if w.Agreed == nil || w.Agreed.Kind != "file" || w.Agreed.Size != size {
-		return strings.TrimSpace("it is not let out here: " + w.Cause)
+		return strings.TrimSpace("this node has not sent it: " + w.Cause)
 	}
 	count := 0
 	for _, p := range w.Peers {

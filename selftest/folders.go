@@ -52,7 +52,7 @@ func (t *Tester) compareFile(ctx context.Context, name string) error {
 		return nil
 	}
 	if want := content(name, t.made[name]); !bytes.Equal(got, want) {
-		t.found(OtherFiles, "%s holds %d bytes, not the %d that were written there", t.path(name), len(got), len(want))
+		t.found(OtherFiles, "%s contains %d bytes, not the %d that were written", t.path(name), len(got), len(want))
 		return nil
 	}
 	_, err = t.arrives(ctx, name)

@@ -71,7 +71,7 @@ func (t *Tester) lock(ctx context.Context, q control.LockRequest) (taken, error)
 	case errors.Is(err, control.ErrNoDaemon):
 		return l, err
 	case errors.Is(err, control.ErrHeldElsewhere):
-		t.found(Starved, "%s was not had in %v: %v", q.Resource, l.got.Sub(l.asked).Round(time.Millisecond), err)
+		t.found(Starved, "%s was not granted within %v: %v", q.Resource, l.got.Sub(l.asked).Round(time.Millisecond), err)
 	default:
 		t.found(Hindered, "lock %s: %v", q.Resource, err)
 	}
@@ -90,7 +90,7 @@ func (t *Tester) unlock(ctx context.Context, l taken) {
 	switch now := time.Now(); {
 	case err == nil:
 	case lost && elapsed(l.asked, now) < lockTTL:
-		t.found(LockLost, "%s was lost %v after it was had: %v", l.Resource, now.Sub(l.got).Round(time.Millisecond), err)
+		t.found(LockLost, "%s was lost %v after it was granted: %v", l.Resource, now.Sub(l.got).Round(time.Millisecond), err)
 	default:
 		t.found(Hindered, "unlock %s: %v", l.Resource, err)
 	}
@@ -127,7 +127,7 @@ func (t *Tester) cached(ctx context.Context, end time.Time) (Latency, error) {
 	var took []time.Duration
 	for range cachedTries {
 		if _, err := t.edit(name, true); err != nil {
-			return Latency{}, fmt.Errorf("edit a file to test with: %w", err)
+			return Latency{}, fmt.Errorf("edit a test file: %w", err)
 		}
 		if arrived, err := t.arrives(ctx, name); err != nil || !arrived {
 			return Latency{}, err
@@ -135,7 +135,7 @@ func (t *Tester) cached(ctx context.Context, end time.Time) (Latency, error) {
 		for len(took) == 0 || time.Now().Before(end) && len(took) < mostCached {
 			more, err := t.c.Locker.Cached(ctx, t.path(name), cachedBatch)
 			if err != nil && ctx.Err() == nil && !errors.Is(err, control.ErrNoDaemon) {
-				t.found(Hindered, "ask what is kept of locks: %v", err)
+				t.found(Hindered, "list the cached locks: %v", err)
 				return latencyOf(took), nil
 			}
 			if err != nil {

@@ -31,7 +31,7 @@ const (
 )
 
 // ErrNoPeer means that no peer that accepts changes is connected, so there is nothing to test.
-var ErrNoPeer = errors.New("no peer that takes changes is connected")
+var ErrNoPeer = errors.New("no connected peer accepts changes")
 
 // A Config says what is tested, and for how long. All must be set.
 type Config struct {
@@ -83,7 +83,7 @@ func Open(ctx context.Context, c Config) (*Tester, error) {
 	case st.Paused != nil:
 		return nil, control.ErrPaused
 	case st.Mode == "receive":
-		return nil, errors.New("this node only receives: what is changed here goes nowhere")
+		return nil, errors.New("this node is receive-only: local changes are not sent")
 	}
 	for _, p := range st.Peers {
 		switch {
@@ -119,7 +119,7 @@ func (t *Tester) Run(ctx context.Context) (r Report, err error) {
 	t.cleanUp(context.WithoutCancel(ctx))
 	r.Peers, r.Flags, r.Findings = t.Peers, t.flags, append([]string{}, t.findings...)
 	if ctx.Err() != nil {
-		err = fmt.Errorf("interrupted before its end: %w", ctx.Err())
+		err = fmt.Errorf("interrupted: %w", ctx.Err())
 	}
 	return r, err
 }

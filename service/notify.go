@@ -96,18 +96,18 @@ func (m *Manager) tell(fields ...string) error {
 		return nil
 	}
 	if m.socket[0] != '/' && m.socket[0] != '@' {
-		return fmt.Errorf("tell the service manager at NOTIFY_SOCKET=%q: want a path from the root, or an abstract name after @", m.socket)
+		return fmt.Errorf("notify the service manager at NOTIFY_SOCKET=%q: want an absolute path, or an abstract name after @", m.socket)
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: m.socket, Net: "unixgram"})
 	if err != nil {
-		return fmt.Errorf("tell the service manager: %w", err)
+		return fmt.Errorf("notify the service manager: %w", err)
 	}
 	err = conn.SetWriteDeadline(time.Now().Add(tellTimeout))
 	if err == nil {
 		_, err = conn.Write([]byte(strings.Join(fields, "\n")))
 	}
 	if err = errors.Join(err, conn.Close()); err != nil {
-		return fmt.Errorf("tell the service manager: %w", err)
+		return fmt.Errorf("notify the service manager: %w", err)
 	}
 	return nil
 }

@@ -25,19 +25,19 @@ const wants = "default.target.wants"
 // missing: systemd, or the session that it belongs to.
 func Find(ctx context.Context, config string) (*Systemd, error) {
 	if _, err := exec.LookPath("systemctl"); err != nil {
-		return nil, errors.New("there is no systemd here: systemctl is not in PATH: have your own service manager run resonate -config NAME")
+		return nil, errors.New("systemd is unavailable: systemctl is not in PATH: have your service manager run resonate -config NAME")
 	}
 	runtime := os.Getenv("XDG_RUNTIME_DIR")
-	again := fmt.Sprintf("log in as this user (sudo and su do not), or run: export XDG_RUNTIME_DIR=/run/user/%d", os.Getuid())
+	again := fmt.Sprintf("log in as this user (sudo and su are not enough), or run: export XDG_RUNTIME_DIR=/run/user/%d", os.Getuid())
 	if runtime == "" {
-		return nil, fmt.Errorf("this shell does not belong to a session of systemd: XDG_RUNTIME_DIR is not set: %s", again)
+		return nil, fmt.Errorf("this shell is not in a systemd session: XDG_RUNTIME_DIR is not set: %s", again)
 	}
 	if st, err := os.Stat(runtime); err != nil || !st.IsDir() {
-		return nil, fmt.Errorf("this shell does not belong to a session of systemd: XDG_RUNTIME_DIR is %s, which is no folder: %s", runtime, again)
+		return nil, fmt.Errorf("this shell is not in a systemd session: XDG_RUNTIME_DIR is %s, which is not a directory: %s", runtime, again)
 	}
 	s := &Systemd{units: filepath.Join(config, "systemd", "user")}
 	if _, err := s.Environment(ctx); err != nil {
-		return nil, fmt.Errorf("the systemd of this user does not answer: %w: %s", err, again)
+		return nil, fmt.Errorf("this user's systemd does not respond: %w: %s", err, again)
 	}
 	return s, nil
 }

@@ -39,7 +39,7 @@ func (t Template) Text(program string) (string, error) {
 		return "", fmt.Errorf("read unit: %w", err)
 	}
 	if !filepath.IsAbs(program) || strings.ContainsFunc(program, func(r rune) bool { return r < ' ' || strings.ContainsRune("\"'\\$;\x7f", r) }) {
-		return "", fmt.Errorf("write a unit for %q: its path has characters that systemd takes for something else: put the program elsewhere", program)
+		return "", fmt.Errorf("write a unit for %q: the path has characters that are special to systemd: move the program elsewhere", program)
 	}
 	word := strings.ReplaceAll(program, "%", "%%")
 	if strings.Contains(word, " ") {
@@ -66,7 +66,7 @@ func CheckName(name string) error {
 	case strings.ContainsRune("-.", rune(name[0])):
 		return fmt.Errorf("it begins with %q", name[0])
 	case strings.ContainsFunc(name, func(r rune) bool { return !fits(r) }):
-		return errors.New("want letters from A to z, digits and _ . - only: systemd would have others escaped")
+		return errors.New("want only ASCII letters, digits and _ . -, because systemd escapes other characters")
 	}
 	return nil
 }
@@ -103,12 +103,12 @@ func (t Template) write(dir, text string) (path string, changed bool, err error)
 	case err == nil && string(old) == text:
 		return path, false, nil
 	case err == nil && !t.ours(old):
-		return path, false, fmt.Errorf("write unit %s: it is there, and was not made by resonate: move it away first", path)
+		return path, false, fmt.Errorf("write unit %s: the file exists, and was not created by resonate: move it away first", path)
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return path, false, fmt.Errorf("read unit: %w", err)
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return path, false, fmt.Errorf("make the folder of units: %w", err)
+		return path, false, fmt.Errorf("create the unit directory: %w", err)
 	}
 	if err = durable.ReplaceFile(path, []byte(text)); err == nil {
 		err = os.Chmod(path, 0o644) // a unit holds no secret

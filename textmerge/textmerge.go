@@ -25,7 +25,7 @@ var (
 	// ErrConflict means that both sides have changed the same or adjacent lines in different ways.
 	ErrConflict = errors.New("both sides change the same lines")
 	// ErrBinary means that a text contains a NUL byte.
-	ErrBinary = errors.New("it is no text")
+	ErrBinary = errors.New("it is not a text file")
 	// ErrTooLarge means that a text exceeds MaxBytes or MaxLines.
 	ErrTooLarge = errors.New("it is too large to be compared")
 )
@@ -34,7 +34,7 @@ var (
 func Check(text []byte) error {
 	switch {
 	case len(text) > MaxBytes:
-		return fmt.Errorf("%w: %d bytes, at most %d are", ErrTooLarge, len(text), MaxBytes)
+		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(text), MaxBytes)
 	case bytes.IndexByte(text, 0) >= 0:
 		return fmt.Errorf("%w: it has a NUL byte", ErrBinary)
 	case bytes.Count(text, []byte{'\n'}) >= MaxLines:

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrOtherBytes means that the content included in an announcement does not match the announced version.
-var ErrOtherBytes = errors.New("the bytes that came along are another version's")
+var ErrOtherBytes = errors.New("the attached content belongs to another version")
 
 // PutSmall queues a job with complete content for WriteSmall. It returns false if the Receiver is closed.
 func (r *Receiver) PutSmall(j *Job) bool { return r.local.put(j) }

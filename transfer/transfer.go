@@ -33,7 +33,7 @@ var ErrNoSource = errors.New("no peer that has it is connected")
 
 // ErrNotBegun means that a job's source disconnected or timed out before the job started. Another source may be tried
 // immediately.
-var ErrNotBegun = errors.New("no peer has begun to send it")
+var ErrNotBegun = errors.New("no peer has started to send it")
 
 // Options configure where a Receiver writes, and how it calls its owner.
 type Options struct {

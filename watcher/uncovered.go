@@ -66,7 +66,7 @@ func (w *Watcher) Status() Status {
 	}
 	if worst == nil {
 		if w.remote != "" {
-			s.Cause = fmt.Sprintf("on %s, what other machines change raises no event", w.remote)
+			s.Cause = fmt.Sprintf("on %s, changes by other machines raise no events", w.remote)
 		}
 		return s
 	}
@@ -94,7 +94,7 @@ func (w *Watcher) uncover(j job, err error) {
 		return
 	}
 	if len(w.uncovered) == 0 {
-		w.o.Log.Warn("cannot watch directory, comparing it at intervals", "path", w.abs(j.path), "err", withRemedy(err),
+		w.o.Log.Warn("cannot watch directory, polling it instead", "path", w.abs(j.path), "err", withRemedy(err),
 			"interval", w.t.poll)
 	}
 	g := &gap{err: err, dirs: 1}

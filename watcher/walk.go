@@ -275,7 +275,7 @@ func (w *Watcher) rechecks() {
 // watches is cheaper than finding out which.
 func (w *Watcher) overflowed() error {
 	w.overflows.Add(1)
-	w.o.Log.Warn("file system events were lost, comparing the whole folder", "path", w.o.Root)
+	w.o.Log.Warn("file system events were lost, rescanning the whole folder", "path", w.o.Root)
 	if err := w.checkRoot(); err != nil {
 		return err
 	}

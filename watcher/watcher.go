@@ -316,7 +316,7 @@ func (w *Watcher) checkRoot() error {
 	case err != nil:
 		return fmt.Errorf("watch %s: %w (%w)", w.o.Root, ErrRootGone, err)
 	case identify(fi) != w.rootID:
-		return fmt.Errorf("watch %s: %w (another directory stands there)", w.o.Root, ErrRootGone)
+		return fmt.Errorf("watch %s: %w (it was replaced by another directory)", w.o.Root, ErrRootGone)
 	}
 	return nil
 }

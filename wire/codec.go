@@ -173,7 +173,7 @@ func (c *Codec) readMessage(fields func(*Codec)) {
 func (c *Codec) accept(t protowire.Type, repeated bool) bool {
 	bit := uint64(1) << uint(c.number)
 	if c.typ != t && !c.format.Lenient || c.seen&bit != 0 && c.format.Once && !repeated {
-		c.failf("field %d of a wrong wire type, or repeated", c.number)
+		c.failf("field %d has the wrong wire type, or is repeated", c.number)
 		return false
 	}
 	c.seen |= bit
@@ -232,7 +232,7 @@ func (c *Codec) scanValue(b []byte) {
 		u, n = uint64(binary.LittleEndian.Uint32(b)), 4
 	}
 	if n < 0 || length > uint64(len(b)-n) {
-		c.failf("protobuf field %d is truncated, or of no known wire type", c.number)
+		c.failf("protobuf field %d is truncated, or has an unknown wire type", c.number)
 		return
 	}
 	c.uint, c.start = u, c.stop+n

@@ -69,7 +69,7 @@ func (f *Format) Fields(b []byte, each func(Field) error) error {
 func (f *Format) Envelope(b []byte) (Field, error) {
 	c := Codec{format: f, buf: b, end: len(b)}
 	if c.advance(); c.number == 0 || c.stop != len(b) {
-		c.failf("envelope that is not one field")
+		c.failf("envelope does not have exactly one field")
 	}
 	if c.err != nil {
 		return Field{}, c.err

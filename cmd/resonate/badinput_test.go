@@ -121,9 +121,9 @@ func TestFolderInsideASyncedFolder(t *testing.T) {
 	a.write("sub/f", "f")
 	a.start()
 	sub := filepath.Join(a.dir, "sub")
-	a.refuses([]string{"-dir", sub, "-port", "0"}, sub, "lies inside the synced folder "+a.dir, "move it out")
+	a.refuses([]string{"-dir", sub, "-port", "0"}, sub, "is inside the synced folder "+a.dir, "move it out")
 	untouched(t, sub)
-	a.refuses([]string{"-dir", a.dir, "-port", "0"}, a.dir, "in use by another resonate", "end that one first")
+	a.refuses([]string{"-dir", a.dir, "-port", "0"}, a.dir, "in use by another resonate", "stop that one first")
 	if _, err := a.status(); err != nil {
 		t.Errorf("after the refusals: %v", err)
 	}

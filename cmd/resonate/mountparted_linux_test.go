@@ -47,7 +47,7 @@ func TestMountsOfThreeMachines(t *testing.T) {
 			return nil
 		})
 	}
-	mend := p.part("what is changed goes out without")
+	mend := p.part("changes still sync, without locks")
 	locks(p.off, unix.ENOLCK)
 	write(p.off, "f", "by who is cut off")
 	for _, d := range p.two {

@@ -59,7 +59,7 @@ func (p *parted) part(follows string) (mend func()) {
 	p.t.Helper()
 	off, a, b := slices.Index(p.daemons, p.off), slices.Index(p.daemons, p.two[0]), slices.Index(p.daemons, p.two[1])
 	mends := []func(){p.net.cut(off, a, b), p.net.cut(a, off), p.net.cut(b, off)}
-	want := "none is granted: no majority of those who vote on them can be reached; " + follows + "\n"
+	want := "unavailable: no majority of the voters is reachable; " + follows + "\n"
 	p.until(time.Minute, func() error {
 		out, err := p.off.command("status", "-dir", p.off.dir).CombinedOutput()
 		if strings.Count(string(out), want) != 1 {
@@ -131,7 +131,7 @@ func TestPartitionReadOnly(t *testing.T) {
 	level.E2E(t)
 	p := newParted(t, map[string]string{"its": "base\n", "theirs": "base\n"}, "-partition", "readonly")
 	before := p.explained(p.off, "its").Agreed.Entry
-	mend := p.part("what is changed here waits")
+	mend := p.part("local changes wait")
 
 	p.write(p.off, "its", "edited by the one\n")
 	p.write(p.two[0], "theirs", "edited by the two\n")
@@ -186,7 +186,7 @@ func numbered(others map[int]string) string {
 func TestPartitionWritable(t *testing.T) {
 	level.E2E(t)
 	p := newParted(t, map[string]string{"apart.txt": numbered(nil), "same.txt": numbered(nil)})
-	mend := p.part("what is changed goes out without")
+	mend := p.part("changes still sync, without locks")
 
 	byTwo, byOne := map[int]string{5: "by the two"}, map[int]string{5: "by the one"}
 	p.write(p.two[0], "apart.txt", numbered(map[int]string{3: "by the two"}))

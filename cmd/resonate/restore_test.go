@@ -49,9 +49,9 @@ func TestRestoreWhereItWasDeleted(t *testing.T) {
 	say(a, "g", "restored g", "from "+there)
 	c.mustAgree()
 	b.holds("g", "two")
-	say(a, "never", "no earlier version of it is kept", "see what is kept")
+	say(a, "never", "the history has no earlier version of it", "list the earlier versions")
 	b.stop()
-	say(a, "f", "not kept here", there+" ")
+	say(a, "f", "not in this folder's history", there+" ")
 }
 
 func TestExplainRestore(t *testing.T) {

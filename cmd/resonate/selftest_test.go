@@ -160,7 +160,7 @@ func TestSelftestInterrupted(t *testing.T) {
 		}()
 		c.until(time.Minute, row.far)
 		cancel()
-		if got := <-ended; !strings.HasPrefix(got, "1\n") || !strings.HasSuffix(got, "\nresonate: selftest: interrupted before its end\n") {
+		if got := <-ended; !strings.HasPrefix(got, "1\n") || !strings.HasSuffix(got, "\nresonate: selftest: interrupted\n") {
 			t.Errorf("%s: got %q, want exit code 1 and that it was interrupted", row.name, got)
 		}
 		c.until(time.Minute, c.selftestLeft)
@@ -176,7 +176,7 @@ func TestSelftestFindsALockGrantedTwice(t *testing.T) {
 	code, out, problems := c.daemons[0].selftest(t.Context(), "-for", "2s")
 	// Those who are in together may have come in any order; on a busy machine they come one after the other, with
 	// tokens that do not grow.
-	if !regexp.MustCompile(`\nwrong             0x00000[123] .*( while worker \d+ held it|, which is not above one before)\n(.*\n)*error_flags=0x00000[123]\n$`).
+	if !regexp.MustCompile(`\nwrong             0x00000[123] .*( while worker \d+ held it|, which is not higher than an earlier one)\n(.*\n)*error_flags=0x00000[123]\n$`).
 		MatchString(out) || code != exitFailed {
 		t.Errorf("exit code %d, %s%s\nwant %d, and the flag and words of a lock that two were granted", code, out, problems, exitFailed)
 	}

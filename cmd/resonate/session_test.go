@@ -204,7 +204,7 @@ func TestLocksAreAudited(t *testing.T) {
 	other.stop()
 	leader.stop()
 	wantAudit(t, other, `lock-granted +x +\(exclusive, held by .*:`+other.name+`.*; test\)`, `lock-granted +directory +d `,
-		`lock-forced +x +.*; .*: no reason\)`, `lock-released +directory +d +.*; the daemon ends\)`, `ended$`)
+		`lock-forced +x +.*; .*: no reason\)`, `lock-released +directory +d +.*; the daemon is stopping\)`, `ended$`)
 	wantAudit(t, leader, `lock-forced +x +\(exclusive, held by .*:`+other.name+`.*, because of .*:`+leader.name+`.*; no reason\)`, `ended$`)
 }
 

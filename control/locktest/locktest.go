@@ -374,11 +374,11 @@ func (t *Table) Quorum(context.Context) (control.Quorum, error) {
 	defer t.mu.Unlock()
 	t.settle()
 	q := control.Quorum{
-		Line: "locks are granted; " + t.host + " leads", Majority: !t.lost, Leader: t.host, Generation: t.term,
+		Line: "locks are available; " + t.host + " leads", Majority: !t.lost, Leader: t.host, Generation: t.term,
 		Voters: []control.Voter{{ID: t.host, Name: t.host, Self: true, Leader: true, Connected: true}},
 	}
 	if t.lost {
-		q.Line, q.Leader, q.Voters[0].Leader = "no locks are granted: 1 of 2 voters is connected", "", false
+		q.Line, q.Leader, q.Voters[0].Leader = "locks are unavailable: 1 of 2 voters is connected", "", false
 	}
 	for _, c := range t.claims {
 		if c.State == "held" {

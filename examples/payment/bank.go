@@ -58,7 +58,7 @@ func (b *bank) admit(payment, token string) error {
 	case len(token) != tokenLength:
 		return fmt.Errorf("token %q: want the one that came with the lock", token)
 	case token < highest:
-		return fmt.Errorf("token %s is too low: %s was seen, so somebody else has had the lock since", token, highest)
+		return fmt.Errorf("token %s is too low: %s was seen, so another client has held the lock since", token, highest)
 	}
 	b.highest[payment] = token
 	return nil

@@ -48,10 +48,10 @@ func run(ctx context.Context, args []string) error {
 		return serveBank(ctx, *listen)
 	case "pay":
 		p := payment{Out: os.Stdout}
-		set.StringVar(&p.ID, "payment", "", "the payment's `ID`, which all who are to make it know; needed")
-		set.StringVar(&p.Client, "client", "", "the `name` of this client; needed")
-		set.IntVar(&p.Amount, "amount", 0, "how much, in `cents`")
-		servers := set.String("servers", ".", "nodes of resonate, with commas between: the `folder` of one on this machine, or http://HOST:PORT")
+		set.StringVar(&p.ID, "payment", "", "the payment's `ID`, the same for all clients that try to make it; required")
+		set.StringVar(&p.Client, "client", "", "the `name` of this client; required")
+		set.IntVar(&p.Amount, "amount", 0, "the amount, in `cents`")
+		servers := set.String("servers", ".", "resonate nodes, separated by commas: the `folder` of one on this machine, or http://HOST:PORT")
 		tokenFile := set.String("token-file", "", "a `file` with the token for http://")
 		set.StringVar(&p.Bank, "bank", "http://localhost:8080", "the bank's `URL`")
 		set.DurationVar(&p.TTL, "ttl", 30*time.Second, "hold the lock for this `time`")
@@ -60,7 +60,7 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 		if p.ID == "" || p.Client == "" {
-			return errors.New("-payment and -client are needed")
+			return errors.New("-payment and -client are required")
 		}
 		for _, s := range strings.Split(*servers, ",") {
 			n, err := newNode(s, *tokenFile)

@@ -33,7 +33,7 @@ func (p *payment) make(ctx context.Context) error {
 	done, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if e := p.unlock(done, l.ID); e != nil && err == nil {
-		fmt.Fprintf(p.Out, "%s could not unlock, which does no harm: %v\n", p.Client, e)
+		fmt.Fprintf(p.Out, "%s could not unlock, which is harmless: %v\n", p.Client, e)
 	}
 	return err
 }
@@ -45,7 +45,7 @@ func (p *payment) payUnderLock(ctx context.Context, token string) error {
 	who := url.Values{"client": {p.Client}, "token": {token}}
 	var made []entry
 	if err := call(ctx, http.DefaultClient, http.MethodGet, at+"?"+who.Encode(), "", nil, &made); err != nil {
-		return fmt.Errorf("look at payment %s: %w", p.ID, err)
+		return fmt.Errorf("look up payment %s: %w", p.ID, err)
 	}
 	if len(made) > 0 {
 		fmt.Fprintf(p.Out, "%s: payment %s was made by %s\n", p.Client, p.ID, made[0].Client)

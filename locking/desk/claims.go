@@ -134,10 +134,10 @@ func (d *Desk) claimsOf(ctx context.Context, l *line, question []byte) (answer, 
 			leads := d.towardsLeader() == l
 			d.mu.Unlock()
 			if !leads {
-				return answer{}, fmt.Errorf("%w: the leader has gone", ErrNoLeader)
+				return answer{}, fmt.Errorf("%w: the leader has disconnected", ErrNoLeader)
 			}
 		case <-ctx.Done():
-			return answer{}, fmt.Errorf("%w: the leader does not answer", ErrNoLeader)
+			return answer{}, fmt.Errorf("%w: the leader does not respond", ErrNoLeader)
 		case <-d.ctx.Done():
 			return answer{}, ErrEnded
 		}

@@ -109,6 +109,6 @@ func (d *Desk) storeExtract() {
 		return
 	}
 	if err := d.quorum.Keep(c); err != nil {
-		d.log.Warn("the copy of the long locks is not stored", "cause", err)
+		d.log.Warn("cannot store the copy of the long-lived locks", "cause", err)
 	}
 }

@@ -152,7 +152,7 @@ func TestLostLockIsNamed(t *testing.T) {
 	defer d.Close()
 	d.waiters[locking.RequestID{1}] = &waiter{over: &Ended{Done: make(chan struct{})}}
 	d.lost(locking.Event{What: locking.Lost, Request: locking.RequestID{1}, Cause: locking.Expired, Holding: locking.Holding{Scopes: []locking.Scope{name("x")}}})
-	if !strings.Contains(log.String(), `"a lock is not held any more" lock=name:x because=expired`+"\n") {
+	if !strings.Contains(log.String(), `"a lock is no longer held" lock=name:x because=expired`+"\n") {
 		t.Errorf("the log has %s", log.String())
 	}
 }

@@ -172,7 +172,7 @@ func newRequest() (id locking.RequestID) {
 func (d *Desk) now() time.Duration {
 	now, err := d.c.Clock()
 	if err != nil { // it worked in Open
-		d.log.Error("the clock cannot be read: no lock is held any more", "cause", err)
+		d.log.Error("cannot read the clock: all locks are treated as lost", "cause", err)
 		d.end()
 	}
 	return now
@@ -349,7 +349,7 @@ func (d *Desk) propose(k *locking.Keeper, p locking.Proposal) {
 	_, reply, err := d.quorum.Propose(ctx, p.Command)
 	if err != nil {
 		reply = nil
-		d.log.Debug("a lock command was not taken in", "cause", err)
+		d.log.Debug("a lock command was not committed", "cause", err)
 	}
 	now := d.now()
 	d.mu.Lock()
@@ -377,7 +377,7 @@ func (d *Desk) verify() {
 			err := d.quorum.Verify(ctx)
 			cancel()
 			if err != nil {
-				d.log.Debug("it is not known whether this node leads the lock table", "cause", err)
+				d.log.Debug("cannot confirm that this node leads the lock service", "cause", err)
 				d.wake()
 				continue
 			}

@@ -25,7 +25,7 @@ const (
 	offerPause = time.Minute
 )
 
-var errBehind = errors.New("it may lack a file that a script has put here")
+var errBehind = errors.New("it may be missing a file that a script uploaded here")
 
 // StepAside prepares for a pause. If this node is the leader, it releases its delegations and transfers the leadership.
 // Its explicit locks last as long as its session. It accepts no vote until the caller calls paused, after the node's
@@ -76,13 +76,13 @@ func (d *Desk) resign(ctx context.Context) {
 	s := d.quorum.Status()
 	if !s.Leading || len(s.Voters) != 1 {
 		if err := d.quorum.HandOver(ctx); err != nil {
-			d.log.Info("the others have to find out that this node does not lead any more", "cause", err)
+			d.log.Info("cannot notify the other nodes that this node is no longer the leader", "cause", err)
 		}
 		return
 	}
 	heir := d.chooseHeir()
 	if heir == nil && s.Shared {
-		d.log.Info("this node keeps the vote on locks: no other node that can take it is connected")
+		d.log.Info("this node keeps the vote on locks: no other eligible node is connected")
 	}
 	if heir == nil || !d.handOver(heir) {
 		return

@@ -124,7 +124,7 @@ func (d *Desk) Meet(ctx context.Context, id locking.NodeID, open Opener) {
 	defer d.removeLine(l)
 	for retry := firstRetry; ctx.Err() == nil; retry = min(2*retry, lastRetry) {
 		if err := d.writeFrames(ctx, l); err != nil && ctx.Err() == nil {
-			d.log.Debug("nothing can be said to a member about locks", "peer", nameOf(id), "cause", err)
+			d.log.Debug("cannot send a lock message to a member", "peer", nameOf(id), "cause", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -337,7 +337,7 @@ func (d *Desk) share() {
 		d.mu.Unlock()
 		d.wake()
 		if err != nil {
-			d.log.Warn("no other node is granted a lock: it cannot be written down", "cause", err)
+			d.log.Warn("cannot save state, so no locks are granted to other nodes", "cause", err)
 		}
 	})
 }
@@ -359,4 +359,4 @@ func (d *Desk) leader() *line {
 }
 
 // ErrEnded is returned after this node's lock service has shut down.
-var ErrEnded = errors.New("this node is ending")
+var ErrEnded = errors.New("this node is stopping")

@@ -42,13 +42,13 @@ func (d *Desk) advanceRecovery() {
 		return
 	case !d.recovery.waiting:
 		d.recovery = recovery{true, now}
-		d.log.Info("no node votes on locks: this one will, when the locks that it may have forgotten have expired")
+		d.log.Info("the lock service has no voter: this node becomes one when the locks that it may have forgotten have expired")
 		return
 	default:
 		err = d.recoverAfter(own, now-d.recovery.since)
 	}
 	if err != nil && d.ctx.Err() == nil {
-		d.log.Warn("there are no locks: the lock table cannot be recovered", "cause", err)
+		d.log.Warn("locks are unavailable: the lock table cannot be recovered", "cause", err)
 	}
 	if d.quorum.Standing() != own {
 		d.statusChanged()

@@ -83,7 +83,7 @@ func (d *Desk) leaveAll() {
 			left = d.c.Leave(h.Scopes)
 		}
 		if err := d.release(h.Request, left, seen, locking.Closed); err != nil {
-			d.log.Warn("what is left behind under a lock cannot be told", "cause", err)
+			d.log.Warn("cannot report the versions written under a lock", "cause", err)
 		}
 	}
 }

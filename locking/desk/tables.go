@@ -218,7 +218,7 @@ func (d *Desk) handleMeeting(m meeting) {
 		}
 	}
 	if err != nil && d.ctx.Err() == nil {
-		d.log.Warn("the lock tables of two nodes cannot become one yet", "peer", m.theirs.Node, "because", v.Why, "cause", err)
+		d.log.Warn("the lock tables of two nodes cannot be merged yet", "peer", m.theirs.Node, "because", v.Why, "cause", err)
 	}
 	if d.quorum.Standing() != before { // announce only changes, or the two would answer each other forever
 		d.statusChanged()
@@ -230,7 +230,7 @@ func (d *Desk) changeVote(v quorum.Verdict, theirs quorum.Standing) error {
 	if v.Do == quorum.Take {
 		return d.quorum.Take(theirs)
 	}
-	d.log.Warn("the lock state of this node is an older copy: it does not go on with it", "because", v.Why)
+	d.log.Warn("this node's lock state is an older copy, and is discarded", "because", v.Why)
 	return d.quorum.Withdraw(theirs)
 }
 
@@ -271,7 +271,7 @@ func (d *Desk) review(away absences) {
 	s := d.quorum.Status()
 	if s.Role == quorum.NoTable && s.Problem == nil {
 		if err := d.quorum.Found(); err != nil {
-			d.log.Warn("there are no locks: the lock table cannot be made", "cause", err)
+			d.log.Warn("locks are unavailable: the lock table cannot be created", "cause", err)
 		}
 		d.statusChanged()
 		return
@@ -282,7 +282,7 @@ func (d *Desk) review(away absences) {
 		return
 	}
 	if err := d.raiseAbove(); err != nil {
-		d.log.Debug("the lock table cannot be raised yet", "cause", err)
+		d.log.Debug("cannot start a new generation of the lock table yet", "cause", err)
 		return
 	}
 	d.adjustVoters(s.Voters, away)

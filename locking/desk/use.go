@@ -162,7 +162,7 @@ func (e *RefusedError) Error() string {
 }
 
 // ErrNoLeader means that no leader is reachable, so no lock can be granted.
-var ErrNoLeader = errors.New("no majority of the lock table's voters can be reached: no lock is granted")
+var ErrNoLeader = errors.New("locks are unavailable: no majority of the voters is reachable")
 
 // A Lock is an explicit lock that this node holds.
 type Lock struct {
@@ -250,7 +250,7 @@ func (d *Desk) begin(c *locking.Acquire, named bool) (locking.RequestID, *waiter
 	if token, held := d.holder.Valid(now, id); held {
 		w.got <- outcome{grant: &locking.Grant{Token: token, Again: true}}
 	} else if before != nil && before.notify == nil {
-		before.end(outcome{err: errors.New("asked for again by somebody else with the same request ID")})
+		before.end(outcome{err: errors.New("another client used the same request ID")})
 	}
 	d.waiters[id] = w
 	d.wake()
@@ -367,7 +367,7 @@ func (d *Desk) stopWaiting(id locking.RequestID, w *waiter) {
 }
 
 // ErrLost means that the lock is no longer held.
-var ErrLost = errors.New("the lock is not held any more")
+var ErrLost = errors.New("the lock is no longer held")
 
 // Force forcibly releases another holder's claim, if it is still held under c.Token. The holder is fenced.
 func (d *Desk) Force(c locking.Claim, by string) error {
@@ -465,7 +465,7 @@ func (d *Desk) lost(e locking.Event) {
 		if e.By != "" {
 			about = append(about, "by", e.By)
 		}
-		d.log.Warn("a lock is not held any more", about...)
+		d.log.Warn("a lock is no longer held", about...)
 		w.over.Cause, w.over.By = e.Cause, e.By
 		close(w.over.Done)
 	}
@@ -497,7 +497,7 @@ func (d *Desk) give(e locking.Event) {
 	err := d.holder.Give(now, e.Request, left, seen)
 	d.mu.Unlock()
 	if err != nil {
-		d.log.Warn("a delegation that was asked back cannot be given up", "cause", err)
+		d.log.Warn("cannot release a recalled delegation", "cause", err)
 	}
 	d.wake()
 }

@@ -88,7 +88,7 @@ func (q *Quorum) change(f func(*record) error, then func() error) error {
 		q.record.marks = i.transport.marks()
 		q.current.Store(nil)
 		if err := i.stop(); err != nil {
-			q.log.Warn("the lock log did not end cleanly", "cause", err)
+			q.log.Warn("the lock log was not closed cleanly", "cause", err)
 		}
 	}
 	defer q.wake()

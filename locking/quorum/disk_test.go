@@ -46,7 +46,7 @@ func TestAnOnlyVoterWhoseDiskIsFullSaysSoAndRecovers(t *testing.T) {
 		}
 		return nil
 	})
-	if text := a.Status().Problem.Error(); !strings.Contains(text, a.dir) || !strings.Contains(text, "no space left") || !strings.Contains(text, "no vote") {
+	if text := a.Status().Problem.Error(); !strings.Contains(text, a.dir) || !strings.Contains(text, "no space left") || !strings.Contains(text, "cannot vote") {
 		t.Errorf("the problem is told as %q", text)
 	}
 	if _, _, err := a.Propose(ctx, []byte("two")); !errors.As(err, &disk) {

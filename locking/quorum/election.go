@@ -58,7 +58,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 			return raft.ErrTransportShutdown
 		}
 		if t.credit.heardSince(began) {
-			return errors.New("there is a leader")
+			return errors.New("a leader already exists")
 		}
 		if !t.ballot.take(t.node, step/2) {
 			continue

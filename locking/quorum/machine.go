@@ -59,7 +59,7 @@ const maxGrown = 8 << 20
 // reset restores the machine to an empty table.
 func (d *drive) reset() error {
 	if err := d.machine.Restore(nil); err != nil {
-		return fmt.Errorf("begin an empty table: %w", err)
+		return fmt.Errorf("create an empty table: %w", err)
 	}
 	return nil
 }

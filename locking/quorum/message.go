@@ -128,7 +128,7 @@ func (q *request) check() error {
 	case q.kind < kindAppend || q.kind > kindAlive:
 		return malformed("kind %d is not known", q.kind)
 	case q.size > maxSnapshot:
-		return malformed("a snapshot of %d bytes, at most %d are taken", q.size, maxSnapshot)
+		return malformed("a snapshot of %d bytes, the limit is %d", q.size, maxSnapshot)
 	case q.term == 0 && q.kind < kindNow:
 		return malformed("no term")
 	}
@@ -148,7 +148,7 @@ func checkEntry(e *raft.Log) error {
 	switch e.Type {
 	case raft.LogCommand:
 		if len(e.Data) > MaxCommand+1 {
-			return malformed("a command of %d bytes, at most %d are taken", len(e.Data), MaxCommand)
+			return malformed("a command of %d bytes, the limit is %d", len(e.Data), MaxCommand)
 		}
 	case raft.LogNoop, raft.LogBarrier:
 	case raft.LogConfiguration:
@@ -162,7 +162,7 @@ func checkEntry(e *raft.Log) error {
 // checkConfiguration returns an error if b is too large, or would make raft.DecodeConfiguration panic.
 func checkConfiguration(b []byte) (err error) {
 	if len(b) > maxConfig {
-		return malformed("a configuration of %d bytes, at most %d are taken", len(b), maxConfig)
+		return malformed("a configuration of %d bytes, the limit is %d", len(b), maxConfig)
 	}
 	defer func() {
 		if r := recover(); r != nil {
@@ -170,7 +170,7 @@ func checkConfiguration(b []byte) (err error) {
 		}
 	}()
 	if n := len(raft.DecodeConfiguration(b).Servers); n > maxServers {
-		return malformed("a configuration of %d servers, at most %d are taken", n, maxServers)
+		return malformed("a configuration of %d servers, the limit is %d", n, maxServers)
 	}
 	return nil
 }

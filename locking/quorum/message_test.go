@@ -86,7 +86,7 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 // No memory is taken for what has not come, nor for many small things in a message of the greatest size.
 func TestWhatPeersSendIsBounded(t *testing.T) {
 	long := protowire.AppendVarint(nil, maxRequest+1)
-	if _, err := readFrame(bufio.NewReader(bytes.NewReader(long)), maxRequest); err == nil || !strings.Contains(err.Error(), "at most") {
+	if _, err := readFrame(bufio.NewReader(bytes.NewReader(long)), maxRequest); err == nil || !strings.Contains(err.Error(), "the limit is") {
 		t.Errorf("a frame that is too long: got %v", err)
 	}
 	taken := func(f func()) uint64 {

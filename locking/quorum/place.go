@@ -27,7 +27,7 @@ func logDir(dir string, id LogID) string { return filepath.Join(dir, logPrefix+i
 func placeOf(dir string) (place, error) {
 	info, err := os.Stat(filepath.Join(dir, votesFile))
 	if err != nil {
-		return place{}, fmt.Errorf("look at lock log: %w", err)
+		return place{}, fmt.Errorf("inspect lock log: %w", err)
 	}
 	st := info.Sys().(*syscall.Stat_t)
 	return place{uint64(st.Dev), uint64(st.Ino)}, nil

@@ -27,7 +27,7 @@ func (i *instance) begin() bool {
 // the end of ctx, it may have been committed or may still be.
 func (q *Quorum) Propose(ctx context.Context, command []byte) (index uint64, reply []byte, err error) {
 	if len(command) > MaxCommand {
-		return 0, nil, fmt.Errorf("propose command of %d bytes: at most %d are taken: split it", len(command), MaxCommand)
+		return 0, nil, fmt.Errorf("propose command of %d bytes: the limit is %d: split it", len(command), MaxCommand)
 	}
 	i, err := q.leader()
 	if err != nil {
@@ -174,7 +174,7 @@ func (q *Quorum) SetVoters(ctx context.Context, want []NodeID) error {
 	})
 	for _, s := range out {
 		if err := i.await(ctx, func() raft.Future { return i.raft.RemoveServer(s.ID, 0, 0) }); err != nil {
-			return fmt.Errorf("let node %s vote no more in the lock table: %w", s.ID, err)
+			return fmt.Errorf("remove node %s from the voters: %w", s.ID, err)
 		}
 	}
 	q.wake()
@@ -288,7 +288,7 @@ func (q *Quorum) HandOver(ctx context.Context) error {
 		return nil
 	}
 	if err := i.await(ctx, func() raft.Future { return i.raft.LeadershipTransfer() }); err != nil {
-		return fmt.Errorf("have another node lead the lock table: %w", err)
+		return fmt.Errorf("transfer leadership of the lock table: %w", err)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ var (
 	ErrNoMajority = errors.New("no majority of the voters can be reached")
 	// ErrUnknown means that a command may have been committed, or may still be. Propose it again with the same request
 	// ID.
-	ErrUnknown = errors.New("it is not known whether the command was taken in")
+	ErrUnknown = errors.New("it is unknown whether the command was committed")
 	// ErrNoTable means that this node has no log: it is a client of a table, or has no table.
 	ErrNoTable = errors.New("this node keeps no lock log")
 	// ErrRaise means that the table's leader must raise its generation before this node can follow it.
@@ -59,7 +59,7 @@ type NotLeader struct{ Leader NodeID }
 
 func (e *NotLeader) Error() string {
 	if e.Leader == "" {
-		return "nobody leads the lock table at the moment"
+		return "the lock service has no leader at the moment"
 	}
 	return fmt.Sprintf("node %s leads the lock table", e.Leader)
 }
@@ -159,7 +159,7 @@ func (q *Quorum) resume() error {
 		}
 		return q.forget()
 	case moved:
-		q.log.Warn("the lock log is lost, or a copy: this node votes again when the leader has taken it in anew", "dir", dir)
+		q.log.Warn("the lock log is lost, or a copy: this node votes again when the leader has re-added it", "dir", dir)
 		return q.forget()
 	case copied && r.log == LogID{} && r.table != TableID{}: // it may have been given the vote since
 		r.restored = true
@@ -286,7 +286,7 @@ func (q *Quorum) tryStart(kept *drive) time.Duration {
 // backOff records why there is no instance, and returns the time until the next attempt.
 func (q *Quorum) backOff(err error) time.Duration {
 	if q.problem == nil || q.problem.Error() != err.Error() {
-		q.log.Warn("the lock log cannot be used; trying again", "cause", err)
+		q.log.Warn("the lock log cannot be used; retrying", "cause", err)
 	}
 	q.problem = err
 	q.pause = min(2*q.pause, 16*q.pace.retry)
@@ -308,11 +308,11 @@ func (q *Quorum) stopEnded(i *instance) {
 	case endReplaced:
 		return
 	case endForgotten:
-		q.log.Warn("the lock log is an old copy: this node votes again when the leader has taken it in anew", "dir", q.config.Dir)
+		q.log.Warn("the lock log is an old copy: this node votes again when the leader has re-added it", "dir", q.config.Dir)
 	case endRemoved:
-		q.log.Info("this node is no voter of the lock table any more", "table", q.record.table)
+		q.log.Info("this node is no longer a voter", "table", q.record.table)
 	case endUnfilled:
-		q.log.Debug("no leader has filled the lock log that was begun for one: this node is a client again", "table", q.record.table)
+		q.log.Debug("no leader has sent entries for the new lock log: this node is a client again", "table", q.record.table)
 	}
 	if err := q.forget(); err != nil {
 		q.backOff(err)

@@ -35,7 +35,7 @@ func beginUse(dir string) error {
 			continue
 		}
 		if err := rewrite(filepath.Join(dir, e.Name())); err != nil {
-			return fmt.Errorf("write once more what may not be on disk: %w", err)
+			return fmt.Errorf("rewrite data that may not be on disk: %w", err)
 		}
 	}
 	return nil

@@ -113,7 +113,7 @@ func (t *transport) welcome(p *peer, c *caller) bool {
 	own.seenLog, own.seen = p.seen()
 	switch {
 	case g.table == t.table && t.host.expelled(c.id):
-		own.removed, own.refusal = true, "you are no voter of this table"
+		own.removed, own.refusal = true, "the sender is not a voter of this table"
 	default:
 		if err := t.compare(p, &g); err != nil {
 			own.refusal = err.Error()
@@ -141,7 +141,7 @@ func (t *transport) answer(c *caller, q *request) (answer, error) {
 		return answer{}, nil
 	}
 	if !lists(t.host.configuration(), c.id) {
-		return answer{}, errors.New("you are no voter here")
+		return answer{}, errors.New("the sender is not a voter here")
 	}
 	t.credit.void() // so that a failed election is retried after the usual timeout
 	_, err := t.submit(&raft.TimeoutNowRequest{RPCHeader: t.header(c.id, c.log)}, nil)

@@ -25,7 +25,7 @@ type DiskError struct {
 }
 
 func (e *DiskError) Error() string {
-	return fmt.Sprintf("lock log %s: %v: this node has no vote until that is mended (is there space on the disk?)", e.Dir, e.Err)
+	return fmt.Sprintf("lock log %s: %v: this node cannot vote until that is fixed (is there space on the disk?)", e.Dir, e.Err)
 }
 
 func (e *DiskError) Unwrap() error { return e.Err }

@@ -136,7 +136,7 @@ func (r *record) encode(node NodeID) []byte {
 func decodeRecord(b []byte, node NodeID) (*record, error) {
 	rest, ok := bytes.CutPrefix(b, []byte(recordMagic))
 	if !ok || len(b) > maxRecord || len(rest) < sha256.Size {
-		return nil, malformed("neither whole nor of a version that is known")
+		return nil, malformed("truncated file or unknown version")
 	}
 	message := rest[sha256.Size:]
 	if sha256.Sum256(message) != [sha256.Size]byte(rest) {
@@ -149,7 +149,7 @@ func decodeRecord(b []byte, node NodeID) (*record, error) {
 	case err != nil:
 		return nil, err
 	case of != node:
-		return nil, malformed("it is of node %.20q, and this is node %.20q", of, node)
+		return nil, malformed("it belongs to node %.20q, but this is node %.20q", of, node)
 	case r.highest() > maxGeneration:
 		return nil, malformed("generation %d", r.highest())
 	}
@@ -174,7 +174,7 @@ func loadRecord(dir string, node NodeID) (*record, error) {
 	}
 	r, err := decodeRecord(b, node)
 	if err != nil {
-		return nil, fmt.Errorf("read lock table's record %s: %w: move it away, and this node joins the table of the others anew", path, err)
+		return nil, fmt.Errorf("read lock table's record %s: %w: move it away, and this node rejoins the other nodes' table", path, err)
 	}
 	return r, nil
 }

@@ -398,7 +398,7 @@ func (t *transport) call(p *peer, q *request, data []byte, patience time.Duratio
 		if l := current.Load(); l != nil {
 			l.Close()
 		}
-		return answer{}, fmt.Errorf("node %s does not answer", p.id)
+		return answer{}, fmt.Errorf("node %s does not respond", p.id)
 	}
 }
 

@@ -49,7 +49,7 @@ func readFrame(r *bufio.Reader, limit int) ([]byte, error) {
 		return nil, err
 	}
 	if size > uint64(limit) {
-		return nil, malformed("a message of %d bytes, at most %d are taken", size, limit)
+		return nil, malformed("a message of %d bytes, the limit is %d", size, limit)
 	}
 	var b []byte
 	for len(b) < int(size) {
@@ -80,5 +80,5 @@ func readLength(r *bufio.Reader) (size uint64, err error) {
 			return size, nil
 		}
 	}
-	return 0, malformed("a length without end")
+	return 0, malformed("unterminated length")
 }

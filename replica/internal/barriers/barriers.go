@@ -217,7 +217,7 @@ func (bs *Set) begin(b Barrier, peers ...Peer) *Barrier {
 }
 
 // errSilent ends the session with a peer that may have lost a lock.
-var errSilent = errors.New("it does not answer, and may have lost a lock")
+var errSilent = errors.New("it does not respond, and may have lost a lock")
 
 // giveUp notes that b does not wait for a peer any more. It returns true.
 func (b *Barrier) giveUp(bs *Set, p Peer, now time.Time) bool {

@@ -104,6 +104,6 @@ func (cat *Catalog) Clear() { cat.Tree, cat.records = merkle.Tree{}, recordTable
 // SetAside renames a damaged index, so that a new one can be built.
 func SetAside(path string, cause error, log *slog.Logger) error {
 	aside := fmt.Sprintf("%s.damaged-%s", path, time.Now().UTC().Format("20060102T150405"))
-	log.Error("the index is damaged: it is set aside and built anew; nothing is deleted", "cause", cause, "aside", aside)
+	log.Error("the index is damaged: it is set aside and rebuilt; no files are deleted", "cause", cause, "aside", aside)
 	return os.Rename(path, aside)
 }

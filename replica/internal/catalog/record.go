@@ -124,7 +124,7 @@ func (rec *Record) Unwanted() merkle.Hash { return rec.more().unwanted }
 func (rec *Record) Refused() string { return rec.more().refused }
 
 // ErrChanged means that a file on disk is no longer as it was recorded, or as it was last seen.
-var ErrChanged = errors.New("changed here meanwhile")
+var ErrChanged = errors.New("changed locally in the meantime")
 
 // Distrust marks a file's content as untrusted. The file is then read again whatever its stat says, and is not
 // published.

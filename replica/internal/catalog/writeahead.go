@@ -105,7 +105,7 @@ func (cat *Catalog) WriteAhead(last ...index.Intent) error {
 	}
 	if l.err = cat.logChanged(last); l.err != nil {
 		l.again = time.Now().Add(time.Second)
-		cat.o.Log.Debug("if this node is killed now, it does not know what it has just told", "cause", l.err)
+		cat.o.Log.Debug("cannot log the latest changes: a crash now would lose the record of what was sent", "cause", l.err)
 	}
 	return l.err
 }

@@ -52,7 +52,7 @@ func (c *checker) openAlone() (readable bool, err error) {
 	case errors.Is(err, index.ErrDamaged):
 		return false, c.indexLost(name, err)
 	case errors.Is(err, fs.ErrNotExist):
-		return false, fmt.Errorf("nothing is recorded of %s: start the daemon on it first: %w", c.root.Name(), err)
+		return false, fmt.Errorf("%s has no index: start the daemon on it first: %w", c.root.Name(), err)
 	case errors.Is(err, index.ErrInUse):
 		return false, fmt.Errorf("folder %s is in use by another resonate: %w", c.root.Name(), err)
 	}
@@ -87,7 +87,7 @@ func (c *checker) loadAlone() error {
 
 // indexLost reports an index of which nothing can be read, and sets it aside.
 func (c *checker) indexLost(name string, cause error) error {
-	d := &control.Difference{What: "index", Expected: "an index that can be read", Found: cause.Error()}
+	d := &control.Difference{What: "index", Expected: "a readable index", Found: cause.Error()}
 	if c.o.Repair {
 		if c.index != nil {
 			c.index.Close()
@@ -95,7 +95,7 @@ func (c *checker) indexLost(name string, cause error) error {
 		if err := catalog.SetAside(name, cause, c.log); err != nil {
 			return err
 		}
-		d.Repair, d.Mended = "set aside: the next start builds it anew by a scan, and joins what the peers have; nothing is deleted", true
+		d.Repair, d.Mended = "set aside: the next start rebuilds it by a scan, and merges with the peers; no files are deleted", true
 	}
 	return c.reportDifference(d)
 }

@@ -29,7 +29,7 @@ func (c *checker) checkFolder() error {
 func (c *checker) dir(dir string) error {
 	names, err := c.list(dir)
 	if err != nil {
-		return c.found(Item{Path: dir, Err: err}, &finding{"unreadable", "a directory that can be listed", err.Error()})
+		return c.found(Item{Path: dir, Err: err}, &finding{"unreadable", "a readable directory", err.Error()})
 	}
 	var dirs []string
 	for after, more := "", true; more; {
@@ -231,10 +231,10 @@ func (c *checker) file(it Item) error {
 			return err
 		}
 		if now.Err != nil {
-			return c.found(now, &finding{"unreadable", "a file that can be read", now.Err.Error()})
+			return c.found(now, &finding{"unreadable", "a readable file", now.Err.Error()})
 		}
 		f := &finding{"content", "content " + now.Entry.Content.String(),
-			"content " + now.Content.Root().String() + ", while size and time are as recorded"}
+			"content " + now.Content.Root().String() + ", although size and modification time are unchanged"}
 		if c.host.Touched(now.Disk, now.Info) { // somebody has written to it, and put its time back
 			f.what = "changed"
 		}

@@ -24,8 +24,8 @@ func (c *checker) checkIndex() error {
 	})
 	if errors.Is(err, index.ErrDamaged) {
 		return c.reportDifference(&control.Difference{
-			What: "index", Expected: "an index that can be read", Found: err.Error(),
-			Repair: "end the daemon and start it again: the index is built anew by a scan; nothing is deleted",
+			What: "index", Expected: "a readable index", Found: err.Error(),
+			Repair: "restart the daemon: it rebuilds the index by a scan; no files are deleted",
 		})
 	}
 	if err == nil {
@@ -44,8 +44,8 @@ func (c *checker) checkIndex() error {
 	}
 	if got := x.Root().State; rootBefore == rootAfter && !rootBefore.IsZero() && got != rootBefore {
 		return c.reportDifference(&control.Difference{
-			What: "index", Expected: "records whose tree has the root " + rootBefore.String(), Found: "root " + got.String(),
-			Repair: "end the daemon and start it again, and report this: it is a defect of resonate",
+			What: "index", Expected: "records with the root hash " + rootBefore.String(), Found: "root " + got.String(),
+			Repair: "restart the daemon, and please report this bug",
 		})
 	}
 	return nil
@@ -71,9 +71,9 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 		if _, err := c.index.Mend(); err != nil {
 			return err
 		}
-		done, mended = "dropped: the next start scans the folder for it", true
+		done, mended = "dropped: the next start scans the path again", true
 		if c.daemon != nil {
-			done = "written anew from what the daemon knows"
+			done = "rewritten from the daemon's memory"
 			if err := c.loop(c.rewriteAll); err != nil {
 				return err
 			}
@@ -81,7 +81,7 @@ func (c *checker) flaws(flaws []index.Flaw) error {
 	}
 	for _, f := range flaws {
 		d := &control.Difference{
-			Path: f.Path, What: "index", Expected: "an index of which every value is as it was written", Found: f.Cause.Error(),
+			Path: f.Path, What: "index", Expected: "an index without damaged values", Found: f.Cause.Error(),
 			Repair: done, Mended: mended,
 		}
 		if err := c.reportDifference(d); err != nil {
@@ -181,7 +181,7 @@ func (c *checker) indexDiffers(paths []string) error {
 			if err := c.loop(func() { c.daemon.RecordChanged(path) }); err != nil {
 				return err
 			}
-			d.Repair, d.Mended = "written anew from what the daemon knows", true
+			d.Repair, d.Mended = "rewritten from the daemon's memory", true
 		}
 		if err := c.reportDifference(d); err != nil {
 			return err

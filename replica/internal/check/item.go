@@ -58,7 +58,7 @@ func (c *checker) differs(it Item) *finding {
 	e, d := it.Entry, it.Disk
 	switch {
 	case it.Err != nil:
-		return &finding{"unreadable", "something that can be looked at", it.Err.Error()}
+		return &finding{"unreadable", "an accessible path", it.Err.Error()}
 	case c.explained(it), it.Ignored, it.Left:
 		return nil
 	case !e.Live() && d.Kind == 0:
@@ -67,13 +67,13 @@ func (c *checker) differs(it Item) *finding {
 		}
 		return &finding{"unknown", "nothing", describeInfo(it.Info)}
 	case !e.Live():
-		return &finding{"record", "an agreed version of what is recorded: " + describeDisk(d), "none"}
+		return &finding{"record", "a synced version for the record: " + describeDisk(d), "none"}
 	case d.Kind == 0:
-		return &finding{"record", "a record of what is on disk: " + describeEntry(e), "none"}
+		return &finding{"record", "a record of the file on disk: " + describeEntry(e), "none"}
 	case d.Kind != e.Kind || (e.Kind == merkle.File && d.Size != e.Size):
 		return &finding{"record", "a record of " + describeEntry(e), describeDisk(d)}
 	case it.Suspect:
-		return &finding{"content", "what was agreed", "something else, found earlier: the peers' version is to go in"}
+		return &finding{"content", "the synced version", "a different file, found earlier: it will be replaced by the peers' version"}
 	case it.Info.Kind == 0:
 		return &finding{"missing", describeDisk(d), "nothing"}
 	case d.Kind == merkle.Dir && it.Info.Kind == beneath.Dir && d.Mode == it.Info.Mode:

@@ -43,7 +43,7 @@ func (c *checker) repair(it Item, d *control.Difference) error {
 func (c *checker) repairList(it Item, d *control.Difference) error {
 	info, list, err := c.read(it.Path)
 	if err != nil || !folder.SameDisk(it.Disk, info) || list.Root() != it.Entry.Content {
-		d.Repair = "the file itself is not as it was agreed: check it with -read"
+		d.Repair = "the file itself differs from the synced version: check it with -read"
 		return c.broken
 	}
 	return c.loop(func() {
@@ -57,7 +57,7 @@ func (c *checker) repairList(it Item, d *control.Difference) error {
 		} else {
 			c.fixes = append(c.fixes, c.offline.Save(it.Path))
 		}
-		d.Repair, d.Mended = "made anew from the file", true
+		d.Repair, d.Mended = "rebuilt from the file", true
 	})
 }
 
@@ -67,18 +67,18 @@ func (c *checker) repairAlone(it Item, d *control.Difference) {
 	switch d.What {
 	case "content":
 		rec.Distrust()
-		d.Repair = "marked: once the daemon runs, what is here goes to the history, and what was agreed is fetched again from a peer"
+		d.Repair = "marked: when the daemon runs, the file goes to the history, and the synced version is fetched from a peer"
 	case "record":
 		if rec != nil {
 			rec.SetDisk(index.Disk{})
 		}
 		if it.Entry.Live() && it.Info.Kind == 0 {
-			d.Repair = "check again once the daemon runs, and peers are connected"
+			d.Repair = "check again when the daemon is running and peers are connected"
 			return
 		}
-		d.Repair = "recorded anew when the daemon starts"
+		d.Repair = "the record is updated when the daemon starts"
 	default:
-		d.Repair, d.Mended = "published as a change when the daemon starts", true
+		d.Repair, d.Mended = "sent as a change when the daemon starts", true
 		return
 	}
 	c.fixes = append(c.fixes, c.offline.Save(it.Path))

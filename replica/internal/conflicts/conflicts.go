@@ -231,7 +231,7 @@ func (r *Resolver) Find(ctx context.Context, path string) (control.Conflict, err
 			return c, nil
 		}
 	}
-	return control.Conflict{}, fmt.Errorf("%s: no conflict copy is known of it: resonate conflicts lists those that are: %w", path, control.ErrNotFound)
+	return control.Conflict{}, fmt.Errorf("%s has no conflict copy; list the conflicts with resonate conflicts: %w", path, control.ErrNotFound)
 }
 
 // OneCopy returns an error if a conflict has several copies.
@@ -243,7 +243,7 @@ func OneCopy(c control.Conflict) error {
 	for _, v := range c.Copies {
 		names = append(names, v.Path)
 	}
-	return fmt.Errorf("%s has %d conflict copies: name the one that is meant: %s: %w", c.Path, len(names), strings.Join(names, ", "), control.ErrBadArgument)
+	return fmt.Errorf("%s has %d conflict copies; name one of them: %s: %w", c.Path, len(names), strings.Join(names, ", "), control.ErrBadArgument)
 }
 
 // Show is Find, and also reports for each version whether it is a text that can be compared.
@@ -325,7 +325,7 @@ func (r *Resolver) Text(ctx context.Context, path string, w io.Writer) error {
 		return err
 	}
 	if c.Path == path && c.Mine == nil {
-		return fmt.Errorf("%s: nothing stands there now: %w", path, control.ErrNotFound)
+		return fmt.Errorf("%s: the file no longer exists: %w", path, control.ErrNotFound)
 	}
 	f, err := r.root.OpenFile(path)
 	if err != nil {

@@ -53,7 +53,7 @@ func (r *Resolver) copyThere(path string) error {
 	info, err := r.root.Lstat(path)
 	switch {
 	case folder.Absent(err):
-		return errors.New("it is not on this disk: resonate why tells the cause")
+		return errors.New("it is not on this disk: resonate why shows the cause")
 	case err == nil && info.Kind == beneath.Dir:
 		return errors.New("it is a directory now: move it away first")
 	}
@@ -109,19 +109,19 @@ func (r *Resolver) makePlain(path string, v control.ConflictVersion) (string, er
 			return to, err
 		}
 	}
-	return "", fmt.Errorf("%d names such as %s are taken: rename it yourself", maxPlainNames, reconcile.PlainPath(path, cmp.Or(v.Name, v.Node), 1))
+	return "", fmt.Errorf("%d names such as %s are already taken: rename the copy yourself", maxPlainNames, reconcile.PlainPath(path, cmp.Or(v.Name, v.Node), 1))
 }
 
 // ResolveMerged replaces the file of a conflict with merged, and moves its one copy to the history. It fails if either
 // has changed since c was read.
 func (r *Resolver) ResolveMerged(ctx context.Context, c control.Conflict, merged io.Reader) (control.Resolved, error) {
 	if c.Mine == nil || len(c.Copies) != 1 {
-		return control.Resolved{}, fmt.Errorf("merge %s: want what has the name, and one copy: %w", c.Path, control.ErrBadArgument)
+		return control.Resolved{}, fmt.Errorf("merge %s: want the file and one conflict copy: %w", c.Path, control.ErrBadArgument)
 	}
 	theirs := c.Copies[0]
 	known, err := r.Find(ctx, theirs.Path)
 	if err == nil && known.Path != c.Path {
-		err = fmt.Errorf("%s is no conflict copy of %s: %w", theirs.Path, c.Path, control.ErrBadArgument)
+		err = fmt.Errorf("%s is not a conflict copy of %s: %w", theirs.Path, c.Path, control.ErrBadArgument)
 	}
 	done := control.Resolved{Path: c.Path, Keep: "merged", Copies: []control.ResolvedCopy{{Path: theirs.Path}}}
 	if err != nil {
@@ -153,7 +153,7 @@ func (r *Resolver) stillIs(path, hash string) error {
 	e := r.tree.Get(path)
 	info, err := r.root.Lstat(path)
 	if err != nil || !e.Live() || e.Kind != merkle.File || e.Content.String() != hash || r.host.Unpublished(path) || !folder.SameDisk(r.catalog.CurrentDisk(path), info) {
-		return fmt.Errorf("%s has changed meanwhile, and nothing was done: look at it again", path)
+		return fmt.Errorf("%s has changed in the meantime, so nothing was done: review it again", path)
 	}
 	return nil
 }

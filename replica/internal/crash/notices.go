@@ -25,7 +25,7 @@ var (
 		"no action is needed if the file was renamed there, and edited or deleted elsewhere at the same time",
 	}
 	LostContent = Notice{
-		"the synced version of this file is lost, because no machine has its content; what is on the disk counts instead",
+		"the synced version of this file is lost, because no machine has its content; the file on disk is used instead",
 		"check the file; resonate history lists earlier versions",
 	}
 )

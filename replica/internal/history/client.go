@@ -21,7 +21,7 @@ const (
 	listedBytes = 256
 )
 
-var errSilent = errors.New("it does not answer")
+var errSilent = errors.New("it does not respond")
 
 // A client is the asking end of a history stream.
 type client struct {
@@ -79,7 +79,7 @@ func (c *client) ask(request message, patience time.Duration, each func(message)
 		case err != nil:
 			return c.fail(err)
 		case m.failure != "":
-			return fmt.Errorf("it says %q", m.failure)
+			return fmt.Errorf("it reports %q", m.failure)
 		case m.end:
 			return failed
 		}
@@ -100,7 +100,7 @@ func (c *client) list(p string) (out []version, err error) {
 	err = c.ask(message{path: p}, answerTime, func(m message) error {
 		a := m.attrs
 		if room -= listedBytes + len(c.conn.in); room < 0 {
-			return malformed("the list is too long, so name a directory or a file")
+			return malformed("the list is too long: name a directory or a file")
 		}
 		asked := folder.Below(p)(m.path) || a.Kind == merkle.Dir && folder.Below(m.path)(p)
 		if folder.Allowed(m.path) != nil || !asked || kinds[a.Kind.String()] == 0 {
@@ -161,7 +161,7 @@ func (c *client) get(v version, w io.Writer) (e *merkle.Entry, err error) {
 		if e == nil {
 			e, left = &merkle.Entry{Attributes: m.attrs}, m.attrs.Size
 			if e.Kind != v.kind || e.Size > v.Size {
-				return malformed("it sends another version than it has listed")
+				return malformed("it sent a different version than it listed")
 			}
 			return nil
 		}
@@ -169,7 +169,7 @@ func (c *client) get(v version, w io.Writer) (e *merkle.Entry, err error) {
 			m.data = zeros[:m.zeros]
 		}
 		if left -= int64(len(m.data)); left < 0 || len(m.data) == 0 {
-			return malformed("it sends more than it has listed")
+			return malformed("it sent more data than it listed")
 		}
 		if failed == nil {
 			_, failed = w.Write(m.data)
@@ -177,7 +177,7 @@ func (c *client) get(v version, w io.Writer) (e *merkle.Entry, err error) {
 		return failed
 	})
 	if err == nil && (e == nil || left > 0) {
-		err = malformed("it sends less than it has listed")
+		err = malformed("it sent less data than it listed")
 	}
 	return e, err
 }

@@ -143,7 +143,7 @@ func (k *Keeper) Run(ctx context.Context) {
 // trim thins the history, and brings it within its bounds of age and size.
 func (k *Keeper) trim(ctx context.Context, now time.Time) {
 	if err := k.folder.ThinHistory(ctx, now); err != nil && ctx.Err() == nil {
-		k.log.Warn("versions of a large file stay whole in the history", "cause", err)
+		k.log.Warn("cannot store versions of a large file as differences: they are kept in full", "cause", err)
 	}
 	if err := k.folder.TrimHistory(ctx, now, k.maxAge(now), k.bounds.Size); err != nil && ctx.Err() == nil {
 		k.log.Warn("history cannot be trimmed", "cause", err)
@@ -162,12 +162,12 @@ func (k *Keeper) maxAge(now time.Time) time.Duration {
 	}
 	skipped, changed := k.calendar.look(now, k.bounds.Age)
 	if skipped > 0 {
-		k.log.Warn("the clock has jumped ahead, or the daemon was off for long: the history does not age by that time",
+		k.log.Warn("the clock has jumped ahead, or the daemon was off for a long time: that time does not count towards the history's age limit",
 			"time", skipped.Round(time.Minute))
 	}
 	if changed {
 		if err := k.calendar.save(filepath.Join(k.folder.State, calendarFile)); err != nil {
-			k.log.Warn("the time cannot be written down: the history may keep versions for longer", "cause", err)
+			k.log.Warn("cannot save the current time: the history may keep versions longer", "cause", err)
 		}
 	}
 	return k.calendar.extend(now, k.bounds.Age)

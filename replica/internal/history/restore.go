@@ -21,7 +21,7 @@ import (
 const restorePatience = 8 * time.Second
 
 // errNotKept says that no history that could be asked has the wanted version.
-var errNotKept = errors.New("not kept")
+var errNotKept = errors.New("not in the history")
 
 // A restoring is one restore.
 type restoring struct {
@@ -77,9 +77,9 @@ func (r *Restorer) Restore(ctx context.Context, p string, at time.Time) (control
 // it has replaced.
 func refuseUnsent(p string, unsent []Unsent) error {
 	for _, u := range unsent {
-		cause, remedy := "its last change is not sent yet", "see why: resonate why; then try again, or choose a version with -at"
+		cause, remedy := "its last change has not been sent yet", "see why: resonate why; then try again, or choose a version with -at"
 		if u.Held {
-			cause, remedy = "its last change is held, so the peers have it as it was", "take the change back: resonate held revert"
+			cause, remedy = "its last change is held, so the peers still have the previous version", "undo the change with: resonate held revert"
 		}
 		if u.Deleted || u.Path == p {
 			return &control.RestoreError{Missing: []control.Problem{{Path: u.Path, Cause: cause, Remedy: remedy, Since: time.Now()}}}
@@ -145,16 +145,16 @@ func (j *restoring) summary() control.Version {
 	return sum
 }
 
-const seeHistory = "see what is kept: resonate history"
+const seeHistory = "list the earlier versions with: resonate history"
 
 // nothingToDo is the error of a restore that has nothing to bring back.
 func (j *restoring) nothingToDo() error {
-	cause, remedy := "no earlier version of it is kept", seeHistory
+	cause, remedy := "the history has no earlier version of it", seeHistory
 	switch {
 	case !j.at.IsZero():
-		cause = "no version of that time is kept, unless it is the one that is there now"
+		cause = "the history has no version from that time; the current one may be that version"
 	case len(j.versions) > 0 && (j.top == "" || j.onDisk(j.top) == merkle.Dir):
-		cause, remedy = "nothing that is kept of it is missing now", "to have an earlier version, name a file, or a time with -at: resonate history"
+		cause, remedy = "it has no deleted files to restore", "to restore an earlier version, name a file, or a time with -at; see: resonate history"
 		j.failed.NotKept = false
 	}
 	j.miss(cmp.Or(j.top, "."), cause, remedy)
@@ -169,22 +169,22 @@ func (j *restoring) miss(path, cause, remedy string) {
 func (j *restoring) note(w wish, err error) {
 	remedy := seeHistory
 	if len(j.versions[w.path]) > 0 {
-		remedy = "other versions are kept: choose one with resonate history, and resonate restore -at TIME"
+		remedy = "other versions exist: list them with resonate history, then run resonate restore -at TIME"
 	}
 	switch {
 	case err == nil:
 	case errors.As(err, new(unnamedError)):
 		j.failed.NotKept = false
-		j.miss(w.path, err.Error(), "restore it by its whole name, or copy it from there")
+		j.miss(w.path, err.Error(), "restore it by its full name, or copy it from there")
 	case !errors.Is(err, errNotKept):
 		j.failed.NotKept = false
-		j.miss(w.path, err.Error(), "remove the cause, and restore it again")
+		j.miss(w.path, err.Error(), "fix the cause, and restore it again")
 	case w.movedTo != "":
 		j.miss(w.path, "it was not deleted, but moved to "+w.movedTo, "move it back, or copy it")
 	case len(j.failed.Unasked) > 0:
-		j.miss(w.path, "the version to restore is not kept here, and not all peers could be asked", "try again when they can; "+remedy)
+		j.miss(w.path, "the version to restore is not in this folder's history, and some peers could not be reached", "try again when they are connected; "+remedy)
 	default:
-		j.miss(w.path, "the version to restore is not kept, here or at any peer", remedy)
+		j.miss(w.path, "the version to restore is not in the history, here or on any peer", remedy)
 	}
 }
 
@@ -192,7 +192,7 @@ func (j *restoring) note(w wish, err error) {
 type unnamedError string
 
 func (e unnamedError) Error() string {
-	return "the end of its long name is not known; it is kept as " + string(e)
+	return "the end of its long name is unknown; it is stored as " + string(e)
 }
 
 // restoreFile puts the first candidate in place that proves to be the wanted version.
@@ -279,7 +279,7 @@ func (j *restoring) makeDir(ctx context.Context, path string) error {
 			j.made = append(j.made, madeDir{path, *attrs})
 		}
 	default:
-		return fmt.Errorf("%s is no directory now: move it away first", path)
+		return fmt.Errorf("%s is no longer a directory: move it away first", path)
 	}
 	j.dirs[path] = true
 	return nil

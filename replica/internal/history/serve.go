@@ -123,7 +123,7 @@ func (s *serving) wasSynced(ctx context.Context, v version) error {
 	r.Close()
 	<-done
 	if err == nil && !s.past.of(v.Path).had(auditHash(list)) {
-		err = fmt.Errorf("%w: it may be a local change of a node that only receives", errNotShared)
+		err = fmt.Errorf("%w: it may be a local change of a receive-only node", errNotShared)
 	}
 	return err
 }

@@ -173,7 +173,7 @@ func (j *Journal) written(err error) {
 		j.host.Problem(ProblemPath, "", "")
 		return
 	}
-	j.host.Problem(ProblemPath, "the audit has gaps if this goes on: "+err.Error(), "free space, or make the state directory "+j.folder.State+" writable; all else goes on meanwhile")
+	j.host.Problem(ProblemPath, "cannot write the audit log, so records may be lost: "+err.Error(), "free space, or make the state directory "+j.folder.State+" writable; syncing continues")
 	j.due = time.Now().Add(auditRetry)
 }
 

@@ -21,7 +21,7 @@ import (
 func Read(state, path string, since time.Time, each func(control.Audited) error) (audit.Verdict, error) {
 	self, err := merkle.ParseNodeID(filepath.Base(state))
 	if err != nil {
-		return audit.Verdict{}, fmt.Errorf("%s is no state directory of a node: %w", state, err)
+		return audit.Verdict{}, fmt.Errorf("%s is not a node's state directory: %w", state, err)
 	}
 	names := namesIn(state)
 	v, err := audit.Read(Dir(state), func(it audit.Item) error {
@@ -31,7 +31,7 @@ func Read(state, path string, since time.Time, each func(control.Audited) error)
 		return each(control.Audited{Event: eventOf(it.Record, self, names), Number: it.Number, Chain: it.Hash.String(), Broken: it.Broken})
 	})
 	if errors.Is(err, fs.ErrNotExist) {
-		return v, fmt.Errorf("no audit is kept in %s yet: it begins when the daemon is started: %w", state, control.ErrNotFound)
+		return v, fmt.Errorf("%s has no audit log yet: it is created when the daemon starts: %w", state, control.ErrNotFound)
 	}
 	return v, err
 }

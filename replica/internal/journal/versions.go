@@ -37,7 +37,7 @@ func (j *Journal) Synced(path string, mine, theirs, e *merkle.Entry, from merkle
 		rec.Claim = j.claim(path, mine, e)
 	}
 	if rec.Claim == audit.Disowned {
-		j.log.Warn("a peer hands on a version as this node's that it never made: that peer, or who told it, is wrong or lies",
+		j.log.Warn("a peer sent a version in this node's name that this node never created: that peer, or its source, is faulty or malicious",
 			"path", path, "peer", from.Short(), "stamp", e.Version.Stamp)
 	}
 	j.Add(rec)
@@ -89,6 +89,6 @@ func (j *Journal) Recovered(path, from string, e *merkle.Entry) {
 
 // Behind records that a peer claims to have seen a later stamp of this node than this node knows.
 func (j *Journal) Behind(peer merkle.NodeID, stamp merkle.Stamp) {
-	j.log.Warn("a peer knows a later state of this node than it does itself: was its state restored from a backup? It continues above it", "peer", peer.Short())
+	j.log.Warn("a peer has seen later changes from this node than this node remembers: was its state restored from a backup? It continues after them", "peer", peer.Short())
 	j.Add(audit.Record{Kind: audit.Behind, Peer: peer, Author: j.self, Stamp: stamp})
 }

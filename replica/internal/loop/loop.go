@@ -14,7 +14,7 @@ import (
 )
 
 // ErrStopped is returned to callers that wait for a loop that has ended.
-var ErrStopped = errors.New("stopped: the folder must not be touched")
+var ErrStopped = errors.New("stopped: it is unsafe to change the folder")
 
 // PollInterval is how often the loop checks a condition that does not hold yet.
 const PollInterval = 5 * time.Millisecond

@@ -155,7 +155,7 @@ func (mk *Marker) queueAll(s *lockedScope) {
 // giveUp has the marks in s undone, because it has too many files.
 func (mk *Marker) giveUp(s *lockedScope) {
 	s.over = true
-	mk.log.Warn("not shown as read-only: there are too many files under another node's lock", "scope", s.scope.String(), "most", mk.Limit)
+	mk.log.Warn("too many files are under another node's lock to make them read-only", "scope", s.scope.String(), "most", mk.Limit)
 	for _, m := range mk.marks {
 		mk.adopt(m)
 	}
@@ -250,7 +250,7 @@ func (mk *Marker) Tend(now time.Time) {
 	}
 	mk.writing = true
 	if err := mk.file.Shorten(mk.folder, func() []folder.Mark { return stored(maps.Values(mk.marks)) }); err != nil {
-		mk.log.Debug("it cannot be written anew which files are marked", "cause", err)
+		mk.log.Debug("cannot rewrite the list of files marked read-only", "cause", err)
 	}
 	mk.loop.Go(func() {
 		err := mk.file.Add(mk.root, stored(slices.Values(list)))
@@ -295,7 +295,7 @@ func (mk *Marker) stillMarked(path string, inode uint64) bool {
 func (mk *Marker) markNow(list []*mark, err error) {
 	defer func() { mk.writing = false }() // not earlier: the mark file must keep all of list until then
 	if err != nil {
-		mk.log.Warn("what others hold is not shown as read-only: that cannot be written down", "cause", err, "remedy", "free space, or make the folder writable")
+		mk.log.Warn("files locked by others are not made read-only: cannot save the list of them", "cause", err, "remedy", "free space, or make the folder writable")
 		return
 	}
 	for _, m := range list {
@@ -375,7 +375,7 @@ func (mk *Marker) unmark(m *mark, now time.Time) {
 	mk.undo[m.Inode] = now.Add(retryAfter)
 	mk.loop.WakeIn(retryAfter)
 	if !gone {
-		mk.log.Warn("a file stays read-only: it cannot get its mode back", "path", m.Path, "cause", err, "remedy", "make it writable by hand: chmod u+w")
+		mk.log.Warn("a file stays read-only: cannot restore its mode", "path", m.Path, "cause", err, "remedy", "make it writable by hand: chmod u+w")
 	}
 }
 
@@ -436,7 +436,7 @@ func (mk *Marker) writeUndone() {
 		return
 	}
 	if err := mk.file.Drop(mk.root, mk.undone, len(mk.marks) == 0); err != nil {
-		mk.log.Debug("it cannot be written down that files are not marked any more", "cause", err)
+		mk.log.Debug("cannot save that files are no longer marked read-only", "cause", err)
 	}
 	mk.undone = nil
 }

@@ -236,7 +236,7 @@ func (k *Keeper) pack(texts []bases.Text, files []file) {
 		end()
 		k.loop.Post(func() {
 			if k.working = false; err != nil {
-				k.log.Debug("contents cannot be kept for merges", "cause", err)
+				k.log.Debug("cannot store merge bases", "cause", err)
 			}
 			k.fresh.Drop(texts)
 		})
@@ -248,7 +248,7 @@ func (k *Keeper) open() {
 	err := k.Store.Open()
 	k.loop.Post(func() {
 		if k.working = false; err != nil {
-			k.log.Warn("no contents are kept for merges: changes of one file at once make conflict copies", "cause", err)
+			k.log.Warn("merge bases are not stored: concurrent changes of a file will create conflict copies", "cause", err)
 		}
 		k.loop.WakeIn(0)
 	})
@@ -257,7 +257,7 @@ func (k *Keeper) open() {
 // Close closes the store.
 func (k *Keeper) Close() {
 	if err := k.Store.Close(); err != nil {
-		k.log.Debug("close what is kept for merges", "cause", err)
+		k.log.Debug("close the store of merge bases", "cause", err)
 	}
 }
 

@@ -23,7 +23,7 @@ func (k *Keeper) Text(path string, base *merkle.Entry, inMemory []byte) ([]byte,
 	if text, err := k.Store.Get(base.Content); err == nil {
 		return text, nil
 	}
-	err := fmt.Errorf("what both were made of is not known any more: %w", bases.ErrAbsent)
+	err := fmt.Errorf("the merge base is no longer available: %w", bases.ErrAbsent)
 	for _, kept := range k.folder.KeptVersions(path, keptBases) {
 		if text, readErr := k.ReadText(kept.File, base.Content, base.Size); readErr == nil {
 			return text, nil

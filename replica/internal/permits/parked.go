@@ -12,7 +12,7 @@ import (
 // lock table, and does not delay other requests. The replica undoes other changes under the lock (Changes.Refuse).
 
 // Remedy is what a user can do about somebody else's lock.
-const Remedy = "wait, or ask its holder; resonate locks tells more, resonate unlock -force ends it"
+const Remedy = "wait, or ask its holder; resonate locks shows details, and resonate unlock -force breaks the lock"
 
 // LockedBy describes who holds which lock.
 func LockedBy(b *locking.Claim) string {

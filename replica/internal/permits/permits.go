@@ -167,11 +167,11 @@ func (pm *Manager) Warning() string {
 	if pm.locks == nil || !pm.o.Host.SharesLocks() || pm.locks.Sure() {
 		return ""
 	}
-	text := "none is granted: no majority of those who vote on them can be reached; "
+	text := "unavailable: no majority of the voters is reachable; "
 	if pm.o.ReadOnly {
-		return text + "what is changed here waits"
+		return text + "local changes wait"
 	}
-	return text + "what is changed goes out without"
+	return text + "changes still sync, without locks"
 }
 
 // EndUses tells the desk that the changes under these scopes are published. Any goroutine may call it.

@@ -91,7 +91,7 @@ func (pm *Manager) ask(p *permit, now time.Time) {
 		}
 	})
 	if err != nil {
-		pm.o.Log.Debug("no lock can be asked for: changes go out without", "cause", err)
+		pm.o.Log.Debug("cannot request a lock: changes are sent without one", "cause", err)
 		pm.lockFree = now.Add(lockPatience)
 		pm.o.Loop.WakeIn(0)
 		return
@@ -115,7 +115,7 @@ func (pm *Manager) answered(p *permit, a desk.Asked) {
 		}
 		pm.o.Log.Debug("locked", "scope", p.scopes[0].String(), "paths", len(p.paths), "granted", a.Grant.Scopes, "wait", time.Since(p.Since).Round(time.Microsecond))
 	case a.Err != nil:
-		pm.o.Log.Debug("a lock was not had", "scope", p.scopes[0].String(), "cause", a.Err)
+		pm.o.Log.Debug("a lock was not granted", "scope", p.scopes[0].String(), "cause", a.Err)
 		pm.drop(p)
 	default:
 		p.Blocker = a.Blocker
@@ -138,7 +138,7 @@ func (pm *Manager) Tend(now time.Time) {
 		case pm.AwaitsAbsentNode(&p.Request, now):
 			pm.waive(p)
 		case p.queued && waited >= lockAgain, !pm.locks.Sure() && waited >= lockPatience:
-			pm.o.Log.Debug("a lock is asked for anew", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.Blocker)
+			pm.o.Log.Debug("requesting a lock again", "scope", p.scopes[0].String(), "paths", len(p.paths), "behind", p.Blocker)
 			pm.cancel(p)
 		case !p.queued && waited >= lockPatience:
 			pm.lockFree = now.Add(lockPatience)

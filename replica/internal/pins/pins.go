@@ -119,7 +119,7 @@ func (s *Set) Move(from, to string, isDir bool) {
 		return
 	}
 	if err := s.save(); err != nil {
-		s.log.Warn("a pin follows a rename only until the next start", "path", to, "cause", err)
+		s.log.Warn("cannot save a renamed pin: it is lost at the next start", "path", to, "cause", err)
 	}
 }
 

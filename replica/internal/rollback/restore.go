@@ -74,7 +74,7 @@ func (b *restorer) failedAt(path string, err error) {
 	if b.failed++; b.err == nil {
 		b.err = fmt.Errorf("%s: %w", path, err)
 	}
-	b.un.log.Warn("this could not be put back as it was before a command",
+	b.un.log.Warn("cannot roll back a command's change of this path",
 		"path", path, "cause", err, "remedy", "resonate restore "+path)
 }
 
@@ -82,7 +82,7 @@ func (b *restorer) error() error {
 	if b.failed == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d paths could not be put back as they were, and what is missing is in the history; the first: %w", b.failed, b.err)
+	return fmt.Errorf("%d paths could not be rolled back; the missing files are in the history; the first: %w", b.failed, b.err)
 }
 
 // clear moves to the history each path at or below p that is new, has become a directory, or has ceased to be one.

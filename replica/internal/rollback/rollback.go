@@ -91,8 +91,8 @@ const undoPatience = 30 * time.Second
 // error names it.
 func (un *Undoer) Begin(ctx context.Context, id locking.RequestID, s locking.Scope) error {
 	u := &command{scope: s, dir: path.Join(beforeDir, hex.EncodeToString(id[:]))}
-	within, cancel := context.WithTimeoutCause(ctx, undoPatience, errors.New("the folder is still being scanned, or something "+
-		"there is still on its way in or being undone: see resonate status, and try again later"))
+	within, cancel := context.WithTimeoutCause(ctx, undoPatience, errors.New("the folder is still being scanned, "+
+		"or the path has incoming changes or is being rolled back: see resonate status, and try again later"))
 	defer cancel()
 	err := un.loop.Await(within, func() bool {
 		if un.commands[id] == nil && !un.mayBegin(s) {
@@ -176,7 +176,7 @@ func (un *Undoer) Keep(ctx context.Context, id locking.RequestID) error {
 		return err
 	}
 	if u == nil || !u.stays {
-		return errors.New("what the command did was undone")
+		return errors.New("the command's changes were rolled back")
 	}
 	err := un.markOver(u)
 	return errors.Join(err, un.loop.Do(context.WithoutCancel(ctx), func() {
@@ -194,7 +194,7 @@ func (un *Undoer) markOver(u *command) error {
 		return err
 	}
 	if err := un.root.SyncFS(); err != nil { // other code reports a failing disk
-		un.log.Warn("it is not sure that it is on disk how a command ended", "cause", err)
+		un.log.Warn("the outcome of a command may not have been saved to disk", "cause", err)
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func (un *Undoer) markOver(u *command) error {
 func (un *Undoer) discardLater(dir string) {
 	un.loop.Go(func() {
 		if err := un.discardCopies(dir); folder.IgnoreMissing(err) != nil {
-			un.log.Warn("copies of what a command could change cannot be removed: they go at the next start", "path", dir, "cause", err)
+			un.log.Warn("cannot remove rollback copies: they will be removed at the next start", "path", dir, "cause", err)
 		}
 	})
 }
@@ -253,7 +253,7 @@ func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
 	}
 	_, list, err := un.readList(path.Join(u.dir, beforeList))
 	if err != nil {
-		un.log.Error("what a command did cannot be undone, and stays", "scope", u.scope.String(), "cause", err)
+		un.log.Error("cannot roll back a command's changes: they are kept", "scope", u.scope.String(), "cause", err)
 		return errors.Join(err, un.loop.Do(un.ctx, func() { un.drop(id, u) }))
 	}
 	b := &restorer{un: un, dir: u.dir, was: make(map[string]*savedPath, len(list)), first: make(map[int]string)}
@@ -262,14 +262,14 @@ func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
 		return err // the node ends: the next run continues
 	}
 	for err := un.markOver(u); err != nil; err = un.markOver(u) {
-		un.log.Warn("it cannot be written down that a command was undone: until then, nothing there goes out", "scope", u.scope.String(), "cause", err)
+		un.log.Warn("cannot save that a command was rolled back: changes at that path are not sent until this succeeds", "scope", u.scope.String(), "cause", err)
 		select {
 		case <-time.After(time.Second):
 		case <-un.ctx.Done():
 			return err
 		}
 	}
-	un.log.Info("what a command did under its lock was undone", "scope", u.scope.String(), "changed", b.changed, "failed", b.failed)
+	un.log.Info("rolled back a command's changes under its lock", "scope", u.scope.String(), "changed", b.changed, "failed", b.failed)
 	un.discardLater(u.dir)
 	return errors.Join(b.error(), un.loop.Do(un.ctx, func() { un.drop(id, u) }))
 }
@@ -298,7 +298,7 @@ func (un *Undoer) Load() map[locking.RequestID]locking.Scope {
 			err = un.discardCopies(dir)
 		}
 		if err != nil {
-			un.log.Warn("copies of what a command could change are left", "path", dir, "cause", err)
+			un.log.Warn("rollback copies are left over", "path", dir, "cause", err)
 		}
 	}
 	return scopes

@@ -90,8 +90,8 @@ func (v *snapshot) checkLinks() error {
 	return v.un.loop.Try(v.ctx, func() error {
 		for _, one := range v.list {
 			if one.Info.Kind == beneath.File && one.Info.Links > v.names[one.Info.Inode] && !v.un.host.Ignores(string(one.Path)) {
-				return fmt.Errorf("%s has another name outside of what is locked, by which it would be changed, too: "+
-					"lock a directory with both", one.Path)
+				return fmt.Errorf("%s has a hard link outside the locked path, "+
+					"which would change too: lock a directory that contains both", one.Path)
 			}
 		}
 		return nil
@@ -128,7 +128,7 @@ func (v *snapshot) addTree(p string) error {
 		case folder.IsOurs(below) || folder.IsBeside(below):
 			continue
 		case e.Name == folder.StateDir:
-			return fmt.Errorf("%s is a synced folder of its own, in which nothing can be undone: lock what is beside it", p)
+			return fmt.Errorf("%s is a separate synced folder, which cannot be rolled back: lock a path that does not contain it", p)
 		}
 		if err := v.addTree(below); err != nil {
 			return err
@@ -161,7 +161,7 @@ func (v *snapshot) add(p string, info beneath.Info) (err error) {
 		one.Info, one.Inode, err = v.copy(p, v.dir+"/"+strconv.Itoa(one.Copy))
 	}
 	if err != nil {
-		return fmt.Errorf("%s could not be put back: %w", p, err)
+		return fmt.Errorf("%s could not be rolled back: %w", p, err)
 	}
 	v.names[info.Inode]++
 	v.latest = max(v.latest, one.Info.CTime)
@@ -190,7 +190,7 @@ func (v *snapshot) copy(p, to string) (info beneath.Info, inode uint64, err erro
 			return info, 0, err
 		}
 	}
-	return info, 0, errors.New("somebody writes to it")
+	return info, 0, errors.New("a program is writing to it")
 }
 
 // saveAs copies the file or symlink at p, whose stat is info.
@@ -222,7 +222,7 @@ func (un *Undoer) saveAs(p, to string, info beneath.Info) error {
 func (un *Undoer) fillAs(to, from *os.File, info beneath.Info) error {
 	if !beneath.Clone(to, from) {
 		if free, err := un.root.Free(); err == nil && free < uint64(info.Size)+spareSpace {
-			return fmt.Errorf("the disk has no room for a copy of its %d bytes", info.Size)
+			return fmt.Errorf("there is no disk space for a copy of its %d bytes", info.Size)
 		}
 		if err := folder.CopySparse(to, from); err != nil {
 			return err
