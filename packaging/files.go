@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/goreleaser/nfpm/v2"
 	_ "github.com/goreleaser/nfpm/v2/apk"
@@ -44,6 +45,7 @@ func (r *release) gather(host string) error {
 		{archive: "man/resonate.1", data: page, mode: 0o644},
 		{pack: "/usr/share/man/man1/resonate.1.gz", data: zipped(page), mode: 0o644},
 		{archive: "LICENSES", pack: "/usr/share/doc/resonate/copyright", data: licences, mode: 0o644},
+		{pack: "/usr/share/doc/resonate/changelog.gz", packager: "deb", data: zipped(r.changelog()), mode: 0o644},
 	}
 	completions := []struct{ shell, pack, packager string }{
 		{"bash", "/usr/share/bash-completion/completions/resonate", ""},
@@ -64,6 +66,14 @@ func (r *release) gather(host string) error {
 		r.files = append(r.files, f)
 	}
 	return errors.Join(r.copyDocs(), r.copyUnits())
+}
+
+// changelog returns the changelog that Debian requires, with one entry for this version.
+func (r *release) changelog() []byte {
+	version := strings.Replace(r.version, "-", "~", 1) // as in the package: a prerelease sorts before its release
+	return fmt.Appendf(nil, "resonate (%s) unstable; urgency=medium\n\n"+
+		"  * Build of this version. The git log lists the changes, and\n    docs/install.md describes how to upgrade.\n\n -- %s  %s\n",
+		version, r.maintainer, r.time.Format(time.RFC1123Z))
 }
 
 // docs are the pages for users, and what they show and link to.
@@ -175,8 +185,8 @@ func (r *release) writePackage(out, kind string, contents files.Contents) error 
 	}
 	info := nfpm.WithDefaults(&nfpm.Info{
 		Name: "resonate", Arch: r.arch, Version: r.version, MTime: r.time, License: "MIT", Section: "net", Priority: "optional",
-		Maintainer:      "The resonate authors",
-		Description:     "keeps a folder the same on several machines, live and in both directions\nResonate is a daemon for each folder. There is no server.",
+		Maintainer:      r.maintainer,
+		Description:     "keeps a folder the same on several machines, live and in both directions\nIt runs one daemon for each folder, and needs no server.",
 		DisableGlobbing: true,
 		Overridables: nfpm.Overridables{
 			Contents: contents, Suggests: []string{"fuse3", "openssh-client"}, // for -mount, and for -peer ssh://

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net/mail"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,17 +33,25 @@ type target struct {
 
 func (t target) String() string { return t.os + "/" + t.arch }
 
+// noMaintainer is the default maintainer. Debian requires an address, and the project has none, so it uses a domain that
+// is reserved as invalid (RFC 2606).
+const noMaintainer = "The resonate authors <nobody@resonate.invalid>"
+
 func main() {
 	out := flag.String("out", "dist", "the output `folder`; existing files in it are kept")
+	maintainer := flag.String("maintainer", noMaintainer, "the packages' maintainer, as `NAME <ADDRESS>`")
 	flag.Parse()
-	if err := build(*out, flag.Args()); err != nil {
+	if err := build(*out, *maintainer, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "packaging:", err)
 		os.Exit(1)
 	}
 }
 
 // build builds everything for the targets that are named, or for all.
-func build(out string, names []string) error {
+func build(out, maintainer string, names []string) error {
+	if a, err := mail.ParseAddress(maintainer); err != nil || a.Name == "" {
+		return fmt.Errorf("invalid -maintainer %q: want NAME <ADDRESS>", maintainer)
+	}
 	chosen := targets
 	if len(names) > 0 {
 		chosen = slices.DeleteFunc(slices.Clone(targets), func(t target) bool { return !slices.Contains(names, t.String()) })
@@ -67,6 +76,7 @@ func build(out string, names []string) error {
 		if err != nil {
 			return err
 		}
+		r.maintainer = maintainer
 		if err := r.gather(host); err != nil {
 			return err
 		}
@@ -85,6 +95,8 @@ type release struct {
 	binary  string
 	modules []module
 	files   []file
+
+	maintainer string // NAME <ADDRESS>
 }
 
 // compile builds the program for a target as a file of the given path.
