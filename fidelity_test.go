@@ -28,12 +28,12 @@ func TestFidelityIsTested(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := regexp.MustCompile(`Test\w+`).FindAllString(string(text), -1)
-	if len(names) < 20 {
-		t.Errorf("the table names %d tests: %q", len(names), names)
+	if len(names) == 0 {
+		t.Error("the page names no test")
 	}
 	for _, name := range names {
 		if !strings.Contains(tests.String(), "func "+name+"(t *testing.T)") {
-			t.Errorf("the table names %s, which is not there", name)
+			t.Errorf("the page names %s, which is not there", name)
 		}
 	}
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // TestCommandsAreDocumented holds docs/commands.md to the command table: a section for each command, and in it each of
-// its flags with argument and default, and no flag that it does not have.
+// its flags with argument and default, and no flag that it does not have. -dir and -json are described once, under
+// Conventions, and the usage line shows which commands take -json.
 func TestCommandsAreDocumented(t *testing.T) {
 	sections := commandSections(t)
 	for _, cmd := range commands() {
@@ -25,6 +26,13 @@ func TestCommandsAreDocumented(t *testing.T) {
 		}
 		set := cmd.flags()
 		for _, f := range cmd.ownFlags() {
+			text := text
+			if f.Name == "json" && !strings.Contains(text, "-json") {
+				t.Errorf("%s: the section does not mention -json", cmd.name)
+			}
+			if f.Name == "dir" || f.Name == "json" {
+				text = sections["Conventions"]
+			}
 			if row := flagRow(f); !strings.Contains(text, "\n"+row) {
 				t.Errorf("%s: no row that begins with %q", cmd.name, row)
 			}
