@@ -57,7 +57,7 @@ var imports = map[string][]string{
 	},
 	cli + "manage": {
 		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "patterns", cli + "server",
-		cli + "terminal", "control", "folder", "members", "node", "service", "web",
+		cli + "terminal", "control", "folder", "internal/offers", "members", "node", "service", "web",
 	},
 	cli + "terminal": {cli + "display", "control"},
 
@@ -68,10 +68,11 @@ var imports = map[string][]string{
 	"bench/mount":   nil,
 	"node": {
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
-		"internal/relay", "replica", "syncproto/sshconn",
+		"internal/offers", "internal/relay", "replica", "syncproto/sshconn",
 	},
-	"internal/relay": {"chores", "durable", "syncproto/sshconn"},
-	"locker":         {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
+	"internal/offers": {"control", "durable", "members", "syncproto/sshconn"},
+	"internal/relay":  {"chores", "durable", "syncproto/sshconn"},
+	"locker":          {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/boot",

@@ -116,6 +116,9 @@ func (s *server) routes() *http.ServeMux {
 	if configurer, ok := s.c.(Configurer); ok {
 		settingsRoute(s, mux, configurer)
 	}
+	if offerer, ok := s.c.(Offerer); ok {
+		offersRoute(s, mux, offerer)
+	}
 	return mux
 }
 
@@ -153,6 +156,9 @@ func (s *server) status(r *http.Request) (any, error) {
 	}
 	if u, ok := s.c.(RelayUser); ok {
 		st.Relay = u.Relay()
+	}
+	if offerer, ok := s.c.(Offerer); ok {
+		st.Offers = offerer.Offers()
 	}
 	// Scripts iterate over these: an empty list is [], never null.
 	st.Peers, st.Held, st.Problems, st.Untaken = notNil(st.Peers), notNil(st.Held), notNil(st.Problems), notNil(st.Untaken)

@@ -60,6 +60,9 @@ type Status struct {
 
 	Conflicts int `json:"conflicts"` // files of which there are conflict copies
 
+	// Offers are those of this folder to other machines, and those that this folder's peers have made.
+	Offers []Offer `json:"offers,omitempty"`
+
 	Watch    Watch     `json:"watch"`
 	Progress *Progress `json:"progress,omitempty"` // nil when no long work is under way
 }

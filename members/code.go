@@ -30,8 +30,8 @@ type Code struct {
 	Secret      Secret
 }
 
-// newCode returns a code with a new secret for the inviter with the given key.
-func newCode(key Key) (c Code) {
+// NewCode returns a code with a new secret for the inviter with the given key.
+func NewCode(key Key) (c Code) {
 	sum := key.fingerprint()
 	c.fingerprint = [fingerprintSize]byte(sum[:])
 	rand.Read(c.Secret[:]) // never fails

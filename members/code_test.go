@@ -7,8 +7,8 @@ import (
 )
 
 func TestCode(t *testing.T) {
-	c := newCode(public('A'))
-	if d := newCode(public('A')); d.fingerprint != c.fingerprint || d.Secret == c.Secret {
+	c := NewCode(public('A'))
+	if d := NewCode(public('A')); d.fingerprint != c.fingerprint || d.Secret == c.Secret {
 		t.Errorf("got %v and %v, want the same fingerprint and other secrets", c, d)
 	}
 	if !c.Of(public('A')) || c.Of(public('B')) {
@@ -50,7 +50,7 @@ func TestCode(t *testing.T) {
 }
 
 func FuzzParseCode(f *testing.F) {
-	f.Add(newCode(public('A')).String())
+	f.Add(NewCode(public('A')).String())
 	f.Add("o0-Ll iI")
 	f.Fuzz(func(t *testing.T, text string) {
 		c, err := ParseCode(text)

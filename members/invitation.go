@@ -33,7 +33,7 @@ type Ticket uint64
 
 // New creates a code for the inviter with the given key, valid for ttl from now. It invalidates any earlier code.
 func (i *Invitation) New(key Key, ttl time.Duration, now time.Time) Code {
-	code := newCode(key)
+	code := NewCode(key)
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.open, i.taken, i.hash, i.until, i.wrong = true, 0, sha256.Sum256(code.Secret[:]), now.Add(ttl), 0

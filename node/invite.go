@@ -38,12 +38,17 @@ func (n *Node) CancelInvitation(context.Context) (bool, error) {
 }
 
 // inviting tells whether somebody may join.
-func (n *Node) inviting() bool { return !n.invitation.Open(time.Now()).IsZero() }
+func (n *Node) inviting() bool {
+	return !n.invitation.Open(time.Now()).IsZero() || n.offers.agent.Open()
+}
 
 // invited checks the secret of a code.
 func (n *Node) invited(key sshconn.PublicKey, secret []byte, _ net.Addr) error {
 	if err := n.replica.Refuses(keyOf(key).ID()); err != nil {
 		return err
+	}
+	if n.offers.agent.Present(keyOf(key), secret) {
+		return nil
 	}
 	var s members.Secret
 	right := len(secret) == copy(s[:], secret) && len(secret) == len(s)

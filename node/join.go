@@ -222,7 +222,7 @@ func (n *Node) letIn(ctx context.Context, key sshconn.PublicKey, remote net.Addr
 	if err := t.hear(&decision); err != nil || !decision.Join {
 		return err
 	}
-	if !n.invitation.Use(ticket) {
+	if !n.invitation.Use(ticket) && !n.offers.agent.Redeem(keyOf(key)) {
 		return t.say(joinAdmission{Refused: "the invitation was cancelled or already used"})
 	}
 	name := members.FitName(hello.Name)

@@ -67,6 +67,7 @@ type Node struct {
 	invitation members.Invitation
 	seen       *seen
 	tickets    tickets
+	offers     offering
 	desk       *desk.Desk
 	locks      *locker.Locker
 	notes      *locker.Notes
@@ -91,6 +92,7 @@ func Open(o Options) (_ *Node, err error) {
 	if n.replica, err = replica.Open(n.o.Folder); err != nil {
 		return nil, err
 	}
+	n.openOffers()
 	if err := n.openDesk(); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
@@ -119,9 +121,7 @@ func (n *Node) connect() (err error) {
 	if err != nil {
 		return &ListenError{err}
 	}
-	mesh, err := sshconn.NewMesh(n.endpoint, n.dialled(), func(ctx context.Context, s *sshconn.Session) error {
-		return n.replica.Serve(ctx, link{s})
-	})
+	mesh, err := sshconn.NewMesh(n.endpoint, n.dialled(), n.serve)
 	if err != nil {
 		return err
 	}
@@ -297,6 +297,9 @@ func (n *Node) keep(ctx context.Context) error {
 		}
 		n.dialMembers()
 		n.noteSeen(false)
+		if err := n.RefreshOffers(); err != nil {
+			n.o.Folder.Log.Debug("cannot refresh the offers", "err", err) // resonate offers reports it
+		}
 		timer.Reset(chores.Next(addressInterval))
 		select {
 		case <-ctx.Done():

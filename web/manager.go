@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -25,6 +26,14 @@ import (
 //	GET  /manage/settings  path                                      Settings
 //	POST /manage/settings  path, and the settings to change          Settings
 //	GET  /manage/log       path, lines (default 200, at most 2000)   Log
+//	GET  /manage/machines  path                                      [Machine]
+//	POST /manage/offer     path, machine (a Machine's id)            control.Offer
+//	GET  /manage/offers                                              [control.Offer]
+//	POST /manage/accept    offer (its id), path, exclude, merge=true Joined
+//	POST /manage/decline   offer                                     {}
+//	POST /manage/withdraw  offer                                     {}
+//
+// The status of a running folder has its offers too, so the page need not poll for them.
 //
 // A failure has status 400 or 500, and the body {"message", "remedy"}. Show both; the remedy may be missing. A request
 // returns when its action is complete, which can take a while: a join scans the folder first.
@@ -49,6 +58,27 @@ type Manager interface {
 	Configure(ctx context.Context, path string, changes Settings) (Settings, error)
 	// Log returns at most so many lines from the end of a folder's log.
 	Log(ctx context.Context, path string, lines int) (Log, error)
+
+	// Machines returns the peers of the user's other running folders, to which a folder can be offered.
+	Machines(ctx context.Context, path string) ([]Machine, error)
+	// Offer offers a running folder to one of them, named by its ID or name. Nothing is shared until it accepts.
+	Offer(ctx context.Context, path, machine string) (control.Offer, error)
+	// Offers returns the offers that the user has made and received.
+	Offers(ctx context.Context) ([]control.Offer, error)
+	// Accept is Join for a received offer. The user must choose the path: the offer's name is the peer's text.
+	Accept(ctx context.Context, f NewFolder, offer string) (Joined, error)
+	// Decline refuses a received offer.
+	Decline(ctx context.Context, offer string) error
+	// Withdraw cancels an offer that the user has made, or removes a declined one from the list.
+	Withdraw(ctx context.Context, offer string) error
+}
+
+// A Machine is a peer of one of the user's folders. A machine that shares several folders is listed once for each.
+type Machine struct {
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+	Via       string `json:"via"` // the path of the folder that is shared with it
+	Connected bool   `json:"connected"`
 }
 
 // A NewFolder is a directory that is about to be synced.
@@ -121,6 +151,33 @@ func (s *Server) manageRoutes(mux *http.ServeMux) {
 }
 
 func manageCalls(m Manager) map[string]manageCall {
+	calls := folderCalls(m)
+	maps.Copy(calls, offerCalls(m))
+	return calls
+}
+
+func offerCalls(m Manager) map[string]manageCall {
+	return map[string]manageCall{
+		"GET /manage/machines": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Machines(ctx, form.Get("path"))
+		},
+		"POST /manage/offer": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Offer(ctx, form.Get("path"), form.Get("machine"))
+		},
+		"GET /manage/offers": func(ctx context.Context, _ url.Values) (any, error) { return m.Offers(ctx) },
+		"POST /manage/accept": func(ctx context.Context, form url.Values) (any, error) {
+			return m.Accept(ctx, newFolderOf(form), form.Get("offer"))
+		},
+		"POST /manage/decline": func(ctx context.Context, form url.Values) (any, error) {
+			return struct{}{}, m.Decline(ctx, form.Get("offer"))
+		},
+		"POST /manage/withdraw": func(ctx context.Context, form url.Values) (any, error) {
+			return struct{}{}, m.Withdraw(ctx, form.Get("offer"))
+		},
+	}
+}
+
+func folderCalls(m Manager) map[string]manageCall {
 	return map[string]manageCall{
 		"POST /manage/add": func(ctx context.Context, form url.Values) (any, error) {
 			path, err := m.Add(ctx, newFolderOf(form))

@@ -102,6 +102,8 @@ func commands() []command {
 	)
 	group("Other machines",
 		peersCommand(),
+		offerCommand(),
+		offersCommand(),
 		leaveCommand(),
 		relayCommand(),
 		serveCommand(),

@@ -112,6 +112,9 @@ func renderStatus(s control.Status, now time.Time) string {
 	}
 	renderWatch(&b, s.Watch)
 	renderPeers(&b, s.Peers, s.Relay, s.Blocked != "", now)
+	if len(s.Offers) > 0 {
+		b.WriteString("\n" + display.Offers(s.Offers))
+	}
 	renderHeld(&b, s.Held, s.HeldMore)
 	renderUntaken(&b, s.Untaken, s.UntakenMore)
 	renderProblems(&b, "not synced", s.Problems, s.ProblemsMore)

@@ -14,12 +14,13 @@ import (
 type Kind string
 
 const (
-	RaftStream  Kind = "raft@resonate"  // the Raft log of the lock table, between voters
-	LocksStream Kind = "locks@resonate" // requests to the lock table, and its replies and notifications
+	RaftStream   Kind = "raft@resonate"   // the Raft log of the lock table, between voters
+	LocksStream  Kind = "locks@resonate"  // requests to the lock table, and its replies and notifications
+	OffersStream Kind = "offers@resonate" // one message about offered folders, and its receipt
 )
 
 // maxInbound limits how many streams of each kind a peer may have open, including those that await their handler.
-var maxInbound = map[Kind]int{RaftStream: 8, LocksStream: 4}
+var maxInbound = map[Kind]int{RaftStream: 8, LocksStream: 4, OffersStream: 2}
 
 // Handler decides whether to accept a stream that the peer opens. It calls accept at most once, and must then close the
 // stream. If it does not call accept, the peer is refused with the returned error. It must return when the session
@@ -44,6 +45,7 @@ func (s *Session) Handle(kind Kind, h Handler) {
 }
 
 // Open opens a stream of a kind to the peer. If the peer refuses, the error wraps ErrRefused and includes its reason.
+// It also wraps errors.ErrUnsupported if the peer does not know the kind.
 func (s *Session) Open(ctx context.Context, kind Kind) (Stream, error) {
 	c, err := s.control.open(ctx, string(kind), nil)
 	if err == nil {
@@ -53,6 +55,8 @@ func (s *Session) Open(ctx context.Context, kind Kind) (Stream, error) {
 	switch {
 	case s.ctx.Err() != nil:
 		err = s.Err()
+	case errors.As(err, &rejected) && rejected.Reason == ssh.UnknownChannelType:
+		err = fmt.Errorf("%w: %w: %s", ErrRefused, errors.ErrUnsupported, printable(rejected.Message, maxReasonSize))
 	case errors.As(err, &rejected):
 		err = fmt.Errorf("%w: %s", ErrRefused, printable(rejected.Message, maxReasonSize))
 	}

@@ -67,6 +67,9 @@ func summaryParts(s control.Status) []string {
 	if n := len(s.Problems) + s.ProblemsMore; n > 0 {
 		parts = append(parts, Number(n)+" not synced (see: resonate status)")
 	}
+	if n := len(s.Offers); n > 0 {
+		parts = append(parts, Count(n, "offer", "offers")+" (see: resonate offers)")
+	}
 	return parts
 }
 

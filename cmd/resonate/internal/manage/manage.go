@@ -1,4 +1,4 @@
-// Package manage adds, joins, starts, stops, configures and removes the user's folders, for the web page. It runs a
+// Package manage adds, joins, starts, stops, configures and removes the user's folders, and their offers. It runs a
 // folder's daemon as a service if the user has a systemd, and otherwise as a detached process. Either way the daemon
 // reads its settings from a configuration file. An action that fails is undone.
 package manage

@@ -1,0 +1,166 @@
+// Package offers shares a further folder with a machine that is already paired, without a code that a user must copy.
+//
+// An offer is a stored invitation. Two folders take part on the offering machine: the offered folder's node makes the
+// code and admits whoever presents it, and the node of a folder that is already shared, the carrier, sends the code to
+// one of its peers. The other machine stores the offer, and uses the code only when its user accepts.
+//
+// The daemons and commands of one user share a Store. Each daemon has an Agent, which does its node's part.
+package offers
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"resonate/control"
+	"resonate/durable"
+)
+
+// Lifetime is how long an offer is valid.
+const Lifetime = 30 * 24 * time.Hour
+
+// The states of an offer.
+const (
+	Queued      = "queued"      // not delivered yet
+	Pending     = "pending"     // delivered, and not answered yet
+	Unsupported = "unsupported" // not delivered, because the peer's version of resonate has no offers
+	Declined    = "declined"
+	Accepted    = "accepted"
+)
+
+// An Invitation is the part of an offer that is sent to the peer.
+type Invitation struct {
+	ID        string    `json:"id"`
+	Folder    string    `json:"folder"` // the last element of its path
+	Code      string    `json:"code"`   // "" until the folder's node has made it
+	Addresses []string  `json:"addresses"`
+	Until     time.Time `json:"until"`
+}
+
+// An Offer is an Invitation that this user has made or received. Nodes are named by their IDs.
+type Offer struct {
+	Invitation
+	State    string `json:"state"`
+	Carrier  string `json:"carrier"` // this user's node that is connected to Peer
+	Peer     string `json:"peer"`
+	PeerName string `json:"peer_name"`
+	Node     string `json:"node,omitempty"`  // of the offered folder; "" in a received offer
+	Path     string `json:"path,omitempty"`  // likewise
+	Relay    string `json:"relay,omitempty"` // the carrier's relay, which the offered folder uses if it has none
+	Host     string `json:"host,omitempty"`  // where a received offer came from, if that is an IP address
+}
+
+// Received reports whether the offer was made by the peer.
+func (o Offer) Received() bool { return o.Node == "" }
+
+// Answered reports whether the offer was accepted or declined.
+func (o Offer) Answered() bool { return o.State == Accepted || o.State == Declined }
+
+// Describe returns the offer for users, without its code.
+func (o Offer) Describe() control.Offer {
+	return control.Offer{ID: o.ID, Received: o.Received(), Folder: o.Folder, Path: o.Path, Peer: o.PeerName, State: o.State, Until: o.Until}
+}
+
+// Shown reports whether users see the offer. A received one that is answered is only kept until the peer knows.
+func (o Offer) Shown() bool { return !o.Received() || !o.Answered() }
+
+// A Store holds the offers of one user, in a file that several processes may use at once.
+type Store struct {
+	Dir string // has the state directories of the user's nodes
+}
+
+func (s Store) path() string { return filepath.Join(s.Dir, "offers.json") }
+
+// Has reports whether a node is one of this user's.
+func (s Store) Has(node string) bool {
+	_, err := os.Stat(filepath.Join(s.Dir, node))
+	return err == nil
+}
+
+// Load returns the offers, except those that have expired or whose folders were removed.
+func (s Store) Load() ([]Offer, error) {
+	var all []Offer
+	data, err := os.ReadFile(s.path())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the offers: %w", err)
+	}
+	if err := json.Unmarshal(data, &all); err != nil {
+		return nil, fmt.Errorf("read the offers: %s is damaged; remove it: %w", s.path(), err)
+	}
+	return slices.DeleteFunc(all, func(o Offer) bool {
+		return time.Now().After(o.Until) || !s.Has(o.Carrier) || !o.Received() && !s.Has(o.Node)
+	}), nil
+}
+
+// Update replaces the offers with the result of change, atomically. It writes nothing if they are the same.
+func (s Store) Update(change func([]Offer) []Offer) error {
+	dir, err := os.Open(s.Dir)
+	if err != nil {
+		return fmt.Errorf("lock the offers: %w", err)
+	}
+	defer dir.Close() // releases the lock
+	if err := lock(dir); err != nil {
+		return fmt.Errorf("lock the offers in %s: %w", s.Dir, err)
+	}
+	all, err := s.Load()
+	if err != nil {
+		return err
+	}
+	before := encode(all)
+	switch after := encode(change(all)); {
+	case bytes.Equal(before, after):
+		return nil
+	case after != nil:
+		err = durable.ReplaceFile(s.path(), after)
+	default:
+		if err = os.Remove(s.path()); err == nil {
+			err = durable.SyncDir(s.Dir) // a code must not become valid again after a power loss
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("store the offers: %w", err)
+	}
+	return nil
+}
+
+// lockTimeout bounds the wait for another process, which may be suspended.
+const lockTimeout = 10 * time.Second
+
+func lock(dir *os.File) error {
+	for end := time.Now().Add(lockTimeout); ; time.Sleep(5 * time.Millisecond) {
+		err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Now().After(end) {
+			return err
+		}
+	}
+}
+
+// Edit calls edit for each offer, and removes those for which it returns false.
+func (s Store) Edit(edit func(*Offer) (keep bool)) error {
+	return s.Update(func(all []Offer) (kept []Offer) {
+		for _, o := range all {
+			if edit(&o) {
+				kept = append(kept, o)
+			}
+		}
+		return kept
+	})
+}
+
+func encode(all []Offer) []byte {
+	if len(all) == 0 {
+		return nil
+	}
+	data, _ := json.MarshalIndent(all, "", "\t") // the times have been decoded from JSON, or are near
+	return data
+}

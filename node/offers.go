@@ -1,0 +1,89 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"resonate/control"
+	"resonate/internal/offers"
+	"resonate/members"
+	"resonate/syncproto/sshconn"
+)
+
+// ErrUninvited is wrapped by the error of a Join whose code is wrong, used or expired.
+var ErrUninvited = sshconn.ErrUninvited
+
+// offering is the node's part in the user's offers.
+type offering struct {
+	agent offers.Agent
+
+	mu         sync.Mutex
+	own, named []string // the last result of ownAddresses, and of namedAddresses, which may ask DNS
+}
+
+var _ control.Offerer = (*Node)(nil)
+
+func (n *Node) openOffers() {
+	n.offers.agent = offers.Agent{
+		Store: offers.Store{Dir: filepath.Dir(n.replica.State())}, Key: n.replica.Members().Key(), Log: n.o.Folder.Log,
+		Member: n.memberName, Listen: n.listenForOffers, Relay: n.relayAddress,
+	}
+}
+
+// Offers implements control.Offerer.
+func (n *Node) Offers() []control.Offer { return n.offers.agent.List() }
+
+// RefreshOffers implements control.Offerer.
+func (n *Node) RefreshOffers() error { return n.offers.agent.Refresh() }
+
+// memberName returns the name of a node, and false if it or this node is forgotten.
+func (n *Node) memberName(node string) (string, bool) {
+	set := n.replica.Members()
+	list := set.List()
+	i := slices.IndexFunc(list, func(m members.Member) bool { return m.ID.String() == node })
+	if i < 0 { // a daemon of this user that has not become a member yet
+		return node, true
+	}
+	return nameOf(list[i]), !list[i].Forgotten && !set.Forgotten(set.Key().ID())
+}
+
+// listenForOffers does for an offer what Invite does for a code, and returns the addresses for it. A node without
+// a relay adopts that of the carrier, which the two machines may need to reach each other.
+func (n *Node) listenForOffers(relay string) ([]string, error) {
+	if err := n.replica.Refuses(n.replica.Members().Key().ID()); err != nil {
+		return nil, err
+	}
+	o := &n.offers
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.named == nil {
+		if err := n.openUp("", members.Key{}); err != nil {
+			return nil, err
+		}
+	}
+	if own := n.ownAddresses(); o.named == nil || !slices.Equal(own, o.own) {
+		o.own, o.named = own, n.namedAddresses()
+	}
+	if relay != "" && n.relayAddress() == "" && n.o.Relay != RelayOff {
+		if err := errors.Join(n.switchRelay(relay), n.rememberRelay()); err != nil {
+			return nil, err
+		}
+	}
+	if address := n.relayAddress(); address != "" {
+		return append([]string{address}, o.named...), nil
+	}
+	return o.named, nil
+}
+
+// serve runs a session: the folder's messages, and the offers beside them.
+func (n *Node) serve(ctx context.Context, s *sshconn.Session) error {
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	offersCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	beside.Go(func() { n.offers.agent.Serve(offersCtx, s, shortID(s.Peer()).String()) })
+	return n.replica.Serve(ctx, link{s})
+}
