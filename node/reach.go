@@ -32,7 +32,15 @@ type reach struct {
 	met    map[string]string // for these, and for ssh:// addresses, the ID of the node that was met there first
 }
 
-func (n *Node) reachPath() string { return filepath.Join(n.replica.State(), "reach") }
+const reachFile = "reach"
+
+func (n *Node) reachPath() string { return filepath.Join(n.replica.State(), reachFile) }
+
+// RememberedRelay returns the relay that the node with this state directory remembers, or "".
+func RememberedRelay(state string) string {
+	r, _ := loadReach(filepath.Join(state, reachFile)) // the node's next start reports the error
+	return r.relay
+}
 
 const (
 	reachOpen   = "open"

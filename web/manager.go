@@ -122,7 +122,8 @@ type Removed struct {
 }
 
 // Settings maps configuration keys to values, written as on the command line: "max-send" and "max-recv" are bytes a
-// second, such as "500KiB" or "2MB", and "0" is no limit. An empty value restores the default.
+// second, such as "500KiB" or "2MB", and "0" is no limit. "relay" is the address that resonate relay prints, or "" for
+// none; it contains a secret. An empty value restores the default.
 type Settings map[string]string
 
 // Log is the end of a daemon's log.

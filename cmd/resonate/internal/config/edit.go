@@ -168,6 +168,9 @@ func (h Homes) RecordFlags(s *Settings) error {
 	}
 	lasting := s.Clone()
 	delete(lasting.from, "exclude") // the patterns are stored already, and the user may remove them
+	if !s.RelayInFile() {           // likewise
+		delete(lasting.from, "relay")
+	}
 	text, err := lasting.Text()
 	if err != nil {
 		return err

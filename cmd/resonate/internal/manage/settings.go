@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,11 +11,13 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/folder"
+	"resonate/node"
 	"resonate/web"
 )
 
 // editable lists the configuration keys that the page can change.
-var editable = []string{"max-send", "max-recv"}
+var editable = []string{"max-send", "max-recv", "relay"}
 
 // Settings implements web.Manager.
 func (m *Manager) Settings(_ context.Context, path string) (web.Settings, error) {
@@ -26,15 +29,28 @@ func (m *Manager) Settings(_ context.Context, path string) (web.Settings, error)
 	if err != nil {
 		return nil, err
 	}
-	return editableOf(draft), nil
+	return m.editableOf(top, draft), nil
 }
 
-func editableOf(draft *config.Draft) web.Settings {
+// editableOf returns the settings as the page shows them: with the relay that is in effect, and "" for none.
+func (m *Manager) editableOf(top string, draft *config.Draft) web.Settings {
 	flags, values := draft.Settings().Flags, web.Settings{}
 	for _, key := range editable {
 		values[key] = flags.Lookup(key).Value.String()
 	}
+	if values["relay"] = cmp.Or(values["relay"], m.rememberedRelay(top)); values["relay"] == node.RelayOff {
+		values["relay"] = ""
+	}
 	return values
+}
+
+// rememberedRelay returns the relay that a folder uses unless its configuration names one, or "".
+func (m *Manager) rememberedRelay(top string) string {
+	state, err := folder.StateOf(top, m.homes.State)
+	if err != nil {
+		return ""
+	}
+	return node.RememberedRelay(state)
 }
 
 // Configure implements web.Manager.
@@ -50,10 +66,11 @@ func (m *Manager) Configure(ctx context.Context, path string, changes web.Settin
 		if err != nil {
 			return err
 		}
-		if err := edit(draft, changes); err != nil {
+		changed, err := edit(draft, m.editableOf(top, draft), changes)
+		if err != nil {
 			return err
 		}
-		now = editableOf(draft)
+		now = m.editableOf(top, draft)
 		restart := false
 		steps.add(func() error { // runs after the previous configuration is back
 			if !restart {
@@ -69,7 +86,7 @@ func (m *Manager) Configure(ctx context.Context, path string, changes web.Settin
 			return err
 		}
 		steps.add(undo)
-		if restart = needsRestart(ctx, top, now); !restart {
+		if restart = needsRestart(ctx, top, changed); !restart {
 			return nil
 		}
 		if err := stop(ctx, top); err != nil {
@@ -80,16 +97,25 @@ func (m *Manager) Configure(ctx context.Context, path string, changes web.Settin
 	return now, err
 }
 
-func edit(draft *config.Draft, changes web.Settings) error {
+// edit puts changes into a draft whose settings are shown as before, and returns the values that it has set.
+func edit(draft *config.Draft, before, changes web.Settings) (web.Settings, error) {
+	changed := web.Settings{}
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
-		if !slices.Contains(editable, key) {
-			return fmt.Errorf("the setting %s cannot be changed here: edit %s", display.Name(key), display.Name(draft.File.Path))
+		value := strings.TrimSpace(changes[key])
+		switch {
+		case !slices.Contains(editable, key):
+			return nil, fmt.Errorf("the setting %s cannot be changed here: edit %s", display.Name(key), display.Name(draft.File.Path))
+		case key == "relay" && value == before[key]:
+			continue
+		case key == "relay" && value == "":
+			value = node.RelayOff // also forgets a remembered relay
 		}
-		if err := draft.Set(key, strings.TrimSpace(changes[key])); err != nil {
-			return err
+		if err := draft.Set(key, value); err != nil {
+			return nil, err
 		}
+		changed[key] = value
 	}
-	return nil
+	return changed, nil
 }
 
 // needsRestart applies settings to the folder's daemon, and reports whether one runs that could not apply them all.
