@@ -81,7 +81,7 @@ var imports = map[string][]string{
 		"replica/internal/inquiry", "replica/internal/journal", "replica/internal/loop", "replica/internal/marks",
 		"replica/internal/mergebase", "replica/internal/oldcopy", "replica/internal/permits", "replica/internal/pins",
 		"replica/internal/reread", "replica/internal/rollback", "replica/internal/spans", "replica/internal/temps",
-		"syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"replica/internal/progress", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "syncproto",
@@ -128,6 +128,7 @@ var imports = map[string][]string{
 	},
 	"replica/internal/pins":     {"durable", "merkle"},
 	"replica/internal/reread":   {"control"},
+	"replica/internal/progress": {"beneath", "control", "merkle", "syncproto", "transfer"},
 	"replica/internal/rollback": {"beneath", "folder", "locking", "merkle", "replica/internal/loop"},
 	"replica/internal/spans":    {"beneath", "merkle"},
 	"replica/internal/temps": {
@@ -443,7 +444,7 @@ func TestFilesAndFunctionsCanBeReadInOneSitting(t *testing.T) {
 // The size of package replica and of its main type. These limits may only be lowered: a new feature gets a package of
 // its own below replica/internal.
 const (
-	maxReplicaLines   = 23254 // without tests
+	maxReplicaLines   = 23222 // without tests
 	maxReplicaMethods = 880
 	maxReplicaFields  = 144 // with those of embedded structs
 )

@@ -22,6 +22,8 @@ type TreeQuery struct {
 	Depth   int    // levels below Path; 0: all
 	Deleted bool   // list tombstones too
 	Limit   int    // entries; 0 or more than MaxTreePage: MaxTreePage
+
+	Versions bool // fill in TreeEntry.Version
 }
 
 // A TreePage is a page of a tree. Between two pages the tree may change.
@@ -40,6 +42,8 @@ type TreeEntry struct {
 	Hash   string     `json:"hash,omitempty"`   // of a file's content
 	Target string     `json:"target,omitempty"` // of a symlink
 	Below  *Roots     `json:"below,omitempty"`  // of a directory: the hashes over what lies below it
+
+	Version []byte `json:"version,omitempty"` // its encoded version vector, if the query asks for that
 }
 
 // Why is all that is known of a path.
@@ -160,7 +164,7 @@ type CheckSummary struct {
 // Tree implements [Daemon].
 func (c *Client) Tree(ctx context.Context, q TreeQuery) (TreePage, error) {
 	form := url.Values{"path": {q.Path}, "after": {q.After}, "depth": {strconv.Itoa(q.Depth)}, "limit": {strconv.Itoa(q.Limit)},
-		"deleted": {strconv.FormatBool(q.Deleted)}}
+		"deleted": {strconv.FormatBool(q.Deleted)}, "versions": {strconv.FormatBool(q.Versions)}}
 	var page TreePage
 	err := c.call(ctx, http.MethodGet, routeTree, form, &page)
 	return page, err
@@ -210,6 +214,7 @@ func (c *Client) Check(ctx context.Context, o CheckOptions, report func(CheckRep
 // tree takes "path", "after", "depth", "limit" and "deleted".
 func (s *server) tree(r *http.Request) (any, error) {
 	q := TreeQuery{Path: r.Form.Get("path"), After: r.Form.Get("after"), Deleted: r.Form.Get("deleted") == "true"}
+	q.Versions = r.Form.Get("versions") == "true"
 	for name, into := range map[string]*int{"depth": &q.Depth, "limit": &q.Limit} {
 		text := r.Form.Get(name)
 		if text == "" {

@@ -100,6 +100,8 @@ type Peer struct {
 
 	// ClockAheadSeconds is how far its clock is ahead of this machine's; below 0: behind. It is 0 for less than a minute.
 	ClockAheadSeconds int64 `json:"clock_ahead_seconds,omitempty"`
+	// RootSent is set once the peer has sent its root after the hello. It is known only inside the daemon.
+	RootSent bool `json:"-"`
 }
 
 // Site is a place with nodes that are connected with this one, or this one itself.

@@ -73,8 +73,8 @@ func (r *Replica) advanceAll(now time.Time) {
 	for r.applyWholeBatch(now) {
 		r.advanceRunnable(now)
 	}
-	if r.paths.count(inbound) == 0 && r.received.total > 0 {
-		r.received = reception{}
+	if r.paths.count(inbound) == 0 {
+		r.received.Idle()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 )
 
@@ -45,6 +46,7 @@ type announcing struct {
 	asks      int                           // how many of its barriers are in out
 	batch     bool                          // a batch is being sent to it
 	packed    int                           // how many in unacked belong to batches
+	sent      progress.Outgoing
 }
 
 // outgoing is one item to be sent to a peer: the agreed version of a path, a whole operation, the answer to a barrier,
@@ -175,6 +177,7 @@ func (a *announcing) acked(seq uint64) {
 	}
 	delete(a.unacked, seq)
 	a.dealt = time.Now()
+	a.sent.Finish(u.path, a.dealt)
 }
 
 // dealtTime is how long a near peer may acknowledge nothing and still count as keeping up.
@@ -225,6 +228,7 @@ func (r *Replica) pump(p *peer) {
 		case o.op != nil:
 			p.seq++
 			p.unacked[p.seq] = unacked{outgoing: o}
+			p.sent.Announce("", progress.Of(nil))
 			r.send(p, o.op.message(p.seq))
 		case o.batch != nil:
 			p.batch = !o.batch.End
@@ -311,6 +315,7 @@ func (o *announceRound) addPath(path string, along bool) *syncproto.Announcement
 		p.packed++
 	}
 	p.unacked[p.seq] = u
+	p.sent.Announce(path, progress.Of(e))
 	return a
 }
 

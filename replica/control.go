@@ -17,7 +17,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/loop"
-	"resonate/transfer"
+	"resonate/replica/internal/progress"
 	"resonate/watcher"
 )
 
@@ -166,7 +166,7 @@ func (r *Replica) peerList(network []control.Peer, state merkle.Hash) []control.
 		c.RTTMillis = float64(p.link.RTT().Microseconds()) / 1000
 		c.ClockAheadSeconds = int64(p.skew.Much(time.Now()).Round(time.Second).Seconds())
 		c.ToSend, c.ToReceive = r.workFor(p)
-		c.SendsOnly, c.Witness = p.deaf, r.isWitness(p.id)
+		c.SendsOnly, c.Witness, c.RootSent = p.deaf, r.isWitness(p.id), p.rootSent
 		equal := p.root == state || (p.deaf && p.caught == p.root) || (r.o.Mode == Send && p.equal)
 		c.InSync = equal && c.ToSend.Files == 0 && c.ToReceive.Files == 0
 	}
@@ -233,12 +233,6 @@ func (r *Replica) watchStatus() control.Watch {
 	return out
 }
 
-// Work of fewer files and bytes is over before a person could read of it.
-const (
-	longFiles = 200
-	longBytes = 32 << 20
-)
-
 // events names the kernel's mechanism for change events.
 func events() string {
 	if runtime.GOOS == "linux" {
@@ -249,84 +243,59 @@ func events() string {
 
 // progress describes long work, or returns nil if there is none.
 func (r *Replica) progress() *control.Progress {
-	if !r.scanned || r.filesUnread() >= longFiles {
-		root := r.tree.Root()
-		return &control.Progress{
-			What: "scan", Files: root.Files, FilesTotal: root.Files + r.filesUnread(), Bytes: root.Bytes,
-			SecondsLeft: -1,
-		}
-	}
 	now := time.Now()
-	if p := r.comingIn(now); p != nil {
-		return p
+	var peers []*progress.Outgoing
+	for _, id := range sortedNodes(r.peers) {
+		peers = append(peers, &r.peers[id].sent)
 	}
-	return cmp.Or(r.goingOut(now), r.reread.progress(now))
+	sending := progress.Sending(peers, r.offers.sending.Underway(now, r.awaited), now)
+	if !r.scanned || r.filesUnread() >= progress.LongFiles && sending == nil {
+		return progress.Scan(r.tree.Root(), r.filesUnread())
+	}
+	return cmp.Or(r.received.Report(r.arrived(), now), sending, r.reread.progress(now))
 }
 
-// comingIn tells how much has been received, including the parts of long files that are being fetched.
-func (r *Replica) comingIn(now time.Time) *control.Progress {
-	p := &control.Progress{
-		What: "receive", Files: r.received.files, FilesTotal: r.received.total,
-		Bytes: r.received.bytes, BytesTotal: r.received.sum,
-	}
-	since, came := r.received.since, r.received.bytes
-	part := func(j *transfer.Job) {
-		there, fetched := j.There()
-		p.Bytes += there
-		came += fetched
-	}
+// arrived counts what has been received of the files that are not in place yet.
+func (r *Replica) arrived() (p progress.Partial) {
 	for s := range r.unrest(arriving, nil) {
 		for _, in := range s.incoming {
 			switch {
 			case in.temp != "":
-				p.Bytes += in.theirs.Size
-				came += in.theirs.Size
+				p.Add(in.theirs.Size, in.theirs.Size)
 			case in.fetching && in.job.IsLong():
-				part(in.job)
+				p.Add(in.job.There())
 			}
 		}
 	}
 	for _, s := range r.paths.with(beingPrefetched) {
-		j := s.prefetch
-		if !s.is(inbound) { // it is not announced yet
-			p.FilesTotal++
-			p.BytesTotal += j.Entry.Size
-			part(j.Job)
+		if p.Offered(s.prefetch.Entry, s.prefetch.since, s.is(inbound)); !s.is(inbound) {
+			p.Add(s.prefetch.There())
 		}
-		if since.IsZero() || j.since.Before(since) {
-			since = j.since
-		}
-	}
-	return paced(p, came, now.Sub(since))
-}
-
-// goingOut tells how far peers are with the long files that they fetch.
-func (r *Replica) goingOut(now time.Time) *control.Progress {
-	p := &control.Progress{What: "send"}
-	sent, since := int64(0), now
-	for _, f := range r.offers.sending.Underway(now, r.awaited) {
-		p.FilesTotal++
-		p.BytesTotal += f.Size
-		p.Bytes += f.Reached
-		sent += f.Sent
-		if f.Since.Before(since) {
-			since = f.Since
-		}
-	}
-	return paced(p, sent, now.Sub(since))
-}
-
-// paced adds speed and time left to p, given the bytes moved and the time taken. It returns nil for short work.
-func paced(p *control.Progress, moved int64, took time.Duration) *control.Progress {
-	if p.FilesTotal < longFiles && p.BytesTotal < longBytes {
-		return nil
-	}
-	p.SecondsLeft = -1
-	if took > time.Second/2 && moved > 0 {
-		p.BytesPerSecond = float64(moved) / took.Seconds()
-		p.SecondsLeft = float64(max(p.BytesTotal-p.Bytes, 0)) / p.BytesPerSecond
 	}
 	return p
+}
+
+// leftFor counts the files that are still to be announced to a peer, including those that are still to be read.
+func (r *Replica) leftFor(p *peer) (c progress.Count) {
+	for _, o := range p.out {
+		if p.withFiles[o.path] && !p.sent.Awaits(o.path) {
+			c = c.Plus(progress.OfBundle(r.tree.Bundle(o.path)))
+		}
+		if o.op != nil || o.path != "" && !p.sent.Awaits(o.path) {
+			c = c.Plus(progress.Of(r.tree.Get(o.path)))
+		}
+	}
+	for path, h := range r.paths.hashings() {
+		for _, f := range append(h.unread(), standing{path, h.info}) {
+			c = c.Plus(progress.OfFound(f.info, r.tree.Get(f.path)))
+		}
+	}
+	for _, s := range r.paths.with(changedHere) {
+		if !s.is(beingRead | onHold) {
+			c = c.Plus(progress.OfChange(s.change.attrs))
+		}
+	}
+	return c
 }
 
 // A waiter waits for all connected peers to have something.

@@ -12,6 +12,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 )
 
@@ -73,6 +74,7 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 	case *syncproto.Root:
 		p.skew.Heard(m.Time, time.Now())
 		p.tells(m.State, m.Members)
+		p.rootSent = true
 		r.learn(m.Members, m.Horizon, p)
 		if !r.leavesToOthers(p) {
 			r.compareRoots(p)
@@ -109,6 +111,8 @@ func (r *Replica) handle(p *peer, m syncproto.Message) error {
 		r.permits.HandleLoan(lockPeer{r, p}, m)
 	case *syncproto.MergeQuery:
 		err = handleMergeQuery(r, p, m)
+	case *syncproto.Total:
+		r.received.Expect(p.id, m)
 	case *syncproto.Bye:
 		return &ByeError{m.Reason}
 	case *syncproto.Unknown:
@@ -261,7 +265,11 @@ func (r *Replica) talk(now time.Time) {
 	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return mayResolve(r, m, now) })
 	r.spreadMembers(now)
 	knowledge := sync.OnceValue(r.knowledge) // it grows with the members, and is the same for all peers
+	reading := r.o.Mode != Receive && r.filesUnread()+r.paths.count(changedHere) > 0 && r.busy(reconcile.Hashing|reconcile.Publishing)
 	for _, p := range r.peers {
+		if m := p.sent.Update(now, p.owes() || reading && !p.deaf, func() progress.Count { return r.leftFor(p) }); m != nil {
+			r.send(p, m)
+		}
 		r.pump(p)
 		for len(p.acks) > 0 {
 			n := min(len(p.acks), syncproto.MaxAcks)

@@ -8,6 +8,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -89,8 +90,7 @@ func (r *Replica) attach(in *incoming, b *inBundle) {
 	in.bundle = b
 	r.bundlesIn[in] = true
 	r.bundledContents = nil
-	r.received.total += len(b.files)
-	r.received.sum += b.files.Bytes()
+	r.received.Announce(progress.OfBundle(b.files))
 	for i := range b.files {
 		if i == 0 || b.files[i].Version != b.files[i-1].Version {
 			r.catalog.NoteStamps(b.files[i].Version.Vector)
@@ -104,8 +104,7 @@ func (r *Replica) detach(in *incoming) *inBundle {
 	in.bundle = nil
 	delete(r.bundlesIn, in)
 	r.bundledContents = nil
-	r.received.total -= len(b.files)
-	r.received.sum -= b.files.Bytes()
+	r.received.Withdraw(progress.OfBundle(b.files))
 	return b
 }
 
@@ -247,10 +246,8 @@ func (r *Replica) landBundle(w *built) {
 			readAfterLanding(r, path, now)
 		}
 	}
-	r.received.total += len(done.Files)
-	r.received.sum += done.Files.Bytes()
-	r.received.files += len(done.Files)
-	r.received.bytes += done.Files.Bytes()
+	r.received.Announce(progress.OfBundle(done.Files))
+	r.received.Finish(progress.OfBundle(done.Files))
 	r.tellBundle(in.path, done, b.from)
 }
 

@@ -8,6 +8,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/inquiry"
+	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -112,15 +113,8 @@ type applying struct {
 	arriving        map[merkle.Hash][]string // by content: the paths of files on their way in
 	bundlesIn       map[*incoming]bool       // the versions that have a bundle
 	bundledContents map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
-	received        reception                // since nothing was last under way
+	received        progress.Incoming        // since nothing was last under way
 	justFlushed     []*incoming              // in this turn
-}
-
-// A reception counts what comes in, for the progress line.
-type reception struct {
-	since        time.Time
-	files, total int   // dealt with; announced
-	bytes, sum   int64 // the same
 }
 
 func (a *applying) init() {
@@ -182,11 +176,7 @@ func (r *Replica) take(in *incoming) {
 	}
 	r.paths.setIncoming(in.path, append(queue, in))
 	r.arrives(in, true)
-	if r.received.total == 0 {
-		r.received.since = time.Now()
-	}
-	r.received.total++
-	r.received.sum += in.theirs.Size
+	r.received.Announce(progress.Of(in.theirs))
 	r.resume(in.path)
 }
 
@@ -249,8 +239,7 @@ func (in *incoming) acknowledge() {
 func (r *Replica) endIncoming(in *incoming) {
 	r.openBundle(in)
 	r.problem(in.path, "", "")
-	r.received.files++
-	r.received.bytes += in.theirs.Size
+	r.received.Finish(progress.Of(in.theirs))
 	if in.temp != "" && !r.handOver(in) {
 		r.unneeded(in)
 	}

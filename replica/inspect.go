@@ -38,7 +38,7 @@ func (r *Replica) treePage(q control.TreeQuery) (page control.TreePage, err erro
 			page.More = true
 			break
 		}
-		page.Entries = append(page.Entries, r.catalog.Describe(path, e))
+		page.Entries = append(page.Entries, r.catalog.DescribeFor(q, path, e))
 	}
 	return page, nil
 }

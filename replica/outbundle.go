@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"resonate/merkle"
+	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 )
 
@@ -83,6 +84,7 @@ func (o *announceRound) addDirectory(dir string) int {
 	}
 	if a != nil && len(a.Files) > 0 {
 		u := p.unacked[a.Seq]
+		p.sent.Announce(dir, progress.OfBundle(a.Files))
 		u.files, u.along = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost
 		p.unacked[a.Seq] = u
 		p.along += u.along

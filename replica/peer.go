@@ -91,6 +91,7 @@ type peer struct {
 	equal bool              // the roots were equal once in this session
 	// All that the peer had at the session's start is here or was asked for. It announces what it has got since.
 	compared bool
+	rootSent bool      // the peer has sent a Root
 	told     rootKey   // what was last told
 	toldAt   time.Time // when; zero: the roots were compared since
 	prefetch *prefetch // of what the peer offers; nil: nothing
@@ -443,6 +444,7 @@ func (r *Replica) join(p *peer, h *syncproto.Hello) {
 		r.dropBatchesOf(old)
 	}
 	r.peers[p.id] = p
+	r.received.Expect(p.id, nil)
 	r.lingerAgain()
 	p.deaf, p.bundles = h.SendsOnly, h.Bundles
 	p.history = h.History
@@ -510,6 +512,7 @@ func whyParted(l Link, err error) string {
 func (r *Replica) parted(p *peer) {
 	delete(r.peers, p.id)
 	r.inquiries.Parted(p.id)
+	r.received.Expect(p.id, nil)
 	r.bases.SetKnownToPeers()
 	r.lookAtSites()
 	r.dropBatchesOf(p)

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+
+	"resonate/replica/internal/progress"
 )
 
 // TestProgressOfOneFile stops the transfer of a long file in its midst, and asks both sides how far it is.
 func TestProgressOfOneFile(t *testing.T) {
 	t.Parallel()
-	const size = longBytes + 4<<20
+	const size = progress.LongBytes + 4<<20
 	content := noise(17, size)
 	for name, row := range map[string]struct{ before, after string }{
 		"new":     {"", content},
@@ -56,5 +58,37 @@ func TestProgressOfOneFile(t *testing.T) {
 				})
 			}
 		})
+	}
+}
+
+// TestProgressOfManyFiles stops a transfer of many small files and a larger one. Both sides count all, and no directory.
+func TestProgressOfManyFiles(t *testing.T) {
+	t.Parallel()
+	const files = 1003
+	all := tree{"large": noise(18, 4<<20)}
+	for i := range files - 1 {
+		all[fmt.Sprintf("d%d/f%d", i%40, i)] = fmt.Sprint(i)
+	}
+	a, b := startNode(t, "a", all), startNode(t, "b", nil)
+	w := newWire(a, b)
+	seen := make(chan struct{})
+	goOn := sync.OnceFunc(func() { close(seen) })
+	defer goOn()
+	w.onRead = func(int64) { <-seen }
+	w.restore()
+	for n, what := range map[*node]string{a: "send", b: "receive"} {
+		eventually(t, n.name+" counts all files", func() string {
+			if p := n.status().Progress; p == nil || p.What != what || p.FilesTotal != files || p.Files >= files {
+				return fmt.Sprintf("got %+v", p)
+			}
+			return ""
+		})
+	}
+	goOn()
+	settled(t, a, b)
+	for _, n := range []*node{a, b} {
+		if p := n.status().Progress; p != nil {
+			t.Errorf("%s: got %+v after the end", n.name, p)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"resonate/beneath"
 	"resonate/folder"
 	"resonate/merkle"
+	"resonate/replica/internal/progress"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -21,7 +22,7 @@ type blockSource struct {
 // OpenContent implements syncproto.Source. It tracks the peer's progress through a long file.
 func (s blockSource) OpenContent(path string, content merkle.Hash) (syncproto.Content, error) {
 	c, err := s.find(path, content)
-	if f, ok := c.(*beneath.Reader); ok && err == nil && f.Opened().Size >= longBytes {
+	if f, ok := c.(*beneath.Reader); ok && err == nil && f.Opened().Size >= progress.LongBytes {
 		return s.r.offers.sending.Track(f, path, content), nil
 	}
 	return c, err

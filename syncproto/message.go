@@ -31,6 +31,7 @@ const (
 	KindSite          Kind = 18
 	KindLoan          Kind = 19
 	KindMergeQuery    Kind = 20
+	KindTotal         Kind = 21
 
 	KindListRequest  Kind = 32
 	KindListReply    Kind = 33
@@ -43,7 +44,7 @@ var kindNames = map[Kind]string{
 	KindRemoveAll: "remove all", KindExpand: "expand", KindAck: "ack", KindRoot: "root", KindAskLevels: "ask levels",
 	KindLevels: "levels", KindAskEntries: "ask entries", KindAskSubtrees: "ask subtrees", KindBye: "bye", KindOffer: "offer",
 	KindMembers: "members", KindBarrier: "barrier", KindBatch: "batch", KindSite: "site", KindLoan: "loan",
-	KindMergeQuery: "merge query", KindListRequest: "list request", KindListReply: "list reply",
+	KindMergeQuery: "merge query", KindTotal: "total", KindListRequest: "list request", KindListReply: "list reply",
 	KindBlockRequest: "block request", KindBlockReply: "block reply",
 }
 
@@ -112,6 +113,8 @@ func newControl(k Kind) Message {
 		return new(Loan)
 	case KindMergeQuery:
 		return new(MergeQuery)
+	case KindTotal:
+		return new(Total)
 	}
 	return &Unknown{k}
 }

@@ -138,6 +138,7 @@ func controlSamples() []sample {
 		{"hello-merge-queries", &Hello{Node: node(1), MergeQueries: true}},
 		{"merge-query", &MergeQuery{ID: 1, Path: "d/a", Author: true}},
 		{"merge-query-done", &MergeQuery{ID: 1, Path: "d/a", Done: true}},
+		{"total", &Total{Files: 50003, Bytes: 1 << 33}},
 	}
 }
 

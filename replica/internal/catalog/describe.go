@@ -41,6 +41,15 @@ func (cat *Catalog) Describe(path string, e *merkle.Entry) control.TreeEntry {
 	return out
 }
 
+// DescribeFor is Describe with the version, if q asks for it.
+func (cat *Catalog) DescribeFor(q control.TreeQuery, path string, e *merkle.Entry) control.TreeEntry {
+	out := cat.Describe(path, e)
+	if q.Versions && e != nil {
+		out.Version = merkle.EncodeVector(e.Version.Vector)
+	}
+	return out
+}
+
 // TimeOf converts nanoseconds since 1970 to a time.
 func TimeOf(nanoseconds int64) *time.Time {
 	t := time.Unix(0, nanoseconds)

@@ -29,8 +29,8 @@ func ProgressLine(p control.Progress, width int) string {
 	}
 	line := renderProgress(p, 0)
 	if len(line) >= width && p.BytesTotal > 0 {
-		p.Files, p.FilesTotal = 0, 0
-		line = renderProgress(p, 0)
+		count := "  " + ofTotal(Number(p.Files), Number(p.FilesTotal), true) + " files"
+		line = strings.Replace(line, count, "", 1)
 	}
 	return Truncate(line, width-1)
 }
@@ -114,10 +114,12 @@ func activity(what string) string {
 	return Text(what)
 }
 
-// fraction returns the share of the work that is done, from 0 to 1. It counts bytes if their total is known, otherwise
-// files.
+// fraction returns the share of the work that is done, from 0 to 1. It counts files and bytes, as far as their totals
+// are known.
 func fraction(p control.Progress) (done float64, known bool) {
 	switch {
+	case p.BytesTotal > 0 && p.FilesTotal > 1:
+		done = control.Effort(p.Files, p.Bytes) / control.Effort(p.FilesTotal, p.BytesTotal)
 	case p.BytesTotal > 0:
 		done = float64(p.Bytes) / float64(p.BytesTotal)
 	case p.FilesTotal > 0:
