@@ -32,13 +32,22 @@ const cli = "cmd/resonate/internal/"
 var imports = map[string][]string{
 	// The command line.
 	"cmd/resonate": {
+		cli + "onepass", cli + "preview", "internal/survey",
 		cli + "buildinfo", cli + "child", cli + "config", cli + "conflicts", cli + "display", cli + "failure",
 		cli + "localnodes", cli + "locate", cli + "lockrun", cli + "patterns", cli + "server", cli + "terminal",
 		cli + "manage",
 		"control", "folder", "internal/relay", "members", "node", "replica", "selftest", "service", "web",
 	},
 	cli + "buildinfo": nil,
-	cli + "child":     {cli + "display", cli + "failure", cli + "terminal"},
+	cli + "farside":   {"node"},
+	cli + "onepass": {
+		cli + "config", cli + "display", cli + "failure", cli + "locate", cli + "server", cli + "terminal", "control", "node",
+	},
+	cli + "preview": {
+		cli + "config", cli + "display", cli + "failure", cli + "farside", cli + "locate", cli + "terminal", "control",
+		"folder", "internal/survey", "node",
+	},
+	cli + "child": {cli + "display", cli + "failure", cli + "terminal"},
 	cli + "config": {
 		cli + "display", cli + "failure", cli + "locate", cli + "patterns", "control", "folder", "fusefs", "node",
 		"durable", "internal/relay", "reconcile", "replica", "service",
@@ -61,12 +70,15 @@ var imports = map[string][]string{
 	},
 	cli + "terminal": {cli + "display", "control"},
 
-	"audit":         {"merkle"},
-	"bases":         {"merkle"},
-	"bench/compare": nil,
-	"bench/far":     nil,
-	"bench/mount":   nil,
+	"audit":              {"merkle"},
+	"bases":              {"merkle"},
+	"bench/compare":      nil,
+	"bench/far":          nil,
+	"bench/mount":        nil,
+	"node/internal/pass": {"control"},
+	"internal/survey":    {"beneath", "control", "folder", "index", "merkle"},
 	"node": {
+		"folder", "internal/survey", "node/internal/pass",
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
 		"internal/offers", "internal/relay", "replica", "syncproto/sshconn",
 	},

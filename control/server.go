@@ -119,6 +119,9 @@ func (s *server) routes() *http.ServeMux {
 	if offerer, ok := s.c.(Offerer); ok {
 		offersRoute(s, mux, offerer)
 	}
+	if syncer, ok := s.c.(Syncer); ok {
+		syncRoute(s, mux, syncer)
+	}
 	return mux
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"resonate/control"
 	"resonate/internal/relay"
-	"resonate/locking"
 	"resonate/members"
 	"resonate/syncproto/sshconn"
 )
@@ -36,7 +35,7 @@ func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide 
 }
 
 func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, decide func(Preview) (bool, error)) (string, error) {
-	if err := n.awaitScan(ctx); err != nil {
+	if err := n.scanShown(ctx, func(p control.Progress) error { n.logScan("scanning this folder", p); return nil }); err != nil {
 		return "", err
 	}
 	addr := at.Name
@@ -124,9 +123,10 @@ func (n *Node) previewJoin(ctx context.Context, t *joinTalk, decide func(Preview
 	here := status.Files + status.Symlinks
 	err = t.say(joinHello{
 		Protocol: joinProtocol, Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared, List: here > 0,
+		Progress: true,
 	})
 	if err == nil {
-		err = t.hear(&w)
+		w, err = n.hearWelcome(t)
 	}
 	switch {
 	case err != nil:
@@ -181,32 +181,6 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 	return n.openUp(at.Name, inviter)
 }
 
-const (
-	scanInterval = 20 * time.Millisecond // how often a join looks whether the folder was scanned
-	scanPatience = 10 * time.Second      // how long who joins waits for the inviter's scan: what is not read by then looks as if it were missing
-)
-
-// awaitScan returns when the folder here was scanned, and what was found is read, but for files that are written all the time.
-func (n *Node) awaitScan(ctx context.Context) error {
-	tick := time.NewTicker(scanInterval)
-	defer tick.Stop()
-	for {
-		status, err := n.replica.Status(ctx)
-		if err != nil {
-			return err
-		}
-		if status.State != "scanning" {
-			_ = n.replica.AwaitRead(ctx, locking.Scope{Kind: locking.Tree})
-			return context.Cause(ctx)
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
 // letIn speaks with somebody who has shown the secret of the invitation, and admits them, if they then want to join. Who does not,
 // or is cut off before, has not used the code up.
 func (n *Node) letIn(ctx context.Context, key sshconn.PublicKey, remote net.Addr, s sshconn.Stream) error {
@@ -250,9 +224,7 @@ func (n *Node) welcome(ctx context.Context, t *joinTalk) (hello joinHello, err e
 	if err := t.hear(&hello); err != nil {
 		return hello, err
 	}
-	soon, cancel := context.WithTimeout(ctx, scanPatience)
-	_ = n.awaitScan(soon)
-	cancel()
+	n.scanFor(ctx, t, hello)
 	status, err := n.replica.Status(ctx)
 	if err != nil {
 		return hello, err

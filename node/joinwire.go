@@ -24,9 +24,10 @@ type joinHello struct {
 	Protocol int    `json:"protocol"`
 	Software string `json:"software"`
 	Name     string `json:"name"`
-	Folder   string `json:"folder"` // ID
-	Shared   bool   `json:"shared"` // the ID is final
-	List     bool   `json:"list"`   // the inviter's tree is to be listed
+	Folder   string `json:"folder"`             // ID
+	Shared   bool   `json:"shared"`             // the ID is final
+	List     bool   `json:"list"`               // the inviter's tree is to be listed
+	Progress bool   `json:"progress,omitempty"` // the joiner understands joinWelcome.Scanning
 }
 
 // A joinWelcome answers it.
@@ -38,6 +39,8 @@ type joinWelcome struct {
 	Files    int    `json:"files"`
 	Bytes    int64  `json:"bytes"`
 	Refused  string `json:"refused,omitempty"` // why nothing can come of it
+
+	Scanning *control.Progress `json:"scanning,omitempty"` // if set, this is only progress, and the welcome follows
 }
 
 // A joinDecision is the joiner's last word.

@@ -42,6 +42,7 @@ func (n *Node) handBack(ctx context.Context, id locking.RequestID) {
 // met has a session carry what is said about locks, for as long as it lasts: by then, both sides agree on the folder.
 func (n *Node) met(ctx context.Context, l replica.Link) {
 	s, id := l.(link).Session, locking.NodeID(l.Peer())
+	n.servePasses(ctx, s)
 	wire := map[desk.Kind]sshconn.Kind{desk.Locks: sshconn.LocksStream, desk.Log: sshconn.RaftStream}
 	for kind, w := range wire {
 		s.Handle(w, func(accept func() (sshconn.Stream, error)) error {

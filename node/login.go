@@ -64,15 +64,22 @@ func CheckLogin(addr string) error {
 	return err
 }
 
-// farSide finds the program where a login's own PATH, which is often short, does not lead, and becomes it: $1 is the
-// folder. It is one line and has no single quote, so that every login shell hands it on to sh as it is.
-const farSide = `PATH="$PATH:$HOME/.local/bin:$HOME/go/bin:$HOME/bin:/usr/local/bin:/usr/local/go/bin:/opt/homebrew/bin:/opt/local/bin"; ` +
-	`command -v resonate >/dev/null || { echo "resonate is not found there: install it, or link to it in ~/.local/bin" >&2; exit 127; }; ` +
-	`exec resonate serve -stdio -dir "$1"`
+// Scripts for sh on the other machine, where $1 is the folder. Each is one line without a single quote, so that every
+// login shell passes it on unchanged.
+const (
+	// farPath extends the PATH of a login, which is often short.
+	farPath = `PATH="$PATH:$HOME/.local/bin:$HOME/go/bin:$HOME/bin:/usr/local/bin:/usr/local/go/bin:/opt/homebrew/bin:/opt/local/bin"; `
+	// farServe runs "resonate serve" with the flags that follow it.
+	farServe = `command -v resonate >/dev/null || { echo "resonate is not found there: install it, or link to it in ~/.local/bin" >&2; exit 127; }; ` +
+		`exec resonate serve `
+)
 
-// command returns the command line that leads there. Forwardings that the user has set up for other logins are none of
-// this one's: a port that is forwarded already would end it.
-func (l login) command() []string {
+// command returns the command line that connects to the node there.
+func (l login) command() []string { return l.script(farServe + `-stdio -dir "$1"`) }
+
+// script returns the command line that runs a script there. It clears the forwardings that the user has set up for
+// other logins: ssh would fail on a port that is already forwarded.
+func (l login) script(script string) []string {
 	argv := []string{"ssh", "-T", "-a", "-x", "-e", "none", "-o", "BatchMode=yes", "-o", "ClearAllForwardings=yes"}
 	if l.port != "" {
 		argv = append(argv, "-p", l.port)
@@ -81,7 +88,7 @@ func (l login) command() []string {
 		argv = append(argv, "-l", l.user)
 	}
 	quoted := "'" + strings.ReplaceAll(l.path, "'", `'\''`) + "'"
-	return append(argv, "--", l.host, "exec sh -c '"+farSide+"' sh "+quoted)
+	return append(argv, "--", l.host, "exec sh -c '"+farPath+script+"' sh "+quoted)
 }
 
 // greetingTime bounds the exchange of keys, the login included.

@@ -53,7 +53,12 @@ func (n *Node) tellNeighbours(addresses []string) error {
 
 // neighbourAt returns where a member is reached on this machine: nowhere, unless it is a daemon of the same user here.
 func (n *Node) neighbourAt(id members.ID, machine string) []string {
-	text, err := os.ReadFile(filepath.Join(filepath.Dir(n.replica.State()), id.String(), neighbourFile))
+	return neighbourIn(n.replica.State(), id, machine)
+}
+
+// neighbourIn is neighbourAt for the node with that state directory.
+func neighbourIn(state string, id members.ID, machine string) []string {
+	text, err := os.ReadFile(filepath.Join(filepath.Dir(state), id.String(), neighbourFile))
 	if err != nil {
 		return nil
 	}

@@ -116,7 +116,7 @@ func (n *Node) connect() (err error) {
 	}
 	n.endpoint, err = n.listen(sshconn.Config{
 		Identity: id, Trusted: n.trusted, Log: n.o.Folder.Log, MaxSend: n.o.MaxSend, MaxRecv: n.o.MaxRecv,
-		Joining: &sshconn.Joining{Open: n.inviting, Check: n.invited, Serve: n.letIn},
+		Joining: &sshconn.Joining{Open: n.inviting, Check: n.invited, Serve: n.letIn}, List: n.list,
 	})
 	if err != nil {
 		return &ListenError{err}

@@ -101,3 +101,34 @@ until_true() {
 
 # same A B: the folders ~/shared of two machines hold the same.
 same() { diff -r --no-dereference -x .resonate "$hosts/$1/shared" "$hosts/$2/shared"; }
+
+# sshd_up PATH: starts a real sshd on desktop, at which the other machines log in as root, and get that PATH.
+sshd_up() {
+	local sshd
+	sshd=$(command -v sshd || echo /usr/sbin/sshd)
+	mkdir "$hosts/laptop/.ssh"
+	ssh-keygen -q -t ed25519 -N '' -f "$hosts/host_key"
+	ssh-keygen -q -t ed25519 -N '' -f "$hosts/laptop/.ssh/id_ed25519"
+	cp "$hosts/laptop/.ssh/id_ed25519.pub" "$hosts/authorized_keys"
+	echo "desktop.local $(cut -d' ' -f1,2 "$hosts/host_key.pub")" >"$hosts/known_hosts"
+	cat >"$hosts/sshd_config" <<EOF
+ListenAddress 10.99.0.1:22
+HostKey $hosts/host_key
+AuthorizedKeysFile $hosts/authorized_keys
+PasswordAuthentication no
+UsePAM no
+StrictModes no
+PermitRootLogin yes
+PidFile none
+SetEnv HOME=$hosts/desktop PATH=$1
+EOF
+	# ssh takes its files from the home directory that the system knows, not from HOME.
+	cat >"$hosts/bin/ssh" <<EOF
+#!/bin/sh
+exec $(command -v ssh) -F none -o UserKnownHostsFile=$hosts/known_hosts -o IdentityFile=$hosts/laptop/.ssh/id_ed25519 -o IdentitiesOnly=yes "\$@"
+EOF
+	chmod +x "$hosts/bin/ssh"
+	mkdir -p /run/sshd
+	in_background desktop sshd.log "$sshd" -D -e -f "$hosts/sshd_config"
+	until_true 60 "sshd answers" on laptop ssh root@desktop.local true
+}

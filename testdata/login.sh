@@ -3,33 +3,10 @@
 # node at the same address, which is refused. Run it as root on Linux, with OpenSSH's server and client:
 #   RESONATE=$(which resonate) testdata/login.sh
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
-sshd=$(command -v sshd || echo /usr/sbin/sshd)
 
 hosts_up desktop laptop
-mkdir "$hosts/desktop/shared" "$hosts/laptop/shared" "$hosts/laptop/.ssh"
-ssh-keygen -q -t ed25519 -N '' -f "$hosts/host_key"
-ssh-keygen -q -t ed25519 -N '' -f "$hosts/laptop/.ssh/id_ed25519"
-cp "$hosts/laptop/.ssh/id_ed25519.pub" "$hosts/authorized_keys"
-echo "desktop.local $(cut -d' ' -f1,2 "$hosts/host_key.pub")" >"$hosts/known_hosts"
-cat >"$hosts/sshd_config" <<EOF
-ListenAddress 10.99.0.1:22
-HostKey $hosts/host_key
-AuthorizedKeysFile $hosts/authorized_keys
-PasswordAuthentication no
-UsePAM no
-StrictModes no
-PermitRootLogin yes
-PidFile none
-SetEnv HOME=$hosts/desktop PATH=$hosts/bin:$PATH
-EOF
-# ssh takes its files from the home directory that the system knows, not from HOME.
-cat >"$hosts/bin/ssh" <<EOF
-#!/bin/sh
-exec $(command -v ssh) -F none -o UserKnownHostsFile=$hosts/known_hosts -o IdentityFile=$hosts/laptop/.ssh/id_ed25519 -o IdentitiesOnly=yes "\$@"
-EOF
-chmod +x "$hosts/bin/ssh"
-mkdir -p /run/sshd
-in_background desktop sshd.log "$sshd" -D -e -f "$hosts/sshd_config"
+mkdir "$hosts/desktop/shared" "$hosts/laptop/shared"
+sshd_up "$hosts/bin:$PATH"
 
 echo "from desktop" >"$hosts/desktop/shared/desktop.txt"
 echo "from laptop" >"$hosts/laptop/shared/laptop.txt"

@@ -71,6 +71,7 @@ func commands() []command {
 		daemonCommand(),
 		inviteCommand(),
 		joinCommand(),
+		syncCommand(),
 		serviceCommand(),
 		demoCommand(),
 		helpCommand(),

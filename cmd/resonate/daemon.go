@@ -3,9 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 
 	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/locate"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/service"
 )
@@ -25,9 +27,10 @@ cleanly; a second signal kills it.`,
 		define: func(set *flag.FlagSet, c console) action {
 			s := config.Define(set)
 			file := set.String("config", "", "read settings from this `file`: NAME for ~/.config/resonate/NAME.toml, or a path. Flags and environment variables override it")
+			yes := yesFlag(set)
 			return func(ctx context.Context, operands []string) error {
 				manager := service.FromEnvironment()
-				err := startDaemon(ctx, s, *file, operands, manager, c)
+				err := startDaemon(ctx, s, *file, *yes, operands, manager, c)
 				if err != nil {
 					_ = manager.Status("failed: " + err.Error()) // the error itself goes to the log
 				}
@@ -38,11 +41,12 @@ cleanly; a second signal kills it.`,
 }
 
 // startDaemon completes and checks the settings, and runs the daemon with them.
-func startDaemon(ctx context.Context, s *config.Settings, file string, operands []string, manager *service.Manager, c console) error {
+func startDaemon(ctx context.Context, s *config.Settings, file string, yes bool, operands []string, manager *service.Manager, c console) error {
 	if err := s.Load(file, c.Env); err != nil {
 		return err
 	}
 	h, homesErr := config.FindHomes(c.Env)
+	undo := locate.Remember(s.Dir, h.State)
 	if len(operands) == 0 && homesErr == nil {
 		if err := makeFirst(s, h); err != nil {
 			return err
@@ -50,6 +54,9 @@ func startDaemon(ctx context.Context, s *config.Settings, file string, operands 
 	}
 	if err := cmp.Or(s.Check(operands), homesErr); err != nil {
 		return err
+	}
+	if err := firstContact(s, h, yes, c).BeforeDaemon(ctx); err != nil {
+		return errors.Join(err, undo())
 	}
 	return server.Run(ctx, s, h, manager, c, nil)
 }

@@ -61,13 +61,18 @@ func (f folderStatus) line(env func(string) string) string {
 	return display.Summary(*f.Status)
 }
 
-// makeFirst makes the folder that is to begin with what a machine has that is reached by ssh, as join does. It does not
-// where a folder was before: its disk may not be mounted.
-func makeFirst(s *config.Settings, h config.Homes) error {
+// isFirst reports whether the folder may be created if it is missing, as join does: it has a peer that is reached by
+// ssh, and was never synced before. A folder that was may be on a disk that is not mounted.
+func isFirst(s *config.Settings, h config.Homes) bool {
 	overSSH := slices.ContainsFunc(s.Peers, func(peer string) bool { return strings.HasPrefix(peer, "ssh://") })
 	dir, err := filepath.Abs(s.Dir)
-	if s.Dir == "" || !overSSH || err != nil || slices.Contains(folder.Folders(h.State), dir) {
-		return nil // what is wrong, check tells
+	return s.Dir != "" && overSSH && err == nil && !slices.Contains(folder.Folders(h.State), dir)
+}
+
+// makeFirst creates such a folder.
+func makeFirst(s *config.Settings, h config.Homes) error {
+	if !isFirst(s, h) {
+		return nil // Settings.Check reports what is wrong
 	}
-	return makeMissing(dir)
+	return makeMissing(s.Dir)
 }

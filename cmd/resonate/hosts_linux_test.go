@@ -32,6 +32,12 @@ func TestLogin(t *testing.T) {
 	runHosts(t, "login.sh", "sshd", "ssh", "ssh-keygen", "ss", "pgrep")
 }
 
+// TestFirstContact starts from a machine that has nothing but a real sshd.
+func TestFirstContact(t *testing.T) {
+	level.E2E(t)
+	runHosts(t, "first-contact.sh", "sshd", "ssh", "ssh-keygen", "sha256sum")
+}
+
 // TestDiscover has two machines find each other that know no address, and a stranger listen.
 func TestDiscover(t *testing.T) {
 	level.E2E(t)

@@ -9,6 +9,7 @@ import (
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/preview"
 	"resonate/cmd/resonate/internal/server"
 	"resonate/control"
 	"resonate/node"
@@ -26,9 +27,13 @@ the connection closes. The SSH login replaces an invitation: the connecting node
 		define: func(set *flag.FlagSet, c console) action {
 			dir := dirFlag(set)
 			stdio := set.Bool("stdio", false, "use standard input and output; required")
+			list := set.Bool("list", false, "print the folder's files for a preview instead, and change nothing")
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("serve", operands); err != nil {
 					return err
+				}
+				if *list {
+					return preview.Serve(ctx, *dir, c)
 				}
 				if !*stdio {
 					return failure.Usage{Command: "serve", Cause: "-stdio is required"}

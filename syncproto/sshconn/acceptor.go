@@ -75,6 +75,10 @@ func (m *Mesh) receive(ctx context.Context, g *pendingConn) {
 		m.endpoint.serveJoin(ctx, a)
 		return
 	}
+	if a.conn.User() == listUser && m.endpoint.list != nil {
+		m.endpoint.serveList(ctx, a)
+		return
+	}
 	l := newLink(a.conn, a.wire, a.key, a.channels, a.requests)
 	if m.countUnpaired(l, 1) > maxUnpaired {
 		l.close()

@@ -18,12 +18,15 @@
 package sshconn
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -61,10 +64,11 @@ const (
 // Config configures an Endpoint. Identity and Trusted must be set.
 type Config struct {
 	Identity  *Identity
-	Trusted   func(ssh.PublicKey) error // called concurrently, for each key offered
-	Joining   *Joining                  // nil: nobody can join
-	Log       *slog.Logger              // nil: discard
-	Keepalive time.Duration             // interval of keep-alives; 0 means 15 s
+	Trusted   func(ssh.PublicKey) error        // called concurrently, for each key offered
+	Joining   *Joining                         // nil: nobody can join
+	List      func(context.Context, io.Writer) // writes the list of files for DialList; nil: there is none
+	Log       *slog.Logger                     // nil: discard
+	Keepalive time.Duration                    // interval of keep-alives; 0 means 15 s
 
 	// MaxSend and MaxRecv limit the total rate of all sessions, in bytes per second. The lowest limit is 16 KiB, and 0
 	// means none. Bulk data is throttled; messages are not. SetRates changes them.
@@ -94,7 +98,9 @@ type Endpoint struct {
 	log        *slog.Logger
 	keepalive  time.Duration
 	joining    *Joining
-	instance   instance // identifies this process to peers
+	list       func(context.Context, io.Writer)
+	lists      atomic.Int32 // connections that ask for it
+	instance   instance     // identifies this process to peers
 	handshakes handshakeLimiter
 	rates      rates
 	joins      chan struct{} // semaphore for joining strangers
@@ -128,7 +134,7 @@ func Listen(addrs []string, c Config) (*Endpoint, error) {
 		return nil, err
 	}
 	e := &Endpoint{
-		identity: c.Identity, trusted: c.Trusted, joining: c.Joining, log: c.Log, keepalive: c.Keepalive,
+		identity: c.Identity, trusted: c.Trusted, joining: c.Joining, list: c.List, log: c.Log, keepalive: c.Keepalive,
 		listeners: listeners, readNetState: readNetState,
 		closed: make(chan struct{}),
 		joins:  make(chan struct{}, maxJoins),

@@ -17,10 +17,11 @@ const (
 	RaftStream   Kind = "raft@resonate"   // the Raft log of the lock table, between voters
 	LocksStream  Kind = "locks@resonate"  // requests to the lock table, and its replies and notifications
 	OffersStream Kind = "offers@resonate" // one message about offered folders, and its receipt
+	PassStream   Kind = "pass@resonate"   // a peer's reports during "resonate sync"
 )
 
 // maxInbound limits how many streams of each kind a peer may have open, including those that await their handler.
-var maxInbound = map[Kind]int{RaftStream: 8, LocksStream: 4, OffersStream: 2}
+var maxInbound = map[Kind]int{RaftStream: 8, LocksStream: 4, OffersStream: 2, PassStream: 8}
 
 // Handler decides whether to accept a stream that the peer opens. It calls accept at most once, and must then close the
 // stream. If it does not call accept, the peer is refused with the returned error. It must return when the session
@@ -55,8 +56,8 @@ func (s *Session) Open(ctx context.Context, kind Kind) (Stream, error) {
 	switch {
 	case s.ctx.Err() != nil:
 		err = s.Err()
-	case errors.As(err, &rejected) && rejected.Reason == ssh.UnknownChannelType:
-		err = fmt.Errorf("%w: %w: %s", ErrRefused, errors.ErrUnsupported, printable(rejected.Message, maxReasonSize))
+	case isUnknown(err):
+		err = fmt.Errorf("%w: %w", ErrRefused, errors.ErrUnsupported)
 	case errors.As(err, &rejected):
 		err = fmt.Errorf("%w: %s", ErrRefused, printable(rejected.Message, maxReasonSize))
 	}

@@ -102,15 +102,22 @@ func (h Homes) Select(names []string) ([]File, error) {
 // StartCommand returns the command that starts the daemon of a folder with its usual settings: its service, its
 // configuration file, or else the plain daemon. home replaces ~ in paths.
 func (h Homes) StartCommand(top, home string) string {
-	files, _ := h.Files() // the plain command works without them
-	for _, f := range files {
-		if dir := f.Folder(home); dir == "" || locate.RealPath(dir) != locate.RealPath(top) {
-			continue
-		}
+	if f, ok := h.FileFor(top, home); ok {
 		if unit, ok := service.Installed(h.Config, f.Name); ok {
 			return "systemctl --user start " + display.ShellWord(unit)
 		}
 		return "resonate -config " + display.ShellWord(f.Name)
 	}
 	return "resonate -dir " + display.ShellWord(top)
+}
+
+// FileFor returns the configuration file that names the folder top, whatever its name, if there is one.
+func (h Homes) FileFor(top, home string) (File, bool) {
+	files, _ := h.Files() // a daemon runs without them, too
+	for _, f := range files {
+		if dir := f.Folder(home); dir != "" && locate.RealPath(dir) == locate.RealPath(top) {
+			return f, true
+		}
+	}
+	return File{}, false
 }

@@ -79,3 +79,8 @@ func FromVariables(set *flag.FlagSet, env func(string) string) error {
 func Variable(name string) string {
 	return "RESONATE_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
+
+// Given reports whether a setting comes from a flag or a variable.
+func (s *Settings) Given(flag string) bool {
+	return s.from[flag].from == fromFlag || s.from[flag].from == fromVariable
+}

@@ -1,0 +1,159 @@
+// Package farside prepares the machine at an ssh:// address: it finds out what is there, copies this program to it, and
+// creates the folder.
+package farside
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/node"
+)
+
+// Target is where Copy puts the program. Every later login looks there.
+const Target = "~/.local/bin/resonate"
+
+// A Folder is the state of the folder on the other machine.
+type Folder string
+
+// The states of a folder.
+const (
+	Missing Folder = "missing"
+	Empty   Folder = "empty"
+	Full    Folder = "full"
+)
+
+// Facts describe the other machine.
+type Facts struct {
+	Platform   string // GOOS/GOARCH, or uname's words where Go has none
+	HasProgram bool
+	Folder     Folder
+}
+
+// Platform is this program's.
+const Platform = runtime.GOOS + "/" + runtime.GOARCH
+
+const (
+	probeWord   = "resonate-probe "
+	probeScript = `p=no; command -v resonate >/dev/null && p=yes; f=missing; ` +
+		`if [ -e "$1" ]; then f=full; l=$(ls -A -- "$1") && case $l in ""|.resonate) f=empty; esac; fi; ` +
+		`echo; echo "` + probeWord + `$(uname -s) $(uname -m) $p $f"`
+	// commandTime limits a login that copies nothing.
+	commandTime = 30 * time.Second
+)
+
+// Probe logs in and reports what is there. It changes nothing.
+func Probe(ctx context.Context, addr string) (Facts, error) {
+	out, err := run(ctx, addr, probeScript, nil)
+	if err != nil {
+		return Facts{}, err
+	}
+	return parseProbe(out)
+}
+
+// parseProbe finds the probe's line among whatever else a login prints.
+func parseProbe(out string) (Facts, error) {
+	_, line, _ := strings.Cut(out, "\n"+probeWord)
+	line, _, _ = strings.Cut(line, "\n")
+	words := strings.Fields(line)
+	if len(words) != 4 || !slices.Contains([]Folder{Missing, Empty, Full}, Folder(words[3])) {
+		return Facts{}, fmt.Errorf("unexpected answer %.80q: the login must be able to run sh", out)
+	}
+	return Facts{strings.ToLower(words[0]) + "/" + architecture(words[1]), words[2] == "yes", Folder(words[3])}, nil
+}
+
+// architecture converts the output of uname -m to a GOARCH.
+func architecture(machine string) string {
+	switch {
+	case machine == "x86_64":
+		return "amd64"
+	case machine == "aarch64", machine == "arm64":
+		return "arm64"
+	case machine == "loongarch64":
+		return "loong64"
+	case machine == "i386", machine == "i686":
+		return "386"
+	case strings.HasPrefix(machine, "arm"):
+		return "arm"
+	}
+	return machine
+}
+
+// MakeFolder creates the folder. Its parent must exist.
+func MakeFolder(ctx context.Context, addr string) error {
+	_, err := run(ctx, addr, `mkdir -- "$1"`, nil)
+	return err
+}
+
+// copyScript writes its input to a temporary directory beside Target. It renames the file only if it has the SHA-256 in
+// $sum, and runs. It never replaces a file.
+const copyScript = `fail() { echo "$*" >&2; exit 1; }; d=$HOME/.local/bin; mkdir -p "$d" || exit; ` +
+	`if [ -e "$d/resonate" ] || [ -L "$d/resonate" ]; then fail "$d/resonate exists, but cannot be run: repair or remove it"; fi; ` +
+	`w=$(mktemp -d "$d/.resonate.XXXXXX") || exit; t=$w/resonate; ` +
+	`clean() { rm -f "$t"; rmdir "$w"; }; trap clean EXIT; trap "exit 1" HUP INT PIPE TERM; ` +
+	`cat >"$t" || exit; ` +
+	`s=$({ sha256sum <"$t" || shasum -a 256 <"$t" || sha256 <"$t" || openssl dgst -sha256 <"$t"; } 2>/dev/null) || ` +
+	`fail "the copy cannot be verified: there is no sha256sum, shasum, sha256 or openssl"; ` +
+	`case $s in *$sum*) ;; *) fail "the copy is damaged: its SHA-256 differs"; esac; ` +
+	`chmod 755 "$t" || exit; v=$("$t" version 2>&1) || fail "the copy does not run there:" $v; ` +
+	`sync "$t" 2>/dev/null; mv "$t" "$d/resonate"`
+
+// Copy copies the program file to Target.
+func Copy(ctx context.Context, addr, program string) error {
+	data, err := os.ReadFile(program)
+	if err != nil {
+		return err
+	}
+	_, err = run(ctx, addr, fmt.Sprintf("sum=%x; %s", sha256.Sum256(data), copyScript), bytes.NewReader(data))
+	return err
+}
+
+// run runs a script there, and returns the end of its output. With input it has no time limit, but ssh gives up on a
+// machine that stops answering.
+func run(ctx context.Context, addr, script string, input io.Reader) (string, error) {
+	argv, err := node.LoginCommand(addr, script)
+	if err != nil {
+		return "", err
+	}
+	if input == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, commandTime, fmt.Errorf("ssh: no answer for %v", commandTime))
+		defer cancel()
+	}
+	var out, words tail
+	cmd := exec.CommandContext(ctx, argv[0], append([]string{"-o", "ServerAliveInterval=10"}, argv[1:]...)...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = input, &out, &words
+	cmd.WaitDelay = time.Second / 4 // a master for shared connections may keep the pipes open
+	err = cmd.Run()
+	lines := strings.Split(strings.TrimSpace(string(words)), "\n")
+	switch last := lines[len(lines)-1]; {
+	case err == nil || errors.Is(err, exec.ErrWaitDelay):
+		return string(out), nil
+	case ctx.Err() != nil:
+		return "", context.Cause(ctx)
+	case last != "":
+		return "", node.ExplainLogin(addr, errors.New(last))
+	}
+	return "", fmt.Errorf("ssh: %w", err)
+}
+
+// maxOutput is how many bytes a tail keeps.
+const maxOutput = 4 << 10
+
+// tail keeps the end of what is written to it.
+type tail []byte
+
+func (t *tail) Write(p []byte) (int, error) {
+	*t = append(*t, p...)
+	*t = (*t)[max(0, len(*t)-maxOutput):]
+	return len(p), nil
+}

@@ -1,0 +1,213 @@
+package preview
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
+	"resonate/cmd/resonate/internal/farside"
+	"resonate/cmd/resonate/internal/terminal"
+	"resonate/internal/survey"
+	"resonate/node"
+)
+
+// A Contact prepares the first contact with peers. It offers to copy this program to a machine that lacks it, and asks
+// before two folders with files are merged.
+type Contact struct {
+	Settings *config.Settings // checked
+	Homes    config.Homes
+	Console  terminal.Console
+	Yes      bool // do both without asking
+	Render   func(node.Preview) string
+}
+
+// ErrUnreachable is wrapped by the error for a peer that could not be asked for a preview.
+var ErrUnreachable = errors.New("no preview")
+
+// BeforeDaemon prepares the ssh:// peers that the folder has not met. Without a terminal or Yes it does nothing.
+func (c Contact) BeforeDaemon(ctx context.Context) error {
+	logins := slices.DeleteFunc(slices.Clone(c.Settings.Peers), func(addr string) bool { return !node.IsLogin(addr) })
+	if len(logins) == 0 || !c.attended() && !c.Yes {
+		return nil
+	}
+	l, err := open(ctx, c.Settings, c.Homes)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	if l.daemon != nil {
+		return nil // the start fails, and says why
+	}
+	for _, peer := range l.peers(logins) {
+		if peer.ID == "" {
+			if err := c.prepare(ctx, l, peer); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// BeforeSync prepares the peers of one pass: those at the named addresses, or else all.
+func (c Contact) BeforeSync(ctx context.Context, named []string) error {
+	l, err := open(ctx, c.Settings, c.Homes)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	for _, peer := range l.peers(named) {
+		switch {
+		case node.IsLogin(peer.Name) && (peer.ID == "" || c.attended() || c.Yes):
+			err = c.prepare(ctx, l, peer)
+		case len(peer.Addresses) > 0 && c.mustAsk(l, peer):
+			err = c.confirmMerge(ctx, l, peer)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// attended reports whether a person can see a question and answer it.
+func (c Contact) attended() bool { return terminal.Is(c.Console.In) && isTerminal(c.screen().Out) }
+
+// screen returns the console on which to ask. Questions go to standard error if the output is redirected.
+func (c Contact) screen() terminal.Console {
+	screen := c.Console
+	if !isTerminal(screen.Out) {
+		screen.Out = screen.Err
+	}
+	return screen
+}
+
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && terminal.Is(f)
+}
+
+// mustAsk reports whether a sync with peer needs approval, if that has files of its own.
+func (c Contact) mustAsk(l *local, peer node.Contact) bool {
+	return !c.Yes && c.attended() && l.full() && (peer.ID == "" || !l.shared())
+}
+
+// prepare prepares the peer whose name is an ssh:// address.
+func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error {
+	addr := peer.Name
+	facts, err := farside.Probe(ctx, addr)
+	switch {
+	case err != nil && (c.mustAsk(l, peer) || ctx.Err() != nil):
+		return noPreview(addr, err)
+	case err != nil:
+		return nil // the node tries again, and reports the failure
+	case !facts.HasProgram:
+		if err := c.copyProgram(ctx, addr, facts); err != nil {
+			return err
+		}
+	}
+	switch {
+	case facts.Folder == farside.Missing && peer.ID == "": // a folder that was there may be on a disk that is not mounted
+		if err := farside.MakeFolder(ctx, addr); err != nil {
+			return failure.New("create the folder "+display.Name(addr), err, "create the directory above it first, or correct the path")
+		}
+	case facts.Folder == farside.Full && c.mustAsk(l, peer):
+		return c.confirmMerge(ctx, l, peer)
+	}
+	return nil
+}
+
+func noPreview(peer string, err error) error {
+	return failure.New("", fmt.Errorf("%w of the merge with %s: %w", ErrUnreachable, display.Name(peer), err),
+		"nothing was synced; to go on without a preview, add -yes")
+}
+
+// copyProgram copies this program to a machine that lacks it, if the user agrees.
+func (c Contact) copyProgram(ctx context.Context, addr string, facts farside.Facts) error {
+	missing := fmt.Errorf("resonate is not installed on the machine of %s", display.Name(addr))
+	switch {
+	case facts.Platform != farside.Platform:
+		return failure.New("", missing, fmt.Sprintf("install it there: that machine is %s, and this program is for %s", display.Text(facts.Platform), farside.Platform))
+	case !c.Yes && !c.attended():
+		return failure.New("", missing, "install it there, or add -yes to copy this program to "+farside.Target)
+	case !c.Yes:
+		question := fmt.Sprintf("%v.\nCopy this program to %s there? [y/N] ", missing, farside.Target)
+		if yes, err := terminal.Confirm(ctx, c.screen(), question); err != nil || !yes {
+			return errors.Join(err, failure.New("", missing, "install it there, and try again"))
+		}
+	}
+	fmt.Fprintf(c.screen().Out, "copying resonate to %s on the other machine\n", farside.Target)
+	program, err := os.Executable()
+	if err == nil {
+		err = farside.Copy(ctx, addr, program)
+	}
+	if err != nil {
+		return failure.New("copy resonate to the machine of "+display.Name(addr), err, "install it there by hand")
+	}
+	return nil
+}
+
+// confirmMerge shows the preview and asks, if both folders have files and do not belong together yet.
+func (c Contact) confirmMerge(ctx context.Context, l *local, peer node.Contact) error {
+	var p node.Preview
+	err := l.withRemote(ctx, peer, func(there survey.Listing) error {
+		if l.shared() && there.Folder == fmt.Sprintf("%x", l.folder.Marker.Folder.ID) {
+			return nil
+		}
+		p.Inviter = there.Name
+		fmt.Fprintf(c.screen().Out, "comparing this folder with %s\n", display.Text(there.Name))
+		here, err := l.list(ctx)
+		if err != nil {
+			return err
+		}
+		return survey.Compare(here, there, func(change survey.Change) error { count(&p, change); return nil })
+	})
+	failed, isFar := errors.AsType[unreachable](err)
+	switch {
+	case isFar && failed.member && l.shared():
+		return nil
+	case isFar:
+		return noPreview(peer.Name, err)
+	case err != nil:
+		return fmt.Errorf("compare with %s: %w", display.Name(peer.Name), err)
+	case p.Here == 0 || p.Files == 0:
+		return nil
+	}
+	yes, err := terminal.Confirm(ctx, c.screen(), c.Render(p)+"Merge the two folders? [y/N] ")
+	if err == nil && !yes {
+		err = errors.New("the folders were not merged")
+	}
+	return err
+}
+
+// maxExamples is how many paths of each kind a preview names.
+const maxExamples = 10
+
+// count adds a file to a preview.
+func count(p *node.Preview, c survey.Change) {
+	if c.There != nil {
+		p.Files++
+		p.Bytes += c.There.Size
+	}
+	if c.Action != survey.Receive {
+		p.Here++
+	}
+	paths := &p.Compared.Differing
+	switch c.Action {
+	case survey.Same:
+		p.Compared.Same++
+		return
+	case survey.Send:
+		paths = &p.Compared.OnlyHere
+	case survey.Receive:
+		paths = &p.Compared.OnlyThere
+	}
+	if paths.Count++; paths.Count <= maxExamples {
+		paths.Examples = append(paths.Examples, c.Path)
+	}
+}

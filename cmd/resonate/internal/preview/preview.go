@@ -1,0 +1,204 @@
+// Package preview finds out what a sync would do, without changing anything: for -dry-run, and for the questions before
+// the first contact with a peer.
+package preview
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/cmd/resonate/internal/config"
+	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/locate"
+	"resonate/cmd/resonate/internal/terminal"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/internal/survey"
+	"resonate/node"
+)
+
+// A local is a folder on this machine, opened for reading.
+type local struct {
+	settings *config.Settings
+	homes    config.Homes
+	folder   *folder.Folder  // nil: the directory does not exist yet
+	daemon   *control.Client // nil: none runs
+	contacts *node.Contacts
+	listing  *survey.Listing // nil until it is needed
+}
+
+// open opens the folder that checked settings name. The caller closes it.
+func open(ctx context.Context, s *config.Settings, h config.Homes) (l *local, err error) {
+	l = &local{settings: s, homes: h, contacts: new(node.Contacts)}
+	if errors.Is(locate.CheckDirectory(s.Dir), locate.ErrMissing) {
+		return l, nil
+	}
+	l.folder, err = folder.Peek(folder.Options{
+		Dir: s.Dir, StateHome: h.State, ConfigHome: h.Config, RuntimeDir: h.Runtime, Fresh: s.Fresh, KeepOwner: s.KeepOwner,
+		Log: slog.New(slog.DiscardHandler),
+	}, s.Exclude)
+	if err != nil {
+		return nil, err
+	}
+	if l.daemon, err = locate.Dial(ctx, s.Dir); err == nil || errors.Is(err, control.ErrNoDaemon) {
+		l.contacts, err = node.ReadContacts(l.folder.State, h.Config)
+	}
+	if err != nil {
+		l.close()
+		return nil, err
+	}
+	if l.contacts.Relay = cmp.Or(string(s.Relay), l.contacts.Relay); l.daemon != nil {
+		l.contacts.Relay = "" // the daemon is there under the same key
+	}
+	return l, nil
+}
+
+func (l *local) close() {
+	if l.folder != nil {
+		l.folder.Close()
+	}
+	if l.daemon != nil {
+		l.daemon.Close()
+	}
+}
+
+// shared reports whether the folder has met a peer.
+func (l *local) shared() bool { return l.folder != nil && l.folder.Marker.Folder.Shared }
+
+// full reports whether the folder has anything besides resonate's own directory.
+func (l *local) full() bool {
+	if l.folder == nil {
+		return false
+	}
+	list, err := l.folder.Root.ReadDir(".")
+	return err != nil || len(list) > 1 || len(list) == 1 && list[0].Name != folder.StateDir
+}
+
+// list returns the folder's listing.
+func (l *local) list(ctx context.Context) (list survey.Listing, err error) {
+	host, _ := os.Hostname()
+	name := host + ":" + filepath.Base(l.settings.Dir)
+	switch {
+	case l.listing != nil:
+		return *l.listing, nil
+	case l.folder == nil:
+		list = survey.Empty(name)
+	case l.daemon != nil:
+		list, err = survey.Of(ctx, l.folder, l.daemon, name)
+	default:
+		list, err = survey.Of(ctx, l.folder, nil, name)
+		list.Mode = l.settings.Mode.String()
+	}
+	if err == nil {
+		l.listing = &list
+	}
+	return list, err
+}
+
+// Serve prints the listing of the folder dir, for a preview on another machine.
+func Serve(ctx context.Context, dir string, c terminal.Console) (err error) {
+	s := config.New()
+	if s.Dir, err = locate.Folder(dir); err != nil && !errors.Is(err, locate.ErrMissing) {
+		return err
+	}
+	h, err := config.FindHomes(c.Env)
+	if err != nil {
+		return err
+	}
+	l, err := open(ctx, s, h)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	if l.folder == nil && slices.Contains(folder.Folders(h.State), s.Dir) {
+		return fmt.Errorf("folder %s was synced before, but is missing now", display.Name(s.Dir))
+	}
+	return survey.Write(c.Out, func() (survey.Listing, error) { return l.list(ctx) })
+}
+
+// errOld means that a peer cannot list its files.
+var errOld = errors.New("resonate there is too old to list its files: upgrade it")
+
+// An unreachable is the error of a peer that has not answered with a listing.
+type unreachable struct {
+	error
+	member bool // but it is known to be a member
+}
+
+func (e unreachable) Unwrap() error { return e.error }
+
+// withRemote calls use with the listing of a peer, from the first of its addresses that answers.
+func (l *local) withRemote(ctx context.Context, peer node.Contact, use func(survey.Listing) error) error {
+	var failed unreachable
+	for _, addr := range peer.Addresses {
+		if dir := l.neighbour(ctx, addr, peer.ID); dir != "" {
+			return l.withNeighbour(ctx, dir, use)
+		}
+		stream, member, err := l.contacts.OpenList(ctx, addr, peer.ID)
+		if err == nil {
+			defer stream.Close()
+			defer context.AfterFunc(ctx, func() { stream.Close() })()
+			var there survey.Listing
+			if there, err = survey.Read(stream); err == nil {
+				return use(there)
+			}
+		}
+		if errors.Is(err, errors.ErrUnsupported) || strings.Contains(err.Error(), "not defined: -list") {
+			return unreachable{errOld, member}
+		}
+		failed.error = cmp.Or(failed.error, node.ExplainLogin(addr, err))
+	}
+	failed.error = cmp.Or(failed.error, errors.New("no address is known: it has to connect to this machine"))
+	return failed
+}
+
+// neighbour returns the folder of the user's daemon that listens at a loopback address, or "". Such a daemon trusts a
+// new folder once that has a key, but a preview must not make one.
+func (l *local) neighbour(ctx context.Context, addr, id string) string {
+	host, port, _ := net.SplitHostPort(addr)
+	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // one of them may be frozen
+	defer cancel()
+	for _, dir := range locate.Folders(l.homes.State) {
+		if s, err := locate.Status(ctx, dir); err == nil && strings.HasSuffix(s.Listen, ":"+port) && cmp.Or(id, s.NodeID) == s.NodeID {
+			return dir
+		}
+	}
+	return ""
+}
+
+func (l *local) withNeighbour(ctx context.Context, dir string, use func(survey.Listing) error) error {
+	s := config.New()
+	s.Dir = dir
+	other, err := open(ctx, s, l.homes)
+	if err != nil {
+		return err
+	}
+	defer other.close()
+	there, err := other.list(ctx)
+	if err != nil {
+		return err
+	}
+	return use(there)
+}
+
+// peers returns the peers at the named addresses or, if there are none, all that are configured or remembered.
+func (l *local) peers(named []string) (list []node.Contact) {
+	if len(named) == 0 {
+		return l.contacts.List(l.settings.Peers)
+	}
+	for _, addr := range named {
+		list = append(list, node.Contact{ID: l.contacts.Met(addr), Name: addr, Addresses: []string{addr}})
+	}
+	return list
+}

@@ -1,0 +1,138 @@
+package survey
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+)
+
+// A line is one line of JSON in a listing that is sent: see docs/formats.md. It has the header, an item, the end, an
+// error, or nothing as a sign of life.
+type line struct {
+	Header *Header `json:"listing,omitempty"`
+
+	Path    []byte `json:"path,omitempty"`
+	Kind    string `json:"kind,omitempty"`
+	Mode    string `json:"mode,omitempty"`
+	Size    int64  `json:"size,omitempty"`
+	Content []byte `json:"content,omitempty"`
+	Version []byte `json:"version,omitempty"`
+	Edited  bool   `json:"edited,omitempty"`
+
+	End   bool   `json:"end,omitempty"`
+	Error string `json:"error,omitempty"`
+}
+
+const (
+	maxLine     = 1 << 20
+	aliveTime   = 2 * time.Second  // between signs of life
+	silenceTime = 30 * time.Second // after which a reader gives up
+)
+
+// Write sends the listing that list makes, or its error. It returns an error only if w fails.
+func Write(w io.Writer, list func() (Listing, error)) error {
+	var mu sync.Mutex
+	out := bufio.NewWriter(w)
+	send := func(l line, flush bool) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if err := json.NewEncoder(out).Encode(l); err != nil || !flush {
+			return err
+		}
+		return out.Flush()
+	}
+	done := make(chan struct{})
+	var alive sync.WaitGroup
+	defer alive.Wait()
+	defer close(done)
+	alive.Go(func() {
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(aliveTime):
+				_ = send(line{}, true) // out keeps the error
+			}
+		}
+	})
+	l, err := list()
+	if err != nil {
+		return send(line{Error: err.Error()}, true)
+	}
+	if err := send(line{Header: &l.Header}, true); err != nil {
+		return err
+	}
+	for it, err := range l.Items {
+		if err != nil {
+			return send(line{Error: err.Error()}, true)
+		}
+		err = send(line{
+			Path: []byte(it.Path), Kind: it.Kind, Mode: it.Mode, Size: it.Size, Content: []byte(it.content()), Version: it.Version, Edited: it.Edited,
+		}, false)
+		if err != nil {
+			return err
+		}
+	}
+	return send(line{End: true}, true)
+}
+
+// Read reads the header of a listing. Its items are read as they are used, once. Read closes r only to give up on a
+// silent sender.
+func Read(r io.ReadCloser) (Listing, error) {
+	in := &reader{from: r, lines: bufio.NewScanner(r)}
+	in.lines.Buffer(nil, maxLine)
+	first, err := in.next()
+	if err == nil && first.Header == nil {
+		err = errors.New("the list of files has no header")
+	}
+	if err != nil {
+		return Listing{}, err
+	}
+	return Listing{Header: *first.Header, Items: func(yield func(Item, error) bool) {
+		for last := ""; ; {
+			l, err := in.next()
+			if err == nil && l.End {
+				return
+			}
+			if err == nil && comparePaths(last, string(l.Path)) >= 0 {
+				err = errors.New("the list of files is not sorted")
+			}
+			last = string(l.Path)
+			it := Item{Path: last, Kind: l.Kind, Mode: l.Mode, Size: l.Size, Content: string(l.Content), Version: l.Version, Edited: l.Edited}
+			if !yield(it, err) || err != nil {
+				return
+			}
+		}
+	}}, nil
+}
+
+type reader struct {
+	from  io.Closer
+	lines *bufio.Scanner
+}
+
+// next returns the next line that is more than a sign of life.
+func (r *reader) next() (line, error) {
+	for {
+		silent := time.AfterFunc(silenceTime, func() { r.from.Close() })
+		ok := r.lines.Scan()
+		var l line
+		switch {
+		case !silent.Stop():
+			return l, fmt.Errorf("no answer for %v", silenceTime)
+		case !ok:
+			return l, cmp.Or(r.lines.Err(), io.ErrUnexpectedEOF)
+		case json.Unmarshal(r.lines.Bytes(), &l) != nil:
+			return l, fmt.Errorf("unexpected output instead of a list of files: %.60q", r.lines.Bytes())
+		case l.Error != "":
+			return l, errors.New(l.Error)
+		case l.Header != nil || l.Path != nil || l.End:
+			return l, nil
+		}
+	}
+}

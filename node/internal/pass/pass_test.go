@@ -1,0 +1,147 @@
+package pass
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"resonate/control"
+)
+
+// A fake is a folder whose status is a function of the time since the test began.
+type fake struct {
+	begun  time.Time
+	scan   time.Duration
+	status func(since time.Duration, s *control.Status, p *control.Peer)
+}
+
+func (f fake) Status(context.Context) (control.Status, error) {
+	s, p := control.Status{}, control.Peer{ID: "id", Address: "addr", State: "connected", InSync: true}
+	if f.status != nil {
+		f.status(time.Since(f.begun), &s, &p)
+	}
+	s.Peers = append(s.Peers, p)
+	return s, nil
+}
+
+func (f fake) Scan(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(f.scan):
+	}
+	return ctx.Err()
+}
+
+func (fake) Publish(context.Context) error { return nil }
+
+func (fake) Wait(ctx context.Context, _ string) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestRun(t *testing.T) {
+	type status = func(time.Duration, *control.Status, *control.Peer)
+	away := func(p *control.Peer) {
+		p.State, p.InSync, p.Error, p.NextTry = "away", false, "refused", new(time.Time)
+	}
+	for name, row := range map[string]struct {
+		here, there status
+		scan        time.Duration // of the peer
+		old         bool
+		took        time.Duration
+		cause       string
+	}{
+		"in sync":                            {},
+		"equal roots during the peer's scan": {scan: time.Hour, took: time.Hour},
+		"a dead peer": {
+			here: func(_ time.Duration, _ *control.Status, p *control.Peer) { away(p) },
+			took: retryTime, cause: "refused",
+		},
+		"a peer that dies during its scan": {
+			here: func(d time.Duration, _ *control.Status, p *control.Peer) {
+				if d > time.Minute {
+					away(p)
+				}
+			},
+			scan: time.Hour, took: time.Minute + retryTime, cause: "refused",
+		},
+		"a peer that comes late": {
+			here: func(d time.Duration, _ *control.Status, p *control.Peer) {
+				if d < retryTime/2 {
+					away(p)
+				}
+			},
+			took: retryTime / 2,
+		},
+		"a slow transfer": {
+			here: func(d time.Duration, s *control.Status, p *control.Peer) {
+				s.BytesSent, p.InSync = uint64(d/(stallTime/2)), d > time.Hour
+			},
+			took: time.Hour,
+		},
+		"a stalled transfer": {
+			here: func(_ time.Duration, _ *control.Status, p *control.Peer) { p.InSync = false },
+			took: stallTime, cause: "no progress",
+		},
+		"changes held at the peer": {
+			there: func(_ time.Duration, s *control.Status, _ *control.Peer) { s.State = "held" },
+			took:  problemTime, cause: "on that machine: changes are held",
+		},
+		"a blocked file, while others are sent": {
+			here: func(d time.Duration, s *control.Status, p *control.Peer) {
+				s.Blocked, p.ToSend.Files = "f: unreadable", max(0, 100-int(d/time.Second))
+			},
+			took: 100 * time.Second, cause: "f: unreadable",
+		},
+		"a peer that cannot be dialled is not awaited": {
+			here: func(_ time.Duration, s *control.Status, _ *control.Peer) {
+				s.Peers = []control.Peer{{ID: "other", State: "away"}}
+			},
+		},
+		"an old peer's scan": {
+			here: func(d time.Duration, _ *control.Status, p *control.Peer) { p.RootSent = d > 20*time.Second },
+			old:  true, took: 20*time.Second + oldPeerTime,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				begun := time.Now()
+				open := func(context.Context, string) (io.ReadCloser, error) {
+					if row.old {
+						return nil, errors.ErrUnsupported
+					}
+					near, far := net.Pipe()
+					go Serve(t.Context(), fake{begun, row.scan, row.there}, "id", far)
+					return near, nil
+				}
+				list, err := Run(t.Context(), fake{begun, 0, row.here}, open, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				got, took := list[len(list)-1], time.Since(begun)
+				if got.InSync != (row.cause == "") || !strings.Contains(got.Cause, row.cause) {
+					t.Errorf("got %+v, want the cause %q", got, row.cause)
+				}
+				if took < row.took-time.Second || took > row.took+2*time.Second {
+					t.Errorf("took %v, want %v", took, row.took)
+				}
+			})
+		})
+	}
+}
+
+func FuzzReadReports(f *testing.F) {
+	f.Add(`{"scanned":true,"synced":false,"problem":"x"}` + "\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		readReports(strings.NewReader(text), func(r report) {
+			if len(r.Problem) > 3*maxReport { // JSON replaces an invalid byte by three
+				t.Errorf("got a problem of %d bytes", len(r.Problem))
+			}
+		})
+	})
+}

@@ -1,0 +1,150 @@
+package pass
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"resonate/control"
+)
+
+// A Folder is the local replica.
+type Folder interface {
+	Status(ctx context.Context) (control.Status, error)
+	// Wait returns when all connected peers have what is in the folder now.
+	Wait(ctx context.Context, path string) error
+	// Scan returns when the changes made in the folder so far have been found and read.
+	Scan(ctx context.Context) error
+	// Publish returns when those changes are in the tree.
+	Publish(ctx context.Context) error
+}
+
+// A report is how far one node is with a peer. It is sent as a line of JSON: see docs/formats.md.
+type report struct {
+	Scanned  bool   `json:"scanned"`
+	Synced   bool   `json:"synced"`            // the peer has had all that was in the folder when the pass began
+	Queued   bool   `json:"queued"`            // files are still to be sent to the peer, or received from it
+	Problem  string `json:"problem,omitempty"` // what keeps the folder from being in sync until a user acts
+	Activity string `json:"activity"`          // changes whenever work is done
+}
+
+// maxReport limits the line of a report, in bytes.
+const maxReport = 64 << 10
+
+// busyTime is how long equal trees are awaited after the peers have everything. The trees of a folder that changes all
+// the time may never be equal.
+const busyTime = 5 * time.Second
+
+// A side follows the local folder from the start of a pass.
+type side struct {
+	scanned, published atomic.Bool
+	delivered          atomic.Pointer[time.Time] // when Folder.Wait returned
+}
+
+// follow records the steps of the folder until ctx is done.
+func (s *side) follow(ctx context.Context, f Folder) {
+	if f.Scan(ctx) != nil {
+		return
+	}
+	if s.scanned.Store(true); f.Publish(ctx) != nil {
+		return
+	}
+	if s.published.Store(true); f.Wait(ctx, "") == nil {
+		s.delivered.Store(new(time.Now()))
+	}
+}
+
+// A snapshot is a status with the steps that were complete before it was taken.
+type snapshot struct {
+	control.Status
+	scanned, published, delivered bool
+}
+
+func (s *side) snapshot(ctx context.Context, f Folder) (now snapshot, err error) {
+	at := s.delivered.Load()
+	now.scanned, now.published, now.delivered = s.scanned.Load(), s.published.Load(), at != nil && time.Since(*at) >= busyTime
+	now.Status, err = f.Status(ctx)
+	return now, err
+}
+
+// reportOn describes the state with one peer. last is the previous report on it.
+func (s snapshot) reportOn(p control.Peer, last report) report {
+	r := report{Scanned: s.scanned, Queued: p.ToSend.Files+p.ToReceive.Files > 0}
+	switch {
+	case s.State == "held":
+		r.Problem = "changes are held and need approval (see: resonate held)"
+	case s.Blocked != "":
+		r.Problem = s.Blocked[:min(len(s.Blocked), maxReport/8)]
+	}
+	r.Synced = last.Synced || s.published && r.Problem == "" && (p.InSync || s.delivered)
+	r.Activity = fmt.Sprint(s.Roots.State, p.ToSend, p.ToReceive, s.BytesSent+s.BytesReceived)
+	if s.Progress != nil {
+		r.Activity += fmt.Sprint(s.Progress.Files, s.Progress.Bytes)
+	}
+	return r
+}
+
+// Serve reports on a stream that the peer with that ID has opened for its pass, until the stream or ctx ends. It closes
+// the stream.
+func Serve(ctx context.Context, f Folder, id string, stream io.ReadWriteCloser) {
+	ctx, cancel := context.WithCancel(ctx)
+	var s side
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stream.Close()
+	defer cancel()
+	wg.Go(func() { s.follow(ctx, f) })
+	wg.Go(func() {
+		_, _ = stream.Read(make([]byte, 1)) // the peer sends nothing but the end
+		cancel()
+	})
+	var last report
+	for pace := newPacer(); !last.Synced && pace.wait(ctx); {
+		now, err := s.snapshot(ctx, f)
+		if err != nil {
+			return
+		}
+		i := slices.IndexFunc(now.Peers, func(p control.Peer) bool { return p.ID == id })
+		if i < 0 {
+			return
+		}
+		if r := now.reportOn(now.Peers[i], last); r != last {
+			if last = r; json.NewEncoder(stream).Encode(r) != nil {
+				return
+			}
+		}
+	}
+}
+
+// readReports calls each with the reports on a stream, until it ends or has an invalid line.
+func readReports(stream io.Reader, each func(report)) {
+	lines := bufio.NewScanner(stream)
+	for lines.Buffer(nil, maxReport); lines.Scan(); {
+		var r report
+		if json.Unmarshal(lines.Bytes(), &r) != nil {
+			return
+		}
+		each(r)
+	}
+}
+
+// A pacer spaces the status requests of a pass: closely at first, and less so in a long one, where they cost more.
+type pacer struct{ begun time.Time }
+
+func newPacer() pacer { return pacer{time.Now()} }
+
+// wait sleeps until the next request is due. It returns false if ctx is done.
+func (p pacer) wait(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(min(10*time.Millisecond+time.Since(p.begun)/20, time.Second/2)):
+		return true
+	}
+}

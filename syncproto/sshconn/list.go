@@ -1,0 +1,92 @@
+package sshconn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// A trusted node that logs in as listUser gets one channel, on which Config.List writes the list of the folder's files.
+// That is no session, so it replaces none, and changes nothing.
+const (
+	listUser    = "list"
+	listChannel = "list@resonate"
+	maxLists    = 4 // at a time
+)
+
+// serveList serves a connection of listUser, until it ends.
+func (e *Endpoint) serveList(ctx context.Context, a *acceptedConn) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	context.AfterFunc(ctx, func() { a.conn.Close() })
+	late := time.AfterFunc(e.timing.handshake, cancel) // if no channel is opened
+	defer late.Stop()
+	wg.Go(func() { ssh.DiscardRequests(a.requests) })
+	wg.Go(func() { keepAlive(ctx, a.conn, a.wire, e.keepalive) })
+	defer e.lists.Add(-1)
+	allowed := e.lists.Add(1) <= maxLists
+	for c := range a.channels {
+		if !allowed || c.ChannelType() != listChannel {
+			c.Reject(ssh.Prohibited, "too many lists are requested at once")
+			continue
+		}
+		allowed = false
+		channel, requests, err := c.Accept()
+		if err != nil {
+			cancel()
+			continue
+		}
+		late.Stop()
+		wg.Go(func() { ssh.DiscardRequests(requests) })
+		wg.Go(func() {
+			e.list(ctx, &stream{Channel: channel})
+			channel.Close()
+		})
+	}
+}
+
+// DialList connects to the node at addr, if permit accepts its key, and returns the stream on which it lists its files.
+// Closing the stream closes the connection. The error wraps errors.ErrUnsupported if the node is of an earlier release.
+func DialList(ctx context.Context, addr Address, id *Identity, permit func(ssh.PublicKey) error) (Stream, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout+handshakeTimeout)
+	defer cancel()
+	dial := addr.Dial
+	if dial == nil {
+		dial = func(ctx context.Context) (net.Conn, error) { return dialTCP(ctx, addr.Name, connectTimeout) }
+	}
+	conn, err := dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	host := hostCheck{permit: permit}
+	l, err := clientHandshake(ctx, newWire(conn, nil), addr.Name, &host, clientConfig(id, listUser, &host))
+	if err != nil && host.err == nil && host.banner != "" {
+		return nil, fmt.Errorf("%w: %s", ErrRefused, host.banner)
+	}
+	if err != nil {
+		return nil, explain(ctx, &host, err)
+	}
+	l.start(nil)
+	channel, err := l.open(ctx, listChannel, nil)
+	if err != nil {
+		l.shut()
+		if isUnknown(err) {
+			err = errors.ErrUnsupported
+		}
+		return nil, err
+	}
+	return &joinStream{stream{Channel: channel}, l}, nil
+}
+
+// isUnknown reports whether err is the refusal of a channel whose type the peer does not know.
+func isUnknown(err error) bool {
+	rejected, ok := errors.AsType[*ssh.OpenChannelError](err)
+	return ok && rejected.Reason == ssh.UnknownChannelType
+}
