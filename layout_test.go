@@ -75,6 +75,7 @@ var imports = map[string][]string{
 	"bench/compare":      nil,
 	"bench/far":          nil,
 	"bench/mount":        nil,
+	"bench/relay":        {"internal/relay", "syncproto/sshconn"},
 	"node/internal/pass": {"control"},
 	"internal/survey":    {"beneath", "control", "folder", "index", "merkle"},
 	"node": {
