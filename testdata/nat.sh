@@ -7,6 +7,7 @@
 source "$(dirname "${BASH_SOURCE[0]}")/hosts.sh"
 readme=$(dirname "${BASH_SOURCE[0]}")/../README.md
 homes=0
+export RESONATE_TEST_LOCKS=cluster # without it, the test binary of cmd/resonate runs daemons that have no locks
 
 behind() {
 	local router=$1 name=$2 net=192.168.$((++homes))

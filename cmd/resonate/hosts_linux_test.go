@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"testing"
 
 	"resonate/internal/level"
@@ -55,6 +56,9 @@ func TestRelayBehindSymmetricNAT(t *testing.T) {
 	runHosts(t, "relay-symmetric.sh")
 }
 
+// failedStep matches the step that a script gave up on, and the line after it: see until_true in hosts.sh.
+var failedStep = regexp.MustCompile(`(?m)^not after .*\n.*`)
+
 func runHosts(t *testing.T, script string, tools ...string) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
@@ -76,7 +80,7 @@ func runHosts(t *testing.T, script string, tools ...string) {
 	cmd.Env = append(os.Environ(), "RESONATE="+exe, "GORACE=atexit_sleep_ms=0", "TMPDIR="+scratch(t))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", script, err, out)
+		t.Fatalf("%s: %v: %q\n%s", script, err, failedStep.Find(out), out) // the gate's summary shows the first line
 	}
 	t.Logf("%s", out)
 }
