@@ -117,7 +117,8 @@ var imports = map[string][]string{
 	"replica/internal/flush":   nil,
 	"replica/internal/fresh":   {"bases", "merkle"},
 	"replica/internal/history": {
-		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "wire",
+		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "replica/internal/catalog",
+		"wire",
 	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
 	"replica/internal/journal": {

@@ -104,6 +104,9 @@ func (s *server) routes() *http.ServeMux {
 	if d, ok := s.d.(HistoryAsker); ok {
 		historyRoutes(s, mux, d)
 	}
+	if d, ok := s.d.(VersionReader); ok {
+		versionRoute(s, mux, d)
+	}
 	if s.c != nil {
 		clusterRoutes(s, mux, s.c)
 	}

@@ -4,13 +4,17 @@ import (
 	"context"
 
 	"resonate/control"
+	"resonate/replica/internal/history"
 )
 
 // served is a replica as it answers the user's commands.
-type served struct{ *Replica }
+type served struct {
+	*Replica
+	history.Calls
+}
 
 // Served returns what answers the user's commands about the folder.
-func (r *Replica) Served() control.Daemon { return served{r} }
+func (r *Replica) Served() control.Daemon { return served{r, r.restorer.Calls()} }
 
 // Status implements control.Daemon. It adds what is left out because it is resonate's own or another folder's, what is
 // elsewhere, and the size of the history.

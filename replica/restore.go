@@ -16,7 +16,6 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/journal"
 	"resonate/watcher"
@@ -24,29 +23,13 @@ import (
 
 // Restore implements control.Daemon.
 func (r *Replica) Restore(ctx context.Context, p string, at time.Time) (control.Kept, error) {
-	v, err := served{r}.RestoreVersion(ctx, p, at)
+	v, err := r.restorer.Calls().RestoreVersion(ctx, p, at)
 	return v.Kept, err
-}
-
-// RestoreVersion implements control.HistoryAsker.
-func (d served) RestoreVersion(ctx context.Context, p string, at time.Time) (control.Version, error) {
-	if err := catalog.CheckPath(p); err != nil {
-		return control.Version{}, err
-	}
-	return d.restorer.Restore(ctx, p, at)
 }
 
 // History implements control.Daemon.
 func (r *Replica) History(_ context.Context, p string) ([]control.Kept, error) {
 	return r.restorer.Local(p)
-}
-
-// AllHistory implements control.HistoryAsker.
-func (d served) AllHistory(ctx context.Context, p string) (control.AllHistory, error) {
-	if err := catalog.CheckPath(p); err != nil {
-		return control.AllHistory{}, err
-	}
-	return d.restorer.All(ctx, p)
 }
 
 // A historyHost is a replica as package history needs it.

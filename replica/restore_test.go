@@ -29,7 +29,7 @@ func sharing(t *testing.T, base tree) (a, b *node, w *wire) {
 
 func (n *node) restores(p string, at time.Time) control.Version {
 	n.t.Helper()
-	k, err := served{n.replica()}.RestoreVersion(n.t.Context(), p, at)
+	k, err := n.replica().restorer.Calls().RestoreVersion(n.t.Context(), p, at)
 	if err != nil {
 		n.t.Fatalf("restore %.30q at %s: %v", p, n.name, err)
 	}
@@ -55,7 +55,7 @@ func (n *node) cannotRestore(p, text string, missing ...string) {
 
 func (n *node) allHistory(p string) control.AllHistory {
 	n.t.Helper()
-	all, err := served{n.replica()}.AllHistory(n.t.Context(), p)
+	all, err := n.replica().restorer.Calls().AllHistory(n.t.Context(), p)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -92,6 +92,12 @@ func TestRestoreOwnChanges(t *testing.T) {
 	i := len(versions) - 1
 	if i < 1 || versions[i].Peer != "" || versions[i-1].Peer == "" || versions[i-1].File != "" {
 		t.Fatalf("history: got %+v, want v1 here, and v2 at the peer before it", versions)
+	}
+	for v, want := range map[control.Version]string{versions[i]: "v1", versions[i-1]: "v2", {Kept: control.Kept{Path: "f"}}: ""} {
+		var got strings.Builder
+		if err := b.replica().restorer.Calls().ReadVersion(t.Context(), v, &got); got.String() != want || (err == nil) != (want != "") {
+			t.Errorf("read %+v: got %q, %v; want %q", v, &got, err, want)
+		}
 	}
 	b.restores("f", versions[i-1].Time.Truncate(time.Millisecond))
 	until(t, "the listed version is back", func() bool { return a.tree()["f"] == "v2" })

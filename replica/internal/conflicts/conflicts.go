@@ -214,17 +214,20 @@ func (r *Resolver) describeVersion(path string, e *merkle.Entry, node string, st
 
 // Find returns the conflict that path belongs to. If path is a copy, the result lists only that copy.
 func (r *Resolver) Find(ctx context.Context, path string) (control.Conflict, error) {
+	if name, ok := reconcile.ParseCopy(path); ok { // no search: thousands of them may be resolved in a row
+		var c control.Conflict
+		err := r.loop.Do(ctx, func() {
+			if e := r.tree.Get(path); e.Live() && !e.IsDir() {
+				c = r.describe(r.copyOf(name), []string{path})
+			}
+		})
+		if err != nil || len(c.Copies) > 0 {
+			return c, err
+		}
+	}
 	list, err := r.List(ctx, path)
 	if err != nil {
 		return control.Conflict{}, err
-	}
-	for _, c := range list {
-		for _, v := range c.Copies {
-			if v.Path == path {
-				c.Copies = []control.ConflictVersion{v}
-				return c, nil
-			}
-		}
 	}
 	for _, c := range list {
 		if c.Path == path {
