@@ -149,6 +149,9 @@ var imports = map[string][]string{
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
 	},
 
+	"web":                {"beneath", "control", "textmerge", "web/internal/rules"},
+	"web/internal/rules": {"beneath", "folder", "ignore"},
+
 	"folder":            {"beneath", "control", "durable", "ignore", "index", "merkle", "reconcile", "syncproto/sshconn"},
 	"transfer":          {"beneath", "folder", "index", "merkle", "syncproto"},
 	"reconcile":         {"merkle", "textmerge"},
@@ -177,7 +180,6 @@ var imports = map[string][]string{
 	"service":           {"durable"},
 	"textmerge":         nil,
 	"watcher":           nil,
-	"web":               {"control", "textmerge"},
 	"wire":              nil,
 
 	"fusefs/internal/shown": {"durable"},

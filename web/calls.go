@@ -1,25 +1,22 @@
 package web
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httputil"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"resonate/control"
-	"resonate/textmerge"
 )
 
 // passed are the calls of a daemon that the page makes itself.
 var passed = []string{
 	"POST /v1/conflicts/resolve", "POST /v1/conflicts/merged", "GET /v1/held", "POST /v1/held/approve", "POST /v1/held/revert",
 	"POST /v1/ignore/add", "POST /v1/pause", "POST /v1/resume", "POST /v1/restore", "POST /v1/locks/force",
-	"POST /v1/invite", "POST /v1/members/forget",
+	"POST /v1/invite", "POST /v1/invite/cancel", "POST /v1/members/forget", "POST /v1/history/restore",
+	"GET /v1/tree", "GET /v1/why", "GET /v1/pins", "POST /v1/pins/add", "POST /v1/pins/remove",
 }
 
 // dial returns a client of the daemon of the folder that a request names. Close it after use.
@@ -29,7 +26,7 @@ func (s *Server) dial(r *http.Request) (*control.Client, error) {
 			return control.Dial(r.Context(), socket)
 		}
 	}
-	return nil, fmt.Errorf("%w for this folder any more", control.ErrNoDaemon)
+	return nil, fmt.Errorf("%w for this folder: start the folder first", control.ErrNoDaemon)
 }
 
 // pass hands a call on to the daemon, and its answer back.
@@ -58,91 +55,46 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) {
 	proxy.ServeHTTP(w, r)
 }
 
-// ask answers with what do returns of a folder's daemon.
-func (s *Server) ask(w http.ResponseWriter, r *http.Request, do func(context.Context, *control.Client) (any, error)) {
-	client, err := s.dial(r)
-	if err != nil {
-		refuse(w, http.StatusBadGateway, err)
-		return
-	}
-	defer client.Close()
-	v, err := do(r.Context(), client)
-	if err != nil {
-		refuse(w, http.StatusInternalServerError, err)
-		return
-	}
-	answer(w, v)
-}
+// A call asks the daemon of a folder, and returns the answer for the page: bytes, or a value that is sent as JSON.
+type call func(r *http.Request, client *control.Client) (any, error)
 
-// maxFound is how many versions a search in the history shows.
-const maxFound = 100
-
-// found is what a search in the history has found.
-type found struct {
-	Kept []control.Kept `json:"kept"` // the newest first
-	More int            `json:"more"`
-}
-
-// history searches a folder's history for paths that contain "search", whatever their case.
-func (s *Server) history(w http.ResponseWriter, r *http.Request) {
-	s.ask(w, r, func(ctx context.Context, client *control.Client) (any, error) {
-		kept, err := client.History(ctx, "")
-		wanted := strings.ToLower(r.URL.Query().Get("search"))
-		kept = slices.DeleteFunc(kept, func(k control.Kept) bool { return !strings.Contains(strings.ToLower(k.Path), wanted) })
-		slices.SortStableFunc(kept, func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
-		shown := min(len(kept), maxFound)
-		return found{append([]control.Kept{}, kept[:shown]...), len(kept) - shown}, err
+// ask makes a handler of a call. It parses the form, and dials the daemon of the folder that the request names.
+func (s *Server) ask(do call) http.HandlerFunc {
+	return s.known(func(w http.ResponseWriter, r *http.Request) {
+		if err := r.ParseForm(); err != nil {
+			refuse(w, http.StatusBadRequest, err)
+			return
+		}
+		client, err := s.dial(r)
+		if err != nil {
+			refuse(w, http.StatusBadGateway, err)
+			return
+		}
+		defer client.Close()
+		v, err := do(r, client)
+		if err != nil {
+			refuse(w, http.StatusInternalServerError, err)
+		} else if data, ok := v.([]byte); ok {
+			w.Header().Set("Content-Type", "application/octet-stream")
+			_, _ = w.Write(data) // else the browser has gone
+		} else {
+			answer(w, v)
+		}
 	})
 }
 
-// sides are two versions of a text, side by side.
-type sides struct {
-	Conflict control.Conflict `json:"conflict"` // with their hashes, by which a merge names them
-	Base     bool             `json:"base"`     // what both were made of is known
-	Parts    []part           `json:"parts"`
-}
-
-type part struct {
-	Mine     string `json:"mine"`
-	Theirs   string `json:"theirs"`
-	ByMine   bool   `json:"by_mine"`
-	ByTheirs bool   `json:"by_theirs"`
-}
-
-// merge lays what has the name and the conflict copy "path" side by side.
-func (s *Server) merge(w http.ResponseWriter, r *http.Request) {
-	s.ask(w, r, func(ctx context.Context, client *control.Client) (any, error) {
-		path := r.URL.Query().Get("path")
-		one, err := client.Conflict(ctx, path)
-		if err != nil {
-			return nil, err
-		}
-		one.Copies = slices.DeleteFunc(one.Copies, func(v control.ConflictVersion) bool { return v.Path != path })
-		if one.Mine == nil || len(one.Copies) != 1 {
-			return nil, fmt.Errorf("%s: there are not two versions to compare any more", path)
-		}
-		var mine, theirs, base bytes.Buffer
-		if err := client.ConflictText(ctx, one.Mine.Path, &mine); err != nil {
-			return nil, err
-		}
-		if err := client.ConflictText(ctx, path, &theirs); err != nil {
-			return nil, err
-		}
-		out := sides{Conflict: one, Base: client.ConflictBase(ctx, path, &base) == nil, Parts: []part{}}
-		var from []byte
-		if out.Base {
-			from = append([]byte{}, base.Bytes()...)
-		}
-		parts, err := textmerge.Sides(from, mine.Bytes(), theirs.Bytes())
-		if err != nil {
-			return nil, fmt.Errorf("compare the versions of %s: %w", one.Path, err)
-		}
-		for _, p := range parts {
-			if !utf8.Valid(p.Mine) || !utf8.Valid(p.Theirs) {
-				return nil, fmt.Errorf("%s is not UTF-8: merge it with resonate conflicts resolve %s -merge-cmd CMD", one.Path, one.Path)
-			}
-			out.Parts = append(out.Parts, part{string(p.Mine), string(p.Theirs), p.ByMine, p.ByTheirs})
-		}
-		return out, nil
-	})
+// folderRoutes adds the routes that concern the content of one running folder.
+func (s *Server) folderRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("GET /folder/{folder}/conflicts", s.ask(s.listConflicts))
+	mux.HandleFunc("POST /folder/{folder}/conflicts", s.ask(resolveConflicts))
+	mux.HandleFunc("GET /folder/{folder}/merge", s.ask(merge))
+	mux.HandleFunc("GET /folder/{folder}/history", s.ask(searchHistory))
+	mux.HandleFunc("GET /folder/{folder}/versions", s.ask(s.browseHistory))
+	mux.HandleFunc("GET /folder/{folder}/content", s.ask(content))
+	mux.HandleFunc("GET /folder/{folder}/diff", s.ask(diff))
+	mux.HandleFunc("GET /folder/{folder}/rules", s.ask(withRules(currentRules)))
+	mux.HandleFunc("POST /folder/{folder}/rules", s.ask(withRules(saveRules)))
+	mux.HandleFunc("POST /folder/{folder}/rules/preview", s.ask(withRules(previewRules)))
+	mux.HandleFunc("GET /folder/{folder}/v1/", s.known(s.pass))
+	mux.HandleFunc("POST /folder/{folder}/v1/", s.known(s.pass))
 }

@@ -31,6 +31,20 @@ func (c *changes) add(e control.Event) {
 	c.list = c.list[:min(len(c.list), maxChanges)]
 }
 
+// addOlder adds events, the newest last, that happened before all that were added so far, or are among them.
+func (c *changes) addOlder(past []control.Event) {
+	newer := c.list
+	c.list = nil
+	for _, e := range past {
+		if !slices.ContainsFunc(newer, func(n *change) bool { return n.Event.Path == e.Path && n.Event.Kind == e.Kind }) {
+			c.add(e)
+		}
+	}
+	for _, n := range slices.Backward(newer) {
+		c.add(n.Event)
+	}
+}
+
 // ask finds out which peers have the changes, as far as that is not known of all yet.
 func (c *changes) ask(ctx context.Context, client *control.Client) {
 	for _, it := range c.list {

@@ -10,7 +10,7 @@ import (
 )
 
 // policy lets a browser load and reach nothing but this server, and make no markup of text.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // guarded answers requests alone that were sent to this machine by its name, and by no page of another site: such a
@@ -39,7 +39,7 @@ func (s *Server) known(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		given, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 		if !ok || subtle.ConstantTimeCompare([]byte(given), []byte(s.token)) != 1 {
-			refuse(w, http.StatusUnauthorized, errors.New("this page is not let in: run resonate web again, and open its link"))
+			refuse(w, http.StatusUnauthorized, errors.New("this page is not signed in: run resonate web again, and open the new link"))
 			return
 		}
 		next(w, r)

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"resonate/control"
@@ -30,6 +31,7 @@ type folder struct {
 	Locks     []control.Lock     `json:"locks"` // without what nodes keep after use
 	Members   []control.Member   `json:"members"`
 	Changes   []*change          `json:"changes"` // the newest first
+	Rates     []rate             `json:"rates"`   // the oldest first
 }
 
 // keyOf names the folder whose daemon listens at a socket: by its node.
@@ -41,10 +43,13 @@ func keyOf(socket string) string {
 }
 
 // stream tells the page of all folders, as server-sent events: each as it is now, and again when it has changed. It
-// asks the daemons for as long as the page is open.
+// asks the daemons for as long as the page is open. With "brief=true" it leaves out the lists of conflicts.
 func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
+	var watchers sync.WaitGroup
+	defer watchers.Wait()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
+	brief := r.FormValue("brief") == "true"
 	told := make(chan []byte)
 	tell := func(f folder) error {
 		data, err := json.Marshal(f)
@@ -64,13 +69,13 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 		for _, socket := range s.o.Sockets() {
 			if !watched[socket] {
 				watched[socket] = true
-				go func() {
-					s.watch(ctx, socket, tell)
+				watchers.Go(func() {
+					s.watch(ctx, socket, brief, tell)
 					select {
 					case ended <- socket:
 					case <-ctx.Done():
 					}
-				}()
+				})
 			}
 		}
 	}
@@ -126,16 +131,22 @@ func (s *Server) folderList(ctx context.Context) []byte {
 }
 
 // watch tells of one folder until its daemon, or ctx, has ended.
-func (s *Server) watch(ctx context.Context, socket string, tell func(folder) error) {
+func (s *Server) watch(ctx context.Context, socket string, brief bool, tell func(folder) error) {
 	client, err := control.Dial(ctx, socket)
 	if err != nil {
 		return // it has ended long ago, or is about to begin
 	}
 	defer client.Close()
+	var readers sync.WaitGroup
+	defer readers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	events := make(chan control.Event)
-	go func() {
+	events, past := make(chan control.Event), make(chan []control.Event, 1)
+	readers.Go(func() { // a long audit must not delay the first status
+		list, _ := s.o.Past(ctx, client, maxChanges) // without it the page shows only new changes
+		past <- list
+	})
+	readers.Go(func() {
 		_ = client.Events(ctx, func(e control.Event) error { // without them the page is a little later
 			select {
 			case events <- e:
@@ -144,22 +155,21 @@ func (s *Server) watch(ctx context.Context, socket string, tell func(folder) err
 				return context.Cause(ctx)
 			}
 		})
-	}()
+	})
 	var recent changes
-	if past, err := s.o.Past(ctx, client, maxChanges); err == nil {
-		for _, e := range past {
-			recent.add(e)
-		}
-	}
+	var traffic rates
 	tick := time.NewTicker(lookInterval)
 	defer tick.Stop()
 	var last []byte
 	for {
-		f, err := look(ctx, client, &recent)
+		f, err := look(ctx, client, brief, &recent)
 		f.Key = keyOf(socket)
 		if errors.Is(err, control.ErrNoDaemon) {
 			_ = tell(folder{Key: f.Key, Ended: true})
 			return
+		}
+		if err == nil {
+			f.Rates = traffic.add(time.Now(), f.Status.BytesSent, f.Status.BytesReceived)
 		}
 		if data, _ := json.Marshal(f); err == nil && !bytes.Equal(data, last) {
 			if last = data; tell(f) != nil {
@@ -170,6 +180,8 @@ func (s *Server) watch(ctx context.Context, socket string, tell func(folder) err
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+		case list := <-past:
+			recent.addOlder(list)
 		case e := <-events:
 			recent.add(e)
 			gather(events, &recent)
@@ -191,14 +203,14 @@ func gather(events <-chan control.Event, recent *changes) {
 
 // look asks a daemon for all that is shown of its folder. One that has stopped, or has no part in locks, tells less
 // than others.
-func look(ctx context.Context, client *control.Client, recent *changes) (folder, error) {
+func look(ctx context.Context, client *control.Client, brief bool, recent *changes) (folder, error) {
 	f := folder{Conflicts: []control.Conflict{}, Locks: []control.Lock{}, Members: []control.Member{}, Changes: append([]*change{}, recent.list...)}
 	st, err := client.Status(ctx)
 	if err != nil {
 		return f, err
 	}
 	f.Status = &st
-	if st.Conflicts > 0 {
+	if st.Conflicts > 0 && !brief {
 		if list, err := client.Conflicts(ctx, ""); err == nil {
 			f.Conflicts = list
 		}

@@ -48,6 +48,9 @@ type Server struct {
 	o  Options
 	ln net.Listener
 
+	conflicts snapshot[[]control.Conflict]
+	history   snapshot[control.AllHistory]
+
 	mu     sync.Mutex
 	secret string // of the link; "": it has served
 	token  string // that requests of the page have with them
@@ -104,10 +107,7 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("GET /", http.FileServerFS(files)) // which is no secret
 	mux.HandleFunc("POST /enter", s.enter)
 	mux.HandleFunc("GET /folders", s.known(s.stream))
-	mux.HandleFunc("GET /folder/{folder}/history", s.known(s.history))
-	mux.HandleFunc("GET /folder/{folder}/merge", s.known(s.merge))
-	mux.HandleFunc("GET /folder/{folder}/v1/", s.known(s.pass))
-	mux.HandleFunc("POST /folder/{folder}/v1/", s.known(s.pass))
+	s.folderRoutes(mux)
 	s.manageRoutes(mux)
 	return guarded(mux)
 }
@@ -118,7 +118,7 @@ func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil || s.secret == "" || subtle.ConstantTimeCompare(given, []byte(s.secret)) != 1 {
-		refuse(w, http.StatusForbidden, errors.New("this link has served: run resonate web again for another"))
+		refuse(w, http.StatusForbidden, errors.New("this link has already been used: run resonate web again for a new one"))
 		return
 	}
 	s.secret = ""

@@ -1,0 +1,178 @@
+package web
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/textmerge"
+)
+
+// maxFound is how many versions a search in this machine's history returns.
+const maxFound = 100
+
+// found is the result of such a search.
+type found struct {
+	Kept []control.Kept `json:"kept"` // the newest first
+	More int            `json:"more"`
+}
+
+// searchHistory searches this machine's history for paths that contain "search".
+func searchHistory(r *http.Request, client *control.Client) (any, error) {
+	kept, err := client.History(r.Context(), "")
+	matches := searcher(r)
+	kept = slices.DeleteFunc(kept, func(k control.Kept) bool { return !matches(k.Path) })
+	slices.SortStableFunc(kept, func(a, b control.Kept) int { return b.Time.Compare(a.Time) })
+	shown := min(len(kept), maxFound)
+	return found{append([]control.Kept{}, kept[:shown]...), len(kept) - shown}, err
+}
+
+// A historyPage is a page of what this machine and its peers keep at and below a path.
+type historyPage struct {
+	Rows    []historyRow `json:"rows"` // the newest first
+	Offset  int          `json:"offset"`
+	Total   int          `json:"total"`
+	Unasked []string     `json:"unasked"`
+}
+
+// A historyRow is one version of the path itself, or sums up the versions of a path below it.
+type historyRow struct {
+	Version  control.Version `json:"version"` // the newest; for a directory only Path, Kind and Time
+	Versions int             `json:"versions"`
+	Deleted  bool            `json:"deleted"` // the path is not in the folder now
+}
+
+// browseHistory lists the versions of "path", and the names directly below it that have versions. With "search" it
+// lists the matching files at any depth instead.
+func (s *Server) browseHistory(r *http.Request, client *control.Client) (any, error) {
+	top := r.FormValue("path")
+	all, err := s.history.get(r, func() (control.AllHistory, error) { return client.AllHistory(r.Context(), top) })
+	if err != nil {
+		return nil, err
+	}
+	rows := historyRows(all.Versions, top, searcher(r), r.FormValue("search") != "")
+	page := historyPage{Total: len(rows), Unasked: append([]string{}, all.Unasked...)}
+	page.Rows, page.Offset = pageOf(r, rows)
+	for i, row := range page.Rows {
+		_, err := client.Tree(r.Context(), control.TreeQuery{Path: row.Version.Path, Limit: 1})
+		page.Rows[i].Deleted = errors.Is(err, control.ErrNotFound)
+	}
+	return page, nil
+}
+
+// historyRows groups versions, which are sorted by path and then the newest first. Unless flat is set, a directory
+// stands for everything in it. A version that several machines keep counts once, and this machine's copy is preferred.
+func historyRows(versions []control.Version, top string, matches func(string) bool, flat bool) []historyRow {
+	var rows []historyRow
+	below := map[[2]string]int{} // the row of each path and kind below top
+	for _, v := range distinct(versions) {
+		if !matches(v.Path) {
+			continue
+		}
+		if start := len(top) + 1; !flat && start < len(v.Path) {
+			if end := strings.IndexByte(v.Path[start:], '/'); end >= 0 {
+				v = control.Version{Kept: control.Kept{Path: v.Path[:start+end], Kind: "directory", Time: v.Time}}
+			}
+		}
+		key := [2]string{v.Path, v.Kind}
+		i, known := below[key]
+		if !known || v.Path == top {
+			i, below[key] = len(rows), len(rows)
+			rows = append(rows, historyRow{Version: v})
+		}
+		if rows[i].Versions++; v.Time.After(rows[i].Version.Time) {
+			rows[i].Version = v
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b historyRow) int { return b.Version.Time.Compare(a.Version.Time) })
+	return rows
+}
+
+// distinct merges successive versions of a path that different machines keep with the same size and mtime.
+func distinct(versions []control.Version) (out []control.Version) {
+	for _, v := range versions {
+		last := len(out) - 1
+		switch {
+		case last < 0 || out[last].Path != v.Path || out[last].Peer == v.Peer || out[last].Size != v.Size || !out[last].MTime.Equal(v.MTime):
+			out = append(out, v)
+		case v.Peer == "":
+			out[last] = v
+		}
+	}
+	return out
+}
+
+// content returns the bytes of the file "path": of the version that "at" and "peer" name, or else the current ones.
+func content(r *http.Request, client *control.Client) (any, error) {
+	if r.FormValue("at") == "" {
+		return currentContent(r, client)
+	}
+	return versionContent(r, client)
+}
+
+func versionContent(r *http.Request, client *control.Client) ([]byte, error) {
+	at, err := time.Parse(time.RFC3339Nano, r.FormValue("at"))
+	if err != nil {
+		return nil, err
+	}
+	var data bytes.Buffer
+	v := control.Version{Kept: control.Kept{Path: r.FormValue("path"), Time: at}, Peer: r.FormValue("peer")}
+	err = client.ReadVersion(r.Context(), v, &data)
+	return data.Bytes(), err
+}
+
+func currentContent(r *http.Request, client *control.Client) ([]byte, error) {
+	path := r.FormValue("path")
+	// The page reads only synced files, and so none of resonate's own.
+	if _, err := client.Tree(r.Context(), control.TreeQuery{Path: path, Limit: 1}); err != nil {
+		return nil, err
+	}
+	st, err := client.Status(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	root, err := beneath.Open(st.Folder.Path)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	f, err := root.OpenFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s is not stored on this machine", path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, control.MaxVersionRead+1))
+	if len(data) > control.MaxVersionRead {
+		return nil, fmt.Errorf("%s is too large to show", path)
+	}
+	return data, err
+}
+
+// diff returns the unified diff that restoring a version would apply to the current file. The fields are content's.
+func diff(r *http.Request, client *control.Client) (any, error) {
+	now, errNow := currentContent(r, client)
+	if errors.Is(errNow, control.ErrNotFound) { // deleted: every line would be added
+		errNow = nil
+	}
+	then, errThen := versionContent(r, client)
+	if err := cmp.Or(errNow, errThen); err != nil {
+		return nil, err
+	}
+	text, err := textmerge.Unified("current", now, "restored", then)
+	if errors.Is(err, textmerge.ErrBinary) {
+		err = errors.New("only text files can be compared")
+	}
+	return text, err
+}

@@ -1,0 +1,105 @@
+package rules
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/ignore"
+)
+
+// maxListed is how many paths of each group a Preview lists.
+const maxListed = 50
+
+// A Preview says what would change if one set of rules replaced another. A directory stands for everything in it.
+type Preview struct {
+	Ignored   Group `json:"ignored"`   // synced now, ignored afterwards
+	Included  Group `json:"included"`  // ignored now, synced afterwards
+	Unchanged Group `json:"unchanged"` // ignored now and afterwards
+	Checked   int   `json:"checked"`   // how many paths were checked
+	Partial   bool  `json:"partial"`   // the time ran out before all were
+}
+
+// A Group is some paths, the shallowest first.
+type Group struct {
+	Count int     `json:"count"`
+	First []Match `json:"first"`
+}
+
+// A Match is a path with the pattern that ignores it, or ignored it.
+type Match struct {
+	Path    string `json:"path"`
+	Dir     bool   `json:"dir"`
+	Pattern string `json:"pattern"`
+}
+
+func (g *Group) add(path string, dir bool, by ignore.Rule) {
+	if g.Count++; len(g.First) < maxListed {
+		g.First = append(g.First, Match{path, dir, by.Pattern})
+	}
+}
+
+// Compare walks the folder level by level until ctx ends, and matches each path against both sets and the ignore files
+// in subdirectories. It leaves out the paths in skip, which no rule affects, and directories that it cannot read.
+func Compare(ctx context.Context, root *beneath.Root, now, next Set, skip []string) Preview {
+	var p Preview
+	nested := map[string]*ignore.File{} // by directory; filled before a path in it is matched
+	before, after := now.matcher(nested), next.matcher(nested)
+	for dirs := []string{"."}; len(dirs) > 0; dirs = dirs[1:] {
+		entries, _ := root.ReadDir(dirs[0])
+		slices.SortFunc(entries, func(a, b beneath.Entry) int { return strings.Compare(a.Name, b.Name) })
+		if slices.ContainsFunc(entries, func(e beneath.Entry) bool { return e.Name == ignore.Name }) {
+			data, _ := read(root, path.Join(dirs[0], ignore.Name)) // the status reports an unreadable one
+			nested[dirs[0]], _ = ignore.Read(dirs[0], data)
+		}
+		for _, e := range entries {
+			if p.Partial = ctx.Err() != nil; p.Partial {
+				return p
+			}
+			name := path.Join(dirs[0], e.Name)
+			if e.Name == folder.StateDir || slices.Contains(skip, name) {
+				continue
+			}
+			if dir := isDir(root, name, e); !p.note(before, after, name, dir) && dir {
+				dirs = append(dirs, name)
+			}
+		}
+	}
+	return p
+}
+
+// note adds a path to its group, and reports whether it has one.
+func (p *Preview) note(before, after *ignore.Matcher, name string, dir bool) bool {
+	p.Checked++
+	oldRule, was := before.Match(name, dir)
+	newRule, is := after.Match(name, dir)
+	switch {
+	case was && is:
+		p.Unchanged.add(name, dir, newRule)
+	case is:
+		p.Ignored.add(name, dir, newRule)
+	case was:
+		p.Included.add(name, dir, oldRule)
+	}
+	return was || is
+}
+
+func isDir(root *beneath.Root, name string, e beneath.Entry) bool {
+	if e.Kind == 0 { // the file system does not report it
+		info, _ := root.Lstat(name)
+		e.Kind = info.Kind
+	}
+	return e.Kind == beneath.Dir
+}
+
+func (s Set) matcher(nested map[string]*ignore.File) *ignore.Matcher {
+	return ignore.New(ignore.Parse("own", []byte(strings.Join(s.Own, "\n"))), func(dir string) *ignore.File {
+		if dir == "" {
+			return ignore.Parse(ignore.Name, []byte(s.Shared))
+		}
+		return nested[dir]
+	})
+}
