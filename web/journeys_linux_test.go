@@ -1,422 +1,340 @@
 package web_test
 
 import (
-	"context"
-	"errors"
+	"crypto/rand"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/chromedp"
-
 	"resonate/control"
 	"resonate/internal/level"
 )
 
-// within bounds everything that is waited for. Only what never comes takes as long.
-const within = 3 * time.Minute
+// A journey is a user's day with two machines, each with real daemons and its own page. Only the pages start and
+// configure the daemons.
+type journey struct {
+	t               *testing.T
+	desktop, laptop *machine
+	here, there     *page // of the desktop, and of the laptop
+}
 
-// TestJourneys goes the ways of a user in Chromium, on the page of a machine that shares a folder with another one: two
-// daemons, and a third one that is invited.
+// TestJourneys does the daily tasks in Chromium, with the mouse and with the keyboard alone.
 func TestJourneys(t *testing.T) {
 	level.E2E(t)
-	if testing.Short() {
-		t.Skip("starts a browser")
-	}
-	chromium := need(t, "chromium")
-	m := newMachines(t)
-	desktop := m.start("desktop", "-hold", "10/50%")
-	laptop := m.start("laptop", "-peer", desktop.listens)
-
-	desktop.write("report.txt", "Figures of March\n\nfirst week: 17\nsecond week: 9\nthird week: 12\nfourth week: 8\n\nAll in all a good month.\n")
-	desktop.write("notes.txt", "buy milk\n")
-	for i := range 30 {
-		desktop.write(fmt.Sprintf("photos/%02d.jpg", i), fmt.Sprint("picture ", i))
-	}
-	for _, name := range []string{"report.txt", "notes.txt", "photos/29.jpg"} {
-		laptop.until(name+" is there", func() error { return laptop.has(name, desktop.read(name)) })
-	}
-	// All that the journeys are about has happened before the page is open.
-	conflict(m, desktop, laptop)
-	laptop.remove("notes.txt")
-	desktop.until("notes.txt is deleted", func() error { return desktop.has("notes.txt", "") })
-	laptop.write("<img src=x>.txt", "names are text\n")
-	desktop.until("the last change is there", func() error { return desktop.has("<img src=x>.txt", "names are text\n") })
-	lock := control.LockRequest{Resource: control.Resource{Path: "plan.txt"}, TTL: time.Hour, Owner: "ann", Why: "release 1.2"}
-	laptop.until("plan.txt is locked", func() error {
-		_, err := laptop.Lock(m.ctx, lock)
-		return err
-	})
-	desktop.move("photos", "../photos") // all at once: a burst
-	desktop.until("the burst is held", func() error {
-		st, err := desktop.Status(m.ctx)
-		if err == nil && len(st.Held) == 0 {
-			err = errors.New("nothing is held")
-		}
-		return err
-	})
-
-	p := openPage(m, chromium)
-	p.sees("#trouble", "report.txt was changed on two machines at once")
-	p.sees("#trouble", "photos")
-	p.sees("#changes", "<img src=x>.txt")
-	p.sees("#locks", "plan.txt is held by ann on")
-	p.sees("#history", "notes.txt")
-	p.pictures()
-
-	t.Log("a burst is reverted") // first: what follows one closely is held with it
-	p.press("#trouble button", "Undo it")
-	for i := range 30 {
-		desktop.until("the photos are back", func() error { return desktop.has(fmt.Sprintf("photos/%02d.jpg", i), fmt.Sprint("picture ", i)) })
-	}
-
-	t.Log("a conflict is merged")
-	p.press("#trouble button", "Compare and merge")
-	p.press("#trouble .side", "first week: 71")
-	p.press("#trouble .side", "fourth week: 11") // taken already where it is known that one side alone has changed it
-	p.press("#trouble .side", "a very good month")
-	p.press("#trouble button", "Save the merged file")
-	merged := "Figures of March\n\nfirst week: 71\nsecond week: 9\nthird week: 12\nfourth week: 11\n\nAll in all a very good month.\n"
-	for _, it := range []*machine{desktop, laptop} {
-		it.until("report.txt is merged", func() error { return errors.Join(it.has("report.txt", merged), it.hasNoCopies()) })
-	}
-
-	t.Log("a file is restored")
-	p.press("#history button", "Restore notes.txt")
-	for _, it := range []*machine{desktop, laptop} {
-		it.until("notes.txt is back", func() error { return it.has("notes.txt", "buy milk\n") })
-	}
-
-	t.Log("a lock is ended")
-	p.press("#locks button", "End the lock of plan.txt")
-	p.press("#locks button", "Yes")
-	p.sees("#locks", "Nothing is locked")
-
-	t.Log("a machine is invited")
-	p.press("#members button", "Invite a machine")
-	p.sees("#members .code", "resonate join ")
-	words := strings.Fields(p.text("#members .code"))
-	phone := m.machine("phone")
-	phone.config = filepath.Join(m.root, "config-phone") // of another user, who is trusted by nobody
-	phone.run("join", words[2], words[3], "-dir", phone.dir, "-port", "0", "-listen", "127.0.0.1", "-yes")
-	phone.until("it has joined", func() error { return phone.has("report.txt", merged) })
-	p.sees("#members", ":phone")
-	p.sees("#trouble", "Nothing needs your attention")
-
-	t.Log("a pause is no alarm")
-	p.press("#folders button", "Pause")
-	p.sees("#folders", "Paused since")
-	p.sees("#trouble", "Nothing needs your attention")
-	p.press("#folders button", "Resume")
-	p.sees("#folders", "connected")
-
-	t.Log("a stopped folder is shown")
-	desktop.run("stop", "-dir", desktop.dir)
-	p.sees("#trouble", desktop.dir+" is not syncing")
-	p.sees("#folders", "stopped")
-}
-
-// conflict has both machines change the same line while they do not hear of each other.
-func conflict(m *machines, a, b *machine) {
-	for _, it := range []*machine{a, b} {
-		if _, err := it.Pause(m.ctx, 0); err != nil {
-			m.t.Fatal(err)
-		}
-	}
-	was := a.read("report.txt")
-	a.write("report.txt", strings.NewReplacer("17", "71", "good", "very good").Replace(was))
-	b.write("report.txt", strings.NewReplacer("17", "18", ": 8", ": 11").Replace(was))
-	for _, it := range []*machine{a, b} {
-		if _, err := it.Resume(m.ctx); err != nil {
-			m.t.Fatal(err)
-		}
-	}
-	for _, it := range []*machine{a, b} {
-		it.until("the conflict is known", func() error {
-			n, err := it.CountConflicts(m.ctx)
-			if err == nil && n != 1 {
-				err = fmt.Errorf("%d conflicts", n)
-			}
-			return err
-		})
-	}
-}
-
-// need returns where a program is. Where there is none, it skips the test, but for CI, which is to have it.
-func need(t *testing.T, program string) string {
-	t.Helper()
-	path, err := exec.LookPath(program)
-	if err != nil && os.Getenv("RESONATE_CI") == "1" {
-		t.Fatal(err)
-	}
-	if err != nil {
-		t.Skip(err)
-	}
-	return path
-}
-
-// machines share a program, and a place for what belongs to their users.
-type machines struct {
-	t       *testing.T
-	ctx     context.Context
-	root    string
-	program string
-}
-
-func newMachines(t *testing.T) *machines {
-	t.Helper()
-	root := os.Getenv("RESONATE_PICTURES_HOME") // so that pictures have names as users have
-	if root == "" {
-		var err error
-		if root, err = os.MkdirTemp("", "web"); err != nil { // t's own is too long for a socket
-			t.Fatal(err)
-		}
-	} else if err := os.Mkdir(root, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(root) })
-	m := &machines{t: t, ctx: t.Context(), root: root, program: filepath.Join(root, "bin", "resonate")}
-	if out, err := exec.Command("go", "build", "-o", m.program, "../cmd/resonate").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return m
-}
-
-// A machine is a folder with its daemon.
-type machine struct {
-	*control.Client
-	m       *machines
-	dir     string
-	config  string
-	runtime string // where the daemon's socket is: the page shows what is in that of the desktop
-	listens string
-}
-
-func (m *machines) machine(name string) *machine {
-	m.t.Helper()
-	it := &machine{m: m, dir: filepath.Join(m.root, name), config: filepath.Join(m.root, "config"), runtime: filepath.Join(m.root, "run-"+name)}
-	if err := os.Mkdir(it.dir, 0o700); err != nil {
-		m.t.Fatal(err)
-	}
-	return it
-}
-
-// start has a daemon keep a new folder, and waits until it answers.
-func (m *machines) start(name string, args ...string) *machine {
-	m.t.Helper()
-	it := m.machine(name)
-	it.run(append([]string{"-dir", it.dir, "-port", "0", "-listen", "127.0.0.1"}, args...)...)
-	it.until("its daemon answers", func() error {
-		socket, err := os.ReadFile(filepath.Join(it.dir, ".resonate", "control"))
-		if err != nil {
-			return err
-		}
-		if it.Client, err = control.Dial(m.ctx, strings.TrimSpace(string(socket))); err != nil {
-			return err
-		}
-		st, err := it.Status(m.ctx)
-		it.listens = st.Listen
-		return err
-	})
-	m.t.Cleanup(it.Close)
-	return it
-}
-
-// run starts the program, and ends it with the test.
-func (it *machine) run(args ...string) {
-	it.m.t.Helper()
-	cmd := exec.Command(it.m.program, args...)
-	cmd.Env = append(os.Environ(), "HOME="+it.m.root, "XDG_STATE_HOME="+it.m.root+"/state", "XDG_CONFIG_HOME="+it.config, "XDG_RUNTIME_DIR="+it.runtime, "DBUS_SESSION_BUS_ADDRESS=")
-	log, err := os.Create(it.dir + ".log")
-	if err != nil {
-		it.m.t.Fatal(err)
-	}
-	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		it.m.t.Fatal(err)
-	}
-	it.m.t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait() // it ends by the signal
-		if it.m.t.Failed() {
-			it.m.t.Logf("%s:\n%s", it.dir, it.said())
-		}
-	})
-}
-
-// said is what the program has written.
-func (it *machine) said() string {
-	text, _ := os.ReadFile(it.dir + ".log") // nothing, before it is there
-	return string(text)
-}
-
-// until waits for a condition: a function that returns nil.
-func (it *machine) until(what string, condition func() error) {
-	it.m.t.Helper()
-	it.m.until(filepath.Base(it.dir)+": "+what, condition)
-}
-
-func (m *machines) until(what string, condition func() error) {
-	m.t.Helper()
-	for end := time.Now().Add(within); ; time.Sleep(20 * time.Millisecond) {
-		err := condition()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			m.t.Fatalf("%s: not after %v: %v", what, within, err)
-		}
-	}
-}
-
-func (it *machine) write(name, text string) {
-	it.m.t.Helper()
-	path := filepath.Join(it.dir, name)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
-		it.m.t.Fatal(err)
-	}
-}
-
-func (it *machine) read(name string) string {
-	text, _ := os.ReadFile(filepath.Join(it.dir, name)) // what is not there has no text
-	return string(text)
-}
-
-func (it *machine) has(name, want string) error {
-	if got := it.read(name); got != want {
-		return fmt.Errorf("%s is %q, want %q", name, got, want)
-	}
-	return nil
-}
-
-func (it *machine) hasNoCopies() error {
-	if copies, err := filepath.Glob(filepath.Join(it.dir, "*.conflict-*")); err != nil || len(copies) > 0 {
-		return fmt.Errorf("there are copies: %q, %v", copies, err)
-	}
-	return nil
-}
-
-func (it *machine) remove(name string) {
-	it.m.t.Helper()
-	if err := os.Remove(filepath.Join(it.dir, name)); err != nil {
-		it.m.t.Fatal(err)
-	}
-}
-
-func (it *machine) move(from, to string) {
-	it.m.t.Helper()
-	if err := os.Rename(filepath.Join(it.dir, from), filepath.Join(it.dir, to)); err != nil {
-		it.m.t.Fatal(err)
-	}
-}
-
-// A page is what resonate web shows of the desktop, in a browser.
-type page struct {
-	m   *machines
-	ctx context.Context
-}
-
-func openPage(m *machines, chromium string) *page {
-	m.t.Helper()
-	shown := &machine{m: m, dir: filepath.Join(m.root, "web"), config: filepath.Join(m.root, "config"), runtime: filepath.Join(m.root, "run-desktop")}
-	shown.run("web")
-	var address string
-	m.until("the link", func() error {
-		text := shown.said()
-		if _, address, _ = strings.Cut(text, "http://"); !strings.HasSuffix(address, "\n\n") {
-			return fmt.Errorf("it says %q", text)
-		}
-		return nil
-	})
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(chromium), chromedp.WindowSize(1000, 900),
-		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true), chromedp.Flag("lang", "en-GB"))
-	if os.Geteuid() == 0 { // else it does not start
-		options = append(options, chromedp.NoSandbox)
-	}
-	ctx, cancel := chromedp.NewExecAllocator(context.Background(), options...)
-	m.t.Cleanup(cancel)
-	ctx, cancel = chromedp.NewContext(ctx)
-	m.t.Cleanup(cancel)
-	p := &page{m, ctx}
-	if err := chromedp.Do(ctx, chromedp.Navigate("http://"+strings.TrimSpace(address))); err != nil {
-		m.t.Fatal(err)
-	}
-	return p
-}
-
-// evaluate returns what an expression is on the page.
-func evaluate[T any](p *page, expression string) T {
-	p.m.t.Helper()
-	v, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression))
-	if err != nil {
-		p.m.t.Fatalf("%s: %v", expression, err)
-	}
-	return v
-}
-
-func (p *page) text(selector string) string {
-	p.m.t.Helper()
-	return evaluate[string](p, fmt.Sprintf(`document.querySelector(%q)?.innerText ?? ""`, selector))
-}
-
-// sees waits until a part of the page has a text.
-func (p *page) sees(selector, text string) {
-	p.m.t.Helper()
-	p.m.until("the page shows "+text, func() error {
-		if got := p.text(selector); !strings.Contains(got, text) {
-			return fmt.Errorf("%s is %q", selector, got)
-		}
-		return nil
-	})
-}
-
-// press presses the button with a text, or label, or the one in an element with that text, as soon as there is one. It
-// is found and pressed in one step, because a live page moves.
-func (p *page) press(selector, text string) {
-	p.m.t.Helper()
-	p.m.until("there is a button "+text, func() error {
-		if !evaluate[bool](p, fmt.Sprintf(`(() => {
-			const it = [...document.querySelectorAll(%q)].find(e => (e.ariaLabel ?? "").includes(%[2]q) || e.textContent.includes(%[2]q))
-			const button = it?.matches("button") ? it : it?.querySelector("button")
-			if (!button || button.disabled) return false
-			button.focus()
-			button.click()
-			return true
-		})()`, selector, text)) {
-			return fmt.Errorf("the page is %q", p.text("main"))
-		}
-		return nil
-	})
-}
-
-// pictures leaves pictures of the page in $RESONATE_PICTURES, if that is set.
-func (p *page) pictures() {
-	p.m.t.Helper()
-	folder := os.Getenv("RESONATE_PICTURES")
-	if folder == "" {
+	need(t, "chromium")
+	if !isolated(t) {
 		return
 	}
-	for _, scheme := range []string{"light", "dark"} {
-		_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
+	program := build(t)
+	t.Run("mouse", func(t *testing.T) {
+		j := begin(t, program, false)
+		j.run(j.addAndShare, j.ignore, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.settings, j.remove)
+	})
+	if os.Getenv("RESONATE_PICTURES") == "" {
+		t.Run("keyboard", func(t *testing.T) {
+			j := begin(t, program, true)
+			j.run(j.addAndShare, j.ignore, j.conflicts, j.undoDeletion, j.stopAndStart)
 		})
-		if err != nil {
-			p.m.t.Fatal(err)
+	}
+}
+
+func begin(t *testing.T, program string, keyboard bool) *journey {
+	root := "/home" // pictures show the usual paths
+	if os.Getenv("RESONATE_PICTURES") != "" {
+		must(t, syscall.Mount("tmpfs", root, "tmpfs", 0, "")) // in the test's own namespace
+	} else {
+		var err error
+		root, err = os.MkdirTemp("", "web") // t's own is too long for a socket
+		must(t, err)
+		t.Cleanup(func() { os.RemoveAll(root) })
+	}
+	j := &journey{t: t, desktop: startMachine(t, program, "desktop", root+"/ann"), laptop: startMachine(t, program, "laptop", root+"/other")}
+	j.here, j.there = openPage(t, j.desktop.link, keyboard), openPage(t, j.laptop.link, keyboard)
+	return j
+}
+
+func (j *journey) run(steps ...func()) {
+	for _, step := range steps {
+		step()
+		j.here.press("resonate")
+		j.here.sees("#folders", "Documents")
+	}
+}
+
+// bothHave waits until a file in the shared folder has a text on both machines.
+func (j *journey) bothHave(name, text string) {
+	j.t.Helper()
+	j.desktop.has("Documents/"+name, text)
+	j.laptop.has("Documents/"+name, text)
+}
+
+const (
+	report  = "Figures of March\n\nfirst week: 17\nsecond week: 9\nthird week: 12\nfourth week: 8\n\nAll in all a good month.\n"
+	oddName = "<img src=x>\u202e\xff.txt"
+)
+
+func letter(i int) string { return fmt.Sprintf("letters/%03d.txt", i) }
+
+func (j *journey) addAndShare() {
+	j.t.Log("add a folder, and share it")
+	j.desktop.write("Documents/report.txt", report)
+	j.desktop.write("Documents/notes/shopping.txt", "buy milk\n")
+	j.desktop.write("Documents/notes/"+oddName, "names are text\n")
+	for i := range 200 {
+		j.desktop.write("Documents/"+letter(i), "Dear reader\n")
+	}
+	p := j.here
+	p.sees("main", "No folders yet")
+	p.look("welcome")
+	p.press("Add a folder")
+	p.enter("Directory", "~/Documents")
+	p.look("add")
+	p.press("Add the folder")
+	p.sees("#folders", "Not shared")
+	p.press("Share Documents", "Create an invitation")
+	p.sees("dialog", "The code works once")
+	p.look("share")
+
+	j.laptop.write("Documents/todo.txt", "call back\n")
+	j.there.press("Join a folder")
+	j.there.enter("Address", p.text("#address"))
+	j.there.enter("Code", p.text("#code"))
+	j.there.enter("Directory", "~/Documents")
+	j.there.press("Join the folder")
+	j.there.sees("dialog", "1 file only on this machine")
+	j.there.look("join")
+	j.there.press("Merge the folders")
+	p.press("Close")
+	j.bothHave("todo.txt", "call back\n")
+	j.bothHave(letter(199), "Dear reader\n")
+	p.sees("h1", "Everything is in sync")
+	p.sees("#machines", "laptop")
+}
+
+func (j *journey) ignore() {
+	j.t.Log("ignore a directory")
+	p := j.here
+	j.desktop.write("Documents/build/old.o", "old")
+	j.bothHave("build/old.o", "old")
+	p.press("Documents", "Ignore rules")
+	p.enter("On all machines", "build/")
+	p.enter("On this machine only", "*.bak")
+	p.sees("#preview", "Will be ignored: 1")
+	p.look("ignore")
+	p.press("Save the rules")
+	p.sees("#preview", "Ignored: 1")
+	j.bothHave(".resonateignore", "build/\n")
+	j.desktop.write("Documents/build/new.o", "new")
+	j.desktop.write("Documents/report.bak", "new")
+	j.desktop.write("Documents/later.txt", "later")
+	j.bothHave("later.txt", "later")
+	p.sees("main", "In sync")
+	if got := j.laptop.read("Documents/build/new.o") + j.laptop.read("Documents/report.bak"); got != "" {
+		j.t.Errorf("an ignored file was sent: %q", got)
+	}
+}
+
+// approve waits until the desktop has all conflicts. Rewriting most files at once needs approval, on either page.
+func (j *journey) approve(conflicts int) {
+	j.t.Helper()
+	desktop := j.desktop.daemon("Documents")
+	for _, p := range []*page{j.here, j.there} {
+		p.sees("#problems", "need approval")
+		p.press("Approve", "Approve and sync")
+	}
+	until(j.t, "the conflicts are known", func() error {
+		st, err := desktop.Status(j.t.Context())
+		if err == nil && (st.Conflicts != conflicts || st.State != "in sync") {
+			err = fmt.Errorf("%d conflicts, %s", st.Conflicts, st.State)
 		}
-		png, err := chromedp.Run(p.ctx, chromedp.CaptureScreenshot())
-		if err == nil {
-			err = os.WriteFile(filepath.Join(folder, "web-"+scheme+".png"), png, 0o644)
-		}
-		if err != nil {
-			p.m.t.Fatal(err)
+		return err
+	})
+}
+
+func (j *journey) conflicts() {
+	j.t.Log("merge one conflict, and resolve 200 at once")
+	p := j.here
+	for _, p := range []*page{j.here, j.there} {
+		p.press("Stop Documents")
+		p.sees("#problems", "1 folder is stopped")
+	}
+	j.desktop.write("Documents/report.txt", strings.NewReplacer("17", "71", "good", "very good").Replace(report))
+	j.laptop.write("Documents/report.txt", strings.NewReplacer("17", "18", ": 8", ": 11").Replace(report))
+	for i := range 200 { // each machine has the newer half
+		machines := []*machine{j.desktop, j.laptop}
+		for age, text := range []string{"newer\n", "the older one\n"} {
+			m, at := machines[(i+age)%2], time.Now().Add(-time.Duration(age)*time.Hour-time.Duration(i)*time.Second)
+			m.write("Documents/"+letter(i), text)
+			must(j.t, os.Chtimes(m.home+"/Documents/"+letter(i), at, at))
 		}
 	}
+	j.here.press("Start Documents")
+	j.there.press("Start Documents")
+	j.approve(201)
+	p.sees("#problems", "201 files have conflicts")
+	p.press("Resolve")
+	p.sees("#tab", "1–50 of 201")
+	p.look("conflicts")
+
+	p.enter("Filter by path", "report")
+	p.sees("#tab", "For 1 matching")
+	p.press("Compare report.txt")
+	p.sees("dialog .sides", "This machine")
+	p.press("Use these lines from This machine")
+	p.look("merge")
+	p.press("Save the merged file")
+	j.bothHave("report.txt", strings.NewReplacer("17", "71", "good", "very good", ": 8", ": 11").Replace(report))
+
+	p.press("Files", "Conflicts")
+	p.sees("#tab", "For all 200")
+	p.press("The newer", "Resolve 200 conflicts")
+	p.sees("#notice", "Resolved 200 conflicts")
+	p.sees("#tab", "No conflicts")
+	for i := range 200 {
+		j.bothHave(letter(i), "newer\n")
+	}
+	j.there.sees("h1", "Everything is in sync")
+}
+
+func (j *journey) undoDeletion() {
+	j.t.Log("undo one's own deletion of a directory")
+	must(j.t, os.RemoveAll(j.desktop.home+"/Documents/notes"))
+	j.bothHave("notes/shopping.txt", "")
+	j.bothHave("notes/"+oddName, "")
+	j.here.press("Documents", "History")
+	j.here.sees("#tab", "Deleted")
+	j.here.look("history")
+	j.here.press("Restore notes")
+	j.bothHave("notes/shopping.txt", "buy milk\n")
+	j.bothHave("notes/"+oddName, "names are text\n")
+}
+
+func (j *journey) stopAndStart() {
+	j.t.Log("stop and start a folder")
+	j.here.press("Stop Documents")
+	j.here.sees("#problems", "1 folder is stopped")
+	j.there.sees("#machines", "Offline")
+	j.laptop.write("Documents/todo.txt", "done\n")
+	j.here.press("Start Documents")
+	j.bothHave("todo.txt", "done\n")
+	j.here.sees("h1", "Everything is in sync")
+}
+
+func (j *journey) versions() {
+	j.t.Log("browse, and look at a version before restoring it")
+	p := j.here
+	p.press("Documents")
+	p.sees("#tab", "report.txt")
+	p.look("files")
+	p.press("letters", "Next")
+	p.sees("#tab", "099.txt")
+	p.enter("Jump to a name", "17")
+	p.sees("#tab li", "170.txt")
+	p.press("Files", "notes", `<img src=x>\u202e`)
+	p.sees("dialog", "names are text")
+	j.desktop.write("Documents/notes/shopping.txt", "buy bread\n")
+	j.bothHave("notes/shopping.txt", "buy bread\n")
+	p.press("Close", "History of shopping.txt", "View notes/shopping.txt")
+	p.sees("dialog", "buy milk")
+	p.press("Differences")
+	p.sees("dialog", "-buy bread\n+buy milk")
+	p.look("diff")
+	p.press("Restore this version")
+	j.bothHave("notes/shopping.txt", "buy milk\n")
+}
+
+func (j *journey) burstAndLock() {
+	j.t.Log("undo a burst of deletions, and release a lock")
+	p := j.here
+	lock := control.LockRequest{Resource: control.Resource{Path: "plan.txt"}, TTL: time.Hour, Owner: "ann", Why: "release 1.2"}
+	laptop := j.laptop.daemon("Documents")
+	until(j.t, "plan.txt is locked", func() error {
+		_, err := laptop.Lock(j.t.Context(), lock)
+		return err
+	})
+	must(j.t, os.Rename(j.desktop.home+"/Documents/letters", j.desktop.home+"/letters"))
+	p.press("Documents", "Activity")
+	p.sees("#problems", "need approval")
+	p.sees("#tab", "plan.txt locked by ann on")
+	p.look("activity")
+	p.press("Undo")
+	j.bothHave(letter(199), "newer\n")
+	p.press("Release the lock of plan.txt", "Release the lock")
+	p.sees("#tab h2", "Latest changes")
+}
+
+func (j *journey) pause() {
+	j.t.Log("a pause is no alarm, on either machine")
+	j.here.sees("h1", "Everything is in sync")
+	j.here.press("Pause Documents")
+	for _, p := range []*page{j.here, j.there} {
+		p.sees("#machines", "Paused")
+		p.sees("h1", "Nothing needs your attention")
+	}
+	j.here.look("paused")
+	j.here.press("Resume Documents")
+	j.here.sees("h1", "Everything is in sync")
+}
+
+func (j *journey) offer() {
+	j.t.Log("offer another folder to the paired machine")
+	j.desktop.write("Photos/first.jpg", "picture")
+	j.here.press("Add a folder")
+	j.here.enter("Directory", "~/Photos")
+	j.here.press("Add the folder", "Share Photos")
+	j.here.sees("dialog", "already paired")
+	j.here.look("offer")
+	j.here.press("Offer to laptop")
+	j.there.sees("#offers", "desktop offers the folder Photos")
+	j.there.look("offered")
+	j.there.press("Accept Photos", "Accept the folder")
+	j.laptop.has("Photos/first.jpg", "picture")
+}
+
+func (j *journey) settings() {
+	j.t.Log("limit the bandwidth, and read the log")
+	p := j.here
+	p.press("Photos", "Settings")
+	p.enter("Upload limit", "2MiB")
+	p.press("Save the settings")
+	p.sees("#notice", "Saved the settings")
+	p.look("settings")
+	p.press("Log")
+	p.sees("#tab .log", "Photos")
+	p.look("log")
+	p.press("Machines")
+	p.sees("#tab", "laptop:Photos")
+	p.look("machines")
+	if os.Getenv("RESONATE_PICTURES") != "" {
+		j.pose()
+	}
+}
+
+// pose arranges the first screen for the manual's picture: a transfer under way, and a conflict.
+func (j *journey) pose() {
+	p := j.here
+	p.press("resonate", "Pause Documents")
+	p.sees("#folders", "Paused")
+	j.desktop.write("Documents/todo.txt", "one\n")
+	j.laptop.write("Documents/todo.txt", "two\n")
+	p.press("Resume Documents")
+	p.sees("#problems", "has a conflict")
+	for i := range 60 {
+		data := make([]byte, 3<<20)
+		rand.Read(data)
+		j.desktop.write(fmt.Sprintf("Photos/%d.jpg", i), string(data))
+	}
+	j.laptop.write("Documents/scan.pdf", strings.Repeat(rand.Text(), 1<<17))
+	time.Sleep(40 * time.Second) // the graph fills
+	p.look("web")
+}
+
+func (j *journey) remove() {
+	j.t.Log("remove a folder")
+	j.here.press("Photos", "Settings", "Remove…", "Remove the folder")
+	j.here.sees("#notice", "Removed Photos")
+	j.desktop.has("Photos/first.jpg", "picture")
 }

@@ -1,12 +1,12 @@
-// What the page asks of the program that serves it.
+// Requests to the program that serves the page.
 
 const key = 'resonate'
 let token = ''
 
-// enter lets the page in: by the secret of the link, which serves once, or by what an earlier page of this browser got for it.
+// enter signs in: with the secret of the one-time link, or with the token that this browser got for it earlier.
 export async function enter() {
   const secret = location.hash.slice(1)
-  if (secret) {
+  if (secret && !secret.startsWith('/')) {
     history.replaceState(null, '', location.pathname)
     const answer = await fetch('/enter', { method: 'POST', body: secret })
     if (answer.ok) localStorage.setItem(key, (await answer.json()).token)
@@ -14,41 +14,72 @@ export async function enter() {
   token = localStorage.getItem(key) || ''
 }
 
-async function ask(path, options = {}) {
-  const answer = await fetch(path, { ...options, headers: { Authorization: 'Bearer ' + token, ...options.headers } })
+async function request(url, options = {}) {
+  const answer = await fetch(url, { ...options, headers: { Authorization: 'Bearer ' + token, ...options.headers } })
   if (answer.ok) return answer
   const said = await answer.json().catch(() => ({}))
-  throw Object.assign(new Error(said.message || answer.statusText), { refused: answer.status === 401 })
+  const message = [said.message || answer.statusText, said.remedy].filter(Boolean).join('; ')
+  throw Object.assign(new Error(message), { refused: answer.status === 401 })
 }
 
-// folders yields each folder as it is now, and again whenever that changes, until the program ends; and null while nothing does.
-export async function* folders() {
-  const answer = await ask('/folders')
+// events yields the state of each folder, and again whenever it changes, until the program exits.
+export async function* events() {
+  const answer = await request('/folders?brief=true')
   const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
   for (;;) {
     const { value, done } = await reader.read()
     if (done) return
-    const events = (rest + value).split('\n\n')
-    rest = events.pop()
-    for (const e of events) yield e.startsWith('data: ') ? JSON.parse(e.slice(6)) : null
+    const parts = (rest + value).split('\n\n')
+    rest = parts.pop()
+    for (const e of parts) if (e.startsWith('data: ')) yield JSON.parse(e.slice(6))
   }
 }
 
-// A name of a file is bytes. What JSON cannot carry of it stands beside it.
-const encoded = (it, field) => it[field + '_base64']
-  ? Array.from(atob(it[field + '_base64']), c => '%' + c.charCodeAt(0).toString(16).padStart(2, '0')).join('')
-  : encodeURIComponent(it[field])
+// A Name is a file's path. That is bytes, which need not be UTF-8, so it is kept percent-encoded.
+export class Name {
+  constructor(encoded = '') { this.encoded = encoded }
 
-// path makes a field of a form of what has a path.
-export const path = (it, name = 'path', field = 'path') => name + '=' + encoded(it, field)
-export const field = (name, value) => name + '=' + encodeURIComponent(value)
+  // of returns the path in a field of a JSON object, which has the exact bytes beside it if they are not UTF-8.
+  static of(it, field = 'path') {
+    const bytes = it[field + '_base64']
+    if (!bytes) return new Name(encodeURIComponent(it[field]).replaceAll('%2F', '/'))
+    return new Name(Array.from(atob(bytes), c => c === '/' ? c : '%' + c.charCodeAt(0).toString(16).padStart(2, '0')).join(''))
+  }
 
-// get and post ask the daemon of a folder. The fields are made by path and field.
-export const get = async (folder, call, ...fields) => (await ask(`/folder/${folder.key}/${call}?${fields.join('&')}`)).json()
-export const post = async (folder, call, ...fields) => (await ask(`/folder/${folder.key}/v1/${call}`, {
-  method: 'POST', body: fields.join('&'), headers: { 'Content-Type': 'application/x-www-form-urlencoded' },
+  get text() {
+    const bytes = this.encoded.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(parseInt(hex, 16)))
+    return new TextDecoder().decode(Uint8Array.from(bytes, c => c.charCodeAt(0)))
+  }
+
+  get base() { return this.text.replace(/.*\//s, '') }
+
+  // trail returns the path and the directories above it, the topmost first.
+  get trail() { return this.encoded ? this.encoded.split('/').map((_, i, all) => new Name(all.slice(0, i + 1).join('/'))) : [] }
+}
+
+// form encodes an object. A value may be a Name, a list, or undefined.
+const form = (fields = {}) => Object.entries(fields)
+  .flatMap(([name, values]) => [values].flat().filter(v => v !== undefined).map(v => `${name}=${v instanceof Name ? v.encoded : encodeURIComponent(v)}`))
+  .join('&')
+
+// The first argument of these is a running folder, or manage.
+export const manage = null
+const url = (folder, call) => folder ? `/folder/${folder.key}/${call}` : `/manage/${call}`
+
+export const get = async (folder, call, fields) => (await request(`${url(folder, call)}?${form(fields)}`)).json()
+export const getBytes = async (folder, call, fields) => new Uint8Array(await (await request(`${url(folder, call)}?${form(fields)}`)).arrayBuffer())
+export const post = async (folder, call, fields) => (await request(url(folder, call), {
+  method: 'POST', body: form(fields), headers: { 'Content-Type': 'application/x-www-form-urlencoded' },
 })).json()
-export const send = async (folder, call, content, ...fields) => (await ask(`/folder/${folder.key}/v1/${call}?${fields.join('&')}`, {
+export const upload = async (folder, call, fields, content) => (await request(`${url(folder, call)}?${form(fields)}`, {
   method: 'POST', body: content, headers: { 'Content-Type': 'application/octet-stream' },
 })).json()
+
+// link returns the address of a tab of a folder on this page. route is its reverse.
+export const link = (folder, tab = 'files', name = new Name()) => `#/${encodeURIComponent(folder.path)}/${tab}/${name.encoded}`
+
+export function route() {
+  const [start, path = '', tab = 'files', ...rest] = location.hash.split('/')
+  return { path: start === '#' ? new Name(path).text : '', tab, name: new Name(rest.join('/')) }
+}

@@ -1,56 +1,56 @@
-// The page: all folders of the user, what is wrong with them first.
+// The page: an overview of all folders, or one folder with its tabs.
 import { render } from './vendor/preact.mjs'
-import { useEffect, useState } from './vendor/hooks.mjs'
-import { enter, folders } from './api.js'
-import { html } from './parts.js'
-import { Trouble, troubles } from './trouble.js'
-import { Folders } from './folders.js'
-import { Changes } from './changes.js'
-import { Locks } from './locks.js'
-import { History } from './history.js'
-import { Members } from './members.js'
+import { useEffect, useLayoutEffect, useState } from './vendor/hooks.mjs'
+import { enter, events, route } from './api.js'
+import { html, sleep, Button, Empty, Overlays } from './parts.js'
+import { merge, problems } from './state.js'
+import { sentence } from './words.js'
+import { addFolder, joinFolder } from './add.js'
+import { Overview } from './overview.js'
+import { Folder } from './folder.js'
 
-const pause = ms => new Promise(done => setTimeout(done, ms))
-
-// follow keeps what is known of the folders, for as long as the page is open.
+// follow reports the folders for as long as the page is open.
 async function follow(show) {
-  await enter()
-  for (;;) {
-    const known = new Map() // the folders whose daemons have answered
+  for (;; await sleep(1000)) {
+    const running = new Map()
     let all = []
     try {
-      for await (const f of folders()) {
-        if (!f) continue
-        if (f.all) all = f.all
-        else if (f.ended) known.delete(f.key)
-        else known.set(f.key, f)
-        const running = [...known.values()].sort((a, b) => a.status.folder.path < b.status.folder.path ? -1 : 1)
-        const silent = all.filter(it => !running.some(r => r.status.folder.path === it.path))
-        show({ folders: running, stopped: silent.filter(it => it.start), loading: silent.filter(it => !it.start) })
+      await enter()
+      for await (const e of events()) {
+        if (e.all) all = e.all
+        else if (e.ended) running.delete(e.key)
+        else if (e.status) running.set(e.key, e)
+        show({ folders: merge(all, [...running.values()]) })
       }
     } catch (e) {
-      if (e.refused) return show({ folders: [], closed: e.message })
+      if (e.refused) return show({ closed: sentence(e.message) })
     }
-    show({ folders: [], closed: 'This page has lost its program: run resonate web again, and open its link.' })
-    await pause(1000)
+    show({ closed: 'resonate web has exited. Your folders keep syncing. Run it again to get a new link.' })
   }
 }
 
-const sections = [['folders', 'Folders', Folders], ['changes', 'Changes', Changes], ['locks', 'Locks', Locks], ['history', 'History', History], ['members', 'Members', Members]]
+function useRoute() {
+  const [now, set] = useState(route)
+  useEffect(() => addEventListener('hashchange', () => set(route())), [])
+  // Keyboard and screen reader users continue at the heading of a new screen.
+  useLayoutEffect(() => { document.querySelector('h1')?.focus(); scrollTo(0, 0) }, [now.path])
+  return now
+}
 
 function Page() {
-  const [{ folders, stopped, loading, closed }, show] = useState({})
+  const [{ folders, closed }, show] = useState({})
+  const { path, tab, name } = useRoute()
   useEffect(() => { follow(show) }, [])
-  const wrong = folders ? folders.reduce((n, f) => n + troubles(f), stopped.length) : 0
-  useEffect(() => { document.title = wrong ? `(${wrong}) resonate` : 'resonate' }, [wrong])
-  if (closed) return html`<main><p class="closed" role="alert">${closed}</p></main>`
-  if (!folders) return html`<main><p class="quiet">Looking for the daemons that run here…</p></main>`
-  return html`
-    <header><h1>resonate</h1><nav aria-label="Sections">
-      <a href="#trouble">Trouble${wrong > 0 && html` <b class="badge">${wrong}</b>`}</a>
-      ${sections.map(([id, title]) => html`<a key=${id} href=${'#' + id}>${title}</a>`)}</nav></header>
-    <main><${Trouble} folders=${folders} stopped=${stopped} loading=${loading} />
-      ${sections.map(([id, title, Part]) => html`<${Part} key=${id} id=${id} title=${title} folders=${folders} stopped=${stopped} loading=${loading} />`)}</main>`
+  const wrong = problems(folders || []).length
+  const folder = folders?.find(f => f.path === path)
+  useEffect(() => { document.title = `${wrong ? `(${wrong}) ` : ''}${folder ? folder.name + ' – ' : ''}resonate` }, [wrong, folder?.name])
+  return html`<header><div><a class="brand" href="#/"><img src="icon.svg" alt="" />resonate</a>
+      ${folders && html`<div class="actions"><${Button} icon="join" act=${joinFolder}><span>Join<span class="wide"> a folder</span></span><//>
+        <${Button} icon="plus" class="primary" act=${addFolder}><span>Add<span class="wide"> a folder</span></span><//></div>`}</div></header>
+    <main>${closed ? html`<div role="alert"><${Empty} icon="info" title="This page is disconnected"><p>${closed}</p><//></div>`
+      : !folders ? html`<p class="loading" role="status">Loading…</p>`
+      : folder ? html`<${Folder} key=${path} folder=${folder} tab=${tab} name=${name} />` : html`<${Overview} folders=${folders} />`}</main>
+    <${Overlays} />`
 }
 
 render(html`<${Page} />`, document.body)

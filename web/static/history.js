@@ -1,40 +1,39 @@
-// What was replaced or deleted, and how it comes back.
-import { useEffect, useState } from './vendor/hooks.mjs'
-import { html, Do, Section } from './parts.js'
-import { get, post, path, field } from './api.js'
-import { size, when } from './words.js'
+// The history of a folder, on this machine and its peers: replaced and deleted files, and restoring them.
+import { get, link, Name } from './api.js'
+import { html, open, useList, Button, Empty, Field, Form, Icon, Note, Pages, Path, Pending, Search, Trail } from './parts.js'
+import { version } from './state.js'
+import { count, host, sentence, size, visible, when } from './words.js'
+import { restore, Viewer } from './viewer.js'
 
-// Kept is an earlier version, which the time at which it was replaced tells from others.
-const Kept = ({ folder, it, done }) => html`<li><time datetime=${it.time}>${when(it.time)}</time> <span class="path">${it.path}</span>${' '}
-  ${it.kind === 'file' ? size(it.size) : it.kind}${' '}
-  <${Do} aria-label=${`Restore ${it.path} of ${when(it.time)}`} act=${async () => { await post(folder, 'restore', path(it), field('at', it.time)); done() }}>Restore<//></li>`
+function RestoreToTime({ folder, name, close }) {
+  const act = async ({ at }) => { const done = await restore(folder, name, new Date(at).toISOString()); close(); return done }
+  return html`<${Form} title=${`Restore ${visible(name.text) || folder.name} to an earlier time`} submit="Restore" act=${act} close=${close}>
+    <p>Files get the content that they had then, on all machines. Files that were created later stay. The replaced versions are kept in the history.</p>
+    <${Field} label="Date and time" name="at" type="datetime-local" step="1" required /><//>`
+}
 
-export function History({ id, title, folders }) {
-  const [key, setKey] = useState('')
-  const [search, setSearch] = useState('')
-  const [found, setFound] = useState({ kept: [], more: 0, loading: true })
-  const [again, setAgain] = useState(0)
-  const [at, setAt] = useState('')
-  const folder = folders.find(f => f.key === key) || folders[0]
-  const newest = folder && folder.changes[0] && folder.changes[0].event.time // something may have been replaced
-  useEffect(() => {
-    if (!folder) return
-    let late = false
-    const timer = setTimeout(() => get(folder, 'history', field('search', search)).then(f => late || setFound(f), e => late || setFound({ kept: [], more: 0, error: e.message })), 200)
-    return () => { late = true; clearTimeout(timer) }
-  }, [folder && folder.key, search, again, newest])
-  if (!folder) return null
-  return html`<${Section} id=${id} title=${title}>
-    <form onSubmit=${e => e.preventDefault()}>
-      ${folders.length > 1 && html`<label>Folder <select value=${folder.key} onChange=${e => setKey(e.target.value)}>
-        ${folders.map(f => html`<option key=${f.key} value=${f.key}>${f.status.folder.path}</option>`)}</select></label>`}
-      <label>Search <input type="search" value=${search} onInput=${e => setSearch(e.target.value)} placeholder="part of a name" /></label></form>
-    ${found.error && html`<p class="error" role="alert">${found.error}</p>`}
-    ${found.loading && html`<p class="quiet">Loading…</p>`}
-    ${!found.error && !found.loading && found.kept.length === 0 && html`<p class="quiet">Nothing is kept${search && ' under such a name'}. What is deleted on this machine is in the history of the others.</p>`}
-    <ul class="list">${found.kept.map(k => html`<${Kept} key=${k.file} folder=${folder} it=${k} done=${() => setAgain(again + 1)} />`)}</ul>
-    ${found.more > 0 && html`<p class="quiet">and ${found.more.toLocaleString()} more: search for a name</p>`}
-    <form onSubmit=${e => e.preventDefault()}><label>The whole folder as it was at <input type="datetime-local" step="1" value=${at} onInput=${e => setAt(e.target.value)} /></label>
-      ${at && html`<${Do} question=${`All of ${folder.status.folder.path} becomes as it was, on all machines. What is replaced stays in the history. Restore it?`}
-        act=${async () => { await post(folder, 'restore', field('path', ''), field('at', new Date(at).toISOString())); setAgain(again + 1); return 'restored' }}>Restore the folder<//>`}</form><//>`
+// A Row is a version of the path that is shown, or a file or directory below it.
+function Row({ folder, top, row: { version: v, versions, deleted } }) {
+  const name = Name.of(v), own = v.path === top.text, dir = v.kind === 'directory'
+  const what = own ? `${v.path} of ${when(v.time)}` : v.path
+  return html`<li><span class=${dir ? 'busy' : 'quiet'}><${Icon} name=${dir ? 'folder' : 'file'} /></span>
+    <span class="text">${own ? html`Modified ${when(v.mtime)} <span class="quiet">· kept on ${v.peer ? host(v.peer) : 'this machine'}</span>`
+      : html`<a href=${link(folder, 'history', name)}><${Path} text=${v.path.slice(top.text.length + !!top.text)} /></a> ${deleted && html`<span class="pill idle">Deleted</span>`}`}</span>
+    <span class="size">${own ? size(v.size) : count(versions, 'version')}</span><span class="time" title="When it was replaced or deleted">${own && 'until '}${when(v.time)}</span>
+    <div class="actions fixed">${v.kind === 'file' && html`<button class="plain" aria-label=${'View ' + what} onClick=${() => open(Viewer, { folder, file: v })}>View</button>`}
+      ${(own || deleted) && html`<${Button} icon="undo" aria-label=${'Restore ' + what} act=${() => restore(folder, name, own ? v.time : undefined)}>Restore<//>`}</div></li>`
+}
+
+export function History({ folder, name }) {
+  const list = useList(fields => get(folder, 'versions', { path: name, ...fields }), version(folder))
+  const { rows, unasked } = list.data || {}
+  return html`<div class="bar"><${Trail} folder=${folder} tab="history" name=${name} />
+      <div class="actions"><${Search} label="Search the history" value=${list.search} set=${list.setSearch} />
+        <${Button} icon="undo" act=${() => open(RestoreToTime, { folder, name })}>Restore to a time…<//></div></div>
+    <${Pending} of=${list} />
+    ${rows && html`${unasked.length > 0 && html`<${Note}>Some versions may be missing. ${unasked.map(text => sentence(text).replace(/^./, text[0])).join(' ')}<//>`}
+      <ul class="card rows">${rows.map(row => html`<${Row} key=${row.version.path + row.version.kind + row.version.time} folder=${folder} top=${name} row=${row} />`)}
+        ${rows.length === 0 && html`<${Empty} icon="undo" title=${list.search ? 'No earlier versions match' : 'No earlier versions'}>
+          <p>When a file is changed or deleted on one machine, the other machines keep its old version.</p><//>`}</ul>
+      <${Pages} list=${list} />`}`
 }

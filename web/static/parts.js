@@ -1,36 +1,161 @@
-// What the sections are made of.
+// The building blocks of the page.
 import { h } from './vendor/preact.mjs'
-import { useRef, useEffect, useState } from './vendor/hooks.mjs'
+import { useEffect, useLayoutEffect, useRef, useState } from './vendor/hooks.mjs'
 import htm from './vendor/htm.mjs'
+import { link, Name } from './api.js'
+import { Icon } from './icons.js'
+import { sentence, size, visible } from './words.js'
 
 export const html = htm.bind(h)
+export { Icon }
 
-// Do is a button that does something and tells when that fails. With a question it asks first.
-export function Do({ act, question, children, ...rest }) {
-  const [state, setState] = useState({})
-  const yes = useRef(null)
-  useEffect(() => { if (state.asks) yes.current.focus() }, [state.asks])
-  const go = async () => {
-    setState({ busy: true })
-    try {
-      const done = await act()
-      setState({ done: typeof done === 'string' ? done : '' })
-    } catch (e) {
-      setState({ error: e.message })
-    }
-  }
-  if (state.asks) {
-    return html`<span class="ask" role="group" aria-label=${question} onKeyDown=${e => e.key === 'Escape' && setState({})}>
-      ${question} <button ref=${yes} class="danger" onClick=${go}>Yes</button> <button onClick=${() => setState({})}>No</button></span>`
-  }
-  return html`<span class="do"><button ...${rest} disabled=${state.busy} onClick=${question ? () => setState({ asks: true }) : go}>${children}</button>
-    ${state.error && html`<span class="error" role="alert">${state.error}</span>`}
-    ${state.done && html`<span role="status">${state.done}</span>`}</span>`
+export const sleep = ms => new Promise(done => setTimeout(done, ms))
+
+// The page has one dialog and one notice at a time. Overlays shows them, and sets these functions.
+let showDialog, showNotice
+
+// open shows a component in the dialog. It gets the property close, whose argument becomes the result.
+export const open = (Content, props = {}) => new Promise(done => showDialog({ Content, props, done }))
+
+export const notify = (text, failed = false) => showNotice({ text, failed })
+
+function Modal({ dialog }) {
+  const ref = useRef()
+  const result = useRef()
+  useLayoutEffect(() => ref.current.showModal(), [])
+  const closed = () => { showDialog(now => now === dialog ? null : now); dialog.done(result.current) }
+  const close = value => { result.current = value; ref.current?.close() }
+  return html`<dialog ref=${ref} aria-labelledby="dialog-title" onClose=${closed}><${dialog.Content} ...${dialog.props} close=${close} /></dialog>`
 }
 
-// Section has a heading, to which the links at the top lead.
-export const Section = ({ id, title, children }) => html`<section id=${id} aria-labelledby=${id + '-title'}>
-  <h2 id=${id + '-title'}>${title}</h2>${children}</section>`
+export function Overlays() {
+  const [dialog, setDialog] = useState()
+  const [notice, setNotice] = useState()
+  showDialog = setDialog
+  showNotice = setNotice
+  useEffect(() => {
+    const timer = notice && !notice.failed && setTimeout(setNotice, 8000)
+    return () => clearTimeout(timer)
+  }, [notice])
+  return html`${dialog && html`<${Modal} key=${dialog.done} dialog=${dialog} />`}
+    <div id="notice" role="status">${notice && html`<div class=${notice.failed ? 'bad' : 'good'}><${Icon} name=${notice.failed ? 'warn' : 'ok'} />
+      <span>${notice.text}</span><button class="plain" aria-label="Dismiss" onClick=${() => setNotice()}><${Icon} name="close" /></button></div>`}</div>`
+}
 
-// Of names the folder's, where there is more than one.
-export const Of = ({ folder, all }) => all.length > 1 && html`<span class="of">${folder.status.folder.path}</span>`
+// useAction runs an action once at a time. If it returns a text, that is shown as a notice.
+function useAction(act, failed) {
+  const [busy, setBusy] = useState(false)
+  const run = async event => {
+    event.preventDefault()
+    if (busy) return
+    setBusy(true)
+    try {
+      const done = await act(event)
+      if (typeof done === 'string') notify(done)
+    } catch (e) {
+      failed(sentence(e.message))
+    }
+    setBusy(false)
+  }
+  return [busy, run]
+}
+
+// Button runs an action. With confirm, the properties of a Question, it asks first. It keeps the focus while it is busy.
+export function Button({ act, confirm, icon, children, ...rest }) {
+  const [busy, run] = useAction(async () => (!confirm || await open(Question, confirm)) && act(), text => notify(text, true))
+  return html`<button type="button" ...${rest} aria-busy=${busy} onClick=${run}>${icon && html`<${Icon} name=${icon} />`}${children}</button>`
+}
+
+// Form calls act with the values of its fields, and shows a failure in place. With close, it is the content of a dialog.
+export function Form({ title, act, submit, danger, close, children }) {
+  const [error, setError] = useState('')
+  const [busy, run] = useAction(e => { setError(''); return act(Object.fromEntries(new FormData(e.currentTarget))) }, setError)
+  return html`<form onSubmit=${run}>${title && html`<h2 id=${close && 'dialog-title'}>${title}</h2>`}${children}
+    <${Failure} error=${error} />
+    <div class="actions">${submit && html`<button class=${danger ? 'primary danger' : 'primary'} aria-busy=${busy}>${submit}</button>`}
+      ${close && html`<button type="button" autofocus=${danger} onClick=${() => close()}>${submit ? 'Cancel' : 'Close'}</button>`}</div></form>`
+}
+
+const Question = ({ title, text, yes, danger, close }) => html`<${Form} title=${title} submit=${yes} danger=${danger} close=${close} act=${() => close(true)}><p>${text}</p><//>`
+
+// Field is a labelled input, or a text area if it has rows.
+export const Field = ({ label, hint, ...rest }) => html`<label class="field"><span>${label}</span>
+  <${rest.rows ? 'textarea' : 'input'} spellcheck=${false} autocomplete="off" autocapitalize="off" ...${rest} />${hint && html`<small>${hint}</small>`}</label>`
+
+export const Search = ({ label, value, set }) => html`<input type="search" aria-label=${label} placeholder=${label} value=${value} onInput=${e => set(e.target.value)} />`
+
+export const Failure = ({ error }) => error && html`<p class="note bad" role="alert"><${Icon} name="warn" /><span>${error}</span></p>`
+
+export const Note = ({ children }) => html`<p class="note"><${Icon} name="info" /><span>${children}</span></p>`
+
+export const Empty = ({ icon, title, children }) => html`<div class="empty"><${Icon} name=${icon} /><b>${title}</b>${children}</div>`
+
+export const Path = ({ text }) => html`<bdi class="path">${visible(text)}</bdi>`
+
+export const Pill = ({ state }) => html`<span class=${'pill ' + state.tone}>${state.word}</span>`
+
+// useLoad returns {data} or {error} from load, and {} until then. It loads again when a value in inputs changes, which the
+// user has chosen, or when version does, which follows the folder. Loads never overlap, and those for a new version
+// leave the daemon idle most of the time.
+export function useLoad(load, inputs, version) {
+  const [result, setResult] = useState({})
+  const job = useRef({ rested: 0 }).current
+  const key = JSON.stringify(inputs)
+  Object.assign(job, { load, key, version })
+  useEffect(() => () => { job.gone = true }, [])
+  useEffect(() => {
+    if (job.running) return
+    job.running = true
+    ;(async () => {
+      while (!job.gone && (job.loaded?.key !== job.key || job.loaded.version !== job.version)) {
+        if (job.loaded?.key === job.key && performance.now() < job.rested) { await sleep(50); continue }
+        const began = performance.now()
+        job.loaded = { key: job.key, version: job.version }
+        setResult(await job.load().then(data => ({ data }), e => ({ error: sentence(e.message) })))
+        job.rested = performance.now() + 300 + 3 * (performance.now() - began)
+      }
+      job.running = false
+    })()
+  }, [key, version])
+  return result
+}
+
+// useList loads a page of a long list. The server reuses its snapshot of the list until version changes.
+export function useList(load, version) {
+  const [{ search, offset }, set] = useState({ search: '', offset: 0 })
+  const [visit] = useState(Math.random)
+  const result = useLoad(() => load({ search, offset, snapshot: `${visit} ${version}` }), [search, offset], version)
+  return { ...result, search, setSearch: search => set({ search, offset: 0 }), setOffset: offset => set({ search, offset }) }
+}
+
+// Pending stands in for a result of useLoad that has no data.
+export const Pending = ({ of }) => of.error ? html`<${Failure} error=${of.error} />` : !of.data && html`<p class="loading" role="status">Loading…</p>`
+
+export const Pager = ({ text, previous, next }) => (previous || next) && html`<nav class="pager" aria-label="Pages"><span>${text}</span>
+  <button aria-disabled=${!previous} onClick=${previous || undefined}>Previous</button><button aria-disabled=${!next} onClick=${next || undefined}>Next</button></nav>`
+
+const pageSize = 50 // as in listing.go
+
+// Pages is the Pager of a result of useList.
+export function Pages({ list }) {
+  const { offset, rows, total } = list.data
+  const end = offset + rows.length
+  return html`<${Pager} text=${`${(offset + 1).toLocaleString()}–${end.toLocaleString()} of ${total.toLocaleString()}`}
+    previous=${offset > 0 && (() => list.setOffset(offset - pageSize))} next=${end < total && (() => list.setOffset(end))} />`
+}
+
+// Trail links to the directories above a path.
+export const Trail = ({ folder, tab, name }) => html`<nav class="trail" aria-label="Path">
+  ${[new Name(), ...name.trail].map(n => html`<a key=${n.encoded} href=${link(folder, tab, n)} aria-current=${n.encoded === name.encoded && 'location'}>
+    <${Path} text=${n.encoded ? n.base : folder.name} /></a>`)}</nav>`
+
+// Graph draws the transfer rates of the last two minutes. Each sample is [sent, received].
+export function Graph({ rates, title = 'Transfer rate in the last two minutes' }) {
+  const top = Math.max(16384, ...rates.flat())
+  const line = i => rates.map((r, x) => `${x},${(29 - 27 * r[i] / top).toFixed(1)}`).join(' ')
+  const [sent, received] = rates.at(-1)
+  return html`<div class="graph" title=${title}>
+    <svg viewBox=${`0 0 ${rates.length - 1} 30`} preserveAspectRatio="none" role="img" aria-label=${title}>
+      ${['up', 'down'].map((way, i) => html`<g class=${way}><polygon points=${`0,30 ${line(i)} ${rates.length - 1},30`} /><polyline points=${line(i)} /></g>`)}</svg>
+    <div><span class="down" aria-label="Receiving">↓ ${size(received)}/s</span><span class="up" aria-label="Sending">↑ ${size(sent)}/s</span></div></div>`
+}

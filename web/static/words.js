@@ -1,6 +1,6 @@
-// How things are called for people.
+// Numbers, times and names as the page writes them.
 
-export const count = (n, one, many) => `${n.toLocaleString()} ${n === 1 ? one : many}`
+export const count = (n, one, many = one + 's') => `${n.toLocaleString()} ${n === 1 ? one : many}`
 
 export function size(n) {
   let unit = 0
@@ -10,19 +10,28 @@ export function size(n) {
 
 export function when(text) {
   const t = new Date(text)
-  const time = t.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit', second: '2-digit' })
-  return t.toDateString() === new Date().toDateString() ? time : `${t.toLocaleDateString([], { day: 'numeric', month: 'short', year: 'numeric' })}, ${time}`
+  const time = t.toLocaleTimeString([], { timeStyle: 'medium' })
+  return t.toDateString() === new Date().toDateString() ? time : `${t.toLocaleDateString([], { dateStyle: 'medium' })}, ${time}`
 }
 
-// short is the last name in a path; the folder's whole path is in its card.
-export const short = folder => folder.status.folder.path.replace(/.*\/(?=.)/, '')
+export const duration = s => s < 90 ? `${Math.ceil(s)} s` : s < 5400 ? `${Math.round(s / 60)} min` : `${Math.round(s / 3600)} h`
 
-// behind tells what a peer lacks, or what this machine lacks of it.
-export const work = w => `${count(w.files, 'file', 'files')} (${size(w.bytes)})`
+// sentence makes a sentence of a daemon's message. It leaves the case alone if the first word may be a name.
+export const sentence = text => text ? text.replace(/^[a-z](?=[a-z]* )/, c => c.toUpperCase()).replace(/[^.?!]$/, '$&.') : ''
+
+// visible spells out control and direction characters, so that a name cannot hide or reverse its parts.
+export const visible = text => text.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`)
+
+// host is the machine in a node's name, which is HOST:FOLDER unless the user has renamed it.
+export const host = name => visible(name.split(':')[0] || name)
+
+// author names the machine that wrote a version of a conflict.
+export const author = v => v.here ? 'This machine' : visible(v.name || v.node)
 
 // edited is when a version of a conflict was last modified. Its time is when it was synced, which may be much later.
-export const edited = v => when(v.mtime || v.time)
+export const edited = v => v.mtime || v.time
 
-export const side = v => `${v.name || v.node}, ${edited(v)}`
+// pattern returns the ignore pattern that matches one path alone.
+export const pattern = path => '/' + path.replace(/[\\*?[\] ]/g, '\\$&')
 
-export const resource = l => l.resource.replace(/^tree:$/, 'the whole folder').replace(/^tree:(.*)$/, '$1/').replace(/^path:/, '').replace(/^name:/, '')
+export const lines = text => text.split('\n').filter(line => line.trim())

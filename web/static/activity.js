@@ -1,0 +1,47 @@
+// The latest changes of a folder, and its locks.
+import { link, post, Name } from './api.js'
+import { html, Button, Empty, Icon, Note, Path } from './parts.js'
+import { host, sentence, when } from './words.js'
+import { restore } from './viewer.js'
+
+// machine names a node. An offline one is known only by its ID, which the list of members resolves.
+function machine(folder, node) {
+  const member = node.id && folder.members.find(m => m.id.startsWith(node.id) || node.id.startsWith(m.id))
+  return member?.self ? 'this machine' : host(node.name || member?.name || node.id)
+}
+
+function delivery(folder, { all, has }) {
+  const names = got => (has || []).filter(p => (p.has === 'yes') === got).map(p => machine(folder, p)).join(', ')
+  return all ? 'on all machines' : [names(true) && 'received by ' + names(true), names(false) && 'not confirmed by ' + names(false)].filter(Boolean).join(', ')
+}
+
+function Change({ folder, change }) {
+  const e = change.event, name = Name.of(e)
+  const verb = e.kind === 'conflict' ? 'had a conflict' : e.from ? html`moved from <${Path} text=${e.from} />` : e.what === 'deleted' ? 'deleted' : 'changed'
+  return html`<li><span class="quiet"><${Icon} name=${e.kind === 'conflict' ? 'conflict' : { deleted: 'close', directory: 'folder' }[e.what] || 'file'} /></span>
+    <span class="text"><${Path} text=${e.path} /> <span class="quiet">${verb}${e.author && e.kind !== 'conflict' && ` by ${machine(folder, e.author)}`}</span></span>
+    <span class=${change.all ? 'good' : 'quiet'}>${delivery(folder, change)}</span><span class="time">${when(e.time)}</span>
+    <div class="actions fixed">${verb === 'deleted' && !e.path.includes('.conflict-')
+      ? html`<${Button} icon="undo" aria-label=${'Undo the deletion of ' + e.path} act=${() => restore(folder, name)}>Undo<//>`
+      : html`<a class="button plain" aria-label=${'History of ' + e.path} href=${link(folder, 'history', name)}>History</a>`}</div></li>`
+}
+
+function Lock({ folder, lock }) {
+  const what = lock.resource.replace(/^tree:$/, 'The whole folder').replace(/^tree:(.*)$/s, '$1/').replace(/^(path|name):/, '')
+  const holder = (lock.owner ? `${lock.owner} on ` : '') + (lock.mine ? 'this machine' : lock.host)
+  const confirm = { title: 'Release this lock?', text: `It is held by ${holder}, who may still be working. Further changes there may conflict.`, yes: 'Release the lock', danger: true }
+  return html`<li><span class="quiet"><${Icon} name="lock" /></span>
+    <span class="text"><${Path} text=${what} /> <span class="quiet">${lock.state === 'held' ? 'locked' : 'requested'} by ${holder}${lock.why && ': ' + lock.why}</span></span>
+    <span class="time">${lock.since && when(lock.since)}</span>
+    <div class="actions fixed">${lock.state === 'held' && html`<${Button} aria-label=${'Release the lock of ' + what} confirm=${confirm}
+      act=${() => post(folder, 'v1/locks/force', { resource: Name.of(lock, 'resource'), why: 'released in the browser' })}>Release<//>`}</div></li>`
+}
+
+export function Activity({ folder }) {
+  const { locks, changes, status } = folder
+  return html`${status.locks && !status.paused && html`<${Note}>Locks: ${sentence(status.locks)}<//>`}
+    ${locks.length > 0 && html`<h2>Locks</h2><ul class="card rows">${locks.slice(0, 100).map(l => html`<${Lock} key=${l.id} folder=${folder} lock=${l} />`)}
+      ${locks.length > 100 && html`<li class="quiet">and ${(locks.length - 100).toLocaleString()} more</li>`}</ul>`}
+    <h2>Latest changes</h2><ul class="card rows">${changes.map(c => html`<${Change} key=${c.event.kind + c.event.time + c.event.path} folder=${folder} change=${c} />`)}
+      ${changes.length === 0 && html`<${Empty} icon="sync" title="No changes in the last day" />`}</ul>`
+}

@@ -1,0 +1,62 @@
+// The conflicts of a folder, a page at a time. Each machine has its own column, this machine the first.
+import { useState } from './vendor/hooks.mjs'
+import { get, post, Name } from './api.js'
+import { html, open, useList, Button, Empty, Pages, Path, Pending, Search } from './parts.js'
+import { author, count, edited, size, visible, when } from './words.js'
+import { Merge } from './merge.js'
+
+async function resolve(folder, fields) {
+  const { resolved, failed, cause } = await post(folder, 'conflicts', fields)
+  if (failed) throw new Error(`${count(failed, 'conflict')} of ${(failed + resolved).toLocaleString()} could not be resolved. ${cause}`)
+  return `Resolved ${count(resolved, 'conflict')}.`
+}
+
+const whose = a => a.here ? 'this machine' : author(a)
+
+function Conflict({ folder, conflict, authors, checked, toggle }) {
+  const { mine, copies, path } = conflict
+  const versions = [mine, ...copies].filter(Boolean)
+  const keep = (keep, of) => () => resolve(folder, { path: Name.of(conflict), count: 1, keep, of })
+  const newer = v => versions.length > 1 && versions.every(w => w === v || new Date(edited(w)) < new Date(edited(v)))
+  const column = v => authors.findIndex(a => a.node === v.node)
+  return html`<li><label class="file"><input type="checkbox" checked=${checked} onChange=${toggle} /><${Path} text=${path} /></label>
+    ${authors.map(a => html`<div key=${a.node} class="cell">${versions.filter(v => v.node === a.node).map(v => html`<div key=${v.path} class="version">
+      <${Button} aria-label=${`Keep ${path} from ${whose(v)}`} act=${keep('version', Name.of(v))}>Keep<//>
+      <span><b class="narrow"><bdi>${author(v)}</bdi> </b>${when(edited(v))} <span class="quiet">· ${v.kind === 'file' ? size(v.size) : v.kind}</span>
+        ${newer(v) && html` <span class="pill busy">Newer</span>`}</span></div>`)}</div>`)}
+    <div class="actions">${mine?.kind === 'file' && copies.filter(c => c.kind === 'file').map(copy => html`<button key=${copy.path} class="plain"
+        aria-label=${`Compare ${path}${copies.length > 1 ? ' from ' + whose(copy) : ''}`} onClick=${() => open(Merge, { folder, copy, flipped: column(copy) < column(mine) })}>Compare</button>`)}
+      <${Button} class="plain" aria-label=${'Keep both versions of ' + path} act=${keep('both')}>Keep both<//></div></li>`
+}
+
+// Bulk resolves the selected conflicts, or else all that match the search.
+function Bulk({ folder, list, selected, done }) {
+  const n = selected.length || list.data.total
+  const scope = selected.length ? `${n.toLocaleString()} selected` : list.search ? `${n.toLocaleString()} matching` : `all ${n.toLocaleString()}`
+  const discarded = 'The other versions move to the history, where you can restore them.'
+  const choice = (label, text, keep, of) => html`<${Button} key=${keep + of} confirm=${{ title: `Resolve ${count(n, 'conflict')}?`, text, yes: 'Resolve ' + count(n, 'conflict') }}
+    act=${() => resolve(folder, { search: list.data.search, path: selected, count: n, keep, of }).finally(done)}>${label}<//>`
+  return html`<div class="actions" role="group" aria-label="Resolve several conflicts"><span>For ${scope}, keep</span>
+    ${choice('The newer', `Each file keeps the version that was modified last. ${discarded}`, 'newer')}
+    ${list.data.authors.map(a => choice(`${author(a)}’s`, `Each file keeps the version from ${whose(a)}. ${discarded}`, 'node', a.node))}
+    ${choice('Both', 'Each conflict copy becomes an ordinary file, named after its machine.', 'both')}</div>`
+}
+
+export function Conflicts({ folder }) {
+  const total = folder.status.conflicts
+  const list = useList(async fields => ({ ...await get(folder, 'conflicts', fields), search: fields.search }), total + folder.status.roots.state)
+  const [ticked, setTicked] = useState([])
+  if (total === 0) return html`<div class="card"><${Empty} icon="ok" title="No conflicts"><p>If two machines change the same file at once, both versions are kept and listed here.</p><//></div>`
+  if (!list.data) return html`<${Pending} of=${list} />`
+  const { rows, authors } = list.data
+  const selected = rows.filter(c => ticked.includes(c.path)) // only rows that the user sees
+  const toggle = c => () => setTicked(ticked.includes(c.path) ? ticked.filter(p => p !== c.path) : [...ticked, c.path])
+  return html`<div class="bar">${rows.length > 0 && html`<${Bulk} folder=${folder} list=${list} selected=${selected.map(c => Name.of(c))} done=${() => setTicked([])} />`}
+      <${Search} label="Filter by path" value=${list.search} set=${list.setSearch} /></div>
+    ${rows.length === 0 ? html`<div class="card"><${Empty} icon="conflict" title=${`No conflicts match “${visible(list.data.search)}”`} /></div>`
+      : html`<ul class="card rows conflicts" style=${{ '--machines': authors.length }}>
+        <li class="heads"><label class="file"><input type="checkbox" aria-label="Select this page" checked=${selected.length === rows.length}
+          onChange=${e => setTicked(e.target.checked ? rows.map(c => c.path) : [])} />File</label>${authors.map(a => html`<bdi key=${a.node} class="cell">${author(a)}</bdi>`)}</li>
+        ${rows.map(c => html`<${Conflict} key=${c.path} folder=${folder} conflict=${c} authors=${authors} checked=${ticked.includes(c.path)} toggle=${toggle(c)} />`)}</ul>`}
+    <${Pages} list=${list} />`
+}
