@@ -112,6 +112,7 @@ func (j *journey) addAndShare() {
 	j.bothHave(letter(199), "Dear reader\n")
 	p.sees("h1", "Everything is in sync")
 	p.sees("#machines", "laptop")
+	p.sees("#machines", "1 shared folder · direct")
 }
 
 func (j *journey) ignore() {

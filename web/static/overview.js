@@ -1,7 +1,7 @@
 // The first screen: the problems, all folders and all machines.
 import { link, manage, post } from './api.js'
 import { html, Button, Empty, Graph, Icon, Path, Pill } from './parts.js'
-import { folderState, machines, offers, peerName, problems, progress, sum, summary } from './state.js'
+import { folderState, machines, offers, peerName, problems, progress, route, sum, summary } from './state.js'
 import { count, host, size } from './words.js'
 import { addFolder, joinFolder } from './add.js'
 import { Offers } from './offers.js'
@@ -46,12 +46,14 @@ const Machine = ({ name, note, state, rates, title, children }) => html`<li clas
     <div><h3><bdi>${name}</bdi></h3><small>${note}</small></div>${state && html`<${Pill} state=${state} />`}</div>
   ${children}<${Graph} rates=${rates} title=${title} /></li>`
 
+const connection = ({ shares }) => [count(shares.length, 'shared folder'), ...new Set(shares.map(s => route(s.peer)))].filter(Boolean).join(' · ')
+
 function Machines({ folders }) {
   const self = folders.flatMap(f => f.members || []).find(m => m.self)
   const others = machines(folders)
   return html`<section id="machines" aria-labelledby="machines-title"><h2 id="machines-title">Machines</h2><ul class="cards">
     <${Machine} name=${self?.name ? host(self.name) : 'This machine'} note=${self?.name ? 'This machine' : ''} rates=${sum(folders)} />
-    ${others.map(m => html`<${Machine} key=${m.name} ...${m} note=${count(m.shares.length, 'shared folder')} title="Transfer rate of the folders that are connected to this machine">
+    ${others.map(m => html`<${Machine} key=${m.name} ...${m} note=${connection(m)} title="Transfer rate of the folders that are connected to this machine">
       <ul class="shares">${m.shares.map(s => html`<li key=${s.folder.path + s.peer.id}><a href=${link(s.folder, 'machines')}><bdi>${s.folder.name}</bdi></a>
         <span>${s.state.tone !== 'bad' && s.state.detail.replace(/\.$/, '') || s.state.word}</span></li>`)}</ul><//>`)}</ul>
     ${others.length === 0 && html`<p class="quiet">Other machines appear here while a folder that you share with them is running.</p>`}</section>`

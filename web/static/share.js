@@ -2,7 +2,7 @@
 import { useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
 import { html, open, useLoad, Button, Form, Icon, Pill } from './parts.js'
-import { peerState } from './state.js'
+import { peerState, route } from './state.js'
 import { host, visible, when } from './words.js'
 
 const quoted = word => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
@@ -57,7 +57,7 @@ function Member({ folder, member }) {
   const state = member.self ? { word: 'This machine', tone: 'busy' } : peerState(folder, peer || { state: 'away', since: member.since || folder.status.started })
   const confirm = { title: `Remove ${name}?`, text: 'No machine will sync this folder with it again. It keeps the files that it has.', yes: 'Remove the machine', danger: true }
   return html`<li><span class="quiet"><${Icon} name="machine" /></span>
-    <span class="text"><b><bdi>${name}</bdi></b> <span class="quiet">${[member.witness && 'Witness', peer?.address, state.detail, state.word === 'Offline' && peer?.error].filter(Boolean).join(' · ')}</span></span>
+    <span class="text"><b><bdi>${name}</bdi></b> <span class="quiet">${[member.witness && 'Witness', peer?.address, route(peer), state.detail, state.word === 'Offline' && peer?.error].filter(Boolean).join(' · ')}</span></span>
     <${Pill} state=${state} /><div class="actions fixed">${!member.self && html`<${Button} class="plain danger" aria-label=${'Remove ' + name} confirm=${confirm}
       act=${() => post(folder, 'v1/members/forget', { node: member.id })}>Remove<//>`}</div></li>`
 }

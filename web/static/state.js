@@ -45,6 +45,9 @@ export function peerState(f, peer) {
   return state('Syncing', 'busy', left.filter(Boolean).join(', '))
 }
 
+// route says which way a peer is connected, or '' if it is not.
+export const route = peer => ({ direct: 'direct', punched: 'direct through NAT', relay: 'through the relay' })[peer?.route] || ''
+
 export const peerName = peer => peer.name ? host(peer.name) : peer.address || peer.id.slice(0, 7)
 
 // sum adds up the transfer rates of folders.
@@ -90,6 +93,7 @@ function problemsOf(folder) {
   if (unsynced.length > 1 && st.problems_more) add('other', 'bad', count(st.problems_more, 'more path') + ' cannot be synced')
   if (st.watch.cause) add('other', 'warn', 'Changes are detected late', st.watch)
   if (st.paused) return list // the pause explains why peers and locks are unavailable
+  if (st.relay?.error && !st.relay.connected) add('other', 'warn', `Cannot connect to the relay ${st.relay.address}`, { cause: st.relay.error })
   for (const peer of st.peers) {
     if (peerState(folder, peer).tone === 'bad') add('other', 'bad', `Cannot connect to ${peerName(peer)}`, { cause: peer.error })
   }
