@@ -38,7 +38,7 @@ function Bulk({ folder, list, selected, done }) {
     act=${() => resolve(folder, { search: list.data.search, path: selected, count: n, keep, of }).finally(done)}>${label}<//>`
   return html`<div class="actions" role="group" aria-label="Resolve several conflicts"><span>For ${scope}, keep</span>
     ${choice('The newer', `Each file keeps the version that was modified last. ${discarded}`, 'newer')}
-    ${list.data.authors.map(a => choice(`${author(a)}’s`, `Each file keeps the version from ${whose(a)}. ${discarded}`, 'node', a.node))}
+    ${list.data.authors.map(a => choice(`From ${whose(a)}`, `Each file keeps the version from ${whose(a)}. ${discarded}`, 'node', a.node))}
     ${choice('Both', 'Each conflict copy becomes an ordinary file, named after its machine.', 'both')}</div>`
 }
 
