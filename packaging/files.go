@@ -65,7 +65,17 @@ func (r *release) gather(host string) error {
 		}
 		r.files = append(r.files, f)
 	}
-	return errors.Join(r.copyDocs(), r.copyUnits())
+	return errors.Join(r.copyDocs(), r.copyUnits(), r.copyDesktopEntry())
+}
+
+// copyDesktopEntry adds the menu entry that opens the web page, and its icon.
+func (r *release) copyDesktopEntry() error {
+	entry, errEntry := os.ReadFile("packaging/resonate.desktop")
+	icon, errIcon := os.ReadFile("web/static/icon.svg")
+	r.files = append(r.files,
+		file{pack: "/usr/share/applications/resonate.desktop", data: entry, mode: 0o644},
+		file{pack: "/usr/share/icons/hicolor/scalable/apps/resonate.svg", data: icon, mode: 0o644})
+	return errors.Join(errEntry, errIcon)
 }
 
 // changelog returns the changelog that Debian requires, with one entry for this version.

@@ -45,6 +45,8 @@ func keyOf(socket string) string {
 // stream tells the page of all folders, as server-sent events: each as it is now, and again when it has changed. It
 // asks the daemons for as long as the page is open. With "brief=true" it leaves out the lists of conflicts.
 func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
+	s.pages.Add(1)
+	defer s.pages.Add(-1)
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
 	ctx, cancel := context.WithCancel(r.Context())

@@ -16,6 +16,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"resonate/control"
@@ -47,6 +48,8 @@ type Folder struct {
 type Server struct {
 	o  Options
 	ln net.Listener
+
+	pages atomic.Int32 // how many are open
 
 	conflicts snapshot[[]control.Conflict]
 	history   snapshot[control.AllHistory]

@@ -24,7 +24,8 @@ func webCommand() command {
 		example:  "resonate web",
 		long: `Prints a link, which opens the page once, in one browser on this machine. The page shows all your synced folders,
 stopped ones too, and works until this command exits.`,
-		define: func(_ *flag.FlagSet, c console) action {
+		define: func(fs *flag.FlagSet, c console) action {
+			open := fs.Bool("open", false, "open the page in the browser, and exit two minutes after it is closed")
 			return func(ctx context.Context, operands []string) error {
 				if err := noOperands("web", operands); err != nil {
 					return err
@@ -44,6 +45,9 @@ stopped ones too, and works until this command exits.`,
 				}
 				if _, err := fmt.Fprintf(c.Out, "Open this link, which works once; Ctrl-C closes the page:\n\n  %s\n\n", s.Link()); err != nil {
 					return err
+				}
+				if *open {
+					return s.ServeInBrowser(ctx)
 				}
 				return s.Serve(ctx)
 			}
