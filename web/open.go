@@ -18,11 +18,12 @@ const idleExit = 2 * time.Minute
 // for a while.
 func (s *Server) ServeInBrowser(ctx context.Context) error {
 	// Other users can read command lines, so the browser gets the link in a private file.
-	dir, err := os.MkdirTemp("", "resonate-web-")
+	dir, err := os.MkdirTemp(browserDir(), "resonate-web-")
 	if err != nil {
 		return fmt.Errorf("open the browser: %w", err)
 	}
 	defer os.RemoveAll(dir)
+	defer time.AfterFunc(idleExit, func() { os.RemoveAll(dir) }).Stop()
 	file := filepath.Join(dir, "open.html")
 	page := `<!doctype html><meta http-equiv="refresh" content="0; url=` + html.EscapeString(s.Link()) + `">`
 	if err := os.WriteFile(file, []byte(page), 0o600); err != nil {
@@ -43,6 +44,17 @@ func (s *Server) ServeInBrowser(ctx context.Context) error {
 	s.awaitIdle(ctx)
 	cancel()
 	return <-served
+}
+
+// browserDir returns a directory in which the browser can read files. A browser that is installed as a snap has its
+// own /tmp, and cannot read hidden directories.
+func browserDir() string {
+	if home, err := os.UserHomeDir(); err == nil {
+		if _, err := os.Stat(filepath.Join(home, "snap")); err == nil {
+			return home
+		}
+	}
+	return os.TempDir()
 }
 
 // awaitIdle returns when no page has been open for idleExit, or ctx is done.
