@@ -81,6 +81,17 @@ func (p *page) sees(selector, text string) {
 	})
 }
 
+// lacks waits until a part of the page is gone.
+func (p *page) lacks(selector string) {
+	p.t.Helper()
+	until(p.t, selector+" is gone", func() error {
+		if text := p.text(selector); text != "" {
+			return fmt.Errorf("it shows %q", text)
+		}
+		return nil
+	})
+}
+
 // reach waits for a control, and moves the focus to it by Tab and Shift-Tab.
 func (p *page) reach(name string) {
 	p.t.Helper()

@@ -4,10 +4,14 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
+	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chromedp/chromedp"
 
 	"resonate/control"
 	"resonate/internal/level"
@@ -17,6 +21,7 @@ import (
 // configure the daemons.
 type journey struct {
 	t               *testing.T
+	program         string
 	desktop, laptop *machine
 	here, there     *page // of the desktop, and of the laptop
 }
@@ -31,7 +36,7 @@ func TestJourneys(t *testing.T) {
 	program := build(t)
 	t.Run("mouse", func(t *testing.T) {
 		j := begin(t, program, false)
-		j.run(j.addAndShare, j.ignore, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.settings, j.remove)
+		j.run(j.addAndShare, j.ignore, j.conflicts, j.undoDeletion, j.stopAndStart, j.versions, j.burstAndLock, j.pause, j.offer, j.settings, j.relay, j.remove)
 	})
 	if os.Getenv("RESONATE_PICTURES") == "" {
 		t.Run("keyboard", func(t *testing.T) {
@@ -51,7 +56,7 @@ func begin(t *testing.T, program string, keyboard bool) *journey {
 		must(t, err)
 		t.Cleanup(func() { os.RemoveAll(root) })
 	}
-	j := &journey{t: t, desktop: startMachine(t, program, "desktop", root+"/ann"), laptop: startMachine(t, program, "laptop", root+"/other")}
+	j := &journey{t: t, program: program, desktop: startMachine(t, program, "desktop", root+"/ann"), laptop: startMachine(t, program, "laptop", root+"/other")}
 	j.here, j.there = openPage(t, j.desktop.link, keyboard), openPage(t, j.laptop.link, keyboard)
 	return j
 }
@@ -189,7 +194,9 @@ func (j *journey) conflicts() {
 	p.press("Save the merged file")
 	j.bothHave("report.txt", strings.NewReplacer("17", "71", "good", "very good", ": 8", ": 11").Replace(report))
 
-	p.press("Files", "Conflicts")
+	p.press("Files") // leaving the tab clears its filter
+	p.sees("#tab", "todo.txt")
+	p.press("Conflicts")
 	p.sees("#tab", "For all 200")
 	p.press("The newer", "Resolve 200 conflicts")
 	p.sees("#notice", "Resolved 200 conflicts")
@@ -291,6 +298,12 @@ func (j *journey) offer() {
 	j.here.press("Offer to laptop")
 	j.there.sees("#offers", "desktop offers the folder Photos")
 	j.there.look("offered")
+	j.there.press("Decline Photos")
+	j.here.sees("#offers", "It was declined")
+	j.here.press("Dismiss Photos")
+	j.here.lacks("#offers")
+	j.there.lacks("#offers")
+	j.here.press("Share Photos", "Offer to laptop")
 	j.there.press("Accept Photos", "Accept the folder")
 	j.laptop.has("Photos/first.jpg", "picture")
 }
@@ -330,7 +343,36 @@ func (j *journey) pose() {
 	}
 	j.laptop.write("Documents/scan.pdf", strings.Repeat(rand.Text(), 1<<17))
 	time.Sleep(40 * time.Second) // the graph fills
-	p.look("web")
+	p.do(chromedp.EmulateViewport(1200, 640))
+	p.picture("web-dark", "dark")
+	p.picture("web-light", "light")
+}
+
+func (j *journey) relay() {
+	j.t.Log("set a relay, and see when it is down")
+	log, err := os.Create(j.laptop.home + "/.relay.log")
+	must(j.t, err)
+	defer log.Close()
+	relay := exec.CommandContext(j.t.Context(), j.program, "relay", "-listen", "127.0.0.1:7300", "-host", "127.0.0.1", "-state", j.laptop.home+"/.relay")
+	relay.Stdout = log
+	must(j.t, relay.Start())
+	var address string
+	until(j.t, "the relay's address", func() error {
+		out := j.laptop.read(".relay.log")
+		if address = regexp.MustCompile(`relay://[^\s']+`).FindString(out); address == "" {
+			return fmt.Errorf("it prints %q", out)
+		}
+		return nil
+	})
+	p := j.here
+	p.press("Documents", "Settings")
+	p.enter("Relay", address)
+	p.press("Save the settings")
+	p.sees("#tab", "Connected to the relay 127.0.0.1:7300")
+	must(j.t, relay.Process.Kill())
+	_ = relay.Wait() // it was killed
+	p.sees("#problems", "Cannot connect to the relay")
+	p.look("relay")
 }
 
 func (j *journey) remove() {

@@ -1,7 +1,7 @@
 // The latest changes of a folder, and its locks.
 import { link, post, Name } from './api.js'
 import { html, Button, Empty, Icon, Note, Path } from './parts.js'
-import { host, sentence, when } from './words.js'
+import { host, sentence, visible, when } from './words.js'
 import { restore } from './viewer.js'
 
 // machine names a node. An offline one is known only by its ID, which the list of members resolves.
@@ -28,10 +28,10 @@ function Change({ folder, change }) {
 
 function Lock({ folder, lock }) {
   const what = lock.resource.replace(/^tree:$/, 'The whole folder').replace(/^tree:(.*)$/s, '$1/').replace(/^(path|name):/, '')
-  const holder = (lock.owner ? `${lock.owner} on ` : '') + (lock.mine ? 'this machine' : lock.host)
+  const holder = (lock.owner ? `${lock.owner} on ` : '') + (lock.mine ? 'this machine' : host(lock.host))
   const confirm = { title: 'Release this lock?', text: `It is held by ${holder}, who may still be working. Further changes there may conflict.`, yes: 'Release the lock', danger: true }
   return html`<li><span class="quiet"><${Icon} name="lock" /></span>
-    <span class="text"><${Path} text=${what} /> <span class="quiet">${lock.state === 'held' ? 'locked' : 'requested'} by ${holder}${lock.why && ': ' + lock.why}</span></span>
+    <span class="text"><${Path} text=${what} /> <span class="quiet">${lock.state === 'held' ? 'locked' : 'requested'} by ${holder}${lock.why && ` (${visible(lock.why)})`}</span></span>
     <span class="time">${lock.since && when(lock.since)}</span>
     <div class="actions fixed">${lock.state === 'held' && html`<${Button} aria-label=${'Release the lock of ' + what} confirm=${confirm}
       act=${() => post(folder, 'v1/locks/force', { resource: Name.of(lock, 'resource'), why: 'released in the browser' })}>Release<//>`}</div></li>`

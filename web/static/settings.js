@@ -1,7 +1,7 @@
 // The settings and the log of a folder. Both work while it is stopped.
 import { useEffect, useLayoutEffect, useRef, useState } from './vendor/hooks.mjs'
 import { get, manage, post } from './api.js'
-import { html, useLoad, Button, Empty, Field, Form, Pending, Search } from './parts.js'
+import { html, useLoad, Button, Empty, Field, Form, Icon, Pending, Search } from './parts.js'
 import { sentence, visible } from './words.js'
 
 const limit = { placeholder: 'No limit', hint: 'Bytes per second, such as 500KiB or 2MB, for all machines together.' }
@@ -21,6 +21,7 @@ async function remove(folder) {
 export function Settings({ folder }) {
   const [saves, setSaves] = useState(0)
   const settings = useLoad(() => get(manage, 'settings', { path: folder.path }), [saves])
+  const relay = folder.status?.relay
   const shown = key => /^0\s*B?$/.test(settings.data[key]) ? '' : settings.data[key]
   const save = async values => {
     const changes = Object.entries(values).map(([key, value]) => [key, value.trim()]).filter(([key, value]) => value !== shown(key))
@@ -31,7 +32,8 @@ export function Settings({ folder }) {
   const confirm = { title: `Remove ${folder.name}?`, text: 'This machine stops syncing the folder. No files are deleted, here or elsewhere. To sync it again, you have to join it again.', yes: 'Remove the folder', danger: true }
   return html`<div class="columns even"><div class="card"><${Pending} of=${settings} />
       ${settings.data && html`<${Form} title="Network" submit="Save the settings" act=${save}>
-        ${Object.entries(fields).filter(([key]) => key in settings.data).map(([key, field]) => html`<${Field} key=${key} name=${key} defaultValue=${shown(key)} ...${field} />`)}<//>`}</div>
+        ${Object.entries(fields).filter(([key]) => key in settings.data).map(([key, field]) => html`<${Field} key=${key} name=${key} defaultValue=${shown(key)} ...${field} />`)}
+        ${relay?.connected && html`<p class="good"><${Icon} name="ok" /> Connected to the relay ${relay.address}.</p>`}<//>`}</div>
     <div class="card"><h2>Remove this folder</h2><p class="quiet">Stops syncing it on this machine for good. Your files stay where they are.</p>
       <div class="actions"><${Button} class="danger" confirm=${confirm} act=${() => remove(folder)}>Remove…<//></div></div></div>`
 }

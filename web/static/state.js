@@ -35,7 +35,7 @@ export function progress(f) {
 const pausedThere = peer => /\bis paused\b/.test(peer.error || '')
 
 export function peerState(f, peer) {
-  if (f.status.paused) return state('Paused', 'idle', 'The folder is paused on this machine.')
+  if (f.status.paused) return state('Paused', 'idle', 'Waiting until you resume.')
   if (pausedThere(peer)) return state('Paused', 'idle', 'The folder is paused on that machine.')
   if (peer.state === 'refused') return state('Refused', 'bad', sentence(peer.error))
   if (peer.state === 'connecting') return state('Connecting', 'idle')

@@ -1,0 +1,54 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"resonate/control"
+)
+
+// A recorder notes how each copy is resolved, and fails for one of them.
+type recorder struct {
+	control.Resolver
+	calls []string
+	fail  string
+}
+
+func (r *recorder) Resolve(_ context.Context, path string, keep control.Keep) (control.Resolved, error) {
+	if path == r.fail {
+		return control.Resolved{}, errors.New("disk full")
+	}
+	r.calls = append(r.calls, path+" "+string(keep))
+	return control.Resolved{}, nil
+}
+
+func TestChoiceResolves(t *testing.T) {
+	version := func(path, node string, edited, synced int64) control.ConflictVersion {
+		mtime := time.Unix(edited, 0)
+		return control.ConflictVersion{Path: path, Node: node, Kind: "file", MTime: &mtime, Time: time.Unix(synced, 0)}
+	}
+	mine := version("f", "a", 1, 9) // edited first, synced last
+	c := control.Conflict{Path: "f", Mine: &mine, Copies: []control.ConflictVersion{version("f.b", "b", 2, 2), version("f.c", "c", 3, 3)}}
+	for _, test := range []struct {
+		name   string
+		choice choice
+		fail   string
+		want   []string // nil: an error, and nothing is discarded
+	}{
+		{"the newer is the one edited last", choice{keep: "newer"}, "", []string{"f.c theirs", "f.b mine"}},
+		{"this machine's", choice{"node", "a"}, "", []string{"f.b mine", "f.c mine"}},
+		{"one version", choice{"version", "f.b"}, "", []string{"f.b theirs", "f.c mine"}},
+		{"both", choice{keep: "both"}, "", []string{"f.b both", "f.c both"}},
+		{"a machine without a version", choice{"node", "d"}, "", nil},
+		{"the winner cannot be kept", choice{keep: "newer"}, "f.c", nil},
+	} {
+		r := recorder{fail: test.fail}
+		err := test.choice.resolve(t.Context(), &r, c)
+		if !slices.Equal(r.calls, test.want) || (err != nil) != (test.want == nil) {
+			t.Errorf("%s: got %q, %v; want %q", test.name, r.calls, err, test.want)
+		}
+	}
+}
