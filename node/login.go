@@ -69,9 +69,9 @@ func CheckLogin(addr string) error {
 const (
 	// farPath extends the PATH of a login, which is often short.
 	farPath = `PATH="$PATH:$HOME/.local/bin:$HOME/go/bin:$HOME/bin:/usr/local/bin:/usr/local/go/bin:/opt/homebrew/bin:/opt/local/bin"; `
-	// farServe runs "resonate serve" with the flags that follow it.
+	// farServe runs "resonate serve" with the flags that follow it. The echo ends a line that a login script has begun.
 	farServe = `command -v resonate >/dev/null || { echo "resonate is not found there: install it, or link to it in ~/.local/bin" >&2; exit 127; }; ` +
-		`exec resonate serve `
+		`echo; exec resonate serve `
 )
 
 // command returns the command line that connects to the node there.
@@ -87,7 +87,8 @@ func (l login) script(script string) []string {
 	if l.user != "" {
 		argv = append(argv, "-l", l.user)
 	}
-	quoted := "'" + strings.ReplaceAll(l.path, "'", `'\''`) + "'"
+	// Inside single quotes, csh still expands "!", and fish a backslash.
+	quoted := "'" + strings.NewReplacer(`'`, `'\''`, `!`, `'\!'`, `\`, `'\\'`).Replace(l.path) + "'"
 	return append(argv, "--", l.host, "exec sh -c '"+farPath+script+"' sh "+quoted)
 }
 
@@ -162,18 +163,37 @@ const greetingWord = "resonate-stdio-1 "
 
 func greeting(authorizedKey string) string { return greetingWord + authorizedKey + "\n" }
 
-// maxGreeting bounds that line, in bytes.
-const maxGreeting = 1024
+const (
+	maxGreeting    = 1024     // bounds that line, in bytes
+	maxLoginOutput = 64 << 10 // bounds what login scripts may print before it
+)
+
+// findGreeting skips the output of login scripts, and returns the rest of the greeting's line.
+func findGreeting(r *bufio.Reader) (string, error) {
+	var first string // the first line that is not blank
+	for skipped := 0; skipped < maxLoginOutput; {
+		line, err := r.ReadSlice('\n')
+		if text, ok := strings.CutPrefix(string(line), greetingWord); ok && err == nil {
+			return text, nil
+		}
+		first = cmp.Or(first, strings.TrimSpace(string(line)))
+		switch {
+		case err == nil || errors.Is(err, bufio.ErrBufferFull):
+			skipped += len(line)
+		case first == "":
+			return "", fmt.Errorf("no answer from the other side: %w", err)
+		default:
+			return "", fmt.Errorf("no answer from the other side, whose login printed %.60q: %w", first, err)
+		}
+	}
+	return "", fmt.Errorf("the remote command is not resonate serve -stdio: its output starts with %.60q", first)
+}
 
 func hearGreeting(r io.Reader) (key members.Key, rest *bufio.Reader, err error) {
 	rest = bufio.NewReaderSize(r, maxGreeting)
-	line, err := rest.ReadSlice('\n')
+	text, err := findGreeting(rest)
 	if err != nil {
-		return key, nil, fmt.Errorf("no answer from the other side: %w", err)
-	}
-	text, ok := strings.CutPrefix(string(line), greetingWord)
-	if !ok {
-		return key, nil, fmt.Errorf("the remote command is not resonate serve -stdio: its output starts with %.60q: check that the login scripts there print nothing", line)
+		return key, nil, err
 	}
 	list, err := sshconn.ParseAuthorizedKeys([]byte(text))
 	if err != nil {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -49,7 +50,7 @@ func TestLoginCommand(t *testing.T) {
 
 // TestLoginFindsProgram runs what a login runs, by the shells that there are, where the program is not on the PATH.
 func TestLoginFindsProgram(t *testing.T) {
-	l, err := parseLogin("ssh://host/it's here")
+	l, err := parseLogin(`ssh://host/it's here!x%5C%5C`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,10 +84,10 @@ func TestLoginFindsProgram(t *testing.T) {
 			if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(file, []byte("#!/bin/sh\necho \"$@\"\n"), 0o700); err != nil {
+			if err := os.WriteFile(file, []byte("#!/bin/sh\nprintf %s \"$*\"\n"), 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if got, want := run(), "serve -stdio -dir /it's here"; got != want {
+			if got, want := run(), `serve -stdio -dir /it's here!x\\`; got != want {
 				t.Errorf("%s: in %s: got %q, want %q", shell, dir, got, want)
 			}
 			if err := os.Remove(file); err != nil {
@@ -168,6 +169,23 @@ func TestLoginIsRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	afterRestart()
+}
+
+func TestGreetingFollowsLoginOutput(t *testing.T) {
+	key := members.Key{1, 2, 3}
+	hello := greeting(authorized(key))
+	got, rest, err := hearGreeting(strings.NewReader("Welcome\n" + strings.Repeat("=", 3*maxGreeting) + "\n" + hello + "data"))
+	if err != nil || got != key {
+		t.Fatalf("got %v, %v; want %v", got, err, key)
+	}
+	if data, _ := io.ReadAll(rest); string(data) != "data" {
+		t.Errorf("got %q after the greeting, want %q", data, "data")
+	}
+	for _, output := range []string{"\nno shell\n", strings.Repeat("no shell\n", maxLoginOutput) + hello} {
+		if _, _, err := hearGreeting(strings.NewReader(output)); err == nil || !strings.Contains(err.Error(), `"no shell"`) {
+			t.Errorf("%.20q: got %v, want an error that quotes the output", output, err)
+		}
+	}
 }
 
 func TestLoginFailureHasARemedy(t *testing.T) {

@@ -22,6 +22,9 @@ unchanged() { diff <(echo "$before") <(state); }
 # The far end exits a moment after the connection has ended.
 at_rest() { [ "$(ip netns pids "$tag-desktop" | wc -l)" = 1 ]; }
 
+# Login scripts may print something. bash reads this file when sshd starts it.
+echo 'echo Welcome; printf "no newline"' >"$there/.bashrc"
+
 mkdir -p "$here/shared/dir"
 echo one >"$here/shared/dir/one"
 before=$(state)

@@ -129,6 +129,26 @@ func TestIncompleteListing(t *testing.T) {
 	}
 }
 
+func TestListingFollowsLoginOutput(t *testing.T) {
+	whole := sent(t, listing(Header{}, "a", "b"))
+	for _, row := range []struct {
+		name, text string
+		ok         bool
+	}{
+		{"before the header", "Welcome\n\n" + whole, true},
+		{"too much", strings.Repeat("\n", maxSkipped+1) + whole, false},
+		{"after the header", strings.Replace(whole, "\n", "\nWelcome\n", 1), false},
+	} {
+		there, err := Read(io.NopCloser(strings.NewReader(row.text)))
+		if err == nil {
+			_, err = changes(Empty(""), there)
+		}
+		if (err == nil) != row.ok {
+			t.Errorf("%s: got the error %v, want success: %v", row.name, err, row.ok)
+		}
+	}
+}
+
 func TestSlowAndSilentSenders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := io.Pipe()

@@ -30,6 +30,7 @@ type line struct {
 
 const (
 	maxLine     = 1 << 20
+	maxSkipped  = 64 << 10         // how many bytes login scripts may print before a listing
 	aliveTime   = 2 * time.Second  // between signs of life
 	silenceTime = 30 * time.Second // after which a reader gives up
 )
@@ -84,7 +85,7 @@ func Write(w io.Writer, list func() (Listing, error)) error {
 // Read reads the header of a listing. Its items are read as they are used, once. Read closes r only to give up on a
 // silent sender.
 func Read(r io.ReadCloser) (Listing, error) {
-	in := &reader{from: r, lines: bufio.NewScanner(r)}
+	in := &reader{from: r, lines: bufio.NewScanner(r), skippable: maxSkipped}
 	in.lines.Buffer(nil, maxLine)
 	first, err := in.next()
 	if err == nil && first.Header == nil {
@@ -93,6 +94,7 @@ func Read(r io.ReadCloser) (Listing, error) {
 	if err != nil {
 		return Listing{}, err
 	}
+	in.skippable = 0
 	return Listing{Header: *first.Header, Items: func(yield func(Item, error) bool) {
 		for last := ""; ; {
 			l, err := in.next()
@@ -112,8 +114,9 @@ func Read(r io.ReadCloser) (Listing, error) {
 }
 
 type reader struct {
-	from  io.Closer
-	lines *bufio.Scanner
+	from      io.Closer
+	lines     *bufio.Scanner
+	skippable int // how many more bytes may be something other than JSON
 }
 
 // next returns the next line that is more than a sign of life.
@@ -128,7 +131,9 @@ func (r *reader) next() (line, error) {
 		case !ok:
 			return l, cmp.Or(r.lines.Err(), io.ErrUnexpectedEOF)
 		case json.Unmarshal(r.lines.Bytes(), &l) != nil:
-			return l, fmt.Errorf("unexpected output instead of a list of files: %.60q", r.lines.Bytes())
+			if r.skippable -= len(r.lines.Bytes()) + 1; r.skippable < 0 {
+				return l, fmt.Errorf("unexpected output instead of a list of files: %.60q", r.lines.Bytes())
+			}
 		case l.Error != "":
 			return l, errors.New(l.Error)
 		case l.Header != nil || l.Path != nil || l.End:
