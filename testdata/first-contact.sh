@@ -37,6 +37,7 @@ unchanged
 echo "ok: nothing is changed by a dry run, or without consent"
 
 typed 0 y 'resonate sync shared -peer $far/shared'
+says 'created the folder'
 same desktop laptop
 cmp "$there/.local/bin/resonate" "$RESONATE"
 echo "ok: one command copies the program, creates the folder and syncs it"

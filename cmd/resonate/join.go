@@ -49,7 +49,7 @@ After joining, the command runs as the folder's daemon, like resonate -dir DIR a
 				}
 				code, err := members.ParseCode(operands[1])
 				if err != nil {
-					return failure.Usage{Command: "join", Cause: err.Error(), Remedy: "compare it with the code on the inviting machine, or create a new one there: resonate invite"}
+					return failure.Usage{Command: "join", Cause: err.Error(), Remedy: "to get a new code, run there: resonate invite"}
 				}
 				s.NoteOrigins(c.Env)
 				j := &joining{console: c, address: operands[0], code: code, yes: *yes, once: *once}

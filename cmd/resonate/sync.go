@@ -101,7 +101,7 @@ var errNoPeers = failure.Usage{Cause: "the folder has no peer to sync with", Rem
 
 func syncOnce(ctx context.Context, p onepass.Pass, yes bool) (err error) {
 	s, c := p.Settings, p.Console
-	if len(s.Peers) == 0 && !locate.HasMarker(s.Dir) {
+	if len(s.Peers) == 0 && !locate.HasMarker(s.Dir) && !locate.WasSynced(s.Dir, p.Homes.State) {
 		return errNoPeers
 	}
 	undo := locate.Remember(s.Dir, p.Homes.State)

@@ -72,7 +72,7 @@ func witnessBegin(operands []string, c console) (func(context.Context, *node.Nod
 	}
 	code, err := members.ParseCode(operands[1])
 	if err != nil {
-		return nil, failure.Usage{Command: "witness", Cause: err.Error(), Remedy: "compare it with the code on the inviting machine, or create a new one there: resonate invite"}
+		return nil, failure.Usage{Command: "witness", Cause: err.Error(), Remedy: "to get a new code, run there: resonate invite"}
 	}
 	j := &joining{console: c, address: operands[0], code: code, yes: true}
 	return j.join, nil

@@ -15,8 +15,8 @@ func Folders(stateHome string) []string {
 	return slices.DeleteFunc(folder.Folders(stateHome), func(top string) bool { return !HasMarker(top) })
 }
 
-// wasSynced reports whether the user has the state of a folder at the absolute path dir.
-func wasSynced(dir, stateHome string) bool {
+// WasSynced reports whether the user has the state of a folder at the absolute path dir.
+func WasSynced(dir, stateHome string) bool {
 	return slices.ContainsFunc(folder.Folders(stateHome), func(top string) bool { return RealPath(top) == RealPath(dir) })
 }
 
@@ -30,7 +30,7 @@ func Remember(dir, stateHome string) (undo func() error) {
 	}
 	_, err = os.Lstat(dir)
 	missing := errors.Is(err, fs.ErrNotExist)
-	synced := HasMarker(dir) || wasSynced(dir, stateHome)
+	synced := HasMarker(dir) || WasSynced(dir, stateHome)
 	return func() error {
 		if text, err := os.ReadFile(filepath.Join(dir, folder.MarkerPath)); err == nil && !synced {
 			if m, err := folder.ParseMarker(string(text)); err != nil || m.Folder.Shared {
@@ -51,7 +51,7 @@ func Remember(dir, stateHome string) (undo func() error) {
 // deleted, as long as its parent directory exists.
 func Forget(dir, stateHome string) (folder.Forgotten, error) {
 	top, err := Folder(dir)
-	if errors.Is(err, ErrMissing) && wasSynced(top, stateHome) && os.Mkdir(top, 0o700) == nil {
+	if errors.Is(err, ErrMissing) && WasSynced(top, stateHome) && os.Mkdir(top, 0o700) == nil {
 		defer os.Remove(top) // ForgetFolder needs a directory to lock
 		err = nil
 	}

@@ -116,6 +116,7 @@ func (c Contact) prepare(ctx context.Context, l *local, peer node.Contact) error
 		if err := farside.MakeFolder(ctx, addr); err != nil {
 			return failure.New("create the folder "+display.Name(addr), err, "create the directory above it first, or correct the path")
 		}
+		fmt.Fprintf(c.screen().Out, "created the folder %s\n", display.Name(addr))
 	case facts.Folder == farside.Full && c.mustAsk(l, peer):
 		return c.confirmMerge(ctx, l, peer)
 	}
