@@ -180,7 +180,7 @@ func TestServiceUnderSystemd(t *testing.T) {
 	// It is installed with what the command line says, and is ready when install ends.
 	u.want(0, "resonate service install -dir my+notes -port 0", "wrote .*/home/"+config, "wrote .*/home/.config/systemd/user/resonate@.service",
 		unit+" is enabled and active: ", "resonate service logs -name my-notes", "loginctl enable-linger")
-	u.want(0, "resonate service status -name my-notes", "^service +"+unit+`: active \(running\), enabled$`, "^daemon +alone, 1 file, 1 B$", "^logout +ends it")
+	u.want(0, "resonate service status -name my-notes", "^service +"+unit+`: active \(running\), enabled$`, "^daemon +alone, 1 file, 1 B$", "^logout +stops the service")
 	u.want(0, "resonate service status -dir my+notes -json", `"active": "active"`, `"state": "alone"`)
 	u.want(0, "resonate service install -dir my+notes", "is enabled and active")
 	u.want(1, "resonate service install -dir my+notes -port 5", "the file exists, and does not have -port = 5")

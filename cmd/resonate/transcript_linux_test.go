@@ -284,8 +284,8 @@ func unchanging(printed string) string {
 		{`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`, "TIME"},
 		{`since TIME \([0-9a-z ]+\)`, "since TIME (SPAN)"},
 		{`generation \d+`, "generation N"},
-		{`(?m)^\d+ nodes? keeps? \d+ scopes? ready, .*\n`, ""}, // until somebody asks
-		{`(\S) {2,}`, "$1  "},                                  // columns, with other names in them
+		{`(?m)^\d+ nodes? ha(s|ve) \d+ cached locks?, .*\n`, ""}, // depends on who asked last
+		{`(\S) {2,}`, "$1  "},                                    // columns, with other names in them
 	} {
 		printed = regexp.MustCompile(c.what).ReplaceAllString(printed, c.by)
 	}
