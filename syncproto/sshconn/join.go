@@ -24,7 +24,7 @@ const (
 	maxSecretSize = 256
 	maxGuessPause = 5 * time.Second
 
-	// Banners sent to a refused joiner.
+	// Banners sent to a refused joiner. Joiners of every release compare the text, so it must not change.
 	memberRefusal = "its key is a member's already"
 	guessRefusal  = "the code is wrong, has expired or was used"
 	crowdRefusal  = "too many machines are joining at once: try again in a moment"
