@@ -119,7 +119,7 @@ func (w *walk) segment(r io.ReaderAt, size int64, each func(Item) error) (good i
 			w.tear(size-good, err)
 			return good, begun, nil
 		case err != nil:
-			w.breaks(w.last+1, err.Error()+"; what follows in this file cannot be read")
+			w.breaks(w.last+1, err.Error()+"; the rest of this file cannot be read")
 			return good, begun, nil
 		}
 		whole := f.hash == w.head.next(f.message)
@@ -154,7 +154,7 @@ func (w *walk) enter(h head) {
 	case h.first > w.last+1:
 		w.breaks(w.last+1, fmt.Sprintf("records %d to %d are missing", w.last+1, h.first-1))
 	case h.first != w.last+1 || h.before != w.head:
-		w.breaks(h.first, "this file does not continue the one before it")
+		w.breaks(h.first, "this file does not continue the previous one")
 	}
 	w.last, w.head, w.torn = h.first-1, h.before, 0
 }

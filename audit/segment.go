@@ -115,7 +115,7 @@ func endsInZeros(r io.ReaderAt, size int64) bool {
 }
 
 // errTorn means that a segment ends in an incomplete head or record, as after a crash.
-var errTorn = errors.New("it ends in the middle of a record")
+var errTorn = errors.New("the last record is truncated")
 
 // A frame is a record as stored in a segment. Its message is valid until the next frame is read.
 type frame struct {

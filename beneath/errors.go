@@ -17,7 +17,7 @@ var (
 	// ErrNotRegular means that the file to be opened is a directory, a pipe, a socket or a device.
 	ErrNotRegular = errors.New("not a regular file")
 	// ErrReplaced means that the root's path now leads elsewhere or nowhere.
-	ErrReplaced = errors.New("the directory has been moved, removed or replaced")
+	ErrReplaced = errors.New("the directory was moved, removed or replaced")
 )
 
 // retryEINTR retries an idempotent call while it fails with EINTR.

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrLocked means that another process holds the lock on a file.
-var ErrLocked = errors.New("another process has locked it")
+var ErrLocked = errors.New("locked by another process")
 
 // Lock locks the regular file at path with flock(2), until the returned file is closed. It opens the file for writing
 // if permitted, because NFS and SMB emulate flock with a byte-range lock, which requires that.

@@ -34,7 +34,7 @@ const (
 )
 
 // ErrPrivilege means that file capabilities are not set here, because anyone who runs the file would gain them.
-var ErrPrivilege = errors.New("it would give privileges to whoever runs the file")
+var ErrPrivilege = errors.New("it would give privileges to any user who runs the file")
 
 // OwnXattr reports whether an extended attribute belongs to the file itself, and is read and set here. All others
 // (trusted.*, labels of security modules, a file system's internal state) belong to the machine: they are neither read

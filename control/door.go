@@ -54,7 +54,7 @@ func CheckDoor(address string) error {
 // needs is in the folder keys, or is made there.
 func OpenDoor(address, keys string) (*Door, error) {
 	if err := CheckDoor(address); err != nil {
-		return nil, fmt.Errorf("listen for scripts at %s: %w", address, err)
+		return nil, fmt.Errorf("listen for HTTP clients at %s: %w", address, err)
 	}
 	d := &Door{clients: Clients(filepath.Join(keys, ClientsFolder))}
 	secure, ok := strings.CutPrefix(address, secureScheme)
@@ -74,7 +74,7 @@ func OpenDoor(address, keys string) (*Door, error) {
 	d.Certificate, d.Fingerprint = filepath.Join(keys, CertificateFile), fingerprint(first)
 	ln, err := net.Listen("tcp", secure)
 	if err != nil {
-		return nil, fmt.Errorf("listen for scripts: %w", err)
+		return nil, fmt.Errorf("listen for HTTP clients: %w", err)
 	}
 	d.Listener = tls.NewListener(&bounded{Listener: ln, most: maxConnections}, &tls.Config{
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {

@@ -44,11 +44,11 @@ func loopback(address string) (string, error) {
 func ListenLoopback(address string) (net.Listener, error) {
 	at, err := loopback(address)
 	if err != nil {
-		return nil, fmt.Errorf("listen for scripts at %s: %w", address, err)
+		return nil, fmt.Errorf("listen for HTTP clients at %s: %w", address, err)
 	}
 	ln, err := net.Listen("tcp", at)
 	if err != nil {
-		return nil, fmt.Errorf("listen for scripts: %w", err)
+		return nil, fmt.Errorf("listen for HTTP clients: %w", err)
 	}
 	return &bounded{Listener: ln, most: maxConnections}, nil
 }

@@ -158,7 +158,7 @@ func (fo *Folder) settlePatched(n patchNote) error {
 	// Somebody wrote to it at the instant of the swap. So it is a user's file, and the history gets the new version
 	// instead.
 	if err := fo.keepCopy(n.path); err != nil {
-		fo.o.Log.Warn("earlier versions in the history may lack blocks", "path", n.path, "cause", err)
+		fo.o.Log.Warn("earlier versions in the history may be incomplete", "path", n.path, "cause", err)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ type Section interface {
 
 // Why a Hold is not to be had.
 var (
-	ErrHeld   = errors.New("another node holds it")
+	ErrHeld   = errors.New("another node holds the lock")
 	ErrCutOff = errors.New("no majority of the voters is reachable, and -partition readonly forbids changes")
 )
 

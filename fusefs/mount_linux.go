@@ -164,7 +164,7 @@ func prepare(dir string) error {
 	switch {
 	case unix.Statfs(dir, new(unix.Statfs_t)) == unix.ENOTCONN: // the kernel answers a listing from its cache
 		if err := unmountDead(dir); err != nil {
-			return fmt.Errorf("%s is the mount of a daemon that has died, and cannot be cleared: %w\nClear it by: fusermount3 -uz %s", dir, err, dir)
+			return fmt.Errorf("%s is the mount of a dead daemon, and cannot be unmounted: %w\nUnmount it with: fusermount3 -uz %s", dir, err, dir)
 		}
 		return prepare(dir)
 	case errors.Is(err, os.ErrNotExist):
@@ -234,7 +234,7 @@ func (m *Mount) Close() error {
 	if err != nil {
 		m.o.Log.Warn("the mount is still in use; unmounting anyway", "mount", m.o.Dir, "by", users(m.o.Dir))
 		if err := unmountDead(m.o.Dir); err != nil {
-			return fmt.Errorf("unmount %s: %w\nUnmount it by: fusermount3 -uz %s", m.o.Dir, err, m.o.Dir)
+			return fmt.Errorf("unmount %s: %w\nUnmount it with: fusermount3 -uz %s", m.o.Dir, err, m.o.Dir)
 		}
 		return nil // its last user ends it, or the end of this process
 	}

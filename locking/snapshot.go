@@ -162,7 +162,7 @@ func (s *snapshot) build() error {
 		c.owner = s.owners[c.Session.Node]
 		switch {
 		case c.owner == nil:
-			return malformed("claim of node %x, which is not there", c.Session.Node)
+			return malformed("claim of unknown node %x", c.Session.Node)
 		case s.claims[c.Request] != nil || c.Mode > Permits || len(c.Scopes) == 0 || c.Held == (c.Token == Token{}):
 			return malformed("claim %x", c.Request)
 		case len(s.claims) >= maxClaims || s.scopes+len(c.Scopes) > maxTableScopes:

@@ -198,7 +198,7 @@ func (n *Node) joinByRelay(ctx context.Context, address string, code members.Cod
 	}
 	c := n.relay.client.Load()
 	if c == nil {
-		return "", errors.New("join: the relay was switched off meanwhile")
+		return "", errors.New("join: the relay was switched off during the join")
 	}
 	dial := func(ctx context.Context) (net.Conn, error) { return c.CallInviter(ctx, code.Fingerprint()) }
 	name, err := n.join(ctx, sshconn.Address{Name: c.Name(), Dial: dial}, code, decide)

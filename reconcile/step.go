@@ -153,15 +153,15 @@ var reasonTexts = [...]string{
 	ForDirectory: "it is sent with its new directory, in which files are still being read",
 	ForCommand:   "a command is running there under a lock: its changes are sent when it exits",
 	ForFence:     "it was changed under a lost lock: it waits for the lock, or for a peer's later version",
-	ForLock:      "it waits for its lock",
+	ForLock:      "it is waiting for its lock",
 	ForNewest:    "it has its lock, and waits for the peers to report their newest version",
 	ForMajority:  "it waits for locks to become available: no majority of the voters is reachable",
-	ForBurst:     "it waits for the end of a burst of deletions and rewrites",
+	ForBurst:     "it is waiting for a burst of deletions and rewrites to finish",
 	ForDeletions: "the deletions below it are sent first",
 	ForContent:   "its content is being fetched",
 	ForSource:    "no peer that has it is connected",
 	ForNearer:    "it waits for a closer peer to get its content first",
-	ForMerge:     "it waits for a merge with another version",
+	ForMerge:     "it is waiting for a merge with another version",
 	ForBatch:     "it will be applied with the rest of its batch, which is being fetched",
 	ForScan:      "the folder is scanned first, after a crash or a restored backup",
 	ForRules:     "its directory may be deleted too: until then its rules apply",
@@ -174,7 +174,7 @@ func (s Step) String() string {
 	case s.Do != DoWait:
 		return actionTexts[s.Do]
 	case s.For == ForPath:
-		return "it waits for " + s.Path + " to change first"
+		return "it is waiting for " + s.Path + " to change first"
 	case s.For == ForRetry:
 		return fmt.Sprintf("the next retry is in %v", s.Delay.Round(time.Millisecond))
 	}

@@ -432,11 +432,11 @@ func (r *Replica) lacking(w *waiter, covers func(string) bool) error {
 	case w.most && isMost(have, all), !w.most && len(lack) == 0:
 		return nil
 	case w.most:
-		return fmt.Errorf("%d of %d nodes have everything, and these do not yet: %s", have, all, strings.Join(append(lack, away...), ", "))
+		return fmt.Errorf("%d of %d nodes are up to date; still waiting for: %s", have, all, strings.Join(append(lack, away...), ", "))
 	case len(lack) == 1:
-		return fmt.Errorf("peer %s does not have everything yet", lack[0])
+		return fmt.Errorf("peer %s is not up to date yet", lack[0])
 	}
-	return fmt.Errorf("peers %s do not have everything yet", strings.Join(lack, ", "))
+	return fmt.Errorf("peers %s are not up to date yet", strings.Join(lack, ", "))
 }
 
 // keptHere tells why changes that covers is true of are not sent yet. It names one, preferably one with a problem.

@@ -279,7 +279,7 @@ func (r *Replica) recoverLocked(i index.Intent, dir string, info beneath.Info) {
 		return
 	}
 	if err := r.root.Chmod("recover.relock", dir, i.Disk.Mode); err != nil {
-		r.log.Warn("a directory cannot be made read-only again", "path", dir, "cause", err)
+		r.log.Warn("cannot make a directory read-only again", "path", dir, "cause", err)
 	}
 }
 

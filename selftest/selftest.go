@@ -179,18 +179,18 @@ func (t *Tester) cleanUp(ctx context.Context) {
 	_, err := os.Lstat(dir)
 	made := err == nil
 	if err := os.RemoveAll(dir); err != nil {
-		t.found(LeftOver, "the directory is left over: %v", err)
+		t.found(LeftOver, "the test directory was not removed: %v", err)
 	} else if made {
 		within, cancel := context.WithTimeout(ctx, cleanupTime)
 		defer cancel()
 		if err := t.c.Daemon.Wait(within, t.name); err != nil {
-			t.found(LeftOver, "%s may be left over elsewhere: %v", t.name, err)
+			t.found(LeftOver, "%s may remain on other nodes: %v", t.name, err)
 		}
 	}
 	within, cancel := context.WithTimeout(ctx, cleanupTime)
 	defer cancel()
 	if err := t.releaseAll(within); err != nil {
-		t.found(LeftOver, "locks are left over for %v at most: %v", lockTTL, err)
+		t.found(LeftOver, "the test's locks remain for at most %v: %v", lockTTL, err)
 	}
 }
 

@@ -14,7 +14,7 @@ const silentTime = time.Minute
 // listSpeed is the assumed minimum speed, in bytes a second, at which a peer reads a file to build its block list.
 const listSpeed = 10 << 20
 
-var errSilent = errors.New("the peer is connected, but sends no content: perhaps its disk hangs")
+var errSilent = errors.New("the peer is connected, but sends no content: its disk may be hanging")
 
 // A hearing records when a peer last sent data. All block streams to that peer share it.
 type hearing struct {

@@ -25,7 +25,7 @@ import (
 )
 
 // ErrRootGone is returned (wrapped) by Run when the root was removed, moved, unmounted or replaced.
-var ErrRootGone = errors.New("folder is gone")
+var ErrRootGone = errors.New("the folder no longer exists")
 
 // errStopped is what Flush returns when Run has ended.
 var errStopped = errors.New("watcher has stopped")

@@ -88,7 +88,7 @@ func takeOver(ctx context.Context, c console, locker control.Locker, q control.Q
 			return q, err
 		}
 		if !ok {
-			return q, failure.New("take over", errors.New("not confirmed"), "nothing has changed")
+			return q, failure.New("take over", errors.New("not confirmed"), "nothing was changed")
 		}
 	}
 	return locker.TakeOver(ctx)

@@ -25,7 +25,7 @@ func conflictsCommand() command {
 		name:     "conflicts",
 		operands: "[list|show|diff|resolve] [PATH] [-keep mine|theirs|newer|both] [-merge-cmd CMD] [-json]",
 		verbs:    verbs,
-		short:    "list files that were changed in two places, and resolve them",
+		short:    "list and resolve conflicts",
 		example: `resonate conflicts diff report.txt
 resonate conflicts resolve report.txt -keep both
 resonate conflicts resolve . -keep newer`,
@@ -49,7 +49,7 @@ version, mine is the current file and theirs is the copy. With several copies, "
 		paths: true,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
-			keep := set.String("keep", "", "`which` to keep: mine (what this machine wrote), theirs, newer or both")
+			keep := set.String("keep", "", "`which` to keep: mine (this machine's version), theirs, newer or both")
 			tool := set.String("merge-cmd", "", "a shell `command` that merges the two versions")
 			return func(ctx context.Context, operands []string) error {
 				verb := "list"

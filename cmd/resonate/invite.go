@@ -25,11 +25,13 @@ func inviteCommand() command {
 		settings: true,
 		short:    "create a code with which another machine can join",
 		example:  "resonate invite -dir ~/shared",
-		long: `Prints what to enter on the other machine. The code serves once, and soon ends: -ttl says when. It holds the
-fingerprint of this node, so that the other machine knows that it has reached the right one, and a secret. A new code replaces an
-earlier one; -cancel ends it. From the first invitation on the daemon listens on all addresses of this machine, unless -listen says where.
-Without a daemon on the folder, one is started in the foreground, with the daemon's flags. With -relay, the other machine joins through that
-relay, and both keep using it.`,
+		long: `Prints the command to run on the other machine. The code is valid once, for the time set by -ttl. It
+contains a secret, and this node's fingerprint, by which the other machine verifies it. A new code
+replaces the previous one; -cancel revokes it.
+
+After the first invitation the daemon listens on all addresses of this machine, unless you set -listen. If the
+folder has no daemon, one is started in the foreground, with the daemon's flags. With -relay, the other machine
+joins through that relay, and both keep using it.`,
 		define: func(set *flag.FlagSet, c console) action {
 			s := config.Define(set)
 			asJSON := jsonFlag(set)

@@ -98,7 +98,7 @@ func (j *joining) run(ctx context.Context, s *config.Settings) (err error) {
 // makeMissing makes a folder that does not exist.
 func makeMissing(dir string) error {
 	if dir == "" {
-		return failure.Usage{Command: "join", Cause: "no folder was given", Remedy: "name one with -dir; it is created if necessary"}
+		return failure.Usage{Command: "join", Cause: "no folder was given", Remedy: "specify one with -dir; it is created if necessary"}
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		return failure.New("create folder "+display.Name(dir), err, "create its parent directory first, or name another with -dir")

@@ -21,7 +21,7 @@ func restoreCommand() command {
 	return command{
 		name:     "restore",
 		operands: "PATH [-at TIME] [-json]",
-		short:    "bring back an earlier version of PATH",
+		short:    "restore an earlier version of PATH",
 		example: `resonate restore report.txt
 resonate restore . -at "2026-12-21 18:00"`,
 		long: `Undoes the last deletion or change of PATH, or with -at restores the version from that time. The replaced

@@ -59,7 +59,7 @@ PATH is unknown or not synced, it exits with 1.`,
 					case err == nil && path != "":
 						return whetherSynced(ctx, client, path)
 					case errors.Is(err, control.ErrTimeout):
-						return failure.New("wait for the peers", timedOut(err, timeout), "see what is missing: resonate status")
+						return failure.New("wait for the peers", timedOut(err, timeout), "see the details with: resonate status")
 					case errors.Is(err, control.ErrPaused):
 						return failure.New("wait for the peers", err, "resonate resume")
 					}

@@ -131,7 +131,7 @@ func (d *Desk) handOver(heir *line) bool {
 	err := d.offerVote(heir)
 	d.statusChanged() // the announcement lets the heir take the vote
 	if err != nil {
-		d.log.Warn("the vote on locks was not handed over: this node keeps it", "peer", nameOf(heir.id), "cause", err)
+		d.log.Warn("the vote on locks was not handed over: this node remains the voter", "peer", nameOf(heir.id), "cause", err)
 		return false
 	}
 	d.log.Info("the vote on locks was handed over", "peer", nameOf(heir.id))

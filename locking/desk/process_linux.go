@@ -49,5 +49,5 @@ func processState(pid int) (state, began string, err error) {
 	if f := strings.Fields(rest); len(f) > 19 {
 		return f[0], f[19], nil
 	}
-	return "", "", errors.New("not as expected")
+	return "", "", errors.New("unexpected format")
 }

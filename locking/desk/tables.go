@@ -53,7 +53,7 @@ func (d *Desk) takeStatus() {
 	d.reannounce = reannouncements
 	d.mu.Unlock()
 	if s.Leading != before.Leading || s.Table != before.Table {
-		d.log.Debug("the lock table", "table", s.Table.String(), "generation", s.Generation, "role", string(s.Role), "leads", s.Leading)
+		d.log.Debug("lock table status", "table", s.Table.String(), "generation", s.Generation, "role", string(s.Role), "leads", s.Leading)
 	}
 }
 
@@ -111,7 +111,7 @@ func (d *Desk) handleStanding(id locking.NodeID, content []byte) error {
 		return err
 	}
 	if s.Node != nameOf(id) {
-		return fmt.Errorf("standing of another node: %w", locking.ErrFormat)
+		return fmt.Errorf("invalid lock table status from another node: %w", locking.ErrFormat)
 	}
 	flag := func(f byte) bool { return content[0]&f != 0 }
 	theirs := standing{s, flag(flagLeads), flag(flagMobile), flag(flagWitness), flag(flagInherits), flag(flagLeaving)}

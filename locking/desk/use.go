@@ -156,7 +156,7 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string {
 	if e.Blocker != nil {
-		return fmt.Sprintf("lock refused: %v (%s has it)", e.Reason, e.Blocker.Host)
+		return fmt.Sprintf("lock refused: %v (held by %s)", e.Reason, e.Blocker.Host)
 	}
 	return fmt.Sprintf("lock refused: %v", e.Reason)
 }

@@ -45,11 +45,11 @@ func (d *Desk) adjustVoters(now []quorum.NodeID, away absences) {
 	defer cancel()
 	if err := d.quorum.SetVoters(ctx, want); err != nil {
 		if d.ctx.Err() == nil {
-			d.log.Info("the voters of the lock table cannot be changed yet", "cause", err)
+			d.log.Info("cannot change the voters of the lock table yet", "cause", err)
 		}
 		return
 	}
-	d.log.Info("the voters of the lock table", "voters", want)
+	d.log.Info("voters of the lock table changed", "voters", want)
 }
 
 // isLeftOut reports whether this node has no vote and hears no leader, as after an abandoned change of voters.

@@ -109,7 +109,7 @@ func (q *Quorum) change(f func(*record) error, then func() error) error {
 		}
 	}
 	if err := sweep(q.config.Dir, q.record.log); err != nil {
-		q.log.Warn("an earlier lock log cannot be removed", "cause", err)
+		q.log.Warn("cannot remove an earlier lock log", "cause", err)
 	}
 	if q.record.log != (LogID{}) {
 		q.tryStart(nil)

@@ -20,7 +20,7 @@ func (t *transport) mayStand() error {
 			return nil
 		}
 	}
-	return errors.New("this log has no vote (yet)")
+	return errors.New("this node is not a voter yet")
 }
 
 // poll requests a vote from the log at address.
@@ -34,7 +34,7 @@ func (t *transport) poll(id raft.ServerID, address raft.ServerAddress, q *reques
 		return answer{}, err
 	}
 	if log, _ := p.seen(); log.String() != string(address) {
-		return answer{}, fmt.Errorf("node %s has another log than the one that votes", id)
+		return answer{}, fmt.Errorf("node %s has a different log from the one registered as a voter", id)
 	}
 	return a, nil
 }

@@ -74,7 +74,7 @@ func (q *Quorum) restartWith(i *instance, joining []NodeID) error {
 		return err
 	}
 	if !i.votesAlone() {
-		return errors.New("the voters have changed meanwhile")
+		return errors.New("the voters changed during the operation")
 	}
 	c := raft.Configuration{Servers: slices.Clone(i.configuration().Servers)}
 	for n, s := range c.Servers {

@@ -62,17 +62,17 @@ func Meet(mine, theirs Standing) Verdict {
 	switch {
 	case mine.Table == TableID{} && theirs.Table == TableID{}:
 		if mine.Node < theirs.Node {
-			return Verdict{Do: Found, Why: "neither node has a lock table, and this one comes first"}
+			return Verdict{Do: Found, Why: "neither node has a lock table, and this one has priority"}
 		}
-		return Verdict{Do: Wait, Why: fmt.Sprintf("node %s founds the lock table", theirs.Node)}
+		return Verdict{Do: Wait, Why: fmt.Sprintf("node %s creates the lock table", theirs.Node)}
 	case mine.Table == TableID{}:
-		return follow(mine, theirs, "the other has a lock table")
+		return follow(mine, theirs, "the other node has a lock table")
 	case theirs.Table == TableID{}:
 		return Verdict{Raise: over(mine, theirs)}
 	case mine.Table == theirs.Table:
 		return meetInTable(mine, theirs)
 	case before(theirs, mine):
-		return follow(mine, theirs, "its lock table comes before this one's")
+		return follow(mine, theirs, "the other node's lock table has priority")
 	}
 	return Verdict{Raise: over(mine, theirs)}
 }

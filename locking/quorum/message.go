@@ -126,7 +126,7 @@ func decodeRequest(b []byte) (*request, error) {
 func (q *request) check() error {
 	switch {
 	case q.kind < kindAppend || q.kind > kindAlive:
-		return malformed("kind %d is not known", q.kind)
+		return malformed("unknown kind %d", q.kind)
 	case q.size > maxSnapshot:
 		return malformed("a snapshot of %d bytes, the limit is %d", q.size, maxSnapshot)
 	case q.term == 0 && q.kind < kindNow:

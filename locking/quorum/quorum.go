@@ -47,7 +47,7 @@ var (
 	// ID.
 	ErrUnknown = errors.New("it is unknown whether the command was committed")
 	// ErrNoTable means that this node has no log: it is a client of a table, or has no table.
-	ErrNoTable = errors.New("this node keeps no lock log")
+	ErrNoTable = errors.New("this node has no lock log")
 	// ErrRaise means that the table's leader must raise its generation before this node can follow it.
 	ErrRaise = errors.New("the table's generation is not above what this node has seen")
 
@@ -128,7 +128,7 @@ func open(c Config, p pace, fault func(string) error) (*Quorum, error) {
 		return nil, err
 	}
 	if err := q.saveWithNewStamp(); err != nil {
-		q.log.Debug("the lock table's record cannot be written", "cause", err)
+		q.log.Debug("cannot write the lock table's record", "cause", err)
 	}
 	q.wg.Go(q.run)
 	q.wake()
@@ -153,9 +153,9 @@ func (q *Quorum) resume() error {
 	}
 	switch {
 	case r.alone && (copied || moved):
-		q.log.Warn("the lock log is lost, or a copy: this node grants no locks until it has heard from all members", "dir", dir)
+		q.log.Warn("the lock log is missing or was copied: this node grants no locks until all members have answered", "dir", dir)
 		if err := q.salvage(); err != nil {
-			q.log.Warn("the locks in that log are known from the other members only", "cause", err)
+			q.log.Warn("the locks in that log can be recovered only from the other members", "cause", err)
 		}
 		return q.forget()
 	case moved:
@@ -336,7 +336,7 @@ func (q *Quorum) follow() {
 		return
 	}
 	if err := q.save(); err != nil {
-		q.log.Warn("the lock table's record cannot be written", "cause", err)
+		q.log.Warn("cannot write the lock table's record", "cause", err)
 		r.generation, r.alone, r.shared = before.generation, before.alone, before.shared // retried at the next change
 	}
 }

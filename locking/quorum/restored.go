@@ -55,7 +55,7 @@ func Awaits(mine, theirs Standing) bool {
 func (q *Quorum) Recover(c Copy) error {
 	return q.change(func(r *record) error {
 		if !r.restored || r.table != c.Table {
-			return errors.New("recover lock table: it has changed meanwhile")
+			return errors.New("recover lock table: it changed during the recovery")
 		}
 		if err := q.seed(newID(), c); err != nil {
 			return fmt.Errorf("recover lock table: %w", err)

@@ -49,7 +49,7 @@ func (t *transport) install(c *caller, q *request) (answer, error) {
 	}
 	if done.Success && a.lastIndex >= q.index {
 		t.host.replaced()
-		return answer{}, errors.New("the log is being opened again") // the leader repeats the request
+		return answer{}, errors.New("the log is being reopened") // the leader repeats the request
 	}
 	return answer{term: done.Term, granted: done.Success}, err
 }

@@ -70,7 +70,7 @@ func (x *extras) enter(kind Kind) (Handler, error) {
 	defer x.mu.Unlock()
 	switch h := x.handlers[kind]; {
 	case h == nil:
-		return nil, errors.New("not served here, or not yet")
+		return nil, errors.New("this kind of stream is not supported, or not ready yet")
 	case x.open[kind] == maxInbound[kind]:
 		return nil, fmt.Errorf("limit of %d open streams reached", maxInbound[kind])
 	default:

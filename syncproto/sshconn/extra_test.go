@@ -9,7 +9,7 @@ import (
 
 func TestExtraStreamsGoBesideTheMessages(t *testing.T) {
 	_, _, sa, sb := connected(t)
-	if _, err := sb.Open(t.Context(), RaftStream); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "not served here, or not yet") {
+	if _, err := sb.Open(t.Context(), RaftStream); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "this kind of stream is not supported, or not ready yet") {
 		t.Errorf("before there is a handler: got %v, want a refusal", err)
 	}
 	far := make(chan Stream, 1)

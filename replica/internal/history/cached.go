@@ -110,7 +110,7 @@ func (k *Keeper) trimCached(ctx context.Context) (again bool) {
 		return true
 	})
 	if err != nil && ctx.Err() == nil {
-		k.log.Warn("the history cannot be trimmed to the cache size", "cause", err)
+		k.log.Warn("cannot trim the history to the cache size", "cause", err)
 	}
 
 	k.mu.Lock()

@@ -146,7 +146,7 @@ func (k *Keeper) trim(ctx context.Context, now time.Time) {
 		k.log.Warn("cannot store versions of a large file as differences: they are kept in full", "cause", err)
 	}
 	if err := k.folder.TrimHistory(ctx, now, k.maxAge(now), k.bounds.Size); err != nil && ctx.Err() == nil {
-		k.log.Warn("history cannot be trimmed", "cause", err)
+		k.log.Warn("cannot trim the history", "cause", err)
 	}
 }
 
@@ -200,7 +200,7 @@ func (k *Keeper) giveWay(ctx context.Context, n need) {
 	}
 	freed, err := k.folder.FreeHistory(ctx, time.Now(), lack)
 	if err != nil && ctx.Err() == nil {
-		k.log.Warn("history cannot be trimmed", "cause", err)
+		k.log.Warn("cannot trim the history", "cause", err)
 	}
 	if freed > 0 {
 		k.log.Warn("the disk is nearly full: the oldest versions are removed from the history", "bytes", freed)

@@ -90,7 +90,7 @@ func (r *Restorer) noteName(kept, short string, past *past) {
 			continue
 		}
 		if err := r.Folder.NoteName(kept, name); err != nil {
-			r.Log.Warn("a long name cannot be written to the history", "path", merkle.Join(dir, name), "cause", err)
+			r.Log.Warn("cannot write a long name to the history", "path", merkle.Join(dir, name), "cause", err)
 		}
 	}
 }

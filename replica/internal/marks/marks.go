@@ -317,7 +317,7 @@ func (mk *Marker) markNow(list []*mark, err error) {
 		mk.marks[m.Inode] = m
 		mk.folder.Shown.Put(m.Inode, m.Bits) // first, so that a scan in between finds no change
 		if err := mk.chmod("mark.chmod", m, false); err != nil {
-			mk.log.Debug("a file under another node's lock cannot be made read-only", "path", m.Path, "cause", err)
+			mk.log.Debug("cannot make a file that another node has locked read-only", "path", m.Path, "cause", err)
 			mk.forget(m)
 		}
 	}

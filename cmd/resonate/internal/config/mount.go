@@ -82,7 +82,7 @@ func (m *mountSettings) Mountpoint(dir string) (string, error) {
 // checkMount validates the mount settings, and refuses a folder that is inside a mount.
 func (s *Settings) checkMount() error {
 	if real, err := filepath.EvalSymlinks(s.Dir); err == nil && fusefs.Holds(real) {
-		return failure.Usage{Command: "daemon", Cause: display.Name(s.Dir) + " is inside the mount of a synced folder", Remedy: "name the folder itself with -dir"}
+		return failure.Usage{Command: "daemon", Cause: display.Name(s.Dir) + " is inside the mount of a synced folder", Remedy: "specify the folder itself with -dir"}
 	}
 	if s.Mount.Path == "" && s.Mount.Lazy {
 		return failure.Usage{Command: "daemon", Cause: s.sourceOf("lazy") + " needs a mount: reads cannot be detected in the plain folder", Remedy: "add -mount auto"}

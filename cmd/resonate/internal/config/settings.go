@@ -127,7 +127,7 @@ func (s *Settings) Check(operands []string) error {
 		return failure.Usage{Command: "daemon", Cause: "unexpected operand " + display.Name(operands[0])}
 	}
 	if s.Dir == "" {
-		remedy := "name it with -dir: resonate -dir DIR"
+		remedy := "specify it with -dir: resonate -dir DIR"
 		if s.File.Path != "" {
 			remedy = `add a line such as dir = "~/shared"`
 		}

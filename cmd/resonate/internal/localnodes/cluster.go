@@ -69,7 +69,7 @@ func (d *group) plan(ctx context.Context, count int, first config.HTTPAddress) e
 		return fmt.Errorf("read the cluster's directory: %w", err)
 	}
 	if ours := isDirectory(filepath.Join(d.root, "1")) && isDirectory(filepath.Join(d.root, "state")); !ours && len(names) > 0 {
-		return failure.New("use "+display.Name(d.root), errors.New("it was not created by resonate cluster run"), "name another directory with -dir")
+		return failure.New("use "+display.Name(d.root), errors.New("it was not created by resonate cluster run"), "choose another directory with -dir")
 	}
 	for i := 1; i <= count || isDirectory(filepath.Join(d.root, strconv.Itoa(i))); i++ {
 		name := strconv.Itoa(i)

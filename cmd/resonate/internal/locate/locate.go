@@ -44,7 +44,7 @@ func Folder(dir string) (string, error) {
 	}
 	return "", OutsideError{failure.Usage{
 		Cause:  fmt.Sprintf("%s is not inside a synced folder", display.Name(here)),
-		Remedy: "name one with -dir, or see all with: resonate status -all",
+		Remedy: "specify one with -dir, or list all with: resonate status -all",
 	}}
 }
 
@@ -76,19 +76,19 @@ func CheckDirectory(dir string) error {
 	f, err := os.Open(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return failure.New(what, ErrMissing, "create it first (mkdir "+display.ShellWord(dir)+"), or name another with -dir")
+		return failure.New(what, ErrMissing, "create it first (mkdir "+display.ShellWord(dir)+"), or choose another with -dir")
 	case errors.Is(err, fs.ErrPermission):
 		return failure.New(what, errors.New("permission denied"), "give yourself access (chmod u+rwx "+display.ShellWord(dir)+"), or run as its owner")
 	case err != nil:
-		return failure.New(what, err, "name another folder with -dir")
+		return failure.New(what, err, "choose another folder with -dir")
 	}
 	defer f.Close()
 	st, err := f.Stat()
 	if err != nil {
-		return failure.New(what, err, "name another folder with -dir")
+		return failure.New(what, err, "choose another folder with -dir")
 	}
 	if !st.IsDir() {
-		return failure.New(what, errors.New("it is not a directory"), "name a directory with -dir")
+		return failure.New(what, errors.New("it is not a directory"), "specify a directory with -dir")
 	}
 	return nil
 }
