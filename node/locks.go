@@ -69,9 +69,3 @@ func (n *Node) Locks() *locker.Locker { return n.locks }
 
 // Files returns what this node offers of the folder's files to scripts.
 func (n *Node) Files() *locker.Files { return n.locks.Files() }
-
-// hasBattery tells whether this machine is one that goes away.
-func hasBattery() bool {
-	found, _ := filepath.Glob("/sys/class/power_supply/BAT*")
-	return len(found) > 0
-}
