@@ -27,9 +27,10 @@ type Holder struct {
 	length time.Duration
 	newID  func() RequestID
 
-	now    time.Duration
-	ticked time.Duration
-	until  time.Duration // end of the session's lease; 0 if there is none
+	now     time.Duration
+	ticked  time.Duration
+	until   time.Duration // end of the session's lease; 0 if there is none
+	resumed time.Duration // see Resumed
 
 	session Session // epoch 0 if there is none
 	opening uint64  // number of the pending Open request, or 0

@@ -330,6 +330,25 @@ func TestAMachineThatSleptTrustsNothing(t *testing.T) {
 	}
 }
 
+// Where the clock stops during suspend, neither the lease nor an answer from before it counts.
+func TestResumeDropsTheLease(t *testing.T) {
+	s := newStraight(t)
+	s.now += MaxLength / 4
+	s.Probe()
+	before := sent[*KeepAlive](s)
+	s.now += time.Millisecond
+	s.Resumed(s.now)
+	s.Receive(s.now, &Alive{Number: before.Number, Session: before.Session})
+	if s.Sure(s.now) {
+		t.Error("the lease is valid after a suspend")
+	}
+	after := sent[*KeepAlive](s)
+	s.Receive(s.now, &Alive{Number: after.Number, Session: after.Session})
+	if !s.Sure(s.now) {
+		t.Error("the lease is not valid after the leader has answered")
+	}
+}
+
 func TestATTLEndsALockAndARenewalDoesNot(t *testing.T) {
 	q := newQuiet(t)
 	id := q.lock(1, &Acquire{Scopes: []Scope{named("n")}, TTL: 2 * time.Second})

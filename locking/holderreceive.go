@@ -191,7 +191,7 @@ func (h *Holder) handleAlive(m *Alive) {
 	}
 	// A KeepAlive sent before a gap says nothing about the time since. Nor does one whose lease has already run out.
 	until := at + lease(h.length)
-	if until <= h.until || h.now >= until {
+	if until <= h.until || h.now >= until || at < h.resumed {
 		return
 	}
 	was := h.Sure(h.now)

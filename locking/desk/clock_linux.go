@@ -1,3 +1,5 @@
+//go:build !portable
+
 package desk
 
 import (
@@ -6,6 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 )
+
+// clockMayStop is true if bootTime may stop during suspend.
+const clockMayStop = false
 
 // bootTime returns the time since boot, including suspend (CLOCK_BOOTTIME, clock_gettime(2)). Go's monotonic clock
 // stops during suspend, so with it a node would rely on a lease that has long expired for the others.

@@ -119,7 +119,7 @@ func TestDeadHolderBehindAnOpenLine(t *testing.T) {
 
 // TestProcessEnded asks the kernel for processes.
 func TestProcessEnded(t *testing.T) {
-	if runtime.GOOS != "linux" {
+	if runtime.GOOS != "linux" || clockMayStop { // the second is true with the tag portable
 		t.Skip("it is known on Linux alone")
 	}
 	own := strings.Fields(ownProcess())

@@ -82,6 +82,7 @@ type Desk struct {
 	mu           sync.Mutex // guards all below; never call quorum under it, because quorum calls machine
 	table        *locking.Table
 	holder       *locking.Holder
+	lead         time.Duration   // wallLead at the last noticeSuspend
 	keeper       *locking.Keeper // nil unless this node is the leader
 	term         uint64          // the term in which it leads
 	shared       bool            // the table is marked as shared, so other nodes may get grants
@@ -241,6 +242,7 @@ const maxIdle = time.Minute
 func (d *Desk) turn() time.Duration {
 	now := d.now()
 	d.mu.Lock()
+	d.noticeSuspend(now)
 	look := min(d.expireDead(now), d.expireOwners(now))
 	heard, listen := d.hear(now) // before grants are delivered, so that a lock's event precedes changes made under it
 	extract := d.sendExtracts(now)

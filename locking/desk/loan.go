@@ -15,6 +15,7 @@ func (d *Desk) Lend(scopes []locking.Scope) *locking.Loan {
 		return nil
 	}
 	defer d.wake() // so that the loop schedules the loan's expiry
+	d.noticeSuspend(now)
 	return d.holder.Lend(now, scopes)
 }
 
@@ -36,8 +37,8 @@ func (d *Desk) EndLoan(l *locking.Loan) {
 // Borrow must be called before asking a nearby node for a loan. The returned function reports whether the loan is still
 // valid.
 func (d *Desk) Borrow() (valid func() bool) {
-	until := d.now() + locking.LoanLength
-	return func() bool { return d.now() < until }
+	until, lead := d.now()+locking.LoanLength, wallLead()
+	return func() bool { return d.now() < until && wallLead()-lead < minSuspend }
 }
 
 // outwaitLoans waits until the loans of this node's previous run have expired, because its new session releases what

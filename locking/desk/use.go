@@ -20,6 +20,7 @@ func (d *Desk) Use(s locking.Scope) (locking.Token, bool) {
 	if d.closed {
 		return locking.Token{}, false
 	}
+	d.noticeSuspend(now)
 	return d.holder.Use(now, s)
 }
 
@@ -47,6 +48,7 @@ func (d *Desk) Check(s locking.Scope, token locking.Token) bool {
 	now := d.useTime()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.noticeSuspend(now)
 	return d.holder.Check(now, s, token)
 }
 
@@ -56,6 +58,7 @@ func (d *Desk) Sure() bool {
 	now := d.now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.noticeSuspend(now)
 	return d.holder.Sure(now) && !slices.ContainsFunc(d.apart(), d.yieldsTo)
 }
 
@@ -78,6 +81,7 @@ func (d *Desk) Ask(scopes []locking.Scope, wait time.Duration, told func(Asked))
 	if d.closed {
 		return locking.RequestID{}, ErrEnded
 	}
+	d.noticeSuspend(now)
 	id, err := d.holder.Ask(now, scopes, wait)
 	if err != nil {
 		return id, err
@@ -238,6 +242,7 @@ func (d *Desk) begin(c *locking.Acquire, named bool) (locking.RequestID, *waiter
 	if d.closed {
 		return c.Request, nil, ErrEnded
 	}
+	d.noticeSuspend(now)
 	id, err := d.holder.Lock(now, c)
 	if err != nil {
 		return id, nil, err
