@@ -402,12 +402,6 @@ func TestSocketMode(t *testing.T) {
 
 func TestLongPath(t *testing.T) {
 	long := filepath.Join(filepath.Dir(socketName(t)), strings.Repeat("d", 90), strings.Repeat("e", 90), "s")
-	if runtime.GOOS != "linux" {
-		if _, err := Listen(long); !errors.Is(err, errTooLong) {
-			t.Errorf("got %v, want errTooLong", err)
-		}
-		return
-	}
 	c := start(t, long, &fake{status: Status{Node: "far"}})
 	if got, err := c.Status(t.Context()); err != nil || got.Node != "far" {
 		t.Errorf("Status over a path of %d bytes: got %q, %v, want far", len(long), got.Node, err)
