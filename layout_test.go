@@ -114,7 +114,7 @@ var imports = map[string][]string{
 	"replica/internal/crash":   {"beneath", "control", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/fence":   {"durable", "merkle"},
 	"replica/internal/fixture": {"folder", "merkle", "replica/internal/catalog", "replica/internal/loop"},
-	"replica/internal/flush":   nil,
+	"replica/internal/flush":   {"beneath"},
 	"replica/internal/fresh":   {"bases", "merkle"},
 	"replica/internal/history": {
 		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "replica/internal/catalog",
@@ -179,17 +179,19 @@ var imports = map[string][]string{
 	"selftest":          {"control"},
 	"service":           {"durable"},
 	"textmerge":         nil,
-	"watcher":           nil,
+	"watcher":           {"watcher/internal/kqueue"},
 	"wire":              nil,
 
-	"fusefs/internal/shown": {"durable"},
+	"fusefs/internal/shown":           {"durable"},
+	"watcher/internal/kqueue":         {"watcher/internal/kqueue/standin"},
+	"watcher/internal/kqueue/standin": nil, // for tests alone
 }
 
 // libraries says which of our packages may import which library of somebody else, or what lies below it.
 var libraries = map[string][]string{
 	"github.com/BurntSushi/toml":                    {cli + "config"},
 	"github.com/VictoriaMetrics/metrics":            {"control"},
-	"github.com/fsnotify/fsnotify":                  {"watcher"},
+	"github.com/fsnotify/fsnotify":                  {"watcher", "watcher/internal/kqueue"},
 	"github.com/godbus/dbus/v5":                     {"desktop"},
 	"github.com/hanwen/go-fuse/v2":                  {"fusefs", "fusefs/foldtest"},
 	"github.com/hashicorp/go-hclog":                 {"locking/quorum"},
@@ -205,7 +207,7 @@ var libraries = map[string][]string{
 	"golang.org/x/crypto/ssh":                       {"internal/relay", "syncproto/sshconn"},
 	"golang.org/x/net":                              {"discover"},
 	"golang.org/x/sync/errgroup":                    {cli + "localnodes", cli + "server", "node"},
-	"golang.org/x/sys/unix":                         {"beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/relay", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher"},
+	"golang.org/x/sys/unix":                         {"beneath", "bench/compare", "bench/far", "bench/mount", "control", "folder", "fusefs", "fusefs/foldtest", "internal/relay", "locking/desk", "locking/quorum", "service", "syncproto/sshconn", "watcher", "watcher/internal/kqueue", "watcher/internal/kqueue/standin"},
 	"golang.org/x/term":                             {cli + "server", cli + "terminal"},
 	"golang.org/x/text":                             {"fusefs/foldtest"},
 	"golang.org/x/time/rate":                        {"internal/relay", "syncproto/sshconn"},

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -219,7 +218,7 @@ func (r *Replica) traffic(s *control.Status) {
 func (r *Replica) watchStatus() control.Watch {
 	w := r.watcher.Status()
 	out := control.Watch{
-		Mode: events(), Directories: w.Watched, Uncovered: w.Uncovered, Overflows: w.Overflows, Cause: w.Cause, Remedy: w.Remedy,
+		Mode: watcher.Mechanism, Directories: w.Watched, Uncovered: w.Uncovered, Overflows: w.Overflows, Cause: w.Cause, Remedy: w.Remedy,
 	}
 	if w.Cause != "" && w.Remedy == "" {
 		out.Remedy = "no action is needed: it is polled every few seconds"
@@ -231,14 +230,6 @@ func (r *Replica) watchStatus() control.Watch {
 		out.Mode = "polling"
 	}
 	return out
-}
-
-// events names the kernel's mechanism for change events.
-func events() string {
-	if runtime.GOOS == "linux" {
-		return "inotify"
-	}
-	return "kqueue"
 }
 
 // progress describes long work, or returns nil if there is none.

@@ -66,12 +66,15 @@ func (r *Replica) observe(b watcher.Batch) {
 	lost, survey := r.lostDirs(), r.root.Survey()
 	defer survey.Close()
 	for _, path := range b.Paths { // what is gone first: it may be what is found elsewhere
-		if lost.looked(path) {
+		if path == "." {
+			r.foundGoneIn("")
+		}
+		if path == "." || lost.looked(path) {
 			continue
 		}
 		info, err := survey.Lstat(path)
 		r.mayBeFleeting(path, info, folder.Absent(err))
-		if err != nil || path == "." || folder.IsOurs(path) {
+		if err != nil || folder.IsOurs(path) {
 			r.look(path, false)
 		} else {
 			there = append(there, standing{path, info})

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 
@@ -46,7 +47,7 @@ func (r *Replica) missing(path string, scan bool) {
 // foundGoneIn looks for what was known in a directory and is gone. What is new in it is reported by itself.
 func (r *Replica) foundGoneIn(dir string) {
 	there := make(map[string]bool) // at the moment; to look at each name would cost three system calls
-	if entries, err := r.root.ReadDir(dir); err == nil {
+	if entries, err := r.root.ReadDir(cmp.Or(dir, ".")); err == nil {
 		for _, e := range entries {
 			there[e.Name] = true
 		}

@@ -49,6 +49,9 @@ func (w *Watcher) handle(ev fsnotify.Event) error {
 		if away {
 			return w.checkRoot()
 		}
+		if ev.Has(fsnotify.Write) { // as for any other directory: see changed
+			w.pending.add(".", Names)
+		}
 		return nil
 	}
 	rel, ok := strings.CutPrefix(ev.Name, w.prefix)
@@ -96,6 +99,8 @@ func (w *Watcher) changed(rel string, op fsnotify.Op, away bool) {
 		w.report(rel)
 	case op == fsnotify.Chmod && fi.IsDir() && w.dirs.is(rel, identify(fi)):
 		w.pending.add(rel, Attributes) // changes inside it raise their own events
+	case op == fsnotify.Write && fi.IsDir() && w.dirs.is(rel, identify(fi)):
+		w.pending.add(rel, Names) // from kqueue: a name that the reader has seen there may be gone without an event
 	case fi.IsDir():
 		w.pushMoved(rel, identify(fi))
 	case !op.Has(fsnotify.Write) && !op.Has(fsnotify.Chmod) && w.own(rel, fi):

@@ -18,7 +18,7 @@ type feed struct {
 
 // An instance is an fsnotify watcher, plus the close events that fsnotify omits.
 type instance struct {
-	library *fsnotify.Watcher
+	library *library
 	Events  <-chan fsnotify.Event
 	closes  *closes
 }
@@ -29,9 +29,14 @@ func (i instance) Remove(name string) error {
 	return i.library.Remove(name)
 }
 
-func openFeed(overflow chan<- struct{}, log *slog.Logger) (*feed, error) {
+func (w *Watcher) openFeed() (*feed, error) {
 	f := &feed{idle: make(chan struct{}), done: make(chan struct{})}
-	fsw, err := fsnotify.NewBufferedWatcher(eventBuffer)
+	sentinel := ""
+	if w.o.Sentinel != "" {
+		sentinel = w.abs(w.o.Sentinel)
+	}
+	fsw, err := openLibrary(sentinel)
+	w.library.Store(fsw)
 	switch {
 	case limited(err):
 		f.fsw, f.openErr = instance{closes: new(closes)}, errInstances{err}
@@ -41,7 +46,7 @@ func openFeed(overflow chan<- struct{}, log *slog.Logger) (*feed, error) {
 		return nil, err
 	}
 	f.fsw = instance{fsw, fsw.Events, openCloses()}
-	go f.errors(fsw.Errors, overflow, log)
+	go f.errors(fsw.Errors, w.overflow, w.o.Log)
 	return f, nil
 }
 

@@ -60,7 +60,8 @@ func TestFlushWaitsForReader(t *testing.T) {
 	if len(done) != 0 {
 		t.Fatalf("Flush returned %v before the change was received", <-done)
 	}
-	if got, want := (<-r.Batches()).Paths, []string{"f"}; !slices.Equal(got, want) {
+	got := slices.DeleteFunc((<-r.Batches()).Paths, func(p string) bool { return p == "." && Mechanism == "kqueue" })
+	if want := []string{"f"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	go r.read()

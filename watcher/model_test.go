@@ -68,7 +68,7 @@ func (c *replica) take(b Batch) {
 		} else {
 			c.forgetMissing(p)
 		}
-		if err == nil {
+		if err == nil && p != "." {
 			c.seen[p] = describeOne(fi)
 		}
 	}

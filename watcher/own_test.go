@@ -10,6 +10,9 @@ import (
 
 // TestOwn moves files in that the reader calls its own: they are reported when somebody else changes them, and not before.
 func TestOwn(t *testing.T) {
+	if Mechanism == "kqueue" {
+		t.Skip("a file that is moved in may be written before kqueue watches it, so it is always reported")
+	}
 	own := func(path string, _ uint64, fi fs.FileInfo) bool { return fi.Size() == 3 }
 	r := newRig(t, nil, func(w *Watcher) { w.o.Own = own }).start()
 	put := func(name, content string) {

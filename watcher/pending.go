@@ -9,8 +9,8 @@ import (
 
 // A Batch is what may have changed since it was last reported. Paths are relative to the root and slash-separated.
 type Batch struct {
-	// Paths may have been created, changed, removed or renamed. Each is listed once, parents first, and never the root.
-	// The reader must check what is there now:
+	// Paths may have been created, changed, removed or renamed. Each is listed once, parents first. The root (".") is
+	// listed only with kqueue. The reader must check what is there now:
 	//   - nothing: everything at and below the path is gone.
 	//   - a directory: known children that it no longer has are gone too. It may be a different directory than before,
 	//     and the children of the old one are not reported. Everything in a new directory is reported, at every depth.

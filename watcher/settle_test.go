@@ -47,6 +47,10 @@ func TestBusyFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer f.Close()
+			if Mechanism == "kqueue" { // it misses a name that is gone before the next listing
+				r.write("later", "x")
+				r.wait("later reported", func() bool { return r.paths["later"] })
+			}
 			tt.do(t, r, f)
 			r.wait("f reported", func() bool { return r.paths["f"] })
 		})

@@ -19,7 +19,7 @@ type Status struct {
 	Watched   int      // directories
 	Uncovered []string // sorted top-most directories without a watch; they are rescanned periodically
 	Overflows uint64   // how often events were lost, each time followed by a rescan of everything
-	Cause     string   // why Uncovered is not empty
+	Cause     string   // why Uncovered is not empty, or why other changes are found only by polling
 	Remedy    string   // a shell command that fixes the cause; may be empty
 }
 
@@ -49,6 +49,10 @@ func (w *Watcher) Status() Status {
 		s.Ready = true
 	default:
 	}
+	polled := 0
+	if l := w.library.Load(); l != nil {
+		polled = polledFiles(l)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s.Uncovered = slices.Sorted(maps.Keys(w.uncovered))
@@ -67,12 +71,15 @@ func (w *Watcher) Status() Status {
 	if worst == nil {
 		if w.remote != "" {
 			s.Cause = fmt.Sprintf("on %s, changes by other machines raise no events", w.remote)
+		} else if polled > 0 {
+			s.Cause = fmt.Sprintf("limit on open files reached: %d files are checked for writes every %v", polled, w.t.poll)
+			s.Remedy = raiseFileLimit(polled)
 		}
 		return s
 	}
 	s.Cause = cause(worst)
 	if limited(worst) {
-		s.Remedy = remedy(worst, missing)
+		s.Remedy = remedy(worst, missing+polled)
 	} else if errors.Is(worst, os.ErrPermission) {
 		s.Remedy = "chmod u+rx " + quote(w.abs(worstPath))
 	}
@@ -138,7 +145,7 @@ func (w *Watcher) poll() error {
 
 // reopen tries again to create an fsnotify instance.
 func (w *Watcher) reopen() {
-	if feed, err := openFeed(w.overflow, w.o.Log); err == nil {
+	if feed, err := w.openFeed(); err == nil {
 		w.feed = feed
 	}
 }
@@ -210,7 +217,7 @@ func remedy(err error, missing int) string {
 		return "sysctl fs.inotify.max_user_instances=" + strconv.Itoa(2*n)
 	}
 	if !errors.Is(err, syscall.ENOSPC) {
-		return "ulimit -n " + strconv.Itoa(roomFor(fileLimit(), missing))
+		return raiseFileLimit(missing)
 	}
 	return "sysctl fs.inotify.max_user_watches=" + strconv.Itoa(roomFor(readLimit(watchesLimit), missing))
 }
@@ -221,14 +228,6 @@ func roomFor(limit, missing int) int {
 	n := limit + missing
 	n += n / 4
 	return (n + unit - 1) / unit * unit
-}
-
-func fileLimit() int {
-	var r syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
-		return 0
-	}
-	return int(min(uint64(r.Cur), 1<<30))
 }
 
 func readLimit(file string) int {

@@ -284,7 +284,7 @@ func (w *Watcher) overflowed() error {
 	case <-w.overflow: // of the old instance
 	default:
 	}
-	feed, err := openFeed(w.overflow, w.o.Log)
+	feed, err := w.openFeed()
 	if err != nil {
 		return err
 	}

@@ -78,9 +78,6 @@ var defaults = timing{
 // drainMax is how many events are handled before a waiting reader gets its turn: about half a millisecond of work.
 const drainMax = 64
 
-// eventBuffer is the number of events taken from the kernel ahead of their handling.
-const eventBuffer = 1024
-
 // A Watcher reports changes below one root. Its methods may be called from any goroutine.
 type Watcher struct {
 	o      Options
@@ -99,6 +96,7 @@ type Watcher struct {
 	watched   atomic.Int64
 	gathers   atomic.Int64 // until when, in Unix nanoseconds; see Gather
 	overflows atomic.Uint64
+	library   atomic.Pointer[library] // that of the latest feed, for Status
 
 	mu        sync.Mutex
 	recheck   map[string]struct{} // the directories passed to Recheck
@@ -179,7 +177,7 @@ func New(o Options) (*Watcher, error) {
 		closedOut: make(map[string]bool),
 	}
 	w.add = w.watch
-	if w.feed, err = openFeed(w.overflow, o.Log); err != nil {
+	if w.feed, err = w.openFeed(); err != nil {
 		return nil, fmt.Errorf("watch %s: %w", o.Root, err)
 	}
 	if o.Sentinel != "" {

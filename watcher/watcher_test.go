@@ -109,6 +109,9 @@ func (r *rig) read() {
 func (r *rig) take(b Batch) {
 	r.mu.Lock()
 	for _, p := range b.Paths {
+		if fi, err := os.Lstat(r.abs(p)); Mechanism == "kqueue" && err == nil && fi.IsDir() && b.Change(p) == Names {
+			continue // only its entries have changed
+		}
 		r.paths[p] = true
 	}
 	for _, p := range b.Rescan {
@@ -312,10 +315,17 @@ func TestReports(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newRig(t, func(root string) { do(t, root, tt.before) }, nil).start()
+			before := scan(t, r.root)
 			do(t, r.root, tt.script)
 			got := slices.DeleteFunc(r.reported(), func(p string) bool { return passing(r.root, p, tt.want) })
-			if !slices.Equal(got, tt.want) {
-				t.Errorf("reported %q, want %q", got, tt.want)
+			want, after := slices.Clone(tt.want), scan(t, r.root)
+			if Mechanism == "kqueue" { // it may omit a name that was there only in between, or is gone with its directory
+				want = slices.DeleteFunc(want, func(p string) bool {
+					return !slices.Contains(got, p) && after[p] == nil && (before[p] == nil || after[path.Dir(p)] == nil)
+				})
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("reported %q, want %q", got, want)
 			}
 			everyDirectoryIsWatched(t, r)
 		})

@@ -1,0 +1,30 @@
+//go:build !linux || portable
+
+package watcher
+
+import (
+	"fmt"
+
+	"resonate/watcher/internal/kqueue"
+)
+
+// Mechanism names the kernel's interface for change events.
+const Mechanism = "kqueue"
+
+// A library watches single directories.
+type library = kqueue.Watcher
+
+// openLibrary leaves half of the process's descriptors to the rest of the program.
+func openLibrary(sentinel string) (*library, error) {
+	return kqueue.New(kqueue.Options{Budget: kqueue.FileLimit() / 2, Interval: defaults.poll, Barrier: sentinel})
+}
+
+// polledFiles returns the number of files in watched directories whose writes raise no event.
+func polledFiles(l *library) int { return l.Polled() }
+
+// raiseFileLimit returns the command that makes room for more watches. A Go program raises its own soft limit, so the
+// kernel's limits are those that count.
+func raiseFileLimit(missing int) string {
+	n := roomFor(kqueue.FileLimit(), 2*missing)
+	return fmt.Sprintf("sysctl kern.maxfiles=%d kern.maxfilesperproc=%d", 2*n, n)
+}
