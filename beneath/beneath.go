@@ -91,7 +91,10 @@ type Root struct {
 	fault func(Label) error
 	pins  pins
 
-	spelled *spellings // nil unless ExactNames was called
+	unsynced unsynced
+
+	spelled         *spellings // nil unless ExactNames was called
+	renameSetsCTime bool       // as FoldsNames has found
 
 	noLeases bool // a refused lease means nothing on this file system
 

@@ -22,3 +22,13 @@ func futimens(fd int, ns int64) error {
 	}
 	return unix.Futimes(fd, []unix.Timeval{unix.NsecToTimeval(st.Atim.Nano()), unix.NsecToTimeval(ns)})
 }
+
+// fullSync puts an open file on stable storage. On macOS, fsync(2) leaves the data in the drive's cache. F_FULLFSYNC
+// flushes all of that cache, but not every file system has it.
+func fullSync(fd int) error {
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_FULLFSYNC, 0)
+	if unsupported(err) || err == unix.ENOTTY {
+		return unix.Fsync(fd)
+	}
+	return err
+}

@@ -22,3 +22,6 @@ func futimens(fd int, ns int64) error {
 	}
 	return nil
 }
+
+// fullSync puts an open file on stable storage.
+func fullSync(fd int) error { return unix.Fsync(fd) }

@@ -1,3 +1,5 @@
+//go:build !portable
+
 package beneath
 
 import (
@@ -7,16 +9,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-const (
-	dirFlags      = unix.O_PATH | unix.O_DIRECTORY
-	utimeOmit     = unix.UTIME_OMIT
-	mountReadOnly = unix.MS_RDONLY // ST_RDONLY of statfs(2) is the same bit
-)
+const dirFlags = unix.O_PATH | unix.O_DIRECTORY
 
 // openTries limits the retries of openat2 after EAGAIN. That means either a lost race with a rename, which is
 // transient, or another process's write lease on the file, which may last.
@@ -164,20 +161,10 @@ func (p place) chmodByProc(perm uint32) error {
 	return retryEINTR(func() error { return unix.Chmod("/proc/self/fd/"+strconv.Itoa(fd), perm) })
 }
 
-// futimens is utimensat(2) without a path, which x/sys does not offer.
-func futimens(fd int, ns int64) error {
-	times := mtimeOnly(ns)
-	_, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(fd), 0, uintptr(unsafe.Pointer(&times)), 0, 0, 0)
-	if errno != 0 {
-		return errno
-	}
-	return nil
-}
-
 // BusyWriting reports whether any process has the regular file at path open for writing. It takes a read lease
 // (F_SETLEASE of fcntl(2)) and releases it at once. An error means that the check was impossible: the file does not
 // exist, the caller does not own it (EACCES), or the file system has no usable leases (see TryLeases). On other systems
-// than Linux it always returns false.
+// than Linux it guesses.
 func (r *Root) BusyWriting(path string) (bool, error) {
 	busy, err := r.busyWriting(path)
 	return busy, pathError("lease", path, err)
@@ -222,8 +209,6 @@ func lease(fd, kind int) error {
 	})
 }
 
-func syncFS(fd int) error { return unix.Syncfs(fd) }
-
 func freeBytes(st *unix.Statfs_t) uint64 { return st.Bavail * blockSize(st) }
 
 // blockSize returns the unit of the block counts in st, which may differ from the file system's block size.
@@ -232,10 +217,6 @@ func blockSize(st *unix.Statfs_t) uint64 {
 		return uint64(st.Frsize)
 	}
 	return uint64(st.Bsize)
-}
-
-func inMemory(st *unix.Statfs_t) bool {
-	return uint32(st.Type) == unix.TMPFS_MAGIC || uint32(st.Type) == unix.RAMFS_MAGIC
 }
 
 // StartWriting starts writeback of a file's dirty pages, without waiting. It is only a hint.

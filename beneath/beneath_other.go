@@ -1,17 +1,15 @@
-//go:build !linux
+//go:build !linux || portable
 
 package beneath
 
 import (
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-const (
-	dirFlags      = unix.O_RDONLY | unix.O_DIRECTORY
-	mountReadOnly = unix.MNT_RDONLY
-)
+const dirFlags = unix.O_RDONLY | unix.O_DIRECTORY
 
 // openBeneath is the opener that walks the path element by element.
 func openBeneath(root int, path string, flags int, perm uint32) (int, error) {
@@ -50,25 +48,28 @@ func (p place) chmod(perm uint32) error {
 	return retryEINTR(func() error { return unix.Fchmodat(p.fd, p.name, perm, unix.AT_SYMLINK_NOFOLLOW) })
 }
 
-// BusyWriting always returns false on this system.
-func (r *Root) BusyWriting(path string) (bool, error) { return false, nil }
+// BusyWriting can only guess on this system: see justEmptied.
+func (r *Root) BusyWriting(path string) (bool, error) {
+	info, err := r.Lstat(path)
+	return err == nil && justEmptied(info), err
+}
 
-// BusyWritingTo always returns false on this system.
-func (r *Root) BusyWritingTo(*Reader) bool { return false }
+// BusyWritingTo is BusyWriting for an open file.
+func (r *Root) BusyWritingTo(f *Reader) bool {
+	info, err := fstat(f.fd)
+	return err == nil && justEmptied(info)
+}
 
-func syncFS(fd int) error {
-	if err := unix.Sync(); err != nil {
-		return err
-	}
-	return unix.Fsync(fd)
+// justEmptied reports whether a file was created or truncated within the last second, and is still empty. A program is
+// probably about to fill it, as an editor does that saves in place.
+func justEmptied(info Info) bool {
+	return info.Kind == File && info.Size == 0 && time.Since(time.Unix(0, info.MTime)).Abs() < time.Second
 }
 
 func freeBytes(st *unix.Statfs_t) uint64 {
 	// FreeBSD reports a negative count once only the superuser's reserve is left.
 	return uint64(max(int64(st.Bavail), 0)) * blockSize(st)
 }
-
-func inMemory(st *unix.Statfs_t) bool { return unix.ByteSliceToString(st.Fstypename[:]) == "tmpfs" }
 
 func blockSize(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }
 

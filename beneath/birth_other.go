@@ -5,8 +5,8 @@ package beneath
 import "golang.org/x/sys/unix"
 
 // Birth returns the creation time of the file at path in nanoseconds since 1970, or 0 if the file system does not
-// report it. It cannot be set, so a copy has a different one, and it survives a remount that changes the device number.
-// Birth follows links.
+// report it. It survives a remount that changes the device number. On these systems, setting an older mtime sets it
+// back, so the file then looks like another one. Birth follows links.
 func Birth(path string) int64 {
 	var st unix.Stat_t
 	if err := retryEINTR(func() error { return unix.Stat(path, &st) }); err != nil || st.Btim.Sec <= 0 {

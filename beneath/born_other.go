@@ -1,11 +1,10 @@
-//go:build !linux
+//go:build !linux || portable
 
 package beneath
 
-import "golang.org/x/sys/unix"
-
+// born reports no time. On FreeBSD and macOS, setting an mtime that is older than the creation time also sets the
+// creation time back, so a new file could pass for an old one that had its inode number.
 func (p place) born() (int64, error) {
-	var st unix.Stat_t
-	err := retryEINTR(func() error { return unix.Fstatat(p.fd, p.name, &st, unix.AT_SYMLINK_NOFOLLOW) })
-	return st.Btim.Nano(), err
+	_, err := p.lstat()
+	return 0, err
 }

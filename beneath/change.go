@@ -176,7 +176,7 @@ func (r *Root) RemoveDir(l Label, path string) error {
 func (r *Root) SyncDir(path string) error {
 	fd, err := r.openDir(path)
 	if err == nil {
-		err = retryEINTR(func() error { return unix.Fsync(fd) })
+		err = retryEINTR(func() error { return fullSync(fd) })
 		unix.Close(fd)
 	}
 	return pathError("sync", path, err)
@@ -216,5 +216,6 @@ func (r *Root) on2(l Label, a, b string, do func(a, b place) error) error {
 	}
 	defer pa.close()
 	defer pb.close()
+	defer r.unsynced.add(a, b)
 	return do(pa, pb)
 }

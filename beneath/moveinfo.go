@@ -34,7 +34,7 @@ func (r *Root) infoAfterRename(p place) Info {
 }
 
 // Born returns the creation time of the inode at path in nanoseconds since 1970, or 0 if the file system does not
-// report it. It cannot be set, so it distinguishes two files that had the same inode number.
+// report it, or if it can be set, as outside Linux. So it distinguishes two files that had the same inode number.
 func (r *Root) Born(path string) (int64, error) {
 	p, err := r.place(path)
 	if err != nil {

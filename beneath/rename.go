@@ -65,7 +65,10 @@ func moveByLink(from, to place) error {
 	case nil:
 	case unix.ENOENT: // the old name was just removed by somebody else; the move is complete
 		return nil
-	default:
+	default: // as in a read-only directory; the new name would make the caller's next attempt fail
+		if now, e := to.lstat(); e == nil && now.Inode == moved.Inode && now.Links > 1 {
+			_ = unix.Unlinkat(to.fd, to.name, 0) // the first error matters more
+		}
 		return err
 	}
 	held, err := hold.lstat()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -35,17 +36,19 @@ func (e *OtherSpelling) Respelled(path string) string { return e.Found + path[le
 
 // spellings caches directory listings.
 type spellings struct {
-	except string        // this directory and everything below it is not checked
-	open   opener        // the opener without the spelling check
-	minAge time.Duration // how long a directory must be unchanged before its listing is cached
-	mu     sync.Mutex
-	dirs   map[string]spelling
+	except   string        // this directory and everything below it is not checked
+	open     opener        // the opener without the spelling check
+	minAge   time.Duration // how long a directory must be unchanged before its listing is cached
+	listings atomic.Int64  // how often a directory was listed; for tests
+	mu       sync.Mutex
+	dirs     map[string]spelling
 }
 
 // A spelling is the cached listing of one directory.
 type spelling struct {
-	names map[string]bool
-	dir   Info // the directory, before it was listed
+	names  map[string]bool
+	dir    Info // the directory, before it was listed
+	atRest bool // any later change of the directory alters its timestamps
 }
 
 const (
@@ -106,7 +109,10 @@ func (r *Root) exact(path string) error {
 	return nil
 }
 
-// listed reports whether a directory lists a name.
+// listed reports whether a directory lists a name. The error is ENOENT if it has the name in no spelling.
+//
+// A directory that is being filled is never at rest, so its cached listing is out of date. But it still holds for a
+// file whose ctime is older than the directory's was then: that file has not been renamed since.
 func (r *Root) listed(dir, name string) (bool, error) {
 	s := r.spelled
 	fd, err := s.open(r.fd, dir, unix.O_RDONLY|unix.O_DIRECTORY, 0)
@@ -121,20 +127,32 @@ func (r *Root) listed(dir, name string) (bool, error) {
 	s.mu.Lock()
 	known, ok := s.dirs[dir]
 	s.mu.Unlock()
-	same := known.dir.Inode == info.Inode && known.dir.Device == info.Device && known.dir.MTime == info.MTime && known.dir.CTime == info.CTime
-	if ok && same {
+	ok = ok && known.dir.Inode == info.Inode && known.dir.Device == info.Device
+	if ok && known.atRest && known.dir.MTime == info.MTime && known.dir.CTime == info.CTime {
 		unix.Close(fd)
 		return known.names[name], nil
 	}
+	file, err := place{fd: fd, name: name}.lstat()
+	if err == unix.ENOENT || err == nil && ok && r.renameSetsCTime && known.names[name] && file.CTime < known.dir.CTime {
+		unix.Close(fd)
+		return err == nil, err
+	}
+	return r.list(fd, dir, info, name)
+}
+
+// list lists and closes an open directory, caches the listing, and reports whether it has a name.
+func (r *Root) list(fd int, dir string, info Info, name string) (bool, error) {
+	s := r.spelled
+	s.listings.Add(1)
 	atRest := time.Since(time.Unix(0, max(info.MTime, info.CTime))) > s.minAge
 	entries, err := readEntries(fd)
 	if err != nil {
 		return false, err
 	}
-	if !atRest { // too recent to cache: the next change might not alter the timestamps
+	if !atRest && !r.renameSetsCTime { // too recent to cache: the next change might not alter the timestamps
 		return slices.ContainsFunc(entries, func(e Entry) bool { return e.Name == name }), nil
 	}
-	now := spelling{names: make(map[string]bool, len(entries)), dir: info}
+	now := spelling{names: make(map[string]bool, len(entries)), dir: info, atRest: atRest}
 	for _, e := range entries {
 		now.names[e.Name] = true
 	}
@@ -197,7 +215,8 @@ func (r *Root) findSpelling(dir, path, name string) error {
 }
 
 // FoldsNames reports whether the file system treats names that differ in case or Unicode normalization as the same, or
-// alters names when it stores them. It creates and removes test files in dir.
+// alters names when it stores them. It creates and removes test files in dir. Call it before using the Root
+// concurrently.
 func (r *Root) FoldsNames(l Label, dir string) (bool, error) {
 	for _, names := range [][]string{
 		{"fold-a.part", "FOLD-A.PART"}, {"fold-\u00e9.part", "fold-e\u0301.part", "fold-\u00c9.part"}, {"fold.part", "fold.part."},
@@ -229,8 +248,35 @@ func (r *Root) FoldsNames(l Label, dir string) (bool, error) {
 			return false, err
 		}
 		if folds || !exact {
+			r.renameSetsCTime = r.probeRename(l, dir)
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// probeTick is the longest tick of a file system's clock that probeRename waits for.
+const probeTick = 20 * time.Millisecond
+
+// probeRename reports whether a change of a file's spelling shows in its ctime, also under the old spelling. POSIX does
+// not require that, and FAT has no ctime. Any failure counts as no.
+func (r *Root) probeRename(l Label, dir string) bool {
+	lower, between, upper := dir+"/fold-a.part", dir+"/fold.part", dir+"/FOLD-A.PART"
+	f, err := r.Create(l, lower, 0o600)
+	if err != nil {
+		return false
+	}
+	_ = f.Close() // nothing was written
+	defer func() { _, _, _ = r.Remove(l, upper), r.Remove(l, between), r.Remove(l, lower) }()
+	before, err := r.Lstat(lower)
+	if err != nil {
+		return false
+	}
+	time.Sleep(probeTick)
+	rename := func(a, b place) error { return unix.Renameat(a.fd, a.name, b.fd, b.name) }
+	if r.on2(l, lower, between, rename) != nil || r.on2(l, between, upper, rename) != nil {
+		return false
+	}
+	after, err := r.Lstat(lower)
+	return err == nil && after.CTime > before.CTime && after.MTime == before.MTime
 }

@@ -145,8 +145,36 @@ func testFresh(t *testing.T, rest time.Duration) {
 			t.Fatalf("round %d: %s is there, want %s", i, from, to)
 		}
 	}
-	if _, remembered := r.spelled.dirs["."]; remembered != (rest == 0) {
+	if remembered := r.spelled.dirs["."].atRest; remembered != (rest == 0) {
 		t.Errorf("a directory that changed a moment ago is remembered: %v", remembered)
+	}
+}
+
+// A directory that is being filled is not listed for each file in it.
+func TestExactNamesWhileADirectoryFills(t *testing.T) {
+	level.E2E(t)
+	dir, r := folding(t, foldtest.Options{})
+	r.spelled.minAge = time.Hour
+	const files = 20
+	for i := range files {
+		_, err := r.Lstat(fmt.Sprint("f", i))
+		wantError(t, "Lstat", err, fs.ErrNotExist)
+		write(t, fmt.Sprint(dir, "/f", i), "")
+	}
+	if n := r.spelled.listings.Load(); n > 0 {
+		t.Errorf("%d listings for names that do not exist, want none", n)
+	}
+	last, err := r.Lstat(fmt.Sprint("f", files-1))
+	for must(t, err); ctime(t, r) <= last.CTime; {
+		must(t, errors.Join(os.Mkdir(dir+"/tick", 0o755), os.Remove(dir+"/tick")))
+	}
+	for i := range files {
+		_, err := r.Lstat(fmt.Sprint("f", i))
+		must(t, err)
+		write(t, fmt.Sprint(dir, "/g", i), "")
+	}
+	if n := r.spelled.listings.Load(); n > 2 {
+		t.Errorf("%d listings for %d files, want at most 2", n, files)
 	}
 }
 
@@ -167,10 +195,12 @@ func TestFoldsNamesNot(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	if folds, err := r.FoldsNames("test", "."); folds || err != nil {
-		t.Skipf("this file system folds names itself: %v", err)
+	must(t, r.Mkdir("test", "own", 0o755))
+	folds, err := r.FoldsNames("test", "own")
+	if must(t, err); folds {
+		t.Skip("this file system folds names itself")
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(dir + "/own"); err != nil || len(left) > 0 {
 		t.Errorf("%v is left, %v", left, err)
 	}
 }

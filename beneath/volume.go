@@ -2,12 +2,14 @@ package beneath
 
 import (
 	"io/fs"
+	"iter"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
 // SyncFS flushes the root's file system to disk with syncfs(2), and waits for that. Only Linux has this call.
-// Elsewhere, sync(2) starts the writing and the root directory is synced; only a file's own Sync waits for its content.
+// Elsewhere, sync(2) starts the writing and may return before it has ended: prefer SyncPaths or SyncTree.
 func (r *Root) SyncFS() error {
 	if r.fd < 0 {
 		return pathError("syncfs", r.name, fs.ErrClosed)
@@ -59,12 +61,16 @@ func (r *Root) Sync(path string) error {
 	if err := r.At("flush"); err != nil {
 		return pathError("sync", path, err)
 	}
+	return r.syncPath(path, fullSync)
+}
+
+func (r *Root) syncPath(path string, sync func(fd int) error) error {
 	fd, err := r.openDir(path)
 	if err == unix.ENOTDIR {
 		fd, err = r.openBlocking(path, unix.O_RDONLY)
 	}
 	if err == nil {
-		if err = retryEINTR(func() error { return unix.Fsync(fd) }); unsupported(err) {
+		if err = retryEINTR(func() error { return sync(fd) }); unsupported(err) {
 			err = nil
 		}
 		unix.Close(fd)
@@ -76,4 +82,27 @@ func (r *Root) Sync(path string) error {
 func (r *Root) InMemory() bool {
 	st, err := r.statfs()
 	return err == nil && inMemory(&st)
+}
+
+// SyncPaths puts on stable storage the files and directories at some paths, the directories above them, and the names
+// that this Root has moved or linked. A path need not exist. On Linux it is SyncFS.
+func (r *Root) SyncPaths(paths iter.Seq[string]) error { return r.syncPaths(paths) }
+
+// SyncTree is SyncPaths for a path and everything below it.
+func (r *Root) SyncTree(path string) error {
+	return r.SyncPaths(func(yield func(string) bool) { r.walkNames(path, yield) })
+}
+
+// walkNames yields a path and those below it, as far as they can be listed. It returns false once yield has.
+func (r *Root) walkNames(path string, yield func(string) bool) bool {
+	if !yield(path) {
+		return false
+	}
+	entries, _ := r.readDir(path) // syncing the directory meets the same error
+	for _, e := range entries {
+		if !r.walkNames(strings.TrimPrefix(path+"/"+e.Name, "./"), yield) {
+			return false
+		}
+	}
+	return true
 }

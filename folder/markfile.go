@@ -162,7 +162,7 @@ func (m *MarkFile) open(root *beneath.Root) error {
 	f, err := root.Reopen("mark.open", MarksPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		if f, err = root.Create("mark.create", MarksPath, 0o600); err == nil {
-			err = root.SyncFS() // make its name durable too
+			err = root.SyncTree(MarksPath) // make its name durable too
 		}
 	}
 	if err == nil {

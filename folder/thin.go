@@ -103,7 +103,8 @@ func (fo *Folder) rebase(ctx context.Context, files []string, x blockIndex, newe
 		err = fo.putDifference(ctx, "history.thin", files, x, held)
 	}
 	if err == nil {
-		err = fo.Root.SyncFS() // make the difference and its base durable before removing the whole version
+		// Make the difference and its base durable before removing the whole version.
+		err = fo.Root.SyncTree(path.Dir(files[0]))
 	}
 	if err != nil || isDifference(files[0]) {
 		return err

@@ -36,6 +36,7 @@ func acl(perm uint16) string {
 // withXattrs skips a test where the file system for tests has no user attributes or no ACLs.
 func withXattrs(t testing.TB) {
 	t.Helper()
+	needsLinux(t, "extended attributes")
 	dir := t.TempDir()
 	for name, value := range map[string]string{"user.probe": "1", beneath.XattrDefaultACL: acl(7)} {
 		if err := unix.Setxattr(dir, name, []byte(value), 0); err != nil {

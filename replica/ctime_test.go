@@ -186,6 +186,7 @@ func TestOnlyTouched(t *testing.T) {
 // TestOwnWritesAreNotRead has files of a peer come in in each way: what is known of them is what was left on disk, so
 // that nothing is read for it.
 func TestOwnWritesAreNotRead(t *testing.T) {
+	needsLinux(t, "events that tell a rename into the folder from a write")
 	a, b := startNode(t, "a", tree{"one": "1", "dir/two": "2", "dir/sub/three": "3", "link": "-> one"}), startNode(t, "b", nil)
 	connect(a, b)
 	arrived := func() {

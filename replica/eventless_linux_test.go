@@ -30,6 +30,7 @@ func mapByte(t *testing.T, path string) (mapped []byte, done func()) {
 // TestMappedWritesAreSentOnClose writes to a file through a memory map alone. The second write is to a page that the
 // kernel has as written to already: it leaves no trace in the file's times.
 func TestMappedWritesAreSentOnClose(t *testing.T) {
+	needsLinux(t, "events for closed files")
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d/f": "0"}), startNode(t, "b", nil)
 	connect(a, b)
@@ -53,6 +54,7 @@ func TestMappedWritesAreSentOnClose(t *testing.T) {
 // TestMappedWritesAreReadAtOnce has what was written through a memory map read like other changes, not after all that
 // a scan has found. On a node that only receives, it is held, for the test to look at.
 func TestMappedWritesAreReadAtOnce(t *testing.T) {
+	needsLinux(t, "leases")
 	t.Parallel()
 	a := startReceiver(t, "a", tree{"f": "0"})
 	until(t, "f is held", func() bool { return a.holdsFile("f", "0") })

@@ -27,6 +27,7 @@ import (
 	"resonate/internal/settle"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/watcher"
 )
 
 func TestMain(m *testing.M) {
@@ -42,6 +43,14 @@ func skip(t testing.TB, format string, args ...any) {
 		t.Fatalf(format, args...)
 	}
 	t.Skipf(format, args...)
+}
+
+// needsLinux skips a test of something that the code for other systems lacks.
+func needsLinux(t testing.TB, what string) {
+	t.Helper()
+	if watcher.Mechanism != "inotify" {
+		t.Skipf("only the code for Linux has %s", what)
+	}
 }
 
 // patience is how long a test waits for what must come.

@@ -36,6 +36,7 @@ func newPatchPair(t *testing.T) *patchPair {
 }
 
 func startPatchPair(t *testing.T) *patchPair {
+	needsLinux(t, "leases")
 	p := &patchPair{t: t, a: startNode(t, "a", nil), b: startNode(t, "b", nil)}
 	from, err := os.CreateTemp(t.TempDir(), "")
 	p.must(err)

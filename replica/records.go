@@ -211,13 +211,13 @@ func (h catalogHost) Committed(err error, group []index.Change) { h.r.synced(err
 
 // BeforeIndex writes the audit, and syncs the folder's file system. If the audit fails, it goes on: other code retries
 // and reports that.
-func (h catalogHost) BeforeIndex(meta *index.Meta, changed bool) error {
+func (h catalogHost) BeforeIndex(meta *index.Meta, group []index.Change) error {
 	r := h.r
 	if err := r.journal.Write(); err != nil {
 		r.log.Debug("cannot write the audit log before the index", "cause", err)
 	}
-	r.backups.advance(meta, changed)
-	return r.syncFolder()
+	r.backups.advance(meta, len(group) > 0)
+	return r.syncFolder(group)
 }
 
 func (h catalogHost) Failed(err error) {

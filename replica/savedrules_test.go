@@ -57,6 +57,7 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 // TestRulesWhileTheyAreSaved saves a rule file in place, as many editors do: it is empty for a moment, in which all
 // that it leaves out would be sent.
 func TestRulesWhileTheyAreSaved(t *testing.T) {
+	needsLinux(t, "leases")
 	t.Parallel()
 	a := startNode(t, "a", tree{rule: "x\n", "x": "x", "f": "f"})
 	settled(t, a)

@@ -55,6 +55,7 @@ func (t texts) List(path string, _ merkle.Hash) (merkle.BlockList, error) {
 
 // TestOwnFiles is the rule by which the watcher passes over what was put in place.
 func TestOwnFiles(t *testing.T) {
+	needsLinux(t, "events that tell a rename into the folder from a write")
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	l := newLiar(n, 0x11)

@@ -76,6 +76,7 @@ func bytesRead(t *testing.T) (n int) {
 // TestMountedWriteIsReadAlone changes bytes of a long file through the mount, and counts what is read until that is
 // published. It runs by itself: others read, too.
 func TestMountedWriteIsReadAlone(t *testing.T) {
+	needsLinux(t, "leases")
 	const size = 16 << 20
 	a := startNode(t, "a", nil)
 	data := []byte(noise(1, size))

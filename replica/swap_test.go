@@ -124,6 +124,7 @@ func TestUserWritesInAReadOnlyDirectory(t *testing.T) {
 
 // TestWriterDelaysTheSwap has a program keep the file open for writing while a peer's version waits.
 func TestWriterDelaysTheSwap(t *testing.T) {
+	needsLinux(t, "leases")
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	connect(a, b)
@@ -161,6 +162,7 @@ func TestWriterDelaysTheSwap(t *testing.T) {
 
 // TestWriterThatEndsLetsTheSwapGo closes the file instead.
 func TestWriterThatEndsLetsTheSwapGo(t *testing.T) {
+	needsLinux(t, "leases")
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	connect(a, b)

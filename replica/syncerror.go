@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/check"
 	"resonate/transfer"
 )
@@ -33,11 +34,11 @@ type syncError struct {
 func (e *syncError) Error() string { return fmt.Sprintf("sync %s: %v", e.dir, e.cause) }
 func (e *syncError) Unwrap() error { return e.cause }
 
-// syncFolder puts all that was written to the folder on the disk.
-func (r *Replica) syncFolder() error {
+// syncFolder puts on the disk all that a group records.
+func (r *Replica) syncFolder(group []index.Change) error {
 	err := r.root.At("commit.sync")
 	if err == nil {
-		err = r.root.SyncFS()
+		err = r.root.SyncPaths(catalog.Paths(group))
 	}
 	if err != nil {
 		return &syncError{r.root.Name(), err}
@@ -56,16 +57,10 @@ func (r *Replica) synced(err error, changes []index.Change) {
 		d.unsynced = true
 	}
 	if d.unsynced { // the first group after the failure, too: its files may have been written before
-		for _, c := range changes {
-			paths := []string{c.Path}
-			if c.Bundle != nil {
-				paths = append(paths, c.Bundle.Files.Paths(c.Path)...)
-			}
-			for _, path := range paths {
-				if r.catalog.CurrentDisk(path).Kind == merkle.File && !r.at(path).is(inDoubt) {
-					r.paths.mark(path, inDoubt) // the index has it as suspect, so that a kill changes nothing
-					r.touch(path)
-				}
+		for path := range catalog.Paths(changes) {
+			if r.catalog.CurrentDisk(path).Kind == merkle.File && !r.at(path).is(inDoubt) {
+				r.paths.mark(path, inDoubt) // the index has it as suspect, so that a kill changes nothing
+				r.touch(path)
 			}
 		}
 		_ = r.catalog.WriteAhead()

@@ -10,6 +10,7 @@ import (
 
 // TestWhatIsAlwaysWrittenHoldsUpNothing has a long file written to all the time, and then left alone.
 func TestWhatIsAlwaysWrittenHoldsUpNothing(t *testing.T) {
+	needsLinux(t, "leases")
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"g": "g"}), startNode(t, "b", nil)
 	connect(a, b)

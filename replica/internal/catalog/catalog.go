@@ -31,8 +31,8 @@ type Host interface {
 	// OldestIntent returns the oldest generation of the log of intents that is still needed.
 	OldestIntent() uint64
 	// BeforeIndex puts on the disk all that must be there before the index is written. It runs in the worker that
-	// commits, and may change meta. changed is false for a group without paths.
-	BeforeIndex(meta *index.Meta, changed bool) error
+	// commits, and may change meta.
+	BeforeIndex(meta *index.Meta, group []index.Change) error
 	// Committed reports the result of a group's commit.
 	Committed(err error, group []index.Change)
 	// Failed reports that commits fail, or with nil that they work again.

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"iter"
 	"time"
 
 	"resonate/index"
@@ -136,7 +137,7 @@ func (cat *Catalog) rotate() (done func() error, err error) {
 
 // writeGroup makes a group durable: first what the host has to write, then the index. Then it cuts the log.
 func (cat *Catalog) writeGroup(changes []index.Change, meta *index.Meta, done func() error) error {
-	if err := cat.o.Host.BeforeIndex(meta, len(changes) > 0); err != nil {
+	if err := cat.o.Host.BeforeIndex(meta, changes); err != nil {
 		return err
 	}
 	if err := cat.o.Root.At("commit.index"); err != nil {
@@ -215,3 +216,20 @@ const maxListInMemory = 1
 
 // largeGroup is the number of changes from which a group counts as large.
 const largeGroup = 256
+
+// Paths returns the paths of a group, including the files of its bundles.
+func Paths(group []index.Change) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, c := range group {
+			paths := []string{c.Path}
+			if c.Bundle != nil {
+				paths = append(paths, c.Bundle.Files.Paths(c.Path)...)
+			}
+			for _, path := range paths {
+				if !yield(path) {
+					return
+				}
+			}
+		}
+	}
+}

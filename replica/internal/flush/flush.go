@@ -9,8 +9,9 @@ import (
 	"errors"
 	"io/fs"
 	"math"
-	"runtime"
 	"sync"
+
+	"resonate/beneath"
 )
 
 const (
@@ -149,8 +150,7 @@ func (f *Flusher) flush(group []Request) (errs []error, whole error) {
 	var logErr error
 	log.Go(func() { logErr = f.o.Log.Sync() })
 	errs = make([]error, len(group))
-	// Only Linux has a call that waits for a whole file system.
-	if countPaths(group) > fewFiles && runtime.GOOS == "linux" || !f.syncEach(group, errs) {
+	if countPaths(group) > fewFiles && beneath.SyncFSWaits || !f.syncEach(group, errs) {
 		whole = f.o.Disk.SyncFS()
 	}
 	log.Wait()

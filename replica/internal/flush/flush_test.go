@@ -4,11 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"resonate/beneath"
 )
 
 // A rig is a Flusher whose disk and log count their calls.
@@ -61,7 +62,7 @@ func (r *rig) turn() {
 }
 
 func TestSmallEditPassesALargeGroup(t *testing.T) {
-	if runtime.GOOS != "linux" {
+	if !beneath.SyncFSWaits {
 		t.Skip("only Linux has syncfs")
 	}
 	synctest.Test(t, func(t *testing.T) {

@@ -193,7 +193,7 @@ func (un *Undoer) markOver(u *command) error {
 	if err := un.root.Move("undo.over", path.Join(u.dir, beforeList), path.Join(u.dir, beforeOver)); err != nil {
 		return err
 	}
-	if err := un.root.SyncFS(); err != nil { // other code reports a failing disk
+	if err := un.root.SyncTree(path.Join(u.dir, beforeOver)); err != nil { // other code reports a failing disk
 		un.log.Warn("the outcome of a command may not have been saved to disk", "cause", err)
 	}
 	return nil

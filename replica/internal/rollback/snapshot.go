@@ -81,7 +81,7 @@ func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
 	if err := v.write(s); err != nil {
 		return err
 	}
-	return un.root.SyncFS()
+	return un.root.SyncTree(dir)
 }
 
 // checkLinks fails if a file has a hard link outside the scope, through which peers would see the command's writes.
