@@ -59,6 +59,7 @@ type daemon struct {
 	in    string   // the network namespace of its machine; "": that of the test
 	host  string   // its address for others; "": loopback
 
+	maxFiles     int  // its limit of open files; 0: that of the test
 	sharesMounts bool // it has a network of its own, and the mounts of the test
 
 	mu     sync.Mutex // guards what follows: a test may kill a daemon while another goroutine asks it
@@ -120,6 +121,10 @@ func (d *daemon) launch(env ...string) {
 			enter = []string{"nsenter", "--net=/run/netns/" + d.in}
 		}
 		cmd = exec.Command(enter[0], slices.Concat(enter[1:], []string{d.c.program(exe)}, cmd.Args[1:])...)
+	}
+	if d.maxFiles > 0 {
+		limit := []string{"-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(d.maxFiles), d.c.program(exe)}
+		cmd = exec.Command("sh", append(limit, cmd.Args[1:]...)...)
 	}
 	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = d.environment(), log, log, localnodes.Detached()
 	if err := cmd.Start(); err != nil {
