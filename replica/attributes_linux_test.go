@@ -536,6 +536,7 @@ func TestXattrsAsTheyWereLeft(t *testing.T) {
 // TestModeAndAttributesOfOneMoment has a user change a file's mode and attributes between the looks at the one and the
 // others.
 func TestModeAndAttributesOfOneMoment(t *testing.T) {
+	needsLinux(t, "extended attributes")
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f", "d/": ""})
 	until(t, "both are known", func() bool { return n.entry("f") != nil && n.entry("d") != nil })

@@ -11,6 +11,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/locking"
+	"resonate/watcher"
 )
 
 // hardLink makes another name for a file, as a user does.
@@ -108,7 +109,9 @@ func TestHardLinks(t *testing.T) {
 			}
 			identical(t, row.want, a, b)
 			holds(t, row.tree, a, b)
-			if f, g := b.entry("f"), b.entry("g"); strings.HasPrefix(row.name, "another") && f.Version.Stamp != g.Version.Stamp {
+			// With kqueue, a new mtime looks like a write to each name.
+			together := row.name == "another mode" || row.name == "another time" && watcher.Mechanism == "inotify"
+			if f, g := b.entry("f"), b.entry("g"); together && f.Version.Stamp != g.Version.Stamp {
 				t.Errorf("f has version %v, g %v: want one operation, and nothing published by who applies it", f.Version, g.Version)
 			}
 			before := []string{fmt.Sprint(a.entry("g")), fmt.Sprint(b.entry("g"))}

@@ -296,6 +296,9 @@ func (tr tree) write(t testing.TB, dir string) {
 			err = os.MkdirAll(full, 0o755)
 		case isLink:
 			err = errors.Join(os.MkdirAll(filepath.Dir(full), 0o755), os.Symlink(target, full))
+		case tr[p] == "" && watcher.Mechanism == "kqueue": // without leases, a new empty file counts as still open
+			writeFile(t, full, "")
+			err = os.Chtimes(full, time.Time{}, time.Now().Add(-2*time.Second))
 		default:
 			writeFile(t, full, tr[p])
 		}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -66,7 +67,12 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 				w.restore()
 			}
 			until(t, "what was lost is written again", func() bool {
-				return inodeOf(t, a.path("lost")) != inodes["lost"] && inodeOf(t, a.path("long")) != inodes["long"] && inodeOf(t, a.path("own")) != inodes["own"]
+				for _, p := range []string{"lost", "long", "own"} { // an emulated swap leaves the name absent for a moment
+					if fi, err := os.Lstat(a.path(p)); err != nil || uint64(fi.Sys().(*syscall.Stat_t).Ino) == inodes[p] {
+						return false
+					}
+				}
+				return true
 			})
 			a.on("commit.reread", func() error { return nil })
 			holds(t, want, a, b)

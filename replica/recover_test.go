@@ -299,6 +299,7 @@ func TestKilledAfterSettingAside(t *testing.T) {
 // TestKilledWhileAFetchedFileWaits kills a node that has fetched a long file, and waits for who writes to what that replaces. It was never anybody's: it
 // does not go to the history, and is not fetched again.
 func TestKilledWhileAFetchedFileWaits(t *testing.T) {
+	needsLinux(t, "leases")
 	t.Parallel()
 	before, after := tree{"f": noise(1, 3<<20)}, tree{"f": noise(2, 3<<20)}
 	a, b := startNode(t, "a", before), startNode(t, "b", nil)

@@ -232,6 +232,7 @@ func TestRestoreAmongThreeNodes(t *testing.T) {
 }
 
 func TestRestoreADifferenceFromAPeer(t *testing.T) {
+	needsLinux(t, "leases")
 	t.Parallel()
 	data := make([]byte, folder.MinThinned+1<<20)
 	rand.NewChaCha8([32]byte{}).Read(data[:folder.MinThinned]) // it ends with a hole

@@ -191,6 +191,7 @@ func readAsFound(t *testing.T, n *node, path string) merkle.BlockList {
 // TestOpenFileIsKnownForNow has a file be read while a program has it mapped. That may write to it again, and leave the
 // times as they are.
 func TestOpenFileIsKnownForNow(t *testing.T) {
+	needsLinux(t, "leases")
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "0"})
 	settled(t, a)
