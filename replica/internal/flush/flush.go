@@ -10,16 +10,20 @@ import (
 	"io/fs"
 	"math"
 	"sync"
+	"time"
 
 	"resonate/beneath"
 )
 
 const (
 	fewFiles   = 32      // a group of up to so many files is synced file by file
-	editFiles  = 2       // while a bulk flush is under way, no more pass it: each sync of a file commits the journal
+	editFiles  = 2       // the same during a bulk transfer, where each sync of a file commits a busy journal
 	largeBytes = 8 << 20 // a request of more bytes must not delay a small edit
 	parallel   = 16      // syncs at a time; the file system joins them into one commit of its journal
 )
+
+// bulkPause is the time after a bulk flush for which a bulk transfer is taken to go on.
+const bulkPause = 200 * time.Millisecond
 
 // A Disk is the file system of the folder.
 type Disk interface {
@@ -57,6 +61,7 @@ type Request struct {
 type Flusher struct {
 	o           Options
 	quick, bulk lane
+	bulkEnded   time.Time // when the bulk lane last finished a group
 }
 
 // A lane flushes one group at a time. Requests gather meanwhile.
@@ -81,26 +86,30 @@ func (f *Flusher) Start() {
 		return
 	}
 	most := fewFiles
-	if f.bulk.running != nil || f.bulk.waiting != nil {
+	if f.bulk.running != nil || f.bulk.waiting != nil || time.Since(f.bulkEnded) < bulkPause {
 		most = editFiles
 	}
 	if countPaths(f.quick.waiting) > most {
 		f.bulk.waiting, f.quick.waiting = append(f.bulk.waiting, f.quick.waiting...), nil
 	}
-	f.start(&f.quick)
-	f.start(&f.bulk)
+	f.start(&f.quick, most)
+	f.start(&f.bulk, most)
 }
 
-func (f *Flusher) start(l *lane) {
+// start flushes the requests that wait in a lane, if it is free. Up to most files are synced one by one.
+func (f *Flusher) start(l *lane, most int) {
 	if l.running != nil || l.waiting == nil {
 		return
 	}
 	group := l.waiting
 	l.running, l.waiting = group, nil
 	f.o.Go(func() {
-		errs, whole := f.flush(group)
+		errs, whole := f.flush(group, most)
 		f.o.Post(func() {
 			l.running = nil
+			if l == &f.bulk {
+				f.bulkEnded = time.Now()
+			}
 			if whole != nil {
 				f.o.Failed()
 			}
@@ -116,7 +125,7 @@ func (f *Flusher) Now(paths ...string) error {
 	if f == nil {
 		return nil
 	}
-	errs, whole := f.flush([]Request{{Paths: paths}})
+	errs, whole := f.flush([]Request{{Paths: paths}}, fewFiles)
 	if whole != nil {
 		f.o.Failed()
 	}
@@ -145,12 +154,12 @@ func countPaths(group []Request) (n int) {
 }
 
 // flush returns the outcome of each request, and that of syncfs if it was used.
-func (f *Flusher) flush(group []Request) (errs []error, whole error) {
+func (f *Flusher) flush(group []Request, most int) (errs []error, whole error) {
 	var log sync.WaitGroup
 	var logErr error
 	log.Go(func() { logErr = f.o.Log.Sync() })
 	errs = make([]error, len(group))
-	if countPaths(group) > fewFiles && beneath.SyncFSWaits || !f.syncEach(group, errs) {
+	if countPaths(group) > most && beneath.SyncFSWaits || !f.syncEach(group, errs) {
 		whole = f.o.Disk.SyncFS()
 	}
 	log.Wait()

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"resonate/beneath"
 )
@@ -80,6 +81,27 @@ func TestSmallEditPassesALargeGroup(t *testing.T) {
 		r.turn()
 		if got := []int{len(r.done), r.calls["file"], r.calls["all"], r.calls["log"]}; !slices.Equal(got, []int{101, 1, 1, 2}) {
 			t.Errorf("done, and syncs of files, of all and of the log: got %v, want [101 1 1 2]", got)
+		}
+	})
+}
+
+func TestSmallGroupsOfABulkTransferUseSyncFS(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has syncfs")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(nil)
+		close(r.slow)
+		for _, step := range []struct {
+			pause            time.Duration
+			files, each, all int // each and all count the syncs so far
+		}{{0, 100, 0, 1}, {bulkPause / 2, 10, 0, 2}, {0, 1, 1, 2}, {bulkPause, 10, 11, 2}} {
+			time.Sleep(step.pause)
+			r.add(make([]string, step.files)...)
+			r.turn()
+			if r.calls["file"] != step.each || r.calls["all"] != step.all {
+				t.Errorf("%+v: got the calls %v", step, r.calls)
+			}
 		}
 	})
 }
