@@ -28,6 +28,9 @@ func Base(before []*merkle.Entry, theirs *merkle.Entry) *merkle.Entry {
 		if movedOver(theirs, content) || movedOver(before[len(before)-1], content) {
 			return nil
 		}
+		if mine := before[len(before)-1]; mine.Kind == merkle.File && merkle.SameContent(mine, theirs) {
+			content = mine // both sides have arrived at it independently
+		}
 		if content == e {
 			return e
 		}

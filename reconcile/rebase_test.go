@@ -33,6 +33,7 @@ func TestBase(t *testing.T) {
 		{"on top of an earlier one", "a O1, b A2 O1, c A3 O1", "d B2 O1", "a O1"},
 		{"on top of a later one", "a O1, b A2 O1, c A3 O1", "d B2 A2 O1", "b A2 O1"},
 		{"on top of one that is not known any more", "a O1, c A3 O1", "d B9 A2 O1", "-"},
+		{"both have made the same", "a O1, b A2 O1", "b B2 O1", "b A2 O1"},
 		{"of none", "a A1", "c B2", "-"},
 		{"of a deletion", "gone O1", "c B2 O1", "-"},
 		{"of a symlink", "->a O1", "c B2 O1", "-"},
