@@ -27,7 +27,7 @@ type Intent struct {
 	LetOut bool             // a local change that was announced; Disk is of the file at Path, or formerly at From
 
 	// Known is the record that the index should have for the path. With it, only Path, Blocks, KeepBlocks and More are
-	// set.
+	// set, and Disk if the file that it describes is about to be evicted.
 	Known      *Record
 	KeepBlocks bool  // as in a Change
 	More       bool  // written together with the next intent, and valid only if that is complete too

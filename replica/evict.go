@@ -241,12 +241,13 @@ func (r *Replica) evictAll(list []cached) (gone int) {
 	if len(list) == 0 {
 		return 0
 	}
-	// After a power cut, a file that is missing without such a record counts as deleted.
+	// After a crash, a file that is missing without such a record counts as deleted. Disk is for one that is still there.
 	records := make([]index.Intent, len(list))
 	for i, c := range list {
-		records[i] = index.Intent{Path: c.path, Known: &index.Record{Entry: r.tree.Get(c.path)}, KeepBlocks: true}
+		absent := &index.Record{Entry: r.tree.Get(c.path), Before: r.catalog.Record(c.path).Before()}
+		records[i] = index.Intent{Path: c.path, Known: absent, KeepBlocks: true, Disk: r.catalog.CurrentDisk(c.path)}
 	}
-	err := cmp.Or(r.catalog.WriteAhead(records...), r.flusher.Now())
+	err := cmp.Or(r.root.At("evict.intent"), r.catalog.WriteAhead(records...), r.flusher.Now())
 	for _, c := range list {
 		if r.touch(c.path); err != nil {
 			continue
@@ -282,22 +283,14 @@ func (r *Replica) evict(path string) error {
 	back := func() {
 		*rec = before
 		r.touch(path)
+		r.look(path, false)
 	}
 	r.marks.UndoAt(path)
 	r.dropDisk(path)
 	rec.SetBefore(before.Before())
-	err := r.root.At("evict.intent")
-	if err == nil {
-		err = r.catalog.WriteAhead()
-	}
-	if err != nil {
-		back()
-		return err
-	}
 	temp := r.folder.TempName()
 	if err := r.inWritable(path, func() error { return r.root.Move("evict.move", path, temp) }); err != nil {
 		back()
-		r.look(path, false)
 		return err
 	}
 	info, err := r.root.Lstat(temp)
@@ -308,7 +301,6 @@ func (r *Replica) evict(path string) error {
 			return err
 		}
 		back()
-		r.look(path, false)
 		return errInUse
 	}
 	r.temps.RemoveOrRetry("evict.remove", temp)

@@ -90,6 +90,10 @@ func (r *Replica) recoverIntent(i index.Intent, later []index.Intent) error {
 		if implied && r.diskNow(i.Path).Kind == merkle.Dir {
 			r.setDisk(i.Path, r.diskNow(i.Path), nil)
 		}
+		evicted := i.Known != nil && i.Disk.Kind == merkle.File && merkle.SameEntry(r.tree.Get(i.Path), i.Known.Entry)
+		if evicted && r.catalog.LastDisk(i.Path).Kind == 0 && r.diskNow(i.Path).Kind != 0 { // the crash came first
+			r.setDisk(i.Path, i.Disk, merkle.BlockList{})
+		}
 		return nil
 	}
 	if i.Batch { // a power cut may have taken the intent of its own swap
