@@ -199,8 +199,10 @@ func (r *Replica) put(p *putting) error {
 func (r *Replica) replace(p *putting) error {
 	path, e := p.in.path, p.entry
 	have := r.catalog.LastDisk(path)
-	if r.at(path).held != nil {
-		have = r.diskNow(path)
+	if h := r.at(path).held; h != nil {
+		if have = r.diskNow(path); h.reinstated && have.Kind == merkle.File && h.disk.Kind == merkle.File {
+			have = h.disk // an edit since asUndone must not pass for what is undone
+		}
 	}
 	if p.over != nil {
 		have = p.over.disk
