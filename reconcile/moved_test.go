@@ -36,3 +36,21 @@ func TestMoved(t *testing.T) {
 		t.Errorf("vector where nothing stood: got %v", got)
 	}
 }
+
+// A edits the destination, and then the source. B has only the second edit when it renames the source.
+func TestMovedOverKeepsAnUnseenEditOfTheDestination(t *testing.T) {
+	stood := Publish(nil, attributes(t, "a"), Author{Node: node('A'), Stamp: 2})
+	unseen := Publish(stood, attributes(t, "b"), Author{Node: node('A'), Stamp: 3})
+	source := Publish(nil, attributes(t, "c"), Author{Node: node('A'), Stamp: 4})
+	source = Publish(source, attributes(t, "d"), Author{Node: node('O'), Stamp: 5})
+	e := MovedOver(source, stood, Author{Node: node('B'), Stamp: 9})
+	if plan := Merge("f", stood, e); plan.Entry != e || plan.Copy != nil {
+		t.Errorf("against the replaced version: got %+v, want no conflict", plan)
+	}
+	if plan := Merge("f", unseen, e); plan.Copy == nil {
+		t.Errorf("against the unseen edit: got %+v, want a conflict copy", plan)
+	}
+	if e.Version.Vector.Of(node('O')) == 0 {
+		t.Errorf("the vector %v lacks the author of the content", e.Version.Vector)
+	}
+}

@@ -60,6 +60,17 @@ func Moved(e, stood *merkle.Entry, by Author) *merkle.Entry {
 	})
 }
 
+// MovedOver is Moved for a rename that peers receive as a new version of the destination. The source's stamps belong to
+// another path, so the result does not claim to have seen them here. It only keeps the names of their nodes, with the
+// least stamp, because those nodes may have the content.
+func MovedOver(e, stood *merkle.Entry, by Author) *merkle.Entry {
+	var authors merkle.Vector
+	for _, c := range e.Version.Vector {
+		authors = authors.With(c.Node, 1)
+	}
+	return Moved(e.WithVersion(merkle.Version{Vector: authors}), stood, by)
+}
+
 // differs reports whether have (nil if the path does not exist) differs from agreed, the synced version.
 func differs(agreed *merkle.Entry, have *merkle.Attributes) bool {
 	if have == nil || !agreed.Live() {

@@ -185,7 +185,7 @@ func (t *taken) publish(path string, file *merkle.Entry, by reconcile.Author) {
 	r, old := t.r, t.r.tree.Get(path)
 	e := reconcile.Publish(old, nil, by)
 	if file != nil {
-		e = reconcile.MarkReplaced(reconcile.Moved(file, old, by), old, true, r.catalog.Horizon())
+		e = reconcile.MarkReplaced(reconcile.MovedOver(file, old, by), old, true, r.catalog.Horizon())
 	}
 	r.publishEntry(path, r.backups.lineage.Mark(e, old, r.catalog.Horizon()), nil, false)
 }
