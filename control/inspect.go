@@ -43,7 +43,7 @@ type TreeEntry struct {
 	Target string     `json:"target,omitempty"` // of a symlink
 	Below  *Roots     `json:"below,omitempty"`  // of a directory: the hashes over what lies below it
 
-	Version []byte `json:"version,omitempty"` // its encoded version vector, if the query asks for that
+	Version string `json:"version,omitempty"` // its encoded version vector in base64, if the query asks for that
 }
 
 // Why is all that is known of a path.

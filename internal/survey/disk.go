@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -81,7 +82,10 @@ func (w *walk) ask(d Daemon) (mode string, err error) {
 		var page control.TreePage
 		page, err = d.Tree(w.ctx, q)
 		for _, e := range page.Entries {
-			k := known{Item: Item{Path: e.Path, Kind: e.Kind, Content: e.Hash + e.Target, Version: e.Version}}
+			k := known{Item: Item{Path: e.Path, Kind: e.Kind, Content: e.Hash + e.Target}}
+			if k.Version, err = base64.StdEncoding.DecodeString(e.Version); err != nil {
+				return "", fmt.Errorf("the daemon's version of %q: %w", e.Path, err)
+			}
 			k.stored = e.Kind != kindDeleted && s.OnDemand == nil
 			if e.Kind == kindFile && e.MTime != nil {
 				size, mtime := e.Size, e.MTime.UnixNano()

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"encoding/base64"
 	"fmt"
 	"time"
 
@@ -45,7 +46,7 @@ func (cat *Catalog) Describe(path string, e *merkle.Entry) control.TreeEntry {
 func (cat *Catalog) DescribeFor(q control.TreeQuery, path string, e *merkle.Entry) control.TreeEntry {
 	out := cat.Describe(path, e)
 	if q.Versions && e != nil {
-		out.Version = merkle.EncodeVector(e.Version.Vector)
+		out.Version = base64.StdEncoding.EncodeToString(merkle.EncodeVector(e.Version.Vector))
 	}
 	return out
 }

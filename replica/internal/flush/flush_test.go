@@ -86,7 +86,7 @@ func TestSmallEditPassesALargeGroup(t *testing.T) {
 }
 
 func TestSmallGroupsOfABulkTransferUseSyncFS(t *testing.T) {
-	if runtime.GOOS != "linux" {
+	if !beneath.SyncFSWaits {
 		t.Skip("only Linux has syncfs")
 	}
 	synctest.Test(t, func(t *testing.T) {
