@@ -52,6 +52,14 @@ func TestLazyAttributesStay(t *testing.T) {
 	c, full, lazy := besideFull(t, func(dir string) {
 		putFiles(t, dir, map[string]string{"d/short": "text", "d/e/long": strings.Repeat("long\n", 1<<20), "d/e/sparse": strings.Repeat("\x00", 1<<20) + "x"})
 	}, "-cache-size", "1")
+	c.until(agreeWithin, func() error { // directories get their times after all else
+		const times = "find d -type d -printf '%T@ '"
+		want, err := exec.Command("sh", "-c", `cd "$0" && `+times, full.dir).Output()
+		if got := lazy.mustInMount(times); err == nil && got != strings.TrimSpace(string(want)) {
+			err = fmt.Errorf("directories have the times %s, want %s", got, want)
+		}
+		return err
+	})
 	lazy.mustPrint("", "echo made here > d/own; truncate -s 1M d/own")
 	c.settled()
 	const list = `find %s -printf '%%P %%i %%C@ %%T@ %%s %%b\n' | sort`
