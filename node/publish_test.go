@@ -424,6 +424,7 @@ func TestMovesAreLocked(t *testing.T) {
 	lockable(t, a, b)
 	b.write("d/f0", "b's") // b has the delegation
 	a.comes("d/f0", "b's")
+	settled(t, a, b) // a directory that is renamed while a file arrives in it is sent file by file
 	before := b.stat("d")
 	if err := os.Rename(filepath.Join(a.dir, "d"), filepath.Join(a.dir, "e")); err != nil {
 		t.Fatal(err)
