@@ -88,13 +88,14 @@ var imports = map[string][]string{
 	"locker":          {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
-		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/boot",
-		"replica/internal/catalog", "replica/internal/check", "replica/internal/conflicts", "replica/internal/crash",
-		"replica/internal/fence", "replica/internal/flush", "replica/internal/fresh", "replica/internal/history",
-		"replica/internal/inquiry", "replica/internal/journal", "replica/internal/loop", "replica/internal/marks",
-		"replica/internal/mergebase", "replica/internal/oldcopy", "replica/internal/permits", "replica/internal/pins",
-		"replica/internal/reread", "replica/internal/rollback", "replica/internal/spans", "replica/internal/temps",
-		"replica/internal/progress", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/blockserver",
+		"replica/internal/boot", "replica/internal/catalog", "replica/internal/check", "replica/internal/conflicts",
+		"replica/internal/crash", "replica/internal/fence", "replica/internal/flush", "replica/internal/fresh",
+		"replica/internal/history", "replica/internal/inquiry", "replica/internal/journal", "replica/internal/loop",
+		"replica/internal/marks", "replica/internal/mergebase", "replica/internal/oldcopy", "replica/internal/permits",
+		"replica/internal/pins", "replica/internal/progress", "replica/internal/reread", "replica/internal/rollback",
+		"replica/internal/session", "replica/internal/spans", "replica/internal/temps", "syncproto",
+		"syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "syncproto",
@@ -145,6 +146,15 @@ var imports = map[string][]string{
 	"replica/internal/progress": {"beneath", "control", "merkle", "syncproto", "transfer"},
 	"replica/internal/rollback": {"beneath", "folder", "locking", "merkle", "replica/internal/loop"},
 	"replica/internal/spans":    {"beneath", "merkle"},
+	"replica/internal/session": {
+		"control", "folder", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/catalog",
+		"replica/internal/history", "replica/internal/journal", "replica/internal/loop", "replica/internal/progress",
+		"syncproto", "syncproto/sshconn", "transfer",
+	},
+	"replica/internal/blockserver": {
+		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/progress",
+		"replica/internal/session", "syncproto", "transfer",
+	},
 	"replica/internal/temps": {
 		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
 	},

@@ -145,7 +145,7 @@ func TestConflictByWayOfWhoLacksIt(t *testing.T) {
 				b.inLoop(func(r *Replica) {
 					p := r.peers[c.replica().Node()]
 					told = len(r.peers) == 2 && r.paths.count(inbound) == 0 && r.tree.Get(name).Content == file("of c").Content &&
-						p != nil && p.diff == nil && len(p.out) == 0
+						p != nil && !p.Comparing() && p.Queued() == 0
 				})
 				return told
 			})

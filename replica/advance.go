@@ -119,7 +119,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 		}
 		switch {
 		case s.Do == reconcile.DoAskAgain:
-			r.askPeersAgain(path)
+			r.sessions.AskAgain(path)
 			fallthrough
 		case s.Do == reconcile.DoDrop:
 			r.endIncoming(in)
@@ -297,14 +297,6 @@ func (r *Replica) keepAgreed(in *incoming) error {
 	}
 	r.publishEntry(in.path, r.crash.Mark(reconcile.Keep(mine, in.theirs, by), mine, crash.Found{}, r.catalog.Horizon()), nil, false)
 	return nil
-}
-
-// askPeersAgain has peers that told an older version of a path asked again, if need be.
-func (r *Replica) askPeersAgain(path string) {
-	for _, p := range r.peers {
-		p.diffed = [2]merkle.Hash{}
-		p.askAgain(path)
-	}
 }
 
 // blocked notes why a version cannot go on, and when it is tried again.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/internal/level"
+	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
 
@@ -20,7 +21,7 @@ func TestFarPeerGetsFewBytesAlong(t *testing.T) {
 	const size, count = 8000, 60
 	n := startNode(t, "n", nil)
 	l := newLiar(n, 0x11)
-	l.end.other.rtt = 10 * nearRTT
+	l.end.other.rtt = 20 * time.Millisecond
 	l.meet()
 	l.isMet()
 	n.inLoop(func(r *Replica) {
@@ -35,7 +36,7 @@ func TestFarPeerGetsFewBytesAlong(t *testing.T) {
 			told++
 		}
 	}
-	if most := alongFar + size; along < alongFar/2 || along > most {
+	if most := session.InlineFar + size; along < session.InlineFar/2 || along > most {
 		t.Errorf("%d files of %d bytes: %d bytes went along, want at most %d", count, size, along, most)
 	}
 }
@@ -65,10 +66,10 @@ func TestSmallFilesKeepALimit(t *testing.T) {
 			n.atOnce(func() { n.write("new", strings.Repeat("n", size)) })
 			wants("new", row.new)
 			n.inLoop(func(r *Replica) { // its bytes are still at hand from when it was read
-				r.inline.put("new", []byte(strings.Repeat("n", size)))
+				r.sessions.Inline.Put("new", []byte(strings.Repeat("n", size)))
 				p := r.peers[l.id]
-				p.tell("new", false)
-				r.pump(p)
+				p.Announce("new", false)
+				r.sessions.Pump(p)
 			})
 			wants("new", row.new)
 		})
@@ -121,16 +122,16 @@ func TestBytesStayUntilTold(t *testing.T) {
 		return rests
 	})
 	a.inLoop(func(r *Replica) {
-		r.inline.put("f", []byte("x"))
+		r.sessions.Inline.Put("f", []byte("x"))
 		for _, p := range r.peers {
-			p.tell("f", true)
+			p.Announce("f", true)
 		}
-		if r.settleDirs(time.Now()); r.inline.data["f"] == nil {
+		if r.settleDirs(time.Now()); r.sessions.Inline.Get("f") == nil {
 			t.Error("the bytes are gone before they were told")
 		}
 	})
 	until(t, "the bytes are let go of", func() (gone bool) {
-		a.inLoop(func(r *Replica) { gone = len(r.inline.data) == 0 })
+		a.inLoop(func(r *Replica) { gone = r.sessions.Inline.Get("f") == nil })
 		return gone
 	})
 }
@@ -149,17 +150,17 @@ func TestFullDiskHearsOfDeletions(t *testing.T) {
 	b.start()
 	connect(a, b)
 	until(t, "old at b", func() bool { return b.tree()["old"] != "" })
-	for i := range maxUnacked + 100 {
+	for i := range session.MaxUnacked + 100 {
 		writeFile(t, a.path(fmt.Sprint(i)), "new")
 	}
 	until(t, "b is told of what it has no room for", func() (full bool) {
 		a.inLoop(func(r *Replica) {
 			for _, p := range r.peers {
-				full = len(p.unacked) >= maxUnacked
+				full = p.Unacked() >= session.MaxUnacked
 			}
 		})
 		return full
 	})
 	a.remove("old")
-	until(t, "b has all", func() bool { return len(b.tree()) == maxUnacked+100 })
+	until(t, "b has all", func() bool { return len(b.tree()) == session.MaxUnacked+100 })
 }

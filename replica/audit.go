@@ -23,7 +23,7 @@ func idOf(p *peer) merkle.NodeID {
 	if p == nil {
 		return merkle.NodeID{}
 	}
-	return p.id
+	return p.ID
 }
 
 // teller returns the first peer that announced an incoming version, or nil.
@@ -47,7 +47,7 @@ func (r *Replica) noteOperation(op *operation, from *peer) {
 		}
 	}
 	if from != nil {
-		rec.Kind, rec.Peer = audit.Applied, from.id
+		rec.Kind, rec.Peer = audit.Applied, from.ID
 	}
 	r.journal.Add(rec)
 }
@@ -58,7 +58,7 @@ func (r *Replica) noteConflict(in *incoming, copyPath string, loser *merkle.Entr
 	rec := journal.RecordOf(in.path, loser)
 	rec.Kind, rec.Other = audit.Conflict, copyPath
 	if from := in.teller(); from != nil {
-		rec.Peer = from.id
+		rec.Peer = from.ID
 	}
 	r.log.Info("conflict: both versions are kept", "path", in.path, "copy", copyPath)
 	r.journal.Add(rec)

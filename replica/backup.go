@@ -88,7 +88,7 @@ func (g *backupGuard) noteSynced() {
 	r := g.r
 	sent := func(id merkle.NodeID) bool {
 		p := r.peers[id]
-		return p.equal && !p.deaf && len(p.out)+len(p.unacked) == 0
+		return p.WasEqual && !p.SendOnly && p.Idle()
 	}
 	if anyKey(r.peers, sent) && r.paths.count(onHold) == 0 && !r.busy(scanning|unsent) {
 		g.synced = time.Now().UnixNano()
@@ -147,7 +147,7 @@ func (g *backupGuard) forked(mine, theirs *merkle.Entry) bool {
 // conflict as it is.
 func (g *backupGuard) isOutdated(p *peer, path string, mine *merkle.Entry) bool {
 	r := g.r
-	return mine.Live() && !r.lazy[p.id] && !g.lineage.Unsent(mine) && reconcile.Forgotten(path, mine, r.catalog.Seen(), p.seen, r.catalog.Horizon())
+	return mine.Live() && !r.lazy[p.ID] && !g.lineage.Unsent(mine) && reconcile.Forgotten(path, mine, r.catalog.Seen(), p.Seen, r.catalog.Horizon())
 }
 
 // resolvedBefore reports whether the conflict between mine and an incoming version was resolved before this node was
@@ -158,7 +158,7 @@ func (g *backupGuard) resolvedBefore(mine *merkle.Entry, in *incoming) bool {
 		return k.Node == r.self && k.Seen.Covers(theirs) && r.catalog.Horizon().Covers(theirs)
 	}
 	return slices.ContainsFunc(in.from, func(p *peer) bool {
-		return g.isOutdated(p, in.path, mine) && (reconcile.Concurrent(mine, in.theirs) || slices.ContainsFunc(p.known, hadTheirs))
+		return g.isOutdated(p, in.path, mine) && (reconcile.Concurrent(mine, in.theirs) || slices.ContainsFunc(p.Known, hadTheirs))
 	})
 }
 

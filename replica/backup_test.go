@@ -48,7 +48,7 @@ func (s *backupScene) stopSynced() {
 	until(s.a.t, "a knows that it is synced", func() (synced bool) {
 		s.a.inLoop(func(r *Replica) {
 			p := r.peers[s.b.replica().Node()]
-			synced = p != nil && p.equal && len(p.out)+len(p.unacked) == 0
+			synced = p != nil && p.WasEqual && p.Idle()
 		})
 		return synced
 	})

@@ -34,7 +34,7 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	}
 	r.tellPuts() // the peer counts on having heard of all
 	if r.fences.hasLostLater(m) {
-		r.send(p, &syncproto.Barrier{ID: m.ID, Passed: true, Later: true})
+		r.sessions.Send(p, &syncproto.Barrier{ID: m.ID, Passed: true, Later: true})
 		return
 	}
 	r.barriers.Answer(lockPeer{r, p}, m)
@@ -46,19 +46,19 @@ type lockPeer struct {
 	p *peer
 }
 
-func (l lockPeer) ID() merkle.NodeID          { return l.p.id }
-func (l lockPeer) RTT() time.Duration         { return l.p.link.RTT() }
-func (l lockPeer) Silence() *barriers.Silence { return &l.p.silence }
-func (l lockPeer) Compared() bool             { return l.p.compared }
-func (l lockPeer) Send(m syncproto.Message)   { l.r.send(l.p, m) }
-func (l lockPeer) SendPassed(id uint64)       { l.p.tellPassed(id) }
-func (l lockPeer) Close(cause error)          { l.p.cancel(cause) }
+func (l lockPeer) ID() merkle.NodeID          { return l.p.ID }
+func (l lockPeer) RTT() time.Duration         { return l.p.Link.RTT() }
+func (l lockPeer) Silence() *barriers.Silence { return &l.p.Silence }
+func (l lockPeer) Compared() bool             { return l.p.Compared }
+func (l lockPeer) Send(m syncproto.Message)   { l.r.sessions.Send(l.p, m) }
+func (l lockPeer) SendPassed(id uint64)       { l.p.QueuePassed(id) }
+func (l lockPeer) Close(cause error)          { l.p.Close(cause) }
 
 func (l lockPeer) Compare() bool {
-	if l.p.indirect && !l.p.compared {
-		l.r.startDiff(l.p)
+	if l.p.Indirect && !l.p.Compared {
+		l.r.sessions.StartDiff(l.p)
 	}
-	return l.p.diff != nil
+	return l.p.Comparing()
 }
 
 // lockPeers converts sessions for package barriers.

@@ -44,19 +44,19 @@ func TestManyBarriersAtATime(t *testing.T) {
 	a.inLoop(func(r *Replica) {
 		p := r.peers[b.replica().Node()]
 		for i := range uint64(2 * barriers.MaxUnanswered) { // all of them in one turn
-			if err := r.handle(p, &syncproto.Barrier{ID: 1000 + i}); err != nil {
+			if err := r.sessions.Handle(p, &syncproto.Barrier{ID: 1000 + i}); err != nil {
 				t.Errorf("after %d: %v", i, err)
 				break
 			}
 		}
-		if len(p.out) > barriers.MaxUnanswered {
-			t.Errorf("%d answers wait to be sent", len(p.out))
+		if p.Queued() > barriers.MaxUnanswered {
+			t.Errorf("%d answers wait to be sent", p.Queued())
 		}
 	})
 	b.write("g", "g")
 	holds(t, tree{"f": "f", "g": "g"}, a, b)
 	a.inLoop(func(r *Replica) {
-		if p := r.peers[b.replica().Node()]; p == nil || p.asks != 0 {
+		if p := r.peers[b.replica().Node()]; p == nil || p.Queued() != 0 {
 			t.Errorf("afterwards: %+v", p)
 		}
 	})

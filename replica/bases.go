@@ -66,7 +66,7 @@ func (h basesHost) Receiving(path string, content merkle.Hash) bool {
 // count.
 func (h basesHost) Serving(now time.Time) bool {
 	for _, p := range h.r.peers {
-		if len(p.out)+len(p.unacked) > 0 && (now.Sub(p.dealt) < 4*fresh.Delay || now.Sub(p.since) < 4*fresh.Delay) {
+		if !p.Idle() && (now.Sub(p.LastAck()) < 4*fresh.Delay || now.Sub(p.Since) < 4*fresh.Delay) {
 			return true
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // The small plain files of a new directory are a bundle. They have no state of their own, here or at a peer: the
 // directory's announcement, its intent and its value in the index carry them, all in the encoding of merkle.Bundle.
 // A file gets a state and a stored record of its own when something happens to it alone. graft.go makes bundles,
-// outbundle.go sends them, and inbundle.go receives them.
+// Package session sends them, and inbundle.go receives them.
 
 // A bundled is a bundle with what the loop has at hand of its files.
 type bundled struct {
@@ -57,7 +57,7 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 		}
 	}
 	r.worked += len(b.paths)
-	r.bases.CountNew(len(b.paths), r.lastChange)
+	r.bases.CountNew(len(b.paths), r.sessions.LastChange)
 	r.catalog.AddBundle(dir, b.Bundle)
 	r.touch(dir)
 }

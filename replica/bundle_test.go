@@ -177,7 +177,7 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 		dir.from = append(dir.from, asker.p) // which has told of the directory alone
 		defer func() { dir.from = dir.from[:1] }()
 		hold := &Hold{r: r, scopes: []locking.Scope{onePath("d/a")}}
-		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.lastChange}
+		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.sessions.LastChange}
 		_, receive := r.workFor(r.peers[l.id])
 		for who, waits := range map[string]bool{
 			"a lock":                         r.busyAt(arriving, folder.Below("d/a")),
@@ -199,17 +199,20 @@ func TestWaitForABundledFile(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	l := newLiar(n, 0x11)
-	l.meet()
+	h := l.hello()
+	h.Bundles = true
+	l.send(h)
+	l.send(&syncproto.Accept{Folder: h.Folder})
+	next[*syncproto.Accept](l)
 	l.isMet()
-	n.inLoop(func(r *Replica) { r.peers[l.id].bundles = true })
 	n.moveIn(tree{"d/a": "one"})
 	if a := next[*syncproto.Announcements](l).List[0]; len(a.Files) != 1 || string(a.Contents[0]) != "one" {
 		t.Fatalf("got %+v, want d with its file", a)
 	}
 	n.inLoop(func(r *Replica) {
 		p := r.peers[l.id]
-		if has, _ := r.peerHas(p, "d/a", r.tree.Get("d/a")); has != "not known" || !r.owesAt(p, folder.Below("d/a")) {
-			t.Errorf("whether the peer has d/a: %s; it is waited for: %v", has, r.owesAt(p, folder.Below("d/a")))
+		if has, _ := r.sessions.PeerHas(p, "d/a", r.tree.Get("d/a")); has != "not known" || !r.sessions.OwesAt(p, folder.Below("d/a")) {
+			t.Errorf("whether the peer has d/a: %s; it is waited for: %v", has, r.sessions.OwesAt(p, folder.Below("d/a")))
 		}
 	})
 }

@@ -42,15 +42,15 @@ func (r *Replica) status(s *control.Status, network []control.Peer) {
 	s.Folder = control.Folder{Path: r.root.Name(), ID: fmt.Sprintf("%x", id.ID), Shared: id.Shared}
 	s.Roots = control.Roots{State: root.State.String(), Content: root.Content.String()}
 	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
-	s.Peers = r.peerList(network, root.State)
+	s.Peers = r.peerList(network)
 	if err := blockedAt(r, ""); err != nil {
 		s.Blocked = err.Error()
 		for i := range s.Peers {
 			s.Peers[i].InSync = false
 		}
 	}
-	s.Sites = r.sites()
-	r.traffic(s)
+	s.Sites = r.sessions.Sites()
+	r.sessions.Traffic(s)
 	if s.Mode = r.o.Mode.String(); r.o.Witness {
 		s.Mode = "witness"
 	}
@@ -59,7 +59,7 @@ func (r *Replica) status(s *control.Status, network []control.Peer) {
 		s.Paused = r.paused.forUser()
 	}
 	s.Held, s.HeldMore = cutTo(r.heldList(), maxListed)
-	s.Untaken, s.UntakenMore = r.untakenList()
+	s.Untaken, s.UntakenMore = r.sessions.Untaken()
 	problems := make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
 	for _, path := range r.paths.sorted(troubled) {
 		problems = append(problems, *r.at(path).problem)
@@ -127,12 +127,7 @@ func (r *Replica) stuck() bool {
 	}
 	left := r.paths.count(inbound)
 	for _, p := range r.peers {
-		for _, u := range p.unacked {
-			if u.op != nil || !r.ignoresKnown(u.path) {
-				return false
-			}
-		}
-		if left += len(p.unacked); len(p.out) > 0 {
+		if left += p.Unacked(); p.Queued() > 0 || !p.AllUnacked(r.ignoresKnown) {
 			return false
 		}
 	}
@@ -140,7 +135,7 @@ func (r *Replica) stuck() bool {
 }
 
 // peerList joins what the network knows of peers with what the sessions do.
-func (r *Replica) peerList(network []control.Peer, state merkle.Hash) []control.Peer {
+func (r *Replica) peerList(network []control.Peer) []control.Peer {
 	out := make([]control.Peer, 0, len(network))
 	listed := make(map[string]bool)
 	for _, n := range network {
@@ -157,38 +152,23 @@ func (r *Replica) peerList(network []control.Peer, state merkle.Hash) []control.
 		p := r.peers[id]
 		at := slices.IndexFunc(out, func(c control.Peer) bool { return c.ID == id.String() })
 		if at < 0 {
-			out = append(out, control.Peer{ID: id.String(), Address: p.link.Addr(), Since: p.since})
+			out = append(out, control.Peer{ID: id.String(), Address: p.Link.Addr(), Since: p.Since})
 			at = len(out) - 1
 		}
 		c := &out[at]
-		c.State, c.Name, c.Error = "connected", p.name, ""
-		c.RTTMillis = float64(p.link.RTT().Microseconds()) / 1000
-		c.ClockAheadSeconds = int64(p.skew.Much(time.Now()).Round(time.Second).Seconds())
+		c.State, c.Name, c.Error = "connected", p.Name, ""
+		c.RTTMillis = float64(p.Link.RTT().Microseconds()) / 1000
+		c.ClockAheadSeconds = int64(p.Skew.Much(time.Now()).Round(time.Second).Seconds())
 		c.ToSend, c.ToReceive = r.workFor(p)
-		c.SendsOnly, c.Witness, c.RootSent = p.deaf, r.isWitness(p.id), p.rootSent
-		equal := p.root == state || (p.deaf && p.caught == p.root) || (r.o.Mode == Send && p.equal)
-		c.InSync = equal && c.ToSend.Files == 0 && c.ToReceive.Files == 0
+		c.SendsOnly, c.Witness, c.RootSent = p.SendOnly, r.sessions.IsWitness(p.ID), p.RootSent
+		c.InSync = r.sessions.InSync(p) && c.ToSend.Files == 0 && c.ToReceive.Files == 0
 	}
 	return out
 }
 
 // workFor counts what is still to be sent to and received from a peer.
 func (r *Replica) workFor(p *peer) (send, receive control.Work) {
-	count := func(path string) {
-		send.Files++
-		if e := r.tree.Get(path); e != nil {
-			send.Bytes += e.Size
-		}
-	}
-	for _, o := range p.out {
-		count(o.path)
-	}
-	for _, u := range p.unacked {
-		count(u.path)
-	}
-	for _, path := range r.filesOwed(p) {
-		count(path)
-	}
+	send = r.sessions.ToSend(p)
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			if slices.Contains(in.from, p) {
@@ -202,17 +182,6 @@ func (r *Replica) workFor(p *peer) (send, receive control.Work) {
 		}
 	}
 	return send, receive
-}
-
-func (r *Replica) traffic(s *control.Status) {
-	t := r.past
-	for _, p := range r.peers {
-		t.add(p)
-	}
-	s.MessagesSent, s.MessagesReceived, s.BytesSent, s.BytesReceived = t.MessagesSent, t.MessagesReceived, t.BytesSent, t.BytesReceived
-	s.BytesReceived += uint64(r.receiver.Received.Load())
-	s.BytesSent += uint64(r.sentBytes.Load())
-	s.KeepalivesSent, s.KeepalivesReceived = t.keepSent, t.keepReceived
 }
 
 func (r *Replica) watchStatus() control.Watch {
@@ -235,11 +204,8 @@ func (r *Replica) watchStatus() control.Watch {
 // progress describes long work, or returns nil if there is none.
 func (r *Replica) progress() *control.Progress {
 	now := time.Now()
-	var peers []*progress.Outgoing
-	for _, id := range sortedNodes(r.peers) {
-		peers = append(peers, &r.peers[id].sent)
-	}
-	sending := progress.Sending(peers, r.offers.sending.Underway(now, r.awaited), now)
+	awaited := func(path string) bool { return r.sessions.Awaits(path) || r.at(path).is(unpublished) }
+	sending := progress.Sending(r.sessions.Progress(), r.blocks.Underway(now, awaited), now)
 	if !r.scanned || r.filesUnread() >= progress.LongFiles && sending == nil {
 		return progress.Scan(r.tree.Root(), r.filesUnread())
 	}
@@ -264,29 +230,6 @@ func (r *Replica) arrived() (p progress.Partial) {
 		}
 	}
 	return p
-}
-
-// leftFor counts the files that are still to be announced to a peer, including those that are still to be read.
-func (r *Replica) leftFor(p *peer) (c progress.Count) {
-	for _, o := range p.out {
-		if p.withFiles[o.path] && !p.sent.Awaits(o.path) {
-			c = c.Plus(progress.OfBundle(r.tree.Bundle(o.path)))
-		}
-		if o.op != nil || o.path != "" && !p.sent.Awaits(o.path) {
-			c = c.Plus(progress.Of(r.tree.Get(o.path)))
-		}
-	}
-	for path, h := range r.paths.hashings() {
-		for _, f := range append(h.unread(), standing{path, h.info}) {
-			c = c.Plus(progress.OfFound(f.info, r.tree.Get(f.path)))
-		}
-	}
-	for _, s := range r.paths.with(changedHere) {
-		if !s.is(beingRead | onHold) {
-			c = c.Plus(progress.OfChange(s.change.attrs))
-		}
-	}
-	return c
 }
 
 // A waiter waits for all connected peers to have something.
@@ -384,14 +327,14 @@ func (r *Replica) missingFor(w *waiter) error {
 	default:
 		w.since = time.Now()
 		for _, p := range r.peers {
-			r.urge(p)
-			r.pump(p)
+			r.sessions.FlushHeld(p)
+			r.sessions.Pump(p)
 		}
 	}
 	switch {
 	case len(r.peers) == 0 && (len(r.members) > 0 || r.expectsPeers()):
 		return errors.New("no peer is connected")
-	case len(r.peers) > 0 && !r.anyTakes():
+	case len(r.peers) > 0 && !r.sessions.AnyAccepts():
 		return errors.New("no connected peer accepts changes: all are send-only")
 	}
 	if err := blockedAt(r, w.path); err != nil {
@@ -406,15 +349,15 @@ func (r *Replica) lacking(w *waiter, covers func(string) bool) error {
 	have := 1 // this node
 	for _, id := range sortedNodes(r.peers) {
 		switch p := r.peers[id]; {
-		case p.deaf || w.most && r.isWitness(id):
+		case p.SendOnly || w.most && r.sessions.IsWitness(id):
 		case r.has(p, w, covers):
 			have++
 		default:
-			lack = append(lack, fmt.Sprintf("%s (%s)", p.name, id.Short()))
+			lack = append(lack, fmt.Sprintf("%s (%s)", p.Name, id.Short()))
 		}
 	}
 	for _, id := range sortedNodes(r.members) {
-		if r.peers[id] == nil && id != r.self && !r.isWitness(id) {
+		if r.peers[id] == nil && id != r.self && !r.sessions.IsWitness(id) {
 			away = append(away, fmt.Sprintf("%s (%s, not connected)", r.nameKnown(id), id.Short()))
 		}
 	}
@@ -449,27 +392,16 @@ func (r *Replica) keptHere(covers func(string) bool) error {
 
 // has tells whether a peer has what a waiter waits for.
 func (r *Replica) has(p *peer, w *waiter, covers func(string) bool) bool {
-	if p.root == r.tree.Root().State {
+	if p.Root == r.tree.Root().State {
 		return true
 	}
-	if !p.equal {
+	if !p.WasEqual {
 		return false // what it lacks is not known yet
 	}
 	if w.path == "" {
-		return p.clear.After(w.since)
+		return p.DrainedAt.After(w.since)
 	}
-	return !r.owesAt(p, covers)
-}
-
-// owesAt tells whether a path that covers is true of is still to be announced to the peer, or acknowledged by it.
-func (r *Replica) owesAt(p *peer, covers func(string) bool) bool {
-	for _, u := range p.unacked {
-		if u.covers(covers) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(p.out, func(o outgoing) bool { return o.covers(covers) }) ||
-		slices.ContainsFunc(r.filesOwed(p), covers)
+	return !r.sessions.OwesAt(p, covers)
 }
 
 func anyKey[K comparable, V any](m map[K]V, covers func(K) bool) bool {

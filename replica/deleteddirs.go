@@ -11,6 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/session"
 )
 
 // settleDirs does the work that waits until nothing is in flight. It publishes again the directories that a peer
@@ -19,7 +20,7 @@ func (r *Replica) settleDirs(now time.Time) {
 	if r.busy(flowing) {
 		return
 	}
-	if wait := quietTime - now.Sub(r.lastChange); (r.paths.count(lingering) > 0 || r.paths.count(mtimeDue) > 0) && wait > 0 {
+	if wait := quietTime - now.Sub(r.sessions.LastChange); (r.paths.count(lingering) > 0 || r.paths.count(mtimeDue) > 0) && wait > 0 {
 		r.loop.WakeIn(wait)
 		return
 	}
@@ -36,7 +37,7 @@ func (r *Replica) settleDirs(now time.Time) {
 	}
 	r.paths.unmarkAll(mtimeDue)
 	if !r.busy(telling) {
-		r.inline = carried{}
+		r.sessions.Inline = session.InlineCache{}
 	}
 }
 
@@ -44,10 +45,10 @@ func (r *Replica) settleDirs(now time.Time) {
 // under way: the peer may know an implied directory.
 func (r *Replica) asking() bool {
 	for _, p := range r.peers {
-		if p.root != r.tree.Root().State {
-			r.startDiff(p)
+		if p.Root != r.tree.Root().State {
+			r.sessions.StartDiff(p)
 		} else {
-			r.compareRoots(p) // a local change may have made the trees equal: the peer can then be asked
+			r.sessions.CompareRoots(p) // a local change may have made the trees equal: the peer can then be asked
 		}
 	}
 	return r.busy(comparing)
@@ -63,7 +64,7 @@ type settling struct {
 // directory may take a while to announce what became of its contents.
 func (r *Replica) allTold(now time.Time) bool {
 	s := &r.lingered
-	if s.told.Passed() && !(s.asked.After(r.lastChange) && r.allHeard(s.told)) {
+	if s.told.Passed() && !(s.asked.After(r.sessions.LastChange) && r.allHeard(s.told)) {
 		s.asked, s.told = now, r.barriers.AskAll(locking.Scope{})
 	}
 	return s.told.Passed()
@@ -168,7 +169,7 @@ func (r *Replica) announceDeletedDir(dir string) {
 		return
 	}
 	for _, p := range r.peers {
-		p.tell(dir, false)
+		p.Announce(dir, false)
 	}
 }
 

@@ -72,7 +72,7 @@ func (r *Replica) tendCache(now time.Time) {
 	} else if !r.after.IsZero() {
 		r.loop.WakeIn(r.after.Sub(now))
 	}
-	hasAll := func(p *peer) bool { return p.root == r.tree.Root().State }
+	hasAll := func(p *peer) bool { return p.Root == r.tree.Root().State }
 	if r.still && r.roomDue && slices.ContainsFunc(r.keepers(), hasAll) { // so no peer needs this history
 		r.keeper.LimitCached(r.room)
 		r.roomDue = false
@@ -179,11 +179,11 @@ func oldest(list []cached, bytes int64) []cached {
 // keepers returns the connected peers that keep everything, the nearest first.
 func (r *Replica) keepers() (out []*peer) {
 	for id, p := range r.peers {
-		if !r.lazy[id] && !r.isWitness(id) {
+		if !r.lazy[id] && !r.sessions.IsWitness(id) {
 			out = append(out, p)
 		}
 	}
-	slices.SortFunc(out, func(a, b *peer) int { return cmp.Compare(a.link.RTT(), b.link.RTT()) })
+	slices.SortFunc(out, func(a, b *peer) int { return cmp.Compare(a.Link.RTT(), b.Link.RTT()) })
 	return out
 }
 
@@ -202,7 +202,7 @@ func (r *Replica) prove(p *peer, list []cached) {
 	if len(wants) == 0 {
 		return
 	}
-	stream, err := p.source.Open()
+	stream, err := p.Source.Open()
 	if err != nil {
 		return
 	}
@@ -214,7 +214,7 @@ func (r *Replica) prove(p *peer, list []cached) {
 		return nil
 	})
 	if err != nil {
-		r.log.Debug("a peer did not confirm that it has the file", "peer", p.id.Short(), "cause", err)
+		r.log.Debug("a peer did not confirm that it has the file", "peer", p.ID.Short(), "cause", err)
 	}
 }
 

@@ -33,7 +33,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 		Node: reconcile.Node{
 			Policy: r.o.Policy, Locks: r.permits.LastState(), Paused: r.paused != nil,
 			Recovering: !r.scanned && (r.unclean || r.backups.judging()),
-			Connected:  len(r.peers) > 0, Quiet: now.Sub(r.lastChange),
+			Connected:  len(r.peers) > 0, Quiet: now.Sub(r.sessions.LastChange),
 		},
 	}
 	switch {
@@ -55,7 +55,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 func (r *Replica) toldFacts(p *pathState, in *incoming, now time.Time) reconcile.Told {
 	lost := in.temp == "" && in.tries > triesToTell && in.hinders == reconcile.ForSource
 	// A peer with the same tree as this node no longer has the version.
-	connected := func(from *peer) bool { return r.peers[from.id] == from && !(lost && from.root == r.tree.Root().State) }
+	connected := func(from *peer) bool { return r.peers[from.ID] == from && !(lost && from.Root == r.tree.Root().State) }
 	t := reconcile.Told{
 		Entry: in.theirs, Own: in.own, Forgotten: in.forgottenBy != nil, RuleFile: isRuleFile(in.path), Age: now.Sub(in.came),
 		Followed: len(p.incoming) > 1, Orphaned: in.temp == "" && len(in.from) > 0 && !slices.ContainsFunc(in.from, connected),
@@ -231,7 +231,7 @@ func (r *Replica) busy(kinds reconcile.Work) bool {
 	}
 	if kinds&(comparing|telling) != 0 {
 		for _, p := range r.peers {
-			if p.diff != nil || kinds&telling != 0 && len(p.out)+len(p.unacked) > 0 {
+			if p.Comparing() || kinds&telling != 0 && !p.Idle() {
 				return true
 			}
 		}

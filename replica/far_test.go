@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
 
@@ -64,7 +65,7 @@ func TestFarPeersAreAskedOverMoreStreams(t *testing.T) {
 	until(t, "all streams are open", func() bool {
 		atB.mu.Lock()
 		defer atB.mu.Unlock()
-		return len(atB.streams) == 2*farStreams
+		return len(atB.streams) == 2*session.FarStreams
 	})
 	tr.write(t, a.dir)
 	holds(t, tr, a, b)

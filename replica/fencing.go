@@ -183,10 +183,10 @@ func (f *fencer) lock(s fence.Snapshot, o *resolution) {
 // ask asks the peers for their versions of the paths.
 func (f *fencer) ask(s fence.Snapshot, o *resolution) {
 	r := f.r
-	peers := slices.DeleteFunc(slices.Collect(maps.Values(r.peers)), func(p *peer) bool { return p.deaf })
+	peers := slices.DeleteFunc(slices.Collect(maps.Values(r.peers)), func(p *peer) bool { return p.SendOnly })
 	for _, p := range peers {
 		for _, m := range syncproto.Ask(s.Paths, nil) {
-			r.send(p, m)
+			r.sessions.Send(p, m)
 		}
 	}
 	o.asking, o.asked = true, r.barriers.AskLost(onePath(s.Lock), s.Token, lockPeers(r, slices.Values(peers))...)
@@ -228,7 +228,7 @@ func (f *fencer) resolve(s *fence.Section, paths ...string) {
 	for _, path := range paths {
 		delete(f.yielding, path)
 		for _, p := range r.peers {
-			p.tell(path, false)
+			p.Announce(path, false)
 		}
 		r.resume(path)
 	}

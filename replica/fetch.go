@@ -14,15 +14,6 @@ import (
 	"resonate/transfer"
 )
 
-// nearStreams and farStreams are how many block streams this node uses at once with a peer. nearStreams applies to a
-// peer nearer than farRTT. A stream fetches one part of a long file, or one batch of small files, before it asks for
-// the next. So a longer round trip needs more streams to keep the line busy.
-const (
-	nearStreams = 4
-	farStreams  = 12
-	farRTT      = 20 * time.Millisecond
-)
-
 // fetch starts to fetch the content of an incoming version. A small file comes from the last connected peer that
 // announced it, a long one from all of them.
 func (r *Replica) fetch(in *incoming) error {
@@ -79,7 +70,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 		}
 	}
 	if len(job.Blocks) == 1 && twin == "" {
-		return peers[0].source, nil
+		return peers[0].Source, nil
 	}
 	// Not in a batch or a rebase: the other path may wait for this one, or for a lock.
 	if path, ok := r.sameUnderway(in); ok && in.inBatch == nil && r.at(in.path).rebase == nil {
@@ -91,7 +82,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 	}
 	sources := make([]*transfer.Source, len(peers))
 	for i, p := range peers {
-		sources[i] = p.source
+		sources[i] = p.Source
 	}
 	job.MakeLong(sources, own, r.at(in.path).is(demanded))
 	r.underway[e.Content] = in.path
@@ -102,7 +93,7 @@ func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*tr
 func (r *Replica) addSources(in *incoming) {
 	if in.fetching && in.job.IsLong() {
 		for _, p := range r.sources(in) {
-			in.job.AddSource(p.source)
+			in.job.AddSource(p.Source)
 		}
 	}
 }
@@ -115,12 +106,12 @@ const triesOfTellers = 3
 func (r *Replica) sources(in *incoming) []*peer {
 	var out []*peer
 	for _, p := range slices.Backward(in.from) {
-		if r.peers[p.id] == p && !slices.Contains(out, p) {
+		if r.peers[p.ID] == p && !slices.Contains(out, p) {
 			out = append(out, p)
 		}
 	}
 	slices.SortStableFunc(out, func(a, b *peer) int {
-		return cmp.Or(r.lazyLast(a.id, b.id), transfer.SilentLast(a.source, b.source))
+		return cmp.Or(r.lazyLast(a.ID, b.ID), transfer.SilentLast(a.Source, b.Source))
 	})
 	if len(out) > 0 && in.tries <= triesOfTellers || len(r.peers) == 0 {
 		return nearFirst(out)
@@ -130,19 +121,6 @@ func (r *Replica) sources(in *incoming) []*peer {
 		return cmp.Or(r.lazyLast(a, b), indirectLast(r.peers[a], r.peers[b]))
 	})
 	return []*peer{r.peers[nodes[in.tries%len(nodes)]]}
-}
-
-// widenIfFar adds streams for a peer that turns out to be far. It opens them all at once: opening one on first use
-// would cost a round trip.
-func (r *Replica) widenIfFar(p *peer) {
-	if p.far || p.link.RTT() < farRTT {
-		return
-	}
-	p.far = true
-	p.source.OpenAhead()
-	for range farStreams - nearStreams {
-		r.loop.Go(func() { r.receiver.FetchFrom(p.source) })
-	}
 }
 
 // triesToTell is how often a content is asked for in vain, in some five seconds, before the user is told.
@@ -205,7 +183,7 @@ const smallWriters = 2
 // dropOldParts drops the partial downloads that no fetch has resumed, or can resume. A fetch may have been given up
 // after the trees became equal. The peer's last root may be out of date, too.
 func (r *Replica) dropOldParts(now time.Time) {
-	if r.parts.Len() > 0 && r.paths.count(inbound) == 0 && now.Sub(r.lastChange) > time.Second && !r.busy(changing) && r.equalToAny() {
+	if r.parts.Len() > 0 && r.paths.count(inbound) == 0 && now.Sub(r.sessions.LastChange) > time.Second && !r.busy(changing) && r.equalToAny() {
 		r.parts.DropSettled(now)
 	}
 	r.parts.DropOld(now)
@@ -215,7 +193,7 @@ func (r *Replica) dropOldParts(now time.Time) {
 func (r *Replica) equalToAny() bool {
 	root := r.tree.Root().State
 	for _, p := range r.peers {
-		if p.root == root {
+		if p.Root == root {
 			return true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/session"
 )
 
 // This file takes the steps that reconcile.Next names for what was changed here. All changes of a turn go together: one
@@ -137,7 +138,7 @@ func (r *Replica) ageChanges() {
 	size := 0
 	for _, c := range r.paths.changes() {
 		c.old = true
-		if size += len(c.data); size > maxCarried {
+		if size += len(c.data); size > session.MaxInlineCache {
 			c.data = nil
 		}
 	}

@@ -18,7 +18,7 @@ func (r *Replica) freeMemory(now time.Time) {
 		r.busy(changing|telling) {
 		return
 	}
-	if wait := restDelay - now.Sub(r.lastChange); wait > 0 {
+	if wait := restDelay - now.Sub(r.sessions.LastChange); wait > 0 {
 		r.loop.WakeIn(wait)
 		return
 	}
@@ -30,10 +30,7 @@ func (r *Replica) freeMemory(now time.Time) {
 	r.tree.Compact()
 	r.catalog.Pack()
 	r.bases.Shrink()
-	for _, p := range r.peers {
-		p.queued, p.unacked = shrunk(p.queued), shrunk(p.unacked)
-		p.theirs, p.withFiles = shrunk(p.theirs), shrunk(p.withFiles)
-	}
+	r.sessions.Shrink()
 	r.arriving = shrunk(r.arriving)
 	if len(r.hashQueue)+len(r.scanQueue) == 0 {
 		r.hashQueue, r.scanQueue = nil, nil

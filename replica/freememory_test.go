@@ -9,6 +9,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/session"
 )
 
 // TestRestGivesMemoryBack has a replica come to rest after much work: block lists that lie in the index leave the memory, and are
@@ -50,7 +51,7 @@ const maxFileMemory = 200
 // fileMemory returns how many bytes of memory what is known of each of n files takes, once they are loaded: entry, record and name.
 func fileMemory(n int) float64 {
 	const each = 100 // files in a directory, and entries that one operation touched
-	r := &Replica{}
+	r := &Replica{sessions: new(session.Manager)}
 	r.catalog = catalog.New(catalog.Options{})
 	r.tree = &r.catalog.Tree
 	var before, after runtime.MemStats

@@ -112,7 +112,7 @@ func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int
 		return plain
 	}
 	by.Token = token
-	r.inline.makeRoom(int(t.bytes))
+	r.sessions.Inline.MakeRoom(int(t.bytes))
 	end := 0
 	for _, p := range t.portions {
 		end += p.count
@@ -153,7 +153,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 	if len(b.Files) > 0 {
 		r.catalog.Stamped(by)
 		r.agreeBundle(dir, b, "published", r.journal.Published)
-		r.tellBundle(dir, b, nil)
+		r.sessions.AnnounceBundle(dir, b.paths, b.contents, nil)
 	}
 	return left
 }

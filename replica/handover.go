@@ -37,8 +37,8 @@ func awaitPeer(ctx context.Context, r *Replica, id merkle.NodeID) error {
 		if p == nil {
 			return false
 		}
-		r.urge(p)
-		r.pump(p)
+		r.sessions.FlushHeld(p)
+		r.sessions.Pump(p)
 		return r.has(p, all, folder.Below(""))
 	})
 }

@@ -93,7 +93,7 @@ func (h *Hold) judgeWait(p *permits.Request, begun, now time.Time) (unlocked, bu
 		return false, r.permits.LeaderAbsent() || !h.sure && r.o.Partition == ReadOnly
 	}
 	holder := r.peers[merkle.NodeID(b.Session.Node)]
-	answers := holder != nil && holder.silence.Left(now) > barriers.SilentTime-barriers.ProbeAfter
+	answers := holder != nil && holder.Silence.Left(now) > barriers.SilentTime-barriers.ProbeAfter
 	return false, h.sure || answers || !b.Delegation || r.o.Partition == ReadOnly
 }
 

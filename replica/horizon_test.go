@@ -305,11 +305,11 @@ func TestSeenGoesWithTheRootItWasToldWith(t *testing.T) {
 	until(t, "b has told the root that a has, too", func() (told bool) {
 		a.inLoop(func(r *Replica) {
 			p := r.peers[b.replica().Node()]
-			if told = r.tree.Root().State == p.root; !told {
+			if told = r.tree.Root().State == p.Root; !told {
 				return
 			}
-			r.members[p.id] = r.members[p.id].With(newer, 1) // as a third node may tell
-			r.compareRoots(p)
+			r.members[p.ID] = r.members[p.ID].With(newer, 1) // as a third node may tell
+			r.sessions.CompareRoots(p)
 			if got := r.catalog.Seen().Of(newer); got != 0 {
 				t.Errorf("a takes itself to have seen stamp %d of a node that it knows nothing of", got)
 			}

@@ -302,7 +302,7 @@ func TestRulesGoLast(t *testing.T) {
 		waits         bool
 	}{{0, time.Hour, true}, {10 * time.Second, time.Second, true}, {10 * time.Second, 10 * time.Second, false}, {time.Minute, 0, false}} {
 		n.inLoop(func(r *Replica) {
-			r.lastChange = now.Add(-row.changed)
+			r.sessions.LastChange = now.Add(-row.changed)
 			in := &incoming{path: "d/" + rule, theirs: &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Tombstone}}, came: now.Add(-row.told)}
 			r.paths.setIncoming(in.path, []*incoming{in})
 			defer r.paths.setIncoming(in.path, nil)
@@ -333,8 +333,7 @@ func (n *node) toldAll() (all bool) {
 	n.inLoop(func(r *Replica) {
 		all = len(r.peers) > 0 && r.catalog.Horizon().Equal(r.catalog.Seen())
 		for _, p := range r.peers {
-			all = all && r.members[p.id].Equal(r.catalog.Seen()) && p.toldAt.IsZero() &&
-				p.told == rootKey{r.tree.Root().State, r.knowledge()}
+			all = all && r.members[p.ID].Equal(r.catalog.Seen()) && r.sessions.HasSentRoot(p)
 		}
 	})
 	return all

@@ -60,11 +60,11 @@ func (in *incoming) pack() { in.inBatch.parts[in] = partPacked }
 // handleBatch begins or ends a batch.
 func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 	switch {
-	case m.End == (p.inBatch == nil):
+	case m.End == (r.openBatches[p] == nil):
 		return errors.New("nested batch, or end of a batch that was not started")
 	case m.End:
-		p.inBatch.told = true
-		p.inBatch = nil
+		r.openBatches[p].told = true
+		delete(r.openBatches, p)
 		return nil
 	}
 	by := author(p, m.Author, m.Stamp, merkle.Token{})
@@ -75,14 +75,14 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 		r.inBatches[id] = b
 	}
 	b.tellers[p] = true
-	p.inBatch = b
+	r.openBatches[p] = b
 	return nil
 }
 
 // addToBatch adds a version that p has just announced to p's open batch. A rule file comes in by itself, because it
 // governs the other paths in the batch.
 func (r *Replica) addToBatch(p *peer, in *incoming) {
-	b := p.inBatch
+	b := r.openBatches[p]
 	if b == nil || b.landed || b.flushing || len(b.parts) >= maxBatched || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
 		return
 	}
@@ -201,7 +201,7 @@ func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 		in.alone = true // not gathered for its directory, which goes in now
 		r.resume(in.path)
 	}
-	r.tellBatch(reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}, len(parts), func() { r.advanceRunnable(now) })
+	r.sessions.AnnounceBatch(reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}, len(parts), func() { r.advanceRunnable(now) })
 }
 
 // intendBatch writes down what is about to go in together.
@@ -239,7 +239,7 @@ func (r *Replica) dropBatchesOf(p *peer) {
 func (r *Replica) giveUp(in *incoming) {
 	r.unfetch(in)
 	r.drop(in)
-	r.askPeersAgain(in.path)
+	r.sessions.AskAgain(in.path)
 }
 
 // unfetch removes the fetched content of a version that is no longer needed, at once or when the running fetch ends.

@@ -60,10 +60,10 @@ func (r *Replica) carrier(path string) *incoming {
 func (r *Replica) takeWithBundle(in *incoming, b *inBundle) {
 	p, first := in.from[0], r.at(in.path).first()
 	for _, path := range b.paths {
-		delete(p.lacking, path)
+		p.NoteAnswered(path)
 	}
 	switch {
-	case first == nil && r.tree.Get(in.path) == nil && p.inBatch == nil:
+	case first == nil && r.tree.Get(in.path) == nil && r.openBatches[p] == nil:
 		r.takeTold(in)
 		r.attach(in, b)
 	case first != nil && first.bundle.equals(b) && merkle.SameEntry(first.theirs, in.theirs):
@@ -248,7 +248,7 @@ func (r *Replica) landBundle(w *built) {
 	}
 	r.received.Announce(progress.OfBundle(done.Files))
 	r.received.Finish(progress.OfBundle(done.Files))
-	r.tellBundle(in.path, done, b.from)
+	r.sessions.AnnounceBundle(in.path, done.paths, done.contents, b.from)
 }
 
 // bundledElsewhere returns the directory whose bundle brings a content, or "".

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
@@ -109,16 +110,21 @@ type ack struct {
 
 // applying is the loop's state of what comes in.
 type applying struct {
-	inBatches       map[batchID]*inBatch     // on their way in
-	arriving        map[merkle.Hash][]string // by content: the paths of files on their way in
-	bundlesIn       map[*incoming]bool       // the versions that have a bundle
-	bundledContents map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
-	received        progress.Incoming        // since nothing was last under way
-	justFlushed     []*incoming              // in this turn
+	inBatches        map[batchID]*inBatch     // on their way in
+	arriving         map[merkle.Hash][]string // by content: the paths of files on their way in
+	bundlesIn        map[*incoming]bool       // the versions that have a bundle
+	bundledContents  map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
+	received         progress.Incoming        // since nothing was last under way
+	lastDirect       time.Time                // when a direct peer last brought a version: see detour.go
+	openBatches      map[*peer]*inBatch       // the batch that each peer is announcing
+	prefetches       map[*peer]*prefetch      // of the file that each peer offers
+	flushedOperation *index.Intent            // the flushed intent of the peer's operation that is being carried out, or nil
+	justFlushed      []*incoming              // in this turn
 }
 
 func (a *applying) init() {
 	a.inBatches = make(map[batchID]*inBatch)
+	a.openBatches, a.prefetches = make(map[*peer]*inBatch), make(map[*peer]*prefetch)
 	a.bundlesIn = make(map[*incoming]bool)
 	a.arriving = make(map[merkle.Hash][]string)
 }
@@ -231,7 +237,7 @@ func (in *incoming) acknowledge() {
 				continue
 			}
 		}
-		a.to.acks = append(a.to.acks, a.seq)
+		a.to.Ack(a.seq)
 	}
 }
 
@@ -264,4 +270,62 @@ func (r *Replica) drop(in *incoming) {
 		dropLink(r.coming, in.path, in.theirs)
 	}
 	r.paths.setIncoming(in.path, queue)
+}
+
+func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error {
+	for i := range m.List {
+		a := &m.List[i]
+		if err := folder.Allowed(a.Path); err != nil {
+			return err
+		}
+		files, err := bundleOf(p, a)
+		if err != nil {
+			return err
+		}
+		in := &incoming{
+			path: a.Path, theirs: a.Entry, hint: a.Hint, blocks: a.Blocks, data: a.Data, below: a.Below,
+			count: a.BlockCount, differ: a.Difference,
+			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}},
+		}
+		if files == nil {
+			r.takeTold(in)
+		} else {
+			r.takeWithBundle(in, files)
+		}
+		r.addToBatch(p, in)
+	}
+	return nil
+}
+
+// takeTold is take for a version that the peers in in.from have announced.
+func (r *Replica) takeTold(in *incoming) {
+	for _, p := range in.from {
+		p.NoteVersion(in.path, in.theirs)
+		p.NoteAnswered(in.path)
+	}
+	r.crash.Announced(in.path, in.theirs)
+	r.backups.lineage.Announced(in.theirs)
+	_ = r.awaitPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
+	r.takeForgotten(in.from[0], in.path, in.theirs)
+	r.take(in)
+}
+
+func dropAcks(acks []ack, p *peer) []ack {
+	kept := acks[:0]
+	for _, a := range acks {
+		if a.to != p {
+			kept = append(kept, a)
+		}
+	}
+	return kept
+}
+
+// retryAll retries all versions that wait for their time: a peer may now have what they lack.
+func (r *Replica) retryAll() {
+	for path, queue := range r.paths.queues() {
+		for _, in := range queue {
+			in.after = time.Time{}
+		}
+		r.resume(path)
+	}
 }

@@ -26,7 +26,7 @@ import (
 // Refuse implements permits.Changes.
 func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
 	r := h.r
-	unconfirmed := r.peers[merkle.NodeID(b.Session.Node)].unconfirmed()
+	unconfirmed := r.peers[merkle.NodeID(b.Session.Node)].Unconfirmed()
 	for path := range paths {
 		if !b.Scopes[0].Overlaps(onePath(path)) {
 			continue

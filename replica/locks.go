@@ -141,11 +141,11 @@ func (r *Replica) askMove(from, to string, now time.Time) {
 // SharesLoans implements permits.Peer, as do the next two methods.
 func (l lockPeer) SharesLoans() bool {
 	o, p := &l.r.o, l.p
-	return o.Site != "" && p.site == o.Site && o.Mode == Both && p.compared && !p.deaf
+	return o.Site != "" && p.Site == o.Site && o.Mode == Both && p.Compared && !p.SendOnly
 }
 
-func (l lockPeer) Backlogged() bool                { return len(l.p.out) >= maxBatch }
-func (l lockPeer) SendInOrder(m syncproto.Message) { l.p.tellInOrder(m) }
+func (l lockPeer) Backlogged() bool                { return l.p.Backlogged() }
+func (l lockPeer) SendInOrder(m syncproto.Message) { l.p.QueueMessage(m) }
 
 // A permitsHost is a replica as package permits needs it. Its methods Refuse and UndoMove are in lockedout.go.
 type permitsHost struct{ r *Replica }

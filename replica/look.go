@@ -388,7 +388,7 @@ func (r *Replica) read(f *beneath.Reader, job hashJob, buf []byte) (res hashResu
 	case before.Size < longFile:
 		res.blocks, buf, err = merkle.Split(source, buf)
 	default:
-		res.blocks, err = r.readLong(path, source, before)
+		res.blocks, err = r.blocks.SplitLong(path, source, before)
 	}
 	if err != nil {
 		return hashResult{err: fmt.Errorf("read %s: %w", path, err)}, buf
@@ -426,7 +426,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	r.vouching.read++
 	r.noteOpen(job.path, res.open)
 	if res.err == nil && !res.stable {
-		r.withdrawOffer(job.path, res.info)
+		r.blocks.WithdrawOffer(job.path, res.info)
 	}
 	switch {
 	case h == nil:

@@ -279,7 +279,7 @@ func TestAskedThoughItAcknowledgesNothing(t *testing.T) {
 	l.isMet()
 	n.write("g", "told")
 	next[*syncproto.Announcements](l)
-	n.inLoop(func(r *Replica) { r.peers[l.id].compared = false })
+	n.inLoop(func(r *Replica) { r.peers[l.id].Compared = false })
 	l.send(&syncproto.Root{State: merkle.Hash{1}})
 	next[*syncproto.AskLevels](l)
 }

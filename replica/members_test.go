@@ -47,7 +47,9 @@ func TestForgottenOnAFullDisk(t *testing.T) {
 	holds(t, a.tree(), a, b)
 	w.cut()
 	var path string
-	a.inLoop(func(r *Replica) { path, r.file.Path = r.file.Path, filepath.Join(t.TempDir(), "full", "members") })
+	a.inLoop(func(r *Replica) {
+		path, r.sessions.File.Path = r.sessions.File.Path, filepath.Join(t.TempDir(), "full", "members")
+	})
 	err := a.replica().ChangeMembers(t.Context(), func(set *members.Set) error {
 		_, err := set.Forget(members.ID(b.replica().Node()), time.Now())
 		return err
@@ -58,7 +60,7 @@ func TestForgottenOnAFullDisk(t *testing.T) {
 	if told := a.problemAt(folder.StateDir); !strings.Contains(told, "cannot save the member list") {
 		t.Errorf("the user is told %q", told)
 	}
-	a.inLoop(func(r *Replica) { r.file.Path = path })
+	a.inLoop(func(r *Replica) { r.sessions.File.Path = path })
 	until(t, "it is no problem any more", func() bool { return a.problemAt(folder.StateDir) == "" })
 	a.kill()
 	a.start()

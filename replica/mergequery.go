@@ -20,14 +20,14 @@ func querySender(r *Replica, p *peer, h *syncproto.Hello) func(*syncproto.MergeQ
 		return nil
 	}
 	return func(m *syncproto.MergeQuery) {
-		if len(p.out) >= maxBeforeQuery {
+		if p.Queued() >= maxBeforeQuery {
 			return
 		}
 		if !m.Done { // in a new session the peer may not have asked for this node's version yet
-			p.tell(m.Path, true)
+			p.Announce(m.Path, true)
 		}
-		p.tellInOrder(m)
-		r.urge(p)
+		p.QueueMessage(m)
+		r.sessions.FlushHeld(p)
 	}
 }
 
@@ -48,11 +48,11 @@ func handleMergeQuery(r *Replica, p *peer, m *syncproto.MergeQuery) error {
 		return err
 	}
 	if !m.Done {
-		r.inquiries.Asked(p.id, m)
+		r.inquiries.Asked(p.ID, m)
 		return nil
 	}
 	for _, in := range r.at(m.Path).incoming {
-		in.question.Answered(p.id, m)
+		in.question.Answered(p.ID, m)
 	}
 	r.resume(m.Path)
 	return nil

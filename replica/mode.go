@@ -11,7 +11,7 @@ type Mode int
 // The modes.
 const (
 	Both    Mode = iota
-	Send         // what is changed here is published; what peers publish is not taken (sendonly.go)
+	Send         // what is changed here is published; what peers publish is not taken
 	Receive      // what peers publish is taken; what is changed here is held (receiveonly.go)
 )
 

@@ -11,6 +11,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
 
@@ -24,42 +25,9 @@ type operation struct {
 	flushed      *index.Intent // of a peer's operation: what is on the disk of it already; nil: nothing
 }
 
-func (o *operation) message(seq uint64) syncproto.Message {
-	if o.to == "" {
-		return &syncproto.RemoveAll{Seq: seq, Path: o.from, State: o.state, Author: o.by.Node, Stamp: o.by.Stamp, Token: o.by.Token}
-	}
-	return &syncproto.Move{
-		Seq: seq, From: o.from, To: o.to, State: o.state, Stood: o.stood, Author: o.by.Node, Stamp: o.by.Stamp, Token: o.by.Token,
-	}
-}
-
 // tellAll sends an operation to all peers but the one that it came from.
 func (r *Replica) tellAll(op *operation, from *peer) {
-	for _, p := range r.peers {
-		if p != from {
-			p.tellOperation(op)
-		}
-	}
-}
-
-// expand announces all that an operation stands for: the new names first, so that a peer always has one of the two.
-func (r *Replica) expand(p *peer, seq uint64) {
-	u, ok := p.unacked[seq]
-	if !ok || u.op == nil {
-		return
-	}
-	p.acked(seq)
-	for _, top := range []string{u.op.to, u.op.from} {
-		if top == "" {
-			continue
-		}
-		p.tell(top, false)
-		for path := range r.tree.All(top) {
-			p.tell(path, false)
-		}
-	}
-	r.lastChange = time.Now()
-	r.pump(p)
+	r.sessions.AnnounceOperation(&session.Operation{From: op.from, To: op.to, State: op.state, Stood: op.stood, By: op.by}, from)
 }
 
 // movedTo finds out by the inode whether the new thing at path was moved from another path. If so, it publishes the
@@ -115,7 +83,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	r.reserveNewNames(from, to)
 	r.tellAll(op, nil)
 	for _, p := range r.peers {
-		r.pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
+		r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 	}
 	op.entries = r.relocate(from, to, by)
 	r.catalog.Stamped(by)
@@ -278,21 +246,21 @@ func (r *Replica) handleMove(p *peer, m *syncproto.Move) error {
 		return err
 	}
 	op := operationOf(p, m)
-	op.flushed = p.operations.current
+	op.flushed = r.flushedOperation
 	if !r.derivable(op) || !r.move(op) {
-		r.send(p, &syncproto.Expand{Seq: m.Seq})
+		r.sessions.Send(p, &syncproto.Expand{Seq: m.Seq})
 		return nil
 	}
 	r.noteOperation(op, p)
 	r.tellAll(op, p)
-	p.acks = append(p.acks, m.Seq)
+	p.Ack(m.Seq)
 	return nil
 }
 
 // author returns who made an operation that p tells of.
 func author(p *peer, node merkle.NodeID, stamp merkle.Stamp, token merkle.Token) reconcile.Author {
 	if node.IsZero() {
-		node = p.id
+		node = p.ID
 	}
 	return reconcile.Author{Node: node, Stamp: stamp, Token: token}
 }

@@ -14,7 +14,6 @@ import (
 	"resonate/beneath"
 	"resonate/internal/level"
 	"resonate/locking"
-	"resonate/merkle"
 )
 
 // rename renames behind the back of the replica.
@@ -418,7 +417,7 @@ func TestMoveIsAllThatIsTold(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a", newDirectory(100)), newNode(t, "b", nil)
 	for _, n := range []*node{a, b} {
-		n.tune = func(r *Replica) { r.answerWait = time.Hour } // however busy the machine is
+		n.tune = func(r *Replica) { r.sessions.AnswerWait = time.Hour } // however busy the machine is
 		n.start()
 	}
 	connect(a, b)
@@ -427,10 +426,7 @@ func TestMoveIsAllThatIsTold(t *testing.T) {
 		for _, node := range []*node{a, b} {
 			node.inLoop(func(r *Replica) {
 				for _, p := range r.peers {
-					if p.diffed != [2]merkle.Hash{} {
-						n++
-					}
-					p.diffed = [2]merkle.Hash{}
+					n, p.Diffs = n+p.Diffs, 0
 				}
 			})
 		}

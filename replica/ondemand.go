@@ -24,7 +24,6 @@ import (
 // demanding is the loop's state of files that programs wait for.
 type demanding struct {
 	pins *pins.Set
-	lazy map[merkle.NodeID]bool // members that do not keep everything either, as they have told
 }
 
 // A demand is a file whose content programs wait for.
@@ -33,10 +32,6 @@ type demand struct {
 	since time.Time
 	over  chan struct{} // closed when it is here, or cannot be had
 	err   error         // why not
-}
-
-func (d *demanding) init() {
-	d.lazy = make(map[merkle.NodeID]bool)
 }
 
 func (r *Replica) loadPins() (err error) {
@@ -135,11 +130,11 @@ func (r *Replica) endDemand(path string, err error) {
 }
 
 // lazyLast sorts lazy nodes last: a lazy node may have announced a file that it does not have.
-func (d *demanding) lazyLast(a, b merkle.NodeID) int {
+func (r *Replica) lazyLast(a, b merkle.NodeID) int {
 	switch {
-	case d.lazy[a] == d.lazy[b]:
+	case r.lazy[a] == r.lazy[b]:
 		return 0
-	case d.lazy[a]:
+	case r.lazy[a]:
 		return 1
 	}
 	return -1
@@ -185,7 +180,7 @@ func (r *Replica) holders(path string) string {
 	e := r.tree.Get(path)
 	var names []string
 	for _, id := range sortedNodes(r.members) {
-		if id != r.self && !r.lazy[id] && !r.isWitness(id) && r.members[id].Covers(e.Version.Vector) {
+		if id != r.self && !r.lazy[id] && !r.sessions.IsWitness(id) && r.members[id].Covers(e.Version.Vector) {
 			names = append(names, r.nameKnown(id))
 		}
 	}

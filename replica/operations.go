@@ -20,7 +20,6 @@ const maxOperations = 1024
 // An operationQueue holds these operations in their order.
 type operationQueue struct {
 	waiting []*queuedOperation // the loop's
-	current *index.Intent      // the loop's: the flushed intent of the one that is being carried out, or nil
 
 	unawaited int           // the reader's: how many were added since it last waited
 	last      chan struct{} // the reader's: closed when the last one is done
@@ -46,7 +45,7 @@ func (q *operationQueue) deliver(ctx context.Context, r *Replica, p *peer, m syn
 			return ErrStopped
 		}
 	}
-	take := func() { err = r.handle(p, m) }
+	take := func() { err = r.sessions.Handle(p, m) }
 	if op != nil {
 		o := &queuedOperation{message: m, done: make(chan struct{})}
 		q.last = o.done
@@ -96,11 +95,11 @@ func (q *operationQueue) add(r *Replica, p *peer, o *queuedOperation, op *operat
 func (q *operationQueue) run(r *Replica, p *peer) {
 	for len(q.waiting) > 0 && q.waiting[0].ready {
 		o := q.waiting[0]
-		q.waiting, q.current = q.waiting[1:], o.intent
-		if err := r.handle(p, o.message); err != nil {
-			p.cancel(err)
+		q.waiting, r.flushedOperation = q.waiting[1:], o.intent
+		if err := r.sessions.Handle(p, o.message); err != nil {
+			p.Close(err)
 		}
-		q.current = nil
+		r.flushedOperation = nil
 		close(o.done)
 	}
 }

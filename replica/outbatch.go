@@ -6,13 +6,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"resonate/locking"
 	"resonate/reconcile"
-	"resonate/syncproto"
 )
 
 // While a command runs under a lock, the changes in its scope gather. They are published as one operation when the
@@ -155,52 +153,21 @@ func (r *Replica) inCommand(path string) bool {
 // publishBatch publishes changes that are to go in as one elsewhere, too.
 func (r *Replica) publishBatch(out []*change, by reconcile.Author) {
 	queued := make(map[*peer][]string)
-	for _, p := range r.peers {
-		queued[p] = p.untell(out)
+	paths := make([]string, len(out))
+	for i, c := range out {
+		paths[i] = c.path
 	}
-	r.tellBatch(by, len(out), func() {
+	for _, p := range r.peers {
+		queued[p] = p.Unqueue(paths)
+	}
+	r.sessions.AnnounceBatch(by, len(out), func() {
 		for p, paths := range queued {
 			for _, path := range paths {
-				p.tell(path, false)
+				p.Announce(path, false)
 			}
 		}
 		for _, c := range out {
 			r.publish(c, by, false)
 		}
 	})
-}
-
-// untell removes the queued announcements of the paths in out, and returns their paths. They are sent with the batch.
-func (a *announcing) untell(out []*change) (queued []string) {
-	for _, c := range out {
-		if _, ok := a.queued[c.path]; ok {
-			queued = append(queued, c.path)
-			delete(a.queued, c.path)
-		}
-	}
-	if len(queued) > 0 {
-		a.out = slices.DeleteFunc(a.out, func(o outgoing) bool {
-			_, still := a.queued[o.path]
-			return !o.single() && !still
-		})
-	}
-	return queued
-}
-
-// tellBatch sends as one batch what tell announces: n changes at most.
-func (r *Replica) tellBatch(by reconcile.Author, n int, tell func()) {
-	if n < 2 {
-		tell()
-		return
-	}
-	mark := func(end bool) {
-		for _, p := range r.peers {
-			if !p.deaf {
-				p.out = append(p.out, outgoing{batch: &syncproto.Batch{Author: by.Node, Stamp: by.Stamp, End: end}})
-			}
-		}
-	}
-	mark(false)
-	tell()
-	mark(true)
 }

@@ -12,6 +12,7 @@ import (
 
 	"resonate/control"
 	"resonate/durable"
+	"resonate/replica/internal/session"
 )
 
 // A paused node has no peers: it ends its sessions and refuses new ones, with the pause as the reason. It still finds
@@ -69,6 +70,8 @@ type pausedError struct {
 }
 
 func (e *pausedError) Error() string { return e.who + " is paused" + untilText(e.until) }
+
+func (e *pausedError) Is(target error) bool { return target == session.ErrPaused }
 
 // untilText tells when a pause ends, after a verb; nothing where it has no end.
 func untilText(until time.Time) string {
@@ -139,9 +142,9 @@ func (r *Replica) pause(length time.Duration, now time.Time) error {
 		b.spoiled = true
 	}
 	for _, other := range r.peers {
-		other.cancel(r.whyPaused())
-		r.parted(other)
-		r.journal.Emit(control.Event{Kind: control.EventPeerDown, Peer: r.journal.NodeName(other.id), Cause: r.whyPaused().Error()})
+		other.Close(r.whyPaused())
+		r.sessions.Remove(other)
+		r.journal.Emit(control.Event{Kind: control.EventPeerDown, Peer: r.journal.NodeName(other.ID), Cause: r.whyPaused().Error()})
 	}
 	r.log.Info("paused")
 	return nil

@@ -28,23 +28,23 @@ func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
 	}
-	if j := p.prefetch; j != nil && (j.Path != m.Path || j.Entry.Content != m.Name) {
+	if j := r.prefetches[p]; j != nil && (j.Path != m.Path || j.Entry.Content != m.Name) {
 		r.endPrefetch(j)
-		p.prefetch = nil
+		delete(r.prefetches, p)
 	}
-	if p.prefetch == nil && m.From == 0 && len(m.Blocks) > 0 && r.wantsOffer(m) {
+	if r.prefetches[p] == nil && m.From == 0 && len(m.Blocks) > 0 && r.wantsOffer(m) {
 		r.startPrefetch(p, m)
 	}
-	j := p.prefetch
+	j := r.prefetches[p]
 	if j == nil {
 		return nil
 	}
 	if len(m.Blocks) == 0 || m.From != uint64(len(j.Blocks)) || !j.Extend(m.Blocks) {
 		r.endPrefetch(j)
-		p.prefetch = nil
+		delete(r.prefetches, p)
 		return nil
 	}
-	p.source.Put(j.Job) // where that is closed, the session ends
+	p.Source.Put(j.Job) // where that is closed, the session ends
 	return nil
 }
 
@@ -70,7 +70,7 @@ func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
 
 // startPrefetch begins with what a peer offers.
 func (r *Replica) startPrefetch(p *peer, m *syncproto.Offer) {
-	job, err := r.receiver.Prefetch(p.source, m)
+	job, err := r.receiver.Prefetch(p.Source, m)
 	if err != nil {
 		r.log.Debug("an offer is not prefetched", "path", m.Path, "cause", err)
 		return
@@ -78,7 +78,7 @@ func (r *Replica) startPrefetch(p *peer, m *syncproto.Offer) {
 	j := &prefetch{job, p, time.Now()}
 	j.Ended = func(_ index.Disk, err error) { r.prefetched(j, err) }
 	r.paths.setPrefetch(j.Path, j)
-	p.prefetch = j
+	r.prefetches[p] = j
 }
 
 // endPrefetch stops asking for blocks. Those already asked for still come, and then prefetched runs.
@@ -96,8 +96,8 @@ func (r *Replica) awaitPrefetch(path string, content merkle.Hash) error {
 	if j == nil {
 		return nil
 	}
-	if j.from.prefetch == j {
-		j.from.prefetch = nil
+	if r.prefetches[j.from] == j {
+		delete(r.prefetches, j.from)
 		r.endPrefetch(j)
 	}
 	return waitError{j.Path}
@@ -106,8 +106,8 @@ func (r *Replica) awaitPrefetch(path string, content merkle.Hash) error {
 // prefetched keeps what a prefetch has brought for the fetch.
 func (r *Replica) prefetched(j *prefetch, err error) {
 	r.paths.setPrefetch(j.Path, nil)
-	if j.from.prefetch == j {
-		j.from.prefetch = nil
+	if r.prefetches[j.from] == j {
+		delete(r.prefetches, j.from)
 	}
 	r.parts.KeepOffered(j.Job, err)
 	r.resume(j.Path)

@@ -150,10 +150,10 @@ func TestOursWasSentBefore(t *testing.T) {
 	w.restore()
 	a.write("g", "g")
 	until(t, "b has g", func() bool { return b.tree()["g"] == "g" })
-	if _, err := (blockSource{a.replica(), new(peer)}).OpenContent(secret, e.Content); err == nil {
+	if _, err := a.replica().blocks.For(new(peer)).OpenContent(secret, e.Content); err == nil {
 		t.Error("the content is still given away")
 	}
-	if data := a.replica().readAlong(secret, 4); data != nil {
+	if data := a.replica().sessions.ReadInline(secret, 4); data != nil {
 		t.Errorf("it goes along with announcements: %q", data)
 	}
 	a.write(secret, "changed")

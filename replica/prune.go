@@ -73,7 +73,7 @@ func (r *Replica) tellPruned(op *operation) bool {
 	}
 	r.tellAll(op, nil)
 	for _, p := range r.peers {
-		r.pump(p)
+		r.sessions.Pump(p)
 	}
 	_ = r.root.At("publish.pruned") // for tests of a kill
 	return true

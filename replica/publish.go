@@ -78,7 +78,6 @@ type publishing struct {
 	rescan        map[string]bool
 	replacedAt    time.Time         // when a file was found replaced by an equal one; zero: the events up to then are seen
 	missingInodes map[uint64]string // inode -> path, of what changes says to have gone; may be out of date
-	inline        carried
 }
 
 func (p *publishing) init(b reconcile.Burst) {
@@ -304,7 +303,7 @@ func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart
 		r.agree(path, e, nil)
 		r.journal.Published(path, e)
 	}
-	r.inline.put(path, data)
+	r.sessions.Inline.Put(path, data)
 	r.log.Debug("published", "path", path, "kind", e.Kind.String())
 }
 
@@ -329,7 +328,7 @@ func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
 	}
 	for _, p := range r.peers {
 		if p != from {
-			p.tell(path, true)
+			p.Announce(path, true)
 		}
 	}
 }
@@ -342,7 +341,7 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 	}
 	r.enter(path, e)
 	if old == nil {
-		r.bases.CountNew(1, r.lastChange)
+		r.bases.CountNew(1, r.sessions.LastChange)
 	}
 	r.touch(path)
 }
@@ -357,9 +356,7 @@ func (r *Replica) enter(path string, e *merkle.Entry) {
 		r.catalog.PutEntry(path, nil)
 	}
 	r.catalog.NoteStamps(e.Version.Vector)
-	r.lastChange = time.Now()
-	r.unrooted++
-	r.inline.drop(path)
+	r.sessions.NoteChange(path)
 	r.noteContent(path, e)
 	r.bases.KeepLater(path, e)
 }

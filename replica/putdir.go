@@ -27,7 +27,7 @@ func (r *Replica) besideDir(p *putting) error {
 		}
 	}
 	now := time.Now()
-	if now.Sub(r.lastChange) < quietTime || now.Sub(p.in.came) < besideDelay || r.moreToCome(p.in, now) {
+	if now.Sub(r.sessions.LastChange) < quietTime || now.Sub(p.in.came) < besideDelay || r.moreToCome(p.in, now) {
 		r.paths.setRetryAt(p.in.path, now.Add(quietTime))
 		r.loop.WakeIn(quietTime)
 		return waitError{p.in.path}

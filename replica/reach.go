@@ -67,7 +67,7 @@ func (r *Replica) awaitReach(ctx context.Context, paths []string, reach Reach, s
 // presentPeers returns the peers that take changes, and are not absent.
 func (r *Replica) presentPeers(now time.Time) (list []*peer) {
 	for _, p := range r.peers {
-		if !p.deaf && !p.silence.Absent(now) {
+		if !p.SendOnly && !p.Silence.Absent(now) {
 			list = append(list, p)
 		}
 	}
@@ -76,7 +76,7 @@ func (r *Replica) presentPeers(now time.Time) (list []*peer) {
 
 // takers returns the present peers that store contents.
 func (r *Replica) takers(now time.Time) []*peer {
-	return slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return r.lazy[p.id] })
+	return slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return r.lazy[p.ID] })
 }
 
 // reached reports whether one of the takers has the agreed version of a path.
@@ -91,7 +91,7 @@ func (r *Replica) reachedOf(peers []*peer, path string) (some, all bool) {
 	for _, p := range peers {
 		has := r.has(p, &waiter{path: path}, folder.Below(path))
 		if some, all = some || has, all && has; !has {
-			r.urge(p)
+			r.sessions.FlushHeld(p)
 		}
 	}
 	return some, all
@@ -111,6 +111,6 @@ func (w *deliveryWait) probe(r *Replica, now time.Time) {
 	if r.locks != nil {
 		r.locks.Probe()
 	}
-	unasked := slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return p.silence.Waiting() })
+	unasked := slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return p.Silence.Waiting() })
 	r.barriers.Probe(lockPeers(r, slices.Values(unasked))...)
 }

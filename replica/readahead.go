@@ -72,7 +72,7 @@ func (r *Replica) newComing(path string, e *Elsewhere, cancel func()) *Coming {
 		_ = r.loop.Do(r.ctx, func() { // after the end there are none
 			for _, id := range slices.SortedStableFunc(slices.Values(sortedNodes(r.peers)), r.lazyLast) {
 				for _, name := range r.formerNames(path) {
-					places = append(places, transfer.Location{Source: r.peers[id].source, Path: name})
+					places = append(places, transfer.Location{Source: r.peers[id].Source, Path: name})
 				}
 			}
 		})
@@ -215,8 +215,8 @@ func (c *Coming) begun(blocks []int) <-chan struct{} {
 // source returns the nearest peer that is asked for the file; nil: there is none.
 func (c *Coming) source() (nearest *transfer.Source) {
 	for _, p := range c.r.peers {
-		if c.job.Asks(p.source) && (nearest == nil || p.link.RTT() < nearest.RTT()) {
-			nearest = p.source
+		if c.job.Asks(p.Source) && (nearest == nil || p.Link.RTT() < nearest.RTT()) {
+			nearest = p.Source
 		}
 	}
 	return nearest

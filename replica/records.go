@@ -230,7 +230,7 @@ func (h catalogHost) Failed(err error) {
 
 func (h catalogHost) Queued(path string) bool {
 	for _, p := range h.r.peers {
-		if _, queued := p.queued[path]; queued {
+		if p.IsQueued(path) {
 			return true
 		}
 	}

@@ -187,7 +187,7 @@ func (r *Replica) compareAtRest(now time.Time) {
 	if len(r.links) == 0 || r.busy(changing&^relinking) {
 		return
 	}
-	if wait := quietTime - now.Sub(r.lastChange); wait > 0 {
+	if wait := quietTime - now.Sub(r.sessions.LastChange); wait > 0 {
 		r.loop.WakeIn(wait)
 		return
 	}

@@ -217,7 +217,7 @@ func TestPartsOfNothing(t *testing.T) {
 	until(t, "the part is dropped", func() (dropped bool) {
 		b.inLoop(func(r *Replica) {
 			b.keepPart(r, "g")
-			r.lastChange = time.Time{}
+			r.sessions.LastChange = time.Time{}
 			r.dropOldParts(time.Now())
 			dropped = r.parts.Len() == 0
 		})
@@ -235,7 +235,7 @@ func TestPartSurvivesALostSource(t *testing.T) {
 	b.inLoop(func(r *Replica) {
 		b.keepPart(r, "g")
 		for _, p := range r.peers {
-			p.source.Close()
+			p.Source.Close()
 		}
 		e := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.File, Size: 1 << 20, Content: merkle.Hash{1}}}
 		if err := r.fetch(&incoming{path: "g", theirs: e}); !errors.Is(err, transfer.ErrNoSource) {

@@ -68,15 +68,15 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 		return err
 	}
 	op := operationOf(p, m)
-	op.flushed = p.operations.current
+	op.flushed = r.flushedOperation
 	if !r.derivable(op) {
-		r.send(p, &syncproto.Expand{Seq: m.Seq})
+		r.sessions.Send(p, &syncproto.Expand{Seq: m.Seq})
 		return nil
 	}
 	if r.removeWhole(op) {
 		r.noteOperation(op, p)
 		r.tellAll(op, p)
-		p.acks = append(p.acks, m.Seq)
+		p.Ack(m.Seq)
 		return nil
 	}
 	left := 0
@@ -90,7 +90,7 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 	left = len(doomed)
 	for _, path := range doomed {
 		e := reconcile.Publish(r.tree.Get(path), nil, op.by)
-		p.theirs[path] = e.Hash()
+		p.NoteVersion(path, e)
 		r.take(&incoming{path: path, theirs: e, from: []*peer{p}, acks: shared})
 	}
 	return nil

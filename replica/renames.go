@@ -86,7 +86,7 @@ func (r *Replica) forgetRenames() {
 		return
 	}
 	for _, p := range r.keepers() {
-		if p.root == r.tree.Root().State && os.Remove(r.renamesName()) == nil {
+		if p.Root == r.tree.Root().State && os.Remove(r.renamesName()) == nil {
 			r.renames = nil
 			return
 		}

@@ -22,14 +22,14 @@
 //	for a mount                    mounted holdask holduse holdend reach fencing replaced
 //	merges                         rebase bases mergequery
 //	undoing what a command did     undo
-//	sessions with peers            peer exchange seen members announce serveblocks offer sites
+//	sessions with peers            sessions seen detour
 //	what peers have told           incoming operations advance fetch prefetch twins
 //	putting it in place            apply putfile patch putdir inbatch crossdevice deleteddirs temp restore
 //	new directories of peers       build buildwrite buildput
-//	their small files, as one      bundle outbundle inbundle
+//	their small files, as one      bundle inbundle
 //	what this disk cannot have     refused shelf respell
 //	files on demand                ondemand readahead evict pins renames renameover search cache
-//	nodes that differ              mode sendonly receiveonly witness pause
+//	nodes that differ              mode receiveonly pause
 //	files locked by others         marklocked
 //	what users ask for             control blocked why inspect conflicts
 //	proofs and records             check audit auditread
@@ -40,7 +40,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -53,21 +52,25 @@ import (
 	"resonate/index"
 	"resonate/locking"
 	"resonate/locking/desk"
+	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/blockserver"
 	"resonate/replica/internal/boot"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/history"
+	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/journal"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/marks"
 	"resonate/replica/internal/mergebase"
 	"resonate/replica/internal/permits"
 	"resonate/replica/internal/rollback"
+	"resonate/replica/internal/session"
 	"resonate/replica/internal/spans"
 	"resonate/replica/internal/temps"
 	"resonate/syncproto/sshconn"
@@ -142,7 +145,6 @@ type Replica struct {
 	watcher  *watcher.Watcher
 	receiver *transfer.Receiver
 	self     merkle.NodeID
-	boot     [16]byte // this process, for hellos
 	started  time.Time
 
 	loop *loop.Loop
@@ -153,7 +155,6 @@ type Replica struct {
 	ownWrites folder.OwnWrites
 	hashJobs  chan []hashJob // of events
 	scanJobs  chan []hashJob // of scans: one slot for each reader, so that the rest gathers
-	offers    offers
 	keeper    *history.Keeper
 	restorer  *history.Restorer
 	builders  chan struct{} // a token for each new directory that is being written
@@ -167,11 +168,14 @@ type Replica struct {
 	// The features that have packages of their own. Each says which of its methods only the loop may call.
 	barriers  *barriers.Set
 	bases     *mergebase.Keeper
+	blocks    *blockserver.Server
 	conflicts *conflicts.Resolver
+	inquiries *inquiry.Sessions
 	journal   *journal.Journal
 	marks     *marks.Marker
 	permits   *permits.Manager
 	rollback  *rollback.Undoer
+	sessions  *session.Manager
 	spans     spans.Tracker
 	temps     *temps.Manager
 
@@ -181,20 +185,22 @@ type Replica struct {
 // state is what the loop owns: no other goroutine touches it.
 type state struct {
 	catalog *catalog.Catalog
-	tree    *merkle.Tree                    // the catalog's
-	paths   pathTable                       // the paths at which something is under way
-	worked  int                             // as muchWork counts, since the last rest
+	tree    *merkle.Tree // the catalog's
+	paths   pathTable    // the paths at which something is under way
+	worked  int          // as muchWork counts, since the last rest
+
+	// These belong to sessions.
+	peers   map[merkle.NodeID]*peer
 	members map[merkle.NodeID]merkle.Vector // what each member says it has seen
+	lazy    map[merkle.NodeID]bool          // the members that fetch files on demand
+	cluster *members.Set                    // any goroutine may read it
 
 	publishing
 	holding
 	applying
 	linking
 	shelving
-	peering
-	siting siting
-	puts   openPuts
-	membership
+	puts openPuts
 	ownContent
 	demanding
 	caching
@@ -210,8 +216,6 @@ type state struct {
 	paused     *pause // nil: not paused
 	doubts     doubting
 	waiters    []*waiter
-	lastChange time.Time // of any agreed entry
-	unrooted   int       // changes agreed since the root was last announced
 	nextMarker time.Time // when the marker is looked at next
 }
 
@@ -242,12 +246,11 @@ func Open(o Options) (*Replica, error) {
 		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
+	r.initSessions()
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive}
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.underway = make(map[merkle.Hash]string)
-	r.offers.pause = offerPause
-	rand.Read(r.boot[:])
 	r.learnNames()
 	r.learnTick()
 	r.rollback = rollback.New(p, r.tick, r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
@@ -262,7 +265,6 @@ func Open(o Options) (*Replica, error) {
 
 // initState makes the catalog, the features and the empty tables of the loop's state.
 func (r *Replica) initState() {
-	r.members = make(map[merkle.NodeID]merkle.Vector)
 	r.catalog = catalog.New(catalog.Options{
 		Self: r.self, SendOnly: r.o.Mode == Send, Root: r.root, Loop: r.loop, Host: catalogHost{r}, Log: r.log,
 	})
@@ -282,8 +284,6 @@ func (r *Replica) initState() {
 	r.applying.init()
 	r.linking.init()
 	r.shelving.init()
-	r.peering.init(r.self)
-	r.demanding.init()
 }
 
 // Identity returns the node's key.
@@ -348,7 +348,8 @@ const endTime = 800 * time.Millisecond
 // end waits for all goroutines and commits what is left. It does not wait long for a slow disk: the next run learns
 // from the intents what this one would have written.
 func (r *Replica) end(clean bool) error {
-	r.endPeers()
+	r.sessions.CloseAll()
+	r.receiver.Close()
 	done := make(chan error, 1)
 	go func() {
 		r.loop.Drain()

@@ -57,19 +57,19 @@ func (h historyHost) Settle(ctx context.Context, path string, patience time.Dura
 
 // lacks tells whether a peer that shares its history has still to take a change at a covered path.
 func (h historyHost) lacks(p *peer, covers func(string) bool) bool {
-	return p.history && !p.deaf && p.root != h.r.tree.Root().State && (!p.equal || h.r.owesAt(p, covers))
+	return p.ServesHistory && !p.SendOnly && p.Root != h.r.tree.Root().State && (!p.WasEqual || h.r.sessions.OwesAt(p, covers))
 }
 
 func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
 	r := h.r
 	ids := slices.Concat(sortedNodes(r.peers), slices.DeleteFunc(sortedNodes(r.members), func(id merkle.NodeID) bool { return r.peers[id] != nil }))
 	for _, id := range ids {
-		if id == r.self || r.isWitness(id) {
+		if id == r.self || r.sessions.IsWitness(id) {
 			continue
 		}
 		one := history.Peer{Name: cmp.Or(r.nameKnown(id), id.Short())}
 		if p := r.peers[id]; p != nil {
-			one.Open, one.Serves, one.Behind, one.Ahead = p.link.OpenBlocks, p.history, h.lacks(p, covers), p.skew.Ahead(time.Now())
+			one.Open, one.Serves, one.Behind, one.Ahead = p.Link.OpenBlocks, p.ServesHistory, h.lacks(p, covers), p.Skew.Ahead(time.Now())
 		}
 		out = append(out, one)
 	}

@@ -223,7 +223,7 @@ func TestRestoreAmongThreeNodes(t *testing.T) {
 	holds(t, tree{}, a, b)
 	w.restore()
 	holds(t, tree{}, a, b, c)
-	serves := func(is bool) { a.inLoop(func(r *Replica) { r.peers[b.replica().self].history = is }) }
+	serves := func(is bool) { a.inLoop(func(r *Replica) { r.peers[b.replica().self].ServesHistory = is }) }
 	serves(false)
 	a.cannotRestore("f", "older resonate", "f")
 	serves(true)
@@ -347,12 +347,12 @@ func TestClockOfAPeerIsReported(t *testing.T) {
 	a, b, _ := sharing(t, tree{"f": "f"})
 	a.inLoop(func(r *Replica) {
 		p, now := r.peers[b.replica().self], time.Now()
-		if got := p.skew.Ahead(now); got != 0 || p.skew == (peer{}).skew {
+		if got := p.Skew.Ahead(now); got != 0 || p.Skew == (peer{}).Skew {
 			t.Errorf("skew: got %v, want that the peer has told a time like ours", got)
 		}
-		p.skew.Heard(now.Add(-time.Hour).UnixMicro(), now)
-		p.checkClock(r.log, now)
-		if got := r.peerList(nil, p.root)[0].ClockAheadSeconds; got > -3590 || got < -3610 {
+		p.Skew.Heard(now.Add(-time.Hour).UnixMicro(), now)
+		r.sessions.Tend(now)
+		if got := r.peerList(nil)[0].ClockAheadSeconds; got > -3590 || got < -3610 {
 			t.Errorf("clock in the status: got %d s, want -3600", got)
 		}
 	})

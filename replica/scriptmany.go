@@ -145,7 +145,7 @@ func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVer
 		return nil, nil, err
 	}
 	r.catalog.Stamped(by)
-	r.tellBatch(by, len(work), func() {
+	r.sessions.AnnounceBatch(by, len(work), func() {
 		for _, c := range work {
 			r.agreePut(c.Path, c.entry, c.File)
 		}

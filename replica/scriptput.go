@@ -102,8 +102,8 @@ func (r *Replica) tooLate(ctx context.Context, path string, token locking.Token,
 		voters, _ := r.locks.Voters()
 		for _, v := range voters {
 			if p := r.peers[merkle.NodeID(v)]; p != nil {
-				p.tell(path, true)
-				told[p] = !p.deaf
+				p.Announce(path, true)
+				told[p] = !p.SendOnly
 			}
 		}
 	})
@@ -184,8 +184,8 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 	var b *barriers.Barrier
 	ask := func() {
 		for _, p := range r.peers {
-			if !p.compared && p.root != (merkle.Hash{}) {
-				r.startDiff(p)
+			if !p.Compared && p.Root != (merkle.Hash{}) {
+				r.sessions.StartDiff(p)
 			}
 		}
 		b = r.barriers.Probe(lockPeers(r, maps.Values(r.peers))...)
@@ -211,12 +211,12 @@ func (r *Replica) mostHave(path string, told map[*peer]bool) bool {
 	for _, v := range voters {
 		p := r.peers[merkle.NodeID(v)]
 		switch {
-		case merkle.NodeID(v) == r.self, told[p] && !r.owesAt(p, folder.Below(path)):
+		case merkle.NodeID(v) == r.self, told[p] && !r.sessions.OwesAt(p, folder.Below(path)):
 			n++
-		case p != nil && !p.deaf && !told[p] && r.has(p, &waiter{path: path}, folder.Below(path)): // of a later session
+		case p != nil && !p.SendOnly && !told[p] && r.has(p, &waiter{path: path}, folder.Below(path)): // of a later session
 			n++
 		case p != nil:
-			r.urge(p)
+			r.sessions.FlushHeld(p)
 		}
 	}
 	return isMost(n, all)
@@ -259,7 +259,7 @@ func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
 		return nil, err
 	}
 	// What a voter has announced is forgotten when its session ends, and the newest version may have been among that.
-	compared := slices.DeleteFunc(sortedNodes(r.peers), func(id merkle.NodeID) bool { return !r.peers[id].compared })
+	compared := slices.DeleteFunc(sortedNodes(r.peers), func(id merkle.NodeID) bool { return !r.peers[id].Compared })
 	if err := r.areMost(compared); err != nil {
 		return nil, err
 	}
@@ -404,7 +404,7 @@ func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
 	r.agree(path, e, nil)
 	r.journal.Published(path, e)
 	if w != nil {
-		r.inline.put(path, w.data)
+		r.sessions.Inline.Put(path, w.data)
 	}
 	if dir, name := merkle.SplitPath(path); name == ignore.Name {
 		r.refreshRules(dir)
@@ -417,7 +417,7 @@ func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
 func (r *Replica) toldNow() map[*peer]bool {
 	told := make(map[*peer]bool)
 	for _, p := range r.peers {
-		told[p] = !p.deaf
+		told[p] = !p.SendOnly
 	}
 	return told
 }

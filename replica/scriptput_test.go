@@ -98,11 +98,11 @@ func TestPutAsksThePeers(t *testing.T) {
 	var asked *barriers.Barrier
 	a.inLoop(func(r *Replica) {
 		for _, p := range r.peers {
-			p.compared, p.silence = false, barriers.Silence{}
+			p.Compared, p.Silence = false, barriers.Silence{}
 		}
 		asked = r.barriers.AskAll(locking.Scope{})
 		for _, p := range r.peers {
-			if p.compared = true; p.silence.Waiting() && p.diff == nil {
+			if p.Compared = true; p.Silence.Waiting() && !p.Comparing() {
 				t.Error("a peer was asked of which it is not known what it had when its session began")
 			}
 		}

@@ -30,8 +30,8 @@ const (
 )
 
 // onlyLazyAnnounced reports whether no node that keeps all contents has announced a version.
-func (d *demanding) onlyLazyAnnounced(in *incoming) bool {
-	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !d.lazy[p.id] })
+func (r *Replica) onlyLazyAnnounced(in *incoming) bool {
+	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !r.lazy[p.ID] })
 }
 
 // searchContent is called when a version was fetched in vain. The version waits until the search has ended.
@@ -56,8 +56,8 @@ func (r *Replica) searchContent(in *incoming) {
 		file, blocks := r.search.Find(r.ctx, r.folder, e.Size, e.Content)
 		for i := 0; i < len(ask) && blocks == nil; i++ {
 			var err error
-			if blocks, err = r.receiver.Search(ask[i].source, in.path, e.Attributes); errors.Is(err, syncproto.ErrGone) {
-				lacking = append(lacking, ask[i].id)
+			if blocks, err = r.receiver.Search(ask[i].Source, in.path, e.Attributes); errors.Is(err, syncproto.ErrGone) {
+				lacking = append(lacking, ask[i].ID)
 			}
 		}
 		r.loop.Post(func() {
@@ -98,7 +98,7 @@ func (r *Replica) hasNoSource(in *incoming) bool {
 		return false
 	}
 	return !anyKey(r.members, func(id merkle.NodeID) bool {
-		excused := id == r.self || r.isWitness(id) || r.lazy[id] && in.theirs.Version.Vector.Of(id) == 0
+		excused := id == r.self || r.sessions.IsWitness(id) || r.lazy[id] && in.theirs.Version.Vector.Of(id) == 0
 		return !excused && !slices.Contains(in.lacking, id)
 	})
 }
@@ -106,9 +106,9 @@ func (r *Replica) hasNoSource(in *incoming) bool {
 // errChanging tells a peer that the only file with a content has a change that is not published yet.
 var errChanging = errors.New("the file is being changed")
 
-// Search implements syncproto.Searcher.
-func (s blockSource) Search(_ string, content merkle.Hash, size int64) error {
-	r, file, outcome := s.r, "", syncproto.ErrGone
+// Search implements blockserver.Host.
+func (h blocksHost) Search(content merkle.Hash, size int64) error {
+	r, file, outcome := h.r, "", syncproto.ErrGone
 	if r.noSearch {
 		return nil
 	}

@@ -38,5 +38,5 @@ func (r *Replica) longGone(in *incoming) bool {
 	missed := func(holder merkle.Vector) bool {
 		return reconcile.Forgotten(in.path, in.theirs, holder, r.catalog.Seen(), r.catalog.Horizon())
 	}
-	return missed(nil) && !slices.ContainsFunc(in.from, func(p *peer) bool { return !missed(p.seen) })
+	return missed(nil) && !slices.ContainsFunc(in.from, func(p *peer) bool { return !missed(p.Seen) })
 }

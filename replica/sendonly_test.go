@@ -8,9 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"resonate/control"
 	"resonate/internal/level"
-	"resonate/merkle"
 )
 
 // newSender makes a node that only sends.
@@ -41,21 +39,6 @@ func (n *node) wantUntaken(want ...string) {
 		}
 		return ""
 	})
-}
-
-// TestUntakenIsListedOnce has two peers tell of the same file, and of more than is listed.
-func TestUntakenIsListedOnce(t *testing.T) {
-	r := new(Replica)
-	r.peers = make(map[merkle.NodeID]*peer)
-	for id, of := range map[byte]untaken{1: {[]string{"a", "b"}, 2}, 2: {[]string{"b", "c"}, 7}} {
-		p := &peer{name: fmt.Sprint("peer ", id)}
-		p.untaken = of
-		r.peers[merkle.NodeID{id}] = p
-	}
-	want := []control.Untaken{{Path: "a", Peer: "peer 1"}, {Path: "b", Peer: "peer 1"}, {Path: "c", Peer: "peer 2"}}
-	if got, more := r.untakenList(); !slices.Equal(got, want) || more != 4 {
-		t.Errorf("got %v and %d more, want %v and 4", got, more, want)
-	}
 }
 
 // messages returns how many messages a node has sent.
@@ -122,8 +105,8 @@ func TestSenderTakesNothing(t *testing.T) {
 		t.Errorf("the sender, as the peer tells of it: got %+v, want that it only sends, and in sync", p)
 	}
 	b.inLoop(func(r *Replica) {
-		if p := r.peers[a.replica().Node()]; p.seq > 0 {
-			t.Errorf("the peer announced %d versions to the sender, want none", p.seq)
+		if p := r.peers[a.replica().Node()]; p.Announced() > 0 {
+			t.Errorf("the peer announced %d versions to the sender, want none", p.Announced())
 		}
 	})
 	base["dir/x"], base["more"], base["both"] = "by a", "more", "by a"
@@ -150,7 +133,7 @@ func TestSenderTellsNoMoreThanItsChange(t *testing.T) {
 	until(t, "the sender knows", func() bool { return len(a.untaken()) == 200 })
 	standStill(t, a, b)
 	announced := func() (n uint64) {
-		a.inLoop(func(r *Replica) { n = r.peers[b.replica().Node()].seq })
+		a.inLoop(func(r *Replica) { n = r.peers[b.replica().Node()].Announced() })
 		return n
 	}
 	edit := func(content string) {

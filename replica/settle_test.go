@@ -74,7 +74,7 @@ func (n *node) settling(ctx context.Context) (settle.State, error) {
 		root := r.tree.Root().State
 		s.Root = root.String()
 		for id, p := range r.peers {
-			s.Peers[id.String()] = p.root == root && p.diff == nil && !p.owes()
+			s.Peers[id.String()] = p.Root == root && !p.Comparing() && !p.Owes()
 		}
 		switch {
 		case r.busy(unsettled) || r.paths.count(beingRead) > 0 || r.paths.count(changedHere) > 0:

@@ -29,7 +29,7 @@ func twoSites(t *testing.T) *between {
 	for i := range 4 {
 		n := newNode(t, fmt.Sprintf("%c%d", 'a'+i/2, i%2), nil)
 		n.o.Site = string(rune('a' + i/2))
-		n.tune = func(r *Replica) { r.siting.patience = time.Hour } // however busy this machine is
+		n.tune = func(r *Replica) { r.sessions.Patience = time.Hour } // however busy this machine is
 		n.start()
 		b.nodes = append(b.nodes, n)
 	}
@@ -60,12 +60,12 @@ func (b *between) finalSpeakers() (speakers []*node) {
 		var own syncproto.Site
 		var stable bool
 		n.inLoop(func(r *Replica) {
-			own = r.siting.standing
+			own, stable = r.sessions.Rank()
 			seen[r.self] = own
 			for _, p := range r.peers {
-				seen[p.id] = p.standing
+				seen[p.ID] = p.Rank
 			}
-			stable = own.Nodes == 2 && own.Away > 0 && r.siting.should.IsZero()
+			stable = own.Nodes == 2 && own.Away > 0 && stable
 		})
 		if !stable || agreed != nil && !maps.Equal(agreed, seen) {
 			return nil

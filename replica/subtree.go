@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/session"
 )
 
 // The files of a new directory have no state of their own while they are read: the directory has one for all of them.
@@ -149,24 +150,11 @@ func (r *Replica) readSubtrees(now time.Time) {
 // outruns tells whether files that are read now would only wait in memory: for locks, or for a near peer that is still
 // being sent earlier ones. It waits only for those that have answered lately.
 func (r *Replica) outruns(now time.Time) bool {
-	if r.paths.count(changedHere) >= maxBuild/2 && (r.permits.LastState() == reconcile.LocksSoon || now.Sub(r.permits.LastAsked()) < dealtTime) {
-		r.loop.WakeIn(dealtTime)
+	if r.paths.count(changedHere) >= maxBuild/2 && (r.permits.LastState() == reconcile.LocksSoon || now.Sub(r.permits.LastAsked()) < session.AckTime) {
+		r.loop.WakeIn(session.AckTime)
 		return true
 	}
-	behind := false
-	for _, p := range r.peers {
-		switch {
-		case p.deaf || p.mostAlong() != alongNear || r.lazy[p.id]:
-		case len(p.out) == 0:
-			return false
-		default:
-			behind = behind || now.Sub(p.dealt) < dealtTime || now.Sub(p.last) < dealtTime
-		}
-	}
-	if behind {
-		r.loop.WakeIn(dealtTime)
-	}
-	return behind
+	return r.sessions.Outruns(now)
 }
 
 // begin takes the next subtree, and makes its jobs. seen is how often the watcher has reported something.

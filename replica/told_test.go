@@ -166,7 +166,7 @@ func TestDeletionsThatAreYetToCome(t *testing.T) {
 	b.start()
 	settled(t, b)
 	b.inLoop(func(r *Replica) {
-		r.lastChange = time.Time{} // all has settled
+		r.sessions.LastChange = time.Time{} // all has settled
 		r.settleDirs(time.Now())
 	})
 	w.restore()

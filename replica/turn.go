@@ -8,6 +8,7 @@ import (
 	"resonate/chores"
 	"resonate/folder"
 	"resonate/reconcile"
+	"resonate/syncproto"
 )
 
 // turn ends each round of the loop. Its stages follow the way of a change, so that one turn takes a change as far as it
@@ -18,7 +19,9 @@ func (r *Replica) turn(now time.Time) {
 	r.tendOutgoing(now)
 	r.tendIncoming(now)
 	r.tidy(now)
-	r.talk(now)
+	r.barriers.SendReplies()
+	r.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return mayResolve(r, m, now) })
+	r.sessions.EndTurn(now)
 	r.readSubtrees(now) // when the peers have been sent the last ones
 	r.expireFlushes()
 	r.flusher.Start()
@@ -37,14 +40,9 @@ func (r *Replica) tendFolder(now time.Time) {
 			r.ownWrites.Forget()
 		}
 		if len(r.members) == 0 { // nobody is to hear of deletions any more
-			r.advanceHorizon()
+			r.sessions.AdvanceHorizon()
 		}
-		if r.unsaved {
-			r.saveMembers()
-		}
-		for _, p := range r.peers {
-			p.checkClock(r.log, now)
-		}
+		r.sessions.Tend(now)
 		retryBlocked(r, now)
 	}
 	r.loop.WakeIn(r.nextMarker.Sub(now))
@@ -78,7 +76,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 	r.closeBuilds(now)
 	r.refit(now)
 	r.tendDemands(now)
-	r.tendSites(now)
+	r.sessions.TendSites(now)
 	r.tendCache(now)
 	r.forgetRenames()
 

@@ -98,7 +98,7 @@ func (r *Replica) tellPuts() {
 		}
 		r.paths.setPut(path, nil)
 		for _, p := range r.peers {
-			p.tell(path, true)
+			p.Announce(path, true)
 		}
 	}
 }

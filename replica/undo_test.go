@@ -171,16 +171,16 @@ func TestUndoRefuses(t *testing.T) {
 // of others.
 func TestUndoableIsOfferedToNobody(t *testing.T) {
 	a, b := newNode(t, "a", tree{"f": "before"}), startNode(t, "b", nil)
-	a.tune = func(r *Replica) { r.offers.pause = 0 }
+	a.tune = func(r *Replica) { r.blocks.OfferPause = 0 }
 	a.start()
 	connect(a, b)
 	holds(t, tree{"f": "before"}, a, b)
 	film := strings.Repeat(noise(1, 1<<20), 2*longFile>>20)
 	id := a.undoable("", func() { a.write("film", film) })
 	a.awaitRead()
-	a.inLoop(func(r *Replica) {
-		if o := r.offers.earlier; o == nil || len(o.told) > 0 {
-			t.Errorf("got %+v, want an offer that nobody was told of", o)
+	b.inLoop(func(r *Replica) {
+		if r.paths.count(beingPrefetched)+r.parts.Len() > 0 {
+			t.Error("the peer was offered a file that may be undone")
 		}
 	})
 	if err := a.replica().KeepBatch(t.Context(), id); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -143,30 +142,5 @@ func TestWaitForAMajority(t *testing.T) {
 	until(t, "a is alone", func() bool { return len(a.status().Peers) == 0 })
 	if err := most("f", 100*time.Millisecond); !errors.Is(err, control.ErrTimeout) {
 		t.Errorf("wait for most, when there is no other: got %v", err)
-	}
-}
-
-// parting is a link that knows how it ended, or not.
-type parting struct {
-	Link
-	err error
-}
-
-func (p parting) Err() error { return p.err }
-
-// TestWhyParted tells why peers have gone: of one that was killed it is not said that it has left.
-func TestWhyParted(t *testing.T) {
-	farewell, format := errors.New("peer ended the session: it shuts down"), errors.New("nonsense")
-	for _, row := range []struct {
-		link Link
-		read error
-		want string
-	}{
-		{parting{err: farewell}, io.EOF, farewell.Error()}, {parting{err: farewell}, format, format.Error()},
-		{parting{}, io.EOF, "the connection is lost"}, {nil, nil, "the connection is lost"},
-	} {
-		if got := whyParted(row.link, row.read); got != row.want {
-			t.Errorf("%v, %v: got %q, want %q", row.link, row.read, got, row.want)
-		}
 	}
 }

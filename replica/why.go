@@ -3,8 +3,6 @@ package replica
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +14,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/session"
 )
 
 // Why implements control.Daemon.
@@ -220,7 +219,7 @@ func (r *Replica) stampOf(n merkle.NodeID, s merkle.Stamp) control.StampOf {
 // nameOf returns what a node calls itself, as far as it is known here.
 func (r *Replica) nameOf(n merkle.NodeID) string {
 	if p := r.peers[n]; p != nil {
-		return p.name
+		return p.Name
 	}
 	if n == r.self {
 		return r.Name()
@@ -229,10 +228,7 @@ func (r *Replica) nameOf(n merkle.NodeID) string {
 }
 
 // Name returns what this node calls itself. It may be called at any time.
-func (r *Replica) Name() string {
-	host, _ := os.Hostname()
-	return host + ":" + filepath.Base(r.root.Name())
-}
+func (r *Replica) Name() string { return session.Name(r.folder) }
 
 // pendingOf describes a version on its way in.
 func (r *Replica) pendingOf(in *incoming, waits string) control.Pending {
@@ -245,7 +241,7 @@ func (r *Replica) pendingOf(in *incoming, waits string) control.Pending {
 		p.Hash = e.Content.String()
 	}
 	for _, from := range in.from {
-		if name := from.id.String(); !slices.Contains(p.From, name) {
+		if name := from.ID.String(); !slices.Contains(p.From, name) {
 			p.From = append(p.From, name)
 		}
 	}
@@ -257,8 +253,11 @@ func (r *Replica) whoHas(path string, e *merkle.Entry) []control.PeerHas {
 	out := []control.PeerHas{}
 	for _, n := range sortedNodes(r.peers) {
 		p := r.peers[n]
-		has, cause := r.peerHas(p, path, e)
-		out = append(out, control.PeerHas{ID: n.String(), Name: p.name, Connected: true, Has: has, Cause: cause})
+		has, cause := r.sessions.PeerHas(p, path, e)
+		if slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return slices.Contains(in.from, p) }) {
+			has, cause = "no", "it has another version, which is being received"
+		}
+		out = append(out, control.PeerHas{ID: n.String(), Name: p.Name, Connected: true, Has: has, Cause: cause})
 	}
 	for _, n := range sortedNodes(r.members) {
 		if r.peers[n] != nil || n == r.self {
@@ -271,41 +270,6 @@ func (r *Replica) whoHas(path string, e *merkle.Entry) []control.PeerHas {
 		out = append(out, h)
 	}
 	return out
-}
-
-// peerHas tells whether a connected peer has the version e of path, and how this node knows.
-func (r *Replica) peerHas(p *peer, path string, e *merkle.Entry) (has, cause string) {
-	announced := slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return slices.Contains(in.from, p) })
-	about := func(o outgoing) bool { return o.path == path || o.op != nil && folder.Below(o.op.from, o.op.to)(path) }
-	dir, name := merkle.SplitPath(path)
-	told := false
-	for _, u := range p.unacked {
-		_, bundled := u.files.Find(name)
-		told = told || about(u.outgoing) || bundled && u.path == dir
-	}
-	switch {
-	case announced:
-		return "no", "it has another version, which is being received"
-	case r.lazy[p.id]:
-		return "not known", "it runs with -lazy, and has only the files that were read there"
-	case !r.compares(p):
-		return "no", "one of the two is a witness, which has no files"
-	case p.root == r.tree.Root().State:
-		return "yes", "its tree equals this node's"
-	case slices.Contains(p.untaken.paths, path):
-		return "no", "it has another version, which is not applied: this node is send-only"
-	case p.theirs[path] == e.Hash():
-		return "yes", "it has reported this version"
-	case p.deaf:
-		return "not known", "it is send-only, and applies no changes"
-	case slices.ContainsFunc(p.out, about), p.withFiles[dir] && e.FitsBundle():
-		return "no", "the change has not been sent to it yet"
-	case told:
-		return "not known", "the change was sent, and is not acknowledged yet"
-	case p.equal:
-		return "yes", "it has acknowledged the change, or the trees were equal and this path has not changed since"
-	}
-	return "not known", "the trees are still being compared"
 }
 
 // ignoreRule returns the rule that ignores path, with its file and line, or "" if there is none. It tries an absent

@@ -29,7 +29,7 @@ func (r *Replica) takeUp(intents []index.Intent) map[string]int {
 		}
 	}
 	if r.unclean || len(r.catalog.Seen()) == 0 { // or the index was damaged: what is lost of it must not pass for deleted
-		r.catalog.WriteAheadSeen(r.knowledge())
+		r.catalog.WriteAheadSeen(r.sessions.Knowledge())
 	} else {
 		r.catalog.AddSeen(seen.Seen)
 		r.catalog.SetHorizon(r.catalog.Horizon().Join(seen.Horizon))

@@ -14,7 +14,7 @@ package loop
 //     (folder/diskturn_linux.go).
 //   - At most two flushes: one for small edits, and one for large or many files (package flush).
 //   - One commit at a time (package catalog), and one goroutine that thins and trims the history (package history).
-//   - For each peer (peer.go): a reader of messages, block servers, and a reader of the small files that are sent with
+//   - For each peer (package session): a reader of messages, block servers, and a reader of the small files that are sent with
 //     announcements. Also four fetchers, or twelve if a round trip takes 20 ms or more. The fetchers of all peers share
 //     the state of a large file under its own mutex.
 //   - Two writers of content that needs no fetch: empty files, and bytes that came with an announcement.

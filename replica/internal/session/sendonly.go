@@ -1,4 +1,4 @@
-package replica
+package session
 
 import (
 	"slices"
@@ -19,13 +19,16 @@ import (
 // oneWay is what the loop knows of a session of which one side only sends.
 type oneWay struct {
 	// Of a peer that only sends.
-	lacking map[string]bool // paths that it was asked for, and has not announced yet
-	more    bool            // it was asked for whole directories: the trees are to be compared again
-	caught  merkle.Hash     // its last root that this node has caught up with
+	lacking       map[string]bool // paths that it was asked for, and has not announced yet
+	askedSubtrees bool            // it was asked for whole directories: the trees are to be compared again
+	caughtUp      merkle.Hash     // its last root that this node has caught up with
 
 	// Where this node only sends.
 	finding, untaken untaken // of the diff under way, and of the last one that has ended
 }
+
+// maxListed is how many paths the status lists.
+const maxListed = 1000
 
 // untaken are paths at which a peer has another version, which is not taken.
 type untaken struct {
@@ -38,8 +41,8 @@ func (u *untaken) add(paths []string) {
 	u.paths = append(u.paths, paths[:min(len(paths), maxListed-len(u.paths))]...)
 }
 
-// turnsAway acknowledges a peer's changes without applying them. It returns false for any other message.
-func (r *Replica) turnsAway(p *peer, m syncproto.Message) bool {
+// discardChange acknowledges a peer's changes without applying them. It returns false for any other message.
+func (r *Manager) discardChange(p *Peer, m syncproto.Message) bool {
 	switch m := m.(type) {
 	case *syncproto.Announcements:
 		for i := range m.List {
@@ -56,8 +59,8 @@ func (r *Replica) turnsAway(p *peer, m syncproto.Message) bool {
 	return true
 }
 
-// notTaken notes, on a send-only node, the paths at which a peer's tree differs.
-func (r *Replica) notTaken(p *peer, found syncproto.Found) {
+// noteUntaken notes, on a send-only node, the paths at which a peer's tree differs.
+func (r *Manager) noteUntaken(p *Peer, found syncproto.Found) {
 	p.finding.add(withoutTops(found.Entries, found.Subtrees))
 	p.finding.add(found.Subtrees)
 	if found.Done {
@@ -65,9 +68,9 @@ func (r *Replica) notTaken(p *peer, found syncproto.Found) {
 	}
 }
 
-// untakenList lists for the user the paths at which peers have other versions, each path once. more is a lower bound
+// Untaken lists for the user the paths at which peers have other versions, each path once. more is a lower bound
 // for the paths left out, since several peers may have the same ones.
-func (r *Replica) untakenList() (out []control.Untaken, more int) {
+func (r *Manager) Untaken() (out []control.Untaken, more int) {
 	all, listed := 0, make(map[string]bool)
 	for _, id := range sortedNodes(r.peers) {
 		p := r.peers[id]
@@ -75,22 +78,22 @@ func (r *Replica) untakenList() (out []control.Untaken, more int) {
 		for _, path := range p.untaken.paths {
 			if !listed[path] {
 				listed[path] = true
-				out = append(out, control.Untaken{Path: path, Peer: p.name})
+				out = append(out, control.Untaken{Path: path, Peer: p.Name})
 			}
 		}
 	}
 	all = max(all, len(out))
-	out, _ = cutTo(out, maxListed)
+	out = out[:min(len(out), maxListed)]
 	return out, all - len(out)
 }
 
 // toAsk returns the paths to ask a peer for. It skips those that a send-only peer has announced already, because the
 // trees stay different.
-func (p *peer) toAsk(found syncproto.Found) []string {
-	if !p.deaf {
+func (p *Peer) toAsk(found syncproto.Found) []string {
+	if !p.SendOnly {
 		return found.Entries
 	}
-	p.more = p.more || len(found.Subtrees) > 0
+	p.askedSubtrees = p.askedSubtrees || len(found.Subtrees) > 0
 	ask := slices.DeleteFunc(found.Entries, func(path string) bool { _, told := p.theirs[path]; return told })
 	for _, path := range ask {
 		p.lacking[path] = true
@@ -99,39 +102,40 @@ func (p *peer) toAsk(found syncproto.Found) []string {
 }
 
 // askAgain forgets that a send-only peer has announced a path, so that it is asked for it again.
-func (p *peer) askAgain(path string) {
-	if p.deaf {
+func (p *Peer) askAgain(path string) {
+	if p.SendOnly {
 		delete(p.theirs, path)
-		p.caught = merkle.Hash{}
+		p.caughtUp = merkle.Hash{}
 	}
 }
 
 // catchUp checks whether this node has all that a send-only peer has, and notes it if so.
-func (r *Replica) catchUp(p *peer) {
+func (r *Manager) catchUp(p *Peer) {
 	switch {
-	case !p.deaf || r.busy(changing):
+	case !p.SendOnly || r.work.Changing():
 		return
-	case p.caught == p.root && r.compares(p): // its deletions count as seen once the index has them, which is later
-		r.advanceHorizon()
+	case p.caughtUp == p.Root && r.Compares(p): // its deletions count as seen once the index has them, which is later
+		r.AdvanceHorizon()
 		return
-	case p.caught == p.root || p.diff != nil || p.diffed[1] != p.root || p.more || len(p.lacking) > 0:
+	case p.caughtUp == p.Root || p.diff != nil || p.diffed[1] != p.Root || p.askedSubtrees || len(p.lacking) > 0:
 		return
 	}
-	for _, queue := range r.paths.queues() {
-		if slices.ContainsFunc(queue, func(in *incoming) bool { return slices.Contains(in.from, p) }) {
-			return
-		}
+	if r.work.Receiving(p) {
+		return
 	}
-	p.caught = p.root
-	r.hasSeen(p)
+	p.caughtUp = p.Root
+	r.noteCaughtUp(p)
 }
 
-// anyTakes tells whether a connected peer takes what is published here.
-func (r *Replica) anyTakes() bool {
+// AnyAccepts tells whether a connected peer takes what is published here.
+func (r *Manager) AnyAccepts() bool {
 	for _, p := range r.peers {
-		if r.compares(p) && (!p.deaf || p.root == r.tree.Root().State) {
+		if r.Compares(p) && (!p.SendOnly || p.Root == r.tree.Root().State) {
 			return true
 		}
 	}
 	return false
 }
+
+// NoteAnswered notes that the peer has announced a path that it may have been asked for.
+func (p *Peer) NoteAnswered(path string) { delete(p.lacking, path) }

@@ -1,4 +1,4 @@
-package replica
+package blockserver
 
 import (
 	"crypto/rand"
@@ -8,6 +8,7 @@ import (
 
 	"resonate/beneath"
 	"resonate/merkle"
+	"resonate/replica/internal/session"
 	"resonate/syncproto"
 	"resonate/transfer"
 )
@@ -25,8 +26,8 @@ type offer struct {
 	name merkle.Hash // drawn: stands for the file hash, which is not known yet
 	info beneath.Info
 
-	told    map[*peer]int // how many blocks each peer was told of; the loop's
-	refused bool          // it is not to be offered; the loop's
+	sent    map[*session.Peer]int // how many blocks each peer was told of; the loop's
+	refused bool                  // it is not to be offered; the loop's
 
 	mu   sync.Mutex
 	list merkle.BlockList // as far as it was read
@@ -37,7 +38,6 @@ type offer struct {
 // offers are the offers that peers may fetch from: the open one, whose file is being read, and the one before it, which
 // peers may still be fetching. It is safe for concurrent use.
 type offers struct {
-	pause   time.Duration
 	sending transfer.Sending // of these, and of what is announced
 
 	mu            sync.Mutex
@@ -52,7 +52,7 @@ func (o *offers) begin(path string, info beneath.Info) *offer {
 	if o.open != nil || o.earlier != nil && o.earlier.info.Inode == info.Inode && o.earlier.info.MTime == info.MTime {
 		return nil
 	}
-	o.open = &offer{path: path, info: info, told: make(map[*peer]int), last: time.Now()}
+	o.open = &offer{path: path, info: info, sent: make(map[*session.Peer]int), last: time.Now()}
 	rand.Read(o.open.name[:])
 	return o.open
 }
@@ -79,76 +79,69 @@ func (o *offers) has(path string, name merkle.Hash) bool {
 	return false
 }
 
-// readLong reads a long file into blocks, and offers it meanwhile.
-func (r *Replica) readLong(path string, source io.ReaderAt, info beneath.Info) (merkle.BlockList, error) {
+// SplitLong reads a long file into blocks, and offers it meanwhile.
+func (s *Server) SplitLong(path string, source io.ReaderAt, info beneath.Info) (merkle.BlockList, error) {
 	if info.Links > 1 {
-		return r.folder.SplitLong(source, info.Size, nil)
+		return s.o.Folder.SplitLong(source, info.Size, nil)
 	}
-	o := r.offers.begin(path, info)
+	o := s.offers.begin(path, info)
 	if o == nil {
-		return r.folder.SplitLong(source, info.Size, nil)
+		return s.o.Folder.SplitLong(source, info.Size, nil)
 	}
-	defer r.offers.end()
-	list, err := r.folder.SplitLong(source, info.Size, func(l merkle.BlockList) { r.grown(o, l) })
+	defer s.offers.end()
+	list, err := s.o.Folder.SplitLong(source, info.Size, func(l merkle.BlockList) { s.grown(o, l) })
 	if o.made {
-		r.loop.Post(func() { r.tellOffer(o) })
+		s.o.Loop.Post(func() { s.sendOffer(o) })
 		if err == nil {
-			err = r.root.At("offer.read")
+			err = s.o.Folder.Root.At("offer.read")
 		}
 	}
 	return list, err
 }
 
 // grown takes in blocks that were read, and has the peers told of them now and then.
-func (r *Replica) grown(o *offer, list merkle.BlockList) {
+func (s *Server) grown(o *offer, list merkle.BlockList) {
 	o.mu.Lock()
 	o.list = append(o.list, list...)
-	due := time.Since(o.last) >= r.offers.pause
+	due := time.Since(o.last) >= s.OfferPause
 	if due {
 		o.last, o.made = time.Now(), true
 	}
 	o.mu.Unlock()
 	if due {
-		r.loop.Post(func() { r.tellOffer(o) })
+		s.o.Loop.Post(func() { s.sendOffer(o) })
 	}
 }
 
-// tellOffer tells each peer of the blocks that it was not told of yet.
-func (r *Replica) tellOffer(o *offer) {
-	if o.refused = o.refused || r.rollback.Covers(o.path) || len(o.told) == 0 && !r.mayOffer(o); o.refused {
+// sendOffer tells each peer of the blocks that it was not told of yet.
+func (s *Server) sendOffer(o *offer) {
+	if o.refused = o.refused || s.o.Host.MayUndo(o.path) || len(o.sent) == 0 && !s.o.Host.MayOffer(o.path, o.info); o.refused {
 		return
 	}
 	o.mu.Lock()
 	list := o.list[:min(len(o.list), transfer.MaxOffer)]
 	o.mu.Unlock()
-	for _, p := range r.peers {
-		if p.deaf || p.indirect {
+	for _, p := range s.o.Sessions.Peers() {
+		if p.SendOnly || p.Indirect {
 			continue
 		}
-		for at := o.told[p]; at < len(list) && p.conn.Queued() < maxQueued; at = o.told[p] {
+		for at := o.sent[p]; at < len(list) && !p.Congested(); at = o.sent[p] {
 			blocks := list[at:min(at+syncproto.MaxOffered, len(list))]
-			o.told[p] = at + len(blocks)
-			r.send(p, &syncproto.Offer{Path: o.path, Name: o.name, Size: o.info.Size, From: uint64(at), Blocks: blocks})
+			o.sent[p] = at + len(blocks)
+			s.o.Sessions.Send(p, &syncproto.Offer{Path: o.path, Name: o.name, Size: o.info.Size, From: uint64(at), Blocks: blocks})
 		}
 	}
 }
 
-// mayOffer tells whether a file is worth being offered.
-func (r *Replica) mayOffer(o *offer) bool {
-	_, moved := r.missingInodes[o.info.Inode]
-	return !r.unclean && r.o.Mode != Receive && !moved && !r.tree.Get(o.path).Live() && len(r.at(o.path).incoming) == 0 &&
-		!r.mayBeCopy(o.info.Size)
-}
-
-// withdrawOffer ends the offer of path, because the file has changed. After a mere rename, the offer is still good.
-func (r *Replica) withdrawOffer(path string, now beneath.Info) {
-	o := r.offers.takeBack(path, now)
+// WithdrawOffer ends the offer of path, because the file has changed. After a mere rename, the offer is still good.
+func (s *Server) WithdrawOffer(path string, now beneath.Info) {
+	o := s.offers.takeBack(path, now)
 	if o == nil {
 		return
 	}
-	for p := range o.told {
-		if r.peers[p.id] == p {
-			r.send(p, &syncproto.Offer{Path: o.path, Name: o.name, Size: o.info.Size})
+	for p := range o.sent {
+		if s.o.Sessions.Peers()[p.ID] == p {
+			s.o.Sessions.Send(p, &syncproto.Offer{Path: o.path, Name: o.name, Size: o.info.Size})
 		}
 	}
 }

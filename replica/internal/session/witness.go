@@ -1,4 +1,4 @@
-package replica
+package session
 
 import (
 	"resonate/members"
@@ -9,8 +9,8 @@ import (
 // has nothing to send. They announce no change to it, never wait for it, and do not compare trees with it. Tombstones
 // are dropped whatever it has seen. A witness declares itself in the set of members.
 
-// isWitness tells whether a node has no files.
-func (r *Replica) isWitness(id merkle.NodeID) bool {
+// IsWitness tells whether a node has no files.
+func (r *Manager) IsWitness(id merkle.NodeID) bool {
 	if id == r.self {
 		return r.o.Witness
 	}
@@ -18,5 +18,5 @@ func (r *Replica) isWitness(id merkle.NodeID) bool {
 	return m.Witness
 }
 
-// compares tells whether this node's tree and a peer's are to become the same.
-func (r *Replica) compares(p *peer) bool { return !r.o.Witness && !r.isWitness(p.id) }
+// Compares tells whether this node's tree and a peer's are to become the same.
+func (r *Manager) Compares(p *Peer) bool { return !r.o.Witness && !r.IsWitness(p.ID) }

@@ -1,4 +1,4 @@
-package replica
+package session
 
 import (
 	"slices"
@@ -11,43 +11,43 @@ import (
 // bundledCost is how many bytes a file in a bundle counts beside its content, among those that are on their way.
 const bundledCost = 64
 
-// tellWithFiles queues a directory for announcement, and all files in it that fit a bundle.
-func (a *announcing) tellWithFiles(dir string) {
-	if a.tell(dir, true); !a.deaf {
+// announceWithFiles queues a directory for announcement, and all files in it that fit a bundle.
+func (a *outbox) announceWithFiles(dir string) {
+	if a.Announce(dir, true); !a.SendOnly {
 		a.withFiles[dir] = true
 	}
 }
 
-// tellBundle queues a directory with its bundle for all peers but those that it came from. The contents stay in memory
+// AnnounceBundle queues a directory with its bundle for all peers but those that it came from. The contents stay in memory
 // for that.
-func (r *Replica) tellBundle(dir string, b *bundled, from []*peer) {
+func (r *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, from []*Peer) {
 	told := false
 	for _, p := range r.peers {
 		if !slices.Contains(from, p) {
-			p.tellWithFiles(dir)
+			p.announceWithFiles(dir)
 			told = true
 		}
 	}
-	for i := 0; told && i < len(b.paths); i++ {
-		r.inline.put(b.paths[i], b.contents[i])
+	for i := 0; told && i < len(paths); i++ {
+		r.Inline.Put(paths[i], contents[i])
 	}
 }
 
-// askedForAll announces all at and below a path, where the peer has nothing.
-func (r *Replica) askedForAll(p *peer, top string) {
+// announceSubtree announces all at and below a path, where the peer has nothing.
+func (r *Manager) announceSubtree(p *Peer, top string) {
 	withFiles := make(map[string]bool)
 	ask := func(path string, e *merkle.Entry) {
 		if dir, _ := merkle.SplitPath(path); withFiles[dir] && e.FitsBundle() {
 			delete(p.theirs, path)
 			return
 		}
-		r.askedFor(p, path, true)
+		r.Reannounce(p, path, true)
 		if !e.IsDir() {
 			return
 		}
 		if n := len(r.tree.Bundle(path)); n > 0 && n <= merkle.MaxBundle {
 			withFiles[path] = true
-			p.tellWithFiles(path)
+			p.announceWithFiles(path)
 		}
 	}
 	if e := r.tree.Get(top); e != nil {
@@ -60,7 +60,7 @@ func (r *Replica) askedForAll(p *peer, top string) {
 
 // addDirectory adds a directory to a round, with its small files: in its announcement if the peer can take them so,
 // and else one by one behind it. It returns how many entries these are.
-func (o *announceRound) addDirectory(dir string) int {
+func (o *round) addDirectory(dir string) int {
 	r, p := o.r, o.p
 	files := r.tree.Bundle(dir)
 	paths := files.Paths(dir)
@@ -85,10 +85,10 @@ func (o *announceRound) addDirectory(dir string) int {
 	if a != nil && len(a.Files) > 0 {
 		u := p.unacked[a.Seq]
 		p.sent.Announce(dir, progress.OfBundle(a.Files))
-		u.files, u.along = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost
+		u.files, u.inlineBytes = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost
 		p.unacked[a.Seq] = u
-		p.along += u.along
-		o.room -= u.along
+		p.inlineBytes += u.inlineBytes
+		o.room -= u.inlineBytes
 	}
 	for _, path := range alone {
 		o.addPath(path, true)
@@ -97,33 +97,33 @@ func (o *announceRound) addDirectory(dir string) int {
 }
 
 // bundleRoom returns how many bytes of files may go with a directory.
-func (o *announceRound) bundleRoom(dir string) int {
-	p, most := o.p, o.p.mostAlong()
-	if !p.bundles || p.batch || o.r.lazy[p.id] || p.along >= most || len(dir) > syncproto.MaxBundlePath {
+func (o *round) bundleRoom(dir string) int {
+	p, most := o.p, o.p.maxInline()
+	if !p.bundles || p.inBatch || o.r.lazy[p.ID] || p.inlineBytes >= most || len(dir) > syncproto.MaxBundlePath {
 		return 0
 	}
-	if most == alongNear { // it is sent no more until it has room again
+	if most == inlineNear { // it is sent no more until it has room again
 		return min(syncproto.MaxBundleBytes, o.room)
 	}
-	return min(most-p.along, o.room)
+	return min(most-p.inlineBytes, o.room)
 }
 
 // contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file is to be
 // announced by itself, if at all.
-func (o *announceRound) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
-	if _, told := o.p.theirs[path]; told || o.r.at(path).is(unansweredPut) || o.r.fences.withholds(path) {
+func (o *round) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
+	if _, told := o.p.theirs[path]; told || o.r.work.Withholds(path, nil) {
 		return nil, false
 	}
-	data = o.r.inline.data[path]
+	data = o.r.Inline.data[path]
 	return data, int64(len(data)) == f.Size || o.r.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
 // readBundled reads those files of an announcement that are not in memory. If one cannot be read, no content goes
 // along, and the peer asks for each.
-func (r *Replica) readBundled(a *syncproto.Announcement) {
+func (r *Manager) readBundled(a *syncproto.Announcement) {
 	for i := 0; i < len(a.Contents); i++ {
 		if f := &a.Files[i]; int64(len(a.Contents[i])) < f.Size {
-			if a.Contents[i] = r.readAlong(merkle.Join(a.Path, f.Name), f.Size); a.Contents[i] == nil {
+			if a.Contents[i] = r.ReadInline(merkle.Join(a.Path, f.Name), f.Size); a.Contents[i] == nil {
 				a.Contents = nil
 			}
 		}
@@ -131,7 +131,7 @@ func (r *Replica) readBundled(a *syncproto.Announcement) {
 }
 
 // filesOwed returns the files that go, or went, with the announcement of a directory and are not acknowledged.
-func (r *Replica) filesOwed(p *peer) (paths []string) {
+func (r *Manager) filesOwed(p *Peer) (paths []string) {
 	for dir := range p.withFiles {
 		paths = append(paths, r.tree.Bundle(dir).Paths(dir)...)
 	}

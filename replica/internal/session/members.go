@@ -1,4 +1,4 @@
-package replica
+package session
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ import (
 // membership is the loop's state of who belongs.
 type membership struct {
 	cluster *members.Set // safe for others, too; changed by the loop alone
-	file    members.File
+	File    members.File
 	settled [32]byte // digest of the set that was last put into effect
 	unsaved bool     // it could not be written down
 
@@ -46,22 +46,22 @@ func (e *ForgottenError) Error() string {
 // Is makes it an sshconn.ErrForgotten where it is the other node.
 func (e *ForgottenError) Is(target error) bool { return target == sshconn.ErrForgotten && !e.Self }
 
-// loadMembers reads who belongs.
-func (r *Replica) loadMembers() (err error) {
-	r.file.Path = folder.MembersPath(r.folder.State)
-	if r.cluster, err = r.file.Load(r.folder.Identity.Private()); err == nil {
+// LoadMembers reads who belongs.
+func (r *Manager) LoadMembers() (err error) {
+	r.File.Path = folder.MembersPath(r.folder.State)
+	if r.cluster, err = r.File.Load(r.folder.Identity.Private()); err == nil {
 		r.settled = r.cluster.Digest()
 		r.spread = r.settled
 	}
 	return err
 }
 
-// Members returns the set of members. It is to be changed by ChangeMembers alone.
-func (r *Replica) Members() *members.Set { return r.cluster }
+// Members returns the set of members, which any goroutine may read. Only ChangeMembers may change it.
+func (r *Manager) Members() *members.Set { return r.cluster }
 
 // ChangeMembers runs change, which may change the set of members. It then saves the set, sends it to all peers, and
 // ends the sessions with forgotten nodes.
-func (r *Replica) ChangeMembers(ctx context.Context, change func(*members.Set) error) (err error) {
+func (r *Manager) ChangeMembers(ctx context.Context, change func(*members.Set) error) (err error) {
 	failed := r.loop.Do(ctx, func() {
 		err = change(r.cluster)
 		r.membersChanged()
@@ -70,19 +70,21 @@ func (r *Replica) ChangeMembers(ctx context.Context, change func(*members.Set) e
 }
 
 // membersChanged puts into effect what has changed in the set.
-func (r *Replica) membersChanged() {
+func (r *Manager) membersChanged() {
 	digest := r.cluster.Digest()
 	if digest == r.settled {
 		return
 	}
 	r.settled = digest
-	r.tellForgotten()
+	r.reportForgotten()
 	r.saveMembers()
-	if anyKey(r.peers, func(id merkle.NodeID) bool { return r.forgotten(id) != nil }) {
-		r.spreadNext = time.Time{} // a session is about to end, and the peer is to know why
+	for id := range r.peers {
+		if r.Refuses(id) != nil {
+			r.spreadNext = time.Time{} // a session is about to end, and the peer is to know why
+		}
 	}
 	r.spreadMembers(time.Now())
-	r.endForgotten()
+	r.closeForgotten()
 	if r.o.MembersChanged != nil {
 		r.o.MembersChanged()
 	}
@@ -96,7 +98,7 @@ const (
 )
 
 // spreadMembers tells the set to all peers, if it has changed and that is due.
-func (r *Replica) spreadMembers(now time.Time) {
+func (r *Manager) spreadMembers(now time.Time) {
 	if r.spread == r.settled {
 		return
 	}
@@ -111,41 +113,41 @@ func (r *Replica) spreadMembers(now time.Time) {
 	news := new(syncproto.Members)
 	news.Set, r.spreadMark = r.cluster.EncodeSince(r.spreadMark)
 	for _, p := range r.peers {
-		r.send(p, news)
-		r.learn(p.known, nil, p) // it may be about a node that has just become a member
+		r.Send(p, news)
+		r.learn(p.Known, nil, p) // it may be about a node that has just become a member
 	}
 }
 
 // saveMembers writes the members down at once, so that a forgotten node stays forgotten after a crash. A failure is
 // reported, and the loop tries again.
-func (r *Replica) saveMembers() {
-	err := r.file.Save(r.cluster)
+func (r *Manager) saveMembers() {
+	err := r.File.Save(r.cluster)
 	switch {
 	case err != nil:
-		r.problem(folder.StateDir, "cannot save the member list: "+err.Error(), "free space on the disk of "+r.folder.State)
+		r.host.Problem(folder.StateDir, "cannot save the member list: "+err.Error(), "free space on the disk of "+r.folder.State)
 	case r.unsaved:
-		r.problem(folder.StateDir, "", "")
-		r.tellForgotten()
+		r.host.Problem(folder.StateDir, "", "")
+		r.reportForgotten()
 	}
 	r.unsaved = err != nil
 }
 
-// tellForgotten tells the user if this node is forgotten.
-func (r *Replica) tellForgotten() {
+// reportForgotten tells the user if this node is forgotten.
+func (r *Manager) reportForgotten() {
 	var e *ForgottenError
 	if errors.As(forgottenIn(r.cluster, members.ID(r.self)), &e) {
-		r.problem(folder.StateDir, "this node was forgotten by "+e.By+": local changes are no longer synced", "to rejoin, stop the daemon and join again with -fresh")
+		r.host.Problem(folder.StateDir, "this node was forgotten by "+e.By+": local changes are no longer synced", "to rejoin, stop the daemon and join again with -fresh")
 	}
 }
 
-// endForgotten ends the sessions with nodes that are forgotten, and no longer waits for them.
-func (r *Replica) endForgotten() {
+// closeForgotten ends the sessions with nodes that are forgotten, and no longer waits for them.
+func (r *Manager) closeForgotten() {
 	self, _ := r.cluster.Member(members.ID(r.self))
 	for _, p := range r.peers {
-		err := r.forgotten(p.id)
+		err := r.Refuses(p.ID)
 		// A node that leaves must be heard first: its peers then end the sessions.
 		if left := self.Forgotten && self.ForgottenBy == self.ID; err != nil && !left {
-			p.cancel(err)
+			p.Close(err)
 		}
 	}
 	for id := range r.members {
@@ -153,20 +155,11 @@ func (r *Replica) endForgotten() {
 			delete(r.members, id)
 		}
 	}
-	r.advanceHorizon()
+	r.AdvanceHorizon()
 }
 
-// AwaitAlone returns when no session is open any more, or with the cause for which ctx has ended.
-func (r *Replica) AwaitAlone(ctx context.Context) error {
-	return r.loop.Await(ctx, func() bool { return len(r.peers) == 0 })
-}
-
-// Refuses returns why a node gets no session: it is forgotten, or this node is. Otherwise it returns nil. It may be
-// called at any time.
-func (r *Replica) Refuses(id members.ID) error { return r.forgotten(merkle.NodeID(id)) }
-
-// forgotten returns why there is to be no session with a node: it is forgotten, or this node is.
-func (r *Replica) forgotten(id merkle.NodeID) error {
+// Refuses returns why there is to be no session with a node: it is forgotten, or this node is.
+func (r *Manager) Refuses(id merkle.NodeID) error {
 	for _, who := range []merkle.NodeID{r.self, id} {
 		if err := forgottenIn(r.cluster, members.ID(who)); err != nil {
 			return err
@@ -192,13 +185,13 @@ func nameOf(m members.Member) string {
 	return merkle.NodeID(m.ID).Short()
 }
 
-// tellMembers tells a peer who belongs.
-func (r *Replica) tellMembers(p *peer) {
-	r.send(p, &syncproto.Members{Set: r.cluster.Encode()})
+// sendMembers tells a peer who belongs.
+func (r *Manager) sendMembers(p *Peer) {
+	r.Send(p, &syncproto.Members{Set: r.cluster.Encode()})
 }
 
 // handleMembers takes in who belongs, as a peer knows it.
-func (r *Replica) handleMembers(p *peer, m *syncproto.Members) error {
+func (r *Manager) handleMembers(p *Peer, m *syncproto.Members) error {
 	if bytes.Equal(m.Set, r.cluster.Encode()) {
 		return nil
 	}
@@ -210,7 +203,7 @@ func (r *Replica) handleMembers(p *peer, m *syncproto.Members) error {
 		return err
 	}
 	if err != nil { // there are too many: the peers can do nothing about that
-		r.problem(folder.StateDir, fmt.Sprintf("cannot accept all membership changes from peer %s: %v", p.id.Short(), err),
+		r.host.Problem(folder.StateDir, fmt.Sprintf("cannot accept all membership changes from peer %s: %v", p.ID.Short(), err),
 			"forget unused members (resonate peers forget), or start again with fewer")
 	}
 	r.membersChanged()
@@ -218,12 +211,12 @@ func (r *Replica) handleMembers(p *peer, m *syncproto.Members) error {
 }
 
 // admit makes a peer a member, once it has opened a session and shares the folder.
-func (r *Replica) admit(p *peer) {
-	key := p.link.Key()
+func (r *Manager) admit(p *Peer) {
+	key := p.Link.Key()
 	if r.cluster.Is(key) {
 		return
 	}
-	if _, err := r.cluster.Admit(key, members.FitName(p.name), time.Now()); err != nil {
-		r.log.Warn("cannot add the peer as a member", "peer", p.id.Short(), "cause", err)
+	if _, err := r.cluster.Admit(key, members.FitName(p.Name), time.Now()); err != nil {
+		r.log.Warn("cannot add the peer as a member", "peer", p.ID.Short(), "cause", err)
 	}
 }

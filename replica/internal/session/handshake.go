@@ -1,0 +1,177 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/loop"
+	"resonate/syncproto"
+)
+
+// handshakeTime bounds the exchange of hellos.
+const handshakeTime = 10 * time.Second
+
+// handshake exchanges hellos, checks them, and agrees on the folder ID.
+func (r *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, err error) {
+	timer := time.AfterFunc(handshakeTime, func() { p.conn.Close() })
+	defer func() {
+		if !timer.Stop() && err != nil {
+			err = fmt.Errorf("peer %s sent no greeting within %v: %w", p.ID.Short(), handshakeTime, err)
+		}
+	}()
+	var mine *syncproto.Hello
+	doErr := r.loop.Do(ctx, func() { mine, err = r.hello(p), r.host.Paused() })
+	if err = errors.Join(doErr, err); err != nil {
+		return nil, err
+	}
+	if err := p.conn.Send(mine); err != nil {
+		return nil, err
+	}
+	m, err := p.conn.Receive()
+	if err != nil {
+		return nil, p.handshakeError(err)
+	}
+	theirs, ok := m.(*syncproto.Hello)
+	if !ok {
+		return nil, p.handshakeError(unexpected(m, "hello"))
+	}
+	if err := r.checkHello(p, theirs); err != nil {
+		return nil, err
+	}
+	return theirs, r.agreeOnFolder(ctx, p, mine, theirs)
+}
+
+// handshakeError tells what went wrong before the session was one.
+func (p *Peer) handshakeError(err error) error {
+	if malformed(err) {
+		return &protocolError{p.ID.Short(), err}
+	}
+	return err
+}
+
+func unexpected(m syncproto.Message, wanted string) error {
+	if bye, ok := m.(*syncproto.Bye); ok {
+		return &ByeError{bye.Reason}
+	}
+	return fmt.Errorf("%T instead of %s: %w", m, wanted, merkle.ErrFormat)
+}
+
+func (r *Manager) hello(p *Peer) *syncproto.Hello {
+	r.catalog.WriteAheadSeen(r.Knowledge())
+	name := Name(r.folder)
+	m := r.folder.Marker.Folder
+	h := &syncproto.Hello{
+		Protocol: syncproto.Protocol, Node: r.self, Instance: r.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + r.o.Version,
+		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: r.catalog.Highest(p.ID),
+		Members: r.known(), Horizon: r.catalog.Horizon(), Root: r.tree.Root().State, SendsOnly: r.o.SendOnly, Lazy: r.o.Lazy, Site: r.o.Site,
+		Bundles: true, History: true, MergeQueries: true, Time: time.Now().UnixMicro(),
+	}
+	if m.Shared {
+		h.SharedAt = m.Since.Unix()
+	}
+	p.helloCut, p.helloRoot = !h.Fit(), h.Root
+	return h
+}
+
+func (r *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
+	switch {
+	case h.Protocol != syncproto.Protocol:
+		return fmt.Errorf("peer %s uses protocol %d, and this node %d: install the same version of resonate on both", p.ID.Short(), h.Protocol, syncproto.Protocol)
+	case h.Node != p.ID:
+		return &protocolError{p.ID.Short(), errors.New("the node ID in the greeting does not match the peer's key")}
+	case h.Node == r.self && h.Instance == r.boot:
+		return errors.New("peer is this node itself: remove that -peer")
+	case h.Node == r.self:
+		return errors.New("another running instance has this node's key: a node's state was copied; start one of them with -fresh")
+	}
+	p.Name = h.Name
+	p.Skew.Heard(h.Time, time.Now())
+	return r.Refuses(p.ID)
+}
+
+// agreeOnFolder settles under which ID the two folders are one. An ID is taken over only when both sides have said so,
+// and with one peer at a time, so that nodes that all meet at once end with one ID.
+func (r *Manager) agreeOnFolder(ctx context.Context, p *Peer, mine, theirs *syncproto.Hello) error {
+	id, err := loop.Call(ctx, r.loop, func() (reconcile.FolderID, error) { return r.proposeFolder(p, mine, theirs) })
+	if err != nil {
+		return err
+	}
+	defer r.loop.Post(func() {
+		if r.adopting == p {
+			r.adopting = nil
+		}
+	})
+	if err := p.conn.Send(&syncproto.Accept{Folder: syncproto.FolderID(id)}); err != nil {
+		return err
+	}
+	m, err := p.conn.Receive()
+	if err != nil {
+		return p.handshakeError(err)
+	}
+	accept, ok := m.(*syncproto.Accept)
+	if !ok {
+		return p.handshakeError(unexpected(m, "accept"))
+	}
+	if reconcile.FolderID(accept.Folder) != id {
+		return errRetry
+	}
+	return r.loop.Try(ctx, func() error { return r.adoptFolder(id) })
+}
+
+func (r *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconcile.FolderID, error) {
+	now := time.Now()
+	f := r.folder.Marker.Folder
+	other := reconcile.Folder{ID: reconcile.FolderID(theirs.Folder), Shared: theirs.Shared, Since: time.Unix(theirs.SharedAt, 0)}
+	id, ok := reconcile.JoinFolders(f, other, now)
+	switch {
+	case syncproto.FolderID(f.ID) != mine.Folder || f.Shared != mine.Shared:
+		return id, errRetry // it changed since the hello
+	case !ok:
+		return id, fmt.Errorf("peer %s shares another folder (ID %.8x, here %.8x): two folders that were already shared "+
+			"cannot be merged; name the right -peer, or start one of the two with -fresh in an empty directory", p.ID.Short(), other.ID, f.ID)
+	case f.Shared && f.ID == id:
+		return id, nil
+	case r.adopting != nil:
+		return id, errRetry
+	}
+	r.adopting = p
+	return id, nil
+}
+
+// adoptFolder makes an ID final. Peers that know this folder by another ID are met anew.
+func (r *Manager) adoptFolder(id reconcile.FolderID) error {
+	f := &r.folder.Marker.Folder
+	if f.Shared && f.ID == id {
+		return nil
+	}
+	before, changed := *f, f.ID != id
+	if changed && f.Shared {
+		r.log.Warn("this folder was only just shared under another ID: merging it with the peer's", "before", fmt.Sprintf("%x", f.ID), "now", fmt.Sprintf("%x", id))
+	}
+	f.ID, f.Shared, f.Since = id, true, time.Now()
+	if err := r.folder.WriteMarker(); err != nil {
+		*f = before
+		r.host.WriteFailed(folder.MarkerPath, err)
+		return fmt.Errorf("write marker: %w", err)
+	}
+	r.host.Problem(folder.MarkerPath, "", "")
+	if changed {
+		for _, other := range r.peers {
+			other.Close(errRetry)
+		}
+	}
+	return nil
+}
+
+// Name returns what the node of a folder calls itself.
+func Name(f *folder.Folder) string {
+	host, _ := os.Hostname()
+	return host + ":" + filepath.Base(f.Root.Name())
+}

@@ -1,0 +1,90 @@
+package session
+
+import (
+	"slices"
+	"time"
+
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/syncproto"
+)
+
+// An Operation is a move, or a recursive deletion, of a path and everything below it. It is sent as one message.
+type Operation struct {
+	From, To     string      // To is empty for a deletion
+	State, Stood merkle.Hash // of the subtrees at From and To, before the operation
+	By           reconcile.Author
+}
+
+// AnnounceOperation queues an operation for all peers except the one that it came from.
+func (r *Manager) AnnounceOperation(op *Operation, from *Peer) {
+	for _, p := range r.peers {
+		if p != from {
+			p.announceOperation(op)
+		}
+	}
+}
+
+func (o *Operation) message(seq uint64) syncproto.Message {
+	if o.To == "" {
+		return &syncproto.RemoveAll{Seq: seq, Path: o.From, State: o.State, Author: o.By.Node, Stamp: o.By.Stamp, Token: o.By.Token}
+	}
+	return &syncproto.Move{
+		Seq: seq, From: o.From, To: o.To, State: o.State, Stood: o.Stood, Author: o.By.Node, Stamp: o.By.Stamp, Token: o.By.Token,
+	}
+}
+
+// expand announces all that an operation stands for: the new names first, so that a peer always has one of the two.
+func (r *Manager) expand(p *Peer, seq uint64) {
+	u, ok := p.unacked[seq]
+	if !ok || u.op == nil {
+		return
+	}
+	p.acked(seq)
+	for _, top := range []string{u.op.To, u.op.From} {
+		if top == "" {
+			continue
+		}
+		p.Announce(top, false)
+		for path := range r.tree.All(top) {
+			p.Announce(path, false)
+		}
+	}
+	r.LastChange = time.Now()
+	r.Pump(p)
+}
+
+// AnnounceBatch sends as one batch what tell announces: n changes at most.
+func (r *Manager) AnnounceBatch(by reconcile.Author, n int, tell func()) {
+	if n < 2 {
+		tell()
+		return
+	}
+	mark := func(end bool) {
+		for _, p := range r.peers {
+			if !p.SendOnly {
+				p.out = append(p.out, outgoing{batch: &syncproto.Batch{Author: by.Node, Stamp: by.Stamp, End: end}})
+			}
+		}
+	}
+	mark(false)
+	tell()
+	mark(true)
+}
+
+// Unqueue removes the queued announcements of paths, and returns the paths that had one.
+func (a *outbox) Unqueue(paths []string) (queued []string) {
+	for _, path := range paths {
+		if _, ok := a.queued[path]; ok {
+			queued = append(queued, path)
+			delete(a.queued, path)
+		}
+	}
+	if len(queued) > 0 {
+		a.out = slices.DeleteFunc(a.out, func(o outgoing) bool {
+			_, still := a.queued[o.path]
+			return !o.single() && !still
+		})
+	}
+	return queued
+}

@@ -1,0 +1,362 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"resonate/control"
+	"resonate/members"
+	"resonate/merkle"
+	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/history"
+	"resonate/replica/internal/loop"
+	"resonate/syncproto"
+	"resonate/transfer"
+)
+
+// A Link is an open session with another node: one control stream, and as many block streams as either side opens for
+// its own fetching. *sshconn.Session is one; tests use pipes.
+type Link interface {
+	Peer() merkle.NodeID
+	Key() members.Key // the peer's
+	Addr() string
+	Control() io.ReadWriteCloser
+	OpenBlocks(ctx context.Context) (io.ReadWriteCloser, error)
+	AcceptBlocks(ctx context.Context) (io.ReadWriteCloser, error)
+	RTT() time.Duration
+	Room() int // bytes that may go over Control now without going beyond a limit of what is sent
+	Keepalives() (sent, received uint64)
+}
+
+type traffic struct {
+	syncproto.Counts
+	keepSent, keepReceived uint64
+}
+
+// A peer is another node with which a session is open. All but its source is the loop's.
+type Peer struct {
+	ID        merkle.NodeID
+	Name      string
+	Link      Link
+	conn      *syncproto.Conn
+	Source    *transfer.Source
+	Close     context.CancelCauseFunc
+	Since     time.Time
+	far       bool        // it is asked over many block streams
+	helloCut  bool        // the hello to it had no room for what this node has seen
+	helloRoot merkle.Hash // the root in that hello
+	route
+
+	ServesHistory bool // it serves history streams
+	Skew          history.Skew
+	Silence       barriers.Silence
+
+	outbox
+	DrainedAt time.Time              // when all that was to be announced had last been dealt with
+	acks      []uint64               // to be sent
+	theirs    map[string]merkle.Hash // versions that the peer has told since the roots were last equal
+
+	Root     merkle.Hash       // the peer's, as last told
+	Seen     merkle.Vector     // by the peer, when it told root: all of it is in that tree
+	Known    []syncproto.Known // what it told with that
+	WasEqual bool              // the roots were equal once in this session
+	// All that the peer had at the session's start is here or was asked for. It announces what it has got since.
+	Compared   bool
+	RootSent   bool      // the peer has sent a Root
+	sentRoot   rootKey   // what was last told
+	sentRootAt time.Time // when; zero: the roots were compared since
+	Diffs      int       // how many comparisons this node has started
+	diff       *syncproto.Diff
+	diffed     [2]merkle.Hash // the roots between which a diff was last made
+	seenAtDiff merkle.Vector  // what this node had seen when that began
+
+	oneWay
+}
+
+// isLocal tells whether the peer runs on this machine: then the processors are the limit, never the line. A local address
+// may lead to a tunnel, so the round trip must be short, too.
+func (p *Peer) isLocal() bool {
+	at, err := netip.ParseAddrPort(p.Link.Addr())
+	return err == nil && at.Addr().Unmap().IsLoopback() && p.Link.RTT() < farRTT
+}
+
+// checkClock logs when the peer's clock has come to differ much from this machine's, or no longer does. The peer learns
+// of that from a root.
+func (p *Peer) checkClock(log *slog.Logger, now time.Time) {
+	ahead, changed := p.Skew.News(now)
+	switch {
+	case !changed:
+		return
+	case ahead == 0:
+		log.Info("the peer's clock matches this machine's again", "peer", p.ID.Short(), "name", p.Name)
+	default:
+		log.Warn("a peer's clock differs from this machine's: correct the one that is wrong",
+			"peer", p.ID.Short(), "name", p.Name, "ahead", ahead.Round(time.Second))
+	}
+	p.sentRoot = rootKey{}
+}
+
+// errRetry ends a session that is to be tried again at once.
+var errRetry = errors.New("the folder is being shared with another node right now: try again")
+
+// Serve keeps the folder in step with the node at the other end of link until the session ends or ctx does. It returns
+// why the peer must be refused, or nil where the session simply ended.
+func (r *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stop := context.AfterFunc(ctx, func() { link.Control().Close() })
+	defer stop()
+	p := &Peer{
+		ID: link.Peer(), Link: link, conn: syncproto.NewConn(link.Control()), Close: cancel,
+		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
+	}
+	p.Source = transfer.NewSource(transfer.Link{
+		Open: func() (io.ReadWriteCloser, error) { return link.OpenBlocks(ctx) }, RTT: link.RTT, Plain: p.isLocal, Cancel: cancel,
+	})
+	defer p.conn.Close()
+	hello, err := r.handshake(ctx, p)
+	if err != nil {
+		p.conn.Send(&syncproto.Bye{Reason: err.Error()})
+		return err
+	}
+	return r.serve(ctx, p, hello, deliver)
+}
+
+// startPeerWorkers starts the goroutines of a session. They end with ctx, with the source, or when stop is closed.
+func (r *Manager) startPeerWorkers(ctx context.Context, p *Peer, stop <-chan struct{}) {
+	for range nearStreams {
+		r.loop.Go(func() { r.o.Receiver.FetchFrom(p.Source) })
+	}
+	r.loop.Go(func() { r.acceptStreams(ctx, p) })
+	if r.o.Met != nil {
+		r.loop.Go(func() { r.o.Met(ctx, p.Link) })
+	}
+	r.loop.Go(func() { r.loadAndSend(ctx, p) })
+	r.loop.Go(func() { // the queue to the peer has room again
+		for {
+			select {
+			case <-p.conn.Drained():
+				r.loop.Post(func() { r.Pump(p) })
+			case <-stop:
+				return
+			}
+		}
+	})
+}
+
+// serve runs an accepted session: one reader of messages, some fetchers, some servers of blocks.
+func (r *Manager) serve(ctx context.Context, p *Peer, hello *syncproto.Hello, deliver Deliver) error {
+	if err := r.loop.Do(ctx, func() { r.join(p, hello) }); err != nil {
+		return nil
+	}
+	stop := make(chan struct{})
+	// The loop starts them: once it has ended, Run waits for the workers and none may be added.
+	_ = r.loop.Do(context.WithoutCancel(ctx), func() { r.startPeerWorkers(ctx, p, stop) })
+	err := r.receive(ctx, p, deliver)
+	close(stop)
+	left := p.Source.Close()
+	r.loop.Post(func() { r.leave(p, left, err) })
+	var lied *protocolError
+	if errors.As(err, &lied) {
+		p.conn.Send(&syncproto.Bye{Reason: err.Error()})
+		return err
+	}
+	var forgotten *ForgottenError
+	if cause := context.Cause(ctx); errors.Is(cause, errRetry) || errors.As(cause, &forgotten) || errors.Is(cause, ErrPaused) {
+		return cause
+	}
+	return nil
+}
+
+// A protocolError tells what a peer did that no honest one does.
+type protocolError struct {
+	peer string
+	err  error
+}
+
+func (e *protocolError) Error() string {
+	return fmt.Sprintf("peer %s violated the protocol: %v", e.peer, e.err)
+}
+func (e *protocolError) Unwrap() error { return e.err }
+
+// receive hands each message to the loop, and waits until it is taken in: a peer cannot fill the memory.
+func (r *Manager) receive(ctx context.Context, p *Peer, deliver Deliver) error {
+	for {
+		m, err := p.conn.Receive()
+		if err != nil {
+			if malformed(err) {
+				err = &protocolError{p.ID.Short(), err}
+			}
+			return err
+		}
+		if err := deliver(ctx, p, m); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *Manager) acceptStreams(ctx context.Context, p *Peer) {
+	for {
+		stream, err := p.Link.AcceptBlocks(ctx)
+		if err != nil {
+			return
+		}
+		r.loop.Go(func() {
+			stop := context.AfterFunc(ctx, func() { stream.Close() })
+			defer stop()
+			defer stream.Close()
+			err := r.host.ServeStream(ctx, p, countingStream{stream, &r.sentBytes})
+			if err != nil && ctx.Err() == nil {
+				r.log.Debug("block stream ended", "peer", p.ID.Short(), "cause", err)
+			}
+		})
+	}
+}
+
+// A countingStream counts the bytes written to a block stream.
+type countingStream struct {
+	io.ReadWriter
+	sent *atomic.Int64
+}
+
+func (c countingStream) Write(b []byte) (int, error) {
+	n, err := c.ReadWriter.Write(b)
+	c.sent.Add(int64(n))
+	return n, err
+}
+
+// malformed tells whether an error of a stream means that the peer sent what no honest one does.
+func malformed(err error) bool {
+	var long *syncproto.TooLong
+	return errors.Is(err, merkle.ErrFormat) || errors.As(err, &long)
+}
+
+// A ByeError is what a peer said when it left.
+type ByeError struct{ Reason string }
+
+func (e *ByeError) Error() string { return "peer reports: " + e.Reason }
+
+// join begins a session in the loop.
+func (r *Manager) join(p *Peer, h *syncproto.Hello) {
+	if err := r.host.Paused(); err != nil { // since the hellos
+		p.Close(err)
+		return
+	}
+	old := r.peers[p.ID]
+	if old != nil {
+		old.Close(errors.New("replaced by a newer session"))
+	}
+	r.peers[p.ID] = p
+	p.SendOnly, p.bundles = h.SendsOnly, h.Bundles
+	p.ServesHistory = h.History
+	r.lazy[p.ID] = h.Lazy
+	r.host.Joined(p, old, h)
+	if h.Highest > r.catalog.Stamps.Last() {
+		r.o.Journal.Behind(p.ID, h.Highest)
+	}
+	r.catalog.Stamps.Above(h.Highest)
+	if old == nil {
+		r.o.Journal.Emit(control.Event{Kind: control.EventPeerUp, Peer: r.o.Journal.NodeName(p.ID)})
+	}
+	r.log.Info("connected", "peer", p.ID.Short(), "name", h.Name, "address", p.Link.Addr())
+	p.checkClock(r.log, time.Now())
+	p.setRoot(h.Root, h.Members)
+	p.Site = h.Site
+	r.route(p)
+	r.admit(p)
+	r.sendMembers(p)
+	r.sendRank(p)
+	r.reelect()
+	// This peer has not heard of what was agreed since the hello, and it may be long until all is quiet here.
+	if p.helloCut || p.helloRoot != r.tree.Root().State {
+		r.Send(p, r.rootMessage())
+	}
+	r.membersChanged()
+	r.learn(h.Members, h.Horizon, p)
+	if p.Root != r.tree.Root().State && !r.leavesToOthers(p) {
+		r.StartDiff(p)
+	}
+	r.work.RetryIncoming()
+}
+
+// leave ends a session in the loop.
+func (r *Manager) leave(p *Peer, left []*transfer.Job, err error) {
+	transfer.TakeBack(left)
+	r.host.Closed(p)
+	r.past.add(p)
+	if r.peers[p.ID] != p {
+		return
+	}
+	r.Remove(p)
+	if r.o.Context.Err() == nil {
+		cause := disconnectCause(p.Link, err)
+		r.log.Info("disconnected", "peer", p.ID.Short(), "name", p.Name, "cause", cause)
+		r.o.Journal.Emit(control.Event{Kind: control.EventPeerDown, Peer: r.o.Journal.NodeName(p.ID), Cause: cause})
+	}
+}
+
+// disconnectCause tells why a session has ended. err is the result of the last read. A peer that stops says so, but a killed
+// one cannot.
+func disconnectCause(l Link, err error) string {
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err.Error()
+	}
+	if s, ok := l.(interface{ Err() error }); ok && s.Err() != nil {
+		return s.Err().Error()
+	}
+	return "the connection is lost"
+}
+
+// Remove forgets a peer: what it has announced is not waited for any more.
+func (r *Manager) Remove(p *Peer) {
+	delete(r.peers, p.ID)
+	r.reelect()
+	r.host.Parted(p)
+}
+
+// CloseAll ends all sessions when Run does.
+func (r *Manager) CloseAll() {
+	for _, p := range r.peers {
+		p.Close(loop.ErrStopped)
+		r.host.Closed(p)
+	}
+}
+
+func (t *traffic) add(p *Peer) {
+	c := p.conn.Counts()
+	t.MessagesSent += c.MessagesSent
+	t.MessagesReceived += c.MessagesReceived
+	t.BytesSent += c.BytesSent
+	t.BytesReceived += c.BytesReceived
+	sent, received := p.Link.Keepalives()
+	t.keepSent += sent
+	t.keepReceived += received
+}
+
+// nearStreams and FarStreams are how many block streams this node uses at once with a peer. nearStreams applies to a
+// peer nearer than farRTT. A stream fetches one part of a long file, or one batch of small files, before it asks for
+// the next. So a longer round trip needs more streams to keep the line busy.
+const (
+	nearStreams = 4
+	FarStreams  = 12
+	farRTT      = 20 * time.Millisecond
+)
+
+// widenIfFar adds streams for a peer that turns out to be far. It opens them all at once: opening one on first use
+// would cost a round trip.
+func (r *Manager) widenIfFar(p *Peer) {
+	if p.far || p.Link.RTT() < farRTT {
+		return
+	}
+	p.far = true
+	p.Source.OpenAhead()
+	for range FarStreams - nearStreams {
+		r.loop.Go(func() { r.o.Receiver.FetchFrom(p.Source) })
+	}
+}

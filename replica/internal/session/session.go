@@ -1,0 +1,192 @@
+// Package session runs a replica's sessions with other nodes: it tells them what has changed here, and finds out what
+// they have that this node lacks. Applying their changes is the replica's job.
+//
+// A session begins with a handshake, in which both sides check that they share the folder (handshake.go). Then:
+//
+//   - Each change of the tree is queued for the peer, announced in order, and acknowledged when the peer has applied
+//     or dropped it (announce.go). Small files, whole directories and moves have cheaper forms (outbundle.go,
+//     operation.go).
+//   - When nothing is left to send, each side sends the root hash of its tree (roots.go). If the roots differ, a node
+//     walks the peer's tree and asks for the entries that differ (exchange.go). That repairs whatever was missed.
+//   - Equal roots show that both nodes have seen the same changes. What every member has seen is the horizon, below
+//     which tombstones are dropped (horizon.go).
+//   - Both sides merge their sets of members (members.go).
+//
+// Some peers get fewer announcements, or none: those in other sites (sites.go), send-only nodes (sendonly.go) and
+// witnesses (witness.go).
+//
+// All state belongs to the replica's loop. A session's own goroutines only read and write its streams (peer.go).
+package session
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/journal"
+	"resonate/replica/internal/loop"
+	"resonate/replica/internal/progress"
+	"resonate/syncproto"
+	"resonate/transfer"
+)
+
+// A Host is what a Manager needs of its replica to run a session. The loop calls all methods except ServeStream.
+type Host interface {
+	// Paused returns an error that is ErrPaused while the node accepts no sessions, and otherwise nil.
+	Paused() error
+	// Joined is called when a session begins. old is the session with the same node that it replaces, or nil.
+	Joined(p, old *Peer, h *syncproto.Hello)
+	// Parted is called when a node has no session any more.
+	Parted(p *Peer)
+	// Closed is called when a session has ended, also one that was replaced.
+	Closed(p *Peer)
+	// Handle handles a message that the Manager does not handle itself. An error is a protocol violation.
+	Handle(p *Peer, m syncproto.Message) error
+	// ServeStream answers the requests on a block stream that the peer has opened, until the stream ends.
+	ServeStream(ctx context.Context, p *Peer, stream io.ReadWriter) error
+	// Problem reports why a path cannot be synced. An empty cause clears the problem.
+	Problem(path, cause, remedy string)
+	// WriteFailed reports a problem with a file that cannot be written.
+	WriteFailed(path string, err error)
+}
+
+// Work is the replica's work in progress, as a Manager needs to know it. The loop calls all methods.
+type Work interface {
+	// Changing reports whether the tree or the disk is about to change without further input.
+	Changing() bool
+	// Unsettled is like Changing, but is also true while directories wait for a decision about their deletion.
+	Unsettled() bool
+	// Reading reports whether local changes are being read or published.
+	Reading() bool
+	// Unpublished counts the local changes that are not in the tree yet.
+	Unpublished() progress.Count
+	// BurstPause returns how long to wait for more after a number of changes, before the root is sent. It may be 0.
+	BurstPause(changes int) time.Duration
+	// Withholds reports whether the version e of path must not be announced yet. With nil, any version counts.
+	Withholds(path string, e *merkle.Entry) bool
+	// Receiving reports whether a version that p has announced is not applied yet.
+	Receiving(p *Peer) bool
+	// RetryIncoming retries all incoming versions at once, because there is a new source.
+	RetryIncoming()
+	// TakeDeleted deletes the version e of path, because p has deleted it and has dropped the tombstone.
+	TakeDeleted(p *Peer, path string, e *merkle.Entry)
+	// RootsEqual is called when a peer has the same tree.
+	RootsEqual()
+	// CaughtUp is called when this node has everything that some peer has.
+	CaughtUp()
+	// DropSeen drops what is kept of earlier versions at or below a horizon.
+	DropSeen(horizon merkle.Vector)
+}
+
+// ErrPaused is the reason why a paused node has no sessions.
+var ErrPaused = errors.New("paused")
+
+// A Deliver function passes a peer's message to Manager.Handle in the loop. It blocks, so that a peer cannot fill the
+// memory. An error ends the session.
+type Deliver func(ctx context.Context, p *Peer, m syncproto.Message) error
+
+// Options are the surroundings and the settings of a Manager.
+type Options struct {
+	Context  context.Context // ends with the replica
+	Folder   *folder.Folder
+	Catalog  *catalog.Catalog
+	Loop     *loop.Loop
+	Journal  *journal.Journal
+	Receiver *transfer.Receiver
+	Host     Host
+	Work     Work
+	Log      *slog.Logger
+
+	OldLists     *transfer.OldLists                          // the block lists of replaced versions
+	StoredBlocks func(path string) (merkle.BlockList, error) // reads a block list from the index
+
+	// These are the replica's options.
+	SendOnly, ReceiveOnly, Witness, Lazy bool
+	Site, Version                        string
+	Met                                  func(ctx context.Context, link Link)
+	MembersChanged                       func()
+}
+
+// A Manager has all sessions of one replica. It belongs to the replica's loop, except where a method says otherwise.
+type Manager struct {
+	Inline     InlineCache // the contents of small files that are about to be announced
+	LastChange time.Time   // when the tree last changed, or a peer last asked for a part of it
+
+	// Tests may change these before the replica runs.
+	AnswerWait time.Duration // see answerDelay
+	Patience   time.Duration // extra time to wait for a change to arrive through other nodes
+
+	o       Options
+	folder  *folder.Folder
+	catalog *catalog.Catalog
+	tree    *merkle.Tree // the catalog's
+	loop    *loop.Loop
+	host    Host
+	work    Work
+	log     *slog.Logger
+	self    merkle.NodeID
+	boot    [16]byte // identifies this process in hellos
+	started time.Time
+
+	peers    map[merkle.NodeID]*Peer
+	members  map[merkle.NodeID]merkle.Vector // what each member is known to have seen
+	lazy     map[merkle.NodeID]bool          // the members that fetch files on demand
+	adopting *Peer                           // the peer with which a folder ID is being agreed
+	changes  int                             // of the tree, since the root was last sent
+	sites    siteState
+	membership
+
+	sentBytes atomic.Int64 // of blocks; any goroutine adds to it
+	past      traffic      // of sessions that have ended
+}
+
+// New returns a Manager without sessions. Call LoadMembers next.
+func New(o Options) *Manager {
+	r := &Manager{
+		o: o, folder: o.Folder, catalog: o.Catalog, tree: &o.Catalog.Tree, loop: o.Loop, host: o.Host, work: o.Work, log: o.Log,
+		self: o.Folder.Marker.Node, started: time.Now(), AnswerWait: answerDelay,
+		peers: make(map[merkle.NodeID]*Peer), members: make(map[merkle.NodeID]merkle.Vector), lazy: make(map[merkle.NodeID]bool),
+	}
+	rand.Read(r.boot[:])
+	return r
+}
+
+// Peers returns the open sessions by node. The map stays up to date, and the caller must not change it.
+func (r *Manager) Peers() map[merkle.NodeID]*Peer { return r.peers }
+
+// SeenByMembers returns what each other member is known to have seen. The map stays up to date. The caller fills it
+// from the stored state at the start, and does not change it later.
+func (r *Manager) SeenByMembers() map[merkle.NodeID]merkle.Vector { return r.members }
+
+// LazyMembers returns which members fetch files on demand. The map stays up to date, and the caller must not change it.
+func (r *Manager) LazyMembers() map[merkle.NodeID]bool { return r.lazy }
+
+// NoteChange notes that the entry of path has changed in the tree.
+func (r *Manager) NoteChange(path string) {
+	r.LastChange = time.Now()
+	r.changes++
+	r.Inline.Drop(path)
+}
+
+// Tend does the periodic chores: it retries saving the members, and checks the peers' clocks.
+func (r *Manager) Tend(now time.Time) {
+	if r.unsaved {
+		r.saveMembers()
+	}
+	for _, p := range r.peers {
+		p.checkClock(r.log, now)
+	}
+}
+
+func sortedNodes[V any](m map[merkle.NodeID]V) []merkle.NodeID {
+	return slices.SortedFunc(maps.Keys(m), func(a, b merkle.NodeID) int { return slices.Compare(a[:], b[:]) })
+}

@@ -1,0 +1,277 @@
+package replica
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/members"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/blockserver"
+	"resonate/replica/internal/history"
+	"resonate/replica/internal/inquiry"
+	"resonate/replica/internal/progress"
+	"resonate/replica/internal/session"
+	"resonate/syncproto"
+)
+
+// This file connects packages session and blockserver to the replica.
+
+// A Link is an open session with another node: one control stream, and as many block streams as either side opens for
+// its own fetching. *sshconn.Session is one; tests use pipes.
+type Link = session.Link
+
+// A ByeError is the reason that a peer gave when it left.
+type ByeError = session.ByeError
+
+// A ForgottenError reports that a node is no longer a member.
+type ForgottenError = session.ForgottenError
+
+type peer = session.Peer
+
+// Serve keeps the folder in step with the node at the other end of link until the session ends or ctx does. It returns
+// why the peer must be refused, or nil where the session simply ended.
+func (r *Replica) Serve(ctx context.Context, link Link) error {
+	var q operationQueue
+	return r.sessions.Serve(ctx, link, func(ctx context.Context, p *peer, m syncproto.Message) error { return q.deliver(ctx, r, p, m) })
+}
+
+// Members returns the set of members. Only ChangeMembers may change it.
+func (r *Replica) Members() *members.Set { return r.cluster }
+
+// ChangeMembers runs change, which may change the set of members. It then saves the set, sends it to all peers, and
+// ends the sessions with forgotten nodes.
+func (r *Replica) ChangeMembers(ctx context.Context, change func(*members.Set) error) error {
+	return r.sessions.ChangeMembers(ctx, change)
+}
+
+// Refuses returns why a node gets no session: it is forgotten, or this node is. Otherwise it returns nil. It may be
+// called at any time.
+func (r *Replica) Refuses(id members.ID) error { return r.sessions.Refuses(merkle.NodeID(id)) }
+
+// AwaitAlone returns when no session is open any more, or with the cause for which ctx has ended.
+func (r *Replica) AwaitAlone(ctx context.Context) error {
+	return r.loop.Await(ctx, func() bool { return len(r.peers) == 0 })
+}
+
+// initSessions makes the manager of sessions and the block server.
+func (r *Replica) initSessions() {
+	o := r.o
+	r.sessions = session.New(session.Options{
+		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Journal: r.journal, Receiver: r.receiver,
+		Host: sessionHost{r}, Work: sessionHost{r}, Log: r.log, OldLists: &r.oldLists,
+		StoredBlocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
+		SendOnly:     o.Mode == Send, ReceiveOnly: o.Mode == Receive, Witness: o.Witness, Lazy: o.Lazy,
+		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged,
+	})
+	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
+	r.inquiries = inquiry.New(r.self)
+	r.blocks = blockserver.New(blockserver.Options{
+		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, OldLists: &r.oldLists,
+		Host: blocksHost{r},
+	})
+}
+
+func (r *Replica) loadMembers() error {
+	err := r.sessions.LoadMembers()
+	r.cluster = r.sessions.Members()
+	return err
+}
+
+// A sessionHost is a replica as package session needs it.
+type sessionHost struct{ r *Replica }
+
+func (h sessionHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
+func (h sessionHost) Changing() bool                     { return h.r.busy(changing) }
+func (h sessionHost) Unsettled() bool                    { return h.r.busy(unsettled) }
+func (h sessionHost) RetryIncoming()                     { h.r.retryAll() }
+func (h sessionHost) DropSeen(horizon merkle.Vector)     { h.r.bases.DropSeen(horizon) }
+
+func (h sessionHost) WriteFailed(path string, err error) {
+	h.r.problem(path, "cannot be written: "+err.Error(), remedyFor(err))
+}
+
+func (h sessionHost) Paused() error {
+	if h.r.paused == nil {
+		return nil
+	}
+	return h.r.whyPaused()
+}
+
+func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
+	r := h.r
+	if old != nil {
+		r.dropBatchesOf(old)
+	}
+	r.received.Expect(p.ID, nil)
+	r.lingerAgain()
+	r.inquiries.Joined(p.ID, querySender(r, p, hello))
+}
+
+func (h sessionHost) Parted(p *peer) {
+	r := h.r
+	r.inquiries.Parted(p.ID)
+	r.received.Expect(p.ID, nil)
+	r.bases.SetKnownToPeers()
+	r.dropBatchesOf(p)
+	for path, queue := range r.paths.queues() {
+		for _, in := range queue {
+			in.acks = dropAcks(in.acks, p)
+		}
+		r.resume(path)
+	}
+}
+
+func (h sessionHost) Closed(p *peer) {
+	delete(h.r.openBatches, p)
+	if j := h.r.prefetches[p]; j != nil {
+		h.r.endPrefetch(j)
+	}
+}
+
+func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
+	r := h.r
+	switch m := m.(type) {
+	case *syncproto.Announcements:
+		return r.handleAnnouncements(p, m)
+	case *syncproto.Move:
+		return r.handleMove(p, m)
+	case *syncproto.RemoveAll:
+		return r.handleRemoveAll(p, m)
+	case *syncproto.Offer:
+		return r.handleOffer(p, m)
+	case *syncproto.Batch:
+		return r.handleBatch(p, m)
+	case *syncproto.MergeQuery:
+		return handleMergeQuery(r, p, m)
+	case *syncproto.Barrier:
+		r.handleBarrier(p, m)
+	case *syncproto.Loan:
+		r.permits.HandleLoan(lockPeer{r, p}, m)
+	case *syncproto.Total:
+		r.received.Expect(p.ID, m)
+	default:
+		return fmt.Errorf("%T out of order", m)
+	}
+	return nil
+}
+
+func (h sessionHost) ServeStream(ctx context.Context, p *peer, stream io.ReadWriter) error {
+	in := bufio.NewReaderSize(stream, 16) // longer reads bypass the buffer
+	both := struct {
+		io.Reader
+		io.Writer
+	}{in, stream}
+	if history.IsStream(in) {
+		return h.r.restorer.Serve(ctx, both)
+	}
+	return syncproto.Serve(both, h.r.blocks.For(p))
+}
+
+func (h sessionHost) Reading() bool {
+	r := h.r
+	return r.o.Mode != Receive && r.filesUnread()+r.paths.count(changedHere) > 0 && r.busy(reconcile.Hashing|reconcile.Publishing)
+}
+
+func (h sessionHost) Unpublished() (c progress.Count) {
+	r := h.r
+	for path, h := range r.paths.hashings() {
+		for _, f := range append(h.unread(), standing{path, h.info}) {
+			c = c.Plus(progress.OfFound(f.info, r.tree.Get(f.path)))
+		}
+	}
+	for _, s := range r.paths.with(changedHere) {
+		if !s.is(beingRead | onHold) {
+			c = c.Plus(progress.OfChange(s.change.attrs))
+		}
+	}
+	return c
+}
+
+// BurstPause is longer after many changes than a mount gathers files, unless a caller waits.
+func (h sessionHost) BurstPause(changes int) time.Duration {
+	if changes > rushFiles && len(h.r.waiters) == 0 {
+		return rushRest * 3 / 2
+	}
+	return 0
+}
+
+func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
+	s := h.r.at(path)
+	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.fences.withholds(path)
+}
+
+func (h sessionHost) Receiving(p *peer) bool {
+	for _, queue := range h.r.paths.queues() {
+		if slices.ContainsFunc(queue, func(in *incoming) bool { return slices.Contains(in.from, p) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {
+	h.r.take(&incoming{path: path, theirs: e, forgottenBy: p})
+}
+
+func (h sessionHost) RootsEqual() {
+	if h.r.paths.count(inbound) == 0 {
+		h.r.parts.DropSettled(time.Now())
+	}
+}
+
+func (h sessionHost) CaughtUp() {
+	r := h.r
+	if l := &r.backups.lineage; !l.Merged {
+		l.Merged = r.sessions.HasAllOfMembers()
+	}
+	if r.crash.Saved() != nil && r.reread.Len() == 0 && !r.busy(scanning|unsent|arriving) && r.crash.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {
+		r.catalog.CommitLater()
+	}
+}
+
+// A blocksHost is a replica as package blockserver needs it. Its method Search is in search.go.
+type blocksHost struct{ r *Replica }
+
+func (h blocksHost) MayUndo(path string) bool { return h.r.rollback.Covers(path) }
+
+func (h blocksHost) MayOffer(path string, info beneath.Info) bool {
+	r := h.r
+	_, moved := r.missingInodes[info.Inode]
+	return !r.unclean && r.o.Mode != Receive && !moved && !r.tree.Get(path).Live() && len(r.at(path).incoming) == 0 &&
+		!r.mayBeCopy(info.Size)
+}
+
+// writeBackTime is after how long a change is on the disk without a flush.
+const writeBackTime = time.Minute
+
+func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at string, has, evicts bool) {
+	r := h.r
+	e := r.tree.Get(path)
+	if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
+		at, has = r.contentAt(path, e)
+		evicts = r.lazy[to.ID] && e.Version.Origin().Node == to.ID && r.flusher != nil &&
+			time.Since(time.Unix(0, r.catalog.CurrentDisk(path).CTime)) < writeBackTime
+	}
+	if c := r.at(path).change; has && c != nil && c.destroysContent(e) {
+		to.NoteMissed(path)
+		has = false
+	}
+	if e != nil && e.Content != content { // it may not know that, if the newer version came from itself
+		r.sessions.Reannounce(to, path, false)
+	}
+	if !has {
+		r.askedInVain(path)
+	}
+	if file := r.searched[content]; !has && file != "" {
+		now := r.tree.Get(file)
+		at, has = file, folder.IsOurs(file) || now.Live() && now.Content == content
+	}
+	return at, has, evicts
+}
