@@ -66,7 +66,7 @@ func TestRuleFileOpenAtThePeerBlocksBoth(t *testing.T) {
 	}
 	a.write("f", "f")
 	b.isBlocked("open for writing")
-	a.waitsInVain("", "does not have everything")
+	a.waitsInVain("", "is not up to date yet")
 	f.Close()
 	holds(t, tree{ignore.Name: "*.o\n", "f": "f"}, a, b)
 	a.isFree()
