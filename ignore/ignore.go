@@ -3,12 +3,14 @@
 //
 // It matches git exactly, quirks included: the tests compare both the verdict and the deciding line with git
 // check-ignore. Each pattern is compiled once into a list of steps, and matching takes at most time proportional to the
-// pattern's length times the path's. The package is pure: the caller reads the files.
+// pattern's length times the path's. A file with many rules is indexed, so that only a few are tried for a path. The
+// package is pure: the caller reads the files.
 package ignore
 
 import (
 	"bytes"
 	"strings"
+	"sync"
 )
 
 // Name is the name of a rule file, in any directory.
@@ -28,6 +30,9 @@ type Rule struct {
 // A File is a parsed list of rules. It is immutable, and safe for concurrent use.
 type File struct {
 	rules []rule
+
+	indexed      sync.Once // by the first lookup: most files are only parsed to see whether they have changed
+	names, paths *index
 }
 
 // A rule is a compiled Rule.
@@ -155,6 +160,36 @@ func (r *rule) matches(rel, name string, isDir bool) bool {
 
 // find returns the last rule that matches a path, or nil.
 func (f *File) find(rel, name string, isDir bool) *rule {
+	if len(f.rules) < minIndexed {
+		return f.tryAll(rel, name, isDir)
+	}
+	return f.lookUp(rel, name, isDir)
+}
+
+// lookUp is find by way of the indexes.
+func (f *File) lookUp(rel, name string, isDir bool) *rule {
+	f.indexed.Do(func() { f.names, f.paths = newIndex(f.rules, true), newIndex(f.rules, false) })
+	last := int32(-1)
+	try := func(candidates []int32) {
+		for _, i := range candidates {
+			if i <= last {
+				return
+			}
+			if f.rules[i].matches(rel, name, isDir) {
+				last = i
+			}
+		}
+	}
+	f.names.candidates(name, try)
+	f.paths.candidates(rel, try)
+	if last < 0 {
+		return nil
+	}
+	return &f.rules[last]
+}
+
+// tryAll is find without the indexes.
+func (f *File) tryAll(rel, name string, isDir bool) *rule {
 	for i := len(f.rules) - 1; i >= 0; i-- {
 		if r := &f.rules[i]; r.matches(rel, name, isDir) {
 			return r
