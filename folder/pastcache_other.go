@@ -9,3 +9,5 @@ import (
 
 // PastCache returns f: on this system it cannot bypass the page cache.
 func PastCache(f *os.File) io.Reader { return f }
+
+func pastCache(f *os.File) File { return f }

@@ -245,8 +245,12 @@ func (fo *Folder) writeBlocks(ctx context.Context, to *os.File, p *Patch, fetche
 // pages that differ, so holes stay.
 func (fo *Folder) overwrite(l beneath.Label, f *os.File, list merkle.BlockList, read func(i int, offset int64, data []byte) (bool, error)) error {
 	want, have := make([]byte, merkle.MaxBlock), make([]byte, merkle.MaxBlock)
-	offset := int64(0)
+	offset, holes := int64(0), HolesOf(f, list)
 	for i, b := range list {
+		if holes[i] {
+			offset += int64(b.Size)
+			continue
+		}
 		writes, err := read(i, offset, want[:b.Size])
 		if writes && err == nil {
 			err = cmp.Or(fo.Root.At(l), readPadded(f, have[:b.Size], offset))

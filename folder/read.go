@@ -1,11 +1,13 @@
 package folder
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"runtime"
 
+	"resonate/beneath"
 	"resonate/merkle"
 )
 
@@ -30,12 +32,15 @@ type File interface {
 	io.ReaderAt
 }
 
-// A Reader reads a large file, and fails once its context is done.
+// A Reader reads a large file, and fails once its context is done. It knows the file's holes, so merkle.SplitFile and
+// merkle.SplitAt skip them.
 type Reader struct {
 	ctx      context.Context
 	f        File
 	priority *DiskTurn // nil for the normal I/O priority
 }
+
+var _ merkle.Sparse = Reader{}
 
 // Reader returns a reader of f. With last, its ReadAt has the lowest I/O priority.
 func (fo *Folder) Reader(ctx context.Context, f File, last bool) Reader {
@@ -62,4 +67,32 @@ func (c Reader) ReadAt(p []byte, at int64) (int, error) {
 		defer c.priority.Last()()
 	}
 	return c.f.ReadAt(p, at)
+}
+
+// HoleEnd implements merkle.Sparse. It may change the offset for Read.
+func (c Reader) HoleEnd(at int64) int64 { return holeEnd(c.f, at) }
+
+// holeEnd is beneath.HoleEnd for any file.
+func holeEnd(f io.ReaderAt, at int64) int64 {
+	switch f := f.(type) {
+	case *beneath.Reader:
+		return beneath.HoleEnd(f.Descriptor(), at)
+	case interface{ Fd() uintptr }:
+		defer runtime.KeepAlive(f)
+		return beneath.HoleEnd(int(f.Fd()), at)
+	}
+	return at
+}
+
+// Counting returns a reader that calls count with the size of each read, and fails if count does.
+func (c Reader) Counting(count func(bytes int) error) io.ReaderAt { return countingReader{c, count} }
+
+type countingReader struct {
+	Reader
+	count func(int) error
+}
+
+func (c countingReader) ReadAt(p []byte, at int64) (int, error) {
+	n, err := c.Reader.ReadAt(p, at)
+	return n, cmp.Or(c.count(n), err)
 }

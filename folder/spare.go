@@ -3,7 +3,6 @@ package folder
 import (
 	"context"
 	"errors"
-	"io"
 	"path"
 	"slices"
 	"sync"
@@ -132,11 +131,7 @@ func (fo *Folder) readSpare(ctx context.Context, s *spare) error {
 		return err
 	}
 	defer f.Close()
-	direct := struct {
-		io.Reader
-		io.ReaderAt
-	}{PastCache(f), f}
-	if s.list, _, err = merkle.Split(fo.Reader(ctx, direct, false), nil); err != nil {
+	if s.list, _, err = merkle.SplitFile(fo.Reader(ctx, pastCache(f), false), nil); err != nil {
 		return err
 	}
 	if s.list.Size() != s.info.Size {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"os"
-	"sync"
 
 	"resonate/beneath"
 	"resonate/merkle"
@@ -73,13 +72,22 @@ func EndSparse(f *os.File, size int64) (beneath.Info, error) {
 	return info, err
 }
 
-// hole is the block that a long run of zeros is cut into.
-var hole = sync.OnceValue(func() merkle.Block {
-	return merkle.Block{Hash: merkle.HashBlock(make([]byte, merkle.MaxBlock)), Size: merkle.MaxBlock}
-})
-
 // IsHole reports whether a block is part of a long run of zeros. Such a block need not be fetched.
-func IsHole(b merkle.Block) bool { return b.Size == merkle.MaxBlock && b == hole() }
+func IsHole(b merkle.Block) bool { return b.IsZeros() }
+
+// HolesOf returns which blocks of list are runs of zeros for which f has a hole at the same offset.
+func HolesOf(f *os.File, list merkle.BlockList) []bool {
+	holes := make([]bool, len(list))
+	var at, end int64
+	for i, b := range list {
+		if IsHole(b) && at >= end {
+			end = holeEnd(f, at)
+		}
+		at += int64(b.Size)
+		holes[i] = IsHole(b) && at <= end
+	}
+	return holes
+}
 
 // SparseWriter returns a writer that fills a new file from its start, with holes. EndSparse completes the file.
 func SparseWriter(f *os.File) io.Writer { return &sparseWriter{f: f} }

@@ -20,6 +20,7 @@ func Recut(r io.ReaderAt, size int64, old BlockList, written []Span) (BlockList,
 	slices.SortFunc(written, func(a, b Span) int { return int(min(max(a.Start-b.Start, -1), 1)) })
 	list := make(BlockList, 0, len(old))
 	var buf []byte
+	file := newSource(r, size)
 	for at, oldAt, dirtyTo := int64(0), int64(0), int64(0); at < size; {
 		for len(old) > 0 && oldAt < at {
 			oldAt += int64(old[0].Size)
@@ -36,6 +37,10 @@ func Recut(r io.ReaderAt, size int64, old BlockList, written []Span) (BlockList,
 				continue
 			}
 		}
+		if len(list) > 0 && list[len(list)-1].IsZeros() && file.inHole(at) {
+			list, at = append(list, zeroBlock()), at+MaxBlock
+			continue
+		}
 		if buf == nil {
 			buf = make([]byte, MaxBlock)
 		}
@@ -43,9 +48,8 @@ func Recut(r io.ReaderAt, size int64, old BlockList, written []Span) (BlockList,
 		if int64(n) < min(MaxBlock, size-at) {
 			return nil, fmt.Errorf("split %d bytes again: %w", size, err)
 		}
-		n = Cut(buf[:n])
-		list = append(list, Block{HashBlock(buf[:n]), uint32(n)})
-		at += int64(n)
+		b := firstBlock(buf[:n])
+		list, at = append(list, b), at+int64(b.Size)
 	}
 	return list, nil
 }

@@ -3,17 +3,23 @@ package merkle
 import (
 	"fmt"
 	"io"
+	"math"
 	"sync"
 )
 
 // Split reads r to its end and returns its blocks. buf is scratch space. It is grown as needed, and returned for the
 // next call.
 func Split(r io.Reader, buf []byte) (BlockList, []byte, error) {
-	return splitUntil(r, buf, -1)
+	return splitUntil(r, buf, func(int64, Block) bool { return false })
 }
 
-// splitUntil is like Split, but stops after the block that reaches limit bytes. A negative limit means none.
-func splitUntil(r io.Reader, buf []byte, limit int64) (BlockList, []byte, error) {
+// SplitFile is Split for a file from its start. If r is Sparse, it skips the holes.
+func SplitFile(r io.ReaderAt, buf []byte) (BlockList, []byte, error) {
+	return newSource(r, math.MaxInt64).split(0, math.MaxInt64, buf)
+}
+
+// splitUntil is like Split, but stops after a block for which stop is true. done is the size of all blocks so far.
+func splitUntil(r io.Reader, buf []byte, stop func(done int64, last Block) bool) (BlockList, []byte, error) {
 	if cap(buf) < MinBlock {
 		buf = make([]byte, MinBlock)
 	}
@@ -26,7 +32,7 @@ func splitUntil(r io.Reader, buf []byte, limit int64) (BlockList, []byte, error)
 			if end == len(buf) {
 				buf, start, end = makeRoom(buf, start, end)
 			}
-			n, err := r.Read(buf[end:])
+			n, err := r.Read(buf[end:min(len(buf), end+MaxBlock)]) // no more: a hole may follow
 			end += n
 			if err == io.EOF {
 				eof = true
@@ -34,13 +40,15 @@ func splitUntil(r io.Reader, buf []byte, limit int64) (BlockList, []byte, error)
 				return nil, buf, err
 			}
 		}
-		if start == end || limit >= 0 && done >= limit {
+		if start == end {
 			return list, buf, nil
 		}
-		n := Cut(buf[start:end])
-		list = append(list, Block{HashBlock(buf[start : start+n]), uint32(n)})
-		start += n
-		done += int64(n)
+		b := firstBlock(buf[start:end])
+		list = append(list, b)
+		start += int(b.Size)
+		if done += int64(b.Size); stop(done, b) {
+			return list, buf, nil
+		}
 	}
 }
 
@@ -67,11 +75,11 @@ var scratch = sync.Pool{New: func() any { return new(make([]byte, 4*MaxBlock)) }
 // SplitAt returns the same blocks as Split for the first size bytes of r, using up to workers goroutines. Each has a
 // buffer of 2 MiB, and exits before SplitAt returns. If r is shorter than size, the error is io.ErrUnexpectedEOF.
 // grown, if not nil, is called with the new blocks whenever the known prefix of the list grows. Its calls are
-// serialized, and block the other workers.
+// serialized, and block the other workers. If r is Sparse, SplitAt skips the holes.
 func SplitAt(r io.ReaderAt, size int64, workers int, grown func(BlockList)) (BlockList, error) {
 	region := min(max((size/int64(max(workers, 1))+MaxBlock-1)/MaxBlock*MaxBlock, minRegion), maxRegion)
 	count := int(max((size+region-1)/region, 1))
-	s := stitcher{r: r, size: size, region: region, ready: make([]BlockList, count)}
+	s := stitcher{source: newSource(r, size), region: region, ready: make([]BlockList, count)}
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var failed error
@@ -99,7 +107,7 @@ func SplitAt(r io.ReaderAt, size int64, workers int, grown func(BlockList)) (Blo
 	for range min(max(workers, 1), count) {
 		wg.Go(func() {
 			for i, ok := take(); ok; i, ok = take() {
-				list, err := splitFrom(r, int64(i)*region, size, region)
+				list, err := s.splitFrom(int64(i)*region, region)
 				put(i, list, err)
 			}
 		})
@@ -111,28 +119,28 @@ func SplitAt(r io.ReaderAt, size int64, workers int, grown func(BlockList)) (Blo
 	return s.list, nil
 }
 
-// splitFrom splits a file of size bytes from start on, until at least region bytes are covered.
-func splitFrom(r io.ReaderAt, start, size, region int64) (BlockList, error) {
+// splitFrom splits the file from start on, until at least region bytes are covered.
+func (s *source) splitFrom(start, region int64) (BlockList, error) {
 	buf := scratch.Get().(*[]byte)
 	defer scratch.Put(buf)
-	list, _, err := splitUntil(io.NewSectionReader(r, start, size-start), *buf, region)
+	list, _, err := s.split(start, start+region, *buf)
 	if err != nil {
 		return nil, err
 	}
-	if list.Size() < min(region, size-start) {
-		return nil, fmt.Errorf("split %d bytes: %w", size, io.ErrUnexpectedEOF)
+	if list.Size() < min(region, s.size-start) {
+		return nil, fmt.Errorf("split %d bytes: %w", s.size, io.ErrUnexpectedEOF)
 	}
 	return list, nil
 }
 
 // A stitcher joins the block lists of regions into that of the file, as they become ready.
 type stitcher struct {
-	r            io.ReaderAt
-	size, region int64
-	ready        []BlockList // of regions that are split but not yet joined; empty only for an empty file
-	next         int         // the first region that is not joined
-	list         BlockList   // the joined blocks
-	at           int64       // where that ends
+	*source
+	region int64
+	ready  []BlockList // of regions that are split but not yet joined; empty only for an empty file
+	next   int         // the first region that is not joined
+	list   BlockList   // the joined blocks
+	at     int64       // where that ends
 }
 
 // add records the list of region i, and joins all regions that are ready in order.
@@ -163,7 +171,7 @@ func (s *stitcher) join(start int64, rest BlockList) error {
 			s.at += rest.Size()
 			return nil
 		}
-		one, err := splitFrom(s.r, s.at, s.size, 1)
+		one, err := s.splitFrom(s.at, 1)
 		if err != nil {
 			return err
 		}

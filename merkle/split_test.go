@@ -80,9 +80,9 @@ func FuzzStitch(f *testing.F) {
 		data := runs(seed, int(size))
 		r := bytes.NewReader(data)
 		count := int((int64(size) + int64(region) - 1) / int64(region))
-		s := stitcher{r: r, size: int64(size), region: int64(region), ready: make([]BlockList, count)}
+		s := stitcher{source: newSource(r, int64(size)), region: int64(region), ready: make([]BlockList, count)}
 		for _, i := range rand.New(rand.NewPCG(seed, 2)).Perm(count) { // in whatever order they become ready
-			l, err := splitFrom(r, int64(i)*s.region, s.size, s.region)
+			l, err := s.splitFrom(int64(i)*s.region, s.region)
 			if err == nil {
 				err = s.add(i, l)
 			}

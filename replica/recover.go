@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"slices"
@@ -537,6 +538,6 @@ func (r *Replica) contentOf(name string, buf []byte) (merkle.Hash, []byte, error
 		return merkle.Hash{}, buf, err
 	}
 	defer f.Close()
-	list, buf, err := merkle.Split(f, buf)
+	list, buf, err := merkle.SplitFile(r.folder.Reader(context.Background(), f, false), buf)
 	return list.Root(), buf, err
 }

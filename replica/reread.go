@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"io"
 	"math"
 	"sync/atomic"
 	"time"
@@ -97,7 +96,7 @@ func (x *rereader) read(paths []string) []merkle.Hash {
 			continue
 		}
 		var list merkle.BlockList
-		if list, buf, err = merkle.Split(io.TeeReader(r.folder.Reader(r.ctx, f, false), x), buf); err == nil {
+		if list, buf, err = merkle.SplitFile(r.folder.Reader(r.ctx, f, false).Counting(x.count), buf); err == nil {
 			hashes[i] = list.Root()
 		}
 		f.Close()
@@ -105,10 +104,10 @@ func (x *rereader) read(paths []string) []merkle.Hash {
 	return hashes
 }
 
-// Write counts the bytes that are read.
-func (x *rereader) Write(b []byte) (int, error) {
-	x.partial.Add(int64(len(b)))
-	return len(b), nil
+// count counts the bytes that are read.
+func (x *rereader) count(n int) error {
+	x.partial.Add(int64(n))
+	return nil
 }
 
 func (x *rereader) progress(now time.Time) *control.Progress {

@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"io"
 	"os"
 	"slices"
 
@@ -26,7 +25,11 @@ func (r *Receiver) openPart(j *Job, have []bool) error {
 			own.Kept = nil
 		case r.adoptPart(j, p, file, have):
 			j.Temp, j.file, j.dense, own.Kept = p.temp, file, !p.sparse, nil
-			return file.Truncate(j.Entry.Size)
+			err := file.Truncate(j.Entry.Size)
+			for i, hole := range folder.HolesOf(file, j.Blocks) {
+				have[i] = have[i] || hole
+			}
+			return err
 		default:
 			_ = file.Close() // read-only
 		}
@@ -62,12 +65,16 @@ func (r *Receiver) adoptPart(j *Job, p *Part, file *os.File, have []bool) bool {
 }
 
 // checkInPlace marks the blocks of list that file has at the right offset.
-func (r *Receiver) checkInPlace(list merkle.BlockList, file io.ReaderAt, have []bool) {
+func (r *Receiver) checkInPlace(list merkle.BlockList, file *os.File, have []bool) {
 	offsets := make([]int64, len(list))
 	for i := range list[:max(len(list)-1, 0)] {
 		offsets[i+1] = offsets[i] + int64(list[i].Size)
 	}
+	copy(have, folder.HolesOf(file, list))
 	inParallel(len(list), func(buf []byte, i int) bool {
+		if have[i] {
+			return true
+		}
 		data := buf[:list[i].Size]
 		_, err := file.ReadAt(data, offsets[i])
 		have[i] = err == nil && merkle.HashBlock(data) == list[i].Hash

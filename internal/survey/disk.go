@@ -196,7 +196,7 @@ func (w *walk) hash(path string) string {
 	}
 	defer f.Close()
 	var list merkle.BlockList
-	if list, w.buf, err = merkle.Split(w.fo.Reader(w.ctx, f, false), w.buf); err != nil {
+	if list, w.buf, err = merkle.SplitFile(w.fo.Reader(w.ctx, f, false), w.buf); err != nil {
 		return ""
 	}
 	return list.Root().String()

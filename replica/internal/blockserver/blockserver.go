@@ -5,7 +5,6 @@ package blockserver
 import (
 	"cmp"
 	"context"
-	"io"
 	"time"
 
 	"resonate/beneath"
@@ -72,15 +71,18 @@ type source struct {
 
 // OpenContent implements syncproto.Source. It tracks the peer's progress through a long file.
 func (s source) OpenContent(path string, content merkle.Hash) (syncproto.Content, error) {
-	c, err := s.find(path, content)
-	if f, ok := c.(*beneath.Reader); ok && err == nil && f.Opened().Size >= progress.LongBytes {
+	f, err := s.find(path, content)
+	if err != nil {
+		return nil, err
+	}
+	if f.Opened().Size >= progress.LongBytes {
 		return s.server.offers.sending.Track(f, path, content), nil
 	}
-	return c, err
+	return f, nil
 }
 
 // find opens a file that has the given content. An offered content is found under the path of its offer.
-func (s source) find(path string, content merkle.Hash) (syncproto.Content, error) {
+func (s source) find(path string, content merkle.Hash) (*beneath.Reader, error) {
 	if beneath.Valid(path) != nil || folder.IsOurs(path) || s.server.o.Folder.Rules.IsPrivate(path) {
 		return nil, syncproto.ErrGone
 	}
@@ -105,7 +107,7 @@ func (s source) find(path string, content merkle.Hash) (syncproto.Content, error
 	return s.open(at)
 }
 
-func (s source) open(path string) (syncproto.Content, error) {
+func (s source) open(path string) (*beneath.Reader, error) {
 	f, err := s.server.o.Folder.Root.Open(path)
 	if err != nil {
 		return nil, syncproto.ErrGone
@@ -130,7 +132,8 @@ func (s source) List(path string, content merkle.Hash) (list merkle.BlockList, e
 	if err == nil && list.Root() == content {
 		return list, nil
 	}
-	list, _, err = merkle.Split(io.NewSectionReader(f, 0, 1<<62), nil) // not at hand: a conflict copy, or after a crash
+	// The list is not at hand: the file is a conflict copy, or there was a crash.
+	list, _, err = merkle.SplitFile(s.server.o.Folder.Reader(s.server.o.Context, f, false), nil)
 	if err != nil || list.Root() != content {
 		return nil, syncproto.ErrGone
 	}

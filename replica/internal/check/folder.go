@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"io"
 	"slices"
 
 	"resonate/beneath"
@@ -266,27 +265,16 @@ func (c *checker) read(path string) (info beneath.Info, list merkle.BlockList, e
 		return info, nil, err
 	}
 	defer f.Close()
-	list, c.buf, err = merkle.Split(checkReader{c, f}, c.buf)
+	list, c.buf, err = merkle.SplitFile(c.folder.Reader(c.ctx, f, false).Counting(c.countRead), c.buf)
 	if err == nil {
 		info, err = c.folder.Fstat(f)
 	}
 	return info, list, err
 }
 
-// A checkReader counts the bytes that a check reads, and stops when the check ends.
-type checkReader struct {
-	c *checker
-	f io.Reader
-}
-
-func (r checkReader) Read(p []byte) (int, error) {
-	if err := r.c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	n, err := r.f.Read(p)
-	r.c.sum.BytesRead += int64(n)
-	if r.c.broken = r.c.progress(); r.c.broken != nil {
-		return n, r.c.broken
-	}
-	return n, err
+// countRead counts the bytes that a check reads. It fails when the check has ended.
+func (c *checker) countRead(n int) error {
+	c.sum.BytesRead += int64(n)
+	c.broken = c.progress()
+	return c.broken
 }

@@ -246,7 +246,7 @@ func (r *Restorer) contentOf(ctx context.Context, file string) (content audit.Co
 		return content, err
 	}
 	defer f.Close()
-	list, _, err := merkle.Split(r.Folder.Reader(ctx, f, false), nil)
+	list, _, err := merkle.SplitFile(r.Folder.Reader(ctx, f, false), nil)
 	return auditHash(list), err
 }
 

@@ -1,0 +1,33 @@
+//go:build !portable
+
+package beneath
+
+import "golang.org/x/sys/unix"
+
+// HoleEnd returns where the hole at an offset of an open file ends. It returns at if there is data, or if it cannot
+// tell. It may change the file's offset.
+//
+// It trusts SEEK_DATA only on file systems that count unwritten changes as data. ZFS has reported those as holes, and a
+// network or FUSE file system may do so: peers would then get zeros in place of content.
+func HoleEnd(file int, at int64) int64 {
+	var fs unix.Statfs_t
+	if unix.Fstatfs(file, &fs) != nil {
+		return at
+	}
+	switch uint32(fs.Type) {
+	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC:
+	default:
+		return at
+	}
+	info, err := fstat(file) // first: what is appended after the search is no part of the hole
+	if err != nil {
+		return at
+	}
+	switch data, err := unix.Seek(file, at, unix.SEEK_DATA); err {
+	case nil:
+		return max(at, data)
+	case unix.ENXIO: // no data follows
+		return max(at, info.Size)
+	}
+	return at
+}
