@@ -28,6 +28,7 @@ func smallFiles(ctx context.Context, s *series, p *pair) error {
 	if err != nil || p.tool.ability < keepsTwo {
 		return err
 	}
+	reportPeak(s, p, title)
 	if memory, ok := p.procs.memory(); ok {
 		s.report.add(title+", memory of all processes (PSS), MiB", p.tool.name, float64(memory)/(1<<20))
 		before := p.procs.cpu()

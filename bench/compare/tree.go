@@ -165,16 +165,17 @@ func sameBytes(a, b string, buffers [2][]byte) bool {
 		return false
 	}
 	defer g.Close()
-	for {
-		n, errF := io.ReadFull(f, buffers[0])
-		m, errG := io.ReadFull(g, buffers[1])
+	for at := int64(0); ; at += int64(len(buffers[0])) {
+		if at > 0 {
+			at = min(nextData(f, at), nextData(g, at))
+		}
+		n, errF := f.ReadAt(buffers[0], at)
+		m, errG := g.ReadAt(buffers[1], at)
 		if n != m || !bytes.Equal(buffers[0][:n], buffers[1][:m]) {
 			return false
 		}
 		if errF != nil || errG != nil {
-			return ended(errF) && ended(errG)
+			return errF == io.EOF && errG == io.EOF
 		}
 	}
 }
-
-func ended(err error) bool { return err == io.EOF || err == io.ErrUnexpectedEOF }

@@ -30,6 +30,8 @@ var workloads = []workload{
 	{"directory", updates, wholeDirectory},
 	{small, copies, smallFiles},
 	{flat, updates, oneDirectory},
+	{"sparse", keepsTwo, sparseFile},
+	{"patterns", keepsTwo, manyPatterns},
 	{"both", keepsTwo, bothSides},
 	{"conflicts", keepsTwo, conflicts},
 	{"nodes", keepsMany, manyNodes},

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// The workloads in this file look for costs that grow faster than the work. Only resonate runs them.
+
+func (p *pair) isResonate() bool { return p.tool.name == "resonate" || p.tool.name == before }
+
+// sparseFile starts with a huge file that has data in only three places, and then changes single bytes in its holes.
+func sparseFile(ctx context.Context, s *series, p *pair) error {
+	if !p.isResonate() {
+		return nil
+	}
+	here, there := filepath.Join(p.a, "large"), filepath.Join(p.b, "large")
+	size, data := 20*s.size.large, make([]byte, 1<<20)
+	err := os.WriteFile(here, nil, 0o644)
+	for i, at := range []int64{0, size / 3, size - int64(len(data))} {
+		_, _ = noise(uint64(i)).Read(data) // never fails
+		err = errors.Join(err, writeAt(here, at, data))
+	}
+	if err != nil {
+		return err
+	}
+	title := "Sparse file of " + formatSize(size)
+	if err := s.step(ctx, p, title+firstSync, false, func() error { return p.begin(ctx) }, exists(there, size)); err != nil {
+		return err
+	}
+	for i, row := range []string{", 1 byte changed", ", another byte"} { // the receiver copies, and then patches
+		cpu := p.procs.cpu()
+		if err := changeByte(ctx, s, p, title+row, here, size/int64(2+3*i)); err != nil {
+			return err
+		}
+		s.report.add(title+row+", CPU s", p.tool.name, (p.procs.cpu() - cpu).Seconds())
+	}
+	var st unix.Stat_t
+	if err := unix.Stat(there, &st); err != nil {
+		return err
+	}
+	s.report.add(title+", MiB that the copy takes", p.tool.name, float64(st.Blocks)*512/(1<<20))
+	return nil
+}
+
+// nextData returns the offset of the first data in f from at on, or its size if only a hole follows.
+func nextData(f *os.File, at int64) int64 {
+	data, err := f.Seek(at, unix.SEEK_DATA)
+	if errors.Is(err, syscall.ENXIO) {
+		data, err = f.Seek(0, unix.SEEK_END)
+	}
+	if err != nil {
+		return at
+	}
+	return max(at, data)
+}
+
+// patternForms are the kinds of lines in the ignore file of manyPatterns. They resemble the paths of makeFiles, and
+// match none.
+var patternForms = []string{
+	"file%07d.bak", "/dir%04d/cache", "*.ext%d", "file%07d-*", "dir%04d/**/*.o", "*file%d?tmp*", "**/build%d/", "!keep%d.[ch]",
+	"*.[Ll][Oo][Gg]%d", "dir*/file%07d_[0-9]*",
+}
+
+// manyPatterns syncs many small files twice: without ignore rules, and with 10,000 of them.
+func manyPatterns(ctx context.Context, s *series, p *pair) error {
+	if !p.isResonate() {
+		return nil
+	}
+	var rules []byte
+	const count = 10000
+	for i := range count {
+		rules = fmt.Appendf(rules, patternForms[i%len(patternForms)]+"\n", i)
+	}
+	if err := syncWithRules(ctx, s, p, "no ignore patterns", nil); err != nil {
+		return err
+	}
+	if err := errors.Join(p.procs.stop(), os.RemoveAll(p.a), os.RemoveAll(p.b)); err != nil {
+		return err
+	}
+	second, err := newPair(ctx, p.tool, s.o.work, p.resonate)
+	if err != nil {
+		return err
+	}
+	err = syncWithRules(ctx, s, second, fmt.Sprintf("%d ignore patterns", count), rules)
+	return errors.Join(err, second.end())
+}
+
+// syncWithRules measures the first sync of small files beside an ignore file.
+func syncWithRules(ctx context.Context, s *series, p *pair, title string, rules []byte) error {
+	if err := errors.Join(makeFiles(p.a, s.size.files), overwrite(filepath.Join(p.a, ".resonateignore"), rules)); err != nil {
+		return err
+	}
+	want, err := mirrored(p.a, p.b)
+	if err != nil {
+		return err
+	}
+	row := fmt.Sprintf("%d small files, %s%s", s.size.files, title, firstSync)
+	return s.step(ctx, p, row, false, func() error { return p.begin(ctx) }, want...)
+}
+
+// reportPeak reports the highest resident set size that any of the tool's processes has had.
+func reportPeak(s *series, p *pair, title string) {
+	var most int64
+	for _, process := range p.procs.family() {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", process.pid)) // it may have ended
+		_, rest, _ := bytes.Cut(text, []byte("VmHWM:"))
+		var kib int64
+		_, _ = fmt.Sscan(string(rest), &kib)
+		most = max(most, kib)
+	}
+	if most > 0 {
+		s.report.add(title+", peak memory of the largest process (RSS), MiB", p.tool.name, float64(most)/(1<<10))
+	}
+}
