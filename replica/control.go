@@ -15,6 +15,7 @@ import (
 	"resonate/members"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/progress"
 	"resonate/watcher"
@@ -340,17 +341,17 @@ func (r *Replica) missingFor(w *waiter) error {
 	if err := blockedAt(r, w.path); err != nil {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}
-	return r.lacking(w, covers)
+	return r.lacking(w)
 }
 
 // lacking names the peers that a waiter waits for; nil: none.
-func (r *Replica) lacking(w *waiter, covers func(string) bool) error {
+func (r *Replica) lacking(w *waiter) error {
 	var lack, away []string
 	have := 1 // this node
 	for _, id := range sortedNodes(r.peers) {
 		switch p := r.peers[id]; {
 		case p.SendOnly || w.most && r.sessions.IsWitness(id):
-		case r.has(p, w, covers):
+		case r.delivery.Has(p, w.path, w.since):
 			have++
 		default:
 			lack = append(lack, fmt.Sprintf("%s (%s)", p.Name, id.Short()))
@@ -363,7 +364,7 @@ func (r *Replica) lacking(w *waiter, covers func(string) bool) error {
 	}
 	all := have + len(lack) + len(away)
 	switch {
-	case w.most && isMost(have, all), !w.most && len(lack) == 0:
+	case w.most && delivery.IsMajority(have, all), !w.most && len(lack) == 0:
 		return nil
 	case w.most:
 		return fmt.Errorf("%d of %d nodes are up to date; still waiting for: %s", have, all, strings.Join(append(lack, away...), ", "))
@@ -388,20 +389,6 @@ func (r *Replica) keptHere(covers func(string) bool) error {
 		return fmt.Errorf("%s: %v", p.path, s)
 	}
 	return nil
-}
-
-// has tells whether a peer has what a waiter waits for.
-func (r *Replica) has(p *peer, w *waiter, covers func(string) bool) bool {
-	if p.Root == r.tree.Root().State {
-		return true
-	}
-	if !p.WasEqual {
-		return false // what it lacks is not known yet
-	}
-	if w.path == "" {
-		return p.DrainedAt.After(w.since)
-	}
-	return !r.sessions.OwesAt(p, covers)
 }
 
 func anyKey[K comparable, V any](m map[K]V, covers func(K) bool) bool {

@@ -98,7 +98,7 @@ func (f *fencer) tend(now time.Time) {
 		if r.at(path).is(changedHere | beingRead) {
 			return false
 		}
-		return r.reached(path) || len(r.peers) == 0 && r.locks.Status().Leading
+		return r.delivery.Stored(path) || len(r.peers) == 0 && r.locks.Status().Leading
 	})
 	if f.failed(err); more {
 		r.loop.WakeIn(time.Second)
@@ -376,7 +376,7 @@ func (f *fencer) mayEnd(h *Hold, now time.Time) bool {
 	}
 	h.delivery.probe(r, now)
 	waited := now.Sub(h.delivery.since)
-	return (waited > deliverMost || waited > barriers.SilentTime && len(r.takers(now)) == 0) && r.locks.Unheard() < permits.ProbeAgain
+	return (waited > deliverMost || waited > barriers.SilentTime && len(r.delivery.Storing(now)) == 0) && r.locks.Unheard() < permits.ProbeAgain
 }
 
 // isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
@@ -386,7 +386,7 @@ func (f *fencer) isDelivered(h *Hold, path string, now time.Time) bool {
 	if r.at(path).is(changedHere | beingRead) {
 		return false
 	}
-	peers := r.presentPeers(now)
-	_, all := r.reachedOf(peers, path)
-	return all && len(peers) > 0 || h.covers(path) && r.reached(path)
+	peers := r.delivery.Present(now)
+	_, all := r.delivery.Among(peers, path)
+	return all && len(peers) > 0 || h.covers(path) && r.delivery.Stored(path)
 }

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"resonate/folder"
 	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/merkle"
@@ -31,7 +30,7 @@ func ForDesk(r *Replica, c desk.Config) desk.Config {
 
 // awaitPeer returns when a peer has all that this node has published.
 func awaitPeer(ctx context.Context, r *Replica, id merkle.NodeID) error {
-	all := &waiter{since: time.Now()}
+	since := time.Now()
 	return r.loop.Await(ctx, func() bool {
 		p := r.peers[id]
 		if p == nil {
@@ -39,7 +38,7 @@ func awaitPeer(ctx context.Context, r *Replica, id merkle.NodeID) error {
 		}
 		r.sessions.FlushHeld(p)
 		r.sessions.Pump(p)
-		return r.has(p, all, folder.Below(""))
+		return r.delivery.Has(p, "", since)
 	})
 }
 

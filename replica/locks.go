@@ -21,6 +21,7 @@ import (
 func (r *Replica) UseLocks(d *desk.Desk) {
 	r.locks = d
 	r.permits.UseDesk(d)
+	r.delivery.UseDesk(d)
 }
 
 // sharesLocks tells whether the cluster has another member, which locks must keep out.

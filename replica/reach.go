@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"resonate/folder"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/permits"
 	"resonate/watcher"
@@ -50,9 +49,9 @@ func (r *Replica) awaitReach(ctx context.Context, paths []string, reach Reach, s
 				return true
 			}
 			if reach == ReachMost {
-				return !r.sharesLocks() || !r.mostHave(path, nil)
+				return !r.sharesLocks() || !r.delivery.MajorityHas(path, nil)
 			}
-			return !r.reached(path)
+			return !r.delivery.Stored(path)
 		})
 		if stop != nil && stop(reached) || reached || reach == ReachMost {
 			return reached || stop != nil && stop(false)
@@ -60,41 +59,8 @@ func (r *Replica) awaitReach(ctx context.Context, paths []string, reach Reach, s
 		w.probe(r, now)
 		pending := func(path string) bool { return r.at(path).is(changedHere|beingRead) && !r.fences.withholds(path) }
 		kept := func(path string) bool { return r.at(path).is(onHold) || r.fences.withholds(path) }
-		return !slices.ContainsFunc(paths, pending) && (len(r.takers(now)) == 0 || slices.ContainsFunc(paths, kept))
+		return !slices.ContainsFunc(paths, pending) && (len(r.delivery.Storing(now)) == 0 || slices.ContainsFunc(paths, kept))
 	})
-}
-
-// presentPeers returns the peers that take changes, and are not absent.
-func (r *Replica) presentPeers(now time.Time) (list []*peer) {
-	for _, p := range r.peers {
-		if !p.SendOnly && !p.Silence.Absent(now) {
-			list = append(list, p)
-		}
-	}
-	return list
-}
-
-// takers returns the present peers that store contents.
-func (r *Replica) takers(now time.Time) []*peer {
-	return slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return r.lazy[p.ID] })
-}
-
-// reached reports whether one of the takers has the agreed version of a path.
-func (r *Replica) reached(path string) bool {
-	some, _ := r.reachedOf(r.takers(time.Now()), path)
-	return some
-}
-
-// reachedOf reports whether some of the peers have the agreed version of a path, and whether all have.
-func (r *Replica) reachedOf(peers []*peer, path string) (some, all bool) {
-	all = true
-	for _, p := range peers {
-		has := r.has(p, &waiter{path: path}, folder.Below(path))
-		if some, all = some || has, all && has; !has {
-			r.sessions.FlushHeld(p)
-		}
-	}
-	return some, all
 }
 
 // A deliveryWait finds out whether the peers are absent for which something waits. The zero value has not begun.
@@ -111,6 +77,6 @@ func (w *deliveryWait) probe(r *Replica, now time.Time) {
 	if r.locks != nil {
 		r.locks.Probe()
 	}
-	unasked := slices.DeleteFunc(r.presentPeers(now), func(p *peer) bool { return p.Silence.Waiting() })
+	unasked := slices.DeleteFunc(r.delivery.Present(now), func(p *peer) bool { return p.Silence.Waiting() })
 	r.barriers.Probe(lockPeers(r, slices.Values(unasked))...)
 }

@@ -11,6 +11,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/delivery"
 )
 
 // maxReceiving is how many contents of scripts are received at a time: each takes a buffer of some MiB.
@@ -32,7 +33,7 @@ type Received struct {
 	disk    index.Disk
 	in      incoming            // what is tried
 	version control.FileVersion // once it is in place
-	told    map[*peer]bool      // the peers that were told of it then
+	told    delivery.Recipients // the peers that were told of it then
 }
 
 // Receive reads content to its end, into a file that is not kept open: it may wait for long, and there may be many. The

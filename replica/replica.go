@@ -61,6 +61,7 @@ import (
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/crash"
+	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
@@ -171,6 +172,7 @@ type Replica struct {
 	blocks    *blockserver.Server
 	conflicts *conflicts.Resolver
 	inquiries *inquiry.Sessions
+	delivery  *delivery.Tracker
 	journal   *journal.Journal
 	marks     *marks.Marker
 	permits   *permits.Manager

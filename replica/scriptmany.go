@@ -12,6 +12,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/delivery"
 )
 
 // A script can change several files as one, under the locks of all their paths. If each file is as the script expects,
@@ -60,7 +61,7 @@ func (r *Replica) PutTogether(ctx context.Context, changes []*ScriptChange) ([]c
 		all := true
 		for _, c := range changes {
 			lost = lost || !r.locks.Check(onePath(c.Path), c.Token)
-			all = all && r.mostHave(c.Path, told)
+			all = all && r.delivery.MajorityHas(c.Path, told)
 		}
 		return lost || all
 	})
@@ -75,7 +76,7 @@ func (r *Replica) PutTogether(ctx context.Context, changes []*ScriptChange) ([]c
 }
 
 // putAllWhenFree makes all changes as soon as nothing stands against any of them. told are the peers that were told.
-func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange) (versions []control.FileVersion, told map[*peer]bool, err error) {
+func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange) (versions []control.FileVersion, told delivery.Recipients, err error) {
 	for {
 		doErr := r.loop.Do(ctx, func() { err = r.mayPutAll(changes) })
 		for _, c := range changes {
@@ -127,7 +128,7 @@ func aboutPath(path string, err error) error {
 }
 
 // putAllNow makes all changes, and announces them as one batch.
-func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVersion, told map[*peer]bool, err error) {
+func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVersion, told delivery.Recipients, err error) {
 	by, err := r.author()
 	if err != nil {
 		return nil, nil, ofScript(err)
@@ -150,7 +151,7 @@ func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVer
 			r.agreePut(c.Path, c.entry, c.File)
 		}
 	})
-	told = r.toldNow()
+	told = r.delivery.Recipients()
 	for _, c := range changes {
 		v := r.versionOf(r.tree.Get(c.Path))
 		if v == nil { // a deletion of what never was

@@ -19,6 +19,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/delivery"
 )
 
 // A script's put replaces a file only if the file is as the script expects. Of several scripts that try the same in the
@@ -73,11 +74,11 @@ func (r *Replica) PutReceived(ctx context.Context, w *Received, q control.FilePu
 
 // reachMost waits until a majority of the voters has the agreed version of path. It fails if the lock is lost first.
 // told holds the peers to which that version was announced.
-func (r *Replica) reachMost(ctx context.Context, path string, token locking.Token, told map[*peer]bool) error {
+func (r *Replica) reachMost(ctx context.Context, path string, token locking.Token, told delivery.Recipients) error {
 	lost := false
 	err := r.loop.Await(ctx, func() bool {
 		lost = !r.locks.Check(onePath(path), token)
-		return lost || r.mostHave(path, told)
+		return lost || r.delivery.MajorityHas(path, told)
 	})
 	if err == nil && lost {
 		return ErrLockLost
@@ -93,19 +94,12 @@ func (r *Replica) tooLate(ctx context.Context, path string, token locking.Token,
 	if !errors.As(err, &changed) {
 		return err
 	}
-	var told map[*peer]bool // nil: a majority has it
+	var told delivery.Recipients // nil: a majority has it
 	reachErr := r.loop.Do(ctx, func() {
-		if r.tree.Get(path) == nil || r.mostHave(path, nil) {
+		if r.tree.Get(path) == nil || r.delivery.MajorityHas(path, nil) {
 			return
 		}
-		told = make(map[*peer]bool)
-		voters, _ := r.locks.Voters()
-		for _, v := range voters {
-			if p := r.peers[merkle.NodeID(v)]; p != nil {
-				p.Announce(path, true)
-				told[p] = !p.SendOnly
-			}
-		}
+		told = r.delivery.AnnounceToVoters(path)
 	})
 	if reachErr == nil && told != nil {
 		reachErr = r.reachMost(ctx, path, token, told)
@@ -143,7 +137,7 @@ func (r *Replica) askMost(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err = r.areMost(heard); err == nil || time.Now().After(end) {
+		if err = r.delivery.NeedMajority(heard); err == nil || time.Now().After(end) {
 			return err
 		}
 		select {
@@ -152,25 +146,6 @@ func (r *Replica) askMost(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// areMost fails unless this node and the nodes in heard are a majority of the voters.
-func (r *Replica) areMost(heard []merkle.NodeID) error {
-	there := map[merkle.NodeID]bool{r.self: true}
-	for _, id := range heard {
-		there[id] = true
-	}
-	voters, all := r.locks.Voters()
-	n := 0
-	for _, v := range voters {
-		if there[merkle.NodeID(v)] {
-			n++
-		}
-	}
-	if !isMost(n, all) {
-		return fmt.Errorf("only %d of %d voters reported their state of the folder: %w", n, all, control.ErrNoMajority)
-	}
-	return nil
 }
 
 // askPeers asks every peer to announce all that it has. It returns the peers that have answered.
@@ -202,28 +177,6 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 	})
 	return heard, err
 }
-
-// mostHave tells whether a majority of the voters has the agreed version of path. told holds the peers to which that
-// version was announced.
-func (r *Replica) mostHave(path string, told map[*peer]bool) bool {
-	voters, all := r.locks.Voters()
-	n := 0
-	for _, v := range voters {
-		p := r.peers[merkle.NodeID(v)]
-		switch {
-		case merkle.NodeID(v) == r.self, told[p] && !r.sessions.OwesAt(p, folder.Below(path)):
-			n++
-		case p != nil && !p.SendOnly && !told[p] && r.has(p, &waiter{path: path}, folder.Below(path)): // of a later session
-			n++
-		case p != nil:
-			r.sessions.FlushHeld(p)
-		}
-	}
-	return isMost(n, all)
-}
-
-// isMost tells whether n is more than half of all. If all is 0, the total is unknown.
-func isMost(n, all int) bool { return all > 0 && 2*n > all }
 
 // putWhenFree puts w in place as soon as nothing stands against it.
 func (r *Replica) putWhenFree(ctx context.Context, w *Received, q control.FilePut, token locking.Token) (created bool, err error) {
@@ -260,7 +213,7 @@ func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
 	}
 	// What a voter has announced is forgotten when its session ends, and the newest version may have been among that.
 	compared := slices.DeleteFunc(sortedNodes(r.peers), func(id merkle.NodeID) bool { return !r.peers[id].Compared })
-	if err := r.areMost(compared); err != nil {
+	if err := r.delivery.NeedMajority(compared); err != nil {
 		return nil, err
 	}
 	for dir, _ := merkle.SplitPath(q.Path); dir != ""; dir, _ = merkle.SplitPath(dir) {
@@ -392,7 +345,7 @@ func (r *Replica) putNow(w *Received, q control.FilePut, mine *merkle.Entry, tok
 	}
 	r.catalog.Stamped(by)
 	r.agreePut(q.Path, e, w)
-	w.version, w.told = *r.versionOf(e), r.toldNow()
+	w.version, w.told = *r.versionOf(e), r.delivery.Recipients()
 	return !mine.Live(), nil
 }
 
@@ -411,15 +364,6 @@ func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
 	}
 	r.resume(path)
 	r.log.Debug("published", "path", path, "kind", e.Kind.String(), "by", "a script")
-}
-
-// toldNow returns the peers to which the version just agreed is announced.
-func (r *Replica) toldNow() map[*peer]bool {
-	told := make(map[*peer]bool)
-	for _, p := range r.peers {
-		told[p] = !p.SendOnly
-	}
-	return told
 }
 
 // putFailed turns err into a laterError if the obstacle goes away by itself.

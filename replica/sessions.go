@@ -14,6 +14,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/blockserver"
+	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/progress"
@@ -71,6 +72,7 @@ func (r *Replica) initSessions() {
 		Site: o.Site, Version: o.Version, Met: o.Met, MembersChanged: o.MembersChanged,
 	})
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
+	r.delivery = delivery.New(r.self, r.catalog, r.sessions)
 	r.inquiries = inquiry.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, OldLists: &r.oldLists,

@@ -1,0 +1,144 @@
+// Package delivery tells which peers have received the synced version of a path: one of them, all of them, or a majority
+// of the voters. Asking also sends a peer the announcements that were held back, so a caller that waits gets its answer
+// soon.
+package delivery
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/control"
+	"resonate/folder"
+	"resonate/locking/desk"
+	"resonate/merkle"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/session"
+)
+
+// A Tracker answers from the state of the sessions. It belongs to the replica's loop.
+type Tracker struct {
+	self     merkle.NodeID
+	tree     *merkle.Tree
+	sessions *session.Manager
+	peers    map[merkle.NodeID]*session.Peer
+	locks    *desk.Desk
+}
+
+// New returns the Tracker of a node.
+func New(self merkle.NodeID, cat *catalog.Catalog, sessions *session.Manager) *Tracker {
+	return &Tracker{self: self, tree: &cat.Tree, sessions: sessions, peers: sessions.Peers()}
+}
+
+// UseDesk sets the lock service that knows the voters. The methods about a majority need it.
+func (t *Tracker) UseDesk(d *desk.Desk) { t.locks = d }
+
+// Has reports whether a peer has all that is synced at and below a path. For the whole folder, "", it is enough that the
+// peer has acknowledged all announcements at some time after since.
+func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
+	switch {
+	case p.Root == t.tree.Root().State:
+		return true
+	case !p.WasEqual:
+		return false // what it lacks is not known yet
+	case path == "":
+		return p.DrainedAt.After(since)
+	}
+	return !t.sessions.OwesAt(p, folder.Below(path))
+}
+
+// Present returns the peers that accept changes, and are not absent.
+func (t *Tracker) Present(now time.Time) (list []*session.Peer) {
+	for _, p := range t.peers {
+		if !p.SendOnly && !p.Silence.Absent(now) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// Storing returns the present peers that store contents.
+func (t *Tracker) Storing(now time.Time) []*session.Peer {
+	lazy := t.sessions.LazyMembers()
+	return slices.DeleteFunc(t.Present(now), func(p *session.Peer) bool { return lazy[p.ID] })
+}
+
+// Stored reports whether a present peer stores the synced version of a path.
+func (t *Tracker) Stored(path string) bool {
+	some, _ := t.Among(t.Storing(time.Now()), path)
+	return some
+}
+
+// Among reports whether some of the peers have the synced version of a path, and whether all have.
+func (t *Tracker) Among(peers []*session.Peer, path string) (some, all bool) {
+	all = true
+	for _, p := range peers {
+		has := t.Has(p, path, time.Time{})
+		if some, all = some || has, all && has; !has {
+			t.sessions.FlushHeld(p)
+		}
+	}
+	return some, all
+}
+
+// Recipients are the sessions in which a version was announced. Their acknowledgement proves that they have it, even if
+// the trees were never equal.
+type Recipients map[*session.Peer]bool
+
+// Recipients returns the sessions in which a change is announced that is published now.
+func (t *Tracker) Recipients() Recipients {
+	to := make(Recipients)
+	for _, p := range t.peers {
+		to[p] = !p.SendOnly
+	}
+	return to
+}
+
+// AnnounceToVoters announces the synced version of a path to the voters again.
+func (t *Tracker) AnnounceToVoters(path string) Recipients {
+	to := make(Recipients)
+	voters, _ := t.locks.Voters()
+	for _, v := range voters {
+		if p := t.peers[merkle.NodeID(v)]; p != nil {
+			p.Announce(path, true)
+			to[p] = !p.SendOnly
+		}
+	}
+	return to
+}
+
+// MajorityHas reports whether a majority of the voters has the synced version of a path. to may be nil.
+func (t *Tracker) MajorityHas(path string, to Recipients) bool {
+	voters, all := t.locks.Voters()
+	n := 0
+	for _, v := range voters {
+		p := t.peers[merkle.NodeID(v)]
+		switch {
+		case merkle.NodeID(v) == t.self, to[p] && !t.sessions.OwesAt(p, folder.Below(path)):
+			n++
+		case p != nil && !p.SendOnly && !to[p] && t.Has(p, path, time.Time{}): // of a later session
+			n++
+		case p != nil:
+			t.sessions.FlushHeld(p)
+		}
+	}
+	return IsMajority(n, all)
+}
+
+// NeedMajority fails unless this node and the nodes in heard are a majority of the voters. Any goroutine may call it.
+func (t *Tracker) NeedMajority(heard []merkle.NodeID) error {
+	voters, all := t.locks.Voters()
+	n := 0
+	for _, v := range voters {
+		if id := merkle.NodeID(v); id == t.self || slices.Contains(heard, id) {
+			n++
+		}
+	}
+	if !IsMajority(n, all) {
+		return fmt.Errorf("only %d of %d voters reported their state of the folder: %w", n, all, control.ErrNoMajority)
+	}
+	return nil
+}
+
+// IsMajority reports whether n is more than half of all. If all is 0, the total is unknown.
+func IsMajority(n, all int) bool { return all > 0 && 2*n > all }
