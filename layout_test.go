@@ -90,12 +90,12 @@ var imports = map[string][]string{
 		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
 		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/blockserver",
 		"replica/internal/boot", "replica/internal/catalog", "replica/internal/check", "replica/internal/conflicts",
-		"replica/internal/crash", "replica/internal/delivery", "replica/internal/fence", "replica/internal/flush",
-		"replica/internal/fresh", "replica/internal/history", "replica/internal/inquiry", "replica/internal/journal",
-		"replica/internal/loop", "replica/internal/marks", "replica/internal/mergebase", "replica/internal/oldcopy",
-		"replica/internal/permits", "replica/internal/pins", "replica/internal/progress", "replica/internal/reread",
-		"replica/internal/rollback", "replica/internal/session", "replica/internal/spans", "replica/internal/temps",
-		"syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
+		"replica/internal/crash", "replica/internal/delivery", "replica/internal/flush", "replica/internal/fresh",
+		"replica/internal/history", "replica/internal/inquiry", "replica/internal/journal", "replica/internal/loop",
+		"replica/internal/marks", "replica/internal/mergebase", "replica/internal/mountlock",
+		"replica/internal/oldcopy", "replica/internal/permits", "replica/internal/pins", "replica/internal/progress",
+		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/spans",
+		"replica/internal/temps", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "syncproto",
@@ -116,10 +116,13 @@ var imports = map[string][]string{
 	"replica/internal/delivery": {
 		"control", "folder", "locking/desk", "merkle", "replica/internal/catalog", "replica/internal/session",
 	},
-	"replica/internal/fence":   {"durable", "merkle"},
-	"replica/internal/fixture": {"folder", "merkle", "replica/internal/catalog", "replica/internal/loop"},
-	"replica/internal/flush":   {"beneath"},
-	"replica/internal/fresh":   {"bases", "merkle"},
+	"replica/internal/fence": {"durable", "merkle"},
+	"replica/internal/fixture": {
+		"folder", "merkle", "replica/internal/barriers", "replica/internal/catalog", "replica/internal/loop",
+		"syncproto",
+	},
+	"replica/internal/flush": {"beneath"},
+	"replica/internal/fresh": {"bases", "merkle"},
 	"replica/internal/history": {
 		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "replica/internal/catalog",
 		"wire",
@@ -137,6 +140,11 @@ var imports = map[string][]string{
 	"replica/internal/mergebase": {
 		"bases", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/fresh",
 		"replica/internal/loop", "replica/internal/pathset", "textmerge", "transfer",
+	},
+	"replica/internal/mountlock": {
+		"folder", "index", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
+		"replica/internal/catalog", "replica/internal/delivery", "replica/internal/fence", "replica/internal/loop",
+		"replica/internal/permits", "replica/internal/session", "syncproto", "watcher",
 	},
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
 	"replica/internal/pathset": nil,

@@ -12,6 +12,7 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/loop"
+	"resonate/replica/internal/mountlock"
 	"resonate/syncproto"
 )
 
@@ -20,12 +21,6 @@ import (
 // awaitStep is how often a goroutine that waits for the loop asks again.
 const awaitStep = loop.PollInterval
 
-// startBarrier is called with each new grant of a lock. See barriers.Set.AfterGrant.
-func (r *Replica) startBarrier(g *locking.Grant, about locking.Scope) *barriers.Barrier {
-	r.dropLostHolds()
-	return r.barriers.AfterGrant(g, about, r.inMount.Load() != nil)
-}
-
 // handleBarrier answers a peer's barrier, or takes in the peer's answer to one.
 func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	if m.Passed || m.Comes {
@@ -33,7 +28,7 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 		return
 	}
 	r.tellPuts() // the peer counts on having heard of all
-	if r.fences.hasLostLater(m) {
+	if r.mountLocks.HasLostLater(m) {
 		r.sessions.Send(p, &syncproto.Barrier{ID: m.ID, Passed: true, Later: true})
 		return
 	}
@@ -73,7 +68,7 @@ func lockPeers(r *Replica, peers iter.Seq[*peer]) (list []barriers.Peer) {
 type barriersHost struct{ r *Replica }
 
 func (h barriersHost) Peers() []barriers.Peer { return lockPeers(h.r, maps.Values(h.r.peers)) }
-func (h barriersHost) Expect()                { h.r.countLockRequests(0) }
+func (h barriersHost) Expect()                { h.r.mountLocks.ExpectVersions() }
 
 func (h barriersHost) Peer(id merkle.NodeID) barriers.Peer {
 	if p := h.r.peers[id]; p != nil {
@@ -147,7 +142,7 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 	ctx, cancel := context.WithTimeout(ctx, barriers.ContentTime)
 	defer cancel()
 	var b *barriers.Barrier
-	if err := r.loop.Do(ctx, func() { b = r.startBarrier(g, s) }); err != nil {
+	if err := r.loop.Do(ctx, func() { b = r.mountLocks.StartBarrier(g, s) }); err != nil {
 		return err
 	}
 	inside := func(path string) bool { return s.Covers(onePath(path)) }
@@ -163,11 +158,6 @@ func (r *Replica) AwaitPublished(ctx context.Context, scopes []locking.Scope) er
 	if err := r.watcher.Flush(ctx); err != nil {
 		return err
 	}
-	inside := func(path string) bool { return inScopes(scopes, path) }
+	inside := func(path string) bool { return mountlock.InScopes(scopes, path) }
 	return r.loop.Await(ctx, func() bool { return !r.busyAt(unsent, inside) })
-}
-
-// inScopes tells whether path lies in one of scopes.
-func inScopes(scopes []locking.Scope, path string) bool {
-	return slices.ContainsFunc(scopes, func(s locking.Scope) bool { return s.Covers(onePath(path)) })
 }

@@ -4,9 +4,7 @@ import (
 	"testing"
 
 	"resonate/locking"
-	"resonate/merkle"
 	"resonate/replica/internal/barriers"
-	"resonate/replica/internal/loop"
 	"resonate/syncproto"
 )
 
@@ -61,27 +59,3 @@ func TestManyBarriersAtATime(t *testing.T) {
 		}
 	})
 }
-
-// A silentPeer is the only peer of a set of barriers, and answers when a test says so.
-type silentPeer struct {
-	barriers.Peer
-	silence barriers.Silence
-}
-
-// openBarrier returns a barrier that stays open until pass is called, and its set.
-func openBarrier(t *testing.T) (set *barriers.Set, b *barriers.Barrier, pass func()) {
-	p := new(silentPeer)
-	set = barriers.New(merkle.NodeID{}, nil, loop.New(t.Context()), silentHost{})
-	b = set.Probe(p)
-	return set, b, func() { set.TakeAnswer(p, &syncproto.Barrier{ID: b.ID(), Passed: true}) }
-}
-
-func (p *silentPeer) ID() merkle.NodeID          { return merkle.NodeID{1} }
-func (p *silentPeer) Silence() *barriers.Silence { return &p.silence }
-func (p *silentPeer) Compared() bool             { return true }
-func (p *silentPeer) Compare() bool              { return false }
-func (p *silentPeer) Send(syncproto.Message)     {}
-
-type silentHost struct{ barriers.Host }
-
-func (silentHost) Expect() {}

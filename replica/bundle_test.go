@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"resonate/folder"
-	"resonate/locking"
 	"resonate/merkle"
 	"resonate/syncproto"
 )
@@ -176,13 +175,12 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 		dir := r.at("d").first()
 		dir.from = append(dir.from, asker.p) // which has told of the directory alone
 		defer func() { dir.from = dir.from[:1] }()
-		hold := &Hold{r: r, scopes: []locking.Scope{onePath("d/a")}}
 		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.sessions.LastChange}
 		_, receive := r.workFor(r.peers[l.id])
 		for who, waits := range map[string]bool{
 			"a lock":                         r.busyAt(arriving, folder.Below("d/a")),
 			"a peer's barrier":               len(barriersHost{r}.ToRelay(asker, &syncproto.Barrier{Path: "d/a"})) == 1,
-			"the mount":                      hold.awaitsVersion(),
+			"the mount":                      mountLockHost{r}.AwaitsVersion(folder.Below("d/a"), false, false),
 			"a script":                       r.awaitRest("d/a") != nil,
 			"the deletion of its other name": r.awaitedTwin(gone, r.tree.Get("old")) == "d",
 			"status":                         receive.Files == 2,

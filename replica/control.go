@@ -253,11 +253,7 @@ func (r *Replica) WaitMajority(ctx context.Context, path string) error {
 }
 
 func (r *Replica) wait(ctx context.Context, w *waiter) error {
-	var watched *watcher.Watcher
-	if err := r.loop.Do(ctx, func() { watched = r.watcher }); err != nil { // it is there once the loop runs
-		return waitEnded(ctx, err)
-	}
-	if err := watched.Flush(ctx); err != nil {
+	if err := r.mountLocks.FlushWatcher(ctx); err != nil {
 		return waitEnded(ctx, err)
 	}
 	if err := r.loop.Do(ctx, func() {
@@ -268,8 +264,8 @@ func (r *Replica) wait(ctx context.Context, w *waiter) error {
 	}
 	select {
 	case err := <-w.done:
-		if settle := r.inMount.Load(); settle != nil && err == nil {
-			(*settle)(ctx)
+		if err == nil {
+			r.mountLocks.Settle(ctx)
 		}
 		return err
 	case <-r.loop.Ended():
@@ -293,7 +289,7 @@ func waitEnded(ctx context.Context, err error) error {
 
 // answerWaiters releases the waiters whose wait is over.
 func (r *Replica) answerWaiters() {
-	r.endPublished(time.Now())
+	r.mountLocks.EndPublished(time.Now())
 	r.loop.CheckConditions()
 	if r.paused != nil {
 		r.endWaits()

@@ -29,7 +29,7 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := reconcile.Facts{
 		Path: path, Held: p.held.fact(),
-		Undoable: r.rollback.Covers(path), Fenced: r.fences.defers(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
+		Undoable: r.rollback.Covers(path), Fenced: r.mountLocks.Defers(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
 		Node: reconcile.Node{
 			Policy: r.o.Policy, Locks: r.permits.LastState(), Paused: r.paused != nil,
 			Recovering: !r.scanned && (r.unclean || r.backups.judging()),
@@ -99,7 +99,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
 	p.Fits = in.own && mine != nil && r.asAgreed(r.catalog.CurrentDisk(path), mine) && !r.leaves(path)
 	p.Forked = len(in.from) > 0 && r.backups.forked(mine, in.theirs)
-	p.Yields = r.fences.yielding[path] != nil
+	p.Yields = r.mountLocks.Yields(path)
 	p.Resolved = r.backups.resolvedBefore(mine, in)
 	plan := f.Plan()
 	if plan == (reconcile.Plan{}) {

@@ -8,11 +8,15 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/mountlock"
 	"resonate/replica/internal/session"
 )
 
 // This file takes the steps that reconcile.Next names for what was changed here. All changes of a turn go together: one
 // verdict is about all of them, one request asks for their locks, and one stamp is on them.
+
+// fewChanges are looked through in each turn of the loop, more of them at intervals.
+const fewChanges = 100
 
 // flush publishes the changes that have gathered, as far as they need not wait.
 func (r *Replica) flush(now time.Time) {
@@ -249,7 +253,7 @@ func (o *round) takeLock(c *change, f *reconcile.Facts) reconcile.Step {
 
 // use notes under which lock a change is published.
 func (o *round) use(c *change, token merkle.Token, used bool) {
-	if o.token = higher(o.token, token); used {
+	if o.token = mountlock.Higher(o.token, token); used {
 		o.uses = append(o.uses, onePath(c.path))
 	}
 }

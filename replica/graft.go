@@ -10,6 +10,7 @@ import (
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/mountlock"
 )
 
 // A subtree that was read enters the tree in one step. Its directories are changes like any others, and reconcile.Next
@@ -94,7 +95,7 @@ func (r *Replica) lockBelow(dirs []string) (token merkle.Token, uses []locking.S
 			if had, used, ok = r.lockOf(s, dir); used {
 				uses = append(uses, s)
 			}
-			token = higher(token, had)
+			token = mountlock.Higher(token, had)
 		}
 		if !ok {
 			r.permits.EndUses(uses)

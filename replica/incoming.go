@@ -253,7 +253,9 @@ func (r *Replica) endIncoming(in *incoming) {
 	unshelveTwins(r, in)
 	in.acknowledge()
 	r.drop(in)
-	r.fences.ended(in)
+	if r.mountLocks.Yields(in.path) && !lacksAgreed(r, in) {
+		r.mountLocks.Yielded(in.path)
+	}
 	dir, _ := merkle.SplitPath(in.path)
 	r.notePassedBuild(in)
 	r.resume(in.path)

@@ -10,6 +10,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/mountlock"
 	"resonate/replica/internal/permits"
 	"resonate/syncproto"
 )
@@ -22,6 +23,7 @@ func (r *Replica) UseLocks(d *desk.Desk) {
 	r.locks = d
 	r.permits.UseDesk(d)
 	r.delivery.UseDesk(d)
+	r.mountLocks.UseDesk(d)
 }
 
 // sharesLocks tells whether the cluster has another member, which locks must keep out.
@@ -31,19 +33,19 @@ func (r *Replica) sharesLocks() bool {
 
 // lockAwaited returns what the change of a path waits for because of locks; zero: nothing.
 func (r *Replica) lockAwaited(path string) reconcile.Reason {
-	h := r.holdOn(path)
+	held, ready := r.mountLocks.Covers(path)
 	switch {
-	case r.rollback.Covers(path), h == nil && r.inCommand(path):
+	case r.rollback.Covers(path), !held && r.inCommand(path):
 		return reconcile.ForCommand
-	case r.fences.withholds(path):
+	case r.mountLocks.Withholds(path):
 		return reconcile.ForFence
 	case r.permits.IsLent(path):
 		return reconcile.ForLock
-	case h != nil && r.permits.MovePending(path):
+	case held && r.permits.MovePending(path):
 		return reconcile.ForLock // or the move would be sent in parts
-	case h != nil && h.ready():
+	case ready:
 		return 0
-	case h != nil:
+	case held:
 		return reconcile.ForNewest
 	}
 	return r.permits.Awaited(path)
@@ -56,21 +58,13 @@ func (r *Replica) awaitsOwnLock(path string) bool {
 
 // awaitsNewest tells whether the change of a path has its lock, and waits for peers' versions.
 func (r *Replica) awaitsNewest(path string) bool {
-	if h := r.holdOn(path); h != nil {
-		return !h.ready()
+	if held, ready := r.mountLocks.Covers(path); held {
+		return !ready
 	}
 	return r.at(path).rebase != nil || r.permits.AwaitsNewest(path)
 }
 
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
-
-// higher returns the higher of two tokens.
-func higher(t, u merkle.Token) merkle.Token {
-	if t.Compare(u) < 0 {
-		return u
-	}
-	return t
-}
 
 // lockFor returns the token under which path may be changed; used tells that it is in use from now on.
 func (r *Replica) lockFor(path string) (token merkle.Token, used, ok bool) {
@@ -80,8 +74,8 @@ func (r *Replica) lockFor(path string) (token merkle.Token, used, ok bool) {
 // lockOf is lockFor, for a scope about path.
 func (r *Replica) lockOf(s locking.Scope, path string) (token merkle.Token, used, ok bool) {
 	// A hold that has lost its lock delays nothing.
-	if h := r.holdOn(path); h != nil && (!h.ready() || h.check(s)) {
-		return merkle.Token(h.grant.Token), false, h.ready()
+	if token, held, ready := r.mountLocks.TokenFor(s, path); held {
+		return token, false, ready
 	}
 	return r.permits.Use(s, path)
 }
@@ -105,7 +99,7 @@ func (r *Replica) admitMove(from, to string, now time.Time) (token merkle.Token,
 			r.permits.EndUses(uses)
 			return token, nil, false
 		}
-		if token = higher(token, t); used {
+		if token = mountlock.Higher(token, t); used {
 			uses = append(uses, s)
 		}
 	}
@@ -152,7 +146,7 @@ func (l lockPeer) SendInOrder(m syncproto.Message) { l.p.QueueMessage(m) }
 type permitsHost struct{ r *Replica }
 
 func (h permitsHost) SharesLocks() bool                  { return h.r.sharesLocks() }
-func (h permitsHost) Requested()                         { h.r.countLockRequests(0) }
+func (h permitsHost) Requested()                         { h.r.mountLocks.ExpectVersions() }
 func (h permitsHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
 func (h permitsHost) Resume(path string)                 { h.r.resume(path) }
 func (h permitsHost) Busy(path string) bool              { return h.r.anyNameChanges(path) }
@@ -174,14 +168,10 @@ func (h permitsHost) Peers() (list []permits.Peer) {
 }
 
 func (h permitsHost) Granted(g *locking.Grant) *barriers.Barrier {
-	return h.r.startBarrier(g, locking.Scope{})
+	return h.r.mountLocks.StartBarrier(g, locking.Scope{})
 }
 
-func (h permitsHost) MountRequests() int {
-	h.r.holdsMu.Lock()
-	defer h.r.holdsMu.Unlock()
-	return h.r.locksAsked
-}
+func (h permitsHost) MountRequests() int { return h.r.mountLocks.Requests() }
 
 func (h permitsHost) Rebasing(covers func(string) bool) (paths []string) {
 	for path, s := range h.r.paths.with(beingRebased) {

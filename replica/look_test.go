@@ -46,7 +46,7 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 		r.keepBack(&change{path: "f"}, heldLocked, time.Now())
 		r.reinstate("f")
 	})
-	if err := b.replica().flushWatcher(t.Context()); err != nil {
+	if err := b.replica().mountLocks.FlushWatcher(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	until(t, "the version waits", func() (waits bool) {

@@ -80,7 +80,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	moved := reconcile.Moved(r.tree.Get(from), r.tree.Get(to), by)
 	_ = r.catalog.WriteAhead(index.Intent{Path: to, Entry: moved, Disk: r.catalog.CurrentDisk(from), From: from, LetOut: true})
 	r.takeChanges(from)
-	r.reserveNewNames(from, to)
+	r.mountLocks.ReserveNewNames(from, to)
 	r.tellAll(op, nil)
 	for _, p := range r.peers {
 		r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
@@ -141,7 +141,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	case r.inCommand(from) || r.inCommand(to): // that would be an operation of its own
 		return false
-	case r.fences.withholds(from) || r.fences.withholds(to):
+	case r.mountLocks.Withholds(from) || r.mountLocks.Withholds(to):
 		return false
 	case d.Kind != folder.KindOf(info.Kind) || d.Kind != e.Kind || d.Inode != info.Inode:
 		return false

@@ -14,6 +14,7 @@ import (
 	"resonate/beneath"
 	"resonate/internal/level"
 	"resonate/locking"
+	"resonate/replica/internal/fixture"
 )
 
 // rename renames behind the back of the replica.
@@ -61,7 +62,7 @@ func TestMoveWhileTheNewestVersionComes(t *testing.T) {
 	a, b := startNode(t, "a", tr), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tr, a, b)
-	_, open, pass := openBarrier(t)
+	_, open, pass := fixture.OpenBarrier(t)
 	whole := &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree}}}
 	a.inLoop(func(r *Replica) { r.permits.AddGranted(whole, open) })
 	a.write("new", "new")

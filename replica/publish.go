@@ -12,7 +12,6 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
-	"resonate/replica/internal/fence"
 )
 
 // A change is what was found at a path and is not as recorded.
@@ -94,7 +93,7 @@ func (r *Replica) changed(c *change) {
 		r.resume(c.path)
 		return
 	}
-	if r.fences.table.StateOf(c.path) != fence.None { // the next holder of the lock needs it: it is no part of a burst
+	if r.mountLocks.InSection(c.path) { // the next holder of the lock needs it: it is no part of a burst
 		if c.judged = true; r.at(c.path).held.ofBurst() {
 			r.leaveToUser(c.path)
 		}

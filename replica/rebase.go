@@ -63,7 +63,7 @@ func (r *Replica) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Conf
 		c.Base = r.bases.Common(in.path, in.theirs)
 	}
 	c.Binary = c.Base != nil && r.bases.IsBinary(c.Base.Content) || r.looksBinary(in.path)
-	if r.holdOn(in.path) == nil { // else no other node gets the lock
+	if held, _ := r.mountLocks.Covers(in.path); !held { // else no other node gets the lock
 		c.Authors = r.inquiries.State(in.question, time.Now())
 	}
 	return c

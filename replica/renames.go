@@ -118,9 +118,7 @@ func (r *Replica) renameLocked(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	if h.grant != nil {
-		defer r.loop.Post(h.drop) // the rename is published when it returns
-	}
+	defer r.loop.Post(func() { r.mountLocks.Drop(h) }) // the rename is published when it returns
 	return r.RenameOver(ctx, from, to)
 }
 

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"sync/atomic"
+
 	"resonate/merkle"
 	"resonate/reconcile"
 )
@@ -24,6 +26,14 @@ func markReplaced(r *Replica, c *change, e, agreed *merkle.Entry) *merkle.Entry 
 type Editor interface {
 	Edit(path, temp string) (done func(swapped bool))
 	CutOff(path string)
+}
+
+// mounting is what a mount has registered, and the loop's state for it.
+type mounting struct {
+	editor     atomic.Pointer[Editor] // see EditIn
+	cacheMount atomic.Pointer[Cache]  // see CacheIn
+	forMount   bool                   // see asMount
+	arrivals   map[arrival]string
 }
 
 // EditIn has the node tell an Editor.

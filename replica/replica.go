@@ -19,7 +19,7 @@
 //	what is ignored                ignore private
 //	changes made here              flush publish graft order newdirs held move removeall prune
 //	under the cluster's locks      locks barrier lockedout outbatch locknote handover
-//	for a mount                    mounted holdask holduse holdend reach fencing replaced
+//	for a mount                    mountlock replaced
 //	merges                         rebase bases mergequery
 //	undoing what a command did     undo
 //	sessions with peers            sessions seen detour
@@ -69,6 +69,7 @@ import (
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/marks"
 	"resonate/replica/internal/mergebase"
+	"resonate/replica/internal/mountlock"
 	"resonate/replica/internal/permits"
 	"resonate/replica/internal/rollback"
 	"resonate/replica/internal/session"
@@ -161,25 +162,25 @@ type Replica struct {
 	builders  chan struct{} // a token for each new directory that is being written
 	receiving chan struct{} // a token for each content in transit for a script
 	questions chan struct{} // a token for each script that is asking the peers
-	released  released      // by the mount
 	uses      uses          // of files on demand
 	scanTook  atomic.Int64
 	abandoned bool // Run ended before all was written down
 
 	// The features that have packages of their own. Each says which of its methods only the loop may call.
-	barriers  *barriers.Set
-	bases     *mergebase.Keeper
-	blocks    *blockserver.Server
-	conflicts *conflicts.Resolver
-	inquiries *inquiry.Sessions
-	delivery  *delivery.Tracker
-	journal   *journal.Journal
-	marks     *marks.Marker
-	permits   *permits.Manager
-	rollback  *rollback.Undoer
-	sessions  *session.Manager
-	spans     spans.Tracker
-	temps     *temps.Manager
+	barriers   *barriers.Set
+	bases      *mergebase.Keeper
+	blocks     *blockserver.Server
+	conflicts  *conflicts.Resolver
+	inquiries  *inquiry.Sessions
+	delivery   *delivery.Tracker
+	mountLocks *mountlock.Manager
+	journal    *journal.Journal
+	marks      *marks.Marker
+	permits    *permits.Manager
+	rollback   *rollback.Undoer
+	sessions   *session.Manager
+	spans      spans.Tracker
+	temps      *temps.Manager
 
 	state // owned by the loop
 }
@@ -198,7 +199,7 @@ type state struct {
 	cluster *members.Set                    // any goroutine may read it
 
 	publishing
-	holding
+	mounting
 	applying
 	linking
 	shelving
@@ -214,7 +215,6 @@ type state struct {
 	batches    map[locking.RequestID]locking.Scope // in which changes gather until their lock is released
 	reread     rereader
 	backups    backupGuard
-	fences     fencer
 	paused     *pause // nil: not paused
 	doubts     doubting
 	waiters    []*waiter
@@ -237,7 +237,6 @@ func Open(o Options) (*Replica, error) {
 	r := &Replica{
 		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
 		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()),
-		released:  released{more: make(chan struct{}, 1)},
 		builders:  make(chan struct{}, buildersMost),
 		receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking),
 	}
@@ -249,6 +248,10 @@ func Open(o Options) (*Replica, error) {
 		Blocks: func(path string) (merkle.BlockList, error) { return r.index.Blocks(path) },
 	})
 	r.initSessions()
+	r.mountLocks = mountlock.New(mountlock.Config{
+		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
+		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Host: mountLockHost{r}, Files: mountLockHost{r},
+	})
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive}
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
@@ -257,7 +260,7 @@ func Open(o Options) (*Replica, error) {
 	r.learnTick()
 	r.rollback = rollback.New(p, r.tick, r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
 	r.loadBatches()
-	if err := errors.Join(r.fences.load(r), r.loadMembers(), r.marks.Load(), r.loadPins(), r.load(), r.openShelf(), r.loadPause(), r.loadRenames()); err != nil {
+	if err := errors.Join(r.mountLocks.Load(), r.loadMembers(), r.marks.Load(), r.loadPins(), r.load(), r.openShelf(), r.loadPause(), r.loadRenames()); err != nil {
 		r.closeFiles()
 		return nil, err
 	}
@@ -393,7 +396,7 @@ func (r *Replica) giveBack() {
 	r.bases.Close()
 	r.marks.Close()
 	r.spans.Close()
-	r.fences.close()
+	r.mountLocks.Close()
 	r.folder.Close()
 }
 

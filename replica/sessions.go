@@ -17,6 +17,7 @@ import (
 	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
+	"resonate/replica/internal/mountlock"
 	"resonate/replica/internal/progress"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
@@ -198,15 +199,15 @@ func (h sessionHost) Unpublished() (c progress.Count) {
 
 // BurstPause is longer after many changes than a mount gathers files, unless a caller waits.
 func (h sessionHost) BurstPause(changes int) time.Duration {
-	if changes > rushFiles && len(h.r.waiters) == 0 {
-		return rushRest * 3 / 2
+	if changes > mountlock.RushFiles && len(h.r.waiters) == 0 {
+		return mountlock.RushPause * 3 / 2
 	}
 	return 0
 }
 
 func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
 	s := h.r.at(path)
-	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.fences.withholds(path)
+	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.mountLocks.Withholds(path)
 }
 
 func (h sessionHost) Receiving(p *peer) bool {

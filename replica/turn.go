@@ -61,7 +61,7 @@ func (r *Replica) tendFolder(now time.Time) {
 // tendOutgoing publishes what was changed here. It lets go of locks last, when the changes under them are in the tree.
 func (r *Replica) tendOutgoing(now time.Time) {
 	r.barriers.Tend(now)
-	r.fences.tend(now)
+	r.mountLocks.Tend(now)
 	r.permits.Tend(now)
 	r.permits.PublishMoves() // before flush, which would publish their parts one by one
 	r.flush(now)

@@ -1,4 +1,4 @@
-package replica
+package mountlock
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
 // If the leader or the lock holder has gone away, it returns true without a lock, unless the hold is to be sure.
 func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
-	if (h.o.Shared || !h.sure && h.r.o.Partition != ReadOnly) && h.r.permits.LeaderAbsent() {
+	if (h.o.Shared || !h.sure && !h.m.readOnly) && h.m.permits.LeaderAbsent() {
 		return true, nil
 	}
 	borrowed, others := h.borrowAll()
@@ -25,16 +25,16 @@ func (h *Hold) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 		had, err = h.askFor(ctx, others, begun)
 	}
 	if h.grant == nil {
-		h.r.permits.EndUses(borrowed)
+		h.m.permits.EndUses(borrowed)
 	}
 	return had, err
 }
 
 func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Time) (had bool, err error) {
-	h.r.countLockRequests(1)
-	defer h.r.countLockRequests(-1)
+	h.m.countLockRequests(1)
+	defer h.m.countLockRequests(-1)
 	told := make(chan desk.Asked, 1) // the latest word alone
-	id, err := h.r.locks.Ask(scopes, locking.MaxWait, func(a desk.Asked) {
+	id, err := h.m.locks.Ask(scopes, locking.MaxWait, func(a desk.Asked) {
 		select {
 		case <-told:
 		default:
@@ -63,13 +63,13 @@ func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Ti
 			return h.takeBack(id, told, err, false)
 		}
 		var unlocked, busy bool
-		err := h.r.loop.Do(ctx, func() { unlocked, busy = h.judgeWait(waiting, begun, time.Now()) })
+		err := h.m.loop.Do(ctx, func() { unlocked, busy = h.judgeWait(waiting, begun, time.Now()) })
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return false, err
 		case unlocked:
 			return h.takeBack(id, told, nil, true)
-		case busy && h.sure && h.r.permits.LeaderAbsent():
+		case busy && h.sure && h.m.permits.LeaderAbsent():
 			return h.takeBack(id, told, ErrCutOff, false)
 		case busy:
 			return h.takeBack(id, told, ErrHeld, false)
@@ -80,27 +80,27 @@ func (h *Hold) askFor(ctx context.Context, scopes []locking.Scope, begun time.Ti
 // judgeWait tells whether a hold that waits for its lock goes on without it, or has waited long enough. The time counts
 // only while another node is known to use the lock: an absent one takes longer to find out.
 func (h *Hold) judgeWait(p *permits.Request, begun, now time.Time) (unlocked, busy bool) {
-	r := h.r
-	absent := r.permits.AwaitsAbsentNode(p, now)
-	if h.o.Shared && r.permits.LeaderAbsent() || absent && !h.sure {
+	m := h.m
+	absent := m.permits.AwaitsAbsentNode(p, now)
+	if h.o.Shared && m.permits.LeaderAbsent() || absent && !h.sure {
 		return true, false
 	}
 	if h.o.Wait == 0 || now.Sub(begun) < h.o.Wait {
 		return false, false
 	}
 	b := p.Blocker
-	if b == nil || r.locks.Unheard() > barriers.ProbeAfter {
-		return false, r.permits.LeaderAbsent() || !h.sure && r.o.Partition == ReadOnly
+	if b == nil || m.locks.Unheard() > barriers.ProbeAfter {
+		return false, m.permits.LeaderAbsent() || !h.sure && m.readOnly
 	}
-	holder := r.peers[merkle.NodeID(b.Session.Node)]
+	holder := m.peers[merkle.NodeID(b.Session.Node)]
 	answers := holder != nil && holder.Silence.Left(now) > barriers.SilentTime-barriers.ProbeAfter
-	return false, h.sure || answers || !b.Delegation || r.o.Partition == ReadOnly
+	return false, h.sure || answers || !b.Delegation || m.readOnly
 }
 
 // takeBack cancels a request, whose lock may have been granted just now. With unlocked, the hold goes on without the
 // lock.
 func (h *Hold) takeBack(id locking.RequestID, told chan desk.Asked, err error, unlocked bool) (bool, error) {
-	if h.r.locks.Cancel(id) {
+	if h.m.locks.Cancel(id) {
 		return unlocked, err
 	}
 	for a := range told {
@@ -116,5 +116,5 @@ func (h *Hold) had(a desk.Asked) (bool, error) {
 	if a.Grant == nil {
 		return false, nil // the caller asks again: there may be a new leader
 	}
-	return true, h.r.loop.Do(context.Background(), func() { h.keep(a.Grant) })
+	return true, h.m.loop.Do(context.Background(), func() { h.keep(a.Grant) })
 }

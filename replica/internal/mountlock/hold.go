@@ -1,12 +1,10 @@
-package replica
+package mountlock
 
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,10 +15,6 @@ import (
 	"resonate/replica/internal/permits"
 )
 
-// A mount takes the lock of a path before it changes the path: see package fusefs. The replica finds the change on
-// disk, like any program's, and publishes it under that same lock. A second request would queue behind the nodes that
-// wait for the first lock.
-
 // ErrHeld is what Hold ends with while another node holds the lock.
 var ErrHeld = errors.New("another node holds the lock")
 
@@ -29,8 +23,8 @@ var ErrCutOff = errors.New("no majority of the voters is reachable")
 
 // A Hold is the right to change some paths, with the newest version of them in the folder.
 type Hold struct {
-	r       *Replica
-	o       HoldOptions
+	m       *Manager
+	o       Options
 	path    string // of the first scope that was asked for
 	scopes  []locking.Scope
 	sure    bool              // it needs a real lock, unless this node is alone
@@ -40,15 +34,15 @@ type Hold struct {
 	barrier *barriers.Barrier // nil: all is here
 	until   time.Time         // when it ends at the latest, once it was released
 
-	reserved map[locking.Scope]locking.Token // see reserveNewNames; guarded by holdsMu
+	reserved map[locking.Scope]locking.Token // see ReserveNewNames; guarded by mu
 
 	dropped  atomic.Bool                   // it has ended, though a program may still rely on it
 	section  atomic.Pointer[fence.Section] // of the program that has locked the file; nil: it has changed nothing
 	delivery deliveryWait                  // for the changes in section
 }
 
-// HoldOptions say how a Hold is asked for.
-type HoldOptions struct {
+// Options say how a Hold is asked for.
+type Options struct {
 	Sure   bool          // it is for a program's lock: without a majority there is none, unless this node is alone
 	Shared bool          // with Sure: without a majority it is granted on this node alone
 	Linked bool          // the other hard links of the file are held, too
@@ -57,40 +51,20 @@ type HoldOptions struct {
 	resolves bool // it is for a lost section, and waits for no version
 }
 
-// holding is what the mount holds.
-type holding struct {
-	inMount atomic.Pointer[func(context.Context)] // see ShowIn; nil: there is no mount
-	editor  atomic.Pointer[Editor]                // see EditIn
-
-	cacheMount atomic.Pointer[Cache] // see CacheIn
-
-	holdsMu    sync.Mutex
-	holds      map[string][]*Hold // by each path that they are about
-	trees      []*Hold            // those that are about all below
-	programs   []*Hold            // those of the locks that programs have now
-	locksAsked int                // requests of which the answer is not taken in yet
-	atRest     bool               // see useNow
-
-	ending    []*Hold // they end when their changes are published; only the loop uses this and what follows
-	endedLast time.Time
-	forMount  bool // see asMount
-	arrivals  map[arrival]string
-}
-
 const (
 	holdStep    = 20 * time.Millisecond // between looks at whether locks are to be had
 	publishMost = 5 * time.Second       // how long the end of a hold waits for its changes to be published
 )
 
 // holdOn returns the hold under which a path is changed; nil: there is none.
-func (r *Replica) holdOn(path string) *Hold {
-	r.holdsMu.Lock()
-	defer r.holdsMu.Unlock()
-	if of := r.holds[path]; len(of) > 0 {
+func (m *Manager) holdOn(path string) *Hold {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if of := m.byPath[path]; len(of) > 0 {
 		return of[0]
 	}
-	for _, h := range r.trees {
-		if inScopes(h.scopes, path) {
+	for _, h := range m.trees {
+		if InScopes(h.scopes, path) {
 			return h
 		}
 	}
@@ -99,16 +73,9 @@ func (r *Replica) holdOn(path string) *Hold {
 
 func (h *Hold) ready() bool { return h.barrier.Passed() }
 
-// Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no lock
-// can be had, or the lock holder has gone away, it returns a Hold without a lock. It does not do so if sure is set, nor
-// if the node is cut off and its Partition is ReadOnly.
-func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (*Hold, error) {
-	return r.HoldWith(ctx, scopes, HoldOptions{Sure: sure})
-}
-
-// HoldWith is Hold with more options.
-func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
-	h := &Hold{r: r, o: o, path: scopes[0].Path, scopes: scopes, sure: o.Sure}
+// Hold is Hold with more options.
+func (m *Manager) Hold(ctx context.Context, scopes []locking.Scope, o Options) (*Hold, error) {
+	h := &Hold{m: m, o: o, path: scopes[0].Path, scopes: scopes, sure: o.Sure}
 	if !o.Linked && !o.resolves && h.useNow() {
 		return h, nil
 	}
@@ -118,13 +85,13 @@ func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOp
 	for begun := time.Now(); ; {
 		var state reconcile.Locks
 		var had, here bool
-		err := r.loop.Do(ctx, func() {
-			state = r.permits.State(time.Now())
-			h.alone = r.locks == nil || !r.sharesLocks()
+		err := m.loop.Do(ctx, func() {
+			state = m.permits.State(time.Now())
+			h.alone = m.locks == nil || !m.host.SharesLocks()
 			h.addOtherNames()
 			had = state == reconcile.LocksGranted && h.use()
 			here = had && h.here()
-			r.allowFastHolds(here)
+			m.allowFastHolds(here)
 		})
 		if err == nil && !had && state == reconcile.LocksGranted {
 			had, err = h.ask(ctx, begun)
@@ -156,33 +123,24 @@ func (h *Hold) awaitRename(ctx context.Context) error {
 		return nil
 	}
 	var unknown bool
-	if err := h.r.loop.Do(ctx, func() { unknown = h.r.catalog.CurrentDisk(h.path).Kind == 0 }); err != nil || !unknown {
+	if err := h.m.loop.Do(ctx, func() { unknown = h.m.catalog.CurrentDisk(h.path).Kind == 0 }); err != nil || !unknown {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	_ = h.r.flushWatcher(ctx) // without all events, the lock covers the names that are known
+	_ = h.m.FlushWatcher(ctx) // without all events, the lock covers the names that are known
 	return nil
 }
 
 // addOtherNames has the hold of a file cover the names that other nodes may know it by: its hard links, and the name
 // that it had before a rename that is not published yet.
 func (h *Hold) addOtherNames() {
-	r := h.r
+	m := h.m
 	if !h.o.Linked && !h.sure || h.scopes[0].Kind != locking.OnePath {
 		return
 	}
-	var names []string
-	if e := r.tree.Get(h.path); e.Live() && h.o.Linked {
-		names = slices.Collect(maps.Keys(r.linked[e.Link]))
-	}
-	if len(r.missingInodes) > 0 && r.catalog.CurrentDisk(h.path).Kind == 0 {
-		if former, ok := r.missingInodes[r.diskNow(h.path).Inode]; ok && r.at(former).is(changedHere) {
-			names = append(names, former)
-		}
-	}
 	scopes := slices.Clone(h.scopes)
-	for _, name := range names {
+	for _, name := range m.host.OtherNames(h.path, h.o.Linked) {
 		scopes = append(scopes, onePath(name))
 	}
 	slices.SortFunc(scopes, locking.Scope.Compare)
@@ -201,28 +159,16 @@ func (h *Hold) here() bool {
 	if h.o.resolves {
 		return h.ready()
 	}
-	h.r.hurry(h.covers)
-	return h.ready() && !h.r.fences.blocks(h) && (h.grant == nil || !h.awaitsVersion())
-}
-
-// awaitsVersion tells whether a version of a path of the hold is on its way in, and comes by itself. A program's lock
-// waits for one that has to be asked for again, too. If the last holder has gone without releasing the lock, nothing
-// says which files it has changed, so the lock waits some seconds for all.
-func (h *Hold) awaitsVersion() bool {
-	r := h.r
+	h.m.host.Hurry(h.covers)
+	// If the last holder has gone without releasing the lock, nothing says which files it has changed. So a program's
+	// lock then waits some seconds for all.
 	all := h.sure && h.barrier.FencedWithin(2*barriers.AnswerTime)
-	return r.paths.any(inbound, func(path string) bool {
-		p := r.at(path)
-		if !p.standsFor(h.covers) {
-			return all && r.comesNow(path)
-		}
-		return r.comesNow(path) || h.sure && !p.is(changedHere|onHold|troubled|unsteady) && !r.fences.defers(path)
-	})
+	return h.ready() && !h.m.blocks(h) && (h.grant == nil || !h.m.host.AwaitsVersion(h.covers, h.sure, all))
 }
 
 // arrived returns when the newest version is here. A version that cannot come now is met later, as a conflict.
 func (h *Hold) arrived(ctx context.Context) error {
-	err := h.r.loop.Await(ctx, h.here)
+	err := h.m.loop.Await(ctx, h.here)
 	if err == nil {
 		return nil
 	}
@@ -236,7 +182,7 @@ func (h *Hold) arrived(ctx context.Context) error {
 // Valid tells whether the lock is still held.
 func (h *Hold) Valid() bool {
 	s := h.section.Load()
-	return h.hasLock() && (s == nil || h.r.fences.table.State(s) == fence.Held)
+	return h.hasLock() && (s == nil || h.m.fences.State(s) == fence.Held)
 }
 
 func (h *Hold) hasLock() bool {
@@ -245,12 +191,9 @@ func (h *Hold) hasLock() bool {
 
 // check tells whether one of the hold's locks is still held, and covers s.
 func (h *Hold) check(s locking.Scope) bool {
-	holds := func(t locking.Token) bool { return h.r.locks.Check(s, t) }
+	holds := func(t locking.Token) bool { return h.m.locks.Check(s, t) }
 	return holds(h.grant.Token) || slices.ContainsFunc(h.tokens, holds)
 }
 
 // Sure tells whether nobody else may have the lock.
 func (h *Hold) Sure() bool { return h.grant != nil || h.alone }
-
-// ShowIn makes Wait call settle, which returns when the mount shows all that is in the folder.
-func (r *Replica) ShowIn(settle func(context.Context)) { r.inMount.Store(&settle) }

@@ -1,4 +1,4 @@
-package replica
+package mountlock
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/locking"
+	"resonate/replica/internal/fixture"
 	"resonate/watcher"
 )
 
@@ -14,7 +15,7 @@ func TestRushOfFiles(t *testing.T) {
 	now := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 	var q released
 	for i := range 100 {
-		if got, want := q.rushes(fmt.Sprint(i), now), i >= rushFiles; got != want {
+		if got, want := q.rushes(fmt.Sprint(i), now), i >= RushFiles; got != want {
 			t.Fatalf("file %d: got %v, want %v", i, got, want)
 		}
 	}
@@ -33,23 +34,23 @@ func TestRushOfFiles(t *testing.T) {
 // TestLocksEndInRush releases what was changed, and at last a file that a program has locked, for which another node may
 // wait.
 func TestLocksEndInRush(t *testing.T) {
-	r := &Replica{watcher: new(watcher.Watcher), released: released{more: make(chan struct{}, 1)}}
+	m := &Manager{host: watchingHost{}, released: released{more: make(chan struct{}, 1)}}
 	end := func(path string, sure bool) {
-		h := &Hold{r: r, sure: sure, grant: &locking.Grant{}}
+		h := &Hold{m: m, sure: sure, grant: &locking.Grant{}}
 		h.scopes = []locking.Scope{{Kind: locking.OnePath, Path: path}}
 		h.End()
 	}
-	for i := range 2 * rushFiles {
-		if end(fmt.Sprint(i), false); i == rushFiles-1 {
-			<-r.released.more // of the first
+	for i := range 2 * RushFiles {
+		if end(fmt.Sprint(i), false); i == RushFiles-1 {
+			<-m.released.more // of the first
 		}
 	}
 	select {
-	case <-r.released.more: // of those that have gathered
+	case <-m.released.more: // of those that have gathered
 	case <-time.After(time.Minute):
 		t.Fatal("what has gathered is never ended")
 	}
-	if end("locked", true); len(r.released.more) == 0 {
+	if end("locked", true); len(m.released.more) == 0 {
 		t.Error("the end of a lock waits for others")
 	}
 }
@@ -57,20 +58,25 @@ func TestLocksEndInRush(t *testing.T) {
 // TestLockIsUsedWhenItsNewestIsHere has a second file be changed under a lock on a directory that was granted for a
 // first one, of which the newest version is still asked for.
 func TestLockIsUsedWhenItsNewestIsHere(t *testing.T) {
-	set, open, pass := openBarrier(t)
+	set, open, pass := fixture.OpenBarrier(t)
 	first := &Hold{scopes: []locking.Scope{onePath("d/a")}, barrier: open}
-	first.grant = &locking.Grant{Scopes: []locking.Scope{treeScope("d")}}
-	r := &Replica{}
-	r.holds = map[string][]*Hold{"d/a": {first}}
-	r.barriers = set
-	if got := r.pendingBarrier([]locking.Scope{onePath("d/b")}); got != first.barrier {
+	first.grant = &locking.Grant{Scopes: []locking.Scope{{Kind: locking.Tree, Path: "d"}}}
+	m := &Manager{}
+	m.byPath = map[string][]*Hold{"d/a": {first}}
+	m.barriers = set
+	if got := m.pendingBarrier([]locking.Scope{onePath("d/b")}); got != first.barrier {
 		t.Errorf("below the directory: got %v, want to wait", got)
 	}
-	if got := r.pendingBarrier([]locking.Scope{onePath("e")}); got != nil {
+	if got := m.pendingBarrier([]locking.Scope{onePath("e")}); got != nil {
 		t.Errorf("beside it: got %v, want not to wait", got)
 	}
 	pass()
-	if got := r.pendingBarrier([]locking.Scope{onePath("d/b")}); got != nil {
+	if got := m.pendingBarrier([]locking.Scope{onePath("d/b")}); got != nil {
 		t.Errorf("when all is told: got %v, want not to wait", got)
 	}
 }
+
+// A watchingHost has nothing but a watcher.
+type watchingHost struct{ Host }
+
+func (watchingHost) Watcher() *watcher.Watcher { return new(watcher.Watcher) }

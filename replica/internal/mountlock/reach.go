@@ -1,4 +1,4 @@
-package replica
+package mountlock
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/permits"
-	"resonate/watcher"
+	"resonate/replica/internal/session"
 )
 
 // This file has fsync in a mount wait until peers have a file.
@@ -24,8 +24,8 @@ const (
 
 // AwaitReach returns when the version of a path has come as far as asked. With ReachPeer, a deadline ends the wait for a
 // slow peer without an error: the file is on this disk.
-func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) error {
-	err := r.awaitReach(ctx, []string{path}, reach, nil)
+func (m *Manager) AwaitReach(ctx context.Context, path string, reach Reach) error {
+	err := m.awaitReach(ctx, []string{path}, reach, nil)
 	if reach == ReachPeer && errors.Is(err, context.DeadlineExceeded) {
 		return nil
 	}
@@ -33,40 +33,40 @@ func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) erro
 }
 
 // awaitReach is AwaitReach for several paths. The loop calls stop, if that is not nil, with whether peers have them all.
-func (r *Replica) awaitReach(ctx context.Context, paths []string, reach Reach, stop func(reached bool) bool) error {
+func (m *Manager) awaitReach(ctx context.Context, paths []string, reach Reach, stop func(reached bool) bool) error {
 	if reach == ReachLocal {
 		return nil
 	}
 	// The watcher would wait before it reports the files.
-	if err := r.loop.Do(ctx, func() { r.observe(watcher.Batch{Paths: paths}) }); err != nil {
+	if err := m.loop.Do(ctx, func() { m.host.Observe(paths...) }); err != nil {
 		return err
 	}
 	var w deliveryWait
-	return r.loop.Await(ctx, func() bool {
+	return m.loop.Await(ctx, func() bool {
 		now := time.Now()
 		reached := !slices.ContainsFunc(paths, func(path string) bool {
-			if r.at(path).is(unpublished) {
+			if m.host.Work(path) != (Work{}) {
 				return true
 			}
 			if reach == ReachMost {
-				return !r.sharesLocks() || !r.delivery.MajorityHas(path, nil)
+				return !m.host.SharesLocks() || !m.delivery.MajorityHas(path, nil)
 			}
-			return !r.delivery.Stored(path)
+			return !m.delivery.Stored(path)
 		})
 		if stop != nil && stop(reached) || reached || reach == ReachMost {
 			return reached || stop != nil && stop(false)
 		}
-		w.probe(r, now)
-		pending := func(path string) bool { return r.at(path).is(changedHere|beingRead) && !r.fences.withholds(path) }
-		kept := func(path string) bool { return r.at(path).is(onHold) || r.fences.withholds(path) }
-		return !slices.ContainsFunc(paths, pending) && (len(r.delivery.Storing(now)) == 0 || slices.ContainsFunc(paths, kept))
+		w.probe(m, now)
+		pending := func(path string) bool { return m.host.Work(path).unsent() && !m.Withholds(path) }
+		kept := func(path string) bool { return m.host.Work(path).Held || m.Withholds(path) }
+		return !slices.ContainsFunc(paths, pending) && (len(m.delivery.Storing(now)) == 0 || slices.ContainsFunc(paths, kept))
 	})
 }
 
 // A deliveryWait finds out whether the peers are absent for which something waits. The zero value has not begun.
 type deliveryWait struct{ since, probed time.Time }
 
-func (w *deliveryWait) probe(r *Replica, now time.Time) {
+func (w *deliveryWait) probe(m *Manager, now time.Time) {
 	if w.since.IsZero() {
 		w.since = now
 	}
@@ -74,9 +74,9 @@ func (w *deliveryWait) probe(r *Replica, now time.Time) {
 		return
 	}
 	w.probed = now
-	if r.locks != nil {
-		r.locks.Probe()
+	if m.locks != nil {
+		m.locks.Probe()
 	}
-	unasked := slices.DeleteFunc(r.delivery.Present(now), func(p *peer) bool { return p.Silence.Waiting() })
-	r.barriers.Probe(lockPeers(r, slices.Values(unasked))...)
+	unasked := slices.DeleteFunc(m.delivery.Present(now), func(p *session.Peer) bool { return p.Silence.Waiting() })
+	m.barriers.Probe(m.host.BarrierPeers(unasked)...)
 }

@@ -1,0 +1,323 @@
+package mountlock
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/fence"
+	"resonate/replica/internal/permits"
+	"resonate/replica/internal/session"
+	"resonate/syncproto"
+)
+
+// This file resolves the sections of package fence whose lock was lost. Until then, nothing at their paths is published,
+// announced or put in place.
+//
+// A section is overtaken as soon as a peer announces a later version of one of its paths. Each path then gets what the
+// peers have, and what no peer has got becomes a conflict copy. Otherwise this node takes the lock again, and asks the
+// peers for their versions. If none is later, the changes are sent like any others.
+
+// fencesFile is in the state directory.
+const fencesFile = "fences"
+
+// askAgainTime is the pause after a round of questions that has decided nothing.
+const askAgainTime = 200 * time.Millisecond
+
+// A resolution is the state of one lost section.
+type resolution struct {
+	locking bool              // the lock is being asked for
+	hold    *Hold             // nil: it is not held
+	asking  bool              // the peers were asked for their versions
+	asked   *barriers.Barrier // behind these; nil: there is no peer
+	after   time.Time
+}
+
+func (o *resolution) unlock() {
+	if o.hold != nil {
+		o.hold.m.Drop(o.hold)
+	}
+	o.hold = nil
+}
+
+// Withholds reports whether a path belongs to a lost section.
+func (m *Manager) Withholds(path string) bool { return m.fences.StateOf(path) >= fence.Lost }
+
+// Defers reports whether peers' versions of a path have to wait.
+func (m *Manager) Defers(path string) bool { return m.Withholds(path) && m.yielding[path] == nil }
+
+// blocks reports whether a hold has to wait for a resolution.
+func (m *Manager) blocks(h *Hold) bool {
+	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
+		state := m.fences.StateOf(s.Path)
+		return state == fence.Overtaken || state == fence.Lost && h.sure && h.Sure()
+	})
+}
+
+// Tend goes on with all lost sections, and tidies the table.
+func (m *Manager) Tend(now time.Time) {
+	for _, s := range m.fences.Unresolved() {
+		if m.lost[s.Section] == nil {
+			m.lost[s.Section] = new(resolution)
+		}
+		if m.loop.WakeIn(askAgainTime); m.files.Scanned() {
+			m.advance(s, m.lost[s.Section], now)
+		}
+	}
+	more, err := m.fences.Tidy(now, func(path string) bool {
+		if m.host.Work(path).unsent() {
+			return false
+		}
+		return m.delivery.Stored(path) || len(m.peers) == 0 && m.locks.Status().Leading
+	})
+	if m.failed(err); more {
+		m.loop.WakeIn(time.Second)
+	}
+}
+
+func (m *Manager) failed(err error) bool {
+	if err != nil {
+		m.files.Problem(folder.StateDir, "state cannot be written: "+err.Error(), "free space on the disk of "+m.folder.State)
+	}
+	return err != nil
+}
+
+func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
+	if s.State == fence.Lost && m.isOvertaken(s) {
+		if m.failed(m.fences.Overtake(s.Section, now)) {
+			return
+		}
+		s.State, o.asking, o.after = fence.Overtaken, false, now
+	}
+	if s.State == fence.Overtaken { // the peers go on meanwhile
+		o.unlock()
+	}
+	switch {
+	case o.asking && !o.asked.Passed(), now.Before(o.after):
+	case o.asking:
+		o.asking, o.after = false, now.Add(askAgainTime)
+		m.answered(s, o)
+	case s.State == fence.Overtaken && m.isYielding(s):
+	case s.State == fence.Overtaken, o.hold != nil:
+		m.ask(s, o)
+	case !o.locking:
+		m.lock(s, o)
+	}
+	for _, path := range s.Paths {
+		if m.host.Work(path).Deleted && m.yielding[path] != nil { // it was moved aside
+			m.files.DropChange(path)
+			m.host.Resume(path)
+		}
+	}
+}
+
+// isOvertaken reports whether a peer has announced a version that was made after the lock was lost, or without a lock.
+func (m *Manager) isOvertaken(s fence.Snapshot) bool {
+	return slices.ContainsFunc(s.Paths, func(path string) bool {
+		agreed := m.tree.Get(path)
+		return slices.ContainsFunc(m.files.Incoming(path), func(e *merkle.Entry) bool {
+			v := e.Version
+			isNew := agreed == nil || agreed.Version.Vector.Of(v.Author) < v.Stamp
+			return isNew && v.Author != m.self && (v.Token == merkle.Token{} || v.Token.Compare(s.Token) > 0)
+		})
+	})
+}
+
+// isYielding reports whether a peer's version is on its way to each path.
+func (m *Manager) isYielding(s fence.Snapshot) bool {
+	return !slices.ContainsFunc(s.Paths, func(path string) bool {
+		w := m.host.Work(path)
+		return m.yielding[path] == nil || len(m.files.Incoming(path)) == 0 || w.Changed && !w.Deleted
+	})
+}
+
+// lock asks for the lock of a section, beside the loop.
+func (m *Manager) lock(s fence.Snapshot, o *resolution) {
+	o.locking = true
+	m.loop.Go(func() {
+		h, err := m.Hold(m.ctx, []locking.Scope{onePath(s.Lock)}, Options{Sure: true, Wait: time.Second, resolves: true})
+		m.loop.Post(func() {
+			switch o.locking = false; {
+			case err != nil:
+				o.after = time.Now().Add(askAgainTime)
+			case m.lost[s.Section] == o:
+				o.hold = h
+			default:
+				(&resolution{hold: h}).unlock()
+			}
+		})
+	})
+}
+
+// ask asks the peers for their versions of the paths.
+func (m *Manager) ask(s fence.Snapshot, o *resolution) {
+	peers := slices.DeleteFunc(slices.Collect(maps.Values(m.peers)), func(p *session.Peer) bool { return p.SendOnly })
+	for _, p := range peers {
+		for _, ask := range syncproto.Ask(s.Paths, nil) {
+			m.sessions.Send(p, ask)
+		}
+	}
+	o.asking, o.asked = true, m.barriers.AskLost(onePath(s.Lock), s.Token, m.host.BarrierPeers(peers)...)
+	m.loop.WakeIn(0)
+}
+
+// HasLostLater reports whether this node Withholds changes that it has made under a later lock than a peer's lost one.
+func (m *Manager) HasLostLater(b *syncproto.Barrier) bool {
+	if b.Lost == (merkle.Token{}) {
+		return false
+	}
+	s := m.fences.Of(b.Path)
+	return s.State >= fence.Lost && s.Token.Compare(b.Lost) > 0
+}
+
+// answered goes on when the peers have announced their versions.
+func (m *Manager) answered(s fence.Snapshot, o *resolution) {
+	b, hold := o.asked, o.hold
+	defer o.unlock()
+	switch {
+	case b != nil && (b.LostLater() || len(b.Answered()) == 0):
+	case s.State == fence.Overtaken && b != nil:
+		for _, path := range s.Paths {
+			m.yield(s.Section, path)
+		}
+	case s.State == fence.Lost && hold != nil && hold.Valid():
+		m.resolve(s.Section, s.Paths...)
+	}
+}
+
+// resolve lets paths be synced again.
+func (m *Manager) resolve(s *fence.Section, paths ...string) {
+	m.failed(m.fences.Resolve(s, paths...))
+	if o := m.lost[s]; o != nil && m.fences.Of(s.Lock).Section != s {
+		o.unlock()
+		delete(m.lost, s)
+	}
+	for _, path := range paths {
+		delete(m.yielding, path)
+		for _, p := range m.peers {
+			p.Announce(path, false)
+		}
+		m.host.Resume(path)
+	}
+	m.loop.WakeIn(0)
+}
+
+// yield has a path of an overtaken section get what the peers have announced.
+func (m *Manager) yield(s *fence.Section, path string) {
+	w, incoming, agreed := m.host.Work(path), m.files.Incoming(path), m.tree.Get(path)
+	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(agreed.Version.Vector) }
+	delivered := agreed == nil || agreed.Version.Author != m.self || slices.ContainsFunc(incoming, known)
+	now := m.files.DiskNow(path)
+	switch {
+	case w.Reading: // at the next round
+		return
+	case now.Kind == merkle.Dir, delivered && !w.Changed && m.isRecorded(path, now) && (now.Kind != 0 || !agreed.Live()):
+		m.resolve(s, path)
+		return
+	case now.Kind != 0 && !m.files.MoveAside(path):
+		return
+	}
+	if m.files.Refetch(path, !delivered && len(incoming) == 0); len(m.files.Incoming(path)) == 0 {
+		m.resolve(s, path)
+		return
+	}
+	m.yielding[path] = s
+	m.host.Resume(path)
+}
+
+// isRecorded reports whether the file at a path is the one that was last read there. The watcher may not have reported
+// the last write before the machine slept.
+func (m *Manager) isRecorded(path string, now index.Disk) bool {
+	d := m.catalog.CurrentDisk(path)
+	return now.Inode == d.Inode && now.Size == d.Size && now.MTime == d.MTime
+}
+
+// errUndelivered is what a change under a Hold ends with if the lock was lost, or may be before a peer has the change.
+var errUndelivered = errors.New("the lock was lost before a peer had the changes")
+
+// Add notes that a program which has locked the file of h is about to change paths.
+func (h *Hold) Add(paths []string) error {
+	if h.grant == nil {
+		return nil
+	}
+	s, err := h.m.fences.Add(validity{h}, h.path, merkle.Token(h.grant.Token), paths, time.Now())
+	if s == nil {
+		return errUndelivered
+	}
+	h.section.Store(s)
+	return err
+}
+
+// validity is a Hold as its section sees it.
+type validity struct{ h *Hold }
+
+func (v validity) Valid() bool { return v.h.hasLock() }
+
+// confirmTime is how long a node that has reached no peer waits for the lock table to confirm that it is not cut off.
+const confirmTime = 2 * time.Second
+
+// Sync is AwaitReach for paths that were added. Without a peer it succeeds only if no other node can take the lock over.
+func (h *Hold) Sync(ctx context.Context, paths []string, reach Reach) error {
+	m := h.m
+	if h.grant == nil {
+		return m.awaitReach(ctx, paths, reach, nil)
+	}
+	if err := m.fences.Sync(); err != nil || reach == ReachLocal {
+		return err
+	}
+	reached := false
+	if m.awaitReach(ctx, paths, reach, func(peerHas bool) bool { reached = peerHas; return !h.Valid() }) != nil || !h.Valid() {
+		return errUndelivered
+	}
+	if reached {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTime)
+	defer cancel()
+	if m.permits.LeaderAbsent() {
+		return errUndelivered
+	}
+	if _, err := m.locks.Claims(ctx, onePath(h.path)); err != nil {
+		return errUndelivered
+	}
+	return nil
+}
+
+// deliverMost is how long the end of a program's lock waits for peers that answer, and do not take the changes.
+const deliverMost = 10 * time.Second
+
+// mayEnd reports whether the peers have what was changed under a released hold, or waiting for that is of no use.
+func (m *Manager) mayEnd(h *Hold, now time.Time) bool {
+	section := h.section.Load()
+	if section == nil {
+		return true
+	}
+	s := m.fences.Of(section.Lock)
+	if s.Section != section || s.State != fence.Held || s.Holds > 1 { // a later hold has the same lock
+		return true
+	}
+	if !slices.ContainsFunc(s.Paths, func(path string) bool { return !m.isDelivered(h, path, now) }) {
+		return true
+	}
+	h.delivery.probe(m, now)
+	waited := now.Sub(h.delivery.since)
+	return (waited > deliverMost || waited > barriers.SilentTime && len(m.delivery.Storing(now)) == 0) && m.locks.Unheard() < permits.ProbeAgain
+}
+
+// isDelivered reports whether the next holder of a lock finds a path that was changed under it. It waits by itself only
+// for the paths that its hold covers. A peer with -lazy has to know of the version, and fetches it when it is read.
+func (m *Manager) isDelivered(h *Hold, path string, now time.Time) bool {
+	if m.host.Work(path).unsent() {
+		return false
+	}
+	peers := m.delivery.Present(now)
+	_, all := m.delivery.Among(peers, path)
+	return all && len(peers) > 0 || h.covers(path) && m.delivery.Stored(path)
+}

@@ -1,0 +1,166 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"resonate/audit"
+	"resonate/index"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/mountlock"
+	"resonate/watcher"
+)
+
+// This file connects package mountlock to the mount and to the paths.
+
+// A Hold is the right to change some paths, with the newest version of them in the folder.
+type Hold = mountlock.Hold
+
+// HoldOptions say how a Hold is asked for.
+type HoldOptions = mountlock.Options
+
+// Reach says how far what was written is to have come before fsync returns.
+type Reach = mountlock.Reach
+
+// The values of Reach.
+const (
+	ReachPeer  = mountlock.ReachPeer  // a peer has it, if one is connected and answers
+	ReachLocal = mountlock.ReachLocal // it is on this disk
+	ReachMost  = mountlock.ReachMost  // a majority of the voters has it
+)
+
+// The errors of Hold.
+var (
+	ErrHeld   = mountlock.ErrHeld   // another node holds the lock
+	ErrCutOff = mountlock.ErrCutOff // no majority can be reached, and the change must not be made without a lock
+)
+
+// Hold returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no lock
+// can be had, or the lock holder has gone away, it returns a Hold without a lock. It does not do so if sure is set, nor
+// if the node is cut off and its Partition is ReadOnly.
+func (r *Replica) Hold(ctx context.Context, scopes []locking.Scope, sure bool) (*Hold, error) {
+	return r.mountLocks.Hold(ctx, scopes, HoldOptions{Sure: sure})
+}
+
+// HoldWith is Hold with more options.
+func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*Hold, error) {
+	return r.mountLocks.Hold(ctx, scopes, o)
+}
+
+// EndHolds ends the released holds, until ctx ends.
+func (r *Replica) EndHolds(ctx context.Context) { r.mountLocks.EndHolds(ctx) }
+
+// Wrote has the loop look at a file that a mount has closed.
+func (r *Replica) Wrote(path string) { r.mountLocks.Wrote(path) }
+
+// ShowIn makes Wait call settle, which returns when the mount shows all that is in the folder.
+func (r *Replica) ShowIn(settle func(context.Context)) { r.mountLocks.ShowIn(settle) }
+
+// AwaitReach returns when the version of a path has come as far as asked. With ReachPeer, a deadline ends the wait for a
+// slow peer without an error: the file is on this disk.
+func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) error {
+	return r.mountLocks.AwaitReach(ctx, path, reach)
+}
+
+// A mountLockHost is a replica as package mountlock needs it.
+type mountLockHost struct{ r *Replica }
+
+func (h mountLockHost) SharesLocks() bool                  { return h.r.sharesLocks() }
+func (h mountLockHost) Scanned() bool                      { return h.r.scanned }
+func (h mountLockHost) Watcher() *watcher.Watcher          { return h.r.watcher }
+func (h mountLockHost) Observe(paths ...string)            { h.r.observe(watcher.Batch{Paths: paths}) }
+func (h mountLockHost) CountIncoming() int                 { return h.r.paths.count(inbound) }
+func (h mountLockHost) Hurry(covers func(string) bool)     { h.r.hurry(covers) }
+func (h mountLockHost) Resume(path string)                 { h.r.resume(path) }
+func (h mountLockHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
+func (h mountLockHost) DiskNow(path string) index.Disk     { return h.r.diskNow(path) }
+func (h mountLockHost) DropChange(path string)             { h.r.paths.setChange(path, nil) }
+
+func (h mountLockHost) BarrierPeers(peers []*peer) []barriers.Peer {
+	return lockPeers(h.r, slices.Values(peers))
+}
+
+func (h mountLockHost) CountUnsent() int {
+	return h.r.paths.count(changedHere) + h.r.paths.count(beingRead)
+}
+
+func (h mountLockHost) Unsent() []string {
+	return append(h.r.paths.sorted(beingRead), h.r.paths.sorted(changedHere)...)
+}
+
+func (h mountLockHost) Work(path string) mountlock.Work {
+	p := h.r.at(path)
+	return mountlock.Work{Changed: p.is(changedHere), Deleted: h.r.foundGone(path), Reading: p.is(beingRead), Held: p.is(onHold)}
+}
+
+func (h mountLockHost) Incoming(path string) (versions []*merkle.Entry) {
+	for _, in := range h.r.at(path).incoming {
+		versions = append(versions, in.theirs)
+	}
+	return versions
+}
+
+func (h mountLockHost) OtherNames(path string, linked bool) (names []string) {
+	r := h.r
+	if e := r.tree.Get(path); e.Live() && linked {
+		names = slices.Collect(maps.Keys(r.linked[e.Link]))
+	}
+	if len(r.missingInodes) > 0 && r.catalog.CurrentDisk(path).Kind == 0 {
+		if former, ok := r.missingInodes[r.diskNow(path).Inode]; ok && r.at(former).is(changedHere) {
+			names = append(names, former)
+		}
+	}
+	return names
+}
+
+func (h mountLockHost) AwaitsVersion(covers func(string) bool, retried, all bool) bool {
+	r := h.r
+	return r.paths.any(inbound, func(path string) bool {
+		p := r.at(path)
+		if !p.standsFor(covers) {
+			return all && r.comesNow(path)
+		}
+		return r.comesNow(path) || retried && !p.is(changedHere|onHold|troubled|unsteady) && !r.mountLocks.Defers(path)
+	})
+}
+
+func (h mountLockHost) Refetch(path string, unknown bool) {
+	r := h.r
+	r.paths.setChange(path, nil)
+	r.dropDisk(path)
+	if unknown {
+		r.catalog.PutEntry(path, nil)
+		r.touch(path)
+	}
+	r.fetchAbsent(path)
+}
+
+func (h mountLockHost) MoveAside(path string) bool {
+	r := h.r
+	beside := ownCopyPath(path, r.self, r.catalog.Stamps.Spend())
+	if err := r.inWritable(path, func() error { return r.root.Move("fence.aside", path, beside) }); err != nil {
+		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))
+		return false
+	}
+	if editor := r.editor.Load(); editor != nil {
+		(*editor).CutOff(beside)
+	}
+	const cause = "written under a lost lock, and since changed by another machine"
+	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
+	r.journal.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
+	r.dropDisk(path)
+	r.look(beside, false)
+	return true
+}
+
+// lacksAgreed reports whether a version has ended without being agreed and in place.
+func lacksAgreed(r *Replica, in *incoming) bool {
+	agreed := r.tree.Get(in.path)
+	if !in.theirs.Live() {
+		return agreed.Live()
+	}
+	return !merkle.SameEntry(agreed, in.theirs) || r.catalog.CurrentDisk(in.path).Kind == 0 && !r.mayLack(in.path, agreed) && !r.ignoresIncoming(in)
+}
