@@ -11,7 +11,6 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
-	"resonate/replica/internal/delivery"
 )
 
 // maxReceiving is how many contents of scripts are received at a time: each takes a buffer of some MiB.
@@ -29,11 +28,8 @@ type Received struct {
 	blocks merkle.BlockList
 	data   []byte // of a small one
 
-	attrs   merkle.Attributes // with which it is to be put in place
-	disk    index.Disk
-	in      incoming            // what is tried
-	version control.FileVersion // once it is in place
-	told    delivery.Recipients // the peers that were told of it then
+	attrs merkle.Attributes // with which it is to be put in place
+	disk  index.Disk
 }
 
 // Receive reads content to its end, into a file that is not kept open: it may wait for long, and there may be many. The

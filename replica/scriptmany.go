@@ -38,54 +38,39 @@ type ScriptChange struct {
 
 // PutTogether makes all changes, or none: see control.Files. After ErrLockLost nothing was done.
 func (r *Replica) PutTogether(ctx context.Context, changes []*ScriptChange) ([]control.FileVersion, error) {
+	return r.putChanges(ctx, changes, true)
+}
+
+// putChanges makes all changes, or none. Without together there is one change, and it is not sent as a batch.
+func (r *Replica) putChanges(ctx context.Context, changes []*ScriptChange, together bool) ([]control.FileVersion, error) {
 	ctx, cancel := context.WithTimeout(ctx, putTime)
 	defer cancel()
 	if err := r.askMost(ctx); err != nil {
 		return nil, err
 	}
 	defer r.notePuts(changes...)()
-	versions, told, err := r.putAllWhenFree(ctx, changes)
+	versions, told, err := r.putAllWhenFree(ctx, changes, together)
 	if err != nil {
-		var changed *control.ChangedError
-		if errors.As(err, &changed) {
-			for _, c := range changes {
-				if c.Path == changed.Path {
-					return nil, r.tooLate(ctx, c.Path, c.Token, err)
-				}
-			}
-		}
-		return nil, err
+		return nil, r.tooLate(ctx, changes, err)
 	}
-	lost := false
-	err = r.loop.Await(ctx, func() bool {
-		all := true
-		for _, c := range changes {
-			lost = lost || !r.locks.Check(onePath(c.Path), c.Token)
-			all = all && r.delivery.MajorityHas(c.Path, told)
-		}
-		return lost || all
-	})
-	if err == nil && lost {
-		err = ErrLockLost
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the files are stored on this node, but not yet on a majority of the voters, so they may be superseded: %w: %w",
-			control.ErrTimeout, err)
+	if err := r.reachMost(ctx, told, changes...); err != nil {
+		return nil, fmt.Errorf("%s: the change is stored on this node, but not yet on a majority of the voters, so it may be superseded: %w: %w",
+			changes[0].Path, control.ErrTimeout, err)
 	}
 	return versions, nil
 }
 
 // putAllWhenFree makes all changes as soon as nothing stands against any of them. told are the peers that were told.
-func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange) (versions []control.FileVersion, told delivery.Recipients, err error) {
+func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange, together bool) (versions []control.FileVersion, told delivery.Recipients, err error) {
 	for {
-		doErr := r.loop.Do(ctx, func() { err = r.mayPutAll(changes) })
+		doErr := r.loop.Do(ctx, func() { err = r.mayPutAll(changes, together) })
 		for _, c := range changes {
 			if err == nil && doErr == nil && c.File != nil {
 				err = c.File.dress(c.mine)
 			}
 		}
 		if err == nil && doErr == nil {
-			doErr = r.loop.Do(ctx, func() { versions, told, err = r.putAllNow(changes) })
+			doErr = r.loop.Do(ctx, func() { versions, told, err = r.putAllNow(changes, together) })
 		}
 		var later laterError
 		if doErr != nil || !errors.As(err, &later) {
@@ -100,10 +85,10 @@ func (r *Replica) putAllWhenFree(ctx context.Context, changes []*ScriptChange) (
 }
 
 // mayPutAll returns why a change cannot be made now, or at all. Otherwise it notes which entry each change replaces.
-func (r *Replica) mayPutAll(changes []*ScriptChange) error {
+func (r *Replica) mayPutAll(changes []*ScriptChange, together bool) error {
 	var later error
 	for _, c := range changes {
-		if r.rollback.Covers(c.Path) {
+		if together && r.rollback.Covers(c.Path) {
 			return fmt.Errorf("%s: %w", c.Path, ErrWithheld)
 		}
 		mine, err := r.mayPut(c.FilePut)
@@ -128,7 +113,7 @@ func aboutPath(path string, err error) error {
 }
 
 // putAllNow makes all changes, and announces them as one batch.
-func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVersion, told delivery.Recipients, err error) {
+func (r *Replica) putAllNow(changes []*ScriptChange, together bool) (versions []control.FileVersion, told delivery.Recipients, err error) {
 	by, err := r.author()
 	if err != nil {
 		return nil, nil, ofScript(err)
@@ -142,15 +127,25 @@ func (r *Replica) putAllNow(changes []*ScriptChange) (versions []control.FileVer
 			work = append(work, c)
 		}
 	}
-	if err := r.putParts(work, by); err != nil {
+	if together {
+		err = r.putParts(work, by)
+	} else if len(work) == 1 {
+		err = r.putPart(work[0])
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	r.catalog.Stamped(by)
-	r.sessions.AnnounceBatch(by, len(work), func() {
+	publish := func() {
 		for _, c := range work {
 			r.agreePut(c.Path, c.entry, c.File)
 		}
-	})
+	}
+	if together {
+		r.sessions.AnnounceBatch(by, len(work), publish)
+	} else {
+		publish()
+	}
 	told = r.delivery.Recipients()
 	for _, c := range changes {
 		v := r.versionOf(r.tree.Get(c.Path))
@@ -214,20 +209,28 @@ func (r *Replica) putParts(work []*ScriptChange, by reconcile.Author) error {
 	}
 	for n, c := range work {
 		c.in.durability = flushed
-		err := r.put(&putting{in: &c.in, entry: c.entry})
-		if c.File != nil {
-			c.File.temp = c.in.temp
-		}
+		err := r.putPart(c)
 		if err == nil {
 			continue
 		}
-		err = aboutPath(c.Path, r.putFailed(&c.in, err))
 		for _, done := range work[:n] {
 			if back := r.takeAway(done); back != nil {
 				return r.putRest(work, errors.Join(err, back))
 			}
 		}
 		return errors.Join(err, r.appendIntent(void), r.flusher.Now())
+	}
+	return nil
+}
+
+// putPart puts one change in place.
+func (r *Replica) putPart(c *ScriptChange) error {
+	err := r.put(&putting{in: &c.in, entry: c.entry})
+	if c.File != nil {
+		c.File.temp = c.in.temp
+	}
+	if err != nil {
+		return aboutPath(c.Path, r.putFailed(&c.in, err))
 	}
 	return nil
 }

@@ -16,7 +16,6 @@ import (
 	"resonate/ignore"
 	"resonate/locking"
 	"resonate/merkle"
-	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/delivery"
@@ -56,29 +55,25 @@ func (e laterError) Error() string { return e.why }
 // PutReceived makes w the newest version of a path: see control.Files. The caller must keep the lock of token in use
 // until it returns. After ErrLockLost nothing was done.
 func (r *Replica) PutReceived(ctx context.Context, w *Received, q control.FilePut, token locking.Token) (v control.FileVersion, created bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, putTime)
-	defer cancel()
-	if err := r.askMost(ctx); err != nil {
+	c := &ScriptChange{FilePut: q, File: w, Token: token}
+	versions, err := r.putChanges(ctx, []*ScriptChange{c}, false)
+	if err != nil {
 		return v, false, err
 	}
-	defer r.notePuts(&ScriptChange{FilePut: q, File: w})()
-	if created, err = r.putWhenFree(ctx, w, q, token); err != nil {
-		return v, false, r.tooLate(ctx, q.Path, token, err)
-	}
-	if err := r.reachMost(ctx, q.Path, token, w.told); err != nil {
-		return v, false, fmt.Errorf("%s: it is stored on this node, but not yet on a majority of the voters, so it may be superseded: %w: %w",
-			q.Path, control.ErrTimeout, err)
-	}
-	return w.version, created, nil
+	return versions[0], !c.mine.Live(), nil
 }
 
-// reachMost waits until a majority of the voters has the agreed version of path. It fails if the lock is lost first.
-// told holds the peers to which that version was announced.
-func (r *Replica) reachMost(ctx context.Context, path string, token locking.Token, told delivery.Recipients) error {
+// reachMost waits until a majority of the voters has the agreed versions of the changes' paths. It fails if a lock is
+// lost first. told holds the peers to which those versions were announced.
+func (r *Replica) reachMost(ctx context.Context, told delivery.Recipients, changes ...*ScriptChange) error {
 	lost := false
 	err := r.loop.Await(ctx, func() bool {
-		lost = !r.locks.Check(onePath(path), token)
-		return lost || r.delivery.MajorityHas(path, told)
+		all := true
+		for _, c := range changes {
+			lost = lost || !r.locks.Check(onePath(c.Path), c.Token)
+			all = all && r.delivery.MajorityHas(c.Path, told)
+		}
+		return lost || all
 	})
 	if err == nil && lost {
 		return ErrLockLost
@@ -89,11 +84,13 @@ func (r *Replica) reachMost(ctx context.Context, path string, token locking.Toke
 // tooLate returns the error of a failed put. If the put failed because another version is there, tooLate first waits
 // until a majority of the voters has that version. Otherwise the version could be lost with this node, and a script
 // that had put it and got no answer would take it for done.
-func (r *Replica) tooLate(ctx context.Context, path string, token locking.Token, err error) error {
+func (r *Replica) tooLate(ctx context.Context, changes []*ScriptChange, err error) error {
 	var changed *control.ChangedError
 	if !errors.As(err, &changed) {
 		return err
 	}
+	c := changes[slices.IndexFunc(changes, func(c *ScriptChange) bool { return c.Path == changed.Path })]
+	path := c.Path
 	var told delivery.Recipients // nil: a majority has it
 	reachErr := r.loop.Do(ctx, func() {
 		if r.tree.Get(path) == nil || r.delivery.MajorityHas(path, nil) {
@@ -102,7 +99,7 @@ func (r *Replica) tooLate(ctx context.Context, path string, token locking.Token,
 		told = r.delivery.AnnounceToVoters(path)
 	})
 	if reachErr == nil && told != nil {
-		reachErr = r.reachMost(ctx, path, token, told)
+		reachErr = r.reachMost(ctx, told, c)
 	}
 	switch {
 	case reachErr == nil:
@@ -176,34 +173,6 @@ func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
 		return b.Passed()
 	})
 	return heard, err
-}
-
-// putWhenFree puts w in place as soon as nothing stands against it.
-func (r *Replica) putWhenFree(ctx context.Context, w *Received, q control.FilePut, token locking.Token) (created bool, err error) {
-	for {
-		var mine *merkle.Entry
-		if doErr := r.loop.Do(ctx, func() { mine, err = r.mayPut(q) }); doErr != nil {
-			return false, doErr
-		}
-		if err == nil {
-			err = w.dress(mine)
-		}
-		if err == nil {
-			doErr := r.loop.Do(ctx, func() { created, err = r.putNow(w, q, mine, token) })
-			if doErr != nil {
-				return false, doErr
-			}
-		}
-		var later laterError
-		if !errors.As(err, &later) {
-			return created, err
-		}
-		select {
-		case <-time.After(awaitStep):
-		case <-ctx.Done():
-			return false, fmt.Errorf("%s: nothing was written: %w: %w: %w", q.Path, later, control.ErrTimeout, context.Cause(ctx))
-		}
-	}
 }
 
 // mayPut returns the entry that q replaces, or why q cannot be put now, or at all.
@@ -308,45 +277,6 @@ func (w *Received) dress(mine *merkle.Entry) (err error) {
 		err = f.Sync()
 	}
 	return ofScript(errors.Join(err, f.Close()))
-}
-
-// putNow replaces mine and publishes the new version. It does both in one turn of the loop, so nothing comes in
-// between.
-func (r *Replica) putNow(w *Received, q control.FilePut, mine *merkle.Entry, token locking.Token) (created bool, err error) {
-	switch now, err := r.mayPut(q); {
-	case err != nil:
-		return false, err
-	case !merkle.SameEntry(now, mine):
-		return false, laterError{"it has just changed"}
-	case !r.locks.Check(onePath(q.Path), token):
-		return false, ErrLockLost
-	}
-	by, err := r.author()
-	if err != nil {
-		return false, ofScript(err)
-	}
-	by.Token = merkle.Token(token)
-	e := reconcile.MarkReplaced(reconcile.Publish(mine, &w.attrs, by), mine, true, nil)
-	if e == nil { // to the nanosecond what is there
-		w.version = *r.versionOf(mine)
-		return false, nil
-	}
-	in := &w.in
-	in.path, in.theirs, in.temp, in.disk, in.fetched = q.Path, e, w.temp, w.disk, w.blocks
-	if err = r.makeWay(in); err == nil {
-		err = r.asRecorded(in)
-	}
-	if err == nil {
-		err = r.put(&putting{in: in, entry: e})
-	}
-	w.temp = in.temp
-	if err != nil {
-		return false, r.putFailed(in, err)
-	}
-	r.catalog.Stamped(by)
-	r.agreePut(q.Path, e, w)
-	w.version, w.told = *r.versionOf(e), r.delivery.Recipients()
-	return !mine.Live(), nil
 }
 
 // agreePut publishes a script's put. If w is nil, the script has deleted the file.
