@@ -60,3 +60,6 @@ func IgnoreMissing(err error) error {
 	}
 	return err
 }
+
+// NoRoom reports whether err means that the disk is full, or that a quota is used up.
+func NoRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }

@@ -334,7 +334,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		in.tries++
 		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
 		r.keeper.Failed(in.theirs.Size, err)
-		if noRoom(err) && in.tries > 1 { // the history has given way after the first try
+		if folder.NoRoom(err) && in.tries > 1 { // the history has given way after the first try
 			in.noRoom = err
 			r.loop.WakeIn(0)
 		}

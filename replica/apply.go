@@ -340,7 +340,7 @@ func remedyFor(err error) string {
 		return "repair the .resonateignore above it; resonate retries automatically"
 	case errors.Is(err, folder.ErrNoSymlinks):
 		return "replace the link with a copy of its target, or leave it: everything else still syncs"
-	case noRoom(err):
+	case folder.NoRoom(err):
 		return "free some space; resonate retries automatically"
 	case errors.Is(err, fs.ErrPermission):
 		return "make the directory writable for this user; resonate retries automatically"

@@ -2,8 +2,6 @@ package replica
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"time"
 
 	"resonate/locking"
@@ -23,7 +21,7 @@ func ForDesk(r *Replica, c desk.Config) desk.Config {
 		return ids
 	}
 	c.CatchUp = func(ctx context.Context, id locking.NodeID) bool {
-		return awaitPeer(ctx, r, merkle.NodeID(id)) == nil || !servesPuts(r)
+		return awaitPeer(ctx, r, merkle.NodeID(id)) == nil || !r.files.EverUsed()
 	}
 	return c
 }
@@ -40,11 +38,4 @@ func awaitPeer(ctx context.Context, r *Replica, id merkle.NodeID) error {
 		r.sessions.Pump(p)
 		return r.delivery.Has(p, "", since)
 	})
-}
-
-// servesPuts reports whether a script has ever put a file through this node. A put is confirmed when most voters have it,
-// and the next conditional put relies on that. So a node must not become the only voter while it may lack one.
-func servesPuts(r *Replica) bool {
-	_, err := os.Stat(filepath.Join(r.folder.State, putsDir))
-	return !os.IsNotExist(err)
 }

@@ -23,6 +23,7 @@ func (r *Replica) UseLocks(d *desk.Desk) {
 	r.locks = d
 	r.permits.UseDesk(d)
 	r.delivery.UseDesk(d)
+	r.files.UseDesk(d)
 	r.mountLocks.UseDesk(d)
 }
 

@@ -6,9 +6,9 @@ import (
 	"os"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"time"
 
+	"resonate/folder"
 	"resonate/merkle"
 	"resonate/transfer"
 )
@@ -39,7 +39,7 @@ func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) 
 		return nil, r.Fetch(ctx, path)
 	}
 	if r.fits(ctx, path, e.Size) {
-		if c, err := r.fetchToRead(ctx, path, e); !noRoom(err) {
+		if c, err := r.fetchToRead(ctx, path, e); !folder.NoRoom(err) {
 			return c, err
 		}
 	}
@@ -54,8 +54,6 @@ func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) 
 	}
 	return c, nil
 }
-
-func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // fits reports whether a file that a program reads is to be stored: it is pinned, or fits into the cache and the disk.
 func (r *Replica) fits(ctx context.Context, path string, size int64) bool {

@@ -22,7 +22,7 @@ func TestReceivedIsNotKeptOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, fd := range fds {
-		if to, _ := os.Readlink(filepath.Join(open, fd.Name())); strings.HasSuffix(to, w.temp) {
+		if to, _ := os.Readlink(filepath.Join(open, fd.Name())); strings.HasSuffix(to, w.content.Temp) {
 			t.Errorf("%s is open", to)
 		}
 	}

@@ -33,7 +33,7 @@
 //	files locked by others         marklocked
 //	what users ask for             control blocked why inspect conflicts
 //	proofs and records             check audit auditread
-//	what scripts ask for           scriptput scriptmany scriptget received unanswered
+//	what scripts ask for           fileapi scriptput unanswered
 //	names of earlier releases      deprecated
 package replica
 
@@ -62,6 +62,7 @@ import (
 	"resonate/replica/internal/conflicts"
 	"resonate/replica/internal/crash"
 	"resonate/replica/internal/delivery"
+	"resonate/replica/internal/fileapi"
 	"resonate/replica/internal/flush"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/inquiry"
@@ -160,8 +161,6 @@ type Replica struct {
 	keeper    *history.Keeper
 	restorer  *history.Restorer
 	builders  chan struct{} // a token for each new directory that is being written
-	receiving chan struct{} // a token for each content in transit for a script
-	questions chan struct{} // a token for each script that is asking the peers
 	uses      uses          // of files on demand
 	scanTook  atomic.Int64
 	abandoned bool // Run ended before all was written down
@@ -174,6 +173,7 @@ type Replica struct {
 	inquiries  *inquiry.Sessions
 	delivery   *delivery.Tracker
 	mountLocks *mountlock.Manager
+	files      *fileapi.Server
 	journal    *journal.Journal
 	marks      *marks.Marker
 	permits    *permits.Manager
@@ -237,8 +237,7 @@ func Open(o Options) (*Replica, error) {
 	r := &Replica{
 		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
 		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()),
-		builders:  make(chan struct{}, buildersMost),
-		receiving: make(chan struct{}, maxReceiving), questions: make(chan struct{}, maxAsking),
+		builders: make(chan struct{}, buildersMost),
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.loop = loop.New(r.ctx) // what is left undone from here on is due in the loop
@@ -251,6 +250,9 @@ func Open(o Options) (*Replica, error) {
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
 		Delivery: r.delivery, Barriers: r.barriers, Permits: r.permits, Host: mountLockHost{r}, Files: mountLockHost{r},
+	})
+	r.files = fileapi.New(fileapi.Config{
+		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Delivery: r.delivery, Host: fileHost{r}, Log: r.log,
 	})
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive}

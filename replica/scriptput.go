@@ -1,293 +1,202 @@
 package replica
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
-	"slices"
 	"time"
 
-	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/ignore"
-	"resonate/locking"
+	"resonate/index"
 	"resonate/merkle"
-	"resonate/replica/internal/barriers"
-	"resonate/replica/internal/catalog"
-	"resonate/replica/internal/delivery"
+	"resonate/reconcile"
+	"resonate/replica/internal/fileapi"
 )
 
-// A script's put replaces a file only if the file is as the script expects. Of several scripts that try the same in the
-// whole cluster, one succeeds. Three rules ensure that.
-//
-// First, the node that puts holds the lock of the path.
-//
-// Second, it asks its peers under that lock to announce all that they have. A majority of the voters, the nodes that
-// keep the lock table, must answer. The loop then compares and replaces the file in one turn, while the lock is valid.
-//
-// Third, a put succeeds only when a majority of the voters has it, and the lock was valid all the time. So the next
-// lock holder hears of the put from at least one voter, whichever nodes have left meanwhile. The node waits for the
-// same majority before it tells a script that came too late which version is there.
-//
-// A put never overwrites a user's edit in the folder: the edit is published first.
+// A script can change several files as one, under the locks of all their paths. If each file is as the script expects,
+// the loop replaces all of them in one turn. Otherwise it replaces none. The loop first writes the intents of a batch
+// (inbatch.go), so a node that is killed half-way finishes the work at its next start. If something interferes, such as
+// a user who writes there at that instant, the loop takes back what it has done. The peers receive the changes as one
+// batch.
 
-const (
-	putTime   = time.Minute     // for all that is done under the lock
-	askTime   = 5 * time.Second // of that, for learning the newest version
-	askAgain  = 50 * time.Millisecond
-	maxAsking = 32     // puts and gets that ask the peers at a time; a peer allows maxBarriers
-	newMode   = 0o644  // of a new file
-	keptMode  = 0o1777 // the bits that a replaced file keeps: a write would clear the others
-)
-
-// ErrLockLost tells that a lock was lost before anything was done under it.
-var ErrLockLost = errors.New("the lock was lost")
-
-// A laterError tells the caller to wait and try again.
-type laterError struct{ why string }
-
-func (e laterError) Error() string { return e.why }
-
-// PutReceived makes w the newest version of a path: see control.Files. The caller must keep the lock of token in use
-// until it returns. After ErrLockLost nothing was done.
-func (r *Replica) PutReceived(ctx context.Context, w *Received, q control.FilePut, token locking.Token) (v control.FileVersion, created bool, err error) {
-	c := &ScriptChange{FilePut: q, File: w, Token: token}
-	versions, err := r.putChanges(ctx, []*ScriptChange{c}, false)
-	if err != nil {
-		return v, false, err
-	}
-	return versions[0], !c.mine.Live(), nil
+// A scriptPart is one attempt to put a script's change in place.
+type scriptPart struct {
+	*fileapi.Change
+	r   *Replica
+	in  incoming
+	was index.Disk // what stood there
 }
 
-// reachMost waits until a majority of the voters has the agreed versions of the changes' paths. It fails if a lock is
-// lost first. told holds the peers to which those versions were announced.
-func (r *Replica) reachMost(ctx context.Context, told delivery.Recipients, changes ...*ScriptChange) error {
-	lost := false
-	err := r.loop.Await(ctx, func() bool {
-		all := true
-		for _, c := range changes {
-			lost = lost || !r.locks.Check(onePath(c.Path), c.Token)
-			all = all && r.delivery.MajorityHas(c.Path, told)
+// Apply implements fileapi.Host.
+func (h fileHost) Apply(changes []*fileapi.Change, by reconcile.Author, together bool) (err error) {
+	r := h.r
+	work := make([]*scriptPart, len(changes))
+	for i, c := range changes {
+		work[i] = &scriptPart{Change: c, r: r}
+		if err := work[i].prepare(); err != nil {
+			return fileapi.AboutPath(c.Path, work[i].failed(err))
 		}
-		return lost || all
-	})
-	if err == nil && lost {
-		return ErrLockLost
+	}
+	if together {
+		err = putParts(r, work, by)
+	} else if len(work) == 1 {
+		err = work[0].put()
+	}
+	if err != nil {
+		return err
+	}
+	r.catalog.Stamped(by)
+	publish := func() {
+		for _, c := range work {
+			c.publish()
+		}
+	}
+	if together {
+		r.sessions.AnnounceBatch(by, len(work), publish)
+	} else {
+		publish()
+	}
+	return nil
+}
+
+// prepare checks that the path is ready for the change.
+func (c *scriptPart) prepare() error {
+	r := c.r
+	c.in, c.was = incoming{path: c.Path, theirs: c.New, busy: c.BusySince}, r.catalog.LastDisk(c.Path)
+	if c.File != nil {
+		c.in.temp, c.in.disk, c.in.fetched = c.File.Temp, c.File.Disk, c.File.Blocks
+	}
+	err := r.makeWay(&c.in)
+	if err == nil {
+		err = r.asRecorded(&c.in)
+	}
+	if err == nil && c.was.Kind == merkle.File {
+		err = r.notBusy(&c.in, c.Path)
 	}
 	return err
 }
 
-// tooLate returns the error of a failed put. If the put failed because another version is there, tooLate first waits
-// until a majority of the voters has that version. Otherwise the version could be lost with this node, and a script
-// that had put it and got no answer would take it for done.
-func (r *Replica) tooLate(ctx context.Context, changes []*ScriptChange, err error) error {
-	var changed *control.ChangedError
-	if !errors.As(err, &changed) {
-		return err
-	}
-	c := changes[slices.IndexFunc(changes, func(c *ScriptChange) bool { return c.Path == changed.Path })]
-	path := c.Path
-	var told delivery.Recipients // nil: a majority has it
-	reachErr := r.loop.Do(ctx, func() {
-		if r.tree.Get(path) == nil || r.delivery.MajorityHas(path, nil) {
-			return
-		}
-		told = r.delivery.AnnounceToVoters(path)
-	})
-	if reachErr == nil && told != nil {
-		reachErr = r.reachMost(ctx, told, c)
-	}
-	switch {
-	case reachErr == nil:
-		return err
-	case errors.Is(reachErr, ErrLockLost):
-		return reachErr
-	}
-	return fmt.Errorf("%s: nothing was written: the current version is not yet on a majority of the voters, so it may be superseded: %w: %w",
-		path, control.ErrTimeout, reachErr)
-}
-
-// ScriptPath checks a path that a script names, for a file or a lock. PutReceived takes only paths that pass.
-func ScriptPath(path string) error {
-	if folder.IsOurs(path) {
-		return fmt.Errorf("%s is reserved for resonate: %w", path, control.ErrBadArgument)
-	}
-	return cmp.Or(catalog.CheckPath(path), noFolder(path))
-}
-
-func noFolder(path string) error {
-	if path == "" {
-		return fmt.Errorf("want a path inside the folder: %w", control.ErrBadArgument)
-	}
-	return nil
-}
-
-// askMost asks every peer to announce all that it has. It fails unless a majority of the voters answers. A peer that
-// has just connected compares trees with this node first.
-func (r *Replica) askMost(ctx context.Context) error {
-	for end := time.Now().Add(askTime); ; {
-		heard, err := r.askPeers(ctx)
-		if err != nil {
-			return err
-		}
-		if err = r.delivery.NeedMajority(heard); err == nil || time.Now().After(end) {
-			return err
-		}
-		select {
-		case <-time.After(askAgain):
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
-
-// askPeers asks every peer to announce all that it has. It returns the peers that have answered.
-func (r *Replica) askPeers(ctx context.Context) ([]merkle.NodeID, error) {
-	select {
-	case r.questions <- struct{}{}:
-		defer func() { <-r.questions }()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	var b *barriers.Barrier
-	ask := func() {
-		for _, p := range r.peers {
-			if !p.Compared && p.Root != (merkle.Hash{}) {
-				r.sessions.StartDiff(p)
-			}
-		}
-		b = r.barriers.Probe(lockPeers(r, maps.Values(r.peers))...)
-	}
-	if err := r.loop.Do(ctx, ask); err != nil {
-		return nil, err
-	}
-	var heard []merkle.NodeID
-	err := r.loop.Await(ctx, func() bool {
-		if b != nil {
-			heard = b.Answered()
-		}
-		return b.Passed()
-	})
-	return heard, err
-}
-
-// mayPut returns the entry that q replaces, or why q cannot be put now, or at all.
-func (r *Replica) mayPut(q control.FilePut) (*merkle.Entry, error) {
-	if err := r.takesPart(q.Path); err != nil {
-		return nil, err
-	}
-	// What a voter has announced is forgotten when its session ends, and the newest version may have been among that.
-	compared := slices.DeleteFunc(sortedNodes(r.peers), func(id merkle.NodeID) bool { return !r.peers[id].Compared })
-	if err := r.delivery.NeedMajority(compared); err != nil {
-		return nil, err
-	}
-	for dir, _ := merkle.SplitPath(q.Path); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		if e := r.tree.Get(dir); e.Live() && !e.IsDir() {
-			return nil, fmt.Errorf("%s is a %s, not a directory: %w", dir, e.Kind, control.ErrNotAFile)
-		}
-	}
-	mine := r.tree.Get(q.Path)
-	if mine.IsDir() || r.tree.HasLive(q.Path) {
-		return nil, fmt.Errorf("%s is a directory: %w", q.Path, control.ErrNotAFile)
-	}
-	if r.catalog.CurrentDisk(q.Path).Kind == 0 {
-		if o := r.obstacle(q.Path); o != nil {
-			return nil, fmt.Errorf("this file system does not allow the name %s: %w", q.Path, control.ErrNotSynced)
-		}
-	}
-	if now := r.versionOf(mine); !q.Wants(now) {
-		return nil, &control.ChangedError{Path: q.Path, Current: now}
-	}
-	return mine, nil
-}
-
-// takesPart fails if this node cannot change path, or does not know its agreed version for sure.
-func (r *Replica) takesPart(path string) error {
-	h := r.at(path).held
-	switch {
-	case r.o.Mode != Both:
-		return fmt.Errorf("this node runs with -mode %s: %w", r.o.Mode, control.ErrNotSynced)
-	case r.paused != nil:
-		return control.ErrPaused
-	case r.ignores(path, false):
-		return fmt.Errorf("%s is ignored by the rule %s: %w", path, r.ignoreRule(path), control.ErrNotSynced)
-	case h != nil:
-		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, h.item(path).Cause, control.ErrNotSynced)
-	}
-	return r.awaitRest(path)
-}
-
-// awaitRest returns a laterError while the first scan runs, or while a change at path is on its way in or out.
-func (r *Replica) awaitRest(path string) error {
-	if !r.scanned {
-		return laterError{"the folder is still being scanned"}
-	}
-	if s := r.next(path, time.Now()); s.Left&(unsent|arriving) != 0 {
-		return laterError{s.String()}
-	}
-	if r.carrier(path) != nil {
-		return laterError{"another version is arriving with its directory"}
-	}
-	return nil
-}
-
-// versionOf is an entry as scripts see it.
-func (r *Replica) versionOf(e *merkle.Entry) *control.FileVersion {
-	if e == nil {
+// putParts puts all changes in place, or none. If none, it writes an intent without an entry (see withoutVoid).
+func putParts(r *Replica, work []*scriptPart, by reconcile.Author) error {
+	if len(work) == 0 {
 		return nil
 	}
-	v := e.Version
-	by := r.stampOf(v.Author, v.Stamp)
-	out := &control.FileVersion{
-		Kind: e.Kind.String(), Size: e.Size, Node: by.Node, Name: cmp.Or(by.Name, r.nameKnown(v.Author)), Stamp: by.Stamp, Time: by.Time.UTC(),
+	parts := make([]*incoming, len(work))
+	for n, c := range work {
+		parts[n] = &c.in
 	}
-	if e.Kind == merkle.File {
-		mtime := catalog.TimeOf(e.MTime).UTC()
-		out.Hash, out.MTime = e.Content.String(), &mtime
+	if err := r.intendBatch(parts); err != nil {
+		return fileapi.DiskError(err)
 	}
-	if v.Token != (merkle.Token{}) {
-		token := control.Token(v.Token)
-		out.Token = &token
+	void := index.Intent{Path: work[0].Path, Batch: true, Hint: int64(by.Stamp)}
+	if err := r.flusher.Now(); err != nil { // the contents were synced when they were received
+		return errors.Join(fileapi.DiskError(err), r.appendIntent(void))
 	}
-	return out
-}
-
-// dress gives the temporary file the attributes that it needs to replace mine, and syncs it to disk.
-func (w *Received) dress(mine *merkle.Entry) (err error) {
-	w.attrs = merkle.Attributes{
-		Kind: merkle.File, Mode: newMode, Size: w.blocks.Size(), MTime: time.Now().UnixNano(), Content: w.blocks.Root(), Owner: w.r.folder.OwnOwner(),
-	}
-	if mine.Live() && mine.Kind == merkle.File {
-		w.attrs.Mode, w.attrs.Owner = mine.Mode&keptMode, mine.Owner
-		for _, x := range mine.Xattrs {
-			if x.Name != beneath.XattrCapability {
-				w.attrs.Xattrs = append(w.attrs.Xattrs, x)
+	for n, c := range work {
+		c.in.durability = flushed
+		err := c.put()
+		if err == nil {
+			continue
+		}
+		for _, done := range work[:n] {
+			if back := done.undo(); back != nil {
+				return putRest(r, work, errors.Join(err, back))
 			}
 		}
+		return errors.Join(err, r.appendIntent(void), r.flusher.Now())
 	}
-	f, err := w.open()
-	if err != nil {
-		return ofScript(err)
-	}
-	if w.disk, err = w.r.folder.Dress(f, &merkle.Entry{Attributes: w.attrs}); err == nil {
-		err = f.Sync()
-	}
-	return ofScript(errors.Join(err, f.Close()))
+	return nil
 }
 
-// agreePut publishes a script's put. If w is nil, the script has deleted the file.
-func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
+// put puts the change in place.
+func (c *scriptPart) put() error {
+	r := c.r
+	err := r.put(&putting{in: &c.in, entry: c.New})
+	if c.File != nil {
+		c.File.Temp = c.in.temp
+	}
+	if err != nil {
+		return fileapi.AboutPath(c.Path, c.failed(err))
+	}
+	return nil
+}
+
+// putRest handles changes that could neither be put in place as one nor be taken back. It queues the missing ones, so
+// that at least all of them arrive in the end.
+func putRest(r *Replica, work []*scriptPart, cause error) error {
+	for _, c := range work {
+		now, err := r.root.Lstat(c.Path)
+		if c.File == nil && folder.Absent(err) || c.File != nil && err == nil && now.Inode == c.File.Disk.Inode {
+			c.publish()
+			continue
+		}
+		in := &incoming{path: c.Path, theirs: c.New, alone: true}
+		if c.File != nil {
+			in.temp, in.disk, in.fetched, c.File.Temp = c.File.Temp, c.File.Disk, c.File.Blocks, ""
+		}
+		r.take(in)
+	}
+	// The cause is not wrapped: it may say that something is to be tried again, and that would begin anew with what is
+	// half in place.
+	return fmt.Errorf("some files are not written yet; the node continues to write them: %w: %v", control.ErrTimeout, cause)
+}
+
+// undo takes back the change: the old file returns to its path.
+func (c *scriptPart) undo() error {
+	r := c.r
+	defer r.look(c.Path, false)
+	now, err := r.root.Lstat(c.Path)
+	if err == nil && now.Inode == c.was.Inode { // it has the same content, and got another time
+		return r.root.SetMTime("put.back", c.Path, c.was.MTime)
+	}
+	kept := ""
+	if c.was.Kind != 0 {
+		if kept, err = keptWithInode(r, c.Path, c.was.Inode); err != nil {
+			return err
+		}
+	}
+	return r.inWritable(c.Path, func() error {
+		from := c.Path
+		switch {
+		case c.File == nil:
+			return r.root.Move("put.back", kept, c.Path)
+		case kept != "":
+			if err := r.root.Exchange("put.back", kept, c.Path); err != nil {
+				return err
+			}
+			from = kept
+		}
+		c.File.Temp = r.folder.TempName() + folder.Partial
+		return r.root.Move("put.again", from, c.File.Temp)
+	})
+}
+
+// keptWithInode finds the file in the history that was displaced from path and has the given inode.
+func keptWithInode(r *Replica, path string, inode uint64) (file string, err error) {
+	err = r.folder.Kept(path, func(k control.Kept) error {
+		if info, err := r.root.Lstat(k.File); err == nil && k.Path == path && info.Inode == inode {
+			file = k.File
+		}
+		return nil
+	})
+	if err == nil && file == "" {
+		err = fmt.Errorf("%s: the replaced file is not in the history", path)
+	}
+	return file, err
+}
+
+// publish makes a change the synced version of its path.
+func (c *scriptPart) publish() {
+	r, path, e := c.r, c.Path, c.New
 	if rec := r.catalog.EnsureRecord(path); rec.Before() != nil { // a put replaces one version whole, and is never merged
 		rec.SetBefore(nil)
 	}
 	r.agree(path, e, nil)
 	r.journal.Published(path, e)
-	if w != nil {
-		r.sessions.Inline.Put(path, w.data)
+	if c.File != nil {
+		r.sessions.Inline.Put(path, c.File.Data)
 	}
 	if dir, name := merkle.SplitPath(path); name == ignore.Name {
 		r.refreshRules(dir)
@@ -296,27 +205,28 @@ func (r *Replica) agreePut(path string, e *merkle.Entry, w *Received) {
 	r.log.Debug("published", "path", path, "kind", e.Kind.String(), "by", "a script")
 }
 
-// putFailed turns err into a laterError if the obstacle goes away by itself.
-func (r *Replica) putFailed(in *incoming, err error) error {
+// failed turns err into a LaterError if the obstacle goes away by itself.
+func (c *scriptPart) failed(err error) error {
+	r, in := c.r, &c.in
 	var wait waitError
 	switch {
 	case errors.As(err, &wait):
-		return laterError{"another operation is in progress at " + wait.path}
+		return fileapi.LaterError{Why: "another operation is in progress at " + wait.path}
 	case errors.Is(err, errChangedHere):
-		return laterError{"it was changed here just now"}
+		return fileapi.LaterError{Why: "it was changed here just now"}
 	case errors.Is(err, errBusy):
-		if in.busy.IsZero() {
-			in.busy = time.Now()
+		if c.BusySince.IsZero() {
+			c.BusySince = time.Now()
 		}
-		return laterError{"a program has it open for writing"}
+		return fileapi.LaterError{Why: "a program has it open for writing"}
 	case errors.Is(err, errIgnoredInTheWay):
 		return fmt.Errorf("%s: an ignored file is in the way: %w", in.path, control.ErrNotSynced)
 	case folder.Absent(err): // a directory went from under it
 		dir, _ := merkle.SplitPath(in.path)
 		r.look(dir, false)
-		return laterError{"its directory was just removed"}
+		return fileapi.LaterError{Why: "its directory was just removed"}
 	case errors.Is(err, fs.ErrExist):
-		return laterError{"a file was just created there"}
+		return fileapi.LaterError{Why: "a file was just created there"}
 	}
-	return fmt.Errorf("put %s: %w", in.path, ofScript(err))
+	return fmt.Errorf("put %s: %w", in.path, fileapi.DiskError(err))
 }

@@ -1,15 +1,9 @@
 package replica
 
 import (
-	"bytes"
-	"crypto/rand"
-	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 
-	"resonate/folder"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/replica/internal/barriers"
@@ -20,53 +14,19 @@ import (
 // back as a conflict copy. So the node announces it only when the peers have told all that they have. If one of them
 // has a version of a later lock that has not seen it, the put goes to the history.
 
-// putsDir has a file for each request under way, in the node's state: a line HASH PATH for each content.
-const putsDir = "puts"
-
 // openPuts is the loop's state of the puts that an earlier run has left unanswered.
 type openPuts struct {
-	notes []string          // their files in putsDir
+	notes []string          // the files that record them
 	asked *barriers.Barrier // nil: no peer was asked yet
-}
-
-// notePuts writes down that scripts are about to put contents. The function that it returns is called before they get
-// their answer.
-func (r *Replica) notePuts(changes ...*ScriptChange) (answered func()) {
-	var text []byte
-	for _, c := range changes {
-		if c.File != nil {
-			text = fmt.Appendf(text, "%s %q\n", c.File.blocks.Root(), c.Path)
-		}
-	}
-	note := filepath.Join(r.folder.State, putsDir, rand.Text())
-	if err := errors.Join(os.MkdirAll(filepath.Dir(note), 0o700), os.WriteFile(note, text, 0o600)); err != nil {
-		r.log.Debug("cannot log an upload: after a crash it may reappear as a conflict copy", "cause", err)
-	}
-	return func() {
-		if r.ctx.Err() == nil { // else the end of this node has cut the request short
-			_ = os.Remove(note)
-		}
-	}
 }
 
 // loadPuts finds the unanswered puts that stand in the folder.
 func (r *Replica) loadPuts() {
-	dir := filepath.Join(r.folder.State, putsDir)
-	notes, _ := os.ReadDir(dir) // without its note, a put meets other versions as any change does
-	for _, n := range notes {
-		note := filepath.Join(dir, n.Name())
-		r.puts.notes = append(r.puts.notes, note)
-		text, _ := os.ReadFile(note)
-		for line := range bytes.Lines(text) {
-			var content, path string
-			if _, err := fmt.Sscanf(string(line), "%s %q", &content, &path); err != nil || folder.Allowed(path) != nil {
-				continue
-			}
-			if e := r.tree.Get(path); e.Live() && e.Version.Author == r.self && e.Content.String() == content {
-				r.paths.setPut(path, e)
-			}
+	r.puts.notes = r.files.Unanswered(func(path, content string) {
+		if e := r.tree.Get(path); e.Live() && e.Version.Author == r.self && e.Content.String() == content {
+			r.paths.setPut(path, e)
 		}
-	}
+	})
 }
 
 // isPut tells whether e is the unanswered put at a path.

@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/members"
 	"resonate/merkle"
+	"resonate/replica/internal/fileapi"
 )
 
 // This file recovers, at the start, what an earlier run has written ahead (see package catalog).
@@ -137,7 +138,7 @@ func (r *Replica) undoPuts(intents []index.Intent) []index.Intent {
 // node would have logged a later intent before it told a peer or the script.
 func (r *Replica) isUntoldPut(i index.Intent, before, after []index.Intent) bool {
 	if i.Entry == nil || i.Batch || folder.Allowed(i.Path) != nil || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") ||
-		!strings.HasSuffix(strings.TrimSuffix(i.Temp, folder.Partial), ofPut) {
+		!strings.HasSuffix(strings.TrimSuffix(i.Temp, folder.Partial), fileapi.TempSuffix) {
 		return false
 	}
 	mine, together := r.tree.Get(i.Path), false

@@ -2,11 +2,9 @@ package transfer
 
 import (
 	"encoding/hex"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"resonate/beneath"
@@ -89,7 +87,7 @@ func (s *Parts) Take(path string, content merkle.Hash) *Part {
 // so Keep removes that, unless the job never started. If the disk is full, Keep drops all parts, so that other files
 // may still fit.
 func (s *Parts) Keep(j *Job, err error) {
-	if noRoom(err) {
+	if folder.NoRoom(err) {
 		defer s.dropParts()
 	}
 	tag, kept := partTag(j.Path), j.long.own.Kept
@@ -109,7 +107,7 @@ func (s *Parts) Keep(j *Job, err error) {
 
 // KeepOffered keeps the prefetched blocks for the fetch that follows the announcement.
 func (s *Parts) KeepOffered(j *Job, err error) {
-	if !j.hasSome() || noRoom(err) {
+	if !j.hasSome() || folder.NoRoom(err) {
 		s.remove("offer.remove", j.Temp+folder.Partial)
 		return
 	}
@@ -118,8 +116,6 @@ func (s *Parts) KeepOffered(j *Job, err error) {
 		offered: true, sparse: !j.long.ruined,
 	})
 }
-
-func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // addPart keeps p for the path of tag. It drops that path's earlier part, and the oldest part if there are too many.
 func (s *Parts) addPart(tag string, p *Part) {

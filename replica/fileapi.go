@@ -1,0 +1,209 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"os"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/barriers"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/fileapi"
+)
+
+// This file connects package fileapi to the scripts' requests and to the paths.
+
+// The errors of PutReceived and PutTogether.
+var (
+	// ErrLockLost reports that a lock was lost before anything was done under it.
+	ErrLockLost = fileapi.ErrLockLost
+	// ErrWithheld reports that a command runs at the path, and that all changes there may still be undone with it.
+	ErrWithheld = fmt.Errorf("a command with -rollback is running there: %w", control.ErrNotSynced)
+)
+
+// A Received is a script's content that is to be put at some path. Only one goroutine may use it at a time.
+type Received struct{ content *fileapi.Content }
+
+// Discard removes what was received, unless it is in place.
+func (w *Received) Discard() { w.content.Discard() }
+
+// A ScriptChange is one of several that a script makes together.
+type ScriptChange struct {
+	control.FilePut
+	File  *Received     // nil: the path is deleted
+	Token locking.Token // of the lock of its path
+}
+
+// ScriptPath checks a path that a script names, for a file or a lock. PutReceived takes only paths that pass.
+func ScriptPath(path string) error { return fileapi.CheckPath(path) }
+
+// Receive reads content to its end, into a temporary file. The caller discards it in any case.
+func (r *Replica) Receive(ctx context.Context, content io.Reader) (*Received, error) {
+	c, err := r.files.Receive(ctx, content)
+	if err != nil {
+		return nil, err
+	}
+	return &Received{c}, nil
+}
+
+// PutReceived makes w the newest version of a path: see control.Files. The caller must keep the lock of token in use
+// until it returns. After ErrLockLost nothing was done.
+func (r *Replica) PutReceived(ctx context.Context, w *Received, q control.FilePut, token locking.Token) (v control.FileVersion, created bool, err error) {
+	c := &fileapi.Change{FilePut: q, File: w.content, Token: token}
+	versions, err := r.files.Put(ctx, []*fileapi.Change{c}, false)
+	if err != nil {
+		return v, false, err
+	}
+	return versions[0], !c.Old.Live(), nil
+}
+
+// PutTogether makes all changes, or none: see control.Files. After ErrLockLost nothing was done.
+func (r *Replica) PutTogether(ctx context.Context, changes []*ScriptChange) ([]control.FileVersion, error) {
+	list := make([]*fileapi.Change, len(changes))
+	for i, c := range changes {
+		if list[i] = (&fileapi.Change{FilePut: c.FilePut, Token: c.Token}); c.File != nil {
+			list[i].File = c.File.content
+		}
+	}
+	return r.files.Put(ctx, list, true)
+}
+
+// OpenAgreed opens the synced file at a path: see control.Files.
+func (r *Replica) OpenAgreed(ctx context.Context, path string) (*control.OpenFile, error) {
+	return r.files.Open(ctx, path)
+}
+
+// A fileHost is a replica as package fileapi needs it. Its method Apply is in scriptput.go.
+type fileHost struct{ r *Replica }
+
+func (h fileHost) Author() (reconcile.Author, error) { return h.r.author() }
+
+func (h fileHost) AskPeers() *barriers.Barrier {
+	r := h.r
+	for _, p := range r.peers {
+		if !p.Compared && p.Root != (merkle.Hash{}) {
+			r.sessions.StartDiff(p)
+		}
+	}
+	return r.barriers.Probe(lockPeers(r, maps.Values(r.peers))...)
+}
+
+func (h fileHost) Storable(path string) bool {
+	return h.r.catalog.CurrentDisk(path).Kind != 0 || h.r.obstacle(path) == nil
+}
+
+func (h fileHost) IgnoreRule(path string) string {
+	if !h.r.ignores(path, false) {
+		return ""
+	}
+	return h.r.ignoreRule(path)
+}
+
+func (h fileHost) Readable(path string) error {
+	if h.r.at(path).is(onHold) {
+		return nil
+	}
+	return awaitRest(h.r, path)
+}
+
+func (h fileHost) Writable(path string, together bool) error {
+	r := h.r
+	held := r.at(path).held
+	switch {
+	case together && r.rollback.Covers(path):
+		return fmt.Errorf("%s: %w", path, ErrWithheld)
+	case r.o.Mode != Both:
+		return fmt.Errorf("this node runs with -mode %s: %w", r.o.Mode, control.ErrNotSynced)
+	case r.paused != nil:
+		return control.ErrPaused
+	case r.ignores(path, false):
+		return fmt.Errorf("%s is ignored by the rule %s: %w", path, r.ignoreRule(path), control.ErrNotSynced)
+	case held != nil:
+		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, held.item(path).Cause, control.ErrNotSynced)
+	}
+	return awaitRest(r, path)
+}
+
+// awaitRest returns a LaterError while the first scan runs, or while a change at path is on its way in or out.
+func awaitRest(r *Replica, path string) error {
+	if !r.scanned {
+		return fileapi.LaterError{Why: "the folder is still being scanned"}
+	}
+	if s := r.next(path, time.Now()); s.Left&(unsent|arriving) != 0 {
+		return fileapi.LaterError{Why: s.String()}
+	}
+	if r.carrier(path) != nil {
+		return fileapi.LaterError{Why: "another version is arriving with its directory"}
+	}
+	return nil
+}
+
+func (h fileHost) Describe(e *merkle.Entry) *control.FileVersion {
+	r := h.r
+	if e == nil {
+		return nil
+	}
+	v := e.Version
+	by := r.stampOf(v.Author, v.Stamp)
+	out := &control.FileVersion{
+		Kind: e.Kind.String(), Size: e.Size, Node: by.Node, Name: cmp.Or(by.Name, r.nameKnown(v.Author)), Stamp: by.Stamp, Time: by.Time.UTC(),
+	}
+	if e.Kind == merkle.File {
+		mtime := catalog.TimeOf(e.MTime).UTC()
+		out.Hash, out.MTime = e.Content.String(), &mtime
+	}
+	if v.Token != (merkle.Token{}) {
+		token := control.Token(v.Token)
+		out.Token = &token
+	}
+	return out
+}
+
+func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {
+	r := h.r
+	if r.isShelved(path) && r.onShelf[e.Content] {
+		return r.root.OpenFile(onShelf(e.Content))
+	}
+	disk := r.catalog.CurrentDisk(path)
+	if disk.Kind != merkle.File || r.at(path).held != nil {
+		return nil, fileapi.ErrNotHere
+	}
+	f, err := r.root.OpenFile(path)
+	if err == nil {
+		info, statErr := beneath.Fstat(f)
+		if statErr == nil && folder.SameDisk(disk, info) {
+			return f, nil
+		}
+		f.Close()
+	}
+	if r.ignores(path, false) {
+		return nil, fileapi.ErrNotHere // local edits of an ignored file are never shared
+	}
+	r.look(path, false)
+	return nil, fileapi.LaterError{Why: "it has just changed here"}
+}
+
+func (h fileHost) Fetch(path string, e *merkle.Entry, done func(temp string, err error)) error {
+	in := &incoming{path: path, theirs: e, came: time.Now(), tries: rand.IntN(math.MaxInt16)} // whichever peer
+	in.onFetch = func(temp string, err error) {
+		h.r.forgetUnderway(in)
+		done(temp, err)
+	}
+	err := h.r.fetch(in)
+	if wait := (waitError{}); errors.As(err, &wait) {
+		return fileapi.LaterError{Why: "it is being fetched for " + wait.path}
+	}
+	return err
+}

@@ -1,0 +1,132 @@
+package fileapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/syncproto"
+)
+
+// maxReceiving is how many contents are received at a time: each takes a buffer of some MiB.
+const maxReceiving = 16
+
+// TempSuffix ends the name of a script's temporary file, before folder.Partial. It shows that an intent is about a script's
+// content.
+const TempSuffix = ".put"
+
+// A Content is a script's content that is to be put at some path: a temporary file on the folder's file system, with
+// its blocks. Only one goroutine uses it at a time.
+type Content struct {
+	s      *Server
+	Temp   string // "" once it is in place
+	Blocks merkle.BlockList
+	Data   []byte // of a small file
+
+	// These are set for each attempt to put it in place.
+	Attrs merkle.Attributes
+	Disk  index.Disk
+}
+
+// Receive reads content to its end, into a file that is not kept open: it may wait for long, and there may be many. The
+// caller discards it in any case.
+func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, error) {
+	select {
+	case s.receiving <- struct{}{}:
+		defer func() { <-s.receiving }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	c := &Content{s: s, Temp: s.folder.TempName() + TempSuffix + folder.Partial}
+	f, err := s.folder.Root.Create("put.create", c.Temp, 0o600)
+	if err != nil {
+		return nil, DiskError(err)
+	}
+	if err := errors.Join(c.readInto(f, content), f.Close()); err != nil {
+		c.Discard()
+		return nil, fmt.Errorf("receive the content: %c", DiskError(err))
+	}
+	return c, nil
+}
+
+func (c *Content) readInto(f *os.File, content io.Reader) (err error) {
+	c.Blocks, _, err = merkle.Split(io.TeeReader(content, folder.SparseWriter(f)), nil)
+	if c.Blocks == nil {
+		c.Blocks = merkle.BlockList{}
+	}
+	if err == nil {
+		_, err = folder.EndSparse(f, c.Blocks.Size())
+	}
+	if err == nil && c.Blocks.Size() <= syncproto.MaxInline {
+		c.Data = make([]byte, c.Blocks.Size())
+		_, err = f.ReadAt(c.Data, 0)
+	}
+	return err
+}
+
+// open opens the file again.
+func (c *Content) open() (*os.File, error) {
+	if c.Temp == "" {
+		return nil, errors.New("the file was changed locally right after it was written: upload it again")
+	}
+	_ = c.s.folder.Root.Chmod("put.open", c.Temp, 0o600) // an earlier attempt may have set a mode that forbids opening
+	return c.s.folder.Root.Reopen("put.open", c.Temp)
+}
+
+// Discard removes what was received. If it is in place, Discard logs that: from then on the script may be told so,
+// and the file stays after a kill.
+func (c *Content) Discard() {
+	gone := func() {
+		if c.Temp == "" {
+			if c.s.folder.Marker.Folder.Shared {
+				_ = c.s.catalog.WriteAhead()
+			}
+			return
+		}
+		if !c.s.temps.IsPending(c.Temp) { // else it is by now what was displaced
+			c.s.temps.RemoveOrRetry("put.remove", c.Temp)
+		}
+	}
+	if c.s.loop.Do(context.Background(), gone) != nil {
+		return // it is removed at the next start
+	}
+}
+
+// DiskError marks an error of the file system, so that scripts can recognise a full disk.
+func DiskError(err error) error {
+	if folder.NoRoom(err) {
+		return fmt.Errorf("%c: %c", control.ErrNoSpace, err)
+	}
+	return err
+}
+
+// prepare gives the temporary file the attributes that it needs to replace mine, and syncs it to disk.
+func (c *Content) prepare(mine *merkle.Entry) (err error) {
+	c.Attrs = merkle.Attributes{
+		Kind: merkle.File, Mode: newMode, Size: c.Blocks.Size(), MTime: time.Now().UnixNano(), Content: c.Blocks.Root(), Owner: c.s.folder.OwnOwner(),
+	}
+	if mine.Live() && mine.Kind == merkle.File {
+		c.Attrs.Mode, c.Attrs.Owner = mine.Mode&keptMode, mine.Owner
+		for _, x := range mine.Xattrs {
+			if x.Name != beneath.XattrCapability {
+				c.Attrs.Xattrs = append(c.Attrs.Xattrs, x)
+			}
+		}
+	}
+	f, err := c.open()
+	if err != nil {
+		return DiskError(err)
+	}
+	if c.Disk, err = c.s.folder.Dress(f, &merkle.Entry{Attributes: c.Attrs}); err == nil {
+		err = f.Sync()
+	}
+	return DiskError(errors.Join(err, f.Close()))
+}

@@ -1,0 +1,61 @@
+package fileapi
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"resonate/folder"
+)
+
+// notesDir has a file for each request under way, in the node's state: a line HASH PATH for each content.
+const notesDir = "puts"
+
+// note records that scripts are about to put contents. The function that it returns is called before they get
+// their answer.
+func (s *Server) note(changes ...*Change) (answered func()) {
+	var text []byte
+	for _, c := range changes {
+		if c.File != nil {
+			text = fmt.Appendf(text, "%s %q\n", c.File.Blocks.Root(), c.Path)
+		}
+	}
+	name := filepath.Join(s.folder.State, notesDir, rand.Text())
+	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, text, 0o600)); err != nil {
+		s.log.Debug("cannot log an upload: after a crash it may reappear as a conflict copy", "cause", err)
+	}
+	return func() {
+		if s.loop.Context().Err() == nil { // else the end of this node has cut the request short
+			_ = os.Remove(name)
+		}
+	}
+}
+
+// Unanswered calls found for each content that an earlier run was putting when it ended. content is a hash. It returns
+// the files that record them, which the caller removes when it has dealt with them.
+func (s *Server) Unanswered(found func(path, content string)) (files []string) {
+	dir := filepath.Join(s.folder.State, notesDir)
+	notes, _ := os.ReadDir(dir) // without its note, a put meets other versions as any change does
+	for _, n := range notes {
+		name := filepath.Join(dir, n.Name())
+		files = append(files, name)
+		text, _ := os.ReadFile(name)
+		for line := range bytes.Lines(text) {
+			var content, path string
+			if _, err := fmt.Sscanf(string(line), "%s %q", &content, &path); err == nil && folder.Allowed(path) == nil {
+				found(path, content)
+			}
+		}
+	}
+	return files
+}
+
+// EverUsed reports whether a script has ever put a file through this node. A put is confirmed when most voters have it,
+// and the next conditional put relies on that. So a node must not become the only voter while it may lack one.
+func (s *Server) EverUsed() bool {
+	_, err := os.Stat(filepath.Join(s.folder.State, notesDir))
+	return !os.IsNotExist(err)
+}

@@ -1,0 +1,252 @@
+package fileapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"resonate/control"
+	"resonate/locking"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/delivery"
+)
+
+const (
+	putTime   = time.Minute     // for all that is done under the lock
+	askTime   = 5 * time.Second // of that, for learning the newest version
+	askAgain  = 50 * time.Millisecond
+	maxAsking = 32     // puts and gets that ask the peers at a time; a peer allows maxBarriers
+	newMode   = 0o644  // of a new file
+	keptMode  = 0o1777 // the bits that a replaced file keeps: a write would clear the others
+)
+
+// ErrLockLost reports that a lock was lost before anything was done under it.
+var ErrLockLost = errors.New("the lock was lost")
+
+// A Change is a script's change of one path.
+type Change struct {
+	control.FilePut
+	File  *Content      // nil: the path is deleted
+	Token locking.Token // of the lock of its path
+
+	// These are set for each attempt.
+	Old, New *merkle.Entry // Old is nil if the path has never existed
+
+	BusySince time.Time // when a program was first found to have the file open for writing
+}
+
+// Put makes all changes, or none. Without together there is one change, and it is not sent as a batch.
+func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]control.FileVersion, error) {
+	ctx, cancel := context.WithTimeout(ctx, putTime)
+	defer cancel()
+	if err := s.askMajority(ctx); err != nil {
+		return nil, err
+	}
+	defer s.note(changes...)()
+	versions, told, err := s.putWhenFree(ctx, changes, together)
+	if err != nil {
+		return nil, s.tooLate(ctx, changes, err)
+	}
+	if err := s.awaitMajority(ctx, told, changes...); err != nil {
+		return nil, fmt.Errorf("%s: the change is stored on this node, but not yet on a majority of the voters, so it may be superseded: %w: %w",
+			changes[0].Path, control.ErrTimeout, err)
+	}
+	return versions, nil
+}
+
+// putWhenFree makes all changes as soon as nothing stands against any of them. told are the peers that are told of them.
+func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bool) (versions []control.FileVersion, told delivery.Recipients, err error) {
+	err = retry(ctx, func() error {
+		err := s.loop.Try(ctx, func() error { return s.mayPutAll(changes, together) })
+		for _, c := range changes {
+			if err == nil && c.File != nil {
+				err = c.File.prepare(c.Old)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return s.loop.Try(ctx, func() error {
+			if err := s.putNow(changes, together); err != nil {
+				return err
+			}
+			versions, told = s.versions(changes), s.delivery.Recipients()
+			return nil
+		})
+	})
+	if errors.As(err, new(LaterError)) {
+		err = fmt.Errorf("nothing was written: %w", err)
+	}
+	return versions, told, err
+}
+
+// mayPutAll returns why a change cannot be made now, or at all. Otherwise it notes which entry each change replaces.
+func (s *Server) mayPutAll(changes []*Change, together bool) (later error) {
+	for _, c := range changes {
+		old, err := s.mayPut(c.FilePut, together)
+		switch {
+		case errors.As(err, new(LaterError)): // another change may fail for good
+			later = AboutPath(c.Path, err)
+		case err != nil:
+			return err
+		}
+		c.Old = old
+	}
+	return later
+}
+
+// mayPut returns the entry that q replaces, or why q cannot be put now, or at all.
+func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error) {
+	if err := s.host.Writable(q.Path, together); err != nil {
+		return nil, err
+	}
+	// What a voter has announced is forgotten when its session ends, and the newest version may have been among that.
+	var compared []merkle.NodeID
+	for id, p := range s.sessions.Peers() {
+		if p.Compared {
+			compared = append(compared, id)
+		}
+	}
+	if err := s.delivery.NeedMajority(compared); err != nil {
+		return nil, err
+	}
+	for dir, _ := merkle.SplitPath(q.Path); dir != ""; dir, _ = merkle.SplitPath(dir) {
+		if e := s.tree.Get(dir); e.Live() && !e.IsDir() {
+			return nil, fmt.Errorf("%s is a %s, not a directory: %w", dir, e.Kind, control.ErrNotAFile)
+		}
+	}
+	mine := s.tree.Get(q.Path)
+	if mine.IsDir() || s.tree.HasLive(q.Path) {
+		return nil, fmt.Errorf("%s is a directory: %w", q.Path, control.ErrNotAFile)
+	}
+	if !s.host.Storable(q.Path) {
+		return nil, fmt.Errorf("this file system does not allow the name %s: %w", q.Path, control.ErrNotSynced)
+	}
+	if now := s.host.Describe(mine); !q.Wants(now) {
+		return nil, &control.ChangedError{Path: q.Path, Current: now}
+	}
+	return mine, nil
+}
+
+// putNow checks the changes again and makes them. It does both in one turn of the loop, so nothing comes in between.
+func (s *Server) putNow(changes []*Change, together bool) error {
+	by, err := s.host.Author()
+	if err != nil {
+		return DiskError(err)
+	}
+	var work []*Change
+	for _, c := range changes {
+		if err := s.plan(c, by, together); err != nil {
+			return AboutPath(c.Path, err)
+		}
+		if c.New != nil {
+			work = append(work, c)
+		}
+	}
+	return s.host.Apply(work, by, together)
+}
+
+// plan computes the new entry of a change. That is nil if nothing changes.
+func (s *Server) plan(c *Change, by reconcile.Author, together bool) error {
+	switch now, err := s.mayPut(c.FilePut, together); {
+	case err != nil:
+		return err
+	case !merkle.SameEntry(now, c.Old):
+		return LaterError{"it has just changed"}
+	case !s.hasLock(c):
+		return ErrLockLost
+	}
+	by.Token = merkle.Token(c.Token)
+	var attrs *merkle.Attributes
+	if c.File != nil {
+		attrs = &c.File.Attrs
+	}
+	c.New = reconcile.MarkReplaced(reconcile.Publish(c.Old, attrs, by), c.Old, true, nil)
+	return nil
+}
+
+func (s *Server) hasLock(c *Change) bool {
+	return s.locks.Check(locking.Scope{Kind: locking.OnePath, Path: c.Path}, c.Token)
+}
+
+// versions returns the synced versions of the changes' paths.
+func (s *Server) versions(changes []*Change) (versions []control.FileVersion) {
+	for _, c := range changes {
+		v := s.host.Describe(s.tree.Get(c.Path))
+		if v == nil { // a deletion of what never was
+			v = &control.FileVersion{Kind: merkle.Tombstone.String()}
+		}
+		versions = append(versions, *v)
+	}
+	return versions
+}
+
+// askMajority asks every peer to announce all that it has. It fails unless a majority of the voters answers. A peer that
+// has just connected compares trees with this node first.
+func (s *Server) askMajority(ctx context.Context) error {
+	for end := time.Now().Add(askTime); ; {
+		heard, err := s.askPeers(ctx)
+		if err != nil {
+			return err
+		}
+		if err = s.delivery.NeedMajority(heard); err == nil || time.Now().After(end) {
+			return err
+		}
+		select {
+		case <-time.After(askAgain):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// awaitMajority waits until a majority of the voters has the agreed versions of the changes' paths. It fails if a lock is
+// lost first. told holds the peers to which those versions were announced.
+func (s *Server) awaitMajority(ctx context.Context, told delivery.Recipients, changes ...*Change) error {
+	lost := false
+	err := s.loop.Await(ctx, func() bool {
+		all := true
+		for _, c := range changes {
+			lost = lost || !s.hasLock(c)
+			all = all && s.delivery.MajorityHas(c.Path, told)
+		}
+		return lost || all
+	})
+	if err == nil && lost {
+		return ErrLockLost
+	}
+	return err
+}
+
+// tooLate returns the error of a failed put. If the put failed because another version is there, tooLate first waits
+// until a majority of the voters has that version. Otherwise the version could be lost with this node, and a script
+// that had put it and got no answer would take it for done.
+func (s *Server) tooLate(ctx context.Context, changes []*Change, err error) error {
+	var changed *control.ChangedError
+	if !errors.As(err, &changed) {
+		return err
+	}
+	c := changes[slices.IndexFunc(changes, func(c *Change) bool { return c.Path == changed.Path })]
+	path := c.Path
+	var told delivery.Recipients // nil: a majority has it
+	reachErr := s.loop.Do(ctx, func() {
+		if s.tree.Get(path) == nil || s.delivery.MajorityHas(path, nil) {
+			return
+		}
+		told = s.delivery.AnnounceToVoters(path)
+	})
+	if reachErr == nil && told != nil {
+		reachErr = s.awaitMajority(ctx, told, c)
+	}
+	switch {
+	case reachErr == nil:
+		return err
+	case errors.Is(reachErr, ErrLockLost):
+		return reachErr
+	}
+	return fmt.Errorf("%s: nothing was written: the current version is not yet on a majority of the voters, so it may be superseded: %w: %w",
+		path, control.ErrTimeout, reachErr)
+}
