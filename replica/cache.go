@@ -36,20 +36,6 @@ func beginDownload(r *Replica, path string) (done func(placed bool)) {
 	return func(bool) {}
 }
 
-// evictHidden evicts a file, unless the mount needs it.
-func evictHidden(r *Replica, path string) error {
-	c := r.cacheMount.Load()
-	if c == nil {
-		return r.evict(path)
-	}
-	err := errInUse
-	(*c).Evict(path, func() bool {
-		err = r.evict(path)
-		return err == nil
-	})
-	return err
-}
-
 // noteMovedFar notifies the mount of a rename, if that is of one file that is not downloaded. The tree has the new name.
 func noteMovedFar(r *Replica, from, to string) {
 	if r.cacheMount.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && r.isElsewhere(to) {

@@ -89,7 +89,7 @@ func TestTheOnlyCopyStays(t *testing.T) {
 			settled(t, b)
 			settled(t, a, b)
 			until(t, "b has looked for who has it", func() (looked bool) {
-				b.inLoop(func(r *Replica) { looked = len(r.keepers()) == 0 || !r.after.IsZero() && !r.proving })
+				b.inLoop(func(r *Replica) { looked = len(r.cache.Keepers()) == 0 || r.cache.Stalled() })
 				return looked
 			})
 			if d := b.tree().diff(all); d != "" {

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"resonate/replica/internal/cache"
+
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
@@ -34,8 +36,12 @@ type demand struct {
 	err   error         // why not
 }
 
-func (r *Replica) loadPins() (err error) {
+func (r *Replica) openCache() (err error) {
 	r.pins, err = pins.Load(r.folder.State, r.log)
+	r.cache = cache.New(cache.Config{
+		Lazy: r.o.Lazy, Size: r.o.CacheSize, Root: r.root, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
+		Pins: r.pins, Parts: r.parts, History: r.keeper, Host: cacheHost{r}, Log: r.log,
+	})
 	return err
 }
 
@@ -71,7 +77,7 @@ func (r *Replica) Fetch(ctx context.Context, path string) error {
 		if d = r.at(path).demand; d == nil {
 			d = &demand{since: time.Now(), over: make(chan struct{})}
 			r.paths.setDemand(path, d)
-			r.still = false
+			r.cache.Recount()
 		}
 		d.users++
 	})
@@ -118,7 +124,8 @@ func (r *Replica) tendDemands(now time.Time) {
 func (r *Replica) endDemand(path string, err error) {
 	d := r.at(path).demand
 	r.paths.setDemand(path, nil)
-	d.err, r.still = err, false
+	d.err = err
+	r.cache.Recount()
 	close(d.over)
 	if err == nil {
 		return

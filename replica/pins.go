@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"resonate/control"
-	"resonate/merkle"
 )
 
 // Pinned implements control.Pinner.
@@ -50,7 +49,7 @@ func (r *Replica) changePins(ctx context.Context, paths []string, pinned bool, c
 		}
 		n, err = r.pins.Change(paths, pinned)
 		r.pins.Follow(r.tree, time.Now())
-		r.still = false
+		r.cache.Recount()
 		for _, path := range paths {
 			r.fetchPinned(path)
 		}
@@ -92,18 +91,11 @@ func (r *Replica) onDemand() *control.OnDemand {
 	if !r.o.Lazy {
 		return nil
 	}
-	out := &control.OnDemand{CacheSize: r.o.CacheSize, Pinned: r.pins.Len()}
-	out.PartialBytes, out.HistoryBytes = r.parts.Bytes(), r.keeper.CachedBytes()
+	out := r.cache.Usage()
 	for _, p := range r.paths.with(demanded) {
 		if in := p.first(); in != nil && in.job.IsLong() {
 			there, _ := in.job.There()
 			out.PartialBytes += there
-		}
-	}
-	for _, rec := range r.catalog.AllRecords() {
-		if rec.Kind == merkle.File && !rec.Ignored {
-			out.Here++
-			out.HereBytes += rec.Size
 		}
 	}
 	return out

@@ -85,7 +85,7 @@ func (r *Replica) forgetRenames() {
 	if len(r.renames) == 0 {
 		return
 	}
-	for _, p := range r.keepers() {
+	for _, p := range r.cache.Keepers() {
 		if p.Root == r.tree.Root().State && os.Remove(r.renamesName()) == nil {
 			r.renames = nil
 			return

@@ -46,6 +46,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"resonate/replica/internal/cache"
+
 	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
@@ -161,7 +163,6 @@ type Replica struct {
 	keeper    *history.Keeper
 	restorer  *history.Restorer
 	builders  chan struct{} // a token for each new directory that is being written
-	uses      uses          // of files on demand
 	scanTook  atomic.Int64
 	abandoned bool // Run ended before all was written down
 
@@ -174,6 +175,7 @@ type Replica struct {
 	delivery   *delivery.Tracker
 	mountLocks *mountlock.Manager
 	files      *fileapi.Server
+	cache      *cache.Cache
 	journal    *journal.Journal
 	marks      *marks.Marker
 	permits    *permits.Manager
@@ -206,7 +208,6 @@ type state struct {
 	puts openPuts
 	ownContent
 	demanding
-	caching
 	renaming
 
 	merging    int64 // the sum of the sizes of the texts that are being merged
@@ -262,7 +263,7 @@ func Open(o Options) (*Replica, error) {
 	r.learnTick()
 	r.rollback = rollback.New(p, r.tick, r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
 	r.loadBatches()
-	if err := errors.Join(r.mountLocks.Load(), r.loadMembers(), r.marks.Load(), r.loadPins(), r.load(), r.openShelf(), r.loadPause(), r.loadRenames()); err != nil {
+	if err := errors.Join(r.mountLocks.Load(), r.loadMembers(), r.marks.Load(), r.openCache(), r.load(), r.openShelf(), r.loadPause(), r.loadRenames()); err != nil {
 		r.closeFiles()
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 	r.refit(now)
 	r.tendDemands(now)
 	r.sessions.TendSites(now)
-	r.tendCache(now)
+	r.cache.Tend(now)
 	r.forgetRenames()
 
 	r.advanceAll(now)

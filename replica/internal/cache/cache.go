@@ -1,0 +1,328 @@
+// Package cache keeps the files of a lazy node within its cache size.
+//
+// A lazy node has room for so many bytes. Beyond that it evicts the least recently used files. It evicts a file only
+// when a peer that keeps everything has just proved that it has the content. The node saves a record of the file's
+// absence before it touches the disk. So a crash never makes an eviction look like a deletion.
+package cache
+
+import (
+	"cmp"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"resonate/beneath"
+	"resonate/control"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/history"
+	"resonate/replica/internal/loop"
+	"resonate/replica/internal/pins"
+	"resonate/replica/internal/session"
+	"resonate/syncproto"
+	"resonate/transfer"
+)
+
+const (
+	countRest  = time.Second / 10 // the least time between two counts
+	countShare = 20               // counts take at most one part in so many of the time
+	proofRest  = 10 * time.Second // the pause after a round in which no file could be evicted
+	proveMost  = 4096             // files evicted at a time
+	proofBytes = 64               // bytes of each file that a peer is asked for
+	proofTime  = time.Minute      // for its answer
+)
+
+// A Host is what a Cache needs of its replica. The loop calls it.
+type Host interface {
+	// Scanned reports whether the first scan has ended.
+	Scanned() bool
+	// FetchPinned begins to download the pinned files at and below a path.
+	FetchPinned(path string)
+	// Downloading returns the size in bytes of the files that are being downloaded for programs.
+	Downloading() int64
+	// MayEvict reports whether the file at a path is exactly its synced version e, and no work on it is pending.
+	MayEvict(path string, e *merkle.Entry) bool
+	// Flush returns when the log of intents is on the disk.
+	Flush() error
+	// RecordChanged has the record of a path saved with the next commit.
+	RecordChanged(path string)
+	// Evict takes a file off the disk, unless a program uses it.
+	Evict(path string) error
+}
+
+// Config is the surroundings and the settings of a Cache.
+type Config struct {
+	Lazy     bool  // without, nothing is ever evicted
+	Size     int64 // in bytes; 0: any
+	Root     *beneath.Root
+	Catalog  *catalog.Catalog
+	Loop     *loop.Loop
+	Sessions *session.Manager
+	Pins     *pins.Set
+	Parts    *transfer.Parts
+	History  *history.Keeper
+	Host     Host
+	Log      *slog.Logger
+}
+
+// A Cache decides which files to evict. It belongs to the replica's loop, except for Used.
+type Cache struct {
+	lazy     bool
+	size     int64
+	root     *beneath.Root
+	catalog  *catalog.Catalog
+	tree     *merkle.Tree
+	loop     *loop.Loop
+	sessions *session.Manager
+	pins     *pins.Set
+	parts    *transfer.Parts
+	history  *history.Keeper
+	host     Host
+	log      *slog.Logger
+
+	unchanged bool      // nothing was put here since the last count
+	counted   time.Time // the time of that count
+	took      time.Duration
+	after     time.Time // no file is evicted before; zero: at any time
+	room      int64     // what that count has left for old versions
+	roomDue   bool      // the history has yet to be told
+	proving   bool      // peers are being asked to prove that they have the files to evict
+
+	mu   sync.Mutex
+	used map[string]time.Time // when programs have opened files through the mount
+}
+
+// New returns a Cache that counts the files at its first Tend.
+func New(c Config) *Cache {
+	return &Cache{
+		lazy: c.Lazy, size: c.Size, root: c.Root, catalog: c.Catalog, tree: &c.Catalog.Tree, loop: c.Loop, sessions: c.Sessions,
+		pins: c.Pins, parts: c.Parts, history: c.History, host: c.Host, log: c.Log, used: make(map[string]time.Time),
+	}
+}
+
+// Used notes that a program opens a file.
+func (c *Cache) Used(path string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.used[path] = time.Now()
+}
+
+// Recount has the next Tend count the files again.
+func (c *Cache) Recount() { c.unchanged = false }
+
+// Stalled reports whether the cache is too full, and the last round could evict nothing.
+func (c *Cache) Stalled() bool { return !c.after.IsZero() && !c.proving }
+
+// Usage describes the cache for the status. It leaves out the downloads that are under way.
+func (c *Cache) Usage() *control.OnDemand {
+	out := &control.OnDemand{CacheSize: c.size, Pinned: c.pins.Len()}
+	out.PartialBytes, out.HistoryBytes = c.parts.Bytes(), c.history.CachedBytes()
+	for _, rec := range c.catalog.AllRecords() {
+		if rec.Kind == merkle.File && !rec.Ignored {
+			out.Here++
+			out.HereBytes += rec.Size
+		}
+	}
+	return out
+}
+
+// A candidate is a file that may be evicted.
+type candidate struct {
+	path    string
+	size    int64
+	content merkle.Hash
+	used    int64 // nanoseconds since 1970
+	proved  bool
+}
+
+// Tend downloads pinned files, and evicts others when they exceed the cache size.
+func (c *Cache) Tend(now time.Time) {
+	c.unchanged = c.unchanged && c.catalog.DirtyCount() == 0
+	if !c.after.IsZero() && !now.Before(c.after) {
+		c.unchanged, c.after = false, time.Time{}
+	} else if !c.after.IsZero() {
+		c.loop.WakeIn(c.after.Sub(now))
+	}
+	hasAll := func(p *session.Peer) bool { return p.Root == c.tree.Root().State }
+	if c.unchanged && c.roomDue && slices.ContainsFunc(c.Keepers(), hasAll) { // so no peer needs this history
+		c.history.LimitCached(c.room)
+		c.roomDue = false
+	}
+	if !c.lazy || c.size == 0 && c.pins.Len() == 0 || c.unchanged || c.proving || !c.host.Scanned() {
+		return
+	}
+	keepers := c.Keepers()
+	if len(keepers) == 0 {
+		c.parts.Limit(cmp.Or(c.size, math.MaxInt64))
+		return // until one connects
+	}
+	if wait := max(countRest, countShare*c.took) - now.Sub(c.counted); wait > 0 {
+		c.loop.WakeIn(wait)
+		return
+	}
+	c.unchanged, c.counted = true, now
+	c.pins.Follow(c.tree, now)
+	for _, pin := range c.pins.List() { // a rename may have brought files there
+		c.host.FetchPinned(pin)
+	}
+	list, here := c.evictable()
+	if c.took = time.Since(now); c.size == 0 {
+		return
+	}
+	most := min(c.size, here+c.history.Spare())
+	here += c.host.Downloading()
+	here += c.parts.Limit(max(most-here, most/4, 0))
+	c.room, c.roomDue = most-here, true
+	c.loop.WakeIn(0)
+	if here <= most || !c.after.IsZero() {
+		return
+	}
+	list = oldest(list, here-most+most/10) // some more, so that the next file finds room
+	if len(list) == 0 {
+		return // until something changes
+	}
+	c.proving = true
+	c.loop.Go(func() { c.makeRoom(keepers, list) })
+}
+
+// makeRoom evicts the files that a peer proves to have. It runs beside the loop, and hands the loop a few at a time.
+func (c *Cache) makeRoom(keepers []*session.Peer, list []candidate) {
+	for _, p := range keepers {
+		c.prove(p, list)
+	}
+	gone := 0
+	for some := range slices.Chunk(list, 32) {
+		if c.loop.Do(c.loop.Context(), func() { gone += c.evictAll(some) }) != nil {
+			return
+		}
+	}
+	c.log.Debug("evicted files from the cache", "files", gone, "of", len(list))
+	c.loop.Post(func() {
+		c.proving, c.unchanged = false, false // there may be more
+		if gone == 0 {
+			c.after = time.Now().Add(proofRest)
+		}
+	})
+}
+
+// evictable returns the files that may be evicted, and the total size of all files on disk.
+func (c *Cache) evictable() (list []candidate, here int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for path, rec := range c.catalog.AllRecords() {
+		if rec.Kind != merkle.File || rec.Ignored {
+			continue
+		}
+		here += rec.Size
+		if e := c.tree.Get(path); c.host.MayEvict(path, e) {
+			file := candidate{path: path, size: rec.Size, content: e.Content, used: rec.CTime}
+			if at, ok := c.used[path]; ok {
+				file.used = max(file.used, at.UnixNano())
+			}
+			list = append(list, file)
+		}
+	}
+	return list, here
+}
+
+// oldest returns the least recently used files that add up to bytes, and at most proveMost of them.
+func oldest(list []candidate, bytes int64) []candidate {
+	slices.SortFunc(list, func(a, b candidate) int { return cmp.Compare(a.used, b.used) })
+	n := 0
+	for ; n < min(len(list), proveMost) && bytes > 0; n++ {
+		bytes -= list[n].size
+	}
+	return list[:n]
+}
+
+// Keepers returns the connected peers that keep everything, the nearest first.
+func (c *Cache) Keepers() (out []*session.Peer) {
+	for id, p := range c.sessions.Peers() {
+		if !c.sessions.LazyMembers()[id] && !c.sessions.IsWitness(id) {
+			out = append(out, p)
+		}
+	}
+	slices.SortFunc(out, func(a, b *session.Peer) int { return cmp.Compare(a.Link.RTT(), b.Link.RTT()) })
+	return out
+}
+
+// prove asks a peer for some bytes of each file that is not proved yet, and compares them with the local ones. It runs
+// beside the loop.
+func (c *Cache) prove(p *session.Peer, list []candidate) {
+	var wants []syncproto.Want
+	var whose []*candidate
+	for i := range list {
+		if file := &list[i]; !file.proved {
+			if w, err := c.sample(file); err == nil {
+				wants, whose = append(wants, w), append(whose, file)
+			}
+		}
+	}
+	if len(wants) == 0 {
+		return
+	}
+	stream, err := p.Source.Open()
+	if err != nil {
+		return
+	}
+	fetcher := syncproto.NewFetcher(stream)
+	defer fetcher.Close()
+	defer time.AfterFunc(proofTime, func() { fetcher.Close() }).Stop()
+	err = fetcher.Blocks(wants, func(i int, _ []byte, err error) error {
+		whose[i].proved = err == nil
+		return nil
+	})
+	if err != nil {
+		c.log.Debug("a peer did not confirm that it has the file", "peer", p.ID.Short(), "cause", err)
+	}
+}
+
+// sample makes a want of a few bytes, anywhere in a file that is here.
+func (c *Cache) sample(file *candidate) (w syncproto.Want, err error) {
+	f, err := c.root.Open(file.path)
+	if err != nil {
+		return w, err
+	}
+	defer f.Close()
+	data := make([]byte, min(proofBytes, file.size))
+	w = syncproto.Want{Path: file.path, Content: file.content, Offset: rand.Int64N(file.size - int64(len(data)) + 1)}
+	_, err = f.ReadAt(data, w.Offset)
+	w.Block = merkle.Block{Hash: merkle.HashBlock(data), Size: uint32(len(data))}
+	return w, err
+}
+
+// evictAll evicts the proved files that have not changed since, and returns how many it evicted.
+func (c *Cache) evictAll(list []candidate) (gone int) {
+	list = slices.DeleteFunc(slices.Clone(list), func(file candidate) bool {
+		e := c.tree.Get(file.path)
+		return !file.proved || !c.host.MayEvict(file.path, e) || e.Content != file.content
+	})
+	if len(list) == 0 {
+		return 0
+	}
+	// After a crash, a file that is missing without such a record counts as deleted. Disk is for one that is still there.
+	records := make([]index.Intent, len(list))
+	for i, file := range list {
+		absent := &index.Record{Entry: c.tree.Get(file.path), Before: c.catalog.Record(file.path).Before()}
+		records[i] = index.Intent{Path: file.path, Known: absent, KeepBlocks: true, Disk: c.catalog.CurrentDisk(file.path)}
+	}
+	err := cmp.Or(c.root.At("evict.intent"), c.catalog.WriteAhead(records...), c.host.Flush())
+	for _, file := range list {
+		if c.host.RecordChanged(file.path); err != nil {
+			continue
+		}
+		if err := c.host.Evict(file.path); err != nil {
+			c.log.Debug("cannot evict a file, although the cache is full", "path", file.path, "cause", err)
+			continue
+		}
+		c.mu.Lock()
+		delete(c.used, file.path)
+		c.mu.Unlock()
+		gone++
+	}
+	return gone
+}
