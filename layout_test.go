@@ -87,16 +87,16 @@ var imports = map[string][]string{
 	"internal/relay":  {"chores", "durable", "syncproto/sshconn"},
 	"locker":          {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
-		"audit", "bases", "beneath", "chores", "control", "durable", "folder", "ignore", "index", "locking",
-		"locking/desk", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/blockserver",
+		"audit", "bases", "beneath", "chores", "control", "folder", "ignore", "index", "locking", "locking/desk",
+		"members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/blockserver",
 		"replica/internal/boot", "replica/internal/cache", "replica/internal/catalog", "replica/internal/check",
 		"replica/internal/conflicts", "replica/internal/crash", "replica/internal/delivery", "replica/internal/fileapi",
 		"replica/internal/flush", "replica/internal/fresh", "replica/internal/history", "replica/internal/inquiry",
 		"replica/internal/journal", "replica/internal/loop", "replica/internal/marks", "replica/internal/mergebase",
-		"replica/internal/mountlock", "replica/internal/oldcopy", "replica/internal/permits", "replica/internal/pins",
-		"replica/internal/progress", "replica/internal/reread", "replica/internal/rollback", "replica/internal/session",
-		"replica/internal/spans", "replica/internal/temps", "syncproto", "syncproto/sshconn", "textmerge", "transfer",
-		"watcher",
+		"replica/internal/mountlock", "replica/internal/oldcopy", "replica/internal/partial", "replica/internal/pause",
+		"replica/internal/permits", "replica/internal/pins", "replica/internal/progress", "replica/internal/reread",
+		"replica/internal/rollback", "replica/internal/session", "replica/internal/shelf", "replica/internal/spans",
+		"replica/internal/temps", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "syncproto",
@@ -157,7 +157,13 @@ var imports = map[string][]string{
 		"replica/internal/permits", "replica/internal/session", "syncproto", "watcher",
 	},
 	"replica/internal/oldcopy": {"beneath", "folder", "index", "merkle", "reconcile"},
+	"replica/internal/partial": {
+		"folder", "merkle", "replica/internal/loop", "replica/internal/session", "transfer",
+	},
 	"replica/internal/pathset": nil,
+	"replica/internal/pause": {
+		"control", "durable", "replica/internal/journal", "replica/internal/loop", "replica/internal/session",
+	},
 	"replica/internal/permits": {
 		"folder", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",
 		"replica/internal/catalog", "replica/internal/loop", "syncproto",
@@ -166,7 +172,10 @@ var imports = map[string][]string{
 	"replica/internal/reread":   {"control"},
 	"replica/internal/progress": {"beneath", "control", "merkle", "syncproto", "transfer"},
 	"replica/internal/rollback": {"beneath", "folder", "locking", "merkle", "replica/internal/loop"},
-	"replica/internal/spans":    {"beneath", "merkle"},
+	"replica/internal/shelf": {
+		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/temps",
+	},
+	"replica/internal/spans": {"beneath", "merkle"},
 	"replica/internal/session": {
 		"control", "folder", "members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/catalog",
 		"replica/internal/history", "replica/internal/journal", "replica/internal/loop", "replica/internal/progress",

@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"syscall"
@@ -63,3 +64,14 @@ func IgnoreMissing(err error) error {
 
 // NoRoom reports whether err means that the disk is full, or that a quota is used up.
 func NoRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// ContentOf returns the hash of the file at a path. It reads into buf, and returns that for the next call.
+func (p *Folder) ContentOf(name string, buf []byte) (merkle.Hash, []byte, error) {
+	f, err := p.Root.OpenFile(name)
+	if err != nil {
+		return merkle.Hash{}, buf, err
+	}
+	defer f.Close()
+	list, buf, err := merkle.SplitFile(p.Reader(context.Background(), f, false), buf)
+	return list.Root(), buf, err
+}

@@ -12,6 +12,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
+	"resonate/replica/internal/shelf"
 	"resonate/transfer"
 )
 
@@ -323,7 +324,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
-	case nameRefused(err) && r.doubtName(in.path): // perhaps the name cannot be had here
+	case shelf.MayBeName(err) && r.shelf.Doubt(in.path): // perhaps the name cannot be had here
 		in.pause(reconcile.ForRetry, now)
 	case errors.Is(err, errBusy):
 		if in.busy.IsZero() {

@@ -111,7 +111,7 @@ func (r *Replica) vacant(path string, e *merkle.Entry) bool {
 	switch {
 	case e == nil || rec != nil && (rec.Kind != 0 || rec.Ignored || rec.Behind):
 		return false
-	case r.folds || r.isShelved(path): // two names in it may be one here
+	case r.shelf.Folds() || r.isShelved(path): // two names in it may be one here
 		return false
 	case r.at(path).is(lingering|leftBehind|troubled) || r.carrier(path) != nil:
 		return false

@@ -56,9 +56,7 @@ func (r *Replica) status(s *control.Status, network []control.Peer) {
 		s.Mode = "witness"
 	}
 	s.Locks = r.permits.Warning()
-	if r.paused != nil {
-		s.Paused = r.paused.forUser()
-	}
+	s.Paused = r.pause.Status()
 	s.Held, s.HeldMore = cutTo(r.heldList(), maxListed)
 	s.Untaken, s.UntakenMore = r.sessions.Untaken()
 	problems := make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
@@ -98,7 +96,7 @@ func (r *Replica) stateOf(s *control.Status) string {
 		}
 	}
 	switch {
-	case r.paused != nil:
+	case r.pause.On():
 		return "paused"
 	case !r.scanned:
 		return "scanning"
@@ -239,17 +237,16 @@ type waiter struct {
 	most   bool      // more than half of the nodes are enough
 	looked bool      // the disk was looked at for it
 	since  time.Time // when all that it waits for had been published here; zero: not yet
-	done   chan error
 }
 
 // Wait implements control.Daemon.
 func (r *Replica) Wait(ctx context.Context, path string) error {
-	return r.wait(ctx, &waiter{path: path, done: make(chan error, 1)})
+	return r.wait(ctx, &waiter{path: path})
 }
 
 // WaitMajority implements control.Daemon.
 func (r *Replica) WaitMajority(ctx context.Context, path string) error {
-	return r.wait(ctx, &waiter{path: path, most: true, done: make(chan error, 1)})
+	return r.wait(ctx, &waiter{path: path, most: true})
 }
 
 func (r *Replica) wait(ctx context.Context, w *waiter) error {
@@ -257,27 +254,30 @@ func (r *Replica) wait(ctx context.Context, w *waiter) error {
 		return waitEnded(ctx, err)
 	}
 	if err := r.loop.Do(ctx, func() {
-		r.waiters = append(r.waiters, w)
+		r.waiters++
 		r.lookFor(w)
 	}); err != nil {
 		return waitEnded(ctx, err)
 	}
-	select {
-	case err := <-w.done:
-		if err == nil {
-			r.mountLocks.Settle(ctx)
+	defer r.loop.Post(func() { r.waiters-- })
+	var why error
+	err := r.loop.AwaitEvery(ctx, 20*time.Millisecond, func() bool {
+		if r.pause.On() {
+			why = r.pause.Err()
+			return true
 		}
+		why = r.missingFor(w)
+		return why == nil
+	})
+	switch {
+	case errors.Is(err, ErrStopped):
 		return err
-	case <-r.loop.Ended():
-		return ErrStopped
-	case <-ctx.Done():
-		var why error
-		r.loop.Do(context.WithoutCancel(ctx), func() {
-			r.waiters = slices.DeleteFunc(r.waiters, func(o *waiter) bool { return o == w })
-			why = r.missingFor(w)
-		})
-		return errors.Join(why, waitEnded(ctx, context.Cause(ctx)))
+	case err != nil:
+		return errors.Join(why, waitEnded(ctx, err))
+	case why == nil:
+		r.mountLocks.Settle(ctx)
 	}
+	return why
 }
 
 func waitEnded(ctx context.Context, err error) error {
@@ -285,23 +285,6 @@ func waitEnded(ctx context.Context, err error) error {
 		return control.ErrTimeout
 	}
 	return err
-}
-
-// answerWaiters releases the waiters whose wait is over.
-func (r *Replica) answerWaiters() {
-	r.mountLocks.EndPublished(time.Now())
-	r.loop.CheckConditions()
-	if r.paused != nil {
-		r.endWaits()
-	}
-	r.waiters = slices.DeleteFunc(r.waiters, func(w *waiter) bool {
-		if r.missingFor(w) != nil {
-			r.loop.WakeIn(20 * time.Millisecond)
-			return false
-		}
-		w.done <- nil
-		return true
-	})
 }
 
 // missingFor tells what a waiter still waits for; nil: nothing.

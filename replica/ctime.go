@@ -247,7 +247,7 @@ func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read 
 	case born > 0 && born < since && d.CTime > 0:
 		return true, true
 	case info.Size <= readBytes:
-		content, _, err := r.contentOf(path, nil)
+		content, _, err := r.folder.ContentOf(path, nil)
 		return err == nil && content == e.Content, true
 	}
 	return born > 0 && born < since || born == 0 && r.vouching.mostAt(path) < watcher.Content, false

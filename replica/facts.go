@@ -31,7 +31,7 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 		Path: path, Held: p.held.fact(),
 		Undoable: r.rollback.Covers(path), Fenced: r.mountLocks.Defers(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
 		Node: reconcile.Node{
-			Policy: r.o.Policy, Locks: r.permits.LastState(), Paused: r.paused != nil,
+			Policy: r.o.Policy, Locks: r.permits.LastState(), Paused: r.pause.On(),
 			Recovering: !r.scanned && (r.unclean || r.backups.judging()),
 			Connected:  len(r.peers) > 0, Quiet: now.Sub(r.sessions.LastChange),
 		},
@@ -111,7 +111,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.LostSave = r.crash.LostSave(path, mine, in.theirs)
 	dir, _ := merkle.SplitPath(path)
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
-	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.obstacle(path) != nil, r.onShelf[in.theirs.Content]
+	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.shelf.Obstacle(path) != nil, r.shelf.Has(in.theirs.Content)
 	p.StaleLink, p.Content = r.linkIsStale(in, plan), !r.needsContent(in, mine, plan)
 	p.Twin = r.awaitedTwin(in, mine)
 	p.DirReady = dir == "" || !in.theirs.Live() || !r.at(dir).held.local() && r.catalog.LastDisk(dir).Kind == merkle.Dir

@@ -21,6 +21,7 @@ import (
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/fileapi"
+	"resonate/replica/internal/shelf"
 )
 
 // This file connects package fileapi to the scripts' requests and to the paths.
@@ -101,7 +102,7 @@ func (h fileHost) AskPeers() *barriers.Barrier {
 }
 
 func (h fileHost) Storable(path string) bool {
-	return h.r.catalog.CurrentDisk(path).Kind != 0 || h.r.obstacle(path) == nil
+	return h.r.catalog.CurrentDisk(path).Kind != 0 || h.r.shelf.Obstacle(path) == nil
 }
 
 func (h fileHost) IgnoreRule(path string) string {
@@ -126,7 +127,7 @@ func (h fileHost) Writable(path string, together bool) error {
 		return fmt.Errorf("%s: %w", path, ErrWithheld)
 	case r.o.Mode != Both:
 		return fmt.Errorf("this node runs with -mode %s: %w", r.o.Mode, control.ErrNotSynced)
-	case r.paused != nil:
+	case r.pause.On():
 		return control.ErrPaused
 	case r.ignores(path, false):
 		return fmt.Errorf("%s is ignored by the rule %s: %w", path, r.ignoreRule(path), control.ErrNotSynced)
@@ -173,8 +174,8 @@ func (h fileHost) Describe(e *merkle.Entry) *control.FileVersion {
 
 func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {
 	r := h.r
-	if r.isShelved(path) && r.onShelf[e.Content] {
-		return r.root.OpenFile(onShelf(e.Content))
+	if r.isShelved(path) && r.shelf.Has(e.Content) {
+		return r.root.OpenFile(shelf.Path(e.Content))
 	}
 	disk := r.catalog.CurrentDisk(path)
 	if disk.Kind != merkle.File || r.at(path).held != nil {

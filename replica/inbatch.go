@@ -282,7 +282,7 @@ func (r *Replica) claimTemp(i index.Intent) string {
 		if !strings.HasPrefix(temp, folder.TmpDir+"/") || err != nil || !folder.SameDisk(i.Disk, info) {
 			continue
 		}
-		if hash, _, err := r.contentOf(temp, nil); i.Entry.Kind == merkle.File && (err != nil || hash != i.Entry.Content) {
+		if hash, _, err := r.folder.ContentOf(temp, nil); i.Entry.Kind == merkle.File && (err != nil || hash != i.Entry.Content) {
 			continue
 		}
 		if own := r.folder.TempName(); r.root.Move("recover.claim", temp, own) == nil {

@@ -162,7 +162,7 @@ func (r *Replica) keepsBundle(in *incoming, s reconcile.Step) bool {
 // goesInWhole tells whether reconcile.Next would have each file of a bundle gathered with its directory.
 func (r *Replica) goesInWhole(in *incoming) bool {
 	b := in.bundle
-	if b.contents == nil || r.o.KeepOwner || r.refuses || r.rollback.CoversBelow(in.path) {
+	if b.contents == nil || r.o.KeepOwner || r.shelf.Refuses() || r.rollback.CoversBelow(in.path) {
 		return false
 	}
 	for i, path := range b.paths {

@@ -77,7 +77,7 @@ func (r *Replica) lostDirs() lostDirs {
 // above returns the top-most directory above a path that is gone; "": all are there, or it is not known.
 func (l lostDirs) above(path string) string {
 	dir, _ := merkle.SplitPath(path)
-	if dir == "" || l.r.folds {
+	if dir == "" || l.r.shelf.Folds() {
 		return ""
 	}
 	top, known := l.top[dir]

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"resonate/replica/internal/pause"
+
 	"resonate/control"
 )
 
@@ -153,35 +155,12 @@ func TestPauseOutlivesTheProcess(t *testing.T) {
 	if err := n.end(); err != nil {
 		t.Fatal(err)
 	}
-	name := filepath.Join(n.replica().folder.State, pauseFile)
+	name := filepath.Join(n.replica().folder.State, pause.File)
 	if err := os.WriteFile(name, []byte("since when\x00?\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	n.start() // what cannot be read is somebody's wish all the same
 	n.wantPaused(true)
-}
-
-func TestPauseIsWrittenAsItIsRead(t *testing.T) {
-	at := time.Date(2026, 11, 2, 3, 4, 5, 678, time.UTC)
-	for _, p := range []pause{{since: at}, {since: at, until: at.Add(time.Hour)}} {
-		if got := parsePause(p.String(), time.Time{}); got != p {
-			t.Errorf("got %v, want %v", got, p)
-		}
-	}
-	if got := parsePause("", at); got != (pause{since: at}) {
-		t.Errorf("of an empty file: got %v, want a pause since it was written", got)
-	}
-}
-
-func FuzzParsePause(f *testing.F) {
-	f.Add("since 2026-11-02T03:04:05Z\nuntil 2026-11-02T03:04:05.000000001+01:00\n")
-	f.Add("until")
-	f.Fuzz(func(t *testing.T, text string) {
-		p := parsePause(text, time.Unix(1, 0))
-		if again := parsePause(p.String(), time.Time{}); !again.since.Equal(p.since) || !again.until.Equal(p.until) {
-			t.Errorf("%q: got %v, and %v when it was written again", text, p, again)
-		}
-	})
 }
 
 // TestResumedIsTold: whoever dials hears of the end of a pause, by the user's word or at its time.

@@ -14,7 +14,7 @@ import (
 
 // pruneDirs publishes the deletions of such directories. The guard has let all pass that wait.
 func (r *Replica) pruneDirs() {
-	if r.paths.count(changedHere) <= fewChanges || r.folds || needsGaps(r) {
+	if r.paths.count(changedHere) <= fewChanges || r.shelf.Folds() || needsGaps(r) {
 		return
 	}
 	var tops []string

@@ -216,7 +216,7 @@ func (r *Replica) holdsOther(temp string, size int64, want merkle.Hash) bool {
 	if size > readBytes {
 		return false
 	}
-	content, _, err := r.contentOf(temp, nil)
+	content, _, err := r.folder.ContentOf(temp, nil)
 	return err == nil && content != want
 }
 

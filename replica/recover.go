@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"fmt"
 	"path"
 	"slices"
@@ -195,7 +194,7 @@ func holdsEntry(r *Replica, path string, info beneath.Info, e *merkle.Entry) boo
 		target, err := r.root.Readlink(path)
 		return err == nil && target == e.Target
 	case e.Kind == merkle.File && info.Size == e.Size:
-		content, _, err := r.contentOf(path, nil)
+		content, _, err := r.folder.ContentOf(path, nil)
 		return err == nil && content == e.Content
 	}
 	return e.IsDir()
@@ -443,7 +442,7 @@ func (r *Replica) displaces(i index.Intent) bool {
 
 // holdsOld tells whether a temporary file holds the content that was at the path of an intent before.
 func (r *Replica) holdsOld(i index.Intent, temp string) bool {
-	hash, _, err := r.contentOf(temp, nil)
+	hash, _, err := r.folder.ContentOf(temp, nil)
 	return err == nil && hash == i.Old
 }
 
@@ -494,7 +493,7 @@ func (r *Replica) standing() func(name string) bool {
 	return func(name string) bool {
 		var hash merkle.Hash
 		var err error
-		if hash, buf, err = r.contentOf(name, buf); err != nil {
+		if hash, buf, err = r.folder.ContentOf(name, buf); err != nil {
 			return r.linkStands(name)
 		}
 		return slices.ContainsFunc(known()[hash], r.standsAt)
@@ -530,14 +529,4 @@ func (r *Replica) contents() map[merkle.Hash][]string {
 func (r *Replica) standsAt(path string) bool {
 	info, err := r.root.Lstat(path)
 	return err == nil && folder.SameDisk(r.catalog.CurrentDisk(path), info)
-}
-
-func (r *Replica) contentOf(name string, buf []byte) (merkle.Hash, []byte, error) {
-	f, err := r.root.OpenFile(name)
-	if err != nil {
-		return merkle.Hash{}, buf, err
-	}
-	defer f.Close()
-	list, buf, err := merkle.SplitFile(r.folder.Reader(context.Background(), f, false), buf)
-	return list.Root(), buf, err
 }

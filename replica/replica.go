@@ -46,6 +46,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"resonate/replica/internal/pause"
+	"resonate/replica/internal/shelf"
+
 	"resonate/replica/internal/cache"
 
 	"resonate/beneath"
@@ -176,6 +179,8 @@ type Replica struct {
 	mountLocks *mountlock.Manager
 	files      *fileapi.Server
 	cache      *cache.Cache
+	pause      pause.Switch
+	shelf      *shelf.Shelf
 	journal    *journal.Journal
 	marks      *marks.Marker
 	permits    *permits.Manager
@@ -204,7 +209,6 @@ type state struct {
 	mounting
 	applying
 	linking
-	shelving
 	puts openPuts
 	ownContent
 	demanding
@@ -216,9 +220,8 @@ type state struct {
 	batches    map[locking.RequestID]locking.Scope // in which changes gather until their lock is released
 	reread     rereader
 	backups    backupGuard
-	paused     *pause // nil: not paused
 	doubts     doubting
-	waiters    []*waiter
+	waiters    int       // callers of Wait
 	nextMarker time.Time // when the marker is looked at next
 }
 
@@ -255,18 +258,20 @@ func Open(o Options) (*Replica, error) {
 	r.files = fileapi.New(fileapi.Config{
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Delivery: r.delivery, Host: fileHost{r}, Log: r.log,
 	})
+	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive}
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.underway = make(map[merkle.Hash]string)
-	r.learnNames()
+	r.shelf.Probe()
 	r.learnTick()
 	r.rollback = rollback.New(p, r.tick, r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
 	r.loadBatches()
-	if err := errors.Join(r.mountLocks.Load(), r.loadMembers(), r.marks.Load(), r.openCache(), r.load(), r.openShelf(), r.loadPause(), r.loadRenames()); err != nil {
+	if err := errors.Join(r.mountLocks.Load(), r.loadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.loadRenames()); err != nil {
 		r.closeFiles()
 		return nil, err
 	}
+	r.shelf.Open(r.unclean)
 	r.pins.Follow(r.tree, time.Now()) // before any peer has renamed their files
 	return r, nil
 }
@@ -291,7 +296,7 @@ func (r *Replica) initState() {
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
 	r.applying.init()
 	r.linking.init()
-	r.shelving.init()
+	r.shelf = shelf.New(r.folder, r.catalog, r.temps, r.isOffDisk, r.log)
 }
 
 // Identity returns the node's key.
@@ -319,7 +324,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	w, err := watcher.New(watcher.Options{
 		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.ownWrites.Has,
 		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
-		Exact: r.exactNames(), Rest: r.restFromScans,
+		Exact: r.shelf.ExactNames(), Rest: r.restFromScans,
 	})
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 func (r *Replica) respells(op *operation) bool {
 	var other *beneath.OtherSpelling
 	_, err := r.root.Lstat(op.to)
-	return r.folds && errors.As(err, &other) && other.Asked == op.to && other.Found == op.from
+	return r.shelf.Folds() && errors.As(err, &other) && other.Asked == op.to && other.Found == op.from
 }
 
 // rename does a move on disk: in one step, or by way of a temporary name if one is given.

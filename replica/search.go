@@ -120,7 +120,7 @@ func (h blocksHost) Search(content merkle.Hash, size int64) error {
 			if e.Size != size || e.Kind != merkle.File || e.Content != content || r.rules.IsPrivate(path) {
 				continue
 			}
-			if at, here := r.contentAt(path, e); r.at(path).is(unpublished) {
+			if at, here := r.shelf.ContentAt(path, e); r.at(path).is(unpublished) {
 				outcome = errChanging
 			} else if here {
 				file = at

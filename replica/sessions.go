@@ -100,12 +100,7 @@ func (h sessionHost) WriteFailed(path string, err error) {
 	h.r.problem(path, "cannot be written: "+err.Error(), remedyFor(err))
 }
 
-func (h sessionHost) Paused() error {
-	if h.r.paused == nil {
-		return nil
-	}
-	return h.r.whyPaused()
-}
+func (h sessionHost) Paused() error { return h.r.pause.Refusal() }
 
 func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r := h.r
@@ -199,7 +194,7 @@ func (h sessionHost) Unpublished() (c progress.Count) {
 
 // BurstPause is longer after many changes than a mount gathers files, unless a caller waits.
 func (h sessionHost) BurstPause(changes int) time.Duration {
-	if changes > mountlock.RushFiles && len(h.r.waiters) == 0 {
+	if changes > mountlock.RushFiles && h.r.waiters == 0 {
 		return mountlock.RushPause * 3 / 2
 	}
 	return 0
@@ -258,7 +253,7 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 	r := h.r
 	e := r.tree.Get(path)
 	if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
-		at, has = r.contentAt(path, e)
+		at, has = r.shelf.ContentAt(path, e)
 		evicts = r.lazy[to.ID] && e.Version.Origin().Node == to.ID && r.flusher != nil &&
 			time.Since(time.Unix(0, r.catalog.CurrentDisk(path).CTime)) < writeBackTime
 	}

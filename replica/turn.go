@@ -28,7 +28,8 @@ func (r *Replica) turn(now time.Time) {
 	r.catalog.CommitWhenDue(now)
 	r.journal.WriteWhenDue(now)
 	r.freeMemory(now)
-	r.answerWaiters()
+	r.mountLocks.EndPublished(time.Now())
+	r.loop.CheckConditions()
 }
 
 // tendFolder does what time alone makes due.
@@ -55,7 +56,7 @@ func (r *Replica) tendFolder(now time.Time) {
 	}
 	r.readUnsteady(now)
 	r.reread.tend(now)
-	r.endPause(now)
+	r.pause.Tend(now)
 }
 
 // tendOutgoing publishes what was changed here. It lets go of locks last, when the changes under them are in the tree.
@@ -93,7 +94,9 @@ func (r *Replica) tendIncoming(now time.Time) {
 func (r *Replica) tidy(now time.Time) {
 	r.backups.tend()
 	r.temps.Tend(now)
-	r.clearShelf()
+	if r.scanned && r.paths.count(inbound) == 0 {
+		r.shelf.Clear()
+	}
 	r.bases.Tend(now)
 	r.dropOldParts(now)
 	r.marks.Tend(now)

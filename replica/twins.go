@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/shelf"
 	"resonate/transfer"
 )
 
@@ -26,8 +27,8 @@ const minTwin = 64 << 10
 
 // twin returns a path that holds the content of e on disk; "" if none is known.
 func (r *Replica) twin(e *merkle.Entry) string {
-	if r.onShelf[e.Content] {
-		return onShelf(e.Content)
+	if r.shelf.Has(e.Content) {
+		return shelf.Path(e.Content)
 	}
 	if e.Size < minTwin {
 		return ""

@@ -114,7 +114,7 @@ func (r *Replica) judge(w *control.Why, e *merkle.Entry, found beneath.Info, lef
 	case w.Held != nil:
 		say("held", w.Held.Cause, w.Held.Remedy)
 	case r.isShelved(w.Path):
-		say("not here", r.whyShelved(w.Path), shelvedRemedy)
+		say("not here", r.shelf.Cause(w.Path), shelvedRemedy)
 	case w.Problem != nil:
 		say("not synced", w.Problem.Cause, w.Problem.Remedy)
 	case left&unsent != 0:

@@ -180,7 +180,7 @@ func (r *Replica) undoPut(i index.Intent) error {
 			return err
 		}
 	}
-	if hash, _, err := r.contentOf(displaced, nil); err != nil || hash != i.Old {
+	if hash, _, err := r.folder.ContentOf(displaced, nil); err != nil || hash != i.Old {
 		return cmp.Or(err, errChangedHere)
 	}
 	if err := r.root.Exchange("recover.back", displaced, i.Path); err != nil || displaced != i.Temp {

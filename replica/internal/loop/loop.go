@@ -164,12 +164,18 @@ func Call[T any](ctx context.Context, l *Loop, f func() (T, error)) (v T, err er
 // A condition is what a goroutine waits for in Await.
 type condition struct {
 	holds func() bool
+	every time.Duration
 	met   chan struct{} // closed when it holds
 }
 
 // Await returns when cond holds. CheckConditions calls cond on the loop.
 func (l *Loop) Await(ctx context.Context, cond func() bool) error {
-	c := &condition{cond, make(chan struct{})}
+	return l.AwaitEvery(ctx, PollInterval, cond)
+}
+
+// AwaitEvery is Await for a wait that may be long. An otherwise idle loop checks cond at the given interval.
+func (l *Loop) AwaitEvery(ctx context.Context, every time.Duration, cond func() bool) error {
+	c := &condition{cond, every, make(chan struct{})}
 	if err := l.Do(ctx, func() { l.conditions = append(l.conditions, c) }); err != nil {
 		return err
 	}
@@ -190,7 +196,7 @@ func (l *Loop) Await(ctx context.Context, cond func() bool) error {
 func (l *Loop) CheckConditions() {
 	l.conditions = slices.DeleteFunc(l.conditions, func(c *condition) bool {
 		if !c.holds() {
-			l.WakeIn(PollInterval) // a condition may come true by time alone
+			l.WakeIn(c.every) // a condition may come true by time alone
 			return false
 		}
 		close(c.met)

@@ -1,0 +1,246 @@
+// Package partial lets a program read a file of a lazy node while that is being downloaded. A file that does not fit on
+// the disk is not downloaded, and is read from peers piece by piece. So is the rest of one whose download has failed.
+package partial
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"resonate/replica/internal/loop"
+	"resonate/replica/internal/session"
+
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/transfer"
+)
+
+// comingFrom is the size in bytes from which on a program need not wait for all of a file to read some of it.
+const comingFrom = 1 << 20
+
+// A Host is what a Reader needs of its replica.
+type Host interface {
+	// Missing returns the attributes of a file that is not downloaded, or nil. The loop does not call it.
+	Missing(path string) *merkle.Attributes
+	// Fits reports whether such a file is to be stored. The loop does not call it.
+	Fits(ctx context.Context, path string, size int64) bool
+	// Fetch returns when the file is downloaded. The loop does not call it.
+	Fetch(ctx context.Context, path string) error
+	// Job returns the running download of a content to a path, or nil. The loop calls it.
+	Job(path string, content merkle.Hash) *transfer.Job
+	// Locations returns where peers may have a file, the best first. The loop calls it.
+	Locations(path string) []transfer.Location
+}
+
+// A Reader opens the partial files of one replica.
+type Reader struct {
+	Loop     *loop.Loop
+	Sessions *session.Manager
+	Receiver *transfer.Receiver
+	Host     Host
+	Log      *slog.Logger
+}
+
+// Open begins to download the synced content of a path, and returns as soon as it is known what is to come. It returns
+// nil if the file is here, is short, or cannot be had any more. The caller closes the Coming.
+func (r *Reader) Open(ctx context.Context, path string) (*Coming, error) {
+	e := r.Host.Missing(path)
+	if e == nil {
+		return nil, r.Host.Fetch(ctx, path)
+	}
+	if r.Host.Fits(ctx, path, e.Size) {
+		if c, err := r.fetchToRead(ctx, path, e); !folder.NoRoom(err) {
+			return c, err
+		}
+	}
+	c := r.newComing(path, e, func() {})
+	if err := c.stream.Open(ctx); err != nil {
+		c.Close()
+		if now := r.Host.Missing(path); ctx.Err() == nil && (now == nil || now.Content != e.Content) {
+			return r.Open(ctx, path)
+		}
+		r.Log.Warn("a file cannot be read, because no connected machine has its content", "path", path, "cause", err)
+		return nil, err
+	}
+	return c, nil
+}
+
+// A Coming is a file that is read while it is being downloaded.
+type Coming struct {
+	r      *Reader
+	size   int64
+	stream *transfer.Stream
+	job    *transfer.Job                  // nil: it is not fetched
+	ahead  atomic.Pointer[transfer.Ahead] // nil: no stream has begun with it yet
+	cancel context.CancelFunc
+	over   chan struct{} // closed when it is not being fetched any more
+}
+
+// errNotComing tells that the rest of a file will not come: it was changed, renamed or deleted, or no peer has it.
+var errNotComing = errors.New("the file is no longer being downloaded")
+
+// newComing returns a Coming that is not fetched.
+func (r *Reader) newComing(path string, e *merkle.Attributes, cancel func()) *Coming {
+	locate := func() (places []transfer.Location) {
+		_ = r.Loop.Do(r.Loop.Context(), func() { places = r.Host.Locations(path) }) // after the end there are none
+		return places
+	}
+	stream := r.Receiver.Stream(*e, locate)
+	return &Coming{r: r, size: e.Size, stream: stream, cancel: cancel, over: make(chan struct{})}
+}
+
+// fetchToRead is Open for a file that is to be stored.
+func (r *Reader) fetchToRead(ctx context.Context, path string, e *merkle.Attributes) (*Coming, error) {
+	if e.Size < comingFrom {
+		return nil, r.Host.Fetch(ctx, path)
+	}
+	fetching, stop := context.WithCancel(r.Loop.Context())
+	c := r.newComing(path, e, stop)
+	var failed error
+	err := r.Loop.Do(ctx, func() {
+		r.Loop.Go(func() {
+			failed = r.Host.Fetch(fetching, path)
+			close(c.over) // from now on nobody asks
+			c.hangUp()
+		})
+	})
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	tick := time.NewTicker(loop.PollInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-c.over:
+			c.Close()
+			return nil, failed
+		case <-ctx.Done():
+			c.Close()
+			return nil, context.Cause(ctx)
+		case <-tick.C:
+			if err := c.begin(path, e.Content); err != nil {
+				c.Close()
+				return nil, err
+			}
+			if c.job != nil {
+				return c, nil
+			}
+		}
+	}
+}
+
+// begin opens the file that is being put together, if somebody has begun with it.
+func (c *Coming) begin(path string, content merkle.Hash) error {
+	var job *transfer.Job
+	err := c.r.Loop.Do(c.r.Loop.Context(), func() { job = c.r.Host.Job(path, content) })
+	if err != nil || !job.IsLong() {
+		return err
+	}
+	if a := c.r.Receiver.ReadAhead(job); a != nil {
+		c.job = job
+		c.ahead.Store(a)
+	}
+	if c.Over() {
+		c.hangUp()
+	}
+	return nil
+}
+
+// File is what is here of the file, open for reading until Close. It is nil if the file is not fetched.
+func (c *Coming) File() *os.File {
+	if a := c.ahead.Load(); a != nil {
+		return a.File
+	}
+	return nil
+}
+
+// ReadAt reads a part of the file from peers. It returns fewer bytes only at the end of the file, or with an error.
+func (c *Coming) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
+	return c.stream.ReadAt(ctx, p, off)
+}
+
+// Size is what the file will have.
+func (c *Coming) Size() int64 { return c.size }
+
+// Over tells whether the file is not being fetched any more. If it has come, it is the one at its path.
+func (c *Coming) Over() bool {
+	select {
+	case <-c.over:
+		return true
+	default:
+		return false
+	}
+}
+
+// Await returns when so many bytes from an offset on are in the file, or cannot come any more.
+func (c *Coming) Await(ctx context.Context, offset, size int64) error {
+	for c.job != nil {
+		over := c.Over() // first: the last block may come, and the fetch end, right after Want
+		blocks, lacks, came := c.ahead.Load().Want(offset, size)
+		switch {
+		case !lacks:
+			return nil
+		case over:
+			return errNotComing
+		case len(blocks) > 0:
+			came = c.begun(blocks)
+		}
+		select {
+		case <-came:
+		case <-c.over:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return errNotComing
+}
+
+// begun fetches blocks that no other stream is fetching. It returns a channel that is closed when that has ended.
+func (c *Coming) begun(blocks []int) <-chan struct{} {
+	done := make(chan struct{})
+	err := c.r.Loop.Do(c.r.Loop.Context(), func() {
+		p := c.source()
+		c.r.Loop.Go(func() {
+			defer close(done)
+			if p == nil && !c.Over() {
+				time.Sleep(loop.PollInterval) // another may connect
+			}
+			c.ahead.Load().Ask(p, blocks)
+		})
+	})
+	if err != nil {
+		close(done) // as all ends
+	}
+	return done
+}
+
+// source returns the nearest peer that is asked for the file; nil: there is none.
+func (c *Coming) source() (nearest *transfer.Source) {
+	for _, p := range c.r.Sessions.Peers() {
+		if c.job.Asks(p.Source) && (nearest == nil || p.Link.RTT() < nearest.RTT()) {
+			nearest = p.Source
+		}
+	}
+	return nearest
+}
+
+// hangUp ends the stream over which blocks are asked for, if there is one.
+func (c *Coming) hangUp() {
+	if a := c.ahead.Load(); a != nil {
+		a.HangUp()
+	}
+}
+
+// Close ends the reading, and the fetch that it has asked for. The goroutine that runs Fetch closes the stream, once
+// that is not in use.
+func (c *Coming) Close() {
+	c.cancel()
+	c.stream.Close()
+	if f := c.File(); f != nil {
+		f.Close() // was only read
+	}
+}

@@ -1,0 +1,267 @@
+// Package shelf finds the names that a disk cannot store, and keeps the contents of such files.
+//
+// This disk may be unable to store an agreed name. The file system either refuses the name, or treats it as another
+// that exists (FOO and foo, or the two forms of an accented letter). The node shelves such an entry. It agrees on the
+// entry like any other, so that all trees become equal. It does not create the file, notes that in the record, and
+// tells the user. The content lies on the shelf. From there the node serves it to peers, and puts it in place once the
+// name is free. Each node decides for itself which of two colliding names is on its disk. A node never publishes a
+// change of a shelved path, because a file that is not on disk cannot change.
+package shelf
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/merkle"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/temps"
+)
+
+// A Shelf belongs to a replica's loop.
+type Shelf struct {
+	folder  *folder.Folder
+	root    *beneath.Root
+	catalog *catalog.Catalog
+	temps   *temps.Manager
+	offDisk func(path string) bool
+	log     *slog.Logger
+
+	folds     bool                 // the file system takes different names for one
+	refuses   bool                 // it refuses some names
+	doubted   map[string]bool      // names that it may refuse although they look plain
+	contents  map[merkle.Hash]bool // what is on the shelf
+	cluttered bool                 // some of that may not be needed any more
+}
+
+// New returns an empty Shelf. offDisk reports whether the replica knows of nothing on the disk at a path.
+func New(f *folder.Folder, cat *catalog.Catalog, t *temps.Manager, offDisk func(path string) bool, log *slog.Logger) *Shelf {
+	return &Shelf{
+		folder: f, root: f.Root, catalog: cat, temps: t, offDisk: offDisk, log: log,
+		doubted: make(map[string]bool), contents: make(map[merkle.Hash]bool),
+	}
+}
+
+// Folds reports whether the file system takes different names for one.
+func (s *Shelf) Folds() bool { return s.folds }
+
+// Refuses reports whether the file system refuses some names.
+func (s *Shelf) Refuses() bool { return s.refuses }
+
+// Has reports whether a content is on the shelf.
+func (s *Shelf) Has(content merkle.Hash) bool { return s.contents[content] }
+
+// Changed notes that other paths are shelved than before, so that the next Clear looks for unneeded contents.
+func (s *Shelf) Changed() { s.cluttered = true }
+
+// Cause returns why a shelved path cannot be on this disk.
+func (s *Shelf) Cause(path string) string {
+	if o := s.Obstacle(path); o != nil && o.Twin != "" {
+		return fmt.Sprintf("%s and %s are the same name on this file system", o.Path, o.Twin)
+	}
+	return "this file system does not allow the name"
+}
+
+// Probe probes how the file system treats names, and whether it grants leases. If a probe fails, it assumes that
+// the file system behaves well.
+func (s *Shelf) Probe() {
+	if err := s.root.TryLeases("lease.probe", folder.TmpDir); err != nil {
+		s.log.Debug("cannot determine whether this file system supports leases", "dir", s.root.Name(), "cause", err)
+	}
+	folds, err := s.root.FoldsNames("shelf.probe", folder.TmpDir)
+	if err != nil {
+		s.log.Warn("cannot determine how this file system compares names", "dir", s.root.Name(), "cause", err)
+	}
+	if s.folds = folds; folds {
+		s.root.ExactNames(folder.StateDir)
+		s.log.Info("this file system ignores case or Unicode normalization in names", "dir", s.root.Name())
+	}
+	for _, name := range []string{"a:b", "a\x01", "a.", "\u00e9", "\xff", strings.Repeat("n", 255)} {
+		s.refuses = s.refuses || s.refusal(name) != nil
+	}
+}
+
+// ExactNames returns a function that tells whether the file at a path has exactly that spelling. Any goroutine may call
+// the function. It is nil if the file system never folds names.
+func (s *Shelf) ExactNames() func(path string) bool {
+	if !s.folds {
+		return nil
+	}
+	return func(path string) bool {
+		var other *beneath.OtherSpelling
+		_, err := s.root.Lstat(path)
+		return !errors.As(err, &other)
+	}
+}
+
+// Open lists the contents on the shelf. After an unclean boot it checks each against the hash in its name.
+func (s *Shelf) Open(unclean bool) {
+	entries, _ := s.root.ReadDir(folder.ShelfDir) // what is missing is fetched again
+	var buf []byte
+	for _, e := range entries {
+		b, _ := hex.DecodeString(e.Name)
+		if len(b) != len(merkle.Hash{}) {
+			continue
+		}
+		hash := merkle.Hash(b)
+		if unclean {
+			var found merkle.Hash
+			var err error
+			if found, buf, err = s.folder.ContentOf(Path(hash), buf); err != nil || found != hash {
+				s.temps.RemoveOrRetry("shelf.remove", Path(hash))
+				continue
+			}
+		}
+		s.contents[hash], s.cluttered = true, true
+	}
+}
+
+// MayBeName tells whether an error may be about a name.
+func MayBeName(err error) bool {
+	return errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EILSEQ) || errors.Is(err, syscall.ENAMETOOLONG)
+}
+
+// refusal tries to create a file with the name. It returns the error if the file system refuses the name.
+func (s *Shelf) refusal(name string) error {
+	at := folder.TmpDir + "/" + name
+	f, err := s.root.Create("shelf.probe", at, 0o600)
+	if err != nil {
+		if MayBeName(err) {
+			return err
+		}
+		return nil // the name need not be the cause
+	}
+	_ = f.Close() // nothing was written
+	if s.folds {
+		entries, _ := s.root.ReadDir(folder.TmpDir)
+		if !slices.ContainsFunc(entries, func(e beneath.Entry) bool { return e.Name == name }) {
+			err = errOtherwise
+		}
+	}
+	s.temps.RemoveOrRetry("shelf.probe", at)
+	return err
+}
+
+// plainName tells whether every file system accepts the name.
+func plainName(name string) bool {
+	plain := func(c rune) bool {
+		return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("-_. ", c)
+	}
+	return len(name) <= 100 && !strings.HasSuffix(name, ".") && !strings.HasSuffix(name, " ") &&
+		!strings.ContainsFunc(name, func(c rune) bool { return !plain(c) })
+}
+
+// Doubt notes that a path could not be put in place, perhaps because of its name. It returns false if that was
+// noted before.
+func (s *Shelf) Doubt(path string) (news bool) {
+	for name := range strings.SplitSeq(path, "/") {
+		news = news || !s.doubted[name]
+		s.doubted[name] = true
+	}
+	s.refuses = true
+	return news
+}
+
+// errOtherwise tells that a name is not kept as it was given.
+var errOtherwise = errors.New("the file system would change its spelling")
+
+// An Obstacle is why a path cannot be on this disk.
+type Obstacle struct {
+	Path string // it, or a directory above it
+	Twin string // what stands in its way; "": the name is refused
+	Err  error  // why the name is refused
+}
+
+// Obstacle returns what keeps an absent path off this disk, or nil if it finds nothing.
+func (s *Shelf) Obstacle(path string) *Obstacle {
+	if !s.folds && !s.refuses {
+		return nil
+	}
+	var other *beneath.OtherSpelling
+	if _, err := s.root.Lstat(path); errors.As(err, &other) && s.offDisk(other.Asked) {
+		return &Obstacle{Path: other.Asked, Twin: other.Found}
+	}
+	if !s.refuses {
+		return nil
+	}
+	for end := 0; end < len(path); {
+		start := end
+		if end = len(path); start > 0 {
+			start++
+		}
+		if i := strings.IndexByte(path[start:], '/'); i >= 0 {
+			end = start + i
+		}
+		if s.catalog.CurrentDisk(path[:end]).Kind != 0 {
+			continue
+		}
+		name := path[start:end]
+		if plainName(name) && !s.doubted[name] {
+			continue
+		}
+		if err := s.refusal(name); err != nil {
+			return &Obstacle{Path: path[:end], Err: err}
+		}
+	}
+	return nil
+}
+
+// Put moves a fetched temporary file with the given content to the shelf.
+func (s *Shelf) Put(temp string, content merkle.Hash) error {
+	err := s.root.MkdirAll("shelf.mkdir", folder.ShelfDir, 0o700)
+	if err == nil {
+		err = s.root.Move("shelf.put", temp, Path(content))
+	}
+	if errors.Is(err, fs.ErrExist) {
+		s.temps.RemoveOrRetry("apply.unneeded", temp)
+		err = nil
+	}
+	if err != nil {
+		return err
+	}
+	s.contents[content] = true
+	return nil
+}
+
+// Path returns where a content lies on the shelf.
+func Path(content merkle.Hash) string { return path.Join(folder.ShelfDir, content.String()) }
+
+// Clear removes the contents that this node no longer needs from the shelf. The node that wrote such a content has
+// it, or the version that displaced it. Call it when no version is on its way in.
+func (s *Shelf) Clear() {
+	if !s.cluttered {
+		return
+	}
+	s.cluttered = false
+	if len(s.contents) == 0 {
+		return
+	}
+	needed := make(map[merkle.Hash]bool)
+	for path, e := range s.catalog.Tree.All("") {
+		if e.Live() && e.Kind == merkle.File && s.catalog.CurrentDisk(path).Kind == 0 {
+			needed[e.Content] = true
+		}
+	}
+	for content := range s.contents {
+		if !needed[content] {
+			delete(s.contents, content)
+			s.temps.RemoveOrRetry("shelf.remove", Path(content))
+		}
+	}
+}
+
+// ContentAt returns where the content agreed of a path is on this disk, and whether it is.
+func (s *Shelf) ContentAt(path string, e *merkle.Entry) (string, bool) {
+	if s.contents[e.Content] && s.catalog.CurrentDisk(path).Kind == 0 {
+		return Path(e.Content), true
+	}
+	return path, s.catalog.CurrentDisk(path).Kind == merkle.File
+}
