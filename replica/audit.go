@@ -5,7 +5,6 @@ import (
 
 	"resonate/audit"
 	"resonate/control"
-	"resonate/members"
 	"resonate/merkle"
 	"resonate/replica/internal/journal"
 )
@@ -69,15 +68,6 @@ func (r *Replica) tellHeld(path string) {
 	r.journal.Emit(control.Event{Kind: control.EventHeld, Path: path, Cause: r.at(path).held.item(path).Cause})
 }
 
-// nameKnown returns what a member is called, as far as it is known here.
-func (r *Replica) nameKnown(n merkle.NodeID) string {
-	if name := r.nameOf(n); name != "" {
-		return name
-	}
-	m, _ := r.cluster.Member(members.ID(n))
-	return m.Name
-}
-
 // Events implements control.Daemon.
 func (r *Replica) Events(ctx context.Context, report func(control.Event) error) error {
 	if r.locks != nil {
@@ -92,5 +82,5 @@ func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) { retur
 // A journalHost is a replica as package journal needs it.
 type journalHost struct{ r *Replica }
 
-func (h journalHost) NodeName(n merkle.NodeID) string    { return h.r.nameKnown(n) }
+func (h journalHost) NodeName(n merkle.NodeID) string    { return h.r.sessions.MemberName(n) }
 func (h journalHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }

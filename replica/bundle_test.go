@@ -176,7 +176,7 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 		dir.from = append(dir.from, asker.p) // which has told of the directory alone
 		defer func() { dir.from = dir.from[:1] }()
 		gone := &incoming{path: "old", theirs: l.entry(merkle.Attributes{Kind: merkle.Tombstone}), came: r.sessions.LastChange}
-		_, receive := r.workFor(r.peers[l.id])
+		receive := r.toReceive(r.peers[l.id])
 		for who, waits := range map[string]bool{
 			"a lock":                         r.busyAt(arriving, folder.Below("d/a")),
 			"a peer's barrier":               len(barriersHost{r}.ToRelay(asker, &syncproto.Barrier{Path: "d/a"})) == 1,

@@ -56,7 +56,7 @@ func (h conflictsHost) RemoveTemp(l beneath.Label, temp string) { h.r.temps.Remo
 func (h conflictsHost) NodeName(short string) string {
 	for _, m := range h.r.cluster.List() {
 		if n := merkle.NodeID(m.ID); n.Short() == short {
-			return cmp.Or(m.Name, h.r.nameOf(n))
+			return cmp.Or(m.Name, h.r.sessions.NameOf(n))
 		}
 	}
 	return ""

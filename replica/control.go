@@ -5,117 +5,47 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"resonate/control"
 	"resonate/folder"
-	"resonate/members"
-	"resonate/merkle"
 	"resonate/reconcile"
-	"resonate/replica/internal/delivery"
 	"resonate/replica/internal/loop"
 	"resonate/replica/internal/progress"
-	"resonate/watcher"
+	"resonate/replica/internal/report"
 )
 
 var _ control.Daemon = (*Replica)(nil)
 
-// maxListed is how many held changes and problems a status lists.
-const maxListed = 1000
-
 // Status implements control.Daemon.
 func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
-	var network []control.Peer
 	if r.o.Network != nil {
-		s.Listen, network = r.o.Network()
+		s.Listen, s.Peers = r.o.Network()
 	}
-	err = r.loop.Do(ctx, func() { r.status(&s, network) })
+	s.Version, s.Started, s.Mode, s.History = r.o.Version, r.started, r.o.Mode.String(), r.keeper.Size()
+	if r.o.Witness {
+		s.Mode = "witness"
+	}
+	err = r.loop.Do(ctx, func() { r.status(&s) })
 	return s, err
 }
 
-func (r *Replica) status(s *control.Status, network []control.Peer) {
-	root := r.tree.Root()
-	id := r.folder.Marker.Folder
-	s.Version, s.Node, s.NodeID, s.Started, s.PID = r.o.Version, r.self.Short(), r.self.String(), r.started, os.Getpid()
-	s.Folder = control.Folder{Path: r.root.Name(), ID: fmt.Sprintf("%x", id.ID), Shared: id.Shared}
-	s.Roots = control.Roots{State: root.State.String(), Content: root.Content.String()}
-	s.Files, s.Directories, s.Symlinks, s.Bytes = root.Files, root.Dirs, root.Symlinks, root.Bytes
-	s.Peers = r.peerList(network)
-	if err := blockedAt(r, ""); err != nil {
-		s.Blocked = err.Error()
-		for i := range s.Peers {
-			s.Peers[i].InSync = false
-		}
-	}
-	s.Sites = r.sessions.Sites()
-	r.sessions.Traffic(s)
-	if s.Mode = r.o.Mode.String(); r.o.Witness {
-		s.Mode = "witness"
-	}
-	s.Locks = r.permits.Warning()
-	s.Paused = r.pause.Status()
-	s.Held, s.HeldMore = cutTo(r.heldList(), maxListed)
-	s.Untaken, s.UntakenMore = r.sessions.Untaken()
-	problems := make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
+func (r *Replica) status(s *control.Status) {
+	s.Locks, s.Paused, s.Held, s.Recovered = r.permits.Warning(), r.pause.Status(), r.heldList(), r.crash.Notices()
+	s.Progress, s.OnDemand = r.progress(), r.onDemand()
+	s.Problems = make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
 	for _, path := range r.paths.sorted(troubled) {
-		problems = append(problems, *r.at(path).problem)
+		s.Problems = append(s.Problems, *r.at(path).problem)
 	}
 	for _, path := range r.paths.sorted(partlyRefused) {
-		problems = append(problems, *r.at(path).refusal)
+		s.Problems = append(s.Problems, *r.at(path).refusal)
 	}
-	s.Problems, s.ProblemsMore = cutTo(problems, maxListed)
-	s.Recovered = r.crash.Notices()
-	s.Watch = r.watchStatus()
-	s.Progress = r.progress()
-	s.State = r.stateOf(s)
-}
-
-func cutTo[T any](list []T, most int) ([]T, int) {
-	if len(list) <= most {
-		return list, 0
-	}
-	return list[:most], len(list) - most
-}
-
-// stateOf sums up a status in a word.
-func (r *Replica) stateOf(s *control.Status) string {
-	connected, away := 0, 0
-	inSync := true
-	for _, p := range s.Peers {
-		if p.State == "self" {
-			continue
-		}
-		if p.State == "connected" {
-			connected++
-			inSync = inSync && p.InSync
-		} else {
-			away++
-		}
-	}
-	switch {
-	case r.pause.On():
-		return "paused"
-	case !r.scanned:
-		return "scanning"
-	case r.cluster.Forgotten(members.ID(r.self)):
-		return "forgotten"
-	case r.busy(reconcile.Holding):
-		return "held"
-	case connected == 0 && away == 0:
-		return "alone"
-	case connected == 0:
-		return "no peer connected"
-	case r.stuck(), s.Blocked != "" && !r.busy(flowing|comparing):
-		return "waiting"
-	case !inSync || r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld):
-		return "syncing"
-	case r.busy(reconcile.Withheld):
-		return "waiting"
-	}
-	return "in sync"
+	r.reporter.Complete(s, report.Work{
+		Blocked: blockedAt(r, ""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.scanned,
+		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Stuck: r.stuck(), Withheld: r.busy(reconcile.Withheld),
+		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld),
+	})
 }
 
 // stuck tells whether work is left between this node and its peers, and none of it can be done now. Then each incoming
@@ -133,41 +63,8 @@ func (r *Replica) stuck() bool {
 	return left > 0
 }
 
-// peerList joins what the network knows of peers with what the sessions do.
-func (r *Replica) peerList(network []control.Peer) []control.Peer {
-	out := make([]control.Peer, 0, len(network))
-	listed := make(map[string]bool)
-	for _, n := range network {
-		if n.ID != "" && listed[n.ID] {
-			continue // two addresses of one node
-		}
-		if id, err := merkle.ParseNodeID(n.ID); err == nil {
-			n.Name = r.nameKnown(id)
-		}
-		listed[n.ID] = true
-		out = append(out, n)
-	}
-	for _, id := range sortedNodes(r.peers) {
-		p := r.peers[id]
-		at := slices.IndexFunc(out, func(c control.Peer) bool { return c.ID == id.String() })
-		if at < 0 {
-			out = append(out, control.Peer{ID: id.String(), Address: p.Link.Addr(), Since: p.Since})
-			at = len(out) - 1
-		}
-		c := &out[at]
-		c.State, c.Name, c.Error = "connected", p.Name, ""
-		c.RTTMillis = float64(p.Link.RTT().Microseconds()) / 1000
-		c.ClockAheadSeconds = int64(p.Skew.Much(time.Now()).Round(time.Second).Seconds())
-		c.ToSend, c.ToReceive = r.workFor(p)
-		c.SendsOnly, c.Witness, c.RootSent = p.SendOnly, r.sessions.IsWitness(p.ID), p.RootSent
-		c.InSync = r.sessions.InSync(p) && c.ToSend.Files == 0 && c.ToReceive.Files == 0
-	}
-	return out
-}
-
-// workFor counts what is still to be sent to and received from a peer.
-func (r *Replica) workFor(p *peer) (send, receive control.Work) {
-	send = r.sessions.ToSend(p)
+// toReceive counts what is still to be received from a peer.
+func (r *Replica) toReceive(p *peer) (receive control.Work) {
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			if slices.Contains(in.from, p) {
@@ -180,24 +77,7 @@ func (r *Replica) workFor(p *peer) (send, receive control.Work) {
 			}
 		}
 	}
-	return send, receive
-}
-
-func (r *Replica) watchStatus() control.Watch {
-	w := r.watcher.Status()
-	out := control.Watch{
-		Mode: watcher.Mechanism, Directories: w.Watched, Uncovered: w.Uncovered, Overflows: w.Overflows, Cause: w.Cause, Remedy: w.Remedy,
-	}
-	if w.Cause != "" && w.Remedy == "" {
-		out.Remedy = "no action is needed: it is polled every few seconds"
-	}
-	if len(w.Uncovered) > 0 {
-		out.Mode = "mixed"
-	}
-	if slices.Contains(w.Uncovered, ".") {
-		out.Mode = "polling"
-	}
-	return out
+	return receive
 }
 
 // progress describes long work, or returns nil if there is none.
@@ -320,37 +200,7 @@ func (r *Replica) missingFor(w *waiter) error {
 	if err := blockedAt(r, w.path); err != nil {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}
-	return r.lacking(w)
-}
-
-// lacking names the peers that a waiter waits for; nil: none.
-func (r *Replica) lacking(w *waiter) error {
-	var lack, away []string
-	have := 1 // this node
-	for _, id := range sortedNodes(r.peers) {
-		switch p := r.peers[id]; {
-		case p.SendOnly || w.most && r.sessions.IsWitness(id):
-		case r.delivery.Has(p, w.path, w.since):
-			have++
-		default:
-			lack = append(lack, fmt.Sprintf("%s (%s)", p.Name, id.Short()))
-		}
-	}
-	for _, id := range sortedNodes(r.members) {
-		if r.peers[id] == nil && id != r.self && !r.sessions.IsWitness(id) {
-			away = append(away, fmt.Sprintf("%s (%s, not connected)", r.nameKnown(id), id.Short()))
-		}
-	}
-	all := have + len(lack) + len(away)
-	switch {
-	case w.most && delivery.IsMajority(have, all), !w.most && len(lack) == 0:
-		return nil
-	case w.most:
-		return fmt.Errorf("%d of %d nodes are up to date; still waiting for: %s", have, all, strings.Join(append(lack, away...), ", "))
-	case len(lack) == 1:
-		return fmt.Errorf("peer %s is not up to date yet", lack[0])
-	}
-	return fmt.Errorf("peers %s are not up to date yet", strings.Join(lack, ", "))
+	return r.delivery.Lacking(w.path, w.since, w.most)
 }
 
 // keptHere tells why changes that covers is true of are not sent yet. It names one, preferably one with a problem.

@@ -116,7 +116,7 @@ func (r *Replica) sources(in *incoming) []*peer {
 	if len(out) > 0 && in.tries <= triesOfTellers || len(r.peers) == 0 {
 		return nearFirst(out)
 	}
-	nodes := sortedNodes(r.peers) // another may have it by now; a different one at each try
+	nodes := merkle.SortedNodes(r.peers) // another may have it by now; a different one at each try
 	slices.SortStableFunc(nodes, func(a, b merkle.NodeID) int {
 		return cmp.Or(r.lazyLast(a, b), indirectLast(r.peers[a], r.peers[b]))
 	})

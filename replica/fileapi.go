@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +18,6 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
-	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/fileapi"
 	"resonate/replica/internal/shelf"
 )
@@ -91,6 +89,8 @@ type fileHost struct{ r *Replica }
 
 func (h fileHost) Author() (reconcile.Author, error) { return h.r.author() }
 
+func (h fileHost) Describe(e *merkle.Entry) *control.FileVersion { return h.r.reporter.FileVersion(e) }
+
 func (h fileHost) AskPeers() *barriers.Barrier {
 	r := h.r
 	for _, p := range r.peers {
@@ -109,7 +109,7 @@ func (h fileHost) IgnoreRule(path string) string {
 	if !h.r.ignores(path, false) {
 		return ""
 	}
-	return h.r.ignoreRule(path)
+	return h.r.reporter.IgnoreRule(path)
 }
 
 func (h fileHost) Readable(path string) error {
@@ -130,7 +130,7 @@ func (h fileHost) Writable(path string, together bool) error {
 	case r.pause.On():
 		return control.ErrPaused
 	case r.ignores(path, false):
-		return fmt.Errorf("%s is ignored by the rule %s: %w", path, r.ignoreRule(path), control.ErrNotSynced)
+		return fmt.Errorf("%s is ignored by the rule %s: %w", path, r.reporter.IgnoreRule(path), control.ErrNotSynced)
 	case held != nil:
 		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, held.item(path).Cause, control.ErrNotSynced)
 	}
@@ -149,27 +149,6 @@ func awaitRest(r *Replica, path string) error {
 		return fileapi.LaterError{Why: "another version is arriving with its directory"}
 	}
 	return nil
-}
-
-func (h fileHost) Describe(e *merkle.Entry) *control.FileVersion {
-	r := h.r
-	if e == nil {
-		return nil
-	}
-	v := e.Version
-	by := r.stampOf(v.Author, v.Stamp)
-	out := &control.FileVersion{
-		Kind: e.Kind.String(), Size: e.Size, Node: by.Node, Name: cmp.Or(by.Name, r.nameKnown(v.Author)), Stamp: by.Stamp, Time: by.Time.UTC(),
-	}
-	if e.Kind == merkle.File {
-		mtime := catalog.TimeOf(e.MTime).UTC()
-		out.Hash, out.MTime = e.Content.String(), &mtime
-	}
-	if v.Token != (merkle.Token{}) {
-		token := control.Token(v.Token)
-		out.Token = &token
-	}
-	return out
 }
 
 func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {

@@ -159,7 +159,7 @@ func TestWhyOfWhatIsAgreed(t *testing.T) {
 	case x.Hash != e.Content.String() || x.Entry != e.Hash().String() || x.Size != 3 || x.Mode != "0644" || x.Token != "0" || len(x.Vector) != 1:
 		t.Errorf("got %+v", x)
 	}
-	if !sameSeen(got.Recorded, got.Found) || got.Found.Size != 3 || got.Found.Inode == 0 {
+	if got.Recorded.Inode != got.Found.Inode || !got.Recorded.MTime.Equal(got.Found.MTime) || got.Recorded.Size != 3 || got.Found.Size != 3 || got.Found.Inode == 0 {
 		t.Errorf("recorded %+v, found %+v", got.Recorded, got.Found)
 	}
 	if got.Kept != 1 {

@@ -186,9 +186,9 @@ func (r *Replica) endMisses(path string, before, e *merkle.Entry) {
 func (r *Replica) holders(path string) string {
 	e := r.tree.Get(path)
 	var names []string
-	for _, id := range sortedNodes(r.members) {
+	for _, id := range merkle.SortedNodes(r.members) {
 		if id != r.self && !r.lazy[id] && !r.sessions.IsWitness(id) && r.members[id].Covers(e.Version.Vector) {
-			names = append(names, r.nameKnown(id))
+			names = append(names, r.sessions.MemberName(id))
 		}
 	}
 	if len(names) == 0 {

@@ -3,10 +3,8 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"resonate/audit"
@@ -154,14 +152,10 @@ func (r *Replica) meta(clean bool) *index.Meta {
 	if clean { // no other is given: the next run need not go on a minute ahead of the clock
 		m.Reserved = r.catalog.Stamps.Last()
 	}
-	for _, n := range sortedNodes(r.members) {
+	for _, n := range merkle.SortedNodes(r.members) {
 		m.Members = append(m.Members, index.Known{Node: n, Seen: r.members[n]})
 	}
 	return m
-}
-
-func sortedNodes[V any](m map[merkle.NodeID]V) []merkle.NodeID {
-	return slices.SortedFunc(maps.Keys(m), func(a, b merkle.NodeID) int { return slices.Compare(a[:], b[:]) })
 }
 
 // setDisk notes what a path looks like on disk: from now on, finding it so is no change.

@@ -16,7 +16,7 @@
 //	what is written down           records stored writeahead durable recover leftswap damage syncerror backup
 //	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady reread
 //	beside a file's content        attributes links refit
-//	what is ignored                ignore private
+//	what is ignored                ignore
 //	changes made here              flush publish graft order newdirs held move removeall prune
 //	under the cluster's locks      locks barrier lockedout outbatch locknote handover
 //	for a mount                    mountlock replaced
@@ -47,6 +47,7 @@ import (
 	"time"
 
 	"resonate/replica/internal/pause"
+	"resonate/replica/internal/report"
 	"resonate/replica/internal/shelf"
 
 	"resonate/replica/internal/cache"
@@ -181,6 +182,7 @@ type Replica struct {
 	cache      *cache.Cache
 	pause      pause.Switch
 	shelf      *shelf.Shelf
+	reporter   *report.Reporter
 	journal    *journal.Journal
 	marks      *marks.Marker
 	permits    *permits.Manager

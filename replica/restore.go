@@ -62,12 +62,12 @@ func (h historyHost) lacks(p *peer, covers func(string) bool) bool {
 
 func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
 	r := h.r
-	ids := slices.Concat(sortedNodes(r.peers), slices.DeleteFunc(sortedNodes(r.members), func(id merkle.NodeID) bool { return r.peers[id] != nil }))
+	ids := slices.Concat(merkle.SortedNodes(r.peers), slices.DeleteFunc(merkle.SortedNodes(r.members), func(id merkle.NodeID) bool { return r.peers[id] != nil }))
 	for _, id := range ids {
 		if id == r.self || r.sessions.IsWitness(id) {
 			continue
 		}
-		one := history.Peer{Name: cmp.Or(r.nameKnown(id), id.Short())}
+		one := history.Peer{Name: cmp.Or(r.sessions.MemberName(id), id.Short())}
 		if p := r.peers[id]; p != nil {
 			one.Open, one.Serves, one.Behind, one.Ahead = p.Link.OpenBlocks, p.ServesHistory, h.lacks(p, covers), p.Skew.Ahead(time.Now())
 		}
@@ -179,3 +179,12 @@ func (r *Replica) missingAbove(p string) (missing []string) {
 	}
 	return missing
 }
+
+// served is a replica as it answers the user's commands.
+type served struct {
+	*Replica
+	history.Calls
+}
+
+// Served returns what answers the user's commands about the folder.
+func (r *Replica) Served() control.Daemon { return served{r, r.restorer.Calls()} }

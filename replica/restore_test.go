@@ -352,10 +352,10 @@ func TestClockOfAPeerIsReported(t *testing.T) {
 		}
 		p.Skew.Heard(now.Add(-time.Hour).UnixMicro(), now)
 		r.sessions.Tend(now)
-		if got := r.peerList(nil)[0].ClockAheadSeconds; got > -3590 || got < -3610 {
-			t.Errorf("clock in the status: got %d s, want -3600", got)
-		}
 	})
+	if got := a.status().Peers[0].ClockAheadSeconds; got > -3590 || got < -3610 {
+		t.Errorf("clock in the status: got %d s, want -3600", got)
+	}
 	if !strings.Contains(a.log.String(), "clock differs") {
 		t.Error("the log does not name the clock")
 	}

@@ -45,7 +45,7 @@ func (r *Replica) searchContent(in *incoming) {
 		return
 	}
 	var ask []*peer
-	for _, id := range sortedNodes(r.peers) {
+	for _, id := range merkle.SortedNodes(r.peers) {
 		if in.tries >= searchTries && !slices.Contains(in.lacking, id) {
 			ask = append(ask, r.peers[id])
 		}

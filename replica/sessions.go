@@ -19,6 +19,7 @@ import (
 	"resonate/replica/internal/inquiry"
 	"resonate/replica/internal/mountlock"
 	"resonate/replica/internal/progress"
+	"resonate/replica/internal/report"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
 )
@@ -74,6 +75,7 @@ func (r *Replica) initSessions() {
 	})
 	r.peers, r.members, r.lazy = r.sessions.Peers(), r.sessions.SeenByMembers(), r.sessions.LazyMembers()
 	r.delivery = delivery.New(r.self, r.catalog, r.sessions)
+	r.reporter = report.New(r.folder, r.catalog, r.sessions)
 	r.inquiries = inquiry.New(r.self)
 	r.blocks = blockserver.New(blockserver.Options{
 		Context: r.ctx, Folder: r.folder, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions, OldLists: &r.oldLists,

@@ -64,9 +64,6 @@ func (r *Replica) shelve(in *incoming, e *merkle.Entry) error {
 	return nil
 }
 
-// shelvedRemedy is what a user can do about what is shelved.
-const shelvedRemedy = "rename it, or leave it: peers still receive it"
-
 // tellShelved reports to the user the topmost path that this disk cannot store.
 func (r *Replica) tellShelved(at string, o *shelf.Obstacle) {
 	if at != o.Path {
@@ -76,7 +73,7 @@ func (r *Replica) tellShelved(at string, o *shelf.Obstacle) {
 	if o.Twin == "" {
 		cause = "not stored here: this file system does not allow the name: " + o.Err.Error()
 	}
-	r.tellPartly(o.Path, cause, shelvedRemedy)
+	r.tellPartly(o.Path, cause, shelf.Remedy)
 }
 
 // unshelve notes that a path is not shelved any more: it is on disk now, or deleted.

@@ -6,6 +6,7 @@ package delivery
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"resonate/control"
@@ -142,3 +143,33 @@ func (t *Tracker) NeedMajority(heard []merkle.NodeID) error {
 
 // IsMajority reports whether n is more than half of all. If all is 0, the total is unknown.
 func IsMajority(n, all int) bool { return all > 0 && 2*n > all }
+
+// Lacking names the peers for which Has is false, or returns nil. With most, a majority of all members is enough.
+func (t *Tracker) Lacking(path string, since time.Time, most bool) error {
+	var lack, away []string
+	have := 1 // this node
+	for _, id := range merkle.SortedNodes(t.peers) {
+		switch p := t.peers[id]; {
+		case p.SendOnly || most && t.sessions.IsWitness(id):
+		case t.Has(p, path, since):
+			have++
+		default:
+			lack = append(lack, fmt.Sprintf("%s (%s)", p.Name, id.Short()))
+		}
+	}
+	for _, id := range merkle.SortedNodes(t.sessions.SeenByMembers()) {
+		if t.peers[id] == nil && id != t.self && !t.sessions.IsWitness(id) {
+			away = append(away, fmt.Sprintf("%s (%s, not connected)", t.sessions.MemberName(id), id.Short()))
+		}
+	}
+	all := have + len(lack) + len(away)
+	switch {
+	case most && IsMajority(have, all), !most && len(lack) == 0:
+		return nil
+	case most:
+		return fmt.Errorf("%d of %d nodes are up to date; still waiting for: %s", have, all, strings.Join(append(lack, away...), ", "))
+	case len(lack) == 1:
+		return fmt.Errorf("peer %s is not up to date yet", lack[0])
+	}
+	return fmt.Errorf("peers %s are not up to date yet", strings.Join(lack, ", "))
+}

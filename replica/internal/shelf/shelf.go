@@ -265,3 +265,6 @@ func (s *Shelf) ContentAt(path string, e *merkle.Entry) (string, bool) {
 	}
 	return path, s.catalog.CurrentDisk(path).Kind == merkle.File
 }
+
+// Remedy is what a user can do about what is shelved.
+const Remedy = "rename it, or leave it: peers still receive it"
