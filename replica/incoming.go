@@ -34,6 +34,7 @@ type incoming struct {
 
 	// Or it is what was agreed here.
 	own         bool  // and the disk lacked it, or some of it
+	counted     bool  // it is part of the progress
 	forgottenBy *peer // and this peer has long deleted it
 
 	// Or it is the conflict copy of a peer's version. That peer is told of it, too: it may never see the conflict.
@@ -172,7 +173,7 @@ func (r *Replica) take(in *incoming) {
 			return
 		case order == merkle.After && !last.fetching && last.temp == "":
 			r.openBundle(last)
-			in.acks = append(in.acks, last.acks...)
+			in.acks, in.counted = append(in.acks, last.acks...), last.counted
 			queue[n-1] = in
 			r.arrives(last, false)
 			r.arrives(in, true)
@@ -182,7 +183,9 @@ func (r *Replica) take(in *incoming) {
 	}
 	r.paths.setIncoming(in.path, append(queue, in))
 	r.arrives(in, true)
-	r.received.Announce(progress.Of(in.theirs))
+	if in.counted = in.own || !merkle.SameEntry(r.tree.Get(in.path), in.theirs); in.counted { // a peer may announce it twice
+		r.received.Announce(progress.Of(in.theirs))
+	}
 	r.resume(in.path)
 }
 
@@ -245,7 +248,9 @@ func (in *incoming) acknowledge() {
 func (r *Replica) endIncoming(in *incoming) {
 	r.openBundle(in)
 	r.problem(in.path, "", "")
-	r.received.Finish(progress.Of(in.theirs))
+	if in.counted {
+		r.received.Finish(progress.Of(in.theirs))
+	}
 	if in.temp != "" && !r.handOver(in) {
 		r.unneeded(in)
 	}
