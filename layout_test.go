@@ -94,10 +94,10 @@ var imports = map[string][]string{
 		"replica/internal/flush", "replica/internal/fresh", "replica/internal/history", "replica/internal/inquiry",
 		"replica/internal/journal", "replica/internal/loop", "replica/internal/marks", "replica/internal/mergebase",
 		"replica/internal/mountlock", "replica/internal/oldcopy", "replica/internal/partial", "replica/internal/pause",
-		"replica/internal/permits", "replica/internal/pins", "replica/internal/progress", "replica/internal/report",
-		"replica/internal/reread", "replica/internal/rollback", "replica/internal/session", "replica/internal/shelf",
-		"replica/internal/spans", "replica/internal/temps", "syncproto", "syncproto/sshconn", "textmerge", "transfer",
-		"watcher",
+		"replica/internal/permits", "replica/internal/pins", "replica/internal/progress", "replica/internal/recovery",
+		"replica/internal/report", "replica/internal/reread", "replica/internal/rollback", "replica/internal/session",
+		"replica/internal/shelf", "replica/internal/spans", "replica/internal/temps", "syncproto", "syncproto/sshconn",
+		"textmerge", "transfer", "watcher",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "syncproto",
@@ -170,6 +170,11 @@ var imports = map[string][]string{
 		"replica/internal/catalog", "replica/internal/loop", "syncproto",
 	},
 	"replica/internal/pins": {"durable", "merkle"},
+	"replica/internal/recovery": {
+		"beneath", "control", "folder", "index", "members", "merkle", "reconcile", "replica/internal/catalog",
+		"replica/internal/crash", "replica/internal/fileapi", "replica/internal/journal", "replica/internal/session",
+		"replica/internal/temps", "transfer",
+	},
 	"replica/internal/report": {
 		"beneath", "control", "folder", "index", "members", "merkle", "replica/internal/catalog",
 		"replica/internal/check", "replica/internal/session", "replica/internal/shelf", "watcher",

@@ -75,3 +75,21 @@ func (p *Folder) ContentOf(name string, buf []byte) (merkle.Hash, []byte, error)
 	list, buf, err := merkle.SplitFile(p.Reader(context.Background(), f, false), buf)
 	return list.Root(), buf, err
 }
+
+// ChangedSince reports whether a temporary file that was at a path for a moment differs from what it was before.
+func ChangedSince(disk index.Disk, info beneath.Info) bool {
+	return info.Inode != disk.Inode || info.Size != disk.Size || info.MTime != disk.MTime
+}
+
+// DiskAt describes the file that is at a path now, with its attributes. It returns zero if there is none.
+func (p *Folder) DiskAt(path string) index.Disk {
+	info, err := p.Root.Lstat(path)
+	if err != nil {
+		return index.Disk{}
+	}
+	disk := DiskOf(info)
+	if a, err := p.AttributesAt(path); err == nil && disk.Kind != 0 {
+		a.On(&disk)
+	}
+	return disk
+}

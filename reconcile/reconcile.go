@@ -214,3 +214,9 @@ func Forgotten(path string, e *merkle.Entry, holder, seen, horizon merkle.Vector
 	v := e.Version.Vector
 	return len(v) > 0 && seen.Covers(v) && horizon.Covers(v) && !holder.Covers(horizon) && !IsCopy(path, e)
 }
+
+// OwnCopyPath returns the name for a conflict copy of a file that never was a version. No version may have the
+// stamp: its conflict copy would get the same name.
+func OwnCopyPath(path string, self merkle.NodeID, stamp merkle.Stamp) string {
+	return ConflictPath(path, &merkle.Entry{Version: merkle.Version{Author: self, Stamp: stamp}})
+}

@@ -159,7 +159,7 @@ func (r *Replica) asRecorded(in *incoming) error {
 // otherHere looks at a path that is not as recorded, and returns why nothing can be put there.
 func (r *Replica) otherHere(path string) error {
 	r.look(path, false)
-	if now := r.diskNow(path); now.Kind != 0 && r.ignores(path, now.Kind == merkle.Dir) {
+	if now := r.folder.DiskAt(path); now.Kind != 0 && r.ignores(path, now.Kind == merkle.Dir) {
 		return errIgnoredInTheWay
 	}
 	return errChangedHere
@@ -200,7 +200,7 @@ func (r *Replica) replace(p *putting) error {
 	path, e := p.in.path, p.entry
 	have := r.catalog.LastDisk(path)
 	if h := r.at(path).held; h != nil {
-		if have = r.diskNow(path); h.reinstated && have.Kind == merkle.File && h.disk.Kind == merkle.File {
+		if have = r.folder.DiskAt(path); h.reinstated && have.Kind == merkle.File && h.disk.Kind == merkle.File {
 			have = h.disk // an edit since asUndone must not pass for what is undone
 		}
 	}
@@ -276,18 +276,6 @@ func (r *Replica) sameOnDisk(p *putting) bool {
 	}
 	here := r.catalog.CurrentDisk(p.in.path).Kind == p.entry.Kind
 	return mine != nil && here && merkle.SameContent(mine, p.entry) && !r.needsOwnInode(p.in)
-}
-
-func (r *Replica) diskNow(path string) index.Disk {
-	info, err := r.root.Lstat(path)
-	if err != nil {
-		return index.Disk{}
-	}
-	disk := folder.DiskOf(info)
-	if a, err := r.folder.AttributesAt(path); err == nil && disk.Kind != 0 {
-		a.On(&disk)
-	}
-	return disk
 }
 
 // intend logs what is about to happen to a path, so that recovery after a crash recognises the outcome. It

@@ -150,12 +150,10 @@ func (r *Replica) differsIn(have index.Disk, e *merkle.Entry) bool {
 	return merkle.XattrHash(e.Xattrs) != have.XattrHash || have.Refused != "" || (r.o.KeepOwner && e.Owner != "")
 }
 
-var recoverLabels = folder.Labels{Owner: "recover.owner", Xattrs: "recover.xattrs", Chmod: "recover.chmod"}
-
 // leftHalfway records what is at path after only some attributes could be set, so that it is not taken for a user's
 // change.
 func (r *Replica) leftHalfway(path string) {
-	rec, now := r.catalog.EnsureRecord(path), r.diskNow(path)
+	rec, now := r.catalog.EnsureRecord(path), r.folder.DiskAt(path)
 	if now.Kind == rec.Disk().Kind && now.Inode == rec.Disk().Inode {
 		rec.SetDisk(folder.WithAttributes(rec.Disk(), now))
 		rec.Mode = now.Mode
@@ -174,37 +172,4 @@ func (r *Replica) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes
 		attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
 	}
 	return attrs
-}
-
-// recoverAttributes finishes setting the attributes of an intent that a crash interrupted, and notes the result in
-// disk. mine is the agreed entry in the index. Attributes that a user has set since stay, and are later found as a
-// change.
-func (r *Replica) recoverAttributes(i index.Intent, mine *merkle.Entry, disk *index.Disk) {
-	before := r.catalog.CurrentDisk(i.Path)
-	switch {
-	case i.Temp != "" && !i.Entry.IsDir() || i.Entry.Kind == merkle.Symlink: // it came in with them
-		return
-	case mine != nil && mine.Hash() == i.Entry.Hash(): // it was all done
-		*disk = folder.WithAttributes(*disk, before)
-		return
-	}
-	list, _, err := r.root.Xattrs(i.Path)
-	if err != nil {
-		return
-	}
-	wanted := func(x beneath.Xattr) bool {
-		return slices.ContainsFunc(i.Entry.Xattrs, func(w merkle.Xattr) bool {
-			return w.Name == x.Name && string(w.Value) == string(x.Value)
-		})
-	}
-	foreign := slices.ContainsFunc(list, func(x beneath.Xattr) bool { return !wanted(x) })
-	if before.Kind == i.Entry.Kind && foreign && merkle.XattrHash(folder.EntryXattrs(list)) != before.XattrHash {
-		disk.XattrHash = merkle.XattrHash(i.Entry.Xattrs)
-		return
-	}
-	mode := disk.Mode
-	if err := r.folder.PutAttributes(recoverLabels, i.Path, i.Entry, disk); err != nil {
-		r.log.Debug("attributes cannot be set", "path", i.Path, "cause", err)
-	}
-	disk.Mode = mode
 }

@@ -57,7 +57,7 @@ func (r *Replica) observe(b watcher.Batch) {
 	r.reports++
 	r.lookAtClosed()               // before events tell that nothing but the date has changed
 	for _, path := range b.Paths { // rules first: they count for whatever else has changed
-		if dir, name := merkle.SplitPath(path); folder.RulesDependOn(name) && (dir == "" || r.diskNow(dir).Kind == merkle.Dir) {
+		if dir, name := merkle.SplitPath(path); folder.RulesDependOn(name) && (dir == "" || r.folder.DiskAt(dir).Kind == merkle.Dir) {
 			r.refreshRules(dir)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/barriers"
 	"resonate/replica/internal/mountlock"
 	"resonate/watcher"
@@ -76,7 +77,7 @@ func (h mountLockHost) CountIncoming() int                 { return h.r.paths.co
 func (h mountLockHost) Hurry(covers func(string) bool)     { h.r.hurry(covers) }
 func (h mountLockHost) Resume(path string)                 { h.r.resume(path) }
 func (h mountLockHost) Problem(path, cause, remedy string) { h.r.problem(path, cause, remedy) }
-func (h mountLockHost) DiskNow(path string) index.Disk     { return h.r.diskNow(path) }
+func (h mountLockHost) DiskNow(path string) index.Disk     { return h.r.folder.DiskAt(path) }
 func (h mountLockHost) DropChange(path string)             { h.r.paths.setChange(path, nil) }
 
 func (h mountLockHost) BarrierPeers(peers []*peer) []barriers.Peer {
@@ -109,7 +110,7 @@ func (h mountLockHost) OtherNames(path string, linked bool) (names []string) {
 		names = slices.Collect(maps.Keys(r.linked[e.Link]))
 	}
 	if len(r.missingInodes) > 0 && r.catalog.CurrentDisk(path).Kind == 0 {
-		if former, ok := r.missingInodes[r.diskNow(path).Inode]; ok && r.at(former).is(changedHere) {
+		if former, ok := r.missingInodes[r.folder.DiskAt(path).Inode]; ok && r.at(former).is(changedHere) {
 			names = append(names, former)
 		}
 	}
@@ -140,7 +141,7 @@ func (h mountLockHost) Refetch(path string, unknown bool) {
 
 func (h mountLockHost) MoveAside(path string) bool {
 	r := h.r
-	beside := ownCopyPath(path, r.self, r.catalog.Stamps.Spend())
+	beside := reconcile.OwnCopyPath(path, r.self, r.catalog.Stamps.Spend())
 	if err := r.inWritable(path, func() error { return r.root.Move("fence.aside", path, beside) }); err != nil {
 		r.problem(path, "was written under a lost lock, and cannot be saved as a conflict copy: "+err.Error(), remedyFor(err))
 		return false

@@ -36,7 +36,7 @@ func (r *Replica) besideDir(p *putting) error {
 	if err != nil {
 		return err
 	}
-	disk := r.diskNow(p.in.path) // the record is that of a file if the directory is a held change
+	disk := r.folder.DiskAt(p.in.path) // the record is that of a file if the directory is a held change
 	if disk.Kind != merkle.Dir {
 		return r.otherHere(p.in.path)
 	}

@@ -150,7 +150,7 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 	info, err := r.root.Lstat(temp)
 	switch {
 	case err != nil:
-	case changedSince(disk, info) || r.busyWriting(temp) || r.editedInItsTick(temp, disk, p.entry):
+	case folder.ChangedSince(disk, info) || r.busyWriting(temp) || r.editedInItsTick(temp, disk, p.entry):
 		in.temp = ""
 		err = swap()
 		r.keepBeside(temp, in.path)
@@ -163,18 +163,12 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 
 // keepBeside makes a conflict copy of what a user wrote at path in the instant of a swap, and has not seen replaced.
 func (r *Replica) keepBeside(temp, path string) {
-	beside := ownCopyPath(path, r.self, r.catalog.Stamps.Spend())
+	beside := reconcile.OwnCopyPath(path, r.self, r.catalog.Stamps.Spend())
 	if r.inWritable(beside, func() error { return r.root.Move("apply.beside", temp, beside) }) != nil {
 		r.temps.ArchiveOrRetry(temp, path)
 		return
 	}
 	r.look(beside, false)
-}
-
-// ownCopyPath returns the name for a conflict copy of a file that never was a version. No version may have the
-// stamp: its conflict copy would get the same name.
-func ownCopyPath(path string, self merkle.NodeID, stamp merkle.Stamp) string {
-	return reconcile.ConflictPath(path, &merkle.Entry{Version: merkle.Version{Author: self, Stamp: stamp}})
 }
 
 // swapAgain swaps a temporary file with what stands at path. On a disk that folds names, a user may have saved under
@@ -198,11 +192,6 @@ func (r *Replica) moveBack(away, path string) error {
 func (r *Replica) redressedSince(temp string, disk index.Disk, info beneath.Info) bool {
 	a, err := r.folder.AttributesAt(temp)
 	return err != nil || info.Mode != disk.Mode || merkle.XattrHash(a.Xattrs) != disk.XattrHash || a.Owner != disk.Owner
-}
-
-// changedSince tells whether a temporary file that was at a path for a moment is not what it was before.
-func changedSince(disk index.Disk, info beneath.Info) bool {
-	return info.Inode != disk.Inode || info.Size != disk.Size || info.MTime != disk.MTime
 }
 
 // editedInItsTick tells whether a short temporary file that was at a path for a moment holds other bytes than e, though
@@ -419,7 +408,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 // keepUsersMetadata gives a repaired file the mode and the attributes that a user has set on the damaged one, which is
 // at temp. The event of that makes them a change like any other.
 func keepUsersMetadata(r *Replica, temp, path string) {
-	recorded, damaged := r.catalog.CurrentDisk(path), r.diskNow(temp)
+	recorded, damaged := r.catalog.CurrentDisk(path), r.folder.DiskAt(temp)
 	if recorded.Kind != merkle.File || damaged.Kind != merkle.File || damaged.MTime != recorded.MTime ||
 		damaged.Mode == recorded.Mode && damaged.XattrHash == recorded.XattrHash {
 		return

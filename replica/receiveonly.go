@@ -76,7 +76,7 @@ func (r *Replica) undoInWay(dir string) bool {
 	if !h.local() {
 		return false
 	}
-	e, isDir := r.tree.Get(dir), r.diskNow(dir).Kind == merkle.Dir
+	e, isDir := r.tree.Get(dir), r.folder.DiskAt(dir).Kind == merkle.Dir
 	switch {
 	case isDir && e.IsDir():
 		return false
@@ -122,7 +122,7 @@ func (r *Replica) dismissAll(paths []string) (n int) {
 // it is empty. It returns false if something is still there.
 func (r *Replica) dismiss(path string) bool {
 	err := r.inWritable(path, func() error {
-		if r.diskNow(path).Kind == merkle.Dir {
+		if r.folder.DiskAt(path).Kind == merkle.Dir {
 			return r.root.RemoveDir("revert.rmdir", path)
 		}
 		return r.temps.Archive(path, path)

@@ -64,7 +64,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.journal.Open(r.o.Version)
-	if err := r.recover(r.undoPuts(left)); err != nil {
+	if err := recoverFrom(r, left); err != nil {
 		return err
 	}
 	r.loadPuts()

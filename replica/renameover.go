@@ -11,6 +11,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/recovery"
 )
 
 // This file has the mount's renames onto a name that is taken, where one side is not downloaded. Each waits until it can
@@ -63,7 +64,7 @@ func (t *taken) try() (bool, error) {
 	if _, err := r.root.Lstat(t.to); folder.Absent(err) && !r.isElsewhere(t.to) && t.via == "" {
 		return r.renameNow(t.from, t.to)
 	}
-	source, target := r.diskNow(t.from), r.diskNow(t.to)
+	source, target := r.folder.DiskAt(t.from), r.folder.DiskAt(t.to)
 	switch {
 	case source.Kind == merkle.Dir || target.Kind == merkle.Dir:
 	case !r.isElsewhere(t.from) && !r.isElsewhere(t.to):
@@ -210,7 +211,8 @@ func (t *taken) replaceDir(by reconcile.Author) (bool, error) {
 		err = t.step(t.from, t.to)
 	}
 	if err != nil {
-		err = errors.Join(err, r.remakeDir(t.to, disk, old))
+		_, remade := recovery.RemakeDir(r.folder, t.to, disk, old)
+		err = errors.Join(err, remade)
 		r.dropDisk(t.to)
 		r.look(t.to, false)
 	}

@@ -13,7 +13,7 @@
 // The files by subject, in each line the one to begin with first:
 //
 //	the loop and its state         replica turn pathstate pathtable facts freememory
-//	what is written down           records stored writeahead durable recover leftswap damage syncerror backup
+//	what is written down           records stored durable recover damage syncerror backup
 //	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady reread
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore

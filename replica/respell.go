@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"resonate/beneath"
-	"resonate/index"
 )
 
 // respells tells whether a move only changes the spelling of a name, on a file system that treats both spellings as
@@ -28,17 +27,4 @@ func (r *Replica) rename(op *operation, through string) error {
 		return nil
 	}
 	return errors.Join(err, r.root.Move("apply.back", through, op.from))
-}
-
-// respelled completes an interrupted move through a temporary name. It tells whether i is such a move.
-func (r *Replica) respelled(i index.Intent) bool {
-	if i.Temp == "" {
-		return false
-	}
-	if info, err := r.root.Lstat(i.Temp); err == nil && info.Inode == i.Disk.Inode {
-		if err := r.root.Move("recover.respell", i.Temp, i.Path); err != nil {
-			r.log.Warn("cannot complete a move", "from", i.From, "to", i.Path, "cause", err)
-		}
-	}
-	return true
 }

@@ -78,7 +78,7 @@ func (c *scriptPart) prepare() error {
 	return err
 }
 
-// putParts puts all changes in place, or none. If none, it writes an intent without an entry (see withoutVoid).
+// putParts puts all changes in place, or none. If none, it writes an intent without an entry (see package recovery).
 func putParts(r *Replica, work []*scriptPart, by reconcile.Author) error {
 	if len(work) == 0 {
 		return nil

@@ -1,4 +1,4 @@
-package replica
+package recovery
 
 import (
 	"path"
@@ -25,18 +25,18 @@ func heldFiles(root *beneath.Root) (held []string) {
 
 // endSwap undoes or completes such a swap, if one of held is the old file of an intent. The folder is then as before or
 // after an atomic swap.
-func endSwap(r *Replica, i index.Intent, held []string) error {
+func (r *run) endSwap(i index.Intent, held []string) error {
 	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") || i.Disk.Inode == 0 || i.Batch || folder.Allowed(i.Path) != nil {
 		return nil
 	}
 	for _, name := range held {
 		old, err := r.root.Lstat(name)
-		if err != nil || old.Inode == i.Disk.Inode || old.Inode != r.catalog.CurrentDisk(i.Path).Inode && !r.holdsOld(i, name) {
+		if err != nil || old.Inode == i.Disk.Inode || old.Inode != r.Catalog.CurrentDisk(i.Path).Inode && !r.holdsOld(i, name) {
 			continue
 		}
 		now, err := r.root.Lstat(i.Path)
 		if folder.Absent(err) {
-			return r.inWritable(i.Path, func() error { return r.root.Move("recover.back", name, i.Path) })
+			return r.Host.InWritable(i.Path, func() error { return r.root.Move("recover.back", name, i.Path) })
 		}
 		temp, err := r.root.Lstat(i.Temp)
 		switch {
@@ -44,7 +44,7 @@ func endSwap(r *Replica, i index.Intent, held []string) error {
 		case err != nil:
 			return err
 		case temp.Inode != now.Inode && temp.Inode != old.Inode: // a user has made a new file at the path
-			return r.temps.Archive(name, i.Path)
+			return r.Temps.Archive(name, i.Path)
 		default: // a second link
 			if err := r.root.Remove("recover.remove", i.Temp); err != nil {
 				return err

@@ -1,0 +1,130 @@
+// Package recovery takes over, at the start, what an earlier run had begun and not committed to the index.
+//
+// It compares each intent in the log with the disk, and completes or undoes the swap (intent.go, swap.go). It loads the
+// state that was logged before a message revealed it (log.go). It undoes the uploads that nobody can know of (puts.go).
+// Last it looks at every temporary file before that is removed (temporary.go). Package crash has the rules that apply
+// after a loss of power.
+package recovery
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/crash"
+	"resonate/replica/internal/journal"
+	"resonate/replica/internal/session"
+	"resonate/replica/internal/temps"
+	"resonate/transfer"
+)
+
+// A Host is what recovery needs of its replica.
+type Host interface {
+	// Load takes over the logged state of a path, in place of what the index had.
+	Load(path string, rec index.Record)
+	// SetDisk records what is on disk at a path, and DropDisk that nothing is.
+	SetDisk(path string, d index.Disk, blocks merkle.BlockList)
+	DropDisk(path string)
+	// RecordChanged has the record of a path saved with the next commit.
+	RecordChanged(path string)
+	// RecordOtherNames copies the record of a path to its hard links. before is the record that it had.
+	RecordOtherNames(path string, before index.Disk)
+	// PutEntry puts an entry into the tree. Published does that for a change that this node has published.
+	PutEntry(path string, e *merkle.Entry)
+	Published(path string, e *merkle.Entry)
+	// Moved and Removed change the tree as a move or a recursive deletion has changed the disk.
+	Moved(from, to string, by reconcile.Author)
+	Removed(path string, by reconcile.Author)
+	// KeepsMTime reports whether d has the mtime of e, as far as this disk can store it.
+	KeepsMTime(d index.Disk, e *merkle.Entry) bool
+	// InWritable runs change while the directory of a path is writable.
+	InWritable(path string, change func() error) error
+	// ResumeBatch queues the parts of a batch that are not applied yet. It returns the temporary files that they use.
+	ResumeBatch(intents []index.Intent) map[string]bool
+}
+
+// Config is the surroundings of a recovery.
+type Config struct {
+	Unclean  bool        // the machine has lost power, or has crashed
+	Deletion merkle.Hash // the fingerprint of a deletion in index.Record.Unwanted
+	Folder   *folder.Folder
+	Catalog  *catalog.Catalog
+	Journal  *journal.Journal
+	Temps    *temps.Manager
+	Parts    *transfer.Parts
+	Sessions *session.Manager
+	Crash    *crash.Recovery
+	Host     Host
+	Log      *slog.Logger
+}
+
+// A run is one recovery.
+type run struct {
+	Config
+	self merkle.NodeID
+	root *beneath.Root
+	tree *merkle.Tree
+}
+
+// Run recovers from the intents that the last run has left. Call it before the replica's loop runs.
+func Run(c Config, intents []index.Intent) error {
+	r := &run{Config: c, self: c.Folder.Marker.Node, root: c.Folder.Root, tree: &c.Catalog.Tree}
+	return r.recover(r.undoPuts(intents))
+}
+
+// recover takes over what an earlier run had begun and not written to the index: swaps that happened become what they
+// were meant to be, and every temporary file is looked at before it goes.
+func (r *run) recover(intents []index.Intent) error {
+	intents = r.withoutVoid(intents)
+	told := r.replay(intents)
+	incoming := r.Host.ResumeBatch(intents)
+	held := heldFiles(r.root)
+	lastWith := make(map[string]int) // a swap that has waited for its flush has two intents with one temporary file
+	for n, i := range intents {
+		lastWith[i.Temp] = n
+	}
+	for n, i := range intents {
+		recover := func() error {
+			if err := r.endSwap(i, held); err != nil {
+				return fmt.Errorf("finish the swap of %s: %w", i.Path, err)
+			}
+			return r.recoverIntent(i, intents[n+1:])
+		}
+		if last, ok := told[i.Path]; ok && last > n && !i.Batch { // how that ended is known
+			if lastWith[i.Temp] > n {
+				continue
+			}
+			recover = func() error { return r.recoverLeft(i) }
+		}
+		if err := recover(); err != nil {
+			return err
+		}
+	}
+	if r.Unclean {
+		r.replayProved(intents)
+		r.Crash.Recovered()
+	}
+	return r.clearTemporary(incoming)
+}
+
+// withoutVoid leaves out what belongs to changes of scripts that were taken back.
+func (r *run) withoutVoid(intents []index.Intent) []index.Intent {
+	void := make(map[merkle.Stamp]bool)
+	for _, i := range intents {
+		if i.Batch && i.Entry == nil {
+			void[merkle.Stamp(i.Hint)] = true
+		}
+	}
+	if len(void) == 0 {
+		return intents
+	}
+	return slices.DeleteFunc(intents, func(i index.Intent) bool {
+		return i.Entry != nil && i.Known == nil && i.Entry.Version.Author == r.self && void[i.Entry.Version.Stamp]
+	})
+}

@@ -1,0 +1,156 @@
+package recovery
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/reconcile"
+)
+
+// recoverTemp deals with the temporary file of a swap: the one that was to come in is superfluous; one that came out is
+// kept where it was meant to be. One that is not what was recorded is a person's own, made in that instant: it goes
+// back, or beside. Where the path was suspect, a file may be torn, and only a whole one becomes a conflict copy.
+func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error {
+	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") {
+		return nil
+	}
+	info, err := r.root.Lstat(i.Temp)
+	if err != nil {
+		return folder.IgnoreMissing(err)
+	}
+	switch {
+	case strings.HasSuffix(i.Temp, folder.Partial), // it was never at the path
+		r.Unclean && info.Inode == i.Disk.Inode && info.MTime == i.Disk.MTime, // its flush had not ended
+		r.Unclean && r.holdsEntry(i.Temp, info, i.Entry),                      // a restored backup has other inodes
+		i.Disk.Inode != 0 && !folder.ChangedSince(i.Disk, info):               // else somebody wrote to it while it was there
+		return r.root.Remove("recover.remove", i.Temp)
+	case before.Kind != 0 && !folder.SameDisk(before, info) && !r.displaces(i):
+		if r.root.Move("recover.back", i.Temp, i.Path) == nil {
+			return nil
+		}
+		if !suspect && r.root.Move("recover.beside", i.Temp, reconcile.OwnCopyPath(i.Path, r.self, r.Catalog.Stamps.Spend())) == nil {
+			return nil
+		}
+	case i.Kept != "" && folder.Allowed(i.Kept) == nil && (!suspect || info.Kind != beneath.File || r.holdsOld(i, i.Temp)):
+		if r.root.Move("recover.copy", i.Temp, i.Kept) == nil {
+			return nil
+		}
+	}
+	return r.Temps.Archive(i.Temp, i.Path)
+}
+
+// recoverLeft handles the temporary file of a swap that had ended, well or not, when the node was killed. It removes
+// the file if it holds the incoming content. Otherwise the file was displaced, and goes to the history.
+func (r *run) recoverLeft(i index.Intent) error {
+	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") {
+		return nil
+	}
+	info, err := r.root.Lstat(i.Temp)
+	if err == nil && i.Disk.Inode != 0 && !folder.ChangedSince(i.Disk, info) {
+		err = r.root.Remove("recover.remove", i.Temp)
+	} else if err == nil {
+		err = r.Temps.Archive(i.Temp, i.Path)
+	}
+	return folder.IgnoreMissing(err)
+}
+
+// displaces tells whether the temporary file of an intent holds the content that was to be displaced. That is a change
+// which the index did not have yet, and from which the new version was made, or the agreed file in a restored backup.
+func (r *run) displaces(i index.Intent) bool {
+	mine := r.tree.Get(i.Path)
+	if i.Old.IsZero() || !r.Unclean && mine.Live() && mine.Content == i.Old {
+		return false
+	}
+	return r.holdsOld(i, i.Temp)
+}
+
+// holdsOld tells whether a temporary file holds the content that was at the path of an intent before.
+func (r *run) holdsOld(i index.Intent, temp string) bool {
+	hash, _, err := r.Folder.ContentOf(temp, nil)
+	return err == nil && hash == i.Old
+}
+
+// clearTemporary removes the temporary files that never held a user's content, or whose content is also in the folder.
+// The rest goes to the history as lost+found. The fetched parts of a long file stay for the next try. The loop retries
+// what fails now. incoming has the files that the parts of a batch still need.
+func (r *run) clearTemporary(incoming map[string]bool) error {
+	entries, err := r.root.ReadDir(folder.TmpDir)
+	if err != nil {
+		return err
+	}
+	stands := r.inFolder()
+	for _, e := range entries {
+		name := path.Join(folder.TmpDir, e.Name)
+		if r.Temps.IsPending(name) || incoming[name] || r.Parts.Recover(name) {
+			continue
+		}
+		kept, part := "lost+found/"+e.Name, strings.HasSuffix(e.Name, folder.Partial)
+		info, err := r.root.Lstat(name)
+		switch {
+		case err != nil:
+		case info.Kind == beneath.Dir && part: // a build that was never in place
+			err = r.Folder.RemoveTree(name)
+		case info.Kind == beneath.Dir, !part && !stands(name):
+			err = r.Temps.Archive(name, kept)
+		default:
+			kept = ""
+			err = r.root.Remove("recover.remove", name)
+		}
+		if err != nil {
+			r.Temps.RetryNext(name, kept)
+		}
+	}
+	return nil
+}
+
+// inFolder returns a function that tells whether the content of a temporary file is also in the folder. It says no for
+// an unreadable file, which may be a user's.
+func (r *run) inFolder() func(name string) bool {
+	var buf []byte
+	known := sync.OnceValue(r.contents)
+	return func(name string) bool {
+		var hash merkle.Hash
+		var err error
+		if hash, buf, err = r.Folder.ContentOf(name, buf); err != nil {
+			return r.linkStands(name)
+		}
+		return slices.ContainsFunc(known()[hash], r.standsAt)
+	}
+}
+
+// linkStands tells whether name is a symbolic link, and there is one like it in the folder.
+func (r *run) linkStands(name string) bool {
+	target, err := r.root.Readlink(name)
+	if err != nil {
+		return false
+	}
+	for path, e := range r.tree.All("") {
+		if e.Kind == merkle.Symlink && e.Target == target && r.standsAt(path) {
+			return true
+		}
+	}
+	return false
+}
+
+// contents returns the paths of all files agreed, by content.
+func (r *run) contents() map[merkle.Hash][]string {
+	known := make(map[merkle.Hash][]string)
+	for path, e := range r.tree.All("") {
+		if e.Kind == merkle.File {
+			known[e.Content] = append(known[e.Content], path)
+		}
+	}
+	return known
+}
+
+// standsAt tells whether what is recorded of a file is still there.
+func (r *run) standsAt(path string) bool {
+	info, err := r.root.Lstat(path)
+	return err == nil && folder.SameDisk(r.Catalog.CurrentDisk(path), info)
+}
