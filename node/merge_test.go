@@ -98,10 +98,10 @@ func (m *machine) whileOpen(path, content string, meanwhile func()) {
 	}
 	defer f.Close()
 	meanwhile()
-	if err := f.Truncate(0); err != nil {
+	if _, err := f.WriteAt([]byte(content), 0); err != nil { // first: an empty file, if the node read it, would not merge
 		m.t.Fatal(err)
 	}
-	if _, err := f.WriteAt([]byte(content), 0); err != nil {
+	if err := f.Truncate(int64(len(content))); err != nil {
 		m.t.Fatal(err)
 	}
 }
