@@ -156,10 +156,12 @@ func (c *change) replacesEqual(agreed *merkle.Entry, recorded index.Disk) bool {
 
 // renamedOver tells whether a user may have renamed a synced file over the recorded one. That is new content even if the
 // two are alike. Otherwise a peer's version of this path, with the deletion of the other, would leave no name for it.
-func (c *change) renamedOver(p *pathState, recorded index.Disk) bool {
+func (c *change) renamedOver(r *Replica) bool {
+	p, recorded := r.at(c.path), r.catalog.CurrentDisk(c.path)
+	_, moved := r.missingInodes[c.disk.Inode] // the old name may have been missed after the file was read
 	deletion := slices.IndexFunc(p.incoming, func(in *incoming) bool { return !in.theirs.Live() })
 	replaced := recorded.Inode != c.disk.Inode || deletion >= 0 && p.incoming[deletion].local > 0 // and back again
-	return (c.moved || deletion >= 0) && !c.scan && recorded.Kind == merkle.File && recorded.Inode != 0 && replaced
+	return (c.moved || moved || deletion >= 0) && !c.scan && recorded.Kind == merkle.File && recorded.Inode != 0 && replaced
 }
 
 // unjudged tells whether a change may yet turn out to be part of a burst, or lies in a directory that has replaced a
@@ -266,7 +268,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		agreed = nil
 	}
 	e := reconcile.Publish(agreed, c.attrs, by)
-	if agreed.Live() && c.attrs != nil && c.renamedOver(r.at(c.path), r.catalog.CurrentDisk(c.path)) {
+	if agreed.Live() && c.attrs != nil && c.renamedOver(r) {
 		e = reconcile.Moved(&merkle.Entry{Attributes: *c.attrs}, agreed, by)
 	}
 	if c.attrs == nil {

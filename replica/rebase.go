@@ -143,7 +143,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 			in.hurry()
 			in.after = time.Time{} // others wait for the lock
 			base := r.bases.Common(c.path, in.theirs)
-			if base != nil && base.Content == c.attrs.Content && c.renamedOver(r.at(c.path), r.catalog.CurrentDisk(c.path)) {
+			if base != nil && base.Content == c.attrs.Content && c.renamedOver(r) {
 				base = nil // another file, which must not pass for unchanged
 			}
 			return &rebase{c: c, in: in, base: base, plan: plan, since: now, tries: in.tries, attrs: *c.attrs}
