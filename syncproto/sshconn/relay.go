@@ -107,7 +107,11 @@ func (m *Mesh) relayAdvice(d *dialler) error {
 	if d.relay == "" || m.relay != nil && m.relay.Name() == d.relay {
 		return nil
 	}
-	return fmt.Errorf("the peer uses the relay %s: give this node the same one with -relay", strings.TrimPrefix(d.relay, RelayPrefix))
+	unless := ""
+	if m.relay != nil { // a relay behind a router has one address inside, and another outside
+		unless = ", unless it has that one under another address"
+	}
+	return fmt.Errorf("the peer uses the relay %s: give this node the same one with -relay%s", strings.TrimPrefix(d.relay, RelayPrefix), unless)
 }
 
 // isMove reports whether either side ended a session in order to replace it with a direct one.
