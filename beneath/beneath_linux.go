@@ -202,6 +202,12 @@ func (r *Root) BusyWritingTo(f *Reader) bool {
 	return busy && err == nil
 }
 
+// Writers is BusyWritingTo, and also reports whether the answer is certain.
+func (r *Root) Writers(f *Reader) (busy, sure bool) {
+	busy, err := r.openForWriting(f.fd)
+	return busy && err == nil, err == nil
+}
+
 func lease(fd, kind int) error {
 	return retryEINTR(func() error {
 		_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, kind)

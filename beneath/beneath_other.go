@@ -60,6 +60,9 @@ func (r *Root) BusyWritingTo(f *Reader) bool {
 	return err == nil && justEmptied(info)
 }
 
+// Writers is BusyWritingTo, and also reports whether the answer is certain. On this system it never is.
+func (r *Root) Writers(f *Reader) (busy, sure bool) { return r.BusyWritingTo(f), false }
+
 // justEmptied reports whether a file was created or truncated within the last second, and is still empty. A program is
 // probably about to fill it, as an editor does that saves in place.
 func justEmptied(info Info) bool {

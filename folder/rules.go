@@ -44,6 +44,7 @@ type Rules struct {
 	ours    ownPaths
 	files   map[string]*ignore.File // by directory, where there is one
 	unread  map[string]bool         // directories that are fully ignored because their rule file was never readable
+	saves   map[string]ruleSave     // by directory: see unsettled
 	own     []string                // the lines of that file
 	unsure  error                   // why the meaning of own is uncertain, or nil
 }
@@ -56,7 +57,7 @@ func newRules(root *beneath.Root, state string, o Options) (*Rules, error) {
 		return nil, err
 	}
 	s := &Rules{root: root, device: info.Device, mounts: make(map[string]bool), path: filepath.Join(state, ownRules), files: make(map[string]*ignore.File)}
-	s.unread = make(map[string]bool)
+	s.unread, s.saves = make(map[string]bool), make(map[string]ruleSave)
 	text, err := os.ReadFile(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read this machine's ignore patterns: %w", err)
@@ -123,7 +124,11 @@ func (s *Rules) Match(path string, isDir bool) (ignore.Rule, bool) {
 // load reads the rules of a directory for the matcher. It leaves errors for Refresh to report. If the file is
 // unreadable and no earlier rules are known, as after a restart, load ignores everything beside the file.
 func (s *Rules) load(dir string) *ignore.File {
-	file, err := s.read(dir)
+	v, err := s.read(dir)
+	file := v.file
+	if errors.Is(err, ErrBeingWritten) || !s.unread[dir] && v.risks(s.files[dir]) {
+		file = nil // Refresh decides when it applies
+	}
 	if file != nil {
 		delete(s.unread, dir)
 	}
@@ -169,40 +174,43 @@ func RulesProblem(err error) (cause, remedy string) {
 		"make it a readable file of at most 1 MiB; until then its last known rules apply, or else nothing in its directory is synced"
 }
 
-// read parses a directory's rule file. It returns nil if there is none, or only a symbolic link. It returns a file even
-// with an unsureError. A directory that is resonate's own as a whole has no rules of its own.
-func (s *Rules) read(dir string) (*ignore.File, error) {
+// read parses a directory's rule file. A symbolic link counts as no file. It returns rules even with an unsureError or
+// ErrBeingWritten. A directory that is resonate's own as a whole has no rules of its own.
+func (s *Rules) read(dir string) (v ruleVersion, _ error) {
 	if all := s.ours.wholeDirRule(s.root, dir); all != nil {
-		return all, nil
+		return ruleVersion{file: all}, nil
 	}
 	path := merkle.Join(dir, ignore.Name)
 	f, err := s.root.Open(path)
 	if Absent(err) || errors.Is(err, beneath.ErrNotRegular) {
-		return nil, nil
+		return ruleVersion{doubtful: s.files[dir].Source() == path}, nil // editors and git remove it before they write it
 	}
 	if err != nil {
-		return nil, err
+		return v, err
 	}
 	defer f.Close()
-	before, err := f.Stat()
-	if err != nil {
-		return nil, err
+	if v.info, err = f.Stat(); err != nil {
+		return v, err
 	}
-	if before.Size > ignore.MaxSize {
-		return nil, errTooLong
+	if v.info.Size > ignore.MaxSize {
+		return v, errTooLong
 	}
 	text, err := io.ReadAll(io.LimitReader(f, ignore.MaxSize+1))
 	if err != nil {
-		return nil, err
+		return v, err
 	}
-	if after, err := f.Stat(); err != nil || s.root.BusyWritingTo(f) || after != before {
-		return nil, ErrBeingWritten
-	}
+	busy, sure := s.root.Writers(f)
+	after, err := f.Stat()
+	busy = busy || err != nil || after != v.info
 	file, unsure := ignore.Read(path, text)
-	if unsure != nil {
-		return file, unsureError{unsure}
+	v.file, v.doubtful = file, busy || !sure
+	switch {
+	case busy:
+		return v, ErrBeingWritten
+	case unsure != nil:
+		return v, unsureError{unsure}
 	}
-	return file, nil
+	return v, nil
 }
 
 // RulesDependOn reports whether a file of that name affects the rules of its directory.
@@ -219,21 +227,36 @@ func (s *Rules) MayDiffer(dir string, names map[string]bool) bool {
 }
 
 // Refresh reads a directory's rule file again, and reports whether the rules have changed. If the file cannot be read,
-// the known rules stay.
-func (s *Rules) Refresh(dir string) (changed bool, err error) {
+// the known rules stay. With ErrUnsettled they stay too, and the file's new patterns are added.
+func (s *Rules) Refresh(dir string) (changed bool, err error) { return s.refresh(dir, false) }
+
+// Adopt is Refresh for a rule file that resonate itself has replaced or removed. It never returns ErrUnsettled.
+func (s *Rules) Adopt(dir string) (changed bool, err error) { return s.refresh(dir, true) }
+
+func (s *Rules) refresh(dir string, complete bool) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if dir != "" && s.matcher.Ignored(dir, true) {
 		return false, nil
 	}
 	s.matcher.Ignored(merkle.Join(dir, ignore.Name), false) // loads the directory's rules
-	file, err := s.read(dir)
-	if err != nil && file == nil {
+	v, err := s.read(dir)
+	v.doubtful = v.doubtful && !complete
+	if meanwhile := s.unsettled(dir, v); meanwhile != nil {
+		return s.use(dir, meanwhile), ErrUnsettled
+	}
+	if err != nil && v.file == nil || errors.Is(err, ErrBeingWritten) {
 		return false, err
 	}
 	delete(s.unread, dir)
+	delete(s.saves, dir)
+	return s.use(dir, v.file), err
+}
+
+// use replaces the rules of a directory, and reports whether they have changed. The caller holds the mutex.
+func (s *Rules) use(dir string, file *ignore.File) bool {
 	if s.files[dir].Equal(file) {
-		return false, err
+		return false
 	}
 	if file == nil {
 		delete(s.files, dir)
@@ -241,7 +264,7 @@ func (s *Rules) Refresh(dir string) (changed bool, err error) {
 		s.files[dir] = file
 	}
 	s.matcher.Forget(dir)
-	return true, err
+	return true
 }
 
 // Forget drops what is known of a directory that is gone, and of all below.
@@ -251,6 +274,7 @@ func (s *Rules) Forget(dir string) {
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.files, func(d string, _ *ignore.File) bool { return covers(d) })
 	maps.DeleteFunc(s.unread, func(d string, _ bool) bool { return covers(d) })
+	maps.DeleteFunc(s.saves, func(d string, _ ruleSave) bool { return covers(d) })
 	maps.DeleteFunc(s.mounts, func(d string, _ bool) bool { return covers(d) })
 	s.matcher.Forget(dir)
 }

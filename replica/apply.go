@@ -74,7 +74,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 		r.hint(in.path, in.hint)
 	}
 	if dir, name := merkle.SplitPath(in.path); name == ignore.Name {
-		r.refreshRules(dir)
+		followRules(r, dir, r.rules.Adopt)
 	}
 	noteArrived(r, in.path, e)
 	if e.IsDir() {

@@ -93,8 +93,7 @@ func (r *Replica) asFound(path string, info beneath.Info) bool {
 // noteOpen notes whether somebody had a file open for writing when it was read.
 func (r *Replica) noteOpen(path string, open bool) {
 	r.paths.note(path, openForWriting, open)
-	// while it was written, the earlier rules counted
-	if dir, name := merkle.SplitPath(path); !open && name == ignore.Name {
+	if dir, name := merkle.SplitPath(path); name == ignore.Name {
 		r.refreshRules(dir)
 	}
 }

@@ -213,11 +213,20 @@ func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 	r.finish(in, plan.Entry)
 }
 
-// refreshRules reads a directory's rule file again, and acts on any change.
-func (r *Replica) refreshRules(dir string) {
-	changed, err := r.rules.Refresh(dir)
+// refreshRules reads a directory's rule file again, and acts on any change. If the file may not be completely saved, it
+// rests, so that it is not published, and refreshRules returns true.
+func (r *Replica) refreshRules(dir string) (unsettled bool) {
+	return followRules(r, dir, r.rules.Refresh)
+}
+
+func followRules(r *Replica, dir string, read func(dir string) (bool, error)) (unsettled bool) {
+	changed, err := read(dir)
 	path := merkle.Join(dir, ignore.Name)
-	switch {
+	switch unsettled = errors.Is(err, folder.ErrUnsettled); {
+	case unsettled:
+		if r.paths.setChange(path, nil); r.at(path).hashing == nil { // else hashed comes here again
+			rest(r, path, &hashState{}, ruleRest)
+		}
 	case errors.Is(err, folder.ErrBeingWritten) && !r.rules.UnreadIn(dir): // the known rules count until that has ended
 	case err != nil:
 		cause, remedy := folder.RulesProblem(err)
@@ -234,6 +243,7 @@ func (r *Replica) refreshRules(dir string) {
 	if changed {
 		r.rulesChanged(dir)
 	}
+	return unsettled
 }
 
 // noteMount follows a change of the mounts in the folder. Files that a mount hides were not deleted, and files that it

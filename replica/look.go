@@ -429,7 +429,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 		r.blocks.WithdrawOffer(job.path, res.info)
 	}
 	switch {
-	case h == nil:
+	case h == nil, r.at(job.path).hashing.resting():
 	case folder.Absent(res.err), errors.Is(res.err, beneath.ErrNotRegular):
 		r.look(job.path, job.scan)
 	case res.err != nil:

@@ -28,6 +28,9 @@ func (r *Replica) foundMissingBelow(path string, scan bool) {
 }
 
 func (r *Replica) missing(path string, scan bool) {
+	if dir, _ := merkle.SplitPath(path); isRuleFile(path) && r.refreshRules(dir) {
+		return
+	}
 	r.endRest(path)
 	r.problem(path, "", "")
 	if r.ownWrites.Drop(path) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"resonate/ignore"
 )
@@ -54,34 +55,46 @@ func TestRulesAsTheyAreSaved(t *testing.T) {
 	})
 }
 
-// TestRulesWhileTheyAreSaved saves a rule file in place, as many editors do: it is empty for a moment, in which all
-// that it leaves out would be sent.
+// TestRulesWhileTheyAreSaved stops in the middle of each way to save a rule file. Neither this node nor its peer may send
+// what the earlier rules ignore, and a new pattern applies at once.
 func TestRulesWhileTheyAreSaved(t *testing.T) {
-	needsLinux(t, "leases")
 	t.Parallel()
-	a := startNode(t, "a", tree{rule: "x\n", "x": "x", "f": "f"})
-	settled(t, a)
-	f, err := os.Create(a.path(rule))
-	if err != nil {
-		t.Fatal(err)
+	for name, part := range map[string]string{"emptied": "", "cut short": "new\n", "removed": ""} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := startNode(t, "a", tree{rule: "x\ny\n", "x": "x", "f": "f"})
+			b := startNode(t, "b", tree{rule: "x\ny\n", "y": "y"})
+			connect(a, b)
+			settled(t, a, b)
+			began := time.Now()
+			f, err := os.OpenFile(a.path(rule), os.O_WRONLY|os.O_TRUNC, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.Close()
+			if _, err := f.WriteString(part); err != nil {
+				t.Fatal(err)
+			}
+			if name == "removed" {
+				a.remove(rule)
+			}
+			a.inLoop(func(r *Replica) { r.look(rule, false) })
+			if part != "" {
+				a.write("new", "new")
+			}
+			for _, content := range []string{"1", "22", "333"} { // time for a mistake to reach the peer
+				a.write("f", content)
+				until(t, "b has the edit", func() bool { return b.tree()["f"] == content })
+			}
+			got, rules := a.agreed(), b.tree()[rule]
+			if time.Since(began) < time.Second && (!slices.Equal(got, []string{rule, "f"}) || rules != "x\ny\n") {
+				t.Errorf("during the save, %q is synced and b has the rules %q; want no change", got, rules)
+			}
+			a.write(rule, "new\ny\n")
+			f.Close()
+			until(t, "the new rules apply", func() bool { return b.tree()["x"] == "x" && b.tree()[rule] == "new\ny\n" })
+		})
 	}
-	defer f.Close()
-	a.write("f", "changed")
-	settled(t, a)
-	a.inLoop(func(r *Replica) { r.look(rule, false) })
-	if got := a.agreed(); slices.Contains(got, "x") {
-		t.Errorf("%q is agreed while the rules are being written", got)
-	}
-	if told := a.problemAt(rule); told != "" {
-		t.Errorf("told: %s", told)
-	}
-	if _, err := f.WriteString("f\n"); err != nil {
-		t.Fatal(err)
-	}
-	settled(t, a)
-	a.inLoop(func(r *Replica) { r.look(rule, false) })
-	f.Close() // of which no event tells
-	until(t, "the new rules count", func() bool { return slices.Contains(a.agreed(), "x") })
 }
 
 // TestOwnRulesAsTheyAreSaved has somebody edit this machine's own patterns in another editor.

@@ -199,7 +199,7 @@ func (c *scriptPart) publish() {
 		r.sessions.Inline.Put(path, c.File.Data)
 	}
 	if dir, name := merkle.SplitPath(path); name == ignore.Name {
-		r.refreshRules(dir)
+		followRules(r, dir, r.rules.Adopt)
 	}
 	r.resume(path)
 	r.log.Debug("published", "path", path, "kind", e.Kind.String(), "by", "a script")

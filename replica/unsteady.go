@@ -10,7 +10,8 @@ const (
 	shortRead   = 50 * time.Millisecond // after which a file is read again at once
 	restFor     = 3                     // times as long as the read took
 	longestRest = 30 * time.Second
-	restsToTell = 3 // after so many the user is told
+	ruleRest    = 100 * time.Millisecond // of a rule file that may not be completely saved
+	restsToTell = 3                      // after so many the user is told
 )
 
 // letRest lets a file rest that changed during a long read, and tells whether it did. took is the duration of the read.
@@ -18,14 +19,19 @@ func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 	if took < shortRead || !r.busyWriting(job.path) {
 		return false
 	}
-	wait := min(restFor*took, longestRest)
-	r.paths.setHashing(job.path, &hashState{info: h.info, rests: h.rests + 1, until: time.Now().Add(wait)})
-	r.paths.mark(job.path, unsteady)
-	r.loop.WakeIn(wait)
+	rest(r, job.path, &hashState{info: h.info, rests: h.rests + 1}, min(restFor*took, longestRest))
 	if h.rests+1 >= restsToTell {
 		r.problem(job.path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
 	}
 	return true
+}
+
+// rest has a file read again after some time. h becomes its state.
+func rest(r *Replica, path string, h *hashState, wait time.Duration) {
+	h.until = time.Now().Add(wait)
+	r.paths.setHashing(path, h)
+	r.paths.mark(path, unsteady)
+	r.loop.WakeIn(wait)
 }
 
 // endRest ends the rest of a file, so that it is read in this turn.
