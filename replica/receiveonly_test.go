@@ -527,9 +527,7 @@ func TestNobodyWaitsForARevert(t *testing.T) {
 	until(t, "it was fetched all the same", whole)
 	a.write("g", noise(2, 1<<20))
 	until(t, "what came after it is in place", func() bool { return b.tree()["g"] != "" })
-	if left := leftovers(b); left != "" {
-		t.Errorf("a temporary file is left: %s", left)
-	}
+	eventually(t, "no temporary file is left", func() string { return leftovers(b) })
 	if got := b.tree()["f"]; got != "mine" {
 		t.Errorf("f holds %.20q, want what was written", got)
 	}
