@@ -69,7 +69,7 @@ type source struct {
 	to     *session.Peer
 }
 
-// OpenContent implements syncproto.Source. It tracks the peer's progress through a long file.
+// OpenContent implements syncproto.Source. It tracks the peer's progress through a large file.
 func (s source) OpenContent(path string, content merkle.Hash) (syncproto.Content, error) {
 	f, err := s.find(path, content)
 	if err != nil {
@@ -132,7 +132,7 @@ func (s source) List(path string, content merkle.Hash) (list merkle.BlockList, e
 	if err == nil && list.Root() == content {
 		return list, nil
 	}
-	// The list is not at hand: the file is a conflict copy, or there was a crash.
+	// The list is not stored: the file is a conflict copy, or there was a crash.
 	list, _, err = merkle.SplitFile(s.server.o.Folder.Reader(s.server.o.Context, f, false), nil)
 	if err != nil || list.Root() != content {
 		return nil, syncproto.ErrGone

@@ -13,26 +13,26 @@ import (
 	"resonate/transfer"
 )
 
-// A node offers a long new file to its peers while it reads the file. They fetch the blocks before the announcement, so
-// reading and sending overlap. The node does not offer a path that is already agreed, nor a file that has the size of
-// an agreed one and may be its copy: the peers would have most of it already.
+// A node offers a large new file to its peers while it reads the file. They fetch the blocks before the announcement,
+// so reading and sending overlap. The node does not offer a path that is already synced, nor a file that has the size
+// of a synced one and may be its copy: the peers would have most of it already.
 
-// offerPause is how long a file is read before it is offered, and the time between offers of further blocks.
+// offerPause is the default of Server.OfferPause.
 const offerPause = 100 * time.Millisecond
 
-// An offer is a long file that is being read.
+// An offer is a large file that is being read.
 type offer struct {
 	path string
-	name merkle.Hash // drawn: stands for the file hash, which is not known yet
+	name merkle.Hash // random: replaces the file hash, which is not known yet
 	info beneath.Info
 
-	sent    map[*session.Peer]int // how many blocks each peer was told of; the loop's
-	refused bool                  // it is not to be offered; the loop's
+	sent    map[*session.Peer]int // how many blocks each peer was sent; only the loop uses it
+	refused bool                  // it must not be offered; only the loop uses it
 
 	mu   sync.Mutex
 	list merkle.BlockList // as far as it was read
-	last time.Time        // when peers were told, or reading began
-	made bool             // they were told at all
+	last time.Time        // when it was last sent, or reading began
+	made bool             // it was sent at all
 }
 
 // offers are the offers that peers may fetch from: the open one, whose file is being read, and the one before it, which
@@ -57,7 +57,7 @@ func (o *offers) begin(path string, info beneath.Info) *offer {
 	return o.open
 }
 
-// end makes room for the next.
+// end closes the open offer.
 func (o *offers) end() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -67,7 +67,7 @@ func (o *offers) end() {
 	o.open = nil
 }
 
-// has tells whether a path was offered under a name.
+// has reports whether a path was offered under a name.
 func (o *offers) has(path string, name merkle.Hash) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -79,7 +79,7 @@ func (o *offers) has(path string, name merkle.Hash) bool {
 	return false
 }
 
-// SplitLong reads a long file into blocks, and offers it meanwhile.
+// SplitLong reads a large file into blocks, and offers it meanwhile.
 func (s *Server) SplitLong(path string, source io.ReaderAt, info beneath.Info) (merkle.BlockList, error) {
 	if info.Links > 1 {
 		return s.o.Folder.SplitLong(source, info.Size, nil)
@@ -99,7 +99,7 @@ func (s *Server) SplitLong(path string, source io.ReaderAt, info beneath.Info) (
 	return list, err
 }
 
-// grown takes in blocks that were read, and has the peers told of them now and then.
+// grown adds blocks that were read, and offers them if that is due.
 func (s *Server) grown(o *offer, list merkle.BlockList) {
 	o.mu.Lock()
 	o.list = append(o.list, list...)
@@ -113,7 +113,7 @@ func (s *Server) grown(o *offer, list merkle.BlockList) {
 	}
 }
 
-// sendOffer tells each peer of the blocks that it was not told of yet.
+// sendOffer sends each peer the hashes of the blocks that it was not offered yet.
 func (s *Server) sendOffer(o *offer) {
 	if o.refused = o.refused || s.o.Host.MayUndo(o.path) || len(o.sent) == 0 && !s.o.Host.MayOffer(o.path, o.info); o.refused {
 		return

@@ -11,45 +11,45 @@ import (
 	"resonate/syncproto"
 )
 
-// Bounds of what is under way with one peer.
+// Limits of what is in flight to one peer.
 const (
-	MaxUnacked   = 4096    // announcements that the peer has not dealt with yet
+	MaxUnacked   = 4096    // announcements that the peer has not acknowledged yet
 	maxRound     = 512     // announcements encoded at a time
 	maxQueued    = 1 << 20 // bytes in the queue to the peer above which no announcement is added
 	announceSize = 256 << 10
 )
 
-// alongNear and alongFar limit the bytes of small files that are in flight inside announcements. alongNear applies to a
-// peer nearer than nearRTT. The peer fetches the rest over its block streams, so that on a slow line no message waits
-// behind much more than this.
+// inlineNear and InlineFar limit the bytes of small files that are in flight inside announcements. inlineNear applies
+// to a peer nearer than nearRTT. The peer fetches the rest over its block streams, so that on a slow line no message
+// waits behind much more than this.
 const (
 	inlineNear = 8 << 20
 	InlineFar  = 256 << 10
 	nearRTT    = 2 * time.Millisecond
 )
 
-// announcing is what the loop knows of the announcements to one peer.
+// An outbox has the announcements to one peer, from when they are queued until they are acknowledged.
 type outbox struct {
 	out          []outgoing      // to be sent, oldest first
-	queued       map[string]bool // the paths in out; true: the bytes of a small file may go along
-	withFiles    map[string]bool // the directories in out whose small files are to be announced with them
+	queued       map[string]bool // the paths in out; true: the bytes of a small file may be sent inline
+	withFiles    map[string]bool // the directories in out whose small files are announced with them
 	bundles      bool            // the peer understands these as bundles
 	seq          uint64
 	unacked      map[uint64]unacked
 	inlineBytes  int                           // bytes in unacked
-	lastAck      time.Time                     // when the peer last dealt with something
+	lastAck      time.Time                     // when the peer last acknowledged something
 	lastSent     time.Time                     // when something was last announced
 	stuck        int                           // extra announcements allowed in unacked, because the peer is stuck
 	loads        chan []syncproto.Announcement // batches whose files must be read first
-	loading      int                           // batches that announceFrom has not sent yet
-	SendOnly     bool                          // the peer only sends: it is told nothing
+	loading      int                           // batches that loadAndSend has not sent yet
+	SendOnly     bool                          // the peer only sends: it gets no announcements
 	queuedPassed int                           // how many of its barriers are in out
 	inBatch      bool                          // a batch is being sent to it
 	batched      int                           // how many in unacked belong to batches
 	sent         progress.Outgoing
 }
 
-// outgoing is one item to be sent to a peer: the agreed version of a path, a whole operation, the answer to a barrier,
+// outgoing is one item to be sent to a peer: the synced version of a path, a whole operation, the answer to a barrier,
 // the start or end of a batch, or another message that has to follow the announcements before it.
 type outgoing struct {
 	path   string
@@ -59,12 +59,12 @@ type outgoing struct {
 	other  syncproto.Message
 }
 
-// single tells whether o is a message of its own.
+// single reports whether o is a message of its own.
 func (o outgoing) single() bool {
 	return o.op != nil || o.passed != nil || o.batch != nil || o.other != nil
 }
 
-// covers tells whether o is about a path that covers is true of.
+// covers reports whether o concerns a path for which covers is true.
 func (o outgoing) covers(covers func(string) bool) bool {
 	if o.op != nil {
 		return covers(o.op.From) || covers(o.op.To)
@@ -72,16 +72,16 @@ func (o outgoing) covers(covers func(string) bool) bool {
 	return covers(o.path)
 }
 
-// An unacked announcement is one that the peer has not dealt with yet.
+// An unacked announcement is one that the peer has not acknowledged yet.
 type unacked struct {
 	outgoing
-	inlineBytes int           // bytes that went with it
+	inlineBytes int           // bytes of content that were sent with it
 	files       merkle.Bundle // that went with a directory
 	batched     bool          // it is part of a batch, which the peer handles only when complete
 	missed      bool          // the peer has asked for its content, which a user has overwritten
 }
 
-// NoteMissed notes that the peer has asked in vain for the content of a path.
+// NoteMissed notes that the peer has asked for the content of a path, and did not get it.
 func (a *outbox) NoteMissed(path string) {
 	for seq, u := range a.unacked {
 		if u.path == path {
@@ -91,8 +91,8 @@ func (a *outbox) NoteMissed(path string) {
 	}
 }
 
-// Unconfirmed returns the paths that p has not acknowledged, each with whether it has asked for the content in vain.
-// p may be nil.
+// Unconfirmed returns the paths that p has not acknowledged, each with whether it has asked for the content without
+// getting it. p may be nil.
 func (p *Peer) Unconfirmed() map[string]bool {
 	if p == nil {
 		return nil
@@ -114,17 +114,17 @@ func newAnnouncing() outbox {
 	}
 }
 
-// Announce queues path for announcement. With along, the bytes of a small file are sent with it. That is useless if the
-// peer probably has them.
-func (a *outbox) Announce(path string, along bool) {
+// Announce queues path for announcement. With inline, the bytes of a small file are sent with it. That is useless if
+// the peer probably has them.
+func (a *outbox) Announce(path string, inline bool) {
 	if a.SendOnly {
 		return
 	}
 	if before, ok := a.queued[path]; ok {
-		a.queued[path] = before || along
+		a.queued[path] = before || inline
 		return
 	}
-	a.queued[path] = along
+	a.queued[path] = inline
 	a.out = append(a.out, outgoing{path: path})
 }
 
@@ -135,8 +135,8 @@ func (a *outbox) announceOperation(op *Operation) {
 	}
 }
 
-// QueuePassed queues the answer to a peer's barrier, behind all that is queued now. It drops the answer if very many are
-// queued already: the peer would give up long before it arrives.
+// QueuePassed queues the answer to a peer's barrier, behind all that is queued now. It drops the answer if very many
+// are queued already: the peer would give up long before it arrives.
 func (a *outbox) QueuePassed(id uint64) {
 	if a.queuedPassed < barriers.MaxUnanswered {
 		a.queuedPassed++
@@ -152,8 +152,8 @@ func (a *outbox) QueueMessage(m syncproto.Message) { a.out = append(a.out, outgo
 // them may be the deletion that makes room.
 const stuckTime = 500 * time.Millisecond
 
-// admits tells whether the peer may be sent more announcements before it acknowledges earlier ones. If not, it returns
-// when to ask again. Announcements in a batch do not count.
+// admits reports whether the peer may be sent more announcements before it acknowledges earlier ones. If not, it
+// returns when to ask again. Announcements in a batch do not count.
 func (a *outbox) admits(now time.Time) (ok bool, wait time.Duration) {
 	if len(a.unacked) < MaxUnacked+a.batched+a.stuck {
 		return true, 0
@@ -180,16 +180,16 @@ func (a *outbox) acked(seq uint64) {
 	a.sent.Finish(u.path, a.lastAck)
 }
 
-// dealtTime is how long a near peer may acknowledge nothing and still count as keeping up.
+// AckTime is how long a near peer may acknowledge nothing and still count as keeping up.
 const AckTime = 200 * time.Millisecond
 
-// full tells whether a near peer has its limit of small files in flight, and is still acknowledging them. It is then
+// full reports whether a near peer has its limit of small files in flight, and is still acknowledging them. It is then
 // better to wait for the peer than to make it fetch.
 func (p *Peer) full() bool {
 	return p.inlineBytes >= inlineNear && p.maxInline() == inlineNear && time.Since(p.lastAck) < AckTime
 }
 
-// maxInline returns how many bytes of small files may be on their way to p.
+// maxInline returns how many bytes of small files may be in flight to p.
 func (p *Peer) maxInline() int {
 	if p.Indirect {
 		return 0 // other peers bring it the bytes
@@ -208,23 +208,23 @@ func (p *Peer) room() int { return max(0, p.Link.Room()-p.conn.Queued()-p.inline
 func (p *Peer) Congested() bool { return p.conn.Queued() >= maxQueued }
 
 // Pump sends the queued announcements in order, as long as the peer keeps up.
-func (r *Manager) Pump(p *Peer) {
-	if r.heldBack(p, time.Now()) {
+func (s *Manager) Pump(p *Peer) {
+	if s.heldBack(p, time.Now()) {
 		return
 	}
 	for len(p.out) > 0 && p.loading < maxLoading && !p.Congested() {
 		if ok, wait := p.admits(time.Now()); !ok {
-			r.loop.WakeIn(wait)
+			s.loop.WakeIn(wait)
 			return
 		}
 		if p.full() {
-			r.loop.WakeIn(AckTime)
+			s.loop.WakeIn(AckTime)
 			return
 		}
 		o := p.out[0]
 		switch {
 		case !o.single():
-			r.sendRound(p)
+			s.sendRound(p)
 			continue
 		case p.loading > 0:
 			return // what came before it is still to be sent
@@ -232,15 +232,15 @@ func (r *Manager) Pump(p *Peer) {
 			p.seq++
 			p.unacked[p.seq] = unacked{outgoing: o}
 			p.sent.Announce("", progress.Of(nil))
-			r.Send(p, o.op.message(p.seq))
+			s.Send(p, o.op.message(p.seq))
 		case o.batch != nil:
 			p.inBatch = !o.batch.End
-			r.Send(p, o.batch)
+			s.Send(p, o.batch)
 		case o.other != nil:
-			r.Send(p, o.other)
+			s.Send(p, o.other)
 		default:
 			p.queuedPassed--
-			r.Send(p, o.passed)
+			s.Send(p, o.passed)
 		}
 		p.out = p.out[1:]
 	}
@@ -253,9 +253,9 @@ func (r *Manager) Pump(p *Peer) {
 	}
 }
 
-// An announceRound is the announcements that go to a peer at a time.
+// A round collects the announcements that are sent to a peer together.
 type round struct {
-	r     *Manager
+	s     *Manager
 	p     *Peer
 	list  []syncproto.Announcement
 	room  int  // bytes of files that the rate limit still allows
@@ -263,18 +263,18 @@ type round struct {
 }
 
 // sendRound announces the next paths, up to an operation.
-func (r *Manager) sendRound(p *Peer) {
-	_ = r.catalog.WriteAhead()
-	o := &round{r: r, p: p, room: p.room(), list: make([]syncproto.Announcement, 0, min(len(p.out), maxRound))}
+func (s *Manager) sendRound(p *Peer) {
+	_ = s.catalog.WriteAhead()
+	o := &round{s: s, p: p, room: p.room(), list: make([]syncproto.Announcement, 0, min(len(p.out), maxRound))}
 	for n := 0; n < maxRound && len(p.out) > 0 && !p.out[0].single() && !p.full(); {
 		path := p.out[0].path
-		along, withFiles := p.queued[path], p.withFiles[path]
+		inline, withFiles := p.queued[path], p.withFiles[path]
 		delete(p.queued, path)
 		delete(p.withFiles, path)
 		if p.out = p.out[1:]; withFiles {
 			n += o.addDirectory(path)
 		} else {
-			o.addPath(path, along)
+			o.addPath(path, inline)
 			n++
 		}
 	}
@@ -289,26 +289,26 @@ func (r *Manager) sendRound(p *Peer) {
 	}
 }
 
-// addPath adds the agreed version of a path to a round. It returns the announcement, which is valid until the next
+// addPath adds the synced version of a path to a round. It returns the announcement, which is valid until the next
 // call; nil if the peer needs none.
-func (o *round) addPath(path string, along bool) *syncproto.Announcement {
-	r, p := o.r, o.p
-	e := r.tree.Get(path)
-	if told, ok := p.theirs[path]; e == nil || ok && told == e.Hash() || r.work.Withholds(path, e) {
+func (o *round) addPath(path string, inline bool) *syncproto.Announcement {
+	s, p := o.s, o.p
+	e := s.tree.Get(path)
+	if told, ok := p.theirs[path]; e == nil || ok && told == e.Hash() || s.work.Withholds(path, e) {
 		return nil
 	}
 	p.seq++
 	o.list = append(o.list, syncproto.Announcement{Seq: p.seq, Path: path, Entry: e})
 	a, u, most := &o.list[len(o.list)-1], unacked{outgoing: outgoing{path: path}}, p.maxInline()
-	if r.lazy[p.ID] && e.Version.Vector.Of(p.ID) == 0 {
+	if s.lazy[p.ID] && e.Version.Vector.Of(p.ID) == 0 {
 		most = 0 // a lazy peer keeps what it uses: only files that it once wrote are sent unasked
 	}
-	if data := r.Inline.data[path]; len(data) <= o.room && p.inlineBytes < most {
+	if data := s.Inline.data[path]; len(data) <= o.room && p.inlineBytes < most {
 		a.Data, u.inlineBytes = data, len(data)
 	}
-	if rec := r.catalog.Record(path); rec != nil {
-		r.describe(a, e)
-		if along && len(a.Data) == 0 && p.inlineBytes < most && fitsInline(e) && e.Size <= int64(o.room) && r.catalog.CurrentDisk(path).Kind == merkle.File {
+	if rec := s.catalog.Record(path); rec != nil {
+		s.describe(a, e)
+		if inline && len(a.Data) == 0 && p.inlineBytes < most && fitsInline(e) && e.Size <= int64(o.room) && s.catalog.CurrentDisk(path).Kind == merkle.File {
 			a.Data, u.inlineBytes, o.loads = toLoad, int(e.Size), true
 		}
 	}
@@ -322,10 +322,10 @@ func (o *round) addPath(path string, along bool) *syncproto.Announcement {
 	return a
 }
 
-// maxCarried is how many bytes of small files are kept in memory for their announcements.
+// MaxInlineCache is how many bytes of small files are kept in memory for their announcements.
 const MaxInlineCache = 4 << 20
 
-// carried holds the bytes of small files just published, for their announcements. The zero value is empty.
+// An InlineCache holds the bytes of small files just published, for their announcements. The zero value is empty.
 type InlineCache struct {
 	data map[string][]byte
 	size int
@@ -358,16 +358,16 @@ func (c *InlineCache) Drop(path string) {
 	delete(c.data, path)
 }
 
-// fitsInline tells whether a file is small enough for its bytes to go with its announcement.
+// fitsInline reports whether a file is small enough for its bytes to go with its announcement.
 func fitsInline(e *merkle.Entry) bool {
 	return e.Kind == merkle.File && e.Size > 0 && e.Size <= syncproto.MaxInline
 }
 
-// toLoad stands for the bytes of a file that are still to be read.
+// toLoad is a placeholder for the bytes of a file that are still to be read.
 var toLoad = make([]byte, 0, 1)
 
-// loadAndSend reads the small files that are to go with their announcements, and sends these.
-func (r *Manager) loadAndSend(ctx context.Context, p *Peer) {
+// loadAndSend reads the small files that go with their announcements, and sends these.
+func (s *Manager) loadAndSend(ctx context.Context, p *Peer) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -375,28 +375,28 @@ func (r *Manager) loadAndSend(ctx context.Context, p *Peer) {
 		case list := <-p.loads:
 			for i := range list {
 				if a := &list[i]; a.Data != nil && len(a.Data) == 0 {
-					a.Data = r.ReadInline(a.Path, a.Entry.Size)
+					a.Data = s.ReadInline(a.Path, a.Entry.Size)
 				}
-				r.readBundled(&list[i])
+				s.readBundled(&list[i])
 			}
 			for m := range syncproto.SplitAnnouncements(list, announceSize) {
 				p.transmit(m)
 			}
-			r.loop.Post(func() {
+			s.loop.Post(func() {
 				p.loading--
-				r.Pump(p)
+				s.Pump(p)
 			})
 		}
 	}
 }
 
-// ReadInline reads a small file. It returns nil if it cannot, and the peer then asks for the content. The peer checks by
-// the hash that the bytes are those announced.
-func (r *Manager) ReadInline(path string, size int64) []byte {
-	if r.folder.Rules.IsPrivate(path) {
+// ReadInline reads a small file. It returns nil if it cannot, and the peer then asks for the content. The peer checks
+// by the hash that the bytes are those announced.
+func (s *Manager) ReadInline(path string, size int64) []byte {
+	if s.folder.Rules.IsPrivate(path) {
 		return nil
 	}
-	f, err := r.folder.Root.Open(path)
+	f, err := s.folder.Root.Open(path)
 	if err != nil {
 		return nil
 	}
@@ -409,23 +409,23 @@ func (r *Manager) ReadInline(path string, size int64) []byte {
 }
 
 // describe adds to an announcement what spares the peer a round trip.
-func (r *Manager) describe(a *syncproto.Announcement, e *merkle.Entry) {
+func (s *Manager) describe(a *syncproto.Announcement, e *merkle.Entry) {
 	switch e.Kind {
 	case merkle.Dir:
-		below := r.tree.Below(a.Path)
+		below := s.tree.Below(a.Path)
 		a.Below = uint64(below.Files + below.Dirs + below.Symlinks)
-		if info, err := r.folder.Root.Lstat(a.Path); err == nil {
+		if info, err := s.folder.Root.Lstat(a.Path); err == nil {
 			a.Hint = info.MTime
 		}
 	case merkle.File:
-		list := r.catalog.UnsavedBlocks(a.Path, r.catalog.Record(a.Path), e)
+		list := s.catalog.UnsavedBlocks(a.Path, s.catalog.Record(a.Path), e)
 		if list == nil {
-			if known, err := r.o.StoredBlocks(a.Path); err == nil && known.Root() == e.Content {
+			if known, err := s.o.StoredBlocks(a.Path); err == nil && known.Root() == e.Content {
 				list = known
 			}
 		}
 		if a.SetBlocks(list); len(a.Blocks) < len(list) {
-			if content, old := r.o.OldLists.Of(a.Path); old != nil {
+			if content, old := s.o.OldLists.Of(a.Path); old != nil {
 				a.SetDifference(content, old, list)
 			}
 		}

@@ -19,7 +19,7 @@ import (
 const handshakeTime = 10 * time.Second
 
 // handshake exchanges hellos, checks them, and agrees on the folder ID.
-func (r *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, err error) {
+func (s *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, err error) {
 	timer := time.AfterFunc(handshakeTime, func() { p.conn.Close() })
 	defer func() {
 		if !timer.Stop() && err != nil {
@@ -27,7 +27,7 @@ func (r *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 		}
 	}()
 	var mine *syncproto.Hello
-	doErr := r.loop.Do(ctx, func() { mine, err = r.hello(p), r.host.Paused() })
+	doErr := s.loop.Do(ctx, func() { mine, err = s.hello(p), s.host.Paused() })
 	if err = errors.Join(doErr, err); err != nil {
 		return nil, err
 	}
@@ -42,13 +42,13 @@ func (r *Manager) handshake(ctx context.Context, p *Peer) (_ *syncproto.Hello, e
 	if !ok {
 		return nil, p.handshakeError(unexpected(m, "hello"))
 	}
-	if err := r.checkHello(p, theirs); err != nil {
+	if err := s.checkHello(p, theirs); err != nil {
 		return nil, err
 	}
-	return theirs, r.agreeOnFolder(ctx, p, mine, theirs)
+	return theirs, s.agreeOnFolder(ctx, p, mine, theirs)
 }
 
-// handshakeError tells what went wrong before the session was one.
+// handshakeError marks an error during the handshake as a protocol violation, if it is one.
 func (p *Peer) handshakeError(err error) error {
 	if malformed(err) {
 		return &protocolError{p.ID.Short(), err}
@@ -63,14 +63,14 @@ func unexpected(m syncproto.Message, wanted string) error {
 	return fmt.Errorf("%T instead of %s: %w", m, wanted, merkle.ErrFormat)
 }
 
-func (r *Manager) hello(p *Peer) *syncproto.Hello {
-	r.catalog.WriteAheadSeen(r.Knowledge())
-	name := Name(r.folder)
-	m := r.folder.Marker.Folder
+func (s *Manager) hello(p *Peer) *syncproto.Hello {
+	s.catalog.WriteAheadSeen(s.Knowledge())
+	name := Name(s.folder)
+	m := s.folder.Marker.Folder
 	h := &syncproto.Hello{
-		Protocol: syncproto.Protocol, Node: r.self, Instance: r.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + r.o.Version,
-		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: r.catalog.Highest(p.ID),
-		Members: r.known(), Horizon: r.catalog.Horizon(), Root: r.tree.Root().State, SendsOnly: r.o.SendOnly, Lazy: r.o.Lazy, Site: r.o.Site,
+		Protocol: syncproto.Protocol, Node: s.self, Instance: s.boot, Name: name[:min(len(name), syncproto.MaxText)], Software: "resonate " + s.o.Version,
+		Folder: syncproto.FolderID(m.ID), Shared: m.Shared, Highest: s.catalog.Highest(p.ID),
+		Members: s.known(), Horizon: s.catalog.Horizon(), Root: s.tree.Root().State, SendsOnly: s.o.SendOnly, Lazy: s.o.Lazy, Site: s.o.Site,
 		Bundles: true, History: true, MergeQueries: true, Time: time.Now().UnixMicro(),
 	}
 	if m.Shared {
@@ -80,32 +80,32 @@ func (r *Manager) hello(p *Peer) *syncproto.Hello {
 	return h
 }
 
-func (r *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
+func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 	switch {
 	case h.Protocol != syncproto.Protocol:
 		return fmt.Errorf("peer %s uses protocol %d, and this node %d: install the same version of resonate on both", p.ID.Short(), h.Protocol, syncproto.Protocol)
 	case h.Node != p.ID:
 		return &protocolError{p.ID.Short(), errors.New("the node ID in the greeting does not match the peer's key")}
-	case h.Node == r.self && h.Instance == r.boot:
+	case h.Node == s.self && h.Instance == s.boot:
 		return errors.New("peer is this node itself: remove that -peer")
-	case h.Node == r.self:
+	case h.Node == s.self:
 		return errors.New("another running instance has this node's key: a node's state was copied; start one of them with -fresh")
 	}
 	p.Name = h.Name
 	p.Skew.Heard(h.Time, time.Now())
-	return r.Refuses(p.ID)
+	return s.Refuses(p.ID)
 }
 
 // agreeOnFolder settles under which ID the two folders are one. An ID is taken over only when both sides have said so,
 // and with one peer at a time, so that nodes that all meet at once end with one ID.
-func (r *Manager) agreeOnFolder(ctx context.Context, p *Peer, mine, theirs *syncproto.Hello) error {
-	id, err := loop.Call(ctx, r.loop, func() (reconcile.FolderID, error) { return r.proposeFolder(p, mine, theirs) })
+func (s *Manager) agreeOnFolder(ctx context.Context, p *Peer, mine, theirs *syncproto.Hello) error {
+	id, err := loop.Call(ctx, s.loop, func() (reconcile.FolderID, error) { return s.proposeFolder(p, mine, theirs) })
 	if err != nil {
 		return err
 	}
-	defer r.loop.Post(func() {
-		if r.adopting == p {
-			r.adopting = nil
+	defer s.loop.Post(func() {
+		if s.adopting == p {
+			s.adopting = nil
 		}
 	})
 	if err := p.conn.Send(&syncproto.Accept{Folder: syncproto.FolderID(id)}); err != nil {
@@ -122,12 +122,12 @@ func (r *Manager) agreeOnFolder(ctx context.Context, p *Peer, mine, theirs *sync
 	if reconcile.FolderID(accept.Folder) != id {
 		return errRetry
 	}
-	return r.loop.Try(ctx, func() error { return r.adoptFolder(id) })
+	return s.loop.Try(ctx, func() error { return s.adoptFolder(id) })
 }
 
-func (r *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconcile.FolderID, error) {
+func (s *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconcile.FolderID, error) {
 	now := time.Now()
-	f := r.folder.Marker.Folder
+	f := s.folder.Marker.Folder
 	other := reconcile.Folder{ID: reconcile.FolderID(theirs.Folder), Shared: theirs.Shared, Since: time.Unix(theirs.SharedAt, 0)}
 	id, ok := reconcile.JoinFolders(f, other, now)
 	switch {
@@ -138,32 +138,32 @@ func (r *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconci
 			"cannot be merged; name the right -peer, or start one of the two with -fresh in an empty directory", p.ID.Short(), other.ID, f.ID)
 	case f.Shared && f.ID == id:
 		return id, nil
-	case r.adopting != nil:
+	case s.adopting != nil:
 		return id, errRetry
 	}
-	r.adopting = p
+	s.adopting = p
 	return id, nil
 }
 
-// adoptFolder makes an ID final. Peers that know this folder by another ID are met anew.
-func (r *Manager) adoptFolder(id reconcile.FolderID) error {
-	f := &r.folder.Marker.Folder
+// adoptFolder makes an ID final. Peers that know this folder by another ID have to reconnect.
+func (s *Manager) adoptFolder(id reconcile.FolderID) error {
+	f := &s.folder.Marker.Folder
 	if f.Shared && f.ID == id {
 		return nil
 	}
 	before, changed := *f, f.ID != id
 	if changed && f.Shared {
-		r.log.Warn("this folder was only just shared under another ID: merging it with the peer's", "before", fmt.Sprintf("%x", f.ID), "now", fmt.Sprintf("%x", id))
+		s.log.Warn("this folder was only just shared under another ID: merging it with the peer's", "before", fmt.Sprintf("%x", f.ID), "now", fmt.Sprintf("%x", id))
 	}
 	f.ID, f.Shared, f.Since = id, true, time.Now()
-	if err := r.folder.WriteMarker(); err != nil {
+	if err := s.folder.WriteMarker(); err != nil {
 		*f = before
-		r.host.WriteFailed(folder.MarkerPath, err)
+		s.host.WriteFailed(folder.MarkerPath, err)
 		return fmt.Errorf("write marker: %w", err)
 	}
-	r.host.Problem(folder.MarkerPath, "", "")
+	s.host.Problem(folder.MarkerPath, "", "")
 	if changed {
-		for _, other := range r.peers {
+		for _, other := range s.peers {
 			other.Close(errRetry)
 		}
 	}

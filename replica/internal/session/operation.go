@@ -17,8 +17,8 @@ type Operation struct {
 }
 
 // AnnounceOperation queues an operation for all peers except the one that it came from.
-func (r *Manager) AnnounceOperation(op *Operation, from *Peer) {
-	for _, p := range r.peers {
+func (s *Manager) AnnounceOperation(op *Operation, from *Peer) {
+	for _, p := range s.peers {
 		if p != from {
 			p.announceOperation(op)
 		}
@@ -34,8 +34,9 @@ func (o *Operation) message(seq uint64) syncproto.Message {
 	}
 }
 
-// expand announces all that an operation stands for: the new names first, so that a peer always has one of the two.
-func (r *Manager) expand(p *Peer, seq uint64) {
+// expand announces each entry that an operation has changed: the new names first, so that a peer always has one of the
+// two.
+func (s *Manager) expand(p *Peer, seq uint64) {
 	u, ok := p.unacked[seq]
 	if !ok || u.op == nil {
 		return
@@ -46,29 +47,29 @@ func (r *Manager) expand(p *Peer, seq uint64) {
 			continue
 		}
 		p.Announce(top, false)
-		for path := range r.tree.All(top) {
+		for path := range s.tree.All(top) {
 			p.Announce(path, false)
 		}
 	}
-	r.LastChange = time.Now()
-	r.Pump(p)
+	s.LastChange = time.Now()
+	s.Pump(p)
 }
 
-// AnnounceBatch sends as one batch what tell announces: n changes at most.
-func (r *Manager) AnnounceBatch(by reconcile.Author, n int, tell func()) {
+// AnnounceBatch sends as one batch what announce queues: n changes at most.
+func (s *Manager) AnnounceBatch(by reconcile.Author, n int, announce func()) {
 	if n < 2 {
-		tell()
+		announce()
 		return
 	}
 	mark := func(end bool) {
-		for _, p := range r.peers {
+		for _, p := range s.peers {
 			if !p.SendOnly {
 				p.out = append(p.out, outgoing{batch: &syncproto.Batch{Author: by.Node, Stamp: by.Stamp, End: end}})
 			}
 		}
 	}
 	mark(false)
-	tell()
+	announce()
 	mark(true)
 }
 

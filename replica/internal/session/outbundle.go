@@ -8,7 +8,7 @@ import (
 	"resonate/syncproto"
 )
 
-// bundledCost is how many bytes a file in a bundle counts beside its content, among those that are on their way.
+// bundledCost is how many bytes a file in a bundle counts beside its content, among those in flight.
 const bundledCost = 64
 
 // announceWithFiles queues a directory for announcement, and all files in it that fit a bundle.
@@ -18,42 +18,42 @@ func (a *outbox) announceWithFiles(dir string) {
 	}
 }
 
-// AnnounceBundle queues a directory with its bundle for all peers but those that it came from. The contents stay in memory
-// for that.
-func (r *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, from []*Peer) {
+// AnnounceBundle queues a directory with its bundle for all peers but those that it came from. The contents stay in
+// memory for that.
+func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, from []*Peer) {
 	told := false
-	for _, p := range r.peers {
+	for _, p := range s.peers {
 		if !slices.Contains(from, p) {
 			p.announceWithFiles(dir)
 			told = true
 		}
 	}
 	for i := 0; told && i < len(paths); i++ {
-		r.Inline.Put(paths[i], contents[i])
+		s.Inline.Put(paths[i], contents[i])
 	}
 }
 
 // announceSubtree announces all at and below a path, where the peer has nothing.
-func (r *Manager) announceSubtree(p *Peer, top string) {
+func (s *Manager) announceSubtree(p *Peer, top string) {
 	withFiles := make(map[string]bool)
 	ask := func(path string, e *merkle.Entry) {
 		if dir, _ := merkle.SplitPath(path); withFiles[dir] && e.FitsBundle() {
 			delete(p.theirs, path)
 			return
 		}
-		r.Reannounce(p, path, true)
+		s.Reannounce(p, path, true)
 		if !e.IsDir() {
 			return
 		}
-		if n := len(r.tree.Bundle(path)); n > 0 && n <= merkle.MaxBundle {
+		if n := len(s.tree.Bundle(path)); n > 0 && n <= merkle.MaxBundle {
 			withFiles[path] = true
 			p.announceWithFiles(path)
 		}
 	}
-	if e := r.tree.Get(top); e != nil {
+	if e := s.tree.Get(top); e != nil {
 		ask(top, e)
 	}
-	for path, e := range r.tree.All(top) {
+	for path, e := range s.tree.All(top) {
 		ask(path, e)
 	}
 }
@@ -61,8 +61,8 @@ func (r *Manager) announceSubtree(p *Peer, top string) {
 // addDirectory adds a directory to a round, with its small files: in its announcement if the peer can take them so,
 // and else one by one behind it. It returns how many entries these are.
 func (o *round) addDirectory(dir string) int {
-	r, p := o.r, o.p
-	files := r.tree.Bundle(dir)
+	s, p := o.s, o.p
+	files := s.tree.Bundle(dir)
 	paths := files.Paths(dir)
 	room, a := o.bundleRoom(dir), o.addPath(dir, true)
 	var alone []string
@@ -99,7 +99,7 @@ func (o *round) addDirectory(dir string) int {
 // bundleRoom returns how many bytes of files may go with a directory.
 func (o *round) bundleRoom(dir string) int {
 	p, most := o.p, o.p.maxInline()
-	if !p.bundles || p.inBatch || o.r.lazy[p.ID] || p.inlineBytes >= most || len(dir) > syncproto.MaxBundlePath {
+	if !p.bundles || p.inBatch || o.s.lazy[p.ID] || p.inlineBytes >= most || len(dir) > syncproto.MaxBundlePath {
 		return 0
 	}
 	if most == inlineNear { // it is sent no more until it has room again
@@ -108,22 +108,22 @@ func (o *round) bundleRoom(dir string) int {
 	return min(most-p.inlineBytes, o.room)
 }
 
-// contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file is to be
+// contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file must be
 // announced by itself, if at all.
 func (o *round) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
-	if _, told := o.p.theirs[path]; told || o.r.work.Withholds(path, nil) {
+	if _, told := o.p.theirs[path]; told || o.s.work.Withholds(path, nil) {
 		return nil, false
 	}
-	data = o.r.Inline.data[path]
-	return data, int64(len(data)) == f.Size || o.r.catalog.CurrentDisk(path).Kind == merkle.File
+	data = o.s.Inline.data[path]
+	return data, int64(len(data)) == f.Size || o.s.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
-// readBundled reads those files of an announcement that are not in memory. If one cannot be read, no content goes
-// along, and the peer asks for each.
-func (r *Manager) readBundled(a *syncproto.Announcement) {
+// readBundled reads those files of an announcement that are not in memory. If one cannot be read, no content is sent
+// inline, and the peer asks for each.
+func (s *Manager) readBundled(a *syncproto.Announcement) {
 	for i := 0; i < len(a.Contents); i++ {
 		if f := &a.Files[i]; int64(len(a.Contents[i])) < f.Size {
-			if a.Contents[i] = r.ReadInline(merkle.Join(a.Path, f.Name), f.Size); a.Contents[i] == nil {
+			if a.Contents[i] = s.ReadInline(merkle.Join(a.Path, f.Name), f.Size); a.Contents[i] == nil {
 				a.Contents = nil
 			}
 		}
@@ -131,9 +131,9 @@ func (r *Manager) readBundled(a *syncproto.Announcement) {
 }
 
 // filesOwed returns the files that go, or went, with the announcement of a directory and are not acknowledged.
-func (r *Manager) filesOwed(p *Peer) (paths []string) {
+func (s *Manager) filesOwed(p *Peer) (paths []string) {
 	for dir := range p.withFiles {
-		paths = append(paths, r.tree.Bundle(dir).Paths(dir)...)
+		paths = append(paths, s.tree.Bundle(dir).Paths(dir)...)
 	}
 	for _, u := range p.unacked {
 		paths = append(paths, u.files.Paths(u.path)...)

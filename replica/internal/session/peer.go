@@ -39,7 +39,8 @@ type traffic struct {
 	keepSent, keepReceived uint64
 }
 
-// A peer is another node with which a session is open. All but its source is the loop's.
+// A Peer is an open session with another node. It belongs to the loop, except for ID, Link, Source and Close. Only this
+// package writes its fields, except for Silence.
 type Peer struct {
 	ID        merkle.NodeID
 	Name      string
@@ -48,8 +49,8 @@ type Peer struct {
 	Source    *transfer.Source
 	Close     context.CancelCauseFunc
 	Since     time.Time
-	far       bool        // it is asked over many block streams
-	helloCut  bool        // the hello to it had no room for what this node has seen
+	far       bool        // it has FarStreams block streams
+	helloCut  bool        // the hello had no room for what this node has seen
 	helloRoot merkle.Hash // the root in that hello
 	route
 
@@ -58,18 +59,18 @@ type Peer struct {
 	Silence       barriers.Silence
 
 	outbox
-	DrainedAt time.Time              // when all that was to be announced had last been dealt with
+	DrainedAt time.Time              // when it had last acknowledged everything, with nothing queued
 	acks      []uint64               // to be sent
-	theirs    map[string]merkle.Hash // versions that the peer has told since the roots were last equal
+	theirs    map[string]merkle.Hash // versions that the peer has announced since the roots were last equal
 
-	Root     merkle.Hash       // the peer's, as last told
-	Seen     merkle.Vector     // by the peer, when it told root: all of it is in that tree
-	Known    []syncproto.Known // what it told with that
+	Root     merkle.Hash       // the last that the peer has reported
+	Seen     merkle.Vector     // what the peer had seen then: all of it is in that tree
+	Known    []syncproto.Known // what it knew then of each member
 	WasEqual bool              // the roots were equal once in this session
 	// All that the peer had at the session's start is here or was asked for. It announces what it has got since.
 	Compared   bool
 	RootSent   bool      // the peer has sent a Root
-	sentRoot   rootKey   // what was last told
+	sentRoot   rootKey   // the last Root that it was sent
 	sentRootAt time.Time // when; zero: the roots were compared since
 	Diffs      int       // how many comparisons this node has started
 	diff       *syncproto.Diff
@@ -79,8 +80,8 @@ type Peer struct {
 	oneWay
 }
 
-// isLocal tells whether the peer runs on this machine: then the processors are the limit, never the line. A local address
-// may lead to a tunnel, so the round trip must be short, too.
+// isLocal reports whether the peer runs on this machine: then the processors are the limit, never the line. A local
+// address may lead to a tunnel, so the round trip must be short, too.
 func (p *Peer) isLocal() bool {
 	at, err := netip.ParseAddrPort(p.Link.Addr())
 	return err == nil && at.Addr().Unmap().IsLoopback() && p.Link.RTT() < farRTT
@@ -102,12 +103,12 @@ func (p *Peer) checkClock(log *slog.Logger, now time.Time) {
 	p.sentRoot = rootKey{}
 }
 
-// errRetry ends a session that is to be tried again at once.
+// errRetry ends a session that should be retried at once.
 var errRetry = errors.New("the folder is being shared with another node right now: try again")
 
-// Serve keeps the folder in step with the node at the other end of link until the session ends or ctx does. It returns
-// why the peer must be refused, or nil where the session simply ended.
-func (r *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
+// Serve syncs the folder with the node at the other end of link until the session ends or ctx does. It returns why the
+// peer must be refused, or nil where the session simply ended.
+func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := context.AfterFunc(ctx, func() { link.Control().Close() })
@@ -120,29 +121,29 @@ func (r *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 		Open: func() (io.ReadWriteCloser, error) { return link.OpenBlocks(ctx) }, RTT: link.RTT, Plain: p.isLocal, Cancel: cancel,
 	})
 	defer p.conn.Close()
-	hello, err := r.handshake(ctx, p)
+	hello, err := s.handshake(ctx, p)
 	if err != nil {
 		p.conn.Send(&syncproto.Bye{Reason: err.Error()})
 		return err
 	}
-	return r.serve(ctx, p, hello, deliver)
+	return s.serve(ctx, p, hello, deliver)
 }
 
 // startPeerWorkers starts the goroutines of a session. They end with ctx, with the source, or when stop is closed.
-func (r *Manager) startPeerWorkers(ctx context.Context, p *Peer, stop <-chan struct{}) {
+func (s *Manager) startPeerWorkers(ctx context.Context, p *Peer, stop <-chan struct{}) {
 	for range nearStreams {
-		r.loop.Go(func() { r.o.Receiver.FetchFrom(p.Source) })
+		s.loop.Go(func() { s.o.Receiver.FetchFrom(p.Source) })
 	}
-	r.loop.Go(func() { r.acceptStreams(ctx, p) })
-	if r.o.Met != nil {
-		r.loop.Go(func() { r.o.Met(ctx, p.Link) })
+	s.loop.Go(func() { s.acceptStreams(ctx, p) })
+	if s.o.Met != nil {
+		s.loop.Go(func() { s.o.Met(ctx, p.Link) })
 	}
-	r.loop.Go(func() { r.loadAndSend(ctx, p) })
-	r.loop.Go(func() { // the queue to the peer has room again
+	s.loop.Go(func() { s.loadAndSend(ctx, p) })
+	s.loop.Go(func() { // the queue to the peer has room again
 		for {
 			select {
 			case <-p.conn.Drained():
-				r.loop.Post(func() { r.Pump(p) })
+				s.loop.Post(func() { s.Pump(p) })
 			case <-stop:
 				return
 			}
@@ -151,17 +152,17 @@ func (r *Manager) startPeerWorkers(ctx context.Context, p *Peer, stop <-chan str
 }
 
 // serve runs an accepted session: one reader of messages, some fetchers, some servers of blocks.
-func (r *Manager) serve(ctx context.Context, p *Peer, hello *syncproto.Hello, deliver Deliver) error {
-	if err := r.loop.Do(ctx, func() { r.join(p, hello) }); err != nil {
+func (s *Manager) serve(ctx context.Context, p *Peer, hello *syncproto.Hello, deliver Deliver) error {
+	if err := s.loop.Do(ctx, func() { s.join(p, hello) }); err != nil {
 		return nil
 	}
 	stop := make(chan struct{})
 	// The loop starts them: once it has ended, Run waits for the workers and none may be added.
-	_ = r.loop.Do(context.WithoutCancel(ctx), func() { r.startPeerWorkers(ctx, p, stop) })
-	err := r.receive(ctx, p, deliver)
+	_ = s.loop.Do(context.WithoutCancel(ctx), func() { s.startPeerWorkers(ctx, p, stop) })
+	err := s.receive(ctx, p, deliver)
 	close(stop)
 	left := p.Source.Close()
-	r.loop.Post(func() { r.leave(p, left, err) })
+	s.loop.Post(func() { s.leave(p, left, err) })
 	var lied *protocolError
 	if errors.As(err, &lied) {
 		p.conn.Send(&syncproto.Bye{Reason: err.Error()})
@@ -174,7 +175,7 @@ func (r *Manager) serve(ctx context.Context, p *Peer, hello *syncproto.Hello, de
 	return nil
 }
 
-// A protocolError tells what a peer did that no honest one does.
+// A protocolError reports that a peer has violated the protocol.
 type protocolError struct {
 	peer string
 	err  error
@@ -185,8 +186,8 @@ func (e *protocolError) Error() string {
 }
 func (e *protocolError) Unwrap() error { return e.err }
 
-// receive hands each message to the loop, and waits until it is taken in: a peer cannot fill the memory.
-func (r *Manager) receive(ctx context.Context, p *Peer, deliver Deliver) error {
+// receive hands each message to the loop, and waits until it is handled, so that a peer cannot fill the memory.
+func (s *Manager) receive(ctx context.Context, p *Peer, deliver Deliver) error {
 	for {
 		m, err := p.conn.Receive()
 		if err != nil {
@@ -201,19 +202,19 @@ func (r *Manager) receive(ctx context.Context, p *Peer, deliver Deliver) error {
 	}
 }
 
-func (r *Manager) acceptStreams(ctx context.Context, p *Peer) {
+func (s *Manager) acceptStreams(ctx context.Context, p *Peer) {
 	for {
 		stream, err := p.Link.AcceptBlocks(ctx)
 		if err != nil {
 			return
 		}
-		r.loop.Go(func() {
+		s.loop.Go(func() {
 			stop := context.AfterFunc(ctx, func() { stream.Close() })
 			defer stop()
 			defer stream.Close()
-			err := r.host.ServeStream(ctx, p, countingStream{stream, &r.sentBytes})
+			err := s.host.ServeStream(ctx, p, countingStream{stream, &s.sentBytes})
 			if err != nil && ctx.Err() == nil {
-				r.log.Debug("block stream ended", "peer", p.ID.Short(), "cause", err)
+				s.log.Debug("block stream ended", "peer", p.ID.Short(), "cause", err)
 			}
 		})
 	}
@@ -231,7 +232,7 @@ func (c countingStream) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// malformed tells whether an error of a stream means that the peer sent what no honest one does.
+// malformed reports whether an error of a stream means that the peer has violated the protocol.
 func malformed(err error) bool {
 	var long *syncproto.TooLong
 	return errors.Is(err, merkle.ErrFormat) || errors.As(err, &long)
@@ -242,67 +243,67 @@ type ByeError struct{ Reason string }
 
 func (e *ByeError) Error() string { return "peer reports: " + e.Reason }
 
-// join begins a session in the loop.
-func (r *Manager) join(p *Peer, h *syncproto.Hello) {
-	if err := r.host.Paused(); err != nil { // since the hellos
+// join adds a session after its handshake.
+func (s *Manager) join(p *Peer, h *syncproto.Hello) {
+	if err := s.host.Paused(); err != nil { // since the hellos
 		p.Close(err)
 		return
 	}
-	old := r.peers[p.ID]
+	old := s.peers[p.ID]
 	if old != nil {
 		old.Close(errors.New("replaced by a newer session"))
 	}
-	r.peers[p.ID] = p
+	s.peers[p.ID] = p
 	p.SendOnly, p.bundles = h.SendsOnly, h.Bundles
 	p.ServesHistory = h.History
-	r.lazy[p.ID] = h.Lazy
-	r.host.Joined(p, old, h)
-	if h.Highest > r.catalog.Stamps.Last() {
-		r.o.Journal.Behind(p.ID, h.Highest)
+	s.lazy[p.ID] = h.Lazy
+	s.host.Joined(p, old, h)
+	if h.Highest > s.catalog.Stamps.Last() {
+		s.o.Journal.Behind(p.ID, h.Highest)
 	}
-	r.catalog.Stamps.Above(h.Highest)
+	s.catalog.Stamps.Above(h.Highest)
 	if old == nil {
-		r.o.Journal.Emit(control.Event{Kind: control.EventPeerUp, Peer: r.o.Journal.NodeName(p.ID)})
+		s.o.Journal.Emit(control.Event{Kind: control.EventPeerUp, Peer: s.o.Journal.NodeName(p.ID)})
 	}
-	r.log.Info("connected", "peer", p.ID.Short(), "name", h.Name, "address", p.Link.Addr())
-	p.checkClock(r.log, time.Now())
+	s.log.Info("connected", "peer", p.ID.Short(), "name", h.Name, "address", p.Link.Addr())
+	p.checkClock(s.log, time.Now())
 	p.setRoot(h.Root, h.Members)
 	p.Site = h.Site
-	r.route(p)
-	r.admit(p)
-	r.sendMembers(p)
-	r.sendRank(p)
-	r.reelect()
-	// This peer has not heard of what was agreed since the hello, and it may be long until all is quiet here.
-	if p.helloCut || p.helloRoot != r.tree.Root().State {
-		r.Send(p, r.rootMessage())
+	s.route(p)
+	s.admit(p)
+	s.sendMembers(p)
+	s.sendRank(p)
+	s.reelect()
+	// This peer has not heard of the changes since the hello, and it may be long until all is quiet here.
+	if p.helloCut || p.helloRoot != s.tree.Root().State {
+		s.Send(p, s.rootMessage())
 	}
-	r.membersChanged()
-	r.learn(h.Members, h.Horizon, p)
-	if p.Root != r.tree.Root().State && !r.leavesToOthers(p) {
-		r.StartDiff(p)
+	s.membersChanged()
+	s.learn(h.Members, h.Horizon, p)
+	if p.Root != s.tree.Root().State && !s.leavesToOthers(p) {
+		s.StartDiff(p)
 	}
-	r.work.RetryIncoming()
+	s.work.RetryIncoming()
 }
 
-// leave ends a session in the loop.
-func (r *Manager) leave(p *Peer, left []*transfer.Job, err error) {
+// leave cleans up after a session. left are the fetches that it had not begun.
+func (s *Manager) leave(p *Peer, left []*transfer.Job, err error) {
 	transfer.TakeBack(left)
-	r.host.Closed(p)
-	r.past.add(p)
-	if r.peers[p.ID] != p {
+	s.host.Closed(p)
+	s.past.add(p)
+	if s.peers[p.ID] != p {
 		return
 	}
-	r.Remove(p)
-	if r.o.Context.Err() == nil {
+	s.Remove(p)
+	if s.o.Context.Err() == nil {
 		cause := disconnectCause(p.Link, err)
-		r.log.Info("disconnected", "peer", p.ID.Short(), "name", p.Name, "cause", cause)
-		r.o.Journal.Emit(control.Event{Kind: control.EventPeerDown, Peer: r.o.Journal.NodeName(p.ID), Cause: cause})
+		s.log.Info("disconnected", "peer", p.ID.Short(), "name", p.Name, "cause", cause)
+		s.o.Journal.Emit(control.Event{Kind: control.EventPeerDown, Peer: s.o.Journal.NodeName(p.ID), Cause: cause})
 	}
 }
 
-// disconnectCause tells why a session has ended. err is the result of the last read. A peer that stops says so, but a killed
-// one cannot.
+// disconnectCause returns why a session has ended. err is the result of the last read. A peer that stops says so, but a
+// killed one cannot.
 func disconnectCause(l Link, err error) string {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err.Error()
@@ -313,18 +314,18 @@ func disconnectCause(l Link, err error) string {
 	return "the connection is lost"
 }
 
-// Remove forgets a peer: what it has announced is not waited for any more.
-func (r *Manager) Remove(p *Peer) {
-	delete(r.peers, p.ID)
-	r.reelect()
-	r.host.Parted(p)
+// Remove removes a session that has ended, or that the caller has closed.
+func (s *Manager) Remove(p *Peer) {
+	delete(s.peers, p.ID)
+	s.reelect()
+	s.host.Parted(p)
 }
 
 // CloseAll ends all sessions when Run does.
-func (r *Manager) CloseAll() {
-	for _, p := range r.peers {
+func (s *Manager) CloseAll() {
+	for _, p := range s.peers {
 		p.Close(loop.ErrStopped)
-		r.host.Closed(p)
+		s.host.Closed(p)
 	}
 }
 
@@ -340,7 +341,7 @@ func (t *traffic) add(p *Peer) {
 }
 
 // nearStreams and FarStreams are how many block streams this node uses at once with a peer. nearStreams applies to a
-// peer nearer than farRTT. A stream fetches one part of a long file, or one batch of small files, before it asks for
+// peer nearer than farRTT. A stream fetches one part of a large file, or one batch of small files, before it asks for
 // the next. So a longer round trip needs more streams to keep the line busy.
 const (
 	nearStreams = 4
@@ -350,13 +351,13 @@ const (
 
 // widenIfFar adds streams for a peer that turns out to be far. It opens them all at once: opening one on first use
 // would cost a round trip.
-func (r *Manager) widenIfFar(p *Peer) {
+func (s *Manager) widenIfFar(p *Peer) {
 	if p.far || p.Link.RTT() < farRTT {
 		return
 	}
 	p.far = true
 	p.Source.OpenAhead()
 	for range FarStreams - nearStreams {
-		r.loop.Go(func() { r.o.Receiver.FetchFrom(p.Source) })
+		s.loop.Go(func() { s.o.Receiver.FetchFrom(p.Source) })
 	}
 }

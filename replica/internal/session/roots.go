@@ -31,77 +31,77 @@ func (p *Peer) setRoot(root merkle.Hash, known []syncproto.Known) {
 }
 
 // sendRoot sends a peer the root if that is news, once the peer has acknowledged all announcements.
-func (r *Manager) sendRoot(p *Peer, now time.Time, knowledge func() merkle.Hash) {
-	if r.work.Unsettled() || p.Owes() || p.diff != nil {
+func (s *Manager) sendRoot(p *Peer, now time.Time, knowledge func() merkle.Hash) {
+	if s.work.Unsettled() || p.Owes() || p.diff != nil {
 		return
 	}
-	rests := now.Sub(r.LastChange)
+	rests := now.Sub(s.LastChange)
 	// more may come, and a root costs the hashes of all directories on the way
-	if wait := r.rootRest() - rests; wait > 0 {
-		r.loop.WakeIn(wait)
+	if wait := s.rootRest() - rests; wait > 0 {
+		s.loop.WakeIn(wait)
 		return
 	}
-	r.changes = 0
-	key := rootKey{r.tree.Root().State, merkle.Hash{1}} // an empty folder is told, too
+	s.changes = 0
+	key := rootKey{s.tree.Root().State, merkle.Hash{1}} // an empty folder is reported, too
 	if !p.Indirect {                                    // what members have seen travels the same route as changes
 		key.knowledge = knowledge()
 	}
 	switch {
 	case key == p.sentRoot:
-		r.compareLate(p, now)
+		s.compareLate(p, now)
 		return
 	case key.state == p.sentRoot.state && rests < knowledgeDelay:
-		r.loop.WakeIn(knowledgeDelay - rests)
+		s.loop.WakeIn(knowledgeDelay - rests)
 		return
 	}
 	p.sentRoot, p.sentRootAt = key, now
-	root := r.rootMessage()
+	root := s.rootMessage()
 	if p.Indirect {
 		root.Members = root.Members[:1] // this node
 	}
-	r.Send(p, root)
-	r.compareLate(p, now)
+	s.Send(p, root)
+	s.compareLate(p, now)
 }
 
 // rootRest returns how long nothing must have changed before the root is sent. After many changes that is longer than a
 // mount gathers files, unless there is a waiter.
-func (r *Manager) rootRest() time.Duration {
-	return max(rootDelay, r.work.BurstPause(r.changes))
+func (s *Manager) rootRest() time.Duration {
+	return max(rootDelay, s.work.BurstPause(s.changes))
 }
 
 // rootMessage returns a Root message with the tree's root, and what each member has seen.
-func (r *Manager) rootMessage() *syncproto.Root {
-	r.catalog.WriteAheadSeen(r.Knowledge())
-	root := r.tree.Root()
-	m := &syncproto.Root{State: root.State, Content: root.Content, Members: r.known(), Horizon: r.catalog.Horizon()}
+func (s *Manager) rootMessage() *syncproto.Root {
+	s.catalog.WriteAheadSeen(s.Knowledge())
+	root := s.tree.Root()
+	m := &syncproto.Root{State: root.State, Content: root.Content, Members: s.known(), Horizon: s.catalog.Horizon()}
 	m.Time = time.Now().UnixMicro()
 	m.Fit()
 	return m
 }
 
-// compareLate is compareRoots after this node has sent its root. It gives the peer time to answer.
-func (r *Manager) compareLate(p *Peer, now time.Time) {
-	switch wait := r.answerIn(p, now); {
+// compareLate is CompareRoots after this node has sent its root. It gives the peer time to answer.
+func (s *Manager) compareLate(p *Peer, now time.Time) {
+	switch wait := s.answerIn(p, now); {
 	case p.sentRootAt.IsZero():
-	case wait > 0 && r.tree.Root().State != p.Root:
-		r.loop.WakeIn(wait)
+	case wait > 0 && s.tree.Root().State != p.Root:
+		s.loop.WakeIn(wait)
 	default:
 		p.sentRootAt = time.Time{}
-		r.CompareRoots(p)
+		s.CompareRoots(p)
 	}
 }
 
 // CompareRoots runs when either root becomes known. Equal roots mean that both nodes have seen the same. Different
 // roots start a comparison.
-func (r *Manager) CompareRoots(p *Peer) {
-	root := r.tree.Root().State
-	if r.o.SendOnly && p.Seen.Covers(r.catalog.Seen()) {
+func (s *Manager) CompareRoots(p *Peer) {
+	root := s.tree.Root().State
+	if s.o.SendOnly && p.Seen.Covers(s.catalog.Seen()) {
 		p.WasEqual, p.Compared = true, true // in all that counts
 	}
 	if root != p.Root {
 		// A peer that cannot apply announcements may still have versions from before the session.
-		if !p.Compared || !r.work.Changing() && !p.Owes() {
-			r.StartDiff(p)
+		if !p.Compared || !s.work.Changing() && !p.Owes() {
+			s.StartDiff(p)
 		}
 		return
 	}
@@ -109,11 +109,11 @@ func (r *Manager) CompareRoots(p *Peer) {
 	p.untaken = untaken{}
 	clear(p.theirs)
 	p.dropHeld()
-	r.work.RootsEqual()
-	r.noteCaughtUp(p)
+	s.work.RootsEqual()
+	s.noteCaughtUp(p)
 }
 
 // HasSentRoot reports whether the peer was sent the current root and knowledge, and no comparison is pending.
-func (r *Manager) HasSentRoot(p *Peer) bool {
-	return p.sentRootAt.IsZero() && p.sentRoot == rootKey{r.tree.Root().State, r.Knowledge()}
+func (s *Manager) HasSentRoot(p *Peer) bool {
+	return p.sentRootAt.IsZero() && p.sentRoot == rootKey{s.tree.Root().State, s.Knowledge()}
 }

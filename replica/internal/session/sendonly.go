@@ -13,14 +13,14 @@ import (
 // differences by comparing trees, and reports them to its user.
 //
 // Its tree and a peer's may differ for good, so equal roots cannot show that all is done. The peer has caught up when
-// it has compared the trees for the last announced root, and has dealt with all that it asked for then. The peer has
-// then seen all that the send-only node has, and says so when it sends its own root.
+// it has compared the trees for the last announced root, and has applied all that it asked for then. The peer has then
+// seen all that the send-only node has, and says so when it sends its own root.
 
-// oneWay is what the loop knows of a session of which one side only sends.
+// oneWay is the state of a session in which one side is send-only.
 type oneWay struct {
 	// Of a peer that only sends.
 	lacking       map[string]bool // paths that it was asked for, and has not announced yet
-	askedSubtrees bool            // it was asked for whole directories: the trees are to be compared again
+	askedSubtrees bool            // it was asked for whole directories: the trees must be compared again
 	caughtUp      merkle.Hash     // its last root that this node has caught up with
 
 	// Where this node only sends.
@@ -30,7 +30,7 @@ type oneWay struct {
 // maxListed is how many paths the status lists.
 const maxListed = 1000
 
-// untaken are paths at which a peer has another version, which is not taken.
+// untaken lists paths at which a peer has another version, which this node does not apply.
 type untaken struct {
 	paths []string // the first of them
 	count int
@@ -42,7 +42,7 @@ func (u *untaken) add(paths []string) {
 }
 
 // discardChange acknowledges a peer's changes without applying them. It returns false for any other message.
-func (r *Manager) discardChange(p *Peer, m syncproto.Message) bool {
+func (s *Manager) discardChange(p *Peer, m syncproto.Message) bool {
 	switch m := m.(type) {
 	case *syncproto.Announcements:
 		for i := range m.List {
@@ -60,7 +60,7 @@ func (r *Manager) discardChange(p *Peer, m syncproto.Message) bool {
 }
 
 // noteUntaken notes, on a send-only node, the paths at which a peer's tree differs.
-func (r *Manager) noteUntaken(p *Peer, found syncproto.Found) {
+func (s *Manager) noteUntaken(p *Peer, found syncproto.Found) {
 	p.finding.add(withoutTops(found.Entries, found.Subtrees))
 	p.finding.add(found.Subtrees)
 	if found.Done {
@@ -70,10 +70,10 @@ func (r *Manager) noteUntaken(p *Peer, found syncproto.Found) {
 
 // Untaken lists for the user the paths at which peers have other versions, each path once. more is a lower bound
 // for the paths left out, since several peers may have the same ones.
-func (r *Manager) Untaken() (out []control.Untaken, more int) {
+func (s *Manager) Untaken() (out []control.Untaken, more int) {
 	all, listed := 0, make(map[string]bool)
-	for _, id := range sortedNodes(r.peers) {
-		p := r.peers[id]
+	for _, id := range sortedNodes(s.peers) {
+		p := s.peers[id]
 		all = max(all, p.untaken.count)
 		for _, path := range p.untaken.paths {
 			if !listed[path] {
@@ -110,27 +110,27 @@ func (p *Peer) askAgain(path string) {
 }
 
 // catchUp checks whether this node has all that a send-only peer has, and notes it if so.
-func (r *Manager) catchUp(p *Peer) {
+func (s *Manager) catchUp(p *Peer) {
 	switch {
-	case !p.SendOnly || r.work.Changing():
+	case !p.SendOnly || s.work.Changing():
 		return
-	case p.caughtUp == p.Root && r.Compares(p): // its deletions count as seen once the index has them, which is later
-		r.AdvanceHorizon()
+	case p.caughtUp == p.Root && s.Compares(p): // its deletions count as seen once the index has them, which is later
+		s.AdvanceHorizon()
 		return
 	case p.caughtUp == p.Root || p.diff != nil || p.diffed[1] != p.Root || p.askedSubtrees || len(p.lacking) > 0:
 		return
 	}
-	if r.work.Receiving(p) {
+	if s.work.Receiving(p) {
 		return
 	}
 	p.caughtUp = p.Root
-	r.noteCaughtUp(p)
+	s.noteCaughtUp(p)
 }
 
-// AnyAccepts tells whether a connected peer takes what is published here.
-func (r *Manager) AnyAccepts() bool {
-	for _, p := range r.peers {
-		if r.Compares(p) && (!p.SendOnly || p.Root == r.tree.Root().State) {
+// AnyAccepts reports whether a connected peer accepts this node's changes.
+func (s *Manager) AnyAccepts() bool {
+	for _, p := range s.peers {
+		if s.Compares(p) && (!p.SendOnly || p.Root == s.tree.Root().State) {
 			return true
 		}
 	}

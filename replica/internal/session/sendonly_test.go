@@ -11,15 +11,15 @@ import (
 
 // TestUntakenIsListedOnce has two peers tell of the same file, and of more than is listed.
 func TestUntakenIsListedOnce(t *testing.T) {
-	r := new(Manager)
-	r.peers = make(map[merkle.NodeID]*Peer)
+	s := new(Manager)
+	s.peers = make(map[merkle.NodeID]*Peer)
 	for id, of := range map[byte]untaken{1: {[]string{"a", "b"}, 2}, 2: {[]string{"b", "c"}, 7}} {
 		p := &Peer{Name: fmt.Sprint("peer ", id)}
 		p.untaken = of
-		r.peers[merkle.NodeID{id}] = p
+		s.peers[merkle.NodeID{id}] = p
 	}
 	want := []control.Untaken{{Path: "a", Peer: "peer 1"}, {Path: "b", Peer: "peer 1"}, {Path: "c", Peer: "peer 2"}}
-	if got, more := r.Untaken(); !slices.Equal(got, want) || more != 4 {
+	if got, more := s.Untaken(); !slices.Equal(got, want) || more != 4 {
 		t.Errorf("got %v and %d more, want %v and 4", got, more, want)
 	}
 }

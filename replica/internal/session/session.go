@@ -151,39 +151,39 @@ type Manager struct {
 
 // New returns a Manager without sessions. Call LoadMembers next.
 func New(o Options) *Manager {
-	r := &Manager{
+	s := &Manager{
 		o: o, folder: o.Folder, catalog: o.Catalog, tree: &o.Catalog.Tree, loop: o.Loop, host: o.Host, work: o.Work, log: o.Log,
 		self: o.Folder.Marker.Node, started: time.Now(), AnswerWait: answerDelay,
 		peers: make(map[merkle.NodeID]*Peer), members: make(map[merkle.NodeID]merkle.Vector), lazy: make(map[merkle.NodeID]bool),
 	}
-	rand.Read(r.boot[:])
-	return r
+	rand.Read(s.boot[:])
+	return s
 }
 
 // Peers returns the open sessions by node. The map stays up to date, and the caller must not change it.
-func (r *Manager) Peers() map[merkle.NodeID]*Peer { return r.peers }
+func (s *Manager) Peers() map[merkle.NodeID]*Peer { return s.peers }
 
 // SeenByMembers returns what each other member is known to have seen. The map stays up to date. The caller fills it
 // from the stored state at the start, and does not change it later.
-func (r *Manager) SeenByMembers() map[merkle.NodeID]merkle.Vector { return r.members }
+func (s *Manager) SeenByMembers() map[merkle.NodeID]merkle.Vector { return s.members }
 
 // LazyMembers returns which members fetch files on demand. The map stays up to date, and the caller must not change it.
-func (r *Manager) LazyMembers() map[merkle.NodeID]bool { return r.lazy }
+func (s *Manager) LazyMembers() map[merkle.NodeID]bool { return s.lazy }
 
 // NoteChange notes that the entry of path has changed in the tree.
-func (r *Manager) NoteChange(path string) {
-	r.LastChange = time.Now()
-	r.changes++
-	r.Inline.Drop(path)
+func (s *Manager) NoteChange(path string) {
+	s.LastChange = time.Now()
+	s.changes++
+	s.Inline.Drop(path)
 }
 
 // Tend does the periodic chores: it retries saving the members, and checks the peers' clocks.
-func (r *Manager) Tend(now time.Time) {
-	if r.unsaved {
-		r.saveMembers()
+func (s *Manager) Tend(now time.Time) {
+	if s.unsaved {
+		s.saveMembers()
 	}
-	for _, p := range r.peers {
-		p.checkClock(r.log, now)
+	for _, p := range s.peers {
+		p.checkClock(s.log, now)
 	}
 }
 

@@ -47,8 +47,8 @@ func (a *outbox) AllUnacked(match func(path string) bool) bool {
 }
 
 // Awaits reports whether some peer has yet to acknowledge path.
-func (r *Manager) Awaits(path string) bool {
-	for _, p := range r.peers {
+func (s *Manager) Awaits(path string) bool {
+	for _, p := range s.peers {
 		for _, u := range p.unacked {
 			if u.path == path {
 				return true
@@ -60,11 +60,11 @@ func (r *Manager) Awaits(path string) bool {
 
 // Outruns reports whether all near peers are still being sent earlier files, and one of them has made progress lately.
 // Files that are read now would then only wait in memory.
-func (r *Manager) Outruns(now time.Time) bool {
+func (s *Manager) Outruns(now time.Time) bool {
 	behind := false
-	for _, p := range r.peers {
+	for _, p := range s.peers {
 		switch {
-		case p.SendOnly || p.maxInline() != inlineNear || r.lazy[p.ID]:
+		case p.SendOnly || p.maxInline() != inlineNear || s.lazy[p.ID]:
 		case len(p.out) == 0:
 			return false
 		default:
@@ -72,21 +72,21 @@ func (r *Manager) Outruns(now time.Time) bool {
 		}
 	}
 	if behind {
-		r.loop.WakeIn(AckTime)
+		s.loop.WakeIn(AckTime)
 	}
 	return behind
 }
 
 // InSync reports whether the peer's tree is known to match this node's, as far as their modes allow.
-func (r *Manager) InSync(p *Peer) bool {
-	return p.Root == r.tree.Root().State || (p.SendOnly && p.caughtUp == p.Root) || (r.o.SendOnly && p.WasEqual)
+func (s *Manager) InSync(p *Peer) bool {
+	return p.Root == s.tree.Root().State || (p.SendOnly && p.caughtUp == p.Root) || (s.o.SendOnly && p.WasEqual)
 }
 
 // ToSend counts the files that are queued for a peer or not acknowledged by it.
-func (r *Manager) ToSend(p *Peer) (send control.Work) {
+func (s *Manager) ToSend(p *Peer) (send control.Work) {
 	count := func(path string) {
 		send.Files++
-		if e := r.tree.Get(path); e != nil {
+		if e := s.tree.Get(path); e != nil {
 			send.Bytes += e.Size
 		}
 	}
@@ -96,58 +96,58 @@ func (r *Manager) ToSend(p *Peer) (send control.Work) {
 	for _, u := range p.unacked {
 		count(u.path)
 	}
-	for _, path := range r.filesOwed(p) {
+	for _, path := range s.filesOwed(p) {
 		count(path)
 	}
 	return send
 }
 
 // leftFor counts the files that are still to be announced to a peer, including those that are still to be read.
-func (r *Manager) leftFor(p *Peer) (c progress.Count) {
+func (s *Manager) leftFor(p *Peer) (c progress.Count) {
 	for _, o := range p.out {
 		if p.withFiles[o.path] && !p.sent.Awaits(o.path) {
-			c = c.Plus(progress.OfBundle(r.tree.Bundle(o.path)))
+			c = c.Plus(progress.OfBundle(s.tree.Bundle(o.path)))
 		}
 		if o.op != nil || o.path != "" && !p.sent.Awaits(o.path) {
-			c = c.Plus(progress.Of(r.tree.Get(o.path)))
+			c = c.Plus(progress.Of(s.tree.Get(o.path)))
 		}
 	}
-	return c.Plus(r.work.Unpublished())
+	return c.Plus(s.work.Unpublished())
 }
 
 // Progress returns the progress of what is sent to each peer, in the order of their IDs.
-func (r *Manager) Progress() (peers []*progress.Outgoing) {
-	for _, id := range sortedNodes(r.peers) {
-		peers = append(peers, &r.peers[id].sent)
+func (s *Manager) Progress() (peers []*progress.Outgoing) {
+	for _, id := range sortedNodes(s.peers) {
+		peers = append(peers, &s.peers[id].sent)
 	}
 	return peers
 }
 
 // Traffic sets the counts of messages and bytes in a status.
-func (r *Manager) Traffic(out *control.Status) {
-	t := r.past
-	for _, p := range r.peers {
+func (s *Manager) Traffic(out *control.Status) {
+	t := s.past
+	for _, p := range s.peers {
 		t.add(p)
 	}
 	out.MessagesSent, out.MessagesReceived, out.BytesSent, out.BytesReceived = t.MessagesSent, t.MessagesReceived, t.BytesSent, t.BytesReceived
-	out.BytesReceived += uint64(r.o.Receiver.Received.Load())
-	out.BytesSent += uint64(r.sentBytes.Load())
+	out.BytesReceived += uint64(s.o.Receiver.Received.Load())
+	out.BytesSent += uint64(s.sentBytes.Load())
 	out.KeepalivesSent, out.KeepalivesReceived = t.keepSent, t.keepReceived
 }
 
-// OwesAt tells whether a path that covers is true of is still to be announced to the peer, or acknowledged by it.
-func (r *Manager) OwesAt(p *Peer, covers func(string) bool) bool {
+// OwesAt reports whether a path for which covers is true is still to be announced to the peer, or acknowledged by it.
+func (s *Manager) OwesAt(p *Peer, covers func(string) bool) bool {
 	for _, u := range p.unacked {
 		if u.covers(covers) {
 			return true
 		}
 	}
 	return slices.ContainsFunc(p.out, func(o outgoing) bool { return o.covers(covers) }) ||
-		slices.ContainsFunc(r.filesOwed(p), covers)
+		slices.ContainsFunc(s.filesOwed(p), covers)
 }
 
-// PeerHas tells whether a connected peer has the version e of path, and how this node knows.
-func (r *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause string) {
+// PeerHas reports whether a connected peer has the version e of path, and how this node knows.
+func (s *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause string) {
 	about := func(o outgoing) bool { return o.path == path || o.op != nil && folder.Below(o.op.From, o.op.To)(path) }
 	dir, name := merkle.SplitPath(path)
 	told := false
@@ -156,11 +156,11 @@ func (r *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause str
 		told = told || about(u.outgoing) || bundled && u.path == dir
 	}
 	switch {
-	case r.lazy[p.ID]:
+	case s.lazy[p.ID]:
 		return "not known", "it runs with -lazy, and has only the files that were read there"
-	case !r.Compares(p):
+	case !s.Compares(p):
 		return "no", "one of the two is a witness, which has no files"
-	case p.Root == r.tree.Root().State:
+	case p.Root == s.tree.Root().State:
 		return "yes", "its tree equals this node's"
 	case slices.Contains(p.untaken.paths, path):
 		return "no", "it has another version, which is not applied: this node is send-only"
@@ -179,8 +179,8 @@ func (r *Manager) PeerHas(p *Peer, path string, e *merkle.Entry) (has, cause str
 }
 
 // Shrink frees the memory of tables that have become empty.
-func (r *Manager) Shrink() {
-	for _, p := range r.peers {
+func (s *Manager) Shrink() {
+	for _, p := range s.peers {
 		p.queued, p.unacked = shrunk(p.queued), shrunk(p.unacked)
 		p.theirs, p.withFiles = shrunk(p.theirs), shrunk(p.withFiles)
 	}
