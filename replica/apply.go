@@ -252,7 +252,7 @@ func (r *Replica) replace(p *putting) error {
 		return r.putNew(p)
 	case have.Kind == 0:
 		return r.putNew(p)
-	case p.metadata || (r.sameOnDisk(p) && !r.partsFrom(path, e)):
+	case p.metadata || (r.sameOnDisk(p) && !r.links.PartsFrom(path, e)):
 		linked, err := r.joins(p)
 		if err != nil {
 			return err

@@ -192,7 +192,7 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 	if !p.in.linked {
 		return
 	}
-	for q := range r.linked[p.entry.Link] {
+	for q := range r.links.Synced[p.entry.Link] {
 		if rec := r.catalog.Record(q); rec != nil && rec.Kind == merkle.File && rec.Inode == disk.Inode {
 			rec.CTime, rec.Checked = disk.CTime, disk.Checked
 			r.touch(q)

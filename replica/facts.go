@@ -97,7 +97,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p, mine, path := &f.Place, f.Place.Agreed, f.Path
 	p.Bygone = r.isObsolete(in, mine)
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
-	p.Fits = in.own && mine != nil && r.asAgreed(r.catalog.CurrentDisk(path), mine) && !r.leaves(path)
+	p.Fits = in.own && mine != nil && r.asAgreed(r.catalog.CurrentDisk(path), mine) && !r.links.MustLeave(path)
 	p.Forked = len(in.from) > 0 && r.backups.forked(mine, in.theirs)
 	p.Yields = r.mountLocks.Yields(path)
 	p.Resolved = r.backups.resolvedBefore(mine, in)
@@ -141,7 +141,7 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 		return false
 	}
 	here := mine != nil && r.at(path).held == nil && merkle.SameContent(e, mine) && r.catalog.CurrentDisk(path).Kind == merkle.File &&
-		!r.partsFrom(path, e) && !r.needsOwnInode(in)
+		!r.links.PartsFrom(path, e) && !r.needsOwnInode(in)
 	return !here && !r.holdsContent(path, e)
 }
 
@@ -226,7 +226,7 @@ func (r *Replica) unrest(kinds reconcile.Work, covers func(string) bool) iter.Se
 
 // busy tells whether any of some kinds of work is left.
 func (r *Replica) busy(kinds reconcile.Work) bool {
-	if kinds&scanning != 0 && !r.scanned || kinds&relinking != 0 && len(r.links) > 0 {
+	if kinds&scanning != 0 && !r.scanned || kinds&relinking != 0 && len(r.relinked) > 0 {
 		return true
 	}
 	if kinds&(comparing|telling) != 0 {

@@ -155,7 +155,7 @@ func (r *Replica) take(in *incoming) {
 		r.paths.setChange(in.path, nil)
 		r.paths.mark(in.path, lingering)
 	}
-	noteLink(r.coming, in.path, in.theirs)
+	r.links.Incoming.Add(in.path, in.theirs)
 	r.catalog.NoteStamps(in.theirs.Version.Vector)
 	queue := r.at(in.path).incoming
 	if n := len(queue); n > 0 {
@@ -274,7 +274,7 @@ func (r *Replica) drop(in *incoming) {
 	r.forgetUnderway(in)
 	queue := slices.DeleteFunc(r.at(in.path).incoming, func(o *incoming) bool { return o == in })
 	if !slices.ContainsFunc(queue, func(o *incoming) bool { return o.theirs.Link == in.theirs.Link }) {
-		dropLink(r.coming, in.path, in.theirs)
+		r.links.Incoming.Remove(in.path, in.theirs)
 	}
 	r.paths.setIncoming(in.path, queue)
 }

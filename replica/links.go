@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -12,115 +11,11 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/hardlinks"
 	"resonate/watcher"
 )
 
-// Hard links: all names of one file share an ID in their entries (merkle.Attributes.Link). The file gets it when a
-// second name is first seen. The kernel reports a change only under the name that was used, so the publishing node
-// looks at the other names, too. The applying node links to a name that it already has. On a file system without links,
-// each name is a file of its own, and keeps its ID.
-
-// linking is the loop's state of hard links. The maps may be out of date, so their readers check each path.
-type linking struct {
-	linked map[merkle.Hash]map[string]bool // by ID, the paths agreed to be names of one file
-	coming map[merkle.Hash]map[string]bool // by ID, the paths of versions that were announced
-	inodes map[uint64]map[string]bool      // by inode, the paths recorded there that had an ID
-	links  map[merkle.Hash]bool            // IDs of which a name was recorded anew since all was at rest
-}
-
-func (l *linking) init() {
-	l.linked = make(map[merkle.Hash]map[string]bool)
-	l.coming = make(map[merkle.Hash]map[string]bool)
-	l.links = make(map[merkle.Hash]bool)
-	l.inodes = make(map[uint64]map[string]bool)
-}
-
-// noteLink notes that e, of path, is one name of a file that has several.
-func noteLink(links map[merkle.Hash]map[string]bool, path string, e *merkle.Entry) {
-	if e == nil || e.Link.IsZero() {
-		return
-	}
-	if links[e.Link] == nil {
-		links[e.Link] = make(map[string]bool)
-	}
-	links[e.Link][path] = true
-}
-
-// dropLink is the reverse of noteLink.
-func dropLink(links map[merkle.Hash]map[string]bool, path string, e *merkle.Entry) {
-	if e == nil || e.Link.IsZero() {
-		return
-	}
-	delete(links[e.Link], path)
-	if len(links[e.Link]) == 0 {
-		delete(links, e.Link)
-	}
-}
-
-// siblings returns the other names that path shares an inode with here, by what is agreed and recorded, in order.
-func (r *Replica) siblings(path string) (out []string) {
-	mine, inode := r.tree.Get(path), r.catalog.CurrentDisk(path).Inode
-	if mine == nil || mine.Link.IsZero() || inode == 0 {
-		return nil
-	}
-	for q := range r.linked[mine.Link] {
-		if e := r.tree.Get(q); e == nil || e.Link != mine.Link {
-			delete(r.linked[mine.Link], q)
-		} else if d := r.catalog.CurrentDisk(q); q != path && d.Kind == merkle.File && d.Inode == inode {
-			out = append(out, q)
-		}
-	}
-	if len(r.linked[mine.Link]) == 0 {
-		delete(r.linked, mine.Link)
-	}
-	slices.Sort(out)
-	return out
-}
-
-// noteInode notes that path, of which e is agreed, is recorded at an inode that other names may have, too.
-func (l *linking) noteInode(inode uint64, path string, e *merkle.Entry) {
-	if e.Link.IsZero() {
-		return
-	}
-	if l.inodes[inode] == nil {
-		l.inodes[inode] = make(map[string]bool)
-	}
-	l.inodes[inode][path] = true
-}
-
-// strangers returns the names that share an inode with path here and are agreed to be another file.
-func (r *Replica) strangers(path string) (out []string) {
-	inode := r.catalog.CurrentDisk(path).Inode
-	if r.inodes[inode] == nil {
-		return nil
-	}
-	mine := r.tree.Get(path)
-	if !mine.Live() {
-		return nil
-	}
-	for q := range r.inodes[inode] {
-		e, d := r.tree.Get(q), r.catalog.CurrentDisk(q)
-		switch {
-		case d.Kind != merkle.File || d.Inode != inode:
-			delete(r.inodes[inode], q)
-		case q != path && e.Live() && e.Link != mine.Link:
-			out = append(out, q)
-		}
-	}
-	if len(r.inodes[inode]) == 0 {
-		delete(r.inodes, inode)
-	}
-	return out
-}
-
-// leaves tells whether path must get an inode of its own, because it shares one with another file. The file with the
-// smaller ID keeps the inode.
-func (r *Replica) leaves(path string) bool {
-	return slices.ContainsFunc(r.strangers(path), func(q string) bool {
-		mine, other := r.tree.Get(path), r.tree.Get(q)
-		return bytes.Compare(other.Link[:], mine.Link[:]) < 0
-	})
-}
+// This file publishes and applies hard links: see package hardlinks.
 
 // joinLinks gives the changes of a file with several names their shared ID, and adds the same change for the other
 // names. One pass over all records per turn finds the names that are not known yet.
@@ -143,7 +38,7 @@ func (r *Replica) joinLinks() {
 		inode := c.disk.Inode
 		names[inode] = append(names[inode], c.path)
 		found[inode] = c
-		siblings := r.siblings(c.path)
+		siblings := r.links.Siblings(c.path)
 		if r.catalog.CurrentDisk(c.path).Inode != inode || len(siblings) == 0 {
 			unknown = true
 		}
@@ -184,7 +79,7 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 		}
 	}
 	if id.IsZero() {
-		id = r.sharedLink(paths)
+		id = r.links.SharedID(paths)
 	}
 	if id.IsZero() {
 		rand.Read(id[:])
@@ -199,25 +94,6 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 			r.changedAlike(path, c, id)
 		}
 	}
-}
-
-// sharedLink returns the ID of the file whose names were exactly paths, before another file replaced it under each of
-// them. It returns zero if there was no such file.
-func (r *Replica) sharedLink(paths []string) (id merkle.Hash) {
-	if e := r.tree.Get(paths[0]); e.Live() {
-		id = e.Link
-	}
-	for _, path := range paths {
-		if e := r.tree.Get(path); !e.Live() || e.Link != id {
-			return merkle.Hash{}
-		}
-	}
-	for path := range r.linked[id] {
-		if e := r.tree.Get(path); e.Live() && e.Link == id && !slices.Contains(paths, path) {
-			return merkle.Hash{}
-		}
-	}
-	return id
 }
 
 // changedAlike notes the change c for path, which is another name of the same file.
@@ -252,10 +128,10 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	if linked, err := r.linkTo(in, e); linked || err != nil {
 		return linked, err
 	}
-	for path := range r.coming[e.Link] {
+	for path := range r.links.Incoming[e.Link] {
 		queue := r.at(path).incoming
 		if len(queue) == 0 || queue[0].theirs.Link != e.Link {
-			delete(r.coming[e.Link], path)
+			delete(r.links.Incoming[e.Link], path)
 			continue
 		}
 		mine := r.tree.Get(path)
@@ -264,8 +140,8 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 			return false, waitError{path}
 		}
 	}
-	if len(r.coming[e.Link]) == 0 {
-		delete(r.coming, e.Link)
+	if len(r.links.Incoming[e.Link]) == 0 {
+		delete(r.links.Incoming, e.Link)
 	}
 	return false, nil
 }
@@ -273,7 +149,7 @@ func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 // linkTo makes the temporary file of in as a link to a file here that matches e. It makes none if the file system
 // refuses links. It returns a waitError if such a file has an unpublished change.
 func (r *Replica) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
-	for path := range r.linked[e.Link] {
+	for path := range r.links.Synced[e.Link] {
 		linked, err := r.linkWith(in, e, path)
 		if errors.Is(err, errNoLink) {
 			r.log.Debug("cannot create hard link", "path", in.path, "to", path, "cause", err)
@@ -292,8 +168,8 @@ var errNoLink = errors.New("no hard link")
 // linkWith is linkTo for one path; where links are refused, an error that wraps errNoLink tells why.
 func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, error) {
 	other, disk := r.tree.Get(path), r.catalog.CurrentDisk(path)
-	if path == in.path || !other.Live() || !sameFile(other, e) || disk.Kind != merkle.File || !r.asAgreed(disk, other) ||
-		disk.Inode == r.catalog.CurrentDisk(in.path).Inode || r.at(path).held != nil || r.leaves(path) {
+	if path == in.path || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !r.asAgreed(disk, other) ||
+		disk.Inode == r.catalog.CurrentDisk(in.path).Inode || r.at(path).held != nil || r.links.MustLeave(path) {
 		return false, nil
 	}
 	if r.at(path).is(unpublished) {
@@ -343,12 +219,6 @@ func (r *Replica) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockLis
 	return nil, mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
-// sameFile tells whether two entries may be names of one file: they share an ID and all that an inode holds.
-func sameFile(a, b *merkle.Entry) bool {
-	return a.Link == b.Link && a.Content == b.Content && a.Kind == b.Kind && a.Mode == b.Mode && a.MTime == b.MTime &&
-		a.Owner == b.Owner && merkle.SameXattrs(a.Xattrs, b.Xattrs)
-}
-
 // joins tells whether a path with the right content is to become another name of a file here. If so, it makes the link.
 func (r *Replica) joins(p *putting) (bool, error) {
 	if p.entry.Kind != merkle.File || p.entry.Link.IsZero() || p.metadata || p.in.temp != "" || r.undoes(p.in) {
@@ -357,17 +227,12 @@ func (r *Replica) joins(p *putting) (bool, error) {
 	return r.linkTo(p.in, p.entry)
 }
 
-// partsFrom tells whether a path is to become a file of its own that shares its inode with others here.
-func (r *Replica) partsFrom(path string, e *merkle.Entry) bool {
-	return e.Kind == merkle.File && e.Link.IsZero() && len(r.siblings(path)) > 0
-}
-
 // recordOtherNames records the new metadata of path for the names that share its inode. had is what was at path before.
 // It returns the names whose record differs from had: a program wrote to the file through one of them, and that change
 // is yet to be found. For a moment, names of other files may share the inode: see refit.
 func (r *Replica) recordOtherNames(path string, had index.Disk) (written []string) {
 	from := r.catalog.CurrentDisk(path)
-	for _, q := range append(r.siblings(path), r.strangers(path)...) {
+	for _, q := range append(r.links.Siblings(path), r.links.Strangers(path)...) {
 		rec := r.catalog.EnsureRecord(q)
 		if rec.Disk().Size != had.Size || rec.Disk().MTime != had.MTime {
 			written = append(written, q)
@@ -385,12 +250,7 @@ func (r *Replica) recordOtherNames(path string, had index.Disk) (written []strin
 // event for them. The caller must not have replaced the record of path yet.
 func (r *Replica) lookAtOtherNames(path string) {
 	inode := r.catalog.CurrentDisk(path).Inode
-	names := r.siblings(path)
-	for q := range r.inodes[inode] { // path may not be agreed as a name of this file yet
-		if d := r.catalog.CurrentDisk(q); q != path && d.Kind == merkle.File && d.Inode == inode && !slices.Contains(names, q) {
-			names = append(names, q)
-		}
-	}
+	names := r.links.OtherNames(path)
 	if r.vouching.mostAt(path) < watcher.Content { // nothing was written
 		defer r.vouchForAll()()
 	}

@@ -409,8 +409,8 @@ func TestLinksAreForgotten(t *testing.T) {
 	}
 	for _, n := range []*node{a, b} {
 		n.inLoop(func(r *Replica) {
-			if len(r.linked)+len(r.coming) > 0 {
-				t.Errorf("%s still knows %d files with several names, and %d to come", n.name, len(r.linked), len(r.coming))
+			if len(r.links.Synced)+len(r.links.Incoming) > 0 {
+				t.Errorf("%s still knows %d files with several names, and %d to come", n.name, len(r.links.Synced), len(r.links.Incoming))
 			}
 		})
 	}

@@ -107,7 +107,7 @@ func (h mountLockHost) Incoming(path string) (versions []*merkle.Entry) {
 func (h mountLockHost) OtherNames(path string, linked bool) (names []string) {
 	r := h.r
 	if e := r.tree.Get(path); e.Live() && linked {
-		names = slices.Collect(maps.Keys(r.linked[e.Link]))
+		names = slices.Collect(maps.Keys(r.links.Synced[e.Link]))
 	}
 	if len(r.missingInodes) > 0 && r.catalog.CurrentDisk(path).Kind == 0 {
 		if former, ok := r.missingInodes[r.folder.DiskAt(path).Inode]; ok && r.at(former).is(changedHere) {

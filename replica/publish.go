@@ -338,7 +338,7 @@ func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
 func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 	old := r.tree.Get(path)
 	if old != nil && old.Link != e.Link {
-		dropLink(r.linked, path, old)
+		r.links.Synced.Remove(path, old)
 	}
 	r.enter(path, e)
 	if old == nil {
@@ -352,7 +352,7 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 func (r *Replica) enter(path string, e *merkle.Entry) {
 	r.catalog.PutEntry(path, e)
 	r.guard.Agreed(path, e.Live())
-	noteLink(r.linked, path, e)
+	r.links.Synced.Add(path, e)
 	if r.catalog.Expired(e) {
 		r.catalog.PutEntry(path, nil)
 	}

@@ -74,7 +74,7 @@ func (r *Replica) load() error {
 	}
 	r.catalog.DropTombstones(r.catalog.Horizon())
 	r.findLeft()
-	if len(left) > 0 || len(r.linked) > 0 { // readIndex knows neither what was recovered nor which names are one file
+	if len(left) > 0 || len(r.links.Synced) > 0 { // readIndex knows neither what was recovered nor which names are one file
 		r.compareAgreed(r.tree.Paths(), time.Now())
 	}
 	r.noteUnfit(time.Now())

@@ -29,7 +29,7 @@ func (h recoveryHost) InWritable(path string, f func() error) error          { r
 
 func (h recoveryHost) Load(path string, rec index.Record) {
 	r := h.r
-	dropLink(r.linked, path, r.tree.Get(path))
+	r.links.Synced.Remove(path, r.tree.Get(path))
 	r.bases.Untrack(path)
 	if rec.Entry == nil {
 		r.catalog.PutEntry(path, nil)
@@ -39,7 +39,7 @@ func (h recoveryHost) Load(path string, rec index.Record) {
 
 func (h recoveryHost) PutEntry(path string, e *merkle.Entry) {
 	h.r.catalog.PutEntry(path, e)
-	noteLink(h.r.linked, path, e)
+	h.r.links.Synced.Add(path, e)
 }
 
 func (h recoveryHost) Published(path string, e *merkle.Entry) {

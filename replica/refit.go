@@ -11,6 +11,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/hardlinks"
 )
 
 // Each name of an inode has its own versions, and these arrive one by one. So metadata that were set through one name
@@ -75,7 +76,7 @@ func (r *Replica) noteFit(path string, disk index.Disk, e *merkle.Entry) {
 }
 
 func (r *Replica) plainlyFits(path string, disk index.Disk, e *merkle.Entry) bool {
-	return e.Link.IsZero() && r.inodes[disk.Inode] == nil && !r.at(path).is(refitted) && r.asAgreed(disk, e)
+	return e.Link.IsZero() && !r.links.MayShare(disk.Inode) && !r.at(path).is(refitted) && r.asAgreed(disk, e)
 }
 
 // compareAgreed marks those of paths whose record differs from the agreed entry.
@@ -87,15 +88,15 @@ func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 		case !ok:
 			r.paths.setAttempts(path, attempts{})
 			continue
-		case !r.asAgreed(disk, e), r.leaves(path):
+		case !r.asAgreed(disk, e), r.links.MustLeave(path):
 			r.noteUnfitAt(path, e, now)
 		case e.Link.IsZero():
 			r.paths.setAttempts(path, attempts{})
 		}
 		if e.Kind == merkle.File {
-			r.noteInode(disk.Inode, path, e)
-			for _, q := range r.strangers(path) {
-				if r.leaves(q) {
+			r.links.NoteInode(disk.Inode, path, e)
+			for _, q := range r.links.Strangers(path) {
+				if r.links.MustLeave(q) {
 					r.noteUnfitAt(q, r.tree.Get(q), now)
 				}
 			}
@@ -105,7 +106,7 @@ func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 		}
 	}
 	r.compareNames(links, now)
-	maps.Copy(r.links, links)
+	maps.Copy(r.relinked, links)
 }
 
 // compareNames notes which names of files are to share an inode with others and do not.
@@ -142,12 +143,12 @@ func (r *Replica) attemptsAt(path string, e *merkle.Entry) attempts {
 func (r *Replica) firstNames(link merkle.Hash) map[string]string {
 	names := make(map[string]string)
 	var firsts []string // one for each file: names whose entries differ are different files
-	for _, path := range slices.Sorted(maps.Keys(r.linked[link])) {
+	for _, path := range slices.Sorted(maps.Keys(r.links.Synced[link])) {
 		e, disk, ok := r.agreedFit(path)
 		if !ok || e.Link != link || !r.asAgreed(disk, e) {
 			continue
 		}
-		i := slices.IndexFunc(firsts, func(first string) bool { return sameFile(r.tree.Get(first), e) })
+		i := slices.IndexFunc(firsts, func(first string) bool { return hardlinks.SameFile(r.tree.Get(first), e) })
 		if i < 0 {
 			i, firsts = len(firsts), append(firsts, path)
 		}
@@ -184,17 +185,17 @@ func (r *Replica) refit(now time.Time) {
 // compareAtRest compares the names of hard-linked files once more when all work is done. The first comparison may have
 // used a name that was still changing.
 func (r *Replica) compareAtRest(now time.Time) {
-	if len(r.links) == 0 || r.busy(changing&^relinking) {
+	if len(r.relinked) == 0 || r.busy(changing&^relinking) {
 		return
 	}
 	if wait := quietTime - now.Sub(r.sessions.LastChange); wait > 0 {
 		r.loop.WakeIn(wait)
 		return
 	}
-	links := r.links
-	r.links = make(map[merkle.Hash]bool)
+	links := r.relinked
+	r.relinked = make(map[merkle.Hash]bool)
 	for link := range links {
-		for path := range r.linked[link] {
+		for path := range r.links.Synced[link] {
 			r.lookSince(path)
 		}
 	}
@@ -226,7 +227,7 @@ func (r *Replica) anyNameChanges(path string) bool {
 	if !e.Live() || e.Link.IsZero() {
 		return false
 	}
-	for q := range r.linked[e.Link] {
+	for q := range r.links.Synced[e.Link] {
 		if other := r.tree.Get(q); other.Live() && other.Link == e.Link && (r.at(q).is(unpublished) || len(r.at(q).incoming) > 0) && r.at(q).held == nil {
 			return true
 		}
@@ -241,7 +242,7 @@ func (r *Replica) refitAt(path string) {
 		return
 	}
 	first, tried := r.firstNames(e.Link)[path], r.attemptsAt(path, e)
-	fit := r.asAgreed(disk, e) && !r.leaves(path)
+	fit := r.asAgreed(disk, e) && !r.links.MustLeave(path)
 	if fit && (first == "" || r.catalog.CurrentDisk(first).Inode == disk.Inode) || !fit && tried.put || tried.n >= maxAttempts {
 		return
 	}

@@ -46,6 +46,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/pause"
 	"resonate/replica/internal/report"
 	"resonate/replica/internal/shelf"
@@ -183,6 +184,7 @@ type Replica struct {
 	pause      pause.Switch
 	shelf      *shelf.Shelf
 	reporter   *report.Reporter
+	links      *hardlinks.Index
 	journal    *journal.Journal
 	marks      *marks.Marker
 	permits    *permits.Manager
@@ -210,13 +212,13 @@ type state struct {
 	publishing
 	mounting
 	applying
-	linking
 	puts openPuts
 	ownContent
 	demanding
 	renaming
 
-	merging    int64 // the sum of the sizes of the texts that are being merged
+	merging    int64                // the sum of the sizes of the texts that are being merged
+	relinked   map[merkle.Hash]bool // IDs of hard links of which a name was recorded again since all was at rest
 	lingered   settling
 	locks      *desk.Desk                          // nil: no change needs a lock
 	batches    map[locking.RequestID]locking.Scope // in which changes gather until their lock is released
@@ -297,7 +299,7 @@ func (r *Replica) initState() {
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
 	r.applying.init()
-	r.linking.init()
+	r.links, r.relinked = hardlinks.New(r.catalog), make(map[merkle.Hash]bool)
 	r.shelf = shelf.New(r.folder, r.catalog, r.temps, r.isOffDisk, r.log)
 }
 

@@ -32,7 +32,7 @@ func (r *Replica) loadPath(path string, from index.Record) {
 	}
 	if from.Entry != nil {
 		r.catalog.PutEntry(path, from.Entry)
-		noteLink(r.linked, path, from.Entry)
+		r.links.Synced.Add(path, from.Entry)
 		r.catalog.NoteStamps(from.Entry.Version.Vector)
 	}
 	r.catalog.PackRecord(path, rec)

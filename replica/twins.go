@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/shelf"
 	"resonate/transfer"
 )
@@ -138,7 +139,7 @@ func (r *Replica) handOver(in *incoming) bool {
 	for _, path := range r.arriving[in.theirs.Content] {
 		queue := r.at(path).incoming
 		heir := queue[len(queue)-1]
-		if heir == in || heir.fetching || heir.temp != "" || !sameFile(heir.theirs, in.theirs) {
+		if heir == in || heir.fetching || heir.temp != "" || !hardlinks.SameFile(heir.theirs, in.theirs) {
 			continue
 		}
 		heir.temp, heir.disk, heir.fetched, in.temp = in.temp, in.disk, in.fetched, ""
