@@ -180,7 +180,9 @@ var imports = map[string][]string{
 		"beneath", "control", "folder", "index", "members", "merkle", "replica/internal/catalog",
 		"replica/internal/check", "replica/internal/session", "replica/internal/shelf", "watcher",
 	},
-	"replica/internal/reread":   {"control"},
+	"replica/internal/reread": {
+		"control", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/loop",
+	},
 	"replica/internal/progress": {"beneath", "control", "merkle", "syncproto", "transfer"},
 	"replica/internal/rollback": {"beneath", "folder", "locking", "merkle", "replica/internal/loop"},
 	"replica/internal/shelf": {

@@ -110,7 +110,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 	in := r.at(path).first()
 	if in != nil {
 		in.awaits = ""         // that may be over: if not, the step that needs it finds out
-		r.reread.readNow(path) // the version must not replace bytes that nobody has seen
+		r.reread.ReadNow(path) // the version must not replace bytes that nobody has seen
 	}
 	f := r.facts(path, r.at(path), now)
 	for {

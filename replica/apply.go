@@ -131,7 +131,7 @@ func (r *Replica) asRecorded(in *incoming) error {
 	if r.at(in.path).held != nil {
 		return r.asUndone(in.path) // the local difference is known, and is to be displaced
 	}
-	if r.reread.readNow(in.path) {
+	if r.reread.ReadNow(in.path) {
 		return errChangedHere
 	}
 	have := r.catalog.LastDisk(in.path)

@@ -9,6 +9,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/oldcopy"
 	"resonate/syncproto"
 )
@@ -47,7 +48,7 @@ func (g *backupGuard) detect(meta index.Meta) error {
 	found, number := oldcopy.Detect(oldcopy.Start{
 		Root: r.root, Meta: meta, Unclean: r.unclean, NewRoot: r.folder.NewRoot, Files: r.tree.Root().Files,
 		Recorded: func(yield func(string, index.Disk) bool) {
-			for path, rec := range r.catalog.RecordsWhere(holdsAgreedFile) {
+			for path, rec := range r.catalog.RecordsWhere((*catalog.Record).HoldsSyncedFile) {
 				if !yield(path, rec.Disk()) {
 					return
 				}

@@ -88,7 +88,7 @@ func (r *Replica) progress() *control.Progress {
 	if !r.scanned || r.filesUnread() >= progress.LongFiles && sending == nil {
 		return progress.Scan(r.tree.Root(), r.filesUnread())
 	}
-	return cmp.Or(r.received.Report(r.arrived(), now), sending, r.reread.progress(now))
+	return cmp.Or(r.received.Report(r.arrived(), now), sending, r.reread.Report(now))
 }
 
 // arrived counts what has been received of the files that are not in place yet.

@@ -26,8 +26,8 @@ func (r *Replica) lookFor(w *waiter) {
 		}
 	}
 	if w.path != "" {
-		for _, path := range r.reread.below(w.path) {
-			r.reread.readNow(path)
+		for _, path := range r.reread.Below(w.path) {
+			r.reread.ReadNow(path)
 		}
 		info, err := r.root.Lstat(w.path)
 		if err == nil || folder.Absent(err) { // other errors are reported when they block a change

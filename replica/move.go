@@ -274,7 +274,7 @@ func (r *Replica) derivable(op *operation) bool {
 	covers := folder.Below(op.from)
 	if op.to != "" {
 		covers = folder.Below(op.from, op.to)
-	} else if len(r.reread.below(op.from)) > 0 {
+	} else if len(r.reread.Below(op.from)) > 0 {
 		return false
 	}
 	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.rollback.CoversBelow(op.from, op.to)

@@ -37,7 +37,7 @@ func (r *Replica) load() error {
 	if r.unclean {
 		r.catalog.Stamps.AbovePowerLoss()
 	}
-	r.reread.begin(meta, r.unclean)
+	r.reread.Begin(meta, r.unclean)
 	r.backups.begin(r, meta)
 	r.crash = crash.New(r.self, r.root, r.log, meta.Crash)
 	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
@@ -68,7 +68,7 @@ func (r *Replica) load() error {
 		return err
 	}
 	r.loadPuts()
-	r.reread.load(r)
+	r.reread.Load()
 	if err := r.backups.detect(meta); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (r *Replica) meta(clean bool) *index.Meta {
 		Node: r.self, Boot: boot, Clean: clean, Reserved: r.catalog.Stamps.Reserved(),
 		Seen: r.catalog.Seen(), Horizon: r.catalog.Horizon(), Written: r.catalog.Gathered(), Crash: r.crash.Saved(),
 	}
-	r.reread.save(m)
+	r.reread.Save(m)
 	r.backups.save(m)
 	if clean { // no other is given: the next run need not go on a minute ahead of the clock
 		m.Reserved = r.catalog.Stamps.Last()

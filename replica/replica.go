@@ -14,7 +14,7 @@
 //
 //	the loop and its state         replica turn pathstate pathtable facts freememory
 //	what is written down           records stored durable recover damage syncerror backup
-//	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady reread
+//	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady
 //	beside a file's content        attributes links refit
 //	what is ignored                ignore
 //	changes made here              flush publish graft order newdirs held move removeall prune
@@ -49,6 +49,7 @@ import (
 	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/pause"
 	"resonate/replica/internal/report"
+	"resonate/replica/internal/reread"
 	"resonate/replica/internal/shelf"
 
 	"resonate/replica/internal/cache"
@@ -185,6 +186,7 @@ type Replica struct {
 	shelf      *shelf.Shelf
 	reporter   *report.Reporter
 	links      *hardlinks.Index
+	reread     reread.Reader
 	journal    *journal.Journal
 	marks      *marks.Marker
 	permits    *permits.Manager
@@ -222,7 +224,6 @@ type state struct {
 	lingered   settling
 	locks      *desk.Desk                          // nil: no change needs a lock
 	batches    map[locking.RequestID]locking.Scope // in which changes gather until their lock is released
-	reread     rereader
 	backups    backupGuard
 	doubts     doubting
 	waiters    int       // callers of Wait
@@ -263,6 +264,11 @@ func Open(o Options) (*Replica, error) {
 		Folder: p, Catalog: r.catalog, Loop: r.loop, Temps: r.temps, Sessions: r.sessions, Delivery: r.delivery, Host: fileHost{r}, Log: r.log,
 	})
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}
+	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log, Reread: func(path string) {
+		r.doubtContent(path)
+		r.touch(path)
+		r.look(path, true)
+	}}
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive}
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)

@@ -55,7 +55,9 @@ func (r *Replica) tendFolder(now time.Time) {
 		r.catalog.CommitAt(now)
 	}
 	r.readUnsteady(now)
-	r.reread.tend(now)
+	if r.scanned {
+		r.reread.Tend(now)
+	}
 	r.pause.Tend(now)
 }
 
