@@ -16,8 +16,8 @@ import (
 // first scan, if the last run did not get to the event or to its change.
 func (r *Replica) unread(d index.Disk, info beneath.Info, event bool) bool {
 	since := d.Looked
-	if event || r.tick >= coarse || r.interrupted && !r.scanned {
-		since -= int64(max(racy, r.tick))
+	if event || r.tick.IsCoarse() || r.interrupted && !r.scanned {
+		since -= int64(max(racy, time.Duration(r.tick)))
 	}
 	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order
 	return info.CTime > since || setBack || (r.o.KeepOwner && d.Owner == "")

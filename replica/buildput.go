@@ -170,7 +170,7 @@ func (r *Replica) landBuilt(b *build) {
 // that, so its event needs no look at each name.
 func (r *Replica) noteTimed(w *built, renamed bool, now time.Time) {
 	d := w.disk
-	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(racy, r.tick) || w.in.hint == 0 {
+	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(racy, time.Duration(r.tick)) || w.in.hint == 0 {
 		return
 	}
 	info := beneath.Info{Inode: d.Inode, Mode: d.Mode, MTime: d.MTime, CTime: d.CTime}

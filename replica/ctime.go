@@ -127,7 +127,7 @@ func (r *Replica) inodeMoved(rec *catalog.Record, info beneath.Info) bool {
 		rec.CTime = info.CTime
 	}
 	read := rec.Kind == merkle.File && rec.Checked >= rec.CTime // and not only put in place
-	return !r.scanned && r.tick >= coarse && (read && r.sameTick(rec.Disk()) || r.racyTimes(rec.Disk()))
+	return !r.scanned && r.tick.IsCoarse() && (read && r.tick.ReadInTick(rec.Disk()) || r.tick.Racy(rec.Disk()))
 }
 
 // touchedSince is inodeMoved without changing the record.
@@ -159,11 +159,11 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 	}
 	switch r.vouching.mostAt(path) {
 	case watcher.Attributes:
-		return rec.CTime > r.vouching.fleeting.UnixNano() || r.vouching.fleeting.IsZero() || !moved && !r.sameTick(rec.Disk())
+		return rec.CTime > r.vouching.fleeting.UnixNano() || r.vouching.fleeting.IsZero() || !moved && !r.tick.ReadInTick(rec.Disk())
 	case watcher.Content, watcher.Shared: // perhaps in the tick of the clock in which it was read
-		return !moved && (scan || r.vouching.told == nil || !r.sameTick(rec.Disk()))
+		return !moved && (scan || r.vouching.told == nil || !r.tick.ReadInTick(rec.Disk()))
 	}
-	return !moved && (scan || !r.racyTimes(rec.Disk()))
+	return !moved && (scan || !r.tick.Racy(rec.Disk()))
 }
 
 // knownAt returns the file at a path if its record is sure to be of the agreed content; else nil.
@@ -172,7 +172,7 @@ func (r *Replica) knownAt(path string) *transfer.KnownFile {
 	if rec == nil || rec.Suspect || rec.Ignored || rec.Behind || !e.Live() || e.Kind != merkle.File {
 		return nil
 	}
-	if r.at(path).is(openForWriting) || r.at(path).is(inDoubt) || r.reread.Has(path) || r.tick >= coarse || r.sameTick(rec.Disk()) {
+	if r.at(path).is(openForWriting) || r.at(path).is(inDoubt) || r.reread.Has(path) || r.tick.IsCoarse() || r.tick.ReadInTick(rec.Disk()) {
 		return nil // it may have been written to since it was read
 	}
 	return &transfer.KnownFile{Disk: rec.Disk(), Content: e.Content}

@@ -60,19 +60,19 @@ func (r *Replica) lookAtClosed() {
 // lookAtWritten looks at a path that may have been written to. Coarse times do not show a write. The file is read like
 // any other change, unless it is damaged: a program that closes a file need not have written to it.
 func (r *Replica) lookAtWritten(path string) {
-	if r.tick >= coarse {
+	if r.tick.IsCoarse() {
 		defer r.vouch(func(string) watcher.Change { return watcher.Content })()
 	}
 	rec := r.catalog.Record(path)
 	doubted := rec != nil && rec.Suspect
-	r.look(path, doubted && r.tick < coarse)
+	r.look(path, doubted && !r.tick.IsCoarse())
 }
 
 // beingRead tells whether a file is queued or being read, and unchanged since it was found. A scan then has nothing to
 // add. With coarse times it returns false.
 func (r *Replica) beingRead(path string, info beneath.Info) bool {
 	h := r.at(path).hashing
-	return h != nil && h.info == info && r.tick < coarse
+	return h != nil && h.info == info && !r.tick.IsCoarse()
 }
 
 // asFound tells whether a file is unchanged since it was found. It may still be being read, or wait to be published.
@@ -87,7 +87,7 @@ func (r *Replica) asFound(path string, info beneath.Info) bool {
 	case c == nil && rec != nil && !rec.Behind:
 		d = rec.Disk()
 	}
-	return folder.SameDisk(d, info) && !touchedSince(d, info) && (r.tick < coarse || !r.sameTick(d))
+	return folder.SameDisk(d, info) && !touchedSince(d, info) && (!r.tick.IsCoarse() || !r.tick.ReadInTick(d))
 }
 
 // noteOpen notes whether somebody had a file open for writing when it was read.

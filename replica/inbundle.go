@@ -242,7 +242,7 @@ func (r *Replica) landBundle(w *built) {
 	})
 	now := time.Now()
 	for n, path := range done.paths {
-		if r.withinTick(now.UnixNano(), done.Files[n].MTime) {
+		if r.tick.Within(now.UnixNano(), done.Files[n].MTime) {
 			readAfterLanding(r, path, now)
 		}
 	}

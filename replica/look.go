@@ -484,7 +484,7 @@ func (r *Replica) contentRead(path string, res *hashResult) (merkle.Attributes, 
 	disk.Checked = res.begun
 	res.On(&disk)
 	r.readOnceMore(path, disk)
-	if res.open && r.tick < coarse { // a program that has it mapped may write again without changing its times
+	if res.open && !r.tick.IsCoarse() { // a program that has it mapped may write again without changing its times
 		disk.Checked = min(res.begun, info.CTime)
 	}
 	return merkle.Attributes{

@@ -12,6 +12,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
+	"resonate/replica/internal/fsclock"
 )
 
 // A change is what was found at a path and is not as recorded.
@@ -55,7 +56,7 @@ type hashState struct {
 
 // publishing is the loop's state of the changes that are not published yet.
 type publishing struct {
-	tick          time.Duration // of the clock of the folder's file system
+	tick          fsclock.Tick // of the clock of the folder's file system
 	vouching      vouching
 	reports       int       // how often the watcher has reported something
 	hashQueue     []hashJob // of events

@@ -197,7 +197,7 @@ func (r *Replica) redressedSince(temp string, disk index.Disk, info beneath.Info
 // editedInItsTick tells whether a short temporary file that was at a path for a moment holds other bytes than e, though
 // its times are as before.
 func (r *Replica) editedInItsTick(temp string, disk index.Disk, e *merkle.Entry) bool {
-	return e.Kind == merkle.File && r.withinTick(time.Now().UnixNano(), disk.MTime) && r.holdsOther(temp, disk.Size, e.Content)
+	return e.Kind == merkle.File && r.tick.Within(time.Now().UnixNano(), disk.MTime) && r.holdsOther(temp, disk.Size, e.Content)
 }
 
 // holdsOther tells whether a file is short, and has another content than want.
@@ -229,7 +229,7 @@ func (r *Replica) cameOut(p *putting, temp string, have index.Disk) error {
 // rewrittenUnseen tells whether a short file that a swap has brought out holds other bytes than its times say.
 func (r *Replica) rewrittenUnseen(p *putting, temp string, have index.Disk) bool {
 	mine := r.tree.Get(p.in.path)
-	if !r.racyTimes(have) || r.at(p.in.path).is(onHold) || r.catalog.CurrentDisk(p.in.path).Kind == 0 || !mine.Live() {
+	if !r.tick.Racy(have) || r.at(p.in.path).is(onHold) || r.catalog.CurrentDisk(p.in.path).Kind == 0 || !mine.Live() {
 		return false
 	}
 	want := mine.Content

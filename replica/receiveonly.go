@@ -56,7 +56,7 @@ func (r *Replica) holdLocal(c *change) bool {
 func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
 	h := r.at(path).held
 	return h.rests() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.unread(h.disk, info, !scan) && !touchedSince(h.disk, info) &&
-		(scan || !r.sameTick(h.disk))
+		(scan || !r.tick.ReadInTick(h.disk))
 }
 
 // holdsContent tells whether the held change at path is a file with the content of e, which then needs no fetch.
@@ -66,7 +66,7 @@ func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 		return false
 	}
 	info, err := r.root.Lstat(path)
-	return err == nil && folder.SameDisk(h.disk, info) && !touchedSince(h.disk, info) && (h.keepBlocks || !r.sameTick(h.disk))
+	return err == nil && folder.SameDisk(h.disk, info) && !touchedSince(h.disk, info) && (h.keepBlocks || !r.tick.ReadInTick(h.disk))
 }
 
 // undoInWay undoes a local change at a path that a peer's version needs as a directory. It returns true if the version

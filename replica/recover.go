@@ -24,8 +24,10 @@ func (h recoveryHost) RecordChanged(path string)                             { h
 func (h recoveryHost) RecordOtherNames(path string, d index.Disk)            { h.r.recordOtherNames(path, d) }
 func (h recoveryHost) Moved(from, to string, by reconcile.Author)            { h.r.relocate(from, to, by) }
 func (h recoveryHost) Removed(path string, by reconcile.Author)              { h.r.removed(path, by) }
-func (h recoveryHost) KeepsMTime(d index.Disk, e *merkle.Entry) bool         { return h.r.keepsMTime(d, e) }
-func (h recoveryHost) InWritable(path string, f func() error) error          { return h.r.inWritable(path, f) }
+func (h recoveryHost) KeepsMTime(d index.Disk, e *merkle.Entry) bool {
+	return h.r.tick.KeepsMTime(d, e)
+}
+func (h recoveryHost) InWritable(path string, f func() error) error { return h.r.inWritable(path, f) }
 
 func (h recoveryHost) Load(path string, rec index.Record) {
 	r := h.r

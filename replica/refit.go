@@ -34,7 +34,7 @@ const maxAttempts = 20
 func (r *Replica) asAgreed(d index.Disk, e *merkle.Entry) bool {
 	const everywhere = 0o1777 // setuid and setgid go by themselves when others change
 	switch {
-	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&everywhere != 0, e.Kind != merkle.Dir && !r.keepsMTime(d, e):
+	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&everywhere != 0, e.Kind != merkle.Dir && !r.tick.KeepsMTime(d, e):
 		return false
 	case d.Looked == 0 || d.Refused != "":
 		return true

@@ -46,6 +46,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"resonate/replica/internal/fsclock"
 	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/pause"
 	"resonate/replica/internal/report"
@@ -274,8 +275,8 @@ func Open(o Options) (*Replica, error) {
 	r.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.underway = make(map[merkle.Hash]string)
 	r.shelf.Probe()
-	r.learnTick()
-	r.rollback = rollback.New(p, r.tick, r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
+	r.tick = fsclock.Measure(p, r.temps, r.log)
+	r.rollback = rollback.New(p, time.Duration(r.tick), r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
 	r.loadBatches()
 	if err := errors.Join(r.mountLocks.Load(), r.loadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.loadRenames()); err != nil {
 		r.closeFiles()

@@ -207,7 +207,7 @@ func TestOpenFileIsKnownForNow(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.inLoop(func(r *Replica) {
-		if d := r.catalog.CurrentDisk("f"); !r.sameTick(d) {
+		if d := r.catalog.CurrentDisk("f"); !r.tick.ReadInTick(d) {
 			t.Errorf("the record is trusted: read %v after the last change", time.Duration(d.Checked-d.CTime))
 		}
 	})

@@ -163,7 +163,7 @@ func (r *Replica) judgeDoubt(it *doubt) {
 	case it.Err != nil || rec == nil || rec.Disk() != it.Disk || !merkle.SameEntry(r.tree.Get(it.Path), it.Entry) || r.at(it.Path).is(unpublished):
 		r.catalog.CommitLater()
 		return
-	case it.data == nil && r.tick >= coarse && r.racyTimes(it.Disk): // a program's write would not show in the times
+	case it.data == nil && r.tick.IsCoarse() && r.tick.Racy(it.Disk): // a program's write would not show in the times
 		r.dropDisk(it.Path) // so both versions are kept
 		r.trust(it.Path)
 		r.look(it.Path, false)
