@@ -9,15 +9,16 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/evidence"
 )
 
 // unread tells whether the attributes of an otherwise unchanged file may have changed since they were last read. An
-// event may report a change within the same clock tick (racy). On a coarse clock, any look may find one. So may the
+// event may report a change within the same clock tick. On a coarse clock, any look may find one. So may the
 // first scan, if the last run did not get to the event or to its change.
 func (r *Replica) unread(d index.Disk, info beneath.Info, event bool) bool {
 	since := d.Looked
 	if event || r.tick.IsCoarse() || r.interrupted && !r.scanned {
-		since -= int64(max(racy, time.Duration(r.tick)))
+		since -= int64(max(evidence.Racy, time.Duration(r.tick)))
 	}
 	setBack := d.Looked > time.Now().UnixNano() // if the clock was set back, times do not show the order
 	return info.CTime > since || setBack || (r.o.KeepOwner && d.Owner == "")
@@ -26,7 +27,7 @@ func (r *Replica) unread(d index.Disk, info beneath.Info, event bool) bool {
 // lookedAfter returns when the attributes count as read, for a file that was put in place since then. If the put was
 // quick, that is in the clock tick of the file's ctime. A user may have changed them since.
 func lookedAfter(then time.Time) int64 {
-	return min(time.Now().UnixNano(), then.Add(racy/2).UnixNano())
+	return min(time.Now().UnixNano(), then.Add(evidence.Racy/2).UnixNano())
 }
 
 // attributesDiffer tells whether an otherwise unchanged path has other attributes than its record. It updates attrs and

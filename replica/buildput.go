@@ -9,6 +9,7 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/flush"
 	"resonate/transfer"
 )
@@ -170,7 +171,7 @@ func (r *Replica) landBuilt(b *build) {
 // that, so its event needs no look at each name.
 func (r *Replica) noteTimed(w *built, renamed bool, now time.Time) {
 	d := w.disk
-	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(racy, time.Duration(r.tick)) || w.in.hint == 0 {
+	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(evidence.Racy, time.Duration(r.tick)) || w.in.hint == 0 {
 		return
 	}
 	info := beneath.Info{Inode: d.Inode, Mode: d.Mode, MTime: d.MTime, CTime: d.CTime}

@@ -10,6 +10,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/check"
+	"resonate/replica/internal/evidence"
 )
 
 // Check implements control.Daemon.
@@ -52,7 +53,7 @@ type checkHost struct{ r *Replica }
 func (h checkHost) Recorded(path string) check.Item             { return h.r.recorded(path) }
 func (h checkHost) Ignores(path string, isDir bool) bool        { return h.r.ignores(path, isDir) }
 func (h checkHost) BusyWriting(path string) bool                { return h.r.busyWriting(path) }
-func (h checkHost) Touched(d index.Disk, now beneath.Info) bool { return touchedSince(d, now) }
+func (h checkHost) Touched(d index.Disk, now beneath.Info) bool { return evidence.TouchedSince(d, now) }
 func (h checkHost) Scanned() bool                               { return h.r.scanned }
 func (h checkHost) Scanning() bool                              { return h.r.scans > 0 || len(h.r.rescan) > 0 }
 func (h checkHost) FlushEvents(ctx context.Context) error       { return h.r.watcher.Flush(ctx) }

@@ -14,6 +14,7 @@ import (
 	"resonate/control"
 	"resonate/index"
 	"resonate/reconcile"
+	"resonate/replica/internal/evidence"
 )
 
 func (n *node) isSuspect(p string) bool {
@@ -111,7 +112,7 @@ func TestUncleanBoot(t *testing.T) {
 			t.Parallel()
 			a, b, w := crashed(t, base)
 			until(t, "the disk's clock has ticked", func() bool {
-				return time.Since(lstat(t, a.path("f")).ModTime()) > racy
+				return time.Since(lstat(t, a.path("f")).ModTime()) > evidence.Racy
 			})
 			row.disk(a)
 			if row.peer != nil {

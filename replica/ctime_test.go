@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"resonate/replica/internal/evidence"
 	"resonate/watcher"
 )
 
 // filesRead returns how many files a node has read since it was started.
 func (n *node) filesRead() (files int) {
 	n.t.Helper()
-	n.inLoop(func(r *Replica) { files = r.vouching.read })
+	n.inLoop(func(r *Replica) { files = r.filesRead })
 	return files
 }
 
@@ -73,7 +74,7 @@ func TestDateIsPutBackWhileRead(t *testing.T) {
 	n.start()
 	settled(t, n)
 	told := func(r *Replica, c watcher.Change) {
-		defer r.vouch(func(string) watcher.Change { return c })()
+		defer r.evidence.Use(func(string) watcher.Change { return c })()
 		r.look("f", false)
 	}
 	n.inLoop(func(r *Replica) {
@@ -316,12 +317,12 @@ func TestFleetingNameOfAnother(t *testing.T) {
 	gone := watcher.Batch{Paths: []string{"other"}, Changes: map[string]watcher.Change{"other": watcher.Shared}}
 	var unknown bool
 	a.inLoop(func(r *Replica) {
-		r.vouching.fleeting = time.Time{}
+		r.evidence = evidence.Tracker{}
 		if err := os.Remove(a.path("other")); err != nil {
 			t.Error(err)
 		}
 		r.observe(gone)
-		unknown = !r.vouching.fleeting.IsZero()
+		unknown = !r.evidence.Covers(0)
 	})
 	if !unknown {
 		t.Error("events are believed for files that may have been written to by that name")

@@ -6,6 +6,7 @@ import (
 	"resonate/ignore"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/evidence"
 	"resonate/watcher"
 )
 
@@ -61,7 +62,7 @@ func (r *Replica) lookAtClosed() {
 // any other change, unless it is damaged: a program that closes a file need not have written to it.
 func (r *Replica) lookAtWritten(path string) {
 	if r.tick.IsCoarse() {
-		defer r.vouch(func(string) watcher.Change { return watcher.Content })()
+		defer r.evidence.Use(func(string) watcher.Change { return watcher.Content })()
 	}
 	rec := r.catalog.Record(path)
 	doubted := rec != nil && rec.Suspect
@@ -87,7 +88,7 @@ func (r *Replica) asFound(path string, info beneath.Info) bool {
 	case c == nil && rec != nil && !rec.Behind:
 		d = rec.Disk()
 	}
-	return folder.SameDisk(d, info) && !touchedSince(d, info) && (!r.tick.IsCoarse() || !r.tick.ReadInTick(d))
+	return folder.SameDisk(d, info) && !evidence.TouchedSince(d, info) && (!r.tick.IsCoarse() || !r.tick.ReadInTick(d))
 }
 
 // noteOpen notes whether somebody had a file open for writing when it was read.

@@ -21,7 +21,7 @@ import (
 func (r *Replica) subtreeRead(t *subtree) {
 	t.lane.reading = false
 	t.lane.files -= len(t.jobs)
-	r.vouching.read += len(t.jobs)
+	r.filesRead += len(t.jobs)
 	dirs := make(map[string]bool, len(t.portions))
 	for _, p := range t.portions {
 		r.dirRead(p, t.lane.scan)

@@ -251,8 +251,8 @@ func (r *Replica) recordOtherNames(path string, had index.Disk) (written []strin
 func (r *Replica) lookAtOtherNames(path string) {
 	inode := r.catalog.CurrentDisk(path).Inode
 	names := r.links.OtherNames(path)
-	if r.vouching.mostAt(path) < watcher.Content { // nothing was written
-		defer r.vouchForAll()()
+	if r.evidence.MostAt(path) < watcher.Content { // nothing was written
+		defer r.evidence.UseOwn()()
 	}
 	for _, q := range names {
 		if info, err := r.root.Lstat(q); err == nil && info.Inode == inode {

@@ -21,10 +21,6 @@ import (
 // inlineData is the largest file whose bytes travel with its announcement.
 const inlineData = syncproto.MaxInline
 
-// racy is how close before being read a file's mtime may lie for a later write to leave it unchanged: kernels before
-// 6.13 count time in ticks of up to 10 ms.
-const racy = 20 * time.Millisecond
-
 // A hashJob is one file to be read.
 type hashJob struct {
 	path string
@@ -62,7 +58,7 @@ func (r *Replica) observe(b watcher.Batch) {
 		}
 	}
 	var there []standing
-	defer r.vouch(b.Change)()
+	defer r.evidence.Use(b.Change)()
 	lost, survey := r.lostDirs(), r.root.Survey()
 	defer survey.Close()
 	for _, path := range b.Paths { // what is gone first: it may be what is found elsewhere
@@ -91,7 +87,7 @@ func (r *Replica) observe(b watcher.Batch) {
 			dir = ""
 		}
 		if c != watcher.Attributes {
-			r.doubtBelow(dir)
+			r.evidence.MissingBelow(dir)
 		}
 		r.startScan(dir, false)
 	}
@@ -144,7 +140,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	r.detectMove(path, info)
 	switch info.Kind {
 	case beneath.Dir:
-		if !scan && r.vouching.mostAt(path) != watcher.Attributes && !r.asBuilt(path, info) {
+		if !scan && r.evidence.MostAt(path) != watcher.Attributes && !r.asBuilt(path, info) {
 			r.foundGoneIn(path) // it was not watched until now, or is another directory than before
 		}
 		if r.unreadable(path) {
@@ -423,7 +419,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 		wasRead(h.waiting)
 		job.scan = job.scan && !h.event
 	}
-	r.vouching.read++
+	r.filesRead++
 	r.noteOpen(job.path, res.open)
 	if res.err == nil && !res.stable {
 		r.blocks.WithdrawOffer(job.path, res.info)

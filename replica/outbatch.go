@@ -100,7 +100,7 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 		return err
 	}
 	// If events were lost, only the scan that follows finds the changes.
-	if err := r.loop.Await(ctx, func() bool { return !r.vouching.eventsMissing(r.scans > 0) }); err != nil {
+	if err := r.loop.Await(ctx, func() bool { return !r.evidence.EventsMissing(r.scans > 0) }); err != nil {
 		return err
 	}
 	most := leastToRead

@@ -12,6 +12,7 @@ import (
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/crash"
+	"resonate/replica/internal/evidence"
 	"resonate/replica/internal/fsclock"
 )
 
@@ -57,7 +58,8 @@ type hashState struct {
 // publishing is the loop's state of the changes that are not published yet.
 type publishing struct {
 	tick          fsclock.Tick // of the clock of the folder's file system
-	vouching      vouching
+	evidence      evidence.Tracker
+	filesRead     int       // how many times files were read, for tests
 	reports       int       // how often the watcher has reported something
 	hashQueue     []hashJob // of events
 	scanQueue     []hashJob

@@ -119,7 +119,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	swapped(true)
 	p.in.temp = ""
 	r.ownWrites.Renamed(path, now.CTime)
-	end := r.vouchForAll()
+	end := r.evidence.UseOwn()
 	r.lookAtOtherNames(path)
 	end()
 	disk.Looked = lookedAfter(before)
@@ -332,7 +332,7 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 		return err
 	}
 	removed(true)
-	end := r.vouchForAll()
+	end := r.evidence.UseOwn()
 	r.lookAtOtherNames(path)
 	end()
 	r.dropDisk(path)

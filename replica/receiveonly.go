@@ -10,6 +10,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/evidence"
 )
 
 // A node that only receives publishes nothing that is done in its folder. It holds each local change as it is, and
@@ -55,7 +56,7 @@ func (r *Replica) holdLocal(c *change) bool {
 // holdsAsFound tells whether a file is as it was when its change was held. Then it need not be read again.
 func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
 	h := r.at(path).held
-	return h.rests() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.unread(h.disk, info, !scan) && !touchedSince(h.disk, info) &&
+	return h.rests() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.unread(h.disk, info, !scan) && !evidence.TouchedSince(h.disk, info) &&
 		(scan || !r.tick.ReadInTick(h.disk))
 }
 
@@ -66,7 +67,7 @@ func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 		return false
 	}
 	info, err := r.root.Lstat(path)
-	return err == nil && folder.SameDisk(h.disk, info) && !touchedSince(h.disk, info) && (h.keepBlocks || !r.tick.ReadInTick(h.disk))
+	return err == nil && folder.SameDisk(h.disk, info) && !evidence.TouchedSince(h.disk, info) && (h.keepBlocks || !r.tick.ReadInTick(h.disk))
 }
 
 // undoInWay undoes a local change at a path that a peer's version needs as a directory. It returns true if the version

@@ -41,7 +41,7 @@ func (r *Replica) startScan(dir string, first bool) {
 		return
 	}
 	r.scans++
-	r.scanDoubts(dir)
+	r.evidence.ScanBegins(dir)
 	r.readAgainNow(folder.Below(dir))
 	begun := time.Now()
 	ready := r.watcher.Ready()
@@ -67,7 +67,7 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	}
 	if dir == "" {
 		r.lastScan = time.Now()
-		r.comparedAll()
+		r.evidence.FullScanEnded()
 		r.lingerLeft()
 	}
 	r.lookAtHeld(dir)
@@ -203,7 +203,7 @@ func (r *Replica) compare(l listing) {
 	if l.entries = r.listedNew(l); r.unknown(l.dir) && r.at(l.dir).hashing == nil {
 		r.look(l.dir, true)
 	}
-	defer r.vouchForScan()()
+	defer r.evidence.UseScan(!r.scanned)()
 	r.compareMissing(l, seen) // first: a missing file may turn up under another name
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"resonate/beneath"
+	"resonate/replica/internal/evidence"
 )
 
 // TestWhatComesBackIsLookedAt takes away what a peer's change has put there, lets that be published, and puts it back.
@@ -58,13 +59,13 @@ func TestAttributesAreLookedAtNoLaterThanRead(t *testing.T) {
 		begun := make(chan time.Time, 1)
 		b.once(row.label, func() {
 			begun <- time.Now()
-			<-time.After(2 * racy)
+			<-time.After(2 * evidence.Racy)
 		})
 		a.write(row.path, "new "+row.path)
 		until(t, "it has come", func() bool { return b.tree()[row.path] == "new "+row.path })
 		b.inLoop(func(r *Replica) {
-			if looked, from := time.Unix(0, r.catalog.CurrentDisk(row.path).Looked), <-begun; looked.Sub(from) > racy {
-				t.Errorf("%s counts as looked at %v after it was to be put there, of which %v it was not", row.path, looked.Sub(from), 2*racy)
+			if looked, from := time.Unix(0, r.catalog.CurrentDisk(row.path).Looked), <-begun; looked.Sub(from) > evidence.Racy {
+				t.Errorf("%s counts as looked at %v after it was to be put there, of which %v it was not", row.path, looked.Sub(from), 2*evidence.Racy)
 			}
 		})
 	}

@@ -1,0 +1,126 @@
+// Package evidence keeps what the watcher's events prove about files whose ctime has changed.
+//
+// Equal inode, size and mtime do not mean equal content. All three survive an archive with fixed dates unpacked over an
+// older one, a copy with its times, and a program that puts the date back. No program can put back the ctime, but each
+// chmod, rename and link changes it too. While the daemon runs, events tell these apart: without a write event there
+// was no write. After a start, and where events are lost or unavailable, the file is read again.
+package evidence
+
+import (
+	"time"
+
+	"resonate/beneath"
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/watcher"
+)
+
+// A Tracker belongs to a replica's loop. The zero value knows of no events.
+type Tracker struct {
+	told     func(path string) watcher.Change // while a batch or a listing is handled; nil: nothing is known
+	unseen   map[string]bool                  // directories to be scanned, below which events may be missing
+	doubtful func(path string) bool           // the part of them that the running scan covers
+	fleeting time.Time                        // see UnknownName; zero: never
+	compared time.Time                        // the value of fleeting when the running full scan began
+}
+
+// InUse reports whether a batch of events or a listing is being handled.
+func (t *Tracker) InUse() bool { return t.told != nil }
+
+// UseScan is Use for what a scan has listed. A file without an event counts as unwritten, unless events may be missing,
+// as in the first scan.
+func (t *Tracker) UseScan(first bool) (end func()) {
+	return t.Use(func(path string) watcher.Change {
+		if first || t.doubtful != nil && t.doubtful(path) {
+			return watcher.Content
+		}
+		return watcher.Attributes
+	})
+}
+
+// UnknownName notes that some file may have been written through a hard link that is not known, and so without an event
+// of its own. Until the next full scan ends, events prove nothing about earlier records.
+func (t *Tracker) UnknownName() { t.fleeting = time.Now() }
+
+// Covers reports whether events prove something about a file that was recorded with a ctime.
+func (t *Tracker) Covers(ctime int64) bool {
+	return t.fleeting.IsZero() || ctime > t.fleeting.UnixNano()
+}
+
+// Use makes told the source of what changed at a path, until end is called.
+func (t *Tracker) Use(told func(path string) watcher.Change) (end func()) {
+	before := t.told
+	t.told = told
+	return func() { t.told = before }
+}
+
+// UseOwn is Use for when this node itself has changed the inode of a file that was as recorded.
+func (t *Tracker) UseOwn() (end func()) {
+	return t.Use(func(string) watcher.Change { return watcher.Attributes })
+}
+
+// MostAt returns what may have been done to what stands, or stood, at a path.
+func (t *Tracker) MostAt(path string) watcher.Change {
+	if t.told == nil {
+		return watcher.Content
+	}
+	return t.told(path)
+}
+
+// MissingBelow notes that a directory is about to be compared because events of it may be missing.
+func (t *Tracker) MissingBelow(dir string) {
+	if t.unseen == nil {
+		t.unseen = make(map[string]bool)
+	}
+	t.unseen[dir] = true
+}
+
+// EventsMissing reports whether a scan that makes up for lost events is still to end.
+func (t *Tracker) EventsMissing(scanning bool) bool {
+	return scanning && (len(t.unseen) > 0 || t.doubtful != nil)
+}
+
+// ScanBegins makes the scan of dir, which begins now, read the files that may have changed without an event.
+func (t *Tracker) ScanBegins(dir string) {
+	covers := folder.Below(dir)
+	var dirs []string
+	for d := range t.unseen {
+		if covers(d) {
+			dirs = append(dirs, d)
+			delete(t.unseen, d)
+		}
+	}
+	t.compared = time.Time{}
+	if dir == "" {
+		t.compared = t.fleeting
+	}
+	t.doubtful = nil
+	if len(dirs) > 0 {
+		t.doubtful = folder.Below(dirs...)
+	}
+}
+
+// FullScanEnded notes that a scan of the whole folder has ended.
+func (t *Tracker) FullScanEnded() {
+	if t.fleeting.Equal(t.compared) {
+		t.fleeting = time.Time{}
+	}
+}
+
+// TouchedSince reports whether the ctime of a file or symlink has changed since it was recorded as d.
+func TouchedSince(d index.Disk, info beneath.Info) bool {
+	return d.Kind != merkle.Dir && d.CTime != info.CTime && (d.CTime != 0 || !leftBefore(d, info))
+}
+
+// leftBefore reports whether a record without a ctime, from an earlier release, is younger than the inode's last change.
+// The record dates from when the file was read or put in place. A put renames the file, and the record has the time of
+// that rename.
+func leftBefore(d index.Disk, info beneath.Info) bool {
+	after := d.Looked - info.CTime
+	return info.CTime <= d.Checked && d.Checked != d.MTime || after >= 0 && after <= int64(Racy/2)
+}
+
+// Racy is how close before being read a file's mtime may lie for a later write to leave it unchanged: kernels before
+// 6.13 count time in ticks of up to 10 ms.
+const Racy = 20 * time.Millisecond
