@@ -88,9 +88,9 @@ var imports = map[string][]string{
 	"locker":          {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {
 		"audit", "bases", "beneath", "chores", "control", "folder", "ignore", "index", "locking", "locking/desk",
-		"members", "merkle", "reconcile", "replica/internal/barriers", "replica/internal/blockserver",
-		"replica/internal/boot", "replica/internal/cache", "replica/internal/catalog", "replica/internal/check",
-		"replica/internal/conflicts", "replica/internal/crash", "replica/internal/delivery",
+		"members", "merkle", "reconcile", "replica/internal/backups", "replica/internal/barriers",
+		"replica/internal/blockserver", "replica/internal/boot", "replica/internal/cache", "replica/internal/catalog",
+		"replica/internal/check", "replica/internal/conflicts", "replica/internal/crash", "replica/internal/delivery",
 		"replica/internal/evidence", "replica/internal/fileapi", "replica/internal/flush", "replica/internal/fresh",
 		"replica/internal/fsclock", "replica/internal/hardlinks", "replica/internal/history",
 		"replica/internal/inquiry", "replica/internal/journal", "replica/internal/loop", "replica/internal/marks",
@@ -99,6 +99,10 @@ var imports = map[string][]string{
 		"replica/internal/progress", "replica/internal/recovery", "replica/internal/report", "replica/internal/reread",
 		"replica/internal/rollback", "replica/internal/session", "replica/internal/shelf", "replica/internal/spans",
 		"replica/internal/temps", "syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
+	},
+	"replica/internal/backups": {
+		"folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/crash",
+		"replica/internal/oldcopy", "replica/internal/session", "syncproto",
 	},
 	"replica/internal/barriers": {
 		"locking", "merkle", "replica/internal/catalog", "replica/internal/loop", "syncproto",

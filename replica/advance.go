@@ -268,7 +268,7 @@ func (r *Replica) deleteForgotten(in *incoming) error {
 	if err != nil {
 		return err
 	}
-	if !in.own && r.backups.lineage.Unsent(in.theirs) {
+	if !in.own && r.backups.Lineage.Unsent(in.theirs) {
 		r.publishEntry(in.path, reconcile.Keep(in.theirs, in.theirs, by), nil, false)
 		return nil
 	}

@@ -89,7 +89,7 @@ func publishElsewhere(r *Replica, path string, attrs *merkle.Attributes) bool {
 	by.Token = token
 	old := r.tree.Get(path)
 	if e := reconcile.MarkReplaced(reconcile.Publish(old, attrs, by), old, false, r.catalog.Horizon()); e != nil {
-		e = r.backups.lineage.Mark(e, old, r.catalog.Horizon())
+		e = r.backups.Lineage.Mark(e, old, r.catalog.Horizon())
 		r.bases.NoteReplaced(path, old, e)
 		r.publishEntry(path, e, nil, false)
 		_ = r.catalog.WriteAhead() // on failure it is logged with what comes next

@@ -311,7 +311,7 @@ func (r *Replica) takeTold(in *incoming) {
 		p.NoteAnswered(in.path)
 	}
 	r.crash.Announced(in.path, in.theirs)
-	r.backups.lineage.Announced(in.theirs)
+	r.backups.Lineage.Announced(in.theirs)
 	_ = r.awaitPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
 	r.takeForgotten(in.from[0], in.path, in.theirs)
 	r.take(in)

@@ -200,8 +200,8 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		}
 		if e.Live() {
 			stood := r.tree.Get(there)
-			r.agreeUntold(there, r.backups.markPart(reconcile.Moved(e, stood, by), stood))
-			r.agreeUntold(path, r.backups.markPart(reconcile.Publish(e, nil, by), e))
+			r.agreeUntold(there, r.backups.MarkPart(reconcile.Moved(e, stood, by), stood))
+			r.agreeUntold(path, r.backups.MarkPart(reconcile.Publish(e, nil, by), e))
 			n++
 		}
 		if rec != nil && rec.Disk().Kind != 0 {

@@ -289,9 +289,9 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	}
 	if !isPart { // peers derive the parts of an operation
 		e = r.crash.Mark(e, old, crash.Found{Disk: c.disk, Blocks: c.blocks, Unseen: unseen || c.unseen}, r.catalog.Horizon())
-		e = r.backups.lineage.Mark(e, old, r.catalog.Horizon())
+		e = r.backups.Lineage.Mark(e, old, r.catalog.Horizon())
 	} else {
-		e = r.backups.markPart(e, old)
+		e = r.backups.MarkPart(e, old)
 	}
 	r.bases.NoteReplaced(c.path, agreed, e)
 	r.publishEntry(c.path, e, c.data, isPart)

@@ -38,8 +38,8 @@ func (r *Replica) load() error {
 		r.catalog.Stamps.AbovePowerLoss()
 	}
 	r.reread.Begin(meta, r.unclean)
-	r.backups.begin(r, meta)
 	r.crash = crash.New(r.self, r.root, r.log, meta.Crash)
+	r.backups = newBackupGuard(r, meta)
 	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
 		r.catalog.Stamps.Above(meta.Crash.Floor)
 	}
@@ -69,7 +69,7 @@ func (r *Replica) load() error {
 	}
 	r.loadPuts()
 	r.reread.Load()
-	if err := r.backups.detect(meta); err != nil {
+	if err := r.backups.Detect(meta, r.unclean, func() *index.Meta { return r.meta(false) }); err != nil {
 		return err
 	}
 	r.catalog.DropTombstones(r.catalog.Horizon())
@@ -148,7 +148,7 @@ func (r *Replica) meta(clean bool) *index.Meta {
 		Seen: r.catalog.Seen(), Horizon: r.catalog.Horizon(), Written: r.catalog.Gathered(), Crash: r.crash.Saved(),
 	}
 	r.reread.Save(m)
-	r.backups.save(m)
+	r.backups.Save(m)
 	if clean { // no other is given: the next run need not go on a minute ahead of the clock
 		m.Reserved = r.catalog.Stamps.Last()
 	}
@@ -210,7 +210,7 @@ func (h catalogHost) BeforeIndex(meta *index.Meta, group []index.Change) error {
 	if err := r.journal.Write(); err != nil {
 		r.log.Debug("cannot write the audit log before the index", "cause", err)
 	}
-	r.backups.advance(meta, len(group) > 0)
+	r.backups.Advance(meta, len(group) > 0)
 	return r.syncFolder(group)
 }
 

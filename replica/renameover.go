@@ -188,7 +188,7 @@ func (t *taken) publish(path string, file *merkle.Entry, by reconcile.Author) {
 	if file != nil {
 		e = reconcile.MarkReplaced(reconcile.MovedOver(file, old, by), old, true, r.catalog.Horizon())
 	}
-	r.publishEntry(path, r.backups.lineage.Mark(e, old, r.catalog.Horizon()), nil, false)
+	r.publishEntry(path, r.backups.Lineage.Mark(e, old, r.catalog.Horizon()), nil, false)
 }
 
 // replaceDir renames a directory onto an empty one.

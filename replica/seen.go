@@ -18,7 +18,7 @@ func (r *Replica) takeForgotten(p *peer, path string, theirs *merkle.Entry) {
 	}
 	// A deletion under a new stamp of this node would also replace what the node made after its backup.
 	lost := theirs.Version.Vector.Of(r.self) > mine.Version.Vector.Of(r.self)
-	if !lost && r.backups.isOutdated(p, path, mine) {
+	if !lost && r.backups.IsOutdated(p, path, mine) {
 		r.take(&incoming{path: path, theirs: mine, forgottenBy: p})
 	}
 }

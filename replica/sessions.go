@@ -228,7 +228,7 @@ func (h sessionHost) RootsEqual() {
 
 func (h sessionHost) CaughtUp() {
 	r := h.r
-	if l := &r.backups.lineage; !l.Merged {
+	if l := &r.backups.Lineage; !l.Merged {
 		l.Merged = r.sessions.HasAllOfMembers()
 	}
 	if r.crash.Saved() != nil && r.reread.Len() == 0 && !r.busy(scanning|unsent|arriving) && r.crash.Settle(r.sessions.HasAllOfMembers(), r.catalog.Horizon()) {

@@ -1,0 +1,188 @@
+// Package backups keeps an old copy of the folder, or of the state, from passing for a set of edits. It maintains the
+// folder's generation, detects a restored backup at the start, and recognises the versions that come from one. The
+// rules are in package oldcopy.
+package backups
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"time"
+
+	"resonate/folder"
+	"resonate/index"
+	"resonate/merkle"
+	"resonate/reconcile"
+	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/crash"
+	"resonate/replica/internal/oldcopy"
+	"resonate/replica/internal/session"
+	"resonate/syncproto"
+)
+
+// Config is the surroundings of a Guard.
+type Config struct {
+	OneWay   bool // the node only sends, or only receives
+	Folder   *folder.Folder
+	Index    *index.Index
+	Catalog  *catalog.Catalog
+	Sessions *session.Manager
+	Crash    *crash.Recovery
+	Idle     func() bool // reports that nothing is being scanned, waits to be published, or is held
+	Log      *slog.Logger
+}
+
+// A Guard belongs to a replica's loop, except for Advance.
+type Guard struct {
+	Config
+	Mismatch index.Mismatch // between the folder and the state; the replica resets it when all differences are settled
+	Lineage  oldcopy.Lineage
+
+	synced int64 // when a peer last had all changes of this node
+
+	// unsynced is the time of the last group with changes, while the folder's generation does not say that a peer has
+	// them; else 0. Whoever writes a group owns it.
+	unsynced int64
+}
+
+// New returns a Guard that continues what the last run, which saved meta, had not finished.
+func New(c Config, meta index.Meta) *Guard {
+	return &Guard{Config: c, Mismatch: meta.Mismatch, synced: meta.Synced}
+}
+
+// Detect compares the folder with the recovered records. It commits the result before it overwrites the evidence.
+// meta is what the last run has saved, and current returns what this one would save.
+func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta) error {
+	g.Lineage = oldcopy.Lineage{Self: g.Folder.Marker.Node, Started: g.Catalog.Stamps.Last(), Merged: g.Folder.NewNode}
+	for _, seen := range g.Sessions.SeenByMembers() {
+		g.Lineage.Sent = max(g.Lineage.Sent, seen.Of(g.Folder.Marker.Node))
+	}
+	found, number := oldcopy.Detect(oldcopy.Start{
+		Root: g.Folder.Root, Meta: meta, Unclean: unclean, NewRoot: g.Folder.NewRoot, Files: g.Catalog.Tree.Root().Files,
+		Recorded: func(yield func(string, index.Disk) bool) {
+			for path, rec := range g.Catalog.RecordsWhere((*catalog.Record).HoldsSyncedFile) {
+				if !yield(path, rec.Disk()) {
+					return
+				}
+			}
+		},
+	})
+	unfinished := g.Mismatch.Kind != 0 && !g.Mismatch.Scanned
+	switch {
+	case found.Kind == 0:
+	case len(g.Sessions.SeenByMembers()) == 0 && found.Kind != index.Together: // without peers, nobody has anything newer
+	case found.Kind == index.OldState && g.OneWay:
+	case unfinished && found.Kind == index.OldFiles: // the last run knew more
+	case found.Kind == index.NewDisk, found.Kind == index.Together:
+		g.Mismatch = cmp.Or(g.Mismatch, found)
+	case found.Kind == index.OldState:
+		g.Mismatch = found
+		g.Log.Warn("the state is older than the folder: was it restored from a backup? Files are compared with a peer's before they are sent")
+	default:
+		g.Mismatch = found
+		g.Log.Warn("the folder is older than its state: was it restored from a backup? Newer versions are fetched, and unclear differences are held")
+	}
+	if g.Mismatch == meta.Mismatch && number == meta.Generation && number != 0 {
+		return nil
+	}
+	now := current()
+	now.Generation = max(number, meta.Generation, 1) // so that the earliest backup has one, too
+	if err := g.Index.Commit(nil, now); err != nil {
+		return err
+	}
+	if number < now.Generation {
+		g.write(now.Generation, now)
+	}
+	return nil
+}
+
+// NoteSynced records the time if a peer has all changes of this node.
+func (g *Guard) NoteSynced() {
+	for _, p := range g.Sessions.Peers() {
+		if p.WasEqual && !p.SendOnly && p.Idle() {
+			if g.Idle() {
+				g.synced = time.Now().UnixNano()
+			}
+			return
+		}
+	}
+}
+
+// Save adds to meta what the next run has to know.
+func (g *Guard) Save(meta *index.Meta) {
+	g.NoteSynced()
+	meta.Generation, meta.Synced, meta.Mismatch = g.Index.Meta().Generation, g.synced, g.Mismatch
+}
+
+// Advance gives the folder and meta the next generation before a group is committed, if that has changes, or if a peer
+// has got those of earlier groups since. It runs beside the loop.
+func (g *Guard) Advance(meta *index.Meta, changes bool) {
+	if changes {
+		g.unsynced = meta.Written
+	}
+	caughtUp := g.unsynced != 0 && meta.Synced >= g.unsynced
+	if (changes || caughtUp) && g.write(meta.Generation+1, meta) {
+		meta.Generation++
+		if caughtUp {
+			g.unsynced = 0
+		}
+	}
+}
+
+func (g *Guard) write(number uint64, meta *index.Meta) bool {
+	err := oldcopy.WriteNow(g.Folder.Root, number, meta.Synced)
+	if err != nil {
+		g.Log.Debug("cannot save the folder's generation", "cause", err)
+	}
+	return err == nil
+}
+
+// MarkPart is Lineage.Mark for a part of a move or of a recursive deletion. A connected peer derives the parts by
+// itself, so they are marked only while there is none.
+func (g *Guard) MarkPart(e, old *merkle.Entry) *merkle.Entry {
+	if len(g.Sessions.Peers()) > 0 {
+		return e
+	}
+	return g.Lineage.Mark(e, old, g.Catalog.Horizon())
+}
+
+// Forked reports whether theirs comes from a clone of this node, and was made without mine.
+func (g *Guard) Forked(mine, theirs *merkle.Entry) bool {
+	var lost merkle.Stamp
+	if c := g.Crash.Saved(); c != nil {
+		lost = c.Reserved
+	}
+	return g.Lineage.Forked(mine, theirs, lost)
+}
+
+// IsOutdated reports whether mine comes from an old copy of this node, and every member has long had it. What p has at
+// the path is then all that is left of it. That does not hold for a peer with -lazy, which passes on the winner of a
+// conflict as it is.
+func (g *Guard) IsOutdated(p *session.Peer, path string, mine *merkle.Entry) bool {
+	return mine.Live() && !g.Sessions.LazyMembers()[p.ID] && !g.Lineage.Unsent(mine) && reconcile.Forgotten(path, mine, g.Catalog.Seen(), p.Seen, g.Catalog.Horizon())
+}
+
+// ResolvedBefore reports whether the conflict between mine and theirs, which some peers have announced, was resolved before this node was
+// restored. A conflict copy would bring back what a user has deleted since.
+func (g *Guard) ResolvedBefore(path string, mine, theirs *merkle.Entry, from []*session.Peer) bool {
+	vector := theirs.Version.Vector
+	hadTheirs := func(k syncproto.Known) bool {
+		return k.Node == g.Folder.Marker.Node && k.Seen.Covers(vector) && g.Catalog.Horizon().Covers(vector)
+	}
+	return slices.ContainsFunc(from, func(p *session.Peer) bool {
+		return g.IsOutdated(p, path, mine) && (reconcile.Concurrent(mine, theirs) || slices.ContainsFunc(p.Known, hadTheirs))
+	})
+}
+
+// Newer reports whether the agreed version of a path, or of one below it, came after the copy was made.
+func (g *Guard) Newer(path string) bool {
+	postdates := func(path string, e *merkle.Entry) bool {
+		return e.Live() && oldcopy.Postdates(g.Mismatch, e, g.Catalog.CurrentDisk(path))
+	}
+	for below, e := range g.Catalog.Tree.All(path) {
+		if postdates(below, e) {
+			return true
+		}
+	}
+	return postdates(path, g.Catalog.Tree.Get(path))
+}
