@@ -17,7 +17,7 @@ import (
 // fetch starts to fetch the content of an incoming version. A small file comes from the last connected peer that
 // announced it, a long one from all of them.
 func (r *Replica) fetch(in *incoming) error {
-	e, names := in.theirs, r.formerNames(in.path)
+	e, names := in.theirs, r.renames.FormerNames(in.path)
 	job := r.newJob(in, r.folder.TempName())
 	job.Named, job.Blocks, job.Data = names[in.tries%len(names)], in.blocks, in.data
 	if e.Size == 0 || int64(len(in.data)) == e.Size {

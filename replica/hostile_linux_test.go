@@ -72,7 +72,7 @@ func (h *hostile) path() string {
 	)
 }
 
-var contents = []string{"", "x", "evil", strings.Repeat("evil ", 100), strings.Repeat("long evil ", 20000), "[[[\n!../..\n/../canary\n"}
+var someContents = []string{"", "x", "evil", strings.Repeat("evil ", 100), strings.Repeat("long evil ", 20000), "[[[\n!../..\n/../canary\n"}
 
 func (h *hostile) attributes() merkle.Attributes {
 	c := h.c
@@ -82,7 +82,7 @@ func (h *hostile) attributes() merkle.Attributes {
 	}
 	switch a.Kind {
 	case merkle.File:
-		f := file(one(c, contents...))
+		f := file(one(c, someContents...))
 		a.Content, a.Size = f.Content, f.Size
 		a.Size = one(c, a.Size, a.Size, a.Size, a.Size, 0, 1<<20, 1<<45, math.MaxInt64)
 	case merkle.Symlink:
@@ -122,7 +122,7 @@ func (h *hostile) announcement() syncproto.Announcement {
 	path := h.path()
 	a := syncproto.Announcement{Seq: h.seq, Path: path, Entry: h.entry(path), Below: one[uint64](h.c, 0, 0, 1, 5, math.MaxUint64), Hint: one[int64](h.c, 0, 1, math.MinInt64)}
 	if h.c.below(2) == 0 {
-		a.Data = []byte(one(h.c, contents[:4]...))
+		a.Data = []byte(one(h.c, someContents[:4]...))
 	}
 	if h.c.below(4) == 0 {
 		a.Blocks = merkle.BlockList{{Hash: merkle.HashBlock([]byte("evil")), Size: one[uint32](h.c, 4, 0, 1, merkle.MaxBlock)}}
@@ -292,7 +292,7 @@ func (h *hostile) hear(b []byte) {
 type truth struct{}
 
 func (truth) OpenContent(_ string, content merkle.Hash) (syncproto.Content, error) {
-	for _, c := range contents {
+	for _, c := range someContents {
 		if file(c).Content == content {
 			return readable{strings.NewReader(c)}, nil
 		}
@@ -301,7 +301,7 @@ func (truth) OpenContent(_ string, content merkle.Hash) (syncproto.Content, erro
 }
 
 func (truth) List(_ string, content merkle.Hash) (merkle.BlockList, error) {
-	for _, c := range contents {
+	for _, c := range someContents {
 		if list, _, _ := merkle.Split(strings.NewReader(c), nil); list.Root() == content {
 			return list, nil
 		}

@@ -36,7 +36,7 @@ func (r *Replica) sharesLocks() bool {
 func (r *Replica) lockAwaited(path string) reconcile.Reason {
 	held, ready := r.mountLocks.Covers(path)
 	switch {
-	case r.rollback.Covers(path), !held && r.inCommand(path):
+	case r.rollback.Covers(path), !held && r.batches.Covers(path):
 		return reconcile.ForCommand
 	case r.mountLocks.Withholds(path):
 		return reconcile.ForFence
@@ -54,7 +54,7 @@ func (r *Replica) lockAwaited(path string) reconcile.Reason {
 
 // awaitsOwnLock tells whether a lock was asked for with the change of a path, and is not had yet.
 func (r *Replica) awaitsOwnLock(path string) bool {
-	return r.inCommand(path) || r.permits.Pending(path)
+	return r.batches.Covers(path) || r.permits.Pending(path)
 }
 
 // awaitsNewest tells whether the change of a path has its lock, and waits for peers' versions.

@@ -139,7 +139,7 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		return false
 	case needsGaps(r) && !r.o.Lazy: // with -lazy, only a move takes along what is not on this disk
 		return false
-	case r.inCommand(from) || r.inCommand(to): // that would be an operation of its own
+	case r.batches.Covers(from) || r.batches.Covers(to): // that would be an operation of its own
 		return false
 	case r.mountLocks.Withholds(from) || r.mountLocks.Withholds(to):
 		return false

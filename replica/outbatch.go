@@ -2,11 +2,6 @@ package replica
 
 import (
 	"context"
-	"fmt"
-	"maps"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"resonate/locking"
@@ -19,43 +14,12 @@ import (
 
 // HoldBatch has changes in a scope gather from now on, for the lock id.
 func (r *Replica) HoldBatch(id locking.RequestID, s locking.Scope) {
-	r.loop.Post(func() {
-		r.batches[id] = s
-		r.noteBatches()
-	})
-}
-
-// batchesFile, in the state directory, lists the locks for which changes gather. Each has a line "ID KIND PATH", with
-// PATH quoted as in Go. The file need not survive a loss of power, which ends the commands, too.
-const batchesFile = "batches"
-
-func (r *Replica) noteBatches() {
-	var text []byte
-	for id, s := range r.batches {
-		text = fmt.Appendf(text, "%x %d %q\n", id, s.Kind, s.Path)
-	}
-	if err := os.WriteFile(filepath.Join(r.folder.State, batchesFile), text, 0o600); err != nil {
-		r.log.Debug("cannot save the list of changes made under locks", "cause", err)
-	}
-}
-
-// loadBatches resumes the batches that were open when this node ended.
-func (r *Replica) loadBatches() {
-	r.batches = make(map[locking.RequestID]locking.Scope)
-	text, _ := os.ReadFile(filepath.Join(r.folder.State, batchesFile)) // mostly there is none
-	for line := range strings.Lines(string(text)) {
-		var id []byte
-		var s locking.Scope
-		if _, err := fmt.Sscanf(line, "%x %d %q\n", &id, &s.Kind, &s.Path); err == nil && len(id) == len(locking.RequestID{}) {
-			r.batches[locking.RequestID(id)] = s
-		}
-	}
-	maps.Copy(r.batches, r.rollback.Load()) // their changes go on gathering
+	r.loop.Post(func() { r.batches.Add(id, s) })
 }
 
 // Batches returns for which locks changes gather.
 func (r *Replica) Batches(ctx context.Context) (held map[locking.RequestID]locking.Scope, err error) {
-	err = r.loop.Do(ctx, func() { held = maps.Clone(r.batches) })
+	err = r.loop.Do(ctx, func() { held = r.batches.All() })
 	return held, err
 }
 
@@ -64,7 +28,7 @@ func (r *Replica) Batches(ctx context.Context) (held map[locking.RequestID]locki
 func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	var s locking.Scope
 	var held bool
-	if err := r.loop.Do(ctx, func() { s, held = r.batches[id] }); err != nil || !held {
+	if err := r.loop.Do(ctx, func() { s, held = r.batches.All()[id] }); err != nil || !held {
 		return err
 	}
 	err := r.watcher.Flush(ctx)
@@ -77,7 +41,7 @@ func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 				c.together, c.judged = true, true // what a command did under a lock was asked for: it is no burst
 			}
 		}
-		r.dropBatch(id)
+		r.batches.Drop(id)
 	})
 	return err
 }
@@ -130,24 +94,7 @@ func (r *Replica) readsIn(s locking.Scope) bool {
 
 // DropBatch has changes gather no more.
 func (r *Replica) DropBatch(id locking.RequestID) {
-	r.loop.Post(func() { r.dropBatch(id) })
-}
-
-func (r *Replica) dropBatch(id locking.RequestID) {
-	if _, held := r.batches[id]; held {
-		delete(r.batches, id)
-		r.noteBatches()
-	}
-}
-
-// inCommand tells whether the change of path gathers with others.
-func (r *Replica) inCommand(path string) bool {
-	for _, s := range r.batches {
-		if s.Covers(onePath(path)) {
-			return true
-		}
-	}
-	return false
+	r.loop.Post(func() { r.batches.Drop(id) })
 }
 
 // publishBatch publishes changes that are to go in as one elsewhere, too.

@@ -361,6 +361,7 @@ func (r *Replica) enter(path string, e *merkle.Entry) {
 	}
 	r.catalog.NoteStamps(e.Version.Vector)
 	r.sessions.NoteChange(path)
-	r.noteContent(path, e)
+	r.conflicts.Note(path, e)
+	r.contents.Note(path, e)
 	r.bases.KeepLater(path, e)
 }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"errors"
 	"math"
 	"slices"
@@ -9,11 +8,11 @@ import (
 
 	"resonate/bases"
 	"resonate/folder"
-	"resonate/index"
 	"resonate/locking"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/crash"
+	"resonate/replica/internal/mergebase"
 	"resonate/textmerge"
 )
 
@@ -209,7 +208,7 @@ func (r *Replica) startMerge(b *rebase) {
 	fresh, temp := r.bases.InMemory(b.base.Content), b.in.temp
 	attrs := *b.c.attrs // another rebase of the change may begin before this is over
 	r.loop.Go(func() {
-		m, err := r.mergeTexts(b, &attrs, fresh, temp)
+		m, err := r.bases.Merge(b.c.path, &attrs, b.in.theirs, temp, b.base, fresh)
 		r.loop.Post(func() {
 			r.merging -= size
 			r.textsMerged(b, m, err)
@@ -217,72 +216,15 @@ func (r *Replica) startMerge(b *rebase) {
 	})
 }
 
-// A mergedText is what came of a merge: a temporary file, or nothing where it is what stands there already.
-type mergedText struct {
-	attrs  merkle.Attributes
-	temp   string
-	disk   index.Disk
-	blocks merkle.BlockList
-	text   []byte
-	theirs []byte // what the peer's version holds
-}
-
-// mergeTexts merges the file at a path, which attrs describes, with the peer's version in the temporary file theirs. It
-// runs outside the loop.
-func (r *Replica) mergeTexts(b *rebase, attrs *merkle.Attributes, fresh []byte, theirs string) (m mergedText, err error) {
-	path, v := b.c.path, b.in.theirs
-	base, err := r.bases.Text(path, b.base, fresh)
-	if err != nil {
-		return m, err
-	}
-	mine, err := r.bases.ReadText(path, attrs.Content, attrs.Size)
-	if err != nil {
-		return m, err
-	}
-	other, err := r.bases.ReadText(theirs, v.Content, v.Size)
-	if err != nil {
-		return m, err
-	}
-	text, err := textmerge.Merge(base, mine, other)
-	if err != nil {
-		return m, err
-	}
-	m.text, m.theirs = text, other
-	m.attrs = reconcile.MergeMetadata(&b.base.Attributes, attrs, &v.Attributes)
-	if m.blocks, _, err = merkle.Split(bytes.NewReader(text), nil); err != nil {
-		return m, err
-	}
-	m.attrs.Size, m.attrs.Content = int64(len(text)), m.blocks.Root()
-	if m.attrs.Content == attrs.Content {
-		return m, nil
-	}
-	if m.blocks == nil {
-		m.blocks = merkle.BlockList{}
-	}
-	m.attrs.MTime = max(time.Now().UnixNano(), v.MTime, attrs.MTime)
-	m.temp = r.folder.TempName() + folder.Partial
-	disk, made, err := r.folder.WriteWhole(m.temp, &merkle.Entry{Attributes: m.attrs}, text)
-	if m.disk = disk; err != nil && made {
-		r.removeMerged(m.temp)
-	}
-	return m, err
-}
-
-// removeMerged removes a merged file that is not to go in. It may be called from any goroutine but the loop.
-func (r *Replica) removeMerged(temp string) {
-	if err := r.root.Remove("rebase.remove", temp); err != nil && !folder.Absent(err) {
-		r.loop.Post(func() { r.temps.Retry(temp, "", err) })
-	}
-}
-
 // textsMerged goes on with a rebase whose texts were merged, or not.
-func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
+func (r *Replica) textsMerged(b *rebase, m mergebase.Merged, err error) {
 	r.loop.WakeIn(0)
-	switch over := r.at(b.c.path).rebase != b; {
+	over := r.at(b.c.path).rebase != b
+	if m.Temp != "" && (over || err != nil) {
+		r.temps.RemoveOrRetry("rebase.remove", m.Temp)
+	}
+	switch {
 	case over:
-		if m.temp != "" && err == nil {
-			r.temps.RemoveOrRetry("rebase.remove", m.temp)
-		}
 	case errors.Is(err, textmerge.ErrConflict), errors.Is(err, textmerge.ErrBinary), errors.Is(err, textmerge.ErrTooLarge):
 		r.log.Debug("not merged", "path", b.c.path, "cause", err)
 		b.text = reconcile.TextClashes
@@ -293,13 +235,13 @@ func (r *Replica) textsMerged(b *rebase, m mergedText, err error) {
 	case err != nil:
 		r.log.Debug("not merged", "path", b.c.path, "cause", err)
 		b.text, b.in.baseless = reconcile.TextFailed, errors.Is(err, bases.ErrAbsent)
-	case m.temp == "":
-		b.attrs, b.text = m.attrs, reconcile.TextAsFound
+	case m.Temp == "":
+		b.attrs, b.text = m.Attrs, reconcile.TextAsFound
 	default:
-		r.bases.Keep(b.c.path, b.in.theirs.Content, m.theirs)
-		r.bases.Keep(b.c.path, m.attrs.Content, m.text)
-		b.attrs, b.text = m.attrs, reconcile.TextMerged
-		b.made = &incoming{path: b.c.path, temp: m.temp, disk: m.disk, fetched: m.blocks, from: b.in.from, busy: b.in.busy}
+		r.bases.Keep(b.c.path, b.in.theirs.Content, m.Theirs)
+		r.bases.Keep(b.c.path, m.Attrs.Content, m.Text)
+		b.attrs, b.text = m.Attrs, reconcile.TextMerged
+		b.made = &incoming{path: b.c.path, temp: m.Temp, disk: m.Disk, fetched: m.Blocks, from: b.in.from, busy: b.in.busy}
 	}
 }
 

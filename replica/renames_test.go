@@ -49,7 +49,7 @@ func TestRenamedElsewhere(t *testing.T) {
 			eventually(t, "the peer has all of it under the new names", func() string { return a.tree().diff(want) })
 			settled(t, a, b)
 			until(t, "the old names are forgotten", func() (none bool) {
-				b.inLoop(func(r *Replica) { none = len(r.renames) == 0 })
+				b.inLoop(func(r *Replica) { none = r.renames.Len() == 0 })
 				return none
 			})
 		})

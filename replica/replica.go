@@ -46,9 +46,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"resonate/replica/internal/batches"
+	"resonate/replica/internal/contents"
 	"resonate/replica/internal/fsclock"
 	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/pause"
+	"resonate/replica/internal/renamelog"
 	"resonate/replica/internal/report"
 	"resonate/replica/internal/reread"
 	"resonate/replica/internal/shelf"
@@ -59,7 +62,6 @@ import (
 	"resonate/control"
 	"resonate/folder"
 	"resonate/index"
-	"resonate/locking"
 	"resonate/locking/desk"
 	"resonate/members"
 	"resonate/merkle"
@@ -188,6 +190,8 @@ type Replica struct {
 	reporter   *report.Reporter
 	links      *hardlinks.Index
 	reread     reread.Reader
+	batches    *batches.List
+	renames    renamelog.Log
 	journal    *journal.Journal
 	marks      *marks.Marker
 	permits    *permits.Manager
@@ -218,13 +222,12 @@ type state struct {
 	puts openPuts
 	ownContent
 	demanding
-	renaming
+	searching
 
 	merging    int64                // the sum of the sizes of the texts that are being merged
 	relinked   map[merkle.Hash]bool // IDs of hard links of which a name was recorded again since all was at rest
 	lingered   settling
-	locks      *desk.Desk                          // nil: no change needs a lock
-	batches    map[locking.RequestID]locking.Scope // in which changes gather until their lock is released
+	locks      *desk.Desk // nil: no change needs a lock
 	backups    backupGuard
 	doubts     doubting
 	waiters    int       // callers of Wait
@@ -277,8 +280,8 @@ func Open(o Options) (*Replica, error) {
 	r.shelf.Probe()
 	r.tick = fsclock.Measure(p, r.temps, r.log)
 	r.rollback = rollback.New(p, time.Duration(r.tick), r.loop, rollbackHost{r}, rollbackHost{r}, r.log)
-	r.loadBatches()
-	if err := errors.Join(r.mountLocks.Load(), r.loadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.loadRenames()); err != nil {
+	r.batches = batches.Load(p.State, r.rollback.Load(), r.log)
+	if err := errors.Join(r.mountLocks.Load(), r.loadMembers(), r.marks.Load(), r.openCache(), r.load(), r.pause.Load(), r.renames.Load(p.State)); err != nil {
 		r.closeFiles()
 		return nil, err
 	}
@@ -306,6 +309,7 @@ func (r *Replica) initState() {
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
 	r.applying.init()
+	r.contents = contents.New(r.catalog, longFile)
 	r.links, r.relinked = hardlinks.New(r.catalog), make(map[merkle.Hash]bool)
 	r.shelf = shelf.New(r.folder, r.catalog, r.temps, r.isOffDisk, r.log)
 }

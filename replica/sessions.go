@@ -245,7 +245,7 @@ func (h blocksHost) MayOffer(path string, info beneath.Info) bool {
 	r := h.r
 	_, moved := r.missingInodes[info.Inode]
 	return !r.unclean && r.o.Mode != Receive && !moved && !r.tree.Get(path).Live() && len(r.at(path).incoming) == 0 &&
-		!r.mayBeCopy(info.Size)
+		!r.contents.HasSize(info.Size)
 }
 
 // writeBackTime is after how long a change is on the disk without a flush.

@@ -250,7 +250,7 @@ func (r *Replica) inUnreadDir(path string) bool {
 
 // anyHold tells whether a mount or a command holds a lock. These wait for each path that is changed under them.
 func (r *Replica) anyHold() bool {
-	return r.mountLocks.Any() || len(r.batches)+r.rollback.Len() > 0
+	return r.mountLocks.Any() || r.batches.Len()+r.rollback.Len() > 0
 }
 
 // filesUnread returns how many files are being read, or wait for that.

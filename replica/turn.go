@@ -81,7 +81,9 @@ func (r *Replica) tendIncoming(now time.Time) {
 	r.tendDemands(now)
 	r.sessions.TendSites(now)
 	r.cache.Tend(now)
-	r.forgetRenames()
+	if r.renames.Len() > 0 && r.cache.KeeperHasAll() {
+		r.renames.Clear()
+	}
 
 	r.advanceAll(now)
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/replica/internal/contents"
 	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/shelf"
 	"resonate/transfer"
@@ -12,67 +13,20 @@ import (
 
 // ownContent is the loop's state of the contents on this disk that may spare a fetch.
 type ownContent struct {
-	parts *transfer.Parts
-	twins map[merkle.Hash]string // a path for each content of minTwin bytes or more; nil: built on demand
-	stale int                    // how many of twins may be of no use
-	sizes map[int64]bool         // the sizes of long files; built with twins
+	parts    *transfer.Parts
+	contents *contents.Index
 
 	underway map[merkle.Hash]string // by content: the path of a long file that is being fetched, or waits
 
 	oldLists transfer.OldLists
 }
 
-// minTwin is the least size in bytes of a file whose content is indexed, so that a copy of it need not be sent. Smaller
-// files are not worth the memory.
-const minTwin = 64 << 10
-
 // twin returns a path that holds the content of e on disk; "" if none is known.
 func (r *Replica) twin(e *merkle.Entry) string {
 	if r.shelf.Has(e.Content) {
 		return shelf.Path(e.Content)
 	}
-	if e.Size < minTwin {
-		return ""
-	}
-	r.noteContents()
-	path := r.twins[e.Content]
-	there := r.tree.Get(path)
-	if path == "" || !there.Live() || there.Kind != merkle.File || there.Content != e.Content || r.catalog.CurrentDisk(path).Kind != merkle.File {
-		return ""
-	}
-	return path
-}
-
-// mayBeCopy tells whether a long file of that size is agreed.
-func (r *Replica) mayBeCopy(size int64) bool {
-	r.noteContents()
-	return r.sizes[size]
-}
-
-// noteContents builds twins and sizes from the tree, unless they exist.
-func (r *Replica) noteContents() {
-	if r.twins != nil {
-		return
-	}
-	r.twins, r.sizes, r.stale = make(map[merkle.Hash]string), make(map[int64]bool), 0
-	for path, e := range r.tree.All("") {
-		r.noteContent(path, e)
-	}
-}
-
-// noteContent remembers that path has the content of e from now on.
-func (r *Replica) noteContent(path string, e *merkle.Entry) {
-	r.conflicts.Note(path, e)
-	if r.twins == nil || e.Kind != merkle.File || e.Size < minTwin {
-		return
-	}
-	r.twins[e.Content] = path
-	if e.Size >= longFile {
-		r.sizes[e.Size] = true
-	}
-	if r.stale++; r.stale > r.catalog.RecordCount()+1024 { // of paths that have changed since
-		r.twins, r.sizes = nil, nil
-	}
+	return r.contents.Find(e)
 }
 
 // maxArrival is how long a deletion waits for the same content to have come under another name.

@@ -147,8 +147,7 @@ func (c *Cache) Tend(now time.Time) {
 	} else if !c.after.IsZero() {
 		c.loop.WakeIn(c.after.Sub(now))
 	}
-	hasAll := func(p *session.Peer) bool { return p.Root == c.tree.Root().State }
-	if c.unchanged && c.roomDue && slices.ContainsFunc(c.Keepers(), hasAll) { // so no peer needs this history
+	if c.unchanged && c.roomDue && c.KeeperHasAll() { // so no peer needs this history
 		c.history.LimitCached(c.room)
 		c.roomDue = false
 	}
@@ -248,6 +247,11 @@ func (c *Cache) Keepers() (out []*session.Peer) {
 	}
 	slices.SortFunc(out, func(a, b *session.Peer) int { return cmp.Compare(a.Link.RTT(), b.Link.RTT()) })
 	return out
+}
+
+// KeeperHasAll reports whether a peer that keeps everything has the same tree.
+func (c *Cache) KeeperHasAll() bool {
+	return slices.ContainsFunc(c.Keepers(), func(p *session.Peer) bool { return p.Root == c.tree.Root().State })
 }
 
 // prove asks a peer for some bytes of each file that is not proved yet, and compares them with the local ones. It runs

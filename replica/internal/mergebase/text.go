@@ -1,11 +1,16 @@
 package mergebase
 
 import (
+	"bytes"
 	"fmt"
 	"io"
+	"time"
 
 	"resonate/bases"
+	"resonate/folder"
+	"resonate/index"
 	"resonate/merkle"
+	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
 	"resonate/textmerge"
 	"resonate/transfer"
@@ -55,4 +60,52 @@ func (k *Keeper) ReadText(path string, content merkle.Hash, size int64) ([]byte,
 		return nil, fmt.Errorf("%s: %w", path, catalog.ErrChanged)
 	}
 	return data, textmerge.Check(data) // after the hash: the result is remembered for this content
+}
+
+// A Merged is what came of a merge: a temporary file, or nothing where it is what stands there already. The caller
+// removes the file, also after an error.
+type Merged struct {
+	Attrs  merkle.Attributes
+	Temp   string
+	Disk   index.Disk
+	Blocks merkle.BlockList
+	Text   []byte
+	Theirs []byte // what the peer's version holds
+}
+
+// Merge merges the file at a path, which attrs describes, with the peer's version v in the temporary file theirs. common
+// is their base, and fresh its text if that is in memory. Merge runs outside the loop.
+func (k *Keeper) Merge(path string, attrs *merkle.Attributes, v *merkle.Entry, theirs string, common *merkle.Entry, fresh []byte) (m Merged, err error) {
+	base, err := k.Text(path, common, fresh)
+	if err != nil {
+		return m, err
+	}
+	mine, err := k.ReadText(path, attrs.Content, attrs.Size)
+	if err != nil {
+		return m, err
+	}
+	other, err := k.ReadText(theirs, v.Content, v.Size)
+	if err != nil {
+		return m, err
+	}
+	text, err := textmerge.Merge(base, mine, other)
+	if err != nil {
+		return m, err
+	}
+	m.Text, m.Theirs = text, other
+	m.Attrs = reconcile.MergeMetadata(&common.Attributes, attrs, &v.Attributes)
+	if m.Blocks, _, err = merkle.Split(bytes.NewReader(text), nil); err != nil {
+		return m, err
+	}
+	m.Attrs.Size, m.Attrs.Content = int64(len(text)), m.Blocks.Root()
+	if m.Attrs.Content == attrs.Content {
+		return m, nil
+	}
+	if m.Blocks == nil {
+		m.Blocks = merkle.BlockList{}
+	}
+	m.Attrs.MTime = max(time.Now().UnixNano(), v.MTime, attrs.MTime)
+	m.Temp = k.folder.TempName() + folder.Partial
+	m.Disk, _, err = k.folder.WriteWhole(m.Temp, &merkle.Entry{Attributes: m.Attrs}, text)
+	return m, err
 }
