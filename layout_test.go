@@ -94,12 +94,12 @@ var imports = map[string][]string{
 		"replica/internal/crash", "replica/internal/delivery", "replica/internal/evidence", "replica/internal/fileapi",
 		"replica/internal/flush", "replica/internal/fresh", "replica/internal/fsclock", "replica/internal/hardlinks",
 		"replica/internal/history", "replica/internal/inquiry", "replica/internal/journal", "replica/internal/loop",
-		"replica/internal/marks", "replica/internal/mergebase", "replica/internal/mountlock",
-		"replica/internal/oldcopy", "replica/internal/partial", "replica/internal/pause", "replica/internal/permits",
-		"replica/internal/pins", "replica/internal/progress", "replica/internal/recovery", "replica/internal/renamelog",
-		"replica/internal/report", "replica/internal/reread", "replica/internal/rollback", "replica/internal/session",
-		"replica/internal/shelf", "replica/internal/spans", "replica/internal/temps", "syncproto", "syncproto/sshconn",
-		"textmerge", "transfer", "watcher",
+		"replica/internal/marks", "replica/internal/mergebase", "replica/internal/metadata",
+		"replica/internal/mountlock", "replica/internal/oldcopy", "replica/internal/partial", "replica/internal/pause",
+		"replica/internal/permits", "replica/internal/pins", "replica/internal/progress", "replica/internal/recovery",
+		"replica/internal/renamelog", "replica/internal/report", "replica/internal/reread", "replica/internal/rollback",
+		"replica/internal/session", "replica/internal/shelf", "replica/internal/spans", "replica/internal/temps",
+		"syncproto", "syncproto/sshconn", "textmerge", "transfer", "watcher",
 	},
 	"replica/internal/backups": {
 		"folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/crash",
@@ -119,6 +119,7 @@ var imports = map[string][]string{
 	},
 	"replica/internal/check": {
 		"beneath", "control", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/loop",
+		"transfer",
 	},
 	"replica/internal/conflicts": {
 		"beneath", "control", "folder", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/loop",
@@ -146,7 +147,7 @@ var imports = map[string][]string{
 	"replica/internal/hardlinks": {"merkle", "replica/internal/catalog"},
 	"replica/internal/history": {
 		"audit", "beneath", "chores", "control", "durable", "folder", "index", "merkle", "replica/internal/catalog",
-		"wire",
+		"replica/internal/temps", "wire",
 	},
 	"replica/internal/inquiry": {"merkle", "reconcile", "syncproto"},
 	"replica/internal/journal": {
@@ -161,6 +162,9 @@ var imports = map[string][]string{
 	"replica/internal/mergebase": {
 		"bases", "folder", "index", "merkle", "reconcile", "replica/internal/catalog", "replica/internal/fresh",
 		"replica/internal/loop", "replica/internal/pathset", "textmerge", "transfer",
+	},
+	"replica/internal/metadata": {
+		"beneath", "folder", "index", "merkle", "replica/internal/catalog", "replica/internal/fsclock",
 	},
 	"replica/internal/mountlock": {
 		"folder", "index", "locking", "locking/desk", "merkle", "reconcile", "replica/internal/barriers",

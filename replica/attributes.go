@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"slices"
-	"strings"
 	"time"
 
 	"resonate/beneath"
@@ -84,72 +82,8 @@ func (r *Replica) lookAtAttributes(path string) {
 	}
 }
 
-// unroundedMTime returns the mtime of a change. That is the agreed one if content and mtime are as the node has left
-// them: the disk may know whole seconds only.
-func (r *Replica) unroundedMTime(c *change) int64 {
-	mine := r.tree.Get(c.path)
-	same := mine.Live() && mine.Kind == c.attrs.Kind && mine.Content == c.attrs.Content && mine.Target == c.attrs.Target
-	if same && r.catalog.CurrentDisk(c.path).MTime == c.disk.MTime {
-		return mine.MTime
-	}
-	return c.attrs.MTime
-}
-
-// completeChange adds to a local change the agreed attributes that could not be set on this disk. If the content has
-// changed, it drops those that a rewrite loses: setuid, setgid and capabilities.
-func (r *Replica) completeChange(c *change) {
-	mine := r.tree.Get(c.path)
-	if c.attrs == nil || !mine.Live() || mine.Kind != c.attrs.Kind {
-		return
-	}
-	have, rewritten := r.catalog.CurrentDisk(c.path), c.attrs.Content != mine.Content
-	attrs := *c.attrs
-	if attrs.Owner == "" || have.Owner == c.disk.Owner { // not kept here, or as it was left
-		attrs.Owner = mine.Owner
-	}
-	attrs.MTime = r.unroundedMTime(c)
-	if attrs.Kind == merkle.File && attrs.Link.IsZero() && have.Inode == c.disk.Inode {
-		attrs.Link = mine.Link
-	}
-	if have.Kind == attrs.Kind { // the disk may have the same bits for all files
-		same := r.folder.AppliedMode() &^ (have.Mode ^ c.disk.Mode)
-		attrs.Mode = attrs.Mode&^same | mine.Mode&same
-	}
-	if !rewritten {
-		attrs.Mode |= mine.Mode &^ r.folder.AppliedMode() &^ have.Mode
-	}
-	// nobody has changed them since
-	if !rewritten && have.Kind == attrs.Kind && have.Looked != 0 && have.XattrHash == c.disk.XattrHash {
-		refused := refusedNames(have)
-		attrs.Xattrs = slices.DeleteFunc(slices.Clone(mine.Xattrs), func(x merkle.Xattr) bool { return slices.Contains(refused, x.Name) })
-	}
-	c.disk.Refused = ""
-	for _, name := range refusedNames(have) {
-		i := slices.IndexFunc(mine.Xattrs, func(x merkle.Xattr) bool { return x.Name == name })
-		gone := i < 0 || slices.ContainsFunc(attrs.Xattrs, func(x merkle.Xattr) bool { return x.Name == name })
-		switch {
-		case name == folder.RefusedOwner:
-			if have.Owner != c.disk.Owner {
-				continue
-			}
-		case gone, rewritten && name == beneath.XattrCapability:
-			continue
-		default:
-			attrs.Xattrs = append(slices.Clip(attrs.Xattrs), mine.Xattrs[i])
-		}
-		c.disk.Refused += name + "\x00"
-	}
-	slices.SortFunc(attrs.Xattrs, func(a, b merkle.Xattr) int { return strings.Compare(a.Name, b.Name) })
-	c.attrs = &attrs
-}
-
-// differsIn tells whether attributes of what is recorded as have are not as the entry says.
-func (r *Replica) differsIn(have index.Disk, e *merkle.Entry) bool {
-	if e.Kind == merkle.Symlink {
-		return r.o.KeepOwner
-	}
-	return merkle.XattrHash(e.Xattrs) != have.XattrHash || have.Refused != "" || (r.o.KeepOwner && e.Owner != "")
-}
+// completeChange adds to a local change the synced attributes that this disk cannot store.
+func (r *Replica) completeChange(c *change) { c.attrs = r.metadata.Complete(c.path, c.attrs, &c.disk) }
 
 // leftHalfway records what is at path after only some attributes could be set, so that it is not taken for a user's
 // change.

@@ -97,7 +97,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p, mine, path := &f.Place, f.Place.Agreed, f.Path
 	p.Bygone = r.isObsolete(in, mine)
 	p.Unwanted = mine.Live() && p.OnDisk == 0 && (!r.wanted(path) || r.rules.Ignored(path, mine.IsDir()))
-	p.Fits = in.own && mine != nil && r.asAgreed(r.catalog.CurrentDisk(path), mine) && !r.links.MustLeave(path)
+	p.Fits = in.own && mine != nil && r.metadata.Matches(r.catalog.CurrentDisk(path), mine) && !r.links.MustLeave(path)
 	p.Forked = len(in.from) > 0 && r.backups.Forked(mine, in.theirs)
 	p.Yields = r.mountLocks.Yields(path)
 	p.Resolved = r.backups.ResolvedBefore(in.path, mine, in.theirs, in.from)

@@ -75,7 +75,7 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 		if e := r.tree.Get(path); e.Live() && id.IsZero() && r.catalog.CurrentDisk(path).Inode == c.disk.Inode {
 			id = e.Link
 			// A new name gets the agreed mtime too, which this disk may have rounded. Peers link only equal entries.
-			c.attrs.MTime = r.unroundedMTime(&change{path: path, attrs: c.attrs, disk: c.disk})
+			c.attrs.MTime = r.metadata.UnroundedMTime(path, c.attrs, c.disk.MTime)
 		}
 	}
 	if id.IsZero() {
@@ -168,7 +168,7 @@ var errNoLink = errors.New("no hard link")
 // linkWith is linkTo for one path; where links are refused, an error that wraps errNoLink tells why.
 func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, error) {
 	other, disk := r.tree.Get(path), r.catalog.CurrentDisk(path)
-	if path == in.path || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !r.asAgreed(disk, other) ||
+	if path == in.path || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !r.metadata.Matches(disk, other) ||
 		disk.Inode == r.catalog.CurrentDisk(in.path).Inode || r.at(path).held != nil || r.links.MustLeave(path) {
 		return false, nil
 	}

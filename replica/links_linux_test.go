@@ -55,7 +55,7 @@ func TestLinkThatWaitsIsMadeAnew(t *testing.T) {
 			for _, n := range []*node{a, b} {
 				n.inLoop(func(r *Replica) {
 					for _, path := range []string{"f", "g"} {
-						if e, now := r.tree.Get(path), r.folder.DiskAt(path); !r.asAgreed(now, e) || now.Size != e.Size {
+						if e, now := r.tree.Get(path), r.folder.DiskAt(path); !r.metadata.Matches(now, e) || now.Size != e.Size {
 							t.Errorf("%s: at %s is %+v, agreed is %+v", n.name, path, now, e)
 						}
 					}

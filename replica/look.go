@@ -469,7 +469,7 @@ func (r *Replica) foundContent(job hashJob, res *hashResult) {
 	if c.blocks == nil {
 		c.blocks = merkle.BlockList{}
 	}
-	attrs.MTime = r.unroundedMTime(c) // else a file that was only read again would ask for a lock
+	attrs.MTime = r.metadata.UnroundedMTime(c.path, c.attrs, c.disk.MTime) // else a file that was only read again would ask for a lock
 	r.changed(c)
 }
 

@@ -186,7 +186,7 @@ func (r *Replica) lookInside(dir string) {
 func (r *Replica) putMode(p *putting, have index.Disk) error {
 	path, applied := p.in.path, r.folder.AppliedMode()
 	r.paths.unmark(path, lingering)
-	mode, attributes := p.entry.Mode&applied, r.differsIn(have, p.entry)
+	mode, attributes := p.entry.Mode&applied, r.metadata.MayDiffer(have, p.entry)
 	if mode == have.Mode&applied && !attributes {
 		r.setDisk(path, have, nil)
 		return nil

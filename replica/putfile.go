@@ -349,7 +349,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	if e.Kind == merkle.File {
 		goal.Mode = have.Mode&^r.folder.AppliedMode() | e.Mode&r.folder.AppliedMode()
 	}
-	attributes, h := r.differsIn(have, e), r.at(path).held
+	attributes, h := r.metadata.MayDiffer(have, e), r.at(path).held
 	if h != nil && !h.keepBlocks {
 		p.in.fetched = h.blocks
 	}

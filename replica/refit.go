@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -29,23 +28,6 @@ type attempts struct {
 
 // maxAttempts limits the tries at a path that a program keeps changing.
 const maxAttempts = 20
-
-// asAgreed tells whether a record has the metadata of an entry, as far as this node could set them.
-func (r *Replica) asAgreed(d index.Disk, e *merkle.Entry) bool {
-	const everywhere = 0o1777 // setuid and setgid go by themselves when others change
-	switch {
-	case e.Kind != merkle.Symlink && (d.Mode^e.Mode)&everywhere != 0, e.Kind != merkle.Dir && !r.tick.KeepsMTime(d, e):
-		return false
-	case d.Looked == 0 || d.Refused != "":
-		return true
-	case e.Kind != merkle.Symlink && d.XattrHash != merkle.XattrHash(e.Xattrs):
-		return false
-	case !r.o.KeepOwner || e.Owner == "" || d.Owner == "":
-		return true
-	}
-	uid, gid, err := r.folder.Owners.IDs(e.Owner)
-	return err != nil || d.Owner == fmt.Sprintf("%d:%d", uid, gid)
-}
 
 // agreedFit returns the entry and the record of path. It returns false if the two need not match.
 func (r *Replica) agreedFit(path string) (*merkle.Entry, index.Disk, bool) {
@@ -76,7 +58,7 @@ func (r *Replica) noteFit(path string, disk index.Disk, e *merkle.Entry) {
 }
 
 func (r *Replica) plainlyFits(path string, disk index.Disk, e *merkle.Entry) bool {
-	return e.Link.IsZero() && !r.links.MayShare(disk.Inode) && !r.at(path).is(refitted) && r.asAgreed(disk, e)
+	return e.Link.IsZero() && !r.links.MayShare(disk.Inode) && !r.at(path).is(refitted) && r.metadata.Matches(disk, e)
 }
 
 // compareAgreed marks those of paths whose record differs from the agreed entry.
@@ -88,7 +70,7 @@ func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 		case !ok:
 			r.paths.setAttempts(path, attempts{})
 			continue
-		case !r.asAgreed(disk, e), r.links.MustLeave(path):
+		case !r.metadata.Matches(disk, e), r.links.MustLeave(path):
 			r.noteUnfitAt(path, e, now)
 		case e.Link.IsZero():
 			r.paths.setAttempts(path, attempts{})
@@ -145,7 +127,7 @@ func (r *Replica) firstNames(link merkle.Hash) map[string]string {
 	var firsts []string // one for each file: names whose entries differ are different files
 	for _, path := range slices.Sorted(maps.Keys(r.links.Synced[link])) {
 		e, disk, ok := r.agreedFit(path)
-		if !ok || e.Link != link || !r.asAgreed(disk, e) {
+		if !ok || e.Link != link || !r.metadata.Matches(disk, e) {
 			continue
 		}
 		i := slices.IndexFunc(firsts, func(first string) bool { return hardlinks.SameFile(r.tree.Get(first), e) })
@@ -242,7 +224,7 @@ func (r *Replica) refitAt(path string) {
 		return
 	}
 	first, tried := r.firstNames(e.Link)[path], r.attemptsAt(path, e)
-	fit := r.asAgreed(disk, e) && !r.links.MustLeave(path)
+	fit := r.metadata.Matches(disk, e) && !r.links.MustLeave(path)
 	if fit && (first == "" || r.catalog.CurrentDisk(first).Inode == disk.Inode) || !fit && tried.put || tried.n >= maxAttempts {
 		return
 	}

@@ -50,6 +50,7 @@ import (
 	"resonate/replica/internal/contents"
 	"resonate/replica/internal/fsclock"
 	"resonate/replica/internal/hardlinks"
+	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/pause"
 	"resonate/replica/internal/renamelog"
 	"resonate/replica/internal/report"
@@ -192,6 +193,7 @@ type Replica struct {
 	reread     reread.Reader
 	batches    *batches.List
 	renames    renamelog.Log
+	metadata   metadata.Rules
 	journal    *journal.Journal
 	marks      *marks.Marker
 	permits    *permits.Manager
@@ -309,6 +311,7 @@ func (r *Replica) initState() {
 	merges := r.o.Policy == reconcile.KeepMerged && r.o.Mode == Both
 	r.bases = mergebase.New(merges, r.folder, r.catalog, r.loop, basesHost{r}, r.log)
 	r.applying.init()
+	r.metadata = metadata.Rules{Folder: r.folder, Catalog: r.catalog, Tick: &r.tick, KeepOwner: r.o.KeepOwner}
 	r.contents = contents.New(r.catalog, longFile)
 	r.links, r.relinked = hardlinks.New(r.catalog), make(map[merkle.Hash]bool)
 	r.shelf = shelf.New(r.folder, r.catalog, r.temps, r.isOffDisk, r.log)

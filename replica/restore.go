@@ -5,20 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"syscall"
 	"time"
 
 	"resonate/audit"
-	"resonate/beneath"
 	"resonate/control"
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/history"
 	"resonate/replica/internal/journal"
-	"resonate/watcher"
 )
 
 // Restore implements control.Daemon.
@@ -38,14 +35,10 @@ type historyHost struct{ r *Replica }
 // Settle implements history.Host.
 func (h historyHost) Settle(ctx context.Context, path string, patience time.Duration) (s history.Settled, err error) {
 	r, covers := h.r, folder.Below(path)
-	var watched *watcher.Watcher
-	if err := r.loop.Do(ctx, func() { watched = r.watcher }); err != nil { // it is there once the loop runs
-		return s, err
-	}
 	within, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	// What is left when the time is over is part of the result.
-	if watched.Flush(within) == nil {
+	if r.mountLocks.FlushWatcher(within) == nil {
 		_ = r.loop.Await(within, func() bool {
 			return r.scanned && !r.busyAt(unsent|reconcile.Settling, covers) &&
 				!anyKey(r.peers, func(id merkle.NodeID) bool { return h.lacks(r.peers[id], covers) })
@@ -120,7 +113,10 @@ func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) error 
 
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.
 func (r *Replica) putBack(temp, p string) error {
-	err := r.inWritable(p, func() error { return r.swapBack(temp, p) })
+	swap := func() error {
+		return history.SwapIn(r.root, r.temps, temp, p, func(path string) { r.passGroup(path, nil) })
+	}
+	err := r.inWritable(p, swap)
 	if errors.Is(err, syscall.EXDEV) {
 		dir, _ := merkle.SplitPath(p)
 		r.paths.mark(dir, noRenames)
@@ -128,56 +124,13 @@ func (r *Replica) putBack(temp, p string) error {
 		if _, err = r.folder.CopyFile(temp, beside); err == nil {
 			r.temps.RemoveOrRetry("restore.remove", temp)
 			temp = beside
-			err = r.swapBack(temp, p)
+			err = r.swapIn(temp, p)
 		}
 	}
 	if err != nil {
 		r.temps.RemoveOrRetry("restore.remove", temp)
 	}
 	return err
-}
-
-func (r *Replica) swapBack(temp, p string) error {
-	if dir, _ := merkle.SplitPath(p); dir != "" {
-		missing := r.missingAbove(p)
-		if err := r.root.MkdirAll("restore.mkdir", dir, 0o755); err != nil {
-			return err
-		}
-		for _, made := range slices.Backward(missing) {
-			r.passGroup(made, nil)
-		}
-	}
-	err := r.root.Move("restore.move", temp, p)
-	if err == nil {
-		r.passGroup(p, nil)
-	}
-	if !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	var other *beneath.OtherSpelling
-	switch info, err := r.root.Lstat(p); {
-	case err == nil && info.Kind == beneath.Dir:
-		return fmt.Errorf("%s is a directory now: move it away first", p)
-	case errors.As(err, &other):
-		return fmt.Errorf("%s and %s are the same name on this file system: move %s away first", other.Asked, other.Found, other.Found)
-	}
-	if err := r.root.Exchange("restore.exchange", temp, p); err != nil {
-		return err
-	}
-	r.passGroup(p, nil)
-	r.temps.ArchiveOrRetry(temp, p)
-	return nil
-}
-
-// missingAbove returns the directories above a path that are not there, the nearest first.
-func (r *Replica) missingAbove(p string) (missing []string) {
-	for dir, _ := merkle.SplitPath(p); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		if _, err := r.root.Lstat(dir); !folder.Absent(err) {
-			break
-		}
-		missing = append(missing, dir)
-	}
-	return missing
 }
 
 // served is a replica as it answers the user's commands.
@@ -188,3 +141,7 @@ type served struct {
 
 // Served returns what answers the user's commands about the folder.
 func (r *Replica) Served() control.Daemon { return served{r, r.restorer.Calls()} }
+
+func (r *Replica) swapIn(temp, p string) error {
+	return history.SwapIn(r.root, r.temps, temp, p, func(path string) { r.passGroup(path, nil) })
+}

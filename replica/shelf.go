@@ -10,21 +10,17 @@ import (
 	"resonate/folder"
 	"resonate/index"
 	"resonate/merkle"
+	"resonate/replica/internal/metadata"
 	"resonate/replica/internal/shelf"
 )
 
 // This file puts entries on the shelf, and takes them off: see package shelf.
 
-// refusedName, in a record's list of refused names, says that this disk cannot store the path itself.
-const refusedName = "name"
-
 // isShelved tells whether what is agreed of a path cannot be on this disk.
 func (r *Replica) isShelved(path string) bool {
 	rec := r.catalog.Record(path)
-	return rec != nil && rec.Disk().Kind == 0 && saysShelved(rec.Disk())
+	return rec != nil && rec.Disk().Kind == 0 && metadata.IsShelved(rec.Disk())
 }
-
-func saysShelved(d index.Disk) bool { return slices.Contains(refusedNames(d), refusedName) }
 
 // isOffDisk tells whether nothing stands at a path: nothing is recorded there, or its removal is being undone.
 func (r *Replica) isOffDisk(path string) bool {
@@ -52,7 +48,7 @@ func (r *Replica) shelve(in *incoming, e *merkle.Entry) error {
 	case mine == nil || mine.Content != e.Content:
 		rec.SetBlocks(nil)
 	}
-	rec.SetDisk(index.Disk{Refused: refusedName + "\x00"})
+	rec.SetDisk(index.Disk{Refused: metadata.RefusedName + "\x00"})
 	rec.Acquit()
 	rec.Ignored, rec.Behind = false, false
 	r.touch(in.path)

@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"resonate/folder"
@@ -11,7 +10,6 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/check"
-	"resonate/transfer"
 )
 
 // A disk reports a failed write only once. The next sync(2) succeeds although the data are lost, and reads succeed
@@ -71,22 +69,15 @@ func (r *Replica) synced(err error, changes []index.Change) {
 	}
 }
 
-// A doubt is a file to be read again, and what came of that.
-type doubt struct {
-	check.Item
-	data []byte // what was agreed, from memory, where it is short
-	good bool
-}
-
 // readDoubted reads the doubted files on another goroutine.
 func (r *Replica) readDoubted() {
 	d := &r.doubts
 	if d.reading || r.paths.count(inDoubt) == 0 {
 		return
 	}
-	list := make([]*doubt, 0, r.paths.count(inDoubt))
+	list := make([]*check.Doubt, 0, r.paths.count(inDoubt))
 	for path := range r.paths.with(inDoubt) {
-		it := &doubt{Item: r.recorded(path)}
+		it := &check.Doubt{Item: r.recorded(path)}
 		if it.Ignored || r.at(path).held != nil || !it.Entry.Live() || it.Entry.Kind != merkle.File || it.Disk.Kind != merkle.File {
 			r.trust(path)
 			continue
@@ -103,7 +94,7 @@ func (r *Replica) readDoubted() {
 			if r.ctx.Err() != nil {
 				return
 			}
-			r.readPast(it)
+			it.Read(r.folder)
 		}
 		r.loop.Post(func() {
 			d.reading = false
@@ -120,50 +111,19 @@ func (r *Replica) trust(path string) {
 	r.touch(path)
 }
 
-// readPast reads a file from the disk itself. If the content is wrong there, it reads a short file from memory too.
-func (r *Replica) readPast(it *doubt) {
-	f, err := r.root.OpenFile(it.Path)
-	if err != nil {
-		it.Err = err
-		return
-	}
-	defer f.Close()
-	if it.Info, it.Err = r.folder.Fstat(f); it.Err != nil {
-		return
-	}
-	if !folder.SameDisk(it.Disk, it.Info) {
-		it.Err = errChangedHere
-		return
-	}
-	err = r.root.At("commit.reread")
-	if err == nil {
-		it.Content, _, err = merkle.Split(folder.PastCache(f), nil)
-	}
-	if it.good = err == nil && it.Content.Root() == it.Entry.Content; it.good || it.Entry.Size > merkle.MinBlock {
-		return
-	}
-	data := make([]byte, it.Entry.Size)
-	if again, err := r.root.OpenFile(it.Path); err == nil {
-		defer again.Close()
-		if _, err := io.ReadFull(again, data); err == nil && transfer.BlocksIn(data).Root() == it.Entry.Content {
-			it.data = data
-		}
-	}
-}
-
 // judgeDoubt acts on a doubted file that was read. A file that has changed meanwhile is checked again when that change
 // is published.
-func (r *Replica) judgeDoubt(it *doubt) {
+func (r *Replica) judgeDoubt(it *check.Doubt) {
 	rec := r.catalog.Record(it.Path)
 	switch {
 	// an unreadable file is reported when it changes
-	case it.good || it.Err != nil && !errors.Is(it.Err, errChangedHere):
+	case it.Good || it.Err != nil && !errors.Is(it.Err, errChangedHere):
 		r.trust(it.Path)
 		return
 	case it.Err != nil || rec == nil || rec.Disk() != it.Disk || !merkle.SameEntry(r.tree.Get(it.Path), it.Entry) || r.at(it.Path).is(unpublished):
 		r.catalog.CommitLater()
 		return
-	case it.data == nil && r.tick.IsCoarse() && r.tick.Racy(it.Disk): // a program's write would not show in the times
+	case it.Data == nil && r.tick.IsCoarse() && r.tick.Racy(it.Disk): // a program's write would not show in the times
 		r.dropDisk(it.Path) // so both versions are kept
 		r.trust(it.Path)
 		r.look(it.Path, false)
@@ -177,5 +137,5 @@ func (r *Replica) judgeDoubt(it *doubt) {
 	rec.Distrust()
 	r.trust(it.Path)
 	r.tellHeld(it.Path)
-	r.fetchFirst(it.Path, it.data)
+	r.fetchFirst(it.Path, it.Data)
 }

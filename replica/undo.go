@@ -91,13 +91,13 @@ func (h rollbackHost) Rescan(s locking.Scope) error {
 
 func (h rollbackHost) Swap(temp, p string) error {
 	r := h.r
-	err := r.inWritable(p, func() error { return r.swapBack(temp, p) })
+	err := r.inWritable(p, func() error { return r.swapIn(temp, p) })
 	if errors.Is(err, syscall.EXDEV) {
 		dir, _ := merkle.SplitPath(p)
 		r.paths.mark(dir, noRenames)
 		beside := r.tempAt(p)
 		if _, err = r.folder.CopyFile(temp, beside); err == nil {
-			err = r.swapBack(beside, p)
+			err = r.swapIn(beside, p)
 		}
 		if err != nil {
 			r.temps.RemoveOrRetry("undo.remove", beside)
