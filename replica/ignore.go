@@ -13,6 +13,7 @@ import (
 	"resonate/merkle"
 	"resonate/reconcile"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/loop"
 )
 
 // Ignored paths follow one rule: a local change never changes the tree, and a peer's change changes the tree but never
@@ -417,13 +418,14 @@ func (r *Replica) Unignore(ctx context.Context, patterns []string) (int, error) 
 }
 
 func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n int, err error) {
-	doErr := r.loop.Do(ctx, func() {
-		if n, err = change(); n > 0 {
+	return loop.Call(ctx, r.loop, func() (int, error) {
+		n, err := change()
+		if n > 0 {
 			r.tellOwnRules()
 			r.rulesChanged("")
 		}
+		return n, err
 	})
-	return n, errors.Join(doErr, err)
 }
 
 // tellOwnRules warns the user if the meaning of this machine's own patterns is unclear.

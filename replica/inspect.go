@@ -7,6 +7,7 @@ import (
 	"resonate/control"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/loop"
 )
 
 // Tree implements control.Daemon. One page is one turn of the loop.
@@ -17,11 +18,7 @@ func (r *Replica) Tree(ctx context.Context, q control.TreeQuery) (page control.T
 	if q.Limit <= 0 || q.Limit > control.MaxTreePage {
 		q.Limit = control.MaxTreePage
 	}
-	doErr := r.loop.Do(ctx, func() { page, err = r.treePage(q) })
-	if doErr != nil {
-		err = doErr
-	}
-	return page, err
+	return loop.Call(ctx, r.loop, func() (control.TreePage, error) { return r.treePage(q) })
 }
 
 func (r *Replica) treePage(q control.TreeQuery) (page control.TreePage, err error) {
