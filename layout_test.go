@@ -465,38 +465,6 @@ func TestPackageComments(t *testing.T) {
 	}
 }
 
-// Package replica has so many files that their names alone do not show the way: its comment has a map of them, a line for each
-// subject.
-func TestMapOfReplicaIsWhole(t *testing.T) {
-	var there, mapped []string
-	for _, s := range sources(t) {
-		if s.pkg != "replica" {
-			continue
-		}
-		name := strings.TrimSuffix(path.Base(s.path), ".go")
-		there = append(there, strings.TrimSuffix(strings.TrimSuffix(name, "_linux"), "_other"))
-		for line := range strings.Lines(s.file.Doc.Text()) {
-			if row, ok := strings.CutPrefix(line, "\t"); ok {
-				_, names, _ := strings.Cut(row, "  ")
-				mapped = append(mapped, strings.Fields(names)...)
-			}
-		}
-	}
-	slices.Sort(there)
-	there = slices.Compact(there)
-	for _, name := range there {
-		if !slices.Contains(mapped, name) {
-			t.Errorf("%s.go is not in the map in the package comment: add it to the line of its subject", name)
-		}
-	}
-	slices.Sort(mapped)
-	for i, name := range mapped {
-		if !slices.Contains(there, name) || i > 0 && mapped[i-1] == name {
-			t.Errorf("the map in the package comment names %s once too often", name)
-		}
-	}
-}
-
 func TestPackageNamesSaySomething(t *testing.T) {
 	for _, s := range sources(t) {
 		for _, name := range append(strings.Split(s.pkg, "/"), s.file.Name.Name) {
@@ -530,9 +498,9 @@ func TestFilesAndFunctionsCanBeReadInOneSitting(t *testing.T) {
 // The size of package replica and of its main type. These limits may only be lowered: a new feature gets a package of
 // its own below replica/internal.
 const (
-	maxReplicaLines   = 23222 // without tests
-	maxReplicaMethods = 880
-	maxReplicaFields  = 144 // with those of embedded structs
+	maxReplicaLines   = 16000 // without tests
+	maxReplicaMethods = 650
+	maxReplicaFields  = 116 // with those of embedded structs
 )
 
 func TestReplicaDoesNotGrow(t *testing.T) {

@@ -279,7 +279,7 @@ func (r *Replica) sameOnDisk(p *putting) bool {
 }
 
 // intend logs what is about to happen to a path, so that recovery after a crash recognises the outcome. It
-// returns nil when that and the temporary file are on the disk: see durable.go.
+// returns nil when that and the temporary file are on the disk: see apply_durable.go.
 func (r *Replica) intend(p *putting, temp string, disk index.Disk) error {
 	i := index.Intent{Path: p.in.path, Entry: p.entry, Disk: disk, Hint: p.in.hint, Temp: temp, Kept: p.copyPath}
 	if mine := r.tree.Get(p.in.path); mine != nil {

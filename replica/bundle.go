@@ -10,8 +10,8 @@ import (
 
 // The small plain files of a new directory are a bundle. They have no state of their own, here or at a peer: the
 // directory's announcement, its intent and its value in the index carry them, all in the encoding of merkle.Bundle.
-// A file gets a state and a stored record of its own when something happens to it alone. graft.go makes bundles,
-// Package session sends them, and inbundle.go receives them.
+// A file gets a state and a stored record of its own when something happens to it alone. publish_newdir.go makes bundles,
+// Package session sends them, and receive_bundle.go receives them.
 
 // A bundled is a bundle with what the loop has at hand of its files.
 type bundled struct {

@@ -12,7 +12,7 @@ type Mode int
 const (
 	Both    Mode = iota
 	Send         // what is changed here is published; what peers publish is not taken
-	Receive      // what peers publish is taken; what is changed here is held (receiveonly.go)
+	Receive      // what peers publish is taken; what is changed here is held (publish_receiveonly.go)
 )
 
 var modes = []string{"both", "send", "receive"}

@@ -1,6 +1,6 @@
 // Package replica keeps one folder on one machine in step with its peers: it scans, publishes and applies. It acts, and
 // does not decide. It gathers the facts of a path (facts.go), reconcile.Next names a step, and the replica takes that
-// step: flush.go for what was changed here, advance.go for what peers have told.
+// step: publish_flush.go for what was changed here, receive_advance.go for what peers have told.
 //
 // One goroutine, the loop, owns all that is known of the folder: the tree, a record for each path, and a pathState for
 // each path at which something is under way. It alone changes the folder's files. Hashing, fetching and writing the
@@ -10,31 +10,17 @@
 // little else have packages beside these, which never import this one. Each declares an interface Host for what it
 // needs, and a small type here implements that, such as marksHost. A new feature gets such a package too.
 //
-// The files by subject, in each line the one to begin with first:
+// The files are named by stage:
 //
-//	the loop and its state         replica turn pathstate pathtable facts freememory
-//	what is written down           records stored durable recover damage syncerror backup
-//	what is found on disk          look spans scan subtree ctime tick missing eventless unsteady
-//	beside a file's content        attributes links refit
-//	what is ignored                ignore
-//	changes made here              flush publish graft order newdirs held move removeall prune
-//	under the cluster's locks      locks barrier lockedout outbatch locknote handover
-//	for a mount                    mountlock replaced
-//	merges                         rebase bases mergequery
-//	undoing what a command did     undo
-//	sessions with peers            sessions seen detour
-//	what peers have told           incoming operations advance fetch prefetch twins
-//	putting it in place            apply putfile patch putdir inbatch crossdevice deleteddirs temp restore
-//	new directories of peers       build buildwrite buildput
-//	their small files, as one      bundle inbundle
-//	what this disk cannot have     refused shelf respell
-//	files on demand                ondemand readahead evict pins renames renameover search cache
-//	nodes that differ              mode receiveonly pause
-//	files locked by others         marklocked
-//	what users ask for             control blocked why inspect conflicts
-//	proofs and records             check audit auditread
-//	what scripts ask for           fileapi scriptput unanswered
-//	names of earlier releases      deprecated
+//	replica, turn, facts, path*, state*   the loop, and what it knows and saves
+//	scan*      find what has changed on disk
+//	publish*   make those changes versions, and announce them
+//	receive*   queue the peers' versions, and fetch their contents
+//	apply*     put those in place
+//	recover*   after a crash, a failed write or a restored backup
+//	lock*      the cluster's locks; mount*: those of the mount
+//	lazy*      files on demand
+//	api*       what users and scripts ask for
 package replica
 
 import (

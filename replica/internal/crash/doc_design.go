@@ -5,7 +5,7 @@ package crash
 
 // Order of writes
 //
-// The folder is changed only after the new content and an intent are on disk (durable.go, package flush). So a single
+// The folder is changed only after the new content and an intent are on disk (apply_durable.go, package flush). So a single
 // edit costs two syncs, which run in parallel. Merges, puts of scripts and evictions flush on the loop, because they
 // need the outcome in the same turn. A folder on tmpfs is not flushed.
 //
@@ -39,7 +39,7 @@ package crash
 //     If the disk has no file there, the save gets its name back only if the directory has not changed since the last
 //     commit. Otherwise a user may have deleted the file, and the save becomes a conflict copy.
 //   - Debris is a file that is empty or all zeros, and not newer than the real version. If the real version is the
-//     synced one, it is fetched again (damage.go). Otherwise the debris is published with a mark that makes it lose
+//     synced one, it is fetched again (recover_damage.go). Otherwise the debris is published with a mark that makes it lose
 //     against the real version on every node.
 
 // Other faults
@@ -49,10 +49,10 @@ package crash
 // file on its disk, with a gap, and reports the loss.
 //
 // Failed write: after a failed sync, all files written since the last good sync are read back, bypassing the cache
-// (syncerror.go). A file that differs is restored, not published. Until then the node does not report "in sync".
+// (recover_writeerror.go). A file that differs is restored, not published. Until then the node does not report "in sync".
 //
 // Damaged index: every value has a checksum. Unreadable values are dropped, and a scan finds their paths again. An
-// index that cannot be read at all is set aside and rebuilt (records.go). The node also forgets which changes it has
+// index that cannot be read at all is set aside and rebuilt (state.go). The node also forgets which changes it has
 // seen, so that the entries that it lacks are not mistaken for deletions.
 //
 // Full disk or missing permission: the version is retried with growing pauses, and status reports the problem. No

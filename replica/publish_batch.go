@@ -9,7 +9,7 @@ import (
 )
 
 // While a command runs under a lock, the changes in its scope gather. They are published as one operation when the
-// command ends, so no peer sees half of a successful installation (inbatch.go). A restarted daemon goes on gathering,
+// command ends, so no peer sees half of a successful installation (receive_batch.go). A restarted daemon goes on gathering,
 // because the command still runs.
 
 // HoldBatch has changes in a scope gather from now on, for the lock id.

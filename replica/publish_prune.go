@@ -9,7 +9,7 @@ import (
 	"resonate/reconcile"
 )
 
-// A directory that has gone with many files leaves the tree in one step, as a new one enters it (graft.go): under one
+// A directory that has gone with many files leaves the tree in one step, as a new one enters it (publish_newdir.go): under one
 // lock, and with one look at the disk. If anything else is under way in it, each deletion takes its own steps.
 
 // pruneDirs publishes the deletions of such directories. The guard has let all pass that wait.

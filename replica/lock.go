@@ -143,7 +143,7 @@ func (l lockPeer) SharesLoans() bool {
 func (l lockPeer) Backlogged() bool                { return l.p.Backlogged() }
 func (l lockPeer) SendInOrder(m syncproto.Message) { l.p.QueueMessage(m) }
 
-// A permitsHost is a replica as package permits needs it. Its methods Refuse and UndoMove are in lockedout.go.
+// A permitsHost is a replica as package permits needs it. Its methods Refuse and UndoMove are in lock_refused.go.
 type permitsHost struct{ r *Replica }
 
 func (h permitsHost) SharesLocks() bool                  { return h.r.sharesLocks() }

@@ -17,7 +17,7 @@ import (
 
 // A script can change several files as one, under the locks of all their paths. If each file is as the script expects,
 // the loop replaces all of them in one turn. Otherwise it replaces none. The loop first writes the intents of a batch
-// (inbatch.go), so a node that is killed half-way finishes the work at its next start. If something interferes, such as
+// (receive_batch.go), so a node that is killed half-way finishes the work at its next start. If something interferes, such as
 // a user who writes there at that instant, the loop takes back what it has done. The peers receive the changes as one
 // batch.
 

@@ -11,7 +11,7 @@ import (
 )
 
 // This node gathers a peer's new directory until all that is announced below it has arrived. A worker writes it as a
-// temporary directory, and the loop renames that into place (buildput.go). So no program sees a part of it, and the
+// temporary directory, and the loop renames that into place (apply_staged_commit.go). So no program sees a part of it, and the
 // work for each file (an intent, a rename, an event) is done once. A directory with more than maxBuild entries is made
 // at once, and its subdirectories are gathered in turn.
 const (

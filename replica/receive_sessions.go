@@ -236,7 +236,7 @@ func (h sessionHost) CaughtUp() {
 	}
 }
 
-// A blocksHost is a replica as package blockserver needs it. Its method Search is in search.go.
+// A blocksHost is a replica as package blockserver needs it. Its method Search is in lazy_search.go.
 type blocksHost struct{ r *Replica }
 
 func (h blocksHost) MayUndo(path string) bool { return h.r.rollback.Covers(path) }

@@ -13,7 +13,7 @@ import (
 )
 
 // The files of a new directory have no state of their own while they are read: the directory has one for all of them.
-// The readers take a subtree of such directories at a time, and the loop gets it back as a whole (graft.go). The next
+// The readers take a subtree of such directories at a time, and the loop gets it back as a whole (publish_newdir.go). The next
 // subtree is read when a peer has been sent the last one, so that its small files are sent from memory.
 
 // A standing is what a scan or an event has found at a path.

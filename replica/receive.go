@@ -116,7 +116,7 @@ type applying struct {
 	bundlesIn        map[*incoming]bool       // the versions that have a bundle
 	bundledContents  map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
 	received         progress.Incoming        // since nothing was last under way
-	lastDirect       time.Time                // when a direct peer last brought a version: see detour.go
+	lastDirect       time.Time                // when a direct peer last brought a version: see receive_detour.go
 	openBatches      map[*peer]*inBatch       // the batch that each peer is announcing
 	prefetches       map[*peer]*prefetch      // of the file that each peer offers
 	flushedOperation *index.Intent            // the flushed intent of the peer's operation that is being carried out, or nil

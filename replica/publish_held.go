@@ -10,6 +10,7 @@ import (
 	"resonate/folder"
 	"resonate/merkle"
 	"resonate/reconcile"
+	"resonate/replica/internal/loop"
 )
 
 // A change that may be a mistake waits for the user's word: a burst of deletions and rewrites. A change that is being
@@ -303,4 +304,21 @@ func (r *Replica) revert(paths []string) (n int) {
 // selects tells whether a user who named paths, or none for all, means path.
 func selects(paths []string, path string) bool {
 	return len(paths) == 0 || folder.Below(paths...)(path)
+}
+
+// Held implements control.Daemon.
+func (r *Replica) Held(ctx context.Context) (out []control.Held, err error) {
+	err = r.loop.Do(ctx, func() { out = r.heldList() })
+	return out, err
+}
+
+// Approve implements control.Daemon.
+func (r *Replica) Approve(ctx context.Context, paths []string) (n int, err error) {
+	return loop.Call(ctx, r.loop, func() (int, error) { return r.approve(paths) })
+}
+
+// Revert implements control.Daemon.
+func (r *Replica) Revert(ctx context.Context, paths []string) (n int, err error) {
+	err = r.loop.Do(ctx, func() { n = r.revert(paths) })
+	return n, err
 }

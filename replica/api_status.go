@@ -1,0 +1,117 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"resonate/control"
+	"resonate/reconcile"
+	"resonate/replica/internal/progress"
+	"resonate/replica/internal/report"
+)
+
+var _ control.Daemon = (*Replica)(nil)
+
+// Status implements control.Daemon.
+func (r *Replica) Status(ctx context.Context) (s control.Status, err error) {
+	if r.o.Network != nil {
+		s.Listen, s.Peers = r.o.Network()
+	}
+	s.Version, s.Started, s.Mode, s.History = r.o.Version, r.started, r.o.Mode.String(), r.keeper.Size()
+	if r.o.Witness {
+		s.Mode = "witness"
+	}
+	err = r.loop.Do(ctx, func() { r.status(&s) })
+	return s, err
+}
+
+func (r *Replica) status(s *control.Status) {
+	s.Locks, s.Paused, s.Held, s.Recovered = r.permits.Warning(), r.pause.Status(), r.heldList(), r.crash.Notices()
+	s.Progress, s.OnDemand = r.progress(), r.onDemand()
+	s.Problems = make([]control.Problem, 0, r.paths.count(troubled)+r.paths.count(partlyRefused))
+	for _, path := range r.paths.sorted(troubled) {
+		s.Problems = append(s.Problems, *r.at(path).problem)
+	}
+	for _, path := range r.paths.sorted(partlyRefused) {
+		s.Problems = append(s.Problems, *r.at(path).refusal)
+	}
+	r.reporter.Complete(s, report.Work{
+		Blocked: blockedAt(r, ""), Watcher: r.watcher.Status(), ToReceive: r.toReceive, Scanned: r.scanned,
+		Holding: r.busy(reconcile.Holding), Moving: r.busy(flowing | comparing), Stuck: r.stuck(), Withheld: r.busy(reconcile.Withheld),
+		Syncing: r.uncertain() || r.reread.Len() > 0 || r.busy(unsettled|reconcile.AnyWork&^reconcile.Withheld),
+	})
+}
+
+// stuck tells whether work is left between this node and its peers, and none of it can be done now. Then each incoming
+// version has a reported problem, and each outgoing path is ignored here, so that peers must get it from others.
+func (r *Replica) stuck() bool {
+	if r.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Settling | reconcile.Expected | comparing) {
+		return false
+	}
+	left := r.paths.count(inbound)
+	for _, p := range r.peers {
+		if left += p.Unacked(); p.Queued() > 0 || !p.AllUnacked(r.ignoresKnown) {
+			return false
+		}
+	}
+	return left > 0
+}
+
+// toReceive counts what is still to be received from a peer.
+func (r *Replica) toReceive(p *peer) (receive control.Work) {
+	for _, queue := range r.paths.queues() {
+		for _, in := range queue {
+			if slices.Contains(in.from, p) {
+				receive.Files++
+				receive.Bytes += in.theirs.Size
+			}
+			if b := in.bundle; b != nil && slices.Contains(b.from, p) {
+				receive.Files += len(b.files)
+				receive.Bytes += b.files.Bytes()
+			}
+		}
+	}
+	return receive
+}
+
+// progress describes long work, or returns nil if there is none.
+func (r *Replica) progress() *control.Progress {
+	now := time.Now()
+	awaited := func(path string) bool { return r.sessions.Awaits(path) || r.at(path).is(unpublished) }
+	sending := progress.Sending(r.sessions.Progress(), r.blocks.Underway(now, awaited), now)
+	if !r.scanned || r.filesUnread() >= progress.LongFiles && sending == nil {
+		return progress.Scan(r.tree.Root(), r.filesUnread())
+	}
+	return cmp.Or(r.received.Report(r.arrived(), now), sending, r.reread.Report(now))
+}
+
+// arrived counts what has been received of the files that are not in place yet.
+func (r *Replica) arrived() (p progress.Partial) {
+	for s := range r.unrest(arriving, nil) {
+		for _, in := range s.incoming {
+			switch {
+			case in.temp != "":
+				p.Add(in.theirs.Size, in.theirs.Size)
+			case in.fetching && in.job.IsLong():
+				p.Add(in.job.There())
+			}
+		}
+	}
+	for _, s := range r.paths.with(beingPrefetched) {
+		if p.Offered(s.prefetch.Entry, s.prefetch.since, s.is(inbound)); !s.is(inbound) {
+			p.Add(s.prefetch.There())
+		}
+	}
+	return p
+}
+
+func anyKey[K comparable, V any](m map[K]V, covers func(K) bool) bool {
+	for path := range m {
+		if covers(path) {
+			return true
+		}
+	}
+	return false
+}
