@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,14 +59,8 @@ func TestLastAtTheDisk(t *testing.T) {
 	}
 }
 
-// sparse makes a file of so many zeros.
-func (n *node) sparse(p string, size int64) {
-	n.t.Helper()
-	n.write(p, "")
-	if err := os.Truncate(n.path(p), size); err != nil {
-		n.t.Fatal(err)
-	}
-}
+// long makes a file of so many bytes, without holes: those are not read.
+func (n *node) long(p string, size int64) { n.t.Helper(); n.write(p, strings.Repeat("x", int(size))) }
 
 // What a scan reads comes last at the disk; what an event tells of does not.
 func TestScansReadAtIdlePriority(t *testing.T) { // not in parallel: it looks at all threads of the process
@@ -87,7 +82,7 @@ func TestScansReadAtIdlePriority(t *testing.T) { // not in parallel: it looks at
 			for try := 0; most < row.threads && try < 5; try++ { // on a busy machine this looks seldom
 				n = newNode(t, "n", nil)
 				for i := range row.files {
-					n.sparse(fmt.Sprintf("scanned%d", i), row.size)
+					n.long(fmt.Sprintf("scanned%d", i), row.size)
 				}
 				n.start()
 				most = max(most, idleThreadsOfScan(t, n, row.files))
@@ -97,7 +92,7 @@ func TestScansReadAtIdlePriority(t *testing.T) { // not in parallel: it looks at
 			}
 			until(t, "the scan is over", func() bool { return n.status().State == "alone" && idleThreads(t) == 0 })
 			aside := newNode(t, "aside", nil) // so that it is not told by its end of writing alone, as what a scan may read
-			aside.sparse("edited", min(row.size, 2*longFile))
+			aside.long("edited", min(row.size, 2*longFile))
 			if err := os.Rename(aside.path("edited"), n.path("edited")); err != nil {
 				t.Fatal(err)
 			}

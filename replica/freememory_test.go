@@ -9,6 +9,7 @@ import (
 	"resonate/index"
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
+	"resonate/replica/internal/hardlinks"
 	"resonate/replica/internal/session"
 )
 
@@ -53,7 +54,7 @@ func fileMemory(n int) float64 {
 	const each = 100 // files in a directory, and entries that one operation touched
 	r := &Replica{sessions: new(session.Manager)}
 	r.catalog = catalog.New(catalog.Options{})
-	r.tree = &r.catalog.Tree
+	r.tree, r.links = &r.catalog.Tree, hardlinks.New(r.catalog)
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
