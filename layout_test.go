@@ -210,7 +210,7 @@ var imports = map[string][]string{
 	},
 	"replica/internal/batches": {"locking"},
 	"replica/internal/blockserver": {
-		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop", "replica/internal/progress",
+		"beneath", "folder", "merkle", "replica/internal/catalog", "replica/internal/loop",
 		"replica/internal/session", "syncproto", "transfer",
 	},
 	"replica/internal/temps": {

@@ -10,11 +10,15 @@ import (
 	"resonate/syncproto"
 )
 
+// MinTracked is the size from which a file is worth tracking. Smaller ones count when the peer has acknowledged them.
+const MinTracked = 2 << 20
+
 // Sending tracks the large files that peers are fetching from this node. If several peers fetch one file, it reports
 // the one that is furthest ahead.
 type Sending struct {
-	mu    sync.Mutex
-	files map[string]*SentFile // by path
+	mu     sync.Mutex
+	files  map[string]*SentFile // by path
+	pruned time.Time            // when idle files were last dropped
 }
 
 // A SentFile is a large file that a peer is fetching.
@@ -44,7 +48,10 @@ func (s *Sending) begin(path string, content merkle.Hash, size int64) *SentFile 
 		if s.files == nil {
 			s.files = make(map[string]*SentFile)
 		}
-		maps.DeleteFunc(s.files, func(_ string, f *SentFile) bool { return now.Sub(f.last) > silentTime })
+		if now.Sub(s.pruned) > silentTime {
+			maps.DeleteFunc(s.files, func(_ string, f *SentFile) bool { return now.Sub(f.last) > silentTime })
+			s.pruned = now
+		}
 		s.files[path] = f
 	}
 	f.content, f.last = content, now

@@ -12,7 +12,6 @@ import (
 	"resonate/merkle"
 	"resonate/replica/internal/catalog"
 	"resonate/replica/internal/loop"
-	"resonate/replica/internal/progress"
 	"resonate/replica/internal/session"
 	"resonate/syncproto"
 	"resonate/transfer"
@@ -75,7 +74,7 @@ func (s source) OpenContent(path string, content merkle.Hash) (syncproto.Content
 	if err != nil {
 		return nil, err
 	}
-	if f.Opened().Size >= progress.LongBytes {
+	if f.Opened().Size >= transfer.MinTracked {
 		return s.server.offers.sending.Track(f, path, content), nil
 	}
 	return f, nil

@@ -49,10 +49,8 @@ func (a *outbox) AllUnacked(match func(path string) bool) bool {
 // Awaits reports whether some peer has yet to acknowledge path.
 func (s *Manager) Awaits(path string) bool {
 	for _, p := range s.peers {
-		for _, u := range p.unacked {
-			if u.path == path {
-				return true
-			}
+		if p.sent.Awaits(path) {
+			return true
 		}
 	}
 	return false
