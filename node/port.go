@@ -7,9 +7,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
+	"resonate/folder"
 	"resonate/syncproto/sshconn"
 )
 
@@ -30,7 +32,12 @@ func (n *Node) listen(c sshconn.Config) (*sshconn.Endpoint, error) {
 	}
 	wanted, last := n.o.Port, n.reach.port
 	n.o.Port = cmp.Or(last, wanted)
-	e, err := sshconn.Listen(n.listenAt(), c)
+	var e *sshconn.Endpoint
+	var err error = syscall.EADDRINUSE
+	reserved := last == 0 && n.isDialledAt(wanted)
+	if !reserved {
+		e, err = sshconn.Listen(n.listenAt(), c)
+	}
 	for begun := time.Now(); last != 0 && errors.Is(err, syscall.EADDRINUSE) && time.Since(begun) < portPatience; {
 		time.Sleep(portPatience / 60)
 		e, err = sshconn.Listen(n.listenAt(), c)
@@ -39,7 +46,7 @@ func (n *Node) listen(c sshconn.Config) (*sshconn.Endpoint, error) {
 	for i := 0; i <= portsNear && errors.Is(err, syscall.EADDRINUSE); i++ {
 		if n.o.Port = wanted + i; i == portsNear {
 			n.o.Port = 0
-		} else if i > 0 && kept[n.o.Port] {
+		} else if kept[n.o.Port] && (i > 0 || reserved) {
 			continue
 		}
 		e, err = sshconn.Listen(n.listenAt(), c)
@@ -60,6 +67,20 @@ func (n *Node) listen(c sshconn.Config) (*sshconn.Endpoint, error) {
 		return nil, errors.Join(err, e.Close())
 	}
 	return e, nil
+}
+
+// isDialledAt reports whether other machines expect one of the user's folders at port. Unlike keptPorts it disregards
+// the state of deleted folders, so that these do not block the default port.
+func (n *Node) isDialledAt(port int) bool {
+	home := n.o.Folder.StateHome
+	return port != 0 && slices.ContainsFunc(folder.Folders(home), func(dir string) bool {
+		state, err := folder.StateOf(dir, home)
+		if err != nil {
+			return false
+		}
+		r, err := loadReach(filepath.Join(state, reachFile))
+		return err == nil && r.open && r.port == port
+	})
 }
 
 // keptPorts returns the ports that the user's folders have remembered, whether their daemons run or not.

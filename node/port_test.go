@@ -49,6 +49,20 @@ func TestPortOfAStoppedFolder(t *testing.T) {
 	}
 }
 
+// Nor does it take the default port from a stopped folder that other machines dial.
+func TestDefaultPortOfAStoppedFolder(t *testing.T) {
+	wanted, home := freePort(t), t.TempDir()
+	want := tuned(func(o *Options) { o.Port, o.AnyPort, o.Folder.StateHome = wanted, true, home })
+	a := newMachine(t, "a", nil, want)
+	if err := a.remember(func(r *reach) { r.open = true }); err != nil {
+		t.Fatal(err)
+	}
+	a.end()
+	if b := newMachine(t, "b", nil, want); b.o.Port == wanted {
+		t.Errorf("got port %d, which the stopped folder keeps", wanted)
+	}
+}
+
 // freePort returns a port that is free, and that the system gives to nobody who asks for any.
 func freePort(t *testing.T) int {
 	for {
