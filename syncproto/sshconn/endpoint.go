@@ -36,7 +36,7 @@ var (
 	// ErrRefused is wrapped by errors for a peer that rejects this node.
 	ErrRefused = errors.New("refused by the peer")
 	// ErrForgotten is wrapped by errors of Config.Trusted for the key of a former member, which is never valid again.
-	// The key's owner is notified, since pairing again would not help.
+	// The key's owner is notified, since pairing again would not help; the error of its dial wraps this too.
 	ErrForgotten = errors.New("node was forgotten")
 	// errSelf means that the other end has this node's own key.
 	errSelf = errors.New("the address leads to this node itself, or to another process with the same key")

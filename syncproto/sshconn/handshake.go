@@ -182,7 +182,7 @@ func (e *Endpoint) handshake(ctx context.Context, conn net.Conn, addr Address, w
 	host := hostCheck{want: want, permit: e.permit}
 	l, err := clientHandshake(ctx, newWire(conn, &e.rates), addr.Name, &host, clientConfig(e.identity, memberUser, &host))
 	if err != nil && host.err == nil && host.banner == forgottenRefusal {
-		err = fmt.Errorf("%w: node %s reports that this node was forgotten: to rejoin, stop this daemon and join again with -fresh", ErrRefused, idOf(host.got))
+		err = fmt.Errorf("%w: node %s reports that this %w: to rejoin, stop this daemon and join again with -fresh", ErrRefused, idOf(host.got), ErrForgotten)
 	} else if err != nil && host.err == nil && host.banner != "" {
 		err = fmt.Errorf("%w: node %s says of this node's key %s: %s: pair the two, with resonate invite there and resonate join here, or have the key trusted there: %s",
 			ErrRefused, idOf(host.got), e.identity.id, host.banner, e.identity.AuthorizedKey())
