@@ -83,7 +83,7 @@ var imports = map[string][]string{
 		"chores", "control", "discover", "durable", "fusefs", "locker", "locking", "locking/desk", "members", "merkle",
 		"internal/offers", "internal/relay", "replica", "syncproto/sshconn",
 	},
-	"internal/offers": {"control", "durable", "members", "syncproto/sshconn"},
+	"internal/offers": {"control", "durable", "members", "merkle", "syncproto/sshconn"},
 	"internal/relay":  {"chores", "durable", "syncproto/sshconn"},
 	"locker":          {"audit", "control", "fusefs", "locking", "locking/desk", "members", "merkle", "replica"},
 	"replica": {

@@ -73,5 +73,6 @@ package folder
 //	CONFIG/systemd/user/resonate@.service  written by "resonate service install"
 //	RUNTIME/resonate/NODE.sock             the control socket; recreated if it is removed, as after a logout
 //	STATE/resonate/offers.json             folders offered to and by paired machines; exists only while there are some
+//	STATE/resonate/NODE/origins            which peers were paired by an offer, and through whom
 //	STATE/resonate/logs/NAME.log           the log of a daemon that the web page started without systemd
 //	STATE/resonate/NODE/control.sock       the control socket if there is no runtime directory

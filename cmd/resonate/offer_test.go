@@ -65,6 +65,26 @@ func TestOfferSurvivesRestarts(t *testing.T) {
 	a.gets("photos/dog", "woof")
 	a.says("no offers", "offers")
 	b.says("no offers", "offers")
+
+	// Two folders are shared now, and each side knows that their peers are one machine.
+	host, _, _ := strings.Cut(a.status("photos").Peers[0].Name, ":")
+	for _, u := range []*pageUser{a, b} {
+		u.write("music/song", "la")
+		u.serve("music", "-port", "0")
+		u.says("offered ", "offer", host, "-dir", "music")
+	}
+}
+
+func TestOfferEndsWhenItsReceiverIsForgottenOffline(t *testing.T) {
+	level.E2E(t)
+	t.Parallel()
+	a, b, id := pairedUsers(t)
+	a.says("offered ", "offer", id, "-dir", "photos")
+	b.says("offers the folder photos", "offers")
+	b.do("POST stop", nil, "path", "shared")
+	a.says("forgotten", "peers", "forget", id, "-dir", "shared")
+	b.do("POST start", nil, "path", "shared")
+	b.says("no offers", "offers")
 }
 
 func TestPageDeclinesWithdrawsAndAcceptsOffers(t *testing.T) {

@@ -146,16 +146,25 @@ func (a *Agent) Redeem(guest members.Key) (redeemed bool) {
 	a.mu.Lock()
 	guests := maps.Clone(a.guests)
 	a.mu.Unlock()
+	var peer string
 	err := a.Store.Edit(func(o *Offer) bool {
 		key, presented := guests[o.ID]
 		used := presented && key == guest && a.admits(*o)
-		redeemed = redeemed || used
+		if used {
+			redeemed, peer = true, o.Peer
+		}
 		return !used
 	})
 	if err != nil {
 		a.Log.Warn("cannot redeem an offer", "err", err)
+		return false
 	}
-	return redeemed && err == nil
+	if redeemed {
+		if err := a.Store.recordOrigin(a.node(), tag(guest.ID().String()), tag(peer)); err != nil {
+			a.Log.Warn("cannot record which machine accepted an offer", "err", err)
+		}
+	}
+	return redeemed
 }
 
 // Serve exchanges offers with the peer of a session, whose node ID is peer, until ctx is done.

@@ -26,17 +26,18 @@ function Invitation({ folder, made: { addresses: [address = 'HOST:PORT', ...othe
 function Paired({ folder, close }) {
   const all = useLoad(() => get(manage, 'machines', { path: folder.path }), []).data || []
   const has = m => folder.members.some(member => !member.self && member.state !== 'forgotten' && host(member.name) === host(m.name))
-  // A machine is listed once for each folder that it shares. A connected one delivers the offer at once.
-  const list = all.toSorted((a, b) => b.connected - a.connected).filter((m, i, all) => !has(m) && all.findIndex(n => host(n.name) === host(m.name)) === i)
+  const list = all.filter(m => !has(m))
+  // Peers with the same host may belong to different users, so they are named in full.
+  const name = m => all.some(n => n !== m && host(n.name) === host(m.name)) ? visible(m.name) : host(m.name)
   const offer = m => async () => {
     await post(manage, 'offer', { path: folder.path, machine: m.id })
     close()
-    return `Offered ${folder.name} to ${host(m.name)}. It syncs once you accept it there.`
+    return `Offered ${folder.name} to ${name(m)}. It syncs once you accept it there.`
   }
   return list.length > 0 && html`<h3>With a machine that is already paired</h3>
     <ul class="card rows">${list.map(m => html`<li key=${m.id}><span class="quiet"><${Icon} name="machine" /></span>
-      <span class="text"><bdi>${host(m.name)}</bdi>${!m.connected && html` <span class="quiet">offline</span>`}</span>
-      <div class="actions"><${Button} aria-label=${'Offer to ' + host(m.name)} act=${offer(m)}>Offer<//></div></li>`)}</ul>`
+      <span class="text"><bdi>${name(m)}</bdi>${!m.connected && html` <span class="quiet">offline</span>`}</span>
+      <div class="actions"><${Button} aria-label=${'Offer to ' + name(m)} act=${offer(m)}>Offer<//></div></li>`)}</ul>`
 }
 
 function Share({ folder, close }) {

@@ -42,6 +42,26 @@ func (m *Manager) nodeOf(top string) string {
 
 // Machines implements web.Manager.
 func (m *Manager) Machines(ctx context.Context, path string) ([]web.Machine, error) {
+	peers, err := m.pairedPeers(ctx, path)
+	return distinct(peers, m.store().Origins()), err
+}
+
+// distinct keeps one of the peers that are known to be on the same machine, a connected one if possible.
+func distinct(peers []web.Machine, origins offers.Origins) []web.Machine {
+	kept := []web.Machine{}
+	for _, p := range peers {
+		i := slices.IndexFunc(kept, func(k web.Machine) bool { return origins.Machine(k.ID) == origins.Machine(p.ID) })
+		if i < 0 {
+			kept = append(kept, p)
+		} else if p.Connected && !kept[i].Connected {
+			kept[i] = p
+		}
+	}
+	return kept
+}
+
+// pairedPeers returns the peers of the user's running folders, except those of the folder at path.
+func (m *Manager) pairedPeers(ctx context.Context, path string) ([]web.Machine, error) {
 	top, err := m.known(path)
 	if err != nil {
 		return nil, err
@@ -74,7 +94,7 @@ func membersOf(ctx context.Context, top string) []control.Member {
 
 // pick returns the one machine that the user means by a name, the host in a name, an ID or the start of one. Nodes
 // choose their own names, so two with the same host need not belong to the same machine or user.
-func pick(machines []web.Machine, wanted string) (web.Machine, error) {
+func pick(machines []web.Machine, origins offers.Origins, wanted string) (web.Machine, error) {
 	var found []web.Machine
 	for _, m := range machines {
 		if m.ID == wanted {
@@ -85,11 +105,12 @@ func pick(machines []web.Machine, wanted string) (web.Machine, error) {
 		}
 	}
 	what := "offer to " + display.Name(wanted)
-	switch {
+	switch found = distinct(found, origins); {
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
-		return web.Machine{}, failure.New(what, errors.New("several peers match"), "give the full name or the ID: "+listed(found))
+		return web.Machine{}, failure.New(what, errors.New("several peers match, and they may belong to different users"),
+			"give the full name or the ID: "+listed(found))
 	case len(machines) > 0:
 		return web.Machine{}, failure.New(what, errors.New("no paired machine has that name"), "choose from: "+listed(machines))
 	}
@@ -114,11 +135,11 @@ func (m *Manager) Offer(ctx context.Context, path, machine string) (made control
 	if !running(ctx, top) {
 		return made, locate.StoppedError{Folder: top}
 	}
-	machines, err := m.Machines(ctx, top)
+	machines, err := m.pairedPeers(ctx, top)
 	if err != nil {
 		return made, err
 	}
-	to, err := pick(machines, machine)
+	to, err := pick(machines, m.store().Origins(), machine)
 	if err != nil {
 		return made, err
 	}
@@ -281,8 +302,14 @@ func (m *Manager) acceptor(offer string) joiner {
 		if err != nil {
 			return "", err
 		}
-		peer, err := joinOffered(ctx, n, o, decide)
+		code, err := members.ParseCode(o.Code)
+		if err != nil {
+			return "", err
+		}
+		peer, err := joinOffered(ctx, n, o, code, decide)
 		if err == nil {
+			// Without this record, the user has to name the peer in full for a further offer.
+			_ = m.store().RecordAccepted(filepath.Base(n.Replica().State()), code, o.Peer)
 			_ = m.settle(ctx, o, offers.Accepted) // otherwise the offer disappears when the peer next sends its list
 		}
 		return peer, err
@@ -290,11 +317,7 @@ func (m *Manager) acceptor(offer string) joiner {
 }
 
 // joinOffered tries the addresses of an offer until the offering node answers at one.
-func joinOffered(ctx context.Context, n *node.Node, o offers.Offer, decide decider) (string, error) {
-	code, err := members.ParseCode(o.Code)
-	if err != nil {
-		return "", err
-	}
+func joinOffered(ctx context.Context, n *node.Node, o offers.Offer, code members.Code, decide decider) (string, error) {
 	var first error
 	for _, address := range addressesOf(o) {
 		peer, err := n.Join(ctx, address, code, decide)
