@@ -100,6 +100,8 @@ type Peer struct {
 
 	// ClockAheadSeconds is how far its clock is ahead of this machine's; below 0: behind. It is 0 for less than a minute.
 	ClockAheadSeconds int64 `json:"clock_ahead_seconds,omitempty"`
+	// Paused is set if the peer refuses this node because the peer is paused.
+	Paused bool `json:"paused,omitempty"`
 	// RootSent is set once the peer has sent its root after the hello. It is known only inside the daemon.
 	RootSent bool `json:"-"`
 }

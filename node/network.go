@@ -1,9 +1,14 @@
 package node
 
 import (
+	"regexp"
+
 	"resonate/control"
 	"resonate/syncproto/sshconn"
 )
+
+// pausedReason matches the reason that a paused peer gives. All releases send it as text.
+var pausedReason = regexp.MustCompile(`\bpeer (reports|closed the session): .* is paused( until \S+)?$`)
 
 // network tells the status where this node listens, and how things stand with its peers.
 func (n *Node) network() (string, []control.Peer) {
@@ -30,13 +35,15 @@ func (n *Node) controlPeers(states []sshconn.PeerState) []control.Peer {
 			}
 		}
 		if s.Session != nil {
-			p.Route = string(s.Session.Route())
+			// The replica reports the peer as connected once the two have exchanged hellos. A paused peer never does.
+			p.State, p.Route = string(sshconn.Connecting), string(s.Session.Route())
 		}
 		if !s.NextTry.IsZero() && s.Session == nil {
 			p.NextTry = &s.NextTry
 		}
 		if s.Err != nil && s.Session == nil {
 			p.Error = s.Err.Error()
+			p.Paused = pausedReason.MatchString(p.Error)
 		}
 		out = append(out, p)
 	}

@@ -32,11 +32,9 @@ export function progress(f) {
   return { share, text: `${verb} ${files}${p.seconds_left > 0 ? `, ${duration(p.seconds_left)} left` : ''}` }
 }
 
-const pausedThere = peer => /\bis paused\b/.test(peer.error || '')
-
 export function peerState(f, peer) {
   if (f.status.paused) return state('Paused', 'idle', 'Waiting until you resume.')
-  if (pausedThere(peer)) return state('Paused', 'idle', 'The folder is paused on that machine.')
+  if (peer.paused) return state('Paused', 'idle', 'The folder is paused on that machine.')
   if (peer.state === 'refused') return state('Refused', 'bad', sentence(peer.error))
   if (peer.state === 'connecting') return state('Connecting', 'idle')
   if (peer.state !== 'connected') return state('Offline', 'idle', `Offline since ${when(peer.since)}.`)
