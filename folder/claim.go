@@ -141,7 +141,7 @@ func (fo *Folder) prepare(dir string) error {
 func (fo *Folder) lockFolder(dir string) (err error) {
 	fo.lock, err = fo.Root.Lock("place.flock", lockPath)
 	if errors.Is(err, beneath.ErrLocked) {
-		return fmt.Errorf("folder %s is in use by another resonate: stop that one first (resonate status -dir %s shows its pid)", dir, dir)
+		return fmt.Errorf("folder %s is in use by another resonate: stop that one first (resonate stop %s)", dir, dir)
 	}
 	return cannotLock(dir, err)
 }

@@ -158,11 +158,15 @@ func noOperands(command string, operands []string) error {
 
 // folderOperand lets a command without other operands take a directory in place of -dir.
 func folderOperand(command string, dir *string, operands []string) error {
-	if len(operands) == 1 && *dir == "" && locate.CheckDirectory(operands[0]) == nil {
-		*dir = operands[0]
-		return nil
+	if len(operands) != 1 || *dir != "" {
+		return noOperands(command, operands)
 	}
-	return noOperands(command, operands)
+	if locate.CheckDirectory(operands[0]) != nil {
+		cause := "unexpected operand " + display.Name(operands[0]) + ": it is not a readable directory"
+		return failure.Usage{Command: command, Cause: cause}
+	}
+	*dir = operands[0]
+	return nil
 }
 
 // dirFromPaths sets -dir to the folder that an operand is in, if neither -dir nor the working directory names one.

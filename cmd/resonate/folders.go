@@ -10,6 +10,7 @@ import (
 
 	"resonate/cmd/resonate/internal/config"
 	"resonate/cmd/resonate/internal/display"
+	"resonate/cmd/resonate/internal/failure"
 	"resonate/cmd/resonate/internal/locate"
 	"resonate/control"
 	"resonate/folder"
@@ -49,6 +50,19 @@ func showFolders(ctx context.Context, asJSON bool, c console) error {
 		}
 	}
 	return nil
+}
+
+// showFoldersInstead lists the user's folders for a status that names none. That remains wrong usage, because scripts
+// use the exit code to find out whether they are in a folder.
+func showFoldersInstead(ctx context.Context, c console) error {
+	_, outside := locate.Folder("")
+	if h, err := config.FindHomes(c.Env); err != nil || len(locate.Folders(h.State)) == 0 {
+		return outside
+	}
+	if err := showFolders(ctx, false, c); err != nil {
+		return err
+	}
+	return failure.Usage{Cause: fmt.Sprint(outside), Remedy: "for the details of one: resonate status FOLDER"}
 }
 
 func (f folderStatus) line(env func(string) string) string {

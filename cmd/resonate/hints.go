@@ -33,6 +33,14 @@ func withHints(err error, env func(string) string) error {
 	return failure.New("", err, adviceOf(err)+"\n  your synced folders: "+strings.Join(names, ", "))
 }
 
+// withoutMkdir replaces the advice to create a missing folder, for a command that needs a synced one.
+func withoutMkdir(err error) error {
+	if errors.Is(err, locate.ErrMissing) {
+		return failure.New("", err, "check the path")
+	}
+	return err
+}
+
 // startCommand returns the command that starts the daemon of a folder.
 func startCommand(top string, env func(string) string) string {
 	h, err := config.FindHomes(env)

@@ -74,6 +74,9 @@ func dispatch(ctx context.Context, args []string, c console) error {
 		operands = append(operands, endOfFlags)
 	}
 	err := appOf(table, append(operands, tail...), c).RunContext(ctx, append([]string{"resonate", name}, flags...))
+	if !cmd.settings && name != daemonName && name != "ignore" && name != "serve" { // those can start a new folder
+		err = withoutMkdir(err)
+	}
 	if runs { // its exit codes are then those that no other command should have
 		return endWith(err)
 	}

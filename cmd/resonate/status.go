@@ -23,7 +23,7 @@ resonate status -all`,
 		long: `Shows the folder, its root hashes (folders with the same content hash are equal), the peers with the
 changes still to send and receive, the traffic, and how the folder is watched. It lists every held change
 and every path that cannot be synced, with the cause and a remedy. With -all it prints one line for each
-of your folders.`,
+of your folders; so it does outside a folder, but then exits with 2.`,
 		define: func(set *flag.FlagSet, c console) action {
 			dir, asJSON := dirFlag(set), jsonFlag(set)
 			all := set.Bool("all", false, "show all your folders, one per line")
@@ -36,6 +36,9 @@ of your folders.`,
 				}
 				if *all {
 					return showFolders(ctx, *asJSON, c)
+				}
+				if _, inside := locate.Enclosing("."); !inside && *dir == "" && !*asJSON {
+					return showFoldersInstead(ctx, c)
 				}
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {
 					st, err := client.Status(ctx)

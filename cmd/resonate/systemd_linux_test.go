@@ -210,6 +210,12 @@ func TestServiceUnderSystemd(t *testing.T) {
 		t.Errorf("after reloads the daemon is %s, want %s still", now, pid)
 	}
 
+	// A stopped service stays stopped, and the advice starts it as a service.
+	u.want(0, "resonate stop my+notes", "start it with: systemctl --user start "+unit+"$")
+	u.becomes(unit, "ActiveState", "^inactive$")
+	u.want(5, "resonate status my+notes", "start it with: systemctl --user start "+unit+"$")
+	u.want(0, "systemctl --user start "+unit)
+
 	u.restarts(unit)
 	u.ends(unit, config, good)
 	u.mounts(config, good)
@@ -247,6 +253,10 @@ func (u *userSession) mounts(config, text string) {
 	session, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", u.pid))
 	if err := errors.Join(err1, err2); err != nil || own != session {
 		u.t.Errorf("the daemon is in the mount namespace %s, the session in %s: %v", own, session, err)
+	}
+	u.want(0, "systemctl --user restart resonate@* resonate-mount@*") // the upgrade step of docs/install.md
+	if now := u.property(unit, "MainPID"); now == pid || now == "0" {
+		u.t.Errorf("after the restart the daemon is %s, want another than %s", now, pid)
 	}
 	u.want(0, "systemctl --user stop "+unit)
 }

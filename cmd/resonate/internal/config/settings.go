@@ -87,7 +87,7 @@ func Define(set *flag.FlagSet) *Settings {
 	set.Var(&s.Site, "site", "the `name` of this node's site, such as berlin: each change is sent to another site only once, however many nodes it has")
 	set.TextVar(&s.Mode, "mode", replica.Both, "the sync `direction`: both, send (changes from peers are not applied) or receive (local changes are held)")
 	set.TextVar(&s.Partition, "partition", replica.Writable, "the `policy` for local changes while no majority of the voters is reachable: writable (sync them, and reconcile later) or readonly (they wait)")
-	set.TextVar(&s.Conflict, "conflict", reconcile.KeepMerged, "the `policy` for concurrent changes of a file: merge (merge text files, copy others), copy (keep both) or latest (the change sent last wins)")
+	set.TextVar(&s.Conflict, "conflict", reconcile.KeepMerged, "the `policy` for concurrent changes of a file: merge (merge text files, copy others), copy (keep both) or latest (the later modification time wins)")
 	set.BoolVar(&s.MarkLocked, "mark-locked", false, "make files that others have locked read-only in the folder")
 	set.BoolVar(&s.KeepOwner, "keep-owner", false, "sync owner and group (by name), setuid and setgid bits, and capabilities; needs root")
 	set.BoolVar(&s.Fresh, "fresh", false, "start as a new node: the sync state is discarded, and no files are deleted")
