@@ -21,7 +21,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 		t.Fatalf("found %d pages in docs: %v", len(pages), err)
 	}
 	headings := map[string]map[string]bool{}
-	for _, page := range append(pages, "README.md", "CONTRIBUTING.md") {
+	for _, page := range append(pages, "README.md", "CONTRIBUTING.md", "examples/http.md", "examples/locks.md") {
 		for _, link := range linked.FindAllStringSubmatch(readPage(t, page), -1) {
 			to := link[1] + link[2]
 			if strings.Contains(to, "://") {

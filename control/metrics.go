@@ -12,7 +12,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 )
 
-// metricsRoute adds GET /metrics, in Prometheus's text format. docs/rest.md lists the metrics.
+// metricsRoute adds GET /metrics, in Prometheus's text format. docs/monitoring.md lists the metrics.
 func metricsRoute(s *rest, mux *http.ServeMux) {
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		var out exposition

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The calls about files of docs/rest.md, by curl, on three nodes. What it prints is the session in that document.
+# The calls about files of examples/http.md, by curl, on three nodes. What it prints is the session in that document.
 # It needs curl and a program:  RESONATE=/tmp/resonate testdata/files.sh
 set -euo pipefail
 : "${RESONATE:?name the program, such as RESONATE=/tmp/resonate}"

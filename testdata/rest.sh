@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The REST calls of docs/rest.md, by curl, on three nodes of which one is killed in between. What it prints is the session in that document.
+# The REST calls of examples/http.md, by curl, on three nodes of which one is killed in between. What it prints is the session in that document.
 # It needs curl and a program:  RESONATE=/tmp/resonate testdata/rest.sh
 set -euo pipefail
 : "${RESONATE:?name the program, such as RESONATE=/tmp/resonate}"

@@ -11,14 +11,14 @@ import (
 	"resonate/internal/level"
 )
 
-// TestFilesSession runs the script whose session docs/rest.md shows, and compares the two.
+// TestFilesSession runs the script whose session examples/http.md shows, and compares the two.
 func TestFilesSession(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
 	t.Parallel()
-	const document, begins = "../../docs/rest.md", "    $ at a files/"
+	const document, begins = "../../examples/http.md", "    $ at a files/"
 	for _, tool := range []string{"bash", "curl"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			if os.Getenv("RESONATE_CI") == "1" {

@@ -19,9 +19,9 @@ import (
 )
 
 // restDoc has the session of testdata/rest.sh in it.
-const restDoc = "../../docs/rest.md"
+const restDoc = "../../examples/http.md"
 
-// TestRESTSession runs the script whose session docs/rest.md shows, and compares the two.
+// TestRESTSession runs the script whose session examples/http.md shows, and compares the two.
 func TestRESTSession(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {

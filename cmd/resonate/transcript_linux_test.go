@@ -19,9 +19,9 @@ import (
 )
 
 // locksDoc has sessions in it: a line that begins with the name of a machine and "$ " is a command there, and stands above what it prints.
-const locksDoc = "../../docs/locks.md"
+const locksDoc = "../../examples/locks.md"
 
-// TestLocksSessions runs the commands that docs/locks.md shows, in the order in which they stand there, each in a shell of its machine, and
+// TestLocksSessions runs the commands that examples/locks.md shows, in the order in which they stand there, each in a shell of its machine, and
 // compares what they print with what the document says. -update has the document say what is printed now, where that differs.
 func TestLocksSessions(t *testing.T) {
 	level.E2E(t)
