@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// MaxCached is how often Cached does it at most.
+// MaxCached is the most repetitions that one call of Cached makes.
 const MaxCached = 10_000
 
 const routeCached = "/v1/locks/cached"
 
-// readCached reads the form of Cached.
+// readCached parses the form values of a Cached call.
 func readCached(form url.Values) (path string, times int, err error) {
 	path = form.Get("path")
 	if err := (Resource{Path: path}).Check(); err != nil {

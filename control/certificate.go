@@ -20,18 +20,18 @@ import (
 	"time"
 )
 
-// Where a certificate and its key are. A user's own have the same names.
+// The file names of the certificate and its key. A user's own certificate has the same names.
 const (
 	certificateFolder = "tls"
 	certificateName   = "cert.pem"
 	keyName           = "key.pem"
 )
 
-// certificateYears is how long a certificate serves that was made here: nobody but the user's own clients trusts it.
+// certificateYears is how long a generated certificate is valid. Only the user's own clients trust it.
 const certificateYears = 10
 
-// loadCertificate reads the certificate and key in dir. Where there is no dir, it makes it, with a certificate that is
-// signed by itself.
+// loadCertificate reads the certificate and key in dir. If dir is missing, it creates it with a self-signed
+// certificate.
 func loadCertificate(dir string) (*tls.Certificate, error) {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		if err := makeCertificate(dir); err != nil {
@@ -49,7 +49,7 @@ func loadCertificate(dir string) (*tls.Certificate, error) {
 	return &pair, nil
 }
 
-// makeCertificate makes dir with all that is in it, or finds that another node has just done so.
+// makeCertificate creates dir and its files atomically. It succeeds if another node has just done so.
 func makeCertificate(dir string) error {
 	certificate, key, err := newCertificate(time.Now())
 	if err != nil {
@@ -74,7 +74,7 @@ func makeCertificate(dir string) error {
 	return nil
 }
 
-// newCertificate returns a certificate for this machine under all its names and addresses, and its key, both as PEM.
+// newCertificate returns a certificate for all names and addresses of this machine, and its key, both as PEM.
 func newCertificate(now time.Time) (certificate, key []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -101,14 +101,14 @@ func newCertificate(now time.Time) (certificate, key []byte, err error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), nil
 }
 
-// ownNames returns by what names and addresses others may know this machine.
+// ownNames returns the names and addresses by which others may know this machine.
 func ownNames() (names []string, addresses []net.IP) {
 	names = []string{"localhost"}
 	if host, err := os.Hostname(); err == nil && host != "" && host != "localhost" {
 		names = append(names, host+".local", host)
 	}
 	addresses = []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
-	own, _ := net.InterfaceAddrs() // without them the names are left
+	own, _ := net.InterfaceAddrs() // on failure, the names suffice
 	for _, a := range own {
 		if n, ok := a.(*net.IPNet); ok && n.IP.IsGlobalUnicast() {
 			addresses = append(addresses, n.IP)
@@ -117,7 +117,7 @@ func ownNames() (names []string, addresses []net.IP) {
 	return names, addresses
 }
 
-// fingerprint returns the hash of a certificate's key as curl wants it after --pinnedpubkey (RFC 7469, 2.4).
+// fingerprint returns the hash of a certificate's key, in the form of curl's --pinnedpubkey (RFC 7469, 2.4).
 func fingerprint(c *tls.Certificate) string {
 	sum := sha256.Sum256(c.Leaf.RawSubjectPublicKeyInfo)
 	return "sha256//" + base64.StdEncoding.EncodeToString(sum[:])

@@ -15,17 +15,17 @@ import (
 	"time"
 )
 
-// waitGrace is how much longer than the daemon the client waits, so that the daemon's own words about what
-// was missing arrive.
+// waitGrace is how much longer the client waits than the daemon, so that it gets the daemon's report of what is
+// missing.
 const waitGrace = time.Second
 
-// maxIdle is how many connections are kept for the next call: as many as a client with many calls at once needs, or each would dial anew.
+// maxIdle is how many idle connections are kept. With fewer, a client with many concurrent calls would keep dialling.
 const maxIdle = 64
 
-// errNoCall: the daemon is of before this call was made.
+// errNoCall means that the daemon is too old to know the call.
 var errNoCall = errors.New("the daemon does not support this request: restart it")
 
-// Client is a daemon reached through its socket. It may be used by several goroutines at once.
+// Client calls a daemon through its socket. It is safe for concurrent use.
 type Client struct {
 	socket string
 	http   http.Client
@@ -48,10 +48,10 @@ func Dial(ctx context.Context, socket string) (*Client, error) {
 	return c, nil
 }
 
-// Close gives back the client's connections.
+// Close closes the client's connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// RoundTrip carries any request to the daemon, whatever host it names.
+// RoundTrip sends a request to the daemon, whatever host it names.
 func (c *Client) RoundTrip(r *http.Request) (*http.Response, error) {
 	return c.http.Transport.RoundTrip(r)
 }
@@ -177,11 +177,11 @@ func (c *Client) call(ctx context.Context, method, route string, form url.Values
 	if err := json.NewDecoder(resp.Body).Decode(out); err != nil {
 		return c.transportError(err)
 	}
-	_, _ = io.Copy(io.Discard, resp.Body) // else the connection would end here, and not serve the next call
+	_, _ = io.Copy(io.Discard, resp.Body) // otherwise the connection is not reused
 	return nil
 }
 
-// send sends one request. The body of the answer, which is no failure, is to be closed.
+// send sends one request, and returns a successful response. The caller closes its body.
 func (c *Client) send(ctx context.Context, method, route string, form url.Values) (*http.Response, error) {
 	target, body := route, ""
 	if method == http.MethodGet {
@@ -192,7 +192,7 @@ func (c *Client) send(ctx context.Context, method, route string, form url.Values
 	return c.do(ctx, method, target, "application/x-www-form-urlencoded", strings.NewReader(body))
 }
 
-// do sends one request with a body of the given type, and returns its answer, which is no failure.
+// do is send with a body of the given content type.
 func (c *Client) do(ctx context.Context, method, target, contentType string, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://resonate"+target, body)
 	if err != nil {
@@ -217,7 +217,7 @@ func (c *Client) do(ctx context.Context, method, target, contentType string, bod
 	return nil, decodeError(f)
 }
 
-// transportError names what went wrong between the two ends.
+// transportError describes an error of the connection to the daemon.
 func (c *Client) transportError(err error) error {
 	var ue *url.Error // its text repeats the made-up URL
 	if errors.As(err, &ue) {
@@ -247,7 +247,7 @@ func dial(ctx context.Context, socket string) (net.Conn, error) {
 	return conn, nil
 }
 
-// absent makes ErrNoDaemon of the errors that say so.
+// absent converts the errors that mean that no daemon listens to ErrNoDaemon.
 func absent(socket string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Errorf("%w at %s", ErrNoDaemon, socket)

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Rights are what a client may use.
+// Rights are the parts of the API that a client may use.
 type Rights uint8
 
 // The rights.
@@ -31,10 +31,10 @@ var rightNames = map[Rights]string{RightLocks: "locks", RightFiles: "files", Rig
 
 func (r Rights) String() string { return rightNames[r] }
 
-// MarshalText writes what String does.
+// MarshalText implements encoding.TextMarshaler.
 func (r Rights) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (r *Rights) UnmarshalText(text []byte) error {
 	for rights, name := range rightNames {
 		if name == string(text) {
@@ -45,20 +45,20 @@ func (r *Rights) UnmarshalText(text []byte) error {
 	return errors.New("want locks, files or both")
 }
 
-// rightsFor says what each call needs, by how its path begins. What is not listed needs all.
+// rightsFor maps the start of a call's path to the rights that it needs. Other calls need all rights.
 var rightsFor = map[string]Rights{
 	"lock": RightLocks, "unlock": RightLocks, "renew": RightLocks, "locks": RightLocks, "files": RightFiles, "status": 0, "health": 0, "metrics": 0,
 }
 
-// A ClientAccess is what one client, a script on any machine, may do here.
+// A ClientAccess describes the rights of one client, a script on any machine.
 type ClientAccess struct {
 	Name   string    `json:"name"`
 	Rights Rights    `json:"rights"`
 	Made   time.Time `json:"made"`
 }
 
-// Clients is the folder of those who may call with a token of their own: a file each, called by the name. It is read at
-// each call, so that several nodes may share it, and who is removed is out at once.
+// Clients is the directory of the clients that have their own tokens, with one file for each. It is read at each call,
+// so several nodes can share it, and a revocation applies immediately.
 type Clients string
 
 var clientName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$`)
@@ -71,7 +71,7 @@ func (c Clients) path(name string) (string, error) {
 	return filepath.Join(string(c), name), nil
 }
 
-// Add lets a client in, and returns its token, which is kept nowhere: the file has a hash of it.
+// Add creates a client, and returns its token. Only a hash of the token is stored.
 func (c Clients) Add(name string, rights Rights) (token string, err error) {
 	path, err := c.path(name)
 	if err != nil {
@@ -93,7 +93,7 @@ func (c Clients) Add(name string, rights Rights) (token string, err error) {
 	return token, nil
 }
 
-// Revoke has a client's token serve no more. ErrNotFound: there is none of that name.
+// Revoke invalidates a client's token. It returns ErrNotFound if there is no such client.
 func (c Clients) Revoke(name string) error {
 	path, err := c.path(name)
 	if err != nil {
@@ -106,7 +106,7 @@ func (c Clients) Revoke(name string) error {
 	return err
 }
 
-// List returns the clients by name.
+// List returns the clients, sorted by name.
 func (c Clients) List() ([]ClientAccess, error) {
 	entries, err := os.ReadDir(string(c))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -123,7 +123,7 @@ func (c Clients) List() ([]ClientAccess, error) {
 	return out, nil
 }
 
-// read returns what a client may do, and the hash of its token.
+// read returns a client's rights and the hash of its token.
 func (c Clients) read(name string) (a ClientAccess, hash string, err error) {
 	path, err := c.path(name)
 	if err != nil {
@@ -145,10 +145,10 @@ func (c Clients) read(name string) (a ClientAccess, hash string, err error) {
 	return a, hash, nil
 }
 
-// accessKey is where the name of the client is kept whose token a request has.
+// accessKey is the context key for the name of the client that made a request.
 type accessKey struct{}
 
-// ownedLocks notes of a lock which client has it, unless that says itself who has.
+// ownedLocks makes the client the owner of a lock, unless the request names an owner.
 type ownedLocks struct{ Locker }
 
 func (l ownedLocks) Lock(ctx context.Context, q LockRequest) (Lock, error) {
@@ -158,7 +158,7 @@ func (l ownedLocks) Lock(ctx context.Context, q LockRequest) (Lock, error) {
 	return l.Locker.Lock(ctx, q)
 }
 
-// admit returns the request, which knows from then on whose it is, or tells why one with a client's token is refused.
+// admit checks a client's token and rights, and returns the request with the client's name in its context.
 func (c Clients) admit(r *http.Request, token string) (*http.Request, error) {
 	name, _, _ := strings.Cut(token, ".")
 	a, hash, err := c.read(name)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// readConditions reads on what a PUT depends, as RFC 9110 has it in section 13. What is not understood is refused: a
-// condition that is left out is a lost update.
+// readConditions parses the preconditions of a PUT (RFC 9110, section 13). It refuses any that it cannot parse, because
+// ignoring one could lose an update.
 func readConditions(h http.Header, q *FilePut) error {
 	if lines := h.Values("If-Match"); len(lines) > 0 {
 		tags, err := parseTags("If-Match", lines)
@@ -16,7 +16,7 @@ func readConditions(h http.Header, q *FilePut) error {
 		}
 		q.Match = []string{}
 		for _, t := range tags {
-			if !t.weak { // such a tag is equal to none, compared strongly
+			if !t.weak { // a weak tag never matches in a strong comparison
 				q.Match = append(q.Match, t.hash)
 			}
 		}
@@ -46,8 +46,8 @@ type entityTag struct {
 	weak bool
 }
 
-// parseTags reads the lines of a header that has tags with commas between. A hash may stand without its quotes, which
-// shells lose.
+// parseTags parses header lines with comma-separated tags. The quotes around a hash are optional, because shells strip
+// them.
 func parseTags(name string, lines []string) (tags []entityTag, err error) {
 	bad := fmt.Errorf("%s %.100q: want the ETag of a GET, or *: %w", name, lines, ErrBadArgument)
 	for rest := strings.Join(lines, ","); ; {

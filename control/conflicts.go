@@ -10,71 +10,70 @@ import (
 	"time"
 )
 
-// Resolver is what a daemon offers to end conflicts: of such a path there are versions whose authors had not seen each
-// other's. One has the name, the others are its conflict copies. The path that a method takes is that of any of them. Where
-// there is no conflict, the error is ErrNotFound; where one copy is wanted, and the path is that of several, ErrBadArgument.
+// A Resolver lists and resolves conflicts. A conflict consists of the current file and its conflict copies, and the
+// methods accept the path of any of them. They return ErrNotFound if there is no conflict, and ErrBadArgument if they
+// need one copy and the path has several.
 type Resolver interface {
-	// Conflicts lists those of which a version is at or below path.
+	// Conflicts lists the conflicts that have a version at or below path.
 	Conflicts(ctx context.Context, path string) ([]Conflict, error)
-	// CountConflicts returns how many there are, for Status.
+	// CountConflicts returns the number of conflicts, for Status.
 	CountConflicts(ctx context.Context) (int, error)
-	// Conflict tells all of one, which takes reading its versions.
+	// Conflict returns the details of one conflict. It reads the versions.
 	Conflict(ctx context.Context, path string) (Conflict, error)
-	// ConflictDiff writes what makes the copy of what has the name to w, as "diff -u" does; of several copies one after the
-	// other.
+	// ConflictDiff writes a unified diff from the file to each of its copies to w.
 	ConflictDiff(ctx context.Context, path string, w io.Writer) error
 	// ConflictText writes the content of the file at path, which must be a version, to w.
 	ConflictText(ctx context.Context, path string, w io.Writer) error
-	// ConflictBase writes the content that both a conflict copy, at path, and what has the name were made of to w. The error wraps
-	// ErrNotFound where it is not known.
+	// ConflictBase writes the common ancestor of the conflict copy at path and its file to w. The error wraps
+	// ErrNotFound if the ancestor is unknown.
 	ConflictBase(ctx context.Context, path string, w io.Writer) error
-	// Resolve ends a conflict in one of the three ways. What is not kept is in the history afterwards.
+	// Resolve resolves a conflict. Discarded versions go to the history.
 	Resolve(ctx context.Context, path string, keep Keep) (Resolved, error)
-	// ResolveMerged ends a conflict with one copy: what r has, which was made of the versions that c tells of, is put at
-	// the name. Both of these are in the history afterwards. It fails if they are others by now.
+	// ResolveMerged replaces a file and its one copy with the content of r, which was merged from the versions in c.
+	// Both go to the history. It fails if either has changed since.
 	ResolveMerged(ctx context.Context, c Conflict, r io.Reader) (Resolved, error)
 }
 
-// Keep is a way to end a conflict.
+// Keep selects the versions that remain when a conflict is resolved.
 type Keep string
 
-// The ways. Mine and Both are about all copies, where the path is that of what has the name.
+// The choices. Given the path of the file, KeepMine and KeepBoth apply to all its copies.
 const (
-	KeepMine   Keep = "mine"   // what has the name keeps it
-	KeepTheirs Keep = "theirs" // the copy gets the name
-	KeepBoth   Keep = "both"   // the copy becomes a file like any other, with a plain name
+	KeepMine   Keep = "mine"   // keep the current file
+	KeepTheirs Keep = "theirs" // the copy replaces the file
+	KeepBoth   Keep = "both"   // the copy gets a plain name
 )
 
 // A Conflict is a path and its versions.
 type Conflict struct {
 	Path   string            `json:"path"`
-	Mine   *ConflictVersion  `json:"mine"`   // what has the name; null: nothing does
+	Mine   *ConflictVersion  `json:"mine"`   // the current file; null if there is none
 	Copies []ConflictVersion `json:"copies"` // the earliest first
 }
 
-// A ConflictVersion is one of the versions of a path. Node and Time tell who made it, and when, as that node's clock was.
+// A ConflictVersion is one version in a conflict. Node is its author, and Time is by that node's clock.
 type ConflictVersion struct {
-	Path   string     `json:"path"` // where it stands
+	Path   string     `json:"path"` // its current path
 	Node   string     `json:"node"` // short ID
-	Name   string     `json:"name"` // of the node; "": not known here
+	Name   string     `json:"name"` // the node's name; "" if unknown
 	Time   time.Time  `json:"time"`
 	Kind   string     `json:"kind"`
 	Size   int64      `json:"size"`
 	MTime  *time.Time `json:"mtime,omitempty"`
 	Hash   string     `json:"hash,omitempty"`   // of a file's content
 	Target string     `json:"target,omitempty"` // of a symlink
-	Text   string     `json:"text,omitempty"`   // of a file, once it was read: "yes", or why it cannot be compared
-	Here   bool       `json:"here,omitempty"`   // the node that was asked made it
+	Text   string     `json:"text,omitempty"`   // if the file was read: "yes", or why it cannot be compared
+	Here   bool       `json:"here,omitempty"`   // this node is its author
 }
 
-// Resolved is how a conflict ended.
+// Resolved is the result of resolving a conflict.
 type Resolved struct {
 	Path   string         `json:"path"`
 	Keep   string         `json:"keep"` // a Keep, or "merged"
 	Copies []ResolvedCopy `json:"copies"`
 }
 
-// A ResolvedCopy is what became of a conflict copy.
+// A ResolvedCopy is the result for one conflict copy.
 type ResolvedCopy struct {
 	Path string `json:"path"`
 	Now  string `json:"now,omitempty"` // its new name; "": it is in the history
@@ -105,7 +104,7 @@ func (c *Client) ConflictBase(ctx context.Context, path string, w io.Writer) err
 	return c.copyFrom(ctx, routeConflictBase, path, w)
 }
 
-// copyFrom writes the bytes that a call answers with to w.
+// copyFrom makes a call, and copies the response body to w.
 func (c *Client) copyFrom(ctx context.Context, route, path string, w io.Writer) error {
 	resp, err := c.send(ctx, http.MethodGet, route, url.Values{"path": {path}})
 	if err != nil {
@@ -181,7 +180,7 @@ func resolverRoutes(s *server, mux *http.ServeMux, d Resolver) {
 	mux.HandleFunc("GET "+routeConflictText, s.bytes(d.ConflictText))
 	mux.HandleFunc("GET "+routeConflictBase, s.bytes(d.ConflictBase))
 	mux.HandleFunc("POST "+routeResolveMerged, func(w http.ResponseWriter, r *http.Request) {
-		body := r.Body // before answer bounds it: it goes to the disk, not into memory
+		body := r.Body // taken before answer limits its size: it is streamed to the disk
 		s.answer(func(r *http.Request) (any, error) {
 			of := Conflict{Path: r.Form.Get("path"), Mine: &ConflictVersion{Path: r.Form.Get("path"), Hash: r.Form.Get("mine")}}
 			of.Copies = []ConflictVersion{{Path: r.Form.Get("copy"), Hash: r.Form.Get("theirs")}}
@@ -190,8 +189,8 @@ func resolverRoutes(s *server, mux *http.ServeMux, d Resolver) {
 	})
 }
 
-// bytes makes a handler of a call that takes "path" and answers with bytes. After the first of them no error can be told any
-// more: the answer then ends too early.
+// bytes returns the handler of a call that takes "path" and responds with raw bytes. An error after the first byte can
+// only truncate the response.
 func (s *server) bytes(do func(ctx context.Context, path string, w io.Writer) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		begun := &answerWriter{w: w}
@@ -199,14 +198,14 @@ func (s *server) bytes(do func(ctx context.Context, path string, w io.Writer) er
 		switch {
 		case err == nil:
 		case begun.written:
-			panic(http.ErrAbortHandler) // what the server has for it
+			panic(http.ErrAbortHandler) // aborts the response
 		default:
 			s.answer(func(*http.Request) (any, error) { return nil, err })(w, r)
 		}
 	}
 }
 
-// An answerWriter knows whether an answer has begun.
+// An answerWriter records whether a response has started.
 type answerWriter struct {
 	w       http.ResponseWriter
 	written bool

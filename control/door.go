@@ -14,27 +14,27 @@ import (
 	"strings"
 )
 
-// What lies in the folder of keys that OpenDoor is given.
+// The files in the key directory of OpenDoor.
 const (
-	TokenFile       = "rest-token" // of the node: for scripts of this machine
+	TokenFile       = "rest-token" // the node's token, for scripts on this machine
 	ClientsFolder   = "clients"
 	CertificateFile = certificateFolder + "/" + certificateName
 )
 
-// A Door is where scripts come in over TCP: from this machine, or with TLS from any.
+// A Door is the TCP listener for scripts: on loopback, or with TLS on any address.
 type Door struct {
 	net.Listener
-	Certificate string // the file that clients have to trust; "": there is no TLS
+	Certificate string // the file that clients must trust; "" without TLS
 	Fingerprint string // of its key
 
-	token   string // of the node; "": here it does not serve
+	token   string // the node's token; "" if it is not accepted here
 	clients Clients
 }
 
-// secureScheme is what an address begins with at which scripts of other machines are served.
+// secureScheme is the prefix of an address that serves other machines.
 const secureScheme = "https://"
 
-// CheckDoor tells why OpenDoor refuses an address, whatever else listens there; nil if it does not.
+// CheckDoor returns an error if OpenDoor would reject the address. It does not check whether the port is free.
 func CheckDoor(address string) error {
 	secure, ok := strings.CutPrefix(address, secureScheme)
 	if !ok {
@@ -50,8 +50,8 @@ func CheckDoor(address string) error {
 	return nil
 }
 
-// OpenDoor listens for scripts: at HOST:PORT of the loopback interface, or with TLS at https://ADDRESS:PORT. What it
-// needs is in the folder keys, or is made there.
+// OpenDoor listens for scripts at a loopback HOST:PORT, or with TLS at https://ADDRESS:PORT. It reads the token and
+// certificate from the directory keys, and creates them if necessary.
 func OpenDoor(address, keys string) (*Door, error) {
 	if err := CheckDoor(address); err != nil {
 		return nil, fmt.Errorf("listen for HTTP clients at %s: %w", address, err)
@@ -87,7 +87,7 @@ func OpenDoor(address, keys string) (*Door, error) {
 	return d, nil
 }
 
-// Accept implements net.Listener. What a client does with a lock that it is granted is heard, as on the socket.
+// Accept implements net.Listener. As on the socket, the connection tracks whether a granted lock reaches the client.
 func (d *Door) Accept() (net.Conn, error) {
 	conn, err := d.Listener.Accept()
 	if err != nil {
@@ -96,8 +96,7 @@ func (d *Door) Accept() (net.Conn, error) {
 	return &client{Conn: conn}, nil
 }
 
-// ServeREST answers scripts that come in at a door until ctx ends, as Serve does on the socket for everyone who can
-// open it.
+// ServeREST serves the HTTP API at a door until ctx is done. Serve does the same on the socket, without authentication.
 func ServeREST(ctx context.Context, door *Door, d Daemon, l Locker, f Files, log *slog.Logger) error {
 	if l == nil {
 		l = noLocks{}
@@ -125,9 +124,9 @@ func ServeREST(ctx context.Context, door *Door, d Daemon, l Locker, f Files, log
 	return nil
 }
 
-// admit returns a request that is let in, or tells why it is refused. A web page that a browser shows can send requests
-// to any address, also to those of its own machine under a name that leads there; a browser then says so in Host,
-// Origin or Sec-Fetch-Site. With TLS the name is in the certificate.
+// admit authenticates a request. It refuses browsers: a web page can send requests to any address, including loopback
+// under a foreign name, but the browser then reveals that in Host, Origin or Sec-Fetch-Site. With TLS, the certificate
+// checks the name.
 func (d *Door) admit(r *http.Request) (*http.Request, error) {
 	if d.Certificate == "" && !OwnHost(r.Host) {
 		return nil, fmt.Errorf("host %.100q is not this machine's loopback: %w", r.Host, errForeign)
@@ -152,7 +151,7 @@ func (d *Door) admit(r *http.Request) (*http.Request, error) {
 	return admitted, err
 }
 
-// handshakes keeps out of the log, but for debugging, that a stranger who has found the port speaks no TLS.
+// handshakes logs failed TLS handshakes at debug level only, since any port scan causes them.
 type handshakes struct{ slog.Handler }
 
 func (h handshakes) Handle(ctx context.Context, r slog.Record) error {

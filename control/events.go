@@ -16,10 +16,10 @@ const (
 	routeAudit  = "/v1/audit"
 )
 
-// The kinds of events that no record of the audit tells; the others have its names (docs/events.md).
+// The kinds of events that are not in the audit log. The others have its names (docs/events.md).
 const (
-	EventListening = "listening" // the first one: from here on events are told
-	EventLost      = "lost"      // so many were not told: who reads is too slow
+	EventListening = "listening" // the first event of a stream
+	EventLost      = "lost"      // Count events were dropped for a slow reader
 	EventPeerUp    = "peer-up"
 	EventPeerDown  = "peer-down"
 	EventHeld      = "held"
@@ -27,46 +27,46 @@ const (
 	EventResumed   = "resumed"
 )
 
-// An Event is something that happened: on this node as it happens, or in its audit. Which fields are there depends on its kind.
+// An Event is a live event or an audit record. Its kind determines which fields are set.
 type Event struct {
 	Time  time.Time `json:"time"`
 	Kind  string    `json:"kind"`
 	Path  string    `json:"path,omitempty"`
-	What  string    `json:"what,omitempty"`  // what stands there: "file", "directory", "symlink", "deleted"
-	Hash  string    `json:"hash,omitempty"`  // how the hash of a file's content begins
-	From  string    `json:"from,omitempty"`  // of a move: the path before
-	Copy  string    `json:"copy,omitempty"`  // of a conflict: where the other version is kept
-	Count uint64    `json:"count,omitempty"` // how many entries an operation on a whole directory covers; of what was held, lost, dropped; of paths that were locked as one
+	What  string    `json:"what,omitempty"`  // "file", "directory", "symlink" or "deleted"
+	Hash  string    `json:"hash,omitempty"`  // the start of a file's content hash
+	From  string    `json:"from,omitempty"`  // the old path of a move
+	Copy  string    `json:"copy,omitempty"`  // the path of a conflict copy
+	Count uint64    `json:"count,omitempty"` // the number of entries, changes, events or locked paths
 
-	Peer   *NodeName `json:"peer,omitempty"`   // who handed it on; or who came or went
-	Author *NodeName `json:"author,omitempty"` // who made it: with a peer, as that one says
+	Peer   *NodeName `json:"peer,omitempty"`   // the peer that delivered it, connected or disconnected
+	Author *NodeName `json:"author,omitempty"` // its author, as the peer claims
 	Stamp  uint64    `json:"stamp,omitempty"`  // the author's
-	Claim  string    `json:"claim,omitempty"`  // where it is said to be this node's own: "not known" to it, or "never made"
+	Claim  string    `json:"claim,omitempty"`  // if this node is falsely named as author: "not known" or "never made"
 	Token  string    `json:"token,omitempty"`  // GENERATION.INDEX of the lock it was made under
 
-	Name      string     `json:"name,omitempty"`      // of a lock on a name
+	Name      string     `json:"name,omitempty"`      // the name of a named lock
 	Mode      string     `json:"mode,omitempty"`      // of a lock
-	Delegated bool       `json:"delegated,omitempty"` // of a lock: kept after use, and given up when somebody asks
-	Cause     string     `json:"cause,omitempty"`     // in words
-	Until     *time.Time `json:"until,omitempty"`     // of a pause that has an end
-	Since     *time.Time `json:"since,omitempty"`     // of what was missed: until when all was heard
+	Delegated bool       `json:"delegated,omitempty"` // the lock is cached, and released on request
+	Cause     string     `json:"cause,omitempty"`     // text for users
+	Until     *time.Time `json:"until,omitempty"`     // the end of a timed pause
+	Since     *time.Time `json:"since,omitempty"`     // the time since which events were missed
 }
 
-// A NodeName is a node, as a person would call it.
+// A NodeName identifies a node for users.
 type NodeName struct {
 	ID   string `json:"id"`
-	Name string `json:"name,omitempty"` // "": not known here
+	Name string `json:"name,omitempty"` // "" if unknown
 }
 
-// An Audited is a record of the audit.
+// An Audited is a record of the audit log.
 type Audited struct {
 	Event
 	Number uint64 // from 1
-	Chain  string // its hash, which stands for all before it, too
-	Broken bool   // it is not as it was written
+	Chain  string // its hash, which covers all earlier records
+	Broken bool   // it was altered
 }
 
-// An AuditPlace is where a node's audit lies.
+// An AuditPlace is the location of a node's audit log.
 type AuditPlace struct {
 	State     string `json:"state"`           // the node's state directory
 	Unwritten int    `json:"unwritten"`       // records that could not be written yet
@@ -79,7 +79,7 @@ func (c *Client) Audit(ctx context.Context) (p AuditPlace, err error) {
 	return p, err
 }
 
-// Events implements [Daemon]. When the daemon ends, it returns ErrNoDaemon.
+// Events implements [Daemon]. It returns ErrNoDaemon when the daemon stops.
 func (c *Client) Events(ctx context.Context, report func(Event) error) error {
 	resp, err := c.send(ctx, http.MethodGet, routeEvents, nil)
 	if err != nil {
@@ -103,7 +103,7 @@ func (c *Client) Events(ctx context.Context, report func(Event) error) error {
 	}
 }
 
-// events answers with a line of JSON for each event; or as server-sent events (HTML Living Standard, 9.2), where these are asked for.
+// events responds with a JSON line for each event, or on request with server-sent events (HTML Living Standard, 9.2).
 func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	lines, flusher := json.NewEncoder(w), http.NewResponseController(w)
 	lines.SetEscapeHTML(false)
@@ -132,7 +132,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 		return errors.Join(err, flusher.Flush())
 	})
 	switch {
-	case r.Context().Err() != nil: // either side has ended
+	case r.Context().Err() != nil: // the client has gone, or the daemon is stopping
 	case !begun:
 		s.answer(func(*http.Request) (any, error) { return nil, err })(w, r)
 	default:

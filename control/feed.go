@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// Bounds of a Feed.
+// Limits of a Feed.
 const (
 	maxListeners = 32
-	maxUnheard   = 1024 // events that wait for one listener
+	maxUnheard   = 1024 // events queued for one listener
 )
 
-// A Feed hands events on to whoever listens. Who tells one never waits: a listener that is too slow loses events, and is told how
-// many. Its zero value is ready; its methods are safe for concurrent use.
+// A Feed delivers events to listeners. The sender never blocks: a slow listener loses events, and gets their number.
+// The zero value is ready, and it is safe for concurrent use.
 type Feed struct {
 	count atomic.Int32 // of listeners
 
@@ -27,13 +27,13 @@ type Feed struct {
 type listener struct {
 	events []Event
 	lost   int
-	wake   chan struct{} // holds a token when there is something
+	wake   chan struct{} // signals queued events
 }
 
-// Heard tells whether anybody listens: else an event need not be made.
+// Heard reports whether there is a listener. If not, the caller need not build an event.
 func (f *Feed) Heard() bool { return f.count.Load() > 0 }
 
-// Tell hands an event to all who listen.
+// Tell sends an event to all listeners.
 func (f *Feed) Tell(e Event) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -50,8 +50,8 @@ func (f *Feed) Tell(e Event) {
 	}
 }
 
-// Listen calls report with each event from now on, in order, until ctx ends or report fails, and returns why. The first event is
-// EventListening, at once. It is ErrBusy where too many listen already.
+// Listen calls report with each new event, in order and starting with EventListening, until ctx is done or report
+// fails. It returns ErrBusy if there are too many listeners.
 func (f *Feed) Listen(ctx context.Context, report func(Event) error) error {
 	l, err := f.join()
 	if err != nil {
@@ -103,7 +103,7 @@ func (f *Feed) leave(l *listener) {
 	f.count.Store(int32(len(f.listeners)))
 }
 
-// take returns what waits for a listener, and how many events were lost after that.
+// take returns a listener's queued events, and the number lost after them.
 func (f *Feed) take(l *listener) (events []Event, lost int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -9,67 +9,68 @@ import (
 	"time"
 )
 
-// What scripts can tell apart of files, beside ErrNoMajority, a *HeldError, and what is said of all calls.
+// Errors of the file calls. They may also return ErrNoMajority, a *HeldError, and the errors of all calls.
 var (
-	// ErrNoFile: nothing is agreed at that path, also by the peers that were asked.
+	// ErrNoFile means that neither this node nor its peers have a file at the path.
 	ErrNoFile = errors.New("no such file")
-	// ErrNotAFile: a directory, a link or something else is in the way.
+	// ErrNotAFile means that a directory, a link or a special file is in the way.
 	ErrNotAFile = errors.New("the path cannot hold a regular file")
-	// ErrNotSynced: this node has no part in what is agreed there, or not now.
+	// ErrNotSynced means that this node does not sync the path at present.
 	ErrNotSynced = errors.New("not synced on this node")
-	// ErrTooLarge: the content has more than MaxFile bytes.
+	// ErrTooLarge means that the content exceeds MaxFile.
 	ErrTooLarge = fmt.Errorf("want at most %d bytes", MaxFile)
-	// ErrTooMany: a request for several files is beyond MaxTogether or MaxChanges.
+	// ErrTooMany means that a request for several files exceeds MaxTogether or MaxChanges.
 	ErrTooMany = fmt.Errorf("want at most %d files, in %d bytes of JSON: upload large files separately", MaxChanges, MaxTogether)
-	// ErrNoSpace: the disk of this node is full.
+	// ErrNoSpace means that this node's disk is full.
 	ErrNoSpace = errors.New("no space left on the disk")
 )
 
 const (
-	// MaxFile is the most bytes that a script can put at once.
+	// MaxFile is the size limit of one upload, in bytes.
 	MaxFile = 1 << 30
-	// MaxTogether bounds a request that changes several files, in bytes of JSON, and MaxChanges the number of these.
+	// MaxTogether limits a request for several files, in bytes of JSON. MaxChanges limits the number of files.
 	MaxTogether = 8 << 20
 	MaxChanges  = 1000
-	// MinFileWait is the shortest time for which a put waits for its lock: a delegation of another node is had back within it.
+	// MinFileWait is the shortest wait for the lock of an upload. It suffices to recall another node's delegation.
 	MinFileWait = time.Second
 )
 
-// Files is what one running node offers of the folder's files to scripts. All methods may be called at the same time and obey ctx.
+// Files is a node's API for reading and writing files. All methods are safe for concurrent use, and honour ctx.
 type Files interface {
-	// Put makes content the newest version at a path, in the whole cluster: it takes the lock of the path, has the newest version that
-	// there is known here, and puts content in its place if that is what q wants; what stood there goes to the history. When it returns without
-	// an error, more than half of the nodes that keep the locks have the version, so that every later Put sees it, through whatever
-	// node. created tells that nothing was there. Fails with a *ChangedError where q wants something else, with ErrNoMajority
-	// where that cannot be known; after ErrTimeout the version may stand or not.
+	// Put is a compare-and-swap across the cluster. It takes the path's lock, gets the newest version, and replaces it
+	// with content if q's conditions hold. The old file goes to the history. On success a majority of the voters has
+	// the new version, so every later Put on any node sees it. created reports that there was no file.
+	//
+	// The error is a *ChangedError if a condition fails, and ErrNoMajority if the conditions cannot be checked. After
+	// ErrTimeout the outcome is unknown.
 	Put(ctx context.Context, q FilePut, content io.Reader) (v FileVersion, created bool, err error)
-	// PutAll makes several changes, of different paths, as Put does: all of them, in one moment for who is connected,
-	// or none. After a *ChangedError, which names the path, and whatever else Put does nothing after, nothing was
-	// done. The versions are in the order of the changes. read is called when the contents are not in memory any more:
-	// what comes then may wait for long.
+	// PutAll is Put for several distinct paths. Connected nodes see all changes at once, or none. Errors mean the same
+	// as for Put, and a *ChangedError names the path. The versions are in the order of the changes. It calls read once
+	// the contents are no longer held in memory, before any long wait.
 	PutAll(ctx context.Context, changes []FileChange, wait time.Duration, read func()) ([]FileVersion, error)
-	// Open returns what is agreed at a path, which is fetched where it is not on this disk. Before it fails with ErrNoFile, the peers are asked.
+	// Open returns the synced version of a path, and fetches its content if necessary. It asks the peers before it
+	// returns ErrNoFile.
 	Open(ctx context.Context, path string) (*OpenFile, error)
 }
 
-// FilePut says where a content is to be put, and over what.
+// FilePut has the path and the conditions of an upload.
 type FilePut struct {
 	Path   string        // relative to the folder, with slashes; bytes
-	Absent bool          // only where nothing is
-	Match  []string      // only over a file whose content has one of these hashes, "*" stands for any; nil: whatever is there
-	Except []string      // not over a file whose content has one of these hashes
-	Since  time.Time     // not over what was modified after this second; zero: whenever
-	Wait   time.Duration // for how long the lock is waited for
+	Absent bool          // only if no file exists
+	Match  []string      // only over a file with one of these hashes; "*": any file; nil: no condition
+	Except []string      // not over a file with one of these hashes
+	Since  time.Time     // not over a file modified after this second; zero: no condition
+	Wait   time.Duration // how long to wait for the lock
 }
 
-// FileChange is one of several that are made together.
+// FileChange is one change of a PutAll.
 type FileChange struct {
 	FilePut
-	Delete  bool // what is there; Content counts for nothing then
+	Delete  bool // delete the file, and ignore Content
 	Content []byte
 }
 
-// Wants tells whether q lets v be replaced; nil: nothing was ever there.
+// Wants reports whether q's conditions allow replacing v. v is nil if the path never existed.
 func (q FilePut) Wants(v *FileVersion) bool {
 	is := v != nil && v.Kind != deletedKind
 	has := func(hashes []string) bool {
@@ -78,8 +79,8 @@ func (q FilePut) Wants(v *FileVersion) bool {
 	return !(q.Absent && is) && (q.Match == nil || has(q.Match)) && !has(q.Except) && (q.Since.IsZero() || v == nil || !v.modifiedSince(q.Since))
 }
 
-// modifiedSince tells whether v was modified after a second. Its mtime alone does not tell that: an older file may have
-// been put in the place of a newer one since, or the file been deleted.
+// modifiedSince reports whether v was modified after a given second. The mtime is not enough: an older file may have
+// replaced a newer one since, or the file may have been deleted.
 func (v *FileVersion) modifiedSince(t time.Time) bool {
 	if v.MTime == nil {
 		return v.Time.Truncate(time.Second).After(t)
@@ -88,10 +89,10 @@ func (v *FileVersion) modifiedSince(t time.Time) bool {
 	return mtime.After(t) || mtime.Before(t) && v.Time.Truncate(time.Second).After(t)
 }
 
-// deletedKind is the Kind of what is no more.
+// deletedKind is the Kind of a deleted path.
 const deletedKind = "deleted"
 
-// FileVersion is what is agreed of a path, and who made it so.
+// FileVersion is the synced version of a path, with its author.
 type FileVersion struct {
 	Kind  string     `json:"kind"` // "file", "directory", "symlink", "deleted"
 	Hash  string     `json:"hash,omitempty"`
@@ -99,27 +100,27 @@ type FileVersion struct {
 	MTime *time.Time `json:"mtime,omitempty"`
 	Node  string     `json:"node"`            // ID of its author
 	Name  string     `json:"name,omitempty"`  // of that node
-	Stamp uint64     `json:"stamp"`           // of the change, which only its author gives
+	Stamp uint64     `json:"stamp"`           // the author's number for the change
 	Time  time.Time  `json:"time"`            // by its author's clock
 	Token *Token     `json:"token,omitempty"` // of the lock that it was made under; nil: none
 }
 
-// OpenFile is a content that is read from a version. It is to be closed.
+// OpenFile is the open content of a version. The caller closes it.
 type OpenFile struct {
 	FileVersion
 	Content io.ReadSeekCloser
 }
 
-// ChangedError tells that a put wants something else than is there.
+// ChangedError reports that a condition of an upload failed.
 type ChangedError struct {
 	Path    string
-	Current *FileVersion // nil: nothing was ever there
+	Current *FileVersion // nil if the path never existed
 }
 
-// errChanged is what every ChangedError is.
+// errChanged matches every ChangedError.
 var errChanged = errors.New("changed")
 
-// Is makes it tell from other errors.
+// Is implements errors.Is.
 func (e *ChangedError) Is(target error) bool { return target == errChanged }
 
 func (e *ChangedError) Error() string {

@@ -12,34 +12,34 @@ import (
 	"time"
 )
 
-// A lock outlives the connection over which it was asked for. So of one whose answer never reached its client nobody
-// would know, and nobody would let it go: the node takes it back. That the client has the answer is known when
-//   - it says something more on the connection;
-//   - or it closes that after it has read everything. When it had not, the kernel tells of a reset.
+// A lock outlives the connection that requested it. If the response never reaches the client, nobody would release the
+// lock, so the node revokes it. The node knows that the client has the response when
+//   - the client sends more on the connection, or
+//   - it closes the connection after reading everything. Otherwise the kernel reports a reset.
 //
-// Who sends "confirm" says it, with a call of routeTaken, and whatever else happens means that it has not got the lock:
-// [Client.LockFor].
+// A client that sends "confirm" must confirm explicitly, by calling routeTaken. Anything else then means that it did
+// not get the lock. See [Client.LockFor].
 
 const routeTaken = "/v1/locks/taken"
 
-// A client is a connection to one, which may owe it that something is taken back.
+// A client is a connection that tracks whether a granted lock has to be revoked.
 type client struct {
 	net.Conn
 
-	served *sync.WaitGroup // what the server waits for at its end
+	served *sync.WaitGroup // the server waits for it when it stops
 	closed sync.Once
 
 	mu       sync.Mutex
-	takeBack func() // what was granted in the answer that is on its way; nil: nothing
-	confirms bool   // the client says when it has that
-	sent     bool   // the answer is out
-	end      error  // of what the client says: io.EOF, or what went wrong
+	takeBack func() // revokes the lock in the current response; nil if there is none
+	confirms bool   // the client confirms explicitly
+	sent     bool   // the response was written
+	end      error  // the read error, such as io.EOF
 }
 
 type clientKey struct{}
 
-// withClient lets the calls of a connection find it, and served wait until it is closed. TLS and others that wrap it
-// have NetConn.
+// withClient adds a connection to the context of its calls, and makes served wait until it is closed. Wrappers such as
+// TLS are unwrapped with NetConn.
 func withClient(ctx context.Context, conn net.Conn, served *sync.WaitGroup) context.Context {
 	for {
 		switch c := conn.(type) {
@@ -60,7 +60,7 @@ func clientOf(ctx context.Context) *client {
 	return c
 }
 
-// hearsClients notes with each call that its client has got the answers to the ones before.
+// hearsClients treats each call as proof that its client has received the earlier responses.
 func hearsClients(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != routeTaken {
@@ -70,10 +70,9 @@ func hearsClients(next http.Handler) http.Handler {
 	})
 }
 
-// hands notes what is granted with the answer to the present call, and how it is taken back. It returns false where the
-// client has gone.
+// hands registers how to revoke the lock that the current response grants. It returns false if the client has gone.
 func (c *client) hands(confirms bool, takeBack func()) bool {
-	if c == nil { // nothing is heard of it
+	if c == nil { // the connection is not tracked
 		return true
 	}
 	c.mu.Lock()
@@ -85,7 +84,7 @@ func (c *client) hands(confirms bool, takeBack func()) bool {
 	return true
 }
 
-// taken notes that the client has what was granted; false: nothing was, or it is taken back.
+// taken records that the client has the lock. It returns false if none was granted, or it is already revoked.
 func (c *client) taken() bool {
 	if c == nil {
 		return true
@@ -124,12 +123,12 @@ func (c *client) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// judge takes back what the client has not got, once that is known. The caller holds the mutex.
+// judge revokes a lock once it is certain that the client did not get it. The caller holds the mutex.
 func (c *client) judge() {
 	switch {
 	case c.takeBack == nil || c.end == nil:
 		return
-	case !c.sent && errors.Is(c.end, io.EOF): // the answer will tell
+	case !c.sent && errors.Is(c.end, io.EOF): // writing the response will show it
 		return
 	case c.confirms || !errors.Is(c.end, io.EOF) || c.wasReset():
 		c.served.Go(c.takeBack)
@@ -137,7 +136,7 @@ func (c *client) judge() {
 	c.takeBack = nil
 }
 
-// wasReset tells whether the answer came to a socket that was closed. Over TCP that is said after the client's end.
+// wasReset reports whether the response reached a closed socket. Over TCP, the reset arrives after the client's EOF.
 func (c *client) wasReset() bool {
 	conn := c.Conn
 	for {
@@ -160,11 +159,10 @@ func (c *client) wasReset() bool {
 	return err == nil && code != 0
 }
 
-// lingerTime is how long a client that wants no further call may take to read its answer.
+// lingerTime is how long a client that makes no further call may take to read its response.
 const lingerTime = time.Second
 
-// Close implements net.Conn. Where it is not known yet whether the client has what was granted, that is waited for
-// beside the caller.
+// Close implements net.Conn. If it is still unknown whether the client has its lock, a goroutine waits for that.
 func (c *client) Close() (err error) {
 	c.closed.Do(func() { err = c.shut() })
 	return err
@@ -192,10 +190,10 @@ func (c *client) shut() error {
 	return nil
 }
 
-// LockFor is Lock, and gives the lock to take, which tells somebody of it, before it counts as had: when this program
-// ends before that, however it does, or take fails, the node lets the lock go.
+// LockFor is like Lock, but passes the lock to take before it confirms it. If take fails, or this process exits first,
+// the node releases the lock.
 func (c *Client) LockFor(ctx context.Context, q LockRequest, take func(Lock) error) (l Lock, err error) {
-	one := &Client{socket: c.socket} // whose end is the end of this call
+	one := &Client{socket: c.socket} // its connection closes with this call
 	one.http.Transport = &oneConnection{socket: c.socket}
 	defer one.Close()
 	form := q.form()
@@ -206,11 +204,11 @@ func (c *Client) LockFor(ctx context.Context, q LockRequest, take func(Lock) err
 	if err := take(l); err != nil {
 		return Lock{}, err
 	}
-	if q.RequestID != "" { // it stays, for who asks again
+	if q.RequestID != "" { // the lock stays, for a retry
 		return l, nil
 	}
 	err = one.call(context.WithoutCancel(ctx), http.MethodPost, routeTaken, nil, nil)
-	if errors.Is(err, errNoCall) { // a node that knows nothing of this takes nothing back
+	if errors.Is(err, errNoCall) { // an older daemon revokes nothing
 		err = nil
 	}
 	return l, err

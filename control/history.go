@@ -28,7 +28,7 @@ type HistorySize struct {
 type Version struct {
 	Kept
 	Peer string // the name of the peer that keeps it, and File is ""; "": this node does
-	Note string // of what was restored: which peers could not be asked, and why
+	Note string // for a restored version: which peers could not be asked, and why
 }
 
 // versionJSON is a Version without the methods that it would inherit from Kept.
@@ -40,12 +40,12 @@ type versionJSON struct {
 
 type plainKept Kept
 
-// MarshalJSON adds "path_base64" and "file_base64" where that is not UTF-8.
+// MarshalJSON adds "path_base64" and "file_base64" for paths that are not UTF-8.
 func (v Version) MarshalJSON() ([]byte, error) {
 	return marshalNames(versionJSON{plainKept(v.Kept), v.Peer, v.Note}, named{"path", &v.Path}, named{"file", &v.File})
 }
 
-// UnmarshalJSON reads what MarshalJSON wrote.
+// UnmarshalJSON implements json.Unmarshaler.
 func (v *Version) UnmarshalJSON(data []byte) error {
 	var j versionJSON
 	err := unmarshalNames(data, &j, named{"path", &j.Path}, named{"file", &j.File})
@@ -53,10 +53,10 @@ func (v *Version) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// AllHistory is what a node and its peers keep.
+// AllHistory lists the earlier versions on a node and its peers.
 type AllHistory struct {
 	Versions []Version `json:"versions"`          // by path, the newest first of each; times are by this node's clock
-	Unasked  []string  `json:"unasked,omitempty"` // a sentence for each peer whose versions may be lacking
+	Unasked  []string  `json:"unasked,omitempty"` // a sentence for each peer whose versions may be missing
 }
 
 // A HistoryAsker is a [Daemon] that says which versions are its peers'.

@@ -15,10 +15,10 @@ import (
 // MaxTreePage is the most entries that one page of a tree holds.
 const MaxTreePage = 1024
 
-// A TreeQuery asks for a page of a tree: names in ascending order, a directory before what lies in it.
+// A TreeQuery asks for one page of the tree. Names are in ascending order, with each directory before its contents.
 type TreeQuery struct {
 	Path    string
-	After   string // the last path of the page before; "": from the beginning, which is Path itself
+	After   string // the last path of the previous page; "": start at Path itself
 	Depth   int    // levels below Path; 0: all
 	Deleted bool   // list tombstones too
 	Limit   int    // entries; 0 or more than MaxTreePage: MaxTreePage
@@ -32,34 +32,34 @@ type TreePage struct {
 	More    bool        `json:"more"` // there may be another page
 }
 
-// A TreeEntry is what is agreed of one path.
+// A TreeEntry is the synced version of one path.
 type TreeEntry struct {
 	Path   string     `json:"path"` // "": the folder itself
 	Kind   string     `json:"kind"` // "file", "directory", "symlink", "deleted"
 	Mode   string     `json:"mode,omitempty"`
-	Size   int64      `json:"size"` // of a file; of a directory that of all files below
+	Size   int64      `json:"size"` // for a directory, the total of its files
 	MTime  *time.Time `json:"mtime,omitempty"`
 	Hash   string     `json:"hash,omitempty"`   // of a file's content
 	Target string     `json:"target,omitempty"` // of a symlink
-	Below  *Roots     `json:"below,omitempty"`  // of a directory: the hashes over what lies below it
+	Below  *Roots     `json:"below,omitempty"`  // for a directory, the hashes of its contents
 
 	Version string `json:"version,omitempty"` // its encoded version vector in base64, if the query asks for that
 }
 
-// Why is all that is known of a path.
+// Why is everything that a node knows about a path.
 type Why struct {
 	Path  string `json:"path"`
-	Known bool   `json:"known"` // something is agreed, or on its way to be
+	Known bool   `json:"known"` // the path is synced, or about to be
 	// State is one of "agreed", "deleted", "changed", "incoming", "held", "not synced", "not here", "ignored", "own",
 	// "unknown".
 	State   string `json:"state"`
 	Cause   string `json:"cause"` // in a sentence
 	Remedy  string `json:"remedy,omitempty"`
 	Next    string `json:"next"`              // what the node does next for the path, or waits for
-	Ignored string `json:"ignored,omitempty"` // the rule by which the path is ignored, and where it stands
+	Ignored string `json:"ignored,omitempty"` // the rule that ignores the path, and its source
 
 	Agreed    *Agreed   `json:"agreed,omitempty"`
-	Recorded  *Seen     `json:"recorded,omitempty"` // as the path was left or last read
+	Recorded  *Seen     `json:"recorded,omitempty"` // the state when it was last written or read
 	Found     *Seen     `json:"found,omitempty"`    // as it is now
 	FoundFail string    `json:"found_error,omitempty"`
 	Incoming  []Pending `json:"incoming"`
@@ -83,21 +83,21 @@ type Agreed struct {
 	Link    string     `json:"link,omitempty"` // of a file with several names: what its names share
 	Entry   string     `json:"entry"`          // hash over all of the entry: equal on all nodes that have this version
 	Author  StampOf    `json:"author"`
-	Content StampOf    `json:"content"`                   // the operation that made the content: another than Author where that changed metadata alone
+	Content StampOf    `json:"content"`                   // the operation that wrote the content; differs from Author after a metadata change
 	Token   string     `json:"token"`                     // GENERATION.INDEX of the lock it was made under; "0": none
 	Vector  []StampOf  `json:"vector"`                    // for each node, the newest operation that this version has seen
-	Hint    *time.Time `json:"directory_mtime,omitempty"` // as it was announced; no part of the version
+	Hint    *time.Time `json:"directory_mtime,omitempty"` // as announced; not part of the version
 }
 
 // StampOf is an operation of a node.
 type StampOf struct {
 	Node  string    `json:"node"`           // full ID
-	Name  string    `json:"name,omitempty"` // "": not known here
+	Name  string    `json:"name,omitempty"` // "" if unknown
 	Stamp uint64    `json:"stamp"`
 	Time  time.Time `json:"time"` // the stamp as a time: that of the operation, or later
 }
 
-// Seen is something on disk.
+// Seen is the state of a path on disk.
 type Seen struct {
 	Kind    string    `json:"kind"`
 	Mode    string    `json:"mode"`
@@ -105,7 +105,7 @@ type Seen struct {
 	MTime   time.Time `json:"mtime"`
 	Inode   uint64    `json:"inode"`
 	Target  string    `json:"target,omitempty"`
-	Suspect bool      `json:"suspect,omitempty"` // recorded: to be read again before it counts
+	Suspect bool      `json:"suspect,omitempty"` // the record is not trusted until the file is read again
 }
 
 // Pending is a version that a peer has announced and that is not in place yet.
@@ -116,10 +116,10 @@ type Pending struct {
 	Author StampOf   `json:"author"`
 	From   []string  `json:"from"` // peers
 	Since  time.Time `json:"since"`
-	Waits  string    `json:"waits"` // for what
+	Waits  string    `json:"waits"` // what it waits for
 }
 
-// PeerHas tells whether a peer has exactly the version that is agreed here.
+// PeerHas reports whether a peer has exactly this node's synced version.
 type PeerHas struct {
 	ID        string `json:"id"`
 	Name      string `json:"name,omitempty"`
@@ -128,30 +128,30 @@ type PeerHas struct {
 	Cause     string `json:"cause"`
 }
 
-// CheckOptions say how deep a check goes, and whether it mends.
+// CheckOptions select how thorough a check is, and whether it repairs.
 type CheckOptions struct {
 	Read   bool // read every file, and compare its content
-	Repair bool // put right what differs
+	Repair bool // repair the differences
 }
 
-// A CheckReport is one of the three.
+// A CheckReport has exactly one of its fields set.
 type CheckReport struct {
 	Difference *Difference   `json:"difference,omitempty"`
 	Progress   *Progress     `json:"progress,omitempty"`
 	Summary    *CheckSummary `json:"summary,omitempty"`
 }
 
-// A Difference is something that is not as it is recorded.
+// A Difference is a mismatch that a check has found.
 type Difference struct {
 	Path     string `json:"path"` // "": the index as a whole
 	What     string `json:"what"` // "index", "record", "blocks", "missing", "unknown", "changed", "content", "unreadable"
 	Expected string `json:"expected"`
 	Found    string `json:"found"`
-	Repair   string `json:"repair,omitempty"` // what was done about it; without Repair: what can be
-	Mended   bool   `json:"mended"`           // nothing more has to be done
+	Repair   string `json:"repair,omitempty"` // the repair that was made, or that would be made
+	Mended   bool   `json:"mended"`           // it is fully repaired
 }
 
-// A CheckSummary ends a check.
+// A CheckSummary is the last report of a check.
 type CheckSummary struct {
 	Files       int   `json:"files"`
 	Directories int   `json:"directories"`
@@ -177,7 +177,7 @@ func (c *Client) Why(ctx context.Context, path string) (Why, error) {
 	return w, err
 }
 
-// checkLine is a line of the answer to check: a report, or why there are no more.
+// checkLine is one line of the response to check: a report, or the error that stopped it.
 type checkLine struct {
 	CheckReport
 	Failure *failure `json:"failure,omitempty"`
@@ -237,7 +237,7 @@ func (s *server) why(r *http.Request) (any, error) {
 	return w, err
 }
 
-// check takes "read" and "repair", and answers with a line for each report: a check may take long, and find much.
+// check takes "read" and "repair". It streams a line for each report, since a check can be long.
 func (s *server) check(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	if err := r.ParseForm(); err != nil {

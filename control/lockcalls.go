@@ -87,7 +87,7 @@ func lockRoutes(s *server, mux *http.ServeMux, l Locker) {
 	}))
 }
 
-// form writes a request as readLockRequest reads it.
+// form encodes a request for readLockRequest.
 func (q LockRequest) form() url.Values {
 	return url.Values{
 		"request": {q.RequestID}, "resource": {q.Resource.String()}, "shared": {strconv.FormatBool(q.Shared)},

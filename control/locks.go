@@ -10,21 +10,21 @@ import (
 	"unicode/utf8"
 )
 
-// What a caller can tell apart of locks. They survive the socket, as the others do.
+// Errors of the lock calls. errors.Is works on both sides of the socket.
 var (
-	// ErrHeldElsewhere: somebody else holds it. The error is a *HeldError, which says who.
+	// ErrHeldElsewhere means that somebody else holds the lock. The error is a *HeldError, which names the holders.
 	ErrHeldElsewhere = errors.New("held elsewhere")
-	// ErrNotHeld: that lock is over; the error says what ended it.
+	// ErrNotHeld means that the lock was released or has expired. The error's text says which.
 	ErrNotHeld = errors.New("no longer held")
-	// ErrNoMajority: the nodes that keep the locks cannot be reached, or are not enough. Nothing was granted.
+	// ErrNoMajority means that no majority of the voters is reachable. Nothing was granted.
 	ErrNoMajority = errors.New("no majority of the voters is reachable")
-	// ErrQueueFull: too many wait for it, or too much is held.
+	// ErrQueueFull means that there are too many waiting requests or held locks.
 	ErrQueueFull = errors.New("too many requests are waiting")
-	// ErrNoLocks: this node has no part in the cluster's locks.
+	// ErrNoLocks means that this node has no lock service.
 	ErrNoLocks = errors.New("this node has no lock service")
 )
 
-// The bounds of a request.
+// The limits of a request.
 const (
 	MinTTL = time.Second
 	MaxTTL = 30 * 24 * time.Hour
@@ -33,58 +33,59 @@ const (
 	// MaxPermits is the greatest number of permits.
 	MaxPermits = 1024
 
-	minRequestID = 16 // characters: whoever picks a shorter one picks what others pick
+	minRequestID = 16 // characters; shorter IDs would collide
 	maxRequestID = 128
 	maxOwner     = 256  // bytes
 	maxWhy       = 1024 // bytes
 )
 
-// Locker is what one running node offers of the cluster's locks. All methods may be called at the same time and obey ctx. Any node
-// answers for every lock, whichever granted it. Each may fail with ErrNoMajority, ErrTimeout, or ErrNoLocks.
+// Locker is a node's API for the cluster's locks. Any node can handle any lock. All methods are safe for concurrent
+// use, honour ctx, and may fail with ErrNoMajority, ErrTimeout or ErrNoLocks.
 type Locker interface {
-	// Lock acquires, waiting up to q.Wait in the order of asking, or fails with a *HeldError. With a RequestID the same request again gives
-	// the same answer, through any node, and goes on when ctx ends before the answer. Without one, ctx's end withdraws it: then
-	// nothing is left that waits or is held.
+	// Lock acquires a lock, waiting in order for up to q.Wait, or fails with a *HeldError. A request with a RequestID
+	// is idempotent on any node, and continues after ctx is done. Without one, cancelling ctx withdraws the request,
+	// and nothing stays held.
 	Lock(ctx context.Context, q LockRequest) (Lock, error)
-	// Renew gives a lock another TTL, from now on. ErrNotHeld, or ErrNotFound: it is lost.
+	// Renew restarts a lock's TTL. ErrNotHeld and ErrNotFound mean that the lock is lost.
 	Renew(ctx context.Context, id string, ttl time.Duration) (Lock, error)
-	// Unlock lets go of a lock, when what was changed under it was read and let out: a lock that would be over before then is to be renewed
-	// meanwhile. It goes on when ctx ends before the answer, and is done again without harm. ErrNotHeld: the lock was over before, by time or by force, so its holder was fenced;
-	// ErrNotFound: there is no such lock, or not any more; ErrTimeout: it is let go, and not all was let out.
+	// Unlock releases a lock once the changes made under it are sent; the caller keeps renewing a short lock until
+	// then. It is idempotent, and continues after ctx is done. ErrNotHeld means that the lock had expired or was
+	// broken, so its holder was fenced. ErrNotFound means that the lock is unknown. ErrTimeout means that it was
+	// released before all changes were sent.
 	Unlock(ctx context.Context, id string) error
-	// Settle says whether what was changed under a lock with Undo stays, and returns when it is undone otherwise.
-	// ErrNotHeld: it is undone, for the lock was over before.
+	// Settle keeps or rolls back the changes made under a lock with Undo, and waits for a rollback. ErrNotHeld means
+	// that the lock had ended, so they were rolled back.
 	Settle(ctx context.Context, id string, stays bool) error
-	// Force ends all locks that overlap r, whoever holds them, and returns what they were. Their holders are fenced. why is kept and shown.
+	// Force breaks all locks that overlap r, fences their holders, and returns the locks. why is recorded and shown.
 	Force(ctx context.Context, r Resource, why string) ([]Lock, error)
-	// Watch returns as soon as the lock with that ID is over, with ErrNotHeld, or ErrNotFound; or when ctx ends. The node
-	// through which it was asked for tells how it ended, too.
+	// Watch blocks until the lock has ended, and then returns ErrNotHeld or ErrNotFound. On the node that requested the
+	// lock, the error says how it ended.
 	Watch(ctx context.Context, id string) error
-	// Locks lists what is held and waited for that overlaps r, or everything for the zero Resource: by resource, who holds it before who
-	// waits, and those in their order.
+	// Locks lists the held and waiting locks that overlap r, or all for the zero Resource. They are sorted by resource,
+	// with holders first and then waiters in order.
 	Locks(ctx context.Context, r Resource) ([]Lock, error)
-	// Cached takes the lock of a path as often as times says, at most MaxCached, under what this node keeps after use, and returns how long that
-	// took each time. It says nothing to anybody; where nothing is kept that covers the path, it is done no more often.
+	// Cached locks a path under this node's delegation the given number of times, at most MaxCached, and returns each
+	// duration. It sends no messages, and stops early if no delegation covers the path.
 	Cached(ctx context.Context, path string, times int) ([]time.Duration, error)
-	// Quorum tells how it stands with the nodes that keep the locks. Without a majority that is no error.
+	// Quorum returns the state of the voters. A missing majority is not an error.
 	Quorum(ctx context.Context) (Quorum, error)
-	// TakeOver makes this node the only voter of a new generation, by hand, when the others are lost. They are fenced when they return.
+	// TakeOver makes this node the only voter of a new generation. The lost voters are fenced if they return.
 	TakeOver(ctx context.Context) (Quorum, error)
 }
 
 // A LockRequest asks for a lock.
 type LockRequest struct {
-	RequestID string // 16 to 128 printable ASCII characters that nobody else picks, such as a UUID; "": see Lock
+	RequestID string // 16 to 128 printable ASCII characters, unique like a UUID; optional, see Lock
 	Resource  Resource
-	Shared    bool          // together with others that share
-	Permits   int           // n: together with up to n-1 others that ask for one of n permits; 0: exclusive, or shared
+	Shared    bool          // a shared lock
+	Permits   int           // take one of this many permits; 0: exclusive or shared
 	TTL       time.Duration // how long it is held unless it is renewed
-	Wait      time.Duration // for how long it is waited for; 0: not
-	Batch     bool          // of a path: what this node changes there is let out as one operation, when the lock is let go
-	Undo      bool          // with Batch: it is undone when the lock is over, unless Settle says that it stays
-	Session   bool          // it ends before its TTL when this node ends, or is cut off for as long as a session lasts
-	Owner     string        // who asks: a user, a program
-	Why       string        // shown to whoever is kept from it
+	Wait      time.Duration // how long to wait; 0: do not wait
+	Batch     bool          // for a path: send the local changes there as one operation, at the release
+	Undo      bool          // with Batch: roll them back when the lock ends, unless Settle keeps them
+	Session   bool          // it also ends when this node stops, or its session expires
+	Owner     string        // the user or program
+	Why       string        // shown to anyone whom the lock blocks
 }
 
 // Lock is a lock that is held or waited for.
@@ -92,27 +93,27 @@ type Lock struct {
 	ID        string     `json:"id"`
 	Resource  Resource   `json:"resource"`
 	Mode      string     `json:"mode"`              // "exclusive", "shared", "permit"
-	Permits   int        `json:"permits,omitempty"` // of how many it has one
+	Permits   int        `json:"permits,omitempty"` // the total number of permits
 	Token     Token      `json:"token"`             // zero while it waits
-	Node      string     `json:"node"`              // ID of the node that asked for it
+	Node      string     `json:"node"`              // the ID of the node that requested it
 	Host      string     `json:"host"`              // name of that machine
-	Mine      bool       `json:"mine"`              // it was asked for through this node
+	Mine      bool       `json:"mine"`              // it was requested through this node
 	Owner     string     `json:"owner,omitempty"`
 	Why       string     `json:"why,omitempty"`
-	Since     time.Time  `json:"since,omitzero"`    // held, or waiting; zero: not known, as of what is delegated
-	Expires   *time.Time `json:"expires,omitempty"` // unless renewed; of one that waits: until when it does; nil: never by itself
+	Since     time.Time  `json:"since,omitzero"`    // held or waiting since; zero for a delegation
+	Expires   *time.Time `json:"expires,omitempty"` // the end of its TTL or its wait; nil: never
 	Session   bool       `json:"session"`
 	State     string     `json:"state"`               // "held", "waiting"
-	Position  int        `json:"position,omitempty"`  // of one that waits: 1 is next
-	Delegated bool       `json:"delegated,omitempty"` // kept by the node after use, and given up when somebody asks
+	Position  int        `json:"position,omitempty"`  // in the queue; 1 is next
+	Delegated bool       `json:"delegated,omitempty"` // cached by the node, and released on request
 	Undo      bool       `json:"undo,omitempty"`      // see LockRequest
-	Warning   string     `json:"warning,omitempty"`   // to who has just got it: what it may have been mistaken for
+	Warning   string     `json:"warning,omitempty"`   // for a new lock: a likely mistake in the request
 }
 
-// HeldError tells who has what was asked for. It is ErrHeldElsewhere.
+// HeldError names the holders of a requested lock. It matches ErrHeldElsewhere.
 type HeldError struct {
 	Resource Resource
-	Holders  []Lock // of what overlaps it; cut to a readable number
+	Holders  []Lock // the overlapping locks, truncated
 	Waiting  int    // how many wait for it
 }
 
@@ -132,13 +133,13 @@ func (e *HeldError) Error() string {
 	return text
 }
 
-// Is makes it ErrHeldElsewhere.
+// Is implements errors.Is.
 func (e *HeldError) Is(target error) bool { return target == ErrHeldElsewhere }
 
-// Quorum is how it stands with the nodes that keep the locks.
+// Quorum is the state of the voters.
 type Quorum struct {
-	Line       string  `json:"line"`     // for people: whether locks are granted, and if not what to do
-	Majority   bool    `json:"majority"` // locks are granted
+	Line       string  `json:"line"`     // for users: whether locks are available, and if not what to do
+	Majority   bool    `json:"majority"` // locks are available
 	Leader     string  `json:"leader"`   // name of the node; "": none
 	Generation uint64  `json:"generation"`
 	Voters     []Voter `json:"voters"`
@@ -146,17 +147,17 @@ type Quorum struct {
 	Waiting    int     `json:"waiting"`
 }
 
-// Voter is one of the nodes that keep the locks.
+// Voter is a node that runs the lock service.
 type Voter struct {
 	ID        string `json:"id"`
 	Name      string `json:"name"`
 	Self      bool   `json:"self"`
 	Leader    bool   `json:"leader"`
-	Connected bool   `json:"connected"` // or this node
+	Connected bool   `json:"connected"` // true for this node
 	Witness   bool   `json:"witness"`   // it has no folder
 }
 
-// Check tells what is wrong with a request, wrapping ErrBadArgument; nil if nothing is.
+// Check validates a request. Its errors wrap ErrBadArgument.
 func (q LockRequest) Check() error {
 	if err := q.Resource.Check(); err != nil {
 		return err
@@ -185,7 +186,7 @@ func (q LockRequest) Check() error {
 	return checkTTL(q.TTL, MaxTTL)
 }
 
-// errTTL is told apart in answers to scripts.
+// errTTL has its own code in the HTTP API.
 var errTTL = fmt.Errorf("out of bounds: %w", ErrBadArgument)
 
 func checkTTL(ttl, most time.Duration) error {
@@ -199,11 +200,11 @@ func validRequestID(id string) bool {
 	return len(id) >= minRequestID && len(id) <= maxRequestID && !strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// undoTimeout is what is left to give back a lock that nobody is there to take.
+// undoTimeout limits the release of a lock whose client has gone.
 const undoTimeout = 5 * time.Second
 
-// grant locks for a caller that may be gone by then. What was granted to nobody is let go, unless the caller can ask
-// again for it. confirms: the caller says when it has the answer.
+// grant acquires a lock, and releases it again if the caller has gone and cannot retry. confirms means that the caller
+// confirms the response explicitly.
 func grant(ctx context.Context, l Locker, q LockRequest, confirms bool) (Lock, error) {
 	if err := q.Check(); err != nil {
 		return Lock{}, err
@@ -217,7 +218,7 @@ func grant(ctx context.Context, l Locker, q LockRequest, confirms bool) (Lock, e
 		defer cancel()
 		return l.Unlock(undo, lock.ID)
 	}
-	if ctx.Err() == nil && clientOf(ctx).hands(confirms, func() { _ = takeBack() }) { // in vain, it ends with its TTL
+	if ctx.Err() == nil && clientOf(ctx).hands(confirms, func() { _ = takeBack() }) { // on failure, the lock expires
 		return lock, nil
 	}
 	return Lock{}, errors.Join(cmp.Or(ctx.Err(), context.Canceled), takeBack())

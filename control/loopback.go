@@ -15,17 +15,17 @@ import (
 	"resonate/durable"
 )
 
-// maxConnections is how many scripts are connected at a time over a loopback address, waiting ones included.
+// maxConnections limits the connections of scripts, including idle ones.
 const maxConnections = 512
 
-// CheckLoopback tells why scripts cannot be served at an address, HOST:PORT; nil if they can. Only this machine may reach it: HOST is
-// localhost, which means 127.0.0.1, or an address of the loopback interface. No name is looked up.
+// CheckLoopback returns an error unless the host in HOST:PORT is a loopback address or localhost, which means
+// 127.0.0.1. It does not resolve names.
 func CheckLoopback(address string) error {
 	_, err := loopback(address)
 	return err
 }
 
-// loopback returns the address that the listener is made with.
+// loopback returns the address to listen on.
 func loopback(address string) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -40,7 +40,7 @@ func loopback(address string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// ListenLoopback listens for scripts at an address that CheckLoopback accepts. More than some hundred connections at a time are closed.
+// ListenLoopback listens at an address that CheckLoopback accepts. It closes connections beyond maxConnections.
 func ListenLoopback(address string) (net.Listener, error) {
 	at, err := loopback(address)
 	if err != nil {
@@ -53,7 +53,7 @@ func ListenLoopback(address string) (net.Listener, error) {
 	return &bounded{Listener: ln, most: maxConnections}, nil
 }
 
-// OwnHost tells whether a Host header names a loopback address. The port does not matter: a tunnel may have another.
+// OwnHost reports whether a Host header names a loopback address. It ignores the port, which a tunnel may change.
 func OwnHost(host string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
@@ -63,12 +63,11 @@ func OwnHost(host string) bool {
 }
 
 const (
-	tokenBytes = 32 // of a secret that cannot be guessed
+	tokenBytes = 32 // enough to be unguessable
 	tokenMode  = 0o600
 )
 
-// RESTToken returns the secret that scripts have to know, and makes the file that keeps it where there is none. A file that others can
-// read is refused.
+// RESTToken returns the token for scripts, and creates its file if necessary. It refuses a file that others can read.
 func RESTToken(file string) (string, error) {
 	st, err := os.Stat(file)
 	switch {
@@ -90,7 +89,7 @@ func RESTToken(file string) (string, error) {
 	return token, nil
 }
 
-// makeToken writes a new secret. Whoever sees the file sees all of it.
+// makeToken writes a new token atomically.
 func makeToken(file string) (string, error) {
 	secret := make([]byte, tokenBytes)
 	rand.Read(secret) // never fails (crypto/rand)
@@ -101,7 +100,7 @@ func makeToken(file string) (string, error) {
 	return token, nil
 }
 
-// bounded closes connections beyond a number.
+// bounded is a listener that closes connections beyond a limit.
 type bounded struct {
 	net.Listener
 	most int32
@@ -122,14 +121,14 @@ func (b *bounded) Accept() (net.Conn, error) {
 	}
 }
 
-// boundedConn counts until it is closed.
+// A boundedConn counts towards the limit until it is closed.
 type boundedConn struct {
 	net.Conn
 	open   *atomic.Int32
 	closed atomic.Bool
 }
 
-// NetConn returns what is counted.
+// NetConn returns the wrapped connection.
 func (c *boundedConn) NetConn() net.Conn { return c.Conn }
 
 func (c *boundedConn) Close() error {

@@ -8,38 +8,38 @@ import (
 	"time"
 )
 
-// Cluster is what one running node offers its user of the nodes that it belongs with. A node is named by its ID, by what its ID
-// begins with, or by its name; one that cannot be told is ErrNotFound or, of several, ErrBadArgument.
+// Cluster is a node's API for the folder's members. A node is named by its ID, the start of its ID, or its name. The
+// error is ErrNotFound if none matches, and ErrBadArgument if several do.
 type Cluster interface {
 	// Members lists the members, this node first, and the forgotten ones last.
 	Members(ctx context.Context) ([]Member, error)
-	// Invite makes a code by which one other machine may join within ttl. An earlier code serves no more.
+	// Invite creates a code with which one machine can join within ttl. It invalidates any earlier code.
 	Invite(ctx context.Context, ttl time.Duration) (Invitation, error)
-	// CancelInvitation ends the open invitation, and tells whether there was one.
+	// CancelInvitation cancels the open invitation, and reports whether there was one.
 	CancelInvitation(ctx context.Context) (bool, error)
-	// Forget makes a node no member any more, for good, and returns what it was.
+	// Forget removes a member permanently, and returns it.
 	Forget(ctx context.Context, node string) (Member, error)
 	// Rename gives a member a name, on all nodes.
 	Rename(ctx context.Context, node, name string) (Member, error)
-	// Trust makes the owners of keys, as lines of authorized_keys(5), members.
+	// Trust admits the owners of keys, which are lines of authorized_keys(5).
 	Trust(ctx context.Context, keys string) ([]Member, error)
-	// Leave makes this node no member any more, and tells the others.
+	// Leave removes this node from the members, and notifies the others.
 	Leave(ctx context.Context) error
 }
 
-// Member is a node that belongs to the cluster, or did.
+// Member is a current or forgotten member of the cluster.
 type Member struct {
 	ID        string     `json:"id"`
 	Short     string     `json:"short"`
 	Name      string     `json:"name"`
 	Key       string     `json:"key"`               // as a line of authorized_keys(5)
 	Self      bool       `json:"self"`              // this node
-	Witness   bool       `json:"witness,omitempty"` // it has no folder, and is there to vote on locks
-	Addresses []string   `json:"addresses"`         // HOST:PORT, as the node itself tells
-	State     string     `json:"state"`             // as Peer.State; "this node", "forgotten", or "" where it was never reached
+	Witness   bool       `json:"witness,omitempty"` // it has no files, and only votes on locks
+	Addresses []string   `json:"addresses"`         // HOST:PORT, as the node announces them
+	State     string     `json:"state"`             // as Peer.State; "this node", "forgotten", or "" if it was never reached
 	Since     *time.Time `json:"since,omitempty"`   // of State
-	Lacks     Work       `json:"lacks"`             // what is still to be sent to it
-	Gives     Work       `json:"gives"`             // what is still to be received from it
+	Lacks     Work       `json:"lacks"`             // still to send to it
+	Gives     Work       `json:"gives"`             // still to receive from it
 	InSync    bool       `json:"in_sync"`
 	Error     string     `json:"error,omitempty"` // why it is not connected
 
@@ -49,7 +49,7 @@ type Member struct {
 	Forgotten   *time.Time `json:"forgotten,omitempty"`
 }
 
-// Invitation is a code that serves once.
+// Invitation is a code that is valid once.
 type Invitation struct {
 	Code      string    `json:"code"`
 	Until     time.Time `json:"until"`
@@ -68,7 +68,7 @@ const (
 	routeCancel  = "/v1/invite/cancel"
 )
 
-// cancelled is the answer to cancel.
+// cancelled is the response to cancel.
 type cancelled struct {
 	Cancelled bool `json:"cancelled"`
 }

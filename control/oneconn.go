@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// oneConnection sends all calls of a client over one connection, one after the other. The node counts on that, and
-// http.Transport opens another one where the machine is busy.
+// oneConnection sends a client's calls in order over a single connection. The node relies on that, and http.Transport
+// may open another one on a busy machine.
 type oneConnection struct {
 	socket string
 
@@ -63,7 +63,7 @@ func (c *oneConnection) exchange(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// CloseIdleConnections ends the connection, for [http.Client].
+// CloseIdleConnections closes the connection, for [http.Client].
 func (c *oneConnection) CloseIdleConnections() {
 	if c.conn != nil {
 		c.conn.Close()

@@ -6,11 +6,11 @@ import (
 	"net/url"
 )
 
-// Pinner is what a daemon offers that fetches files when they are read: what is pinned is always on its disk.
+// A Pinner is a daemon that downloads files on demand. Pinned paths are always on its disk.
 type Pinner interface {
-	// Pinned lists the paths that are pinned, each with all that lies below.
+	// Pinned lists the pinned paths. A pin covers everything below its path.
 	Pinned(ctx context.Context) ([]string, error)
-	// Pin adds paths to these, and Unpin takes some out; both tell how many were not (or were) there.
+	// Pin adds pins, and Unpin removes them. Both return the number that changed.
 	Pin(ctx context.Context, paths []string) (int, error)
 	Unpin(ctx context.Context, paths []string) (int, error)
 }
@@ -21,11 +21,11 @@ const (
 	routeUnpin  = "/v1/pins/remove"
 )
 
-// OnDemand tells of a node that fetches files when they are read.
+// OnDemand describes the cache of a node that downloads files on demand.
 type OnDemand struct {
 	Here      int   `json:"here"` // files on its disk
 	HereBytes int64 `json:"here_bytes"`
-	CacheSize int64 `json:"cache_size"` // 0: any
+	CacheSize int64 `json:"cache_size"` // 0: no limit
 	Pinned    int   `json:"pinned"`     // paths
 
 	PartialBytes int64 `json:"partial_bytes"` // of unfinished downloads

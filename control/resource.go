@@ -13,24 +13,24 @@ const (
 	maxPath = 4096 // bytes of a path
 )
 
-// The words before a resource in its written form. What has none of them is a name.
+// The prefixes of a resource's text form. Text without one is a name.
 const (
 	prefixName = "name:"
 	prefixPath = "path:"
 	prefixTree = "tree:"
 )
 
-// A Resource is what a lock is about: a name that its users have agreed on, one path, or a path and everything below it. The zero
-// Resource is none; where locks are listed it stands for all.
+// A Resource is the subject of a lock: an arbitrary name, one path, or a path and everything below it. The zero
+// Resource cannot be locked, and selects all locks in a listing.
 type Resource struct {
-	Name  string // has nothing to do with paths; "": it is a path
+	Name  string // unrelated to paths; "" for a path
 	Path  string // relative to the folder, with slashes; bytes, as file names are
 	Below bool   // and all below Path; with Path "": the whole folder
 }
 
-// ParseResource reads the written form of a resource: "path:docs/a.txt" for one path, "tree:docs" for a path and all below it, "tree:" for
-// the whole folder, and anything else for a name, save that one which begins with such a word is written after "name:". Errors
-// wrap ErrBadArgument.
+// ParseResource parses "path:docs/a.txt" as one path, "tree:docs" as a path and everything below it, "tree:" as the
+// whole folder, and anything else as a name. A name that starts with a prefix is written after "name:". Errors wrap
+// ErrBadArgument.
 func ParseResource(s string) (Resource, error) {
 	var r Resource
 	if rest, ok := strings.CutPrefix(s, prefixPath); ok {
@@ -65,7 +65,7 @@ func hasWord(s string) bool {
 	return strings.HasPrefix(s, prefixName) || strings.HasPrefix(s, prefixPath) || strings.HasPrefix(s, prefixTree)
 }
 
-// Check tells why r cannot be locked, wrapping ErrBadArgument; nil if it can.
+// Check returns an error that wraps ErrBadArgument if r cannot be locked.
 func (r Resource) Check() error {
 	bad := func(format string, args ...any) error {
 		return fmt.Errorf("resource: "+format+": %w", append(args, ErrBadArgument)...)
@@ -95,10 +95,10 @@ func (r Resource) Check() error {
 	return nil
 }
 
-// MarshalText writes what String does.
+// MarshalText implements encoding.TextMarshaler.
 func (r Resource) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote, or nothing.
+// UnmarshalText implements encoding.TextUnmarshaler. Empty text is the zero Resource.
 func (r *Resource) UnmarshalText(text []byte) error {
 	if len(text) == 0 {
 		*r = Resource{}

@@ -15,19 +15,19 @@ import (
 	"time"
 )
 
-// What scripts are bound by. A body has a path and a few words; a page of locks as many as a person would read.
+// Limits of the HTTP API.
 const (
 	maxRESTBody     = 16 << 10
 	restBodyTimeout = 10 * time.Second
-	answerTimeout   = 30 * time.Second // for an answer to be taken
+	answerTimeout   = 30 * time.Second // for the client to read a response
 	restMaxTTL      = 24 * time.Hour
 	restMaxWait     = 10 * time.Minute
-	restTTL         = 30 * time.Second // where none is asked for
+	restTTL         = 30 * time.Second // the default
 	restPage        = 100
 	restMaxPage     = 1000
 )
 
-// rest answers scripts: plain JSON over HTTP, as docs/rest.md has it.
+// rest serves the HTTP API for scripts, which docs/rest.md describes.
 type rest struct {
 	d   Daemon
 	l   Locker
@@ -35,7 +35,7 @@ type rest struct {
 	log *slog.Logger
 }
 
-// restRoutes adds the calls of scripts.
+// restRoutes adds the calls for scripts.
 func restRoutes(s *rest, mux *http.ServeMux) {
 	s.handle(mux, http.MethodPost, "/lock", s.lock)
 	s.handle(mux, http.MethodPost, "/unlock", s.unlock)
@@ -54,8 +54,8 @@ func restRoutes(s *rest, mux *http.ServeMux) {
 	})
 }
 
-// plainPaths refuses what would write at a path that is spelled in another way, such as a//b. http.ServeMux answers
-// with a redirect, which few clients follow but to read: they would take it for done.
+// plainPaths refuses writes to a path that is not clean, such as a//b. http.ServeMux would redirect them, and many
+// clients would take that for success.
 func (s *rest) plainPaths(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		given := r.URL.EscapedPath()
@@ -78,14 +78,14 @@ func (s *rest) plainPaths(next http.Handler) http.Handler {
 	})
 }
 
-// handle has answer answer a method of a path, and refuses the others in the form of all failures.
+// handle registers answer for one method of a path, and refuses other methods with a JSON error.
 func (s *rest) handle(mux *http.ServeMux, method, path string, answer func(*http.Request) (any, error)) {
 	mux.HandleFunc(method+" "+path, func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, maxRESTBody)
-		// Not the server's ReadTimeout and WriteTimeout: those would go on to end a long wait.
+		// The server's ReadTimeout and WriteTimeout would also interrupt a long wait.
 		rc := http.NewResponseController(w)
 		_ = rc.SetReadDeadline(time.Now().Add(restBodyTimeout))
-		body, err := io.ReadAll(r.Body) // to its end, or nobody would see the client go
+		body, err := io.ReadAll(r.Body) // the server detects a disconnect only after the whole body is read
 		_ = rc.SetReadDeadline(time.Time{})
 		var v any
 		if err != nil {
@@ -106,7 +106,7 @@ func (s *rest) handle(mux *http.ServeMux, method, path string, answer func(*http
 	})
 }
 
-// write sends an answer, within a time.
+// write sends a response, with a deadline.
 func (s *rest) write(w http.ResponseWriter, r *http.Request, status int, v any) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(answerTimeout))
 	w.Header().Set("Content-Type", "application/json")
@@ -119,7 +119,7 @@ func (s *rest) write(w http.ResponseWriter, r *http.Request, status int, v any) 
 	}
 }
 
-// lockBody asks for a lock.
+// lockBody is the body of POST /lock.
 type lockBody struct {
 	Resource  string   `json:"resource"`
 	TTL       *seconds `json:"ttl"`
@@ -131,7 +131,7 @@ type lockBody struct {
 	Why       string   `json:"why"`
 }
 
-// request is the LockRequest that it means. A lock of a script is bound to no node: it can be renewed and let go through any.
+// request converts the body to a LockRequest. A script's lock is not bound to a node: any node can renew or release it.
 func (b lockBody) request() (LockRequest, error) {
 	on, err := ParseResource(b.Resource)
 	if err != nil {
@@ -163,7 +163,7 @@ func (s *rest) lock(r *http.Request) (any, error) {
 	return restLockOf(lock), err
 }
 
-// renewBody asks for more time.
+// renewBody is the body of POST /renew.
 type renewBody struct {
 	LockID string   `json:"lock_id"`
 	TTL    *seconds `json:"ttl"`
@@ -185,7 +185,7 @@ func (s *rest) renew(r *http.Request) (any, error) {
 	return restLockOf(lock), err
 }
 
-// unlockBody lets a lock go.
+// unlockBody is the body of POST /unlock.
 type unlockBody struct {
 	LockID string `json:"lock_id"`
 }
@@ -201,14 +201,14 @@ func (s *rest) unlock(r *http.Request) (any, error) {
 	return map[string]bool{"released": true}, s.l.Unlock(r.Context(), b.LockID)
 }
 
-// restLocks is a page of what is held and waited for.
+// restLocks is a page of held and waiting locks.
 type restLocks struct {
 	Locks []restLock `json:"locks"`
 	Total int        `json:"total"`
 	More  bool       `json:"has_more"`
 }
 
-// locks lists what overlaps the resource in the path, or everything.
+// locks lists the locks that overlap the resource in the path, or all.
 func (s *rest) locks(r *http.Request) (any, error) {
 	var on Resource
 	if err := on.UnmarshalText([]byte(r.PathValue("resource"))); err != nil {
@@ -248,11 +248,11 @@ func queryNumber(r *http.Request, name string, otherwise int) (int, error) {
 	return n, nil
 }
 
-// restStatus is how it stands with this node and with the locks.
+// restStatus is the state of this node and of the lock service.
 type restStatus struct {
 	Node    string `json:"node"`
 	Version string `json:"version"`
-	State   string `json:"state"` // of the folder, as resonate status has it
+	State   string `json:"state"` // as in resonate status
 	Locks   Quorum `json:"locks"`
 }
 
@@ -266,7 +266,7 @@ func (s *rest) status(r *http.Request) (any, error) {
 	return restStatus{st.Node, st.Version, st.State, q}, err
 }
 
-// health succeeds when locks are granted.
+// health succeeds if locks are available.
 func (s *rest) health(r *http.Request) (any, error) {
 	q, err := s.l.Quorum(r.Context())
 	if err == nil && !q.Majority {

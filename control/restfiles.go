@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// What scripts are bound by with files. A content may take as long as it likes, if only some of it goes on.
+// Limits of the file calls. A transfer may take any time, as long as it makes progress.
 const (
-	restFileWait  = time.Minute // for the lock: longer than a session, so that whose node has died is outlived
+	restFileWait  = time.Minute // for the lock; longer than a session, so that a dead node's lock expires first
 	stallTimeout  = 30 * time.Second
 	headerToken   = "Resonate-Token"
 	filesPath     = "/files/{path...}"
 	methodsOfFile = "GET, HEAD, PUT"
 )
 
-// fileRoutes adds the calls about files.
+// fileRoutes adds the file calls.
 func fileRoutes(s *rest, mux *http.ServeMux) {
 	mux.HandleFunc("PUT "+filesPath, s.putFile)
 	mux.HandleFunc("GET "+filesPath, s.getFile)
@@ -36,7 +36,7 @@ func fileRoutes(s *rest, mux *http.ServeMux) {
 	})
 }
 
-// putFile answers 201 where nothing was, 204 where something was.
+// putFile responds with 201 for a new file, and 204 for a replaced one.
 func (s *rest) putFile(w http.ResponseWriter, r *http.Request) {
 	q, err := readPut(r)
 	var v FileVersion
@@ -57,7 +57,7 @@ func (s *rest) putFile(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// getFile answers with a content, or what a script has asked for of it.
+// getFile responds with a file's content, or the requested range.
 func (s *rest) getFile(w http.ResponseWriter, r *http.Request) {
 	path, err := filePath(r)
 	var f *OpenFile
@@ -72,14 +72,14 @@ func (s *rest) getFile(w http.ResponseWriter, r *http.Request) {
 	defer f.Content.Close()
 	f.header(w.Header())
 	h := w.Header()
-	h.Set("Content-Type", "application/octet-stream") // and no guess
+	h.Set("Content-Type", "application/octet-stream") // prevents content sniffing
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-cache")
 	var changed time.Time
 	if f.MTime != nil {
 		changed = *f.MTime
 	}
-	for _, name := range []string{"If-Match", "If-None-Match"} { // of which it reads the first line
+	for _, name := range []string{"If-Match", "If-None-Match"} { // ServeContent reads only the first line of each
 		if lines := r.Header.Values(name); len(lines) > 1 {
 			r.Header.Set(name, strings.Join(lines, ", "))
 		}
@@ -87,7 +87,7 @@ func (s *rest) getFile(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(patientWriter{w, http.NewResponseController(w)}, r, "", changed, f.Content)
 }
 
-// header tells a version in the head of an answer.
+// header sets the response headers for a version.
 func (v *FileVersion) header(h http.Header) {
 	h.Set("ETag", strconv.Quote(v.Hash))
 	if v.Token != nil {
@@ -95,7 +95,7 @@ func (v *FileVersion) header(h http.Header) {
 	}
 }
 
-// readPut reads all of a PUT but the body.
+// readPut parses a PUT, except for its body.
 func readPut(r *http.Request) (q FilePut, err error) {
 	if q.Path, err = filePath(r); err != nil {
 		return q, err
@@ -118,7 +118,7 @@ func readPut(r *http.Request) (q FilePut, err error) {
 	return q, nil
 }
 
-// filePath is the path that a call is about. It is checked further by the node.
+// filePath returns the path of a file call. The node validates it further.
 func filePath(r *http.Request) (string, error) {
 	path := r.PathValue("path")
 	return path, checkFilePath(path)
@@ -131,7 +131,7 @@ func checkFilePath(path string) error {
 	return nil
 }
 
-// queryTime reads a time as bodies have it: 30, or 30s.
+// queryTime parses a duration in the same forms as in a body: 30, or 30s.
 func queryTime(r *http.Request, name string, otherwise time.Duration) (time.Duration, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
@@ -141,14 +141,14 @@ func queryTime(r *http.Request, name string, otherwise time.Duration) (time.Dura
 	if t.UnmarshalJSON([]byte(text)) == nil {
 		return time.Duration(t), nil
 	}
-	quoted, _ := json.Marshal(text) // a string always has a form
+	quoted, _ := json.Marshal(text) // cannot fail for a string
 	if err := t.UnmarshalJSON(quoted); err != nil {
 		return 0, fmt.Errorf("read %s: %w: %w", name, err, ErrBadArgument)
 	}
 	return time.Duration(t), nil
 }
 
-// patientBody is a body of which each part may take a time, and no longer.
+// patientBody is a request body with a deadline for each read.
 type patientBody struct {
 	io.Reader
 	rc *http.ResponseController
@@ -158,7 +158,7 @@ func (b *patientBody) Read(p []byte) (int, error) {
 	_ = b.rc.SetReadDeadline(time.Now().Add(stallTimeout))
 	n, err := b.Reader.Read(p)
 	if err != nil {
-		_ = b.rc.SetReadDeadline(time.Time{}) // from now on somebody looks whether the client goes, for as long as it takes
+		_ = b.rc.SetReadDeadline(time.Time{}) // the server's next read only detects a disconnect
 	}
 	var over *http.MaxBytesError
 	switch {
@@ -170,7 +170,7 @@ func (b *patientBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// patientWriter is an answer of which each part may take a time, and no longer.
+// patientWriter is a response with a deadline for each write.
 type patientWriter struct {
 	http.ResponseWriter
 	rc *http.ResponseController

@@ -13,22 +13,22 @@ import (
 	"time"
 )
 
-// maxFilesAtOnce is how many requests for several files are in memory at a time, each as a whole.
+// maxFilesAtOnce limits the concurrent requests for several files, each of which is held in memory.
 const maxFilesAtOnce = 16
 
-// filesBody asks for several changes that are made together.
+// filesBody is the body of POST /files.
 type filesBody struct {
 	Files fileBodies `json:"files"`
 	Wait  *seconds   `json:"wait"`
 }
 
-// fileBodies is a list that is read up to the first that is too many: in a body of some MiB there is room for millions
-// that say nothing, and take many times as much memory.
+// fileBodies is a list whose decoding stops at the limit. A body of a few MiB can hold millions of empty elements,
+// which would take far more memory.
 type fileBodies []fileBody
 
 func (l *fileBodies) UnmarshalJSON(data []byte) error {
 	d := json.NewDecoder(bytes.NewReader(data))
-	d.DisallowUnknownFields() // as decodeBody does, which does not reach down to here
+	d.DisallowUnknownFields() // decodeBody's setting does not apply here
 	if begin, err := d.Token(); err != nil || begin != json.Delim('[') {
 		return errors.New("files: want a list")
 	}
@@ -43,7 +43,7 @@ func (l *fileBodies) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// fileBody is one of them. Its conditions are what the headers of the same name are to PUT.
+// fileBody is one change. Its conditions work like the headers of a PUT.
 type fileBody struct {
 	Path    string  `json:"path"`
 	Match   *string `json:"if_match"`
@@ -53,7 +53,7 @@ type fileBody struct {
 	Delete  bool    `json:"delete"`
 }
 
-// change is what it means.
+// change converts it to a FileChange.
 func (b fileBody) change() (c FileChange, err error) {
 	c.Path, c.Delete = b.Path, b.Delete
 	said := 0
@@ -86,7 +86,7 @@ func (b fileBody) change() (c FileChange, err error) {
 	return c, nil
 }
 
-// changes is what a body asks for, and for how long it waits.
+// changes returns the body's changes, and how long to wait for their locks.
 func (b filesBody) changes() (list []FileChange, wait time.Duration, err error) {
 	wait = restFileWait
 	if b.Wait != nil {
@@ -100,7 +100,7 @@ func (b filesBody) changes() (list []FileChange, wait time.Duration, err error) 
 	case wait < MinFileWait || wait > restMaxWait:
 		return nil, 0, fmt.Errorf("wait of %v: want %v to %v: %w", wait, MinFileWait, restMaxWait, ErrBadArgument)
 	}
-	var paths []string // each with a slash behind it: what lies below another follows that
+	var paths []string // with trailing slashes, so that a path sorts directly before those below it
 	for _, f := range b.Files {
 		c, err := f.change()
 		if err != nil {
@@ -123,7 +123,7 @@ type restFile struct {
 	FileVersion
 }
 
-// putFiles changes several files, or none. Only so many requests are in memory at a time as turns takes.
+// putFiles changes several files, or none. turns limits the requests that are in memory.
 func (s *rest) putFiles(turns chan struct{}) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		files, err := s.putInTurn(w, r, turns)
@@ -162,7 +162,7 @@ func (s *rest) putInTurn(w http.ResponseWriter, r *http.Request, turns chan stru
 	return files, nil
 }
 
-// readFiles reads a body.
+// readFiles parses the body of POST /files.
 func readFiles(w http.ResponseWriter, r *http.Request) (list []FileChange, wait time.Duration, err error) {
 	if r.ContentLength > MaxTogether {
 		return nil, 0, fmt.Errorf("%d bytes: %w", r.ContentLength, ErrTooMany)

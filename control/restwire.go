@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 )
 
-// bodyKey is where the body of a request is kept once it was read.
+// bodyKey is the context key for a request's body, once it is read.
 type bodyKey struct{}
 
 func bodyOf(r *http.Request) []byte {
@@ -21,7 +21,8 @@ func bodyOf(r *http.Request) []byte {
 	return body
 }
 
-// decodeBody reads one JSON object into out. What out does not know is refused: a misspelt "ttl" must not pass for the default.
+// decodeBody decodes one JSON object into out. It refuses unknown fields, so that a misspelt "ttl" does not select the
+// default.
 func decodeBody(body []byte, out any) error {
 	bad := func(cause string) error { return fmt.Errorf("read the body: %s: %w", cause, ErrBadArgument) }
 	if !utf8.Valid(body) {
@@ -38,7 +39,7 @@ func decodeBody(body []byte, out any) error {
 	return nil
 }
 
-// seconds is a length of time in JSON: a number of seconds, or text such as "90s" or "2h30m".
+// seconds is a duration in JSON: a number of seconds, or text such as "90s" or "2h30m".
 type seconds time.Duration
 
 func (s *seconds) UnmarshalJSON(data []byte) error {
@@ -59,7 +60,7 @@ func (s *seconds) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// maxLockID bounds what is looked up as the ID of a lock.
+// maxLockID limits the length of a lock ID in a request.
 const maxLockID = 128
 
 func checkLockID(id string) error {
@@ -73,7 +74,7 @@ func checkLockID(id string) error {
 type restLock struct {
 	LockID    string     `json:"lock_id"`
 	Resource  string     `json:"resource"`
-	Bytes     []byte     `json:"resource_base64,omitempty"` // what JSON cannot carry of it
+	Bytes     []byte     `json:"resource_base64,omitempty"` // the exact bytes, if JSON cannot represent them
 	Mode      string     `json:"mode"`
 	Permits   int        `json:"permits,omitempty"`
 	Token     Token      `json:"token"`
@@ -98,7 +99,7 @@ func restLockOf(l Lock) restLock {
 	}
 }
 
-// restFailure is the body of every answer to a script that is not 200.
+// restFailure is the body of an error response in the HTTP API.
 type restFailure struct {
 	Error   string     `json:"error"`
 	Code    int        `json:"code"`
@@ -106,18 +107,18 @@ type restFailure struct {
 	Holders []restLock `json:"holders,omitempty"` // of a lock that is held
 	Waiting int        `json:"waiting,omitempty"` // how many wait for it
 
-	Current *FileVersion `json:"current,omitempty"` // of a put that wants something else: what is there
-	Path    string       `json:"path,omitempty"`    // of several files: which it is
+	Current *FileVersion `json:"current,omitempty"` // after a failed condition: the current version
+	Path    string       `json:"path,omitempty"`    // which of several files failed
 }
 
-// What only scripts can meet.
+// Errors that only the HTTP API returns.
 var (
 	errNoToken = errors.New("permission denied")
 	errForeign = errors.New("refused")
 )
 
-// restCodes says how each failure is told: its name and number (those of RaftLock's API, which scripts may know), and the status. The
-// first that fits counts.
+// restCodes maps errors to their name and number, which match RaftLock's API, and their HTTP status. The first match
+// wins.
 var restCodes = []struct {
 	err    error
 	name   string
@@ -134,7 +135,7 @@ var restCodes = []struct {
 	{ErrTimeout, "TIMEOUT", 301, http.StatusGatewayTimeout},
 	{context.DeadlineExceeded, "TIMEOUT", 301, http.StatusGatewayTimeout},
 	{ErrNoLocks, "UNAVAILABLE", 303, http.StatusServiceUnavailable},
-	{context.Canceled, "UNAVAILABLE", 303, http.StatusServiceUnavailable}, // the daemon ends
+	{context.Canceled, "UNAVAILABLE", 303, http.StatusServiceUnavailable}, // the daemon is stopping
 	{ErrNoFile, "FILE_NOT_FOUND", 601, http.StatusNotFound},
 	{ErrNotAFile, "NOT_A_FILE", 602, http.StatusConflict},
 	{ErrNotSynced, "NOT_SYNCED", 603, http.StatusConflict},
@@ -147,7 +148,7 @@ var restCodes = []struct {
 	{errForeign, "PERMISSION_DENIED", 306, http.StatusForbidden},
 }
 
-// restFailureOf tells a script what went wrong.
+// restFailureOf converts an error to its response.
 func restFailureOf(err error) (restFailure, int) {
 	f, status := restFailure{Error: "INTERNAL_ERROR", Code: 304, Message: Words(err)}, http.StatusInternalServerError
 	for _, c := range restCodes {

@@ -17,12 +17,12 @@ const (
 	headerTimeout  = 5 * time.Second
 	bodyTimeout    = 30 * time.Second
 	idleTimeout    = 2 * time.Minute
-	// endTimeout is what calls in progress get to send their answer when the daemon ends.
+	// endTimeout is how long calls in progress may take to respond when the daemon stops.
 	endTimeout = 300 * time.Millisecond
 )
 
-// Serve answers calls on ln, those of scripts too, for d and, unless they are nil, c, l and f until ctx ends, and closes ln. Calls in progress
-// see ctx end. It returns nil after ctx ended, else why it could not go on.
+// Serve serves the control API and the HTTP API on ln until ctx is done, and closes ln. c, l and f may be nil. Calls in
+// progress are cancelled with ctx. It returns nil after ctx is done, or else the error that stopped it.
 func Serve(ctx context.Context, ln net.Listener, d Daemon, c Cluster, l Locker, f Files, log *slog.Logger) error {
 	if l == nil {
 		l = noLocks{}
@@ -40,7 +40,7 @@ func Serve(ctx context.Context, ln net.Listener, d Daemon, c Cluster, l Locker, 
 	return nil
 }
 
-// serve answers with h on ln until ctx ends (nil), or until it cannot go on.
+// serve runs h on ln. It returns nil when ctx is done, or else the error that stopped it.
 func serve(ctx context.Context, ln net.Listener, h http.Handler, log *slog.Logger) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -77,7 +77,7 @@ type server struct {
 	log *slog.Logger
 }
 
-// call is one call of the API: it reads its parameters from r.Form and returns what to answer.
+// call is one call of the API. It reads its parameters from r.Form, and returns the response.
 type call func(r *http.Request) (any, error)
 
 func (s *server) routes() *http.ServeMux {
@@ -128,11 +128,11 @@ func (s *server) routes() *http.ServeMux {
 	return mux
 }
 
-// answer makes a handler of a call: it bounds and parses the request, and writes the result or the error.
+// answer returns the handler of a call. It limits and parses the request, and writes the result or the error.
 func (s *server) answer(c call) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
-		// Not the server's ReadTimeout: that one would go on to end a long wait.
+		// The server's ReadTimeout would also interrupt a long wait.
 		rc := http.NewResponseController(w)
 		_ = rc.SetReadDeadline(time.Now().Add(bodyTimeout))
 		var v any
@@ -171,8 +171,8 @@ func (s *server) status(r *http.Request) (any, error) {
 	return st, err
 }
 
-// wait takes "path", "majority" and "timeout" (a Go duration). The daemon keeps the time, not the caller, so that the
-// answer can say what was missing.
+// wait takes "path", "majority" and "timeout" (a Go duration). The daemon applies the timeout, so that its response can
+// say what is missing.
 func (s *server) wait(r *http.Request) (any, error) {
 	ctx := r.Context()
 	if t := r.Form.Get("timeout"); t != "" {

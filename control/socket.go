@@ -18,15 +18,15 @@ import (
 // and macOS, 108 on Linux, with the final NUL (unix(4), unix(7)).
 const maxSocketPath = 103
 
-// errTooLong: the path does not fit into a socket address.
+// errTooLong means that the path does not fit into a socket address.
 var errTooLong = errors.New("path is too long for a unix socket")
 
-// staging is what Listen appends to the name while the socket is not ready.
+// staging is the suffix of the socket's name until it is ready.
 const staging = ".new"
 
-// Listen makes the control socket at path, with mode 0600, and its directory with mode 0700 where it is
-// missing. A socket left behind by a dead daemon is replaced; one that answers gives ErrInUse. A socket that is gone
-// is made again. Closing the listener removes it. The caller sees to it that only one process at a time listens for a folder.
+// Listen creates the control socket at path with mode 0600, and a missing directory with mode 0700. It replaces a dead
+// daemon's socket, and returns ErrInUse for a live one. The listener recreates the socket if it is removed, and removes
+// it on Close. The caller ensures that only one process listens for a folder.
 func Listen(path string) (net.Listener, error) {
 	if err := refuseLive(path); err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func Listen(path string) (net.Listener, error) {
 	return l, nil
 }
 
-// refuseLive fails if somebody answers at path, or if something other than a socket is there.
+// refuseLive fails if a daemon listens at path, or if path is not a socket.
 func refuseLive(path string) error {
 	if st, err := os.Lstat(path); err == nil && st.Mode().Type() != os.ModeSocket {
 		return fmt.Errorf("create control socket %s: another file is in the way; move it away", path)
@@ -53,13 +53,13 @@ func refuseLive(path string) error {
 		return fmt.Errorf("create control socket %s: %w", path, ErrInUse)
 	case errors.Is(err, ErrNoDaemon):
 		return nil
-	case errors.Is(err, context.DeadlineExceeded): // a full backlog: it lives, but does not answer
+	case errors.Is(err, context.DeadlineExceeded): // the backlog is full, so the daemon is alive
 		return fmt.Errorf("create control socket %s: %w", path, ErrInUse)
 	}
 	return err
 }
 
-// settle gives the fresh socket its mode and its name.
+// settle sets the new socket's mode, and renames it into place.
 func settle(fresh, path string) (os.FileInfo, error) {
 	if err := os.Chmod(fresh, 0o600); err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func settle(fresh, path string) (os.FileInfo, error) {
 	return st, os.Rename(fresh, path)
 }
 
-// socketListener removes its socket when closed, unless another one stands there by then.
+// socketListener removes its socket on Close, unless another has replaced it.
 type socketListener struct {
 	path     string
 	ended    chan struct{} // closed by Close
@@ -83,12 +83,12 @@ type socketListener struct {
 	closed bool
 }
 
-// bind makes the socket, and has it accept in place of the one before. The caller holds the mutex, unless nobody else knows of l.
+// bind creates the socket, and replaces the previous listener. The caller holds the mutex, unless l is not shared yet.
 func (l *socketListener) bind() error {
 	if err := os.MkdirAll(filepath.Dir(l.path), 0o700); err != nil {
 		return fmt.Errorf("create the directory of the control socket: %w", err)
 	}
-	// The socket is made beside its place and renamed into it: whoever sees it sees its final mode.
+	// The socket is created under a temporary name, so that it is never visible with the wrong mode.
 	fresh := l.path + staging
 	if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove an old control socket: %w", err)
@@ -102,7 +102,7 @@ func (l *socketListener) bind() error {
 	if err != nil {
 		return fmt.Errorf("create control socket %s: %w", l.path, err)
 	}
-	bound.SetUnlinkOnClose(false) // its own idea of the name is the temporary one
+	bound.SetUnlinkOnClose(false) // it would unlink the temporary name
 	made, err := settle(fresh, l.path)
 	if err != nil {
 		bound.Close()
@@ -117,11 +117,11 @@ func (l *socketListener) bind() error {
 	return nil
 }
 
-// lookInterval is how often it is looked whether the socket is still there.
+// lookInterval is the time between checks that the socket still exists.
 const lookInterval = 4 * time.Second
 
-// watch makes the socket again when it is gone. A user's runtime directory goes when the user logs out, which the daemon may outlive: no command
-// would find it any more.
+// watch recreates the socket if it is removed. A logout removes the user's runtime directory, and commands could then
+// no longer reach the daemon.
 func (l *socketListener) watch() {
 	timer := time.NewTimer(lookInterval)
 	defer timer.Stop()
@@ -133,7 +133,7 @@ func (l *socketListener) watch() {
 		}
 		l.mu.Lock()
 		if _, err := os.Lstat(l.path); errors.Is(err, fs.ErrNotExist) && !l.closed {
-			_ = l.bind() // it may be in vain until the user is back
+			_ = l.bind() // may fail until the user logs in again
 		}
 		l.mu.Unlock()
 		timer.Reset(chores.Next(lookInterval))

@@ -5,15 +5,15 @@ import (
 	"fmt"
 )
 
-// A Token is the number of a grant. Of two grants of one resource the later has the greater token, over restarts, other leaders and new
-// tables too. Whoever acts under a lock hands it to what it acts on, which refuses one that is lower than the highest it has seen:
-// then a holder that was too slow, and does not know that its lock is over, does no harm.
+// A Token is a fencing token. Each grant of a resource has a greater token than all earlier ones, across restarts,
+// leaders and lock tables. A holder passes it to the resource that it uses, which refuses tokens below the highest that
+// it has seen. So a holder that has lost its lock unknowingly can do no harm.
 type Token struct {
 	Generation uint64 // of the lock table
 	Index      uint64 // within it
 }
 
-// tokenFormat has a fixed length, so that tokens can be compared as text, too: by a shell, or a database.
+// tokenFormat has a fixed length, so that a shell or a database can compare tokens as text.
 const tokenFormat = "%016x.%016x"
 
 // Compare returns -1, 0 or 1 as t is lower than, equal to or greater than o.
@@ -21,10 +21,10 @@ func (t Token) Compare(o Token) int {
 	return cmp.Or(cmp.Compare(t.Generation, o.Generation), cmp.Compare(t.Index, o.Index))
 }
 
-// String writes t so that of two such texts the one that is greater as text is the greater token.
+// String returns a form of t that sorts as text in the same order as tokens do.
 func (t Token) String() string { return fmt.Sprintf(tokenFormat, t.Generation, t.Index) }
 
-// ParseToken reads what String writes. Errors wrap ErrBadArgument.
+// ParseToken parses the output of String. Errors wrap ErrBadArgument.
 func ParseToken(s string) (Token, error) {
 	var t Token
 	if _, err := fmt.Sscanf(s, "%16x.%16x", &t.Generation, &t.Index); err != nil || t.String() != s {
@@ -33,10 +33,10 @@ func ParseToken(s string) (Token, error) {
 	return t, nil
 }
 
-// MarshalText writes what String does.
+// MarshalText implements encoding.TextMarshaler.
 func (t Token) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (t *Token) UnmarshalText(text []byte) error {
 	v, err := ParseToken(string(text))
 	if err == nil {

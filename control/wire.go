@@ -26,22 +26,22 @@ const (
 	routeUnignore = "/v1/ignore/remove"
 )
 
-// counted is the answer to approve, revert, ignore and unignore.
+// counted is the response to approve, revert, ignore and unignore.
 type counted struct {
 	Paths int `json:"paths"`
 }
 
-// resumed is the answer to resume.
+// resumed is the response to resume.
 type resumed struct {
 	Paused bool `json:"was_paused"`
 }
 
-// failure is the body of every answer that is not 200.
+// failure is the body of every error response.
 type failure struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
 
-	// Of a HeldError.
+	// Set for a HeldError.
 	Resource *Resource `json:"resource,omitempty"`
 	Holders  []Lock    `json:"holders,omitempty"`
 	Waiting  int       `json:"waiting,omitempty"`
@@ -51,7 +51,7 @@ type failure struct {
 
 const codeHeld = "held"
 
-// codes pairs each error that survives the socket with its name there and its HTTP status.
+// codes maps each error that keeps its identity across the socket to its name and HTTP status.
 var codes = []struct {
 	err    error
 	code   string
@@ -70,7 +70,7 @@ var codes = []struct {
 	{ErrNoLocks, "no_locks", http.StatusServiceUnavailable},
 }
 
-// encodeError turns an error of the daemon into its form on the wire.
+// encodeError converts a daemon's error to its wire form.
 func encodeError(err error) (failure, int) {
 	f, status := failure{Code: "failed", Message: err.Error()}, http.StatusInternalServerError
 	for _, c := range codes {
@@ -86,7 +86,7 @@ func encodeError(err error) (failure, int) {
 	return f, status
 }
 
-// remoteError is an error of the daemon on the client's side: the daemon's words, and the identity it had.
+// remoteError is a daemon's error on the client's side, with its text and its identity.
 type remoteError struct {
 	message string
 	kind    error // one of the package's sentinels, or nil

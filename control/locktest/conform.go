@@ -11,11 +11,11 @@ import (
 	"resonate/control"
 )
 
-// patience is how long the suite waits for what must come about.
+// patience is how long the suite waits for an expected result.
 const patience = 20 * time.Second
 
-// Test holds a Locker to the contract of control.Locker. open returns one for each part, which may be the same; each part has names and
-// paths of its own. With several Lockers of one cluster, open may return another each time.
+// Test checks a Locker against the contract of control.Locker. It calls open for each subtest. The subtests use
+// distinct names and paths, so open may return the same Locker, or different ones of one cluster.
 func Test(t *testing.T, open func(t *testing.T) control.Locker) {
 	for _, part := range []struct {
 		name string
@@ -42,15 +42,15 @@ func Test(t *testing.T, open func(t *testing.T) control.Locker) {
 	}
 }
 
-// check is one part of the suite.
+// check is one subtest.
 type check struct {
 	*testing.T
 	ctx  context.Context
 	l    control.Locker
-	name string // nobody else's
+	name string // unique to the subtest
 }
 
-// ask returns a request for the part's name.
+// ask returns a request for the subtest's name.
 func (c *check) ask() control.LockRequest {
 	return control.LockRequest{Resource: control.Resource{Name: c.name}, TTL: time.Minute, Owner: "anna", Why: "a test"}
 }
@@ -81,7 +81,7 @@ func (c *check) fails(what string, err, want error) {
 	}
 }
 
-// waiting waits until so many wait for the part's name, and returns them.
+// waiting waits until the subtest's name has that many waiters, and returns them.
 func (c *check) waiting(n int) []control.Lock {
 	c.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
@@ -269,7 +269,7 @@ func (c *check) withdrawn() {
 	if err := c.l.Unlock(c.ctx, first.ID); err != nil {
 		c.Errorf("unlock: %v", err)
 	}
-	c.lock(c.ask()) // and not the one that was given up
+	c.lock(c.ask()) // the withdrawn request does not get it
 }
 
 func (c *check) expiry() {

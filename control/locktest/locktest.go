@@ -1,5 +1,5 @@
-// Package locktest is for tests: a lock table in memory that keeps the contract of control.Locker on one machine, and the conformance
-// suite that holds any Locker to it. There are no nodes, no log and no sessions in it.
+// Package locktest has an in-memory control.Locker for tests, without nodes, log or sessions, and a conformance suite
+// for any Locker.
 package locktest
 
 import (
@@ -15,18 +15,18 @@ import (
 	"resonate/control"
 )
 
-// maxWaiting is how many wait for one resource.
+// maxWaiting limits the waiters for one resource.
 const maxWaiting = 100
 
-// A Table is a control.Locker. It may be used by several goroutines at once.
+// A Table is a control.Locker. It is safe for concurrent use.
 type Table struct {
 	host string
 
 	mu      sync.Mutex
 	lost    bool              // there is no majority
-	claims  []*claim          // held or waiting, in the order in which they came
+	claims  []*claim          // held or waiting, in the order of arrival
 	ended   map[string]string // by ID: how it ended
-	gave    map[string]bool   // by ID: it was let go by its holder
+	gave    map[string]bool   // by ID: its holder released it
 	index   uint64
 	term    uint64
 	changed chan struct{} // closed at the next change
@@ -37,15 +37,15 @@ var _ control.Locker = (*Table)(nil)
 type claim struct {
 	control.Lock
 	q     control.LockRequest
-	until time.Time // when it is over: its TTL, or its wait
+	until time.Time // the end of its TTL or its wait
 }
 
-// New returns an empty table, of a machine of that name.
+// New returns an empty table for the named machine.
 func New(host string) *Table {
 	return &Table{host: host, ended: map[string]string{}, gave: map[string]bool{}, term: 1, changed: make(chan struct{})}
 }
 
-// SetMajority says whether anything is granted from now on.
+// SetMajority sets whether the table grants locks.
 func (t *Table) SetMajority(there bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,7 +53,7 @@ func (t *Table) SetMajority(there bool) {
 	t.change()
 }
 
-// overlap tells whether anything lies in both.
+// overlap reports whether two resources overlap.
 func overlap(a, b control.Resource) bool {
 	if a == (control.Resource{}) || b == (control.Resource{}) {
 		return true
@@ -67,7 +67,7 @@ func overlap(a, b control.Resource) bool {
 	return a.Path == b.Path || in(a, b) || in(b, a)
 }
 
-// conflict tells whether c cannot be held beside those of others that came first, among whom are so many of its permits.
+// conflict reports whether earlier claims block c, given the number of its permits that they use.
 func conflict(c *claim, others []*claim) bool {
 	same := 0
 	for _, o := range others {
@@ -82,13 +82,13 @@ func conflict(c *claim, others []*claim) bool {
 	return c.q.Permits > 0 && same >= c.q.Permits
 }
 
-// change wakes whoever waits.
+// change wakes the waiters.
 func (t *Table) change() {
 	close(t.changed)
 	t.changed = make(chan struct{})
 }
 
-// settle ends what is over and grants what is free, and returns when that is next to be looked at.
+// settle expires and grants claims, and returns the time of the next expiry.
 func (t *Table) settle() (next time.Time) {
 	now := time.Now()
 	var kept []*claim
@@ -124,7 +124,7 @@ func (t *Table) end(c *claim, how string) {
 	t.change()
 }
 
-// drop ends c, which stands in the table.
+// drop removes c from the table.
 func (t *Table) drop(c *claim, how string) {
 	t.claims = slices.DeleteFunc(t.claims, func(o *claim) bool { return o == c })
 	t.end(c, how)
@@ -140,7 +140,7 @@ func (t *Table) find(id string) *claim {
 	return nil
 }
 
-// over is the error for an ID that is not in the table.
+// over returns the error for an ID that is not in the table.
 func (t *Table) over(id string) error {
 	if how, known := t.ended[id]; known {
 		return fmt.Errorf("lock %.12s: %w: %s", id, control.ErrNotHeld, how)
@@ -182,7 +182,7 @@ func (t *Table) Lock(ctx context.Context, q control.LockRequest) (control.Lock, 
 	}
 }
 
-// claim returns what q asked for before, or a new claim at the end of the queue.
+// claim returns the claim of an earlier identical request, or queues a new one.
 func (t *Table) claim(q control.LockRequest) (*claim, error) {
 	id := q.RequestID
 	if id == "" {
@@ -220,7 +220,7 @@ func (t *Table) claim(q control.LockRequest) (*claim, error) {
 		Since: now, Session: q.Session, State: "waiting", Position: waiting + 1,
 	}}
 	if q.Wait == 0 {
-		c.until = now.Add(time.Hour) // it is looked at once
+		c.until = now.Add(time.Hour) // it is checked once, below
 	}
 	t.claims = append(t.claims, c)
 	return c, nil
@@ -271,7 +271,7 @@ func (t *Table) Renew(_ context.Context, id string, ttl time.Duration) (control.
 	return c.Lock, nil
 }
 
-// Settle implements control.Locker. There are no files: all stays as it is.
+// Settle implements control.Locker. There are no files to roll back.
 func (t *Table) Settle(_ context.Context, id string, _ bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -365,7 +365,7 @@ func (t *Table) Locks(_ context.Context, r control.Resource) ([]control.Lock, er
 	return list, nil
 }
 
-// Cached implements control.Locker. Nothing is kept after use.
+// Cached implements control.Locker. The table has no delegations.
 func (t *Table) Cached(context.Context, string, int) ([]time.Duration, error) { return nil, nil }
 
 // Quorum implements control.Locker.
