@@ -1,13 +1,13 @@
-// Package discover finds members on the local network by multicast DNS (RFC 6762 and 6763), and lets them find this node.
+// Package discover finds members on the local network by multicast DNS (RFC 6762 and 6763), and announces this node.
 //
-// What is announced is a service of the type _resonate._tcp whose instance and host have one random name, the tag, and the
-// address and port at which this node listens: no name of a machine, a user, a folder or a node. A tag is a nonce and what
-// a keyed hash makes of it, with the announcer's public key as the key. So who has a member's key knows the member by its tag, and to
-// everybody else it is a random number, another one each hour, at each start, and when the machine's addresses change.
+// A node announces a service of type _resonate._tcp with its address, its port and a random name, the tag. It reveals
+// no name of a machine, user, folder or node. A tag is a nonce and its HMAC, keyed with the node's public key. So only
+// those who know a member's key recognize its tag. The tag changes every hour, at each start, and with the machine's
+// addresses.
 //
-// A tag proves nothing, as whoever hears it can say it again with an address of its own. So what is found is only where to
-// try: few addresses for a member, all of them on a network that this machine is on, forgotten when they are not heard again. Who
-// dials them checks the key of who answers.
+// A tag proves nothing, because anyone can replay it with another address. So the results are only addresses to try: a
+// few for each member, all on this machine's networks, and dropped unless they are heard again. The dialler checks the
+// peer's key.
 package discover
 
 import (
@@ -24,25 +24,25 @@ import (
 const (
 	service  = "_resonate._tcp"
 	interval = 10 * time.Second // between two searches
-	window   = 3 * time.Second  // how long one search takes: what the library keeps of it, it keeps for that long
+	window   = 3 * time.Second  // the length of a search, and so how long the library caches its answers
 	tagAge   = time.Hour
-	maxQueue = 64 // answers that wait to be looked at; more are dropped, and come again
+	maxQueue = 64 // queued answers; further ones are dropped, and come again
 )
 
 // A Key is a node's public Ed25519 key.
 type Key [32]byte
 
-// Config says who is announced, and who is looked for. All but Log must be set. The functions are called by Run's own
-// goroutine.
+// Config describes this node and the members to look for. All fields but Log are required. Run calls the functions on
+// its own goroutine.
 type Config struct {
 	Own    Key
-	At     func() []netip.AddrPort // where this node listens; nothing is announced while that is on loopback alone
-	Wanted func() []Key            // who is looked for; nobody: nothing is asked
-	Found  func(map[Key][]string)  // told after each search: HOST:PORT of those that were heard lately
+	At     func() []netip.AddrPort // where this node listens; loopback addresses are not announced
+	Wanted func() []Key            // the members to look for; if none, no query is sent
+	Found  func(map[Key][]string)  // called after each search, with the HOST:PORT of recently heard members
 	Log    *slog.Logger
 }
 
-// Run announces and searches until ctx ends, which is no error. Without a network that can be searched it waits for one.
+// Run announces and searches until ctx is done, which is no error. If there is no suitable network, it waits for one.
 func Run(ctx context.Context, c Config) error {
 	s := searcher{Config: c, seen: make(sightings)}
 	defer s.close()
@@ -73,7 +73,7 @@ type searcher struct {
 	problem  string // as logged last
 }
 
-// renew begins anew, with another tag, when the network is another one, or the tag has been used for long enough.
+// renew restarts with a new tag if the network has changed, or the tag is too old.
 func (s *searcher) renew(now time.Time) {
 	where := lookAround(s.At())
 	if s.conn != nil && where.equal(s.where) && now.Before(s.tagUntil) {
@@ -105,7 +105,7 @@ func (s *searcher) close() {
 	s.conn = nil
 }
 
-// search asks who is there, for as long as the window, and notes which of the wanted answer.
+// search sends a query, and records the wanted members that answer within the window.
 func (s *searcher) search(ctx context.Context, wanted []Key) {
 	ctx, cancel := context.WithTimeout(ctx, window)
 	defer cancel()
@@ -130,7 +130,7 @@ func (s *searcher) search(ctx context.Context, wanted []Key) {
 	}
 }
 
-// hear notes an answer, if it can be one of a wanted member on a network of this machine.
+// hear records an answer if it has a wanted member's tag and a local address.
 func (s *searcher) hear(e mdns.ServiceEvent, wanted []Key, now time.Time) {
 	at := netip.AddrPortFrom(e.Addr.Unmap(), e.Instance.Port)
 	if e.Instance.Service != service || at.Port() == 0 || !s.where.near(at.Addr()) {
@@ -143,7 +143,7 @@ func (s *searcher) hear(e mdns.ServiceEvent, wanted []Key, now time.Time) {
 	}
 }
 
-// open makes the sockets for multicast DNS on all links of the place, and announces the tag if there is something to announce.
+// open opens the multicast DNS sockets on all links of the place, and announces the tag if there is an address.
 func (p place) open(tag string) (*mdns.Conn, error) {
 	v4, v6, err := multicastSockets()
 	if err != nil {

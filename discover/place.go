@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// A place is what of this machine's networks matters: the links that multicast DNS is spoken on, and what is announced there.
+// A place is this machine's links that support multicast DNS, and the address to announce there.
 type place struct {
 	links []link
 	port  uint16     // 0: nothing is announced
@@ -16,10 +16,10 @@ type place struct {
 // A link is an interface with its addresses.
 type link struct {
 	dev      net.Interface
-	prefixes []netip.Prefix // the machine's own address, and how much of it is the network's
+	prefixes []netip.Prefix // the machine's addresses, with their prefix lengths
 }
 
-// lookAround finds the place of a node that listens at these addresses.
+// lookAround returns the place of a node that listens at these addresses.
 func lookAround(at []netip.AddrPort) place {
 	var p place
 	for _, a := range at {
@@ -50,7 +50,7 @@ func lookAround(at []netip.AddrPort) place {
 func prefixes(dev net.Interface) []netip.Prefix {
 	addrs, err := dev.Addrs()
 	if err != nil {
-		return nil // it has gone
+		return nil // the interface was removed
 	}
 	var out []netip.Prefix
 	for _, a := range addrs {
@@ -65,15 +65,15 @@ func (l link) has(addr netip.Addr) bool {
 	return slices.ContainsFunc(l.prefixes, func(p netip.Prefix) bool { return p.Addr() == addr.WithZone("") })
 }
 
-// equal tells whether nothing that matters has changed.
+// equal reports whether two places are the same.
 func (p place) equal(q place) bool {
 	return p.port == q.port && p.only == q.only && slices.EqualFunc(p.links, q.links, func(a, b link) bool {
 		return a.dev.Index == b.dev.Index && a.dev.Name == b.dev.Name && slices.Equal(a.prefixes, b.prefixes)
 	})
 }
 
-// near tells whether an address, from anybody, is that of another machine on one of the links: nobody has this node dial what
-// is further away, or is itself.
+// near reports whether an untrusted address is another machine's on one of the links. Nobody must be able to make this
+// node dial a remote host, or itself.
 func (p place) near(addr netip.Addr) bool {
 	if addr.IsUnspecified() || addr.IsLoopback() || addr.IsMulticast() || addr.IsLinkLocalUnicast() && addr.Is6() && addr.Zone() == "" {
 		return false

@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	// maxSightings bounds the addresses of a member: each of them is dialled whenever the member is.
+	// maxSightings limits the addresses of a member, because all of them are dialled at each attempt.
 	maxSightings = 4
 	heardLately  = 2 * time.Minute
 )
 
-// sightings are the addresses at which members were heard. The first ones stay for as long as they are heard: who says a
-// member's tag again with ever new addresses does not have each of them dialled.
+// sightings are the addresses at which members were heard. The first ones stay as long as they are heard, so replaying
+// a tag with new addresses causes no further dials.
 type sightings map[Key][]sighting
 
 type sighting struct {
@@ -21,7 +21,7 @@ type sighting struct {
 	last time.Time
 }
 
-// note tells whether the address is new, and was taken.
+// note records an address, and reports whether it is new and was accepted.
 func (s sightings) note(k Key, at netip.AddrPort, now time.Time) bool {
 	list := s[k]
 	if i := slices.IndexFunc(list, func(one sighting) bool { return one.at == at }); i >= 0 {
@@ -35,7 +35,7 @@ func (s sightings) note(k Key, at netip.AddrPort, now time.Time) bool {
 	return true
 }
 
-// expire forgets what was not heard lately.
+// expire drops the addresses that were not heard recently.
 func (s sightings) expire(now time.Time) {
 	for k, list := range s {
 		list = slices.DeleteFunc(list, func(one sighting) bool { return now.Sub(one.last) > heardLately })

@@ -12,23 +12,23 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// silence: what the library logs is about packets of others.
+// silence discards the library's log, which is about other hosts' packets.
 var silence = &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}
 
-// errNoSocket: neither IPv4 nor IPv6 can be listened on.
+// errNoSocket means that neither IPv4 nor IPv6 is available.
 var errNoSocket = errors.New("cannot open UDP port 5353 for multicast DNS: another program may be using it exclusively")
 
-// A socket hears multicast DNS; nil where the machine lacks that version of IP.
+// A socket receives multicast DNS. It is nil if the machine lacks that IP version.
 type socket struct{ conn *net.UDPConn }
 
-// multicastSockets opens one for each version of IP that there is. Other programs may have such sockets, too.
+// multicastSockets opens a socket for each available IP version. Other programs can share the port.
 func multicastSockets() (v4, v6 *socket, err error) {
 	open := func(network, addr string) (*socket, error) {
 		at, err := net.ResolveUDPAddr(network, addr)
 		if err != nil {
 			return nil, err
 		}
-		conn, err := net.ListenUDP(network, at) // for an address of multicast, the port is shared
+		conn, err := net.ListenUDP(network, at) // a multicast address makes the port shared
 		if err != nil {
 			return nil, err
 		}

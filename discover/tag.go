@@ -10,14 +10,14 @@ import (
 
 const (
 	nonceSize = 8
-	macSize   = 8 // enough: who guesses one wins a dial
+	macSize   = 8 // enough, since a forged tag only causes a dial
 	tagDomain = "resonate discovery tag"
 )
 
 var tagAlphabet = base32.StdEncoding.WithPadding(base32.NoPadding)
 
-// newTag makes a tag for the owner of a key: nonce and HMAC-SHA-256 over tagDomain and the nonce, cut to macSize, as 26 letters and
-// digits.
+// newTag returns a tag for a key: a nonce, and the HMAC-SHA-256 of tagDomain and the nonce truncated to macSize,
+// encoded as 26 letters and digits.
 func newTag(own Key) string {
 	var nonce [nonceSize]byte
 	rand.Read(nonce[:]) // never fails, says crypto/rand
@@ -31,7 +31,7 @@ func (k Key) mac(nonce []byte) []byte {
 	return h.Sum(nil)[:macSize]
 }
 
-// made tells whether a tag, from anybody, is one of the key's owner.
+// made reports whether an untrusted tag belongs to the key.
 func (k Key) made(tag string) bool {
 	if len(tag) != tagAlphabet.EncodedLen(nonceSize+macSize) {
 		return false

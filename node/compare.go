@@ -6,10 +6,10 @@ import (
 	"resonate/control"
 )
 
-// maxExamples is how many paths of each sort a comparison names.
+// maxExamples is how many paths of each kind a comparison names.
 const maxExamples = 10
 
-// A Comparison tells how two trees differ, in files and symbolic links.
+// A Comparison describes how the files and symbolic links of two trees differ.
 type Comparison struct {
 	Same      int
 	OnlyHere  Paths
@@ -17,7 +17,7 @@ type Comparison struct {
 	Differing Paths
 }
 
-// Paths are some paths, of which the first are named.
+// Paths counts paths, and names the first few.
 type Paths struct {
 	Count    int
 	Examples []string
@@ -29,7 +29,7 @@ func (p *Paths) add(path string) {
 	}
 }
 
-// compareTrees compares two trees that are told in the order of control.TreeQuery, page by page.
+// compareTrees compares two trees, which are read page by page in the order of control.TreeQuery.
 func compareTrees(here, there func() (control.TreePage, error)) (c Comparison, err error) {
 	a, b := &walk{next: here}, &walk{next: there}
 	for {
@@ -68,15 +68,15 @@ func (c *Comparison) both(a, b control.TreeEntry) {
 	}
 }
 
-// A walk goes through a tree.
+// A walk iterates over a tree.
 type walk struct {
 	next    func() (control.TreePage, error)
-	entries []control.TreeEntry // of this page, that are still to come
+	entries []control.TreeEntry // the rest of the current page
 	last    bool                // there is no further page
 	done    bool
 }
 
-// fill sees to it that the next entry is there, unless the walk is done.
+// fill loads the next entry, unless the walk is done.
 func (w *walk) fill() error {
 	for len(w.entries) == 0 && !w.done {
 		if w.last {
@@ -98,7 +98,7 @@ func (w *walk) take() control.TreeEntry {
 	return e
 }
 
-// compare tells which of two walks has the next entry: that of a walk that is done comes last.
+// compare orders two walks by their next entries. A finished walk sorts last.
 func (w *walk) compare(o *walk) int {
 	switch {
 	case w.done && o.done:
@@ -111,7 +111,7 @@ func (w *walk) compare(o *walk) int {
 	return comparePaths(w.entries[0].Path, o.entries[0].Path)
 }
 
-// comparePaths orders paths as a tree lists them: names in ascending order, a directory before what lies in it.
+// comparePaths orders paths as a tree lists them: by name, with each directory before its contents.
 func comparePaths(a, b string) int {
 	for {
 		x, restA, moreA := strings.Cut(a, "/")

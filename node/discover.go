@@ -11,9 +11,8 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// discover has members on the local network dialled that are not connected, at the addresses found there, and lets them find
-// this node. What is found is never told to anybody or written down: it is dialled besides what the members tell, as often, and
-// whoever answers must have the member's key.
+// discover announces this node on the local network, and finds addresses for members that are not connected. These are
+// neither stored nor passed on. They are dialled like announced addresses, with the same key check.
 func (n *Node) discover(ctx context.Context) error {
 	return discover.Run(ctx, discover.Config{
 		Own: discover.Key(n.replica.Members().Key()), At: n.listening, Wanted: n.missing, Log: n.o.Folder.Log,

@@ -37,7 +37,7 @@ func (n *Node) CancelInvitation(context.Context) (bool, error) {
 	return n.invitation.Cancel(time.Now()), nil
 }
 
-// inviting tells whether somebody may join.
+// inviting reports whether an invitation or an offer is open.
 func (n *Node) inviting() bool {
 	return !n.invitation.Open(time.Now()).IsZero() || n.offers.agent.Open()
 }
@@ -66,7 +66,7 @@ func (n *Node) invited(key sshconn.PublicKey, secret []byte, _ net.Addr) error {
 	return nil
 }
 
-// tickets remembers who has shown the secret last.
+// tickets remembers the last node that presented the secret.
 type tickets struct {
 	mu     sync.Mutex
 	key    members.Key
@@ -80,7 +80,8 @@ func (t *tickets) note(key members.Key, secret members.Secret, ticket members.Ti
 	t.key, t.secret, t.ticket = key, secret, ticket
 }
 
-// of returns the secret that the owner of a key has shown, and the ticket for it; zero if somebody else has shown one since.
+// of returns the secret that a key's owner presented, and its ticket. Both are zero if another node has presented one
+// since.
 func (t *tickets) of(key members.Key) (secret members.Secret, ticket members.Ticket) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -90,13 +91,13 @@ func (t *tickets) of(key members.Key) (secret members.Secret, ticket members.Tic
 	return secret, ticket
 }
 
-// nameTime bounds how long is looked whether this machine has a name by which others may find it.
+// nameTime limits the DNS lookups of this machine's own names.
 const nameTime = 300 * time.Millisecond
 
-// namedAddresses returns at which addresses others may reach this node, such with a name first.
+// namedAddresses returns the addresses at which others may reach this node, host names first.
 func (n *Node) namedAddresses() []string {
 	own := n.ownAddresses()
-	if len(own) == 0 { // -listen says loopback: for others on this machine
+	if len(own) == 0 { // -listen is a loopback address, for nodes on this machine
 		return []string{n.endpoint.Addr().String()}
 	}
 	_, port, _ := net.SplitHostPort(own[0])

@@ -15,7 +15,7 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// A Preview tells what joining would come to. Nothing is deleted at a first meeting: the folders become their union.
+// A Preview describes the merge that a join would cause. The folders become their union, and nothing is deleted.
 type Preview struct {
 	Inviter  string // name
 	Files    int    // in the inviter's folder
@@ -24,9 +24,9 @@ type Preview struct {
 	Compared Comparison
 }
 
-// Join has this node join the cluster of the node at addr that made the code. It is called while Run goes on, and begins when the
-// folder was scanned. Where the folder here is not empty, decide is asked whether to go on: on false nothing has
-// changed anywhere, and the code serves again. It returns the inviter's name. addr is HOST:PORT, or the address of a relay.
+// Join joins the cluster of the node that created the code, and returns that node's name. addr is its HOST:PORT, or a
+// relay's address. Run must be running; Join waits for the first scan. If the local folder is not empty, it calls
+// decide. If that returns false, nothing changes, and the code stays valid.
 func (n *Node) Join(ctx context.Context, addr string, code members.Code, decide func(Preview) (bool, error)) (string, error) {
 	if relay.IsAddress(addr) {
 		return n.joinByRelay(ctx, addr, code, decide)
@@ -48,7 +48,7 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 		}
 		return nil
 	}, code.Secret[:])
-	if errors.Is(err, sshconn.ErrMember) { // it was admitted, and went down before it knew
+	if errors.Is(err, sshconn.ErrMember) { // an earlier join succeeded, but this node stopped before it knew
 		n.mayBeMember.Store(true)
 		return addr, n.joined(ctx, at, inviter, "", nil)
 	}
@@ -84,15 +84,15 @@ func (n *Node) MayHaveJoined() bool { return n.mayBeMember.Load() }
 
 var errNotInviter = errors.New("the invitation code does not match the machine at that address")
 
-// A JoinError tells why the node that was to let this one in is not reached, or refuses, and what may help.
+// A JoinError reports that the inviter is unreachable or refuses, with a remedy.
 type JoinError struct {
 	error
-	Remedy string // "": the error has it
+	Remedy string // "" if the error includes it
 }
 
 func (e *JoinError) Unwrap() error { return e.error }
 
-// joinFailed says what may help against an error of DialJoin.
+// joinFailed adds a remedy to an error of DialJoin.
 func joinFailed(err error) error {
 	e := &JoinError{error: err}
 	var network net.Error
@@ -111,10 +111,10 @@ func joinFailed(err error) error {
 	return e
 }
 
-// ErrDeclined: the user does not want to join after all.
+// ErrDeclined means that the user declined the join after the preview.
 var ErrDeclined = errors.New("not joined: nothing was changed")
 
-// previewJoin greets, and finds out what joining would come to.
+// previewJoin sends the hello, and computes the preview.
 func (n *Node) previewJoin(ctx context.Context, t *joinTalk, decide func(Preview) (bool, error)) (w joinWelcome, err error) {
 	status, err := n.replica.Status(ctx)
 	if err != nil {
@@ -148,7 +148,7 @@ func (n *Node) previewJoin(ctx context.Context, t *joinTalk, decide func(Preview
 	return w, err
 }
 
-// treePages returns a function that gives the pages of the tree here, one after the other.
+// treePages returns an iterator over the pages of the local tree.
 func (n *Node) treePages(ctx context.Context) func() (control.TreePage, error) {
 	after := ""
 	return func() (control.TreePage, error) {
@@ -160,7 +160,7 @@ func (n *Node) treePages(ctx context.Context) func() (control.TreePage, error) {
 	}
 }
 
-// joined makes the inviter and its members known here, and has them dialled.
+// joined stores the inviter and its members, and starts dialling them.
 func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.Key, name string, encoded []byte) error {
 	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
 		if _, err := set.Admit(inviter, members.FitName(name), time.Now()); err != nil {
@@ -181,8 +181,8 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 	return n.openUp(at.Name, inviter)
 }
 
-// letIn speaks with somebody who has shown the secret of the invitation, and admits them, if they then want to join. Who does not,
-// or is cut off before, has not used the code up.
+// letIn serves a node that has presented an invitation's secret, and admits it if it confirms. If it declines or
+// disconnects first, the code stays valid.
 func (n *Node) letIn(ctx context.Context, key sshconn.PublicKey, remote net.Addr, s sshconn.Stream) error {
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	_, ticket := n.tickets.of(keyOf(key))
@@ -212,14 +212,14 @@ func (n *Node) letIn(ctx context.Context, key sshconn.PublicKey, remote net.Addr
 		return err
 	}
 	_ = s.CloseWrite()
-	_, err = t.in.Discard(1) // until the other side has it all, and closes
+	_, err = t.in.Discard(1) // wait until the other side has read everything, and closes
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
 	return err
 }
 
-// welcome answers who wants to join: which folder this is and, if asked, what is in it.
+// welcome describes the folder to a joiner and, on request, lists its files.
 func (n *Node) welcome(ctx context.Context, t *joinTalk) (hello joinHello, err error) {
 	if err := t.hear(&hello); err != nil {
 		return hello, err

@@ -10,16 +10,16 @@ import (
 	"resonate/control"
 )
 
-// What is said on a "join@resonate" channel: JSON objects, one a line, by turns (docs/formats.md). Fields that are not known are
-// passed over, so that versions can mix.
+// A "join@resonate" channel carries JSON objects, one per line, in alternating directions (docs/formats.md). Unknown
+// fields are ignored, so that versions can mix.
 
 // joinProtocol is the version of this conversation.
 const joinProtocol = 1
 
-// maxJoinLine bounds a line in bytes: a page of a tree of the longest paths, and a set of members in base64, fit.
+// maxJoinLine limits a line, in bytes. It fits a tree page with the longest paths, and a member set in base64.
 const maxJoinLine = 8 << 20
 
-// A joinHello is the first word of who wants to join.
+// A joinHello is the joiner's first message.
 type joinHello struct {
 	Protocol int    `json:"protocol"`
 	Software string `json:"software"`
@@ -38,17 +38,17 @@ type joinWelcome struct {
 	Shared   bool   `json:"shared"`
 	Files    int    `json:"files"`
 	Bytes    int64  `json:"bytes"`
-	Refused  string `json:"refused,omitempty"` // why nothing can come of it
+	Refused  string `json:"refused,omitempty"` // why the join is refused
 
 	Scanning *control.Progress `json:"scanning,omitempty"` // if set, this is only progress, and the welcome follows
 }
 
-// A joinDecision is the joiner's last word.
+// A joinDecision is the joiner's last message.
 type joinDecision struct {
 	Join bool `json:"join"`
 }
 
-// A joinAdmission is the inviter's: the members, as members.Set.Encode gives them.
+// A joinAdmission is the inviter's last message, with the output of members.Set.Encode.
 type joinAdmission struct {
 	Members []byte `json:"members"`
 	Refused string `json:"refused,omitempty"`
@@ -95,7 +95,7 @@ func (t *joinTalk) hear(v any) error {
 	}
 }
 
-// sayTree lists a tree, page by page.
+// sayTree sends a tree, page by page.
 func (t *joinTalk) sayTree(next func(after string) (control.TreePage, error)) error {
 	for after := ""; ; {
 		page, err := next(after)

@@ -32,14 +32,14 @@ func (n *Node) openDesk() (err error) {
 	return err
 }
 
-// handBack lets a lock of this node go for somebody who has asked another node.
+// handBack releases a lock of this node that a user has unlocked through another node.
 func (n *Node) handBack(ctx context.Context, id locking.RequestID) {
 	if err := n.locks.Unlock(ctx, hex.EncodeToString(id[:])); err != nil {
 		n.o.Folder.Log.Debug("releasing a lock through another node", "cause", err)
 	}
 }
 
-// met has a session carry what is said about locks, for as long as it lasts: by then, both sides agree on the folder.
+// met carries lock messages over a session until it closes. It is called once both sides agree on the folder.
 func (n *Node) met(ctx context.Context, l replica.Link) {
 	s, id := l.(link).Session, locking.NodeID(l.Peer())
 	n.servePasses(ctx, s)
@@ -64,8 +64,8 @@ func (n *Node) met(ctx context.Context, l replica.Link) {
 	}
 }
 
-// Locks returns what this node offers of the cluster's locks.
+// Locks returns the node's API for locks.
 func (n *Node) Locks() *locker.Locker { return n.locks }
 
-// Files returns what this node offers of the folder's files to scripts.
+// Files returns the node's API for reading and writing files.
 func (n *Node) Files() *locker.Files { return n.locks.Files() }

@@ -17,21 +17,20 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// A peer at ssh://[USER@]HOST[:PORT]/PATH is reached through the machine's own sshd, by the ssh program with all that its user has
-// set up for it: there `resonate serve -stdio` runs, and what it reads and writes is the connection. Before that each side tells its node's
-// key, in one line. The login stands for an invitation, once: whom this node has met at an address before must be the same node
-// ever after.
+// A peer at ssh://[USER@]HOST[:PORT]/PATH is reached with the ssh program and the user's configuration. It runs
+// `resonate serve -stdio` there, whose input and output are the connection. First each side sends its node's key in one
+// line. The first login replaces an invitation; afterwards only the same node is accepted at that address.
 
-// loginScheme begins the address of a peer that is reached so.
+// loginScheme is the prefix of such an address.
 const loginScheme = "ssh://"
 
-// IsLogin tells whether an address is one of a peer that is reached through ssh(1).
+// IsLogin reports whether an address is reached through ssh(1).
 func IsLogin(addr string) bool { return strings.HasPrefix(addr, loginScheme) }
 
-// A login is such an address, taken apart.
+// A login is a parsed ssh:// address.
 type login struct{ user, host, port, path string }
 
-// parseLogin takes an address apart. A path that begins with /~/ is in the home directory there.
+// parseLogin parses an ssh:// address. A path that starts with /~/ is in the remote home directory.
 func parseLogin(addr string) (l login, err error) {
 	u, err := url.Parse(addr)
 	if err != nil {
@@ -58,7 +57,7 @@ func parseLogin(addr string) (l login, err error) {
 	return l, nil
 }
 
-// CheckLogin tells what is wrong with the address of a peer that is reached through ssh(1).
+// CheckLogin validates an ssh:// address.
 func CheckLogin(addr string) error {
 	_, err := parseLogin(addr)
 	return err
@@ -132,8 +131,7 @@ func (l login) explain(err error) error {
 	return fmt.Errorf("%w Run \"ssh %s\" once: it must log in without a prompt", cmp.Or(errors.Unwrap(err), err), target)
 }
 
-// loginConn is a connection through ssh(1), which goes by the address that the user gave, and not by ssh's command
-// line.
+// loginConn is a connection through ssh(1). Its address is the one that the user gave, not ssh's command line.
 type loginConn struct {
 	net.Conn
 	addr loginAddr
@@ -146,7 +144,7 @@ type loginAddr string
 func (loginAddr) Network() string  { return "ssh" }
 func (a loginAddr) String() string { return string(a) }
 
-// greet tells this node's key, and hears the other's. What was read beyond that is in the returned reader.
+// greet exchanges node keys. The returned reader has any data that was read beyond the greeting.
 func (n *Node) greet(ctx context.Context, conn io.ReadWriteCloser) (members.Key, *bufio.Reader, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTime)
 	defer cancel()
@@ -158,7 +156,7 @@ func (n *Node) greet(ctx context.Context, conn io.ReadWriteCloser) (members.Key,
 	return hearGreeting(conn)
 }
 
-// greetingWord begins the line in which a key is told.
+// greetingWord starts the line with the key.
 const greetingWord = "resonate-stdio-1 "
 
 func greeting(authorizedKey string) string { return greetingWord + authorizedKey + "\n" }
@@ -234,7 +232,7 @@ func (n *Node) meet(ctx context.Context, addr string, key members.Key) error {
 	})
 }
 
-// greetedConn is a connection of which something was read beyond the greeting.
+// greetedConn is a connection with buffered data that followed the greeting.
 type greetedConn struct {
 	net.Conn
 	rest *bufio.Reader

@@ -21,7 +21,7 @@ var _ fusefs.Folder = (*MountedFolder)(nil)
 // Mounted returns the folder for a mount.
 func (n *Node) Mounted(reach replica.Reach) *MountedFolder { return &MountedFolder{n: n, reach: reach} }
 
-// Run lets go what the mount has released, until ctx ends.
+// Run releases the locks that the mount no longer uses, until ctx is done.
 func (f *MountedFolder) Run(ctx context.Context) { f.n.replica.EndHolds(ctx) }
 
 // Hold implements fusefs.Folder.
@@ -60,7 +60,7 @@ func (f *MountedFolder) Wrote(path string) { f.n.replica.Wrote(path) }
 
 // Sync implements fusefs.Folder.
 func (f *MountedFolder) Sync(ctx context.Context, path string) error {
-	if f.reach != replica.ReachLocal && f.n.replica.Withheld(ctx, path) { // no other node is to have it yet
+	if f.reach != replica.ReachLocal && f.n.replica.Withheld(ctx, path) { // it must not be sent yet
 		return nil
 	}
 	return f.n.replica.AwaitReach(ctx, path, f.reach)

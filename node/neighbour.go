@@ -13,13 +13,13 @@ import (
 	"resonate/members"
 )
 
-// Daemons of one user on one machine may listen on loopback alone. Such an address leads each machine to itself, so
-// members are told none. The daemons find each other by a file instead, which each has in its state, beside the states
-// of the others: the machine in the first line, then an address (HOST:PORT) a line.
+// A user's daemons on one machine may listen only on loopback. Such addresses mean nothing to other machines, so they
+// are not announced to the members. Instead each daemon writes a file to its state directory, where the others find it.
+// The first line identifies the machine, and each further line is a HOST:PORT.
 const neighbourFile = "loopback"
 
-// thisMachine names the machine, its boot, and the network whose loopback this process has: several machines may share a
-// home, and a container has a loopback of its own.
+// thisMachine identifies the machine, its boot and this process's network namespace. Several machines may share a home
+// directory, and a container has its own loopback.
 func thisMachine() string {
 	host, _ := os.Hostname()
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has these two
@@ -27,7 +27,7 @@ func thisMachine() string {
 	return strings.Join(append(strings.Fields(host+" "+string(boot)), network), " ")
 }
 
-// loopbacks returns at which addresses only processes of this machine reach this node.
+// loopbacks returns this node's loopback addresses.
 func (n *Node) loopbacks() []string {
 	var out []string
 	for _, a := range n.listensAt() {
@@ -38,8 +38,8 @@ func (n *Node) loopbacks() []string {
 	return out
 }
 
-// tellNeighbours lets the other daemons of this user on this machine know where this one is; without addresses, that
-// it is not to be reached there.
+// tellNeighbours publishes this node's addresses to the user's other daemons on this machine. No addresses mean that it
+// is unreachable there.
 func (n *Node) tellNeighbours(addresses []string) error {
 	path := filepath.Join(n.replica.State(), neighbourFile)
 	if len(addresses) > 0 {
@@ -51,7 +51,7 @@ func (n *Node) tellNeighbours(addresses []string) error {
 	return nil
 }
 
-// neighbourAt returns where a member is reached on this machine: nowhere, unless it is a daemon of the same user here.
+// neighbourAt returns a member's loopback addresses, if it is a daemon of the same user on this machine.
 func (n *Node) neighbourAt(id members.ID, machine string) []string {
 	return neighbourIn(n.replica.State(), id, machine)
 }
@@ -65,7 +65,7 @@ func neighbourIn(state string, id members.ID, machine string) []string {
 	return neighbourAddresses(string(text), machine)
 }
 
-// neighbourAddresses reads such a file on a machine: what was written on another one counts for nothing there.
+// neighbourAddresses parses such a file. It ignores one that another machine wrote.
 func neighbourAddresses(text, machine string) []string {
 	lines := strings.Split(text, "\n")
 	if lines[0] != machine {

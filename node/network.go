@@ -10,7 +10,7 @@ import (
 // pausedReason matches the reason that a paused peer gives. All releases send it as text.
 var pausedReason = regexp.MustCompile(`\bpeer (reports|closed the session): .* is paused( until \S+)?$`)
 
-// network tells the status where this node listens, and how things stand with its peers.
+// network returns this node's address and the state of its peers, for the status.
 func (n *Node) network() (string, []control.Peer) {
 	mesh := n.mesh.Load()
 	if mesh == nil {
@@ -23,7 +23,7 @@ func (n *Node) network() (string, []control.Peer) {
 	return listen, n.controlPeers(mesh.Peers())
 }
 
-// controlPeers translates what the network knows of peers for a status.
+// controlPeers converts the mesh's peer states for the status.
 func (n *Node) controlPeers(states []sshconn.PeerState) []control.Peer {
 	out := make([]control.Peer, 0, len(states))
 	for _, s := range states {

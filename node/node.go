@@ -1,8 +1,8 @@
-// Package node is one running resonate: a folder's replica, its network and the members that it belongs with, put together.
+// Package node is one running resonate. It connects a folder's replica, the network, the members and the locks.
 //
-// It decides who may open a session (members, and the daemons of the same user on this machine), keeps the network dialling
-// the members at the addresses that these tell, tells its own, and lets another machine in that shows the code of an
-// invitation. What the set of members is, and who is one, is decided in members; sessions are sshconn's; what they are for, replica's.
+// It decides who may open a session: members, and the same user's daemons on this machine. It dials the members at
+// their announced addresses, announces its own, and admits machines that present an invitation code. Membership is
+// decided in package members, sessions are in sshconn, and syncing is in replica.
 package node
 
 import (
@@ -30,18 +30,18 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// Options say which folder, and how it is connected.
+// Options select the folder, and how it connects.
 type Options struct {
 	Folder     replica.Options // without Network, MembersChanged and Resumed
 	ConfigHome string          // $XDG_CONFIG_HOME
 	Listen     string          // the address without port; "": loopback until another machine is invited or joined, then all
 	Port       int             // 0: any
-	AnyPort    bool            // where Port is in use, another does, which the folder keeps
+	AnyPort    bool            // if Port is in use, take another and keep it
 	Peers      []string        // HOST:PORT, or ssh://USER@HOST/PATH
-	MaxSend    int64           // bytes a second, over all sessions together; 0: no bound
+	MaxSend    int64           // bytes a second, for all sessions together; 0: no limit
 	MaxRecv    int64
-	Session    time.Duration // how long the others may hear nothing of this node until it loses the cluster's locks; 0: 30 s
-	MarkLocked bool          // show what others hold as read-only in the folder
+	Session    time.Duration // this node's locks expire after it is silent for this long; 0: 30 s
+	MarkLocked bool          // make files that others have locked read-only
 	Discover   bool          // look for members on the local network, and let them find this node
 
 	// Relay is the address of the relay to use and remember, RelayOff, or "" for the remembered one.
@@ -56,7 +56,7 @@ type Options struct {
 	Inviting bool
 }
 
-// A Node is one running resonate. Make it with Open, and Run it once.
+// A Node is one running resonate. Create it with Open, and call Run once.
 type Node struct {
 	o          Options
 	replica    *replica.Replica
@@ -78,12 +78,12 @@ type Node struct {
 	mu    sync.Mutex
 	reach reach
 	peers []string                  // as configured
-	found map[discover.Key][]string // where members may be on the local network; in memory alone
+	found map[discover.Key][]string // addresses found on the local network; not stored
 }
 
 var _ control.Cluster = (*Node)(nil)
 
-// Open claims the folder, makes this node known to the other daemons of its user, and listens.
+// Open claims the folder, registers this node with the user's other daemons, and listens.
 func Open(o Options) (_ *Node, err error) {
 	o.Folder.ConfigHome = o.ConfigHome
 	n := &Node{o: o, peers: o.Peers, changed: make(chan struct{}, 1)}
@@ -102,7 +102,7 @@ func Open(o Options) (_ *Node, err error) {
 	return n, nil
 }
 
-// connect joins the trusted keys of the user, and opens the port.
+// connect adds this node to the user's trusted keys, and opens the port.
 func (n *Node) connect() (err error) {
 	id := n.replica.Identity()
 	if err := n.trust.Add(id.PublicKey(), "resonate "+n.replica.Node().Short()+" "+n.o.Folder.Dir); err != nil {
@@ -129,7 +129,7 @@ func (n *Node) connect() (err error) {
 	return n.openRelay()
 }
 
-// A ListenError tells why the port cannot be had.
+// A ListenError reports that the port cannot be opened.
 type ListenError struct{ error }
 
 func (e *ListenError) Unwrap() error { return e.error }
@@ -137,11 +137,11 @@ func (e *ListenError) Unwrap() error { return e.error }
 // Replica returns the folder's replica.
 func (n *Node) Replica() *replica.Replica { return n.replica }
 
-// Addr returns the first address that is listened on.
+// Addr returns the first address that the node listens on.
 func (n *Node) Addr() net.Addr { return n.endpoint.Addr() }
 
-// Run keeps the folder in step until ctx ends, which is no error, or until it must not be touched any more. When ctx ends, the cluster's locks are
-// let go of first, while the sessions are still there.
+// Run syncs the folder until ctx is done, which is no error, or until it is unsafe to change the folder. When ctx is
+// done, it first releases the node's locks, while the sessions are still open.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.closeRelay()
 	asked := ctx
@@ -167,14 +167,14 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	for _, run := range runs {
 		parts.Go(func() error {
-			defer cancel() // whoever ends first ends the others
+			defer cancel() // the first to return stops the others
 			return run(ctx)
 		})
 	}
 	return parts.Wait()
 }
 
-// Close gives back what Open took, where Run is never called.
+// Close releases the resources of a node that was never run.
 func (n *Node) Close() error {
 	n.closeRelay()
 	var err error
@@ -259,10 +259,10 @@ func (n *Node) listenAt() []string {
 	return []string{net.JoinHostPort(host, strconv.Itoa(n.o.Port))}
 }
 
-// addressInterval is how often this node looks whether its own addresses have changed.
+// addressInterval is how often this node checks whether its addresses have changed.
 const addressInterval = 8 * time.Second
 
-// wake has keep go round. It does not block.
+// wake makes keep run another round. It does not block.
 func (n *Node) wake() {
 	select {
 	case n.changed <- struct{}{}:
@@ -270,14 +270,14 @@ func (n *Node) wake() {
 	}
 }
 
-// resumed has all peers dialled that a pause had kept away, and their back-off let wait.
+// resumed dials all peers after a pause, without waiting for their back-off.
 func (n *Node) resumed() {
 	if mesh := n.mesh.Load(); mesh != nil { // nil: the pause was over before the start
 		mesh.DialNow()
 	}
 }
 
-// keep has the network dial whom the set of members names, and the members know where this node is.
+// keep updates the addresses to dial from the member set, and announces this node's addresses.
 func (n *Node) keep(ctx context.Context) error {
 	timer := time.NewTimer(addressInterval)
 	defer timer.Stop()
@@ -304,7 +304,7 @@ func (n *Node) keep(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			n.noteSeen(true)
-			_ = n.tellNeighbours(nil) // who tries it there finds nobody
+			_ = n.tellNeighbours(nil) // a stale address only causes a failed dial
 			return nil
 		case <-n.changed:
 		case <-timer.C:
@@ -312,14 +312,14 @@ func (n *Node) keep(ctx context.Context) error {
 	}
 }
 
-// noteSeen remembers who is connected.
+// noteSeen records which peers are connected.
 func (n *Node) noteSeen(end bool) {
 	if err := n.seen.note(n.mesh.Load().Peers(), time.Now(), end); err != nil {
 		n.o.Folder.Log.Warn("cannot save when members were last seen", "cause", err)
 	}
 }
 
-// tellProfile has the members know what this node is called and where it can be dialled.
+// tellProfile announces this node's name and addresses to the members.
 func (n *Node) tellProfile(ctx context.Context, addresses []string) error {
 	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
 		_, err := set.Profile(members.FitName(n.replica.Name()), addresses, n.o.Folder.Witness, time.Now())
@@ -331,11 +331,11 @@ func (n *Node) tellProfile(ctx context.Context, addresses []string) error {
 	return err
 }
 
-// dialMembers has the network dial the members, and nobody who is forgotten.
+// dialMembers has the mesh dial all members that are not forgotten.
 func (n *Node) dialMembers() {
 	set, mesh := n.replica.Members(), n.mesh.Load()
 	own, machine := set.Key().ID(), thisMachine()
-	var here []string // where only this node answers: networks for containers have the same addresses on many machines
+	var here []string // this node's own addresses: container networks use the same ones on many machines
 	for _, a := range n.listensAt() {
 		here = append(here, a.String())
 	}
@@ -347,7 +347,7 @@ func (n *Node) dialMembers() {
 			mesh.Drop(meshID(m.Key), n.replica.Refuses(m.ID))
 			n.desk.Forget(locking.NodeID(m.ID))
 		default:
-			// What was heard a moment ago goes before what was told once.
+			// Recently discovered addresses come before announced ones.
 			near := slices.Concat(n.neighbourAt(m.ID, machine), n.foundAt(discover.Key(m.Key)))
 			there := slices.DeleteFunc(slices.Concat(near, m.Addresses), func(addr string) bool { return slices.Contains(here, addr) })
 			targets = append(targets, sshconn.Target{ID: meshID(m.Key), Addresses: there})
@@ -359,5 +359,5 @@ func (n *Node) dialMembers() {
 	mesh.SetMembers(targets)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	_ = mesh.SetPeers(n.dialledLocked()) // who is forgotten goes; all that stays was checked
+	_ = mesh.SetPeers(n.dialledLocked()) // drops forgotten nodes; the other addresses were validated
 }

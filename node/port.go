@@ -16,16 +16,14 @@ import (
 )
 
 const (
-	// portPatience is how long the port of the last time is waited for: a run that has just ended may not have given it
-	// back.
+	// portPatience is how long to wait for the folder's previous port, which a daemon that just exited may still hold.
 	portPatience = 3 * time.Second
-	// portsNear is how many ports from the wanted one on are tried before any other is taken: who opens a firewall for
-	// several folders opens few, and those that the system chooses serve for outgoing connections, too.
+	// portsNear is how many consecutive ports are tried before a random one. They are easier to open in a firewall, and
+	// the system also uses its random ports for outgoing connections.
 	portsNear = 32
 )
 
-// listen opens the port: the one that is asked for, or, with AnyPort, the one that this folder had last, or the next
-// that is free.
+// listen opens the configured port. With AnyPort it opens the folder's previous port, or else the next free one.
 func (n *Node) listen(c sshconn.Config) (*sshconn.Endpoint, error) {
 	if !n.o.AnyPort {
 		return sshconn.Listen(n.listenAt(), c)

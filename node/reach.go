@@ -20,12 +20,11 @@ import (
 	"resonate/members"
 )
 
-// reach is what is remembered, in the node's state, of how this node is connected to others: whether it listens beyond
-// this machine, since it has invited or joined another one, on which port, by which addresses it joined, and whom it
-// has met through logins.
+// reach is the node's stored connection state: whether it listens on all addresses because it has invited or joined,
+// its port, the addresses through which it joined, and the nodes that it has met through logins.
 type reach struct {
 	open   bool
-	port   int               // that was free when none was asked for; 0: none yet
+	port   int               // the port that was picked for it; 0: none yet
 	joined []string          // HOST:PORT
 	logins []string          // ssh:// addresses that are dialled even without -peer; one for each node
 	relay  string            // the address of its relay, with the secret; "": none
@@ -62,7 +61,7 @@ func loadReach(path string) (reach, error) {
 	return parseReach(text)
 }
 
-// parseReach passes over lines that it does not know: a newer version may have written them.
+// parseReach ignores unknown lines, which a newer version may have written.
 func parseReach(text []byte) (r reach, err error) {
 	r.met = map[string]string{}
 	lines := bufio.NewScanner(bytes.NewReader(text))
@@ -123,7 +122,7 @@ func (r reach) text() []byte {
 	return b.Bytes()
 }
 
-// save replaces the file as a whole.
+// save replaces the file atomically.
 func (r reach) save(path string) error {
 	if err := durable.ReplaceFile(path, r.text()); err != nil {
 		return fmt.Errorf("save this node's addresses: %w", err)
@@ -131,7 +130,7 @@ func (r reach) save(path string) error {
 	return nil
 }
 
-// remember changes what is remembered, and writes it down.
+// remember changes the reach, and saves it.
 func (n *Node) remember(change func(*reach)) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -145,8 +144,8 @@ func (n *Node) remember(change func(*reach)) error {
 	return nil
 }
 
-// openUp has this node listen beyond this machine from now on, unless -listen says where; and remembers by which address it
-// joined, if it did, and who answered there.
+// openUp makes this node listen on all addresses from now on, unless -listen is set. After a join it also stores the
+// address, and the node that answered there.
 func (n *Node) openUp(joined string, inviter members.Key) error {
 	err := n.remember(func(r *reach) {
 		r.open = true
@@ -167,8 +166,8 @@ func (n *Node) openUp(joined string, inviter members.Key) error {
 	return n.mesh.Load().SetPeers(n.dialled())
 }
 
-// ownAddresses returns at which addresses, HOST:PORT, other machines may reach this node: none while it listens on loopback. Those from
-// which this machine reaches others come first: it may have hundreds more, for its containers, that are of no use to anybody.
+// ownAddresses returns the HOST:PORT addresses at which other machines may reach this node; none while it listens on
+// loopback. The source addresses of its routes come first, because it may have hundreds of useless ones for containers.
 func (n *Node) ownAddresses() []string {
 	var out []string
 	for _, a := range n.listensAt() {
@@ -184,10 +183,10 @@ func (n *Node) ownAddresses() []string {
 	return out[:min(len(out), maxOwnAddresses)]
 }
 
-// maxOwnAddresses is how many addresses this node tells.
+// maxOwnAddresses is how many addresses this node announces.
 const maxOwnAddresses = 8
 
-// listensAt returns where this node listens: for all addresses of the machine, each of those that others may reach, and loopback.
+// listensAt returns where this node listens. It expands a wildcard to loopback and the addresses that others may reach.
 func (n *Node) listensAt() []*net.TCPAddr {
 	var out []*net.TCPAddr
 	for _, a := range n.endpoint.Addrs() {
@@ -205,7 +204,7 @@ func (n *Node) listensAt() []*net.TCPAddr {
 	return out
 }
 
-// machineAddresses returns the addresses of this machine, save those that count on one link alone.
+// machineAddresses returns this machine's addresses, except link-local ones.
 func machineAddresses() []net.IP {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
@@ -220,10 +219,10 @@ func machineAddresses() []net.IP {
 	return out
 }
 
-// waysOut returns the addresses from which this machine reaches what is far, by its routes: nothing is sent to find that out.
+// waysOut returns the source addresses of this machine's default routes. It sends no packets.
 func waysOut() []net.IP {
 	var out []net.IP
-	for _, far := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} { // nobody has these (RFC 5737, RFC 3849)
+	for _, far := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} { // reserved for documentation (RFC 5737, RFC 3849)
 		if conn, err := net.Dial("udp", far); err == nil {
 			out = append(out, conn.LocalAddr().(*net.UDPAddr).IP)
 			conn.Close()
@@ -232,7 +231,7 @@ func waysOut() []net.IP {
 	return out
 }
 
-// rankOf returns where an address, HOST:PORT, stands among ways; behind them, if it is none.
+// rankOf returns the position of a HOST:PORT among ways, or the position after the last.
 func rankOf(ways []net.IP, addr string) int {
 	host, _, _ := net.SplitHostPort(addr)
 	if i := slices.IndexFunc(ways, func(ip net.IP) bool { return ip.String() == host }); i >= 0 {

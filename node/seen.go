@@ -18,28 +18,28 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// seen tells when the members were last connected, also before this start. It is safe for concurrent use.
+// seen records when each member was last connected, across restarts. It is safe for concurrent use.
 type seen struct {
 	path string
 
 	mu      sync.Mutex
 	last    map[string]time.Time // by the node's ID
-	now     []string             // who is connected, sorted
+	now     []string             // the connected nodes, sorted
 	written time.Time
-	wrote   []string // who was connected then
-	news    bool     // somebody was connected since
+	wrote   []string // the connected nodes at that time
+	news    bool     // a node has been connected since
 }
 
-// The file is written when somebody has come or gone, and now and then for the case that this node is killed.
+// The file is written when a peer connects or disconnects, and periodically in case this node is killed.
 const (
 	seenSoonest = time.Minute
 	seenLatest  = time.Hour
-	maxSeen     = 1024 // nodes that are remembered, the latest
+	maxSeen     = 1024 // only the most recent nodes are kept
 )
 
 func (n *Node) seenPath() string { return filepath.Join(n.replica.State(), "seen") }
 
-// loadSeen reads what an earlier run has written. What is missing or cannot be read was not seen.
+// loadSeen reads the file of an earlier run. It ignores a missing or unreadable file.
 func loadSeen(path string) (*seen, error) {
 	s := &seen{path: path, last: make(map[string]time.Time)}
 	text, err := os.ReadFile(path)
@@ -50,7 +50,7 @@ func loadSeen(path string) (*seen, error) {
 	return s, nil
 }
 
-// parse passes over lines that it does not know.
+// parse ignores unknown lines.
 func (s *seen) parse(text []byte) {
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	for lines.Scan() && len(s.last) < maxSeen {
@@ -70,7 +70,7 @@ func (s *seen) text() []byte {
 	return b.Bytes()
 }
 
-// note takes in who is connected now, and writes it down if it is time; at the end in any case, unless nothing is new.
+// note records the connected nodes, and writes the file if that is due. At the end it writes any unsaved change.
 func (s *seen) note(peers []sshconn.PeerState, now time.Time, end bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,7 +91,7 @@ func (s *seen) note(peers []sshconn.PeerState, now time.Time, end bool) error {
 	return durable.ReplaceFile(s.path, s.text())
 }
 
-// at returns when a node that is not connected was last seen; the time that the caller knows where there is none.
+// at returns when a disconnected node was last seen, or the caller's time if that is unknown.
 func (s *seen) at(id string, known time.Time) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	"resonate/members"
 )
 
-// ServeStdio takes the connection in that a login has brought: what is read from in and written to out. Whoever may log in as this
-// user could do anything with the folder, and is made a member. It returns when the connection has ended.
+// ServeStdio serves the connection of an ssh login on in and out, until it closes. It admits the peer as a member,
+// since anyone who can log in as this user controls the folder anyway.
 func (n *Node) ServeStdio(ctx context.Context, in, out *os.File) error {
 	conn := &stdioConn{in: in, out: out, closed: make(chan struct{})}
 	key, rest, err := n.greet(ctx, conn)
@@ -39,7 +39,7 @@ func (n *Node) ServeStdio(ctx context.Context, in, out *os.File) error {
 	return nil
 }
 
-// ProxyStdio is ServeStdio where a daemon runs on the folder: that is told of the key, and has the connection.
+// ProxyStdio is ServeStdio for a folder with a running daemon. It passes the key and the connection to that daemon.
 func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in io.Reader, out io.Writer) error {
 	list, err := cluster.Members(ctx)
 	if err != nil {
@@ -65,7 +65,7 @@ func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in 
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	go func() { // ends with the process, which is this connection's alone: standard input cannot be closed under a read
+	go func() { // ends with the process: standard input cannot be closed during a read
 		_, _ = io.Copy(conn, rest)
 		if tcp, ok := conn.(*net.TCPConn); ok {
 			_ = tcp.CloseWrite()

@@ -16,7 +16,7 @@ import (
 
 var _ control.Syncer = (*Node)(nil)
 
-// Sync implements control.Syncer. It is called while Run goes on.
+// Sync implements control.Syncer. Run must be running.
 func (n *Node) Sync(ctx context.Context, addresses []string) ([]control.PeerSync, error) {
 	remove, err := n.addPeers(addresses)
 	defer remove()

@@ -10,8 +10,8 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// trusted tells whether the owner of a key may open a session: a member, or a daemon of this user on this machine; never one that
-// is forgotten.
+// trusted checks whether a key may open a session. It must be a member's, or that of one of this user's daemons on this
+// machine, and not forgotten.
 func (n *Node) trusted(key sshconn.PublicKey) error {
 	k := keyOf(key)
 	if err := n.replica.Refuses(k.ID()); err != nil {
@@ -23,19 +23,19 @@ func (n *Node) trusted(key sshconn.PublicKey) error {
 	return n.trust.Check(key)
 }
 
-// keyOf is a key as the set of members names it. One that is not of Ed25519, which no node has, is nobody's.
+// keyOf converts a key for package members. A key that is not Ed25519 matches no member.
 func keyOf(key sshconn.PublicKey) members.Key {
 	k, _ := members.ParseKey(key.Marshal())
 	return k
 }
 
-// authorized is a key as a line of authorized_keys(5).
+// authorized formats a key as a line of authorized_keys(5).
 func authorized(key members.Key) string { return sshconn.AuthorizedKey(key) }
 
-// meshID is the ID by which the network knows the owner of a key: its whole fingerprint.
+// meshID returns a key's ID in the mesh: its whole fingerprint.
 func meshID(key members.Key) sshconn.NodeID { return sha256.Sum256(key.Wire()) }
 
-// link is an SSH session as a replica wants it.
+// link adapts an SSH session for the replica.
 type link struct{ *sshconn.Session }
 
 func (l link) Peer() merkle.NodeID { return shortID(l.Session.Peer()) }

@@ -40,7 +40,7 @@ func rank(m control.Member) int {
 	return 2
 }
 
-// describe tells of a member what the set and the sessions know.
+// describe combines a member's statements with the state of its session.
 func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 	set := n.replica.Members()
 	out := control.Member{
@@ -71,7 +71,7 @@ func (n *Node) describe(m members.Member, peers []control.Peer) control.Member {
 
 func nameOf(m members.Member) string { return cmp.Or(m.Name, merkle.NodeID(m.ID).Short()) }
 
-// minPrefix is how much of an ID names a node.
+// minPrefix is the shortest start of an ID that names a node.
 const minPrefix = 4
 
 // find returns the node that a user means.
@@ -85,7 +85,7 @@ func (n *Node) find(node string) (members.Member, error) {
 			found = append(found, m)
 		}
 	}
-	if len(found) > 1 { // a name may have gone from one that is forgotten to one that is not
+	if len(found) > 1 { // a current member may have the name of a forgotten one
 		found = slices.DeleteFunc(found, func(m members.Member) bool { return m.Forgotten })
 	}
 	switch len(found) {
@@ -135,7 +135,7 @@ func (n *Node) Rename(ctx context.Context, node, name string) (control.Member, e
 	return n.now(ctx, m.ID)
 }
 
-// now tells of a member as it is by now.
+// now returns the current state of a member.
 func (n *Node) now(ctx context.Context, id members.ID) (control.Member, error) {
 	list, err := n.Members(ctx)
 	if err != nil {
@@ -180,10 +180,10 @@ func (n *Node) Trust(ctx context.Context, keys string) ([]control.Member, error)
 	return out, nil
 }
 
-// leaveTime bounds how long this node waits for the others to have heard that it leaves.
+// leaveTime limits how long Leave waits for the peers to learn of it.
 const leaveTime = 2 * time.Second
 
-// Leave implements control.Cluster. Who hears of it ends the session.
+// Leave implements control.Cluster. Each peer closes its session when it learns of it.
 func (n *Node) Leave(ctx context.Context) error {
 	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
 		_, err := set.Forget(set.Key().ID(), time.Now())

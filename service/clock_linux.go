@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// monotonic is CLOCK_MONOTONIC, by which the manager tells the state before a reload from that after it.
+// monotonic reads CLOCK_MONOTONIC, by which the manager distinguishes the states before and after a reload.
 func monotonic() (time.Duration, error) {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {

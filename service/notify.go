@@ -1,6 +1,5 @@
-// Package service is what a service manager and a daemon of ours have to do with each other: the units with which systemd
-// starts, confines and restarts it, and the words in which it tells systemd how it is. What those words are is up to the
-// daemon; that they are true is a promise: ready when it answers, alive as long as it answers.
+// Package service integrates the daemon with systemd: the units that start, confine and restart it, and the
+// notifications of sd_notify(3). The daemon must report itself ready and alive only while it answers commands.
 package service
 
 import (
@@ -13,9 +12,9 @@ import (
 	"time"
 )
 
-// A Manager is the service manager that has started this process and wants to be told how it is, as sd_notify(3) has it.
-// A nil Manager is none: nothing is told to it. Its methods may be called by several goroutines. They return an error if
-// the manager could not be told, which is no reason to end.
+// A Manager is the service manager that started this process and expects notifications, as in sd_notify(3). A nil
+// Manager discards them. It is safe for concurrent use. Its methods return an error if the manager cannot be notified,
+// which is no reason to exit.
 type Manager struct {
 	socket   string
 	watchdog time.Duration
@@ -27,9 +26,8 @@ const (
 	maxWatchdog   = 24 * time.Hour
 )
 
-// FromEnvironment returns the manager that the environment names, nil if it names none, and takes what names it out of
-// the environment: the children of this process have nothing to tell. A watchdog that is meant for another process, or
-// whose time cannot be read, is none.
+// FromEnvironment returns the manager that the environment names, or nil. It unsets the variables, so that child
+// processes send no notifications. It ignores a watchdog that is meant for another process, or has an invalid time.
 func FromEnvironment() *Manager {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	usec, pid := os.Getenv("WATCHDOG_USEC"), os.Getenv("WATCHDOG_PID")
@@ -47,7 +45,7 @@ func FromEnvironment() *Manager {
 	return m
 }
 
-// Watchdog is the time within which the manager wants to hear Alive again and again; 0 if it does not care.
+// Watchdog returns the longest allowed time between calls of Alive, or 0 if there is no watchdog.
 func (m *Manager) Watchdog() time.Duration {
 	if m == nil {
 		return 0
@@ -55,7 +53,7 @@ func (m *Manager) Watchdog() time.Duration {
 	return m.watchdog
 }
 
-// Ready tells that the daemon has started, or has done what Reloading was about; and its status, if that is not "".
+// Ready reports that the daemon has started or reloaded, with an optional status.
 func (m *Manager) Ready(status string) error {
 	if status == "" {
 		return m.tell("READY=1")
@@ -63,19 +61,19 @@ func (m *Manager) Ready(status string) error {
 	return m.tell("READY=1", statusField(status))
 }
 
-// Status tells how the daemon is, in a line for people.
+// Status reports the daemon's state, as a line for users.
 func (m *Manager) Status(status string) error { return m.tell(statusField(status)) }
 
-// Alive tells that the daemon works.
+// Alive pings the watchdog.
 func (m *Manager) Alive() error { return m.tell("WATCHDOG=1") }
 
-// Stopping tells that the daemon is about to end.
+// Stopping reports that the daemon is about to exit.
 func (m *Manager) Stopping() error { return m.tell("STOPPING=1") }
 
-// Reloading tells that the daemon reads its configuration. Ready follows, whatever comes of it.
+// Reloading reports that the daemon is reloading its configuration. Ready must follow, even after an error.
 func (m *Manager) Reloading() error {
 	now, err := monotonic()
-	if err != nil { // this system has no manager that would want it
+	if err != nil { // this system has no systemd
 		return m.tell("RELOADING=1")
 	}
 	return m.tell("RELOADING=1", "MONOTONIC_USEC="+strconv.FormatInt(now.Microseconds(), 10))
@@ -90,7 +88,7 @@ func statusField(text string) string {
 	return "STATUS=" + text
 }
 
-// tell sends one message. It dials each time, as sd_notify does: the manager may have been replaced meanwhile.
+// tell sends one message. Like sd_notify it dials each time, because the manager may have been restarted.
 func (m *Manager) tell(fields ...string) error {
 	if m == nil {
 		return nil

@@ -13,16 +13,16 @@ import (
 	"strings"
 )
 
-// Systemd is the instance of systemd that runs this user's services, spoken to with its command systemctl.
+// Systemd controls the user's instance of systemd through systemctl.
 type Systemd struct {
-	units string // the folder of units that belong to this user
+	units string // the directory of the user's units
 }
 
-// wants is where an enabled unit is linked, below the folder of units.
+// wants is the subdirectory with the links to enabled units.
 const wants = "default.target.wants"
 
-// Find returns the user's systemd, once it has answered. config is the user's $XDG_CONFIG_HOME. The error says what is
-// missing: systemd, or the session that it belongs to.
+// Find returns the user's systemd, if it responds. config is the user's $XDG_CONFIG_HOME. The error says whether
+// systemd or its session is missing.
 func Find(ctx context.Context, config string) (*Systemd, error) {
 	if _, err := exec.LookPath("systemctl"); err != nil {
 		return nil, errors.New("systemd is unavailable: systemctl is not in PATH: have your service manager run resonate -config NAME")
@@ -42,7 +42,7 @@ func Find(ctx context.Context, config string) (*Systemd, error) {
 	return s, nil
 }
 
-// run runs systemctl --user, and returns what it printed. An error has what it said.
+// run runs systemctl --user, and returns its output. An error includes its message.
 func (s *Systemd) run(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "systemctl", append([]string{"--user", "--no-pager"}, args...)...)
 	var stdout, stderr bytes.Buffer
@@ -63,7 +63,7 @@ func (s *Systemd) Environment(ctx context.Context) (map[string]string, error) {
 	return values(text), err
 }
 
-// values reads what systemctl prints as NAME=VALUE, one a line.
+// values parses the NAME=VALUE lines of systemctl.
 func values(text string) map[string]string {
 	all := make(map[string]string)
 	for line := range strings.Lines(text) {
@@ -73,8 +73,8 @@ func values(text string) map[string]string {
 	return all
 }
 
-// Provide has systemd know the template. One that a package has installed serves, unless it is hidden by one of ours in
-// the user's own folder, which is kept up to date. The path returned is "" if nothing was written.
+// Provide installs the template, and returns its path, or "" if nothing was written. A packaged unit is used as it is,
+// unless a copy of ours in the user's directory hides it; that copy is updated.
 func (s *Systemd) Provide(ctx context.Context, t Template, name, program string) (string, error) {
 	text, err := t.Text(program)
 	if err != nil {
@@ -95,14 +95,14 @@ func (s *Systemd) Provide(ctx context.Context, t Template, name, program string)
 	return path, err
 }
 
-// Start enables a unit and starts it; it returns when the daemon has said that it is ready, or has failed.
+// Start enables and starts a unit. It returns when the daemon is ready, or has failed.
 func (s *Systemd) Start(ctx context.Context, unit string) error {
 	_, _ = s.run(ctx, "reset-failed", unit) // only if it has failed before
 	_, err := s.run(ctx, "enable", "--now", unit)
 	return err
 }
 
-// Stop ends a unit and disables it. It returns when the daemon has ended.
+// Stop stops and disables a unit. It returns when the daemon has exited.
 func (s *Systemd) Stop(ctx context.Context, unit string) error {
 	_, err := s.run(ctx, "disable", "--now", unit)
 	_, _ = s.run(ctx, "reset-failed", unit) // only if it has failed
@@ -136,19 +136,19 @@ func (s *Systemd) Withdraw(ctx context.Context, t Template) (string, error) {
 	return path, err
 }
 
-// State is what systemd knows of a unit.
+// State is the state of a unit.
 type State struct {
-	File     string `json:"file,omitempty"` // its text; "" if there is none
+	File     string `json:"file,omitempty"` // the path of the unit file; "" if there is none
 	Enabled  bool   `json:"enabled"`        // it is started with the user's session
 	Active   string `json:"active"`         // "active", "inactive", "failed", "activating", "reloading", ...
-	Sub      string `json:"sub"`            // more precisely
+	Sub      string `json:"sub"`            // the substate, such as "running"
 	PID      int    `json:"pid,omitempty"`  // of the daemon
 	Restarts int    `json:"restarts"`       // by systemd, since it was started by hand
 	Result   string `json:"result"`         // "success", or how it failed last: "exit-code", "watchdog", "signal", ...
-	Said     string `json:"said"`           // the last status that the daemon has told
+	Said     string `json:"said"`           // the daemon's last status
 }
 
-// State asks for it. A unit that systemd does not know is no error.
+// State returns the state of a unit. An unknown unit is no error.
 func (s *Systemd) State(ctx context.Context, unit string) (State, error) {
 	text, err := s.run(ctx, "show", unit,
 		"--property=FragmentPath,UnitFileState,ActiveState,SubState,MainPID,NRestarts,Result,StatusText")
@@ -165,7 +165,7 @@ func (s *Systemd) State(ctx context.Context, unit string) (State, error) {
 	return st, nil
 }
 
-// Lingers tells whether the services of this user go on when the user logs out.
+// Lingers reports whether this user's services continue after a logout.
 func Lingers() bool {
 	me, err := user.Current()
 	if err != nil {

@@ -11,19 +11,19 @@ import (
 	"resonate/durable"
 )
 
-// A Template is a unit of systemd for any number of folders, each with a name. Its text is what packages install, with
-// the program's path put in.
+// A Template is a systemd template unit, with one instance for each folder. Its text is the packaged unit with the
+// program's path substituted.
 type Template string
 
 const (
-	Folder Template = "resonate"       // for a daemon that keeps a folder in step
+	Folder Template = "resonate"       // for a daemon that syncs a folder
 	Mount  Template = "resonate-mount" // for one that mounts it, too
 )
 
 //go:embed units/*.service
 var units embed.FS
 
-// packagedProgram is where the texts of the units have the program.
+// packagedProgram is the program's path in the packaged units.
 const packagedProgram = "/usr/bin/resonate"
 
 // File is the name of the template's file.
@@ -32,7 +32,7 @@ func (t Template) File() string { return string(t) + "@.service" }
 // Unit is the name of the unit for the folder called name.
 func (t Template) Unit(name string) string { return string(t) + "@" + name + ".service" }
 
-// Text returns the template for the program of the given path. Not every path can stand in a unit.
+// Text returns the template for the program at the given path. It refuses a path that a unit cannot contain.
 func (t Template) Text(program string) (string, error) {
 	text, err := units.ReadFile("units/" + t.File())
 	if err != nil {
@@ -48,15 +48,15 @@ func (t Template) Text(program string) (string, error) {
 	return strings.Replace(string(text), "ExecStart="+packagedProgram, "ExecStart="+word, 1), nil
 }
 
-// ours tells whether the text of a unit is one of ours, perhaps of another version or for another program.
+// ours reports whether resonate wrote a unit, perhaps in another version or for another path.
 func (t Template) ours(text []byte) bool {
 	return strings.HasPrefix(string(text), "# "+t.File()+": ")
 }
 
-// MaxName is the length of the longest name, in bytes: with it a unit's name is within systemd's 255.
+// MaxName is the maximum length of a name in bytes. It keeps a unit's name within systemd's limit of 255.
 const MaxName = 64
 
-// CheckName tells what is wrong with the name of a folder: it is part of a unit's name, and must mean itself there.
+// CheckName validates a folder's name, which must be usable in a unit's name without escapes.
 func CheckName(name string) error {
 	switch {
 	case name == "":
@@ -75,7 +75,7 @@ func fits(r rune) bool {
 	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_.-", r)
 }
 
-// FitName makes a name of a folder's path that CheckName takes.
+// FitName derives a valid name from a folder's path.
 func FitName(folder string) string {
 	var b strings.Builder
 	for _, r := range filepath.Base(folder) {
@@ -94,8 +94,8 @@ func FitName(folder string) string {
 	return name
 }
 
-// write puts a template into place in dir, whole, unless it is there as it should be. A file of the same name that is not
-// ours is left alone.
+// write installs a template in dir atomically, unless it is up to date. It does not replace a file that resonate did
+// not write.
 func (t Template) write(dir, text string) (path string, changed bool, err error) {
 	path = filepath.Join(dir, t.File())
 	old, err := os.ReadFile(path)

@@ -11,7 +11,7 @@ import (
 	"resonate/control"
 )
 
-// passed are the calls of a daemon that the page makes itself.
+// passed lists the daemon's calls that the page may make directly.
 var passed = []string{
 	"POST /v1/conflicts/resolve", "POST /v1/conflicts/merged", "GET /v1/held", "POST /v1/held/approve", "POST /v1/held/revert",
 	"POST /v1/ignore/add", "POST /v1/pause", "POST /v1/resume", "POST /v1/restore", "POST /v1/locks/force",
@@ -29,7 +29,7 @@ func (s *Server) dial(r *http.Request) (*control.Client, error) {
 	return nil, fmt.Errorf("%w for this folder: start the folder first", control.ErrNoDaemon)
 }
 
-// pass hands a call on to the daemon, and its answer back.
+// pass forwards a call to the daemon, and returns its response.
 func (s *Server) pass(w http.ResponseWriter, r *http.Request) {
 	_, call, _ := strings.Cut(r.URL.Path, "/v1/")
 	call = "/v1/" + call
@@ -76,7 +76,7 @@ func (s *Server) ask(do call) http.HandlerFunc {
 			refuse(w, http.StatusInternalServerError, err)
 		} else if data, ok := v.([]byte); ok {
 			w.Header().Set("Content-Type", "application/octet-stream")
-			_, _ = w.Write(data) // else the browser has gone
+			_, _ = w.Write(data) // fails only if the browser has gone
 		} else {
 			answer(w, v)
 		}

@@ -11,17 +11,17 @@ import (
 // maxChanges is how many changes of a folder are shown.
 const maxChanges = 30
 
-// A change is something that happened to a path, and who has it by now.
+// A change is a change of a path, with the peers that have it.
 type change struct {
 	Event control.Event     `json:"event"`
 	Has   []control.PeerHas `json:"has"`
-	All   bool              `json:"all"` // all nodes that belong to the folder have it
+	All   bool              `json:"all"` // all members have it
 }
 
-// changes are those that happened last.
+// changes holds the most recent changes.
 type changes struct{ list []*change } // the newest first
 
-// add notes what an event tells, if it is a change. The newest one of a path stands for those before.
+// add records an event if it is a change. It replaces an earlier change of the same path.
 func (c *changes) add(e control.Event) {
 	if e.Kind != "published" && e.Kind != "applied" && e.Kind != "conflict" {
 		return
@@ -45,7 +45,7 @@ func (c *changes) addOlder(past []control.Event) {
 	}
 }
 
-// ask finds out which peers have the changes, as far as that is not known of all yet.
+// ask updates which peers have each change, unless all are known to have it.
 func (c *changes) ask(ctx context.Context, client *control.Client) {
 	for _, it := range c.list {
 		if it.All {

@@ -9,12 +9,12 @@ import (
 	"resonate/control"
 )
 
-// policy lets a browser load and reach nothing but this server, and make no markup of text.
+// policy confines the page to this server, and forbids turning text into markup.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// guarded answers requests alone that were sent to this machine by its name, and by no page of another site: such a
-// page can send requests to loopback addresses, also under a name of its own that leads here.
+// guarded refuses requests with a foreign Host, or from another site. A foreign page can send requests to loopback,
+// also under its own host name.
 func guarded(next http.Handler) http.Handler {
 	own := http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -33,8 +33,8 @@ func guarded(next http.Handler) http.Handler {
 	})
 }
 
-// known answers whoever has the token, which a page gets for the secret of the link. A cookie would not do: browsers
-// send those of one port to all others of the machine.
+// known requires the token, which the page gets for the link's secret. A cookie would not do, because browsers send it
+// to all ports of the host.
 func (s *Server) known(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		given, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")

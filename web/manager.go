@@ -56,7 +56,7 @@ type Manager interface {
 	// Configure stores some settings of a folder, applies them to its daemon, and returns all. The daemon is restarted
 	// if it cannot apply them while it runs.
 	Configure(ctx context.Context, path string, changes Settings) (Settings, error)
-	// Log returns at most so many lines from the end of a folder's log.
+	// Log returns the last lines of a folder's log.
 	Log(ctx context.Context, path string, lines int) (Log, error)
 
 	// Machines returns the peers of the user's other running folders, to which a folder can be offered.
@@ -73,7 +73,7 @@ type Manager interface {
 	Withdraw(ctx context.Context, offer string) error
 }
 
-// A Machine is a peer of one of the user's folders. A machine that shares several folders is listed once for each.
+// A Machine is a peer of one of the user's folders. Peers that an offer has linked are listed once.
 type Machine struct {
 	ID        string `json:"id"`
 	Name      string `json:"name"`

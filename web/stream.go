@@ -18,23 +18,23 @@ import (
 )
 
 const (
-	lookInterval = 2 * time.Second        // how often folders are asked while nothing is heard of them, and new ones are looked for
-	calm         = 150 * time.Millisecond // what comes within this time is told at once
+	lookInterval = 2 * time.Second        // how often idle folders are polled, and new ones are looked for
+	calm         = 150 * time.Millisecond // events within this time are sent together
 )
 
-// A folder is all that the page shows of one.
+// A folder is the state that the page shows for one folder.
 type folder struct {
-	Key       string             `json:"key"` // by which requests name it
+	Key       string             `json:"key"` // its name in requests
 	Ended     bool               `json:"ended,omitempty"`
 	Status    *control.Status    `json:"status,omitempty"`
 	Conflicts []control.Conflict `json:"conflicts"`
-	Locks     []control.Lock     `json:"locks"` // without what nodes keep after use
+	Locks     []control.Lock     `json:"locks"` // without delegations
 	Members   []control.Member   `json:"members"`
 	Changes   []*change          `json:"changes"` // the newest first
 	Rates     []rate             `json:"rates"`   // the oldest first
 }
 
-// keyOf names the folder whose daemon listens at a socket: by its node.
+// keyOf returns a folder's key, its node, from the path of its socket.
 func keyOf(socket string) string {
 	if name, ok := strings.CutSuffix(filepath.Base(socket), ".sock"); ok && name != "control" {
 		return name
@@ -42,8 +42,8 @@ func keyOf(socket string) string {
 	return filepath.Base(filepath.Dir(socket))
 }
 
-// stream tells the page of all folders, as server-sent events: each as it is now, and again when it has changed. It
-// asks the daemons for as long as the page is open. With "brief=true" it leaves out the lists of conflicts.
+// stream sends the state of all folders as server-sent events, at first and after each change. It queries the daemons
+// while the page is open. With "brief=true" it omits the lists of conflicts.
 func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	s.pages.Add(1)
 	defer s.pages.Add(-1)
@@ -97,7 +97,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	}
 	look()
 	for err := list(); err == nil; {
-		line := []byte(": still here\n\n") // so that the page knows, too
+		line := []byte(": still here\n\n") // a keep-alive for the page
 		select {
 		case <-ctx.Done():
 			return
@@ -132,11 +132,11 @@ func (s *Server) folderList(ctx context.Context) []byte {
 	return data
 }
 
-// watch tells of one folder until its daemon, or ctx, has ended.
+// watch sends the state of one folder until its daemon stops, or ctx is done.
 func (s *Server) watch(ctx context.Context, socket string, brief bool, tell func(folder) error) {
 	client, err := control.Dial(ctx, socket)
 	if err != nil {
-		return // it has ended long ago, or is about to begin
+		return // the daemon is not running
 	}
 	defer client.Close()
 	var readers sync.WaitGroup
@@ -149,7 +149,7 @@ func (s *Server) watch(ctx context.Context, socket string, brief bool, tell func
 		past <- list
 	})
 	readers.Go(func() {
-		_ = client.Events(ctx, func(e control.Event) error { // without them the page is a little later
+		_ = client.Events(ctx, func(e control.Event) error { // without events, polling updates the page
 			select {
 			case events <- e:
 				return nil
@@ -191,7 +191,7 @@ func (s *Server) watch(ctx context.Context, socket string, brief bool, tell func
 	}
 }
 
-// gather takes the events that follow one at once.
+// gather collects the events that closely follow one.
 func gather(events <-chan control.Event, recent *changes) {
 	for end := time.After(calm); ; {
 		select {
@@ -203,8 +203,7 @@ func gather(events <-chan control.Event, recent *changes) {
 	}
 }
 
-// look asks a daemon for all that is shown of its folder. One that has stopped, or has no part in locks, tells less
-// than others.
+// look queries a daemon for the state of its folder. A stopped daemon, or one without locks, leaves some fields empty.
 func look(ctx context.Context, client *control.Client, brief bool, recent *changes) (folder, error) {
 	f := folder{Conflicts: []control.Conflict{}, Locks: []control.Lock{}, Members: []control.Member{}, Changes: append([]*change{}, recent.list...)}
 	st, err := client.Status(ctx)

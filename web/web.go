@@ -1,6 +1,6 @@
-// Package web shows all folders of one user on a page in a browser: what is wrong with them, what changes, and how to
-// undo it. It asks their daemons through their control sockets, and only while a page is open. The page itself, in
-// static, is plain modules that a browser takes as they are.
+// Package web serves the page on which a user sees and manages their folders. It queries the daemons through their
+// control sockets, and only while a page is open. The page, in static, is plain JavaScript modules without a build
+// step.
 package web
 
 import (
@@ -25,11 +25,11 @@ import (
 //go:embed static
 var static embed.FS
 
-// Options say what is shown.
+// Options provide the folders that the page shows.
 type Options struct {
-	// Sockets returns where the user's daemons listen for commands, whether they still run or not.
+	// Sockets returns the control sockets of the user's daemons, including stopped ones.
 	Sockets func() []string
-	// Past returns what has changed in a daemon's folder lately, the newest last, at most so many.
+	// Past returns a limited number of a folder's recent changes, the newest last.
 	Past func(ctx context.Context, client *control.Client, most int) ([]control.Event, error)
 	// Folders returns all synced folders of the user. If it is nil, the page shows only those with a running daemon.
 	Folders func(ctx context.Context) []Folder
@@ -44,7 +44,7 @@ type Folder struct {
 	Start  string `json:"start,omitempty"` // the command that starts its daemon; "" if the daemon runs
 }
 
-// A Server shows the page on one address of this machine. Whoever opens its link first is let in, and nobody else.
+// A Server serves the page on a loopback address. It admits only the first browser that opens its link.
 type Server struct {
 	o  Options
 	ln net.Listener
@@ -55,11 +55,11 @@ type Server struct {
 	history   snapshot[control.AllHistory]
 
 	mu     sync.Mutex
-	secret string // of the link; "": it has served
-	token  string // that requests of the page have with them
+	secret string // of the link; "" once it is used
+	token  string // authenticates the page's requests
 }
 
-// Listen makes a server on a free port of this machine, which nobody else can reach.
+// Listen returns a server on a free loopback port.
 func Listen(o Options) (*Server, error) {
 	ln, err := control.ListenLoopback("127.0.0.1:0")
 	if err != nil {
@@ -68,13 +68,13 @@ func Listen(o Options) (*Server, error) {
 	return &Server{o: o, ln: ln, secret: rand.Text(), token: rand.Text()}, nil
 }
 
-// Link is what opens the page, once. What stands behind the # is seen by the page alone: a browser sends it to nobody.
+// Link returns the one-time URL of the page. The secret is in the fragment, which browsers do not send.
 func (s *Server) Link() string { return fmt.Sprintf("http://%s/#%s", s.ln.Addr(), s.secret) }
 
-// endTimeout is what requests in progress get to end.
+// endTimeout is how long requests in progress may take at shutdown.
 const endTimeout = 300 * time.Millisecond
 
-// Serve answers the browser until ctx ends, which is no error.
+// Serve serves the page until ctx is done, which is no error.
 func (s *Server) Serve(ctx context.Context) error {
 	hs := &http.Server{
 		Handler:           s.handler(),
@@ -104,10 +104,10 @@ func (s *Server) Serve(ctx context.Context) error {
 func (s *Server) handler() http.Handler {
 	files, err := fs.Sub(static, "static")
 	if err != nil {
-		panic(err) // the folder is in the program
+		panic(err) // the directory is embedded
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /", http.FileServerFS(files)) // which is no secret
+	mux.Handle("GET /", http.FileServerFS(files)) // the static files are public
 	mux.HandleFunc("POST /enter", s.enter)
 	mux.HandleFunc("GET /folders", s.known(s.stream))
 	s.folderRoutes(mux)
@@ -115,7 +115,7 @@ func (s *Server) handler() http.Handler {
 	return guarded(mux)
 }
 
-// enter takes the secret of the link, which serves once, and answers with the token that all requests need.
+// enter exchanges the link's one-time secret for the token that all other requests need.
 func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
 	given, err := io.ReadAll(io.LimitReader(r.Body, 256))
 	s.mu.Lock()
@@ -131,10 +131,10 @@ func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
 // answer sends JSON.
 func answer(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(v) // else the browser has gone
+	_ = json.NewEncoder(w).Encode(v) // fails only if the browser has gone
 }
 
-// refuse tells what went wrong, as the daemons do.
+// refuse sends an error, in the same form as the daemons.
 func refuse(w http.ResponseWriter, status int, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)

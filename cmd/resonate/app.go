@@ -14,14 +14,13 @@ import (
 	"resonate/cmd/resonate/internal/failure"
 )
 
-// appOf is the table of commands as urfave/cli has it, which finds the command and reads its flags. Operands do not go
-// through it, for it ends the flags at the first of them, and loses the "--" before the command line of another
-// command.
+// appOf converts the command table for urfave/cli, which selects the command and parses its flags. Operands bypass it,
+// because it stops parsing flags at the first operand, and drops the "--" before another command.
 func appOf(table []command, operands []string, c console) *cli.App {
 	app := &cli.App{
 		Name: "resonate", Writer: c.Out, ErrWriter: c.Err,
 		HideHelp: true, HideVersion: true, // both are commands of the table
-		ExitErrHandler: func(*cli.Context, error) {}, // it would end the process
+		ExitErrHandler: func(*cli.Context, error) {}, // the default would exit the process
 	}
 	for _, cmd := range table {
 		set, do := cmd.prepare(c)
@@ -37,7 +36,7 @@ func appOf(table []command, operands []string, c console) *cli.App {
 	return app
 }
 
-// forCLI returns the command with the flags of set. When they have their values, do is run.
+// forCLI returns the command with the flags of set. It runs do once they are parsed.
 func (cmd command) forCLI(set *flag.FlagSet, env func(string) string, do func(context.Context) error) *cli.Command {
 	out := &cli.Command{
 		Name: cmd.name, Category: cmd.group, Usage: cmd.short, ArgsUsage: cmd.operands, Description: cmd.long,
@@ -60,7 +59,7 @@ func (cmd command) forCLI(set *flag.FlagSet, env func(string) string, do func(co
 	return out
 }
 
-// passedFlag is one of our flags as urfave/cli has it: what it reads goes to our set, which then knows that it was
+// passedFlag adapts one of our flags to urfave/cli. It passes values to our set, so that the set knows which flags were
 // given.
 type passedFlag struct {
 	*flag.Flag
@@ -74,7 +73,7 @@ func (f passedFlag) Apply(set *flag.FlagSet) error {
 
 func (f passedFlag) Names() []string { return []string{f.Name} }
 
-func (f passedFlag) IsSet() bool { return false } // nothing here asks cli
+func (f passedFlag) IsSet() bool { return false } // never called by us
 
 func (f passedFlag) String() string { return "-" + f.Name }
 
@@ -87,8 +86,7 @@ func (v passedValue) String() string { return "" }
 
 func (v passedValue) IsBoolFlag() bool { return config.IsSwitch(v.flag.Flag) }
 
-// nearestFlag returns the flag of known that was probably meant by one of a command line, with its dash; "" if none is
-// near.
+// nearestFlag returns the known flag that a mistyped one probably means, with its dash, or "" if none is similar.
 func nearestFlag(typed string, known map[string]bool) string {
 	name, _ := flagName(typed)
 	if meant := nearest(name, slices.Sorted(maps.Keys(known))); meant != "" {
@@ -97,11 +95,11 @@ func nearestFlag(typed string, known map[string]bool) string {
 	return ""
 }
 
-// alike is how much alike two names have to be for one to be a slip of the other: 1 is equal.
+// alike is the similarity from which a name counts as a typo of another. Equal names have 1.
 const alike = 0.87
 
-// nearest returns the one of names that was probably meant, "" if none is near. It measures as urfave/cli does, which
-// always names one.
+// nearest returns the name that was probably meant, or "" if none is similar. It uses the metric of urfave/cli, whose
+// own suggestion has no threshold.
 func nearest(typed string, names []string) string {
 	best, meant := alike, ""
 	for _, name := range names {

@@ -79,8 +79,7 @@ type auditCall struct {
 	state  string // the node's state directory
 }
 
-// findState returns the state directory of the folder's node: from its daemon, which writes down what it has not yet, or else from where
-// it would be.
+// findState returns the state directory of the folder's node. It asks a running daemon, which also flushes its log.
 func (a *auditCall) findState(ctx context.Context, top string) (string, error) {
 	client, err := locate.Dial(ctx, top)
 	if errors.Is(err, control.ErrNoDaemon) && locate.HasMarker(top) {
@@ -101,7 +100,7 @@ func (a *auditCall) findState(ctx context.Context, top string) (string, error) {
 	return p.State, err
 }
 
-// list prints records. That the chain is broken somewhere is an error, after all of them.
+// list prints records. It reports a broken chain as an error after the last one.
 func (a *auditCall) list() error {
 	out := bufio.NewWriter(a.Out)
 	list := jsonList{w: out}
@@ -171,7 +170,7 @@ func (a *auditCall) verify() error {
 	return brokenError(a.state, v)
 }
 
-// renderVerdict writes for people that all is as it was written.
+// renderVerdict formats the result for an intact log.
 func renderVerdict(v replica.AuditVerdict) string {
 	text := "no audit records\n"
 	if v.Last > 0 {
@@ -183,7 +182,7 @@ func renderVerdict(v replica.AuditVerdict) string {
 	return text
 }
 
-// brokenError is the error of an audit whose chain is broken, nil of any other.
+// brokenError returns an error if the log's chain is broken, and otherwise nil.
 func brokenError(state string, v replica.AuditVerdict) error {
 	if v.Broken == nil {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"resonate/control"
 )
 
-// renderAudited writes a record of the audit for people, on a line, with times in the given zone. self is the full ID of the node
-// whose record it is.
+// renderAudited formats an audit record as one line, with times in the given zone. self is the full ID of the log's
+// node.
 func renderAudited(a control.Audited, self string, zone *time.Location) string {
 	parts := []string{}
 	add := func(format string, args ...any) { parts = append(parts, display.Text(fmt.Sprintf(format, args...))) }
@@ -60,7 +60,7 @@ func renderAudited(a control.Audited, self string, zone *time.Location) string {
 	return strings.TrimRight(line, " ") + "\n"
 }
 
-// describeOrigin tells from whom a version came, and who made it, as far as that is known.
+// describeOrigin names the sender and the author of a version, if they are known.
 func describeOrigin(a control.Audited, self string) string {
 	author := nodeShown(a.Author, self)
 	switch {
@@ -81,7 +81,7 @@ func describeOrigin(a control.Audited, self string) string {
 	return from
 }
 
-// describeLock tells whose a lock is.
+// describeLock names the holder of a lock.
 func describeLock(a control.Audited) string {
 	text := a.Mode + ", held by " + nodeShown(a.Author, "")
 	if a.Peer != nil {
@@ -90,7 +90,7 @@ func describeLock(a control.Audited) string {
 	return text
 }
 
-// nodeShown is what a node is called for people.
+// nodeShown formats a node's name.
 func nodeShown(n *control.NodeName, self string) string {
 	switch {
 	case n == nil:

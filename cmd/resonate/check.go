@@ -48,7 +48,7 @@ differences.`,
 	}
 }
 
-// checkFolder has the daemon check the folder, or checks it here where none runs.
+// checkFolder has the daemon check the folder, or checks it in this process if none runs.
 func checkFolder(ctx context.Context, c console, folder string, o control.CheckOptions, asJSON bool) error {
 	p := newCheckPrinter(c, asJSON)
 	client, err := locate.Dial(ctx, folder)
@@ -75,11 +75,11 @@ func checkAlone(ctx context.Context, c console, folder string, o control.CheckOp
 	return replica.CheckAlone(ctx, replica.Options{Dir: folder, StateHome: h.State, Log: log}, o, p.report)
 }
 
-// A checkPrinter prints differences as they are found, and on a terminal how far the check is.
+// A checkPrinter prints differences as they are found, and the progress on a terminal.
 type checkPrinter struct {
 	out    io.Writer
 	screen *terminal.Screen // nil: no terminal
-	list   *jsonList        // nil: for people
+	list   *jsonList        // nil for text output
 	sum    control.CheckSummary
 }
 
@@ -109,14 +109,14 @@ func (p *checkPrinter) report(r control.CheckReport) error {
 	return nil
 }
 
-// clear takes the progress away.
+// clear erases the progress line.
 func (p *checkPrinter) clear() {
 	if p.screen != nil {
 		p.screen.Draw("")
 	}
 }
 
-// end prints the summary. What differs and is not mended is an error.
+// end prints the summary. It returns an error if differences remain.
 func (p *checkPrinter) end(o control.CheckOptions) error {
 	if err := p.printSummary(); err != nil {
 		return err
@@ -158,7 +158,7 @@ func (p *checkPrinter) printSummary() error {
 	return err
 }
 
-// endJSON ends the list of differences, and the object that it is in.
+// endJSON closes the list of differences and the enclosing object.
 func (p *checkPrinter) endJSON() error {
 	if err := p.list.end(); err != nil {
 		return err
@@ -170,7 +170,7 @@ func (p *checkPrinter) endJSON() error {
 	return err
 }
 
-// renderDifference writes a difference for people.
+// renderDifference formats a difference.
 func renderDifference(d control.Difference) string {
 	var b strings.Builder
 	name := "index"

@@ -71,7 +71,7 @@ run.`,
 	}
 }
 
-// takeOver makes this node the only voter, when its user has seen whom that leaves out.
+// takeOver lists the voters, asks for confirmation, and makes this node the only voter.
 func takeOver(ctx context.Context, c console, locker control.Locker, q control.Quorum, yes bool) (control.Quorum, error) {
 	if q.Majority {
 		return q, failure.New("take over", errors.New("a majority of the voters is connected, and locks are available"), "no take-over is needed; see: resonate cluster")
@@ -94,7 +94,7 @@ func takeOver(ctx context.Context, c console, locker control.Locker, q control.Q
 	return locker.TakeOver(ctx)
 }
 
-// renderQuorum writes for people how it stands with those that keep the locks.
+// renderQuorum formats the state of the voters.
 func renderQuorum(q control.Quorum) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n", display.Text(q.Line))

@@ -14,23 +14,23 @@ import (
 // daemonName is the command that runs when none is named.
 const daemonName = "daemon"
 
-// command is one line of the command table, from which dispatch, help and completion are made.
+// command is an entry of the command table, which drives dispatch, help and completion.
 type command struct {
-	group    string // the heading that it stands under in help; set by the table
+	group    string // its heading in help; set by the table
 	name     string
 	operands string   // as help shows them
 	verbs    []string // what the first operand may be, for completion
 	short    string   // one line
-	example  string   // command lines, one a line
-	long     string   // what help adds: paragraphs that flow, and indented lines that stay as they are
+	example  string   // one command line per line
+	long     string   // for help: paragraphs are wrapped, and indented lines are kept
 	settings bool     // it takes the daemon's flags, too, which help does not list again
 	paths    bool     // its operands are paths in a folder, which they can name instead of -dir
-	runs     bool     // it runs a command that stands after "--", which stays among its operands
+	runs     bool     // it runs a command that follows "--"; the "--" stays among its operands
 	// define adds the command's flags to the set and returns what it does once they are parsed.
 	define func(set *flag.FlagSet, c console) action
 }
 
-// action carries a command out.
+// action runs a command.
 type action func(ctx context.Context, operands []string) error
 
 // prepare returns the command's flags, not yet parsed, and its action.
@@ -46,7 +46,7 @@ func (cmd command) flags() *flag.FlagSet {
 	return set
 }
 
-// ownFlags returns the flags that help and docs/commands.md list of the command: all, but for those that are the daemon's.
+// ownFlags returns the flags that help and docs/commands.md list for the command: all except the daemon's.
 func (cmd command) ownFlags() []*flag.Flag {
 	var own []*flag.Flag
 	daemons := config.New().Flags
@@ -138,7 +138,7 @@ func find(table []command, name string) (command, bool) {
 	return command{}, false
 }
 
-// dirFlag adds -dir, the folder that a command speaks of.
+// dirFlag adds -dir, the folder that a command acts on.
 func dirFlag(set *flag.FlagSet) *string {
 	return set.String("dir", "", "the synced `folder`; by default the one that contains the working directory")
 }

@@ -50,7 +50,7 @@ give names or paths.`,
 	}
 }
 
-// showConfigs prints what daemons of these files would have for settings, given the flags and variables in s.
+// showConfigs prints the settings that daemons would get from these files, and the flags and variables in s.
 func showConfigs(c console, s *config.Settings, h config.Homes, files []config.File, asJSON bool) error {
 	list := []config.Listing{}
 	for _, f := range files {
@@ -84,7 +84,7 @@ type checkedConfig struct {
 	Problems []string `json:"problems"`
 }
 
-// checkConfigs tells what is wrong with these files, each for itself and with one another.
+// checkConfigs reports the errors in each file, and the clashes between them.
 func checkConfigs(c console, s *config.Settings, files []config.File, asJSON bool) error {
 	var all []*config.Settings
 	var problems []config.Problem
@@ -107,7 +107,7 @@ func checkConfigs(c console, s *config.Settings, files []config.File, asJSON boo
 			}
 		}
 	}
-	if len(problems) > 0 && !asJSON { // a list of them, where other commands tell the first
+	if len(problems) > 0 && !asJSON { // lists all, where other commands report the first
 		for _, p := range problems {
 			fmt.Fprintf(c.Err, "resonate: %s\n", p)
 		}

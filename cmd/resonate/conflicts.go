@@ -94,8 +94,7 @@ func givenFlags(set *flag.FlagSet) map[string]bool {
 	return given
 }
 
-// checkConflictFlags tells what cannot be right about a command line. A flag that comes from a variable is no mistake where
-// it means nothing.
+// checkConflictFlags rejects invalid combinations of flags. It ignores an unused flag that comes from a variable.
 func checkConflictFlags(verb string, operands []string, given map[string]bool, keep, tool string) error {
 	wrong := func(cause string) error { return failure.Usage{Command: "conflicts", Cause: cause} }
 	switch {
@@ -118,7 +117,7 @@ func checkConflictFlags(verb string, operands []string, given map[string]bool, k
 	return nil
 }
 
-// A conflictCall is what the verbs have in common.
+// A conflictCall holds the state that all verbs need.
 type conflictCall struct {
 	c      console
 	client *control.Client
@@ -214,8 +213,7 @@ func (q conflictCall) resolveAll(ctx context.Context, keep control.Keep) error {
 	return err
 }
 
-// role returns how a version is called on this machine: by who wrote it, or by its place, where this machine wrote
-// none.
+// role returns a version's label: mine or theirs, or named or copy if this machine wrote none of them.
 func role(c control.Conflict, v control.ConflictVersion) string {
 	own := conflicts.OwnCopies(c)
 	switch named := v.Path == c.Path; {
@@ -227,7 +225,7 @@ func role(c control.Conflict, v control.ConflictVersion) string {
 	return "theirs"
 }
 
-// renderFates tells who made what was kept of a conflict, and what was not, and when.
+// renderFates shows the author and time of the kept and the discarded versions.
 func renderFates(c control.Conflict, done control.Resolved, zone *time.Location) string {
 	var b strings.Builder
 	tell := func(fate string, v control.ConflictVersion) {
@@ -251,7 +249,7 @@ func renderFates(c control.Conflict, done control.Resolved, zone *time.Location)
 	return b.String()
 }
 
-// resolved tells how a conflict ended.
+// resolved prints the result of resolving a conflict.
 func (q conflictCall) resolved(done control.Resolved) error {
 	if q.json {
 		return printJSON(q.c.Out, done)
@@ -260,7 +258,7 @@ func (q conflictCall) resolved(done control.Resolved) error {
 	return err
 }
 
-// renderConflicts writes conflicts for people, with times in the given zone: each path, and below it its versions.
+// renderConflicts formats each conflict's path and versions, with times in the given zone.
 func renderConflicts(list []control.Conflict, zone *time.Location) string {
 	if len(list) == 0 {
 		return "no conflicts\n"
@@ -287,10 +285,10 @@ func renderConflicts(list []control.Conflict, zone *time.Location) string {
 	return b.String()
 }
 
-// by names who made a version.
+// by names the author of a version.
 func by(v control.ConflictVersion) string { return display.Text(cmp.Or(v.Name, v.Node)) }
 
-// renderConflict writes all that is known of one conflict.
+// renderConflict formats the details of one conflict.
 func renderConflict(c control.Conflict, zone *time.Location) string {
 	var b strings.Builder
 	line := func(label, text string) { fmt.Fprintf(&b, "%-6s %s\n", label, text) }
@@ -327,7 +325,7 @@ func renderConflict(c control.Conflict, zone *time.Location) string {
 	return b.String()
 }
 
-// renderResolved tells people how a conflict ended.
+// renderResolved formats the result of resolving a conflict.
 func renderResolved(done control.Resolved) string {
 	var b strings.Builder
 	path := display.Name(done.Path)

@@ -40,7 +40,7 @@ lists the kinds and their fields.`,
 	}
 }
 
-// printEvents prints events until ctx ends; first what was missed since a time, unless that is zero.
+// printEvents prints events until ctx is done. Given a time, it first prints those missed since then.
 func printEvents(ctx context.Context, c console, client *control.Client, since time.Time) error {
 	out := json.NewEncoder(c.Out)
 	out.SetEscapeHTML(false)

@@ -9,8 +9,8 @@ import (
 	"resonate/replica"
 )
 
-// tellMissed reports what a listener has missed between two times: the records of the audit, and then the locks that
-// are held now, because the audit has only those of its own node.
+// tellMissed reports the events between two times from the audit log. It adds the current locks, because the log has
+// only those of its own node.
 func tellMissed(ctx context.Context, client *control.Client, since, until time.Time, report func(control.Event) error) error {
 	place, err := client.Audit(ctx)
 	if err != nil {

@@ -23,7 +23,7 @@ const (
 	exitNoDaemon = 5
 )
 
-// endWith gives an error of a command that runs another one its exit code.
+// endWith sets the exit code for an error of a command that runs another one.
 func endWith(err error) error {
 	var end failure.Exit
 	if err == nil || errors.As(err, &end) {
@@ -37,7 +37,7 @@ func endWith(err error) error {
 	return failure.Exit{Code: child.ExitFailed, Err: err}
 }
 
-// exitCode maps what went wrong to what scripts see.
+// exitCode maps an error to the process's exit code.
 func exitCode(err error) int {
 	var usage failure.Usage
 	var end failure.Exit
@@ -56,7 +56,7 @@ func exitCode(err error) int {
 	return exitFailed
 }
 
-// printError writes what went wrong on one line and, on a second one, what to do about it.
+// printError writes an error on one line, and its remedy on the next.
 func printError(w io.Writer, err error) {
 	lines := strings.FieldsFunc(control.Words(err), func(r rune) bool { return r == '\n' || r == '\r' })
 	for i, line := range lines {

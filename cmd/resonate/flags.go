@@ -10,8 +10,8 @@ import (
 // endOfFlags ends the flags, and begins the command line of another command.
 const endOfFlags = "--"
 
-// partition splits args into flags (with their values), operands, and what follows "--", each in order. tail is not nil where there is
-// a "--".
+// partition splits args into flags with their values, operands, and the tail after "--". tail is not nil if there is a
+// "--".
 func partition(args []string, takesValue func(name string) bool) (flags, operands, tail []string) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -40,7 +40,7 @@ func flagName(arg string) (string, bool) {
 	return name, true
 }
 
-// takesValue tells of each flag whether the next argument belongs to it. To an unknown one it does not.
+// takesValue reports for each flag whether it takes the next argument. An unknown flag does not.
 func takesValue(set *flag.FlagSet) func(name string) bool {
 	return func(name string) bool {
 		f := set.Lookup(name)
@@ -48,8 +48,8 @@ func takesValue(set *flag.FlagSet) func(name string) bool {
 	}
 }
 
-// splitCommand takes the command's name, the first operand, out of args. Which flags take a value is the same
-// for all commands (a test sees to it), so that it can be known before the command is.
+// splitCommand removes the command's name, the first operand, from args. A test ensures that a flag takes a value in
+// all commands or in none, so this works before the command is known.
 func splitCommand(args []string, table []command) (name string, rest []string) {
 	valued := flagsOf(table)
 	for i := 0; i < len(args) && args[i] != endOfFlags; i++ {
@@ -92,7 +92,7 @@ func unknownFlag(args []string, table []command) string {
 	return ""
 }
 
-// asksForHelp tells whether -h or -help is among the flags.
+// asksForHelp reports whether -h or -help is among the flags.
 func asksForHelp(args []string) bool {
 	for _, arg := range args {
 		if arg == endOfFlags {

@@ -22,7 +22,7 @@ func withDaemon(ctx context.Context, dir string, do func(top string, client *con
 	return lockrun.ExplainPause(ctx, client, do(top, client))
 }
 
-// optionalPath is the one operand, as a path in the folder, or "" for the whole of it.
+// optionalPath returns the only operand as a path in the folder, or "" for the whole folder.
 func optionalPath(top string, operands []string) (string, error) {
 	if len(operands) == 0 {
 		return "", nil

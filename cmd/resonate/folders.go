@@ -16,7 +16,7 @@ import (
 	"resonate/folder"
 )
 
-// A folderStatus is a folder of the user, and how it is where a daemon runs on it.
+// A folderStatus is one of the user's folders, with its status if its daemon runs.
 type folderStatus struct {
 	Folder string          `json:"folder"`
 	Status *control.Status `json:"status,omitempty"`

@@ -73,7 +73,7 @@ func allInFolder(folder string, operands []string) ([]string, error) {
 	return paths, nil
 }
 
-// settled tells how many changes are approved, or being reverted. Operands that name nothing held are a mistake.
+// settled prints how many changes were approved or reverted. It fails if the operands match none.
 func settled(c console, asJSON bool, done string, operands []string, n int, err error) error {
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func settled(c console, asJSON bool, done string, operands []string, n int, err 
 	return err
 }
 
-// listHeld prints what is held at and below the given paths, or everything.
+// listHeld prints the held changes at and below the given paths, or all.
 func listHeld(ctx context.Context, c console, client *control.Client, paths []string, asJSON bool) error {
 	all, err := client.Held(ctx)
 	if err != nil {
@@ -102,7 +102,7 @@ func listHeld(ctx context.Context, c console, client *control.Client, paths []st
 	return err
 }
 
-// heldBelow returns those of held that are at or below one of paths; all of them with no path.
+// heldBelow returns the held changes at or below one of paths, or all if there is no path.
 func heldBelow(held []control.Held, paths []string) []control.Held {
 	if len(paths) == 0 {
 		return held
@@ -119,7 +119,7 @@ func heldBelow(held []control.Held, paths []string) []control.Held {
 	return some
 }
 
-// renderHeldList writes held changes for people, with times in the given zone: each cause once, and below it what it holds.
+// renderHeldList formats held changes, grouped by cause, with times in the given zone.
 func renderHeldList(held []control.Held, zone *time.Location) string {
 	if len(held) == 0 {
 		return "no changes are held\n"
@@ -134,7 +134,7 @@ func renderHeldList(held []control.Held, zone *time.Location) string {
 	return b.String()
 }
 
-// byCause puts together what has the same cause and remedy, in the order in which they first appear.
+// byCause groups changes by cause and remedy, in the order of first appearance.
 func byCause(held []control.Held) [][]control.Held {
 	type why struct{ cause, remedy string }
 	place := map[why]int{}

@@ -95,10 +95,10 @@ func printCommand(w io.Writer, cmd command) error {
 	return err
 }
 
-// helpWidth is how long a line of help may be: as long as one of a terminal.
+// helpWidth is the maximum length of a line of help: the width of a terminal.
 const helpWidth = 80
 
-// flow fills the paragraphs of a text; indented lines stay as they are.
+// flow wraps the paragraphs of a text, and keeps indented lines.
 func flow(text, indent string) string {
 	var b, paragraph strings.Builder
 	end := func() {
@@ -117,11 +117,10 @@ func flow(text, indent string) string {
 	return b.String()
 }
 
-// unbroken stands for a space at which no line ends.
+// unbroken is a placeholder for a non-breaking space.
 const unbroken = '\x1f'
 
-// fill writes the words of a text in lines as long as helpWidth allows: the first one after first, the others after
-// next.
+// fill wraps a text at helpWidth. The first line has the prefix first, and the others next.
 func fill(text, first, next string) string {
 	var b strings.Builder
 	line := first
@@ -142,7 +141,7 @@ func fill(text, first, next string) string {
 	return strings.ReplaceAll(b.String(), string(unbroken), " ")
 }
 
-// usageOf is the command line that a command wants. The daemon's name may be left out, and is.
+// usageOf returns a command's usage line. It omits the daemon's name, which is optional.
 func usageOf(cmd command) string {
 	usage := "resonate " + cmd.name
 	if cmd.name == daemonName {
@@ -151,7 +150,7 @@ func usageOf(cmd command) string {
 	return strings.TrimSpace(usage + " " + cmd.operands)
 }
 
-// writeFlag writes a flag's name with its argument, and below it what it means.
+// writeFlag writes a flag's name and argument, and its description below.
 func writeFlag(b *strings.Builder, f *flag.Flag) {
 	argument, text := flag.UnquoteUsage(f)
 	if config.IsSwitch(f) {

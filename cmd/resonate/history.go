@@ -70,11 +70,11 @@ TIME" with the time in its line. For a file named list, use "resonate history li
 	}
 }
 
-// keptTime is how a list shows when a version was displaced: in the form that -at of restore takes, and rounded down, so
-// that it names this version and not the one displaced next.
+// keptTime is the layout for the time at which a version was replaced. restore -at accepts it. It rounds down, so that
+// it selects this version and not the next.
 const keptTime = "2006-01-02 15:04:05.000"
 
-// renderHistory writes kept versions for people, one a line, with times in the given zone.
+// renderHistory formats one line for each version, with times in the given zone.
 func renderHistory(kept []control.Version, zone *time.Location) string {
 	if len(kept) == 0 {
 		return "no earlier versions\n"

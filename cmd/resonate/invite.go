@@ -58,7 +58,7 @@ joins through that relay, and both keep using it.`,
 					return err
 				}
 				defer client.Close()
-				if len(s.Exclude) > 0 && !*cancel { // else the guest would get what the user meant to leave out
+				if len(s.Exclude) > 0 && !*cancel { // the new machine would get the files that the user meant to exclude
 					return failure.Usage{
 						Cause:  "-exclude has no effect on a daemon that is already running",
 						Remedy: "add the patterns with resonate ignore, then invite without -exclude",
@@ -131,7 +131,7 @@ func (i *inviting) invite(ctx context.Context, cluster inviter) error {
 	return nil
 }
 
-// fromHome writes a folder as it may be on another machine, too: from the home directory, if it is there.
+// fromHome formats a folder relative to the home directory if possible, so that it also suits another machine.
 func fromHome(folder, home string) string {
 	if rel, ok := locate.Below(home, folder); ok && home != "" && rel != "" {
 		return "~/" + display.ShellWord(rel)

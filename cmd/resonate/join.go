@@ -129,7 +129,7 @@ func (j *joining) join(ctx context.Context, n *node.Node) error {
 	return nil
 }
 
-// decide shows what joining would come to, and asks.
+// decide shows the preview of a join, and asks for confirmation.
 func (j *joining) decide(ctx context.Context, p node.Preview) (bool, error) {
 	if _, err := io.WriteString(j.Out, renderPreview(p)); err != nil || j.yes {
 		return err == nil, err

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// printJSON writes v for scripts and people alike: indented, with file names as they are.
+// printJSON writes v as indented JSON, without escaping HTML characters.
 func printJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
@@ -19,7 +19,7 @@ func printJSON(w io.Writer, v any) error {
 	return nil
 }
 
-// A jsonList writes a list as printJSON does, one item after the other, so that it never is in memory as a whole.
+// A jsonList streams a list in the format of printJSON, so that it is never in memory as a whole.
 type jsonList struct {
 	w      io.Writer
 	prefix string // how far the list is indented
@@ -44,7 +44,7 @@ func (l *jsonList) add(v any) error {
 	return err
 }
 
-// end ends the list; one in an object is not the end of a line.
+// end closes the list. Inside an object, it writes no newline.
 func (l *jsonList) end() error {
 	text := "\n" + l.prefix + "]"
 	if l.count == 0 {

@@ -96,7 +96,7 @@ type lockCall struct {
 	shared  bool
 	permits int
 	why     string
-	missing bool // nothing stands at the path
+	missing bool // the path does not exist
 }
 
 // resourceFlags adds the flags that say what is locked, and how.
@@ -107,7 +107,7 @@ func (l *lockCall) resourceFlags(set *flag.FlagSet) {
 	set.StringVar(&l.why, "why", "", "show this `text` to anyone whom the lock blocks")
 }
 
-// check tells what is wrong with the command line.
+// check validates the command line.
 func (l *lockCall) check(operands, argv []string) error {
 	if err := checkResource("lock", l.name, operands); err != nil {
 		return err
@@ -123,7 +123,7 @@ func (l *lockCall) check(operands, argv []string) error {
 	return nil
 }
 
-// checkResource tells whether one path or a name is given.
+// checkResource requires exactly one path or name.
 func checkResource(command, name string, operands []string) error {
 	switch {
 	case name == "" && len(operands) != 1:
@@ -134,7 +134,7 @@ func checkResource(command, name string, operands []string) error {
 	return nil
 }
 
-// resource is what is to be locked: a name, a path, or a directory with all below it.
+// resource returns the subject of the lock: a name, a path, or a directory with its contents.
 func (l *lockCall) resource(folder string, operands []string) (control.Resource, error) {
 	if l.name != "" {
 		r := control.Resource{Name: l.name}
@@ -149,7 +149,7 @@ func (l *lockCall) resource(folder string, operands []string) (control.Resource,
 	return control.Resource{Path: rel, Below: l.missing || err == nil && st.IsDir()}, nil // it may become a directory
 }
 
-// warn tells that what was locked may be something else than was meant: nothing stands there, or a name is a path, too.
+// warn reports a likely mistake: the path does not exist, or the name is also a path.
 func (l *lockCall) warn(on control.Resource, got control.Lock) {
 	if got.Warning != "" {
 		fmt.Fprintf(l.Err, "resonate: %s\n  to lock the file: resonate lock %s\n", display.Text(got.Warning), display.ShellWord(on.Name))
@@ -159,7 +159,7 @@ func (l *lockCall) warn(on control.Resource, got control.Lock) {
 	}
 }
 
-// request is what the flags ask for.
+// request builds the lock request from the flags.
 func (l *lockCall) request(on control.Resource) control.LockRequest {
 	q := control.LockRequest{
 		Resource: on, Shared: l.shared, Permits: l.permits, TTL: time.Duration(l.ttl), Wait: time.Duration(l.wait), Session: true,
@@ -171,14 +171,14 @@ func (l *lockCall) request(on control.Resource) control.LockRequest {
 	return q
 }
 
-// command is what the flags ask for a command to run under.
+// command builds the description of the locked command from the flags.
 func (l *lockCall) command(on control.Resource) control.LockRequest {
 	q := l.request(on)
 	q.Batch, q.Undo = on.Name == "" && !q.Shared && q.Permits == 0, l.undo
 	return q
 }
 
-// userName is who runs this program.
+// userName returns the name of the current user.
 func userName(env func(string) string) string {
 	if u, err := account.Current(); err == nil && u.Username != "" {
 		return u.Username

@@ -57,7 +57,7 @@ release them on request. Cached locks are only counted; -json lists them, marked
 	}
 }
 
-// renderLocks writes locks for people, as of now: each resource once, who holds it, and below who waits.
+// renderLocks formats each resource with its holders, and its waiters below.
 func renderLocks(list []control.Lock, now time.Time, zone *time.Location) string {
 	var b strings.Builder
 	delegated, nodes := 0, map[string]bool{}

@@ -16,7 +16,7 @@ import (
 
 func main() {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // nohup(1) means what it says
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup(1)
 		signals = append(signals, syscall.SIGHUP)
 	}
 	ctx, restore := signal.NotifyContext(context.Background(), signals...)
@@ -27,21 +27,20 @@ func main() {
 // console is short for the type that every command takes.
 type console = terminal.Console
 
-// run carries out one command line (without the program's name) and returns the exit code. When ctx ends, the
-// command ends.
+// run runs one command line, without the program's name, and returns the exit code. Cancelling ctx stops the command.
 func run(ctx context.Context, args []string, c console) int {
 	err := dispatch(ctx, args, c)
 	if err == nil {
 		return exitDone
 	}
-	if err.Error() != "" { // not the end of a command that has told itself
+	if err.Error() != "" { // a child command has reported its own error
 		printError(c.Err, withHints(err, c.Env))
 	}
 	return exitCode(err)
 }
 
-// dispatch finds the command that args name and runs it. Without one, there is help for nothing at all, and
-// the daemon for anything else.
+// dispatch runs the command that args name. Without arguments it prints the help, and with only flags it runs the
+// daemon.
 func dispatch(ctx context.Context, args []string, c console) error {
 	if len(args) == 0 {
 		return printOverview(c.Out)
@@ -77,13 +76,13 @@ func dispatch(ctx context.Context, args []string, c console) error {
 	if !cmd.settings && name != daemonName && name != "ignore" && name != "serve" { // those can start a new folder
 		err = withoutMkdir(err)
 	}
-	if runs { // its exit codes are then those that no other command should have
+	if runs { // use exit codes that the child is unlikely to use
 		return endWith(err)
 	}
 	return err
 }
 
-// unknownCommand is the error for a first word that is no command; a folder there is an easy mistake.
+// unknownCommand returns the error for an unknown command. Users often put a folder there.
 func unknownCommand(name string) error {
 	if name == "start" {
 		return failure.Usage{

@@ -16,7 +16,7 @@ import (
 	"resonate/control"
 )
 
-// merge has a tool of the user's make one file of two, on copies of them in a directory of its own, and hands in what it made.
+// merge runs the user's merge tool on temporary copies of both versions, and submits the result.
 func (q conflictCall) merge(ctx context.Context, folder, tool string) error {
 	one, err := q.client.Conflict(ctx, q.path)
 	if err != nil {
@@ -55,7 +55,7 @@ func (q conflictCall) merge(ctx context.Context, folder, tool string) error {
 	return q.resolved(done)
 }
 
-// mergeDir makes a directory outside of the folder: what lies in that is synchronised.
+// mergeDir creates a temporary directory outside the folder, so that it is not synced.
 func mergeDir(folder string) (string, error) {
 	dir, err := os.MkdirTemp("", "resonate-merge-")
 	if err != nil {
@@ -68,10 +68,10 @@ func mergeDir(folder string) (string, error) {
 	return dir, nil
 }
 
-// mergeFiles are the paths of what a tool reads and writes.
+// mergeFiles are the paths of a tool's input and output.
 type mergeFiles struct{ base, mine, theirs, merged string }
 
-// mergeFilesIn names them with the extension of the file, by which tools know what it is.
+// mergeFilesIn gives them the file's extension, by which tools detect its type.
 func mergeFilesIn(dir, path string) mergeFiles {
 	ext := filepath.Ext(path)
 	if len(ext) > 16 {
@@ -81,9 +81,9 @@ func mergeFilesIn(dir, path string) mergeFiles {
 	return mergeFiles{in("base"), in("mine"), in("theirs"), in("merged")}
 }
 
-// fetchInto writes the versions of a conflict to files. The merged one begins as mine.
+// fetchInto writes the versions of a conflict to files. The merged file starts as a copy of mine.
 func (q conflictCall) fetchInto(ctx context.Context, files mergeFiles, one control.Conflict) error {
-	var base bytes.Buffer // it is small: it was kept in memory, or is of a text that can be compared
+	var base bytes.Buffer // small: bases are stored only for texts that can be merged
 	if err := q.client.ConflictBase(ctx, one.Copies[0].Path, &base); errors.Is(err, control.ErrNotFound) {
 		base.Reset()
 	} else if err != nil {
@@ -109,8 +109,7 @@ func (q conflictCall) fetchInto(ctx context.Context, files mergeFiles, one contr
 	return nil
 }
 
-// run has the shell run the tool, which has the terminal to itself. The names of its variables are ours, and those of git's
-// mergetools.
+// run runs the tool in the shell, on the terminal. It sets our variables, and those of git's mergetools.
 func (q conflictCall) run(ctx context.Context, tool string, files mergeFiles) error {
 	cmd := exec.CommandContext(ctx, "sh", "-c", tool)
 	cmd.Env = append(os.Environ(), "BASE="+files.base, "MINE="+files.mine, "LOCAL="+files.mine, "THEIRS="+files.theirs,

@@ -13,7 +13,7 @@ import (
 	"resonate/control"
 )
 
-// quietMoment is how long nothing has to arrive before the command runs: what somebody saves at once comes in within
+// quietMoment is how long no change must arrive before the command runs. Files that are saved together arrive within
 // it.
 const quietMoment = time.Second
 
@@ -50,7 +50,7 @@ the daemon stops, or until a signal, which also stops CMD.`,
 					if err != nil {
 						return err
 					}
-					c.In = nil // nobody types for what runs at any time
+					c.In = nil // the command runs unattended
 					o := onChange{console: c, program: p, path: path, quiet: quietMoment}
 					return o.follow(ctx, client.Events)
 				})
@@ -59,19 +59,19 @@ the daemon stops, or until a signal, which also stops CMD.`,
 	}
 }
 
-// onChange runs a program for what arrives.
+// onChange runs a program when changes arrive.
 type onChange struct {
 	console
 	program child.Program
-	path    string // what is about it counts; "": all
+	path    string // only changes at or below it count; "": all
 	quiet   time.Duration
 }
 
-// follow listens to events until ctx ends, which is no error, or they do.
+// follow listens until the events end, or ctx is done, which is no error.
 func (o *onChange) follow(ctx context.Context, events func(context.Context, func(control.Event) error) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	arrived := make(chan struct{}, 1) // holds a token when the program is to run
+	arrived := make(chan struct{}, 1) // signals that the program should run
 	ended := make(chan error, 1)
 	go func() {
 		ended <- events(ctx, func(e control.Event) error {
@@ -108,21 +108,20 @@ func (o *onChange) follow(ctx context.Context, events func(context.Context, func
 	}
 }
 
-// counts tells whether an event may be about something that has arrived at or below the path, or about a directory
-// above it as a whole.
+// counts reports whether an event may be an incoming change at or below the path, or of a whole parent directory.
 func (o *onChange) counts(e control.Event) bool {
 	covers := func(dir, path string) bool { return dir == "" || path == dir || strings.HasPrefix(path, dir+"/") }
 	switch e.Kind {
 	case "applied", "conflict":
 		about := func(path string) bool { return covers(o.path, path) || covers(path, o.path) }
 		return about(e.Path) || e.From != "" && about(e.From)
-	case control.EventLost: // it may have been among these
+	case control.EventLost: // a lost event may have counted
 		return true
 	}
 	return false
 }
 
-// run runs the program to its end, or ends it with ctx.
+// run runs the program until it exits, or ctx is done.
 func (o *onChange) run(ctx context.Context) error {
 	r, err := o.program.Start(o.console)
 	if err != nil {

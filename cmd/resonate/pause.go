@@ -42,7 +42,7 @@ detected, and are merged with the peers' changes when syncing resumes. A pause p
 	}
 }
 
-// untilWords tells when a pause ends.
+// untilWords describes when a pause ends.
 func untilWords(p control.Paused, zone *time.Location) string {
 	if p.Until == nil {
 		return "; to continue: resonate resume"

@@ -83,7 +83,7 @@ func (p *peersCall) verb(operands []string) (func(context.Context, control.Clust
 	}, nil
 }
 
-// done tells what became of a member.
+// done prints the result of a change of a member.
 func (p *peersCall) done(m control.Member, format string, err error) error {
 	switch {
 	case errors.Is(err, control.ErrNotFound):
@@ -154,7 +154,7 @@ func (p *peersCall) list(ctx context.Context, cluster control.Cluster) error {
 	return err
 }
 
-// memberName is what a member is called for people.
+// memberName formats a member's name.
 func memberName(m control.Member) string {
 	if m.Name == "" {
 		return m.Short
@@ -162,7 +162,7 @@ func memberName(m control.Member) string {
 	return display.Text(m.Name) + " (" + m.Short + ")"
 }
 
-// renderMembers writes members for people, as of now.
+// renderMembers formats the members.
 func renderMembers(list []control.Member, now time.Time) string {
 	var b strings.Builder
 	for _, m := range list {

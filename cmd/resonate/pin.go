@@ -67,7 +67,7 @@ func unpinCommand() command {
 	}
 }
 
-// changedPins tells how many paths were pinned, or are not any more.
+// changedPins prints how many paths were pinned or unpinned.
 func changedPins(c console, asJSON bool, done string, n int, err error) error {
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func shownPath(p string) string {
 	return display.Name(p)
 }
 
-// onDemandLine tells how much of the folder is here.
+// onDemandLine describes how much of the folder is downloaded.
 func onDemandLine(d control.OnDemand, files int, bytes int64) string {
 	text := fmt.Sprintf("%s of %s, %s of %s", display.Number(uint64(d.Here)), display.Count(files, "file", "files"), display.Bytes(d.HereBytes), display.Bytes(bytes))
 	if d.PartialBytes > 0 {

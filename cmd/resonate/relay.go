@@ -81,7 +81,7 @@ func relayLine(r control.Relay) string {
 	return r.Address + ", not connected: " + display.Text(r.Error)
 }
 
-// routeWords says which way a connected peer takes.
+// routeWords describes the route to a connected peer.
 func routeWords(p control.Peer, r control.Relay) string {
 	switch p.Route {
 	case "relay":

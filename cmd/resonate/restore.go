@@ -76,7 +76,7 @@ func renderRestored(k control.Version) string {
 		name = display.Name(k.Path)
 	}
 	text := fmt.Sprintf("restored %s: %s", name, display.Bytes(k.Size))
-	if !k.MTime.IsZero() { // else only directories have come back
+	if !k.MTime.IsZero() { // otherwise only directories were restored
 		text += ", last changed " + k.MTime.Local().Format(time.DateTime)
 	}
 	if k.Peer != "" {
@@ -85,7 +85,7 @@ func renderRestored(k control.Version) string {
 	return text + "\n"
 }
 
-// explainRestore lists all that a restore has left out, a line each, and then the peers that failed and the remedies.
+// explainRestore lists the files that were not restored, and then the unreachable peers and the remedies.
 func explainRestore(e *control.RestoreError) error {
 	var lines, remedies []string
 	for _, m := range e.Missing {

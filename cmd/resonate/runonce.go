@@ -12,8 +12,8 @@ import (
 	"resonate/control"
 )
 
-// runOnceFor is how long after its start a run counts: more than the clocks of machines differ that are set by NTP, and less than the
-// shortest period of cron(8), a minute.
+// runOnceFor is how long after its start a run counts. It exceeds the clock differences under NTP, and is below a
+// minute, the shortest period of cron(8).
 const runOnceFor = 50 * time.Second
 
 func runOnceCommand() command {
@@ -40,7 +40,7 @@ next one that calls run-once. The machine that runs CMD exits with CMD's exit co
 				if err != nil {
 					return err
 				}
-				if wait > 0 && wait >= length { // it would run a second time, when the first run does not count any more
+				if wait > 0 && wait >= length { // the command would run again once the first run expires
 					return failure.Usage{Command: "run-once", Cause: "-wait must be less than -for"}
 				}
 				return withDaemon(ctx, *dir, func(_ string, client *control.Client) error {

@@ -16,7 +16,7 @@ import (
 	"resonate/selftest"
 )
 
-// minSelftest is the least time in which something can be measured.
+// minSelftest is the shortest test that can measure anything.
 const minSelftest = time.Second
 
 func selftestCommand() command {
@@ -51,7 +51,7 @@ the high byte sync errors; docs/commands.md lists the bits. If any bit is set, t
 	}
 }
 
-// runSelftest tests, and prints what was found.
+// runSelftest runs the test, and prints its report.
 func runSelftest(ctx context.Context, c console, folder string, client *control.Client, length time.Duration, asJSON bool) error {
 	t, err := selftest.Open(ctx, selftest.Config{Folder: folder, Daemon: client, Locker: client, Owner: userName(c.Env), Length: length})
 	if err != nil {
@@ -81,7 +81,7 @@ func runSelftest(ctx context.Context, c console, folder string, client *control.
 	return err
 }
 
-// selftestFailed tells why the test could not be made, and what to do about it.
+// selftestFailed adds a remedy to the error of a test that could not run.
 func selftestFailed(err error) error {
 	remedy := ""
 	switch {
@@ -97,7 +97,7 @@ func selftestFailed(err error) error {
 	return failure.New("selftest", err, remedy)
 }
 
-// renderSelftest writes a report for people, after its first line.
+// renderSelftest formats a report, except for its first line.
 func renderSelftest(r selftest.Report) string {
 	var b strings.Builder
 	line := func(label, format string, args ...any) {

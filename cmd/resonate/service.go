@@ -70,7 +70,7 @@ type served struct {
 
 func (v served) unit() string { return v.template().Unit(v.config.Name) }
 
-// template returns the unit's template: a mount takes one that denies the daemon less.
+// template returns the unit's template. A mount needs the one without restrictions.
 func (v served) template() service.Template {
 	if v.mounts {
 		return service.Mount
@@ -78,8 +78,7 @@ func (v served) template() service.Template {
 	return service.Folder
 }
 
-// find tells which folder and which configuration are meant: -dir, or the folder one is in, with the configuration that
-// has it; or -name with the folder that it has.
+// find selects the folder and its configuration: by -dir or the working directory, or by -name.
 func (o serviceOptions) find() (served, error) {
 	v, err := o.findConfig()
 	if err == nil {
@@ -113,7 +112,7 @@ func (o serviceOptions) findConfig() (served, error) {
 	return served{folder: folder, config: f, homes: h}, err
 }
 
-// logs becomes journalctl.
+// logs replaces this process with journalctl.
 func (o serviceOptions) logs(context.Context) error {
 	v, err := o.find()
 	if err != nil {

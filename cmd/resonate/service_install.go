@@ -13,10 +13,10 @@ import (
 	"resonate/service"
 )
 
-// serviceDeadline bounds what systemd is asked to do, the start of a daemon included.
+// serviceDeadline limits each request to systemd, including the start of a daemon.
 const serviceDeadline = 11 * time.Minute
 
-// install makes the daemon of a folder a service. What can be wrong is looked at before anything is written.
+// install makes a folder's daemon a service. It validates everything before it writes anything.
 func (o serviceOptions) install(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, serviceDeadline)
 	defer cancel()
@@ -66,7 +66,7 @@ func (o serviceOptions) install(ctx context.Context) error {
 	return o.start(ctx, v, systemd)
 }
 
-// start starts the unit, and tells what became of it and what else there is to know.
+// start starts the unit, and prints its state and the next steps.
 func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Systemd) error {
 	err := systemd.Start(ctx, v.unit())
 	st, stateErr := systemd.State(ctx, v.unit())
@@ -90,8 +90,8 @@ func (o serviceOptions) start(ctx context.Context, v served, systemd *service.Sy
 	return nil
 }
 
-// configText returns the text of the configuration that is to be written; "" if it is there. One that is there must be
-// right, and be of this folder, and say what the flags say.
+// configText returns the configuration to write, or "" if one exists. An existing one must be valid, belong to this
+// folder, and agree with the flags.
 func (o serviceOptions) configText(v served) (string, error) {
 	given := o.settings
 	given.Dir = v.folder
@@ -123,7 +123,7 @@ func (o serviceOptions) configText(v served) (string, error) {
 	return text, v.clash(there, o.Env("HOME"))
 }
 
-// clash tells whether another configuration has the same port.
+// clash checks whether another configuration has the same port.
 func (v served) clash(mine *config.Settings, home string) error {
 	files, err := v.homes.Files()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"resonate/service"
 )
 
-// uninstall ends the service, and removes what install has made.
+// uninstall stops the service, and removes the files that install created.
 func (o serviceOptions) uninstall(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, serviceDeadline)
 	defer cancel()
@@ -68,7 +68,7 @@ type serviceStatus struct {
 	Daemon  *control.Status `json:"daemon,omitempty"` // nil: none answers
 }
 
-// status prints what systemd says of the service, and the daemon of itself.
+// status prints the state of the service and of its daemon.
 func (o serviceOptions) status(ctx context.Context) error {
 	v, err := o.find()
 	if err != nil {
@@ -96,7 +96,7 @@ func (o serviceOptions) status(ctx context.Context) error {
 	return err
 }
 
-// askDaemon returns what the daemon on the folder says; nil if none runs.
+// askDaemon returns the status of the folder's daemon, or nil if none runs.
 func (v served) askDaemon(ctx context.Context) (*control.Status, error) {
 	client, err := locate.Dial(ctx, v.folder)
 	if errors.Is(err, control.ErrNoDaemon) {
@@ -110,7 +110,7 @@ func (v served) askDaemon(ctx context.Context) (*control.Status, error) {
 	return &st, err
 }
 
-// remedy says how a daemon is got to run.
+// remedy explains how to start the daemon.
 func (s serviceStatus) remedy(v served) string {
 	if s.System.File == "" {
 		return "make it a service with: resonate service install -dir " + display.ShellWord(v.folder)
@@ -118,7 +118,7 @@ func (s serviceStatus) remedy(v served) string {
 	return fmt.Sprintf("see: resonate service logs -name %s; start it with: systemctl --user start %s", v.config.Name, v.unit())
 }
 
-// renderService writes a status for people.
+// renderService formats a service's status.
 func renderService(s serviceStatus) string {
 	var b strings.Builder
 	line := func(label, format string, args ...any) {

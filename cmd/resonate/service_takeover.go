@@ -17,8 +17,8 @@ import (
 	"resonate/service"
 )
 
-// takeFrom finds the daemon that somebody runs on the folder in a terminal, and has the service do as that one was
-// told. It returns its pid, 0 if there is none.
+// takeFrom finds a daemon that runs on the folder in a terminal, and copies its flags to the service. It returns its
+// pid, or 0 if there is none.
 func (o serviceOptions) takeFrom(ctx context.Context, v served, systemd *service.Systemd) (int, error) {
 	running, err := v.askDaemon(ctx)
 	if err != nil || running == nil {
@@ -47,7 +47,7 @@ func adoptFlags(s *config.Settings, args []string, dir string) error {
 	if !ok {
 		cmd = daemonCommand()
 	}
-	given := map[string]bool{"dir": true, "config": true, "fresh": true, "exclude": true} // of the folder, or of that one start
+	given := map[string]bool{"dir": true, "config": true, "fresh": true, "exclude": true} // these name the folder, or apply to one start only
 	s.Flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	takes := takesValue(cmd.flags())
 	flags, _, _ := partition(rest, takes)
@@ -74,7 +74,7 @@ func adoptFlags(s *config.Settings, args []string, dir string) error {
 	return nil
 }
 
-// commandLine returns the command line of a process, nil if there is none, or none that can be seen.
+// commandLine returns the command line of a process, or nil if it cannot be read.
 func commandLine(pid int) []string {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil || len(text) == 0 {
@@ -83,7 +83,7 @@ func commandLine(pid int) []string {
 	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")
 }
 
-// endDaemon has a daemon end as Ctrl-C does, and waits until it has.
+// endDaemon stops a daemon as Ctrl-C does, and waits until it has exited.
 func endDaemon(ctx context.Context, pid int) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("stop the daemon with pid %d: %w", pid, err)

@@ -7,7 +7,7 @@ import (
 	"resonate/control"
 )
 
-// siteLines tells which sites there are, and who represents them.
+// siteLines lists the sites and their representatives.
 func siteLines(s control.Status) (lines []string) {
 	for _, site := range s.Sites {
 		by := "nobody yet"
@@ -25,7 +25,7 @@ func siteLines(s control.Status) (lines []string) {
 	return lines
 }
 
-// representative names a node by what a person knows of it.
+// representative formats the name of a site's representative.
 func representative(s control.Status, id string) string {
 	if id == s.NodeID {
 		return "this node"

@@ -56,7 +56,7 @@ of your folders; so it does outside a folder, but then exits with 2.`,
 	}
 }
 
-// renderStatus writes a status for people, as of now.
+// renderStatus formats a status.
 func renderStatus(s control.Status, now time.Time) string {
 	var b strings.Builder
 	line := func(label, format string, args ...any) {
@@ -125,7 +125,7 @@ func renderStatus(s control.Status, now time.Time) string {
 	return b.String()
 }
 
-// ownShown is how many paths of what is resonate's own a status names.
+// ownShown is how many of resonate's own paths a status names.
 const ownShown = 2
 
 func firstPaths(paths []string) string {
@@ -140,7 +140,7 @@ func firstPaths(paths []string) string {
 	return text
 }
 
-// modeWord tells which way changes go, where that is not both.
+// modeWord describes a mode other than "both".
 func modeWord(mode string) string {
 	switch mode {
 	case "send":
@@ -211,7 +211,7 @@ func renderPeers(b *strings.Builder, peers []control.Peer, relay *control.Relay,
 	}
 }
 
-// peerName names a peer by what is known of it.
+// peerName formats a peer's ID, name and address, as far as they are known.
 func peerName(p control.Peer) string {
 	var known []string
 	for _, s := range []string{p.ID, p.Name, p.Address} {
@@ -222,7 +222,7 @@ func peerName(p control.Peer) string {
 	return strings.Join(known, " ")
 }
 
-// peerWork tells what is still to do between this node and a peer.
+// peerWork describes the pending transfers with a peer.
 func peerWork(p control.Peer) string {
 	if p.InSync {
 		return "in sync"
@@ -240,7 +240,7 @@ func peerWork(p control.Peer) string {
 	return strings.Join(parts, ", ")
 }
 
-// A status lists so many changes and problems; the rest is counted.
+// A status lists this many changes and problems, and counts the rest.
 const (
 	heldShown     = 10
 	problemsShown = 20

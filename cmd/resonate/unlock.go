@@ -61,7 +61,7 @@ type unlockCall struct {
 	name, why string
 }
 
-// unlock lets go of what this user has locked here.
+// unlock releases the locks that this user took on this machine.
 func (u *unlockCall) unlock(ctx context.Context, locker control.Locker, on control.Resource) error {
 	all, err := locker.Locks(ctx, on)
 	if err != nil {
@@ -78,7 +78,7 @@ func (u *unlockCall) unlock(ctx context.Context, locker control.Locker, on contr
 			others = append(others, l)
 		}
 	}
-	on.Below = false // a path and its tree are one word for people
+	on.Below = false // users do not distinguish a path from its tree
 	what := "unlock " + display.Resource(on)
 	switch {
 	case len(mine) == 0 && len(others) > 0:
@@ -88,7 +88,7 @@ func (u *unlockCall) unlock(ctx context.Context, locker control.Locker, on contr
 		return failure.New(what, errors.New("it is not locked"), "list the locks with: resonate locks")
 	}
 	for _, l := range mine {
-		// Over by itself meanwhile: that is what was wanted.
+		// The lock has expired meanwhile, which is as good.
 		if err := locker.Unlock(ctx, l.ID); err != nil && !errors.Is(err, control.ErrNotHeld) && !errors.Is(err, control.ErrNotFound) {
 			return failure.New(what, err, "")
 		}
@@ -104,7 +104,7 @@ func (u *unlockCall) unlock(ctx context.Context, locker control.Locker, on contr
 	return nil
 }
 
-// force ends all locks that overlap on.
+// force breaks all locks that overlap on.
 func (u *unlockCall) force(ctx context.Context, locker control.Locker, on control.Resource) error {
 	why := u.why
 	if why == "" {

@@ -70,7 +70,7 @@ PATH is unknown or not synced, it exits with 1.`,
 	}
 }
 
-// waitShown waits, and shows on a terminal how far things are meanwhile.
+// waitShown waits, and shows the progress on a terminal.
 func waitShown(ctx context.Context, client *control.Client, c console, wait func(context.Context) error) error {
 	_, screen := terminal.LogOutput(c.Err)
 	if screen == nil {
@@ -78,14 +78,13 @@ func waitShown(ctx context.Context, client *control.Client, c console, wait func
 	}
 	shown, end := context.WithCancel(ctx)
 	var line sync.WaitGroup
-	line.Go(func() { _ = terminal.ShowStatus(shown, screen, client) }) // it has no errors: a terminal that is gone is no reason to stop waiting
+	line.Go(func() { _ = terminal.ShowStatus(shown, screen, client) }) // a closed terminal must not stop the wait
 	defer line.Wait()
 	defer end()
 	return wait(ctx)
 }
 
-// whetherSynced tells where nobody can have path, although there is nothing to wait for: it is not synced, or there never was such a thing, as when
-// its name is mistyped. What was deleted is no error: everybody has that.
+// whetherSynced returns an error if path is not synced, or never existed, as after a typo. A deleted path is no error.
 func whetherSynced(ctx context.Context, client *control.Client, path string) error {
 	w, err := client.Why(ctx, path)
 	if err != nil {
@@ -107,15 +106,15 @@ func whetherSynced(ctx context.Context, client *control.Client, path string) err
 	return nil
 }
 
-// wasThere tells whether path is one of which there was a version. A node forgets what was deleted as soon as all have seen that, which may be by
-// the time that the wait is over; its audit does not.
+// wasThere reports whether path ever had a version. It reads the audit log, because the node may have dropped the
+// tombstone by the end of the wait.
 func wasThere(ctx context.Context, client *control.Client, path string) (was bool, err error) {
 	place, err := client.Audit(ctx)
 	if err != nil {
 		return false, err
 	}
 	_, err = replica.ReadAudit(place.State, replica.AuditQuery{Path: path}, func(rec control.Audited) error {
-		was = was || rec.Stamp != 0 // of a lock there is none
+		was = was || rec.Stamp != 0 // lock records have no stamp
 		return nil
 	})
 	if errors.Is(err, control.ErrNotFound) {
@@ -124,7 +123,7 @@ func wasThere(ctx context.Context, client *control.Client, path string) (was boo
 	return was, err
 }
 
-// timedOut puts an error of the daemon's, its reasons line by line and then that the time is over, into one sentence.
+// timedOut joins the lines of the daemon's timeout error into one sentence.
 func timedOut(err error, timeout config.Duration) error {
 	whole := fmt.Errorf("%w after %s", control.ErrTimeout, display.Duration(time.Duration(timeout)))
 	reasons := strings.TrimRight(strings.TrimSuffix(err.Error(), control.ErrTimeout.Error()), "\n: ")

@@ -74,7 +74,7 @@ func webFolders(ctx context.Context, h config.Homes, env func(string) string) []
 // pastTime is how far back the page looks.
 const pastTime = 24 * time.Hour
 
-// pastChanges returns what the audit of a daemon tells of the last day, the newest last, at most so much.
+// pastChanges returns a limited number of the last day's audit records, the newest last.
 func pastChanges(ctx context.Context, client *control.Client, most int) ([]control.Event, error) {
 	place, err := client.Audit(ctx)
 	if err != nil {

@@ -57,7 +57,7 @@ not synced, it shows the reason. Exits with 1 if the path is unknown.`,
 	}
 }
 
-// printWhy prints what is known. Of a path that is neither known nor ignored by a rule that is an error in itself.
+// printWhy prints the state of a path. It returns an error if the path is unknown and not ignored.
 func printWhy(out io.Writer, w control.Why, asJSON bool) error {
 	unknown := !w.Known && w.Ignored == ""
 	var err error
@@ -73,7 +73,7 @@ func printWhy(out io.Writer, w control.Why, asJSON bool) error {
 	return err
 }
 
-// renderWhy writes what is known of a path for people, with times in the given zone.
+// renderWhy formats the state of a path, with times in the given zone.
 func renderWhy(w control.Why, zone *time.Location) string {
 	var b strings.Builder
 	line := func(label, format string, args ...any) {
@@ -84,7 +84,7 @@ func renderWhy(w control.Why, zone *time.Location) string {
 	if w.Remedy != "" {
 		line("", "%s", w.Remedy)
 	}
-	if w.Next != "" { // a daemon of an earlier version does not tell
+	if w.Next != "" { // an older daemon omits it
 		line("next", "%s", w.Next)
 	}
 	if w.Agreed != nil {
@@ -145,7 +145,7 @@ func has(word string) string {
 	return "unknown whether it has this version"
 }
 
-// renderAgreed writes what is agreed of a path, and its version.
+// renderAgreed formats the synced version of a path.
 func renderAgreed(line func(label, format string, args ...any), a control.Agreed, zone *time.Location) {
 	parts := []string{a.Kind}
 	if a.Mode != "" {

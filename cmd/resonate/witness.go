@@ -58,7 +58,7 @@ func runWitness(ctx context.Context, s *config.Settings, operands []string, c co
 	return server.Run(ctx, s, h, service.FromEnvironment(), c, begin)
 }
 
-// witnessBegin returns what has the witness join a cluster; nil where it has no code.
+// witnessBegin returns the function that joins the witness to a cluster, or nil without a code.
 func witnessBegin(operands []string, c console) (func(context.Context, *node.Node) error, error) {
 	switch len(operands) {
 	case 0:
