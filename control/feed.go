@@ -11,7 +11,7 @@ import (
 // Limits of a Feed.
 const (
 	maxListeners = 32
-	maxUnheard   = 1024 // events queued for one listener
+	maxQueued    = 1024 // events queued for one listener
 )
 
 // A Feed delivers events to listeners. The sender never blocks: a slow listener loses events, and gets their number.
@@ -38,7 +38,7 @@ func (f *Feed) Tell(e Event) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for l := range f.listeners {
-		if len(l.events) >= maxUnheard {
+		if len(l.events) >= maxQueued {
 			l.lost++
 			continue
 		}

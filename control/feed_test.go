@@ -32,7 +32,7 @@ func TestSlowListener(t *testing.T) {
 	var f Feed
 	ctx, cancel := context.WithCancelCause(context.Background())
 	enough := errors.New("enough")
-	slow, quick := make(chan Event), make(chan Event, 4*maxUnheard)
+	slow, quick := make(chan Event), make(chan Event, 4*maxQueued)
 	done := make(chan error, 2)
 	for _, c := range []chan Event{slow, quick} {
 		go func() {
@@ -62,7 +62,7 @@ func TestSlowListener(t *testing.T) {
 		}
 		return true
 	})
-	for i := range maxUnheard + more {
+	for i := range maxQueued + more {
 		f.Tell(Event{Kind: "many", Count: uint64(i)})
 		if i%100 == 0 {
 			until(t, "the quick one keeps up", func() bool { return len(quick) >= i })
@@ -72,7 +72,7 @@ func TestSlowListener(t *testing.T) {
 	if e := next(slow); e.Kind != "first" {
 		t.Errorf("got %q, want the first", e.Kind)
 	}
-	for i := range maxUnheard {
+	for i := range maxQueued {
 		if e := next(slow); e.Count != uint64(i) {
 			t.Fatalf("event %d: got %d", i, e.Count)
 		}
@@ -84,7 +84,7 @@ func TestSlowListener(t *testing.T) {
 	if e := next(slow); e.Kind != "last" {
 		t.Errorf("got %q, want the last", e.Kind)
 	}
-	until(t, "the quick one has all", func() bool { return len(quick) == 1+maxUnheard+more+1 })
+	until(t, "the quick one has all", func() bool { return len(quick) == 1+maxQueued+more+1 })
 	cancel(enough)
 	for range 2 {
 		if err := <-done; !errors.Is(err, enough) {

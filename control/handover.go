@@ -30,7 +30,7 @@ type client struct {
 	closed sync.Once
 
 	mu       sync.Mutex
-	takeBack func() // revokes the lock in the current response; nil if there is none
+	revoke   func() // revokes the lock in the current response; nil if there is none
 	confirms bool   // the client confirms explicitly
 	sent     bool   // the response was written
 	end      error  // the read error, such as io.EOF
@@ -60,8 +60,8 @@ func clientOf(ctx context.Context) *client {
 	return c
 }
 
-// hearsClients treats each call as proof that its client has received the earlier responses.
-func hearsClients(next http.Handler) http.Handler {
+// trackClients treats each call as proof that its client has received the earlier responses.
+func trackClients(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != routeTaken {
 			clientOf(r.Context()).taken()
@@ -70,8 +70,8 @@ func hearsClients(next http.Handler) http.Handler {
 	})
 }
 
-// hands registers how to revoke the lock that the current response grants. It returns false if the client has gone.
-func (c *client) hands(confirms bool, takeBack func()) bool {
+// trackGrant registers how to revoke the lock that the current response grants. It returns false if the client has gone.
+func (c *client) trackGrant(confirms bool, revoke func()) bool {
 	if c == nil { // the connection is not tracked
 		return true
 	}
@@ -80,7 +80,7 @@ func (c *client) hands(confirms bool, takeBack func()) bool {
 	if c.end != nil {
 		return false
 	}
-	c.takeBack, c.confirms, c.sent = takeBack, confirms, false
+	c.revoke, c.confirms, c.sent = revoke, confirms, false
 	return true
 }
 
@@ -91,8 +91,8 @@ func (c *client) taken() bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	was := c.takeBack != nil
-	c.takeBack = nil
+	was := c.revoke != nil
+	c.revoke = nil
 	return was
 }
 
@@ -103,7 +103,7 @@ func (c *client) Read(b []byte) (int, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.end = err
-		c.judge()
+		c.revokeIfLost()
 	}
 	return n, err
 }
@@ -113,27 +113,27 @@ func (c *client) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.takeBack != nil {
+	if c.revoke != nil {
 		c.sent = true
 		if err != nil {
 			c.end = err
 		}
-		c.judge()
+		c.revokeIfLost()
 	}
 	return n, err
 }
 
-// judge revokes a lock once it is certain that the client did not get it. The caller holds the mutex.
-func (c *client) judge() {
+// revokeIfLost revokes a lock once it is certain that the client did not get it. The caller holds the mutex.
+func (c *client) revokeIfLost() {
 	switch {
-	case c.takeBack == nil || c.end == nil:
+	case c.revoke == nil || c.end == nil:
 		return
 	case !c.sent && errors.Is(c.end, io.EOF): // writing the response will show it
 		return
 	case c.confirms || !errors.Is(c.end, io.EOF) || c.wasReset():
-		c.served.Go(c.takeBack)
+		c.served.Go(c.revoke)
 	}
-	c.takeBack = nil
+	c.revoke = nil
 }
 
 // wasReset reports whether the response reached a closed socket. Over TCP, the reset arrives after the client's EOF.
@@ -173,10 +173,10 @@ func (c *client) shut() error {
 		defer c.served.Done()
 	}
 	c.mu.Lock()
-	waits := c.takeBack != nil && c.sent && !c.confirms
-	if c.takeBack != nil && !waits {
-		c.served.Go(c.takeBack)
-		c.takeBack = nil
+	waits := c.revoke != nil && c.sent && !c.confirms
+	if c.revoke != nil && !waits {
+		c.served.Go(c.revoke)
+		c.revoke = nil
 	}
 	c.mu.Unlock()
 	if !waits {

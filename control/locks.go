@@ -213,15 +213,15 @@ func grant(ctx context.Context, l Locker, q LockRequest, confirms bool) (Lock, e
 	if err != nil || q.RequestID != "" {
 		return lock, err
 	}
-	takeBack := func() error {
+	revoke := func() error {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
 		return l.Unlock(undo, lock.ID)
 	}
-	if ctx.Err() == nil && clientOf(ctx).hands(confirms, func() { _ = takeBack() }) { // on failure, the lock expires
+	if ctx.Err() == nil && clientOf(ctx).trackGrant(confirms, func() { _ = revoke() }) { // on failure, the lock expires
 		return lock, nil
 	}
-	return Lock{}, errors.Join(cmp.Or(ctx.Err(), context.Canceled), takeBack())
+	return Lock{}, errors.Join(cmp.Or(ctx.Err(), context.Canceled), revoke())
 }
 
 // noLocks is the Locker of a node that has none.

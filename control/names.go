@@ -12,8 +12,8 @@ import (
 // So types with paths that users pass back to a command also carry the exact bytes if the two differ: "path_base64" for
 // "path".
 
-// trueBytes returns text if JSON cannot represent it, and otherwise nil.
-func trueBytes(text string) []byte {
+// exactBytes returns text if JSON cannot represent it, and otherwise nil.
+func exactBytes(text string) []byte {
 	if utf8.ValidString(text) {
 		return nil
 	}
@@ -37,7 +37,7 @@ func marshalNames(v any, texts ...named) ([]byte, error) {
 		return nil, err
 	}
 	for _, t := range texts {
-		if b := trueBytes(*t.text); b != nil { // the object has the readable form, so a comma can follow
+		if b := exactBytes(*t.text); b != nil { // the object has the readable form, so a comma can follow
 			out = fmt.Appendf(out[:len(out)-1], `,"%s%s":"%s"}`, t.key, bytesKey, base64.StdEncoding.EncodeToString(b))
 		}
 	}

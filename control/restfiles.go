@@ -42,7 +42,7 @@ func (s *rest) putFile(w http.ResponseWriter, r *http.Request) {
 	var v FileVersion
 	created := false
 	if err == nil {
-		v, created, err = s.f.Put(r.Context(), q, &patientBody{http.MaxBytesReader(w, r.Body, MaxFile), http.NewResponseController(w)})
+		v, created, err = s.f.Put(r.Context(), q, &deadlineBody{http.MaxBytesReader(w, r.Body, MaxFile), http.NewResponseController(w)})
 	}
 	switch {
 	case err != nil:
@@ -84,7 +84,7 @@ func (s *rest) getFile(w http.ResponseWriter, r *http.Request) {
 			r.Header.Set(name, strings.Join(lines, ", "))
 		}
 	}
-	http.ServeContent(patientWriter{w, http.NewResponseController(w)}, r, "", changed, f.Content)
+	http.ServeContent(deadlineWriter{w, http.NewResponseController(w)}, r, "", changed, f.Content)
 }
 
 // header sets the response headers for a version.
@@ -148,13 +148,13 @@ func queryTime(r *http.Request, name string, otherwise time.Duration) (time.Dura
 	return time.Duration(t), nil
 }
 
-// patientBody is a request body with a deadline for each read.
-type patientBody struct {
+// deadlineBody is a request body with a deadline for each read.
+type deadlineBody struct {
 	io.Reader
 	rc *http.ResponseController
 }
 
-func (b *patientBody) Read(p []byte) (int, error) {
+func (b *deadlineBody) Read(p []byte) (int, error) {
 	_ = b.rc.SetReadDeadline(time.Now().Add(stallTimeout))
 	n, err := b.Reader.Read(p)
 	if err != nil {
@@ -170,13 +170,13 @@ func (b *patientBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// patientWriter is a response with a deadline for each write.
-type patientWriter struct {
+// deadlineWriter is a response with a deadline for each write.
+type deadlineWriter struct {
 	http.ResponseWriter
 	rc *http.ResponseController
 }
 
-func (w patientWriter) Write(p []byte) (int, error) {
+func (w deadlineWriter) Write(p []byte) (int, error) {
 	_ = w.rc.SetWriteDeadline(time.Now().Add(stallTimeout))
 	return w.ResponseWriter.Write(p)
 }

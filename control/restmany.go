@@ -167,7 +167,7 @@ func readFiles(w http.ResponseWriter, r *http.Request) (list []FileChange, wait 
 	if r.ContentLength > MaxTogether {
 		return nil, 0, fmt.Errorf("%d bytes: %w", r.ContentLength, ErrTooMany)
 	}
-	body, err := io.ReadAll(&patientBody{http.MaxBytesReader(w, r.Body, MaxTogether), http.NewResponseController(w)})
+	body, err := io.ReadAll(&deadlineBody{http.MaxBytesReader(w, r.Body, MaxTogether), http.NewResponseController(w)})
 	if errors.Is(err, ErrTooLarge) {
 		err = ErrTooMany
 	}

@@ -93,7 +93,7 @@ type restLock struct {
 func restLockOf(l Lock) restLock {
 	name := l.Resource.String()
 	return restLock{
-		LockID: l.ID, Resource: name, Bytes: trueBytes(name), Mode: l.Mode, Permits: l.Permits, Token: l.Token, Expires: l.Expires,
+		LockID: l.ID, Resource: name, Bytes: exactBytes(name), Mode: l.Mode, Permits: l.Permits, Token: l.Token, Expires: l.Expires,
 		State: l.State, Position: l.Position, Since: l.Since, Owner: l.Owner, Why: l.Why, Node: l.Node, Host: l.Host, Delegated: l.Delegated,
 		Warning: l.Warning,
 	}

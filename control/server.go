@@ -45,7 +45,7 @@ func serve(ctx context.Context, ln net.Listener, h http.Handler, log *slog.Logge
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	hs := &http.Server{
-		Handler:           hearsClients(h),
+		Handler:           trackClients(h),
 		ConnContext:       func(ctx context.Context, conn net.Conn) context.Context { return withClient(ctx, conn, &clients) },
 		MaxHeaderBytes:    maxHeaderBytes,
 		ReadHeaderTimeout: headerTimeout,

@@ -117,13 +117,13 @@ func (l *socketListener) bind() error {
 	return nil
 }
 
-// lookInterval is the time between checks that the socket still exists.
-const lookInterval = 4 * time.Second
+// checkInterval is the time between checks that the socket still exists.
+const checkInterval = 4 * time.Second
 
 // watch recreates the socket if it is removed. A logout removes the user's runtime directory, and commands could then
 // no longer reach the daemon.
 func (l *socketListener) watch() {
-	timer := time.NewTimer(lookInterval)
+	timer := time.NewTimer(checkInterval)
 	defer timer.Stop()
 	for {
 		select {
@@ -136,7 +136,7 @@ func (l *socketListener) watch() {
 			_ = l.bind() // may fail until the user logs in again
 		}
 		l.mu.Unlock()
-		timer.Reset(chores.Next(lookInterval))
+		timer.Reset(chores.Next(checkInterval))
 	}
 }
 

@@ -75,7 +75,7 @@ type searcher struct {
 
 // renew restarts with a new tag if the network has changed, or the tag is too old.
 func (s *searcher) renew(now time.Time) {
-	where := lookAround(s.At())
+	where := findPlace(s.At())
 	if s.conn != nil && where.equal(s.where) && now.Before(s.tagUntil) {
 		return
 	}

@@ -188,7 +188,7 @@ func TestPlace(t *testing.T) {
 		{"[::]:7373", "", 7373},
 		{"192.0.2.1:7373", "192.0.2.1", 7373},
 	} {
-		p := lookAround([]netip.AddrPort{netip.MustParseAddrPort(c.at)})
+		p := findPlace([]netip.AddrPort{netip.MustParseAddrPort(c.at)})
 		only := ""
 		if p.only.IsValid() {
 			only = p.only.String()

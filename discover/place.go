@@ -19,8 +19,8 @@ type link struct {
 	prefixes []netip.Prefix // the machine's addresses, with their prefix lengths
 }
 
-// lookAround returns the place of a node that listens at these addresses.
-func lookAround(at []netip.AddrPort) place {
+// findPlace returns the place of a node that listens at these addresses.
+func findPlace(at []netip.AddrPort) place {
 	var p place
 	for _, a := range at {
 		if ip := a.Addr().Unmap(); !ip.IsLoopback() && p.port == 0 {

@@ -54,12 +54,12 @@ func TestListingIsForMembersOnly(t *testing.T) {
 
 func TestJoinerLogsTheInvitersScan(t *testing.T) {
 	m := newMachine(t, "a", nil)
-	talk := newJoinTalk(new(bytes.Buffer))
+	talk := newJoinConn(new(bytes.Buffer))
 	scanning := joinWelcome{Scanning: &control.Progress{Files: 7, FilesTotal: 50003}}
-	if err := errors.Join(talk.say(scanning), talk.say(joinWelcome{Name: "b"})); err != nil {
+	if err := errors.Join(talk.send(scanning), talk.send(joinWelcome{Name: "b"})); err != nil {
 		t.Fatal(err)
 	}
-	if w, err := m.hearWelcome(talk); err != nil || w.Name != "b" || !strings.Contains(m.log.String(), "50003") {
+	if w, err := m.readWelcome(talk); err != nil || w.Name != "b" || !strings.Contains(m.log.String(), "50003") {
 		t.Errorf("got %+v, %v, want the welcome of b, and its progress in the log:\n%s", w, err, m.log.String())
 	}
 }

@@ -21,7 +21,7 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (control.Invitatio
 	if err := n.replica.Refuses(set.Key().ID()); err != nil {
 		return control.Invitation{}, err
 	}
-	if err := n.openUp("", members.Key{}); err != nil {
+	if err := n.listenPublicly("", members.Key{}); err != nil {
 		return control.Invitation{}, err
 	}
 	now := time.Now()

@@ -58,16 +58,16 @@ func (n *Node) join(ctx context.Context, at sshconn.Address, code members.Code, 
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
 	n.o.Folder.Log.Info("connected; waiting for the other machine to list its files", "addr", addr)
-	t := newJoinTalk(stream)
+	t := newJoinConn(stream)
 	welcome, err := n.previewJoin(ctx, t, decide)
 	if err != nil {
 		return "", fmt.Errorf("join at %s: %w", addr, err)
 	}
 	var admitted joinAdmission
 	n.mayBeMember.Store(true)
-	err = t.say(joinDecision{Join: true})
+	err = t.send(joinDecision{Join: true})
 	if err == nil {
-		err = t.hear(&admitted)
+		err = t.receive(&admitted)
 	}
 	if err == nil && admitted.Refused != "" {
 		err = errors.New(admitted.Refused)
@@ -115,18 +115,18 @@ func joinFailed(err error) error {
 var ErrDeclined = errors.New("not joined: nothing was changed")
 
 // previewJoin sends the hello, and computes the preview.
-func (n *Node) previewJoin(ctx context.Context, t *joinTalk, decide func(Preview) (bool, error)) (w joinWelcome, err error) {
+func (n *Node) previewJoin(ctx context.Context, t *joinConn, decide func(Preview) (bool, error)) (w joinWelcome, err error) {
 	status, err := n.replica.Status(ctx)
 	if err != nil {
 		return w, err
 	}
 	here := status.Files + status.Symlinks
-	err = t.say(joinHello{
+	err = t.send(joinHello{
 		Protocol: joinProtocol, Software: status.Version, Name: n.replica.Name(), Folder: status.Folder.ID, Shared: status.Folder.Shared, List: here > 0,
 		Progress: true,
 	})
 	if err == nil {
-		w, err = n.hearWelcome(t)
+		w, err = n.readWelcome(t)
 	}
 	switch {
 	case err != nil:
@@ -137,13 +137,13 @@ func (n *Node) previewJoin(ctx context.Context, t *joinTalk, decide func(Preview
 		return w, nil
 	}
 	p := Preview{Inviter: members.FitName(w.Name), Files: w.Files, Bytes: w.Bytes, Here: here}
-	theirs := func() (page control.TreePage, err error) { err = t.hear(&page); return page, err }
+	theirs := func() (page control.TreePage, err error) { err = t.receive(&page); return page, err }
 	if p.Compared, err = compareTrees(n.treePages(ctx), theirs); err != nil {
 		return w, err
 	}
 	yes, err := decide(p)
 	if err == nil && !yes {
-		err = errors.Join(ErrDeclined, t.say(joinDecision{}))
+		err = errors.Join(ErrDeclined, t.send(joinDecision{}))
 	}
 	return w, err
 }
@@ -176,28 +176,28 @@ func (n *Node) joined(ctx context.Context, at sshconn.Address, inviter members.K
 		return fmt.Errorf("import the members reported by %s: %w", at.Name, err)
 	}
 	if at.Dial != nil { // a relay is no address to dial
-		return n.openUp("", inviter)
+		return n.listenPublicly("", inviter)
 	}
-	return n.openUp(at.Name, inviter)
+	return n.listenPublicly(at.Name, inviter)
 }
 
-// letIn serves a node that has presented an invitation's secret, and admits it if it confirms. If it declines or
+// serveJoin serves a node that has presented an invitation's secret, and admits it if it confirms. If it declines or
 // disconnects first, the code stays valid.
-func (n *Node) letIn(ctx context.Context, key sshconn.PublicKey, remote net.Addr, s sshconn.Stream) error {
+func (n *Node) serveJoin(ctx context.Context, key sshconn.PublicKey, remote net.Addr, s sshconn.Stream) error {
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	_, ticket := n.tickets.of(keyOf(key))
 	defer n.invitation.GiveBack(ticket)
-	t := newJoinTalk(s)
+	t := newJoinConn(s)
 	hello, err := n.welcome(ctx, t)
 	if err != nil {
 		return err
 	}
 	var decision joinDecision
-	if err := t.hear(&decision); err != nil || !decision.Join {
+	if err := t.receive(&decision); err != nil || !decision.Join {
 		return err
 	}
 	if !n.invitation.Use(ticket) && !n.offers.agent.Redeem(keyOf(key)) {
-		return t.say(joinAdmission{Refused: "the invitation was cancelled or already used"})
+		return t.send(joinAdmission{Refused: "the invitation was cancelled or already used"})
 	}
 	name := members.FitName(hello.Name)
 	err = n.replica.ChangeMembers(ctx, func(set *members.Set) error {
@@ -205,10 +205,10 @@ func (n *Node) letIn(ctx context.Context, key sshconn.PublicKey, remote net.Addr
 		return err
 	})
 	if err != nil {
-		return errors.Join(err, t.say(joinAdmission{Refused: err.Error()}))
+		return errors.Join(err, t.send(joinAdmission{Refused: err.Error()}))
 	}
 	n.o.Folder.Log.Info("joined", "name", name, "key", meshID(keyOf(key)).String(), "remote", remote.String())
-	if err := t.say(joinAdmission{Members: n.replica.Members().Encode()}); err != nil {
+	if err := t.send(joinAdmission{Members: n.replica.Members().Encode()}); err != nil {
 		return err
 	}
 	_ = s.CloseWrite()
@@ -220,8 +220,8 @@ func (n *Node) letIn(ctx context.Context, key sshconn.PublicKey, remote net.Addr
 }
 
 // welcome describes the folder to a joiner and, on request, lists its files.
-func (n *Node) welcome(ctx context.Context, t *joinTalk) (hello joinHello, err error) {
-	if err := t.hear(&hello); err != nil {
+func (n *Node) welcome(ctx context.Context, t *joinConn) (hello joinHello, err error) {
+	if err := t.receive(&hello); err != nil {
 		return hello, err
 	}
 	n.scanFor(ctx, t, hello)
@@ -240,13 +240,13 @@ func (n *Node) welcome(ctx context.Context, t *joinTalk) (hello joinHello, err e
 		w.Refused = "both folders are already shared with other nodes, and cannot be merged: join " +
 			"with an empty folder, or with -fresh to leave this folder's current members"
 	}
-	if err := t.say(w); err != nil || w.Refused != "" {
+	if err := t.send(w); err != nil || w.Refused != "" {
 		return hello, errors.Join(err, refusal(w.Refused))
 	}
 	if !hello.List {
 		return hello, nil
 	}
-	return hello, t.sayTree(func(after string) (control.TreePage, error) {
+	return hello, t.sendTree(func(after string) (control.TreePage, error) {
 		return n.replica.Tree(ctx, control.TreeQuery{After: after})
 	})
 }

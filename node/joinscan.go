@@ -47,24 +47,24 @@ func (n *Node) logScan(message string, p control.Progress) {
 }
 
 // scanFor waits for the scan, if a joiner wants the list of files, and sends it the progress.
-func (n *Node) scanFor(ctx context.Context, t *joinTalk, hello joinHello) {
+func (n *Node) scanFor(ctx context.Context, t *joinConn, hello joinHello) {
 	if !hello.List {
 		return
 	}
 	patience, show := silentPatience, func(control.Progress) error { return nil }
 	if hello.Progress {
-		patience, show = scanPatience, func(p control.Progress) error { return t.say(joinWelcome{Scanning: &p}) }
+		patience, show = scanPatience, func(p control.Progress) error { return t.send(joinWelcome{Scanning: &p}) }
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	_ = n.scanShown(ctx, show) // if the joiner has gone, the next write fails, too
 }
 
-// hearWelcome reads the inviter's welcome, and logs the progress that it sends before that.
-func (n *Node) hearWelcome(t *joinTalk) (joinWelcome, error) {
+// readWelcome reads the inviter's welcome, and logs the progress that it sends before that.
+func (n *Node) readWelcome(t *joinConn) (joinWelcome, error) {
 	for {
 		var w joinWelcome
-		if err := t.hear(&w); err != nil || w.Scanning == nil {
+		if err := t.receive(&w); err != nil || w.Scanning == nil {
 			return w, err
 		}
 		n.logScan("the other machine is scanning its folder", *w.Scanning)

@@ -54,15 +54,15 @@ type joinAdmission struct {
 	Refused string `json:"refused,omitempty"`
 }
 
-// A joinTalk is one end of the conversation.
-type joinTalk struct {
+// A joinConn is one end of the conversation.
+type joinConn struct {
 	in  *bufio.Reader
 	out io.Writer
 }
 
-func newJoinTalk(s io.ReadWriter) *joinTalk { return &joinTalk{bufio.NewReaderSize(s, 64<<10), s} }
+func newJoinConn(s io.ReadWriter) *joinConn { return &joinConn{bufio.NewReaderSize(s, 64<<10), s} }
 
-func (t *joinTalk) say(v any) error {
+func (t *joinConn) send(v any) error {
 	line, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -71,8 +71,8 @@ func (t *joinTalk) say(v any) error {
 	return err
 }
 
-// hear reads one line into v. An end of the stream is io.ErrUnexpectedEOF.
-func (t *joinTalk) hear(v any) error {
+// receive reads one line into v. An end of the stream is io.ErrUnexpectedEOF.
+func (t *joinConn) receive(v any) error {
 	var line []byte
 	for {
 		part, err := t.in.ReadSlice('\n')
@@ -95,14 +95,14 @@ func (t *joinTalk) hear(v any) error {
 	}
 }
 
-// sayTree sends a tree, page by page.
-func (t *joinTalk) sayTree(next func(after string) (control.TreePage, error)) error {
+// sendTree sends a tree, page by page.
+func (t *joinConn) sendTree(next func(after string) (control.TreePage, error)) error {
 	for after := ""; ; {
 		page, err := next(after)
 		if err != nil {
 			return err
 		}
-		if err := t.say(page); err != nil {
+		if err := t.send(page); err != nil {
 			return err
 		}
 		if !page.More || len(page.Entries) == 0 {

@@ -153,7 +153,7 @@ func (n *Node) greet(ctx context.Context, conn io.ReadWriteCloser) (members.Key,
 	if _, err := io.WriteString(conn, greeting(n.replica.Identity().AuthorizedKey())); err != nil {
 		return members.Key{}, nil, err
 	}
-	return hearGreeting(conn)
+	return readGreeting(conn)
 }
 
 // greetingWord starts the line with the key.
@@ -187,7 +187,7 @@ func findGreeting(r *bufio.Reader) (string, error) {
 	return "", fmt.Errorf("the remote command is not resonate serve -stdio: its output starts with %.60q", first)
 }
 
-func hearGreeting(r io.Reader) (key members.Key, rest *bufio.Reader, err error) {
+func readGreeting(r io.Reader) (key members.Key, rest *bufio.Reader, err error) {
 	rest = bufio.NewReaderSize(r, maxGreeting)
 	text, err := findGreeting(rest)
 	if err != nil {

@@ -38,9 +38,9 @@ func (n *Node) loopbacks() []string {
 	return out
 }
 
-// tellNeighbours publishes this node's addresses to the user's other daemons on this machine. No addresses mean that it
+// publishLoopbacks publishes this node's addresses to the user's other daemons on this machine. No addresses mean that it
 // is unreachable there.
-func (n *Node) tellNeighbours(addresses []string) error {
+func (n *Node) publishLoopbacks(addresses []string) error {
 	path := filepath.Join(n.replica.State(), neighbourFile)
 	if len(addresses) > 0 {
 		return durable.ReplaceFile(path, []byte(strings.Join(append([]string{thisMachine()}, addresses...), "\n")+"\n"))

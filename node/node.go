@@ -116,7 +116,7 @@ func (n *Node) connect() (err error) {
 	}
 	n.endpoint, err = n.listen(sshconn.Config{
 		Identity: id, Trusted: n.trusted, Log: n.o.Folder.Log, MaxSend: n.o.MaxSend, MaxRecv: n.o.MaxRecv,
-		Joining: &sshconn.Joining{Open: n.inviting, Check: n.invited, Serve: n.letIn}, List: n.list,
+		Joining: &sshconn.Joining{Open: n.inviting, Check: n.invited, Serve: n.serveJoin}, List: n.list,
 	})
 	if err != nil {
 		return &ListenError{err}
@@ -158,7 +158,7 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	runs := []func(context.Context) error{n.replica.Run, n.mesh.Load().Run, n.keep, n.notes.Run, n.locks.ResumeBatches, n.desk.Run}
+	runs := []func(context.Context) error{n.replica.Run, n.mesh.Load().Run, n.maintain, n.notes.Run, n.locks.ResumeBatches, n.desk.Run}
 	if n.o.MarkLocked && !n.o.Folder.Witness {
 		runs = append(runs, n.locks.MarkLocked)
 	}
@@ -262,7 +262,7 @@ func (n *Node) listenAt() []string {
 // addressInterval is how often this node checks whether its addresses have changed.
 const addressInterval = 8 * time.Second
 
-// wake makes keep run another round. It does not block.
+// wake makes maintain run another round. It does not block.
 func (n *Node) wake() {
 	select {
 	case n.changed <- struct{}{}:
@@ -277,22 +277,22 @@ func (n *Node) resumed() {
 	}
 }
 
-// keep updates the addresses to dial from the member set, and announces this node's addresses.
-func (n *Node) keep(ctx context.Context) error {
+// maintain updates the addresses to dial from the member set, and announces this node's addresses.
+func (n *Node) maintain(ctx context.Context) error {
 	timer := time.NewTimer(addressInterval)
 	defer timer.Stop()
-	var told, toldHere []string
+	var announced, announcedLocal []string
 	first := true
 	for {
-		if own := n.loopbacks(); !slices.Equal(own, toldHere) {
-			if err := n.tellNeighbours(own); err != nil {
+		if own := n.loopbacks(); !slices.Equal(own, announcedLocal) {
+			if err := n.publishLoopbacks(own); err != nil {
 				n.o.Folder.Log.Warn("cannot register this folder's address for other folders on this machine", "cause", err)
 			}
-			toldHere = own
+			announcedLocal = own
 		}
-		if own := n.announcedAddresses(); first || !slices.Equal(own, told) {
-			if err := n.tellProfile(ctx, own); err == nil {
-				told, first = own, false
+		if own := n.announcedAddresses(); first || !slices.Equal(own, announced) {
+			if err := n.announceProfile(ctx, own); err == nil {
+				announced, first = own, false
 			}
 		}
 		n.dialMembers()
@@ -304,7 +304,7 @@ func (n *Node) keep(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			n.noteSeen(true)
-			_ = n.tellNeighbours(nil) // a stale address only causes a failed dial
+			_ = n.publishLoopbacks(nil) // a stale address only causes a failed dial
 			return nil
 		case <-n.changed:
 		case <-timer.C:
@@ -319,8 +319,8 @@ func (n *Node) noteSeen(end bool) {
 	}
 }
 
-// tellProfile announces this node's name and addresses to the members.
-func (n *Node) tellProfile(ctx context.Context, addresses []string) error {
+// announceProfile announces this node's name and addresses to the members.
+func (n *Node) announceProfile(ctx context.Context, addresses []string) error {
 	err := n.replica.ChangeMembers(ctx, func(set *members.Set) error {
 		_, err := set.Profile(members.FitName(n.replica.Name()), addresses, n.o.Folder.Witness, time.Now())
 		return err

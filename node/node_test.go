@@ -570,7 +570,7 @@ func FuzzJoinTalk(f *testing.F) {
 	f.Add([]byte(`{"entries":[{"path":"a","kind":"file"}],"more":true}` + "\n"))
 	f.Add([]byte("\n\n{"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		talk := newJoinTalk(struct {
+		talk := newJoinConn(struct {
 			*bytes.Reader
 			discard
 		}{Reader: bytes.NewReader(data)})
@@ -578,7 +578,7 @@ func FuzzJoinTalk(f *testing.F) {
 		var page control.TreePage
 		var admitted joinAdmission
 		for _, v := range []any{&hello, &page, &admitted} {
-			if talk.hear(v) != nil {
+			if talk.receive(v) != nil {
 				return
 			}
 		}

@@ -69,7 +69,7 @@ func (n *Node) listenForOffers(relay string) ([]string, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.named == nil {
-		if err := n.openUp("", members.Key{}); err != nil {
+		if err := n.listenPublicly("", members.Key{}); err != nil {
 			return nil, err
 		}
 	}

@@ -100,7 +100,7 @@ func TestManyWaitForOneLock(t *testing.T) {
 }
 
 // TestWhatWaitsGoesOutWithoutAMajority has two of three who vote on locks end, one of which had a lock on what another wants to make: nobody is left to
-// say that it is over, and the change goes out without, as all others do then.
+// send that it is over, and the change goes out without, as all others do then.
 func TestWhatWaitsGoesOutWithoutAMajority(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

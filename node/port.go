@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// portPatience is how long to wait for the folder's previous port, which a daemon that just exited may still hold.
-	portPatience = 3 * time.Second
+	// portWait is how long to wait for the folder's previous port, which a daemon that just exited may still hold.
+	portWait = 3 * time.Second
 	// portsNear is how many consecutive ports are tried before a random one. They are easier to open in a firewall, and
 	// the system also uses its random ports for outgoing connections.
 	portsNear = 32
@@ -36,8 +36,8 @@ func (n *Node) listen(c sshconn.Config) (*sshconn.Endpoint, error) {
 	if !reserved {
 		e, err = sshconn.Listen(n.listenAt(), c)
 	}
-	for begun := time.Now(); last != 0 && errors.Is(err, syscall.EADDRINUSE) && time.Since(begun) < portPatience; {
-		time.Sleep(portPatience / 60)
+	for begun := time.Now(); last != 0 && errors.Is(err, syscall.EADDRINUSE) && time.Since(begun) < portWait; {
+		time.Sleep(portWait / 60)
 		e, err = sshconn.Listen(n.listenAt(), c)
 	}
 	kept := n.keptPorts()

@@ -144,9 +144,9 @@ func (n *Node) remember(change func(*reach)) error {
 	return nil
 }
 
-// openUp makes this node listen on all addresses from now on, unless -listen is set. After a join it also stores the
+// listenPublicly makes this node listen on all addresses from now on, unless -listen is set. After a join it also stores the
 // address, and the node that answered there.
-func (n *Node) openUp(joined string, inviter members.Key) error {
+func (n *Node) listenPublicly(joined string, inviter members.Key) error {
 	err := n.remember(func(r *reach) {
 		r.open = true
 		if joined == "" {
@@ -177,7 +177,7 @@ func (n *Node) ownAddresses() []string {
 	}
 	slices.Sort(out)
 	if len(out) > 1 {
-		ways := waysOut()
+		ways := routeSources()
 		slices.SortStableFunc(out, func(a, b string) int { return cmp.Compare(rankOf(ways, a), rankOf(ways, b)) })
 	}
 	return out[:min(len(out), maxOwnAddresses)]
@@ -219,8 +219,8 @@ func machineAddresses() []net.IP {
 	return out
 }
 
-// waysOut returns the source addresses of this machine's default routes. It sends no packets.
-func waysOut() []net.IP {
+// routeSources returns the source addresses of this machine's default routes. It sends no packets.
+func routeSources() []net.IP {
 	var out []net.IP
 	for _, far := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} { // reserved for documentation (RFC 5737, RFC 3849)
 		if conn, err := net.Dial("udp", far); err == nil {

@@ -51,7 +51,7 @@ func ProxyStdio(ctx context.Context, cluster control.Cluster, listen string, in 
 	if _, err := io.WriteString(out, greeting(list[0].Key)); err != nil {
 		return err
 	}
-	key, rest, err := hearGreeting(in)
+	key, rest, err := readGreeting(in)
 	if err != nil {
 		return err
 	}

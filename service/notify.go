@@ -21,7 +21,7 @@ type Manager struct {
 }
 
 const (
-	tellTimeout   = 2 * time.Second // for a manager that does not read
+	notifyTimeout = 2 * time.Second // for a manager that does not read
 	maxStatusSize = 1000            // bytes; systemd reads 4096 of a message
 	maxWatchdog   = 24 * time.Hour
 )
@@ -56,27 +56,27 @@ func (m *Manager) Watchdog() time.Duration {
 // Ready reports that the daemon has started or reloaded, with an optional status.
 func (m *Manager) Ready(status string) error {
 	if status == "" {
-		return m.tell("READY=1")
+		return m.notify("READY=1")
 	}
-	return m.tell("READY=1", statusField(status))
+	return m.notify("READY=1", statusField(status))
 }
 
 // Status reports the daemon's state, as a line for users.
-func (m *Manager) Status(status string) error { return m.tell(statusField(status)) }
+func (m *Manager) Status(status string) error { return m.notify(statusField(status)) }
 
 // Alive pings the watchdog.
-func (m *Manager) Alive() error { return m.tell("WATCHDOG=1") }
+func (m *Manager) Alive() error { return m.notify("WATCHDOG=1") }
 
 // Stopping reports that the daemon is about to exit.
-func (m *Manager) Stopping() error { return m.tell("STOPPING=1") }
+func (m *Manager) Stopping() error { return m.notify("STOPPING=1") }
 
 // Reloading reports that the daemon is reloading its configuration. Ready must follow, even after an error.
 func (m *Manager) Reloading() error {
 	now, err := monotonic()
 	if err != nil { // this system has no systemd
-		return m.tell("RELOADING=1")
+		return m.notify("RELOADING=1")
 	}
-	return m.tell("RELOADING=1", "MONOTONIC_USEC="+strconv.FormatInt(now.Microseconds(), 10))
+	return m.notify("RELOADING=1", "MONOTONIC_USEC="+strconv.FormatInt(now.Microseconds(), 10))
 }
 
 // statusField makes one line of a status.
@@ -88,8 +88,8 @@ func statusField(text string) string {
 	return "STATUS=" + text
 }
 
-// tell sends one message. Like sd_notify it dials each time, because the manager may have been restarted.
-func (m *Manager) tell(fields ...string) error {
+// notify sends one message. Like sd_notify it dials each time, because the manager may have been restarted.
+func (m *Manager) notify(fields ...string) error {
 	if m == nil {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (m *Manager) tell(fields ...string) error {
 	if err != nil {
 		return fmt.Errorf("notify the service manager: %w", err)
 	}
-	err = conn.SetWriteDeadline(time.Now().Add(tellTimeout))
+	err = conn.SetWriteDeadline(time.Now().Add(notifyTimeout))
 	if err == nil {
 		_, err = conn.Write([]byte(strings.Join(fields, "\n")))
 	}

@@ -176,7 +176,7 @@ func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 	if err := q.resolved(done); err != nil || q.json || keep == control.KeepBoth {
 		return err
 	}
-	_, err = io.WriteString(q.c.Out, renderFates(one, done, time.Local))
+	_, err = io.WriteString(q.c.Out, renderKept(one, done, time.Local))
 	return err
 }
 
@@ -225,8 +225,8 @@ func role(c control.Conflict, v control.ConflictVersion) string {
 	return "theirs"
 }
 
-// renderFates shows the author and time of the kept and the discarded versions.
-func renderFates(c control.Conflict, done control.Resolved, zone *time.Location) string {
+// renderKept shows the author and time of the kept and the discarded versions.
+func renderKept(c control.Conflict, done control.Resolved, zone *time.Location) string {
 	var b strings.Builder
 	tell := func(fate string, v control.ConflictVersion) {
 		fmt.Fprintf(&b, "    %-15s %s  by %s\n", fate, conflicts.Edited(v).In(zone).Format(time.DateTime), by(v))

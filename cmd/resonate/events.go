@@ -52,7 +52,7 @@ func printEvents(ctx context.Context, c console, client *control.Client, since t
 	}
 	err := client.Events(ctx, func(e control.Event) error {
 		if e.Kind == control.EventListening && !since.IsZero() {
-			if err := tellMissed(ctx, client, since, e.Time, report); err != nil {
+			if err := reportMissed(ctx, client, since, e.Time, report); err != nil {
 				return err
 			}
 		}

@@ -9,9 +9,9 @@ import (
 	"resonate/replica"
 )
 
-// tellMissed reports the events between two times from the audit log. It adds the current locks, because the log has
+// reportMissed reports the events between two times from the audit log. It adds the current locks, because the log has
 // only those of its own node.
-func tellMissed(ctx context.Context, client *control.Client, since, until time.Time, report func(control.Event) error) error {
+func reportMissed(ctx context.Context, client *control.Client, since, until time.Time, report func(control.Event) error) error {
 	place, err := client.Audit(ctx)
 	if err != nil {
 		return err

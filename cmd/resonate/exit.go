@@ -23,8 +23,8 @@ const (
 	exitNoDaemon = 5
 )
 
-// endWith sets the exit code for an error of a command that runs another one.
-func endWith(err error) error {
+// withChildExitCode sets the exit code for an error of a command that runs another one.
+func withChildExitCode(err error) error {
 	var end failure.Exit
 	if err == nil || errors.As(err, &end) {
 		return err

@@ -41,13 +41,13 @@ first, and remove its service (resonate service uninstall), which would otherwis
 				if *asJSON {
 					return printJSON(c.Out, was)
 				}
-				return tellForgotten(c, was)
+				return printForgotten(c, was)
 			}
 		},
 	}
 }
 
-func tellForgotten(c console, was folder.Forgotten) error {
+func printForgotten(c console, was folder.Forgotten) error {
 	_, err := fmt.Fprintf(c.Out, "%s is no longer synced; all files are kept\n", display.Name(was.Path))
 	if err == nil && was.Kept != "" {
 		_, err = fmt.Fprintf(c.Out, "deleted and replaced files are still in %s: remove it when you no longer need them\n", display.Name(was.Kept))

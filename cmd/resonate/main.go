@@ -77,7 +77,7 @@ func dispatch(ctx context.Context, args []string, c console) error {
 		err = withoutMkdir(err)
 	}
 	if runs { // use exit codes that the child is unlikely to use
-		return endWith(err)
+		return withChildExitCode(err)
 	}
 	return err
 }

@@ -13,9 +13,9 @@ import (
 	"resonate/control"
 )
 
-// quietMoment is how long no change must arrive before the command runs. Files that are saved together arrive within
+// quietPeriod is how long no change must arrive before the command runs. Files that are saved together arrive within
 // it.
-const quietMoment = time.Second
+const quietPeriod = time.Second
 
 func onChangeCommand() command {
 	return command{
@@ -51,7 +51,7 @@ the daemon stops, or until a signal, which also stops CMD.`,
 						return err
 					}
 					c.In = nil // the command runs unattended
-					o := onChange{console: c, program: p, path: path, quiet: quietMoment}
+					o := onChange{console: c, program: p, path: path, quiet: quietPeriod}
 					return o.follow(ctx, client.Events)
 				})
 			}

@@ -58,7 +58,7 @@ func (o serviceOptions) install(ctx context.Context) error {
 		fmt.Fprintf(o.Out, "wrote %s\n", display.Name(path))
 	}
 	if other != 0 {
-		if err := endDaemon(ctx, other); err != nil {
+		if err := stopDaemon(ctx, other); err != nil {
 			return err
 		}
 		fmt.Fprintf(o.Out, "stopped the daemon with pid %d: the service takes over\n", other)

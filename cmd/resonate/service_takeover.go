@@ -83,8 +83,8 @@ func commandLine(pid int) []string {
 	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")
 }
 
-// endDaemon stops a daemon as Ctrl-C does, and waits until it has exited.
-func endDaemon(ctx context.Context, pid int) error {
+// stopDaemon stops a daemon as Ctrl-C does, and waits until it has exited.
+func stopDaemon(ctx context.Context, pid int) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("stop the daemon with pid %d: %w", pid, err)
 	}

@@ -57,7 +57,7 @@ PATH is unknown or not synced, it exits with 1.`,
 					err = waitShown(within, client, c, func(ctx context.Context) error { return wait(ctx, path) })
 					switch {
 					case err == nil && path != "":
-						return whetherSynced(ctx, client, path)
+						return checkSynced(ctx, client, path)
 					case errors.Is(err, control.ErrTimeout):
 						return failure.New("wait for the peers", timedOut(err, timeout), "see the details with: resonate status")
 					case errors.Is(err, control.ErrPaused):
@@ -84,8 +84,8 @@ func waitShown(ctx context.Context, client *control.Client, c console, wait func
 	return wait(ctx)
 }
 
-// whetherSynced returns an error if path is not synced, or never existed, as after a typo. A deleted path is no error.
-func whetherSynced(ctx context.Context, client *control.Client, path string) error {
+// checkSynced returns an error if path is not synced, or never existed, as after a typo. A deleted path is no error.
+func checkSynced(ctx context.Context, client *control.Client, path string) error {
 	w, err := client.Why(ctx, path)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func whetherSynced(ctx context.Context, client *control.Client, path string) err
 	case w.Held != nil && w.Held.Kind == "local":
 		return failure.New(display.Name(path), errors.New("it is not sent to peers: "+display.Text(w.Held.Cause)), display.Text(w.Held.Remedy))
 	case w.Found == nil && w.State == "unknown":
-		was, err := wasThere(ctx, client, path)
+		was, err := everExisted(ctx, client, path)
 		if err == nil && !was {
 			err = failure.New(display.Name(path), errors.New(display.Text(w.Cause)), "list the synced paths with: resonate tree")
 		}
@@ -106,9 +106,9 @@ func whetherSynced(ctx context.Context, client *control.Client, path string) err
 	return nil
 }
 
-// wasThere reports whether path ever had a version. It reads the audit log, because the node may have dropped the
+// everExisted reports whether path ever had a version. It reads the audit log, because the node may have dropped the
 // tombstone by the end of the wait.
-func wasThere(ctx context.Context, client *control.Client, path string) (was bool, err error) {
+func everExisted(ctx context.Context, client *control.Client, path string) (was bool, err error) {
 	place, err := client.Audit(ctx)
 	if err != nil {
 		return false, err

@@ -99,7 +99,7 @@ type Desk struct {
 	back         map[locking.RequestID]time.Time             // locks that others will release: their last confirmation
 	handing      map[locking.RequestID]bool                  // locks that this node is releasing for others
 	asked        uint64
-	unverified   []pendingReply                    // letters that wait for a leadership check
+	unverified   []pendingReply                    // messages that wait for a leadership check
 	gone         map[locking.NodeID]bool           // removed members
 	missed       map[locking.NodeID]quorum.TableID // nodes that were voters when their line closed, with their table
 	silent       map[locking.NodeID]*silent        // nodes whose line has closed
@@ -249,14 +249,14 @@ func (d *Desk) turn() time.Duration {
 	var proposals []locking.Proposal
 	var events []locking.Event
 	for again := true; again; {
-		letters := []locking.Letter(nil)
+		replies := []locking.Letter(nil)
 		if d.keeper != nil {
 			out := d.keeper.Tick(now)
-			proposals, letters = append(proposals, out.Propose...), out.Send
+			proposals, replies = append(proposals, out.Propose...), out.Send
 		}
 		messages, happened := d.holder.Tick(now)
 		events = append(events, happened...)
-		again = d.post(now, letters)
+		again = d.post(now, replies)
 		again = d.toLeader(now, messages) || again
 	}
 	d.announceSession()
@@ -307,10 +307,10 @@ func (d *Desk) toLeader(now time.Duration, messages []locking.Message) bool {
 	return false
 }
 
-// post sends the keeper's letters, and reports whether any was for this node. Letters with Verify wait for a leadership
+// post sends the keeper's messages, and reports whether any was for this node. Messages with Verify wait for a leadership
 // check.
-func (d *Desk) post(now time.Duration, letters []locking.Letter) (own bool) {
-	for _, l := range letters {
+func (d *Desk) post(now time.Duration, messages []locking.Letter) (own bool) {
+	for _, l := range messages {
 		d.checkOwner(now, l)
 		if l.Verify {
 			d.unverified = append(d.unverified, pendingReply{d.keeper, l})
@@ -362,10 +362,10 @@ func (d *Desk) propose(k *locking.Keeper, p locking.Proposal) {
 	d.wake()
 }
 
-// A pendingReply is a keeper's letter that waits for a leadership check.
+// A pendingReply is a keeper's message that waits for a leadership check.
 type pendingReply struct {
-	keeper *locking.Keeper
-	letter locking.Letter
+	keeper  *locking.Keeper
+	message locking.Letter
 }
 
 // verify sends pending replies once a quorum confirms that this node is the leader. One round covers a whole batch.
@@ -374,7 +374,7 @@ func (d *Desk) verify() {
 		select {
 		case <-d.ctx.Done():
 			return
-		case letters := <-d.verified:
+		case messages := <-d.verified:
 			ctx, cancel := context.WithTimeout(d.ctx, maxProposing)
 			err := d.quorum.Verify(ctx)
 			cancel()
@@ -385,9 +385,9 @@ func (d *Desk) verify() {
 			}
 			now := d.now()
 			d.mu.Lock()
-			for _, v := range letters {
+			for _, v := range messages {
 				if v.keeper == d.keeper {
-					d.deliver(now, v.letter)
+					d.deliver(now, v.message)
 				}
 			}
 			d.mu.Unlock()

@@ -327,9 +327,9 @@ func (d *Desk) share() {
 		err := d.quorum.Share()
 		d.mu.Lock()
 		d.sharing, d.shared = false, err == nil
-		now, letters := d.now(), d.deferred
+		now, messages := d.now(), d.deferred
 		d.deferred = nil
-		for _, l := range letters {
+		for _, l := range messages {
 			if err == nil && d.keeper != nil {
 				d.keeper.Receive(now, l.from, l.message)
 			}

@@ -92,7 +92,7 @@ func (d *Desk) carried(by locking.NodeID, content []byte) error {
 	return nil
 }
 
-// sendBack sends a letter through the carrier that last relayed for its recipient. The caller holds the mutex.
+// sendBack sends a message through the carrier that last relayed for its recipient. The caller holds the mutex.
 func (d *Desk) sendBack(l locking.Letter) {
 	if by := d.carries[l.To]; by != nil && d.lines[by.id] == by {
 		by.send(frameReturn, append(l.To[:], locking.EncodeMessage(l.Message)...))
