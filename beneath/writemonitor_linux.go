@@ -11,17 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Lookout detects writes to a file by other processes. Through fanotify(7), the kernel reports each write and the end
+// A WriteMonitor detects writes to a file by other processes. Through fanotify(7), the kernel reports each write and the end
 // of each memory map, with the process ID. It does so before anyone can see that the writer has closed the file.
-type Lookout struct{ fd int }
+type WriteMonitor struct{ fd int }
 
 // localFileSystems lists the statfs(2) types of local file systems, on which every write goes through this kernel.
 var localFileSystems = []int64{
 	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC,
 }
 
-// LookOut starts monitoring writes to an open file. The Lookout does not keep the file from being deleted.
-func LookOut(file int) (*Lookout, error) {
+// MonitorWrites starts monitoring writes to an open file. The WriteMonitor does not keep the file from being deleted.
+func MonitorWrites(file int) (*WriteMonitor, error) {
 	var fs unix.Statfs_t
 	if err := retryEINTR(func() error { return unix.Fstatfs(file, &fs) }); err != nil {
 		return nil, err
@@ -33,21 +33,21 @@ func LookOut(file int) (*Lookout, error) {
 	if err != nil {
 		return nil, err
 	}
-	const told = unix.FAN_MODIFY | unix.FAN_CLOSE_WRITE | unix.FAN_DELETE_SELF
-	if err := unix.FanotifyMark(fd, unix.FAN_MARK_ADD, told, file, ""); err != nil {
+	const events = unix.FAN_MODIFY | unix.FAN_CLOSE_WRITE | unix.FAN_DELETE_SELF
+	if err := unix.FanotifyMark(fd, unix.FAN_MARK_ADD, events, file, ""); err != nil {
 		unix.Close(fd)
 		return nil, err
 	}
-	return &Lookout{fd}, nil
+	return &WriteMonitor{fd}, nil
 }
 
 // Others reports whether another process has written to the file since the last call, and whether the file was deleted,
 // so that its inode number may have been reused. If in doubt, it reports both.
-func (l *Lookout) Others() (wrote, gone bool) {
+func (m *WriteMonitor) Others() (wrote, gone bool) {
 	const header = 24 // struct fanotify_event_metadata
 	buf := make([]byte, 4096)
 	for {
-		n, err := retryEINTRInt(func() (int, error) { return unix.Read(l.fd, buf) })
+		n, err := retryEINTRInt(func() (int, error) { return unix.Read(m.fd, buf) })
 		if err == unix.EAGAIN {
 			return wrote, gone
 		}
@@ -68,7 +68,7 @@ func (l *Lookout) Others() (wrote, gone bool) {
 }
 
 // Close stops monitoring.
-func (l *Lookout) Close() { unix.Close(l.fd) }
+func (m *WriteMonitor) Close() { unix.Close(m.fd) }
 
 // NobodyWrites reports whether the file is certainly not open or mapped for writing anywhere. The descriptor must be
 // read-only.

@@ -57,7 +57,7 @@ type Folder struct {
 	Rules    *Rules
 	Owners   Owners
 	Shown    ShownModes
-	Turn     DiskTurn
+	Turn     IOPriority
 	NewRoot  bool // the root is a different directory than at the last start
 	NewNode  bool // the identity was made at this start
 
@@ -78,7 +78,7 @@ func open(o Options) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	fo := &Folder{o: o, Turn: UsualTurn(), unlike: make(map[string]bool)}
+	fo := &Folder{o: o, Turn: CurrentIOPriority(), unlike: make(map[string]bool)}
 	if fo.Root, err = beneath.Open(dir); err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ type File interface {
 type Reader struct {
 	ctx      context.Context
 	f        File
-	priority *DiskTurn // nil for the normal I/O priority
+	priority *IOPriority // nil for the normal I/O priority
 }
 
 var _ merkle.Sparse = Reader{}

@@ -42,7 +42,7 @@ func idleThreads(t testing.TB) (n int) {
 }
 
 func TestLastAtTheDisk(t *testing.T) {
-	turn := folder.UsualTurn()
+	turn := folder.CurrentIOPriority()
 	if turn.Fixed {
 		skip(t, "this thread's priority at the disk cannot be lowered: %+v", turn)
 	}
@@ -64,7 +64,7 @@ func (n *node) long(p string, size int64) { n.t.Helper(); n.write(p, strings.Rep
 
 // What a scan reads comes last at the disk; what an event tells of does not.
 func TestScansReadAtIdlePriority(t *testing.T) { // not in parallel: it looks at all threads of the process
-	if folder.UsualTurn().Fixed {
+	if folder.CurrentIOPriority().Fixed {
 		skip(t, "this process's priority at the disk cannot be lowered")
 	}
 	for _, row := range []struct {
@@ -122,7 +122,7 @@ func idleThreadsOfScan(t *testing.T, n *node, files int) (most int) {
 }
 
 func TestScansListAtIdlePriority(t *testing.T) { // not in parallel, either
-	if folder.UsualTurn().Fixed {
+	if folder.CurrentIOPriority().Fixed {
 		skip(t, "this process's priority at the disk cannot be lowered")
 	}
 	dirs := tree{}

@@ -36,8 +36,8 @@ type Tracker struct {
 
 // A trackedFile is one such file, identified by its inode. Its content differs from the old content only in spans.
 type trackedFile struct {
-	lookout *beneath.Lookout
-	closed  bool         // lookout is closed
+	monitor *beneath.WriteMonitor
+	closed  bool         // monitor is closed
 	now     beneath.Info // its stat after the mount's last write, or the last read
 	used    time.Time
 	writes  int // how often the mount has written to it
@@ -72,7 +72,7 @@ func (s *Tracker) Opens(file int) {
 		return
 	}
 	f.forget()
-	if _, gone := f.lookout.Others(); gone {
+	if _, gone := f.monitor.Others(); gone {
 		s.drop(f)
 		return
 	}
@@ -149,17 +149,17 @@ func (s *Tracker) add(file int) *trackedFile {
 		}
 		s.drop(s.files[0])
 	}
-	lookout, err := beneath.LookOut(file)
+	monitor, err := beneath.MonitorWrites(file)
 	if err != nil {
 		return nil
 	}
-	f := &trackedFile{lookout: lookout, now: info, used: time.Now()}
+	f := &trackedFile{monitor: monitor, now: info, used: time.Now()}
 	s.files = append(s.files, f)
 	return f
 }
 
 func (s *Tracker) drop(f *trackedFile) {
-	f.lookout.Close()
+	f.monitor.Close()
 	f.closed = true
 	s.files = slices.DeleteFunc(s.files, func(o *trackedFile) bool { return o == f })
 }
@@ -211,7 +211,7 @@ func (s *Tracker) BeginRead(file *beneath.Reader, recorded *Recorded) *Read {
 	if f == nil || !beneath.NobodyWrites(file.Descriptor()) { // from now on all that was written before is known
 		return nil
 	}
-	others, gone := f.lookout.Others()
+	others, gone := f.monitor.Others()
 	if gone {
 		s.drop(f)
 		return nil
@@ -268,7 +268,7 @@ func (s *Tracker) EndRead(read *Read, info beneath.Info, blocks merkle.BlockList
 	f := read.of
 	quiet := !f.closed && f.writes == read.writes
 	if quiet {
-		if others, gone := f.lookout.Others(); others || gone {
+		if others, gone := f.monitor.Others(); others || gone {
 			f.forget()
 			quiet = false
 		}

@@ -14,26 +14,26 @@ const (
 	ioprioIdle       = 3 << 13
 )
 
-// A DiskTurn is the I/O priority that this process was started with. Priorities have no effect unless the disk's
+// An IOPriority is the I/O priority that this process was started with. Priorities have no effect unless the disk's
 // scheduler supports them.
 //
 // The CPU priority is left alone. A thread that gets no time on a busy processor stalls the whole program whenever the
 // garbage collector has to stop it. (Measured on a busy machine with two processors: a collection took 0.5 s at the
 // 95th percentile instead of 0.05.)
-type DiskTurn struct {
+type IOPriority struct {
 	usual uintptr
 	Fixed bool // it is already the lowest, or cannot be changed
 }
 
-// UsualTurn returns the current I/O priority of the process.
-func UsualTurn() DiskTurn {
+// CurrentIOPriority returns the current I/O priority of the process.
+func CurrentIOPriority() IOPriority {
 	usual, _, errno := unix.Syscall(unix.SYS_IOPRIO_GET, ioprioWhoProcess, 0, 0)
-	return DiskTurn{usual: usual, Fixed: errno != 0 || usual == ioprioIdle}
+	return IOPriority{usual: usual, Fixed: errno != 0 || usual == ioprioIdle}
 }
 
 // Last lowers the calling goroutine's I/O priority to the minimum until it calls end. Meanwhile the goroutine must not
 // take a lock that others wait for.
-func (d DiskTurn) Last() (end func()) {
+func (d IOPriority) Last() (end func()) {
 	if d.Fixed {
 		return func() {}
 	}
