@@ -337,7 +337,7 @@ func sources(t *testing.T) []source {
 	return out
 }
 
-// isModule tells whether another module begins in a folder.
+// isModule reports whether another module begins in a folder.
 func isModule(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "go.mod"))
 	return err == nil
@@ -357,7 +357,7 @@ func (s source) imported(t *testing.T) []string {
 	return out
 }
 
-// within tells whether the import path p is the package above, or lies below it.
+// within reports whether the import path p is the package above, or lies below it.
 func within(p, above string) bool { return p == above || strings.HasPrefix(p, above+"/") }
 
 func TestImportsPointDown(t *testing.T) {

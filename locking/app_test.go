@@ -96,7 +96,7 @@ func (a *app) open(path string, token Token, id RequestID) {
 	})
 }
 
-// covered tells whether what c does is still covered.
+// covered reports whether what c does is still covered.
 func (a *app) covered(c *section) bool {
 	h, now := a.s.holder, a.s.clock()
 	ok := !c.over && h.Check(now, onePath(c.path), c.token) && !a.s.w.judge.forced[c.token] // who was forced out does not know yet, and is fenced

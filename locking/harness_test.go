@@ -115,7 +115,7 @@ func release(n int, left ...Left) *End {
 
 func leftAt(s Scope, version string) Left { return Left{Scope: s, Version: version} }
 
-// holds tells whether the n-th request is granted.
+// holds reports whether the n-th request is granted.
 func (g *rig) holds(n int) bool {
 	c, ok := g.table.Claim(id(n))
 	return ok && c.Held

@@ -115,7 +115,7 @@ func (q *quiet) valid(n int, id RequestID) bool {
 	return ok
 }
 
-// usable tells whether a node may use a path without asking.
+// usable reports whether a node may use a path without asking.
 func (q *quiet) usable(n int, path string) bool {
 	s := q.nodes[n]
 	if _, ok := s.holder.Use(s.clock(), onePath(path)); ok {

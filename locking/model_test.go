@@ -39,7 +39,7 @@ func (c *modelClaim) passes(o *modelClaim) bool {
 	return c.Session.Node == o.Session.Node && (c.Delegation || o.Delegation)
 }
 
-// free tells whether c can be held now.
+// free reports whether c can be held now.
 func (m *model) free(c *modelClaim) bool {
 	permits := uint32(0)
 	for _, o := range m.claims {

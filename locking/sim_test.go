@@ -244,18 +244,18 @@ func (s *simNode) keeperLoop(k *Keeper) {
 	s.on(next, func() { s.keeperLoop(k) })
 }
 
-// reaches tells whether what one machine sends now comes to another.
+// reaches reports whether what one machine sends now comes to another.
 func (s *simNode) reaches(to *simNode) bool {
 	now := s.w.now
 	return s == to || now >= s.cut && now >= to.cut && (now >= s.w.split || s.side == to.side)
 }
 
-// leads tells whether the others would confirm that s leads, and k is its keeper.
+// leads reports whether the others would confirm that s leads, and k is its keeper.
 func (s *simNode) leads(k *Keeper) bool {
 	return s.keeper == k && s.term == s.w.term && s.majority()
 }
 
-// majority tells whether s reaches most voters, itself among them.
+// majority reports whether s reaches most voters, itself among them.
 func (s *simNode) majority() bool {
 	n := 0
 	for _, v := range s.w.nodes[:simVoters] {

@@ -29,7 +29,7 @@ func newRandomRun(t *testing.T, seed uint64) *randomRun {
 
 func (r *randomRun) any() byte { return r.names[r.IntN(len(r.names))] }
 
-// mutual tells whether two nodes would talk.
+// mutual reports whether two nodes would talk.
 func (r *randomRun) mutual(a, b byte) bool {
 	return a != b && r.sets[a].Is(public(b)) && r.sets[b].Is(public(a))
 }

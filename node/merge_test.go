@@ -63,7 +63,7 @@ func keepBases(t *testing.T, ms ...*machine) {
 	})
 }
 
-// kept tells whether the history of m has a content of a path.
+// kept reports whether the history of m has a content of a path.
 func (m *machine) kept(path, content string) bool {
 	m.t.Helper()
 	list, err := m.Replica().History(m.t.Context(), path)

@@ -38,7 +38,7 @@ func TestFlushUnderLoad(t *testing.T) {
 	}
 }
 
-// told tells whether the path was reported, itself or by a rescan.
+// told reports whether the path was reported, itself or by a rescan.
 func (r *rig) told(p string) bool {
 	if r.paths[p] || r.rescan["."] {
 		return true

@@ -332,7 +332,7 @@ func TestReports(t *testing.T) {
 	}
 }
 
-// passing tells whether a path that is not wanted may have been reported: it stood for a moment below one that is.
+// passing reports whether a path that is not wanted may have been reported: it stood for a moment below one that is.
 func passing(root, p string, want []string) bool {
 	if _, err := os.Lstat(filepath.Join(root, p)); err == nil || slices.Contains(want, p) {
 		return false

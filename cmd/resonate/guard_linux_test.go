@@ -86,7 +86,7 @@ func TestCommandAsksOnTheTerminal(t *testing.T) {
 	}
 }
 
-// runs tells whether a process runs: one that nobody has waited for does not.
+// runs reports whether a process runs: one that nobody has waited for does not.
 func runs(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	_, state, _ := strings.Cut(string(stat), ") ")

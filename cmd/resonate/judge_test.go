@@ -151,7 +151,7 @@ func seeLink(path string) (*witness, error) {
 	return &witness{fd: fd, content: contentOfLink(string(buf[:n]))}, nil
 }
 
-// gone tells whether what the witness saw has no name any more, and lets go of it. If it has one, something else stood
+// gone reports whether what the witness saw has no name any more, and lets go of it. If it has one, something else stood
 // at the path when the operation took place, which the user did not see: that is not excused.
 func (w *witness) gone() bool {
 	if w == nil {

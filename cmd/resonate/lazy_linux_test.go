@@ -314,7 +314,7 @@ func TestLazyKilledAtEachStep(t *testing.T) {
 	}
 }
 
-// dead tells whether a daemon has ended by itself.
+// dead reports whether a daemon has ended by itself.
 func dead(d *daemon) bool {
 	select {
 	case <-d.ended:

@@ -38,7 +38,7 @@ func (u *user) hardLink() bool {
 	return true
 }
 
-// unseen tells whether a path is a second name that its daemon may not have seen yet. Who changes the file through that and takes the
+// unseen reports whether a path is a second name that its daemon may not have seen yet. Who changes the file through that and takes the
 // name away at once leaves no trace of it for the first name: the kernel tells of names, not of files (docs/fidelity.md).
 func (u *user) unseen(path string) bool {
 	info, err := os.Lstat(path)

@@ -176,7 +176,7 @@ func drawOften(seed int64) []int {
 	return often
 }
 
-// operation does one thing, and tells whether it did: there may be nothing to do it to.
+// operation does one thing, and reports whether it did: there may be nothing to do it to.
 func (u *user) operation() bool {
 	sum := 0
 	for _, often := range u.often {

@@ -52,7 +52,7 @@ func startLockers(t *testing.T, count, voters int, args ...string) []*daemon {
 	return c.daemons
 }
 
-// votesAmong tells whether a node knows that it is one of so many voters. It refuses its vote to one that it does not
+// votesAmong reports whether a node knows that it is one of so many voters. It refuses its vote to one that it does not
 // know yet.
 func votesAmong(q control.Quorum, voters int) bool {
 	return len(q.Voters) == voters && slices.ContainsFunc(q.Voters, func(v control.Voter) bool { return v.Self })

@@ -148,7 +148,7 @@ func TestCreditIsCutShort(t *testing.T) {
 	})
 }
 
-// trusts tells whether the leader may be silent for longer than usual.
+// trusts reports whether the leader may be silent for longer than usual.
 func (c *credit) trusts() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

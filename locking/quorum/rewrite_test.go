@@ -29,7 +29,7 @@ func TestAFailedWriteIsWrittenAgain(t *testing.T) {
 		}
 		return s
 	}
-	// written tells whether opening the log, after do, writes to the file with the votes, and the entries.
+	// written reports whether opening the log, after do, writes to the file with the votes, and the entries.
 	written := func(do func(s *store)) bool {
 		t.Helper()
 		s := open()

@@ -116,7 +116,7 @@ func (r *trial) noteEvents() {
 	}
 }
 
-// do makes a call and logs it. It tells whether the call has succeeded.
+// do makes a call and logs it. It reports whether the call has succeeded.
 func (r *trial) do(trap uintptr, values ...any) (int, bool) {
 	line := services[trap].name
 	for i, value := range values {
