@@ -234,7 +234,8 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// TestDamageIsLeftAsItIs has a run begin on a log whose last segment was changed: what it writes is proven, and the break stays told.
+// TestDamageIsLeftAsItIs opens a log whose last segment was altered. New records verify, and the break is still
+// reported.
 func TestDamageIsLeftAsItIs(t *testing.T) {
 	for _, row := range []struct {
 		name   string
@@ -292,7 +293,7 @@ func TestOldRecordsAreDropped(t *testing.T) {
 			}
 			names, _ := files(t, dir)
 			if row.name == "size" {
-				add(t, l, "z", 100) // what told of the first drop is dropped, too
+				add(t, l, "z", 100) // the record of the first drop is dropped too
 				if _, v := read(t, dir); v.Broken != nil {
 					t.Errorf("after more drops: %v", v.Broken)
 				}

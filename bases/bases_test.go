@@ -118,7 +118,7 @@ func TestBounds(t *testing.T) {
 	keeps(t, s, text(t, "small 999"), true)
 }
 
-// TestDamage has bytes on disk changed and cut off: what is damaged is as if it were not kept, and can be kept anew.
+// TestDamage changes and truncates the files on disk. A damaged text counts as missing, and can be stored again.
 func TestDamage(t *testing.T) {
 	dir := t.TempDir()
 	s := opened(t, &Store{Dir: dir})

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Whoever begins when, all come to the same moments.
+// Timers fire at the same moments, whenever they were started.
 func TestNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // whose clock begins at midnight
 		for _, row := range []struct{ at, want time.Duration }{

@@ -79,7 +79,7 @@ func TestClientsHaveTheirRights(t *testing.T) {
 		}
 	}
 	tokens["wrong"] = tokens["both"] + "x"
-	own, err := control.RESTToken(filepath.Join(keys, control.TokenFile)) // serves on loopback alone
+	own, err := control.RESTToken(filepath.Join(keys, control.TokenFile)) // is valid only on loopback
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ func TestClientKilledWithLock(t *testing.T) {
 						conn.Close()
 					} else {
 						answerIsThere(t, raw.(*net.TCPConn))
-						raw.Close() // as the kernel does for who is killed
+						raw.Close() // as the kernel does for a killed process
 					}
 					wantHeld(t, table, reads)
 				})

@@ -14,7 +14,7 @@ func RESTHandler(d Daemon, l Locker, f Files, log *slog.Logger) http.Handler {
 	return s.plainPaths(mux)
 }
 
-// Bounded lets in so many connections at a time.
+// Bounded limits the concurrent connections of a listener.
 func Bounded(ln net.Listener, most int32) net.Listener { return &bounded{Listener: ln, most: most} }
 
 // DoorAt lets scripts in on ln that know the token.

@@ -26,8 +26,8 @@ func until(t *testing.T, what string, cond func() bool) {
 	}
 }
 
-// TestSlowListener has one listener hear nothing for a while: who tells events does not wait, others lose nothing, and it is told
-// in its place how many it has lost.
+// TestSlowListener blocks one listener for a while. The sender does not block, other listeners lose nothing, and the
+// slow one gets the number of lost events at the gap.
 func TestSlowListener(t *testing.T) {
 	var f Feed
 	ctx, cancel := context.WithCancelCause(context.Background())

@@ -56,7 +56,7 @@ func socketClient(t *testing.T, l control.Locker) (*control.Client, string) {
 	return c, socket
 }
 
-// The table that other tests stand on keeps the contract, and so does a client of one.
+// The table that other tests rely on keeps the contract, and so does a client of it.
 func TestLocker(t *testing.T) {
 	t.Run("table", func(t *testing.T) {
 		table := locktest.New("nas")
@@ -68,7 +68,7 @@ func TestLocker(t *testing.T) {
 	})
 }
 
-// told is a Locker that answers with what it holds.
+// told is a Locker that returns fixed results.
 type told struct {
 	control.Locker
 	lock   control.Lock
@@ -132,7 +132,7 @@ func TestLocksOverTheSocket(t *testing.T) {
 	}
 }
 
-// What was asked of Cached, and its answer, arrive whole, and what cannot be right does not.
+// The arguments and results of Cached arrive intact, and invalid arguments are refused.
 func TestCachedOverTheSocket(t *testing.T) {
 	c, _ := socketClient(t, &told{})
 	want := []time.Duration{6, 12} // the bytes of the path, and how often
@@ -146,7 +146,7 @@ func TestCachedOverTheSocket(t *testing.T) {
 	}
 }
 
-// What a caller can tell apart it can on the other side, too.
+// Errors keep their identity across the socket.
 func TestLockErrorsKeepTheirIdentity(t *testing.T) {
 	held := &control.HeldError{Resource: control.Resource{Name: "x"}, Holders: []control.Lock{someLock()}, Waiting: 3}
 	f := &told{}
@@ -234,7 +234,7 @@ func (f *gone) Unlock(_ context.Context, id string) error {
 	return nil
 }
 
-// A grant that comes when nobody is there to take it is given back.
+// A lock that is granted after its client has gone is released.
 func TestLateGrantIsGivenBack(t *testing.T) {
 	f := &gone{entered: make(chan struct{}), unlocked: make(chan string, 1)}
 	c, _ := socketClient(t, f)
@@ -318,7 +318,7 @@ func cmpInts(a, b int) int {
 	return 0
 }
 
-// What is parsed is written as what is parsed to the same, and cannot lead out of the folder.
+// A parsed resource survives a round trip, and cannot lead outside the folder.
 func FuzzParseResource(f *testing.F) {
 	for _, seed := range []string{"x", "name:tree:", "path:a/b", "tree:", "path:../a", "path:a\xff", "tree:a/"} {
 		f.Add(seed)

@@ -191,7 +191,7 @@ func TestREST(t *testing.T) {
 	})
 }
 
-// delegating lists what a node keeps after use.
+// delegating lists a delegation.
 type delegating struct{ control.Locker }
 
 func (delegating) Locks(context.Context, control.Resource) ([]control.Lock, error) {
@@ -211,7 +211,7 @@ func TestDelegatedHasNoTime(t *testing.T) {
 	}
 }
 
-// What is wrong with a request is told, and changes nothing.
+// An invalid request is reported, and changes nothing.
 func TestRESTRefuses(t *testing.T) {
 	table := locktest.New("nas")
 	s := scriptTo(t, table)
@@ -371,7 +371,7 @@ func TestRESTToken(t *testing.T) {
 	}
 }
 
-// Of too many connections the last is closed; when one ends, another is let in.
+// A connection beyond the limit is closed. When one closes, another is accepted.
 func TestConnectionsAreBounded(t *testing.T) {
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

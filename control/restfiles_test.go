@@ -73,7 +73,7 @@ func (m *memory) Open(_ context.Context, path string) (*control.OpenFile, error)
 	return &control.OpenFile{FileVersion: f.FileVersion, Content: readCloser{bytes.NewReader(f.content)}}, nil
 }
 
-// asks sends one request, whose headers stand in pairs, and demands a status.
+// asks sends one request, with headers given as pairs, and requires a status.
 func asks(t *testing.T, h http.Handler, method, path, body string, status int, headers ...string) *httptest.ResponseRecorder {
 	t.Helper()
 	req := httptest.NewRequest(method, path, strings.NewReader(body))
@@ -88,7 +88,7 @@ func asks(t *testing.T, h http.Handler, method, path, body string, status int, h
 	return w
 }
 
-// failure reads the answer that tells of one.
+// failure decodes an error response.
 func failure(t *testing.T, w *httptest.ResponseRecorder) (f struct {
 	Error   string
 	Code    int
@@ -154,7 +154,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// What is wrong with a request is told before anything is done.
+// An invalid request is reported before anything is done.
 func TestFilesRefuses(t *testing.T) {
 	m := &memory{files: make(map[string]memoryFile)}
 	h := control.RESTHandler(folder{}, &told{}, m, quiet())

@@ -37,7 +37,7 @@ func (m *memory) PutAll(ctx context.Context, changes []control.FileChange, _ tim
 	return out, nil
 }
 
-// TestSeveralFiles changes several files in one request, and is told which condition failed.
+// TestSeveralFiles changes several files in one request. The response names a failed condition.
 func TestSeveralFiles(t *testing.T) {
 	m := &memory{files: map[string]memoryFile{}}
 	h := control.RESTHandler(folder{}, &told{}, m, quiet())

@@ -49,7 +49,7 @@ func TestTag(t *testing.T) {
 	}
 }
 
-// What a tag holds cannot be found in it: neither the key nor what is derived from it elsewhere.
+// A tag reveals neither the key nor anything else that is derived from it.
 func TestTagsOfAKeyHaveNothingInCommon(t *testing.T) {
 	seen := make(map[string]bool)
 	for range 1000 {
@@ -88,7 +88,7 @@ func TestNear(t *testing.T) {
 	}
 }
 
-// newSearcher is at home, and tells what is found.
+// newSearcher returns a searcher on a home network that records its results.
 func newSearcher() (*searcher, *map[Key][]string) {
 	found := new(map[Key][]string)
 	return &searcher{

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestMarksInTheFile reads what a run may have left of marks.
+// TestMarksInTheFile parses the marks that an earlier run may have left.
 func TestMarksInTheFile(t *testing.T) {
 	whole := "+ 12 222 \"a b\"\n+ 13 200 \"c\\nd\"\n- 12\n+ 14 20 \"e\"\n"
 	for _, row := range []struct{ text, want string }{

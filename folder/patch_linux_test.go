@@ -21,7 +21,7 @@ import (
 type patchedImage struct {
 	*keptImage
 	now      []byte   // at the path
-	previous [][]byte // what the history has to give, the oldest first
+	previous [][]byte // the expected versions in the history, the oldest first
 }
 
 func newPatchedImage(t *testing.T) *patchedImage {

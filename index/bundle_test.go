@@ -51,7 +51,7 @@ func TestFileLeavesItsBundleWhenItChanges(t *testing.T) {
 	wantStored(t, x, 0, 0)
 }
 
-// TestBundleIsWrittenTwice does what a node does that ends before it has heard of the end of a commit.
+// TestBundleIsWrittenTwice repeats a commit, like a node that stops before it learns that the commit has finished.
 func TestBundleIsWrittenTwice(t *testing.T) {
 	x := open(t, filepath.Join(t.TempDir(), "index"))
 	for range 2 {

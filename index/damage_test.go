@@ -123,7 +123,7 @@ func TestCutBeforeCommit(t *testing.T) {
 	}
 }
 
-// TestGarbledPages overwrites each page, and flips single bytes: what is read is right, or told to be damaged.
+// TestGarbledPages overwrites each page, and flips single bytes. Each read is correct, or reports damage.
 func TestGarbledPages(t *testing.T) {
 	whole, records := sample(t)
 	end, page := used(t, whole), os.Getpagesize()

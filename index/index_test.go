@@ -51,7 +51,7 @@ func kept(r Record) Record {
 	return r
 }
 
-// load returns all records, and holds that Load names each path once, a directory before what lies in it.
+// load returns all records. It checks that Load visits each path once, and each directory before its contents.
 func load(t testing.TB, x *Index) map[string]Record {
 	t.Helper()
 	got := make(map[string]Record)
@@ -213,7 +213,7 @@ func TestRemove(t *testing.T) {
 	commitAll(t, x, Change{Path: "a/b/d"})
 	wantStored(t, x, 0, 0)
 
-	// Within one transaction what was dropped can come back.
+	// A dropped record can come back in the same transaction.
 	commitAll(t, x, put("a/b/c", merkle.File, nil), Change{Path: "a/b/c"}, put("a/b/e", merkle.File, nil), Change{Path: "a"})
 	wantPaths(t, x, "a/b/e")
 	wantStored(t, x, 3, 0)
@@ -246,8 +246,7 @@ func TestCommitIsAtomic(t *testing.T) {
 	}
 }
 
-// TestCommitAfterOneThatFailed holds that nothing is built on what a failed commit has left, before that is known to be
-// on disk.
+// TestCommitAfterOneThatFailed checks that no commit builds on a failed one before that is known to be on disk.
 func TestCommitAfterOneThatFailed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "index.db")
 	x := open(t, path)

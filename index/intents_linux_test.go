@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestPartialAppend lets a write end half-way, as on a full disk: what was written of it is cut off again.
+// TestPartialAppend interrupts a write, as on a full disk. The partial record is truncated.
 func TestPartialAppend(t *testing.T) {
 	dir := t.TempDir()
 	l := openLog(t, dir)

@@ -163,7 +163,7 @@ func TestPendingEntryIsDropped(t *testing.T) {
 	}
 }
 
-// TestMalformed holds that what is known must be well formed, and what is unknown is skipped.
+// TestMalformed checks that known fields must be well formed, and unknown ones are skipped.
 func TestMalformed(t *testing.T) {
 	uintField := func(num wire.Number, u uint64) []byte { return wire.AppendUint(nil, num, u) }
 	bytesField := func(num wire.Number, s string) []byte { return wire.AppendBytes(nil, num, s) }

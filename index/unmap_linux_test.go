@@ -26,7 +26,8 @@ func mapped(t *testing.T, path string) int {
 	return n
 }
 
-// TestManyRecordsTakeLittleRoom holds that a large group fills its pages, and that Unmap gives back what Load has read.
+// TestManyRecordsTakeLittleRoom checks that a large group fills its pages, and that Unmap releases the pages that Load
+// read.
 func TestManyRecordsTakeLittleRoom(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "index.db")
 	x, err := Open(path)

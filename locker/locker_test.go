@@ -73,7 +73,7 @@ func TestRequestThatIsOver(t *testing.T) {
 	}
 }
 
-// TestLockOfOurs asks for locks of what is never synchronised.
+// TestLockOfOurs requests locks on paths that are never synced.
 func TestLockOfOurs(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{".resonate", ".resonate/history"} {
@@ -190,7 +190,7 @@ func (a *anyNode) Force(ctx context.Context, r control.Resource, why string) ([]
 	return a.next().Force(ctx, r, why)
 }
 
-// Watch has both watch it: only the one that the lock was asked for through tells how it ended.
+// Both nodes watch the lock. Only the one that requested it reports how it ended.
 func (a *anyNode) Watch(ctx context.Context, id string) error {
 	other := make(chan error, 1)
 	go func() { other <- a.nodes[0].Watch(ctx, id) }()
@@ -257,7 +257,7 @@ func leaderAndClient(t *testing.T) (leader, client *Locker) {
 	}
 }
 
-// TestWithoutLocks has a node tell what becomes of changes while no lock is granted.
+// TestWithoutLocks checks that a node reports what happens to changes while locks are unavailable.
 func TestWithoutLocks(t *testing.T) {
 	d, err := desk.Open(desk.Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"resonate/replica"
 )
 
-// TestLockIsToldOnce has what becomes of a node's lock come by the node's own notes and by the news of all: listeners
-// are told once, whichever comes first, and also where no news come.
+// TestLockIsToldOnce delivers a lock's events both from the node's own notes and from the leader's news. Listeners get
+// each once, in either order, and also without news.
 func TestLockIsToldOnce(t *testing.T) {
 	self, id := merkle.NodeID{1}, locking.RequestID{7}
 	begun := time.Unix(0, 0)
@@ -32,7 +32,7 @@ func TestLockIsToldOnce(t *testing.T) {
 	for _, row := range []struct {
 		name  string
 		steps string // n: a note, h: news, each of the grant and then of the end; w: a long wait
-		want  string // what is told in each step
+		want  string // the events of each step
 	}{
 		{"news first", "hnhnw", "[lock-granted] [] [lock-released] [] []"},
 		{"notes first", "nhnhw", "[] [lock-granted] [] [lock-released] []"},

@@ -43,7 +43,7 @@ func TestLockReason(t *testing.T) {
 	}
 }
 
-// What cannot be handed on in time is counted, and told in its place.
+// Notes that cannot be forwarded in time are counted, and the count is reported at the gap.
 func TestLockNotesAreBounded(t *testing.T) {
 	q := noteQueue{more: make(chan struct{}, 1)}
 	for i := range maxLockNotes + 3 {

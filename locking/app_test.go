@@ -16,7 +16,7 @@ var (
 	simSeed = flag.Uint64("sim-seed", 1, "seed of the first")
 )
 
-// simPaths are what the programs of the simulation change.
+// simPaths are the paths that the simulated programs change.
 var simPaths = []string{"a/x", "a/y", "a/b/x", "c/x", "d"}
 
 // An app is what runs on a node: it changes files under delegations and locks, as replica will.
@@ -86,7 +86,7 @@ func (a *app) act() {
 func (a *app) open(path string, token Token, id RequestID) {
 	w := a.s.w
 	c := &section{path: path, token: token, begin: w.now, sure: w.now, id: id}
-	if !a.covered(c) { // the grant came so late that it is over, or nobody has been heard for too long
+	if !a.covered(c) { // the grant has already expired, or the leader has been silent for too long
 		c.over = true
 	}
 	a.sections = append(a.sections, c)
@@ -99,7 +99,7 @@ func (a *app) open(path string, token Token, id RequestID) {
 // covered reports whether what c does is still covered.
 func (a *app) covered(c *section) bool {
 	h, now := a.s.holder, a.s.clock()
-	ok := !c.over && h.Check(now, onePath(c.path), c.token) && !a.s.w.judge.forced[c.token] // who was forced out does not know yet, and is fenced
+	ok := !c.over && h.Check(now, onePath(c.path), c.token) && !a.s.w.judge.forced[c.token] // the former holder does not know yet, and is fenced
 	if ok {
 		c.sure = a.s.w.now
 	}
@@ -135,7 +135,7 @@ func (a *app) end(c *section) {
 	}
 }
 
-// die ends all sections as they stand.
+// die abandons all sections.
 func (a *app) die() {
 	for _, c := range slices.Clone(a.sections) {
 		a.end(c)
@@ -143,7 +143,7 @@ func (a *app) die() {
 	a.stopped = true
 }
 
-// left is what a has left behind in scopes: all that it knows of them.
+// left returns the versions that a knows in scopes.
 func (a *app) left(scopes []Scope) []Left {
 	var out []Left
 	for _, s := range scopes {
@@ -162,7 +162,7 @@ func (a *app) left(scopes []Scope) []Left {
 	return out
 }
 
-// learn takes in what a grant says of the versions that were left.
+// learn applies the versions that a grant reports.
 func (a *app) learn(g *Grant) {
 	if g.Unknown {
 		for _, p := range simPaths { // every member is asked
@@ -300,7 +300,7 @@ func (j *judge) section(a *app, c *section) {
 	j.add(c.path, o, c.sure, j.w.now)
 }
 
-// simState is what one path is like: who is in it, its newest version, and who made that under which token.
+// simState is the state of one path: its holders, its newest version, and that version's author and token.
 type simState struct {
 	node, life, inside int
 	version, by        int

@@ -243,7 +243,7 @@ func TestWhatIsLeftBehindComesWithTheGrant(t *testing.T) {
 	}
 }
 
-// What is forgotten for want of room makes a grant say that nobody knows, never that an older version is the newest.
+// If versions are dropped for lack of room, a grant reports them as unknown. It never names an older one as the newest.
 func TestForgettingIsToldAsNotKnowing(t *testing.T) {
 	table := NewTable(nil)
 	index := uint64(0)

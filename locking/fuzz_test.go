@@ -159,7 +159,7 @@ func TestMessagesAreWhatTheyWere(t *testing.T) {
 	}
 }
 
-// FuzzMessage has a holder and a keeper hear it, too.
+// FuzzMessage also passes each message to a holder and a keeper.
 func FuzzMessage(f *testing.F) {
 	for _, m := range messages() {
 		f.Add(EncodeMessage(m))

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A rig is a table under test. Beside it runs a copy, which after each command is replaced by what the table's snapshot gives: so whatever
-// is not in a snapshot is found to be missing.
+// A rig is a table under test, with a copy that is restored from the table's snapshot after each command. That reveals
+// any state that snapshots omit.
 type rig struct {
 	t       testing.TB
 	table   *Table
@@ -55,7 +55,7 @@ func (g *rig) applyBytes(b []byte) *Result {
 	return r
 }
 
-// want has the table take c, and checks what comes of it.
+// want applies c to the table, and checks the result.
 func (g *rig) want(c Command, status Status, reason Reason) *Result {
 	g.t.Helper()
 	r := g.apply(c)
@@ -104,7 +104,7 @@ func permit(n int, s Session, of uint32, scope Scope) *Acquire {
 	return &Acquire{Request: id(n), Session: s, Scopes: []Scope{scope}, Wait: time.Minute, Mode: Permits, Permits: of}
 }
 
-// delegate asks for what is needed, and would like all of the folder.
+// delegate requests the needed scopes, with the whole folder as the desired one.
 func delegate(n int, s Session, needed ...Scope) *Acquire {
 	return &Acquire{Request: id(n), Session: s, Scopes: needed, Wait: time.Minute, Delegation: true, Desired: tree("")}
 }

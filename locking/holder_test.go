@@ -82,7 +82,7 @@ func (q *quiet) endUse(n int, path string) {
 	q.nodes[n].flush()
 }
 
-// give answers a Give with what is left.
+// give answers a Give with the versions left behind.
 func (q *quiet) give(n int, version string) []Scope {
 	q.t.Helper()
 	e := q.need(n, Give)
@@ -199,7 +199,8 @@ func TestARecallWaitsForUses(t *testing.T) {
 	q.need(2, Got)
 }
 
-// TestNothingThatIsAskedBackWaits has a node give what is not in use any more as soon as that can be, and not when it is asked once more.
+// TestNothingThatIsAskedBackWaits checks that a recalled scope is returned as soon as it is unused, without a second
+// recall.
 func TestNothingThatIsAskedBackWaits(t *testing.T) {
 	const soon = 100 * time.Millisecond
 	t.Run("uses end one after the other", func(t *testing.T) {
@@ -213,7 +214,7 @@ func TestNothingThatIsAskedBackWaits(t *testing.T) {
 		s.flush()
 		q.run(soon)
 		q.endUse(1, "a/x")
-		q.endUse(1, "b/x") // while it is looked up what is left at the first
+		q.endUse(1, "b/x") // while the versions for the first are being looked up
 		q.give(1, "v1")
 		q.run(soon)
 		q.give(1, "v1")
@@ -441,7 +442,7 @@ func messages() []Message {
 	}
 }
 
-// A grant that comes late tells nothing of when its time began: it is valid only when the leader has said that it is.
+// A late grant does not show when its TTL started, so it is valid only once the leader confirms it.
 func TestALateGrantIsNotTrusted(t *testing.T) {
 	q := newQuiet(t)
 	id := q.lock(1, &Acquire{Scopes: []Scope{named("n")}, TTL: 3 * time.Second, Wait: time.Minute, Request: id(7)})
@@ -491,7 +492,7 @@ func (s *straight) answer(m *Request, r Result) {
 	s.Receive(s.now, &Answer{Number: m.Number, Index: 7, Result: r.encode()})
 }
 
-// command returns what a request asks for.
+// command returns a request's command.
 func (s *straight) command(m *Request) Command {
 	s.t.Helper()
 	c, err := DecodeCommand(m.Command)
@@ -520,7 +521,8 @@ func newStraight(t *testing.T) *straight {
 	return s
 }
 
-// What is left behind in many paths may have no room in a command: the delegation is given up all the same, and the next holder asks everybody.
+// The versions of many paths may not fit in a command. The delegation is still released, and the next holder asks all
+// peers.
 func TestADelegationOfManyPathsIsGivenUp(t *testing.T) {
 	s := newStraight(t)
 	var paths []Scope

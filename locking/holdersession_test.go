@@ -93,7 +93,7 @@ func TestAnAnswerThatIsOwed(t *testing.T) {
 		}
 	}
 	s.now += 3 * resendInterval / 2
-	s.Tick(s.now) // it is said again, and owed all the same
+	s.Tick(s.now) // it is sent again, and is still owed
 	if !s.Owed(s.now) {
 		t.Error("what was said again is not owed")
 	}
@@ -117,7 +117,7 @@ func TestAnAnswerThatIsOwed(t *testing.T) {
 	}
 }
 
-// What was said while nobody led is said again as soon as somebody does.
+// Messages from a time without a leader are sent again as soon as there is one.
 func TestRepeat(t *testing.T) {
 	s := newStraight(t)
 	if _, err := s.Lock(s.now, &Acquire{Scopes: []Scope{onePath("x")}}); err != nil {
@@ -133,7 +133,7 @@ func TestRepeat(t *testing.T) {
 	}
 }
 
-// A grant from before, as to a node that was started anew and asks again, tells nothing of when its time began.
+// An old grant, as for a restarted node that asks again, does not show when its TTL started.
 func TestAGrantFromBeforeIsNotTrusted(t *testing.T) {
 	s := newStraight(t)
 	id, err := s.Lock(s.now, &Acquire{Request: RequestID{9}, Scopes: []Scope{onePath("x")}, TTL: time.Minute, Free: true})
@@ -187,8 +187,7 @@ func TestAnOfflineLockSurvivesItsSession(t *testing.T) {
 	}
 }
 
-// A node that is started anew knows of a lock that it shares that it shares it: nobody may change anything under that
-// alone.
+// A restarted node knows that its lock is shared, and so permits no changes.
 func TestASharedLockIsSharedAfterARestart(t *testing.T) {
 	q := newQuiet(t)
 	shared := q.lock(1, &Acquire{Scopes: []Scope{onePath("a")}, Free: true, TTL: time.Hour, Mode: Shared})
@@ -207,7 +206,7 @@ func TestASharedLockIsSharedAfterARestart(t *testing.T) {
 	}
 }
 
-// Leaders come and go, and each gives everybody all of their time. A lock of days ends all the same.
+// Each new leader restarts all TTLs. A lock of several days still expires.
 func TestALongTTLDoesNotBeginAnewWithEachLeader(t *testing.T) {
 	q := newQuiet(t)
 	const ttl = 3 * time.Hour
@@ -250,8 +249,7 @@ func TestANewLeaderKnowsWhoIsThere(t *testing.T) {
 	}
 }
 
-// Two tables have become one: no session is left, and whoever asks for something learns it then, and not with its next
-// KeepAlive.
+// When two tables merge, all sessions end. A node learns that at its next request, without waiting for a KeepAlive.
 func TestASessionThatIsGoneIsOpenedAnewByWhoAsks(t *testing.T) {
 	q := newQuiet(t)
 	b, err := Encode(&Raise{7})

@@ -83,7 +83,7 @@ func TestWhatIsNotLent(t *testing.T) {
 	}
 }
 
-// TestCrashEndsDelegationsAlone has the leader hear that the process of a node is gone.
+// TestCrashEndsDelegationsAlone reports to the leader that a node's process is gone.
 func TestCrashEndsDelegationsAlone(t *testing.T) {
 	q := newQuiet(t)
 	s := q.nodes[0]

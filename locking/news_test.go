@@ -20,7 +20,7 @@ func newsOf(t testing.TB) (table *Table, past *Past, do func(Command)) {
 	}
 }
 
-// told is a piece of news, but for what is the same for all.
+// told is one piece of news, without the fields that all share.
 type told struct {
 	id   RequestID
 	over bool
@@ -34,7 +34,7 @@ func toldIn(r Report) (out []told) {
 	return out
 }
 
-// TestNews has one who listens hear in pieces what another hears at once; a third has been away for too long.
+// TestNews has one listener get in pieces what another gets at once. A third has been away for too long.
 func TestNews(t *testing.T) {
 	table, past, do := newsOf(t)
 	open := &Open{Request: id(100), Node: nodeID(1), Host: "h", Length: time.Minute}

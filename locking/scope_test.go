@@ -19,7 +19,7 @@ func allScopes() []Scope {
 	return out
 }
 
-// members returns the points that s is made of: paths, and the ends of trees that no path of the universe stands for.
+// members returns the points that make up s: paths, and a point for the rest of each tree.
 func members(s Scope) map[string]bool {
 	out := map[string]bool{}
 	switch s.Kind {

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// A world is a cluster in simulated time: nodes with holders, three of which vote, a log that stands for Raft, and a network that loses,
-// repeats, reorders and delays. One seed is one run, always the same.
+// A world is a cluster in simulated time: nodes with holders, three voters, a log in place of Raft, and a network that
+// loses, repeats, reorders and delays messages. A seed always gives the same run.
 type world struct {
 	t      testing.TB
 	r      *rand.Rand
@@ -19,9 +19,9 @@ type world struct {
 	queue  queue
 	order  int
 	nodes  []*simNode
-	log    [][]byte // what is committed; index 1 first
+	log    [][]byte // the committed commands, from index 1
 	leader int
-	split  time.Duration // until then the two sides do not hear each other
+	split  time.Duration // the two sides are partitioned until then
 	term   int
 	rough  bool // whether anything fails at all
 	still  bool // nobody begins anything new
@@ -61,7 +61,7 @@ type simNode struct {
 	dead    bool
 	paused  time.Duration // it does nothing until then
 	slept   time.Duration // for how long in all it was asleep, or will have been by then
-	cut     time.Duration // it hears nobody until then
+	cut     time.Duration // it receives nothing until then
 	side    bool          // of the split, on which it is
 	holder  *Holder
 	table   *Table // of a voter
@@ -126,13 +126,13 @@ func (w *world) newID() (id RequestID) {
 	return id
 }
 
-// clock is what the machine's clock shows.
+// clock returns the machine's own time.
 func (s *simNode) clock() time.Duration {
 	return s.offset + s.w.now + s.w.now*time.Duration(s.rate)/1000
 }
 
-// on has the machine do something, when it is not paused; what a life began, its end ends. Timers stand still while the machine sleeps, though its
-// clock goes on: so after it has woken, much is done before anything that was due.
+// on runs an action on the machine once it is not paused, unless it has restarted since. Timers stop while the machine
+// sleeps, but its clock continues, so after waking it does much before the overdue timers fire.
 func (s *simNode) on(d time.Duration, do func()) {
 	life, due := s.life, s.w.now-s.slept+d
 	var when func()
@@ -149,7 +149,7 @@ func (s *simNode) on(d time.Duration, do func()) {
 	s.w.after(d, when)
 }
 
-// start begins a life: what was in memory is lost, the voter's table is not.
+// start starts the node. Its memory is lost, but a voter's table is kept.
 func (s *simNode) start() {
 	s.life++
 	s.dead = false
@@ -164,7 +164,7 @@ func (s *simNode) tickHolder() {
 	s.on(max(s.holder.Next()-s.clock(), time.Millisecond), s.tickHolder)
 }
 
-// flush sends what the holder has to say, and tells the program what has happened.
+// flush sends the holder's messages, and passes its events to the program.
 func (s *simNode) flush() {
 	out, events := s.holder.Tick(s.clock())
 	for _, m := range out {
@@ -240,7 +240,7 @@ func (s *simNode) keeperLoop(k *Keeper) {
 		return
 	}
 	s.tickKeeper()
-	next := min(max(k.Next()-s.clock(), time.Millisecond), time.Second) // what comes in meanwhile may be due sooner
+	next := min(max(k.Next()-s.clock(), time.Millisecond), time.Second) // a message that arrives meanwhile may be due sooner
 	s.on(next, func() { s.keeperLoop(k) })
 }
 
@@ -386,7 +386,7 @@ func (w *world) trouble() {
 	w.after(w.upTo(15*time.Second), w.trouble)
 }
 
-// settle mends everything, lets all who wait have what they want, and checks that the voters agree.
+// settle repairs all faults, lets all waiters get their locks, and checks that the voters agree.
 func (w *world) settle() {
 	w.rough, w.still, w.split = false, true, 0
 	for _, s := range w.nodes {

@@ -50,7 +50,7 @@ func TestWhoAskedFirstIsServedFirst(t *testing.T) {
 	a, b, c := g.session(1), g.session(2), g.session(3)
 	g.want(share(1, a, onePath("p")), Granted, NoReason)
 	g.want(lock(2, b, tree("")), Queued, NoReason)
-	// Compatible with the holder, and yet behind the one that waits: or who wants all of it would starve.
+	// It is compatible with the holder, but queues behind the waiter, which would otherwise starve.
 	if r := g.want(share(3, c, onePath("p")), Queued, NoReason); r.Position != 1 {
 		t.Errorf("got position %d, want 1", r.Position)
 	}
@@ -181,7 +181,7 @@ func TestRaftLockL3TheSameNodeDoesNotHoldTwice(t *testing.T) {
 	}
 }
 
-// RaftLock began all TTLs anew when it read a snapshot. Here the table has durations alone, and those that age are logged.
+// RaftLock restarted all TTLs when it read a snapshot. This table has only durations, and logs their ageing.
 func TestRaftLockL4DurationsDoNotShift(t *testing.T) {
 	g := newRig(t)
 	a := g.session(1)
@@ -221,7 +221,7 @@ func TestRaftLockL5FailedCommandsAdvanceTheIndex(t *testing.T) {
 	}
 }
 
-// id-lock's loser was told that its transaction does not exist: it had to ask again, and whoever asked at the right moment won.
+// In id-lock, a loser was answered that its transaction does not exist. It had to retry, and timing decided the winner.
 func TestIDLockLosersAreQueued(t *testing.T) {
 	g := newRig(t)
 	a, b, c := g.session(1), g.session(2), g.session(3)
@@ -282,7 +282,7 @@ func TestASessionThatIsOverHoldsNothing(t *testing.T) {
 	}
 }
 
-// A request is one, whichever node it is made through: another one than the first is told neither that it has the lock, nor that it waits.
+// A request has one identity on all nodes. A second node is notified neither of its grant nor of its waiting.
 func TestARequestIsOneForAllNodes(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)
@@ -294,7 +294,7 @@ func TestARequestIsOneForAllNodes(t *testing.T) {
 	g.want(lock(2, b, named("n")), Granted, NoReason)
 	g.want(free(a), Queued, NoReason)
 	g.want(free(b), Denied, Elsewhere)
-	// The node goes while it waits: then it is asked for through the other one, and what the first has asked comes late.
+	// The node dies while it waits. The request is repeated through the other node, and the original arrives late.
 	g.want(&Close{a, Expired}, Done, NoReason)
 	if got := g.table.Fate(id(1)); got != NoReason {
 		t.Errorf("what waited is over: %v", got)

@@ -118,7 +118,7 @@ func TestConcurrentUse(t *testing.T) {
 	}
 }
 
-// FuzzRestore takes bytes for what stands behind the checksum of a file.
+// FuzzRestore parses any bytes as the content after a file's checksum.
 func FuzzRestore(f *testing.F) {
 	f.Add(sampleSet(f).store()[len(fileMagic)+32:])
 	f.Add(New(keyOf('A')).store()[len(fileMagic)+32:])

@@ -58,7 +58,7 @@ func (c *cluster) admit(by, whom byte) {
 	c.done(c.sets[by].Admit(public(whom), strings.ToLower(string(whom)), c.tick()))
 }
 
-// join has two nodes admit each other and tell each other everything.
+// join has two nodes admit each other, and exchange all statements.
 func (c *cluster) join(inviter, guest byte) {
 	c.t.Helper()
 	c.admit(inviter, guest)
@@ -71,7 +71,7 @@ func (c *cluster) forget(by, whom byte) {
 	c.done(c.sets[by].Forget(idOf(whom), c.tick()))
 }
 
-// tell merges all that a node keeps into another's set.
+// tell merges all of a node's statements into another's set.
 func (c *cluster) tell(to, from byte) {
 	c.t.Helper()
 	if _, err := c.sets[to].Merge(decoded(c.t, c.sets[from])); err != nil {
@@ -167,7 +167,7 @@ func TestWhoIsAMember(t *testing.T) {
 			c.meet('B', 'D')
 			c.forget('A', 'B')
 			c.join('B', 'C')
-			c.meet('B', 'D') // D has not heard
+			c.meet('B', 'D') // D does not know yet
 			c.meet('C', 'D')
 			c.meet('A', 'D')
 		}, "AD", "AD", "B"},
@@ -260,7 +260,7 @@ func TestForgottenNeverComesBack(t *testing.T) {
 			t.Errorf("%s by the forgotten: got %v, %v; want ErrForgotten", what, changed, err)
 		}
 	}
-	// C admits it, before it has heard.
+	// C admits it, before it knows.
 	if _, err := c.sets['C'].Admit(public('B'), "b", c.tick()); err != nil {
 		t.Fatal(err)
 	}
@@ -320,7 +320,7 @@ func TestStolenKeyBringsInNobody(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.sets['C'].Merge([]*Statement{s}); err != nil { // C has not heard yet
+		if _, err := c.sets['C'].Merge([]*Statement{s}); err != nil { // C does not know yet
 			t.Fatal(err)
 		}
 		if _, err := c.sets['A'].Merge([]*Statement{s}); err != nil {
@@ -407,7 +407,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// What a forgotten node called others stands only where nobody else gives a name, whatever its clock says.
+// A name that a forgotten node gave applies only if nobody else gives one, whatever its clock says.
 func TestNamesByTheForgotten(t *testing.T) {
 	c := newCluster(t, "ABC")
 	c.join('A', 'B')
@@ -480,7 +480,7 @@ func TestInvitationIsGivenBack(t *testing.T) {
 	c := i.New(key, time.Minute, now)
 	use(0, false) // nobody has shown it
 	first := take(c, true)
-	take(c, false) // it serves one at a time
+	take(c, false) // only one node can hold it at a time
 	i.GiveBack(first)
 	second := take(c, true)
 	i.GiveBack(first) // the end of an earlier connection, late

@@ -58,8 +58,8 @@ func (r *randomRun) step() {
 	}
 }
 
-// steal has somebody sign with a node's key, with any numbers and times, different things with one number too, and tell
-// other nodes.
+// steal signs statements with a stolen key, with arbitrary and repeated numbers and times, and sends them to other
+// nodes.
 func (r *randomRun) steal(a, b byte) {
 	k := []kind{kindAdmit, kindForget, kindProfile, kindRename, 9}[r.IntN(5)]
 	for range 1 + r.IntN(4) {
@@ -81,7 +81,7 @@ func (r *randomRun) steal(a, b byte) {
 	}
 }
 
-// tellSome tells a some of what b keeps, in any order and several messages.
+// tellSome sends a some of b's statements, in any order and in several messages.
 func (r *randomRun) tellSome(a, b byte) {
 	all := decoded(r.t, r.sets[b])
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
@@ -115,7 +115,7 @@ func (r *randomRun) check() {
 	}
 }
 
-// ruled tells who is a member and who is forgotten, as the package comment puts it.
+// ruled computes the members and the forgotten nodes by the rules in the package comment.
 func ruled(self Key, all []*Statement) (members, forgotten map[ID]bool) {
 	reach := func(counts func(*Statement) bool) map[ID]bool {
 		reached := map[ID]bool{self.ID(): true}
@@ -145,7 +145,7 @@ func ruled(self Key, all []*Statement) (members, forgotten map[ID]bool) {
 	return members, forgotten
 }
 
-// settle lets all nodes that would talk tell each other everything, until nobody has anything new.
+// settle has all nodes that accept each other exchange statements, until none has news.
 func (r *randomRun) settle() {
 	for changed, rounds := true, 0; changed; rounds++ {
 		if changed = false; rounds > len(r.names) {

@@ -335,7 +335,7 @@ func TestNumbersOnlyGrow(t *testing.T) {
 	if _, err := s.Profile("e", nil, false, at(9)); err != nil || seq() != uint64(at(9).UnixMicro()) {
 		t.Errorf("got number %d, %v; want the clock's", seq(), err)
 	}
-	mine := mustSay(t, 'A', kindProfile, seq()+100_000_000, about{name: "by a copy"}) // told by a peer
+	mine := mustSay(t, 'A', kindProfile, seq()+100_000_000, about{name: "by a copy"}) // received from a peer
 	if _, err := s.Merge([]*Statement{mine}); err != nil {
 		t.Fatal(err)
 	}

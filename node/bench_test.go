@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// BenchmarkEdit measures from a write in one machine's folder to its being visible in the other's, without locks and with them; and where the
-// machines edit by turns, so that each change needs a lock that the other has. Median and 95th percentile are told, in microseconds.
+// BenchmarkEdit measures the time until a write in one folder is visible in the other: without locks, with them, and
+// with alternating edits that each need the other's lock. It reports the median and the 95th percentile in
+// microseconds.
 func BenchmarkEdit(b *testing.B) {
 	b.Run("lockless", func(b *testing.B) { benchmarkEdit(b, true, false) })
 	b.Run("locks", func(b *testing.B) { benchmarkEdit(b, false, false) })
@@ -43,7 +44,7 @@ func benchmarkEdit(b *testing.B, lockless, turns bool) {
 		}
 		took = append(took, time.Since(begun))
 		b.StopTimer()
-		time.Sleep(20 * time.Millisecond) // a person is slower than that, and roots are told meanwhile
+		time.Sleep(20 * time.Millisecond) // users are slower than this, and roots are exchanged meanwhile
 		b.StartTimer()
 	}
 	slices.Sort(took)

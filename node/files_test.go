@@ -69,7 +69,7 @@ func trio(t *testing.T, tune ...func(*machine)) []*machine {
 	return ms
 }
 
-// TestOneCreates has twenty puts of one new path race through three machines: one succeeds, the others are told which.
+// TestOneCreates races twenty puts of a new path through three machines. One succeeds, and the others get its version.
 func TestOneCreates(t *testing.T) {
 	t.Parallel()
 	ms := trio(t)
@@ -234,8 +234,8 @@ func TestPutOfANodeThatDies(t *testing.T) {
 	}
 }
 
-// TestTooLateForWhatStays has a put fail that no other machine has yet. Whoever asks again is not told that something is there until most have it:
-// should this machine go before, it never was.
+// TestTooLateForWhatStays fails a put that no other machine has yet. A retry does not see the file until a majority has
+// it, because it would be lost with this machine.
 func TestTooLateForWhatStays(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -271,7 +271,7 @@ func TestTooLateForWhatStays(t *testing.T) {
 	b.comes("f", "first")
 }
 
-// TestPutAsksAgain has a put wait for a lock, and its request end before its time, as it does when its turn comes while nothing is heard of its machine.
+// TestPutAsksAgain has a put's lock request end early, as when its turn comes while its machine is silent.
 func TestPutAsksAgain(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, nil)
@@ -311,7 +311,8 @@ func TestPutAsksAgain(t *testing.T) {
 	}
 }
 
-// TestPutMeetsTheUser has scripts put over what a user has written a moment before: only who wants that succeeds, and it is in the history.
+// TestPutMeetsTheUser has scripts overwrite a file that a user has just written. Only a put whose condition allows that
+// succeeds, and the user's version is in the history.
 func TestPutMeetsTheUser(t *testing.T) {
 	t.Parallel()
 	a := newMachine(t, "a", map[string]string{"f": "old", "mode": "old"})
@@ -404,7 +405,7 @@ func TestPutRefuses(t *testing.T) {
 	}
 }
 
-// TestGetOfWhatIsNotHere asks a machine for what it ignores, and for what it has not heard of yet.
+// TestGetOfWhatIsNotHere asks a machine for a file that it ignores, and for one that has not reached it yet.
 func TestGetOfWhatIsNotHere(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("0123456789abcdef", 1<<16)

@@ -44,7 +44,7 @@ func putsMeet(t *testing.T, editor int) {
 	away := newMachine(t, "away", nil, func(m *machine) { m.peers = []string{a.address()} })
 	away.joins(a)
 	allKnow(t, "a away b c", ms...)
-	away.end() // who has not seen what comes now, for which it is remembered what that was made of
+	away.end() // it misses the next change, whose base is therefore stored
 
 	edits := ms[editor]
 	edits.write("f", lines(nil))

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// peerStates tells how things stand with the peers of m.
+// peerStates describes the peers of m.
 func (m *machine) peerStates() (out []string) {
 	m.t.Helper()
 	s, err := m.Replica().Status(m.t.Context())

@@ -17,8 +17,8 @@ import (
 	"resonate/locker"
 )
 
-// TestUnlockWaitsForALongRead has a long file changed under a lock for which another machine waits. Reading it takes longer than letting it out may:
-// the other one has it all the same when it has the lock, and nothing is set aside.
+// TestUnlockWaitsForALongRead changes a large file under a lock for which another machine waits. Reading it exceeds the
+// time limit for sending, but the next holder still gets it, without a conflict.
 func TestUnlockWaitsForALongRead(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -60,8 +60,8 @@ func TestUnlockWaitsForALongRead(t *testing.T) {
 	}
 }
 
-// TestUnlockGoesOnAlone has who unlocks go before what was changed is let out, as a script that waits for no more than a moment: the lock is free when it
-// is, and not before.
+// TestUnlockGoesOnAlone cancels an unlock before the changes are sent, like an impatient script. The lock is released
+// once they are sent, and not before.
 func TestUnlockGoesOnAlone(t *testing.T) {
 	t.Parallel()
 	var stuck atomic.Bool
@@ -90,7 +90,7 @@ func TestUnlockGoesOnAlone(t *testing.T) {
 	}
 }
 
-// stuckWhile has nothing be let out while stuck says so.
+// stuckWhile blocks sending while stuck is true.
 func stuckWhile(stuck *atomic.Bool) func(*Options) {
 	return func(o *Options) {
 		o.Folder.Fault = func(l beneath.Label) error {
@@ -114,7 +114,8 @@ func slowOnce(slow *atomic.Bool) func(*Options) {
 	}
 }
 
-// TestLockOutlastsWhatItBrings has a machine lock what another has changed, which takes longer to come in than the lock is to last: it is held all the same.
+// TestLockOutlastsWhatItBrings locks a file whose newest version takes longer to arrive than the lock's TTL. The lock
+// is still held afterwards.
 func TestLockOutlastsWhatItBrings(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

@@ -15,7 +15,8 @@ import (
 	"resonate/locking"
 )
 
-// TestAskedAgainAfterARestart has a script ask again with its request ID when the daemon was started anew: the lock is held as long as it is told then.
+// TestAskedAgainAfterARestart repeats a request with its ID after the daemon restarts. The lock lasts as long as the
+// new response says.
 func TestAskedAgainAfterARestart(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -23,7 +24,7 @@ func TestAskedAgainAfterARestart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a, b := pairOf(t, nil)
-			if a.desk.Status().Leads == locking.NodeID(a.Replica().Node()) { // who leads begins all times anew when it is started
+			if a.desk.Status().Leads == locking.NodeID(a.Replica().Node()) { // a leader restarts all TTLs when it starts
 				a, b = b, a
 			}
 			q := control.LockRequest{Resource: control.Resource{Path: "f"}, TTL: 6 * time.Second, RequestID: "a-request-of-this-script"}
@@ -57,8 +58,8 @@ func TestAskedAgainAfterARestart(t *testing.T) {
 	}
 }
 
-// TestUnlockAfterARestart has a daemon be started anew while a command runs under a lock: what the command has changed by its end is let out before
-// the next one has the lock.
+// TestUnlockAfterARestart restarts a daemon while a command runs under a lock. The command's changes are sent before
+// the next holder gets the lock.
 func TestUnlockAfterARestart(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "base"})
@@ -101,8 +102,8 @@ func TestUnlockAfterARestart(t *testing.T) {
 	}
 }
 
-// TestUnlockJustAfterARestart has a long file changed under a lock while the daemon is down, and the lock let go as soon as that is back: the next one has
-// the file when it has the lock, though reading it takes longer than letting it out may.
+// TestUnlockJustAfterARestart changes a large file under a lock while the daemon is down, and unlocks as soon as it is
+// back. The next holder gets the file, although reading it exceeds the time limit for sending.
 func TestUnlockJustAfterARestart(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -141,8 +142,8 @@ func TestUnlockJustAfterARestart(t *testing.T) {
 	}
 }
 
-// TestUnlockThroughAnotherNode has a lock let go through another machine than its holder's, which has changed something under it and has not let it out
-// yet: the next one finds that when it has the lock.
+// TestUnlockThroughAnotherNode releases a lock through another machine, while its holder has unsent changes. The next
+// holder gets them.
 func TestUnlockThroughAnotherNode(t *testing.T) {
 	t.Parallel()
 	var stuck atomic.Bool
@@ -166,8 +167,8 @@ func TestUnlockThroughAnotherNode(t *testing.T) {
 	}
 }
 
-// TestUnlockOverAThird has a lock let go through a machine that sees its holder's by way of a third alone, and that one has not let out yet what was changed
-// under it: the next one finds that when it has the lock.
+// TestUnlockOverAThird releases a lock through a machine that reaches the holder only through a third. The next holder
+// gets the holder's unsent changes.
 func TestUnlockOverAThird(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -192,8 +193,8 @@ func TestUnlockOverAThird(t *testing.T) {
 	}
 }
 
-// TestBatchOverARestart has a daemon be started anew while a command runs under a lock, and changes files before, meanwhile and afterwards: the others have
-// all of it as one operation when the lock is let go.
+// TestBatchOverARestart restarts a daemon while a command runs under a lock, with changes before, during and after. The
+// peers get all of them as one operation at the release.
 func TestBatchOverARestart(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "f"})

@@ -12,7 +12,7 @@ import (
 	"resonate/control"
 )
 
-// listener has what a node tells of locks and of files, a line each.
+// listener collects a node's lock and file events, one per line.
 type listener struct {
 	kinds map[string]bool
 	mu    sync.Mutex
@@ -77,7 +77,7 @@ func (l *listener) wants(t *testing.T, want ...string) {
 	}
 }
 
-// TestLocksAreToldEverywhere has somebody listen on each of three machines: each tells of the locks of all, once.
+// TestLocksAreToldEverywhere listens on three machines. Each reports all their locks, once.
 func TestLocksAreToldEverywhere(t *testing.T) {
 	t.Parallel()
 	hub, b, c := starOf(t, map[string]string{"f": "base"})
@@ -93,8 +93,8 @@ func TestLocksAreToldEverywhere(t *testing.T) {
 	}
 }
 
-// TestChangeIsToldBeforeItsLockIsFree has a machine write files, each under its lock: another tells of each before it
-// tells that the lock is free.
+// TestChangeIsToldBeforeItsLockIsFree writes files, each under its lock. A peer reports each change before the release
+// of its lock.
 func TestChangeIsToldBeforeItsLockIsFree(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "base"})
@@ -116,7 +116,7 @@ func TestChangeIsToldBeforeItsLockIsFree(t *testing.T) {
 		}
 		return ""
 	})
-	for i := range files { // a file may be told of twice, where it was read while it was written
+	for i := range files { // a file is reported twice if it was read during the write
 		free := slices.Index(list, fmt.Sprintf("lock-released new %d a", i))
 		if !slices.Contains(list[:max(free, 0)], fmt.Sprintf("applied new %d a", i)) {
 			t.Errorf("file %d: got %q", i, list)

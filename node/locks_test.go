@@ -7,7 +7,7 @@ import (
 	"resonate/control"
 )
 
-// TestLockOfANameThatIsAPath has somebody lock names: one that stands in the folder may have been meant as a path.
+// TestLockOfANameThatIsAPath locks names. One that is also a path in the folder gets a warning.
 func TestLockOfANameThatIsAPath(t *testing.T) {
 	t.Parallel()
 	a := newMachine(t, "a", map[string]string{"f": "1"})

@@ -48,7 +48,7 @@ func TestLoginCommand(t *testing.T) {
 	}
 }
 
-// TestLoginFindsProgram runs what a login runs, by the shells that there are, where the program is not on the PATH.
+// TestLoginFindsProgram runs the login's command in each available shell, while the program is not on the PATH.
 func TestLoginFindsProgram(t *testing.T) {
 	l, err := parseLogin(`ssh://host/it's here!x%5C%5C`)
 	if err != nil {
@@ -116,7 +116,7 @@ func TestMeet(t *testing.T) {
 	}
 }
 
-// FuzzGreeting hears what may stand before a connection.
+// FuzzGreeting parses any bytes as the start of a connection.
 func FuzzGreeting(f *testing.F) {
 	key := members.Key{1, 2, 3}
 	f.Add(greeting(authorized(key)))

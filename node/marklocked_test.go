@@ -46,7 +46,7 @@ func (m *machine) unlocks(l control.Lock) {
 	}
 }
 
-// checks has m compare its folder with what is recorded.
+// checks has m verify its folder against its index.
 func (m *machine) checks() {
 	m.t.Helper()
 	err := m.Replica().Check(m.t.Context(), control.CheckOptions{Read: true}, func(rep control.CheckReport) error {
@@ -60,8 +60,8 @@ func (m *machine) checks() {
 	}
 }
 
-// TestMarkLocked has a machine lock files, which are read-only on the other for as long, whatever arrives meanwhile; nothing of that is
-// published, and what the holder publishes has the modes that it has there.
+// TestMarkLocked locks files on one machine. They are read-only on the other until the release, even if new versions
+// arrive. The marks are not synced, and the holder's versions keep their modes.
 func TestMarkLocked(t *testing.T) {
 	t.Parallel()
 	a, b := newMachine(t, "a", map[string]string{"f": "base", "run": "x", "free": "free", "ro": "ro"}, tuned(marks)), newMachine(t, "b", nil, tuned(marks))
@@ -131,7 +131,7 @@ func TestMarksAreUndoneAtStart(t *testing.T) {
 	a.chmod("ro", 0o444)
 	var dies atomic.Bool
 	b.tune = []func(*Options){marks, func(o *Options) {
-		var dead atomic.Bool // for good: what is left of this run does not come back to life with the next
+		var dead atomic.Bool // permanently: this run's goroutines must not resume with the next
 		o.Folder.Fault = func(beneath.Label) error {
 			if dies.Load() {
 				dead.Store(true)
@@ -171,8 +171,8 @@ func TestMarksAreUndoneAtStart(t *testing.T) {
 	}
 }
 
-// TestEditUnderAMark has a user change files that are marked all the same, as an editor does, by a new file in place of the old, and in place:
-// both are set aside as without a mark, a deletion is undone, and the files stay marked.
+// TestEditUnderAMark changes marked files, by rename and in place. Both edits are set aside as without a mark, a
+// deletion is undone, and the files stay marked.
 func TestEditUnderAMark(t *testing.T) {
 	t.Parallel()
 	a, b := newMachine(t, "a", map[string]string{"f": "base", "g": "base", "gone": "base"}), newMachine(t, "b", nil, tuned(marks))

@@ -106,8 +106,8 @@ func (m *machine) whileOpen(path, content string, meanwhile func()) {
 	}
 }
 
-// TestChangesOfOneTextAreMerged has two machines change different lines of one file at once, connected and not: what comes of it is one
-// file with both changes, no copy, and what each has written is in a history.
+// TestChangesOfOneTextAreMerged has two machines change different lines of a file at once, both connected and offline.
+// The result is one file with both changes, and each original is in a history.
 func TestChangesOfOneTextAreMerged(t *testing.T) {
 	t.Parallel()
 	base, as, bs := lines(nil), lines(map[int]string{1: "a's"}), lines(map[int]string{8: "b's"})
@@ -174,8 +174,8 @@ func (m *machine) beside() string {
 // follows has tune set the policy.
 func follows(p reconcile.Policy) func(*Options) { return func(o *Options) { o.Folder.Policy = p } }
 
-// TestConflictsThatAreNotMerged has two machines change one file at once in ways that cannot be merged, or are not to be: what was let out
-// last keeps the name, the other is kept beside it, once, or in the history.
+// TestConflictsThatAreNotMerged has two machines change a file in ways that cannot or must not be merged. The version
+// sent last keeps the name, and the other becomes one conflict copy, or goes to the history.
 func TestConflictsThatAreNotMerged(t *testing.T) {
 	t.Parallel()
 	text := lines(nil)
@@ -226,8 +226,8 @@ func TestConflictsThatAreNotMerged(t *testing.T) {
 	}
 }
 
-// TestLatestOfTwoThatWereApart has two machines that were apart follow the policy latest: the version that was changed
-// last keeps the name, whichever is let out first, and the other is in a history.
+// TestLatestOfTwoThatWereApart reconnects two machines with the policy latest. The later modification wins, whichever
+// is sent first, and the other version is in a history.
 func TestLatestOfTwoThatWereApart(t *testing.T) {
 	t.Parallel()
 	for _, last := range []string{"a's", "b's"} {
@@ -257,8 +257,8 @@ func TestLatestOfTwoThatWereApart(t *testing.T) {
 	}
 }
 
-// TestMetadataAndContentAtOnce has one machine change a file's mode while the other changes what is in it: both come to be, whatever the
-// file holds.
+// TestMetadataAndContentAtOnce has one machine change a file's mode while the other changes its content. Both changes
+// apply, for any kind of content.
 func TestMetadataAndContentAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, base := range []string{lines(nil), "no\x00text" + strings.Repeat(lines(nil), 10_000)} {
@@ -302,7 +302,7 @@ func TestMetadataOverNewerContent(t *testing.T) {
 				t.Parallel()
 				a, b := pairOf(t, map[string]string{"f": base}, follows(policy))
 				b.comes("f", base)
-				f, err := os.OpenFile(filepath.Join(b.dir, "f"), os.O_WRONLY, 0) // it waits for who has it open
+				f, err := os.OpenFile(filepath.Join(b.dir, "f"), os.O_WRONLY, 0) // it waits for the program that has it open
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -329,7 +329,7 @@ func TestMetadataOverNewerContent(t *testing.T) {
 	}
 }
 
-// TestUserWritesWhileItIsMerged has a user write once more in the instant before what was merged goes in: that is merged in its turn, and
+// TestUserWritesWhileItIsMerged writes again just before the merged file is swapped in. That write is merged too, and
 // nothing is lost.
 func TestUserWritesWhileItIsMerged(t *testing.T) {
 	t.Parallel()
@@ -410,7 +410,7 @@ func TestDeathWhileMerging(t *testing.T) {
 			var armed, died atomic.Bool
 			a := newMachine(t, "a", map[string]string{"f": lines(nil)})
 			b := newMachine(t, "b", nil, tuned(func(o *Options) {
-				var dead atomic.Bool // for good: what is left of this run does not come back to life with the next
+				var dead atomic.Bool // permanently: this run's goroutines must not resume with the next
 				o.Folder.Fault = func(l beneath.Label) error {
 					if l == label && armed.Load() {
 						dead.Store(true)

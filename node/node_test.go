@@ -249,7 +249,7 @@ func TestJoin(t *testing.T) {
 		t.Errorf("c has %v", entries)
 	}
 
-	// After a restart all of it is still known, and found again without being told.
+	// After a restart the nodes still know each other, and reconnect without configuration.
 	b.end()
 	b.start()
 	b.write("later", "later")
@@ -258,7 +258,8 @@ func TestJoin(t *testing.T) {
 	settled(t, a, b, c)
 }
 
-// TestJoinsAfterReading has two machines that were just started, with a long file, and looks at the preview: it tells what both have.
+// TestJoinsAfterReading joins two machines that have just started with a large file. The preview includes the files of
+// both.
 func TestJoinsAfterReading(t *testing.T) {
 	level.E2E(t)
 	long := map[string]string{"long": strings.Repeat("0123456789abcdef", 8<<20)}
@@ -300,7 +301,7 @@ func TestCodeServesOnce(t *testing.T) {
 	allKnow(t, "a b c", a, b, c)
 }
 
-// TestDeclinedJoin has the user look at what would happen, and not join: nothing has changed, and the code serves again.
+// TestDeclinedJoin declines after the preview. Nothing changes, and the code stays valid.
 func TestDeclinedJoin(t *testing.T) {
 	a := newMachine(t, "a", map[string]string{"f": "a's"})
 	b := newMachine(t, "b", map[string]string{"g": "b's"})
@@ -320,8 +321,8 @@ func TestDeclinedJoin(t *testing.T) {
 	settled(t, a, b)
 }
 
-// TestJoinAgain has a machine lose its connection, unseen by the inviter, while its user is asked: the same code serves it again,
-// and then nobody any more.
+// TestJoinAgain drops the connection during the question, unnoticed by the inviter. The code works again for the same
+// machine, and then for nobody.
 func TestJoinAgain(t *testing.T) {
 	a := newMachine(t, "a", map[string]string{"f": "a's"})
 	b, c := newMachine(t, "b", map[string]string{"g": "b's"}), newMachine(t, "c", nil)
@@ -373,8 +374,8 @@ func TestSharedFolderDoesNotJoin(t *testing.T) {
 	}
 }
 
-// TestForget has one member forget another: sessions end, it is refused by all, told why, and what it changes stays with it. It comes
-// back as a new node.
+// TestForget has one member forget another. Its sessions close, all refuse it with the reason, and its changes are not
+// synced. It rejoins as a new node.
 func TestForget(t *testing.T) {
 	a, b, c := newMachine(t, "a", map[string]string{"f": "base"}), newMachine(t, "b", nil), newMachine(t, "c", nil)
 	b.joins(a)
@@ -432,14 +433,14 @@ func TestForget(t *testing.T) {
 		t.Errorf("forget nobody: got %v", err)
 	}
 
-	c.end() // it is refused by who has only heard of it, after a restart, too
+	c.end() // members that learned of it from others refuse it too, also after a restart
 	c.start()
 	if err := c.trusted(b.replica.Identity().PublicKey()); err == nil || !strings.Contains(err.Error(), "forgotten") {
 		t.Errorf("c trusts a forgotten key: %v", err)
 	}
 }
 
-// TestForgottenWhileAway has a node forgotten that does not hear of it: when it is back it is told what to do, and not what would be in vain.
+// TestForgottenWhileAway forgets an offline node. When it returns it gets the right remedy, and no useless one.
 func TestForgottenWhileAway(t *testing.T) {
 	a, b := newMachine(t, "a", nil), newMachine(t, "b", nil)
 	b.joins(a)
@@ -465,7 +466,7 @@ func TestForgottenWhileAway(t *testing.T) {
 	}
 }
 
-// TestLeave has a node leave: the others hear of it.
+// TestLeave has a node leave, and the others learn of it.
 func TestLeave(t *testing.T) {
 	a, b, c := newMachine(t, "a", map[string]string{"f": "base"}), newMachine(t, "b", nil), newMachine(t, "c", nil)
 	b.joins(a)
@@ -480,8 +481,8 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestMemberWithTheSameAddress has a member tell an address that this machine has, too, as each has one for its containers: nobody is there but this
-// node itself, which would log that it was refused.
+// TestMemberWithTheSameAddress has a member announce an address that this machine has too, as with container networks.
+// The node must not dial it, and then log its own refusal.
 func TestMemberWithTheSameAddress(t *testing.T) {
 	a := newMachine(t, "a", nil)
 	_, private, _ := ed25519.GenerateKey(nil)
@@ -564,7 +565,7 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// FuzzJoinTalk hears what a stranger may say.
+// FuzzJoinTalk parses any bytes as a joiner's messages.
 func FuzzJoinTalk(f *testing.F) {
 	f.Add([]byte(`{"protocol":1,"name":"x"}` + "\n" + `{"join":true}` + "\n"))
 	f.Add([]byte(`{"entries":[{"path":"a","kind":"file"}],"more":true}` + "\n"))

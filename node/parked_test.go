@@ -17,7 +17,7 @@ import (
 	"resonate/locking"
 )
 
-// waitsFor waits until m tells that a path waits for somebody's lock.
+// waitsFor waits until m reports that a path waits for another node's lock.
 func (m *machine) waitsFor(path string) {
 	m.t.Helper()
 	eventually(m.t, path+" waits", func() string {
@@ -67,8 +67,8 @@ func TestWhatWaitsHoldsUpNobody(t *testing.T) {
 	settled(t, a, b, c)
 }
 
-// TestManyWaitForOneLock has a machine make files one after the other, for long, where another has a lock on the directory: they wait together, each is told,
-// and when the lock is over all of them come.
+// TestManyWaitForOneLock keeps creating files in a directory that another machine has locked. They wait together, each
+// is reported, and all are sent after the release.
 func TestManyWaitForOneLock(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "base"})
@@ -198,8 +198,8 @@ func TestRenamedWhereLocked(t *testing.T) {
 	}
 }
 
-// TestRestartWhileSetAside has a machine set an edit aside, as another has locked the file, and end before what was agreed has come back: that comes
-// when it runs again, though the lock is over by then.
+// TestRestartWhileSetAside stops a machine after it has set aside an edit of a locked file, before the synced version
+// is back. That version arrives after the restart, although the lock has ended.
 func TestRestartWhileSetAside(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool

@@ -63,7 +63,7 @@ func TestDefaultPortOfAStoppedFolder(t *testing.T) {
 	}
 }
 
-// freePort returns a port that is free, and that the system gives to nobody who asks for any.
+// freePort returns a free port below the system's range for random ports.
 func freePort(t *testing.T) int {
 	for {
 		port := 12000 + rand.IntN(18000)

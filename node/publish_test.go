@@ -67,8 +67,8 @@ func lockable(t testing.TB, ms ...*machine) {
 	})
 }
 
-// TestChangesCarryTokens has two machines change one file by turns: each change is made under a lock, with a higher token than the
-// one before, without any conflict.
+// TestChangesCarryTokens has two machines take turns changing a file. Each change has a higher token than the previous
+// one, and there is no conflict.
 func TestChangesCarryTokens(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "base"})
@@ -167,8 +167,8 @@ func TestACheckoutAsksSeldom(t *testing.T) {
 	}
 }
 
-// TestAFirstSyncAsksSeldom has machines meet that know nothing of each other, one of which has many files: what is found while the first lock is
-// granted, and the newest version comes, is let out under the same lock.
+// TestAFirstSyncAsksSeldom runs a first sync of many files. Files that are found while the first lock is being granted
+// are sent under that same lock.
 func TestAFirstSyncAsksSeldom(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -245,8 +245,8 @@ func (m *machine) comes(path, want string) {
 	})
 }
 
-// TestLockedElsewhere has one machine change what another has locked: an edit is set aside, a deletion and a new mode are undone, what is
-// new waits. The user is told who holds what.
+// TestLockedElsewhere changes files that another machine has locked. An edit is set aside, a deletion and a mode change
+// are undone, and a new file waits. The status names the holder.
 func TestLockedElsewhere(t *testing.T) {
 	t.Parallel()
 	a, b := newMachine(t, "a", map[string]string{"f": "base", "gone": "kept", "mode": "mode"}), newMachine(t, "b", nil)
@@ -327,7 +327,7 @@ func TestLockedElsewhere(t *testing.T) {
 	}
 }
 
-// TestWhatWaitsMayMove has a new directory, which waits for somebody's lock, renamed meanwhile: what comes out is as things are by then.
+// TestWhatWaitsMayMove renames a new directory while it waits for another node's lock. It is sent under its final name.
 func TestWhatWaitsMayMove(t *testing.T) {
 	t.Parallel()
 	a, b := newMachine(t, "a", map[string]string{"f": "base"}), newMachine(t, "b", nil)
@@ -439,8 +439,7 @@ func TestMovesAreLocked(t *testing.T) {
 	}
 }
 
-// TestBatch has a machine change many files under a lock that asks for a batch: no other sees any before it is let go, and then all come as
-// one operation.
+// TestBatch changes many files under a batch lock. Peers see none before the release, and then all as one operation.
 func TestBatch(t *testing.T) {
 	t.Parallel()
 	a, b := newMachine(t, "a", map[string]string{"f": "f"}), newMachine(t, "b", nil)
@@ -483,8 +482,8 @@ func TestBatch(t *testing.T) {
 	}
 }
 
-// TestBatchOfAKilledCommand has nobody renew a lock any more, under which changes gather, while another machine waits for it: that one finds them
-// when it has the lock, and nothing is set aside. Before, a renewal has put off that they are let out.
+// TestBatchOfAKilledCommand stops renewing a batch lock for which another machine waits. That machine gets the changes
+// with the lock, without a conflict. An earlier renewal postpones sending them.
 func TestBatchOfAKilledCommand(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// TestManyAddresses has a machine with a dozen networks for containers tell first where others reach it.
+// TestManyAddresses checks that a machine with a dozen container networks announces its reachable address first.
 func TestManyAddresses(t *testing.T) {
 	level.E2E(t)
 	var own []string

@@ -11,7 +11,7 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
-// TestSeen follows who is connected by the minute, and what is written of it.
+// TestSeen tracks the connected nodes minute by minute, and checks the file.
 func TestSeen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "seen")
 	s, err := loadSeen(path)
@@ -90,7 +90,7 @@ func TestSinceWhenOutlivesTheProcess(t *testing.T) {
 		}
 		return ""
 	})
-	a.wake() // it looks who is there
+	a.wake() // it checks which nodes are connected
 	eventually(t, "b to be seen", func() string {
 		if a.seen.at(connected().ID, time.Time{}).IsZero() {
 			return "not seen"

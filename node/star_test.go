@@ -22,8 +22,8 @@ func starOf(t *testing.T, files map[string]string, tune ...func(*Options)) (hub,
 	return hub, b, c
 }
 
-// TestLockBringsTheNewestOverAThird has two machines change a file by turns, each under its lock, that see each other by way of a third alone: whoever has
-// the lock has what the other wrote.
+// TestLockBringsTheNewestOverAThird has two machines that are connected only through a third take turns changing a
+// locked file. Each holder has the other's last version.
 func TestLockBringsTheNewestOverAThird(t *testing.T) {
 	t.Parallel()
 	hub, b, c := starOf(t, map[string]string{"f": "base"})

@@ -19,8 +19,8 @@ func (m *machine) locksUndoable() control.Lock {
 	return held
 }
 
-// TestSettle has commands change a file under a lock: what one did stays that has ended well, and what others did is
-// undone, whether that is said, or the lock is let go without a word, or lost.
+// TestSettle has commands change a file under a lock. A successful command's changes stay. The others are rolled back,
+// whether on request, at a plain release, or when the lock is lost.
 func TestSettle(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "before"})

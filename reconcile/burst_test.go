@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A moment is one question to a guard, in milliseconds since the beginning. What it lets go counts as let out.
+// A moment is one query of a guard, in milliseconds since the start. Changes that it releases count as sent.
 type moment struct {
 	at, last            int // now; when the last change was seen
 	deletions, rewrites int
@@ -159,8 +159,8 @@ func TestOneFileIsNoBurst(t *testing.T) {
 	}
 }
 
-// TestFleetingFileGoesAtOnce deletes a file, makes it anew and deletes it again, as databases do with their journals;
-// and another file, which is to wait for what may follow.
+// TestFleetingFileGoesAtOnce deletes, recreates and deletes a file, like a database's journal. The deletion of another
+// file must wait for a possible burst.
 func TestFleetingFileGoesAtOnce(t *testing.T) {
 	g := Guard{Burst: DefaultBurst}
 	now := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)

@@ -68,8 +68,8 @@ func TestMergeByVersion(t *testing.T) {
 	}
 }
 
-// One stamp with two outcomes is the work of a clone or of a liar: which of them stands does not matter, as long as it
-// is the same everywhere and the other one's content is not lost.
+// One stamp with two contents comes from a clone or a faulty peer. Either may win, as long as it is the same everywhere
+// and the other content is kept.
 func TestOneStampTwoOutcomes(t *testing.T) {
 	for _, tt := range []struct {
 		name, mine, theirs string
@@ -104,7 +104,7 @@ func TestUnknownFieldsAlone(t *testing.T) {
 	}
 }
 
-// Three nodes that know nothing of each other settle it in any order: the same one stands, the same ones are kept.
+// Three independent versions resolve in any order to the same winner and the same copies.
 func TestThreeNodesInAnyOrder(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
@@ -182,8 +182,8 @@ func TestMakeWay(t *testing.T) {
 	}
 }
 
-// A directory is deleted here while the peer puts a file into it: the deletion stands, until the file makes the
-// directory known again, on both sides alike.
+// A directory is deleted here while the peer puts a file into it. The deletion holds until the file recreates the
+// directory, alike on both sides.
 func TestDirectoryDeletedAgainstNewFileInside(t *testing.T) {
 	agreed, dir := entry(t, "dir O1"), attributes(t, "dir")
 	deleted := Publish(agreed, nil, Author{Node: node('A'), Stamp: 10})

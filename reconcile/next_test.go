@@ -118,8 +118,8 @@ var baseA = &merkle.Entry{Attributes: merkle.Attributes{
 	Kind: merkle.File, Mode: 0o644, Size: 1, MTime: 'a', Content: merkle.HashBlock([]byte("a")),
 }}
 
-// factsOf returns the facts that a row says. Unless it says otherwise, the path is examined, what is agreed is on disk,
-// its directory stands, there are no locks, and no burst.
+// factsOf returns the facts of a row. By default the path is examined, the synced version is on disk, its directory
+// exists, and there are no locks and no burst.
 func factsOf(t *testing.T, agreed, found, told, words string) Facts {
 	t.Helper()
 	f := Facts{Path: path, Node: Node{Burst: Go}, Examined: true, Place: Place{Agreed: entry(t, agreed), DirReady: true}}

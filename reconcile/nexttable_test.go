@@ -6,19 +6,19 @@ func fetchFor(r Reason) Step { return Step{Do: DoFetch, For: r} }
 
 var publishUnlocked = Step{Do: DoPublish, Unlocked: true}
 
-// nextTable has the cases of Next: what is agreed, what was found here ("-": no change), what a peer has told, what
-// else is so (factWords), and the step that follows.
+// nextTable has the cases of Next: the synced version, the local change ("-": none), the announced version, further
+// facts (factWords), and the resulting step.
 var nextTable = []struct {
 	agreed, found, told, facts string
 	want                       Step
 }{
-	// Nothing has changed, and nothing is told.
+	// Nothing has changed, and nothing is announced.
 	{"a O1", "-", "-", "", do(DoRest)},
 	{"a O1", "-", "-", "local", do(DoRest)},
 	{"a O1", "-", "-", "reading", do(DoRead)},
 	{"a O1", "-", "-", "unsteady", wait(ForWriter)},
 	{"a O1", "-", "-", "held", wait(ForWord)},
-	{"a O1", "-", "-", "undoing", do(DoRestore)}, // what was to undo it has gone with its peer
+	{"a O1", "-", "-", "undoing", do(DoRestore)}, // the version that would undo it is gone with its peer
 	{"a O1", "-", "-", "undoing unexamined", do(DoExamine)},
 	{"gone O1", "-", "-", "undoing", wait(ForWord)},
 	{"gone O1", "-", "-", "lingers", wait(ForSettling)},
@@ -88,12 +88,12 @@ var nextTable = []struct {
 	{"b A2 O1", "b", "->c B2 O1", "had latest meeting", publishAs(Theirs)},
 	{"a O1", "b", "dir B2 O1", "had latest", publishAs(AsFound)},
 
-	// What was changed here goes first.
+	// A local change goes first.
 	{"a O1", "b", "c B2 O1", "asked", wait(ForLock)},
 	{"a O1", "-", "c B2 O1", "reading", do(DoRead)},
 	{"a O1", "-", "c B2 O1", "held", wait(ForWord)},
 	{"a O1", "-", "c B2 O1", "local fetched", do(DoPut)},
-	{"a O1", "-", "a B2 O1", "local", do(DoAgree)}, // nothing new of what is held
+	{"a O1", "-", "a B2 O1", "local", do(DoAgree)}, // the held change is unchanged
 	{"a O1", "-", "a O1", "undoing", do(DoFetch)},
 	{"a O1", "-", "b A2 O1", "lost-save", do(DoKeep)},
 	{"-", "-", "b A2", "lost-save", do(DoKeep)},
@@ -133,7 +133,7 @@ var nextTable = []struct {
 	{"a O1", "-", "gone B2 O1", "rules 10s quiet", do(DoPut)},
 	{"a O1", "-", "gone B2 O1", "rules 1m", do(DoPut)},
 
-	// What is agreed, and not on disk so.
+	// The synced version differs from the disk.
 	{"a O1", "-", "a O1", "own absent", do(DoFetch)},
 	{"a O1", "-", "a O1", "own absent unwanted", do(DoDrop)},
 	{"a O1", "-", "a O1", "own fits", do(DoDrop)},

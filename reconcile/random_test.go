@@ -23,7 +23,7 @@ func (r *replica) put(path string, e *merkle.Entry) {
 	r.at[path] = e
 }
 
-// take merges a version into what is agreed at a path, and puts the copy beside it.
+// take merges a version into the synced one of a path, and adds the conflict copy.
 func (r *replica) take(path string, theirs *merkle.Entry) {
 	plan := Merge(path, r.at[path], theirs)
 	if plan.Entry != nil {
@@ -100,7 +100,7 @@ func (m *model) change(i int) {
 	n.seen = n.seen.With(e.Version.Author, e.Version.Stamp)
 }
 
-// something makes up what is found at a path where before was agreed.
+// something generates a local change of a path whose synced version is before.
 func (m *model) something(before *merkle.Entry) *merkle.Attributes {
 	switch r := m.rand.IntN(20); {
 	case r < 3:
@@ -127,7 +127,7 @@ func (m *model) pick(n *replica) string {
 	return paths[m.rand.IntN(len(paths))]
 }
 
-// tell has node j take one path from node i. What j has long deleted, i deletes, too.
+// tell has node j take one path from node i. If j has forgotten its deletion, i deletes it too.
 func (m *model) tell(i, j int, path string) {
 	from, to := m.nodes[i], m.nodes[j]
 	e := from.at[path]
@@ -143,7 +143,7 @@ func (m *model) tell(i, j int, path string) {
 	}
 }
 
-// sync has two nodes exchange all they have, until they are equal: then each has seen what the other has.
+// sync has two nodes exchange all versions until they are equal, and each has seen the other's.
 func (m *model) sync(i, j int) {
 	for !m.nodes[i].equal(m.nodes[j]) {
 		for _, p := range slices.Sorted(maps.Keys(m.nodes[i].at)) {

@@ -20,13 +20,13 @@ import (
 // and its three cases of a first meeting: only on one side, on both and identical, on both and different.
 var table = []struct {
 	name   string
-	agreed string // what was agreed before
-	have   string // what is found here
-	peer   string // what the peer has found there
+	agreed string // the synced version
+	have   string // the local file
+	peer   string // the peer's file
 
-	stands  string // what stands at the path afterwards, on both sides
-	beside  string // what is kept beside it, and whose it was
-	publish bool   // whether what is found here is a change, and let out
+	stands  string // the resulting file, on both sides
+	beside  string // the conflict copy, and its author
+	publish bool // whether the local file is a change that is published
 }{
 	// name                                     agreed  have    peer      stands  beside    publish
 	{"nothing anywhere", "-", "-", "-", "-", "", false},
@@ -134,7 +134,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// publish returns what is agreed at a path once what was found there is let out, and whether that is a change.
+// publish returns a path's synced version after the local file is published, and whether that is a change.
 func publish(agreed *merkle.Entry, have *merkle.Attributes, by Author) (*merkle.Entry, bool) {
 	if e := Publish(agreed, have, by); e != nil {
 		return e, true

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A fakeDaemon answers what it is told to.
+// A fakeDaemon returns configured responses.
 type fakeDaemon struct {
 	control.Daemon
 	status func() control.Status
@@ -289,7 +289,7 @@ func TestLocksAreLetGo(t *testing.T) {
 	})
 }
 
-// A brokenLocker fails as it is told to.
+// A brokenLocker fails in a configured way.
 type brokenLocker struct {
 	*locktest.Table
 	lock, unlock error
@@ -343,7 +343,7 @@ func TestFailuresOfLocks(t *testing.T) {
 	}
 }
 
-// TestContest has a good table, and one that lets two in, for whoever asks.
+// TestContest runs on a correct table, and on one that admits two holders.
 func TestContest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTester(t, &fakeDaemon{}, locktest.New("nas"))

@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// listen is a service manager that the environment names. What it is told comes from the function returned, message by
-// message.
+// listen starts a fake service manager, and names it in the environment. The returned function yields its next message.
 func listen(t *testing.T, socket string) func() string {
 	t.Helper()
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})

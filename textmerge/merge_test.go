@@ -132,8 +132,8 @@ const (
 	recordedMerge = "testdata/git-merge-file.txt"
 )
 
-// TestMergeIsAsRecorded compares with what git made of the same texts. Each line has a hash of the three, and one of what came
-// out or the word conflict. -update asks git anew.
+// TestMergeIsAsRecorded compares with git's recorded results. Each line has a hash of the three texts, and a hash of
+// the result or the word conflict. -update runs git again.
 func TestMergeIsAsRecorded(t *testing.T) {
 	all := randomThrees(recordedSeed, recorded)
 	if *update {
@@ -308,15 +308,15 @@ func edited(r *rand.Rand, lines []string, word func() string, edits int) []strin
 	return lines
 }
 
-// TestDiffIsThatOfGit compares what is found in texts that differ in thousands of lines, where the search gives up looking
-// for the smallest difference.
+// TestDiffIsThatOfGit compares the diffs of texts that differ in thousands of lines, where the search gives up on a
+// minimal diff.
 func TestDiffIsThatOfGit(t *testing.T) {
 	need(t, "git")
 	r := rand.New(rand.NewPCG(*seed, 1))
 	dir := t.TempDir()
 	for i := range 20 {
 		size, kinds := 500+r.IntN(4000), []int{3, 10, 40, 300, 3000}[r.IntN(5)]
-		if i%10 == 2 { // only then does it go on for long enough to look for what is promising
+		if i%10 == 2 { // only then is the search long enough to use its heuristic
 			size, kinds = 45000, 3000
 		}
 		fresh := 0
@@ -377,7 +377,7 @@ func diffByGit(t *testing.T, dir string, texts [2][]byte) (edits []edit) {
 			t.Fatal(err)
 		}
 	}
-	// Without lines around, it would compare only what is before the common end.
+	// Without context lines, it would compare only the part before the common suffix.
 	cmd := exec.Command("git", "diff", "--no-index", "--no-color", "--diff-algorithm=myers", "--no-indent-heuristic", "-U1", "a", "b")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_GLOBAL=/dev/null", "GIT_DIR="+dir+"/none")

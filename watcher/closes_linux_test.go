@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestClosed has files closed by somebody who had them open for writing, and wrote nothing that an event tells of.
+// TestClosed closes files that were open for writing, without any write event.
 func TestClosed(t *testing.T) {
 	r := newRig(t, func(root string) { do(t, root, "mkdir d/s\nwrite d/s/f\nwrite g") }, nil).start()
 	closeAll := func(names ...string) {
@@ -36,7 +36,7 @@ func TestClosed(t *testing.T) {
 	r.flush()
 	closeAll("moved/s/f")
 
-	// Without a flush, a batch tells that there is something.
+	// Without a flush, a batch signals the change.
 	f, err := os.OpenFile(r.abs("g"), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 	"resonate/internal/level"
 )
 
-// replica is the simplest reader: it keeps what it saw at each path, and looks again only where it is told to.
+// replica is the simplest reader. It remembers each path, and looks again only at those that are reported.
 type replica struct {
 	t    testing.TB
 	root string
@@ -82,7 +82,7 @@ func (c *replica) take(b Batch) {
 	}
 }
 
-// forgetMissing drops what is no longer in a directory.
+// forgetMissing drops the entries that are no longer in a directory.
 func (c *replica) forgetMissing(dir string) {
 	for rel := range c.seen {
 		if filepath.Dir(rel) != dir {
@@ -146,7 +146,7 @@ func churn(rnd *rand.Rand, root string) {
 	}
 }
 
-// After any changes, and with events lost or watches short at any time, a reader that does as told has the true picture.
+// After any changes, even with lost events or too few watches, a reader that follows the reports has the true state.
 func TestModel(t *testing.T) {
 	for _, tt := range []struct {
 		name     string

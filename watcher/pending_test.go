@@ -65,8 +65,7 @@ func TestPendingCollapses(t *testing.T) {
 	}
 }
 
-// What changed is told of each path, and of a directory that is to be compared for too many of them: the most that was
-// told below.
+// Each path reports its kind of change. A directory that replaces too many paths reports the strongest of theirs.
 func TestPendingTellsWhatChanged(t *testing.T) {
 	p := newPending()
 	p.add("a", Attributes)

@@ -106,7 +106,7 @@ func TestEmptyBusyFileWaits(t *testing.T) {
 	r.wait("empty reported", func() bool { return r.paths["empty"] })
 }
 
-// A file that has not changed for long is reported at once, though somebody has it open for writing.
+// A file that has been idle for a long time is reported at once, even if it is open for writing.
 func TestRestedFile(t *testing.T) {
 	r := newRig(t, nil, func(w *Watcher) { w.t.settleMin, w.t.settleMax, w.t.settleBound = time.Hour, time.Hour, time.Hour })
 	r.setBusy("f", true)

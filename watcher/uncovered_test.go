@@ -74,8 +74,8 @@ func TestNoWatchLeft(t *testing.T) {
 	}
 }
 
-// TestNetworkFileSystem has the folder lie where other machines may change files unheard: it is watched, compared at
-// intervals, and that is told.
+// TestNetworkFileSystem puts the folder where other machines can change it without events. It is watched and also
+// polled, and the status says so.
 func TestNetworkFileSystem(t *testing.T) {
 	r := newRig(t, func(root string) { do(t, root, "mkdir d") }, func(w *Watcher) {
 		if w.remote != "" {
@@ -94,7 +94,7 @@ func TestNetworkFileSystem(t *testing.T) {
 	r.wait("events are heard, too", func() bool { return r.paths["d/f"] || r.rescan["."] })
 }
 
-// until waits for what no batch tells of.
+// until waits for a condition that no batch signals.
 func (r *rig) until(what string, done func() bool) {
 	r.t.Helper()
 	for deadline := time.Now().Add(patience); !done(); time.Sleep(time.Millisecond) {
@@ -262,7 +262,7 @@ func TestOverflow(t *testing.T) {
 	everyDirectoryIsWatched(t, r)
 }
 
-// A flush whose own event was lost ends with the rescan that stands for all that was lost.
+// A flush whose own event was lost ends with the rescan that covers all lost events.
 func TestOverflowEndsFlush(t *testing.T) {
 	r := newRig(t, nil, nil).start()
 	f := &flush{doneCh: make(chan struct{})}

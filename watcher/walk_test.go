@@ -12,7 +12,7 @@ import (
 
 // These tests do by hand what Run does, to look at moments that pass too quickly otherwise.
 
-// walkedRig has watched what is in the folder, and does not run.
+// walkedRig has watches on the folder's contents, and is not running.
 func walkedRig(t *testing.T, before string) *rig {
 	t.Helper()
 	r := newRig(t, func(root string) { do(t, root, before) }, nil)
@@ -82,7 +82,7 @@ func TestEventUnderOldName(t *testing.T) {
 	}
 }
 
-// Files that vanish with the root are not told as removed.
+// Files that vanish with the root are not reported as removed.
 func TestRootGoneBeforeBatch(t *testing.T) {
 	r := walkedRig(t, "write f")
 	if err := os.Rename(r.root, filepath.Join(r.base, "moved")); err != nil {
@@ -107,7 +107,7 @@ func TestPollFindsSentinelAgain(t *testing.T) {
 	}
 }
 
-// What is in a new directory comes as one batch, also on a machine that takes its time to list it.
+// The contents of a new directory come in one batch, even if listing it is slow.
 func TestBatchWaitsForTheWalk(t *testing.T) {
 	r := walkedRig(t, "")
 	do(t, r.root, "mkdir d/s/t\nwrite d/f")
@@ -126,7 +126,7 @@ func TestBatchWaitsForTheWalk(t *testing.T) {
 	}
 }
 
-// Whoever flushes, perhaps to see whether more was deleted, gets what is known of that before a long walk ends.
+// A flush, as for detecting further deletions, returns the known changes before a long walk ends.
 func TestFlushCutsABatchShort(t *testing.T) {
 	r := walkedRig(t, "")
 	do(t, r.root, "mkdir d/s")

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type rig struct {
 	*Watcher
 	t    testing.TB
-	base string // holds the folder, "root", and whatever lies outside of it
+	base string // contains the folder, "root", and any files outside it
 	root string
 	run  chan error // result of Run
 
@@ -177,7 +177,7 @@ func (r *rig) wait(what string, cond func() bool) {
 	}
 }
 
-// reported flushes and returns all paths told since the last reset.
+// reported flushes, and returns all paths reported since the last reset.
 func (r *rig) reported() []string {
 	r.t.Helper()
 	r.flush()
@@ -332,7 +332,7 @@ func TestReports(t *testing.T) {
 	}
 }
 
-// passing reports whether a path that is not wanted may have been reported: it stood for a moment below one that is.
+// passing reports whether an unexpected path may have been reported, because it briefly existed below an expected one.
 func passing(root, p string, want []string) bool {
 	if _, err := os.Lstat(filepath.Join(root, p)); err == nil || slices.Contains(want, p) {
 		return false
@@ -340,7 +340,7 @@ func passing(root, p string, want []string) bool {
 	return slices.ContainsFunc(want, func(w string) bool { return strings.HasPrefix(p, w+"/") })
 }
 
-// everyDirectoryIsWatched makes a file in each directory and wants it told, under the right name.
+// everyDirectoryIsWatched creates a file in each directory, and expects it to be reported under the right name.
 func everyDirectoryIsWatched(t *testing.T, r *rig) {
 	t.Helper()
 	r.reset()
@@ -366,7 +366,7 @@ func everyDirectoryIsWatched(t *testing.T, r *rig) {
 	}
 }
 
-// scan returns what is in the folder, "." included and the skipped excluded.
+// scan returns the folder's paths, including "." and excluding skipped ones.
 func scan(t testing.TB, root string) map[string]fs.FileInfo {
 	t.Helper()
 	found := map[string]fs.FileInfo{}

@@ -15,7 +15,7 @@ import (
 	"resonate/control"
 )
 
-// A fakeDaemon has a folder in which nothing happens, and counts who asks.
+// A fakeDaemon has an idle folder, and counts its calls.
 type fakeDaemon struct {
 	control.Daemon
 	asked atomic.Int32
@@ -40,7 +40,7 @@ type fakeCluster struct{ control.Cluster }
 
 func (fakeCluster) Members(context.Context) ([]control.Member, error) { return nil, control.ErrTimeout }
 
-// open serves the page for one daemon, and lets a browser in.
+// open serves the page for one daemon, and signs in a browser.
 func open(t *testing.T) (s *Server, d *fakeDaemon, token string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "web") // t's own is too long for a socket

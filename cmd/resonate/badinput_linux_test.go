@@ -46,7 +46,7 @@ func (d *daemon) onDisk(t *testing.T, size string) {
 	d.unmountAtEnd(t)
 }
 
-// unmountAtEnd takes away what is mounted at the daemon's folder, once the daemon has ended.
+// unmountAtEnd unmounts the daemon's folder after the daemon has exited.
 func (d *daemon) unmountAtEnd(t *testing.T) {
 	t.Cleanup(func() {
 		d.kill()
@@ -63,7 +63,7 @@ func (d *daemon) remount(t *testing.T, flags uintptr, data string) {
 	}
 }
 
-// problem waits until the daemon tells of a problem with a path.
+// problem waits until the daemon reports a problem with a path.
 func (d *daemon) problem(path string) (p control.Problem) {
 	d.c.t.Helper()
 	d.c.until(time.Minute, func() error {
@@ -81,7 +81,7 @@ func (d *daemon) problem(path string) (p control.Problem) {
 	return p
 }
 
-// noProblems waits until the daemon tells of none any more.
+// noProblems waits until the daemon reports no problems.
 func (d *daemon) noProblems() {
 	d.c.t.Helper()
 	d.c.until(40*time.Second, func() error {

@@ -89,8 +89,8 @@ func TestSmallEditTakesLittleRoom(t *testing.T) {
 	}
 }
 
-// TestChangedFileIsNotCloned changes the receiver's file so that no event tells of it, and puts its date back. What the
-// publisher sends next must not take over these bytes.
+// TestChangedFileIsNotCloned changes the receiver's file without an event, and restores its mtime. The sender's next
+// version must not reuse these bytes.
 func TestChangedFileIsNotCloned(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

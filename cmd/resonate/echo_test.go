@@ -19,7 +19,7 @@ import (
 	"resonate/internal/level"
 )
 
-// envQuietNet tells the test binary that it runs in a network of its own, in which nobody else sends.
+// envQuietNet is set if the test binary runs in its own network namespace, without other traffic.
 const envQuietNet = "RESONATE_TEST_QUIET_NET"
 
 const (
@@ -97,7 +97,7 @@ func listenToSilence(t *testing.T) {
 func listen(t *testing.T, c *cluster) float64 {
 	t.Helper()
 	sent, bytes := messagesSent(t, c), loopbackBytes(t)
-	<-time.After(stillFor) // the time itself is what is asked for
+	<-time.After(stillFor) // the test measures this interval
 	if now := messagesSent(t, c); !slices.Equal(now, sent) {
 		t.Errorf("messages sent in %v of silence: from %v to %v", stillFor, sent, now)
 	}
@@ -137,7 +137,7 @@ func raiseLoopback(t *testing.T) {
 	}
 }
 
-// loopbackBytes returns what was sent over the loopback interface (proc_pid_net(5): the ninth column of dev).
+// loopbackBytes returns the bytes sent over the loopback interface (proc_pid_net(5): the ninth column of dev).
 func loopbackBytes(t *testing.T) uint64 {
 	t.Helper()
 	text, err := os.ReadFile("/proc/self/net/dev")

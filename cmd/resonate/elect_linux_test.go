@@ -138,13 +138,13 @@ func (l ledger) check(t testing.TB) {
 	}
 }
 
-// electedCommand writes into the ledger, and runs until it is told to end.
+// electedCommand writes to the ledger, and runs until it gets a signal.
 const electedCommand = `trap 'echo "end $NODE $RESONATE_LOCK_TOKEN" >>"$0"; exit 0' TERM
 echo "begin $NODE $RESONATE_LOCK_TOKEN" >>"$0"
 while :; do sleep 0.02; done`
 
-// TestElectedCommandMoves has three machines elect one that runs a command. It dies in each way that there is: the command's guard, the
-// daemon, and both. Each time another machine runs it soon, and never do two at a time. Whose daemon dies while it stands by does so still.
+// TestElectedCommandMoves elects one of three machines to run a command, and kills its guard, its daemon, or both. Each
+// time another machine soon takes over, and two never run at once. A standby survives the death of its daemon.
 func TestElectedCommandMoves(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -228,8 +228,8 @@ func TestElectedCommandMoves(t *testing.T) {
 	book.check(t)
 }
 
-// TestRunOnceOnOneOfThree tells three machines to run a command at the same time: one does. When the command is killed, another machine, which stands by,
-// runs it.
+// TestRunOnceOnOneOfThree starts a command on three machines at once, and only one runs it. When it is killed, a
+// waiting machine runs it.
 func TestRunOnceOnOneOfThree(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {

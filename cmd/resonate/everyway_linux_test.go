@@ -46,7 +46,7 @@ func TestEveryWayToChange(t *testing.T) {
 // mountWholeSeconds puts the daemon's folder on a file system whose inodes have no room for more than whole seconds.
 func mountWholeSeconds(d *daemon) { mountImage(d, 32<<20, "mke2fs", "-q", "-t", "ext4", "-I", "128") }
 
-// mountImage puts the daemon's folder on a new, empty file system of so many bytes, which a command makes.
+// mountImage puts the daemon's folder on a new file system of the given size, created by a command.
 func mountImage(d *daemon, size int64, mkfs string, args ...string) {
 	t := d.c.t.(*testing.T)
 	image := d.dir + ".image"

@@ -12,7 +12,7 @@ import (
 	"resonate/control"
 )
 
-// explain tells how the daemons and their folders differ.
+// explain describes how the daemons and their folders differ.
 func (c *cluster) explain(paths ...string) {
 	c.t.Helper()
 	for _, d := range c.daemons {
@@ -57,7 +57,7 @@ func (d *daemon) lockTable() string {
 	})
 }
 
-// told returns as JSON what the daemon answers, or why it does not.
+// told returns the daemon's response as JSON, or the error.
 func (d *daemon) told(ask func(context.Context, *control.Client) (any, error)) string {
 	d.mu.Lock()
 	client := d.client
@@ -75,7 +75,7 @@ func (d *daemon) told(ask func(context.Context, *control.Client) (any, error)) s
 	return fmt.Sprintf("%s %v", text, err)
 }
 
-// linesOf returns the last lines of the daemon's log that tell of a path.
+// linesOf returns the last lines of the daemon's log that mention a path.
 func (d *daemon) linesOf(path string, n int) string {
 	log, err := os.ReadFile(d.log)
 	if err != nil {

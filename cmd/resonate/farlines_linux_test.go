@@ -71,7 +71,7 @@ func carryFrames(from *os.File, to []*os.File, delay time.Duration) {
 	for f := range flying {
 		pause(time.Until(f.due))
 		for _, tap := range to {
-			_, _ = tap.Write(f.data) // a switch drops what is not for its site
+			_, _ = tap.Write(f.data) // a switch drops packets for other sites
 		}
 	}
 }

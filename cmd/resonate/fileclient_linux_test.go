@@ -14,17 +14,17 @@ import (
 	"resonate/folder"
 )
 
-// A fileAnswer is what a node says to a script that puts or gets a file.
+// A fileAnswer is a node's response to a PUT or GET of a file.
 type fileAnswer struct {
 	status  int
-	etag    string // of what is there since, or was read
+	etag    string // of the written or read version
 	text    string
 	Error   string
 	Message string
-	Current *control.FileVersion // what is there, where a PUT wants something else
+	Current *control.FileVersion // the current version, after a failed condition
 }
 
-// errNotAsked tells that a daemon was not there to be asked.
+// errNotAsked means that the daemon could not be reached.
 var errNotAsked = errors.New("nobody takes the call")
 
 // file makes a call of a daemon's REST that is about a file, under a condition, such as If-Match and a hash. Any other error than errNotAsked

@@ -19,14 +19,14 @@ import (
 	"resonate/merkle"
 )
 
-// filePaths are what the scripts of a run replace.
+// filePaths are the files that the scripts replace.
 var filePaths = []string{"p", "q"}
 
-// A fileEvent is what a script knows of a path. Contents go by their hashes; "" is none.
+// A fileEvent is a script's observation of a path. Contents are named by their hashes; "" is none.
 type fileEvent struct {
 	what fileWhat
-	over string // what was there
-	made string // what is there since
+	over string // the previous content
+	made string // the new content
 }
 
 type fileWhat string
@@ -98,7 +98,8 @@ func (p *lockPlay) puts(n int) {
 	})
 }
 
-// get returns the hash of what some node has at a path, which may be an older version; or what is known, where there is no answer.
+// get returns the hash of some node's version of a path, which may be stale. Without a response it returns the known
+// hash.
 func (p *lockPlay) get(r *mrand.Rand, path, known string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), askFor)
 	defer cancel()
@@ -116,7 +117,7 @@ func (p *lockPlay) get(r *mrand.Rand, path, known string) string {
 	return known
 }
 
-// replace puts a text over what is known of a path, and returns what is known of it since.
+// replace overwrites the known version of a path with a text, and returns the version that is known afterwards.
 func (p *lockPlay) replace(r *mrand.Rand, path, over, text string) string {
 	e := fileEvent{putDone, over, hashOf(text)}
 	condition := []string{"If-Match", over}
@@ -157,7 +158,8 @@ func hashOf(text string) string {
 	return blocks.Root().String()
 }
 
-// fileVerdict waits until all nodes agree, and checks what scripts were told of each path, and what each node has accepted there.
+// fileVerdict waits until all nodes agree. It then checks each path's responses, and the versions that each node
+// accepted.
 func (p *lockPlay) fileVerdict() {
 	p.t.Helper()
 	p.mustAgree()

@@ -39,7 +39,7 @@ func TestFilesSession(t *testing.T) {
 	if err != nil {
 		t.Fatalf("files.sh: %v\n%s%s", err, out, stderr.Bytes())
 	}
-	_, out, _ = bytes.Cut(out, []byte("\n")) // how at is defined is told before, with the other calls
+	_, out, _ = bytes.Cut(out, []byte("\n")) // the document defines at earlier
 	var now strings.Builder
 	for line := range strings.Lines(string(out)) {
 		now.WriteString("    " + line)
@@ -65,7 +65,7 @@ func TestFilesSession(t *testing.T) {
 	}
 }
 
-// steadyFiles takes out of a session what is not the same in two runs.
+// steadyFiles removes the parts of a session that differ between runs.
 func steadyFiles(session string) string {
 	for what, by := range map[string]string{
 		`[^ "]+:[abc]\b`: "HOST", `\d{4}-\d\d-\d\dT[0-9:.]+(Z|[+-][0-9:]+)`: "TIME", `[0-9a-f]{16}\.[0-9a-f]{16}`: "TOKEN",

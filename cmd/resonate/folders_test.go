@@ -47,7 +47,7 @@ func TestAdoptedSettings(t *testing.T) {
 	}
 }
 
-// TestFolderIsMadeForSSH makes a folder that is new, for whoever names a machine that has its content, and no other.
+// TestFolderIsMadeForSSH checks that only a new folder with an ssh peer is created.
 func TestFolderIsMadeForSSH(t *testing.T) {
 	h := config.Homes{State: t.TempDir()}
 	known := filepath.Join(t.TempDir(), "known")

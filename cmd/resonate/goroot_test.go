@@ -99,7 +99,7 @@ func mustStatus(t *testing.T, d *daemon) control.Status {
 	return s
 }
 
-// bytesRead returns what a process has read by read(2) and the like (proc_pid_io(5): rchar).
+// bytesRead returns the bytes that a process has read with read(2) and similar calls (proc_pid_io(5): rchar).
 func bytesRead(t *testing.T, pid int) int64 {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))

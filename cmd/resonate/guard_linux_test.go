@@ -18,7 +18,7 @@ import (
 // guarded is a command that waits for another one, which it has started: $1 is what that does on SIGTERM, and $0 gets its process ID.
 const guarded = `sh -c "trap '$1' TERM; echo \$\$ >\$0.new; mv \$0.new \$0; while :; do sleep 0.02; done" "$0" $$ >/dev/null 2>&1 & wait`
 
-// TestCommandEndsAsAWhole has a command that runs under a lock end before what it has started. The lock is kept until that has ended, too.
+// TestCommandEndsAsAWhole has a locked command exit before its children. The lock is held until they have exited too.
 func TestCommandEndsAsAWhole(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

@@ -65,7 +65,7 @@ func (p *lockPlay) handOver(i int, mishap string) {
 	}
 	<-left
 	if !pauses {
-		giver.kill() // it has ended: this takes note of that
+		giver.kill() // it has exited; this reaps it
 	}
 	for _, i := range p.r.Perm(2) {
 		pause(time.Duration(p.r.IntN(300)) * time.Millisecond) // the other one may grant locks meanwhile

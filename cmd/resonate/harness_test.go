@@ -40,7 +40,7 @@ type cluster struct {
 	t       testing.TB
 	root    string
 	daemons []*daemon
-	revive  func() // called while waiting: starts what is meant to die; nil: nothing is
+	revive  func() // called while waiting, to restart daemons that are meant to die; may be nil
 }
 
 func newCluster(t testing.TB) *cluster { return &cluster{t: t, root: scratch(t)} }
@@ -84,7 +84,7 @@ func (c *cluster) add(name string, peers ...*daemon) *daemon {
 func (d *daemon) environment() []string {
 	var env []string
 	for _, e := range os.Environ() {
-		if !strings.HasPrefix(e, "RESONATE_") && !strings.HasPrefix(e, "DBUS_") { // nor is the developer's desktop told
+		if !strings.HasPrefix(e, "RESONATE_") && !strings.HasPrefix(e, "DBUS_") { // and no notifications reach the developer's desktop
 			env = append(env, e)
 		}
 	}
@@ -171,7 +171,7 @@ func (d *daemon) start(env ...string) {
 	}
 }
 
-// maxStarts is how often a daemon is started anew whose port is in use.
+// maxStarts is how often a daemon is restarted if its port is in use.
 const maxStarts = 50
 
 // answers waits until the daemon answers. It returns false if the daemon ends before.
@@ -284,7 +284,7 @@ func (d *daemon) wait(most time.Duration) error {
 	return client.Wait(ctx, "")
 }
 
-// cleanup ends the daemon at the end of the test, and looks for what must never stand in a log.
+// cleanup stops the daemon at the end of the test, and checks its log for forbidden messages.
 func (d *daemon) cleanup() {
 	if d.cmd != nil {
 		d.kill()

@@ -12,7 +12,7 @@ import (
 	"resonate/internal/level"
 )
 
-// heldSession is short, so that what a node holds that is gone is soon to be had.
+// heldSession is short, so that a dead node's locks expire soon.
 const heldSession = "5s"
 
 // A delegated is three daemons, of which one has the delegation over a file's directory, and another is about to edit it.
@@ -135,7 +135,7 @@ func TestEditOnAnothersDelegation(t *testing.T) {
 	t.Run("of which a third alone has the last version", func(t *testing.T) {
 		t.Parallel()
 		h := newDelegated(t)
-		h.pause(h.editor) // it does not hear of the next version
+		h.pause(h.editor) // it misses the next version
 		h.write(h.holder, "the holder's last\n")
 		h.has("the holder's last\n", h.leader)
 		h.holder.stop()

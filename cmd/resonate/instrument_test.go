@@ -13,7 +13,7 @@ import (
 	"resonate/replica"
 )
 
-// What a test tells a daemon through its environment.
+// Environment variables by which a test instruments a daemon.
 const (
 	envFault  = "RESONATE_TEST_FAULT"  // LABEL:N:kill, :hang, :EIO or :ENOSPC: at the N-th time that LABEL is reached
 	envLabels = "RESONATE_TEST_LABELS" // a file to which each label is appended once
@@ -53,13 +53,13 @@ type fault struct {
 	list  string
 	label beneath.Label
 	n     int
-	err   error // nil: the process ends, as by kill -9; errHang: what has reached the label hangs
+	err   error // nil: the process exits as by kill -9; errHang: the goroutine hangs at the label
 }
 
 func (f *fault) at(l beneath.Label) error {
 	err := f.reached(l)
 	if errors.Is(err, errHang) {
-		select {} // what has come here, and nothing else
+		select {} // blocks only this goroutine
 	}
 	return err
 }

@@ -52,7 +52,7 @@ func TestInterruptedAtTheGrant(t *testing.T) {
 	t.Logf("a lock was without a holder for %v at most", longest.Round(time.Millisecond))
 }
 
-// awaitClaims waits until so many hold a lock, or wait for it.
+// awaitClaims waits until a lock has the given number of holders and waiters.
 func (d *daemon) awaitClaims(r control.Resource, want int) {
 	d.c.t.Helper()
 	d.c.until(time.Minute, func() error {

@@ -24,8 +24,8 @@ type content [sha256.Size]byte
 func contentOf(data []byte) content       { return sha256.Sum256(data) }
 func contentOfLink(target string) content { return sha256.Sum256([]byte("link to " + target)) }
 
-// A judge knows every content that a user wrote, by looking over the users' shoulders alone, and at the end demands to
-// see each: in somebody's folder or history. Only what the user who wrote it knowingly replaced may be gone.
+// A judge records every content that a user wrote, independently of the daemons. At the end each must be in some folder
+// or history, unless a user knowingly replaced it.
 type judge struct {
 	mu      sync.Mutex
 	written map[testimony]string // how
@@ -77,8 +77,7 @@ func (j *judge) lost(t testing.TB, dirs []string) (lost []string) {
 	return lost
 }
 
-// contentsIn collects what lies in a folder, its history included. Temporary files of the program are no place to find
-// anything.
+// contentsIn collects the contents in a folder and its history, except resonate's temporary files.
 func contentsIn(dir string, there map[content]bool) error {
 	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		switch {
@@ -99,14 +98,13 @@ func contentsIn(dir string, there map[content]bool) error {
 	})
 }
 
-// A witness holds what stands at a path open, so that it can be told afterwards whether an operation did away with
-// exactly that.
+// A witness keeps the file at a path open, to check afterwards whether an operation removed exactly that file.
 type witness struct {
 	fd      int
 	content content
 }
 
-// see opens what stands at a path and reads it. A nil witness: there is nothing to lose.
+// see opens and reads the file at a path. It returns nil if there is nothing to lose.
 func see(path string) (*witness, error) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	switch {
@@ -151,8 +149,8 @@ func seeLink(path string) (*witness, error) {
 	return &witness{fd: fd, content: contentOfLink(string(buf[:n]))}, nil
 }
 
-// gone reports whether what the witness saw has no name any more, and lets go of it. If it has one, something else stood
-// at the path when the operation took place, which the user did not see: that is not excused.
+// gone closes the file, and reports whether it has no name left. If it has one, the operation hit another file, which
+// the user had not seen and which must not be lost.
 func (w *witness) gone() bool {
 	if w == nil {
 		return false

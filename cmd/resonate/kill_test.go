@@ -86,7 +86,7 @@ func (p *pair) before() {
 	p.write(b, "only", 150)
 }
 
-// meanwhile is what the publisher's user does while the daemons run.
+// meanwhile makes the sender's changes while the daemons run.
 func (p *pair) meanwhile() {
 	a := p.publisher
 	p.write(a, "new", 100)
@@ -184,7 +184,7 @@ func (p *pair) mustNotEcho() {
 	p.mustStandStill(300 * time.Millisecond)
 }
 
-// labelsReached tells which labels a node meets in the play.
+// labelsReached returns the labels that a node reaches in the scenario.
 func labelsReached(t *testing.T, receiver bool) []string {
 	t.Helper()
 	p := newPair(t, receiver)

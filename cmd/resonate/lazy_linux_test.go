@@ -87,7 +87,8 @@ func putFiles(t testing.TB, dir string, files map[string]string) {
 	}
 }
 
-// TestLazyReadsWhatIsElsewhere has everything in the mount at once, and in the folder what was read.
+// TestLazyReadsWhatIsElsewhere checks that the mount lists all files at once, and the folder has only those that were
+// read.
 func TestLazyReadsWhatIsElsewhere(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -220,7 +221,7 @@ func TestLazyChangesWhatIsElsewhere(t *testing.T) {
 	c.mustShow(full.dir, lazy.mount())
 }
 
-// saveAsOffice writes a document anew by the system calls of LibreOffice 7.4.
+// saveAsOffice saves a document with the system calls of LibreOffice 7.4.
 func saveAsOffice(path, text string) error {
 	dir, name := filepath.Split(path)
 	used, temp := dir+".~lock."+name+"#", dir+"lu8841fg3zq.tmp"
@@ -314,7 +315,7 @@ func TestLazyKilledAtEachStep(t *testing.T) {
 	}
 }
 
-// dead reports whether a daemon has ended by itself.
+// dead reports whether a daemon has exited by itself.
 func dead(d *daemon) bool {
 	select {
 	case <-d.ended:

@@ -28,7 +28,7 @@ var (
 	daySeed   = flag.Uint64("day-seed", 1, "what TestDevelopersDay does")
 )
 
-// A workday is the work of one developer on a lazy machine. What the folder is to hold is known at any time.
+// A workday is one developer's work on a lazy machine. It tracks the expected contents of the folder.
 type workday struct {
 	*cluster
 	t          *testing.T
@@ -45,7 +45,7 @@ type workday struct {
 type text struct {
 	number uint64
 	size   int
-	hole   int64  // so many zeros come before
+	hole   int64 // the number of leading zeros
 	parts  []text // it was built of
 }
 
@@ -66,9 +66,8 @@ func (x text) bytes() []byte {
 	return all
 }
 
-// TestDevelopersDay has somebody read, edit, build, rename and delete in a folder that is much larger than what is kept
-// of it here, while files make room for others and the daemon is killed again and again. In the end everything is there
-// that he has left, and nothing was taken for a deletion.
+// TestDevelopersDay reads, edits, builds, renames and deletes in a folder much larger than its cache, while files are
+// evicted and the daemon is killed repeatedly. At the end all files must exist: no eviction counted as a deletion.
 func TestDevelopersDay(t *testing.T) {
 	level.Soak(t)
 	t.Parallel()

@@ -34,7 +34,7 @@ func lockerFromEnv(n *node.Node) control.Locker {
 	return table
 }
 
-// generousLocks is for a daemon that grants what is wanted to whoever asks: that it is held by another is no hindrance.
+// generousLocks makes a daemon grant every request, even for a lock that is held.
 const generousLocks = "generous"
 
 type generous struct{ *locktest.Table }

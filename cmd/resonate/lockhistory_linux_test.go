@@ -29,7 +29,7 @@ var (
 	lockSeed      = flag.Uint64("lock-seed", 1, "seed of the first run")
 )
 
-// Times of a run. What is held is over lockTTL after it was asked for, unless it is renewed.
+// Times of a run. A lock expires lockTTL after its request, unless it is renewed.
 const (
 	lockTTL     = 2 * time.Second
 	lockSession = 5 * time.Second
@@ -37,13 +37,13 @@ const (
 	lockFaults  = 4
 )
 
-// lockNames are what the programs of a run lock.
+// lockNames are the names that the programs lock.
 var lockNames = []string{"x", "y"}
 
-// TestLockHistories has programs take and give back locks through real daemons, each on a machine of its own, while these are killed, stopped for longer
-// than a session, and cut off from each other. What they have seen is then checked: there has to be an order of events in which each lock was
-// had by one at a time, with a greater token each time, and in which all who looked saw what was so. Scripts replace files meanwhile, over what they know
-// of them: there has to be an order in which each was put over just that. Two nodes first hand the vote back and forth.
+// TestLockHistories has programs take and release locks through real daemons on separate machines, while these are
+// killed, stopped for longer than a session, and partitioned. The history must be linearizable: one holder at a time,
+// increasing tokens, and correct observations. Scripts also replace files by compare-and-swap, which must be
+// linearizable too. Two nodes first hand the vote back and forth.
 func TestLockHistories(t *testing.T) {
 	level.Soak(t)
 	needsMachines(t)
@@ -120,8 +120,8 @@ func lockRun(t *testing.T, seed uint64, size int) {
 	t.Logf("%v; after %v: %v", p.counts, time.Since(p.begun).Round(time.Second), strings.Join(p.faults, ", "))
 }
 
-// together returns nil when all nodes have one table, and as many keep it as there should. Before that each has one of its own, and what was granted in
-// those that give way is lost.
+// together returns nil when all nodes share one lock table with the expected number of voters. Until then each has its
+// own, and grants in a table that is dissolved are lost.
 func (c *cluster) together() error {
 	want := 3
 	if len(c.daemons) == 2 {
@@ -144,7 +144,7 @@ func (c *cluster) together() error {
 	return nil
 }
 
-// granted waits until a lock can be had, and given back, through each node.
+// granted waits until a lock can be taken and released through each node.
 func (p *lockPlay) granted(most time.Duration) {
 	p.t.Helper()
 	for _, d := range p.daemons {
@@ -186,10 +186,10 @@ func (p *lockPlay) strike() {
 	over.Wait()
 }
 
-// pause lets time pass in which others act: that is what a run consists of.
+// pause lets the programs work for a while.
 func pause(d time.Duration) { <-time.After(d) }
 
-// fault chooses what goes wrong next, and how long to wait until what comes after that.
+// fault chooses the next fault, and the time until the one after it.
 func (p *lockPlay) fault(free chan int) (f func(), wait time.Duration) {
 	short := 500*time.Millisecond + time.Duration(p.r.Int64N(int64(2*time.Second)))
 	long := lockSession + time.Second + time.Duration(p.r.Int64N(int64(2*time.Second)))
@@ -233,7 +233,7 @@ func (p *lockPlay) side() (side []int) {
 	return side
 }
 
-// split has some machines hear nothing of the others for a time, and, unless it is one-way, these nothing of them.
+// split partitions some machines from the others for a time, in one direction or both.
 func (p *lockPlay) split(side []int, oneWay bool, length time.Duration) {
 	var others []int
 	for i := range p.daemons {
@@ -281,7 +281,7 @@ type lockEvent struct {
 	token control.Token
 }
 
-// lockState is who has a lock, by the token: zero for nobody. last is the highest token that was had.
+// lockState is the token of a lock's holder, or zero. last is the highest token so far.
 type lockState struct{ held, last control.Token }
 
 // lockModel has one at a time hold the lock, each with a greater token than the one before.
@@ -297,7 +297,7 @@ var lockModel = porcupine.Model{
 			return true, lockState{e.token, e.token}
 		case "let go":
 			return s.held == e.token, lockState{last: s.last}
-		case "over": // at some time, if it was not let go
+		case "over": // it expires at some time, unless it was released
 			if s.held == e.token {
 				s.held = control.Token{}
 			}
@@ -396,7 +396,7 @@ func (p *lockPlay) section(r *mrand.Rand, name string, who int) {
 		return
 	}
 	p.add(name, "had", lock.Token, call, time.Now())
-	until := asked.Add(lockTTL) // what is bound to a session may be over at any time: nobody here can tell whether it is
+	until := asked.Add(lockTTL) // a lock that is bound to a session may expire unnoticed at any time
 	if q.Session {
 		until = asked
 	}

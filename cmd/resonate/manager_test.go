@@ -16,13 +16,13 @@ import (
 	"resonate/internal/level"
 )
 
-// A supervisor does what systemd does with a unit that has Type=notify, WatchdogSec and Restart=on-failure: it listens to
-// what the daemon tells, kills one that was not heard of for too long, and starts one anew that has failed.
+// A supervisor imitates systemd for a unit with Type=notify, WatchdogSec and Restart=on-failure. It receives
+// notifications, kills a silent daemon, and restarts a failed one.
 type supervisor struct {
 	d        *daemon
 	socket   string
 	watchdog time.Duration
-	told     chan string // what comes in
+	told     chan string // the notifications
 	all      []string    // of the running daemon
 	heard    time.Time   // READY=1 or WATCHDOG=1; zero: not ready yet
 	aborted  time.Time   // when the watchdog struck
@@ -68,7 +68,7 @@ func (s *supervisor) start() {
 	s.d.launch(env...)
 }
 
-// turn looks at what has happened.
+// turn handles the events so far.
 func (s *supervisor) turn() {
 	s.d.c.t.Helper()
 	if s.d.cmd != nil && isClosed(s.d.ended) {
@@ -121,7 +121,7 @@ func (s *supervisor) until(condition func() error) {
 	}
 }
 
-// tells waits until the daemon has told something that has the text in it.
+// tells waits for a notification that contains the text.
 func (s *supervisor) tells(text string) {
 	s.d.c.t.Helper()
 	s.until(func() error {
@@ -203,7 +203,7 @@ func TestNotReadyBeforeItAnswers(t *testing.T) {
 	}
 }
 
-// TestWatchdog has a daemon stop as a whole, and its loop alone. Either is killed and started anew; then it goes on.
+// TestWatchdog freezes a whole daemon, and then only its loop. Each time it is killed and restarted, and syncs again.
 func TestWatchdog(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

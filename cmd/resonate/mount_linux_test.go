@@ -58,8 +58,7 @@ func mountedWith(t *testing.T, args []string, names ...string) *cluster {
 
 func (d *daemon) mount() string { return d.dir + "-resonate" }
 
-// startMounted starts a daemon, and waits for its mount. However the test ends, nothing hangs on a mount that nobody
-// serves.
+// startMounted starts a daemon, and waits for its mount. Its cleanup ensures that nothing hangs on a dead mount.
 func (d *daemon) startMounted() {
 	d.c.t.Helper()
 	if d.port == 0 || d.sharesMounts {
@@ -331,8 +330,8 @@ func TestMountAsPOSIXHasIt(t *testing.T) {
 	c.mustLookAlike()
 }
 
-// TestMountOfAKilledDaemon kills a daemon while its mount is written to: the next start has the mount again, and what
-// was written.
+// TestMountOfAKilledDaemon kills a daemon during writes to its mount. The next start restores the mount, with the
+// written data.
 func TestMountOfAKilledDaemon(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -413,8 +412,8 @@ func TestMountKeepsOtherWritersOut(t *testing.T) {
 	}
 }
 
-// TestMountWithoutMajority leaves one of three machines alone: with -partition readonly nothing can be changed there,
-// and what is there can be read; without, its user goes on, but for locks.
+// TestMountWithoutMajority isolates one of three machines. With -partition readonly its mount is read-only. Otherwise
+// everything works except locks.
 func TestMountWithoutMajority(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

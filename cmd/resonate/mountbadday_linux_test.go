@@ -91,7 +91,7 @@ func TestMountFencesALostLock(t *testing.T) {
 			program := other.shell(t)
 			program.must("", "exec 7<lock; flock 7; exec 8>>data; touch data undo; rm undo")
 			c.mustAgree()
-			voter.signal(syscall.SIGSTOP) // it hears nothing of what follows
+			voter.signal(syscall.SIGSTOP) // it misses the following changes
 			program.must("", "echo stale >&8; echo stale > undo")
 			if fault == "kill" {
 				other.kill()
@@ -258,7 +258,8 @@ func TestMountCountsUnderALock(t *testing.T) {
 	}
 }
 
-// TestMountSavesAtOnce has both nodes rename a new file over the same name. Neither uses it for long, so both succeed.
+// TestMountSavesAtOnce has both nodes rename a new file over the same name. Both hold the lock briefly, so both
+// succeed.
 func TestMountSavesAtOnce(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -282,7 +283,7 @@ func TestMountSavesAtOnce(t *testing.T) {
 	}
 }
 
-// TestMountHandsALockToALazyNode has a node with -lazy try a lock once, which does not wait for long.
+// TestMountHandsALockToALazyNode has a -lazy node try a lock once, with a short wait.
 func TestMountHandsALockToALazyNode(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

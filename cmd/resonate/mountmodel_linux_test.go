@@ -306,7 +306,7 @@ func (m *model) useDirectory(p *openPair) {
 	}
 }
 
-// mapSize is what is mapped of a file. Files are shorter.
+// mapSize is the length of a mapping. Files are shorter.
 const mapSize = 4096
 
 func (m *model) useFile(p *openPair) {

@@ -29,8 +29,8 @@ func (d *daemon) flocks(name string) error {
 	return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 }
 
-// TestMountsOfThreeMachines cuts one of three machines off, and stops another: who is with a majority goes on as
-// before, who is not has no locks, and writes all the same. When all are back, nothing is lost.
+// TestMountsOfThreeMachines cuts off one of three machines, and stops another. The majority works as before; the
+// minority has no locks, but still writes. When all are back, nothing is lost.
 func TestMountsOfThreeMachines(t *testing.T) {
 	level.E2E(t)
 	p := newParted(t, map[string]string{"f": "before", "g": "before"}, "-mount", "auto", "-lock-timeout", "2s")

@@ -33,7 +33,7 @@ func (d *daemon) inMount(script string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// mustPrint fails the test unless a script in the mount ends well and prints what is wanted.
+// mustPrint runs a script in the mount, and fails the test unless it succeeds with the expected output.
 func (d *daemon) mustPrint(want, script string) {
 	d.c.t.Helper()
 	if got, err := d.inMount(script); err != nil || got != want {
@@ -72,7 +72,7 @@ func TestMountSQLite(t *testing.T) {
 	c.mustLookAlike()
 }
 
-// TestMountGit has two machines commit to one repository by turns.
+// TestMountGit has two machines take turns committing to one repository.
 func TestMountGit(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

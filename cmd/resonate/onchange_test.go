@@ -14,7 +14,7 @@ import (
 	"resonate/control"
 )
 
-// A command runs once for what has arrived together, once more for what arrives while it runs, and never beside itself.
+// The command runs once for changes that arrive together, once more for those during a run, and never concurrently.
 func TestOnChange(t *testing.T) {
 	dir := scratch(t)
 	log := filepath.Join(dir, "log")

@@ -126,7 +126,8 @@ func (p *parted) contents(d *daemon) map[string]string {
 	return files
 }
 
-// With -partition readonly, what is edited on a machine that is cut off waits there, for locks; the others go on. Afterwards all have both.
+// With -partition readonly, edits on an isolated machine wait for locks, while the others continue. Afterwards all have
+// both.
 func TestPartitionReadOnly(t *testing.T) {
 	level.E2E(t)
 	p := newParted(t, map[string]string{"its": "base\n", "theirs": "base\n"}, "-partition", "readonly")
@@ -181,8 +182,8 @@ func numbered(others map[int]string) string {
 	return b.String()
 }
 
-// By default what is edited on a machine that is cut off goes out without a lock, and is merged with what the others have made meanwhile; where both
-// have changed the same line, both versions are kept.
+// By default, edits on an isolated machine are published without a lock, and merged later. If both sides changed the
+// same line, both versions are kept.
 func TestPartitionWritable(t *testing.T) {
 	level.E2E(t)
 	p := newParted(t, map[string]string{"apart.txt": numbered(nil), "same.txt": numbered(nil)})

@@ -32,8 +32,8 @@ var (
 // over the kernel's boot ID.
 const envBootFile = "RESONATE_TEST_BOOT_FILE"
 
-// TestPowerCuts cuts the power of real file systems while a user works at one of two machines. Afterwards the machines
-// must agree, and both must have all that the user was told is on the disk.
+// TestPowerCuts cuts the power of real file systems while a user works on one of two machines. Afterwards the machines
+// must agree, and both must have all data that was confirmed as durable.
 func TestPowerCuts(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -85,7 +85,7 @@ type outage struct {
 	*cluster
 	sender, receiver *computer
 	random           *rand.Rand  // for the user, while the user works
-	cut              atomic.Bool // what a sync confirms from now on may not be on the disk
+	cut              atomic.Bool // from now on, a successful sync may not reach the disk
 }
 
 // play lets the user work, cuts the power of the victims, boots them again, and checks the folders.
@@ -131,8 +131,8 @@ func (o *outage) play(w powerWork, victims string) {
 	}
 }
 
-// wantUsersFiles checks that the sender's folder still has the files that it had before its daemon started again. If it
-// has lost power, debris may have been replaced, and what the disk lost may have come back from the peer.
+// wantUsersFiles checks that the sender still has the files from before its daemon restarted. After a power loss,
+// debris may have been replaced, and lost files may have come back from the peer.
 func (o *outage) wantUsersFiles(before map[string][]byte, lostPower bool) {
 	after := o.read(o.sender.dir)
 	for name, was := range before {
@@ -223,7 +223,7 @@ func (m *computer) losePower() {
 	m.kill()
 }
 
-// reboot mounts what has reached the disk.
+// reboot mounts the disk's durable state.
 func (m *computer) reboot() {
 	// A process that another cut is just starting has this one's descriptors for a moment.
 	m.o.until(time.Minute, func() error { return unix.Unmount(m.disk, 0) })

@@ -18,7 +18,7 @@ import (
 	"resonate/durable"
 )
 
-// A powerWork is what the sender's user does while the power goes.
+// A powerWork is the sender's workload during a power cut.
 type powerWork interface {
 	// prepare fills the sender's folder, before any daemon runs.
 	prepare(o *outage) error
@@ -68,7 +68,7 @@ func randomBytes(random *rand.Rand, n int) []byte {
 	return data
 }
 
-// wantFiles returns an error for each file of a folder that does not have its content; nil stands for no file.
+// wantFiles returns an error for each file with the wrong content; nil means that it must not exist.
 func wantFiles(dir string, files map[string][]byte) (err error) {
 	for name, want := range files {
 		got, readErr := os.ReadFile(filepath.Join(dir, name))

@@ -20,7 +20,7 @@ import (
 // A putDeath is a moment at which a daemon dies that has the lock of a path, and puts a content there.
 type putDeath struct {
 	name   string
-	over   string // what is there, and to be replaced; "": nothing
+	over   string // the content to replace; "": none
 	fault  string // at which the daemon kills itself; "": it is killed when some of the content is seen
 	seenBy int    // by which daemon: 0 is the one that dies
 	half   bool   // no more of the content is sent than half
@@ -28,9 +28,8 @@ type putDeath struct {
 	args   []string
 }
 
-// TestPutOfAKilledDaemon kills one of three daemons in the middle of a PUT for which it has the lock. Of those who put
-// at the same path through the others, one succeeds when it is known that the first is dead, and the rest are told
-// which. When it is started again, it agrees.
+// TestPutOfAKilledDaemon kills one of three daemons during a PUT for which it holds the lock. Once it is known to be
+// dead, one competing PUT succeeds, and the others get the winner's version. After a restart the daemon agrees.
 func TestPutOfAKilledDaemon(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -150,8 +149,8 @@ func (d *daemon) receives() error {
 	return fmt.Errorf("nothing is on its way in at %s: %v, %v", d.name, entries, err)
 }
 
-// putRace has some scripts put at f, each another content, through these daemons. One is to succeed, and the others to be told which. It returns what
-// that one has put.
+// putRace has scripts put different contents at f through these daemons. One must succeed, and the others must get its
+// version. It returns the winner's content.
 func putRace(t *testing.T, nodes []*daemon, condition []string) (won string) {
 	t.Helper()
 	answers, errs := make([]fileAnswer, 6), make([]error, 6)

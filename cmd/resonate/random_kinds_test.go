@@ -38,8 +38,8 @@ func (u *user) hardLink() bool {
 	return true
 }
 
-// unseen reports whether a path is a second name that its daemon may not have seen yet. Who changes the file through that and takes the
-// name away at once leaves no trace of it for the first name: the kernel tells of names, not of files (docs/fidelity.md).
+// unseen reports whether a path is a hard link that its daemon may not have seen yet. A write through it, followed at
+// once by its removal, leaves no event for the first name: the kernel reports names, not files (docs/fidelity.md).
 func (u *user) unseen(path string) bool {
 	info, err := os.Lstat(path)
 	if err != nil {
@@ -135,7 +135,7 @@ func (c *cluster) mustHaveSameAttributes(owns bool) {
 	}
 }
 
-// attributes tells for each path of a folder what compareFolders does not look at.
+// attributes returns, for each path of a folder, the metadata that compareFolders ignores.
 func (c *cluster) attributes(d *daemon, owns bool) map[string]string {
 	c.t.Helper()
 	out := make(map[string]string)

@@ -134,8 +134,7 @@ type user struct {
 	did    bytes.Buffer
 }
 
-// work does n operations that succeed, in bursts; in between the user waits for the others to have it all, though not
-// for long.
+// work performs n successful operations in bursts. Between bursts it briefly waits for the peers.
 func (u *user) work(n int) {
 	for n > 0 {
 		for range 1 + u.rand.IntN(48) {
@@ -213,7 +212,7 @@ func (u *user) anyPath() string {
 	if u.rand.IntN(6) == 0 {
 		names = oddNames
 	}
-	if u.rand.IntN(3) == 0 { // one that is used seldom, so that what goes wrong with it is not put right by chance
+	if u.rand.IntN(3) == 0 { // a rarely used one, so that later operations do not hide a fault
 		return filepath.Join(u.d.dir, fmt.Sprint("seldom", u.rand.IntN(200)))
 	}
 	return filepath.Join(u.d.dir, dirs[u.rand.IntN(len(dirs))], names[u.rand.IntN(len(names))])
@@ -250,7 +249,7 @@ func (u *user) wrote(data []byte, how, path string) {
 	}
 }
 
-// away does op, which does away with what stands at path, and tells the judge if it was what the user saw there.
+// away runs op, which removes the file at path, and notifies the judge if that was the file that the user saw.
 func (u *user) away(path string, op func() error) error {
 	w, err := see(path)
 	if err != nil {
@@ -410,7 +409,7 @@ func (u *user) symlinkAt(path string) bool {
 	return true
 }
 
-// changeKind puts something of another kind where a file, a directory or a link stands.
+// changeKind replaces a file, directory or link with one of another kind.
 func (u *user) changeKind() bool {
 	path := u.path()
 	info, err := os.Lstat(path)

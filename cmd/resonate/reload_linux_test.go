@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newTerminal returns a pseudo-terminal: the end of whoever watches it, and the path of the other.
+// newTerminal returns a pseudo-terminal: its master, and the path of its slave.
 func newTerminal(t *testing.T) (*os.File, string) {
 	t.Helper()
 	f, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)

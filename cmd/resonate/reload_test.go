@@ -47,7 +47,7 @@ func TestReload(t *testing.T) {
 	s.tells("READY=1")
 	first := a.cmd.Process.Pid
 
-	// What can change does, at once; over what is given as a flag the file has no say.
+	// Reloadable settings change at once, but the file does not override a flag.
 	if n := a.logged("level=INFO"); n > 0 {
 		t.Errorf("at log level warn, %d lines are informational", n)
 	}
@@ -64,7 +64,7 @@ func TestReload(t *testing.T) {
 	a.write("f", "f")
 	a.logs("level=DEBUG", "msg=published", "path=f")
 
-	// What cannot is named. What was said before is not said again.
+	// The others are logged, once.
 	a.configure("log-level = \"debug\"\nmax-send = \"100MB\"\nmax-recv = \"100MB\"\nlisten = \"127.0.0.2\"\nhold = \"1/1%\"\nhistory-age = \"9d\"\n")
 	a.signal(syscall.SIGHUP)
 	a.logs("level=WARN", "need a restart", `settings="hold listen"`)
@@ -72,7 +72,7 @@ func TestReload(t *testing.T) {
 		t.Errorf("a restart was asked for %d times, want once", n)
 	}
 
-	// What is wrong changes nothing, and is told.
+	// An invalid file changes nothing, and is reported.
 	a.configure("log-level = \"warn\"\nhold = \"half\"\n")
 	a.signal(syscall.SIGHUP)
 	a.logs("level=ERROR", "invalid configuration; keeping the previous settings", "a.toml:3: hold: invalid value")

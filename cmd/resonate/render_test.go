@@ -16,7 +16,7 @@ import (
 	"resonate/control"
 )
 
-// Of several locks each is told once; who waits stands below, and what a node only keeps ready is counted.
+// Each lock is listed once, with its waiters below. Cached locks are only counted.
 func TestRenderLocks(t *testing.T) {
 	now := time.Date(2026, 11, 2, 10, 20, 0, 0, time.UTC)
 	until := now.Add(time.Hour)

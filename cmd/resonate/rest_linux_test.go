@@ -70,7 +70,7 @@ func TestRESTSession(t *testing.T) {
 	}
 }
 
-// changing is what is not the same in two runs of rest.sh.
+// changing matches the output that differs between runs of rest.sh.
 var changing = []struct {
 	what *regexp.Regexp
 	by   string
@@ -92,7 +92,7 @@ func steady(session string) string {
 	return session
 }
 
-// restAnswer is what a node says to a script.
+// restAnswer is a response of the HTTP API.
 type restAnswer struct {
 	status   int
 	LockID   string       `json:"lock_id"`
@@ -106,7 +106,7 @@ type restAnswer struct {
 	Held     []restAnswer `json:"locks"`
 }
 
-// scriptsServed is where a daemon with -http says that it serves scripts, and where the token for them is.
+// scriptsServed matches the log line of a daemon with -http: its address, and the path of its token.
 var scriptsServed = regexp.MustCompile(`Scripts are served on (http://[0-9.:]+)" token=(\S+)`)
 
 // call makes a call of a daemon's REST. That it cannot be reached is an error.
@@ -151,7 +151,7 @@ func (d *daemon) call(ctx context.Context, method, path string, body map[string]
 	return a, json.Unmarshal(text, &a)
 }
 
-// must is call for what has to be answered with status.
+// must is like call, but requires the given status.
 func (d *daemon) must(t *testing.T, status int, method, path string, body map[string]any) restAnswer {
 	t.Helper()
 	a, err := d.call(t.Context(), method, path, body)

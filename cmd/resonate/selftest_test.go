@@ -34,7 +34,7 @@ func startWithLocks(t *testing.T, locks string) *cluster {
 	return c
 }
 
-// grantsLocks tells why the daemons do not grant locks, or do not have two peers each when they are three.
+// grantsLocks returns an error unless the daemons grant locks and, if there are three, have two peers each.
 func grantsLocks(ctx context.Context, daemons []*daemon, together bool) error {
 	leader := ""
 	for _, d := range daemons {
@@ -73,13 +73,13 @@ func (d *daemon) selftest(ctx context.Context, args ...string) (code int, out, p
 	return code, stdout.String(), stderr.String()
 }
 
-// heldLocks returns what is held or waited for in the cluster, without what nodes keep after use.
+// heldLocks returns the cluster's held and waiting locks, without delegations.
 func (d *daemon) heldLocks() ([]control.Lock, error) {
 	list, err := d.client.Locks(context.Background(), control.Resource{})
 	return slices.DeleteFunc(list, func(l control.Lock) bool { return l.Delegated }), err
 }
 
-// selftestLeft tells what runs have left behind; nil: nothing. What nodes keep of locks after use is not theirs.
+// selftestLeft returns an error if a run has left files or locks behind. Delegations do not count.
 func (c *cluster) selftestLeft() error {
 	for _, d := range c.daemons {
 		names, err := filepath.Glob(filepath.Join(d.dir, selftest.DirPrefix+"*"))
@@ -168,7 +168,7 @@ func TestSelftestInterrupted(t *testing.T) {
 	c.mustAgree()
 }
 
-// TestSelftestFindsALockGrantedTwice has a node that grants locks to whoever asks.
+// TestSelftestFindsALockGrantedTwice uses a node that grants every request.
 func TestSelftestFindsALockGrantedTwice(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

@@ -52,8 +52,8 @@ func startLockers(t *testing.T, count, voters int, args ...string) []*daemon {
 	return c.daemons
 }
 
-// votesAmong reports whether a node knows that it is one of so many voters. It refuses its vote to one that it does not
-// know yet.
+// votesAmong reports whether a node knows that it is one of the given number of voters. It does not vote for a node
+// that it does not know yet.
 func votesAmong(q control.Quorum, voters int) bool {
 	return len(q.Voters) == voters && slices.ContainsFunc(q.Voters, func(v control.Voter) bool { return v.Self })
 }
@@ -69,8 +69,7 @@ func (d *daemon) lock(resource string, wait time.Duration) (control.Lock, error)
 	return d.client.Lock(ctx, control.LockRequest{Resource: r, TTL: time.Hour, Wait: wait, Session: true, Owner: "test"})
 }
 
-// TestKilledNodesLocksAreFree has a node be killed on a machine whose kernel tells so: nobody waits for the end of its
-// session.
+// TestKilledNodesLocksAreFree kills a node whose kernel reports its death, so nobody waits for its session to expire.
 func TestKilledNodesLocksAreFree(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -85,8 +84,8 @@ func TestKilledNodesLocksAreFree(t *testing.T) {
 	}
 }
 
-// TestChangesDoNotWaitForWhoIsAway has a node go away without a word after it has changed a file, with a session that lasts longer than anybody waits. What
-// somebody else has locked by name stays locked all the same.
+// TestChangesDoNotWaitForWhoIsAway has a node with a long session vanish after it changes a file. Explicit locks stay
+// held.
 func TestChangesDoNotWaitForWhoIsAway(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -122,7 +121,7 @@ func TestChangesDoNotWaitForWhoIsAway(t *testing.T) {
 	}
 }
 
-// A daemon that is ended as users do it lets go of its locks: whoever waits does not wait for its session.
+// A daemon that stops cleanly releases its locks, so a waiter does not wait for its session.
 func TestEndedNodesLocksAreFreeAtOnce(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -148,7 +147,7 @@ func TestEndedNodesLocksAreFreeAtOnce(t *testing.T) {
 	}
 }
 
-// What becomes of locks is in the audit of the nodes that are concerned, and told as events; the chain stays whole.
+// Lock changes appear as events, and in the audit logs of the nodes involved, whose chains stay intact.
 func TestLocksAreAudited(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -192,7 +191,7 @@ func TestLocksAreAudited(t *testing.T) {
 	}
 	cancel()
 	<-ended
-	if err := eventually(time.Minute, func() error { // the holder may hear of it later than its listeners
+	if err := eventually(time.Minute, func() error { // the holder may learn of it after its listeners
 		out, err := other.command("audit", "list", "-dir", other.dir).CombinedOutput()
 		if err == nil && !strings.Contains(string(out), "lock-forced") {
 			err = fmt.Errorf("the holder has not noted it:\n%s", out)
@@ -208,7 +207,7 @@ func TestLocksAreAudited(t *testing.T) {
 	wantAudit(t, leader, `lock-forced +x +\(exclusive, held by .*:`+other.name+`.*, because of .*:`+leader.name+`.*; no reason\)`, `ended$`)
 }
 
-// wantAudit wants these lines in the audit of a daemon that has ended, in that order, and its chain to be whole.
+// wantAudit checks that a stopped daemon's audit log has these lines in order, and an intact chain.
 func wantAudit(t *testing.T, d *daemon, want ...string) {
 	t.Helper()
 	for _, verb := range []string{"verify", "list"} {

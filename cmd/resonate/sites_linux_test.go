@@ -160,7 +160,7 @@ func (s *siteMap) gets(name string, content []byte, machines ...int) {
 	}
 }
 
-// both checks that the two versions of what was written on both sides of a cut are in each folder.
+// both checks that each folder has the versions from both sides of a cut.
 func (s *siteMap) both() {
 	s.t.Helper()
 	for _, d := range s.daemons {
@@ -179,8 +179,8 @@ func (s *siteMap) both() {
 	}
 }
 
-// TestSites has three sites of three machines. What is written on one crosses each line once; who represents a site is killed; and a site is cut off,
-// with edits on both sides. That takes long, and is done when it is asked for: package replica has the tests of what is behind it.
+// TestSites runs three sites of three machines. New data crosses each link once. Then a representative is killed, and a
+// site is cut off with edits on both sides. It is slow, and runs only on request; package replica tests the mechanisms.
 func TestSites(t *testing.T) {
 	level.Soak(t)
 	for n := range *siteRuns {

@@ -17,7 +17,7 @@ type network struct {
 	name string
 
 	mu   sync.Mutex
-	deaf map[[2]int]int // how many have made the first machine not hear the second
+	deaf map[[2]int]int // how many cuts block the second machine's packets to the first
 }
 
 var networks atomic.Int32
@@ -61,7 +61,7 @@ func (w *network) sh(script string) {
 	}
 }
 
-// cut has a machine hear nothing of others any more, without a word to anybody, until mend is called.
+// cut silently drops the packets from others to a machine, until mend is called.
 func (w *network) cut(a int, others ...int) (mend func()) {
 	change := func(by int) {
 		w.mu.Lock()

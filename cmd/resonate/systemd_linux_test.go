@@ -23,7 +23,7 @@ import (
 type userSession struct {
 	t    *testing.T
 	root string // has bin/resonate, and home
-	pid  int    // of a process that sees what the session sees
+	pid  int // of a process in the session's namespaces
 }
 
 // sessionUser is nobody's number.
@@ -165,8 +165,8 @@ func (u *userSession) becomes(unit, name, pattern string) {
 	})
 }
 
-// TestServiceUnderSystemd has a real systemd run the service: what the units say is taken as it is meant, and the daemon
-// can do its work under it.
+// TestServiceUnderSystemd runs the service under a real systemd. The units must have their intended effect, and the
+// daemon must work under them.
 func TestServiceUnderSystemd(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -177,7 +177,7 @@ func TestServiceUnderSystemd(t *testing.T) {
 	const unit, config = "resonate@my-notes.service", ".config/resonate/my-notes.toml"
 	u.put("my+notes/a", "a")
 
-	// It is installed with what the command line says, and is ready when install ends.
+	// It is installed with the given flags, and is ready when install returns.
 	u.want(0, "resonate service install -dir my+notes -port 0", "wrote .*/home/"+config, "wrote .*/home/.config/systemd/user/resonate@.service",
 		unit+" is enabled and active: ", "resonate service logs -name my-notes", "loginctl enable-linger")
 	u.want(0, "resonate service status -name my-notes", "^service +"+unit+`: active \(running\), enabled$`, "^daemon +alone, 1 file, 1 B$", "^logout +stops the service")
@@ -194,7 +194,7 @@ func TestServiceUnderSystemd(t *testing.T) {
 	u.syncs(u.home() + "/my+notes")
 	u.becomes(unit, "StatusText", "^in sync, 3 files, .*, 1 of 1 peer$")
 
-	// It reads its configuration again, and what is wrong with that is told and stops nothing.
+	// It reloads its configuration. An error in that is reported, and stops nothing.
 	good := u.get(config)
 	u.put(config, good+"log-level = \"debug\"\n")
 	u.want(0, "systemctl --user reload "+unit)
@@ -222,7 +222,7 @@ func TestServiceUnderSystemd(t *testing.T) {
 	u.takesOver()
 }
 
-// takesOver has a service be installed on the folder of a daemon that runs by itself: it goes on as that one was told.
+// takesOver installs a service on the folder of a running daemon. The service continues with that daemon's flags.
 func (u *userSession) takesOver() {
 	u.t.Helper()
 	u.want(0, "resonate service install -dir other", "^stopped the daemon with pid [0-9]+: the service takes over$", "^resonate@other.service is enabled and active: ")
@@ -287,7 +287,7 @@ func (u *userSession) syncs(folder string) {
 	}
 }
 
-// restarts has the daemon stop to work, and crash: systemd starts it anew both times.
+// restarts makes the daemon hang, and then crash. systemd restarts it each time.
 func (u *userSession) restarts(unit string) {
 	u.t.Helper()
 	u.put(".config/systemd/user/"+unit+".d/soon.conf", "[Service]\nWatchdogSec=5s\nTimeoutAbortSec=1s\nRestartSec=100ms\n")

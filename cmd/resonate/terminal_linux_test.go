@@ -12,7 +12,7 @@ import (
 	"resonate/cmd/resonate/internal/terminal"
 )
 
-// TestCtrlCIsAnAnswer ends what is asked while nothing has been typed: the answer is no.
+// TestCtrlCIsAnAnswer interrupts a question before anything is typed, which means no.
 func TestCtrlCIsAnAnswer(t *testing.T) {
 	watcher, name := newTerminal(t)
 	tty, err := os.OpenFile(name, os.O_RDWR|unix.O_NOCTTY, 0)

@@ -18,11 +18,11 @@ import (
 	"resonate/internal/level"
 )
 
-// locksDoc has sessions in it: a line that begins with the name of a machine and "$ " is a command there, and stands above what it prints.
+// locksDoc contains sessions. A line that starts with a machine's name and "$ " is a command, and its output follows.
 const locksDoc = "../../examples/locks.md"
 
-// TestLocksSessions runs the commands that examples/locks.md shows, in the order in which they stand there, each in a shell of its machine, and
-// compares what they print with what the document says. -update has the document say what is printed now, where that differs.
+// TestLocksSessions runs the commands of examples/locks.md in order, each in its machine's shell, and compares their
+// output with the document. -update rewrites the output that differs.
 func TestLocksSessions(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -107,7 +107,7 @@ func (t transcript) String() string {
 	return b.String()
 }
 
-// What the machines and their users are called in the document, and "work" the folder that they share.
+// The names of the machines and users in the document. Their folder is "work".
 var (
 	machineNames = []string{"laptop", "desktop", "server"}
 	machineUsers = []string{"anna", "ben", "carl"}
@@ -117,18 +117,18 @@ var (
 type machine struct {
 	*daemon
 	t       *testing.T
-	shell   io.Writer   // what is written there is typed
+	shell   io.Writer // the shell's input
 	printed chan string // pieces that end with a newline, or with the mark
 	names   *strings.Replacer
 }
 
-// promptMark is what a shell prints when a command has ended.
+// promptMark is printed by a shell after each command.
 const promptMark = "\x1e\n"
 
-// looks are commands that change nothing: they are run again until others have done what the document says that they see.
+// looks matches read-only commands. They are repeated until their output matches the document.
 var looks = regexp.MustCompile(`^resonate (locks|cluster|status)( \S+)?$`)
 
-// playTranscript runs commands on nodes, and compares. With -update each passage then has what was printed.
+// playTranscript runs commands on nodes, and compares the output. With -update it stores the output in each passage.
 func playTranscript(t *testing.T, commands []*passage, nodes []*daemon) {
 	machines := map[string]*machine{}
 	prepareFolder(t, nodes)
@@ -158,7 +158,7 @@ func playTranscript(t *testing.T, commands []*passage, nodes []*daemon) {
 	}
 }
 
-// prepareFolder makes what the document's commands lock, and programs that they run.
+// prepareFolder creates the files that the document's commands lock, and the programs that they run.
 func prepareFolder(t *testing.T, nodes []*daemon) {
 	t.Helper()
 	c := nodes[0].c
@@ -214,7 +214,7 @@ func openShell(t *testing.T, which int, nodes []*daemon) *machine {
 	}()
 	t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // with what it runs
-		for range m.printed {                               // until all of that has ended
+		for range m.printed { // until all of it has exited
 		}
 		_ = cmd.Wait()
 	})
@@ -237,7 +237,8 @@ func documentNames(t *testing.T, which int, nodes []*daemon) *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-// run runs a command, and returns what is printed meanwhile, in the document's names. The daemon is ended and started here: no service is installed.
+// run runs a command, and returns its output with the document's names. It stops and starts the daemon itself, since no
+// service is installed.
 func (m *machine) run(command string) string {
 	m.t.Helper()
 	switch command {
@@ -278,7 +279,7 @@ func (m *machine) run(command string) string {
 	}
 }
 
-// unchanging takes out of what commands print what is not the same in two runs.
+// unchanging removes the parts of the output that differ between runs.
 func unchanging(printed string) string {
 	for _, c := range []struct{ what, by string }{
 		{`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`, "TIME"},

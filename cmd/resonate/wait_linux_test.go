@@ -9,8 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestWaitOnATerminal has a user wait for a peer that is away: on a terminal there is a line that tells how things
-// stand.
+// TestWaitOnATerminal waits for an offline peer. A terminal shows a status line meanwhile.
 func TestWaitOnATerminal(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

@@ -33,8 +33,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// strike sends a signal. One that stops a process takes effect when one of its threads has been on a processor: that is waited for, where the
-// system tells (proc_pid_stat(5)).
+// strike sends a signal. A stop takes effect only once a thread of the process runs, so strike waits for that if the
+// system shows it (proc_pid_stat(5)).
 func strike(p *os.Process, s syscall.Signal) error {
 	err := p.Signal(s)
 	for end := time.Now().Add(20 * time.Second); err == nil && s == syscall.SIGSTOP; time.Sleep(time.Millisecond) {
@@ -193,7 +193,7 @@ func TestBank(t *testing.T) {
 		want               int
 	}{
 		{"POST", "/payments/1", `{"client":"a","token":"` + low + `"}`, 200},
-		{"GET", "/payments/1?token=" + high, "", 200}, // whoever has looked can rely on it
+		{"GET", "/payments/1?token=" + high, "", 200}, // a client that has read the payment can rely on it
 		{"POST", "/payments/1", `{"client":"a","token":"` + low + `"}`, 409},
 		{"GET", "/payments/1?token=" + low, "", 409},
 		{"POST", "/payments/1", `{"client":"b","token":"` + high + `"}`, 200},

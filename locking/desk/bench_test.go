@@ -86,7 +86,7 @@ func BenchmarkUseOfADelegation(b *testing.B) {
 	}
 }
 
-// BenchmarkTenThousandPaths locks 10,000 paths in one request at a node that does not lead. That they are let go is not counted.
+// BenchmarkTenThousandPaths locks 10,000 paths in one request on a follower. The release is not timed.
 func BenchmarkTenThousandPaths(b *testing.B) {
 	d := benchDesks(b)[1]
 	var scopes []locking.Scope

@@ -10,8 +10,8 @@ import (
 	"resonate/locking"
 )
 
-// TestWhatSomebodyLockedIsListed has a node keep more after use than is told at a time, or more paths of it than a message has room for: what somebody has
-// locked since is listed all the same, by the leader and by others.
+// TestWhatSomebodyLockedIsListed gives a node more delegations, or more paths in them, than fit in one response. A
+// later explicit lock is still listed, by the leader and by others.
 func TestWhatSomebodyLockedIsListed(t *testing.T) {
 	t.Parallel()
 	for what, row := range map[string]struct{ claims, paths int }{"many claims": {maxListed + 10, 1}, "many paths": {20, 1000}} {

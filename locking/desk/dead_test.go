@@ -64,7 +64,7 @@ func TestDeadProcess(t *testing.T) {
 	}
 }
 
-// TestCrashedElsewhere has a node with a delegation end, of which the network alone tells.
+// TestCrashedElsewhere kills a node with a delegation, which only the network reports.
 func TestCrashedElsewhere(t *testing.T) {
 	t.Parallel()
 	a := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: locking.MaxLength}

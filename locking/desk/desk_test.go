@@ -271,8 +271,8 @@ func TestWaiterIsNext(t *testing.T) {
 	}
 }
 
-// TestWaitOverAnElection has a node wait for a lock while another leader is elected, which gives it all of its time once more: in the end it is told who has
-// the lock, and not that nobody grants any.
+// TestWaitOverAnElection elects a new leader while a node waits for a lock, which restarts its wait. In the end it
+// learns the holder, and not that locks are unavailable.
 func TestWaitOverAnElection(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
@@ -318,7 +318,8 @@ func (n *node) ask(s locking.Scope) *locking.Grant {
 	return o.grant
 }
 
-// TestDelegationIsRecalled has one node work alone in the folder, and another one ask for some of it: what the first left behind goes along.
+// TestDelegationIsRecalled has one node work alone in the folder, until another asks for a part. The grant carries the
+// first node's versions.
 func TestDelegationIsRecalled(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
@@ -424,8 +425,8 @@ func TestThreeVote(t *testing.T) {
 	}
 }
 
-// TestMessagesAreCarried has a node that is connected with the leader through another alone: it has locks like all, is asked for what it has, and
-// is told who has what.
+// TestMessagesAreCarried connects a node to the leader only through a third. It gets locks, recalls and listings like
+// any other.
 func TestMessagesAreCarried(t *testing.T) {
 	t.Parallel()
 	a, b, c := start(t, 1, t.TempDir()), start(t, 2, t.TempDir()), start(t, 3, t.TempDir())

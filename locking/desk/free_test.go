@@ -8,7 +8,8 @@ import (
 	"resonate/locking"
 )
 
-// TestALockIsLetGoThroughAnotherNode has a lock be let go by a node that cannot say what its holder has changed: who locks next is told to ask all.
+// TestALockIsLetGoThroughAnotherNode releases a lock through a node that does not know its holder's changes. The next
+// holder must then ask all peers.
 func TestALockIsLetGoThroughAnotherNode(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())

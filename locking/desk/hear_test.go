@@ -12,7 +12,7 @@ import (
 	"resonate/locking"
 )
 
-// news are what a node has heard, a line each.
+// news are the lock events that a node has received, one per line.
 type news struct {
 	mu   sync.Mutex
 	list []string
@@ -78,8 +78,7 @@ func trio(t *testing.T) (leader, b, c *node) {
 	return leader, nodes[0], nodes[1]
 }
 
-// TestAllHearOfLocks has somebody listen on each of three nodes: all hear of the locks of all, in one order, and not of
-// what nodes keep after use.
+// TestAllHearOfLocks listens on three nodes. All get all lock events in the same order, and none about delegations.
 func TestAllHearOfLocks(t *testing.T) {
 	t.Parallel()
 	a, b, c := trio(t)
@@ -111,8 +110,8 @@ func TestAllHearOfLocks(t *testing.T) {
 	}
 }
 
-// TestMissedNewsAreTold cuts a node off for a while, and ends the one that leads: the first hears all that it has
-// missed, in order, from the next leader.
+// TestMissedNewsAreTold cuts off a node for a while, and stops the leader. The node gets all missed events in order
+// from the next leader.
 func TestMissedNewsAreTold(t *testing.T) {
 	t.Parallel()
 	leader, b, c := trio(t)
@@ -134,8 +133,7 @@ func TestMissedNewsAreTold(t *testing.T) {
 	c.heard.want(t, heard...)
 }
 
-// TestGapInNews has somebody listen on two nodes that have not met. Where they do, one has another table from then on:
-// there is told that something was missed, and what is held now.
+// TestGapInNews listens on two nodes that then meet. The one that changes tables reports a gap, and the current locks.
 func TestGapInNews(t *testing.T) {
 	t.Parallel()
 	nodes := lasting(t, 2)
@@ -158,7 +156,7 @@ func TestGapInNews(t *testing.T) {
 	came.heard.want(t, a+" of "+a+" granted", "gap, known: true", b+" of "+b+" held")
 }
 
-// TestListenWithoutALeader has somebody listen where no locks are granted: that soon goes on, for what else is told there.
+// TestListenWithoutALeader listens while locks are unavailable. The call soon continues, so other events still flow.
 func TestListenWithoutALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, begun := &Desk{ctx: t.Context()}, time.Now()

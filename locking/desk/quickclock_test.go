@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// TestQuickClock compares it with the clock that it stands for, and has the machine sleep: the time of day goes on, Go's clock does not.
+// TestQuickClock compares it with the real clock, also across a suspend, in which wall time advances and Go's monotonic
+// clock does not.
 func TestQuickClock(t *testing.T) {
 	var c quickClock
 	for range 1000 {
@@ -26,7 +27,7 @@ func TestQuickClock(t *testing.T) {
 		}
 	}
 	for _, slept := range []time.Duration{10 * time.Millisecond, time.Hour, -time.Hour} {
-		// A reading whose time of day is earlier by what was slept, and whose boot time no clock will tell again.
+		// A reading from before a suspend: its wall time is earlier by the time asleep, and its boot time is unique.
 		now := time.Now()
 		c.last.Store(&reading{boot: -2 * time.Hour, at: now, wall: now.Add(-slept).Round(0)})
 		if got, err := c.now(bootTime); err != nil || got < 0 {

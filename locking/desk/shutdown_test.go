@@ -9,7 +9,7 @@ import (
 	"resonate/locking"
 )
 
-// letGo has a node let go of all, and checks that it does not take long.
+// letGo has a node release all its locks, and checks that this is quick.
 func (n *node) letGo() {
 	n.t.Helper()
 	begun := time.Now()
@@ -73,7 +73,7 @@ func TestWhatIsLetGoIsFreeAtOnce(t *testing.T) {
 	}
 }
 
-// TestLettingGoWaitsForUses has a node let go while something is in use: that is waited for, a little.
+// TestLettingGoWaitsForUses releases all locks while one is in use. The node briefly waits for that.
 func TestLettingGoWaitsForUses(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())
@@ -97,7 +97,8 @@ func TestLettingGoWaitsForUses(t *testing.T) {
 	b.ask(path("docs/x"))
 }
 
-// TestLeaderThatLetsGoIsFollowed has one of three that leads let go, and not end: another leads.
+// TestLeaderThatLetsGoIsFollowed has the leader of three release everything without exiting. Another node becomes the
+// leader.
 func TestLeaderThatLetsGoIsFollowed(t *testing.T) {
 	t.Parallel()
 	nodes := []*node{start(t, 1, t.TempDir()), start(t, 2, t.TempDir()), start(t, 3, t.TempDir())}

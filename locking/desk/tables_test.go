@@ -14,8 +14,8 @@ import (
 	"resonate/locking/quorum"
 )
 
-// TestLeadsWhateverTheOrder has many goroutines look at how the table stands while its leader is elected: what was read before that
-// must not be taken in after it, for nothing would change any more.
+// TestLeadsWhateverTheOrder has many goroutines read the table's status during an election. A stale status must not
+// overwrite the final one, which no later change would correct.
 func TestLeadsWhateverTheOrder(t *testing.T) {
 	t.Parallel()
 	for range 8 {
@@ -62,7 +62,7 @@ func TestATableThatIsGivenUpGrantsNothing(t *testing.T) {
 	}
 }
 
-// TestAStandingThatComesEarlyCounts has a member tell how it stands before there is a line to it.
+// TestAStandingThatComesEarlyCounts delivers a member's standing before the line to it exists.
 func TestAStandingThatComesEarlyCounts(t *testing.T) {
 	t.Parallel()
 	n := start(t, 1, t.TempDir())

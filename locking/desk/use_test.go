@@ -15,7 +15,7 @@ func TestCancelOfALostGrantLeavesNoUse(t *testing.T) {
 	oneTable(t, a)
 	cancelled, told := make(chan bool, 1), make(chan Asked, 4)
 	a.seen.mu.Lock()
-	a.seen.hook = func(n Note) { // it runs before the caller of Ask is told
+	a.seen.hook = func(n Note) { // it runs before the caller of Ask is notified
 		if n.What == NoteGranted {
 			a.d.mu.Lock()
 			a.d.holder.Receive(a.d.now(), &locking.Gone{Request: n.Holding.Request, Token: n.Holding.Token, Cause: locking.Expired})

@@ -55,7 +55,7 @@ func BenchmarkVerify(b *testing.B) {
 	}
 }
 
-// BenchmarkIdle tells what three nodes that do nothing cost, in CPU and on the wire (without SSH and TCP).
+// BenchmarkIdle measures the CPU time and traffic of three idle nodes, without SSH and TCP.
 func BenchmarkIdle(b *testing.B) {
 	n := benchNet(b, 3)
 	n.cluster(benchNames[:3]...)
@@ -76,7 +76,7 @@ func BenchmarkIdle(b *testing.B) {
 	}
 }
 
-// BenchmarkFailover tells how long it takes from the death of a leader to the next that leads.
+// BenchmarkFailover measures the time from a leader's death until there is a new one.
 func BenchmarkFailover(b *testing.B) {
 	n := benchNet(b, 3)
 	l := n.cluster(benchNames[:3]...)
@@ -121,7 +121,7 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// What a new log takes of the disk.
+// The disk space of a new log.
 func TestALogIsSmall(t *testing.T) {
 	t.Parallel()
 	n := newNet(t, "a")

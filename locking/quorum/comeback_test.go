@@ -114,7 +114,7 @@ func TestALogThatDroppedEntriesIsNoOldCopy(t *testing.T) {
 		was := n.nodes["b"].recorded(t).log
 		n.part(names[:2], names[2:])
 		n.open("b")
-		pause(comeBack) // a tells how far it has seen that log
+		pause(comeBack) // a reports how far it has seen that log
 		if n.nodes["b"].recorded(t).log != was {
 			t.Error("b has given up its log")
 		}
@@ -160,7 +160,7 @@ func TestANewVoterThatIsNotListed(t *testing.T) {
 	})
 }
 
-// A voter that was away for long is needed as soon as it is back.
+// A voter that was away for a long time is needed as soon as it is back.
 func TestAVoterThatIsBackGetsEntriesAtOnce(t *testing.T) {
 	simulated(t, []NodeID{"a", "b", "c"}, func(t *testing.T, n *testNet) {
 		a := n.cluster("a", "b", "c")
@@ -179,8 +179,8 @@ func TestAVoterThatIsBackGetsEntriesAtOnce(t *testing.T) {
 	})
 }
 
-// On the way from one voter to three, each node dies at each of its writes. The table goes on, unless the sole voter
-// dies before anybody has heard of other voters.
+// During the change from one voter to three, each node dies at each of its writes. The table survives, unless the only
+// voter dies before any node knows of other voters.
 func TestOneVoterBecomesThreeInOneStep(t *testing.T) {
 	names := []NodeID{"a", "b", "c"}
 	for _, victim := range names {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A follower counts on what the last heartbeat promised, whatever the leader would promise now.
+// A follower relies on the last heartbeat's promise, whatever the leader would promise now.
 func TestAHeartbeatsPromiseIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPeer("b")
@@ -31,7 +31,7 @@ func TestAHeartbeatsPromiseIsKept(t *testing.T) {
 	})
 }
 
-// What a follower has not acknowledged is never taken for known.
+// The leader assumes nothing that a follower has not acknowledged.
 func TestOnlyWhatIsKnownIsLeftOut(t *testing.T) {
 	p := newPeer("b")
 	p.heard(&request{kind: kindAppend, term: 3, next: 3600_000}, time.Now())
@@ -70,7 +70,7 @@ func newCreditor() *creditor {
 	return c
 }
 
-// wants checks what the clock was set to since the last call, once d has passed.
+// wants checks the clock's settings since the last call, once d has passed.
 func (c *creditor) wants(t *testing.T, d time.Duration, want ...time.Duration) {
 	t.Helper()
 	time.Sleep(d)
@@ -115,7 +115,7 @@ func TestCreditEndsWithItsStream(t *testing.T) {
 		c.wants(t, 3*time.Second, 6*time.Second)
 		c.give(a, 0)
 		c.lost(a)
-		c.wants(t, time.Second-1) // Raft would not find it silent for long enough
+		c.wants(t, time.Second-1) // the silence is too short for Raft
 		c.wants(t, 1, time.Second)
 		if c.leader() != "a" {
 			t.Errorf("the last leader: got %q, want a", c.leader())

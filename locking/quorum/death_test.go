@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// After a leader's death there are locks again though nobody's heartbeat would tell of it.
+// Locks become available again after a leader's death, even while heartbeats are suspended.
 func TestADeadLeaderIsReplacedInTime(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name   string
 		idle   bool
-		silent bool // nobody is told: its streams stay open
+		silent bool // its streams stay open, so nobody notices
 	}{{"killed in use", false, false}, {"killed when idle", true, false}, {"silent", true, true}} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -44,8 +44,8 @@ func TestADeadLeaderIsReplacedInTime(t *testing.T) {
 	}
 }
 
-// rested waits, if the table is to be idle, until all followers have their leader's word that it will be silent for long. It returns who
-// leads, and who does not.
+// rested returns the leader and the followers. For an idle table, it first waits until the leader has announced a long
+// silence to all.
 func (n *testNet) rested(idle bool, names ...NodeID) (leader NodeID, others []NodeID) {
 	n.t.Helper()
 	wait(n.t, func() error {

@@ -181,7 +181,7 @@ func TestAFullFileSystem(t *testing.T) {
 	defer cancel()
 	filler := make([]byte, 100<<10)
 	told := []string{"1:one"}
-	for err = nil; err == nil; { // what is set aside for the log is used up
+	for err = nil; err == nil; { // the log's reserved space is used up
 		if _, _, err = a.Propose(ctx, filler); err == nil {
 			told = append(told, "1:"+string(filler[:20]))
 		}

@@ -38,7 +38,7 @@ var quick = pace{
 // patience is how long a test waits for what must come.
 const patience = 3 * time.Minute
 
-// ledger is a machine: the list of what was applied.
+// ledger is a state machine: the list of applied commands.
 type ledger struct {
 	mu         sync.Mutex
 	lines      []string // of each command, the generation and the beginning
@@ -123,7 +123,7 @@ type testNet struct {
 	mu    sync.Mutex
 	nodes map[NodeID]*testNode
 	cut   map[[2]NodeID]bool // who cannot reach whom, in either order
-	mute  map[[2]NodeID]bool // the same, but nobody is told: what is sent does not come
+	mute  map[[2]NodeID]bool // the same, but silently: messages are dropped
 	pipes map[*pipe]struct{}
 	most  int               // streams between two nodes, in either direction; 0: any number
 	held  chan struct{}     // nothing is sent before it is closed; nil: all is
@@ -244,7 +244,7 @@ func (n *testNet) hangUp(which func([2]NodeID) bool) {
 	}
 }
 
-// part cuts the links between nodes of different groups, and mends those within one.
+// part cuts the links between groups of nodes, and restores those within each.
 func (n *testNet) part(groups ...[]NodeID) {
 	n.mu.Lock()
 	group := make(map[NodeID]int)
@@ -303,7 +303,7 @@ func (n *testNet) dialler(from NodeID) func(context.Context, NodeID) (io.ReadWri
 	}
 }
 
-// wait waits until ok, which tells what is missing.
+// wait waits until ok returns no error.
 func wait(t testing.TB, ok func() error) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
@@ -321,7 +321,7 @@ func wait(t testing.TB, ok func() error) {
 	}
 }
 
-// talk waits until so many more messages have gone between two nodes.
+// talk waits until two nodes have exchanged the given number of further messages.
 func (n *testNet) talk(a, b NodeID, more int) {
 	n.t.Helper()
 	begin := -1

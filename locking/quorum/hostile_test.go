@@ -65,7 +65,7 @@ func TestStreamsOfAnotherTableAreRefused(t *testing.T) {
 	}
 }
 
-// What a member sends that is wrong ends its stream, and nothing else.
+// An invalid message closes the member's stream, and has no other effect.
 func TestWhatIsWrongEndsTheStream(t *testing.T) {
 	t.Parallel()
 	n := newNet(t, "a", "b", "c")
@@ -147,7 +147,7 @@ func TestWithoutALogStreamsAreRefused(t *testing.T) {
 	}
 }
 
-// A peer that takes a stream and says nothing holds up neither what is asked nor the end.
+// A peer that accepts a stream and stays silent blocks neither requests nor the shutdown.
 func TestASilentPeerHoldsUpNothing(t *testing.T) {
 	t.Parallel()
 	n := newNet(t, "a", "b", "c")

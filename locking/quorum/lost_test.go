@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// copyTree copies files over those that are there, which therefore stay the same files; it is what a restored backup may do.
+// copyTree overwrites files in place, keeping their inodes, as restoring a backup may do.
 func copyTree(t *testing.T, from, to string) {
 	t.Helper()
 	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
@@ -59,7 +59,7 @@ func (n *testNet) settled(leader *testNode, names ...NodeID) {
 	})
 }
 
-// A voter whose log is gone, or lies elsewhere, does not vote with what it has forgotten, and is taken in anew.
+// A voter whose log is lost or moved does not vote until the leader adds it again.
 func TestALostOrCopiedLogHasNoVote(t *testing.T) {
 	t.Parallel()
 	for _, copied := range []bool{false, true} {
@@ -132,8 +132,8 @@ func TestALogOnADeviceOfAnotherNumberIsKept(t *testing.T) {
 	n.agree([]string{"1:one", "1:two"}, "a")
 }
 
-// The log of an only voter on a new disk may be an old copy. Its state is kept for the recovery, and what is granted then
-// is above all before.
+// An only voter's log on a new disk may be an old copy. Its state is kept for the recovery, and new tokens are above
+// all earlier ones.
 func TestAnOnlyVoterGoesOnWithItsLogElsewhere(t *testing.T) {
 	t.Parallel()
 	n := newNet(t, "a")
@@ -182,7 +182,7 @@ func (n *testNet) awaitSeen(id NodeID, others ...NodeID) {
 	})
 }
 
-// A log that was restored in place, which the file system does not tell: the others have seen more of it.
+// A log that was restored in place looks unchanged on disk, but the others have seen more of it.
 func TestAnOldCopyIsFoundOutByTheOthers(t *testing.T) {
 	t.Parallel()
 	n := newNet(t, "a", "b", "c")
@@ -351,7 +351,7 @@ func TestATableDissolves(t *testing.T) {
 		t.Errorf("a's generation is %d, want 2", s.Generation)
 	}
 
-	// What a client has seen is not forgotten.
+	// Entries that a client has seen are not forgotten.
 	if err := b.Note(Standing{Table: newID(), Generation: 7}); err != nil {
 		t.Fatal(err)
 	}
@@ -379,7 +379,7 @@ func TestVotersComeAndGo(t *testing.T) {
 	propose(t, a, "two")
 	n.agree([]string{"1:one", "1:two"}, "a", "b", "d")
 
-	n.kill("b") // who is away stays a voter
+	n.kill("b") // an absent node stays a voter
 	n.vote(a, "a", "b", "d")
 	n.settled(a, "a", "b", "d")
 	n.open("b")
@@ -450,7 +450,7 @@ func (n *testNode) configurations(t *testing.T) (all [][]NodeID) {
 	return all
 }
 
-// A log is begun for whoever opens a stream. Where that is none who leads, the node is a client again.
+// Any node that opens a stream starts a log. If it is not a leader, this node becomes a client again.
 func TestALogThatNobodyFillsIsGivenUp(t *testing.T) {
 	t.Parallel()
 	n := newNet(t, "a", "b")

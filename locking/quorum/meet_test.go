@@ -54,8 +54,8 @@ func TestMeet(t *testing.T) {
 	}
 }
 
-// However tables meet, in the end all nodes are in one, nobody followed one of a generation that it had seen, and nothing changes any more:
-// each time that a table is raised, whoever holds a lock loses it.
+// However tables meet, all nodes end up in one, no node follows a generation that it had already seen, and the result
+// is stable: each new generation drops all locks.
 func TestTablesThatMeetBecomeOne(t *testing.T) {
 	for seed := range uint64(5000) {
 		w := newMeetings(seed)
@@ -97,7 +97,7 @@ func newMeetings(seed uint64) *meetings {
 	return w
 }
 
-// meet has nodes tell each other of their tables, in any order, some of it late.
+// meet has nodes exchange their standings, in any order and with delays.
 func (w *meetings) meet(times int) {
 	type told struct {
 		to     int
@@ -140,7 +140,7 @@ func (w *meetings) first(table TableID) int {
 	return slices.IndexFunc(w.nodes, func(n Standing) bool { return n.Table == table })
 }
 
-// hears does what a node does that is told of another's table.
+// hears does what a node does when it learns of another's table.
 func (w *meetings) hears(i int, theirs Standing) {
 	mine := &w.nodes[i]
 	v := Meet(*mine, theirs)

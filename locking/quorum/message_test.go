@@ -83,7 +83,7 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 	}
 }
 
-// No memory is taken for what has not come, nor for many small things in a message of the greatest size.
+// Decoding allocates no memory for data that has not arrived, nor for many small items in a maximal message.
 func TestWhatPeersSendIsBounded(t *testing.T) {
 	long := protowire.AppendVarint(nil, maxRequest+1)
 	if _, err := readFrame(bufio.NewReader(bytes.NewReader(long)), maxRequest); err == nil || !strings.Contains(err.Error(), "the limit is") {

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// mountSmall mounts a file system of so many bytes at dir.
+// mountSmall mounts a file system of the given size at dir.
 func mountSmall(dir string, size int) error {
 	return syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", size))
 }

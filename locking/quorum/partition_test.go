@@ -118,7 +118,7 @@ func TestASilentLeaderIsReplaced(t *testing.T) {
 		n.mu.Unlock()
 		began := time.Now()
 		if suspected {
-			n.nodes[others[0]].Suspect() // the other learns it from this one, who wants to be elected
+			n.nodes[others[0]].Suspect() // the other learns it from this candidate
 		}
 		l := n.leader(others...)
 		t.Logf("suspected %v: the new leader was there after %v", suspected, time.Since(began))
@@ -159,8 +159,8 @@ func (n *testNet) setIdle(d time.Duration) {
 	}
 }
 
-// Nodes are cut off from each other, die and return, as it happens, while commands are proposed everywhere. Whoever was told
-// that a command was taken in, was told the truth: all nodes have it, once, in the order of the indices told.
+// Nodes are randomly partitioned, killed and restarted while all propose commands. Each command that was reported as
+// committed is on all nodes, once, in the order of the reported indices.
 func TestWhatWasTakenInStays(t *testing.T) {
 	t.Parallel()
 	rounds, seed := 10, level.Seed(t)

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestAFailedWriteIsWrittenAgain has a write to a log fail, as a disk tells once, and opens the log again: by then
-// memory alone may have what is read.
+// TestAFailedWriteIsWrittenAgain fails a write to the log, which a disk reports only once, and reopens the log. The
+// data that it then reads may be only in memory.
 func TestAFailedWriteIsWrittenAgain(t *testing.T) {
 	dir, failing := filepath.Join(t.TempDir(), "log"), false
 	fault := func(op string) error {

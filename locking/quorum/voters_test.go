@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// parseMembers reads members such as "a b! w+ d- g*": always on by default; "!" is a laptop, "+" a witness, "-" down, "~" for
-// long, "*" gone.
+// parseMembers parses members such as "a b! w+ d- g*". They are always on by default; "!" is a laptop, "+" a witness,
+// "-" down, "~" down for a long time, "*" gone.
 func parseMembers(s string) (out []Member) {
 	for word := range strings.FieldsSeq(s) {
 		id := strings.TrimRight(word, "!+-~*")
@@ -86,7 +86,7 @@ func TestVoters(t *testing.T) {
 	}
 }
 
-// What is decided once stays, whoever leads of those who then vote, unless members change.
+// The choice is stable, whichever of the voters leads, unless the members change.
 func TestVotersSettle(t *testing.T) {
 	for _, members := range []string{"a", "a b", "a! b", "a! b! w+", "a b c", "a b c d e", "a b- c", "a! b! c", "a! b! c!", "a b c d w+ v+", "a b c~ d", "a b~ c~ d e"} {
 		for _, want := range []int{0, 3, 5} {

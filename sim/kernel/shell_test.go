@@ -18,7 +18,7 @@ type shell struct {
 	syscall func(uintptr, [6]uintptr) (uintptr, errno, bool)
 	dir     string // relative paths start here
 	dirfd   int
-	kept    [6]any // has the arguments of a call lie on the heap, where they do not move
+	kept    [6]any // moves a call's arguments to the heap, where they do not move
 }
 
 func realSyscall(trap uintptr, a [6]uintptr) (uintptr, errno, bool) {

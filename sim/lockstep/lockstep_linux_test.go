@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { Main(m) }
 
-// race tells what came of goroutines that race in every way.
+// race returns the outcome of goroutines that race in every way.
 func race(t *testing.T, seed uint64) string {
 	var log strings.Builder
 	Run(t, seed, func(*testing.T) {

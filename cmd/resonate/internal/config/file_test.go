@@ -218,7 +218,7 @@ func TestConfigsThatClash(t *testing.T) {
 	}
 }
 
-// FuzzConfig reads any bytes as a configuration: what is wrong has a cause, and what is right is written and read back.
+// FuzzConfig parses any bytes as a configuration. Each error has a cause, and a valid file survives a round trip.
 func FuzzConfig(f *testing.F) {
 	for _, seed := range []string{"dir = \"~/a\"\nport = 1", "peer = [\"a:1\"]", "a.b = 1", "[[x]]\ny = {z = 1}", "port = 1e9", "\"\" = 1", "hold = \"off\"", "\xff"} {
 		f.Add(seed)

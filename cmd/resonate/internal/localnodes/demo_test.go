@@ -65,7 +65,7 @@ func TestCompareFoldersSeesEveryDifference(t *testing.T) {
 	}
 }
 
-// rewrite changes a file's content and nothing else that a stat would tell.
+// rewrite changes a file's content, but nothing that stat reports.
 func rewrite(path string) error {
 	st, err := os.Stat(path)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"resonate/control/locktest"
 )
 
-// renewals is a Locker that answers renewals, and tells nothing of a lock's end.
+// renewals is a Locker that answers renewals, and never reports the end of a lock.
 type renewals struct {
 	control.Locker
 	answer func(ctx context.Context) error

@@ -13,8 +13,7 @@ import (
 	"resonate/service"
 )
 
-// TestReloadRightAfterReady asks for a reload in the instant in which the manager is told that the daemon is ready,
-// again and again.
+// TestReloadRightAfterReady repeatedly requests a reload just as the daemon reports that it is ready.
 func TestReloadRightAfterReady(t *testing.T) {
 	level.E2E(t)
 	socket := filepath.Join(t.TempDir(), "notify")
