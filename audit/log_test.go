@@ -198,7 +198,8 @@ func TestWhatIsTakenOutIsTold(t *testing.T) {
 	}
 }
 
-// TestTornTail cuts a log, or has it end in zeros, at each byte of its last two records: that is no forgery, and the next run goes on.
+// TestTornTail cuts a log, or has it end in zeros, at each byte of its last two records: that is no forgery, and the
+// next run goes on.
 func TestTornTail(t *testing.T) {
 	base := t.TempDir()
 	l, _ := newLog(t, filepath.Join(base, "whole"))

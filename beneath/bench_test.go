@@ -37,8 +37,8 @@ func BenchmarkDepth4(b *testing.B) {
 	}
 }
 
-// BenchmarkScan lists 100,000 files in 1,000 directories and asks for what is known of each, as the first look at a folder
-// does; and once more without Root, to tell what its safety costs. TMPDIR chooses the file system.
+// BenchmarkScan lists 100,000 files in 1,000 directories and asks for what is known of each, as the first look at a
+// folder does; and once more without Root, to tell what its safety costs. TMPDIR chooses the file system.
 func BenchmarkScan(b *testing.B) {
 	dir := b.TempDir()
 	for i := range 100_000 {

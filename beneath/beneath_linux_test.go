@@ -32,8 +32,8 @@ func TestReadOnly(t *testing.T) {
 	wantError(t, "Mkdir", r.Mkdir("t", "d", 0o755), unix.EROFS)
 }
 
-// TestRaceWithLink has a directory and a link to outside change places all the time while every operation goes through that name.
-// What is outside has the same names, so an operation that got there would show.
+// TestRaceWithLink has a directory and a link to outside change places all the time while every operation goes through
+// that name. What is outside has the same names, so an operation that got there would show.
 func TestRaceWithLink(t *testing.T) {
 	eachOpener(t, func(t *testing.T, r *Root, dir string) {
 		const rounds = 300

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// operations are all those that bear a label, each on a tree that layLabels has laid. The label is the name of the operation.
+// operations are all those that bear a label, each on a tree that layLabels has laid. The label is the name of the
+// operation.
 func operations(r *Root) map[string]func() error {
 	return map[string]func() error{
 		"Create": func() error {

@@ -13,7 +13,8 @@ import (
 	"resonate/internal/level"
 )
 
-// folding returns a directory on a file system that folds names, with a root that has them exact but for the directory own.
+// folding returns a directory on a file system that folds names, with a root that has them exact but for the directory
+// own.
 func folding(t *testing.T, o foldtest.Options) (string, *Root) {
 	t.Helper()
 	dir := t.TempDir()
@@ -109,8 +110,8 @@ func testExactNames(t *testing.T, o foldtest.Options) {
 	}
 }
 
-// What is remembered of a directory is not believed once it has changed; and nothing is that might change again without its times
-// telling.
+// What is remembered of a directory is not believed once it has changed; and nothing is that might change again without
+// its times telling.
 func TestExactNamesAreFresh(t *testing.T) {
 	level.E2E(t)
 	for _, rest := range []time.Duration{0, time.Hour} {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestSurvey compares what a Survey tells with what Lstat does: in more directories than it holds open, and where nothing or something
-// else stands in the way.
+// TestSurvey compares what a Survey tells with what Lstat does: in more directories than it holds open, and where
+// nothing or something else stands in the way.
 func TestSurvey(t *testing.T) {
 	dir := t.TempDir()
 	r := openTest(t, dir, openBeneath)

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A WriteMonitor detects writes to a file by other processes. Through fanotify(7), the kernel reports each write and the end
-// of each memory map, with the process ID. It does so before anyone can see that the writer has closed the file.
+// A WriteMonitor detects writes to a file by other processes. Through fanotify(7), the kernel reports each write and
+// the end of each memory map, with the process ID. It does so before anyone can see that the writer has closed the
+// file.
 type WriteMonitor struct{ fd int }
 
 // localFileSystems lists the statfs(2) types of local file systems, on which every write goes through this kernel.

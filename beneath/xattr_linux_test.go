@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// acl returns a POSIX ACL as its attribute holds it (linux/posix_acl_xattr.h): version 2, then tag, permissions and ID of each entry.
-// user 1000 is named beside owner, group and others; perm is that user's, and the mask.
+// acl returns a POSIX ACL as its attribute holds it (linux/posix_acl_xattr.h): version 2, then tag, permissions and ID
+// of each entry. user 1000 is named beside owner, group and others; perm is that user's, and the mask.
 func acl(perm uint16) []byte {
 	b := binary.LittleEndian.AppendUint32(nil, 2)
 	for _, e := range [][3]uint32{{1, 7, 1<<32 - 1}, {2, uint32(perm), 1000}, {4, 4, 1<<32 - 1}, {16, uint32(perm), 1<<32 - 1}, {32, 0, 1<<32 - 1}} {

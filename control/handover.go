@@ -70,7 +70,8 @@ func trackClients(next http.Handler) http.Handler {
 	})
 }
 
-// trackGrant registers how to revoke the lock that the current response grants. It returns false if the client has gone.
+// trackGrant registers how to revoke the lock that the current response grants. It returns false if the client has
+// gone.
 func (c *client) trackGrant(confirms bool, revoke func()) bool {
 	if c == nil { // the connection is not tracked
 		return true

@@ -72,8 +72,8 @@ func (f slowFiles) PutAll(_ context.Context, changes []control.FileChange, _ tim
 	return make([]control.FileVersion, len(changes)), nil
 }
 
-// TestRequestsInMemory has more requests for several files come than may be in memory: the last is read once the contents
-// of another one are on the disk, though that waits for its locks.
+// TestRequestsInMemory has more requests for several files come than may be in memory: the last is read once the
+// contents of another one are on the disk, though that waits for its locks.
 func TestRequestsInMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var begun, inMemory atomic.Int32

@@ -129,7 +129,8 @@ func TestHear(t *testing.T) {
 	}
 }
 
-// Who says a member's tag again, with addresses of its own, gets few of them dialled, and not others as long as these are said.
+// Who says a member's tag again, with addresses of its own, gets few of them dialled, and not others as long as these
+// are said.
 func TestHostileAnnouncer(t *testing.T) {
 	s, found := newSearcher()
 	now, tag := time.Now(), newTag(alice)

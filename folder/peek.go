@@ -10,8 +10,8 @@ import (
 	"resonate/ignore"
 )
 
-// Peek opens a folder for reading, without locking or changing it. It refuses the folders that Claim refuses. NewNode is
-// set if Claim would make a new node; State then names no directory. Identity is always nil. The rules have the
+// Peek opens a folder for reading, without locking or changing it. It refuses the folders that Claim refuses. NewNode
+// is set if Claim would make a new node; State then names no directory. Identity is always nil. The rules have the
 // patterns in exclude after the machine's own.
 func Peek(o Options, exclude []string) (_ *Folder, err error) {
 	fo, err := open(o)

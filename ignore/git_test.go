@@ -22,8 +22,9 @@ type gitCase struct {
 	paths []string          // with a slash at the end: a directory
 }
 
-// write puts the case into a repository: its directories, and the rule files under git's name for them. Git does not ask for
-// files to be there. What cannot be (a directory at the name of a file, a name that the file system refuses) is left out.
+// write puts the case into a repository: its directories, and the rule files under git's name for them. Git does not
+// ask for files to be there. What cannot be (a directory at the name of a file, a name that the file system refuses) is
+// left out.
 func (c *gitCase) write(t *testing.T, repo string) {
 	t.Helper()
 	git(t, repo, nil, "init", "-q", ".")
@@ -218,7 +219,8 @@ func randomPiece(rnd *rand.Rand) string {
 	return pick(rnd, "a", "b", "c", "ab", ".", "/", "foo")
 }
 
-// TestAgreesWithGit compares some thousand random paths with git check-ignore: the verdict, and the rule that git names.
+// TestAgreesWithGit compares some thousand random paths with git check-ignore: the verdict, and the rule that git
+// names.
 func TestAgreesWithGit(t *testing.T) {
 	needGit(t)
 	rnd := rand.New(rand.NewPCG(1, 2))

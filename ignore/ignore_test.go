@@ -66,7 +66,8 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// Rules are loaded once for each directory that is asked about, never for one that is ignored, and again once forgotten.
+// Rules are loaded once for each directory that is asked about, never for one that is ignored, and again once
+// forgotten.
 func TestLoad(t *testing.T) {
 	text := map[string]string{"": "skip/", "a": "x"}
 	var loaded []string
@@ -124,7 +125,8 @@ func hard(n int) [][2]string {
 	}
 }
 
-// TestWorkIsBounded lets a path of the greatest length meet the worst patterns: trying everything would outlast the universe.
+// TestWorkIsBounded lets a path of the greatest length meet the worst patterns: trying everything would outlast the
+// universe.
 func TestWorkIsBounded(t *testing.T) {
 	const n = 4096
 	begun := time.Now()
@@ -139,7 +141,8 @@ func TestWorkIsBounded(t *testing.T) {
 	}
 }
 
-// TestAgreesWithTryingEverything compares the matcher, which tries little, with one that tries everything, on short texts.
+// TestAgreesWithTryingEverything compares the matcher, which tries little, with one that tries everything, on short
+// texts.
 func TestAgreesWithTryingEverything(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	pick := func(alphabet string, most int) string {

@@ -292,7 +292,8 @@ func (j *judge) write(a *app, c *section, base int) int {
 	return made
 }
 
-// section notes that c was entered and left. One that was not seen to be covered at its end may have been left at any time since.
+// section notes that c was entered and left. One that was not seen to be covered at its end may have been left at any
+// time since.
 func (j *judge) section(a *app, c *section) {
 	o := op{kind: opEnter, node: a.s.n, life: a.s.life, token: c.token}
 	j.add(c.path, o, c.begin, c.begin)
@@ -307,8 +308,8 @@ type simState struct {
 	token              Token
 }
 
-// simModel lets one node at a time into a path, and has it know the newest version. What it makes has a greater token than what another node has made
-// before; of several that it holds at a time, it may use any.
+// simModel lets one node at a time into a path, and has it know the newest version. What it makes has a greater token
+// than what another node has made before; of several that it holds at a time, it may use any.
 var simModel = porcupine.Model{
 	Init: func() any { return simState{} },
 	Step: func(state, input, _ any) (bool, any) {

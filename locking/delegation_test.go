@@ -276,7 +276,8 @@ func TestForgettingIsToldAsNotKnowing(t *testing.T) {
 	}
 }
 
-// TestWhoIsNamed has somebody wait for a node's delegation, and for what that node's user has locked: the delegation is given up at once.
+// TestWhoIsNamed has somebody wait for a node's delegation, and for what that node's user has locked: the delegation is
+// given up at once.
 func TestWhoIsNamed(t *testing.T) {
 	g := newRig(t)
 	a, b := g.session(1), g.session(2)

@@ -12,8 +12,8 @@ const goldenFile = "testdata/formats.golden"
 
 var update = flag.Bool("update", false, "rewrite the golden file: a change of a format that others rely on")
 
-// Logs and snapshots outlive the program that wrote them, and nodes of different versions talk to each other: their bytes stay as they
-// are.
+// Logs and snapshots outlive the program that wrote them, and nodes of different versions talk to each other: their
+// bytes stay as they are.
 func TestFormatsAreWhatTheyWere(t *testing.T) {
 	var b strings.Builder
 	for _, c := range commands() {

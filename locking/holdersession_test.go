@@ -23,7 +23,8 @@ func TestASessionOfAnotherTableIsOver(t *testing.T) {
 	}
 }
 
-// A lock that outlives its session is looked for in the next one also where the log of that is a new one, which counts from the beginning.
+// A lock that outlives its session is looked for in the next one also where the log of that is a new one, which counts
+// from the beginning.
 func TestAFreeLockIsNotHeldInATableThatLacksIt(t *testing.T) {
 	s := newStraight(t)
 	id, err := s.Lock(s.now, &Acquire{Scopes: []Scope{onePath("x")}, TTL: time.Hour, Free: true})

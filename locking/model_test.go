@@ -11,7 +11,8 @@ import (
 
 var tableRuns = flag.Int("table-runs", 8, "seeded runs of the table against its model")
 
-// A model is the table's rules once more, as plainly as they can be put: one list of claims, and every pair is looked at.
+// A model is the table's rules once more, as plainly as they can be put: one list of claims, and every pair is looked
+// at.
 type model struct {
 	claims []*modelClaim // in the order in which they asked
 }

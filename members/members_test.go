@@ -508,8 +508,9 @@ func TestInvitationIsGivenBack(t *testing.T) {
 	take(other, true)
 }
 
-// TestManyComeAndGo has far more nodes join by one than a forgetting can name, each of which is forgotten when it is gone, as containers are. Whom that one
-// has brought in stays when it is forgotten itself, also by way of one that was forgotten before.
+// TestManyComeAndGo has far more nodes join by one than a forgetting can name, each of which is forgotten when it is
+// gone, as containers are. Whom that one has brought in stays when it is forgotten itself, also by way of one that was
+// forgotten before.
 func TestManyComeAndGo(t *testing.T) {
 	c := newCluster(t, "ABXY")
 	c.join('A', 'B')

@@ -199,7 +199,8 @@ func TestNodesAgree(t *testing.T) {
 	}
 }
 
-// anyOrder merges what all nodes keep, and what thieves signed, into new sets, in different orders: they must become equal.
+// anyOrder merges what all nodes keep, and what thieves signed, into new sets, in different orders: they must become
+// equal.
 func (r *randomRun) anyOrder() {
 	all := r.stole
 	for _, s := range r.sets {

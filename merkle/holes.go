@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// Sparse is implemented by a file that knows where its holes are. They are not read. The blocks are the same either way.
+// Sparse is implemented by a file that knows where its holes are. They are not read. The blocks are the same either
+// way.
 type Sparse interface {
 	// HoleEnd returns an offset up to which the file certainly has only zeros, from at on. That is at itself if there
 	// is data, or if it cannot tell. A hole ends at the end of the file at the latest.

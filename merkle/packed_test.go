@@ -31,8 +31,8 @@ func TestTreeKeepsEntries(t *testing.T) {
 	}
 }
 
-// TestVersionsAreKeptApart holds that versions are shared only where they are equal: one operation may have met different
-// versions, and a join changes the vector alone.
+// TestVersionsAreKeptApart holds that versions are shared only where they are equal: one operation may have met
+// different versions, and a join changes the vector alone.
 func TestVersionsAreKeptApart(t *testing.T) {
 	first := testVersion(1, 5)
 	but := func(change func(v *Version)) Version {
@@ -66,8 +66,8 @@ func TestVersionsAreKeptApart(t *testing.T) {
 	}
 }
 
-// BenchmarkTreeMemory tells what memory an entry takes in a tree of 100,000 in 1000 directories, path not counted: where one
-// operation has touched 100 of them, as with a first sync; and where each was touched by one of its own.
+// BenchmarkTreeMemory tells what memory an entry takes in a tree of 100,000 in 1000 directories, path not counted:
+// where one operation has touched 100 of them, as with a first sync; and where each was touched by one of its own.
 func BenchmarkTreeMemory(b *testing.B) {
 	for _, row := range []struct {
 		name    string

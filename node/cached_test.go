@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// TestCachedIsUnderADelegation has a node that has changed a file take its lock again and again, and another one that has not.
+// TestCachedIsUnderADelegation has a node that has changed a file take its lock again and again, and another one that
+// has not.
 func TestCachedIsUnderADelegation(t *testing.T) {
 	a, b := pairOf(t, nil)
 	a.write("f", "of a")

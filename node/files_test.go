@@ -157,8 +157,9 @@ func TestCountingByCompareAndSwap(t *testing.T) {
 	t.Logf("%d were too late, and tried again", lost.Load())
 }
 
-// TestPutOfANodeThatDies has a put fail that the others do not have yet. Then a machine ends between having the lock and putting its content
-// in place: the next one's turn comes when its session is over. Then another goes, and the last one has no majority: it writes nothing.
+// TestPutOfANodeThatDies has a put fail that the others do not have yet. Then a machine ends between having the lock
+// and putting its content in place: the next one's turn comes when its session is over. Then another goes, and the last
+// one has no majority: it writes nothing.
 func TestPutOfANodeThatDies(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

@@ -13,8 +13,9 @@ import (
 	"resonate/internal/level"
 )
 
-// TestPutsAreNotMerged has a machine be cut off in the moment in which it puts a script's text in place, and another script succeed meanwhile: what that one
-// has put stays as it is, though it could be merged, and the other text goes beside it.
+// TestPutsAreNotMerged has a machine be cut off in the moment in which it puts a script's text in place, and another
+// script succeed meanwhile: what that one has put stays as it is, though it could be merged, and the other text goes
+// beside it.
 func TestPutsAreNotMerged(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

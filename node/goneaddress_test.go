@@ -18,7 +18,8 @@ func (m *machine) peerStates() (out []string) {
 	return out
 }
 
-// TestInviterHasMoved has a machine that was joined by an address that it has no more: it is no second peer, which is away for ever.
+// TestInviterHasMoved has a machine that was joined by an address that it has no more: it is no second peer, which is
+// away for ever.
 func TestInviterHasMoved(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "f"})

@@ -10,7 +10,8 @@ import (
 const (
 	scanInterval = 2 * time.Second // between two reports of a scan's progress
 
-	// How long an inviter lets a joiner wait for its scan. Files that are not read by then are missing from the preview.
+	// How long an inviter lets a joiner wait for its scan. Files that are not read by then are missing from the
+	// preview.
 	scanPatience   = 10 * time.Minute
 	silentPatience = 10 * time.Second // for a joiner that cannot show progress
 )

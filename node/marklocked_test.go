@@ -123,8 +123,8 @@ func TestMarkLocked(t *testing.T) {
 	}
 }
 
-// TestMarksAreUndoneAtStart has a machine end while files are marked, without undoing that: the next start does, for a file that was renamed
-// meanwhile, too, and nothing of it is published.
+// TestMarksAreUndoneAtStart has a machine end while files are marked, without undoing that: the next start does, for a
+// file that was renamed meanwhile, too, and nothing of it is published.
 func TestMarksAreUndoneAtStart(t *testing.T) {
 	t.Parallel()
 	a, b := newMachine(t, "a", map[string]string{"f": "base", "g": "to be renamed", "ro": "ro"}), prepareMachine(t, "b", nil)

@@ -292,7 +292,8 @@ func TestMetadataAndContentAtOnce(t *testing.T) {
 	}
 }
 
-// TestMetadataOverNewerContent has a machine change a file's mode while a newer content is on its way to it: that content keeps the name, by any policy.
+// TestMetadataOverNewerContent has a machine change a file's mode while a newer content is on its way to it: that
+// content keeps the name, by any policy.
 func TestMetadataOverNewerContent(t *testing.T) {
 	t.Parallel()
 	large := strings.Repeat(lines(nil), 5<<20/len(lines(nil)))
@@ -367,7 +368,8 @@ func TestUserWritesWhileItIsMerged(t *testing.T) {
 	}
 }
 
-// TestOthersSeeOnlyWhatWasMerged has a third machine look on: it never has the change that was made last without the one before.
+// TestOthersSeeOnlyWhatWasMerged has a third machine look on: it never has the change that was made last without the
+// one before.
 func TestOthersSeeOnlyWhatWasMerged(t *testing.T) {
 	t.Parallel()
 	as, bs := lines(map[int]string{1: "a's"}), lines(map[int]string{8: "b's"})
@@ -396,8 +398,8 @@ func TestOthersSeeOnlyWhatWasMerged(t *testing.T) {
 	}
 }
 
-// TestDeathWhileMerging has the machine that merges die at each step of it, and start again: what both have written is there, in one file, or
-// in two, or in the history.
+// TestDeathWhileMerging has the machine that merges die at each step of it, and start again: what both have written is
+// there, in one file, or in two, or in the history.
 func TestDeathWhileMerging(t *testing.T) {
 	t.Parallel()
 	as, bs := lines(map[int]string{1: "a's"}), lines(map[int]string{8: "b's"})

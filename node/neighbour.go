@@ -38,8 +38,8 @@ func (n *Node) loopbacks() []string {
 	return out
 }
 
-// publishLoopbacks publishes this node's addresses to the user's other daemons on this machine. No addresses mean that it
-// is unreachable there.
+// publishLoopbacks publishes this node's addresses to the user's other daemons on this machine. No addresses mean that
+// it is unreachable there.
 func (n *Node) publishLoopbacks(addresses []string) error {
 	path := filepath.Join(n.replica.State(), neighbourFile)
 	if len(addresses) > 0 {

@@ -29,8 +29,8 @@ func (m *machine) waitsFor(path string) {
 	})
 }
 
-// TestWhatWaitsHoldsUpNobody has a machine make a large directory that another has locked before it was there: what waits for that lock is not in
-// the way of changes elsewhere in the folder.
+// TestWhatWaitsHoldsUpNobody has a machine make a large directory that another has locked before it was there: what
+// waits for that lock is not in the way of changes elsewhere in the folder.
 func TestWhatWaitsHoldsUpNobody(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -99,8 +99,8 @@ func TestManyWaitForOneLock(t *testing.T) {
 	}
 }
 
-// TestWhatWaitsGoesOutWithoutAMajority has two of three who vote on locks end, one of which had a lock on what another wants to make: nobody is left to
-// send that it is over, and the change goes out without, as all others do then.
+// TestWhatWaitsGoesOutWithoutAMajority has two of three who vote on locks end, one of which had a lock on what another
+// wants to make: nobody is left to send that it is over, and the change goes out without, as all others do then.
 func TestWhatWaitsGoesOutWithoutAMajority(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -122,8 +122,8 @@ func TestWhatWaitsGoesOutWithoutAMajority(t *testing.T) {
 	d.comes("dir/new", "new")
 }
 
-// TestWrittenOnceMoreWhereLocked has a machine write to a file that another has locked, and once more in the instant before that is undone: both are kept
-// beside the file.
+// TestWrittenOnceMoreWhereLocked has a machine write to a file that another has locked, and once more in the instant
+// before that is undone: both are kept beside the file.
 func TestWrittenOnceMoreWhereLocked(t *testing.T) {
 	t.Parallel()
 	var armed atomic.Bool

@@ -98,8 +98,8 @@ func TestChangesCarryTokens(t *testing.T) {
 	}
 }
 
-// TestBothEditTheSameFiles has two machines edit the same files within the same moments: nothing is lost, no content is kept twice, and all is
-// equal in the end.
+// TestBothEditTheSameFiles has two machines edit the same files within the same moments: nothing is lost, no content is
+// kept twice, and all is equal in the end.
 func TestBothEditTheSameFiles(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -134,8 +134,8 @@ func TestBothEditTheSameFiles(t *testing.T) {
 	}
 }
 
-// TestACheckoutAsksSeldom has a machine make 10,000 files at once where another one had all the locks: that takes a handful of requests. What it
-// makes there afterwards takes none.
+// TestACheckoutAsksSeldom has a machine make 10,000 files at once where another one had all the locks: that takes a
+// handful of requests. What it makes there afterwards takes none.
 func TestACheckoutAsksSeldom(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -197,7 +197,8 @@ func (m *machine) locks(path string, wait time.Duration) control.Lock {
 	return l
 }
 
-// TestChangedWhileDownUnderALock has a file changed while its daemon is down, and another machine lock it meanwhile: the change is set aside.
+// TestChangedWhileDownUnderALock has a file changed while its daemon is down, and another machine lock it meanwhile:
+// the change is set aside.
 func TestChangedWhileDownUnderALock(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "base"})
@@ -219,7 +220,8 @@ func TestChangedWhileDownUnderALock(t *testing.T) {
 	}
 }
 
-// TestLockWithoutAWait has a machine lock what another has just changed, which keeps the lock ready until somebody asks: nobody holds it.
+// TestLockWithoutAWait has a machine lock what another has just changed, which keeps the lock ready until somebody
+// asks: nobody holds it.
 func TestLockWithoutAWait(t *testing.T) {
 	t.Parallel()
 	a, b := pairOf(t, map[string]string{"f": "f"})
@@ -518,8 +520,8 @@ func TestBatchOfAKilledCommand(t *testing.T) {
 	}
 }
 
-// TestManyWritersOnThreeMachines has programs on three machines write the same files again and again: all is equal in the end, each file has
-// what somebody wrote, and then nothing is said any more.
+// TestManyWritersOnThreeMachines has programs on three machines write the same files again and again: all is equal in
+// the end, each file has what somebody wrote, and then nothing is said any more.
 func TestManyWritersOnThreeMachines(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

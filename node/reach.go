@@ -144,8 +144,8 @@ func (n *Node) remember(change func(*reach)) error {
 	return nil
 }
 
-// listenPublicly makes this node listen on all addresses from now on, unless -listen is set. After a join it also stores the
-// address, and the node that answered there.
+// listenPublicly makes this node listen on all addresses from now on, unless -listen is set. After a join it also
+// stores the address, and the node that answered there.
 func (n *Node) listenPublicly(joined string, inviter members.Key) error {
 	err := n.remember(func(r *reach) {
 		r.open = true

@@ -33,8 +33,8 @@ type target struct {
 
 func (t target) String() string { return t.os + "/" + t.arch }
 
-// noMaintainer is the default maintainer. Debian requires an address, and the project has none, so it uses a domain that
-// is reserved as invalid (RFC 2606).
+// noMaintainer is the default maintainer. Debian requires an address, and the project has none, so it uses a domain
+// that is reserved as invalid (RFC 2606).
 const noMaintainer = "The resonate authors <nobody@resonate.invalid>"
 
 func main() {

@@ -45,7 +45,8 @@ func TestBase(t *testing.T) {
 	}
 }
 
-// TestBaseOfAChangedMode has a content changed by one side while the other changes its mode alone: it is what both were made of, with its old mode.
+// TestBaseOfAChangedMode has a content changed by one side while the other changes its mode alone: it is what both were
+// made of, with its old mode.
 func TestBaseOfAChangedMode(t *testing.T) {
 	mine := Publish(entry(t, "b A2 O1"), attributes(t, "b!"), Author{Node: node('A'), Stamp: 3})
 	for _, tt := range []struct{ before, theirs, want string }{

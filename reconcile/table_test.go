@@ -26,7 +26,7 @@ var table = []struct {
 
 	stands  string // the resulting file, on both sides
 	beside  string // the conflict copy, and its author
-	publish bool // whether the local file is a change that is published
+	publish bool   // whether the local file is a change that is published
 }{
 	// name                                     agreed  have    peer      stands  beside    publish
 	{"nothing anywhere", "-", "-", "-", "-", "", false},

@@ -258,8 +258,8 @@ func TestBothAreRestored(t *testing.T) {
 	})
 }
 
-// TestRestoredVoterInAChain has the voter hear of the third node only through the second. If that has the vote at first,
-// it hands it over when it stops.
+// TestRestoredVoterInAChain has the voter hear of the third node only through the second. If that has the vote at
+// first, it hands it over when it stops.
 func TestRestoredVoterInAChain(t *testing.T) {
 	scenario(t, "cluster locks chain\nnode A\nnode B\nagree\nsleep 2s\nB: stop 1s\nsleep 2s\nagree\nnode C\nagree", func(c *cluster) {
 		voter := c.nodes[0]

@@ -9,7 +9,8 @@ import (
 )
 
 // A Total is the size of a long transfer from the sender, including what is already acknowledged, and without
-// directories. It is only for showing progress. It is sent again when it changes, and as zero when the transfer is over.
+// directories. It is only for showing progress. It is sent again when it changes, and as zero when the transfer is
+// over.
 type Total struct{ Files, Bytes uint64 }
 
 func (m *Total) kind() Kind { return KindTotal }

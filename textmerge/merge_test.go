@@ -105,7 +105,8 @@ func TestMergeRefuses(t *testing.T) {
 // A three is a base with two texts made of it.
 type three [3][]byte
 
-// TestMergeIsThatOfGit compares random merges with those of "git merge-file -p": the text where they are clean, and the verdict.
+// TestMergeIsThatOfGit compares random merges with those of "git merge-file -p": the text where they are clean, and the
+// verdict.
 func TestMergeIsThatOfGit(t *testing.T) {
 	need(t, "git")
 	need(t, "sh")

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestIgnore holds that a directory that is ignored is neither watched nor looked into, and that it is once it no longer is.
+// TestIgnore holds that a directory that is ignored is neither watched nor looked into, and that it is once it no
+// longer is.
 func TestIgnore(t *testing.T) {
 	var name atomic.Value
 	name.Store("out")

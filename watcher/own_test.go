@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestOwn moves files in that the reader calls its own: they are reported when somebody else changes them, and not before.
+// TestOwn moves files in that the reader calls its own: they are reported when somebody else changes them, and not
+// before.
 func TestOwn(t *testing.T) {
 	if Mechanism == "kqueue" {
 		t.Skip("a file that is moved in may be written before kqueue watches it, so it is always reported")

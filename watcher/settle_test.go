@@ -167,7 +167,8 @@ func TestEndlessWriter(t *testing.T) {
 	}
 }
 
-// A large file that somebody writes to is not reported each time that it rests for a moment, unless somebody waits for that.
+// A large file that somebody writes to is not reported each time that it rests for a moment, unless somebody waits for
+// that.
 func TestLargeBusyFile(t *testing.T) {
 	r := newRig(t, nil, func(w *Watcher) { w.t.settleBound, w.t.busyRate = time.Millisecond, 1 })
 	r.setBusy("download", true)

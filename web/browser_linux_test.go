@@ -113,7 +113,8 @@ func (p *page) reach(name string) {
 	})
 }
 
-// click waits for a control, and clicks it. The page is live and may move: a click that misses is swallowed and repeated.
+// click waits for a control, and clicks it. The page is live and may move: a click that misses is swallowed and
+// repeated.
 func (p *page) click(name string) {
 	p.t.Helper()
 	until(p.t, "a click on "+name, func() error {
@@ -158,7 +159,8 @@ func (p *page) enter(label, text string) {
 	p.do(chromedp.KeyEvent(text))
 }
 
-// look checks that the page fits a phone. If $RESONATE_PICTURES is set, it leaves pictures there: light, dark and narrow.
+// look checks that the page fits a phone. If $RESONATE_PICTURES is set, it leaves pictures there: light, dark and
+// narrow.
 func (p *page) look(name string) {
 	p.t.Helper()
 	if p.keyboard { // once is enough

@@ -80,7 +80,8 @@ type choice struct {
 	of   string // the short ID of the node, or the path of the version
 }
 
-// winner returns the path of the version to keep. If several fit, it is the one modified last, and then the current one.
+// winner returns the path of the version to keep. If several fit, it is the one modified last, and then the current
+// one.
 func (ch choice) winner(c control.Conflict) (string, error) {
 	versions := slices.DeleteFunc(slices.Clone(versionsOf(c)), func(v control.ConflictVersion) bool {
 		return ch.keep == "node" && v.Node != ch.of || ch.keep == "version" && v.Path != ch.of
@@ -130,8 +131,8 @@ type resolution struct {
 	Cause    string `json:"cause,omitempty"` // of the first failure
 }
 
-// resolveConflicts resolves the selected conflicts by the fields "keep" and "of". "count" is how many the user has agreed
-// to: if there are more by now, nothing is done. One that fails does not stop the others.
+// resolveConflicts resolves the selected conflicts by the fields "keep" and "of". "count" is how many the user has
+// agreed to: if there are more by now, nothing is done. One that fails does not stop the others.
 func resolveConflicts(r *http.Request, client *control.Client) (any, error) {
 	ch := choice{r.FormValue("keep"), r.FormValue("of")}
 	if !slices.Contains([]string{"both", "newer", "node", "version"}, ch.keep) {

@@ -1,6 +1,6 @@
 // Command relay measures what a relay costs: the rate of a large file and the latency of an edit, each beside a direct
-// connection, and the relay's memory with many waiting nodes. Everything runs on loopback, where nodes do not punch. The
-// memory is read from Linux's /proc.
+// connection, and the relay's memory with many waiting nodes. Everything runs on loopback, where nodes do not punch.
+// The memory is read from Linux's /proc.
 //
 //	go run ./bench/relay -work /dev/shm
 package main

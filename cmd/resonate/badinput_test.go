@@ -18,8 +18,8 @@ import (
 	"resonate/internal/level"
 )
 
-// refuses runs the daemon with the given arguments and wants it to end at once, with code 1 and a message that holds all
-// of want.
+// refuses runs the daemon with the given arguments and wants it to end at once, with code 1 and a message that holds
+// all of want.
 func (d *daemon) refuses(args []string, want ...string) {
 	d.c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

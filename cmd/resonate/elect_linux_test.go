@@ -93,7 +93,8 @@ func stopped(pid int) error {
 	return nil
 }
 
-// A ledger is a file in which the commands that were elected write that they begin, and that they end: lines of "begin NODE TOKEN".
+// A ledger is a file in which the commands that were elected write that they begin, and that they end: lines of "begin
+// NODE TOKEN".
 type ledger string
 
 func (l ledger) lines(t testing.TB) (out [][3]string) {
@@ -278,8 +279,8 @@ func TestRunOnceOnOneOfThree(t *testing.T) {
 	}
 }
 
-// TestPaymentIsMadeOnce has three clients make one payment, with three daemons. The one that has the lock gets a signal when it has looked at
-// the bank, and the daemon that it asked first is killed with it.
+// TestPaymentIsMadeOnce has three clients make one payment, with three daemons. The one that has the lock gets a signal
+// when it has looked at the bank, and the daemon that it asked first is killed with it.
 func TestPaymentIsMadeOnce(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {

@@ -27,8 +27,8 @@ type fileAnswer struct {
 // errNotAsked means that the daemon could not be reached.
 var errNotAsked = errors.New("nobody takes the call")
 
-// file makes a call of a daemon's REST that is about a file, under a condition, such as If-Match and a hash. Any other error than errNotAsked
-// leaves open what became of it.
+// file makes a call of a daemon's REST that is about a file, under a condition, such as If-Match and a hash. Any other
+// error than errNotAsked leaves open what became of it.
 func (d *daemon) file(ctx context.Context, method, path string, body io.Reader, condition ...string) (a fileAnswer, err error) {
 	socket, err := folder.ControlSocket(d.dir)
 	if err != nil {

@@ -177,7 +177,8 @@ func (p *lockPlay) fileVerdict() {
 	}
 }
 
-// seenOf leaves out of a history what may have been put and was never seen by anybody: it has come to nothing, or comes last.
+// seenOf leaves out of a history what may have been put and was never seen by anybody: it has come to nothing, or comes
+// last.
 func seenOf(history []porcupine.Operation) []porcupine.Operation {
 	seen := map[string]bool{}
 	for _, o := range history {
@@ -197,8 +198,8 @@ type accepted struct {
 	text   string // how the hash of its content begins
 }
 
-// checkAccepted checks that a node has accepted the versions of a path in the order in which their authors had its lock, each time that it ran: so all
-// nodes have had them in one order.
+// checkAccepted checks that a node has accepted the versions of a path in the order in which their authors had its
+// lock, each time that it ran: so all nodes have had them in one order.
 func (p *lockPlay) checkAccepted(d *daemon, path string) {
 	place, err := d.client.Audit(context.Background())
 	if err != nil {

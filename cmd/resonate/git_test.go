@@ -22,8 +22,8 @@ const (
 	gitSwitches = 12
 )
 
-// TestGitRepository switches a repository from branch to branch on one side: after each wait, it is whole and clean on the
-// other.
+// TestGitRepository switches a repository from branch to branch on one side: after each wait, it is whole and clean on
+// the other.
 func TestGitRepository(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {
@@ -77,7 +77,8 @@ func gitIn(t *testing.T, stdin []byte, dir string, args ...string) string {
 	return string(out)
 }
 
-// makeRepository makes a repository of which every branch has some hundred files of its own making: changed, added, removed.
+// makeRepository makes a repository of which every branch has some hundred files of its own making: changed, added,
+// removed.
 func makeRepository(t *testing.T, dir string, random *rand.Rand) {
 	t.Helper()
 	if err := os.Mkdir(dir, 0o755); err != nil {

@@ -15,7 +15,8 @@ import (
 	"resonate/internal/level"
 )
 
-// guarded is a command that waits for another one, which it has started: $1 is what that does on SIGTERM, and $0 gets its process ID.
+// guarded is a command that waits for another one, which it has started: $1 is what that does on SIGTERM, and $0 gets
+// its process ID.
 const guarded = `sh -c "trap '$1' TERM; echo \$\$ >\$0.new; mv \$0.new \$0; while :; do sleep 0.02; done" "$0" $$ >/dev/null 2>&1 & wait`
 
 // TestCommandEndsAsAWhole has a locked command exit before its children. The lock is held until they have exited too.
@@ -61,8 +62,8 @@ func TestCommandEndsAsAWhole(t *testing.T) {
 	})
 }
 
-// TestCommandAsksOnTheTerminal has a command under a lock read from the terminal, as sudo and ssh do, though its input is another: for that, it has to be
-// in the terminal's foreground.
+// TestCommandAsksOnTheTerminal has a command under a lock read from the terminal, as sudo and ssh do, though its input
+// is another: for that, it has to be in the terminal's foreground.
 func TestCommandAsksOnTheTerminal(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

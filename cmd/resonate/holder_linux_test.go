@@ -15,7 +15,8 @@ import (
 // heldSession is short, so that a dead node's locks expire soon.
 const heldSession = "5s"
 
-// A delegated is three daemons, of which one has the delegation over a file's directory, and another is about to edit it.
+// A delegated is three daemons, of which one has the delegation over a file's directory, and another is about to edit
+// it.
 type delegated struct {
 	c                      *cluster
 	holder, editor, leader *daemon

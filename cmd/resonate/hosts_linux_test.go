@@ -9,8 +9,9 @@ import (
 	"resonate/internal/level"
 )
 
-// TestThreeHosts pairs three machines, cuts one off, and has one forgotten; TestReadmePairing runs the README's lines on terminals. Both
-// are scripts that anybody can run, in testdata of the repository, and make their machines of network namespaces.
+// TestThreeHosts pairs three machines, cuts one off, and has one forgotten; TestReadmePairing runs the README's lines
+// on terminals. Both are scripts that anybody can run, in testdata of the repository, and make their machines of
+// network namespaces.
 func TestThreeHosts(t *testing.T) {
 	level.E2E(t)
 	runHosts(t, "three-hosts.sh")

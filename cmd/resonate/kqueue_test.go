@@ -18,8 +18,8 @@ var (
 	kqueueLimit = flag.Int("kqueue-limit", 512, "how many files a daemon of TestMoreFilesThanDescriptors may have open")
 )
 
-// TestMoreFilesThanDescriptors runs two daemons with the code for FreeBSD and macOS, on a disk, and with control sockets
-// whose paths are too long for an address.
+// TestMoreFilesThanDescriptors runs two daemons with the code for FreeBSD and macOS, on a disk, and with control
+// sockets whose paths are too long for an address.
 func TestMoreFilesThanDescriptors(t *testing.T) {
 	if watcher.Mechanism != "kqueue" {
 		t.Skip("a test of the code for other systems: run it with -tags portable")

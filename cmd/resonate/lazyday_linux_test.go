@@ -45,7 +45,7 @@ type workday struct {
 type text struct {
 	number uint64
 	size   int
-	hole   int64 // the number of leading zeros
+	hole   int64  // the number of leading zeros
 	parts  []text // it was built of
 }
 

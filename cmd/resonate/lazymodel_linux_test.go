@@ -21,8 +21,8 @@ var lazyModelSeeds = flag.Int("lazy-model-seeds", 2, "TestMountModelLazy runs wi
 // lazyNode is the node of a model that runs with -lazy.
 const lazyNode = 1
 
-// TestMountModelLazy is TestMountModel with one node that has -lazy and a cache of one byte. Daemons are killed, and the
-// other node is away at times. Then a call may fail with EIO if it needs a content that is not downloaded.
+// TestMountModelLazy is TestMountModel with one node that has -lazy and a cache of one byte. Daemons are killed, and
+// the other node is away at times. Then a call may fail with EIO if it needs a content that is not downloaded.
 func TestMountModelLazy(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -175,8 +175,8 @@ func namesIn(dir string) ([]string, error) {
 	})
 }
 
-// lacks reports whether the content of a path in the lazy mount cannot be had now. The first time, it checks that a call
-// which needs it fails with EIO. That takes two seconds.
+// lacks reports whether the content of a path in the lazy mount cannot be had now. The first time, it checks that a
+// call which needs it fails with EIO. That takes two seconds.
 func (m *model) lacks(path string) bool {
 	if !m.offline {
 		return false

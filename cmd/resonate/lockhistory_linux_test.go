@@ -441,8 +441,8 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// ask asks for a lock, and asks again through other nodes where the request has an ID and there is no answer. asked is when it was asked for last, call
-// when first. There is no client where it was not had, as far as is known.
+// ask asks for a lock, and asks again through other nodes where the request has an ID and there is no answer. asked is
+// when it was asked for last, call when first. There is no client where it was not had, as far as is known.
 func (p *lockPlay) ask(r *mrand.Rand, q control.LockRequest) (lock control.Lock, client *control.Client, call, asked time.Time) {
 	call = time.Now()
 	for range 3 {

@@ -28,8 +28,8 @@ func TestMain(m *testing.M) {
 type noLeaks struct{ m *testing.M }
 
 func (n noLeaks) Run() int {
-	// Where hangups are ignored, as under nohup(1), the daemons that tests start would ignore them, too. What this process takes notice of is
-	// as usual in those.
+	// Where hangups are ignored, as under nohup(1), the daemons that tests start would ignore them, too. What this
+	// process takes notice of is as usual in those.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	level.Parallel(12)
 	code := n.m.Run()

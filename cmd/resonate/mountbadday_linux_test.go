@@ -125,8 +125,8 @@ func TestMountFencesALostLock(t *testing.T) {
 	}
 }
 
-// TestMountFencesAWriteThatWasNotSeen freezes a node before its watcher reports a write to a file that the peer has. The
-// peer deletes the file under the lock, and it stays deleted.
+// TestMountFencesAWriteThatWasNotSeen freezes a node before its watcher reports a write to a file that the peer has.
+// The peer deletes the file under the lock, and it stays deleted.
 func TestMountFencesAWriteThatWasNotSeen(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
@@ -178,7 +178,8 @@ func TestMountFencesAWriteThatWasNotSeen(t *testing.T) {
 	program.must("none", "ls journal 2>/dev/null || echo none")
 }
 
-// TestMountKeepsChangesThatNobodyOvertook restarts a daemon while a program holds a lock. No other node takes it meanwhile.
+// TestMountKeepsChangesThatNobodyOvertook restarts a daemon while a program holds a lock. No other node takes it
+// meanwhile.
 func TestMountKeepsChangesThatNobodyOvertook(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

@@ -21,8 +21,8 @@ var sqliteFaults = flag.Int("sqlite-faults", 25, "TestSQLiteUnderFaults has this
 // sqliteSession is the shortest session, so that a freeze or a cut loses a lock soon.
 const sqliteSession = 5 * time.Second
 
-// TestSQLiteUnderFaults has all nodes commit to one database, with transactions larger than SQLite's cache, while one node
-// after the other is killed, frozen or cut off. Each commit that was acknowledged has to be on every node.
+// TestSQLiteUnderFaults has all nodes commit to one database, with transactions larger than SQLite's cache, while one
+// node after the other is killed, frozen or cut off. Each commit that was acknowledged has to be on every node.
 func TestSQLiteUnderFaults(t *testing.T) {
 	level.Soak(t)
 	for i := range 12 {

@@ -14,7 +14,8 @@ import (
 	"resonate/internal/level"
 )
 
-// A parted is three machines of which one is to be cut off from the two others. It is not the one that leads, so that these go on at once.
+// A parted is three machines of which one is to be cut off from the two others. It is not the one that leads, so that
+// these go on at once.
 type parted struct {
 	*cluster
 	net *network
@@ -53,8 +54,8 @@ func newParted(t *testing.T, texts map[string]string, args ...string) *parted {
 	return p
 }
 
-// part cuts the one off from the two, without a word to anybody, and waits until its status says in one line that there are no locks, and what
-// follows.
+// part cuts the one off from the two, without a word to anybody, and waits until its status says in one line that there
+// are no locks, and what follows.
 func (p *parted) part(follows string) (mend func()) {
 	p.t.Helper()
 	off, a, b := slices.Index(p.daemons, p.off), slices.Index(p.daemons, p.two[0]), slices.Index(p.daemons, p.two[1])

@@ -20,7 +20,8 @@ import (
 	"resonate/cmd/resonate/internal/locate"
 )
 
-// oddNames are such as make trouble elsewhere: twins in case and in form, control characters, bytes that are no text, the longest.
+// oddNames are such as make trouble elsewhere: twins in case and in form, control characters, bytes that are no text,
+// the longest.
 var oddNames = []string{
 	"A", "new\nline", "no text \xff\xfe", "caf\u00e9", "cafe\u0301", " ", "-rf", "~1", strings.Repeat("x", 255),
 }
@@ -108,8 +109,8 @@ func (u *user) chown() bool {
 	return u.owns && !u.unseen(path) && os.Lchown(path, u.rand.IntN(3), u.rand.IntN(3)) == nil
 }
 
-// mustHaveSameAttributes fails the test unless extended attributes, ACLs, owners where they are kept, and which names are one file are the
-// same in all folders.
+// mustHaveSameAttributes fails the test unless extended attributes, ACLs, owners where they are kept, and which names
+// are one file are the same in all folders.
 func (c *cluster) mustHaveSameAttributes(owns bool) {
 	c.t.Helper()
 	first := c.daemons[0]

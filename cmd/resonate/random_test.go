@@ -161,8 +161,8 @@ var userOperations = []struct {
 	{"set ACL", 1, (*user).setACL}, {"punch", 1, (*user).punch}, {"chown", 1, (*user).chown}, {"link", 2, (*user).hardLink},
 }
 
-// drawOften returns how often each operation is done with a seed: some much more often than others, which are left out. Alone with few others,
-// an operation meets what it hardly ever does among all (Groce et al., Swarm Testing, 2012).
+// drawOften returns how often each operation is done with a seed: some much more often than others, which are left out.
+// Alone with few others, an operation meets what it hardly ever does among all (Groce et al., Swarm Testing, 2012).
 func drawOften(seed int64) []int {
 	draw := rand.New(rand.NewPCG(uint64(seed), 1<<32))
 	often := make([]int, len(userOperations))

@@ -161,8 +161,9 @@ func (d *daemon) must(t *testing.T, status int, method, path string, body map[st
 	return a
 }
 
-// TestRESTOfAnyNode asks three nodes for the same locks, of which the one that leads is killed and started again. Who waits for a lock
-// through that one asks again through another: it is the same request, whether its turn comes before the dead node's session is over, or after.
+// TestRESTOfAnyNode asks three nodes for the same locks, of which the one that leads is killed and started again. Who
+// waits for a lock through that one asks again through another: it is the same request, whether its turn comes before
+// the dead node's session is over, or after.
 func TestRESTOfAnyNode(t *testing.T) {
 	level.E2E(t)
 	if testing.Short() {

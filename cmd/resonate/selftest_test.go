@@ -19,8 +19,8 @@ import (
 	"resonate/selftest"
 )
 
-// startWithLocks starts three daemons of which each has the two others as peers, one after the other, and waits until all grant locks: those of
-// the cluster from one table, which all three keep.
+// startWithLocks starts three daemons of which each has the two others as peers, one after the other, and waits until
+// all grant locks: those of the cluster from one table, which all three keep.
 func startWithLocks(t *testing.T, locks string) *cluster {
 	c := newCluster(t)
 	a := c.add("a")

@@ -16,8 +16,8 @@ import (
 	"resonate/internal/settle"
 )
 
-// startLockers starts daemons that know each other, with the locks of the cluster, and waits until all have these and as many keep them as
-// there should. The first that it returns leads.
+// startLockers starts daemons that know each other, with the locks of the cluster, and waits until all have these and
+// as many keep them as there should. The first that it returns leads.
 func startLockers(t *testing.T, count, voters int, args ...string) []*daemon {
 	t.Helper()
 	c := newCluster(t)

@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// A network is what joins the machines of a cluster: each is a network namespace with an address on one switch. It is safe for concurrent use.
+// A network is what joins the machines of a cluster: each is a network namespace with an address on one switch. It is
+// safe for concurrent use.
 type network struct {
 	t    testing.TB
 	name string

@@ -23,7 +23,7 @@ import (
 type userSession struct {
 	t    *testing.T
 	root string // has bin/resonate, and home
-	pid  int // of a process in the session's namespaces
+	pid  int    // of a process in the session's namespaces
 }
 
 // sessionUser is nobody's number.

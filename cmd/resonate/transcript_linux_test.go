@@ -117,7 +117,7 @@ var (
 type machine struct {
 	*daemon
 	t       *testing.T
-	shell   io.Writer // the shell's input
+	shell   io.Writer   // the shell's input
 	printed chan string // pieces that end with a newline, or with the mark
 	names   *strings.Replacer
 }
@@ -214,7 +214,7 @@ func openShell(t *testing.T, which int, nodes []*daemon) *machine {
 	}()
 	t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // with what it runs
-		for range m.printed { // until all of it has exited
+		for range m.printed {                               // until all of it has exited
 		}
 		_ = cmd.Wait()
 	})

@@ -57,8 +57,8 @@ func tombstonesGone(t testing.TB, list ...*daemon) error {
 	return nil
 }
 
-// Two machines and a witness grant locks while one of the machines is away. The witness gets no files, is waited for by nobody, and is
-// listed as what it is.
+// Two machines and a witness grant locks while one of the machines is away. The witness gets no files, is waited for by
+// nobody, and is listed as what it is.
 func TestWitness(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

@@ -89,7 +89,8 @@ func controlFile(t *testing.T, dir, socket string) {
 	}
 }
 
-// race has three clients make the same payment. The first of them that looks at it, so has the lock, gets a signal just then.
+// race has three clients make the same payment. The first of them that looks at it, so has the lock, gets a signal just
+// then.
 type race struct {
 	bank *bank
 	had  chan string // the client that got the signal
@@ -160,7 +161,8 @@ func TestKilled(t *testing.T) {
 	}
 }
 
-// One is stopped when it has the lock and has seen that nothing was paid. It goes on when another has paid, and then cannot.
+// One is stopped when it has the lock and has seen that nothing was paid. It goes on when another has paid, and then
+// cannot.
 func TestStopped(t *testing.T) {
 	r := start(t, syscall.SIGSTOP)
 	first := <-r.had

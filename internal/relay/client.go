@@ -92,7 +92,8 @@ func (c *Client) NetworkChanged() {
 	}
 }
 
-// State reports whether the node is waiting at the relay. If it is not, err is the reason, or nil during the first attempt.
+// State reports whether the node is waiting at the relay. If it is not, err is the reason, or nil during the first
+// attempt.
 func (c *Client) State() (connected bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

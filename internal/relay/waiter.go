@@ -59,7 +59,8 @@ func (c *waiterConn) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// serveWaiter authenticates a node, and serves it until its connection ends. It returns an error if it refuses the node.
+// serveWaiter authenticates a node, and serves it until its connection ends. It returns an error if it refuses the
+// node.
 func (s *Server) serveWaiter(ctx context.Context, raw net.Conn, head []byte) error {
 	w, wrapped := &waiter{conn: raw}, &waiterConn{Conn: raw, head: head}
 	defer s.unregister(w)

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// clockMayStop is true if bootTime may stop during suspend. On macOS CLOCK_MONOTONIC keeps running. FreeBSD's manual says
-// the same, but its kernel gives that clock the value of CLOCK_UPTIME.
+// clockMayStop is true if bootTime may stop during suspend. On macOS CLOCK_MONOTONIC keeps running. FreeBSD's manual
+// says the same, but its kernel gives that clock the value of CLOCK_UPTIME.
 const clockMayStop = runtime.GOOS != "darwin"
 
 // bootTime returns the time since boot.

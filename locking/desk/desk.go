@@ -307,8 +307,8 @@ func (d *Desk) toLeader(now time.Duration, messages []locking.Message) bool {
 	return false
 }
 
-// post sends the keeper's messages, and reports whether any was for this node. Messages with Verify wait for a leadership
-// check.
+// post sends the keeper's messages, and reports whether any was for this node. Messages with Verify wait for a
+// leadership check.
 func (d *Desk) post(now time.Duration, messages []locking.Letter) (own bool) {
 	for _, l := range messages {
 		d.checkOwner(now, l)

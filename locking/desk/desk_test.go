@@ -213,8 +213,8 @@ func TestTwoTablesBecomeOne(t *testing.T) {
 	}
 }
 
-// TestSessionOfAnotherTable has a node with a long session come to another table: it has locks there long before it would have said that it is
-// alive.
+// TestSessionOfAnotherTable has a node with a long session come to another table: it has locks there long before it
+// would have said that it is alive.
 func TestSessionOfAnotherTable(t *testing.T) {
 	t.Parallel()
 	a, b := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: locking.MaxLength}, &node{t: t, id: locking.NodeID{2}, dir: t.TempDir(), long: locking.MaxLength}
@@ -537,7 +537,8 @@ func (s *notes) want(t *testing.T, want ...string) {
 	}
 }
 
-// TestNotes has a node note what becomes of its locks, once each: a delegation over a thousand paths is one, and its uses are none.
+// TestNotes has a node note what becomes of its locks, once each: a delegation over a thousand paths is one, and its
+// uses are none.
 func TestNotes(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())

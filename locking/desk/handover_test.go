@@ -9,7 +9,8 @@ import (
 	"resonate/locking/quorum"
 )
 
-// TestLaptopReturnsTheVote stops the node that is always on. The laptop votes until that one is back, and keeps its lock.
+// TestLaptopReturnsTheVote stops the node that is always on. The laptop votes until that one is back, and keeps its
+// lock.
 func TestLaptopReturnsTheVote(t *testing.T) {
 	t.Parallel()
 	desktop := &node{t: t, id: locking.NodeID{1}, dir: t.TempDir(), long: locking.MaxLength}
@@ -44,7 +45,8 @@ func TestLaptopReturnsTheVote(t *testing.T) {
 	}
 }
 
-// TestRolledBackVoterIsFoundOut takes entries from the voter's log, and leaves all else, as a snapshot of a file system does.
+// TestRolledBackVoterIsFoundOut takes entries from the voter's log, and leaves all else, as a snapshot of a file system
+// does.
 func TestRolledBackVoterIsFoundOut(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, 1, t.TempDir()), start(t, 2, t.TempDir())

@@ -88,8 +88,8 @@ func TestAStandingThatComesEarlyCounts(t *testing.T) {
 	})
 }
 
-// TestTheFirstLetterCounts has another node ask the leader of a table that nobody else has used: once, and it is answered when it is written down that
-// others use the table.
+// TestTheFirstLetterCounts has another node ask the leader of a table that nobody else has used: once, and it is
+// answered when it is written down that others use the table.
 func TestTheFirstLetterCounts(t *testing.T) {
 	t.Parallel()
 	n := start(t, 1, t.TempDir())

@@ -28,8 +28,8 @@ func TestBallot(t *testing.T) {
 	})
 }
 
-// TestLongerLogAdoptsTheTerm has a candidate with a later term and a shorter log ask the only other voter that runs. With
-// its old term, that voter could not win either.
+// TestLongerLogAdoptsTheTerm has a candidate with a later term and a shorter log ask the only other voter that runs.
+// With its old term, that voter could not win either.
 func TestLongerLogAdoptsTheTerm(t *testing.T) {
 	simulated(t, []NodeID{"a", "b", "c"}, func(t *testing.T, n *testNet) {
 		n.cluster("a", "b", "c")

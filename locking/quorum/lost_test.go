@@ -396,8 +396,8 @@ func TestVotersComeAndGo(t *testing.T) {
 	n.agree([]string{"1:one", "1:two", "1:three"}, "a", "c", "d")
 }
 
-// A voter that is away is replaced: it goes first, so that no majority of more than three is ever needed. It comes back as a
-// client, and may vote again.
+// A voter that is away is replaced: it goes first, so that no majority of more than three is ever needed. It comes back
+// as a client, and may vote again.
 func TestAVoterIsReplacedWhileAway(t *testing.T) {
 	t.Parallel()
 	n := newNet(t, "a", "b", "c", "d")

@@ -340,8 +340,8 @@ func TestJoinEndsInTime(t *testing.T) {
 	})
 }
 
-// TestJoinOverALineThatBreaksUnseen has a joiner's line go dead, as when its machine falls asleep: its place is free soon, and whoever waits at either end
-// hears of it.
+// TestJoinOverALineThatBreaksUnseen has a joiner's line go dead, as when its machine falls asleep: its place is free
+// soon, and whoever waits at either end hears of it.
 func TestJoinOverALineThatBreaksUnseen(t *testing.T) {
 	t.Parallel()
 	const keepalive = 500 * time.Millisecond // a busy machine must not look dead

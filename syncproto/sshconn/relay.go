@@ -75,8 +75,8 @@ func (m *Mesh) SetRelay(r Relay) {
 	m.eachDialler((*dialler).hurry)
 }
 
-// AcceptCall takes ownership of a connection that the relay has made for caller. It is limited like one from a listener,
-// but counted by the caller's key: all callers have the relay's address. AcceptCall does not block.
+// AcceptCall takes ownership of a connection that the relay has made for caller. It is limited like one from a
+// listener, but counted by the caller's key: all callers have the relay's address. AcceptCall does not block.
 func (m *Mesh) AcceptCall(conn RoutedConn, caller NodeID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -136,7 +136,8 @@ type endless struct {
 func (endless) Close() error               { return nil }
 func (e endless) Read([]byte) (int, error) { <-e.gone; return 0, io.EOF }
 
-// TestPeerIgnoresTheEnd closes the control stream towards a peer that does not do so, too: who reads it must not wait for ever.
+// TestPeerIgnoresTheEnd closes the control stream towards a peer that does not do so, too: who reads it must not wait
+// for ever.
 func TestPeerIgnoresTheEnd(t *testing.T) {
 	_, _, s, _ := connected(t, func(n *node) { n.timing.answer = 100 * time.Millisecond })
 	s.stream.(*stream).Channel = endless{s.stream.(*stream).Channel, s.Done()}

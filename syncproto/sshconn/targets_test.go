@@ -234,8 +234,8 @@ func TestDropEndsASessionForGood(t *testing.T) {
 	}
 }
 
-// TestMemberThatHasToDialSaysWhyItIsNotThere has a member without addresses dial, and end the session with a reason: that is what is told
-// of it, rather than that it cannot be dialled.
+// TestMemberThatHasToDialSaysWhyItIsNotThere has a member without addresses dial, and end the session with a reason:
+// that is what is told of it, rather than that it cannot be dialled.
 func TestMemberThatHasToDialSaysWhyItIsNotThere(t *testing.T) {
 	a := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll).run(t)
 	b := listenTest(t, newTestIdentity(t), "127.0.0.1:0", trustAll)
@@ -269,7 +269,8 @@ func TestDialNow(t *testing.T) {
 	b.next(t)
 }
 
-// TestPausesBetweenDials sees that a node on the same machine is not long waited for: it may have been started again, and cannot dial by itself.
+// TestPausesBetweenDials sees that a node on the same machine is not long waited for: it may have been started again,
+// and cannot dial by itself.
 func TestPausesBetweenDials(t *testing.T) {
 	usual := timing{redial: span{time.Millisecond, time.Minute}, refused: span{time.Hour, time.Hour}}
 	for _, row := range []struct {

@@ -1,5 +1,5 @@
-// Command mdns-ask is the stranger of testdata/discover.sh: it asks by multicast DNS, on eth0, who offers _resonate._tcp, listens for a
-// second, and prints all that is in each answer, on one line.
+// Command mdns-ask is the stranger of testdata/discover.sh: it asks by multicast DNS, on eth0, who offers
+// _resonate._tcp, listens for a second, and prints all that is in each answer, on one line.
 package main
 
 import (

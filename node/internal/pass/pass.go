@@ -1,8 +1,9 @@
 // Package pass decides when one pass of "resonate sync" is over. The replica does the syncing.
 //
 // Equal trees do not show that two folders are in sync: a node that has just started may not have scanned its folder
-// yet. So the node that makes the pass opens a stream to each peer. The peer scans, and reports there when this node has
-// everything, or what prevents that. A peer is given up if it cannot be reached, or if nothing happens for too long.
+// yet. So the node that makes the pass opens a stream to each peer. The peer scans, and reports there when this node
+// has everything, or what prevents that. A peer is given up if it cannot be reached, or if nothing happens for too
+// long.
 package pass
 
 import (

@@ -1,5 +1,5 @@
-// Package rules edits the ignore file at the top of a folder, and previews which paths on the disk a set of ignore rules
-// matches.
+// Package rules edits the ignore file at the top of a folder, and previews which paths on the disk a set of ignore
+// rules matches.
 package rules
 
 import (

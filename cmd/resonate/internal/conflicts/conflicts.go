@@ -1,5 +1,5 @@
-// Package conflicts resolves conflicts in the user's terms. For the user, "mine" is the version that this machine wrote.
-// For the daemon it is the version that has the file's name.
+// Package conflicts resolves conflicts in the user's terms. For the user, "mine" is the version that this machine
+// wrote. For the daemon it is the version that has the file's name.
 package conflicts
 
 import (

@@ -56,8 +56,8 @@ func (p Pass) Run(ctx context.Context) (r Result, err error) {
 	return r, err
 }
 
-// daemonChanges reports whether a daemon that was running has exited, or one that was not has started. It waits a moment
-// for that.
+// daemonChanges reports whether a daemon that was running has exited, or one that was not has started. It waits a
+// moment for that.
 func (p Pass) daemonChanges(ctx context.Context, was bool) bool {
 	for range 10 {
 		select {

@@ -1,5 +1,5 @@
-// Package standin imitates kqueue(2) on Linux with inotify, for tests. It has the filter EVFILT_VNODE with EV_CLEAR, and
-// EVFILT_READ for one descriptor. Its names are those of golang.org/x/sys/unix on FreeBSD.
+// Package standin imitates kqueue(2) on Linux with inotify, for tests. It has the filter EVFILT_VNODE with EV_CLEAR,
+// and EVFILT_READ for one descriptor. Its names are those of golang.org/x/sys/unix on FreeBSD.
 //
 // As in a real kqueue, notes carry no names, the notes of one descriptor merge, and a directory gets no note when a
 // file in it is written. Unlike there, a watch must be deleted before its descriptor is closed.
