@@ -25,7 +25,7 @@ func (fo *Folder) WriteWhole(temp string, e *merkle.Entry, data []byte) (disk in
 		err = WriteSparse(f, data, 0)
 	}
 	if err == nil {
-		disk, err = fo.Dress(f, e)
+		disk, err = fo.SetMetadata(f, e)
 	}
 	return disk, true, errors.Join(err, f.Close())
 }
@@ -69,8 +69,8 @@ func plainDisk(info beneath.Info) index.Disk {
 	return disk
 }
 
-// Dress sets an entry's metadata on a temporary file whose content is complete.
-func (fo *Folder) Dress(f *os.File, e *merkle.Entry) (index.Disk, error) {
+// SetMetadata sets an entry's metadata on a temporary file whose content is complete.
+func (fo *Folder) SetMetadata(f *os.File, e *merkle.Entry) (index.Disk, error) {
 	if err := fo.Root.At("fetch.complete"); err != nil {
 		return index.Disk{}, err
 	}

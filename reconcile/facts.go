@@ -99,9 +99,9 @@ type Cause uint8
 
 // The causes of changes.
 const (
-	Edited  Cause = iota // a user or program made it
-	Implied              // a directory that nobody created, but that its contents need
-	Meeting              // nothing changed, but a conflict with a rival needs the lock
+	Edited      Cause = iota // a user or program made it
+	Implied                  // a directory that nobody created, but that its contents need
+	LockedMerge              // nothing changed, but a conflict with a rival needs the lock
 )
 
 // Lock is the result of DoTakeLock.

@@ -37,7 +37,7 @@ var factWords = map[string]func(*Facts){
 	"misfit":   func(f *Facts) { f.Misfit = true },
 
 	"implied":        func(f *Facts) { f.Change.Cause = Implied },
-	"meeting":        func(f *Facts) { f.Change.Cause = Meeting },
+	"meeting":        func(f *Facts) { f.Change.Cause = LockedMerge },
 	"judged":         func(f *Facts) { f.Change.Judged = true },
 	"in-command":     func(f *Facts) { f.Change.InCommand, f.Change.Awaits = true, ForCommand },
 	"together":       func(f *Facts) { f.Change.Together = true },

@@ -74,7 +74,7 @@ func (f *Facts) lock() Step {
 // needsLock reports whether a change really changes something, and is not merely implied by peers' versions.
 func (f *Facts) needsLock() bool {
 	c, p := &f.Change, &f.Place
-	return c.Cause == Meeting || c.Cause == Edited && (Unseen(p.Agreed, p.OnDisk, c.Attrs) || differs(p.Agreed, c.Attrs))
+	return c.Cause == LockedMerge || c.Cause == Edited && (Unseen(p.Agreed, p.OnDisk, c.Attrs) || differs(p.Agreed, c.Attrs))
 }
 
 // inOrder returns s, unless another change has to be published first.
@@ -83,7 +83,7 @@ func (f *Facts) inOrder(s Step) Step {
 	switch o := c.Order; {
 	case o.Dir != "" && o.DirStuck < dirTimeout:
 		return Step{Do: DoWait, For: ForPath, Path: o.Dir, Delay: dirTimeout - o.DirStuck}
-	case o.Dir == "" && o.BelowFile && c.Cause != Meeting: // it was in a directory that existed only for a moment
+	case o.Dir == "" && o.BelowFile && c.Cause != LockedMerge: // it was in a directory that existed only for a moment
 		return do(DoLook)
 	case o.DeletionsBelow:
 		return wait(ForDeletions)
@@ -166,7 +166,7 @@ func (f *Facts) goal() Outcome {
 // latest is goal for KeepLatest: the content that was changed last wins, whichever had the lock first.
 func (f *Facts) latest() Outcome {
 	mine, v := f.Change.Attrs, f.Rival.Entry
-	last := f.Change.Cause != Meeting || f.Rival.Loses
+	last := f.Change.Cause != LockedMerge || f.Rival.Loses
 	if v.Kind == merkle.File && mine.Kind == merkle.File && v.MTime != mine.MTime {
 		last = mine.MTime > v.MTime
 	}

@@ -48,7 +48,7 @@ type rebase struct {
 // beginMeeting begins to resolve, under a lock, the conflict between the agreed version of a path and a peer's.
 func (r *Replica) beginMeeting(path string) {
 	r.paths.setChange(path, &change{
-		path: path, cause: reconcile.Meeting, attrs: &r.tree.Get(path).Attributes, disk: r.catalog.CurrentDisk(path),
+		path: path, cause: reconcile.LockedMerge, attrs: &r.tree.Get(path).Attributes, disk: r.catalog.CurrentDisk(path),
 		keepBlocks: true, judged: true, joined: true,
 	})
 	r.loop.WakeIn(0)
@@ -128,7 +128,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 	}
 	r.completeChange(c)
 	e := mine
-	if c.cause != reconcile.Meeting {
+	if c.cause != reconcile.LockedMerge {
 		e = reconcile.Publish(mine, c.attrs, reconcile.Author{Node: r.self, Stamp: math.MaxInt64, Token: token})
 	}
 	for i, in := range slices.Backward(queue) {
@@ -275,15 +275,15 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 	if b != nil && b.c != c {
 		b = nil
 	}
-	if b == nil && c.cause != reconcile.Meeting {
+	if b == nil && c.cause != reconcile.LockedMerge {
 		return false
 	}
 	if b == nil || b.outcome == reconcile.AsFound || by.Token == (merkle.Token{}) {
 		r.endRebase(c.path)
-		if c.cause == reconcile.Meeting {
+		if c.cause == reconcile.LockedMerge {
 			r.endMeeting(c)
 		}
-		return c.cause == reconcile.Meeting
+		return c.cause == reconcile.LockedMerge
 	}
 	err := r.putRebased(b, by)
 	switch {
@@ -303,10 +303,10 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 	default:
 		r.log.Warn("cannot write the merged file: both versions are kept", "path", c.path, "cause", err)
 		r.endRebase(c.path)
-		if c.cause == reconcile.Meeting {
+		if c.cause == reconcile.LockedMerge {
 			r.endMeeting(c)
 		}
-		return c.cause == reconcile.Meeting
+		return c.cause == reconcile.LockedMerge
 	}
 	return true
 }

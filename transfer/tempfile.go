@@ -47,7 +47,7 @@ func (r *Receiver) endFile(j *Job, err error) (disk index.Disk, _ error) {
 		patch = j.long.own.patch
 	}
 	if err == nil && patch == nil {
-		disk, err = r.o.Folder.Dress(j.file, j.Entry)
+		disk, err = r.o.Folder.SetMetadata(j.file, j.Entry)
 	}
 	err = errors.Join(err, j.file.Close())
 	if err == nil {

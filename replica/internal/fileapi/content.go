@@ -125,7 +125,7 @@ func (c *Content) prepare(mine *merkle.Entry) (err error) {
 	if err != nil {
 		return DiskError(err)
 	}
-	if c.Disk, err = c.s.folder.Dress(f, &merkle.Entry{Attributes: c.Attrs}); err == nil {
+	if c.Disk, err = c.s.folder.SetMetadata(f, &merkle.Entry{Attributes: c.Attrs}); err == nil {
 		err = f.Sync()
 	}
 	return DiskError(errors.Join(err, f.Close()))

@@ -141,7 +141,7 @@ func (c *client) fetch(fo *folder.Folder, v version, temp string) error {
 	}
 	e, err := c.get(v, folder.SparseWriter(f))
 	if err == nil {
-		_, err = fo.Dress(f, e)
+		_, err = fo.SetMetadata(f, e)
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = fo.Root.Move("restore.whole", temp+folder.Partial, temp)
