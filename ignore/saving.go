@@ -2,8 +2,8 @@ package ignore
 
 import "slices"
 
-// Keeps reports whether f certainly ignores everything that old does: it has all of old's patterns in the same order, and
-// adds no negated one. Nil holds no rules.
+// Keeps reports whether f certainly ignores everything that old does: it has all of old's patterns in the same order,
+// and adds no negated one. Nil holds no rules.
 func (f *File) Keeps(old *File) bool {
 	kept := 0
 	for i := range f.Len() {
