@@ -435,8 +435,8 @@ func TestWhatDecidesDoesNotAct(t *testing.T) {
 	}
 }
 
-// A package says what it is in one comment, which begins as godoc wants it: "Package x ..." or, for a command, "X ..." or
-// "Command x ...".
+// A package says what it is in one comment, which begins as godoc wants it: "Package x ..." or, for a command, "X ..."
+// or "Command x ...".
 func TestPackageComments(t *testing.T) {
 	comments := make(map[string][]string) // package -> files with a comment
 	for _, s := range sources(t) {
