@@ -11,10 +11,10 @@ import (
 
 // This file connects package journal to the replica: it makes records of operations, conflicts and peers' versions.
 
-// noteTaken records that e, which followed from an incoming version, becomes agreed. The caller must not have changed
+// auditIncoming records that e, which followed from an incoming version, becomes agreed. The caller must not have changed
 // the tree yet.
-func (r *Replica) noteTaken(in *incoming, e *merkle.Entry) {
-	r.journal.Synced(in.path, r.tree.Get(in.path), in.theirs, e, idOf(in.teller()))
+func (r *Replica) auditIncoming(in *incoming, e *merkle.Entry) {
+	r.journal.Synced(in.path, r.tree.Get(in.path), in.theirs, e, idOf(in.announcer()))
 }
 
 // idOf returns the ID of a peer, or zero for nil.
@@ -25,16 +25,16 @@ func idOf(p *peer) merkle.NodeID {
 	return p.ID
 }
 
-// teller returns the first peer that announced an incoming version, or nil.
-func (in *incoming) teller() *peer {
+// announcer returns the first peer that announced an incoming version, or nil.
+func (in *incoming) announcer() *peer {
 	if len(in.from) == 0 {
 		return in.forgottenBy
 	}
 	return in.from[0]
 }
 
-// noteOperation records a finished move or removal of a subtree, by this node or from a peer.
-func (r *Replica) noteOperation(op *operation, from *peer) {
+// auditTreeOp records a finished move or removal of a subtree, by this node or from a peer.
+func (r *Replica) auditTreeOp(op *treeOp, from *peer) {
 	rec := audit.Record{
 		Kind: audit.Published, Path: op.from, What: merkle.Tombstone, Count: uint64(op.entries),
 		Author: op.by.Node, Stamp: op.by.Stamp, Token: op.by.Token,
@@ -56,15 +56,15 @@ func (r *Replica) noteConflict(in *incoming, copyPath string, loser *merkle.Entr
 	r.bases.NoteConflict(copyPath, in.path, loser)
 	rec := journal.RecordOf(in.path, loser)
 	rec.Kind, rec.Other = audit.Conflict, copyPath
-	if from := in.teller(); from != nil {
+	if from := in.announcer(); from != nil {
 		rec.Peer = from.ID
 	}
 	r.log.Info("conflict: both versions are kept", "path", in.path, "copy", copyPath)
 	r.journal.Add(rec)
 }
 
-// tellHeld sends the event for a change that is held by itself, not as part of a burst.
-func (r *Replica) tellHeld(path string) {
+// emitHeld sends the event for a change that is held by itself, not as part of a burst.
+func (r *Replica) emitHeld(path string) {
 	r.journal.Emit(control.Event{Kind: control.EventHeld, Path: path, Cause: r.at(path).held.item(path).Cause})
 }
 

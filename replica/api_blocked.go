@@ -76,7 +76,7 @@ func retryBlocked(r *Replica, now time.Time) {
 			r.refreshRules(dir)
 		} else if r.unreadable(path) {
 			if n := now.Sub(r.at(path).problem.Since) / markerInterval; n > 0 && n&(n-1) == 0 {
-				r.look(path, true)
+				r.scanPath(path, true)
 			}
 		}
 	}

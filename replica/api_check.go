@@ -57,18 +57,18 @@ func (h checkHost) Touched(d index.Disk, now beneath.Info) bool { return evidenc
 func (h checkHost) Scanned() bool                               { return h.r.scanned }
 func (h checkHost) Scanning() bool                              { return h.r.scans > 0 || len(h.r.rescan) > 0 }
 func (h checkHost) FlushEvents(ctx context.Context) error       { return h.r.watcher.Flush(ctx) }
-func (h checkHost) RecordChanged(path string)                   { h.r.touch(path) }
+func (h checkHost) RecordChanged(path string)                   { h.r.markChanged(path) }
 func (h checkHost) Load(path string, rec index.Record)          { h.r.loadPath(path, rec) }
 func (h checkHost) Loaded()                                     { h.r.findLeft() }
 func (h checkHost) Save(path string) index.Change               { return h.r.savePath(path) }
 
 func (h checkHost) Settled(path string) bool {
 	p := h.r.at(path)
-	return !p.is(unpublished) && !h.r.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(lingering)
+	return !p.is(unpublished) && !h.r.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(deletePending)
 }
 
 func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
-	h.r.look(it.Path, false)
+	h.r.scanPath(it.Path, false)
 	p := h.r.at(it.Path)
 	if p.held.local() {
 		return "held: it was created here, and this node is receive-only", p.is(unpublished)
@@ -85,14 +85,14 @@ func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 		return "it changed during the check: check again", false
 	}
 	if it.Content.Root() == it.Entry.Content {
-		r.look(it.Path, true)
+		r.scanPath(it.Path, true)
 		return "it now matches the synced version: record updated", true
 	}
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
-	r.keepBack(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, heldSuspect, time.Now())
+	r.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, heldSuspect, time.Now())
 	rec.Distrust()
-	r.touch(it.Path)
+	r.markChanged(it.Path)
 	r.reinstate(it.Path)
 	return h.fromPeers("the file goes to the history, and the synced version is fetched from a peer")
 }
@@ -108,7 +108,7 @@ func (h checkHost) RepairRecord(it check.Item) (done string, mended bool) {
 		r.fetchFirst(it.Path, nil)
 		return h.fromPeers("fetched again from a peer")
 	}
-	r.look(it.Path, false)
+	r.scanPath(it.Path, false)
 	return "record updated", true
 }
 

@@ -64,7 +64,7 @@ func (h conflictsHost) NodeName(short string) string {
 
 func (h conflictsHost) Decided(path string) {
 	r := h.r
-	r.look(path, false)
+	r.scanPath(path, false)
 	if c := r.at(path).change; c != nil {
 		c.judged = true
 	}

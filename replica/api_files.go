@@ -171,7 +171,7 @@ func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {
 	if r.ignores(path, false) {
 		return nil, fileapi.ErrNotHere // local edits of an ignored file are never shared
 	}
-	r.look(path, false)
+	r.scanPath(path, false)
 	return nil, fileapi.LaterError{Why: "it has just changed here"}
 }
 

@@ -75,7 +75,7 @@ func (h historyHost) unsent(covers func(string) bool) (out []history.Unsent) {
 			out = append(out, history.Unsent{Path: path, Deleted: held.attrs == nil, Held: true})
 		}
 	}
-	for p := range h.r.unrest(unsent, covers) {
+	for p := range h.r.pending(unsent, covers) {
 		out = append(out, history.Unsent{Path: p.path, Deleted: p.change != nil && p.change.attrs == nil})
 	}
 	return out
@@ -94,7 +94,7 @@ func (h historyHost) Put(ctx context.Context, temp, path string) error {
 	return h.r.loop.Try(context.WithoutCancel(ctx), func() error {
 		err := h.r.putBack(temp, path)
 		if err == nil {
-			h.r.look(path, false)
+			h.r.scanPath(path, false)
 		}
 		return err
 	})
@@ -105,7 +105,7 @@ func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) error 
 	return h.r.loop.Try(ctx, func() error {
 		err := h.r.inWritable(path, func() error { return h.r.root.Mkdir("restore.mkdir", path, mode) })
 		if err == nil {
-			h.r.passGroup(path, nil)
+			h.r.inheritGroup(path, nil)
 		}
 		return err
 	})
@@ -114,7 +114,7 @@ func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32) error 
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.
 func (r *Replica) putBack(temp, p string) error {
 	swap := func() error {
-		return history.SwapIn(r.root, r.temps, temp, p, func(path string) { r.passGroup(path, nil) })
+		return history.SwapIn(r.root, r.temps, temp, p, func(path string) { r.inheritGroup(path, nil) })
 	}
 	err := r.inWritable(p, swap)
 	if errors.Is(err, syscall.EXDEV) {
@@ -143,5 +143,5 @@ type served struct {
 func (r *Replica) Served() control.Daemon { return served{r, r.restorer.Calls()} }
 
 func (r *Replica) swapIn(temp, p string) error {
-	return history.SwapIn(r.root, r.temps, temp, p, func(path string) { r.passGroup(path, nil) })
+	return history.SwapIn(r.root, r.temps, temp, p, func(path string) { r.inheritGroup(path, nil) })
 }

@@ -89,7 +89,7 @@ func (r *Replica) progress() *control.Progress {
 
 // arrived counts what has been received of the files that are not in place yet.
 func (r *Replica) arrived() (p progress.Partial) {
-	for s := range r.unrest(arriving, nil) {
+	for s := range r.pending(arriving, nil) {
 		for _, in := range s.incoming {
 			switch {
 			case in.temp != "":

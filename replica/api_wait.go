@@ -13,10 +13,10 @@ import (
 
 // A waiter waits for all connected peers to have something.
 type waiter struct {
-	path   string
-	most   bool      // more than half of the nodes are enough
-	looked bool      // the disk was looked at for it
-	since  time.Time // when all that it waits for had been published here; zero: not yet
+	path     string
+	majority bool      // more than half of the nodes are enough
+	scanned  bool      // the disk was looked at for it
+	since    time.Time // when all that it waits for had been published here; zero: not yet
 }
 
 // Wait implements control.Daemon.
@@ -26,7 +26,7 @@ func (r *Replica) Wait(ctx context.Context, path string) error {
 
 // WaitMajority implements control.Daemon.
 func (r *Replica) WaitMajority(ctx context.Context, path string) error {
-	return r.wait(ctx, &waiter{path: path, most: true})
+	return r.wait(ctx, &waiter{path: path, majority: true})
 }
 
 func (r *Replica) wait(ctx context.Context, w *waiter) error {
@@ -35,7 +35,7 @@ func (r *Replica) wait(ctx context.Context, w *waiter) error {
 	}
 	if err := r.loop.Do(ctx, func() {
 		r.waiters++
-		r.lookFor(w)
+		r.scanForWaiter(w)
 	}); err != nil {
 		return waitEnded(ctx, err)
 	}
@@ -74,12 +74,12 @@ func (r *Replica) missingFor(w *waiter) error {
 	case !r.scanned:
 		return errors.New("the folder is still being scanned")
 	case !w.since.IsZero():
-	case !w.looked && (r.scans > 0 || len(r.rescan) > 0):
+	case !w.scanned && (r.scans > 0 || len(r.rescan) > 0):
 		return errors.New("the folder is still being compared with the index")
 	case w.path == "" && r.reread.Len() > 0:
 		return fmt.Errorf("the machine was not shut down cleanly: files are being read again, %d are left", r.reread.Len())
 	case r.busyAt(unsent|reconcile.Settling, covers):
-		return r.keptHere(covers)
+		return r.whyUnsent(covers)
 	case r.uncertain():
 		return errors.New("a disk write failed: recently written files are being read again")
 	case r.busyAt(reconcile.Holding, covers):
@@ -100,17 +100,17 @@ func (r *Replica) missingFor(w *waiter) error {
 	if err := blockedAt(r, w.path); err != nil {
 		return fmt.Errorf("sync is blocked: %w", err)
 	}
-	return r.delivery.Lacking(w.path, w.since, w.most)
+	return r.delivery.Lacking(w.path, w.since, w.majority)
 }
 
-// keptHere tells why changes that covers is true of are not sent yet. It names one, preferably one with a problem.
-func (r *Replica) keptHere(covers func(string) bool) error {
+// whyUnsent tells why changes that covers is true of are not sent yet. It names one, preferably one with a problem.
+func (r *Replica) whyUnsent(covers func(string) bool) error {
 	for path, p := range r.paths.with(troubled) {
 		if p.is(changedHere|beingRead) && covers(path) {
 			return fmt.Errorf("%s: %s", path, p.problem.Cause)
 		}
 	}
-	for p := range r.unrest(unsent|reconcile.Settling, covers) {
+	for p := range r.pending(unsent|reconcile.Settling, covers) {
 		s := r.next(p.path, time.Now())
 		if s.For == reconcile.ForCommand {
 			return fmt.Errorf("%s was changed by a command under a lock: its changes are sent when it exits", p.path)

@@ -31,7 +31,7 @@ func stateAt(r *Replica, path string) *report.PathState {
 	p, next := r.at(path), r.next(path, time.Now())
 	s := &report.PathState{
 		Next: next.String(), Problem: p.problem, Scanned: r.scanned, Unpublished: p.is(unpublished), Unsent: next.Left&unsent != 0,
-		Arriving: next.Left&arriving != 0, NotDownloaded: r.isElsewhere(path), DeletePending: p.is(lingering),
+		Arriving: next.Left&arriving != 0, NotDownloaded: r.isElsewhere(path), DeletePending: p.is(deletePending),
 	}
 	if r.isShelved(path) {
 		s.Shelved = r.shelf.Cause(path)

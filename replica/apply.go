@@ -57,21 +57,21 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	if h != nil {
 		r.endHeld(in.path)
 		r.paths.setChange(in.path, nil)
-		r.touch(in.path)
+		r.markChanged(in.path)
 	}
 	if !in.own {
 		var from *peer
 		if len(in.from) > 0 && e == in.theirs && !in.isCopy {
 			from = in.from[len(in.from)-1]
 		}
-		r.noteTaken(in, e)
+		r.auditIncoming(in, e)
 		r.agree(in.path, e, from)
 	}
 	if r.at(in.path).is(missed) {
 		r.endMisses(in.path, before, e)
 	}
-	if in.hint != 0 && e.IsDir() {
-		r.hint(in.path, in.hint)
+	if in.dirMTime != 0 && e.IsDir() {
+		r.noteDirMTime(in.path, in.dirMTime)
 	}
 	if dir, name := merkle.SplitPath(in.path); name == ignore.Name {
 		followRules(r, dir, r.rules.Adopt)
@@ -150,15 +150,15 @@ func (r *Replica) asRecorded(in *incoming) error {
 		r.attributesAsRecorded(in.path, info):
 		return nil
 	}
-	if err := r.otherHere(in.path); err != errIgnoredInTheWay || in.theirs.Live() || have.Kind != 0 {
+	if err := r.whyNotRecorded(in.path); err != errIgnoredInTheWay || in.theirs.Live() || have.Kind != 0 {
 		return err
 	}
 	return nil // there is nothing to delete
 }
 
-// otherHere looks at a path that is not as recorded, and returns why nothing can be put there.
-func (r *Replica) otherHere(path string) error {
-	r.look(path, false)
+// whyNotRecorded looks at a path that is not as recorded, and returns why nothing can be put there.
+func (r *Replica) whyNotRecorded(path string) error {
+	r.scanPath(path, false)
 	if now := r.folder.DiskAt(path); now.Kind != 0 && r.ignores(path, now.Kind == merkle.Dir) {
 		return errIgnoredInTheWay
 	}
@@ -191,7 +191,7 @@ func (r *Replica) put(p *putting) error {
 		err = r.putAcrossDevices(p, err)
 	}
 	if now := r.catalog.CurrentDisk(p.in.path); now.Kind != 0 && now.Inode != before {
-		r.passGroup(p.in.path, p.entry)
+		r.inheritGroup(p.in.path, p.entry)
 	}
 	return err
 }
@@ -210,7 +210,7 @@ func (r *Replica) replace(p *putting) error {
 	switch {
 	case e.Kind == merkle.Tombstone && have.Kind == 0:
 		if r.hasLive(path) { // a directory that this disk has no name for
-			r.paths.mark(path, lingering)
+			r.paths.mark(path, deletePending)
 		}
 		noteMovedFar(r, path, arrivedAs(r, path, e))
 		if r.isShelved(path) || r.catalog.CurrentDisk(path).Kind != 0 { // it had gone already
@@ -232,7 +232,7 @@ func (r *Replica) replace(p *putting) error {
 		if r.hasLive(path) {
 			return r.besideDir(p)
 		}
-		r.endLingerBelow(path)
+		r.finishDeletesBelow(path)
 		r.dismissBelow(path)
 		temp, disk, err := r.tempFor(p)
 		if err == nil {
@@ -245,7 +245,7 @@ func (r *Replica) replace(p *putting) error {
 			return err
 		}
 		if err := r.removeDir(path); err != nil {
-			r.lookInside(path)
+			r.scanChildren(path)
 			return fmt.Errorf("%s: a directory with unsynced files is in the way: %w", path, err)
 		}
 		r.dropDisk(path)
@@ -281,7 +281,7 @@ func (r *Replica) sameOnDisk(p *putting) bool {
 // intend logs what is about to happen to a path, so that recovery after a crash recognises the outcome. It
 // returns nil when that and the temporary file are on the disk: see apply_durable.go.
 func (r *Replica) intend(p *putting, temp string, disk index.Disk) error {
-	i := index.Intent{Path: p.in.path, Entry: p.entry, Disk: disk, Hint: p.in.hint, Temp: temp, Kept: p.copyPath}
+	i := index.Intent{Path: p.in.path, Entry: p.entry, Disk: disk, Hint: p.in.dirMTime, Temp: temp, Kept: p.copyPath}
 	if mine := r.tree.Get(p.in.path); mine != nil {
 		i.Old = mine.Content
 	}

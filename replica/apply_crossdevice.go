@@ -24,11 +24,11 @@ func (r *Replica) tempAt(path string) string {
 // putAcrossDevices retries a put whose rename failed with cause, by way of a temporary file beside the path.
 func (r *Replica) putAcrossDevices(p *putting, cause error) error {
 	dir, _ := merkle.SplitPath(p.in.path)
-	if r.at(dir).is(noRenames) && !r.elsewhere(p.in) {
+	if r.at(dir).is(noRenames) && !r.tempInOtherDir(p.in) {
 		return cause
 	}
 	r.paths.mark(dir, noRenames)
-	if r.elsewhere(p.in) {
+	if r.tempInOtherDir(p.in) {
 		if p.in.disk.Size > r.temps.CopyLimit && p.over == nil && slices.Contains(r.at(p.in.path).incoming, p.in) {
 			return cause // blocked then calls bringBeside
 		}
@@ -37,14 +37,14 @@ func (r *Replica) putAcrossDevices(p *putting, cause error) error {
 		if err != nil {
 			return err
 		}
-		r.unneeded(p.in)
+		r.discardTemp(p.in)
 		p.in.temp, p.in.disk, p.in.linked = temp, disk, false
 	}
 	return r.replace(p)
 }
 
-// elsewhere tells whether the temporary file of in lies outside the directory of its path.
-func (r *Replica) elsewhere(in *incoming) bool {
+// tempInOtherDir tells whether the temporary file of in lies outside the directory of its path.
+func (r *Replica) tempInOtherDir(in *incoming) bool {
 	dir, _ := merkle.SplitPath(in.path)
 	at, _ := merkle.SplitPath(in.temp)
 	return in.temp != "" && at != dir
@@ -53,7 +53,7 @@ func (r *Replica) elsewhere(in *incoming) bool {
 // bringBeside starts a worker that copies the long temporary file of in beside its path. It returns false if that would
 // not cure cause.
 func (r *Replica) bringBeside(in *incoming, cause error) bool {
-	if !errors.Is(cause, syscall.EXDEV) || !r.elsewhere(in) {
+	if !errors.Is(cause, syscall.EXDEV) || !r.tempInOtherDir(in) {
 		return false
 	}
 	old := *in
@@ -63,7 +63,7 @@ func (r *Replica) bringBeside(in *incoming, cause error) bool {
 	r.loop.Go(func() {
 		disk, err := r.folder.CopyTemp(old.temp, job.Temp, old.disk)
 		r.loop.Post(func() {
-			r.unneeded(&old)
+			r.discardTemp(&old)
 			job.Ended(disk, err)
 		})
 	})

@@ -14,36 +14,36 @@ import (
 	"resonate/replica/internal/session"
 )
 
-// settleDirs does the work that waits until nothing is in flight. It publishes again the directories that a peer
+// finishDirs does the work that waits until nothing is in flight. It publishes again the directories that a peer
 // deleted although something lives in them, and sets the mtimes of directories.
-func (r *Replica) settleDirs(now time.Time) {
+func (r *Replica) finishDirs(now time.Time) {
 	if r.busy(flowing) {
 		return
 	}
-	if wait := quietTime - now.Sub(r.sessions.LastChange); (r.paths.count(lingering) > 0 || r.paths.count(mtimeDue) > 0) && wait > 0 {
+	if wait := quietTime - now.Sub(r.sessions.LastChange); (r.paths.count(deletePending) > 0 || r.paths.count(mtimeDue) > 0) && wait > 0 {
 		r.loop.WakeIn(wait)
 		return
 	}
-	if r.paths.count(lingering) > 0 && (r.asking() || !r.allTold(now)) {
+	if r.paths.count(deletePending) > 0 && (r.compareWithPeers() || !r.passedBarrier(now)) {
 		return
 	}
-	for _, dir := range slices.Backward(r.paths.sorted(lingering)) { // a directory after those in it
+	for _, dir := range slices.Backward(r.paths.sorted(deletePending)) { // a directory after those in it
 		if !r.paths.any(changedHere, folder.Below(dir)) { // a change below may wait for a lock, and keeps it alive
-			r.endLinger(dir)
+			r.finishDelete(dir)
 		}
 	}
 	for dir := range r.paths.with(mtimeDue) {
-		r.setHint(dir)
+		r.applyDirMTime(dir)
 	}
 	r.paths.unmarkAll(mtimeDue)
-	if !r.busy(telling) {
+	if !r.busy(announcing) {
 		r.sessions.Inline = session.InlineCache{}
 	}
 }
 
-// asking starts a comparison with every peer whose tree differs, unless one was made already. It tells whether any is
+// compareWithPeers starts a comparison with every peer whose tree differs, unless one was made already. It tells whether any is
 // under way: the peer may know an implied directory.
-func (r *Replica) asking() bool {
+func (r *Replica) compareWithPeers() bool {
 	for _, p := range r.peers {
 		if p.Root != r.tree.Root().State {
 			r.sessions.StartDiff(p)
@@ -55,23 +55,23 @@ func (r *Replica) asking() bool {
 }
 
 // settling is the loop's state of directories that a peer deleted although something lives in them.
-type settling struct {
-	asked time.Time
-	told  *barriers.Barrier // the barrier begun at that time
+type deleteBarrier struct {
+	asked   time.Time
+	barrier *barriers.Barrier // the barrier begun at that time
 }
 
-// allTold tells whether the peers have passed a barrier since something was last agreed. A busy peer that deletes a
+// passedBarrier tells whether the peers have passed a barrier since something was last agreed. A busy peer that deletes a
 // directory may take a while to announce what became of its contents.
-func (r *Replica) allTold(now time.Time) bool {
-	s := &r.lingered
-	if s.told.Passed() && !(s.asked.After(r.sessions.LastChange) && r.allHeard(s.told)) {
-		s.asked, s.told = now, r.barriers.AskAll(locking.Scope{})
+func (r *Replica) passedBarrier(now time.Time) bool {
+	s := &r.dirBarrier
+	if s.barrier.Passed() && !(s.asked.After(r.sessions.LastChange) && r.allAnswered(s.barrier)) {
+		s.asked, s.barrier = now, r.barriers.AskAll(locking.Scope{})
 	}
-	return s.told.Passed()
+	return s.barrier.Passed()
 }
 
-// allHeard tells whether all peers have answered b. passed is not enough: it is also true after a timeout.
-func (r *Replica) allHeard(b *barriers.Barrier) bool {
+// allAnswered tells whether all peers have answered b. passed is not enough: it is also true after a timeout.
+func (r *Replica) allAnswered(b *barriers.Barrier) bool {
 	for id := range r.peers {
 		if b == nil || !slices.Contains(b.Answered(), id) {
 			return false
@@ -83,12 +83,12 @@ func (r *Replica) allHeard(b *barriers.Barrier) bool {
 // moreToCome tells whether peers may still announce something that clears the way for a version. What one peer did in
 // order must not become a conflict on another node.
 func (r *Replica) moreToCome(in *incoming, now time.Time) bool {
-	return now.Sub(in.came) < maxArrival && (r.busy(comparing) || !r.allTold(now) || r.isAway(in.theirs.Version.Author))
+	return now.Sub(in.came) < maxArrival && (r.busy(comparing) || !r.passedBarrier(now) || r.isAway(in.theirs.Version.Author))
 }
 
-// tellerAway tells whether the node that deleted a directory is away. For a directory without an entry, it checks the
+// deleterIsAway tells whether the node that deleted a directory is away. For a directory without an entry, it checks the
 // author of something in it.
-func (r *Replica) tellerAway(dir string) bool {
+func (r *Replica) deleterIsAway(dir string) bool {
 	if len(r.peers) == 0 {
 		return len(r.members) > 0
 	}
@@ -107,33 +107,33 @@ func (r *Replica) isAway(n merkle.NodeID) bool {
 	return member && n != r.self && r.peers[n] == nil
 }
 
-// lingerAgain looks again at the directories that wait for the node that deleted them, because a peer has connected.
-func (r *Replica) lingerAgain() {
+// retryDeletes looks again at the directories that wait for the node that deleted them, because a peer has connected.
+func (r *Replica) retryDeletes() {
 	for dir := range r.paths.with(deleterAway) {
-		r.paths.mark(dir, lingering)
+		r.paths.mark(dir, deletePending)
 		r.paths.unmark(dir, deleterAway)
 	}
 }
 
-// quietTime is how long nothing must have changed before settleDirs acts.
+// quietTime is how long nothing must have changed before finishDirs acts.
 const quietTime = 100 * time.Millisecond
 
-// endLinger ends the wait of a directory that a peer deleted. It publishes the directory again if something lives in
+// finishDelete ends the wait of a directory that a peer deleted. It publishes the directory again if something lives in
 // it, and removes it otherwise.
-func (r *Replica) endLinger(dir string) {
-	r.paths.unmark(dir, lingering)
+func (r *Replica) finishDelete(dir string) {
+	r.paths.unmark(dir, deletePending)
 	rec := r.catalog.Record(dir)
 	if rec == nil || rec.Disk().Kind != merkle.Dir || r.tree.Get(dir).Live() {
 		r.endLeft(dir)
 		r.announceDeletedDir(dir)
 		return
 	}
-	if r.lastToGo(dir) != "" {
+	if r.stuckDeletion(dir) != "" {
 		r.leaveDir(dir)
 		return
 	}
 	if r.hasLive(dir) {
-		if r.tellerAway(dir) {
+		if r.deleterIsAway(dir) {
 			r.paths.mark(dir, deleterAway)
 			r.announceDeletedDir(dir) // other nodes wait for the same peer
 			return
@@ -144,7 +144,7 @@ func (r *Replica) endLinger(dir string) {
 		r.changed(c)
 		// It lingers until it is agreed: an event that finds the directory unchanged withdraws the change.
 		if r.at(dir).change == c {
-			r.paths.mark(dir, lingering)
+			r.paths.mark(dir, deletePending)
 		}
 		r.loop.WakeIn(0)
 		return
@@ -160,7 +160,7 @@ func (r *Replica) endLinger(dir string) {
 	r.noteLeftShrank(dir)
 	r.resume(dir)
 	above, _ := merkle.SplitPath(dir)
-	r.endEmptied(above)
+	r.removeEmptied(above)
 }
 
 // announceDeletedDir announces a directory's deletion, which was not announced while it lingered.
@@ -173,14 +173,14 @@ func (r *Replica) announceDeletedDir(dir string) {
 	}
 }
 
-// endEmptied removes directories that a peer deleted as soon as their last live entry is gone. It runs before the
-// acknowledgement: a user who waits for the deletion looks then, and under load settleDirs runs late.
-func (r *Replica) endEmptied(dir string) {
-	for (r.at(dir).is(lingering) || r.at(dir).is(deleterAway)) && !r.tree.Get(dir).Live() && !r.at(dir).is(unpublished) && !r.hasLive(dir) {
+// removeEmptied removes directories that a peer deleted as soon as their last live entry is gone. It runs before the
+// acknowledgement: a user who waits for the deletion looks then, and under load finishDirs runs late.
+func (r *Replica) removeEmptied(dir string) {
+	for (r.at(dir).is(deletePending) || r.at(dir).is(deleterAway)) && !r.tree.Get(dir).Live() && !r.at(dir).is(unpublished) && !r.hasLive(dir) {
 		switch {
 		case r.catalog.CurrentDisk(dir).Kind == merkle.Dir:
 			if r.removeDir(dir) != nil {
-				return // something else is in it: settleDirs deals with that
+				return // something else is in it: finishDirs deals with that
 			}
 			r.dropDisk(dir)
 			r.endLeft(dir)
@@ -188,7 +188,7 @@ func (r *Replica) endEmptied(dir string) {
 		case r.catalog.LastDisk(dir).Kind != 0:
 			return
 		}
-		r.paths.unmark(dir, lingering)
+		r.paths.unmark(dir, deletePending)
 		r.paths.unmark(dir, deleterAway)
 		r.announceDeletedDir(dir)
 		r.resume(dir)
@@ -196,30 +196,30 @@ func (r *Replica) endEmptied(dir string) {
 	}
 }
 
-// endLingerBelow removes what lingers below a directory in which nothing lives, so that it can go itself.
-func (r *Replica) endLingerBelow(dir string) {
+// finishDeletesBelow removes what lingers below a directory in which nothing lives, so that it can go itself.
+func (r *Replica) finishDeletesBelow(dir string) {
 	var below []string
-	for path := range r.paths.with(lingering) {
+	for path := range r.paths.with(deletePending) {
 		if strings.HasPrefix(path, dir+"/") {
 			below = append(below, path)
 		}
 	}
 	slices.Sort(below)
 	for _, path := range slices.Backward(below) {
-		r.endLinger(path)
+		r.finishDelete(path)
 	}
 }
 
-// hint notes a directory's mtime as a peer has it.
-func (r *Replica) hint(dir string, mtime int64) {
+// noteDirMTime notes a directory's mtime as a peer has it.
+func (r *Replica) noteDirMTime(dir string, mtime int64) {
 	if rec := r.catalog.EnsureRecord(dir); rec.DirMTime() != mtime {
 		rec.SetDirMTime(mtime)
-		r.touch(dir)
+		r.markChanged(dir)
 	}
 	r.paths.mark(dir, mtimeDue)
 }
 
-func (r *Replica) setHint(dir string) {
+func (r *Replica) applyDirMTime(dir string) {
 	rec := r.catalog.Record(dir)
 	if rec == nil || rec.DirMTime() == 0 || rec.Disk().Kind != merkle.Dir {
 		return

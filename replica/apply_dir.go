@@ -38,7 +38,7 @@ func (r *Replica) besideDir(p *putting) error {
 	}
 	disk := r.folder.DiskAt(p.in.path) // the record is that of a file if the directory is a held change
 	if disk.Kind != merkle.Dir {
-		return r.otherHere(p.in.path)
+		return r.whyNotRecorded(p.in.path)
 	}
 	plan := reconcile.MakeWay(p.in.path, p.entry, r.dirAttributes(p.in.path, &disk), by)
 	beside := p.in.asCopy(plan)
@@ -73,7 +73,7 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 		return err
 	}
 	if info.Kind != beneath.Dir {
-		return r.otherHere(path)
+		return r.whyNotRecorded(path)
 	}
 	disk := folder.DiskOf(info)
 	r.setDisk(path, disk, nil) // should the rest fail, this was no user
@@ -99,7 +99,7 @@ func (r *Replica) implyDir(dir string) error {
 		return err
 	}
 	if info.Kind != beneath.Dir {
-		return r.otherHere(dir)
+		return r.whyNotRecorded(dir)
 	}
 	disk := folder.DiskOf(info)
 	implied := &merkle.Entry{Attributes: merkle.Attributes{Kind: merkle.Dir, Mode: defaultDirMode}}
@@ -108,8 +108,8 @@ func (r *Replica) implyDir(dir string) error {
 		return err
 	}
 	r.setDisk(dir, disk, nil)
-	r.passGroup(dir, nil)
-	r.paths.mark(dir, lingering)
+	r.inheritGroup(dir, nil)
+	r.paths.mark(dir, deletePending)
 	_ = r.catalog.WriteAhead() // with its attributes
 	return nil
 }
@@ -118,7 +118,7 @@ func (r *Replica) implyDir(dir string) error {
 // to what lies in it. What is to go, too, and cannot, does not keep it: it is waited for.
 func (r *Replica) putNoDir(p *putting, have index.Disk) error {
 	path := p.in.path
-	if doomed := r.lastToGo(path); doomed != "" {
+	if doomed := r.stuckDeletion(path); doomed != "" {
 		return waitError{doomed}
 	}
 	if !r.hasLive(path) {
@@ -133,18 +133,18 @@ func (r *Replica) putNoDir(p *putting, have index.Disk) error {
 		if !errors.Is(err, syscall.ENOTEMPTY) && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		r.lookInside(path)
+		r.scanChildren(path)
 	}
 	if r.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and what lies in it needs its record
 		r.setDisk(path, have, nil)
 	}
-	r.paths.mark(path, lingering)
+	r.paths.mark(path, deletePending)
 	return nil
 }
 
-// lastToGo returns a path below dir that a peer has deleted and that cannot be removed here. It returns "" unless all
+// stuckDeletion returns a path below dir that a peer has deleted and that cannot be removed here. It returns "" unless all
 // live paths below dir are like that.
-func (r *Replica) lastToGo(dir string) (last string) {
+func (r *Replica) stuckDeletion(dir string) (last string) {
 	for path, e := range r.tree.All(dir) {
 		if !e.Live() || r.ignores(path, e.IsDir()) {
 			continue
@@ -171,21 +171,21 @@ func (r *Replica) removeDir(path string) error {
 	return err
 }
 
-// lookInside looks at all that lies directly in a directory: something is there that was not known.
-func (r *Replica) lookInside(dir string) {
+// scanChildren looks at all that lies directly in a directory: something is there that was not known.
+func (r *Replica) scanChildren(dir string) {
 	entries, err := r.root.ReadDir(dir)
 	if err != nil {
 		return
 	}
 	for _, e := range entries {
-		r.look(merkle.Join(dir, e.Name), false)
+		r.scanPath(merkle.Join(dir, e.Name), false)
 	}
 }
 
 // putMode sets a directory's mode and attributes.
 func (r *Replica) putMode(p *putting, have index.Disk) error {
 	path, applied := p.in.path, r.folder.AppliedMode()
-	r.paths.unmark(path, lingering)
+	r.paths.unmark(path, deletePending)
 	mode, attributes := p.entry.Mode&applied, r.metadata.MayDiffer(have, p.entry)
 	if mode == have.Mode&applied && !attributes {
 		r.setDisk(path, have, nil)
@@ -237,7 +237,7 @@ func (r *Replica) makeWay(in *incoming) error {
 		return r.implyDir(dir)
 	}
 	if parent.IsDir() { // agreed, but not there: gone from disk, unseen yet, or never made
-		if r.look(dir, false); r.at(dir).is(unpublished) {
+		if r.scanPath(dir, false); r.at(dir).is(unpublished) {
 			return waitError{dir}
 		}
 		return r.implyDir(dir)
@@ -259,10 +259,10 @@ func (r *Replica) makeWay(in *incoming) error {
 // defaultDirMode is that of a directory of which only what lies in it is known.
 const defaultDirMode = 0o755
 
-// passGroup gives path the group and setgid bit that the kernel gives to what is made in its directory. A file that was
+// inheritGroup gives path the group and setgid bit that the kernel gives to what is made in its directory. A file that was
 // renamed to there lacks them, and a new mode clears the bit. If ownership is kept, the owner in e wins. e is what was
 // put at path, and may be nil.
-func (r *Replica) passGroup(path string, e *merkle.Entry) {
+func (r *Replica) inheritGroup(path string, e *merkle.Entry) {
 	dir, _ := merkle.SplitPath(path)
 	if r.o.KeepOwner && (e == nil || e.Owner != "") || dir != "" && r.catalog.Record(dir) != nil && r.catalog.Record(dir).Mode&folder.SetGroup == 0 {
 		return
@@ -282,11 +282,11 @@ func (r *Replica) passGroup(path string, e *merkle.Entry) {
 		err = r.root.Chmod("apply.group", path, info.Mode|folder.SetGroup)
 	}
 	if err != nil {
-		r.tellPartly(cmp.Or(dir, "."), "new files cannot get this directory's group: "+err.Error(), "make this user a member of the group")
+		r.reportPartial(cmp.Or(dir, "."), "new files cannot get this directory's group: "+err.Error(), "make this user a member of the group")
 		return
 	}
 	if rec := r.catalog.Record(path); rec != nil && rec.Inode == info.Inode && info.Kind == beneath.Dir {
 		rec.Mode |= folder.SetGroup
-		r.touch(path)
+		r.markChanged(path)
 	}
 }

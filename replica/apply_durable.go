@@ -80,7 +80,7 @@ func (r *Replica) flushEnded(in *incoming, err error) {
 		return
 	}
 	if in.temp != "" {
-		r.unneeded(in)
+		r.discardTemp(in)
 		in.temp, in.linked = "", false
 	}
 	if wanted {

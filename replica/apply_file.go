@@ -35,8 +35,8 @@ func (r *Replica) tempFor(p *putting) (string, index.Disk, error) {
 	return temp, disk, nil
 }
 
-// makeWhole takes the ending of a partial file from the temporary file of in, which is about to displace something.
-func (r *Replica) makeWhole(in *incoming) error {
+// dropPartialSuffix takes the ending of a partial file from the temporary file of in, which is about to displace something.
+func (r *Replica) dropPartialSuffix(in *incoming) error {
 	whole, was := strings.CutSuffix(in.temp, folder.Partial)
 	if !was {
 		return nil
@@ -65,7 +65,7 @@ func (r *Replica) putNew(p *putting) error {
 		return err
 	})
 	if errors.Is(err, fs.ErrExist) {
-		return r.otherHere(p.in.path)
+		return r.whyNotRecorded(p.in.path)
 	}
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (r *Replica) putNew(p *putting) error {
 	p.in.temp = ""
 	r.ownWrites.Renamed(p.in.path, now.CTime)
 	disk.Looked = lookedAfter(before)
-	r.leftNow(&disk, now)
+	r.recordPlaced(&disk, now)
 	r.setDisk(p.in.path, disk, p.in.fetched)
 	r.linkedTo(p, disk)
 	return nil
@@ -85,7 +85,7 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	if err := r.notBusy(p.in, path); err != nil {
 		return err
 	}
-	if err := r.makeWhole(p.in); err != nil {
+	if err := r.dropPartialSuffix(p.in); err != nil {
 		return err
 	}
 	temp, disk, err := r.tempFor(p)
@@ -107,12 +107,12 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	if err := r.inWritable(path, swap); err != nil {
 		swapped(false)
 		if errors.Is(err, fs.ErrNotExist) {
-			r.look(path, false)
+			r.scanPath(path, false)
 			return errChangedHere
 		}
 		return err
 	}
-	if err := r.cameOut(p, temp, have); err != nil {
+	if err := r.checkDisplaced(p, temp, have); err != nil {
 		defer swapped(false)
 		return errors.Join(err, r.undoSwap(p, temp, disk))
 	}
@@ -120,10 +120,10 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	p.in.temp = ""
 	r.ownWrites.Renamed(path, now.CTime)
 	end := r.evidence.UseOwn()
-	r.lookAtOtherNames(path)
+	r.scanOtherNames(path)
 	end()
 	disk.Looked = lookedAfter(before)
-	r.leftNow(&disk, now)
+	r.recordPlaced(&disk, now)
 	if h := r.at(path).held; h != nil && h.kind == heldSuspect && !h.debris && p.in.own {
 		keepUsersMetadata(r, temp, path)
 	}
@@ -143,10 +143,10 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 			r.keepBeside(temp, in.path)
 		}
 		in.temp, in.linked = "", false
-		r.look(in.path, false)
+		r.scanPath(in.path, false)
 		return err
 	}
-	defer r.look(in.path, false)
+	defer r.scanPath(in.path, false)
 	info, err := r.root.Lstat(temp)
 	switch {
 	case err != nil:
@@ -154,8 +154,8 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 		in.temp = ""
 		err = swap()
 		r.keepBeside(temp, in.path)
-	case r.redressedSince(temp, disk, info): // it is of no use for the next try
-		r.unneeded(in)
+	case r.metadataChangedSince(temp, disk, info): // it is of no use for the next try
+		r.discardTemp(in)
 		in.temp, in.linked = "", false
 	}
 	return err
@@ -168,7 +168,7 @@ func (r *Replica) keepBeside(temp, path string) {
 		r.temps.ArchiveOrRetry(temp, path)
 		return
 	}
-	r.look(beside, false)
+	r.scanPath(beside, false)
 }
 
 // swapAgain swaps a temporary file with what stands at path. On a disk that folds names, a user may have saved under
@@ -188,8 +188,8 @@ func (r *Replica) moveBack(away, path string) error {
 	return r.inWritable(path, func() error { return r.root.Move("apply.back", away, path) })
 }
 
-// redressedSince tells whether a temporary file that was at a path for a moment has other metadata than before.
-func (r *Replica) redressedSince(temp string, disk index.Disk, info beneath.Info) bool {
+// metadataChangedSince tells whether a temporary file that was at a path for a moment has other metadata than before.
+func (r *Replica) metadataChangedSince(temp string, disk index.Disk, info beneath.Info) bool {
 	a, err := r.folder.AttributesAt(temp)
 	return err != nil || info.Mode != disk.Mode || merkle.XattrHash(a.Xattrs) != disk.XattrHash || a.Owner != disk.Owner
 }
@@ -197,11 +197,11 @@ func (r *Replica) redressedSince(temp string, disk index.Disk, info beneath.Info
 // editedInItsTick tells whether a short temporary file that was at a path for a moment holds other bytes than e, though
 // its times are as before.
 func (r *Replica) editedInItsTick(temp string, disk index.Disk, e *merkle.Entry) bool {
-	return e.Kind == merkle.File && r.tick.Within(time.Now().UnixNano(), disk.MTime) && r.holdsOther(temp, disk.Size, e.Content)
+	return e.Kind == merkle.File && r.tick.Within(time.Now().UnixNano(), disk.MTime) && r.hasOtherContent(temp, disk.Size, e.Content)
 }
 
-// holdsOther tells whether a file is short, and has another content than want.
-func (r *Replica) holdsOther(temp string, size int64, want merkle.Hash) bool {
+// hasOtherContent tells whether a file is short, and has another content than want.
+func (r *Replica) hasOtherContent(temp string, size int64, want merkle.Hash) bool {
 	if size > readBytes {
 		return false
 	}
@@ -209,9 +209,9 @@ func (r *Replica) holdsOther(temp string, size int64, want merkle.Hash) bool {
 	return err == nil && content != want
 }
 
-// cameOut checks that what a swap brought out is what was recorded: otherwise a person wrote it in that instant, or is
+// checkDisplaced checks that what a swap brought out is what was recorded: otherwise a person wrote it in that instant, or is
 // about to.
-func (r *Replica) cameOut(p *putting, temp string, have index.Disk) error {
+func (r *Replica) checkDisplaced(p *putting, temp string, have index.Disk) error {
 	info, err := r.root.Lstat(temp)
 	if err != nil {
 		return err
@@ -236,7 +236,7 @@ func (r *Replica) rewrittenUnseen(p *putting, temp string, have index.Disk) bool
 	if p.over != nil {
 		want = p.over.attrs.Content
 	}
-	return r.holdsOther(temp, have.Size, want)
+	return r.hasOtherContent(temp, have.Size, want)
 }
 
 // notBusy makes a version wait while somebody has the file that it replaces open for writing, for a time.
@@ -275,11 +275,11 @@ func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 		return
 	}
 	if r.tree.Get(p.copyPath) == nil {
-		r.leftNow(&displaced, now)
+		r.recordPlaced(&displaced, now)
 		r.setDisk(p.copyPath, displaced, r.blocksBefore(p))
 		r.agree(p.copyPath, p.copy, nil)
 	} else {
-		r.look(p.copyPath, false)
+		r.scanPath(p.copyPath, false)
 	}
 	r.noteConflict(p.in, p.copyPath, p.copy)
 }
@@ -318,22 +318,22 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 	if err != nil {
 		removed(false)
 		if errors.Is(err, fs.ErrNotExist) {
-			r.look(path, false)
+			r.scanPath(path, false)
 			return errChangedHere
 		}
 		return err
 	}
-	if err := r.cameOut(p, temp, have); err != nil {
+	if err := r.checkDisplaced(p, temp, have); err != nil {
 		if back := r.moveBack(temp, path); back != nil {
 			r.keepBeside(temp, path)
 		}
 		removed(false)
-		r.look(path, false)
+		r.scanPath(path, false)
 		return err
 	}
 	removed(true)
 	end := r.evidence.UseOwn()
-	r.lookAtOtherNames(path)
+	r.scanOtherNames(path)
 	end()
 	r.dropDisk(path)
 	r.keepDisplaced(p, temp, have)
@@ -386,7 +386,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	}
 	written := e.MTime == have.MTime && info.MTime != have.MTime // by somebody, since it was looked at
 	if info.Inode != have.Inode || info.Size != have.Size || written {
-		r.look(path, false)
+		r.scanPath(path, false)
 		return errChangedHere
 	}
 	disk := folder.DiskOf(info)
@@ -397,10 +397,10 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	if h != nil && !h.keepBlocks {
 		rec.SetBlocks(h.blocks)
 	}
-	r.tellRefused(path, disk)
-	r.touch(path)
+	r.reportRefused(path, disk)
+	r.markChanged(path)
 	for _, q := range r.recordOtherNames(path, have) {
-		r.look(q, false)
+		r.scanPath(q, false)
 	}
 	return nil
 }

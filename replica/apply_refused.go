@@ -11,30 +11,30 @@ import (
 	"resonate/replica/internal/metadata"
 )
 
-// tellRefused reports once which attributes of a path this disk cannot store. It clears the report when there are none.
-func (r *Replica) tellRefused(path string, d index.Disk) {
+// reportRefused reports once which attributes of a path this disk cannot store. It clears the report when there are none.
+func (r *Replica) reportRefused(path string, d index.Disk) {
 	if !metadata.IsShelved(d) {
-		r.unshelve(path)
+		r.clearShelved(path)
 	} else if d.Kind == 0 {
-		return // tellShelved reports it, with the cause
+		return // reportShelved reports it, with the cause
 	}
 	if cause, remedy := metadata.Problem(d); cause != "" {
-		r.tellPartly(path, cause, remedy)
+		r.reportPartial(path, cause, remedy)
 	} else {
 		r.paths.setRefusal(path, nil)
 	}
 }
 
-// tellOver tells of extended attributes that are too large to be synchronised.
-func (r *Replica) tellOver(path string, over []string) {
+// reportLargeXattrs tells of extended attributes that are too large to be synchronised.
+func (r *Replica) reportLargeXattrs(path string, over []string) {
 	if len(over) > 0 {
 		cause := fmt.Sprintf("more than %d KiB of extended attributes; not synced: %s", beneath.MaxXattrs>>10, strings.Join(over, ", "))
-		r.tellPartly(path, cause, "remove some of them, or leave it: the file itself is synced")
+		r.reportPartial(path, cause, "remove some of them, or leave it: the file itself is synced")
 	}
 }
 
-// tellPartly reports that a path is synchronised only in part.
-func (r *Replica) tellPartly(path, cause, remedy string) {
+// reportPartial reports that a path is synchronised only in part.
+func (r *Replica) reportPartial(path, cause, remedy string) {
 	if old := r.at(path).refusal; old != nil && old.Cause == cause {
 		return
 	}
@@ -42,9 +42,9 @@ func (r *Replica) tellPartly(path, cause, remedy string) {
 	r.log.Warn("only partly synced", "path", path, "cause", cause, "remedy", remedy)
 }
 
-// tellOtherDevice reports a directory that lies on another device than the folder. Renames cannot cross devices, and
+// reportOtherDevice reports a directory that lies on another device than the folder. Renames cannot cross devices, and
 // the same inode number may occur on both.
-func (r *Replica) tellOtherDevice(path string) {
+func (r *Replica) reportOtherDevice(path string) {
 	if mounted, err := r.root.IsMount(path); err == nil && !mounted {
 		r.problem(path, "a separate btrfs subvolume: its contents are not synced", "share it as a separate folder, or copy it to a plain directory")
 		return

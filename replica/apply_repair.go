@@ -29,8 +29,8 @@ type attempts struct {
 // maxAttempts limits the tries at a path that a program keeps changing.
 const maxAttempts = 20
 
-// agreedFit returns the entry and the record of path. It returns false if the two need not match.
-func (r *Replica) agreedFit(path string) (*merkle.Entry, index.Disk, bool) {
+// entryAndRecord returns the entry and the record of path. It returns false if the two need not match.
+func (r *Replica) entryAndRecord(path string) (*merkle.Entry, index.Disk, bool) {
 	e, rec := r.tree.Get(path), r.catalog.Record(path)
 	if !e.Live() || rec == nil || rec.Behind || rec.Ignored || rec.Suspect || rec.Kind != e.Kind || r.at(path).held != nil {
 		return nil, index.Disk{}, false
@@ -38,40 +38,40 @@ func (r *Replica) agreedFit(path string) (*merkle.Entry, index.Disk, bool) {
 	return e, rec.Disk(), true
 }
 
-// noteUnfit marks the paths whose new record differs from the agreed entry.
-func (r *Replica) noteUnfit(now time.Time) {
-	if r.paths.count(recordedAnew) == 0 {
+// scheduleRepairs marks the paths whose new record differs from the agreed entry.
+func (r *Replica) scheduleRepairs(now time.Time) {
+	if r.paths.count(justRecorded) == 0 {
 		return
 	}
-	r.compareAgreed(slices.Values(r.paths.sorted(recordedAnew)), now)
-	if r.paths.count(misfit) > 0 {
+	r.compareAgreed(slices.Values(r.paths.sorted(justRecorded)), now)
+	if r.paths.count(metadataDiffers) > 0 {
 		r.loop.WakeIn(quietTime)
 	}
-	r.paths.unmarkAll(recordedAnew)
+	r.paths.unmarkAll(justRecorded)
 }
 
-// noteFit spares noteUnfit a path whose record and entry are at hand, if these fit and its file has no other name.
-func (r *Replica) noteFit(path string, disk index.Disk, e *merkle.Entry) {
-	if r.plainlyFits(path, disk, e) {
-		r.paths.unmark(path, recordedAnew)
+// skipRepairCheck spares scheduleRepairs a path whose record and entry are at hand, if these fit and its file has no other name.
+func (r *Replica) skipRepairCheck(path string, disk index.Disk, e *merkle.Entry) {
+	if r.plainlyMatches(path, disk, e) {
+		r.paths.unmark(path, justRecorded)
 	}
 }
 
-func (r *Replica) plainlyFits(path string, disk index.Disk, e *merkle.Entry) bool {
-	return e.Link.IsZero() && !r.links.MayShare(disk.Inode) && !r.at(path).is(refitted) && r.metadata.Matches(disk, e)
+func (r *Replica) plainlyMatches(path string, disk index.Disk, e *merkle.Entry) bool {
+	return e.Link.IsZero() && !r.links.MayShare(disk.Inode) && !r.at(path).is(repairTried) && r.metadata.Matches(disk, e)
 }
 
 // compareAgreed marks those of paths whose record differs from the agreed entry.
 func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 	links := make(map[merkle.Hash]bool)
 	for path := range paths {
-		e, disk, ok := r.agreedFit(path)
+		e, disk, ok := r.entryAndRecord(path)
 		switch {
 		case !ok:
 			r.paths.setAttempts(path, attempts{})
 			continue
 		case !r.metadata.Matches(disk, e), r.links.MustLeave(path):
-			r.noteUnfitAt(path, e, now)
+			r.scheduleRepair(path, e, now)
 		case e.Link.IsZero():
 			r.paths.setAttempts(path, attempts{})
 		}
@@ -79,7 +79,7 @@ func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 			r.links.NoteInode(disk.Inode, path, e)
 			for _, q := range r.links.Strangers(path) {
 				if r.links.MustLeave(q) {
-					r.noteUnfitAt(q, r.tree.Get(q), now)
+					r.scheduleRepair(q, r.tree.Get(q), now)
 				}
 			}
 		}
@@ -97,17 +97,17 @@ func (r *Replica) compareNames(links map[merkle.Hash]bool, now time.Time) {
 		for path, first := range r.firstNames(link) {
 			switch {
 			case r.catalog.CurrentDisk(path).Inode != r.catalog.CurrentDisk(first).Inode:
-				r.noteUnfitAt(path, r.tree.Get(path), now)
-			case r.at(path).refitAt.IsZero():
+				r.scheduleRepair(path, r.tree.Get(path), now)
+			case r.at(path).repairAt.IsZero():
 				r.paths.setAttempts(path, attempts{})
 			}
 		}
 	}
 }
 
-func (r *Replica) noteUnfitAt(path string, e *merkle.Entry, now time.Time) {
+func (r *Replica) scheduleRepair(path string, e *merkle.Entry, now time.Time) {
 	if r.attemptsAt(path, e).n < maxAttempts {
-		r.paths.setRefitAt(path, now.Add(quietTime))
+		r.paths.setRepairAt(path, now.Add(quietTime))
 	}
 }
 
@@ -126,7 +126,7 @@ func (r *Replica) firstNames(link merkle.Hash) map[string]string {
 	names := make(map[string]string)
 	var firsts []string // one for each file: names whose entries differ are different files
 	for _, path := range slices.Sorted(maps.Keys(r.links.Synced[link])) {
-		e, disk, ok := r.agreedFit(path)
+		e, disk, ok := r.entryAndRecord(path)
 		if !ok || e.Link != link || !r.metadata.Matches(disk, e) {
 			continue
 		}
@@ -139,27 +139,27 @@ func (r *Replica) firstNames(link merkle.Hash) map[string]string {
 	return names
 }
 
-// refit applies the agreed entry again at each quiet path whose record differs from it.
-func (r *Replica) refit(now time.Time) {
+// repairMetadata applies the agreed entry again at each quiet path whose record differs from it.
+func (r *Replica) repairMetadata(now time.Time) {
 	if !r.scanned {
 		return
 	}
-	for path, p := range r.paths.with(misfit) {
-		if wait := p.refitAt.Sub(now); wait > 0 {
+	for path, p := range r.paths.with(metadataDiffers) {
+		if wait := p.repairAt.Sub(now); wait > 0 {
 			r.loop.WakeIn(wait)
 			continue
 		}
-		if r.at(path).held.rests() { // looked at again when it is undone
-			r.paths.setRefitAt(path, time.Time{})
+		if r.at(path).held.staysHeld() { // looked at again when it is undone
+			r.paths.setRepairAt(path, time.Time{})
 			continue
 		}
 		if r.anyNameChanges(path) {
-			r.paths.setRefitAt(path, now.Add(quietTime))
+			r.paths.setRepairAt(path, now.Add(quietTime))
 			r.loop.WakeIn(quietTime)
 			continue
 		}
-		r.paths.setRefitAt(path, time.Time{})
-		r.refitAt(path)
+		r.paths.setRepairAt(path, time.Time{})
+		r.repairPath(path)
 	}
 	r.compareAtRest(now)
 }
@@ -178,25 +178,25 @@ func (r *Replica) compareAtRest(now time.Time) {
 	r.relinked = make(map[merkle.Hash]bool)
 	for link := range links {
 		for path := range r.links.Synced[link] {
-			r.lookSince(path)
+			r.scanIfChanged(path)
 		}
 	}
 	r.compareNames(links, now)
 	r.loop.WakeIn(0) // peers may be told the root now
 }
 
-// lookSince looks at one name of a file if the inode has changed since the last look. The kernel reports a change only
+// scanIfChanged looks at one name of a file if the inode has changed since the last look. The kernel reports a change only
 // under the name that was used for it. That name may be gone, or be another file, when the loop looks at it.
-func (r *Replica) lookSince(path string) {
-	_, disk, ok := r.agreedFit(path)
+func (r *Replica) scanIfChanged(path string) {
+	_, disk, ok := r.entryAndRecord(path)
 	if !ok || disk.Kind != merkle.File || r.at(path).is(rereadDue) { // that one is read anyway, when the tick is over
 		return
 	}
 	info, err := r.root.Lstat(path)
 	ahead := info.CTime > time.Now().UnixNano() // the clock was set back: that would be so at each look
 	// Treat it like an event: the file may have changed in the same clock tick as the last look.
-	if err != nil || !folder.SameDisk(disk, info) || !ahead && r.unread(disk, info, true) {
-		r.look(path, false)
+	if err != nil || !folder.SameDisk(disk, info) || !ahead && r.attributesStale(disk, info, true) {
+		r.scanPath(path, false)
 	}
 }
 
@@ -217,9 +217,9 @@ func (r *Replica) anyNameChanges(path string) bool {
 	return false
 }
 
-// refitAt applies the agreed entry of path again.
-func (r *Replica) refitAt(path string) {
-	e, disk, ok := r.agreedFit(path)
+// repairPath applies the agreed entry of path again.
+func (r *Replica) repairPath(path string) {
+	e, disk, ok := r.entryAndRecord(path)
 	if !ok {
 		return
 	}
@@ -230,7 +230,7 @@ func (r *Replica) refitAt(path string) {
 	}
 	info, err := r.root.Lstat(path)
 	if err != nil || !folder.SameDisk(disk, info) || !r.attributesAsRecorded(path, info) {
-		r.look(path, false) // it is recorded anew, or published; or it was as recorded after all
+		r.scanPath(path, false) // it is recorded anew, or published; or it was as recorded after all
 		r.tryAgain(path, e, 1)
 		return
 	}
@@ -253,7 +253,7 @@ func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
 			err = r.putOver(&putting{in: in, entry: e}, r.catalog.CurrentDisk(path))
 		}
 		if in.temp != "" {
-			r.unneeded(in)
+			r.discardTemp(in)
 		}
 	}
 	if linked && err == nil {
@@ -264,7 +264,7 @@ func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
 		r.tryAgain(path, e, maxAttempts)
 		return
 	}
-	r.look(first, false) // somebody is at work on one of them
+	r.scanPath(first, false) // somebody is at work on one of them
 	r.tryAgain(path, e, 1)
 }
 
@@ -274,6 +274,6 @@ func (r *Replica) tryAgain(path string, e *merkle.Entry, n int) {
 	tried.n += n
 	r.paths.setAttempts(path, tried)
 	if tried.n < maxAttempts {
-		r.paths.setRefitAt(path, time.Now().Add(waitAgain))
+		r.paths.setRepairAt(path, time.Now().Add(waitAgain))
 	}
 }

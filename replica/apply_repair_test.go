@@ -85,7 +85,7 @@ func recordAt(n *node, r *Replica, paths ...string) {
 		a.On(&disk)
 		disk.Checked += int64(time.Minute)
 		r.catalog.EnsureRecord(p).SetDisk(disk)
-		r.touch(p)
+		r.markChanged(p)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestWhatIsNotAsAgreedIsPutInAgain(t *testing.T) {
 				b.inLoop(func(r *Replica) {
 					row.leave(b, r)
 					if restart {
-						r.paths.unmarkAll(recordedAnew)
+						r.paths.unmarkAll(justRecorded)
 					}
 				})
 				if restart {
@@ -259,7 +259,7 @@ func TestChangedUnderAnotherName(t *testing.T) {
 		t.Fatal(err)
 	}
 	writeFile(t, outside, "changed elsewhere")
-	n.inLoop(func(r *Replica) { r.touch("g") })
+	n.inLoop(func(r *Replica) { r.markChanged("g") })
 	for _, p := range []string{"f", "g"} {
 		until(t, p+" has changed", func() bool { return n.entry(p).Size == int64(len("changed elsewhere")) })
 	}

@@ -28,8 +28,8 @@ func (r *Replica) isOffDisk(path string) bool {
 	return r.catalog.CurrentDisk(path).Kind == 0 || h != nil && h.reinstated && h.attrs == nil
 }
 
-// shelve makes e agreed, although this disk cannot store its name.
-func (r *Replica) shelve(in *incoming, e *merkle.Entry) error {
+// storeOffDisk makes e agreed, although this disk cannot store its name.
+func (r *Replica) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	o := r.shelf.Obstacle(in.path)
 	if o == nil { // it has just gone
 		return errChangedHere
@@ -51,17 +51,17 @@ func (r *Replica) shelve(in *incoming, e *merkle.Entry) error {
 	rec.SetDisk(index.Disk{Refused: metadata.RefusedName + "\x00"})
 	rec.Acquit()
 	rec.Ignored, rec.Behind = false, false
-	r.touch(in.path)
-	r.paths.shelve(in.path, o.Twin)
+	r.markChanged(in.path)
+	r.paths.setShelved(in.path, o.Twin)
 	r.shelf.Changed()
-	r.tellShelved(in.path, o)
-	in.hint = 0
+	r.reportShelved(in.path, o)
+	in.dirMTime = 0
 	r.finish(in, e)
 	return nil
 }
 
-// tellShelved reports to the user the topmost path that this disk cannot store.
-func (r *Replica) tellShelved(at string, o *shelf.Obstacle) {
+// reportShelved reports to the user the topmost path that this disk cannot store.
+func (r *Replica) reportShelved(at string, o *shelf.Obstacle) {
 	if at != o.Path {
 		r.paths.setRefusal(at, nil)
 	}
@@ -69,11 +69,11 @@ func (r *Replica) tellShelved(at string, o *shelf.Obstacle) {
 	if o.Twin == "" {
 		cause = "not stored here: this file system does not allow the name: " + o.Err.Error()
 	}
-	r.tellPartly(o.Path, cause, shelf.Remedy)
+	r.reportPartial(o.Path, cause, shelf.Remedy)
 }
 
-// unshelve notes that a path is not shelved any more: it is on disk now, or deleted.
-func (r *Replica) unshelve(path string) {
+// clearShelved notes that a path is not shelved any more: it is on disk now, or deleted.
+func (r *Replica) clearShelved(path string) {
 	if r.at(path).is(shelvedName) {
 		r.paths.unmark(path, shelvedName)
 		r.shelf.Changed()
@@ -89,18 +89,18 @@ func (r *Replica) noteVacated(path string) {
 	}
 }
 
-// foundOtherwise follows up a look that found nothing at path and failed with err. An event names a file as the program
+// scanOtherSpelling follows up a look that found nothing at path and failed with err. An event names a file as the program
 // spelled it. So the file may exist under another spelling, or be gone.
-func (r *Replica) foundOtherwise(path string, err error, scan bool) {
+func (r *Replica) scanOtherSpelling(path string, err error, scan bool) {
 	r.noteVacated(path)
 	var other *beneath.OtherSpelling
 	switch {
 	case scan || !r.shelf.Folds():
 	case errors.As(err, &other):
-		r.look(other.Respelled(path), false)
+		r.scanPath(other.Respelled(path), false)
 	case r.catalog.CurrentDisk(path).Kind == 0:
 		dir, _ := merkle.SplitPath(path)
-		r.foundGoneLike(dir)
+		r.scanGoneNames(dir)
 	}
 }
 
@@ -114,13 +114,13 @@ func (r *Replica) foundOtherSpellingsGone(paths []string) {
 	for _, path := range paths {
 		if dir, _ := merkle.SplitPath(path); !listed[dir] && !folder.IsOurs(path) && r.catalog.CurrentDisk(path).Kind == 0 {
 			listed[dir] = true
-			r.foundGoneLike(dir)
+			r.scanGoneNames(dir)
 		}
 	}
 }
 
-// foundGoneLike lists a directory once, and looks at each recorded path in it that is gone.
-func (r *Replica) foundGoneLike(dir string) {
+// scanGoneNames lists a directory once, and looks at each recorded path in it that is gone.
+func (r *Replica) scanGoneNames(dir string) {
 	entries, err := r.root.ReadDir(cmp.Or(dir, "."))
 	if err != nil {
 		return // another look finds that
@@ -136,7 +136,7 @@ func (r *Replica) foundGoneLike(dir string) {
 		}
 	}
 	for _, path := range gone {
-		r.look(path, false)
+		r.scanPath(path, false)
 	}
 }
 
@@ -155,7 +155,7 @@ func (r *Replica) relocateShelved(path, there string) {
 func (r *Replica) retryShelved() {
 	if r.paths.count(vacated) > 0 {
 		for path, p := range r.paths.with(shelvedName) {
-			if dir, _ := merkle.SplitPath(path); r.at(p.twin).is(vacated) || dir != "" && r.at(dir).is(vacated) {
+			if dir, _ := merkle.SplitPath(path); r.at(p.clashesWith).is(vacated) || dir != "" && r.at(dir).is(vacated) {
 				r.paths.mark(path, unshelving)
 			}
 		}
@@ -169,14 +169,14 @@ func (r *Replica) retryShelved() {
 	}
 }
 
-// unshelveTwins queues the shelved entries for which in has made room. The peers get their acknowledgements of in when
+// retryClashing queues the shelved entries for which in has made room. The peers get their acknowledgements of in when
 // these are in place, too.
-func unshelveTwins(r *Replica, in *incoming) {
+func retryClashing(r *Replica, in *incoming) {
 	if !r.at(in.path).is(vacated) {
 		return
 	}
 	for _, path := range r.paths.sorted(shelvedName) {
-		if p := r.at(path); p.twin == in.path && len(p.incoming) == 0 {
+		if p := r.at(path); p.clashesWith == in.path && len(p.incoming) == 0 {
 			r.fetchAbsent(path)
 			if own := r.at(path).first(); own != nil {
 				own.acks = slices.Clone(shareAcks(in.acks, 1))

@@ -12,29 +12,29 @@ import (
 
 // This node gathers a peer's new directory until all that is announced below it has arrived. A worker writes it as a
 // temporary directory, and the loop renames that into place (apply_staged_commit.go). So no program sees a part of it, and the
-// work for each file (an intent, a rename, an event) is done once. A directory with more than maxBuild entries is made
+// work for each file (an intent, a rename, an event) is done once. A directory with more than maxStaged entries is made
 // at once, and its subdirectories are gathered in turn.
 const (
-	maxBuild     = 1000                   // entries
-	maxBytes     = 4 << 20                // bytes of the files in it: half of what a near peer sends before it waits
-	maxBuilt     = 1 << 20                // bytes of one file; a longer one comes in by itself, after the directory
-	gatherPause  = 700 * time.Millisecond // a build is written when nothing has arrived for this long
-	gatherTime   = 10 * time.Second       // or when it is this old
-	buildersMost = 2                      // directories that are written at a time
+	maxStaged      = 1000                   // entries
+	maxStagedBytes = 4 << 20                // bytes of the files in it: half of what a near peer sends before it waits
+	maxStagedFile  = 1 << 20                // bytes of one file; a longer one comes in by itself, after the directory
+	gatherPause    = 700 * time.Millisecond // a build is written when nothing has arrived for this long
+	gatherTime     = 10 * time.Second       // or when it is this old
+	maxStagers     = 2                      // directories that are written at a time
 )
 
 // A build is a new directory with what is known to lie in it and below.
-type build struct {
-	top     string
-	temp    string // where it is written
-	most    int    // how many paths it will be, as the peer tells
-	begun   time.Time
-	fresh   time.Time       // when something last came for it
-	built   []*built        // a directory before what lies in it; the top one first
-	bytes   int64           // of the files in built
-	bundled int             // how many of them are in bundles
-	arrived map[string]bool // paths of built, and of what comes in by itself
-	fetch   map[string]bool // paths of files that are being fetched for it
+type stagedDir struct {
+	top         string
+	temp        string // where it is written
+	expected    int    // how many paths it will be, as the peer tells
+	begun       time.Time
+	lastArrival time.Time       // when something last came for it
+	paths       []*stagedPath   // a directory before what lies in it; the top one first
+	bytes       int64           // of the files in built
+	bundled     int             // how many of them are in bundles
+	arrived     map[string]bool // paths of built, and of what comes in by itself
+	fetch       map[string]bool // paths of files that are being fetched for it
 
 	closed  bool // nothing joins it any more
 	spoiled bool // the ignore rules have changed
@@ -43,7 +43,7 @@ type build struct {
 }
 
 // A built is one path of a build.
-type built struct {
+type stagedPath struct {
 	in    *incoming
 	mine  *merkle.Entry // what was agreed before
 	entry *merkle.Entry // what is to be
@@ -60,25 +60,25 @@ type built struct {
 	unwritten []string  // the paths of the others
 }
 
-// openBuild returns the build that gathers a directory's contents, or nil if there is none or it is closed.
-func (r *Replica) openBuild(dir string) *build {
-	if b := r.at(dir).build; b != nil && !b.closed {
+// openStaged returns the build that gathers a directory's contents, or nil if there is none or it is closed.
+func (r *Replica) openStaged(dir string) *stagedDir {
+	if b := r.at(dir).staged; b != nil && !b.closed {
 		return b
 	}
 	return nil
 }
 
-// buildOf returns the build of the directory that in lies in.
-func (r *Replica) buildOf(in *incoming) *build {
+// stagedParent returns the build of the directory that in lies in.
+func (r *Replica) stagedParent(in *incoming) *stagedDir {
 	dir, _ := merkle.SplitPath(in.path)
-	return r.at(dir).build
+	return r.at(dir).staged
 }
 
-// bypassBuild tells a build that a version in it comes in by itself. After a rule file, all others do.
-func (r *Replica) bypassBuild(in *incoming) {
-	b := r.buildOf(in)
+// bypassStaged tells a build that a version in it comes in by itself. After a rule file, all others do.
+func (r *Replica) bypassStaged(in *incoming) {
+	b := r.stagedParent(in)
 	if isRuleFile(in.path) {
-		r.dissolveBuild(b)
+		r.dissolveStaged(b)
 		return
 	}
 	b.arrived[in.path] = true
@@ -86,22 +86,22 @@ func (r *Replica) bypassBuild(in *incoming) {
 	r.noteArrival(b)
 }
 
-// fetchForBuild starts to fetch a file that goes in with its directory. It returns false if the file must come in by
+// fetchForStaged starts to fetch a file that goes in with its directory. It returns false if the file must come in by
 // itself: the same content is on its way to another path, which may wait for this build.
-func (r *Replica) fetchForBuild(in *incoming) (joins bool, err error) {
+func (r *Replica) fetchForStaged(in *incoming) (joins bool, err error) {
 	if err = r.fetch(in); errors.As(err, new(waitError)) {
-		r.bypassBuild(in)
+		r.bypassStaged(in)
 		return false, nil
 	}
-	r.buildOf(in).fetch[in.path] = true
+	r.stagedParent(in).fetch[in.path] = true
 	return true, err
 }
 
-// gatherInBuild adds a version to the build of its directory.
-func (r *Replica) gatherInBuild(in *incoming, plan reconcile.Plan) {
-	b := r.buildOf(in)
+// gatherInStaged adds a version to the build of its directory.
+func (r *Replica) gatherInStaged(in *incoming, plan reconcile.Plan) {
+	b := r.stagedParent(in)
 	delete(b.fetch, in.path)
-	r.joinBuild(b, in, plan)
+	r.joinStaged(b, in, plan)
 	r.noteArrival(b)
 }
 
@@ -113,50 +113,50 @@ func (r *Replica) vacant(path string, e *merkle.Entry) bool {
 		return false
 	case r.shelf.Folds() || r.isShelved(path): // two names in it may be one here
 		return false
-	case r.at(path).is(lingering|leftBehind|troubled) || r.carrier(path) != nil:
+	case r.at(path).is(deletePending|leftBehind|troubled) || r.carrier(path) != nil:
 		return false
 	}
-	return e.Kind != merkle.File || e.Size <= maxBuilt && e.Link.IsZero()
+	return e.Kind != merkle.File || e.Size <= maxStagedFile && e.Link.IsZero()
 }
 
 // mayGather tells whether in is a directory that the peer reports as neither empty nor too large.
 func (r *Replica) mayGather(in *incoming) bool {
-	return !r.o.Lazy && in.theirs.IsDir() && in.below > 0 && in.below < maxBuild && !r.tree.HasLive(in.path)
+	return !r.o.Lazy && in.theirs.IsDir() && in.below > 0 && in.below < maxStaged && !r.tree.HasLive(in.path)
 }
 
-// beginBuild begins to gather what lies in a new directory.
-func (r *Replica) beginBuild(in *incoming, plan reconcile.Plan) {
-	b := &build{
-		top: in.path, most: int(in.below) + 1, begun: time.Now(), fresh: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
+// beginStaged begins to gather what lies in a new directory.
+func (r *Replica) beginStaged(in *incoming, plan reconcile.Plan) {
+	b := &stagedDir{
+		top: in.path, expected: int(in.below) + 1, begun: time.Now(), lastArrival: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
 	}
-	r.joinBuild(b, in, plan)
+	r.joinStaged(b, in, plan)
 	r.noteArrival(b)
 	r.loop.WakeIn(gatherPause)
 }
 
-// joinBuild makes a version part of a build.
-func (r *Replica) joinBuild(b *build, in *incoming, plan reconcile.Plan) {
+// joinStaged makes a version part of a build.
+func (r *Replica) joinStaged(b *stagedDir, in *incoming, plan reconcile.Plan) {
 	in.fetching, in.job = true, nil // peers that announce it later are not asked for it
 	b.arrived[in.path] = true
 	b.bytes += plan.Entry.Size
-	b.built = append(b.built, &built{in: in, mine: r.tree.Get(in.path), entry: plan.Entry, bundle: in.bundle})
+	b.paths = append(b.paths, &stagedPath{in: in, mine: r.tree.Get(in.path), entry: plan.Entry, bundle: in.bundle})
 	if in.bundle != nil {
 		b.bundled += len(in.bundle.files)
 		b.bytes += in.bundle.files.Bytes()
 	}
 	if plan.Entry.IsDir() {
-		r.paths.setBuild(in.path, b)
+		r.paths.setStaged(in.path, b)
 		r.resume(in.path) // for those that waited for a directory to come
 	}
 }
 
-// notePassedBuild notes that a version below a build was dealt with by itself, perhaps in an ignored directory.
-func (r *Replica) notePassedBuild(in *incoming) {
-	if r.paths.count(inBuild) == 0 || !in.theirs.Live() {
+// noteBypassed notes that a version below a build was dealt with by itself, perhaps in an ignored directory.
+func (r *Replica) noteBypassed(in *incoming) {
+	if r.paths.count(beingStaged) == 0 || !in.theirs.Live() {
 		return
 	}
 	for dir, _ := merkle.SplitPath(in.path); dir != ""; dir, _ = merkle.SplitPath(dir) {
-		if b := r.openBuild(dir); b != nil {
+		if b := r.openStaged(dir); b != nil {
 			b.arrived[in.path] = true
 			r.noteArrival(b)
 			return
@@ -165,59 +165,59 @@ func (r *Replica) notePassedBuild(in *incoming) {
 }
 
 // noteArrival notes that something arrived for a build. It closes the build if that is complete, or large enough.
-func (r *Replica) noteArrival(b *build) {
-	b.fresh = time.Now()
-	if (len(b.arrived)+b.bundled >= b.most && len(b.fetch) == 0) || b.bytes >= maxBytes {
-		r.closeBuild(b)
+func (r *Replica) noteArrival(b *stagedDir) {
+	b.lastArrival = time.Now()
+	if (len(b.arrived)+b.bundled >= b.expected && len(b.fetch) == 0) || b.bytes >= maxStagedBytes {
+		r.closeStaged(b)
 	}
 }
 
-// builds returns the builds that are under way.
-func (r *Replica) builds() (all []*build) {
-	for dir, p := range r.paths.with(inBuild) {
-		if p.build.top == dir {
-			all = append(all, p.build)
+// stagedDirs returns the builds that are under way.
+func (r *Replica) stagedDirs() (all []*stagedDir) {
+	for dir, p := range r.paths.with(beingStaged) {
+		if p.staged.top == dir {
+			all = append(all, p.staged)
 		}
 	}
 	return all
 }
 
-// closeBuilds closes the builds that have waited long enough.
-func (r *Replica) closeBuilds(now time.Time) {
-	for _, b := range r.builds() {
-		switch wait := min(gatherPause-now.Sub(b.fresh), gatherTime-now.Sub(b.begun)); {
+// closeStagedDirs closes the builds that have waited long enough.
+func (r *Replica) closeStagedDirs(now time.Time) {
+	for _, b := range r.stagedDirs() {
+		switch wait := min(gatherPause-now.Sub(b.lastArrival), gatherTime-now.Sub(b.begun)); {
 		case b.closed:
 		case wait > 0:
 			r.loop.WakeIn(wait)
 		default:
-			r.closeBuild(b)
+			r.closeStaged(b)
 		}
 	}
 }
 
-// closeBuild starts a worker that writes the build.
-func (r *Replica) closeBuild(b *build) {
+// closeStaged starts a worker that writes the build.
+func (r *Replica) closeStaged(b *stagedDir) {
 	b.closed = true
-	if len(b.built)+b.bundled == 1 { // the directory alone: no part can be missing
-		r.dissolveBuild(b)
+	if len(b.paths)+b.bundled == 1 { // the directory alone: no part can be missing
+		r.dissolveStaged(b)
 		return
 	}
 	b.temp = r.folder.TempName() + folder.Partial
 	r.loop.Go(func() {
 		select {
-		case r.builders <- struct{}{}:
-			defer func() { <-r.builders }()
+		case r.stagers <- struct{}{}:
+			defer func() { <-r.stagers }()
 		case <-r.ctx.Done():
 			return
 		}
-		r.writeBuild(b)
-		r.loop.Post(func() { r.flushBuild(b) })
+		r.writeStaged(b)
+		r.loop.Post(func() { r.flushStaged(b) })
 	})
 }
 
-// spoilBuilds stops the builds that the changed rules of dir affect from being put in place whole.
-func (r *Replica) spoilBuilds(dir string) {
-	for _, b := range r.builds() {
+// spoilStaged stops the builds that the changed rules of dir affect from being put in place whole.
+func (r *Replica) spoilStaged(dir string) {
+	for _, b := range r.stagedDirs() {
 		if folder.Below(dir)(b.top) || folder.Below(b.top)(dir) {
 			b.spoiled = true
 		}

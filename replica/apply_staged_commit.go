@@ -14,30 +14,30 @@ import (
 	"resonate/transfer"
 )
 
-// flushBuild logs the intents of a build that is written, and lands it when both are on the disk.
-func (r *Replica) flushBuild(b *build) {
+// flushStaged logs the intents of a build that is written, and lands it when both are on the disk.
+func (r *Replica) flushStaged(b *stagedDir) {
 	if b.err == nil {
-		b.err = r.landable(b)
+		b.err = r.checkStaged(b)
 	}
 	if b.err == nil {
 		b.err = r.appendIntent(b.intents()...)
 	}
 	if b.err != nil || r.flusher == nil {
-		r.landBuild(b)
+		r.commitStaged(b)
 		return
 	}
 	r.flusher.Add(flush.Request{Paths: b.toFlush(), Bytes: b.bytes, Done: func(err error) {
 		b.err, b.damaged = err, err != nil
 		if err == nil {
-			b.err = r.landable(b)
+			b.err = r.checkStaged(b)
 		}
-		r.landBuild(b)
+		r.commitStaged(b)
 	}})
 }
 
 // toFlush returns the temporary files and directories of a build.
-func (b *build) toFlush() (paths []string) {
-	for _, w := range b.built {
+func (b *stagedDir) toFlush() (paths []string) {
+	for _, w := range b.paths {
 		if w.err == nil && w.entry.Kind != merkle.Symlink {
 			paths = append(paths, w.temp)
 		}
@@ -48,30 +48,30 @@ func (b *build) toFlush() (paths []string) {
 	return paths
 }
 
-// landBuild renames a build into place, and makes its contents agreed. If anything has interfered, it dissolves the
+// commitStaged renames a build into place, and makes its contents agreed. If anything has interfered, it dissolves the
 // build.
-func (r *Replica) landBuild(b *build) {
+func (r *Replica) commitStaged(b *stagedDir) {
 	err := b.err
 	if err == nil {
-		err = r.putBuild(b)
+		err = r.putStaged(b)
 	}
 	if err != nil {
 		r.log.Debug("cannot apply the directory in one step", "path", b.top, "cause", err)
-		r.dismantleBuild(b)
-		r.dissolveBuild(b)
+		r.dismantleStaged(b)
+		r.dissolveStaged(b)
 		return
 	}
-	r.leaveBuild(b)
-	r.landBuilt(b)
+	r.forgetStaged(b)
+	r.agreeStaged(b)
 }
 
-// landable returns an error if the paths or rules of a build have changed since it was planned.
-func (r *Replica) landable(b *build) error {
+// checkStaged returns an error if the paths or rules of a build have changed since it was planned.
+func (r *Replica) checkStaged(b *stagedDir) error {
 	dir, _ := merkle.SplitPath(b.top)
 	if b.spoiled || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir) {
 		return errChangedHere
 	}
-	for _, w := range b.built {
+	for _, w := range b.paths {
 		path := w.in.path
 		rec, mine := r.catalog.Record(path), r.tree.Get(path)
 		if r.at(path).is(unpublished) || (rec != nil && rec.Disk().Kind != 0) || (mine != w.mine && mine.Hash() != w.mine.Hash()) {
@@ -85,13 +85,13 @@ func (r *Replica) landable(b *build) error {
 }
 
 // intents returns the intents for all paths of a build. After a crash, its rename shows whether they took effect.
-func (b *build) intents() []index.Intent {
-	intents := make([]index.Intent, 0, len(b.built))
-	for _, w := range b.built {
+func (b *stagedDir) intents() []index.Intent {
+	intents := make([]index.Intent, 0, len(b.paths))
+	for _, w := range b.paths {
 		if w.err != nil {
 			continue
 		}
-		i := index.Intent{Path: w.in.path, Entry: w.entry, Disk: w.disk, Hint: w.in.hint, Blocks: w.blocks}
+		i := index.Intent{Path: w.in.path, Entry: w.entry, Disk: w.disk, Hint: w.in.dirMTime, Blocks: w.blocks}
 		if w.mine != nil {
 			i.Old = w.mine.Content
 		}
@@ -108,9 +108,9 @@ func (b *build) intents() []index.Intent {
 	return intents
 }
 
-// putBuild renames a build into place.
-func (r *Replica) putBuild(b *build) error {
-	for _, w := range b.built {
+// putStaged renames a build into place.
+func (r *Replica) putStaged(b *stagedDir) error {
+	for _, w := range b.paths {
 		if w.err == nil && !w.entry.IsDir() {
 			r.noteOwnWrite(w.in.path, w.disk)
 		}
@@ -123,21 +123,21 @@ func (r *Replica) putBuild(b *build) error {
 	return r.inWritable(b.top, func() error { return r.root.Move("build.land", b.temp, b.top) })
 }
 
-// landBuilt makes what is in a build agreed, now that it is in place. What could not be part of it goes on by itself.
-func (r *Replica) landBuilt(b *build) {
+// agreeStaged makes what is in a build agreed, now that it is in place. What could not be part of it goes on by itself.
+func (r *Replica) agreeStaged(b *stagedDir) {
 	now := time.Now()
-	for _, w := range b.built {
+	for _, w := range b.paths {
 		if w.err == nil {
 			w.disk.Looked = now.UnixNano()
 			r.setDisk(w.in.path, w.disk, w.blocks)
 		}
 	}
-	for _, w := range b.built {
+	for _, w := range b.paths {
 		in := w.in
 		in.fetching = false
 		if w.err == nil {
-			r.passGroup(in.path, w.entry)
-			r.takeUnwritten(w)
+			r.inheritGroup(in.path, w.entry)
+			r.enqueueUnwritten(w)
 			r.noteTimed(w, w.in.path == b.top, now)
 		}
 		switch {
@@ -150,7 +150,7 @@ func (r *Replica) landBuilt(b *build) {
 		case w.late:
 			in.alone = true
 			r.advance(in.path, now)
-			r.landBundle(w)
+			r.commitBundle(w)
 		default:
 			if w.entry.Kind == merkle.File { // a symlink was made anew, not from in.temp
 				in.temp = ""
@@ -159,9 +159,9 @@ func (r *Replica) landBuilt(b *build) {
 				r.bases.Keep(in.path, w.entry.Content, in.data)
 			}
 			r.finish(in, w.entry)
-			r.noteFit(in.path, w.disk, w.entry)
-			readAfterLanding(r, in.path, now)
-			r.landBundle(w)
+			r.skipRepairCheck(in.path, w.disk, w.entry)
+			rereadStaged(r, in.path, now)
+			r.commitBundle(w)
 			r.endIncoming(in)
 		}
 	}
@@ -169,9 +169,9 @@ func (r *Replica) landBuilt(b *build) {
 
 // noteTimed remembers how a directory of a build was left, if it has an old mtime. A name that goes from it changes
 // that, so its event needs no look at each name.
-func (r *Replica) noteTimed(w *built, renamed bool, now time.Time) {
+func (r *Replica) noteTimed(w *stagedPath, renamed bool, now time.Time) {
 	d := w.disk
-	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(evidence.Racy, time.Duration(r.tick)) || w.in.hint == 0 {
+	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(evidence.Racy, time.Duration(r.tick)) || w.in.dirMTime == 0 {
 		return
 	}
 	info := beneath.Info{Inode: d.Inode, Mode: d.Mode, MTime: d.MTime, CTime: d.CTime}
@@ -182,38 +182,38 @@ func (r *Replica) noteTimed(w *built, renamed bool, now time.Time) {
 	r.paths.setTimed(w.in.path, &info)
 }
 
-// asBuilt tells whether a directory is as its build has left it. Any later change would show in its ctime.
-func (r *Replica) asBuilt(dir string, info beneath.Info) bool {
+// asStaged tells whether a directory is as its build has left it. Any later change would show in its ctime.
+func (r *Replica) asStaged(dir string, info beneath.Info) bool {
 	left := r.at(dir).timed
 	return left != nil && info.Inode == left.Inode && info.CTime == left.CTime && info.MTime == left.MTime && info.Mode == left.Mode
 }
 
-// dissolveBuild lets the versions of a build that is not in place go on one by one.
-func (r *Replica) dissolveBuild(b *build) {
-	r.leaveBuild(b)
+// dissolveStaged lets the versions of a build that is not in place go on one by one.
+func (r *Replica) dissolveStaged(b *stagedDir) {
+	r.forgetStaged(b)
 	b.closed = true
 	for _, in := range r.at(b.top).incoming { // a later version of the directory would wait for the same files
 		in.alone = true
 	}
-	for _, w := range b.built {
+	for _, w := range b.paths {
 		w.in.fetching = false
 		r.resume(w.in.path)
 	}
 }
 
-// leaveBuild forgets a build.
-func (r *Replica) leaveBuild(b *build) {
-	for _, w := range b.built {
-		if r.at(w.in.path).build == b {
-			r.paths.setBuild(w.in.path, nil)
+// forgetStaged forgets a build.
+func (r *Replica) forgetStaged(b *stagedDir) {
+	for _, w := range b.paths {
+		if r.at(w.in.path).staged == b {
+			r.paths.setStaged(w.in.path, nil)
 		}
 	}
 }
 
-// dismantleBuild takes apart a written build that cannot be put in place. It keeps the files as temporary files, and
+// dismantleStaged takes apart a written build that cannot be put in place. It keeps the files as temporary files, and
 // removes the rest.
-func (r *Replica) dismantleBuild(b *build) {
-	for _, w := range b.built {
+func (r *Replica) dismantleStaged(b *stagedDir) {
+	for _, w := range b.paths {
 		if w.entry.Kind != merkle.File || w.err != nil || w.disk.Kind == 0 {
 			continue
 		}

@@ -163,7 +163,7 @@ func TestUserMakesTheDirectoryMeanwhile(t *testing.T) {
 // TestBuildWithExceptions has directories in which not everything can be put in place with them.
 func TestBuildWithExceptions(t *testing.T) {
 	t.Parallel()
-	long := strings.Repeat("0123456789abcdef", maxBuilt/16+1)
+	long := strings.Repeat("0123456789abcdef", maxStagedFile/16+1)
 	fails := func(l beneath.Label) func(b *node) {
 		return func(b *node) {
 			var count atomic.Int64
@@ -244,7 +244,7 @@ func TestBuildDoesNotWaitForever(t *testing.T) {
 	l.tells(syncproto.Announcement{Path: "d/f", Entry: l.entry(file("x")), Data: []byte("x")})
 	there := func() bool { return n.tree()["d/f"] == "x" }
 	until(t, "d/f waits, or has waited", func() (waits bool) {
-		n.inLoop(func(r *Replica) { waits = r.at("d").build != nil && len(r.at("d").build.built) == 2 })
+		n.inLoop(func(r *Replica) { waits = r.at("d").staged != nil && len(r.at("d").staged.paths) == 2 })
 		return waits || there()
 	})
 	until(t, "d is there", there)
@@ -303,7 +303,7 @@ func TestDirectoryInAFilesPlaceForAMoment(t *testing.T) {
 	aside := n.path(folder.HistoryDir + "-aside")
 	n.inLoop(func(r *Replica) {
 		err := errors.Join(os.Rename(n.path("f"), aside), os.MkdirAll(n.path("f/below"), 0o755))
-		r.look("f/below", false)
+		r.scanPath("f/below", false)
 		if err := errors.Join(err, os.RemoveAll(n.path("f")), os.Rename(aside, n.path("f"))); err != nil {
 			t.Error(err)
 		}
@@ -340,7 +340,7 @@ func TestWhatWaitedJoinsItsDirectories(t *testing.T) {
 	close(written)
 	until(t, "top/d/sub is part of top/d", func() (is bool) {
 		n.inLoop(func(r *Replica) {
-			b := r.at("top/d/sub").build
+			b := r.at("top/d/sub").staged
 			if is = b != nil; is && !b.arrived["top/d/sub/f"] {
 				t.Error("top/d/sub/f still waits for its directory")
 			}

@@ -30,39 +30,39 @@ func (d *openDir) leave() {
 	}
 }
 
-// writeBuild writes a build as a temporary directory. It leaves out what it cannot write, which then comes in by
+// writeStaged writes a build as a temporary directory. It leaves out what it cannot write, which then comes in by
 // itself. It runs beside the loop.
-func (r *Replica) writeBuild(b *build) {
+func (r *Replica) writeStaged(b *stagedDir) {
 	dir := &openDir{root: r.root}
 	defer dir.leave()
-	for _, w := range b.built {
+	for _, w := range b.paths {
 		if b.err = r.ctx.Err(); b.err != nil {
 			return
 		}
 		w.temp = b.temp + w.in.path[len(b.top):]
-		switch w.err = r.writeBuilt(w, dir); {
+		switch w.err = r.writeStagedPath(w, dir); {
 		case w.err == nil && w.bundle != nil:
 			b.err = r.writeBundle(w, dir)
 		case w.err != nil && !w.entry.IsDir():
-			b.err = r.removeBuilt(w.temp)
+			b.err = r.removeStagedFile(w.temp)
 		}
 		if b.err != nil {
 			return
 		}
 	}
 	// Directories get their attributes last: a mode may forbid writing in them, and ACLs would be inherited.
-	for i := len(b.built) - 1; i >= 0; i-- {
-		if w := b.built[i]; w.entry.IsDir() && w.err == nil {
-			if b.err = r.dressDir(w, i == 0, dir); b.err != nil {
+	for i := len(b.paths) - 1; i >= 0; i-- {
+		if w := b.paths[i]; w.entry.IsDir() && w.err == nil {
+			if b.err = r.setStagedMetadata(w, i == 0, dir); b.err != nil {
 				return
 			}
 		}
 	}
-	b.err = b.built[0].err
+	b.err = b.paths[0].err
 }
 
-// writeBuilt makes one path of a build.
-func (r *Replica) writeBuilt(w *built, dir *openDir) (err error) {
+// writeStagedPath makes one path of a build.
+func (r *Replica) writeStagedPath(w *stagedPath, dir *openDir) (err error) {
 	e, in := w.entry, w.in
 	switch {
 	case e.IsDir():
@@ -73,7 +73,7 @@ func (r *Replica) writeBuilt(w *built, dir *openDir) (err error) {
 	case in.temp != "":
 		w.disk, w.blocks = in.disk, in.fetched
 		now, err := r.root.MoveTold("build.move", in.temp, w.temp)
-		r.leftNow(&w.disk, now)
+		r.recordPlaced(&w.disk, now)
 		return err
 	}
 	if w.blocks, err = transfer.ListOfSmall(in.path, e, in.data); err != nil {
@@ -93,30 +93,30 @@ func (r *Replica) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []
 	return disk, err
 }
 
-// removeBuilt removes what may be left of a file that could not be written: it must not be renamed in with the build.
-func (r *Replica) removeBuilt(temp string) error {
+// removeStagedFile removes what may be left of a file that could not be written: it must not be renamed in with the build.
+func (r *Replica) removeStagedFile(temp string) error {
 	return folder.IgnoreMissing(r.root.Remove("build.remove", temp))
 }
 
-// buildLabels are those of the attributes of directories in a build.
-var buildLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", Chmod: "build.chmod"}
+// stagedLabels are those of the attributes of directories in a build.
+var stagedLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", Chmod: "build.chmod"}
 
-// dressDir sets the attributes and mtime of a directory in a build. The top one must stay writable for its owner until
+// setStagedMetadata sets the attributes and mtime of a directory in a build. The top one must stay writable for its owner until
 // it is in place: a rename into another directory changes it (rename(2): EACCES).
-func (r *Replica) dressDir(w *built, top bool, dir *openDir) (err error) {
+func (r *Replica) setStagedMetadata(w *stagedPath, top bool, dir *openDir) (err error) {
 	const writable = 0o700
 	w.late = top && w.entry.Mode&writable != writable
-	if !w.late && w.in.hint != 0 && r.folder.IsPlain(w.entry, nil) && dir.enter(w.temp) == nil {
-		w.disk, err = r.folder.FinishPlain(dir.OwnDir, w.entry, w.in.hint)
+	if !w.late && w.in.dirMTime != 0 && r.folder.IsPlain(w.entry, nil) && dir.enter(w.temp) == nil {
+		w.disk, err = r.folder.FinishPlain(dir.OwnDir, w.entry, w.in.dirMTime)
 		return err
 	}
 	if !w.late {
-		if err := r.folder.PutAttributes(buildLabels, w.temp, w.entry, &w.disk); err != nil {
+		if err := r.folder.PutAttributes(stagedLabels, w.temp, w.entry, &w.disk); err != nil {
 			return err
 		}
 	}
-	if w.in.hint != 0 {
-		if err := r.root.SetMTime("build.mtime", w.temp, w.in.hint); err != nil {
+	if w.in.dirMTime != 0 {
+		if err := r.root.SetMTime("build.mtime", w.temp, w.in.dirMTime); err != nil {
 			return err
 		}
 	}

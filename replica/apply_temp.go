@@ -5,9 +5,9 @@ import (
 	"resonate/transfer"
 )
 
-// unneeded removes the temporary file of in. If that is the last name of a user's hard-linked file, it goes to the
+// discardTemp removes the temporary file of in. If that is the last name of a user's hard-linked file, it goes to the
 // history instead. A patched file is the history's, which takes it back.
-func (r *Replica) unneeded(in *incoming) {
+func (r *Replica) discardTemp(in *incoming) {
 	if folder.IsPatched(in.temp) {
 		return
 	}
@@ -26,7 +26,7 @@ func (r *Replica) dropFetched() {
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {
 			if in.temp != "" && !transfer.IsLong(in.temp) {
-				r.unneeded(in)
+				r.discardTemp(in)
 			}
 		}
 	}

@@ -136,7 +136,7 @@ func putRest(r *Replica, work []*scriptPart, cause error) error {
 		if c.File != nil {
 			in.temp, in.disk, in.fetched, c.File.Temp = c.File.Temp, c.File.Disk, c.File.Blocks, ""
 		}
-		r.take(in)
+		r.enqueue(in)
 	}
 	// The cause is not wrapped: it may say that something is to be tried again, and that would begin anew with what is
 	// half in place.
@@ -146,7 +146,7 @@ func putRest(r *Replica, work []*scriptPart, cause error) error {
 // undo takes back the change: the old file returns to its path.
 func (c *scriptPart) undo() error {
 	r := c.r
-	defer r.look(c.Path, false)
+	defer r.scanPath(c.Path, false)
 	now, err := r.root.Lstat(c.Path)
 	if err == nil && now.Inode == c.was.Inode { // it has the same content, and got another time
 		return r.root.SetMTime("put.back", c.Path, c.was.MTime)
@@ -223,7 +223,7 @@ func (c *scriptPart) failed(err error) error {
 		return fmt.Errorf("%s: an ignored file is in the way: %w", in.path, control.ErrNotSynced)
 	case folder.Absent(err): // a directory went from under it
 		dir, _ := merkle.SplitPath(in.path)
-		r.look(dir, false)
+		r.scanPath(dir, false)
 		return fileapi.LaterError{Why: "its directory was just removed"}
 	case errors.Is(err, fs.ErrExist):
 		return fileapi.LaterError{Why: "a file was just created there"}

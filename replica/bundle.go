@@ -47,10 +47,10 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 		var rec catalog.Record
 		rec.SetDisk(disk)
 		r.catalog.PackRecord(path, rec)
-		r.tellRefused(path, disk)
+		r.reportRefused(path, disk)
 		r.marks.RecordChanged(path)
-		if !r.plainlyFits(path, disk, &e) {
-			r.paths.mark(path, recordedAnew)
+		if !r.plainlyMatches(path, disk, &e) {
+			r.paths.mark(path, justRecorded)
 		}
 		if logs {
 			r.log.Debug(how, "path", path, "kind", e.Kind.String())
@@ -59,5 +59,5 @@ func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path
 	r.worked += len(b.paths)
 	r.bases.CountNew(len(b.paths), r.sessions.LastChange)
 	r.catalog.AddBundle(dir, b.Bundle)
-	r.touch(dir)
+	r.markChanged(dir)
 }

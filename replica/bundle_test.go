@@ -27,7 +27,7 @@ func (l *liar) directoryOf(files tree, below int) syncproto.Announcement {
 func (n *node) gathersBundle() {
 	n.t.Helper()
 	until(n.t, "the bundle is gathered", func() (is bool) {
-		n.inLoop(func(r *Replica) { is = r.at("d").build != nil && r.at("d").build.bundled > 0 })
+		n.inLoop(func(r *Replica) { is = r.at("d").staged != nil && r.at("d").staged.bundled > 0 })
 		return is
 	})
 }
@@ -182,7 +182,7 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 			"a peer's barrier":               len(barriersHost{r}.ToRelay(asker, &syncproto.Barrier{Path: "d/a"})) == 1,
 			"the mount":                      mountLockHost{r}.AwaitsVersion(folder.Below("d/a"), false, false),
 			"a script":                       awaitRest(r, "d/a") != nil,
-			"the deletion of its other name": r.awaitedTwin(gone, r.tree.Get("old")) == "d",
+			"the deletion of its other name": r.awaitedCopy(gone, r.tree.Get("old")) == "d",
 			"status":                         receive.Files == 2,
 		} {
 			if !waits {

@@ -17,7 +17,7 @@ import (
 func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := r.localFacts(path, p, now)
 	if in := p.first(); in != nil {
-		f.Told = r.toldFacts(p, in, now)
+		f.Told = r.incomingFacts(p, in, now)
 		f.Node.Complete = f.Told.Lost && !anyKey(r.members, func(n merkle.NodeID) bool {
 			return r.isAway(n) && (len(r.peers) == 0 || r.members[n].Covers(in.theirs.Version.Vector))
 		})
@@ -29,7 +29,7 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := reconcile.Facts{
 		Path: path, Held: p.held.fact(),
-		Undoable: r.rollback.Covers(path), Fenced: r.mountLocks.Defers(path), Lingers: p.is(lingering), Misfit: p.is(misfit),
+		Undoable: r.rollback.Covers(path), Fenced: r.mountLocks.Defers(path), Lingers: p.is(deletePending), Misfit: p.is(metadataDiffers),
 		Node: reconcile.Node{
 			Policy: r.o.Policy, Locks: r.permits.LastState(), Paused: r.pause.On(),
 			Recovering: !r.scanned && (r.unclean || r.backups.judging()),
@@ -51,9 +51,9 @@ func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile
 	return f
 }
 
-// toldFacts returns the facts of in, the first version in the queue of a path.
-func (r *Replica) toldFacts(p *pathState, in *incoming, now time.Time) reconcile.Told {
-	lost := in.temp == "" && in.tries > triesToTell && in.hinders == reconcile.ForSource
+// incomingFacts returns the facts of in, the first version in the queue of a path.
+func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) reconcile.Told {
+	lost := in.temp == "" && in.tries > triesToReport && in.hinders == reconcile.ForSource
 	// A peer with the same tree as this node no longer has the version.
 	connected := func(from *peer) bool { return r.peers[from.ID] == from && !(lost && from.Root == r.tree.Root().State) }
 	t := reconcile.Told{
@@ -113,9 +113,9 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.MayLack, p.Shelved = r.mayLack(path, cmp.Or(plan.Entry, mine)), r.isShelved(path)
 	p.Refused, p.OnShelf = plan.Entry.Live() && r.isOffDisk(path) && r.shelf.Obstacle(path) != nil, r.shelf.Has(in.theirs.Content)
 	p.StaleLink, p.Content = r.linkIsStale(in, plan), !r.needsContent(in, mine, plan)
-	p.Twin = r.awaitedTwin(in, mine)
+	p.Twin = r.awaitedCopy(in, mine)
 	p.DirReady = dir == "" || !in.theirs.Live() || !r.at(dir).held.local() && r.catalog.LastDisk(dir).Kind == merkle.Dir
-	p.InBuild, p.Vacant, p.Gathers = r.openBuild(dir) != nil, r.vacant(path, plan.Entry), r.mayGather(in)
+	p.InBuild, p.Vacant, p.Gathers = r.openStaged(dir) != nil, r.vacant(path, plan.Entry), r.mayGather(in)
 	p.Replaced = mine != nil && slices.ContainsFunc(r.at(path).incoming[1:], func(later *incoming) bool {
 		return later.theirs.Version.Vector.Compare(mine.Version.Vector) == merkle.After
 	})
@@ -173,10 +173,10 @@ func (r *Replica) decide(f *reconcile.Facts, now time.Time) reconcile.Step {
 
 // Kinds of work that belong to no one path.
 const (
-	scanning  reconcile.Work = (reconcile.AnyWork + 1) << iota // the first scan has not seen the whole folder
-	relinking                                                  // names of one file are to be compared when all else is done
-	comparing                                                  // the tree is being compared with a peer's
-	telling                                                    // a peer has not dealt with all that it is told
+	scanning   reconcile.Work = (reconcile.AnyWork + 1) << iota // the first scan has not seen the whole folder
+	relinking                                                   // names of one file are to be compared when all else is done
+	comparing                                                   // the tree is being compared with a peer's
+	announcing                                                  // a peer has not dealt with all that it is told
 )
 
 // Sets of kinds of work.
@@ -200,12 +200,12 @@ var workIndexes = [...]struct {
 }{
 	{reconcile.Hashing, beingRead}, {reconcile.Resting, unsteady}, {arriving | reconcile.Expected, inbound},
 	{reconcile.Publishing | reconcile.Withheld, changedHere}, {reconcile.Holding, onHold},
-	{reconcile.Settling, lingering}, {reconcile.Refitting, misfit},
+	{reconcile.Settling, deletePending}, {reconcile.Refitting, metadataDiffers},
 }
 
-// unrest yields the paths that have some kinds of work left, each with its next step, unexamined. It may yield a path
+// pending yields the paths that have some kinds of work left, each with its next step, unexamined. It may yield a path
 // once for each kind. With covers, it yields only those that covers is true of.
-func (r *Replica) unrest(kinds reconcile.Work, covers func(string) bool) iter.Seq2[*pathState, reconcile.Step] {
+func (r *Replica) pending(kinds reconcile.Work, covers func(string) bool) iter.Seq2[*pathState, reconcile.Step] {
 	return func(yield func(*pathState, reconcile.Step) bool) {
 		now := time.Now()
 		for _, x := range workIndexes {
@@ -213,7 +213,7 @@ func (r *Replica) unrest(kinds reconcile.Work, covers func(string) bool) iter.Se
 				continue
 			}
 			for path, p := range r.paths.with(x.fact) {
-				if covers != nil && !p.standsFor(covers) {
+				if covers != nil && !p.coveredBy(covers) {
 					continue
 				}
 				if s := reconcile.Next(r.facts(path, p, now)); s.Left&kinds&x.work != 0 && !yield(p, s) {
@@ -229,9 +229,9 @@ func (r *Replica) busy(kinds reconcile.Work) bool {
 	if kinds&scanning != 0 && !r.scanned || kinds&relinking != 0 && len(r.relinked) > 0 {
 		return true
 	}
-	if kinds&(comparing|telling) != 0 {
+	if kinds&(comparing|announcing) != 0 {
 		for _, p := range r.peers {
-			if p.Comparing() || kinds&telling != 0 && !p.Idle() {
+			if p.Comparing() || kinds&announcing != 0 && !p.Idle() {
 				return true
 			}
 		}
@@ -241,7 +241,7 @@ func (r *Replica) busy(kinds reconcile.Work) bool {
 
 // busyAt is busy for the paths that covers is true of.
 func (r *Replica) busyAt(kinds reconcile.Work, covers func(string) bool) bool {
-	for range r.unrest(kinds, covers) {
+	for range r.pending(kinds, covers) {
 		return true
 	}
 	return false

@@ -118,7 +118,7 @@ func TestUserBeforeTheFirstScan(t *testing.T) {
 				a.inLoop(func(r *Replica) { seen = row.seen(r) })
 				return seen
 			})
-			a.inLoop(func(r *Replica) { r.look(row.scan, true) })
+			a.inLoop(func(r *Replica) { r.scanPath(row.scan, true) })
 			a.hasRead()
 			scan()
 			settled(t, a)
@@ -151,7 +151,7 @@ func TestEditBeforeTheFirstScan(t *testing.T) {
 	a, b, scan := restartedWithoutScan(t, tree{"d/x": "x", "d/y": "y"}, func(a *node) { a.write("d/x", "while away") })
 	a.write("d/y", "edited")
 	until(t, "the edit is at the peer", func() bool { return b.has("d/y", "edited") })
-	a.inLoop(func(r *Replica) { r.look("d/x", true) })
+	a.inLoop(func(r *Replica) { r.scanPath("d/x", true) })
 	until(t, "what the scan has found waits", func() (waits bool) {
 		a.inLoop(func(r *Replica) {
 			if c := r.at("d/x").change; c != nil {

@@ -76,7 +76,7 @@ func (r *Replica) ignoresIncoming(in *incoming) bool {
 // foundIgnored handles a path at which something ignored stands.
 func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 	if r.rules.Mounted(path) {
-		r.tellOtherDevice(path)
+		r.reportOtherDevice(path)
 	} else if len(r.at(path).incoming) == 0 {
 		r.problem(path, "", "")
 	}
@@ -106,7 +106,7 @@ func (r *Replica) markIgnored(path string) {
 	if rec := r.catalog.Record(path); rec != nil && rec.Disk().Kind != 0 && !rec.Ignored {
 		rec.Ignored = true
 		rec.Acquit()
-		r.touch(path)
+		r.markChanged(path)
 	}
 }
 
@@ -139,7 +139,7 @@ func (r *Replica) missingIgnored(path string) bool {
 // removable now.
 func (r *Replica) noteLeftShrank(path string) {
 	if dir, _ := merkle.SplitPath(path); r.at(dir).is(leftBehind) {
-		r.paths.mark(dir, lingering)
+		r.paths.mark(dir, deletePending)
 		r.loop.WakeIn(0)
 	}
 }
@@ -152,7 +152,7 @@ func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 		return false
 	}
 	rec.Ignored = false
-	r.touch(path)
+	r.markChanged(path)
 	if !rec.Behind {
 		return false
 	}
@@ -171,7 +171,7 @@ func (r *Replica) fetchAbsent(path string) {
 	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.catalog.LastDisk(path).Kind == 0 && !r.isShelved(path) {
 		return
 	}
-	r.take(r.agreedVersion(path))
+	r.enqueue(r.agreedVersion(path))
 }
 
 // wanted tells whether the agreed version of a path belongs here. It does not if its directory was deleted. Such an
@@ -208,9 +208,9 @@ func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 	case rec.Disk().Kind != merkle.Dir:
 		rec.Ignored, rec.Behind = true, true
 		rec.SetBlocks(nil)
-		r.touch(in.path)
+		r.markChanged(in.path)
 	}
-	in.hint = 0
+	in.dirMTime = 0
 	r.finish(in, plan.Entry)
 }
 
@@ -239,7 +239,7 @@ func followRules(r *Replica, dir string, read func(dir string) (bool, error)) (u
 		r.retryAll()
 	}
 	if dir == "" {
-		r.tellOwnRules()
+		r.reportOwnRules()
 	}
 	if changed {
 		r.rulesChanged(dir)
@@ -261,8 +261,8 @@ func (r *Replica) mountChanged(dir string) {
 	r.rulesChanged(above)
 }
 
-// watchesNot tells whether what lies in a directory is not to be watched. It may be called by any goroutine.
-func (r *Replica) watchesNot(dir string) bool {
+// skipsWatch tells whether what lies in a directory is not to be watched. It may be called by any goroutine.
+func (r *Replica) skipsWatch(dir string) bool {
 	if r.rules.Ignored(dir, true) {
 		return true
 	}
@@ -284,7 +284,7 @@ func (r *Replica) rulesChanged(dir string) {
 			r.markIgnored(path)
 		}
 	}
-	r.spoilBuilds(dir)
+	r.spoilStaged(dir)
 	for path := range r.paths.with(inbound) {
 		if covers(path) {
 			r.resume(path)
@@ -353,13 +353,13 @@ func (r *Replica) removeLeft(dir string) error {
 	return r.removeDir(dir)
 }
 
-// toldLeft is the problem reported for a directory that stays although it was deleted elsewhere.
-const toldLeft = "deleted on another machine, but kept here because it contains ignored, held or unsyncable files"
+// leftBehindCause is the problem reported for a directory that stays although it was deleted elsewhere.
+const leftBehindCause = "deleted on another machine, but kept here because it contains ignored, held or unsyncable files"
 
 // leaveDir notes that a directory stays that was deleted elsewhere.
 func (r *Replica) leaveDir(dir string) {
 	r.paths.mark(dir, leftBehind)
-	r.problem(dir, toldLeft, "remove it if you no longer need its contents")
+	r.problem(dir, leftBehindCause, "remove it if you no longer need its contents")
 }
 
 // findLeft finds the directories that stand here and are not agreed, as an earlier run has left them.
@@ -371,14 +371,14 @@ func (r *Replica) findLeft() {
 	}
 }
 
-// lingerLeft looks again at the directories that stayed: their contents may be gone.
-func (r *Replica) lingerLeft() {
+// retryLeftBehind looks again at the directories that stayed: their contents may be gone.
+func (r *Replica) retryLeftBehind() {
 	for dir := range r.paths.with(leftBehind) {
 		if r.catalog.Record(dir) == nil || r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.tree.Get(dir).Live() {
 			r.endLeft(dir)
 			continue
 		}
-		r.paths.mark(dir, lingering)
+		r.paths.mark(dir, deletePending)
 	}
 }
 
@@ -390,7 +390,7 @@ func (r *Replica) endLeft(dir string) {
 	}
 	r.paths.unmark(dir, leftBehind)
 	r.problem(dir, "", "")
-	r.look(merkle.Join(dir, ignore.Name), true)
+	r.scanPath(merkle.Join(dir, ignore.Name), true)
 }
 
 // Ignored implements control.Daemon.
@@ -421,12 +421,12 @@ func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n 
 	return loop.Call(ctx, r.loop, func() (int, error) {
 		n, err := change()
 		if n > 0 {
-			r.tellOwnRules()
+			r.reportOwnRules()
 			r.rulesChanged("")
 		}
 		return n, err
 	})
 }
 
-// tellOwnRules warns the user if the meaning of this machine's own patterns is unclear.
-func (r *Replica) tellOwnRules() { r.problem(r.rules.OwnProblem()) }
+// reportOwnRules warns the user if the meaning of this machine's own patterns is unclear.
+func (r *Replica) reportOwnRules() { r.problem(r.rules.OwnProblem()) }

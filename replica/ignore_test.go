@@ -243,7 +243,7 @@ func TestDeletionElsewhereLeavesWhatIsIgnored(t *testing.T) {
 			}
 			settledAs(t, live, map[*node]tree{a: atA, b: left})
 			told := func() string {
-				if b.problemAt("d") != toldLeft || b.problemAt("d/s") != toldLeft {
+				if b.problemAt("d") != leftBehindCause || b.problemAt("d/s") != leftBehindCause {
 					return "not told: " + b.problemAt("d")
 				}
 				return ""

@@ -108,7 +108,7 @@ func (r *Replica) tendDemands(now time.Time) {
 			r.endDemand(path, nil)
 		case len(queue) > 0 && queue[0].noRoom != nil:
 			r.endDemand(path, fmt.Errorf("download %s: %w", path, queue[0].noRoom))
-		case len(r.peers) == 0 && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToTell:
+		case len(r.peers) == 0 && now.Sub(d.since) >= peerPatience, len(queue) > 0 && queue[0].tries > triesToReport:
 			has := r.holders(path)
 			r.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "machines", has)
 			r.endDemand(path, fmt.Errorf("%s: %w: %s", path, ErrElsewhere, has))
@@ -147,25 +147,25 @@ func (r *Replica) lazyLast(a, b merkle.NodeID) int {
 	return -1
 }
 
-// vainTries is how often a peer must ask for a file that is elsewhere before this node fetches it for the peer. Mostly
+// missesToFetch is how often a peer must ask for a file that is elsewhere before this node fetches it for the peer. Mostly
 // the next node that the peer asks has it.
-const vainTries = 3
+const missesToFetch = 3
 
-// mostMissed is for how many files such requests are counted.
-const mostMissed = 1 << 16
+// maxMissed is for how many files such requests are counted.
+const maxMissed = 1 << 16
 
-// askedInVain fetches a file that is elsewhere for a peer that can get it only from this node.
-func (r *Replica) askedInVain(path string) {
+// noteMiss fetches a file that is elsewhere for a peer that can get it only from this node.
+func (r *Replica) noteMiss(path string) {
 	if !r.isElsewhere(path) {
 		return
 	}
-	if r.paths.count(missed) > mostMissed {
+	if r.paths.count(missed) > maxMissed {
 		for other := range r.paths.with(missed) {
 			r.paths.setMisses(other, 0)
 		}
 	}
 	r.paths.setMisses(path, r.at(path).misses+1)
-	if r.at(path).misses%vainTries == 0 && r.at(path).demand == nil {
+	if r.at(path).misses%missesToFetch == 0 && r.at(path).demand == nil {
 		r.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
 		r.loop.WakeIn(0)
 	}
@@ -176,7 +176,7 @@ func (r *Replica) endMisses(path string, before, e *merkle.Entry) {
 	// A peer that gives a version up puts back what was there. One that finds the content asks less often.
 	origin := e.Version.Origin()
 	undone := !e.Live() || before != nil && !merkle.SameContent(before, e) && before.Version.Vector.Of(origin.Node) >= origin.Stamp
-	if undone && r.at(path).misses > triesToTell-vainTries {
+	if undone && r.at(path).misses > triesToReport-missesToFetch {
 		r.repeatRename(path)
 	}
 	r.paths.setMisses(path, 0)
@@ -263,7 +263,7 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 			r.dropDisk(path)
 			return
 		}
-		r.look(path, false)
+		r.scanPath(path, false)
 	})
 	return was, errors.Join(doErr, err)
 }
@@ -304,7 +304,7 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 	}
 	r.setDisk(path, disk, nil)
 	_ = r.catalog.WriteAhead() // where that fails, it is written down with what comes next
-	r.look(path, false)
+	r.scanPath(path, false)
 	return nil
 }
 
@@ -325,7 +325,7 @@ func (r *Replica) WouldIgnore(from, to string) (would bool) {
 // has the locks.
 func (r *Replica) Rename(ctx context.Context, from, to string) error {
 	var done bool
-	err := r.loop.Do(ctx, func() { r.look(to, false) }) // the caller may just have removed it
+	err := r.loop.Do(ctx, func() { r.scanPath(to, false) }) // the caller may just have removed it
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ type cacheHost struct{ r *Replica }
 func (h cacheHost) Scanned() bool             { return h.r.scanned }
 func (h cacheHost) FetchPinned(path string)   { h.r.fetchPinned(path) }
 func (h cacheHost) Flush() error              { return h.r.flusher.Now() }
-func (h cacheHost) RecordChanged(path string) { h.r.touch(path) }
+func (h cacheHost) RecordChanged(path string) { h.r.markChanged(path) }
 
 func (h cacheHost) Downloading() (bytes int64) {
 	for _, p := range h.r.paths.with(demanded) {
@@ -60,7 +60,7 @@ func (r *Replica) isAsAgreed(path, temp string, recorded index.Disk, info beneat
 	e := r.tree.Get(path)
 	sameXattrs := merkle.XattrHash(a.Xattrs) == recorded.XattrHash || merkle.SameXattrs(a.Xattrs, e.Xattrs)
 	return err == nil && folder.SameDisk(recorded, info) && info.Links == 1 && sameXattrs &&
-		(recorded.Owner == "" || a.Owner == recorded.Owner) && !(r.tick.Racy(recorded) && r.holdsOther(temp, info.Size, e.Content))
+		(recorded.Owner == "" || a.Owner == recorded.Owner) && !(r.tick.Racy(recorded) && r.hasOtherContent(temp, info.Size, e.Content))
 }
 
 // errInUse tells that a program has a file open.
@@ -75,8 +75,8 @@ func (r *Replica) evict(path string) error {
 	before := *rec
 	back := func() {
 		*rec = before
-		r.touch(path)
-		r.look(path, false)
+		r.markChanged(path)
+		r.scanPath(path, false)
 	}
 	r.marks.UndoAt(path)
 	r.dropDisk(path)

@@ -21,23 +21,23 @@ import (
 // RenameOver is Rename for a caller with a Hold. The target may exist. It returns errors.ErrUnsupported if the source
 // has to be downloaded and renamed on the disk.
 func (r *Replica) RenameOver(ctx context.Context, from, to string) error {
-	return (&taken{r: r, from: from, to: to}).run(ctx)
+	return (&renameOver{r: r, from: from, to: to}).run(ctx)
 }
 
 // Exchange swaps two paths, like RenameOver. via is a free name, which directories pass through. The caller locks it.
 func (r *Replica) Exchange(ctx context.Context, a, b, via string) error {
-	return (&taken{r: r, from: a, to: b, via: via}).run(ctx)
+	return (&renameOver{r: r, from: a, to: b, via: via}).run(ctx)
 }
 
 // A taken is a rename onto a name that is taken.
-type taken struct {
+type renameOver struct {
 	r        *Replica
 	from, to string
 	via      string // "": the target is replaced, not exchanged
 }
 
-func (t *taken) run(ctx context.Context) (err error) {
-	if err := t.r.loop.Do(ctx, func() { t.r.look(t.to, false) }); err != nil { // it may just have been created or removed
+func (t *renameOver) run(ctx context.Context) (err error) {
+	if err := t.r.loop.Do(ctx, func() { t.r.scanPath(t.to, false) }); err != nil { // it may just have been created or removed
 		return err
 	}
 	wait := t.r.loop.Await(ctx, func() (done bool) {
@@ -59,7 +59,7 @@ func (r *Replica) asMount() (end func()) {
 }
 
 // try does the rename, unless something must be published or locked first.
-func (t *taken) try() (bool, error) {
+func (t *renameOver) try() (bool, error) {
 	r := t.r
 	if _, err := r.root.Lstat(t.to); folder.Absent(err) && !r.isElsewhere(t.to) && t.via == "" {
 		return r.renameNow(t.from, t.to)
@@ -101,7 +101,7 @@ func (t *taken) try() (bool, error) {
 }
 
 // isSynced reports whether the synced version of a path is what the mount shows. If not, it looks at the path.
-func (t *taken) isSynced(path string) (bool, error) {
+func (t *renameOver) isSynced(path string) (bool, error) {
 	r := t.r
 	info, err := r.root.Lstat(path)
 	kind, have := folder.KindOf(info.Kind), r.catalog.CurrentDisk(path)
@@ -116,14 +116,14 @@ func (t *taken) isSynced(path string) (bool, error) {
 		return true, nil
 	}
 	if !r.busyAt(unsent, folder.Below(path)) {
-		r.look(path, false)
+		r.scanPath(path, false)
 	}
 	return false, nil
 }
 
 // moveOnDisk renames a file that is here over one that is not downloaded. It records the target as being here, so that
 // the new file is found as an ordinary change.
-func (t *taken) moveOnDisk(here, far string) error {
+func (t *renameOver) moveOnDisk(here, far string) error {
 	r, e := t.r, t.r.tree.Get(far)
 	if err := r.root.Move("ondemand.over", here, far); err != nil {
 		return err
@@ -131,15 +131,15 @@ func (t *taken) moveOnDisk(here, far string) error {
 	r.setDisk(far, index.Disk{Kind: merkle.File, Mode: e.Mode & r.folder.AppliedMode(), Size: e.Size, MTime: e.MTime}, nil)
 	if t.via == "" { // else the caller has more to log with it
 		_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
-		r.look(far, false)
-		r.look(here, false)
+		r.scanPath(far, false)
+		r.scanPath(here, false)
 	}
 	return nil
 }
 
 // renameFile renames a file that is not downloaded. Peers get new versions of both names, as from a node without -lazy,
 // so the target is never missing there. They find the content by its hash.
-func (t *taken) renameFile(by reconcile.Author) error {
+func (t *renameOver) renameFile(by reconcile.Author) error {
 	r, from, to := t.r, t.from, t.to
 	source, target, targetHere := r.tree.Get(from), r.tree.Get(to), !r.isElsewhere(to)
 	err := r.noteRename(from, to)
@@ -174,7 +174,7 @@ func (t *taken) renameFile(by reconcile.Author) error {
 	}
 	r.pins.Move(from, to, r.tree.Get(to).IsDir())
 	for _, path := range []string{to, from} {
-		r.look(path, false)
+		r.scanPath(path, false)
 		r.resume(path)
 		r.fetchPinned(path)
 	}
@@ -182,7 +182,7 @@ func (t *taken) renameFile(by reconcile.Author) error {
 }
 
 // publish makes another file the synced version of a path; nil: none.
-func (t *taken) publish(path string, file *merkle.Entry, by reconcile.Author) {
+func (t *renameOver) publish(path string, file *merkle.Entry, by reconcile.Author) {
 	r, old := t.r, t.r.tree.Get(path)
 	e := reconcile.Publish(old, nil, by)
 	if file != nil {
@@ -192,7 +192,7 @@ func (t *taken) publish(path string, file *merkle.Entry, by reconcile.Author) {
 }
 
 // replaceDir renames a directory onto an empty one.
-func (t *taken) replaceDir(by reconcile.Author) (bool, error) {
+func (t *renameOver) replaceDir(by reconcile.Author) (bool, error) {
 	r := t.r
 	old, disk := r.tree.Get(t.to), r.catalog.CurrentDisk(t.to)
 	if entries, err := r.root.ReadDir(t.to); err != nil || len(entries) > 0 || r.elsewhereBelow(t.to) {
@@ -214,13 +214,13 @@ func (t *taken) replaceDir(by reconcile.Author) (bool, error) {
 		_, remade := recovery.RemakeDir(r.folder, t.to, disk, old)
 		err = errors.Join(err, remade)
 		r.dropDisk(t.to)
-		r.look(t.to, false)
+		r.scanPath(t.to, false)
 	}
 	return true, err
 }
 
 // exchangeVia exchanges two paths by three renames.
-func (t *taken) exchangeVia() (bool, error) {
+func (t *renameOver) exchangeVia() (bool, error) {
 	if done, err := t.r.renameNow(t.from, t.via); !done {
 		return false, err
 	}
@@ -238,7 +238,7 @@ func (t *taken) exchangeVia() (bool, error) {
 }
 
 // step is a rename that cannot wait.
-func (t *taken) step(from, to string) error {
+func (t *renameOver) step(from, to string) error {
 	done, err := t.r.renameNow(from, to)
 	if !done && err == nil {
 		return ErrHeld

@@ -26,7 +26,7 @@ type searching struct {
 
 const (
 	searchTries = 4    // after so many fetches in vain, peers are asked to search
-	mostFound   = 1024 // entries of searching.searched
+	maxSearched = 1024 // entries of searching.searched
 )
 
 // onlyLazyAnnounced reports whether no node that keeps all contents has announced a version.
@@ -135,7 +135,7 @@ func (h blocksHost) Search(content merkle.Hash, size int64) error {
 		return cmp.Or(err, outcome)
 	}
 	return r.loop.Do(r.ctx, func() {
-		if r.searched == nil || len(r.searched) >= mostFound {
+		if r.searched == nil || len(r.searched) >= maxSearched {
 			r.searched = make(map[merkle.Hash]string)
 		}
 		r.searched[content] = file

@@ -100,7 +100,7 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 func (r *Replica) changedAlike(path string, c *change, id merkle.Hash) {
 	info, err := r.root.Lstat(path)
 	if err != nil || info.Inode != c.disk.Inode || info.MTime != c.disk.MTime || info.Size != c.disk.Size {
-		r.look(path, c.scan)
+		r.scanPath(path, c.scan)
 		return
 	}
 	mine := r.tree.Get(path)
@@ -109,7 +109,7 @@ func (r *Replica) changedAlike(path string, c *change, id merkle.Hash) {
 	case mine.Live() && mine.Kind == merkle.File && mine.Content == c.attrs.Content:
 		alike.blocks, alike.data, alike.keepBlocks = nil, nil, true
 	case c.keepBlocks:
-		r.look(path, c.scan)
+		r.scanPath(path, c.scan)
 		return
 	}
 	attrs := *c.attrs
@@ -185,7 +185,7 @@ func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, er
 	}
 	in.temp, in.linked = temp, true
 	if info, err := r.root.Lstat(temp); err != nil || !folder.SameDisk(disk, info) {
-		r.unneeded(in)
+		r.discardTemp(in)
 		in.temp, in.linked = "", false
 		return false, nil
 	}
@@ -241,14 +241,14 @@ func (r *Replica) recordOtherNames(path string, had index.Disk) (written []strin
 		disk := from
 		disk.Refused = rec.Disk().Refused
 		rec.SetDisk(disk)
-		r.touch(q)
+		r.markChanged(q)
 	}
 	return written
 }
 
-// lookAtOtherNames looks at the other names of the file that was at path. A change made through path has raised no
+// scanOtherNames looks at the other names of the file that was at path. A change made through path has raised no
 // event for them. The caller must not have replaced the record of path yet.
-func (r *Replica) lookAtOtherNames(path string) {
+func (r *Replica) scanOtherNames(path string) {
 	inode := r.catalog.CurrentDisk(path).Inode
 	names := r.links.OtherNames(path)
 	if r.evidence.MostAt(path) < watcher.Content { // nothing was written

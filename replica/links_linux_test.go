@@ -112,7 +112,7 @@ func TestAttributeSetInTheSameTick(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.catalog.Record("f").Looked, r.catalog.Record("f").CTime = info.CTime+int64(time.Millisecond), info.CTime
-		if r.lookSince("f"); r.at("f").change == nil {
+		if r.scanIfChanged("f"); r.at("f").change == nil {
 			t.Error("it is not found when all is at rest")
 		}
 	})

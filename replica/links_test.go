@@ -293,8 +293,8 @@ func (n *node) stays(p string) {
 	n.t.Helper()
 	before := n.entry(p)
 	n.inLoop(func(r *Replica) {
-		r.look(p, false)
-		r.look(p, true)
+		r.scanPath(p, false)
+		r.scanPath(p, true)
 	})
 	settled(n.t, n)
 	if after := n.entry(p); after.Hash() != before.Hash() {
@@ -319,7 +319,7 @@ func TestLastNameIsKept(t *testing.T) {
 				n.remove("f")
 				n.remove("g")
 			}
-			r.unneeded(in)
+			r.discardTemp(in)
 		})
 		if got := len(n.history()["h"]) > 0; got != gone {
 			t.Errorf("names gone: %v; in the history: %v", gone, got)

@@ -27,7 +27,7 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 		r.barriers.TakeAnswer(lockPeer{r, p}, m)
 		return
 	}
-	r.tellPuts() // the peer counts on having heard of all
+	r.announcePuts() // the peer counts on having heard of all
 	if r.mountLocks.HasLostLater(m) {
 		r.sessions.Send(p, &syncproto.Barrier{ID: m.ID, Passed: true, Later: true})
 		return
@@ -78,31 +78,31 @@ func (h barriersHost) Peer(id merkle.NodeID) barriers.Peer {
 }
 
 func (h barriersHost) Relays(to barriers.Peer, path string) bool {
-	return h.r.toldByOthers(to.(lockPeer).p, path) && h.r.comesNow(path)
+	return h.r.announcedByOthers(to.(lockPeer).p, path) && h.r.comesNow(path)
 }
 
 func (h barriersHost) ToRelay(to barriers.Peer, m *syncproto.Barrier) (paths []string) {
 	r, p := h.r, to.(lockPeer).p
-	if in := r.carrier(m.Path); in != nil && r.toldByOthers(p, in.path) {
+	if in := r.carrier(m.Path); in != nil && r.announcedByOthers(p, in.path) {
 		paths = []string{in.path}
 	}
 	if !m.Below {
-		if r.toldByOthers(p, m.Path) {
+		if r.announcedByOthers(p, m.Path) {
 			paths = append(paths, m.Path)
 		}
 		return paths
 	}
 	covers := folder.Below(m.Path)
 	for path := range r.paths.with(inbound) {
-		if covers(path) && r.toldByOthers(p, path) {
+		if covers(path) && r.announcedByOthers(p, path) {
 			paths = append(paths, path)
 		}
 	}
 	return paths
 }
 
-// toldByOthers tells whether path has an incoming version that only peers other than p have announced.
-func (r *Replica) toldByOthers(p *peer, path string) bool {
+// announcedByOthers tells whether path has an incoming version that only peers other than p have announced.
+func (r *Replica) announcedByOthers(p *peer, path string) bool {
 	return slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool {
 		return len(in.from) > 0 && !slices.Contains(in.from, p) || in.bundle != nil && !slices.Contains(in.bundle.from, p)
 	})
@@ -146,7 +146,7 @@ func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.G
 		return err
 	}
 	inside := func(path string) bool { return s.Covers(onePath(path)) }
-	comes := func(path string) bool { return inside(path) && !r.at(path).first().undoesInVain() }
+	comes := func(path string) bool { return inside(path) && !r.at(path).first().undoHasNoSource() }
 	return r.loop.Await(ctx, func() bool {
 		r.hurry(inside)
 		return b.Passed() && !r.busyAt(arriving, comes)

@@ -17,4 +17,4 @@ func (h marksHost) Scanned() bool { return h.r.scanned }
 func (h marksHost) MayMark(path string) bool {
 	return !h.r.at(path).is(unpublished) && !h.r.isShelved(path)
 }
-func (h marksHost) ModeChanged(path string, before beneath.Info) { h.r.touchedHere(path, before) }
+func (h marksHost) ModeChanged(path string, before beneath.Info) { h.r.noteOwnCtime(path, before) }

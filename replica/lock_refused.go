@@ -34,7 +34,7 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 		if c := r.at(path).change; c == nil {
 			touched = true
 		} else if c.cause == reconcile.LockedMerge {
-			r.endMeeting(c)
+			r.endLockedMerge(c)
 			touched = true
 		} else if missed, ok := unconfirmed[path]; ok && c.destroysContent(r.tree.Get(path)) {
 			c.waived, touched, undecided = missed, touched || missed, undecided || !missed
@@ -49,7 +49,7 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 
 // destroysContent reports whether the content of the agreed file is no longer at the path of c.
 func (c *change) destroysContent(agreed *merkle.Entry) bool {
-	return agreed.Live() && agreed.Kind == merkle.File && agreed.Size > 0 && !c.doesAs(&change{attrs: &agreed.Attributes})
+	return agreed.Live() && agreed.Kind == merkle.File && agreed.Size > 0 && !c.sameContentAs(&change{attrs: &agreed.Attributes})
 }
 
 // undoesToo handles a path that has changed again while an earlier change is being undone. It returns false if c has
@@ -71,7 +71,7 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 // holdsNew tells whether a change has put something else in the place of what is agreed.
 func (r *Replica) holdsNew(c *change) bool {
 	mine := r.tree.Get(c.path)
-	return c.attrs != nil && mine.Live() && (c.attrs.Kind != mine.Kind || r.guards(c))
+	return c.attrs != nil && mine.Live() && (c.attrs.Kind != mine.Kind || r.isDestructive(c))
 }
 
 // asUndone checks that nothing new was written at a path whose change is being undone.
@@ -83,7 +83,7 @@ func (r *Replica) asUndone(path string) error {
 	if info, err := r.root.Lstat(path); err != nil || folder.SameDisk(h.disk, info) {
 		return nil
 	}
-	r.look(path, false)
+	r.scanPath(path, false)
 	return errChangedHere
 }
 
@@ -115,10 +115,10 @@ func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
 	rec.Kind, rec.Peer, rec.Cause = audit.Conflict, merkle.NodeID{}, permits.LockedBy(b)
 	r.journal.Add(rec)
 	for _, path := range slices.Sorted(maps.Keys(r.takeChanges(from))) {
-		r.look(path, false)
+		r.scanPath(path, false)
 	}
 	for _, path := range slices.Sorted(maps.Keys(found)) { // in it, there may be something new
-		r.look(from+path[len(to):], false)
+		r.scanPath(from+path[len(to):], false)
 	}
 }
 
@@ -149,12 +149,12 @@ func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 		c = &change{path: c.path}
 	}
 	r.paths.setChange(c.path, nil)
-	r.keepBack(c, heldLocked, now).cause = permits.LockedBy(b)
+	r.holdChange(c, heldLocked, now).cause = permits.LockedBy(b)
 	r.log.Warn("changed here while another node holds a lock on it: undone", "path", c.path, "kept", rec.Other, "cause", permits.LockedBy(b), "remedy", permits.Remedy)
 	r.journal.Add(rec)
 	r.reinstate(c.path)
 	if rec.Other != "" {
-		r.look(rec.Other, false)
+		r.scanPath(rec.Other, false)
 	}
 	return true
 }

@@ -54,7 +54,7 @@ func (h rollbackHost) InWritable(path string, do func() error) error { return h.
 
 func (h rollbackHost) Fetching(s locking.Scope) bool {
 	r, inside := h.r, func(path string) bool { return s.Covers(onePath(path)) }
-	return r.paths.any(inbound, func(p string) bool { return r.at(p).first().fetching && r.at(p).standsFor(inside) })
+	return r.paths.any(inbound, func(p string) bool { return r.at(p).first().fetching && r.at(p).coveredBy(inside) })
 }
 
 func (h rollbackHost) Resume(s locking.Scope) {
@@ -79,7 +79,7 @@ func (h rollbackHost) Rescan(s locking.Scope) error {
 			for path := range r.paths.with(changedHere) {
 				if s.Covers(onePath(path)) {
 					r.paths.setChange(path, nil)
-					r.look(path, false)
+					r.scanPath(path, false)
 				}
 			}
 		}); err != nil {

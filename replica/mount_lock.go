@@ -121,7 +121,7 @@ func (h mountLockHost) AwaitsVersion(covers func(string) bool, retried, all bool
 	r := h.r
 	return r.paths.any(inbound, func(path string) bool {
 		p := r.at(path)
-		if !p.standsFor(covers) {
+		if !p.coveredBy(covers) {
 			return all && r.comesNow(path)
 		}
 		return r.comesNow(path) || retried && !p.is(changedHere|onHold|troubled|unsteady) && !r.mountLocks.Defers(path)
@@ -134,7 +134,7 @@ func (h mountLockHost) Refetch(path string, unknown bool) {
 	r.dropDisk(path)
 	if unknown {
 		r.catalog.PutEntry(path, nil)
-		r.touch(path)
+		r.markChanged(path)
 	}
 	r.fetchAbsent(path)
 }
@@ -153,7 +153,7 @@ func (h mountLockHost) MoveAside(path string) bool {
 	r.log.Warn(cause+": kept as a conflict copy", "path", path, "copy", beside)
 	r.journal.Add(audit.Record{Kind: audit.Conflict, Path: path, Other: beside, Cause: cause})
 	r.dropDisk(path)
-	r.look(beside, false)
+	r.scanPath(beside, false)
 	return true
 }
 

@@ -45,15 +45,15 @@ type arrival struct {
 	mtime   int64
 }
 
-// mostArrivals is how many files are remembered that may be renamed ones.
-const mostArrivals = 4096
+// maxArrivals is how many files are remembered that may be renamed ones.
+const maxArrivals = 4096
 
 // noteArrived remembers a file that was put in place. A rename over another file comes as that and a deletion.
 func noteArrived(r *Replica, path string, e *merkle.Entry) {
 	if r.editor.Load() == nil || e.Kind != merkle.File {
 		return
 	}
-	if r.arrivals == nil || len(r.arrivals) >= mostArrivals {
+	if r.arrivals == nil || len(r.arrivals) >= maxArrivals {
 		r.arrivals = make(map[arrival]string)
 	}
 	r.arrivals[arrival{e.Content, e.MTime}] = path
@@ -100,8 +100,8 @@ func replacesInMount(r *Replica, in *incoming) bool {
 		in.theirs.Version.Vector.Covers(agreed.Version.Vector)
 }
 
-// emptyTwin is awaitedTwin for an empty file, which only a mount has to follow. Its date tells it from other empty files.
-func emptyTwin(r *Replica, in *incoming, mine *merkle.Entry) string {
+// awaitedEmptyCopy is awaitedCopy for an empty file, which only a mount has to follow. Its date tells it from other empty files.
+func awaitedEmptyCopy(r *Replica, in *incoming, mine *merkle.Entry) string {
 	if r.editor.Load() == nil || r.paths.count(inbound) > fewChanges {
 		return ""
 	}

@@ -20,26 +20,26 @@ type pathState struct {
 	hashing  *hashState  // beingRead
 	held     *heldChange // onHold
 	incoming []*incoming // inbound: the first one is being worked on
-	*seldom
+	*pathExtra
 }
 
-// seldom has the values of facts that few paths have. Paths without any of them share an empty one.
-type seldom struct {
-	problem   *control.Problem // troubled
-	refusal   *control.Problem // partlyRefused
-	rereadAt  time.Time        // rereadDue
-	rebase    *rebase          // beingRebased
-	retryAt   time.Time        // retrying
-	awaitedBy []string         // blocking
-	timed     *beneath.Info    // mtimeSet: how a build has left the directory
-	build     *build           // inBuild
-	refitAt   time.Time        // misfit
-	attempts  attempts         // refitted
-	twin      string           // shelvedName: what stands in its way; "": the name is refused
-	demand    *demand          // demanded
-	misses    int              // missed: how often
-	prefetch  *prefetch        // beingPrefetched
-	put       *merkle.Entry    // unansweredPut
+// pathExtra has the values of facts that few paths have. Paths without any of them share an empty one.
+type pathExtra struct {
+	problem     *control.Problem // troubled
+	refusal     *control.Problem // partlyRefused
+	rereadAt    time.Time        // rereadDue
+	rebase      *rebase          // beingRebased
+	retryAt     time.Time        // retrying
+	awaitedBy   []string         // blocking
+	timed       *beneath.Info    // mtimeSet: how a build has left the directory
+	staged      *stagedDir       // beingStaged
+	repairAt    time.Time        // misfit
+	attempts    attempts         // refitted
+	clashesWith string           // shelvedName: what stands in its way; "": the name is refused
+	demand      *demand          // demanded
+	misses      int              // missed: how often
+	prefetch    *prefetch        // beingPrefetched
+	put         *merkle.Entry    // unansweredPut
 }
 
 // A fact is something that is known of a path, or a set of such.
@@ -72,18 +72,18 @@ const (
 	blocking // versions of other paths wait for a change here
 
 	// Directories.
-	lingering   // a peer has deleted it, and something lives in it
-	deleterAway // the same, and the node that can tell more is not connected
-	leftBehind  // a peer has deleted it, and it stays for what else it holds
-	mtimeDue    // its mtime is to be set when all is in
-	mtimeSet    // a build has given it an old mtime
-	noRenames   // nothing can be renamed into it from elsewhere
-	inBuild     // it is new, and is gathered to go in whole
+	deletePending // a peer has deleted it, and something lives in it
+	deleterAway   // the same, and the node that can tell more is not connected
+	leftBehind    // a peer has deleted it, and it stays for what else it holds
+	mtimeDue      // its mtime is to be set when all is in
+	mtimeSet      // a build has given it an old mtime
+	noRenames     // nothing can be renamed into it from elsewhere
+	beingStaged   // it is new, and is gathered to go in whole
 
 	// What is recorded and may not be what is agreed.
-	recordedAnew // in this turn
-	misfit       // it is not
-	refitted     // this node has tried to mend that
+	justRecorded    // in this turn
+	metadataDiffers // it is not
+	repairTried     // this node has tried to mend that
 
 	// Names that this disk cannot have.
 	shelvedName // it is agreed, and not on disk
@@ -111,23 +111,23 @@ func (r *Replica) isIdle(path string, except fact) bool {
 	return r.at(path).facts&^except == 0 && !r.catalog.IsDirty(path) && !r.marks.IsDue(path) && !r.bases.IsQueued(path)
 }
 
-// standsFor tells whether covers is true of a path, or of a file that has no state of its own because it is read or
+// coveredBy tells whether covers is true of a path, or of a file that has no state of its own because it is read or
 // received with that directory.
-func (p *pathState) standsFor(covers func(string) bool) bool {
+func (p *pathState) coveredBy(covers func(string) bool) bool {
 	if in := p.first(); in != nil && in.bundle != nil && slices.ContainsFunc(in.bundle.paths, covers) {
 		return true
 	}
-	return covers(p.path) || slices.ContainsFunc(p.hashing.unread(), func(s standing) bool { return covers(s.path) })
+	return covers(p.path) || slices.ContainsFunc(p.hashing.unread(), func(s statResult) bool { return covers(s.path) })
 }
 
 // Each of these notes the value of a fact. The zero value takes the fact away.
 
 func (t *pathTable) setProblem(path string, v *control.Problem) {
-	t.noteSeldom(path, troubled, v != nil).problem = v
+	t.noteExtra(path, troubled, v != nil).problem = v
 }
 
 func (t *pathTable) setRefusal(path string, v *control.Problem) {
-	t.noteSeldom(path, partlyRefused, v != nil).refusal = v
+	t.noteExtra(path, partlyRefused, v != nil).refusal = v
 }
 
 func (t *pathTable) setHashing(path string, v *hashState) {
@@ -135,7 +135,7 @@ func (t *pathTable) setHashing(path string, v *hashState) {
 }
 
 func (t *pathTable) setRereadAt(path string, v time.Time) {
-	t.noteSeldom(path, rereadDue, !v.IsZero()).rereadAt = v
+	t.noteExtra(path, rereadDue, !v.IsZero()).rereadAt = v
 }
 
 func (t *pathTable) setChange(path string, v *change) {
@@ -147,7 +147,7 @@ func (t *pathTable) setHeld(path string, v *heldChange) {
 }
 
 func (t *pathTable) setRebase(path string, v *rebase) {
-	t.noteSeldom(path, beingRebased, v != nil).rebase = v
+	t.noteExtra(path, beingRebased, v != nil).rebase = v
 }
 
 func (t *pathTable) setIncoming(path string, v []*incoming) {
@@ -155,47 +155,49 @@ func (t *pathTable) setIncoming(path string, v []*incoming) {
 }
 
 func (t *pathTable) setRetryAt(path string, v time.Time) {
-	t.noteSeldom(path, retrying, !v.IsZero()).retryAt = v
+	t.noteExtra(path, retrying, !v.IsZero()).retryAt = v
 }
 
 func (t *pathTable) setAwaitedBy(path string, v []string) {
-	t.noteSeldom(path, blocking, len(v) > 0).awaitedBy = v
+	t.noteExtra(path, blocking, len(v) > 0).awaitedBy = v
 }
 
 func (t *pathTable) setTimed(path string, v *beneath.Info) {
-	t.noteSeldom(path, mtimeSet, v != nil).timed = v
+	t.noteExtra(path, mtimeSet, v != nil).timed = v
 }
 
-func (t *pathTable) setBuild(path string, v *build) {
-	t.noteSeldom(path, inBuild, v != nil).build = v
+func (t *pathTable) setStaged(path string, v *stagedDir) {
+	t.noteExtra(path, beingStaged, v != nil).staged = v
 }
 
-func (t *pathTable) setRefitAt(path string, v time.Time) {
-	t.noteSeldom(path, misfit, !v.IsZero()).refitAt = v
+func (t *pathTable) setRepairAt(path string, v time.Time) {
+	t.noteExtra(path, metadataDiffers, !v.IsZero()).repairAt = v
 }
 
 func (t *pathTable) setAttempts(path string, v attempts) {
-	t.noteSeldom(path, refitted, v != attempts{}).attempts = v
+	t.noteExtra(path, repairTried, v != attempts{}).attempts = v
 }
 
 func (t *pathTable) setDemand(path string, v *demand) {
-	t.noteSeldom(path, demanded, v != nil).demand = v
+	t.noteExtra(path, demanded, v != nil).demand = v
 }
 
 func (t *pathTable) setMisses(path string, v int) {
-	t.noteSeldom(path, missed, v > 0).misses = v
+	t.noteExtra(path, missed, v > 0).misses = v
 }
 
 func (t *pathTable) setPrefetch(path string, v *prefetch) {
-	t.noteSeldom(path, beingPrefetched, v != nil).prefetch = v
+	t.noteExtra(path, beingPrefetched, v != nil).prefetch = v
 }
 
 func (t *pathTable) setPut(path string, v *merkle.Entry) {
-	t.noteSeldom(path, unansweredPut, v != nil).put = v
+	t.noteExtra(path, unansweredPut, v != nil).put = v
 }
 
-// shelve notes that a name cannot be on this disk; unmark takes that back.
-func (t *pathTable) shelve(path, twin string) { t.noteSeldom(path, shelvedName, true).twin = twin }
+// setShelved notes that a name cannot be on this disk; unmark takes that back.
+func (t *pathTable) setShelved(path, twin string) {
+	t.noteExtra(path, shelvedName, true).clashesWith = twin
+}
 
 // Each of these yields the paths that have a fact, with its value.
 

@@ -13,8 +13,8 @@ type pathTable struct {
 	indexes [factCount]factIndex
 
 	// These take the zero values that are stored for a path without the fact.
-	spare       pathState
-	spareSeldom seldom
+	spare      pathState
+	spareExtra pathExtra
 }
 
 // A factIndex lists the paths that have one fact. It also lists some that have lost it, until these are many.
@@ -25,7 +25,7 @@ type factIndex struct {
 }
 
 // atRest is the state of all paths that are not in the table. Nobody writes to it.
-var atRest = pathState{seldom: new(seldom)}
+var atRest = pathState{pathExtra: new(pathExtra)}
 
 // at returns the state of a path, for reading. It is valid until the table is changed.
 func (s *state) at(path string) *pathState {
@@ -50,7 +50,7 @@ func (t *pathTable) note(path string, f fact, has bool) *pathState {
 		if t.states == nil {
 			t.states = make(map[string]*pathState)
 		}
-		p = &pathState{path: path, seldom: atRest.seldom}
+		p = &pathState{path: path, pathExtra: atRest.pathExtra}
 		t.states[path] = p
 	case p.is(f) == has:
 		return p
@@ -68,17 +68,17 @@ func (t *pathTable) note(path string, f fact, has bool) *pathState {
 	return p
 }
 
-// noteSeldom is note for a fact that few paths have.
-func (t *pathTable) noteSeldom(path string, f fact, has bool) *seldom {
+// noteExtra is note for a fact that few paths have.
+func (t *pathTable) noteExtra(path string, f fact, has bool) *pathExtra {
 	p := t.note(path, f, has)
 	switch {
-	case p != &t.spare && p.seldom != atRest.seldom:
+	case p != &t.spare && p.pathExtra != atRest.pathExtra:
 	case has:
-		p.seldom = new(seldom)
+		p.pathExtra = new(pathExtra)
 	default:
-		return &t.spareSeldom
+		return &t.spareExtra
 	}
-	return p.seldom
+	return p.pathExtra
 }
 
 // mark gives a path a fact that has no value.

@@ -102,7 +102,7 @@ func (r *Replica) changed(c *change) {
 		}
 	}
 	switch h := r.at(c.path).held; {
-	case h == nil, h.rests():
+	case h == nil, h.staysHeld():
 	case h.reinstated:
 		if r.undoesToo(h, c) {
 			return
@@ -120,15 +120,15 @@ func (r *Replica) changed(c *change) {
 	if before := r.at(c.path).change; before != nil {
 		c.scan = c.scan && before.scan // else an event has told of it: somebody did that
 		c.moved, c.renamedTo = c.moved || before.moved, before.renamedTo
-		c.judged = c.judged || before.judged && before.doesAs(c)
+		c.judged = c.judged || before.judged && before.sameContentAs(c)
 	}
-	if r.backups.takes(c) || r.holdsOn(c) {
+	if r.backups.takes(c) || r.holdAgain(c) {
 		return
 	}
 	if r.holdDamaged(c) || r.holdLocal(c) {
 		return
 	}
-	if r.guards(c) {
+	if r.isDestructive(c) {
 		r.guarded = time.Now()
 	}
 	if r.replacedAt.IsZero() && c.replacesEqual(r.tree.Get(c.path), r.catalog.CurrentDisk(c.path)) {
@@ -136,17 +136,19 @@ func (r *Replica) changed(c *change) {
 	}
 	dir, _ := merkle.SplitPath(c.path)
 	if c.attrs != nil && r.at(dir).hashing != nil && r.unknown(dir) { // it waits for its files, and has to go before this one
-		r.look(dir, c.scan)
+		r.scanPath(dir, c.scan)
 	}
 	c.under = r.at(dir).change
 	r.paths.setChange(c.path, c)
 }
 
-// guards tells whether c is one of the changes of which too many at once are held.
-func (r *Replica) guards(c *change) bool { return reconcile.Destroys(r.tree.Get(c.path), c.attrs) }
+// isDestructive tells whether c is one of the changes of which too many at once are held.
+func (r *Replica) isDestructive(c *change) bool {
+	return reconcile.Destroys(r.tree.Get(c.path), c.attrs)
+}
 
-// doesAs tells whether two changes of a path do the same to its content.
-func (c *change) doesAs(d *change) bool {
+// sameContentAs tells whether two changes of a path do the same to its content.
+func (c *change) sameContentAs(d *change) bool {
 	a, b := c.attrs, d.attrs
 	return a == nil && b == nil || a != nil && b != nil && a.Kind == b.Kind && a.Content == b.Content && a.Target == b.Target
 }
@@ -171,7 +173,7 @@ func (c *change) renamedOver(r *Replica) bool {
 // file by such a change. A peer that heard of the directory's contents would remove the file for them.
 func (r *Replica) unjudged(c *change) bool {
 	for ; c != nil; c = c.under {
-		if !c.judged && r.guards(c) {
+		if !c.judged && r.isDestructive(c) {
 			return true
 		}
 	}
@@ -202,8 +204,8 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 			r.publish(c, by, parts[c])
 		}
 		for _, op := range removals {
-			r.tellAll(op, nil)
-			r.noteOperation(op, nil)
+			r.announceTreeOp(op, nil)
+			r.auditTreeOp(op, nil)
 		}
 	}
 	for _, c := range out {
@@ -267,7 +269,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 		for _, in := range r.at(c.path).incoming {
 			in.own = false
 		}
-		r.take(&incoming{path: c.path, theirs: agreed})
+		r.enqueue(&incoming{path: c.path, theirs: agreed})
 		agreed = nil
 	}
 	e := reconcile.Publish(agreed, c.attrs, by)
@@ -302,7 +304,7 @@ func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart
 	r.catalog.Stamped(reconcile.Author{Node: e.Version.Author, Stamp: e.Version.Stamp})
 	r.bases.Keep(path, e.Content, data)
 	if isPart {
-		r.agreeUntold(path, e)
+		r.agreeSilently(path, e)
 	} else {
 		r.agree(path, e, nil)
 		r.journal.Published(path, e)
@@ -316,18 +318,18 @@ func (r *Replica) dropDisk(path string) {
 	if rec := r.catalog.Record(path); rec != nil {
 		*rec = catalog.Record{}
 		r.ownWrites.Drop(path)
-		r.tellRefused(path, rec.Disk())
-		r.touch(path)
+		r.reportRefused(path, rec.Disk())
+		r.markChanged(path)
 		r.noteVacated(path)
 	}
 }
 
 // agree makes e the agreed entry of path, and announces it to all peers but from. If something still lives in a deleted
-// directory, the announcement waits until that is gone, too (see endLinger). Otherwise a peer might think that a user
+// directory, the announcement waits until that is gone, too (see finishDelete). Otherwise a peer might think that a user
 // keeps it.
 func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
-	r.agreeUntold(path, e)
-	if !e.Live() && r.at(path).is(lingering) && r.hasLive(path) {
+	r.agreeSilently(path, e)
+	if !e.Live() && r.at(path).is(deletePending) && r.hasLive(path) {
 		return
 	}
 	for _, p := range r.peers {
@@ -337,8 +339,8 @@ func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
 	}
 }
 
-// agreeUntold makes e what is agreed of path; the peers are told of it as part of something larger.
-func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
+// agreeSilently makes e what is agreed of path; the peers are told of it as part of something larger.
+func (r *Replica) agreeSilently(path string, e *merkle.Entry) {
 	old := r.tree.Get(path)
 	if old != nil && old.Link != e.Link {
 		r.links.Synced.Remove(path, old)
@@ -347,7 +349,7 @@ func (r *Replica) agreeUntold(path string, e *merkle.Entry) {
 	if old == nil {
 		r.bases.CountNew(1, r.sessions.LastChange)
 	}
-	r.touch(path)
+	r.markChanged(path)
 }
 
 // enter puts e into the tree, and tells those who keep track of entries. It keeps no reference to e. The caller sees to

@@ -56,7 +56,7 @@ func (h basesHost) HasMembers() bool          { return len(h.r.members) > 0 }
 func (h basesHost) HasPeers() bool            { return len(h.r.peers) > 0 }
 func (h basesHost) Scanned() bool             { return h.r.scanned }
 func (h basesHost) Changed(path string) bool  { return h.r.at(path).is(changedHere | onHold) }
-func (h basesHost) RecordChanged(path string) { h.r.touch(path) }
+func (h basesHost) RecordChanged(path string) { h.r.markChanged(path) }
 
 func (h basesHost) Receiving(path string, content merkle.Hash) bool {
 	return slices.ContainsFunc(h.r.at(path).incoming, func(in *incoming) bool { return in.theirs.Content == content })

@@ -70,7 +70,7 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 	most := leastToRead
 	if err := r.loop.Do(ctx, func() {
 		for path, h := range r.paths.hashings() {
-			for _, f := range append(h.unread(), standing{path, h.info}) {
+			for _, f := range append(h.unread(), statResult{path, h.info}) {
 				if s.Covers(onePath(f.path)) {
 					most += slowestFile + time.Duration(f.info.Size)*slowestByte
 				}
@@ -89,7 +89,7 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 func (r *Replica) readsIn(s locking.Scope) bool {
 	now := time.Now()
 	covers := func(path string) bool { return s.Covers(onePath(path)) }
-	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && r.at(path).standsFor(covers) })
+	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && r.at(path).coveredBy(covers) })
 }
 
 // DropBatch has changes gather no more.

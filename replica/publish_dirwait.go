@@ -4,11 +4,11 @@ import "resonate/merkle"
 
 // A new directory is published together with its contents, as one operation, so that peers can have all of it at once.
 // Its change waits while small files below it are read for the first time. It does not wait for long files, nor for
-// more than maxBuild files in all, so a large tree is published bit by bit.
+// more than maxStaged files in all, so a large tree is published bit by bit.
 
 // waitsForReading makes the changes of new directories above a file wait until the file is read. It returns them.
 func (r *Replica) waitsForReading(path string, size int64) (waiting []*change) {
-	if size > maxBuilt {
+	if size > maxStagedFile {
 		return nil
 	}
 	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
@@ -33,7 +33,7 @@ func wasRead(waiting []*change) {
 // gathers tells whether a change waits for files to be read, or is below one that does.
 func (c *change) gathers() bool {
 	for ; c != nil; c = c.under {
-		if c.reading > 0 && c.read <= maxBuild {
+		if c.reading > 0 && c.read <= maxStaged {
 			return true
 		}
 	}

@@ -191,7 +191,7 @@ func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) b
 		if r.at(c.path).change == c {
 			r.paths.setChange(c.path, nil)
 		}
-		r.lookAfter(c)
+		r.rescanStale(c)
 		r.loop.WakeIn(0)
 	}
 }

@@ -37,9 +37,9 @@ type heldChange struct {
 	debris     bool   // of heldSuspect: a crash has left the file empty or all zeros
 }
 
-// keepBack holds a change until the user decides.
-func (r *Replica) keepBack(c *change, kind string, now time.Time) *heldChange {
-	h := &heldChange{kind: kind, since: now, file: r.guards(c)}
+// holdChange holds a change until the user decides.
+func (r *Replica) holdChange(c *change, kind string, now time.Time) *heldChange {
+	h := &heldChange{kind: kind, since: now, file: r.isDestructive(c)}
 	h.note(c)
 	r.paths.setHeld(c.path, h)
 	return h
@@ -83,27 +83,27 @@ func (h *heldChange) fact() reconcile.Held {
 // isBack tells whether the user has restored the agreed version of a file that a burst deleted or rewrote.
 func (r *Replica) isBack(h *heldChange, c *change) bool {
 	mine := r.tree.Get(c.path)
-	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !r.guards(c)
+	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !r.isDestructive(c)
 }
 
-// holdsOn holds a change again that was held when the last run ended. By now such changes may be too few for a burst.
-func (r *Replica) holdsOn(c *change) bool {
+// holdAgain holds a change again that was held when the last run ended. By now such changes may be too few for a burst.
+func (r *Replica) holdAgain(c *change) bool {
 	if !r.at(c.path).is(onHoldBefore) {
 		return false
 	}
 	r.paths.unmark(c.path, onHoldBefore)
-	if r.o.Mode == Receive || r.guard.Burst == (reconcile.Burst{}) || c.attrs != nil && !r.guards(c) {
+	if r.o.Mode == Receive || r.guard.Burst == (reconcile.Burst{}) || c.attrs != nil && !r.isDestructive(c) {
 		return false
 	}
-	r.keepBack(c, burstKind(c), time.Now())
+	r.holdChange(c, burstKind(c), time.Now())
 	return true
 }
 
 // holdBurst holds a burst until the user decides. files counts its files, without the directories.
 func (r *Replica) holdBurst(burst []*change, files int, now time.Time) {
 	for _, c := range burst {
-		r.keepBack(c, burstKind(c), now)
-		r.touch(c.path) // over a restart, too
+		r.holdChange(c, burstKind(c), now)
+		r.markChanged(c.path) // over a restart, too
 		r.paths.setChange(c.path, nil)
 	}
 	r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: heldAsBurst})

@@ -17,7 +17,7 @@ import (
 
 // An operation is a move, or a recursive deletion, of a path and all below it. It is sent as one message. A peer with
 // the same subtree derives the result from that. Any other peer asks for the single entries.
-type operation struct {
+type treeOp struct {
 	from, to     string      // to "": deleted
 	state, stood merkle.Hash // of the subtrees at from and to, before it
 	by           reconcile.Author
@@ -25,8 +25,8 @@ type operation struct {
 	flushed      *index.Intent // of a peer's operation: what is on the disk of it already; nil: nothing
 }
 
-// tellAll sends an operation to all peers but the one that it came from.
-func (r *Replica) tellAll(op *operation, from *peer) {
+// announceTreeOp sends an operation to all peers but the one that it came from.
+func (r *Replica) announceTreeOp(op *treeOp, from *peer) {
 	r.sessions.AnnounceOperation(&session.Operation{From: op.from, To: op.to, State: op.state, Stood: op.stood, By: op.by}, from)
 }
 
@@ -41,7 +41,7 @@ func (r *Replica) movedTo(path string, info beneath.Info) {
 		return
 	}
 	// The target directory may be among these changes.
-	r.publishChanges(reconcile.Go, func(c *change) bool { return c.attrs != nil && !c.together && !r.guards(c) })
+	r.publishChanges(reconcile.Go, func(c *change) bool { return c.attrs != nil && !c.together && !r.isDestructive(c) })
 	if !r.publishMove(from, path) {
 		r.askMove(from, path, time.Now())
 	}
@@ -76,18 +76,18 @@ func (r *Replica) publishMove(from, to string) bool {
 		r.log.Debug("a move is published in parts", "from", from, "to", to, "cause", err)
 		return true
 	}
-	op := &operation{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: by}
+	op := &treeOp{from: from, to: to, state: r.tree.State(from), stood: r.tree.State(to), by: by}
 	moved := reconcile.Moved(r.tree.Get(from), r.tree.Get(to), by)
 	_ = r.catalog.WriteAhead(index.Intent{Path: to, Entry: moved, Disk: r.catalog.CurrentDisk(from), From: from, LetOut: true})
 	r.takeChanges(from)
 	r.mountLocks.ReserveNewNames(from, to)
-	r.tellAll(op, nil)
+	r.announceTreeOp(op, nil)
 	for _, p := range r.peers {
 		r.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 	}
 	op.entries = r.relocate(from, to, by)
 	r.catalog.Stamped(by)
-	r.noteOperation(op, nil)
+	r.auditTreeOp(op, nil)
 	r.log.Debug("published a move", "from", from, "to", to)
 	return true
 }
@@ -108,7 +108,7 @@ func (r *Replica) publishLateMove(from, to string) {
 		}
 	}
 	for path := range found {
-		r.look(path, false)
+		r.scanPath(path, false)
 	}
 }
 
@@ -200,16 +200,16 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 		}
 		if e.Live() {
 			stood := r.tree.Get(there)
-			r.agreeUntold(there, r.backups.MarkPart(reconcile.Moved(e, stood, by), stood))
-			r.agreeUntold(path, r.backups.MarkPart(reconcile.Publish(e, nil, by), e))
+			r.agreeSilently(there, r.backups.MarkPart(reconcile.Moved(e, stood, by), stood))
+			r.agreeSilently(path, r.backups.MarkPart(reconcile.Publish(e, nil, by), e))
 			n++
 		}
 		if rec != nil && rec.Disk().Kind != 0 {
 			r.catalog.SetRecord(there, rec)
 			r.catalog.SetRecord(path, new(catalog.Record))
 			r.ownWrites.Drop(path)
-			r.touch(there)
-			r.touch(path)
+			r.markChanged(there)
+			r.markChanged(path)
 		}
 		r.relocateMarks(path, there)
 	}
@@ -225,9 +225,9 @@ func (r *Replica) relocateMarks(path, there string) {
 	r.problem(path, "", "")
 	r.relocateShelved(path, there)
 	r.reread.Move(path, there)
-	if r.at(path).is(lingering) {
-		r.paths.unmark(path, lingering)
-		r.paths.mark(there, lingering)
+	if r.at(path).is(deletePending) {
+		r.paths.unmark(path, deletePending)
+		r.paths.mark(there, deletePending)
 	}
 	if r.at(path).is(mtimeDue) {
 		r.paths.unmark(path, mtimeDue)
@@ -245,14 +245,14 @@ func (r *Replica) handleMove(p *peer, m *syncproto.Move) error {
 	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {
 		return err
 	}
-	op := operationOf(p, m)
-	op.flushed = r.flushedOperation
+	op := treeOpOf(p, m)
+	op.flushed = r.flushedTreeOp
 	if !r.derivable(op) || !r.move(op) {
 		r.sessions.Send(p, &syncproto.Expand{Seq: m.Seq})
 		return nil
 	}
-	r.noteOperation(op, p)
-	r.tellAll(op, p)
+	r.auditTreeOp(op, p)
+	r.announceTreeOp(op, p)
 	p.Ack(m.Seq)
 	return nil
 }
@@ -267,7 +267,7 @@ func author(p *peer, node merkle.NodeID, stamp merkle.Stamp, token merkle.Token)
 
 // derivable tells whether this node can derive the result of an operation: the subtrees are the same, and nothing else
 // is about to change them.
-func (r *Replica) derivable(op *operation) bool {
+func (r *Replica) derivable(op *treeOp) bool {
 	if r.unclean || !r.scanned || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
 		return false
 	}
@@ -282,7 +282,7 @@ func (r *Replica) derivable(op *operation) bool {
 
 // move renames op.from to op.to, if nothing stands there. Unpublished changes below it move along, and are published
 // under their new names.
-func (r *Replica) move(op *operation) bool {
+func (r *Replica) move(op *treeOp) bool {
 	rec := r.catalog.Record(op.from)
 	dir, _ := merkle.SplitPath(op.to)
 	switch {
@@ -312,15 +312,15 @@ func (r *Replica) move(op *operation) bool {
 		return r.notDoneAsOne(op, err)
 	}
 	op.entries = r.relocate(op.from, op.to, op.by)
-	r.touchedHere(op.to, info)
+	r.noteOwnCtime(op.to, info)
 	r.catalog.NoteStamps(intent.Entry.Version.Vector)
 	for _, d := range []string{op.from, op.to} {
 		if dir, _ := merkle.SplitPath(d); r.catalog.Record(dir) != nil && r.catalog.Record(dir).DirMTime() != 0 {
 			r.paths.mark(dir, mtimeDue)
 		}
 	}
-	r.lookAgain(op)
-	r.lookAtAttributes(op.to)
+	r.scanMoved(op)
+	r.scanAttributes(op.to)
 	r.resume(op.from)
 	r.resume(op.to)
 	return true
@@ -335,13 +335,13 @@ func (r *Replica) forgetOwnWrites(path string) {
 }
 
 // notDoneAsOne tells why an operation is not done as one; it is then done in parts, which tell what is in their way.
-func (r *Replica) notDoneAsOne(op *operation, cause error) bool {
+func (r *Replica) notDoneAsOne(op *treeOp, cause error) bool {
 	r.log.Debug("not applied as one operation", "from", op.from, "to", op.to, "cause", cause)
 	return false
 }
 
-// lookAgain looks under its new name at what was changed here before it was moved.
-func (r *Replica) lookAgain(op *operation) {
+// scanMoved looks under its new name at what was changed here before it was moved.
+func (r *Replica) scanMoved(op *treeOp) {
 	covers := folder.Below(op.from)
 	var again []string
 	for path := range r.paths.with(changedHere) {
@@ -356,6 +356,6 @@ func (r *Replica) lookAgain(op *operation) {
 		}
 	}
 	for _, path := range again {
-		r.look(op.to+path[len(op.from):], false)
+		r.scanPath(op.to+path[len(op.from):], false)
 	}
 }

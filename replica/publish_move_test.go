@@ -404,7 +404,7 @@ func TestNewDirectoryOfAnOldInode(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.catalog.Record("d").Inode = info.Inode
-		r.look("d", false)
+		r.scanPath("d", false)
 		if r.movedTo("e", info); r.tree.Get("e").Live() {
 			t.Error("d, which was removed, passes for moved to e")
 		}

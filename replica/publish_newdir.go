@@ -29,7 +29,7 @@ func (r *Replica) subtreeRead(t *subtree) {
 	}
 	plain := r.setApart(t)
 	if token, uses, ok := r.lockBelow(slices.Collect(maps.Keys(dirs))); ok {
-		r.publishChanges(reconcile.Go, func(c *change) bool { return dirs[c.path] && !r.guards(c) })
+		r.publishChanges(reconcile.Go, func(c *change) bool { return dirs[c.path] && !r.isDestructive(c) })
 		plain = r.graft(t, plain, token)
 		r.permits.EndUses(uses)
 	}
@@ -47,9 +47,9 @@ func (r *Replica) dirRead(p portion, scan bool) {
 	if h := r.at(p.path).hashing; h != nil && h.dir == p.newDir && len(p.files) == 0 {
 		r.dropHashing(p.path)
 	}
-	r.look(p.path, scan)
+	r.scanPath(p.path, scan)
 	for _, s := range p.others {
-		r.look(s.path, scan)
+		r.scanPath(s.path, scan)
 	}
 	p.others = nil
 }
@@ -63,7 +63,7 @@ func (r *Replica) setApart(t *subtree) (plain []int) {
 		if r.isPlain(job, &t.results[i], survey) {
 			plain = append(plain, i)
 		} else {
-			r.look(job.path, job.scan)
+			r.scanPath(job.path, job.scan)
 		}
 	}
 	return plain
@@ -149,7 +149,7 @@ func (r *Replica) graftDir(t *subtree, p portion, jobs []int, by reconcile.Autho
 		e := &merkle.Entry{Attributes: attrs, Version: *version}
 		r.setDisk(path, disk, res.blocks)
 		r.publishEntry(path, e, res.data, false)
-		r.noteFit(path, disk, e)
+		r.skipRepairCheck(path, disk, e)
 	}
 	if len(b.Files) > 0 {
 		r.catalog.Stamped(by)

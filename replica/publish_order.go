@@ -23,7 +23,7 @@ func (r *Replica) inOrder(list []cleared, now time.Time) []*change {
 		case reconcile.DoPublish:
 			out = append(out, c)
 		case reconcile.DoLook:
-			r.lookAfter(c)
+			r.rescanStale(c)
 			r.loop.WakeIn(awaitStep)
 		default:
 			r.paths.setChange(c.path, c)
@@ -76,7 +76,7 @@ func (r *Replica) precedingDir(path string) string {
 	for dir, _ := merkle.SplitPath(path); dir != "" && !r.tree.Get(dir).IsDir(); dir, _ = merkle.SplitPath(dir) {
 		// The directory has replaced what was agreed there, and no look has found that yet.
 		if r.at(dir).change == nil && r.tree.Get(dir).Live() {
-			r.look(dir, false)
+			r.scanPath(dir, false)
 		}
 		if u := r.at(dir).change; u != nil && u.attrs != nil {
 			return dir

@@ -44,8 +44,8 @@ func (r *Replica) prune(dir string) {
 		return
 	}
 	by.Token = token
-	op := &operation{from: dir, state: r.tree.State(dir), by: by, entries: len(gone)}
-	if !r.tellPruned(op) {
+	op := &treeOp{from: dir, state: r.tree.State(dir), by: by, entries: len(gone)}
+	if !r.announcePruned(op) {
 		return
 	}
 	r.catalog.Stamped(by)
@@ -54,16 +54,16 @@ func (r *Replica) prune(dir string) {
 		r.paths.setChange(g.path, nil)
 		r.dropDisk(g.path)
 		r.bases.NoteReplaced(g.path, g.agreed, tombstone)
-		r.agreeUntold(g.path, tombstone)
-		r.paths.unmark(g.path, recordedAnew) // nothing is left to compare
+		r.agreeSilently(g.path, tombstone)
+		r.paths.unmark(g.path, justRecorded) // nothing is left to compare
 	}
-	r.noteOperation(op, nil)
+	r.auditTreeOp(op, nil)
 	r.resume(dir)
 }
 
-// tellPruned tells the peers of a deletion before the tree has it, so that they need not wait for that. One intent
-// stands for all of it until then. tellPruned returns false if that cannot be written.
-func (r *Replica) tellPruned(op *operation) bool {
+// announcePruned tells the peers of a deletion before the tree has it, so that they need not wait for that. One intent
+// stands for all of it until then. announcePruned returns false if that cannot be written.
+func (r *Replica) announcePruned(op *treeOp) bool {
 	if len(r.peers) == 0 {
 		return true
 	}
@@ -71,7 +71,7 @@ func (r *Replica) tellPruned(op *operation) bool {
 	if r.catalog.WriteAhead(index.Intent{Path: op.from, Entry: tombstone, Disk: r.catalog.CurrentDisk(op.from), LetOut: true}) != nil {
 		return false
 	}
-	r.tellAll(op, nil)
+	r.announceTreeOp(op, nil)
 	for _, p := range r.peers {
 		r.sessions.Pump(p)
 	}
@@ -106,6 +106,6 @@ func (r *Replica) plainlyGone(dir string) []deleted {
 // isOnlyChanged reports whether a path has a local change, and nothing else is under way there but bookkeeping: writing
 // its record, keeping its merge base, or setting its mtime. Compare isIdle.
 func (r *Replica) isOnlyChanged(path string) bool {
-	const chores = recordedAnew | mtimeDue | mtimeSet
+	const chores = justRecorded | mtimeDue | mtimeSet
 	return r.at(path).facts&^chores == changedHere && !r.marks.IsDue(path)
 }

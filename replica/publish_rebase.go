@@ -45,8 +45,8 @@ type rebase struct {
 	made    *incoming         // the merged file, in a temporary one
 }
 
-// beginMeeting begins to resolve, under a lock, the conflict between the agreed version of a path and a peer's.
-func (r *Replica) beginMeeting(path string) {
+// beginLockedMerge begins to resolve, under a lock, the conflict between the agreed version of a path and a peer's.
+func (r *Replica) beginLockedMerge(path string) {
 	r.paths.setChange(path, &change{
 		path: path, cause: reconcile.LockedMerge, attrs: &r.tree.Get(path).Attributes, disk: r.catalog.CurrentDisk(path),
 		keepBlocks: true, judged: true, joined: true,
@@ -80,8 +80,8 @@ func (r *Replica) looksBinary(path string) bool {
 	return slices.Contains(begin[:n], 0)
 }
 
-// endMeeting gives up resolving a conflict under a lock.
-func (r *Replica) endMeeting(c *change) {
+// endLockedMerge gives up resolving a conflict under a lock.
+func (r *Replica) endLockedMerge(c *change) {
 	if r.at(c.path).change == c {
 		r.paths.setChange(c.path, nil)
 	}
@@ -138,7 +138,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 		if e == nil || in.own || in.forgottenBy != nil || slices.ContainsFunc(queue[i+1:], seen) {
 			continue
 		}
-		if plan := reconcile.Merge(c.path, e, in.theirs); plan.Copy != nil || plan.Entry != nil && r.redressed(c.path, in.theirs) {
+		if plan := reconcile.Merge(c.path, e, in.theirs); plan.Copy != nil || plan.Entry != nil && r.onlyMetadataChanged(c.path, in.theirs) {
 			in.hurry()
 			in.after = time.Time{} // others wait for the lock
 			base := r.bases.Common(c.path, in.theirs)
@@ -151,9 +151,9 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 	return nil
 }
 
-// redressed tells whether a peer's version differs from its base in metadata alone. That change would be lost beside a
+// onlyMetadataChanged tells whether a peer's version differs from its base in metadata alone. That change would be lost beside a
 // version with other content.
-func (r *Replica) redressed(path string, theirs *merkle.Entry) bool {
+func (r *Replica) onlyMetadataChanged(path string, theirs *merkle.Entry) bool {
 	if theirs.Kind != merkle.File {
 		return false
 	}
@@ -188,7 +188,7 @@ func (r *Replica) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) re
 			return r.advanceRebase(b, f, now)
 		}
 	case reconcile.DoMerge:
-		r.startMerge(b)
+		r.startTextMerge(b)
 	}
 	if s.Delay > 0 {
 		r.loop.WakeIn(s.Delay)
@@ -196,8 +196,8 @@ func (r *Replica) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) re
 	return s
 }
 
-// startMerge has the texts of a rebase merged beside the loop, unless too many are.
-func (r *Replica) startMerge(b *rebase) {
+// startTextMerge has the texts of a rebase merged beside the loop, unless too many are.
+func (r *Replica) startTextMerge(b *rebase) {
 	size := max(b.c.attrs.Size, b.in.theirs.Size, minMerging)
 	if r.merging+size > maxMerging {
 		return
@@ -231,7 +231,7 @@ func (r *Replica) textsMerged(b *rebase, m mergebase.Merged, err error) {
 	case errors.Is(err, errChangedHere):
 		r.endRebase(b.c.path)
 		r.doubtContent(b.c.path)
-		r.look(b.c.path, false)
+		r.scanPath(b.c.path, false)
 	case err != nil:
 		r.log.Debug("not merged", "path", b.c.path, "cause", err)
 		b.text, b.in.baseless = reconcile.TextFailed, errors.Is(err, bases.ErrAbsent)
@@ -281,7 +281,7 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 	if b == nil || b.outcome == reconcile.AsFound || by.Token == (merkle.Token{}) {
 		r.endRebase(c.path)
 		if c.cause == reconcile.LockedMerge {
-			r.endMeeting(c)
+			r.endLockedMerge(c)
 		}
 		return c.cause == reconcile.LockedMerge
 	}
@@ -304,7 +304,7 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 		r.log.Warn("cannot write the merged file: both versions are kept", "path", c.path, "cause", err)
 		r.endRebase(c.path)
 		if c.cause == reconcile.LockedMerge {
-			r.endMeeting(c)
+			r.endLockedMerge(c)
 		}
 		return c.cause == reconcile.LockedMerge
 	}
@@ -315,7 +315,7 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 	c, in, mine := b.c, b.in, r.tree.Get(b.c.path)
 	if info, err := r.root.Lstat(c.path); err != nil || !folder.SameDisk(c.disk, info) {
-		r.look(c.path, false)
+		r.scanPath(c.path, false)
 		return errChangedHere
 	}
 	if r.at(c.path).hashing != nil { // what is being read was found before, and would undo what is put in place now

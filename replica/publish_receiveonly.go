@@ -21,8 +21,8 @@ import (
 // errOnlyReceives tells that what is held here cannot be published.
 var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or run without -mode receive")
 
-// rests tells whether a held change stays as it is until the user has it undone: nobody waits for that.
-func (h *heldChange) rests() bool { return h != nil && h.kind == heldLocal && !h.reinstated }
+// staysHeld tells whether a held change stays as it is until the user has it undone: nobody waits for that.
+func (h *heldChange) staysHeld() bool { return h != nil && h.kind == heldLocal && !h.reinstated }
 
 // local tells whether a held change is one that was made on a node that only receives.
 func (h *heldChange) local() bool { return h != nil && h.kind == heldLocal }
@@ -44,8 +44,8 @@ func (r *Replica) holdLocal(c *change) bool {
 	}
 	h := r.at(c.path).held
 	if h == nil {
-		h = r.keepBack(c, heldLocal, time.Now())
-		r.tellHeld(c.path)
+		h = r.holdChange(c, heldLocal, time.Now())
+		r.emitHeld(c.path)
 		r.log.Debug("local change is held: this node is receive-only", "path", c.path)
 	}
 	h.note(c)
@@ -56,7 +56,7 @@ func (r *Replica) holdLocal(c *change) bool {
 // holdsAsFound tells whether a file is as it was when its change was held. Then it need not be read again.
 func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
 	h := r.at(path).held
-	return h.rests() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.unread(h.disk, info, !scan) && !evidence.TouchedSince(h.disk, info) &&
+	return h.staysHeld() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.attributesStale(h.disk, info, !scan) && !evidence.TouchedSince(h.disk, info) &&
 		(scan || !r.tick.ReadInTick(h.disk))
 }
 
@@ -133,20 +133,20 @@ func (r *Replica) dismiss(path string) bool {
 		return false
 	}
 	r.paths.setHeld(path, nil)
-	r.touch(path)
+	r.markChanged(path)
 	r.problem(path, "", "")
 	r.noteLeftShrank(path)
 	r.resume(path)
 	return true
 }
 
-// lookAtHeld looks for held paths that are gone, after a scan. The scan misses them, because they have no record.
-func (r *Replica) lookAtHeld(dir string) {
+// scanHeld looks for held paths that are gone, after a scan. The scan misses them, because they have no record.
+func (r *Replica) scanHeld(dir string) {
 	covers := folder.Below(dir)
 	for path, h := range r.paths.holds() {
-		if (h.rests() || h.ofCopy()) && h.attrs != nil && covers(path) {
+		if (h.staysHeld() || h.ofCopy()) && h.attrs != nil && covers(path) {
 			if _, err := r.root.Lstat(path); folder.Absent(err) {
-				r.look(path, true)
+				r.scanPath(path, true)
 			}
 		}
 	}

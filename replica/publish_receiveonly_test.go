@@ -388,7 +388,7 @@ func TestHeldIsNotReadAgain(t *testing.T) {
 	n.start()
 	n.wantLocals("new")
 	n.inLoop(func(r *Replica) {
-		if r.look("new", true); r.at("new").hashing != nil {
+		if r.scanPath("new", true); r.at("new").hashing != nil {
 			t.Error("a scan has what is held read again, though it did not change")
 		}
 	})
@@ -418,9 +418,9 @@ func TestHeldDirectoryIsLookedThroughOnce(t *testing.T) {
 	settled(t, n)
 	n.inLoop(func(r *Replica) {
 		lost := r.lostDirs()
-		lost.looked("d/1")
+		lost.scanAbove("d/1")
 		found := r.at("d/3").held.change
-		if lost.looked("d/2"); r.at("d/3").held.change != found {
+		if lost.scanAbove("d/2"); r.at("d/3").held.change != found {
 			t.Error("all that is held below a directory was looked through again for one file")
 		}
 	})
@@ -498,7 +498,7 @@ func TestUnfitAndHeldIsNoWork(t *testing.T) {
 	t.Parallel()
 	n := startReceiver(t, "n", tree{"f": "f"})
 	n.wantLocals("f")
-	n.inLoop(func(r *Replica) { r.paths.setRefitAt("f", time.Now()) }) // as where the start has found it otherwise than agreed
+	n.inLoop(func(r *Replica) { r.paths.setRepairAt("f", time.Now()) }) // as where the start has found it otherwise than agreed
 	until(t, "nothing is under way", func() (quiet bool) {
 		n.inLoop(func(r *Replica) { quiet = !r.busy(unsettled) })
 		return quiet

@@ -15,7 +15,7 @@ const minRemoval = 4
 
 // removals finds the directories that the changes in out delete with all their contents. It returns one operation for
 // each. It must be called before the tree changes.
-func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*operation, inOps map[*change]bool) {
+func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*treeOp, inOps map[*change]bool) {
 	gone := make(map[string]*change)
 	var dirs []string
 	for _, c := range out {
@@ -35,18 +35,18 @@ func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*operation
 		if inOps[gone[dir]] {
 			continue // as part of one above it
 		}
-		if parts := r.wholly(dir, gone); len(parts) >= minRemoval {
+		if parts := r.deletionsBelow(dir, gone); len(parts) >= minRemoval {
 			for _, c := range parts {
 				inOps[c] = true
 			}
-			ops = append(ops, &operation{from: dir, state: r.tree.State(dir), by: by, entries: len(parts)})
+			ops = append(ops, &treeOp{from: dir, state: r.tree.State(dir), by: by, entries: len(parts)})
 		}
 	}
 	return ops, inOps
 }
 
-// wholly returns the deletions at and below dir. It returns nil if a live entry there is not deleted.
-func (r *Replica) wholly(dir string, gone map[string]*change) []*change {
+// deletionsBelow returns the deletions at and below dir. It returns nil if a live entry there is not deleted.
+func (r *Replica) deletionsBelow(dir string, gone map[string]*change) []*change {
 	parts := []*change{gone[dir]}
 	for path, e := range r.tree.All(dir) {
 		if !e.Live() {
@@ -67,15 +67,15 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
 	}
-	op := operationOf(p, m)
-	op.flushed = r.flushedOperation
+	op := treeOpOf(p, m)
+	op.flushed = r.flushedTreeOp
 	if !r.derivable(op) {
 		r.sessions.Send(p, &syncproto.Expand{Seq: m.Seq})
 		return nil
 	}
 	if r.removeWhole(op) {
-		r.noteOperation(op, p)
-		r.tellAll(op, p)
+		r.auditTreeOp(op, p)
+		r.announceTreeOp(op, p)
 		p.Ack(m.Seq)
 		return nil
 	}
@@ -91,16 +91,16 @@ func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 	for _, path := range doomed {
 		e := reconcile.Publish(r.tree.Get(path), nil, op.by)
 		p.NoteVersion(path, e)
-		r.take(&incoming{path: path, theirs: e, from: []*peer{p}, acks: shared})
+		r.enqueue(&incoming{path: path, theirs: e, from: []*peer{p}, acks: shared})
 	}
 	return nil
 }
 
 // removeWhole moves a directory with all its contents to the history, if they are exactly as recorded.
-func (r *Replica) removeWhole(op *operation) bool {
+func (r *Replica) removeWhole(op *treeOp) bool {
 	dir := op.from
 	covers := folder.Below(dir)
-	if r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.busyAt(unsent, covers) || !r.wholeAt(dir, dir) {
+	if r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.busyAt(unsent, covers) || !r.matchesRecords(dir, dir) {
 		return false
 	}
 	r.marks.UndoBelow(dir)
@@ -115,7 +115,7 @@ func (r *Replica) removeWhole(op *operation) bool {
 	if err != nil {
 		return r.notDoneAsOne(op, err)
 	}
-	if !r.wholeAt(dir, away) { // somebody wrote into it in that instant
+	if !r.matchesRecords(dir, away) { // somebody wrote into it in that instant
 		if err := r.moveBack(away, dir); err == nil {
 			return false
 		}
@@ -140,24 +140,24 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 		doomed = append(doomed, path)
 	}
 	for _, path := range doomed {
-		r.lookAtOtherNames(path)
+		r.scanOtherNames(path)
 	}
 	for _, path := range doomed {
 		if e := r.tree.Get(path); e.Live() {
-			r.agreeUntold(path, reconcile.Publish(e, nil, by))
+			r.agreeSilently(path, reconcile.Publish(e, nil, by))
 			n++
 		}
 		r.dropDisk(path)
-		r.paths.unmark(path, lingering)
+		r.paths.unmark(path, deletePending)
 		r.problem(path, "", "")
 	}
 	r.rules.Forget(dir)
 	return n
 }
 
-// wholeAt tells whether the directory at holds exactly what is recorded below dir. A program that has a file there open
+// matchesRecords tells whether the directory at holds exactly what is recorded below dir. A program that has a file there open
 // for writing goes on writing to the file in the history.
-func (r *Replica) wholeAt(dir, at string) bool {
+func (r *Replica) matchesRecords(dir, at string) bool {
 	stats, err := r.root.StatDir(at)
 	if err != nil {
 		return false
@@ -173,7 +173,7 @@ func (r *Replica) wholeAt(dir, at string) bool {
 		if s.Err != nil || !folder.SameDisk(r.catalog.CurrentDisk(path), s.Info) {
 			return false
 		}
-		if s.Info.Kind == beneath.Dir && !r.wholeAt(path, merkle.Join(at, s.Name)) {
+		if s.Info.Kind == beneath.Dir && !r.matchesRecords(path, merkle.Join(at, s.Name)) {
 			return false
 		}
 	}

@@ -17,20 +17,20 @@ import (
 // An incoming is a version of a path on its way in.
 type incoming struct {
 	// What a peer has announced.
-	path    string
-	theirs  *merkle.Entry
-	hint    int64
-	blocks  merkle.BlockList // nil: to be asked for
-	kept    string           // a file in the folder or the history that has its content; "": none is known
-	data    []byte           // of a small file, where it travelled along
-	count   uint64           // of blocks, as the peer tells; 0: not told
-	differ  *syncproto.Difference
-	below   uint64    // of a directory: how many entries live below it at the peer
-	came    time.Time // when
-	from    []*peer   // the peers that have it, the newest last
-	acks    []ack     // to be answered when it is dealt with
-	inBatch *inBatch  // its batch; nil: none
-	bundle  *inBundle // of a directory: the files that came with it, while they have no states of their own
+	path     string
+	theirs   *merkle.Entry
+	dirMTime int64
+	blocks   merkle.BlockList // nil: to be asked for
+	kept     string           // a file in the folder or the history that has its content; "": none is known
+	data     []byte           // of a small file, where it travelled along
+	count    uint64           // of blocks, as the peer tells; 0: not told
+	differ   *syncproto.Difference
+	below    uint64    // of a directory: how many entries live below it at the peer
+	came     time.Time // when
+	from     []*peer   // the peers that have it, the newest last
+	acks     []ack     // to be answered when it is dealt with
+	inBatch  *inBatch  // its batch; nil: none
+	bundle   *inBundle // of a directory: the files that came with it, while they have no states of their own
 
 	// Or it is what was agreed here.
 	own         bool  // and the disk lacked it, or some of it
@@ -96,10 +96,10 @@ func (r *Replica) undoes(in *incoming) bool {
 // missed tells whether peers have announced the version, and were asked for its content in vain.
 func (in *incoming) missed() bool { return len(in.from) > 0 && in.tries > 0 && in.temp == "" }
 
-// undoesInVain tells whether in is the agreed version, and the peers have said several times that they lack it. A user
+// undoHasNoSource tells whether in is the agreed version, and the peers have said several times that they lack it. A user
 // has overwritten it there, too. in may be nil.
-func (in *incoming) undoesInVain() bool {
-	return in != nil && in.own && in.temp == "" && in.hinders == reconcile.ForSource && in.tries > triesOfTellers
+func (in *incoming) undoHasNoSource() bool {
+	return in != nil && in.own && in.temp == "" && in.hinders == reconcile.ForSource && in.tries > announcerTries
 }
 
 // An ack answers an announcement, or an operation once all that follows from it is dealt with.
@@ -111,16 +111,16 @@ type ack struct {
 
 // applying is the loop's state of what comes in.
 type applying struct {
-	inBatches        map[batchID]*inBatch     // on their way in
-	arriving         map[merkle.Hash][]string // by content: the paths of files on their way in
-	bundlesIn        map[*incoming]bool       // the versions that have a bundle
-	bundledContents  map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
-	received         progress.Incoming        // since nothing was last under way
-	lastDirect       time.Time                // when a direct peer last brought a version: see receive_detour.go
-	openBatches      map[*peer]*inBatch       // the batch that each peer is announcing
-	prefetches       map[*peer]*prefetch      // of the file that each peer offers
-	flushedOperation *index.Intent            // the flushed intent of the peer's operation that is being carried out, or nil
-	justFlushed      []*incoming              // in this turn
+	inBatches       map[batchID]*inBatch     // on their way in
+	arriving        map[merkle.Hash][]string // by content: the paths of files on their way in
+	bundlesIn       map[*incoming]bool       // the versions that have a bundle
+	bundledContents map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
+	received        progress.Incoming        // since nothing was last under way
+	lastDirect      time.Time                // when a direct peer last brought a version: see receive_detour.go
+	openBatches     map[*peer]*inBatch       // the batch that each peer is announcing
+	prefetches      map[*peer]*prefetch      // of the file that each peer offers
+	flushedTreeOp   *index.Intent            // the flushed intent of the peer's operation that is being carried out, or nil
+	justFlushed     []*incoming              // in this turn
 }
 
 func (a *applying) init() {
@@ -147,13 +147,13 @@ func (a *applying) arrives(in *incoming, begins bool) {
 	}
 }
 
-// take queues a version that a peer has announced.
-func (r *Replica) take(in *incoming) {
+// enqueue queues a version that a peer has announced.
+func (r *Replica) enqueue(in *incoming) {
 	in.came = time.Now()
 	// The implied directory waits for its lock, and may no longer need to be published.
 	if c := r.at(in.path).change; c != nil && c.cause == reconcile.Implied {
 		r.paths.setChange(in.path, nil)
-		r.paths.mark(in.path, lingering)
+		r.paths.mark(in.path, deletePending)
 	}
 	r.links.Incoming.Add(in.path, in.theirs)
 	r.catalog.NoteStamps(in.theirs.Version.Vector)
@@ -196,7 +196,7 @@ func (r *Replica) reinstate(path string) {
 		return
 	}
 	h.reinstated = true
-	r.touch(path)
+	r.markChanged(path)
 	r.fetchFirst(path, nil)
 }
 
@@ -252,20 +252,20 @@ func (r *Replica) endIncoming(in *incoming) {
 		r.received.Finish(progress.Of(in.theirs))
 	}
 	if in.temp != "" && !r.handOver(in) {
-		r.unneeded(in)
+		r.discardTemp(in)
 	}
-	r.brought(in)
-	unshelveTwins(r, in)
+	r.noteDirectArrival(in)
+	retryClashing(r, in)
 	in.acknowledge()
 	r.drop(in)
 	if r.mountLocks.Yields(in.path) && !lacksAgreed(r, in) {
 		r.mountLocks.Yielded(in.path)
 	}
 	dir, _ := merkle.SplitPath(in.path)
-	r.notePassedBuild(in)
+	r.noteBypassed(in)
 	r.resume(in.path)
 	r.resume(dir)
-	r.endEmptied(dir)
+	r.removeEmptied(dir)
 }
 
 // drop takes an incoming version out of its queue.
@@ -290,22 +290,22 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 			return err
 		}
 		in := &incoming{
-			path: a.Path, theirs: a.Entry, hint: a.Hint, blocks: a.Blocks, data: a.Data, below: a.Below,
+			path: a.Path, theirs: a.Entry, dirMTime: a.Hint, blocks: a.Blocks, data: a.Data, below: a.Below,
 			count: a.BlockCount, differ: a.Difference,
 			from: []*peer{p}, acks: []ack{{to: p, seq: a.Seq}},
 		}
 		if files == nil {
-			r.takeTold(in)
+			r.enqueueAnnounced(in)
 		} else {
-			r.takeWithBundle(in, files)
+			r.enqueueWithBundle(in, files)
 		}
 		r.addToBatch(p, in)
 	}
 	return nil
 }
 
-// takeTold is take for a version that the peers in in.from have announced.
-func (r *Replica) takeTold(in *incoming) {
+// enqueueAnnounced is take for a version that the peers in in.from have announced.
+func (r *Replica) enqueueAnnounced(in *incoming) {
 	for _, p := range in.from {
 		p.NoteVersion(in.path, in.theirs)
 		p.NoteAnswered(in.path)
@@ -313,8 +313,8 @@ func (r *Replica) takeTold(in *incoming) {
 	r.crash.Announced(in.path, in.theirs)
 	r.backups.Lineage.Announced(in.theirs)
 	_ = r.awaitPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
-	r.takeForgotten(in.from[0], in.path, in.theirs)
-	r.take(in)
+	r.enqueueForgotten(in.from[0], in.path, in.theirs)
+	r.enqueue(in)
 }
 
 func dropAcks(acks []ack, p *peer) []ack {

@@ -136,7 +136,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 			r.crash.Report(path, crash.LostContent)
 			r.release(path).unseen = true
 			r.doubtContent(path) // it was read from the disk, and peers are served from the cache
-			r.look(path, false)
+			r.scanPath(path, false)
 			r.loop.WakeIn(0)
 			return false
 		case in == nil || f.Change.Found || s.Do == reconcile.DoRead: // the step is about what was changed here
@@ -177,11 +177,11 @@ func (r *Replica) pauseVersion(in *incoming, s reconcile.Step, now time.Time) {
 func (r *Replica) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) (again bool, err error) {
 	switch s.Do {
 	case reconcile.DoUnlink:
-		r.unneeded(in)
+		r.discardTemp(in)
 		in.temp, in.linked = "", false
 		f.Place.StaleLink, f.Told.Fetched = false, false
 	case reconcile.DoBypass:
-		r.bypassBuild(in)
+		r.bypassStaged(in)
 		f.Place.InBuild = false
 	case reconcile.DoMakeWay:
 		err = r.makeWay(in)
@@ -204,7 +204,7 @@ func (r *Replica) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts)
 	case reconcile.ForBatch:
 		return false, r.fetchForBatch(in, s.Plan)
 	case reconcile.ForDirectory:
-		if f.Place.InBuild, err = r.fetchForBuild(in); !f.Place.InBuild {
+		if f.Place.InBuild, err = r.fetchForStaged(in); !f.Place.InBuild {
 			return true, nil
 		}
 		return false, err
@@ -233,15 +233,15 @@ func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 		}
 		r.agreeUnseen(in, s.Plan)
 	case reconcile.DoShelve:
-		return r.shelve(in, s.Plan.Entry)
+		return r.storeOffDisk(in, s.Plan.Entry)
 	case reconcile.DoMeet:
-		r.beginMeeting(in.path)
+		r.beginLockedMerge(in.path)
 	case reconcile.DoPack:
 		in.pack()
 	case reconcile.DoGather:
-		r.gatherInBuild(in, s.Plan)
+		r.gatherInStaged(in, s.Plan)
 	case reconcile.DoBuild:
-		r.beginBuild(in, s.Plan)
+		r.beginStaged(in, s.Plan)
 	case reconcile.DoPut:
 		return r.putDurably(in, func() error { return r.apply(in, s.Plan) })
 	case reconcile.DoKeep:
@@ -254,10 +254,10 @@ func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 func (r *Replica) agreeInTree(in *incoming, e *merkle.Entry) {
 	switch {
 	case e != nil:
-		r.noteTaken(in, e)
+		r.auditIncoming(in, e)
 		r.agree(in.path, e, nil)
-	case in.hint != 0 && r.tree.Get(in.path).IsDir():
-		r.hint(in.path, in.hint)
+	case in.dirMTime != 0 && r.tree.Get(in.path).IsDir():
+		r.noteDirMTime(in.path, in.dirMTime)
 	}
 }
 
@@ -311,8 +311,8 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		return
 	case folder.Absent(err), errors.Is(err, beneath.ErrOtherInode): // a user has moved it, its directory, or its temporary file
 		dir, _ := merkle.SplitPath(in.path)
-		r.look(dir, false)
-		r.look(in.path, false)
+		r.scanPath(dir, false)
+		r.scanPath(in.path, false)
 		if _, gone := r.root.Lstat(in.temp); in.temp != "" && folder.Absent(gone) {
 			in.temp, in.linked = "", false
 		}

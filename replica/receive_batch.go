@@ -33,11 +33,11 @@ type batchID struct {
 
 // An inBatch is a peer's batch on its way in.
 type inBatch struct {
-	id      batchID
-	tellers map[*peer]bool // the peers that are announcing it, or have announced it
-	told    bool           // some peer has announced all of it
-	parts   map[*incoming]part
-	landed  bool // or given up
+	id         batchID
+	announcers map[*peer]bool // the peers that are announcing it, or have announced it
+	announced  bool           // some peer has announced all of it
+	parts      map[*incoming]part
+	done       bool // or given up
 
 	flushing bool // it is complete, and its intents and contents are being flushed
 }
@@ -63,7 +63,7 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 	case m.End == (r.openBatches[p] == nil):
 		return errors.New("nested batch, or end of a batch that was not started")
 	case m.End:
-		r.openBatches[p].told = true
+		r.openBatches[p].announced = true
 		delete(r.openBatches, p)
 		return nil
 	}
@@ -71,10 +71,10 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 	id := batchID{by.Node, by.Stamp}
 	b := r.inBatches[id]
 	if b == nil {
-		b = &inBatch{id: id, tellers: make(map[*peer]bool), parts: make(map[*incoming]part)}
+		b = &inBatch{id: id, announcers: make(map[*peer]bool), parts: make(map[*incoming]part)}
 		r.inBatches[id] = b
 	}
-	b.tellers[p] = true
+	b.announcers[p] = true
 	r.openBatches[p] = b
 	return nil
 }
@@ -83,7 +83,7 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 // governs the other paths in the batch.
 func (r *Replica) addToBatch(p *peer, in *incoming) {
 	b := r.openBatches[p]
-	if b == nil || b.landed || b.flushing || len(b.parts) >= maxBatched || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
+	if b == nil || b.done || b.flushing || len(b.parts) >= maxBatched || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
 		return
 	}
 	in.inBatch = b
@@ -128,14 +128,14 @@ func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 // followsAnother tells whether a batch is to go in after another one, which its author made before.
 func (r *Replica) followsAnother(b *inBatch) bool {
 	return anyKey(r.inBatches, func(id batchID) bool {
-		return id.author == b.id.author && id.stamp < b.id.stamp && r.inBatches[id].told
+		return id.author == b.id.author && id.stamp < b.id.stamp && r.inBatches[id].announced
 	})
 }
 
 // applyWholeBatch begins to apply one batch that is complete and next in order. It returns false if there is none.
 func (r *Replica) applyWholeBatch(now time.Time) bool {
 	for _, b := range r.inBatches {
-		if b.told && !b.flushing && !r.followsAnother(b) && !anyKey(b.parts, func(in *incoming) bool { return r.holdsUp(in, now) }) {
+		if b.announced && !b.flushing && !r.followsAnother(b) && !anyKey(b.parts, func(in *incoming) bool { return r.holdsUp(in, now) }) {
 			r.flushBatch(b, now)
 			return true
 		}
@@ -189,7 +189,7 @@ func (r *Replica) flushBatch(b *inBatch, now time.Time) {
 // applyBatch puts all parts of a batch in place in this turn. It announces them to peers as one batch, too.
 func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 	delete(r.inBatches, b.id)
-	b.landed = true
+	b.done = true
 	parts := b.packedParts(r)
 	for in := range b.parts {
 		in.inBatch = nil
@@ -208,7 +208,7 @@ func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 func (r *Replica) intendBatch(parts []*incoming) error {
 	intents := make([]index.Intent, len(parts))
 	for n, in := range parts {
-		intents[n] = index.Intent{Path: in.path, Entry: in.theirs, Disk: in.disk, Hint: in.hint, Temp: in.temp, Batch: true}
+		intents[n] = index.Intent{Path: in.path, Entry: in.theirs, Disk: in.disk, Hint: in.dirMTime, Temp: in.temp, Batch: true}
 		if len(in.fetched) <= catalog.MaxIntentBlocks {
 			intents[n].Blocks = in.fetched
 		}
@@ -220,11 +220,11 @@ func (r *Replica) intendBatch(parts []*incoming) error {
 // has the whole batch announces it again.
 func (r *Replica) dropBatchesOf(p *peer) {
 	for id, b := range r.inBatches {
-		if delete(b.tellers, p); len(b.tellers) > 0 || b.flushing {
+		if delete(b.announcers, p); len(b.announcers) > 0 || b.flushing {
 			continue
 		}
 		delete(r.inBatches, id)
-		b.landed = true
+		b.done = true
 		for in := range b.parts {
 			in.inBatch, in.acks = nil, dropAcks(in.acks, p)
 			// otherwise another peer waits for its acknowledgement
@@ -252,7 +252,7 @@ func (r *Replica) unfetch(in *incoming) {
 			}
 		}
 	case in.temp != "":
-		r.unneeded(in)
+		r.discardTemp(in)
 	}
 }
 
@@ -263,14 +263,14 @@ func (r *Replica) resumeBatch(intents []index.Intent) {
 		if !i.Batch || folder.Allowed(i.Path) != nil || i.Entry == nil || i.Entry.Kind > merkle.Tombstone {
 			continue
 		}
-		in := &incoming{path: i.Path, theirs: i.Entry, hint: i.Hint, alone: true, linked: !i.Entry.Link.IsZero()}
+		in := &incoming{path: i.Path, theirs: i.Entry, dirMTime: i.Hint, alone: true, linked: !i.Entry.Link.IsZero()}
 		if i.Temp != "" {
 			if in.temp = r.claimTemp(i); in.temp == "" {
 				continue // it went in
 			}
 			in.disk, in.fetched = i.Disk, i.Blocks
 		}
-		r.take(in)
+		r.enqueue(in)
 	}
 }
 

@@ -119,7 +119,7 @@ func (n *node) awaitsOne() (so bool) {
 					waiting++
 				}
 			}
-			so = p.told && waiting == 1
+			so = p.announced && waiting == 1
 		}
 	})
 	return so

@@ -56,23 +56,23 @@ func (r *Replica) carrier(path string) *incoming {
 	return nil
 }
 
-// takeWithBundle is take for a directory that has files with it.
-func (r *Replica) takeWithBundle(in *incoming, b *inBundle) {
+// enqueueWithBundle is take for a directory that has files with it.
+func (r *Replica) enqueueWithBundle(in *incoming, b *inBundle) {
 	p, first := in.from[0], r.at(in.path).first()
 	for _, path := range b.paths {
 		p.NoteAnswered(path)
 	}
 	switch {
 	case first == nil && r.tree.Get(in.path) == nil && r.openBatches[p] == nil:
-		r.takeTold(in)
+		r.enqueueAnnounced(in)
 		r.attach(in, b)
 	case first != nil && first.bundle.equals(b) && merkle.SameEntry(first.theirs, in.theirs):
 		first.bundle.from = append(first.bundle.from, p)
-		r.takeTold(in)
+		r.enqueueAnnounced(in)
 	default:
 		acks := shareAcks(in.acks, len(b.files))
-		r.takeTold(in)
-		r.takeEach(b, b.paths, acks)
+		r.enqueueAnnounced(in)
+		r.enqueueEach(b, b.paths, acks)
 	}
 }
 
@@ -113,7 +113,7 @@ func (r *Replica) detach(in *incoming) *inBundle {
 func (r *Replica) openBundle(in *incoming) {
 	if in.bundle != nil {
 		b := r.detach(in)
-		r.takeEach(b, b.paths, shareAcks(in.acks, len(b.files)))
+		r.enqueueEach(b, b.paths, shareAcks(in.acks, len(b.files)))
 	}
 }
 
@@ -128,12 +128,12 @@ func shareAcks(acks []ack, n int) []ack {
 	return acks
 }
 
-// takeEach queues some files of a bundle one by one.
-func (r *Replica) takeEach(b *inBundle, paths []string, acks []ack) {
+// enqueueEach queues some files of a bundle one by one.
+func (r *Replica) enqueueEach(b *inBundle, paths []string, acks []ack) {
 	for _, path := range paths {
 		in := b.version(path)
 		in.acks = slices.Clone(acks)
-		r.takeTold(in)
+		r.enqueueAnnounced(in)
 	}
 }
 
@@ -195,7 +195,7 @@ func (r *Replica) isNewHere(in *incoming) bool {
 }
 
 // writeBundle writes the files of a bundle into its temporary directory. It runs beside the loop.
-func (r *Replica) writeBundle(w *built, dir *openDir) error {
+func (r *Replica) writeBundle(w *stagedPath, dir *openDir) error {
 	b := w.bundle
 	w.written = newBundled(len(b.files))
 	for i, temp := range b.files.Paths(w.temp) {
@@ -210,32 +210,32 @@ func (r *Replica) writeBundle(w *built, dir *openDir) error {
 		}
 		r.log.Debug("file was not applied with its directory", "path", b.paths[i], "cause", err)
 		w.unwritten = append(w.unwritten, b.paths[i])
-		if err := r.removeBuilt(temp); err != nil {
+		if err := r.removeStagedFile(temp); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// takeUnwritten takes the bundle from a directory that is in place by now. The files that could not be written go on by
+// enqueueUnwritten takes the bundle from a directory that is in place by now. The files that could not be written go on by
 // themselves.
-func (r *Replica) takeUnwritten(w *built) {
+func (r *Replica) enqueueUnwritten(w *stagedPath) {
 	if w.bundle == nil {
 		return
 	}
 	if r.detach(w.in); len(w.unwritten) > 0 {
-		r.takeEach(w.bundle, w.unwritten, shareAcks(w.in.acks, len(w.unwritten)))
+		r.enqueueEach(w.bundle, w.unwritten, shareAcks(w.in.acks, len(w.unwritten)))
 	}
 }
 
-// landBundle makes the other files agreed.
-func (r *Replica) landBundle(w *built) {
+// commitBundle makes the other files agreed.
+func (r *Replica) commitBundle(w *stagedPath) {
 	in, b, done := w.in, w.bundle, w.written
 	if b == nil || len(done.Files) == 0 {
 		return
 	}
 	r.agreeBundle(in.path, done, "applied", func(path string, e *merkle.Entry) {
-		r.passGroup(path, e)
+		r.inheritGroup(path, e)
 		noteArrived(r, path, e)
 		r.journal.Synced(path, nil, e, e, idOf(b.from[0]))
 		r.resume(path)
@@ -243,7 +243,7 @@ func (r *Replica) landBundle(w *built) {
 	now := time.Now()
 	for n, path := range done.paths {
 		if r.tick.Within(now.UnixNano(), done.Files[n].MTime) {
-			readAfterLanding(r, path, now)
+			rereadStaged(r, path, now)
 		}
 	}
 	r.received.Announce(progress.OfBundle(done.Files))

@@ -10,13 +10,13 @@ import (
 
 const (
 	// A node fetches from an indirect peer when nearer peers have brought nothing for fetchAfter, plus the time that
-	// the file takes at slowLine bytes a second. However much else arrives, no file waits longer than fetchMost, unless
+	// the file takes at slowLine bytes a second. However much else arrives, no file waits longer than maxDetour, unless
 	// it takes that long itself.
 	fetchAfter = time.Second
 	slowLine   = 128 << 10
-	fetchMost  = 30 * time.Minute
+	maxDetour  = 30 * time.Minute
 	// A node checks this often whether a nearer peer has a content, plus half a millisecond for each incoming file.
-	detourLook = 50 * time.Millisecond
+	detourPoll = 50 * time.Millisecond
 )
 
 // detouring is what is known of a version on its way in, between sites.
@@ -41,16 +41,16 @@ func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {
 		last = r.lastDirect
 	}
 	wait := fetchAfter + r.sessions.Patience + time.Duration(in.theirs.Size/slowLine)*time.Second
-	if now.Sub(last) >= wait || now.Sub(in.came) >= max(wait, fetchMost) {
+	if now.Sub(last) >= wait || now.Sub(in.came) >= max(wait, maxDetour) {
 		return false
 	}
 	in.detour = true
-	in.after = now.Add(detourLook + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
+	in.after = now.Add(detourPoll + time.Duration(r.paths.count(inbound))*time.Millisecond/2)
 	return true
 }
 
-// brought notes the time if a direct peer has brought in.
-func (r *Replica) brought(in *incoming) {
+// noteDirectArrival notes the time if a direct peer has brought in.
+func (r *Replica) noteDirectArrival(in *incoming) {
 	if r.o.Site != "" && slices.ContainsFunc(in.from, func(p *peer) bool { return !p.Indirect }) {
 		r.lastDirect = time.Now()
 	}

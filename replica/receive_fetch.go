@@ -63,7 +63,7 @@ func (r *Replica) newJob(in *incoming, temp string) *transfer.Job {
 // to get the job.
 func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*transfer.Source, error) {
 	e := in.theirs
-	twin := cmp.Or(r.twin(e), in.kept)
+	twin := cmp.Or(r.sameContent(e), in.kept)
 	if twin != "" && job.Blocks == nil {
 		if list, err := r.catalog.BlockList(twin); err == nil && list.Root() == e.Content {
 			job.Blocks = list
@@ -98,8 +98,8 @@ func (r *Replica) addSources(in *incoming) {
 	}
 }
 
-// triesOfTellers is how often the peers that announced a content are asked in vain before others are asked too.
-const triesOfTellers = 3
+// announcerTries is how often the peers that announced a content are asked in vain before others are asked too.
+const announcerTries = 3
 
 // sources returns the connected peers that announced a version, the latest first. Silent and lazy peers come last. If
 // there are none, or they have failed too often, it returns any one peer.
@@ -113,7 +113,7 @@ func (r *Replica) sources(in *incoming) []*peer {
 	slices.SortStableFunc(out, func(a, b *peer) int {
 		return cmp.Or(r.lazyLast(a.ID, b.ID), transfer.SilentLast(a.Source, b.Source))
 	})
-	if len(out) > 0 && in.tries <= triesOfTellers || len(r.peers) == 0 {
+	if len(out) > 0 && in.tries <= announcerTries || len(r.peers) == 0 {
 		return nearFirst(out)
 	}
 	nodes := merkle.SortedNodes(r.peers) // another may have it by now; a different one at each try
@@ -123,8 +123,8 @@ func (r *Replica) sources(in *incoming) []*peer {
 	return []*peer{r.peers[nodes[in.tries%len(nodes)]]}
 }
 
-// triesToTell is how often a content is asked for in vain, in some five seconds, before the user is told.
-const triesToTell = 9
+// triesToReport is how often a content is asked for in vain, in some five seconds, before the user is told.
+const triesToReport = 9
 
 // askAgainAfter returns the pause before a missing content is asked for again. No peer announces a file that its user
 // moved away and back, so the pause stays a small part of the time missed.
@@ -156,12 +156,12 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		in.temp, in.disk, in.fetched = j.Temp, disk, j.Blocks
 		r.bases.Keep(in.path, j.Entry.Content, data)
 	case errors.Is(err, syncproto.ErrGone), errors.Is(err, context.Canceled),
-		errors.Is(err, syncproto.ErrWrongHash) && in.tries < triesOfTellers: // the peer may not have noticed the write yet
+		errors.Is(err, syncproto.ErrWrongHash) && in.tries < announcerTries: // the peer may not have noticed the write yet
 		in.tries++
 		// the peer has another version by now, and will announce it
 		in.pause(reconcile.ForSource, time.Now().Add(askAgainAfter(in.tries, time.Since(in.came))))
 		r.searchContent(in)
-		if in.tries > triesToTell && r.ctx.Err() == nil {
+		if in.tries > triesToReport && r.ctx.Err() == nil {
 			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: a peer that ignores the path does not forward it")
 		}
 	case errors.Is(err, transfer.ErrOtherBytes): // it changed during the announcement: it is fetched, or announced anew

@@ -9,9 +9,9 @@ import (
 
 // This file finds out, from what this node has seen, which versions were deleted long ago.
 
-// takeForgotten deletes the agreed version of a path if a peer has deleted it long ago, and announces a version that was
+// enqueueForgotten deletes the agreed version of a path if a peer has deleted it long ago, and announces a version that was
 // made since. That one has not seen the dropped tombstone, and would conflict.
-func (r *Replica) takeForgotten(p *peer, path string, theirs *merkle.Entry) {
+func (r *Replica) enqueueForgotten(p *peer, path string, theirs *merkle.Entry) {
 	mine := r.tree.Get(path)
 	if !mine.Live() || !reconcile.Concurrent(mine, theirs) {
 		return
@@ -19,7 +19,7 @@ func (r *Replica) takeForgotten(p *peer, path string, theirs *merkle.Entry) {
 	// A deletion under a new stamp of this node would also replace what the node made after its backup.
 	lost := theirs.Version.Vector.Of(r.self) > mine.Version.Vector.Of(r.self)
 	if !lost && r.backups.IsOutdated(p, path, mine) {
-		r.take(&incoming{path: path, theirs: mine, forgottenBy: p})
+		r.enqueue(&incoming{path: path, theirs: mine, forgottenBy: p})
 	}
 }
 
@@ -27,14 +27,14 @@ func (r *Replica) takeForgotten(p *peer, path string, theirs *merkle.Entry) {
 // version, may have been made since.
 func (r *Replica) isObsolete(in *incoming, mine *merkle.Entry) bool {
 	if mine == nil {
-		return r.catalog.Expired(in.theirs) || r.longGone(in)
+		return r.catalog.Expired(in.theirs) || r.wasForgotten(in)
 	}
-	return len(in.from) > 0 && reconcile.Concurrent(mine, in.theirs) && r.longGone(in)
+	return len(in.from) > 0 && reconcile.Concurrent(mine, in.theirs) && r.wasForgotten(in)
 }
 
-// longGone tells whether an incoming version was deleted here so long ago that its tombstone is dropped, and every peer
+// wasForgotten tells whether an incoming version was deleted here so long ago that its tombstone is dropped, and every peer
 // that announces it has missed the deletion.
-func (r *Replica) longGone(in *incoming) bool {
+func (r *Replica) wasForgotten(in *incoming) bool {
 	missed := func(holder merkle.Vector) bool {
 		return reconcile.Forgotten(in.path, in.theirs, holder, r.catalog.Seen(), r.catalog.Horizon())
 	}

@@ -21,8 +21,8 @@ type ownContent struct {
 	oldLists transfer.OldLists
 }
 
-// twin returns a path that holds the content of e on disk; "" if none is known.
-func (r *Replica) twin(e *merkle.Entry) string {
+// sameContent returns a path that holds the content of e on disk; "" if none is known.
+func (r *Replica) sameContent(e *merkle.Entry) string {
 	if r.shelf.Has(e.Content) {
 		return shelf.Path(e.Content)
 	}
@@ -32,14 +32,14 @@ func (r *Replica) twin(e *merkle.Entry) string {
 // maxArrival is how long a deletion waits for the same content to have come under another name.
 const maxArrival = 30 * time.Second
 
-// awaitedTwin returns the path that a deletion waits for, or "". That path is about to get the content of the deleted
+// awaitedCopy returns the path that a deletion waits for, or "". That path is about to get the content of the deleted
 // file, and can take it from there without a fetch.
-func (r *Replica) awaitedTwin(in *incoming, mine *merkle.Entry) string {
+func (r *Replica) awaitedCopy(in *incoming, mine *merkle.Entry) string {
 	if in.theirs.Live() || !mine.Live() || mine.Kind != merkle.File || time.Since(in.came) > maxArrival || r.isAwaitedAbove(in.path) {
 		return ""
 	}
 	if mine.Size == 0 {
-		return emptyTwin(r, in, mine)
+		return awaitedEmptyCopy(r, in, mine)
 	}
 	if path, ok := r.arrivesElsewhere(in.path, mine.Content); ok {
 		return path

@@ -14,18 +14,18 @@ import (
 // A peer's move or recursive deletion is carried out when its intent is on the disk. The reader of the session reads on
 // meanwhile, as long as more of these follow, so that a burst of them shares a flush. Any other message waits for them.
 
-// maxOperations is how many operations of one peer may wait for a flush.
-const maxOperations = 1024
+// maxTreeOps is how many operations of one peer may wait for a flush.
+const maxTreeOps = 1024
 
-// An operationQueue holds these operations in their order.
-type operationQueue struct {
-	waiting []*queuedOperation // the loop's
+// An treeOpQueue holds these operations in their order.
+type treeOpQueue struct {
+	waiting []*queuedTreeOp // the loop's
 
 	unawaited int           // the reader's: how many were added since it last waited
 	last      chan struct{} // the reader's: closed when the last one is done
 }
 
-type queuedOperation struct {
+type queuedTreeOp struct {
 	message syncproto.Message
 	intent  *index.Intent // nil: none was logged ahead
 	ready   bool
@@ -33,9 +33,9 @@ type queuedOperation struct {
 }
 
 // deliver hands a message to the loop. It returns when that is taken in, or queued as an operation.
-func (q *operationQueue) deliver(ctx context.Context, r *Replica, p *peer, m syncproto.Message) (err error) {
-	op := operationOf(p, m)
-	if q.last != nil && (op == nil || q.unawaited == maxOperations) {
+func (q *treeOpQueue) deliver(ctx context.Context, r *Replica, p *peer, m syncproto.Message) (err error) {
+	op := treeOpOf(p, m)
+	if q.last != nil && (op == nil || q.unawaited == maxTreeOps) {
 		select {
 		case <-q.last:
 			q.last, q.unawaited = nil, 0
@@ -47,7 +47,7 @@ func (q *operationQueue) deliver(ctx context.Context, r *Replica, p *peer, m syn
 	}
 	take := func() { err = r.sessions.Handle(p, m) }
 	if op != nil {
-		o := &queuedOperation{message: m, done: make(chan struct{})}
+		o := &queuedTreeOp{message: m, done: make(chan struct{})}
 		q.last = o.done
 		q.unawaited++
 		take = func() { q.add(r, p, o, op) }
@@ -58,23 +58,23 @@ func (q *operationQueue) deliver(ctx context.Context, r *Replica, p *peer, m syn
 	return err
 }
 
-// operationOf returns the operation that a message is, or nil if it is none or not a valid one.
-func operationOf(p *peer, m syncproto.Message) *operation {
+// treeOpOf returns the operation that a message is, or nil if it is none or not a valid one.
+func treeOpOf(p *peer, m syncproto.Message) *treeOp {
 	switch m := m.(type) {
 	case *syncproto.Move:
 		if folder.Allowed(m.From) == nil && folder.Allowed(m.To) == nil {
-			return &operation{from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
+			return &treeOp{from: m.From, to: m.To, state: m.State, stood: m.Stood, by: author(p, m.Author, m.Stamp, m.Token)}
 		}
 	case *syncproto.RemoveAll:
 		if folder.Allowed(m.Path) == nil {
-			return &operation{from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
+			return &treeOp{from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
 		}
 	}
 	return nil
 }
 
 // add queues an operation. One that depends on an earlier one is not known well enough for an intent yet.
-func (q *operationQueue) add(r *Replica, p *peer, o *queuedOperation, op *operation) {
+func (q *treeOpQueue) add(r *Replica, p *peer, o *queuedTreeOp, op *treeOp) {
 	q.waiting = append(q.waiting, o)
 	if r.flusher != nil && r.o.Mode != Send && r.derivable(op) {
 		if i := op.intent(r); r.appendIntent(i) == nil {
@@ -92,34 +92,34 @@ func (q *operationQueue) add(r *Replica, p *peer, o *queuedOperation, op *operat
 }
 
 // run carries out the operations at the front that are ready.
-func (q *operationQueue) run(r *Replica, p *peer) {
+func (q *treeOpQueue) run(r *Replica, p *peer) {
 	for len(q.waiting) > 0 && q.waiting[0].ready {
 		o := q.waiting[0]
-		q.waiting, r.flushedOperation = q.waiting[1:], o.intent
+		q.waiting, r.flushedTreeOp = q.waiting[1:], o.intent
 		if err := r.sessions.Handle(p, o.message); err != nil {
 			p.Close(err)
 		}
-		r.flushedOperation = nil
+		r.flushedTreeOp = nil
 		close(o.done)
 	}
 }
 
 // intent returns the intent of an operation that this node can derive.
-func (o *operation) intent(r *Replica) index.Intent {
+func (o *treeOp) intent(r *Replica) index.Intent {
 	from := r.tree.Get(o.from)
 	if o.to == "" {
 		away := folder.KeptPath(o.from, time.Now())
 		return index.Intent{Path: o.from, Entry: reconcile.Publish(from, nil, o.by), Disk: r.catalog.CurrentDisk(o.from), Temp: away}
 	}
 	i := index.Intent{Path: o.to, Entry: reconcile.Moved(from, r.tree.Get(o.to), o.by), Disk: r.catalog.LastDisk(o.from), From: o.from}
-	if r.respells(o) {
+	if r.isCaseRename(o) {
 		i.Temp = r.folder.TempName()
 	}
 	return i
 }
 
 // intend logs the intent of an operation that is about to be carried out, and sees to it that one is on the disk.
-func (o *operation) intend(r *Replica) (index.Intent, error) {
+func (o *treeOp) intend(r *Replica) (index.Intent, error) {
 	i := o.intent(r)
 	ahead := o.flushed != nil && (o.flushed.Temp == "") == (i.Temp == "")
 	if ahead {

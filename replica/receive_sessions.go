@@ -41,7 +41,7 @@ type peer = session.Peer
 // Serve keeps the folder in step with the node at the other end of link until the session ends or ctx does. It returns
 // why the peer must be refused, or nil where the session simply ended.
 func (r *Replica) Serve(ctx context.Context, link Link) error {
-	var q operationQueue
+	var q treeOpQueue
 	return r.sessions.Serve(ctx, link, func(ctx context.Context, p *peer, m syncproto.Message) error { return q.deliver(ctx, r, p, m) })
 }
 
@@ -110,7 +110,7 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 		r.dropBatchesOf(old)
 	}
 	r.received.Expect(p.ID, nil)
-	r.lingerAgain()
+	r.retryDeletes()
 	r.inquiries.Joined(p.ID, querySender(r, p, hello))
 }
 
@@ -182,7 +182,7 @@ func (h sessionHost) Reading() bool {
 func (h sessionHost) Unpublished() (c progress.Count) {
 	r := h.r
 	for path, h := range r.paths.hashings() {
-		for _, f := range append(h.unread(), standing{path, h.info}) {
+		for _, f := range append(h.unread(), statResult{path, h.info}) {
 			c = c.Plus(progress.OfFound(f.info, r.tree.Get(f.path)))
 		}
 	}
@@ -217,7 +217,7 @@ func (h sessionHost) Receiving(p *peer) bool {
 }
 
 func (h sessionHost) TakeDeleted(p *peer, path string, e *merkle.Entry) {
-	h.r.take(&incoming{path: path, theirs: e, forgottenBy: p})
+	h.r.enqueue(&incoming{path: path, theirs: e, forgottenBy: p})
 }
 
 func (h sessionHost) RootsEqual() {
@@ -267,7 +267,7 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at strin
 		r.sessions.Reannounce(to, path, false)
 	}
 	if !has {
-		r.askedInVain(path)
+		r.noteMiss(path)
 	}
 	if file := r.searched[content]; !has && file != "" {
 		now := r.tree.Get(file)

@@ -20,7 +20,7 @@ type recoveryHost struct{ r *Replica }
 
 func (h recoveryHost) SetDisk(path string, d index.Disk, b merkle.BlockList) { h.r.setDisk(path, d, b) }
 func (h recoveryHost) DropDisk(path string)                                  { h.r.dropDisk(path) }
-func (h recoveryHost) RecordChanged(path string)                             { h.r.touch(path) }
+func (h recoveryHost) RecordChanged(path string)                             { h.r.markChanged(path) }
 func (h recoveryHost) RecordOtherNames(path string, d index.Disk)            { h.r.recordOtherNames(path, d) }
 func (h recoveryHost) Moved(from, to string, by reconcile.Author)            { h.r.relocate(from, to, by) }
 func (h recoveryHost) Removed(path string, by reconcile.Author)              { h.r.removed(path, by) }
@@ -46,7 +46,7 @@ func (h recoveryHost) PutEntry(path string, e *merkle.Entry) {
 
 func (h recoveryHost) Published(path string, e *merkle.Entry) {
 	h.r.bases.NoteReplaced(path, h.r.tree.Get(path), e)
-	h.r.agreeUntold(path, e)
+	h.r.agreeSilently(path, e)
 }
 
 func (h recoveryHost) ResumeBatch(intents []index.Intent) map[string]bool {

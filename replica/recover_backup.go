@@ -54,10 +54,10 @@ func (g *backupGuard) takes(c *change) bool {
 		}
 		r.setDisk(c.path, c.disk, c.blocks)
 	case oldcopy.Forgotten:
-		r.keepBack(c, heldLocal, time.Now()).cause = oldStateCause
+		r.holdChange(c, heldLocal, time.Now()).cause = oldStateCause
 	default:
-		r.keepBack(c, heldCopy, time.Now())
-		r.touch(c.path)
+		r.holdChange(c, heldCopy, time.Now())
+		r.markChanged(c.path)
 		if verdict == oldcopy.Outdated {
 			r.reinstate(c.path)
 		}
@@ -154,4 +154,4 @@ func (g *backupGuard) report() {
 func (h *heldChange) ofCopy() bool { return h != nil && h.kind == heldCopy }
 
 // awaitsPeer reports whether a change is held because the state is older than the folder.
-func (h *heldChange) awaitsPeer() bool { return h.rests() && h.cause == oldStateCause }
+func (h *heldChange) awaitsPeer() bool { return h.staysHeld() && h.cause == oldStateCause }

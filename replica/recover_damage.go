@@ -17,27 +17,27 @@ func (r *Replica) holdDamaged(c *change) bool {
 	if rec == nil {
 		return false
 	}
-	differs := mine.Live() && !c.judged && !c.doesAs(&change{attrs: &mine.Attributes})
+	differs := mine.Live() && !c.judged && !c.sameContentAs(&change{attrs: &mine.Attributes})
 	debris := differs && rec.Kind == merkle.File && mine.Size > 0 && r.crash.IsDebris(c.disk, c.blocks) &&
 		c.attrs.MTime <= mine.MTime
-	if !debris && !(differs && c.isCondemnedBy(rec)) {
+	if !debris && !(differs && c.isUnwanted(rec)) {
 		if rec.Suspect {
 			rec.Acquit()
-			r.touch(c.path)
+			r.markChanged(c.path)
 		}
 		return false
 	}
 	r.paths.setChange(c.path, nil)
-	r.keepBack(c, heldSuspect, time.Now()).debris = debris
+	r.holdChange(c, heldSuspect, time.Now()).debris = debris
 	rec.Suspect = true
-	r.tellHeld(c.path)
+	r.emitHeld(c.path)
 	r.reinstate(c.path)
 	return true
 }
 
-// isCondemnedBy reports whether an earlier run has found that c is to be replaced. Without a fingerprint, that is a file
+// isUnwanted reports whether an earlier run has found that c is to be replaced. Without a fingerprint, that is a file
 // whose content has changed although no program wrote to it: a failing disk changes neither size nor mtime.
-func (c *change) isCondemnedBy(rec *catalog.Record) bool {
+func (c *change) isUnwanted(rec *catalog.Record) bool {
 	if unwanted := rec.Unwanted(); !unwanted.IsZero() {
 		return rec.Suspect && unwanted == c.fingerprint()
 	}
@@ -63,5 +63,5 @@ func (r *Replica) leaveToUser(path string) {
 	r.paths.setHeld(path, nil)
 	r.withdraw(path)
 	r.catalog.EnsureRecord(path).Acquit()
-	r.touch(path)
+	r.markChanged(path)
 }

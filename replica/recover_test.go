@@ -175,7 +175,7 @@ func TestBygoneTombstoneStaysDropped(t *testing.T) {
 	if got := a.entry("f"); got != nil {
 		t.Errorf("got %v again, want nothing", got.Kind)
 	}
-	a.inLoop(func(r *Replica) { r.tree.Put("f", dead); r.touch("f") })
+	a.inLoop(func(r *Replica) { r.tree.Put("f", dead); r.markChanged("f") })
 	settled(t, a)
 	a.end()
 	a.start()

@@ -45,12 +45,12 @@ func (r *Replica) tendPuts() {
 	case len(r.peers) == 0 || r.puts.asked == nil:
 		r.puts.asked = r.barriers.AskAll(locking.Scope{})
 	case r.puts.asked.Passed():
-		r.tellPuts()
+		r.announcePuts()
 	}
 }
 
-// tellPuts announces the unanswered puts, but for those that a version of a later lock is about to replace.
-func (r *Replica) tellPuts() {
+// announcePuts announces the unanswered puts, but for those that a version of a later lock is about to replace.
+func (r *Replica) announcePuts() {
 	for _, path := range r.paths.sorted(unansweredPut) {
 		token := r.at(path).put.Version.Token
 		if slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool { return in.theirs.Version.Token.Compare(token) > 0 }) {

@@ -58,7 +58,7 @@ func (r *Replica) synced(err error, changes []index.Change) {
 		for path := range catalog.Paths(changes) {
 			if r.catalog.CurrentDisk(path).Kind == merkle.File && !r.at(path).is(inDoubt) {
 				r.paths.mark(path, inDoubt) // the index has it as suspect, so that a kill changes nothing
-				r.touch(path)
+				r.markChanged(path)
 			}
 		}
 		_ = r.catalog.WriteAhead()
@@ -108,7 +108,7 @@ func (r *Replica) readDoubted() {
 // trust ends a doubt.
 func (r *Replica) trust(path string) {
 	r.paths.unmark(path, inDoubt)
-	r.touch(path)
+	r.markChanged(path)
 }
 
 // judgeDoubt acts on a doubted file that was read. A file that has changed meanwhile is checked again when that change
@@ -126,16 +126,16 @@ func (r *Replica) judgeDoubt(it *check.Doubt) {
 	case it.Data == nil && r.tick.IsCoarse() && r.tick.Racy(it.Disk): // a program's write would not show in the times
 		r.dropDisk(it.Path) // so both versions are kept
 		r.trust(it.Path)
-		r.look(it.Path, false)
+		r.scanPath(it.Path, false)
 		return
 	}
 	r.log.Error("the disk lost data written to a file: the synced version is applied again", "path", it.Path)
 	attrs := it.Entry.Attributes
 	attrs.Content = it.Content.Root()
-	h := r.keepBack(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, heldSuspect, time.Now())
+	h := r.holdChange(&change{path: it.Path, attrs: &attrs, disk: folder.DiskOf(it.Info), blocks: it.Content, scan: true}, heldSuspect, time.Now())
 	h.reinstated = true
 	rec.Distrust()
 	r.trust(it.Path)
-	r.tellHeld(it.Path)
+	r.emitHeld(it.Path)
 	r.fetchFirst(it.Path, it.Data)
 }

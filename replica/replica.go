@@ -158,7 +158,7 @@ type Replica struct {
 	scanJobs  chan []hashJob // of scans: one slot for each reader, so that the rest gathers
 	keeper    *history.Keeper
 	restorer  *history.Restorer
-	builders  chan struct{} // a token for each new directory that is being written
+	stagers   chan struct{} // a token for each new directory that is being written
 	scanTook  atomic.Int64
 	abandoned bool // Run ended before all was written down
 
@@ -214,7 +214,7 @@ type state struct {
 
 	merging    int64                // the sum of the sizes of the texts that are being merged
 	relinked   map[merkle.Hash]bool // IDs of hard links of which a name was recorded again since all was at rest
-	lingered   settling
+	dirBarrier deleteBarrier
 	locks      *desk.Desk // nil: no change needs a lock
 	backups    backupGuard
 	doubts     doubting
@@ -238,7 +238,7 @@ func Open(o Options) (*Replica, error) {
 	r := &Replica{
 		o: o, log: o.Log, folder: p, root: p.Root, rules: p.Rules, self: p.Marker.Node, started: time.Now(),
 		hashJobs: make(chan []hashJob, 64), scanJobs: make(chan []hashJob, hashers()),
-		builders: make(chan struct{}, buildersMost),
+		stagers: make(chan struct{}, maxStagers),
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
 	r.loop = loop.New(r.ctx) // what is left undone from here on is due in the loop
@@ -258,8 +258,8 @@ func Open(o Options) (*Replica, error) {
 	r.pause = pause.Switch{State: p.State, Name: r.Name, Loop: r.loop, Journal: r.journal, Log: r.log, Resumed: o.Resumed}
 	r.reread = reread.Reader{Folder: p, Catalog: r.catalog, Loop: r.loop, Log: r.log, Reread: func(path string) {
 		r.doubtContent(path)
-		r.touch(path)
-		r.look(path, true)
+		r.markChanged(path)
+		r.scanPath(path, true)
 	}}
 	r.keeper = history.NewKeeper(p, history.Bounds{Age: o.HistoryAge, Size: o.HistorySize, Reserve: o.DiskReserve}, o.Log)
 	r.restorer = &history.Restorer{Folder: p, Host: historyHost{r}, Log: o.Log, ReceiveOnly: o.Mode == Receive}
@@ -326,7 +326,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		return err
 	}
 	w, err := watcher.New(watcher.Options{
-		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.watchesNot, Busy: r.busyWriting, Own: r.ownWrites.Has,
+		Root: r.root.Name(), Skip: folder.IsOurs, Ignore: r.skipsWatch, Busy: r.busyWriting, Own: r.ownWrites.Has,
 		Untouched: r.ownWrites.Untouched, Sentinel: folder.WatchDir, Log: r.log,
 		Exact: r.shelf.ExactNames(), Rest: r.restFromScans,
 	})
@@ -380,7 +380,7 @@ func (r *Replica) end(clean bool) error {
 		r.abandoned = true
 		go func() { // ends with the disk's work, or the process
 			<-done
-			r.giveBack()
+			r.releaseFolder()
 		}()
 		return nil
 	}
@@ -393,11 +393,11 @@ func (r *Replica) closeFiles() {
 	if r.abandoned {
 		return // still in use: end releases it when the disk has done its work
 	}
-	r.giveBack()
+	r.releaseFolder()
 }
 
-// giveBack closes all files, and lets go of the folder.
-func (r *Replica) giveBack() {
+// releaseFolder closes all files, and lets go of the folder.
+func (r *Replica) releaseFolder() {
 	if r.intents != nil {
 		r.intents.Close()
 	}

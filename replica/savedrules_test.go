@@ -78,7 +78,7 @@ func TestRulesWhileTheyAreSaved(t *testing.T) {
 			if name == "removed" {
 				a.remove(rule)
 			}
-			a.inLoop(func(r *Replica) { r.look(rule, false) })
+			a.inLoop(func(r *Replica) { r.scanPath(rule, false) })
 			if part != "" {
 				a.write("new", "new")
 			}

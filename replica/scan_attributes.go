@@ -10,10 +10,10 @@ import (
 	"resonate/replica/internal/evidence"
 )
 
-// unread tells whether the attributes of an otherwise unchanged file may have changed since they were last read. An
+// attributesStale tells whether the attributes of an otherwise unchanged file may have changed since they were last read. An
 // event may report a change within the same clock tick. On a coarse clock, any look may find one. So may the
 // first scan, if the last run did not get to the event or to its change.
-func (r *Replica) unread(d index.Disk, info beneath.Info, event bool) bool {
+func (r *Replica) attributesStale(d index.Disk, info beneath.Info, event bool) bool {
 	since := d.Looked
 	if event || r.tick.IsCoarse() || r.interrupted && !r.scanned {
 		since -= int64(max(evidence.Racy, time.Duration(r.tick)))
@@ -31,7 +31,7 @@ func lookedAfter(then time.Time) int64 {
 // attributesDiffer tells whether an otherwise unchanged path has other attributes than its record. It updates attrs and
 // disk, which begin as the agreed and the recorded values. Attributes that this user may not read count as unchanged.
 func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, attrs *merkle.Attributes, disk *index.Disk) bool {
-	if !r.unread(*disk, info, event) {
+	if !r.attributesStale(*disk, info, event) {
 		return false
 	}
 	a, err := r.folder.AttributesAt(path)
@@ -46,15 +46,15 @@ func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, a
 		return false
 	}
 	before := *disk
-	r.tellOver(path, a.Over)
+	r.reportLargeXattrs(path, a.Over)
 	a.On(disk)
 	attrs.Xattrs, attrs.Owner = a.Xattrs, a.Name
 	return disk.XattrHash != before.XattrHash || disk.Owner != before.Owner
 }
 
-// lookedAt notes that path was found as recorded. It saves the record after a scan, or the next start would read the
+// noteScanned notes that path was found as recorded. It saves the record after a scan, or the next start would read the
 // attributes again. It also saves a file's new ctime, or the next start would read the content again.
-func (r *Replica) lookedAt(path string, disk index.Disk, scan bool) {
+func (r *Replica) noteScanned(path string, disk index.Disk, scan bool) {
 	rec := r.catalog.Record(path)
 	if rec == nil || rec.Looked == disk.Looked && rec.CTime == disk.CTime {
 		return
@@ -74,11 +74,11 @@ func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
 	return disk.Kind == 0 || !r.attributesDiffer(path, info, false, &attrs, &disk)
 }
 
-// lookAtAttributes finds a change of the attributes of a file that this node has just renamed. The event of that change
+// scanAttributes finds a change of the attributes of a file that this node has just renamed. The event of that change
 // names the old path.
-func (r *Replica) lookAtAttributes(path string) {
+func (r *Replica) scanAttributes(path string) {
 	if info, err := r.root.Lstat(path); err == nil && !r.attributesAsRecorded(path, info) {
-		r.look(path, false)
+		r.scanPath(path, false)
 	}
 }
 

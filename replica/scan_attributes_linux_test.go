@@ -270,7 +270,7 @@ func TestScanSeesAttributes(t *testing.T) {
 		var changed []string
 		n.tune = func(r *Replica) {
 			for p, rec := range r.catalog.AllRecords() {
-				if info, err := r.root.Lstat(p); err == nil && info.Kind == beneath.File && r.unread(rec.Disk(), info, false) {
+				if info, err := r.root.Lstat(p); err == nil && info.Kind == beneath.File && r.attributesStale(rec.Disk(), info, false) {
 					changed = append(changed, p)
 				}
 			}

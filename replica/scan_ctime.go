@@ -13,8 +13,8 @@ import (
 
 // This file decides whether a file with another ctime has to be read again: see package evidence.
 
-// mayBeFleeting notes when an event may be about another name of a known file.
-func (r *Replica) mayBeFleeting(path string, info beneath.Info, gone bool) {
+// noteUnknownName notes when an event may be about another name of a known file.
+func (r *Replica) noteUnknownName(path string, info beneath.Info, gone bool) {
 	if rec := r.catalog.Record(path); rec != nil && rec.Kind != 0 && rec.Inode == info.Inode {
 		return
 	}
@@ -30,9 +30,9 @@ const written = -1
 // doubtContent has the next look read a file whose bytes are not those that its times say.
 func (r *Replica) doubtContent(path string) { r.catalog.EnsureRecord(path).CTime = written }
 
-// inodeMoved tells whether a file's content or metadata changed since it was recorded. It ignores directories. A file
+// inodeChanged tells whether a file's content or metadata changed since it was recorded. It ignores directories. A file
 // that was last read in the tick in which it changed may have changed again after the daemon ended.
-func (r *Replica) inodeMoved(rec *catalog.Record, info beneath.Info) bool {
+func (r *Replica) inodeChanged(rec *catalog.Record, info beneath.Info) bool {
 	if evidence.TouchedSince(rec.Disk(), info) {
 		return true
 	}
@@ -50,7 +50,7 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 	if rec == nil || rec.Kind != merkle.File || rec.Inode != info.Inode || rec.Size != info.Size || rec.MTime != info.MTime {
 		return false
 	}
-	moved := r.inodeMoved(rec, info) || !r.evidence.InUse() && !r.at(path).rereadAt.IsZero()
+	moved := r.inodeChanged(rec, info) || !r.evidence.InUse() && !r.at(path).rereadAt.IsZero()
 	// the time of reading stays: a write event may still be on its way
 	disk.CTime = info.CTime
 	// what is or was read is not recorded yet
@@ -78,13 +78,13 @@ func (r *Replica) knownAt(path string) *transfer.KnownFile {
 	return &transfer.KnownFile{Disk: rec.Disk(), Content: e.Content}
 }
 
-// lookAfter looks again at the path of a change that is stale and will not be published. If the change kept the
+// rescanStale looks again at the path of a change that is stale and will not be published. If the change kept the
 // content, an event reports any write since.
-func (r *Replica) lookAfter(c *change) {
+func (r *Replica) rescanStale(c *change) {
 	if c.keepBlocks {
 		defer r.evidence.UseOwn()()
 	}
-	r.look(c.path, false)
+	r.scanPath(c.path, false)
 }
 
 // linkedTo notes that a file was put in place as a hard link. That has changed the ctime of all its names.
@@ -95,7 +95,7 @@ func (r *Replica) linkedTo(p *putting, disk index.Disk) {
 	for q := range r.links.Synced[p.entry.Link] {
 		if rec := r.catalog.Record(q); rec != nil && rec.Kind == merkle.File && rec.Inode == disk.Inode {
 			rec.CTime, rec.Checked = disk.CTime, disk.Checked
-			r.touch(q)
+			r.markChanged(q)
 		}
 	}
 }
@@ -153,9 +153,9 @@ func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read 
 	return born > 0 && born < since || born == 0 && r.evidence.MostAt(path) < watcher.Content, false
 }
 
-// touchedHere notes that this node has renamed a file to path, or changed its mode. had is the stat from before: only
+// noteOwnCtime notes that this node has renamed a file to path, or changed its mode. had is the stat from before: only
 // the ctime differs.
-func (r *Replica) touchedHere(path string, had beneath.Info) {
+func (r *Replica) noteOwnCtime(path string, had beneath.Info) {
 	rec := r.catalog.Record(path)
 	if rec == nil || rec.Kind == merkle.Dir || rec.CTime != had.CTime {
 		return

@@ -75,7 +75,7 @@ func TestDateIsPutBackWhileRead(t *testing.T) {
 	settled(t, n)
 	told := func(r *Replica, c watcher.Change) {
 		defer r.evidence.Use(func(string) watcher.Change { return c })()
-		r.look("f", false)
+		r.scanPath("f", false)
 	}
 	n.inLoop(func(r *Replica) {
 		writeFile(t, n.path("f"), "new")
@@ -122,7 +122,7 @@ func TestSameSizeAndDate(t *testing.T) {
 	a.inLoop(func(r *Replica) {
 		for path, rec := range r.catalog.AllRecords() {
 			rec.CTime = 0
-			r.touch(path)
+			r.markChanged(path)
 		}
 	})
 	settled(t, a)

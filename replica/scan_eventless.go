@@ -18,8 +18,8 @@ import (
 // again until it has written that page to disk. So a file that was read while open for writing is read again when it is
 // closed.
 
-// lookFor checks the disk for a waiter. It looks at a file, and scans a directory.
-func (r *Replica) lookFor(w *waiter) {
+// scanForWaiter checks the disk for a waiter. It looks at a file, and scans a directory.
+func (r *Replica) scanForWaiter(w *waiter) {
 	covers := folder.Below(w.path)
 	for path := range r.paths.with(openForWriting) {
 		if covers(path) {
@@ -32,18 +32,18 @@ func (r *Replica) lookFor(w *waiter) {
 		}
 		info, err := r.root.Lstat(w.path)
 		if err == nil || folder.Absent(err) { // other errors are reported when they block a change
-			r.look(w.path, true)
+			r.scanPath(w.path, true)
 		}
-		if w.looked = err != nil || info.Kind != beneath.Dir; w.looked {
+		if w.scanned = err != nil || info.Kind != beneath.Dir; w.scanned {
 			return
 		}
 	}
 	r.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
 }
 
-// lookAtClosed compares files that somebody had open for writing with what is known of them. Most were read already, as
+// scanClosed compares files that somebody had open for writing with what is known of them. Most were read already, as
 // other events told of them.
-func (r *Replica) lookAtClosed() {
+func (r *Replica) scanClosed() {
 	survey := r.root.Survey()
 	defer survey.Close()
 	for _, path := range r.watcher.Closed() {
@@ -53,20 +53,20 @@ func (r *Replica) lookAtClosed() {
 		case r.asFound(path, info):
 			r.readIfClosed(path)
 		default:
-			r.lookAtWritten(path)
+			r.scanWritten(path)
 		}
 	}
 }
 
-// lookAtWritten looks at a path that may have been written to. Coarse times do not show a write. The file is read like
+// scanWritten looks at a path that may have been written to. Coarse times do not show a write. The file is read like
 // any other change, unless it is damaged: a program that closes a file need not have written to it.
-func (r *Replica) lookAtWritten(path string) {
+func (r *Replica) scanWritten(path string) {
 	if r.tick.IsCoarse() {
 		defer r.evidence.Use(func(string) watcher.Change { return watcher.Content })()
 	}
 	rec := r.catalog.Record(path)
 	doubted := rec != nil && rec.Suspect
-	r.look(path, doubted && !r.tick.IsCoarse())
+	r.scanPath(path, doubted && !r.tick.IsCoarse())
 }
 
 // beingRead tells whether a file is queued or being read, and unchanged since it was found. A scan then has nothing to

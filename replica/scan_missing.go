@@ -43,7 +43,7 @@ func (r *Replica) missing(path string, scan bool) {
 		return
 	}
 	r.noteMissing(path)
-	r.lookAtOtherNames(path)
+	r.scanOtherNames(path)
 	r.changed(&change{path: path, scan: scan})
 }
 
@@ -95,16 +95,16 @@ func (l lostDirs) above(path string) string {
 	return top
 }
 
-// looked tells whether path is gone with a directory above it. At the first such path, it notes the loss of all that
+// scanAbove tells whether path is gone with a directory above it. At the first such path, it notes the loss of all that
 // lay in the directory.
-func (l lostDirs) looked(path string) bool {
+func (l lostDirs) scanAbove(path string) bool {
 	top := l.above(path)
 	if top == "" || folder.IsOurs(path) {
 		return false
 	}
 	// Only once: what this node removed itself, or holds, is no change on a second look either.
 	if !l.seen[top] && !l.r.foundGone(top) {
-		l.r.look(top, false)
+		l.r.scanPath(top, false)
 	}
 	l.seen[top] = true
 	return l.r.foundGone(path)

@@ -17,7 +17,7 @@ import (
 // subtree is read when a peer has been sent the last one, so that its small files are sent from memory.
 
 // A standing is what a scan or an event has found at a path.
-type standing struct {
+type statResult struct {
 	path string
 	info beneath.Info
 }
@@ -25,10 +25,10 @@ type standing struct {
 // A newDir is a directory of which nothing was known, with what was found in it.
 type newDir struct {
 	path   string
-	files  []standing // that a subtree can hold, until they are back from the readers
-	bytes  int64      // of files
-	begun  bool       // a subtree has taken files of it
-	others []standing // that are looked at one by one, when the directory is
+	files  []statResult // that a subtree can hold, until they are back from the readers
+	bytes  int64        // of files
+	begun  bool         // a subtree has taken files of it
+	others []statResult // that are looked at one by one, when the directory is
 }
 
 // A subtree is new directories, each before those in it, whose files are read together.
@@ -63,8 +63,8 @@ func (r *Replica) mayReadWhole(dir string) bool {
 }
 
 // add notes what stands in the directory, and is no directory.
-func (d *newDir) add(r *Replica, s standing) {
-	if s.info.Kind != beneath.File || s.info.Size > maxBuilt || s.info.Links > 1 || isRuleFile(s.path) || r.ignores(s.path, false) {
+func (d *newDir) add(r *Replica, s statResult) {
+	if s.info.Kind != beneath.File || s.info.Size > maxStagedFile || s.info.Links > 1 || isRuleFile(s.path) || r.ignores(s.path, false) {
 		d.others = append(d.others, s)
 		return
 	}
@@ -87,12 +87,12 @@ func (r *Replica) listedNew(l listing) (left []beneath.Stat) {
 	if !r.mayReadWhole(l.dir) {
 		return l.entries
 	}
-	d := &newDir{path: l.dir, files: make([]standing, 0, len(l.entries))}
+	d := &newDir{path: l.dir, files: make([]statResult, 0, len(l.entries))}
 	for _, e := range l.entries {
 		if path := merkle.Join(l.dir, e.Name); e.Err != nil || e.Info.Kind == beneath.Dir || folder.IsOurs(path) || folder.IsBeside(path) {
 			left = append(left, e)
 		} else {
-			d.add(r, standing{path, e.Info})
+			d.add(r, statResult{path, e.Info})
 		}
 	}
 	r.queue(&r.scanLane, d)
@@ -110,7 +110,7 @@ func (d *newDir) without(l listing) []beneath.Stat {
 
 // reportedNew takes over the new directories of which events tell, with all that they tell of in these. It returns the
 // other paths.
-func (r *Replica) reportedNew(there []standing) (left []standing) {
+func (r *Replica) reportedNew(there []statResult) (left []statResult) {
 	var found []*newDir
 	byPath := make(map[string]*newDir)
 	for _, s := range there {
@@ -150,7 +150,7 @@ func (r *Replica) readSubtrees(now time.Time) {
 // outruns tells whether files that are read now would only wait in memory: for locks, or for a near peer that is still
 // being sent earlier ones. It waits only for those that have answered lately.
 func (r *Replica) outruns(now time.Time) bool {
-	if r.paths.count(changedHere) >= maxBuild/2 && (r.permits.LastState() == reconcile.LocksSoon || now.Sub(r.permits.LastAsked()) < session.AckTime) {
+	if r.paths.count(changedHere) >= maxStaged/2 && (r.permits.LastState() == reconcile.LocksSoon || now.Sub(r.permits.LastAsked()) < session.AckTime) {
 		r.loop.WakeIn(session.AckTime)
 		return true
 	}
@@ -201,7 +201,7 @@ func (l *lane) fitting(t *subtree) (n int) {
 	entries, bytes, below := t.left+len(t.portions), t.bytes, folder.Below(l.dirs[0].path)
 	for ; n < len(l.dirs) && below(l.dirs[n].path); n++ {
 		entries += 1 + len(l.dirs[n].files)
-		if bytes += l.dirs[n].bytes; entries > maxBuild || bytes > maxBytes {
+		if bytes += l.dirs[n].bytes; entries > maxStaged || bytes > maxStagedBytes {
 			return 0
 		}
 	}
@@ -212,7 +212,7 @@ func (l *lane) fitting(t *subtree) (n int) {
 func (t *subtree) take(d *newDir) bool {
 	p := portion{newDir: d, first: !d.begun}
 	d.begun = true
-	for ; p.count < len(d.files) && t.left < maxBuild && t.bytes+d.files[p.count].info.Size <= maxBytes; p.count++ {
+	for ; p.count < len(d.files) && t.left < maxStaged && t.bytes+d.files[p.count].info.Size <= maxStagedBytes; p.count++ {
 		t.left++
 		t.bytes += d.files[p.count].info.Size
 		d.bytes -= d.files[p.count].info.Size
@@ -231,7 +231,7 @@ func (r *Replica) readInSubtree(job hashJob, res hashResult) {
 }
 
 // unread returns what lies in a new directory and has not been looked at yet.
-func (h *hashState) unread() []standing {
+func (h *hashState) unread() []statResult {
 	if h == nil || h.dir == nil {
 		return nil
 	}

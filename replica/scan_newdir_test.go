@@ -87,7 +87,7 @@ func TestChangesWhileASubtreeIsRead(t *testing.T) {
 
 func TestSubtreesAreCutBetweenDirectories(t *testing.T) {
 	dir := func(path string, files int, size int64) *newDir {
-		return &newDir{path: path, files: slices.Repeat([]standing{{info: beneath.Info{Size: size}}}, files), bytes: int64(files) * size}
+		return &newDir{path: path, files: slices.Repeat([]statResult{{info: beneath.Info{Size: size}}}, files), bytes: int64(files) * size}
 	}
 	for _, row := range []struct {
 		name string
@@ -98,7 +98,7 @@ func TestSubtreesAreCutBetweenDirectories(t *testing.T) {
 		{"the second tree does not", []*newDir{dir("a", 600, 1), dir("b", 1, 1), dir("b/x", 600, 1)}, "[[a:600] [b:1 b/x:600]]"},
 		{"a tree never fits", []*newDir{dir("a", 1, 1), dir("a/x", 600, 1), dir("a/y", 600, 1)}, "[[a:1] [a/x:600] [a/y:600]]"},
 		{"a directory never fits", []*newDir{dir("a", 2100, 1), dir("b", 1, 1)}, "[[a:1000] [a:1000] [a:100 b:1]]"},
-		{"its bytes never fit", []*newDir{dir("a", 6, maxBuilt)}, "[[a:4] [a:2]]"},
+		{"its bytes never fit", []*newDir{dir("a", 6, maxStagedFile)}, "[[a:4] [a:2]]"},
 	} {
 		l := lane{dirs: row.dirs}
 		var got [][]string

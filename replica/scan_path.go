@@ -51,13 +51,13 @@ type hashResult struct {
 // observe takes in what the watcher reports.
 func (r *Replica) observe(b watcher.Batch) {
 	r.reports++
-	r.lookAtClosed()               // before events tell that nothing but the date has changed
+	r.scanClosed()                 // before events tell that nothing but the date has changed
 	for _, path := range b.Paths { // rules first: they count for whatever else has changed
 		if dir, name := merkle.SplitPath(path); folder.RulesDependOn(name) && (dir == "" || r.folder.DiskAt(dir).Kind == merkle.Dir) {
 			r.refreshRules(dir)
 		}
 	}
-	var there []standing
+	var there []statResult
 	defer r.evidence.Use(b.Change)()
 	lost, survey := r.lostDirs(), r.root.Survey()
 	defer survey.Close()
@@ -65,15 +65,15 @@ func (r *Replica) observe(b watcher.Batch) {
 		if path == "." {
 			r.foundGoneIn("")
 		}
-		if path == "." || lost.looked(path) {
+		if path == "." || lost.scanAbove(path) {
 			continue
 		}
 		info, err := survey.Lstat(path)
-		r.mayBeFleeting(path, info, folder.Absent(err))
+		r.noteUnknownName(path, info, folder.Absent(err))
 		if err != nil || folder.IsOurs(path) {
-			r.look(path, false)
+			r.scanPath(path, false)
 		} else {
-			there = append(there, standing{path, info})
+			there = append(there, statResult{path, info})
 		}
 	}
 	r.foundOtherSpellingsGone(b.Paths)
@@ -93,8 +93,8 @@ func (r *Replica) observe(b watcher.Batch) {
 	}
 }
 
-// look finds out what stands at path now, and sets going what follows if that is not what the record says.
-func (r *Replica) look(path string, scan bool) {
+// scanPath finds out what stands at path now, and sets going what follows if that is not what the record says.
+func (r *Replica) scanPath(path string, scan bool) {
 	if path == "" || path == "." || folder.IsOurs(path) {
 		if folder.IsOurs(path) {
 			r.nextMarker = time.Time{} // look at the marker now
@@ -108,7 +108,7 @@ func (r *Replica) look(path string, scan bool) {
 	switch {
 	case folder.Absent(err):
 		r.foundMissing(path, scan)
-		r.foundOtherwise(path, err, scan)
+		r.scanOtherSpelling(path, err, scan)
 	case err != nil:
 		r.problem(path, err.Error(), makeReadable)
 	default:
@@ -135,12 +135,12 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.foundMissingBelow(path, scan)
 	}
 	if rec != nil && rec.Inode != info.Inode {
-		r.lookAtOtherNames(path)
+		r.scanOtherNames(path)
 	}
 	r.detectMove(path, info)
 	switch info.Kind {
 	case beneath.Dir:
-		if !scan && r.evidence.MostAt(path) != watcher.Attributes && !r.asBuilt(path, info) {
+		if !scan && r.evidence.MostAt(path) != watcher.Attributes && !r.asStaged(path, info) {
 			r.foundGoneIn(path) // it was not watched until now, or is another directory than before
 		}
 		if r.unreadable(path) {
@@ -179,13 +179,13 @@ func (r *Replica) foundFile(path string, info beneath.Info, scan bool) {
 		}
 		second := info.Links > 1 && e.Live() && e.Link.IsZero()
 		if !r.attributesDiffer(path, info, !scan, &attrs, &disk) && rec.Disk().Mode == info.Mode && !second {
-			r.lookedAt(path, disk, scan)
+			r.noteScanned(path, disk, scan)
 			r.unchanged(path)
 			return
 		}
 		if e.Live() && e.Kind == merkle.File && r.at(path).hashing == nil {
 			if r.modeChanged(path, info) {
-				r.look(path, scan)
+				r.scanPath(path, scan)
 				return
 			}
 			attrs.Mode, disk.Mode = info.Mode, info.Mode
@@ -211,7 +211,7 @@ func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath
 	differ := r.attributesDiffer(path, info, !scan, &attrs, &disk)
 	switch {
 	case same && !differ:
-		r.lookedAt(path, disk, scan)
+		r.noteScanned(path, disk, scan)
 		r.unchanged(path)
 		return
 	case rec != nil && attrs.Kind == merkle.Dir && rec.Disk().Kind == merkle.Dir && rec.Disk().Mode == info.Mode &&
@@ -222,7 +222,7 @@ func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath
 		return
 	}
 	if r.modeChanged(path, info) {
-		r.look(path, scan)
+		r.scanPath(path, scan)
 		return
 	}
 	r.changed(&change{path: path, attrs: &attrs, disk: disk, scan: scan})
@@ -240,7 +240,7 @@ func (r *Replica) unchanged(path string) {
 	r.paths.setChange(path, nil)
 	if rec := r.catalog.Record(path); rec != nil && (rec.Suspect || r.at(path).held != nil || r.at(path).is(onHoldBefore)) {
 		rec.Acquit()
-		r.touch(path)
+		r.markChanged(path)
 	}
 	r.paths.setHeld(path, nil)
 	r.paths.unmark(path, onHoldBefore)
@@ -427,7 +427,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	switch {
 	case h == nil, r.at(job.path).hashing.resting():
 	case folder.Absent(res.err), errors.Is(res.err, beneath.ErrNotRegular):
-		r.look(job.path, job.scan)
+		r.scanPath(job.path, job.scan)
 	case res.err != nil:
 		if r.ctx.Err() == nil {
 			r.problem(job.path, "cannot be read: "+res.err.Error(), makeReadable)
@@ -438,7 +438,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	case r.stillAsRead(job, &res, survey):
 		r.foundContent(job, &res)
 	default:
-		r.look(job.path, job.scan)
+		r.scanPath(job.path, job.scan)
 	}
 }
 
@@ -460,7 +460,7 @@ func (r *Replica) foundContent(job hashJob, res *hashResult) {
 	if !r.permits.IsParked(job.path) {
 		r.problem(job.path, "", "")
 	}
-	r.tellOver(job.path, res.Over)
+	r.reportLargeXattrs(job.path, res.Over)
 	attrs, disk := r.contentRead(job.path, res)
 	c := &change{
 		path: job.path, attrs: &attrs, disk: disk, ctime: res.info.CTime, blocks: res.blocks, data: res.data, scan: job.scan,

@@ -43,7 +43,7 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 		r.paths.setHashing("f", &hashState{})
 		b.remove("f")
 		r.dropDisk("f")
-		r.keepBack(&change{path: "f"}, heldLocked, time.Now())
+		r.holdChange(&change{path: "f"}, heldLocked, time.Now())
 		r.reinstate("f")
 	})
 	if err := b.replica().mountLocks.FlushWatcher(t.Context()); err != nil {

@@ -33,9 +33,9 @@ func (r *Replica) readOnceMore(path string, d index.Disk) {
 	r.paths.setRereadAt(path, time.Unix(0, max(d.CTime, d.Checked)).Add(time.Duration(r.tick)))
 }
 
-// readAfterLanding schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
+// rereadStaged schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
 // the directory is watched, a write raises no event, and would leave the times as they are.
-func readAfterLanding(r *Replica, path string, now time.Time) {
+func rereadStaged(r *Replica, path string, now time.Time) {
 	if d := r.catalog.CurrentDisk(path); d.Kind == merkle.File && r.tick.Within(now.UnixNano(), d.MTime) {
 		r.paths.setRereadAt(path, now.Add(time.Duration(r.tick)))
 	}
@@ -69,11 +69,11 @@ func (r *Replica) readAgainNow(covers func(path string) bool) {
 	}
 }
 
-// leftNow updates disk, the record of a temporary file, after the file was put in place. info describes what stands
+// recordPlaced updates disk, the record of a temporary file, after the file was put in place. info describes what stands
 // there now. A program may have written to the file before that stat, and reset its mtime. So the record is set such
 // that the event of that write causes a read. A long file is exempt: no program does that to one so quickly, and a
 // needless read takes long.
-func (r *Replica) leftNow(disk *index.Disk, info beneath.Info) {
+func (r *Replica) recordPlaced(disk *index.Disk, info beneath.Info) {
 	if info.Inode != disk.Inode || info.Size != disk.Size || info.MTime != disk.MTime {
 		disk.CTime = written // a program has written to it since: the event is on its way
 		return

@@ -7,11 +7,11 @@ import "time"
 // event finds it without a writer. All other work goes on meanwhile.
 
 const (
-	shortRead   = 50 * time.Millisecond // after which a file is read again at once
-	restFor     = 3                     // times as long as the read took
-	longestRest = 30 * time.Second
-	ruleRest    = 100 * time.Millisecond // of a rule file that may not be completely saved
-	restsToTell = 3                      // after so many the user is told
+	shortRead     = 50 * time.Millisecond // after which a file is read again at once
+	restFor       = 3                     // times as long as the read took
+	longestRest   = 30 * time.Second
+	ruleRest      = 100 * time.Millisecond // of a rule file that may not be completely saved
+	restsToReport = 3                      // after so many the user is told
 )
 
 // letRest lets a file rest that changed during a long read, and tells whether it did. took is the duration of the read.
@@ -20,7 +20,7 @@ func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 		return false
 	}
 	rest(r, job.path, &hashState{info: h.info, rests: h.rests + 1}, min(restFor*took, longestRest))
-	if h.rests+1 >= restsToTell {
+	if h.rests+1 >= restsToReport {
 		r.problem(job.path, "it is written continuously, and changes while it is read", "no action is needed: it is sent as soon as it can be read completely")
 	}
 	return true

@@ -68,9 +68,9 @@ func (r *Replica) scanEnded(dir string, first bool, begun time.Time) {
 	if dir == "" {
 		r.lastScan = time.Now()
 		r.evidence.FullScanEnded()
-		r.lingerLeft()
+		r.retryLeftBehind()
 	}
-	r.lookAtHeld(dir)
+	r.scanHeld(dir)
 	if first {
 		if r.unclean || r.backups.judging() {
 			r.retryAll() // incoming versions have waited for this scan
@@ -159,7 +159,7 @@ func (s *scan) failed(path string, err error) {
 	}
 	s.r.loop.Post(func() {
 		if s.r.unknown(path) { // its listing does not come
-			s.r.look(path, true)
+			s.r.scanPath(path, true)
 		}
 		s.r.problem(path, err.Error(), makeReadable)
 	})
@@ -201,7 +201,7 @@ func (r *Replica) compare(l listing) {
 		r.refreshRules(l.dir)
 	}
 	if l.entries = r.listedNew(l); r.unknown(l.dir) && r.at(l.dir).hashing == nil {
-		r.look(l.dir, true)
+		r.scanPath(l.dir, true)
 	}
 	defer r.evidence.UseScan(!r.scanned)()
 	r.compareMissing(l, seen) // first: a missing file may turn up under another name
@@ -218,16 +218,16 @@ func (r *Replica) compare(l listing) {
 			r.foundIgnored(path, e.Info, true)
 		case rec == nil && e.Info.Kind == beneath.File:
 			r.found(path, e.Info, true)
-		case e.Info.Kind == beneath.Dir && r.lookLater(path):
-		case rec == nil || rec.Ignored || rec.Behind || !folder.SameDisk(rec.Disk(), e.Info) || r.inodeMoved(rec, e.Info) || r.unread(rec.Disk(), e.Info, false):
-			r.look(path, true)
+		case e.Info.Kind == beneath.Dir && r.defersScan(path):
+		case rec == nil || rec.Ignored || rec.Behind || !folder.SameDisk(rec.Disk(), e.Info) || r.inodeChanged(rec, e.Info) || r.attributesStale(rec.Disk(), e.Info, false):
+			r.scanPath(path, true)
 		}
 	}
 }
 
-// lookLater tells whether the look at a new directory waits for its own listing, so that it is published with its
+// defersScan tells whether the look at a new directory waits for its own listing, so that it is published with its
 // contents. The look does not wait while an inode is missing: the directory may have been renamed.
-func (r *Replica) lookLater(dir string) bool {
+func (r *Replica) defersScan(dir string) bool {
 	return len(r.missingInodes) == 0 && r.unknown(dir)
 }
 
@@ -246,6 +246,6 @@ func (r *Replica) compareMissing(l listing, seen map[string]bool) {
 	}
 	slices.SortFunc(missing, strings.Compare)
 	for _, path := range missing {
-		r.look(path, true)
+		r.scanPath(path, true)
 	}
 }

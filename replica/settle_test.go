@@ -79,7 +79,7 @@ func (n *node) settling(ctx context.Context) (settle.State, error) {
 		switch {
 		case r.busy(unsettled) || r.paths.count(beingRead) > 0 || r.paths.count(changedHere) > 0:
 			s.Busy = "scanning, publishing or receiving"
-			for p := range r.unrest(unsettled|unsent, nil) {
+			for p := range r.pending(unsettled|unsent, nil) {
 				s.Busy = fmt.Sprintf("%s: %v", p.path, r.next(p.path, time.Now()))
 				break
 			}

@@ -77,9 +77,9 @@ func (r *Replica) load() error {
 	if len(left) > 0 || len(r.links.Synced) > 0 { // readIndex knows neither what was recovered nor which names are one file
 		r.compareAgreed(r.tree.Paths(), time.Now())
 	}
-	r.noteUnfit(time.Now())
+	r.scheduleRepairs(time.Now())
 	for path := range r.paths.with(leftBehind) {
-		r.paths.mark(path, lingering)
+		r.paths.mark(path, deletePending)
 	}
 	r.tree.Root() // the first hello needs it, and would share the processors with the first scan
 	return nil
@@ -131,7 +131,7 @@ func (r *Replica) readIndex() error {
 	return r.index.Load(func(path string, rec index.Record) error {
 		r.loadPath(path, rec)
 		if rec.Entry.Live() && rec.Disk.Kind == rec.Entry.Kind && !r.metadata.Matches(rec.Disk, rec.Entry) {
-			r.paths.mark(path, recordedAnew)
+			r.paths.mark(path, justRecorded)
 		}
 		return nil
 	})
@@ -168,14 +168,14 @@ func (r *Replica) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 	rec.SetBlocks(blocks)
 	rec.Acquit()
 	rec.Ignored, rec.Behind = false, false
-	r.tellRefused(path, d)
-	r.touch(path)
+	r.reportRefused(path, d)
+	r.markChanged(path)
 }
 
-// touch has the record of path written down with the next group.
-func (r *Replica) touch(path string) {
+// markChanged has the record of path written down with the next group.
+func (r *Replica) markChanged(path string) {
 	r.catalog.MarkChanged(path)
-	r.paths.mark(path, recordedAnew)
+	r.paths.mark(path, justRecorded)
 	r.marks.RecordChanged(path)
 	r.worked++
 }

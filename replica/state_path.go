@@ -22,7 +22,7 @@ func (r *Replica) loadPath(path string, from index.Record) {
 	rec.SetDirMTime(from.Hint)
 	rec.SetBefore(from.Before)
 	r.worked++
-	r.tellRefused(path, from.Disk)
+	r.reportRefused(path, from.Disk)
 	if len(from.Before) > 0 {
 		r.bases.Track(path)
 	}

@@ -139,7 +139,7 @@ func TestImpliedDirectoryThatIsTold(t *testing.T) {
 		attrs := e.Attributes
 		attrs.Mode = defaultDirMode
 		r.paths.setChange("d", &change{path: "d", attrs: &attrs, disk: r.catalog.CurrentDisk("d"), cause: reconcile.Implied})
-		r.take(&incoming{path: "d", theirs: e})
+		r.enqueue(&incoming{path: "d", theirs: e})
 	})
 	sameFolders(t, a, b)
 	if e := b.entry("d"); e.Mode != 0o700 {
@@ -159,7 +159,7 @@ func TestDeletionsThatAreYetToCome(t *testing.T) {
 	a.remove("d")
 	settled(t, a)
 	gone := a.entry("d")
-	b.inLoop(func(r *Replica) { r.take(&incoming{path: "d", theirs: gone}) })
+	b.inLoop(func(r *Replica) { r.enqueue(&incoming{path: "d", theirs: gone}) })
 	until(t, "b has the deletion of the directory", func() bool { e := b.entry("d"); return e != nil && !e.Live() })
 	settled(t, b)
 	b.kill()
@@ -167,7 +167,7 @@ func TestDeletionsThatAreYetToCome(t *testing.T) {
 	settled(t, b)
 	b.inLoop(func(r *Replica) {
 		r.sessions.LastChange = time.Time{} // all has settled
-		r.settleDirs(time.Now())
+		r.finishDirs(time.Now())
 	})
 	w.restore()
 	holds(t, tree{"rest": "rest"}, a, b)
@@ -206,7 +206,7 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 	a.remove("d")
 	settled(t, a)
 	gone := a.entry("d")
-	b.inLoop(func(r *Replica) { r.take(&incoming{path: "d", theirs: gone}) })
+	b.inLoop(func(r *Replica) { r.enqueue(&incoming{path: "d", theirs: gone}) })
 	until(t, "b has the deletion of the directory", func() (has bool) {
 		b.inLoop(func(r *Replica) {
 			if e := r.tree.Get("d"); e == nil || e.Live() {
@@ -214,13 +214,13 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 			}
 			has = true
 			members := r.members
-			r.members = nil  // nobody has more to tell
-			r.endLinger("d") // at once, before the loop does
+			r.members = nil     // nobody has more to tell
+			r.finishDelete("d") // at once, before the loop does
 			r.members = members
 			if r.at("d").change == nil {
 				t.Error("the directory is not to be made known again")
 			}
-			r.look("d", false)
+			r.scanPath("d", false)
 		})
 		return has
 	})

@@ -76,8 +76,8 @@ func (r *Replica) tendOutgoing(now time.Time) {
 func (r *Replica) tendIncoming(now time.Time) {
 	// These queue or resume versions.
 	r.retryShelved()
-	r.closeBuilds(now)
-	r.refit(now)
+	r.closeStagedDirs(now)
+	r.repairMetadata(now)
 	r.tendDemands(now)
 	r.sessions.TendSites(now)
 	r.cache.Tend(now)
@@ -90,8 +90,8 @@ func (r *Replica) tendIncoming(now time.Time) {
 	// These have waited for versions to be in.
 	r.permits.TendLoans()
 	r.tendPuts()
-	r.settleDirs(now)
-	r.noteUnfit(now)
+	r.finishDirs(now)
+	r.scheduleRepairs(now)
 }
 
 // tidy does chores that depend on nothing else, in any order.

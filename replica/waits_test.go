@@ -91,13 +91,13 @@ func TestDirectoryStaysDeleted(t *testing.T) {
 				b.inLoop(func(r *Replica) { // as if they had been told when nothing was known of the file's deletion
 					for _, dir := range []string{"d/e", "d"} {
 						in := r.at(dir).incoming[0]
-						r.paths.mark(dir, lingering)
+						r.paths.mark(dir, deletePending)
 						r.agree(dir, in.theirs, nil)
 						r.endIncoming(in)
 					}
 				})
 				until(t, "b has settled", func() (settled bool) {
-					b.inLoop(func(r *Replica) { settled = r.paths.count(lingering) == 0 })
+					b.inLoop(func(r *Replica) { settled = r.paths.count(deletePending) == 0 })
 					return settled
 				})
 			}
@@ -124,14 +124,14 @@ func TestDirectoryAwaitsItsDeleter(t *testing.T) {
 	})
 	b.inLoop(func(r *Replica) { // as if the file's deletion had not been told
 		in := r.at("d").incoming[0]
-		r.paths.mark("d", lingering)
+		r.paths.mark("d", deletePending)
 		r.agree("d", in.theirs, nil)
 		r.endIncoming(in)
 		r.endIncoming(r.at("d/f").incoming[0])
 	})
 	wire.cut()
 	until(t, "b has settled", func() (settled bool) {
-		b.inLoop(func(r *Replica) { settled = r.paths.count(lingering) == 0 })
+		b.inLoop(func(r *Replica) { settled = r.paths.count(deletePending) == 0 })
 		return settled
 	})
 	b.inLoop(func(r *Replica) {
