@@ -52,7 +52,7 @@ func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, erro
 	}
 	if err := errors.Join(c.readInto(f, content), f.Close()); err != nil {
 		c.Discard()
-		return nil, fmt.Errorf("receive the content: %c", DiskError(err))
+		return nil, fmt.Errorf("receive the content: %w", DiskError(err))
 	}
 	return c, nil
 }
@@ -103,7 +103,7 @@ func (c *Content) Discard() {
 // DiskError marks an error of the file system, so that scripts can recognise a full disk.
 func DiskError(err error) error {
 	if folder.NoRoom(err) {
-		return fmt.Errorf("%c: %c", control.ErrNoSpace, err)
+		return fmt.Errorf("%w: %w", control.ErrNoSpace, err)
 	}
 	return err
 }
