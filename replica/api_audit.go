@@ -11,8 +11,7 @@ import (
 
 // This file connects package journal to the replica: it makes records of operations, conflicts and peers' versions.
 
-// auditIncoming records that e, which followed from an incoming version, becomes agreed. The caller must not have changed
-// the tree yet.
+// auditIncoming logs that an incoming version has led to e. Call it before the tree changes.
 func (r *Replica) auditIncoming(in *incoming, e *merkle.Entry) {
 	r.journal.Synced(in.path, r.tree.Get(in.path), in.theirs, e, idOf(in.announcer()))
 }

@@ -8,13 +8,13 @@ import (
 	"resonate/replica/internal/journal"
 )
 
-// An AuditQuery says what is to be read of an audit.
+// An AuditQuery selects audit records.
 type AuditQuery struct {
-	Path  string    // selects records of it, of paths below it, and of whole directories above it; "": all
+	Path  string    // records of this path, of paths below it, and of whole directories above it; "": all
 	Since time.Time // zero: from the beginning
 }
 
-// An AuditVerdict is what a walk along an audit's chain has found.
+// An AuditVerdict is the result of verifying the audit's hash chain.
 type AuditVerdict = audit.Verdict
 
 // ReadAudit calls each with the audit records in a node's state directory, in order, and verifies their chain. The node

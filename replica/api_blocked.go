@@ -44,7 +44,7 @@ func precedes(r *Replica, a, b string) bool {
 	return a < b
 }
 
-// blocks tells whether the problem of path blocks the sync at or below at.
+// blocks reports whether the problem of path blocks the sync at or below at.
 func blocks(r *Replica, path, at string) bool {
 	overlaps := func(scope string) bool { return folder.Below(at)(scope) || folder.Below(scope)(at) }
 	switch p := r.at(path); {
@@ -57,7 +57,7 @@ func blocks(r *Replica, path, at string) bool {
 		return overlaps(path)
 	case !r.unreadable(path) || !overlaps(path):
 		return false
-	case path == "lost+found": // of the file system whose root the folder is: only root can read it, and it is no user's
+	case path == "lost+found": // at the root of a file system: only root can read it, and no user owns it
 		return false
 	case path == at && !r.tree.Get(path).Live(): // the wait command reports at once that this path is not synced
 		return false

@@ -19,8 +19,8 @@ func (r *Replica) Check(ctx context.Context, o control.CheckOptions, report func
 	return check.Run(ctx, q, r.index, r.loop, checkHost{r})
 }
 
-// CheckAlone is Check for a folder on which no daemon runs. It claims the folder as a daemon does, for as long as it
-// takes. Without Repair nothing changes, neither in the folder nor in the state. Of o it needs Dir, StateHome and Log.
+// CheckAlone is Check for a folder without a daemon. It claims the folder while it runs. Without Repair it changes
+// neither the folder nor the state. Of o it needs Dir, StateHome and Log.
 func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report func(control.CheckReport) error) (err error) {
 	p, err := folder.Visit(o.folder())
 	if err != nil {
@@ -76,7 +76,7 @@ func (h checkHost) RepairChange(it check.Item) (done string, mended bool) {
 	return "sent as a change", p.is(unpublished)
 }
 
-// RepairContent fetches the agreed content again for a file that changed although no program wrote to it. The damaged
+// RepairContent fetches the synced content again for a file that changed although no program wrote to it. The damaged
 // content goes to the history. It is never published unless the user approves it.
 func (h checkHost) RepairContent(it check.Item) (done string, mended bool) {
 	r := h.r

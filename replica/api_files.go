@@ -38,7 +38,7 @@ type Received struct{ content *fileapi.Content }
 // Discard removes what was received, unless it is in place.
 func (w *Received) Discard() { w.content.Discard() }
 
-// A ScriptChange is one of several that a script makes together.
+// A ScriptChange is one of several changes that a script makes atomically.
 type ScriptChange struct {
 	control.FilePut
 	File  *Received     // nil: the path is deleted
@@ -48,7 +48,7 @@ type ScriptChange struct {
 // ScriptPath checks a path that a script names, for a file or a lock. PutReceived takes only paths that pass.
 func ScriptPath(path string) error { return fileapi.CheckPath(path) }
 
-// Receive reads content to its end, into a temporary file. The caller discards it in any case.
+// Receive reads all of content into a temporary file. The caller must always discard the result.
 func (r *Replica) Receive(ctx context.Context, content io.Reader) (*Received, error) {
 	c, err := r.files.Receive(ctx, content)
 	if err != nil {
@@ -176,7 +176,7 @@ func (h fileHost) Open(path string, e *merkle.Entry) (*os.File, error) {
 }
 
 func (h fileHost) Fetch(path string, e *merkle.Entry, done func(temp string, err error)) error {
-	in := &incoming{path: path, theirs: e, came: time.Now(), tries: rand.IntN(math.MaxInt16)} // whichever peer
+	in := &incoming{path: path, theirs: e, came: time.Now(), tries: rand.IntN(math.MaxInt16)} // tries picks the peer
 	in.onFetch = func(temp string, err error) {
 		h.r.forgetUnderway(in)
 		done(temp, err)

@@ -37,7 +37,7 @@ func (h historyHost) Settle(ctx context.Context, path string, patience time.Dura
 	r, covers := h.r, folder.Below(path)
 	within, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	// What is left when the time is over is part of the result.
+	// A timeout is no error: the result lists the remaining work.
 	if r.mountLocks.FlushWatcher(within) == nil {
 		_ = r.loop.Await(within, func() bool {
 			return r.scanned && !r.busyAt(unsent|reconcile.Settling, covers) &&
@@ -48,7 +48,7 @@ func (h historyHost) Settle(ctx context.Context, path string, patience time.Dura
 	return s, err
 }
 
-// lacks tells whether a peer that shares its history has still to take a change at a covered path.
+// lacks reports whether a peer that shares its history has yet to receive a change at a covered path.
 func (h historyHost) lacks(p *peer, covers func(string) bool) bool {
 	return p.ServesHistory && !p.SendOnly && p.Root != h.r.tree.Root().State && (!p.WasEqual || h.r.sessions.OwesAt(p, covers))
 }
@@ -133,13 +133,13 @@ func (r *Replica) putBack(temp, p string) error {
 	return err
 }
 
-// served is a replica as it answers the user's commands.
+// served adds the history's methods to a replica.
 type served struct {
 	*Replica
 	history.Calls
 }
 
-// Served returns what answers the user's commands about the folder.
+// Served returns the handler of the user's commands.
 func (r *Replica) Served() control.Daemon { return served{r, r.restorer.Calls()} }
 
 func (r *Replica) swapIn(temp, p string) error {

@@ -44,8 +44,8 @@ func (r *Replica) status(s *control.Status) {
 	})
 }
 
-// stuck tells whether work is left between this node and its peers, and none of it can be done now. Then each incoming
-// version has a reported problem, and each outgoing path is ignored here, so that peers must get it from others.
+// stuck reports whether work with peers is left and none of it can proceed. Then each incoming version has a reported
+// problem, and each outgoing path is ignored here, so that peers must get it from others.
 func (r *Replica) stuck() bool {
 	if r.busy(reconcile.Hashing | reconcile.Publishing | reconcile.Settling | reconcile.Expected | comparing) {
 		return false

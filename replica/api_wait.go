@@ -11,12 +11,12 @@ import (
 	"resonate/reconcile"
 )
 
-// A waiter waits for all connected peers to have something.
+// A waiter is a call that waits until the connected peers have a path.
 type waiter struct {
 	path     string
 	majority bool      // more than half of the nodes are enough
-	scanned  bool      // the disk was looked at for it
-	since    time.Time // when all that it waits for had been published here; zero: not yet
+	scanned  bool      // the path was compared with the disk
+	since    time.Time // when all its changes were published here; zero: not yet
 }
 
 // Wait implements control.Daemon.
@@ -67,7 +67,7 @@ func waitEnded(ctx context.Context, err error) error {
 	return err
 }
 
-// missingFor tells what a waiter still waits for; nil: nothing.
+// missingFor returns what a waiter still waits for, or nil.
 func (r *Replica) missingFor(w *waiter) error {
 	covers := folder.Below(w.path)
 	switch {
@@ -103,7 +103,7 @@ func (r *Replica) missingFor(w *waiter) error {
 	return r.delivery.Lacking(w.path, w.since, w.majority)
 }
 
-// whyUnsent tells why changes that covers is true of are not sent yet. It names one, preferably one with a problem.
+// whyUnsent returns why the covered changes are not sent yet. It names one, preferably one with a problem.
 func (r *Replica) whyUnsent(covers func(string) bool) error {
 	for path, p := range r.paths.with(troubled) {
 		if p.is(changedHere|beingRead) && covers(path) {
@@ -120,7 +120,7 @@ func (r *Replica) whyUnsent(covers func(string) bool) error {
 	return nil
 }
 
-// expectsPeers tells whether the user has named any.
+// expectsPeers reports whether the user has configured any peer.
 func (r *Replica) expectsPeers() bool {
 	if r.o.Network == nil {
 		return false

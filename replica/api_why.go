@@ -59,5 +59,5 @@ func stateAt(r *Replica, path string) *report.PathState {
 	return s
 }
 
-// Name returns what this node calls itself. It may be called at any time.
+// Name returns this node's name. Any goroutine may call it.
 func (r *Replica) Name() string { return session.Name(r.folder) }

@@ -16,8 +16,8 @@ import (
 	"resonate/replica/internal/crash"
 )
 
-// apply puts a plan into effect: on disk, in the records, in the tree. It returns errChangedHere and changes nothing if
-// the path is not as recorded: the user's change is published first.
+// apply carries out a plan on disk, in the records and in the tree. If the path does not match its record, it changes
+// nothing and returns errChangedHere: the user's change is published first.
 func (r *Replica) apply(in *incoming, plan reconcile.Plan) error {
 	if err := r.asRecorded(in); err != nil {
 		return err
@@ -48,7 +48,7 @@ func (r *Replica) applyOwn(in *incoming, plan reconcile.Plan, by reconcile.Autho
 	return nil
 }
 
-// finish makes what was put in place the agreed version.
+// finish makes e, which is now in place, the synced version.
 func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	h, before := r.at(in.path).held, r.tree.Get(in.path)
 	if h != nil && h.debris && e.Live() || r.crash.Replaces(e, before) {
@@ -90,7 +90,7 @@ func (r *Replica) finish(in *incoming, e *merkle.Entry) {
 	}
 }
 
-// applyCopyOfTheirs handles the conflict that this node's version wins: theirs goes beside it.
+// applyCopyOfTheirs handles a conflict that this node's version wins: the peer's becomes a conflict copy.
 func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 	beside := in.asCopy(plan)
 	copyPlan := reconcile.Merge(beside.path, r.tree.Get(beside.path), beside.theirs)
@@ -120,13 +120,13 @@ func (r *Replica) applyCopyOfTheirs(in *incoming, plan reconcile.Plan) error {
 	return nil
 }
 
-// publishesFirst tells whether a path has a local change that no peer's version may displace.
+// publishesFirst reports whether a path has a local change that no peer's version may displace.
 func (r *Replica) publishesFirst(path string) bool {
 	p := r.at(path)
 	return p.is(changedHere|beingRead) || p.held.fact() == reconcile.HeldForWord
 }
 
-// asRecorded checks that a path is on disk as the record says.
+// asRecorded checks that a path on disk matches its record.
 func (r *Replica) asRecorded(in *incoming) error {
 	if r.at(in.path).held != nil {
 		return r.asUndone(in.path) // the local difference is known, and is to be displaced
@@ -156,7 +156,7 @@ func (r *Replica) asRecorded(in *incoming) error {
 	return nil // there is nothing to delete
 }
 
-// whyNotRecorded looks at a path that is not as recorded, and returns why nothing can be put there.
+// whyNotRecorded scans a path that does not match its record, and returns why nothing can be put there.
 func (r *Replica) whyNotRecorded(path string) error {
 	r.scanPath(path, false)
 	if now := r.folder.DiskAt(path); now.Kind != 0 && r.ignores(path, now.Kind == merkle.Dir) {
@@ -165,21 +165,20 @@ func (r *Replica) whyNotRecorded(path string) error {
 	return errChangedHere
 }
 
-// A putting is one replacement of what stands at a path.
+// A putting is one replacement of the file, link or directory at a path.
 type putting struct {
 	in       *incoming
-	entry    *merkle.Entry // what is to stand there
+	entry    *merkle.Entry // the new version
 	copyPath string        // the conflict copy for the displaced file; "": it goes to the history
-	copy     *merkle.Entry // what is to be agreed there
-	metadata bool          // content stays, whatever the temporary file of in holds
-	over     *change       // a local change that stands there, and is part of the entry
-	idle     bool          // the disk is already as the entry says
+	copy     *merkle.Entry // the entry of that copy
+	metadata bool          // only the metadata change, even if in has a temporary file
+	over     *change       // the local change on disk, which entry includes
+	idle     bool          // the disk already matches entry
 
-	spare merkle.BlockList // of the displaced file, if a later patch may go on from it
+	spare merkle.BlockList // of the displaced file, if a later patch can start from it
 }
 
-// put changes the path on disk from its record to the entry, and updates the record. A new inode gets the group that
-// its directory passes on.
+// put changes a path on disk to the entry, and updates the record. A new inode inherits its directory's group.
 func (r *Replica) put(p *putting) error {
 	before := r.catalog.LastDisk(p.in.path).Inode
 	if isHiddenDownload(r, p.in) && p.over == nil {
@@ -201,7 +200,7 @@ func (r *Replica) replace(p *putting) error {
 	have := r.catalog.LastDisk(path)
 	if h := r.at(path).held; h != nil {
 		if have = r.folder.DiskAt(path); h.reinstated && have.Kind == merkle.File && h.disk.Kind == merkle.File {
-			have = h.disk // an edit since asUndone must not pass for what is undone
+			have = h.disk // so that an edit since asUndone is detected
 		}
 	}
 	if p.over != nil {
@@ -209,7 +208,7 @@ func (r *Replica) replace(p *putting) error {
 	}
 	switch {
 	case e.Kind == merkle.Tombstone && have.Kind == 0:
-		if r.hasLive(path) { // a directory that this disk has no name for
+		if r.hasLive(path) { // a directory whose name this disk cannot store
 			r.paths.mark(path, deletePending)
 		}
 		noteMovedFar(r, path, arrivedAs(r, path, e))
@@ -265,7 +264,7 @@ func (r *Replica) replace(p *putting) error {
 	return r.putOver(p, have)
 }
 
-// sameOnDisk tells whether the path holds the entry's content already.
+// sameOnDisk reports whether the path holds the entry's content already.
 func (r *Replica) sameOnDisk(p *putting) bool {
 	mine := r.tree.Get(p.in.path)
 	if h := r.at(p.in.path).held; h != nil {
@@ -278,8 +277,8 @@ func (r *Replica) sameOnDisk(p *putting) bool {
 	return mine != nil && here && merkle.SameContent(mine, p.entry) && !r.needsOwnInode(p.in)
 }
 
-// intend logs what is about to happen to a path, so that recovery after a crash recognises the outcome. It
-// returns nil when that and the temporary file are on the disk: see apply_durable.go.
+// intend logs what is about to happen to a path, so that crash recovery recognises the outcome. It returns nil when the
+// intent and the temporary file are durable: see apply_durable.go.
 func (r *Replica) intend(p *putting, temp string, disk index.Disk) error {
 	i := index.Intent{Path: p.in.path, Entry: p.entry, Disk: disk, Hint: p.in.dirMTime, Temp: temp, Kept: p.copyPath}
 	if mine := r.tree.Get(p.in.path); mine != nil {
@@ -308,8 +307,8 @@ func (r *Replica) appendIntent(intents ...index.Intent) error {
 	return r.intents.Append(intents...)
 }
 
-// inWritable runs an operation in the directory of path, which is made writable for the moment if need be. An intent
-// tells the next run to make it read-only again.
+// inWritable runs op in the directory of path, and makes that writable meanwhile if needed. After a crash, an intent
+// makes it read-only again.
 func (r *Replica) inWritable(path string, op func() error) error {
 	return r.folder.InWritable(path, func(dir string, info beneath.Info) error {
 		if e := r.tree.Get(dir); e.IsDir() {
@@ -319,7 +318,7 @@ func (r *Replica) inWritable(path string, op func() error) error {
 	}, op)
 }
 
-// remedyFor tells what a user can do about an error of the file system.
+// remedyFor returns the advice for a file system error.
 func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, errIgnoredInTheWay):

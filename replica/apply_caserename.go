@@ -6,8 +6,8 @@ import (
 	"resonate/beneath"
 )
 
-// isCaseRename tells whether a move only changes the spelling of a name, on a file system that treats both spellings as
-// one. A rename that must not replace anything would fail there: the file itself occupies the new name.
+// isCaseRename reports whether a move only changes the spelling of a name, on a file system that treats both spellings
+// as one. A rename that must not replace anything would fail there: the file itself occupies the new name.
 func (r *Replica) isCaseRename(op *treeOp) bool {
 	var other *beneath.OtherSpelling
 	_, err := r.root.Lstat(op.to)

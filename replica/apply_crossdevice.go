@@ -13,7 +13,7 @@ import (
 // new file is first copied to a temporary file beside its path, and a displaced file is copied to the history
 // afterwards. This node finds such directories by trying.
 
-// tempAt returns the name of a temporary file that what stands at path can be renamed to.
+// tempAt returns a temporary name to which the file at path can be renamed.
 func (r *Replica) tempAt(path string) string {
 	if dir, _ := merkle.SplitPath(path); r.at(dir).is(noRenames) {
 		return r.folder.TempIn(dir)
@@ -43,15 +43,14 @@ func (r *Replica) putAcrossDevices(p *putting, cause error) error {
 	return r.replace(p)
 }
 
-// tempInOtherDir tells whether the temporary file of in lies outside the directory of its path.
+// tempInOtherDir reports whether the temporary file of in is outside the directory of its path.
 func (r *Replica) tempInOtherDir(in *incoming) bool {
 	dir, _ := merkle.SplitPath(in.path)
 	at, _ := merkle.SplitPath(in.temp)
 	return in.temp != "" && at != dir
 }
 
-// bringBeside starts a worker that copies the long temporary file of in beside its path. It returns false if that would
-// not cure cause.
+// bringBeside starts a worker that copies the large temporary file of in beside its path, if that would fix cause.
 func (r *Replica) bringBeside(in *incoming, cause error) bool {
 	if !errors.Is(cause, syscall.EXDEV) || !r.tempInOtherDir(in) {
 		return false

@@ -14,8 +14,7 @@ import (
 	"resonate/replica/internal/session"
 )
 
-// finishDirs does the work that waits until nothing is in flight. It publishes again the directories that a peer
-// deleted although something lives in them, and sets the mtimes of directories.
+// finishDirs runs when nothing is in flight. It finishes the pending deletions of directories, and sets their mtimes.
 func (r *Replica) finishDirs(now time.Time) {
 	if r.busy(flowing) {
 		return
@@ -41,8 +40,8 @@ func (r *Replica) finishDirs(now time.Time) {
 	}
 }
 
-// compareWithPeers starts a comparison with every peer whose tree differs, unless one was made already. It tells whether any is
-// under way: the peer may know an implied directory.
+// compareWithPeers starts a comparison with each peer whose tree differs, unless one was made already. It reports
+// whether any is running: the peer may know an implied directory.
 func (r *Replica) compareWithPeers() bool {
 	for _, p := range r.peers {
 		if p.Root != r.tree.Root().State {
@@ -54,13 +53,13 @@ func (r *Replica) compareWithPeers() bool {
 	return r.busy(comparing)
 }
 
-// settling is the loop's state of directories that a peer deleted although something lives in them.
+// A deleteBarrier is the latest barrier for which pending deletions of directories wait.
 type deleteBarrier struct {
 	asked   time.Time
 	barrier *barriers.Barrier // the barrier begun at that time
 }
 
-// passedBarrier tells whether the peers have passed a barrier since something was last agreed. A busy peer that deletes a
+// passedBarrier reports whether the peers have passed a barrier since the tree last changed. A busy peer that deletes a
 // directory may take a while to announce what became of its contents.
 func (r *Replica) passedBarrier(now time.Time) bool {
 	s := &r.dirBarrier
@@ -70,7 +69,7 @@ func (r *Replica) passedBarrier(now time.Time) bool {
 	return s.barrier.Passed()
 }
 
-// allAnswered tells whether all peers have answered b. passed is not enough: it is also true after a timeout.
+// allAnswered reports whether all peers have answered b. Passed is not enough: it is also true after a timeout.
 func (r *Replica) allAnswered(b *barriers.Barrier) bool {
 	for id := range r.peers {
 		if b == nil || !slices.Contains(b.Answered(), id) {
@@ -80,14 +79,14 @@ func (r *Replica) allAnswered(b *barriers.Barrier) bool {
 	return true
 }
 
-// moreToCome tells whether peers may still announce something that clears the way for a version. What one peer did in
+// moreToCome reports whether peers may still announce something that clears the way for a version. What one peer did in
 // order must not become a conflict on another node.
 func (r *Replica) moreToCome(in *incoming, now time.Time) bool {
 	return now.Sub(in.came) < maxArrival && (r.busy(comparing) || !r.passedBarrier(now) || r.isAway(in.theirs.Version.Author))
 }
 
-// deleterIsAway tells whether the node that deleted a directory is away. For a directory without an entry, it checks the
-// author of something in it.
+// deleterIsAway reports whether the node that deleted a directory is away. For a directory without an entry, it checks
+// the author of something in it.
 func (r *Replica) deleterIsAway(dir string) bool {
 	if len(r.peers) == 0 {
 		return len(r.members) > 0
@@ -101,13 +100,13 @@ func (r *Replica) deleterIsAway(dir string) bool {
 	return e != nil && r.isAway(e.Version.Author)
 }
 
-// isAway tells whether another node is not connected, and may be back.
+// isAway reports whether n is another member, and is not connected.
 func (r *Replica) isAway(n merkle.NodeID) bool {
 	_, member := r.members[n]
 	return member && n != r.self && r.peers[n] == nil
 }
 
-// retryDeletes looks again at the directories that wait for the node that deleted them, because a peer has connected.
+// retryDeletes runs when a peer connects. It retries the directories that wait for the node that deleted them.
 func (r *Replica) retryDeletes() {
 	for dir := range r.paths.with(deleterAway) {
 		r.paths.mark(dir, deletePending)
@@ -118,8 +117,7 @@ func (r *Replica) retryDeletes() {
 // quietTime is how long nothing must have changed before finishDirs acts.
 const quietTime = 100 * time.Millisecond
 
-// finishDelete ends the wait of a directory that a peer deleted. It publishes the directory again if something lives in
-// it, and removes it otherwise.
+// finishDelete removes a directory that a peer deleted, or publishes it again if it has live entries.
 func (r *Replica) finishDelete(dir string) {
 	r.paths.unmark(dir, deletePending)
 	rec := r.catalog.Record(dir)
@@ -142,7 +140,7 @@ func (r *Replica) finishDelete(dir string) {
 		attrs := r.dirAttributes(dir, &disk)
 		c := &change{path: dir, attrs: attrs, disk: disk, cause: reconcile.Implied}
 		r.changed(c)
-		// It lingers until it is agreed: an event that finds the directory unchanged withdraws the change.
+		// It stays pending until it is published: an event that finds the directory unchanged drops the change.
 		if r.at(dir).change == c {
 			r.paths.mark(dir, deletePending)
 		}
@@ -163,7 +161,7 @@ func (r *Replica) finishDelete(dir string) {
 	r.removeEmptied(above)
 }
 
-// announceDeletedDir announces a directory's deletion, which was not announced while it lingered.
+// announceDeletedDir announces a directory's deletion, which was withheld while it was pending.
 func (r *Replica) announceDeletedDir(dir string) {
 	if e := r.tree.Get(dir); e == nil || e.Live() {
 		return
@@ -196,7 +194,7 @@ func (r *Replica) removeEmptied(dir string) {
 	}
 }
 
-// finishDeletesBelow removes what lingers below a directory in which nothing lives, so that it can go itself.
+// finishDeletesBelow finishes the pending deletions below dir, so that dir itself can be removed.
 func (r *Replica) finishDeletesBelow(dir string) {
 	var below []string
 	for path := range r.paths.with(deletePending) {

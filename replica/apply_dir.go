@@ -14,12 +14,11 @@ import (
 	"resonate/reconcile"
 )
 
-// besideDelay is how long a version that replaces a directory waits for what lies in it to be deleted, too: peers see
-// and tell that one by one.
+// besideDelay is how long a version that replaces a directory waits for the deletions in it, which arrive one by one.
 const besideDelay = 5 * quietTime
 
-// besideDir handles a version that replaces a directory in which something lives. That may be on its way out; if it is
-// not when all else is in, the directory stays, and what should have replaced it is kept beside it.
+// besideDir handles a version that replaces a directory with live entries. Their deletions may still arrive. If they do
+// not, the directory stays, and the version becomes a conflict copy.
 func (r *Replica) besideDir(p *putting) error {
 	for below, e := range r.tree.All(p.in.path) {
 		if e.Live() && (len(r.at(below).incoming) > 0 || r.at(below).is(unpublished)) {
@@ -43,7 +42,7 @@ func (r *Replica) besideDir(p *putting) error {
 	plan := reconcile.MakeWay(p.in.path, p.entry, r.dirAttributes(p.in.path, &disk), by)
 	beside := p.in.asCopy(plan)
 	err = r.apply(beside, reconcile.Plan{Entry: plan.Copy})
-	p.in.temp, p.in.disk = beside.temp, beside.disk // a symlink may have been made for it, which the next try takes
+	p.in.temp, p.in.disk = beside.temp, beside.disk // the next try reuses a symlink that was made for it
 	if err != nil {
 		return err
 	}
@@ -53,7 +52,7 @@ func (r *Replica) besideDir(p *putting) error {
 	return nil
 }
 
-// putDir makes a directory, where nothing or something else stands.
+// putDir creates a directory, and first removes any file at its path.
 func (r *Replica) putDir(p *putting, have index.Disk) error {
 	if have.Kind != 0 {
 		if err := r.putNothing(p, have); err != nil {
@@ -76,7 +75,7 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 		return r.whyNotRecorded(path)
 	}
 	disk := folder.DiskOf(info)
-	r.setDisk(path, disk, nil) // should the rest fail, this was no user
+	r.setDisk(path, disk, nil) // so that a later failure does not look like a user's change
 	if err := r.folder.PutAttributes(folder.ApplyLabels, path, p.entry, &disk); err != nil {
 		return err
 	}
@@ -84,9 +83,9 @@ func (r *Replica) putDir(p *putting, have index.Disk) error {
 	return nil
 }
 
-// implyDir makes a directory of which only what lies in it is known.
+// implyDir creates a directory that has no entry, because a path in it has one.
 func (r *Replica) implyDir(dir string) error {
-	// After a kill it must not pass for a user's: it would be published, and replace the attributes of the real one.
+	// After a kill it must not look like a user's: it would be published, and overwrite the real one's attributes.
 	if err := r.appendIntent(index.Intent{Path: dir, Disk: index.Disk{Kind: merkle.Dir}}); err != nil {
 		return err
 	}
@@ -114,8 +113,8 @@ func (r *Replica) implyDir(dir string) error {
 	return nil
 }
 
-// putNoDir removes a directory that a peer deleted. One in which something lives lingers: a directory's tombstone loses
-// to what lies in it. What is to go, too, and cannot, does not keep it: it is waited for.
+// putNoDir removes a directory that a peer deleted. If it has live entries, the deletion stays pending: a tombstone
+// loses to the directory's contents. If those are all deletions that have failed so far, it waits for them.
 func (r *Replica) putNoDir(p *putting, have index.Disk) error {
 	path := p.in.path
 	if doomed := r.stuckDeletion(path); doomed != "" {
@@ -135,15 +134,14 @@ func (r *Replica) putNoDir(p *putting, have index.Disk) error {
 		}
 		r.scanChildren(path)
 	}
-	if r.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and what lies in it needs its record
+	if r.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and its contents need its record
 		r.setDisk(path, have, nil)
 	}
 	r.paths.mark(path, deletePending)
 	return nil
 }
 
-// stuckDeletion returns a path below dir that a peer has deleted and that cannot be removed here. It returns "" unless all
-// live paths below dir are like that.
+// stuckDeletion returns a live path below dir if peers have deleted all such paths, and each removal has failed.
 func (r *Replica) stuckDeletion(dir string) (last string) {
 	for path, e := range r.tree.All(dir) {
 		if !e.Live() || r.ignores(path, e.IsDir()) {
@@ -171,7 +169,7 @@ func (r *Replica) removeDir(path string) error {
 	return err
 }
 
-// scanChildren looks at all that lies directly in a directory: something is there that was not known.
+// scanChildren scans the direct children of a directory that has unknown contents.
 func (r *Replica) scanChildren(dir string) {
 	entries, err := r.root.ReadDir(dir)
 	if err != nil {
@@ -195,12 +193,12 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 		return err
 	}
 	if mode != have.Mode&applied {
-		mode |= have.Mode &^ applied & folder.SetGroup // it is this machine's
+		mode |= have.Mode &^ applied & folder.SetGroup // the setgid bit is local
 		if err := r.root.Expect(path, have.Inode).Chmod("apply.chmod", mode); err != nil {
 			return err
 		}
 		have.Mode = mode
-		r.setDisk(path, have, nil) // should the rest fail, this was no user
+		r.setDisk(path, have, nil) // so that a later failure does not look like a user's change
 	}
 	if attributes {
 		if err := r.folder.PutAttributes(folder.ApplyLabels, path, p.entry, &have); err != nil {
@@ -212,8 +210,7 @@ func (r *Replica) putMode(p *putting, have index.Disk) error {
 	return nil
 }
 
-// makeWay sees to it that the directory of a live version is there. Where something else was agreed in its place, that
-// moves aside: a live entry implies its parents.
+// makeWay ensures that the directory of a live version exists. A synced file in its place becomes a conflict copy.
 func (r *Replica) makeWay(in *incoming) error {
 	dir, _ := merkle.SplitPath(in.path)
 	if dir == "" || !in.theirs.Live() {
@@ -236,13 +233,13 @@ func (r *Replica) makeWay(in *incoming) error {
 		}
 		return r.implyDir(dir)
 	}
-	if parent.IsDir() { // agreed, but not there: gone from disk, unseen yet, or never made
+	if parent.IsDir() { // synced, but removed unnoticed or never created
 		if r.scanPath(dir, false); r.at(dir).is(unpublished) {
 			return waitError{dir}
 		}
 		return r.implyDir(dir)
 	}
-	if r.moreToCome(in, time.Now()) { // mostly a directory, which is on its way
+	if r.moreToCome(in, time.Now()) { // usually the directory's version is on its way
 		return waitError{dir}
 	}
 	if r.isElsewhere(dir) { // only a node that has its content can make the conflict copy
@@ -256,12 +253,11 @@ func (r *Replica) makeWay(in *incoming) error {
 	return r.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, by)
 }
 
-// defaultDirMode is that of a directory of which only what lies in it is known.
+// defaultDirMode is the mode of an implied directory.
 const defaultDirMode = 0o755
 
-// inheritGroup gives path the group and setgid bit that the kernel gives to what is made in its directory. A file that was
-// renamed to there lacks them, and a new mode clears the bit. If ownership is kept, the owner in e wins. e is what was
-// put at path, and may be nil.
+// inheritGroup gives path the group and setgid bit that new files in its directory get. A rename does not set them, and
+// a chmod clears the bit. With KeepOwner, the owner in e wins. e is the entry that was put at path, or nil.
 func (r *Replica) inheritGroup(path string, e *merkle.Entry) {
 	dir, _ := merkle.SplitPath(path)
 	if r.o.KeepOwner && (e == nil || e.Owner != "") || dir != "" && r.catalog.Record(dir) != nil && r.catalog.Record(dir).Mode&folder.SetGroup == 0 {
@@ -272,7 +268,7 @@ func (r *Replica) inheritGroup(path string, e *merkle.Entry) {
 		return
 	}
 	info, err := r.root.Lstat(path)
-	if err != nil || info.Kind == beneath.File && info.Links > 1 { // it is a file of other directories, too
+	if err != nil || info.Kind == beneath.File && info.Links > 1 { // it has names in other directories too
 		return
 	}
 	if info.GID != above.GID {

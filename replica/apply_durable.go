@@ -11,9 +11,9 @@ import (
 	"resonate/replica/internal/flush"
 )
 
-// A change of the folder is made only when its content and its intent are on the disk. A peer's version therefore takes
-// two passes through apply. The first ends after the intent, and asks for a flush beside the loop. The second begins
-// from the start when the flush is over, since a user may have changed the path meanwhile.
+// The folder changes only when the content and the intent are durable. So a peer's version passes through apply twice.
+// The first pass ends after the intent, and requests a flush in the background. The second starts from scratch after
+// the flush, since a user may have changed the path meanwhile.
 
 // A durability says what intend has to do about flushing.
 type durability uint8
@@ -41,8 +41,7 @@ func newFlusher(r *Replica) *flush.Flusher {
 	})
 }
 
-// toFlush returns what has to be on the disk before the temporary file of in is renamed. A symlink cannot be opened,
-// and is synced with its directory.
+// toFlush returns what to flush before in.temp is renamed. A symlink cannot be opened, so it is its directory.
 func (in *incoming) toFlush() []string {
 	switch {
 	case in.temp == "":
@@ -69,7 +68,7 @@ func (r *Replica) putDurably(in *incoming, apply func() error) error {
 	return nil
 }
 
-// flushEnded lets a version go in during this turn. After an error the temporary file is not to be trusted.
+// flushEnded lets a version be applied in this turn. After an error it discards the temporary file.
 func (r *Replica) flushEnded(in *incoming, err error) {
 	in.fetching = false
 	wanted := slices.Contains(r.at(in.path).incoming, in)
@@ -88,7 +87,7 @@ func (r *Replica) flushEnded(in *incoming, err error) {
 	}
 }
 
-// expireFlushes has the versions that did not go in after their flush begin again: the next commit drops their intents.
+// expireFlushes restarts the versions that were flushed but not applied: the next commit drops their intents.
 func (a *applying) expireFlushes() {
 	for _, in := range a.justFlushed {
 		in.durability = flushNow
@@ -96,7 +95,7 @@ func (a *applying) expireFlushes() {
 	a.justFlushed = nil
 }
 
-// afterIntent has the loop run put when an intent is on the disk, and returns the outcome. It is for other goroutines.
+// afterIntent runs put on the loop when i is durable, and returns its result. The loop must not call it.
 func afterIntent(r *Replica, i index.Intent, put func() error) error {
 	outcome := make(chan error, 1)
 	ended := func(err error) {

@@ -14,7 +14,7 @@ import (
 	"resonate/reconcile"
 )
 
-// tempFor returns the whole temporary file that is to go in: the fetched one, or a new symlink.
+// tempFor returns the complete temporary file for a put: the fetched one, or a new symlink.
 func (r *Replica) tempFor(p *putting) (string, index.Disk, error) {
 	if p.entry.Kind == merkle.File {
 		if p.in.temp == "" {
@@ -35,7 +35,7 @@ func (r *Replica) tempFor(p *putting) (string, index.Disk, error) {
 	return temp, disk, nil
 }
 
-// dropPartialSuffix takes the ending of a partial file from the temporary file of in, which is about to displace something.
+// dropPartialSuffix renames in.temp before a swap, so that the displaced file does not look like a partial download.
 func (r *Replica) dropPartialSuffix(in *incoming) error {
 	whole, was := strings.CutSuffix(in.temp, folder.Partial)
 	if !was {
@@ -48,7 +48,7 @@ func (r *Replica) dropPartialSuffix(in *incoming) error {
 	return err
 }
 
-// putNew puts a file or symlink where nothing stands.
+// putNew puts a file or symlink at a free path.
 func (r *Replica) putNew(p *putting) error {
 	temp, disk, err := r.tempFor(p)
 	if err != nil {
@@ -79,7 +79,7 @@ func (r *Replica) putNew(p *putting) error {
 	return nil
 }
 
-// putOver swaps a file or symlink for another, looks at what came out, and keeps that.
+// putOver swaps in a file or symlink, checks the displaced one, and keeps it.
 func (r *Replica) putOver(p *putting, have index.Disk) error {
 	path := p.in.path
 	if err := r.notBusy(p.in, path); err != nil {
@@ -133,13 +133,13 @@ func (r *Replica) putOver(p *putting, have index.Disk) error {
 	return nil
 }
 
-// undoSwap undoes a swap that brought out a file that this node had not seen. disk describes the file that was put in.
-// If a program has replaced or written to that file meanwhile, it stays.
+// undoSwap undoes a swap that displaced a file which this node had not seen. disk describes the file that was swapped
+// in. If a program has replaced or written to that file meanwhile, it stays.
 func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 	in := p.in
 	swap := func() error { return r.swapAgain(temp, in.path) }
 	if err := swap(); err != nil {
-		if !folder.Absent(err) || r.moveBack(temp, in.path) != nil { // else the user has taken away the file that was put in
+		if !folder.Absent(err) || r.moveBack(temp, in.path) != nil { // else the user has removed the new file
 			r.keepBeside(temp, in.path)
 		}
 		in.temp, in.linked = "", false
@@ -161,7 +161,7 @@ func (r *Replica) undoSwap(p *putting, temp string, disk index.Disk) error {
 	return err
 }
 
-// keepBeside makes a conflict copy of what a user wrote at path in the instant of a swap, and has not seen replaced.
+// keepBeside makes a conflict copy of a file that a user wrote at path during a swap.
 func (r *Replica) keepBeside(temp, path string) {
 	beside := reconcile.OwnCopyPath(path, r.self, r.catalog.Stamps.Spend())
 	if r.inWritable(beside, func() error { return r.root.Move("apply.beside", temp, beside) }) != nil {
@@ -171,8 +171,7 @@ func (r *Replica) keepBeside(temp, path string) {
 	r.scanPath(beside, false)
 }
 
-// swapAgain swaps a temporary file with what stands at path. On a disk that folds names, a user may have saved under
-// another spelling in the instant of the first swap.
+// swapAgain swaps temp and path. On a case-insensitive disk, a user may have just saved under another spelling.
 func (r *Replica) swapAgain(temp, path string) error {
 	return r.inWritable(path, func() error {
 		err := r.root.Exchange("apply.swap", temp, path)
@@ -183,24 +182,23 @@ func (r *Replica) swapAgain(temp, path string) error {
 	})
 }
 
-// moveBack returns to its path what was moved away from there, because a user wrote to it in that instant.
+// moveBack returns a displaced file to its path, because a user wrote to it during the move.
 func (r *Replica) moveBack(away, path string) error {
 	return r.inWritable(path, func() error { return r.root.Move("apply.back", away, path) })
 }
 
-// metadataChangedSince tells whether a temporary file that was at a path for a moment has other metadata than before.
+// metadataChangedSince reports whether a temporary file that was at a path for a moment has other metadata than before.
 func (r *Replica) metadataChangedSince(temp string, disk index.Disk, info beneath.Info) bool {
 	a, err := r.folder.AttributesAt(temp)
 	return err != nil || info.Mode != disk.Mode || merkle.XattrHash(a.Xattrs) != disk.XattrHash || a.Owner != disk.Owner
 }
 
-// editedInItsTick tells whether a short temporary file that was at a path for a moment holds other bytes than e, though
-// its times are as before.
+// editedInItsTick reports whether a small file that was briefly in place differs from e, despite unchanged times.
 func (r *Replica) editedInItsTick(temp string, disk index.Disk, e *merkle.Entry) bool {
 	return e.Kind == merkle.File && r.tick.Within(time.Now().UnixNano(), disk.MTime) && r.hasOtherContent(temp, disk.Size, e.Content)
 }
 
-// hasOtherContent tells whether a file is short, and has another content than want.
+// hasOtherContent reports whether a file is small, and its content is not want.
 func (r *Replica) hasOtherContent(temp string, size int64, want merkle.Hash) bool {
 	if size > readBytes {
 		return false
@@ -209,8 +207,7 @@ func (r *Replica) hasOtherContent(temp string, size int64, want merkle.Hash) boo
 	return err == nil && content != want
 }
 
-// checkDisplaced checks that what a swap brought out is what was recorded: otherwise a person wrote it in that instant, or is
-// about to.
+// checkDisplaced checks that a displaced file matches its record, and that no program has it open for writing.
 func (r *Replica) checkDisplaced(p *putting, temp string, have index.Disk) error {
 	info, err := r.root.Lstat(temp)
 	if err != nil {
@@ -226,7 +223,7 @@ func (r *Replica) checkDisplaced(p *putting, temp string, have index.Disk) error
 	return r.notBusy(p.in, temp)
 }
 
-// rewrittenUnseen tells whether a short file that a swap has brought out holds other bytes than its times say.
+// rewrittenUnseen reports whether a small displaced file was rewritten without a change of its times.
 func (r *Replica) rewrittenUnseen(p *putting, temp string, have index.Disk) bool {
 	mine := r.tree.Get(p.in.path)
 	if !r.tick.Racy(have) || r.at(p.in.path).is(onHold) || r.catalog.CurrentDisk(p.in.path).Kind == 0 || !mine.Live() {
@@ -239,7 +236,7 @@ func (r *Replica) rewrittenUnseen(p *putting, temp string, have index.Disk) bool
 	return r.hasOtherContent(temp, have.Size, want)
 }
 
-// notBusy makes a version wait while somebody has the file that it replaces open for writing, for a time.
+// notBusy returns errBusy while a program has path open for writing, for maxBusy at most.
 func (r *Replica) notBusy(in *incoming, path string) error {
 	if !in.busy.IsZero() && time.Since(in.busy) > maxBusy {
 		return nil
@@ -250,7 +247,7 @@ func (r *Replica) notBusy(in *incoming, path string) error {
 	return nil
 }
 
-// keepDisplaced takes the displaced file to where it is kept: beside the path as a conflict copy, or in the history.
+// keepDisplaced makes the displaced file a conflict copy, or moves it to the history.
 func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 	r.marks.UndoAt(temp)
 	if p.copyPath == "" {
@@ -269,7 +266,7 @@ func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 		now, err = r.root.MoveTold("apply.copy", temp, p.copyPath)
 		return err
 	})
-	if err != nil { // it is there already, or cannot be: the bytes are kept all the same
+	if err != nil { // the copy exists, or cannot be created
 		r.log.Warn("cannot create a conflict copy: the version is kept in the history", "path", p.copyPath, "cause", err)
 		r.temps.ArchiveOrRetry(temp, p.in.path)
 		return
@@ -284,7 +281,7 @@ func (r *Replica) keepDisplaced(p *putting, temp string, displaced index.Disk) {
 	r.noteConflict(p.in, p.copyPath, p.copy)
 }
 
-// blocksBefore returns the blocks of the displaced file; nil where they are not at hand: then it is read again.
+// blocksBefore returns the blocks of the displaced file, or nil if it has to be read again.
 func (r *Replica) blocksBefore(p *putting) merkle.BlockList {
 	if p.copy.Kind != merkle.File {
 		return nil
@@ -296,7 +293,7 @@ func (r *Replica) blocksBefore(p *putting) merkle.BlockList {
 	return list
 }
 
-// putNothing takes away a file or symlink.
+// putNothing removes a file or symlink.
 func (r *Replica) putNothing(p *putting, have index.Disk) error {
 	path := p.in.path
 	if err := r.notBusy(p.in, path); err != nil {
@@ -340,7 +337,7 @@ func (r *Replica) putNothing(p *putting, have index.Disk) error {
 	return nil
 }
 
-// putMetadata sets mode and mtime of what holds the right content already.
+// putMetadata sets the mode, mtime and attributes of a file that already has the right content.
 func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	path, e := p.in.path, p.entry
 	r.marks.UndoAt(path)
@@ -366,7 +363,7 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 			return err
 		}
 		rec := r.catalog.EnsureRecord(path)
-		rec.SetDisk(folder.WithAttributes(rec.Disk(), have)) // should the rest fail, this was no user
+		rec.SetDisk(folder.WithAttributes(rec.Disk(), have)) // so that a later failure does not look like a user's change
 		rec.Mode = have.Mode
 	}
 	if goal.Mode != have.Mode {
@@ -384,13 +381,13 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	if err != nil {
 		return err
 	}
-	written := e.MTime == have.MTime && info.MTime != have.MTime // by somebody, since it was looked at
+	written := e.MTime == have.MTime && info.MTime != have.MTime // by a program, since the last scan
 	if info.Inode != have.Inode || info.Size != have.Size || written {
 		r.scanPath(path, false)
 		return errChangedHere
 	}
 	disk := folder.DiskOf(info)
-	disk.Checked = disk.CTime - 1 // a write in this very instant would not show: the event of one has it read again
+	disk.Checked = disk.CTime - 1 // a write in this tick would not show, so its event must cause a read
 	rec := r.catalog.EnsureRecord(path)
 	disk = folder.WithAttributes(disk, have)
 	rec.SetDisk(disk)
@@ -405,8 +402,8 @@ func (r *Replica) putMetadata(p *putting, have index.Disk) error {
 	return nil
 }
 
-// keepUsersMetadata gives a repaired file the mode and the attributes that a user has set on the damaged one, which is
-// at temp. The event of that makes them a change like any other.
+// keepUsersMetadata copies the mode and attributes that a user set on the damaged file at temp to the repaired one. The
+// resulting event publishes them like any change.
 func keepUsersMetadata(r *Replica, temp, path string) {
 	recorded, damaged := r.catalog.CurrentDisk(path), r.folder.DiskAt(temp)
 	if recorded.Kind != merkle.File || damaged.Kind != merkle.File || damaged.MTime != recorded.MTime ||

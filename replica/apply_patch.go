@@ -10,16 +10,16 @@ import (
 	"resonate/transfer"
 )
 
-// Where the disk has no clones, a small edit of a large file is a patch of the version that the history keeps whole
-// (folder/patch.go). The history then needs the displaced file in its place. So a patched file never waits, and never
-// goes anywhere else: the loop swaps it in at once, or the patch is undone and the version is fetched whole.
+// On a disk without clones, a small edit of a large file is applied as a patch to the spare version in the history
+// (folder/patch.go). The displaced file must then replace that spare. So a patched file never waits or goes elsewhere:
+// the loop swaps it in at once, or the patch is undone and the version is fetched whole.
 
-// triesPatch tells whether the fetch of a version may end in a patch. It may not if the last one did, in vain.
+// triesPatch reports whether the fetch of a version may use a patch. It may not after a failed one.
 func (r *Replica) triesPatch(in *incoming) bool {
 	return in.theirs.Size >= folder.MinThinned && (in.job == nil || in.job.Patch == nil) && r.mayPatch(in)
 }
 
-// mayPatch tells whether a version is to take the place of the agreed file by itself, so that this goes to the history.
+// mayPatch reports whether a version simply replaces the synced file, which then goes to the history.
 func (r *Replica) mayPatch(in *incoming) bool {
 	p, e, mine := r.at(in.path), in.theirs, r.tree.Get(in.path)
 	dir, _ := merkle.SplitPath(in.path)
@@ -35,7 +35,7 @@ func (r *Replica) mayPatch(in *incoming) bool {
 	return false
 }
 
-// patch has a worker make the patch for which a job has fetched the blocks.
+// patch starts a worker that applies the blocks which j has fetched as a patch.
 func (r *Replica) patch(in *incoming, j *transfer.Job) {
 	in.fetching = true
 	r.loop.Go(func() {
@@ -62,7 +62,7 @@ func (r *Replica) putPatched(in *incoming, j *transfer.Job, temp string, disk in
 	}
 	busy := in.busy
 	in.fetching, in.temp, in.disk, in.fetched = false, temp, disk, j.Blocks
-	in.busy = time.Time{} // a file that somebody goes on writing to is no base
+	in.busy = time.Time{} // a file that is still being written cannot be a spare
 	in.durability = flushed
 	err = r.applyPatched(in)
 	if in.durability = flushNow; err != nil {

@@ -11,7 +11,7 @@ import (
 	"resonate/replica/internal/metadata"
 )
 
-// reportRefused reports once which attributes of a path this disk cannot store. It clears the report when there are none.
+// reportRefused reports once which attributes of a path this disk cannot store, or clears that report.
 func (r *Replica) reportRefused(path string, d index.Disk) {
 	if !metadata.IsShelved(d) {
 		r.clearShelved(path)
@@ -25,7 +25,7 @@ func (r *Replica) reportRefused(path string, d index.Disk) {
 	}
 }
 
-// reportLargeXattrs tells of extended attributes that are too large to be synchronised.
+// reportLargeXattrs reports extended attributes that are too large to sync.
 func (r *Replica) reportLargeXattrs(path string, over []string) {
 	if len(over) > 0 {
 		cause := fmt.Sprintf("more than %d KiB of extended attributes; not synced: %s", beneath.MaxXattrs>>10, strings.Join(over, ", "))
@@ -33,7 +33,7 @@ func (r *Replica) reportLargeXattrs(path string, over []string) {
 	}
 }
 
-// reportPartial reports that a path is synchronised only in part.
+// reportPartial reports that a path is synced only in part.
 func (r *Replica) reportPartial(path, cause, remedy string) {
 	if old := r.at(path).refusal; old != nil && old.Cause == cause {
 		return
@@ -42,8 +42,7 @@ func (r *Replica) reportPartial(path, cause, remedy string) {
 	r.log.Warn("only partly synced", "path", path, "cause", cause, "remedy", remedy)
 }
 
-// reportOtherDevice reports a directory that lies on another device than the folder. Renames cannot cross devices, and
-// the same inode number may occur on both.
+// reportOtherDevice reports a directory on another device: renames cannot reach it, and its inode numbers may clash.
 func (r *Replica) reportOtherDevice(path string) {
 	if mounted, err := r.root.IsMount(path); err == nil && !mounted {
 		r.problem(path, "a separate btrfs subvolume: its contents are not synced", "share it as a separate folder, or copy it to a plain directory")

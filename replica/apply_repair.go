@@ -15,7 +15,7 @@ import (
 
 // Each name of an inode has its own versions, and these arrive one by one. So metadata that were set through one name
 // may differ for a moment from what is agreed for another. A conflict copy, too, may use an inode whose metadata have
-// changed meanwhile. The loop therefore compares each new record with the agreed entry. If they still differ when the
+// changed meanwhile. The loop therefore compares each new record with the synced entry. If they still differ when the
 // path is quiet, it applies the entry again. It sets the metadata in place, or gives the path its own file if other
 // names of the inode have other entries, or makes a hard link if the names are agreed to be one file.
 
@@ -29,7 +29,7 @@ type attempts struct {
 // maxAttempts limits the tries at a path that a program keeps changing.
 const maxAttempts = 20
 
-// entryAndRecord returns the entry and the record of path. It returns false if the two need not match.
+// entryAndRecord returns the entry and the record of path, and whether the two have to match.
 func (r *Replica) entryAndRecord(path string) (*merkle.Entry, index.Disk, bool) {
 	e, rec := r.tree.Get(path), r.catalog.Record(path)
 	if !e.Live() || rec == nil || rec.Behind || rec.Ignored || rec.Suspect || rec.Kind != e.Kind || r.at(path).held != nil {
@@ -38,7 +38,7 @@ func (r *Replica) entryAndRecord(path string) (*merkle.Entry, index.Disk, bool) 
 	return e, rec.Disk(), true
 }
 
-// scheduleRepairs marks the paths whose new record differs from the agreed entry.
+// scheduleRepairs marks the paths whose new record differs from the synced entry.
 func (r *Replica) scheduleRepairs(now time.Time) {
 	if r.paths.count(justRecorded) == 0 {
 		return
@@ -50,7 +50,7 @@ func (r *Replica) scheduleRepairs(now time.Time) {
 	r.paths.unmarkAll(justRecorded)
 }
 
-// skipRepairCheck spares scheduleRepairs a path whose record and entry are at hand, if these fit and its file has no other name.
+// skipRepairCheck exempts a path from scheduleRepairs if disk matches e, and the file has no other name.
 func (r *Replica) skipRepairCheck(path string, disk index.Disk, e *merkle.Entry) {
 	if r.plainlyMatches(path, disk, e) {
 		r.paths.unmark(path, justRecorded)
@@ -61,7 +61,7 @@ func (r *Replica) plainlyMatches(path string, disk index.Disk, e *merkle.Entry) 
 	return e.Link.IsZero() && !r.links.MayShare(disk.Inode) && !r.at(path).is(repairTried) && r.metadata.Matches(disk, e)
 }
 
-// compareAgreed marks those of paths whose record differs from the agreed entry.
+// compareAgreed marks those of paths whose record differs from the synced entry.
 func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 	links := make(map[merkle.Hash]bool)
 	for path := range paths {
@@ -91,7 +91,7 @@ func (r *Replica) compareAgreed(paths iter.Seq[string], now time.Time) {
 	maps.Copy(r.relinked, links)
 }
 
-// compareNames notes which names of files are to share an inode with others and do not.
+// compareNames schedules repairs for the names that should share an inode and do not.
 func (r *Replica) compareNames(links map[merkle.Hash]bool, now time.Time) {
 	for link := range links {
 		for path, first := range r.firstNames(link) {
@@ -139,7 +139,7 @@ func (r *Replica) firstNames(link merkle.Hash) map[string]string {
 	return names
 }
 
-// repairMetadata applies the agreed entry again at each quiet path whose record differs from it.
+// repairMetadata applies the synced entry again at each quiet path whose record differs from it.
 func (r *Replica) repairMetadata(now time.Time) {
 	if !r.scanned {
 		return
@@ -149,7 +149,7 @@ func (r *Replica) repairMetadata(now time.Time) {
 			r.loop.WakeIn(wait)
 			continue
 		}
-		if r.at(path).held.staysHeld() { // looked at again when it is undone
+		if r.at(path).held.staysHeld() { // it is checked again when it is undone
 			r.paths.setRepairAt(path, time.Time{})
 			continue
 		}
@@ -182,25 +182,25 @@ func (r *Replica) compareAtRest(now time.Time) {
 		}
 	}
 	r.compareNames(links, now)
-	r.loop.WakeIn(0) // peers may be told the root now
+	r.loop.WakeIn(0) // the root can be announced now
 }
 
-// scanIfChanged looks at one name of a file if the inode has changed since the last look. The kernel reports a change only
-// under the name that was used for it. That name may be gone, or be another file, when the loop looks at it.
+// scanIfChanged scans one name of a file if the inode has changed since the last scan. The kernel reports a change only
+// under the name that was used for it, and that name may be gone or reused by the time the loop scans it.
 func (r *Replica) scanIfChanged(path string) {
 	_, disk, ok := r.entryAndRecord(path)
-	if !ok || disk.Kind != merkle.File || r.at(path).is(rereadDue) { // that one is read anyway, when the tick is over
+	if !ok || disk.Kind != merkle.File || r.at(path).is(rereadDue) { // it is read anyway after the tick
 		return
 	}
 	info, err := r.root.Lstat(path)
-	ahead := info.CTime > time.Now().UnixNano() // the clock was set back: that would be so at each look
+	ahead := info.CTime > time.Now().UnixNano() // the clock was set back: each scan would find a change
 	// Treat it like an event: the file may have changed in the same clock tick as the last look.
 	if err != nil || !folder.SameDisk(disk, info) || !ahead && r.attributesStale(disk, info, true) {
 		r.scanPath(path, false)
 	}
 }
 
-// anyNameChanges tells whether something changes at path, or at another name of its file.
+// anyNameChanges reports whether something changes at path, or at another name of its file.
 func (r *Replica) anyNameChanges(path string) bool {
 	if r.at(path).is(unpublished) || len(r.at(path).incoming) > 0 {
 		return true
@@ -217,7 +217,7 @@ func (r *Replica) anyNameChanges(path string) bool {
 	return false
 }
 
-// repairPath applies the agreed entry of path again.
+// repairPath applies the synced entry of path again.
 func (r *Replica) repairPath(path string) {
 	e, disk, ok := r.entryAndRecord(path)
 	if !ok {
@@ -230,7 +230,7 @@ func (r *Replica) repairPath(path string) {
 	}
 	info, err := r.root.Lstat(path)
 	if err != nil || !folder.SameDisk(disk, info) || !r.attributesAsRecorded(path, info) {
-		r.scanPath(path, false) // it is recorded anew, or published; or it was as recorded after all
+		r.scanPath(path, false) // records or publishes it, unless it is unchanged after all
 		r.tryAgain(path, e, 1)
 		return
 	}
@@ -264,7 +264,7 @@ func (r *Replica) rejoin(path, first string, e *merkle.Entry) {
 		r.tryAgain(path, e, maxAttempts)
 		return
 	}
-	r.scanPath(first, false) // somebody is at work on one of them
+	r.scanPath(first, false) // a program is changing one of them
 	r.tryAgain(path, e, 1)
 }
 

@@ -16,13 +16,13 @@ import (
 
 // This file puts entries on the shelf, and takes them off: see package shelf.
 
-// isShelved tells whether what is agreed of a path cannot be on this disk.
+// isShelved reports whether this disk cannot store the name of a synced path.
 func (r *Replica) isShelved(path string) bool {
 	rec := r.catalog.Record(path)
 	return rec != nil && rec.Disk().Kind == 0 && metadata.IsShelved(rec.Disk())
 }
 
-// isOffDisk tells whether nothing stands at a path: nothing is recorded there, or its removal is being undone.
+// isOffDisk reports whether nothing is on disk at a path: nothing is recorded, or its deletion is being undone.
 func (r *Replica) isOffDisk(path string) bool {
 	h := r.at(path).held
 	return r.catalog.CurrentDisk(path).Kind == 0 || h != nil && h.reinstated && h.attrs == nil
@@ -80,8 +80,7 @@ func (r *Replica) clearShelved(path string) {
 	}
 }
 
-// noteVacated notes that the file at a path is gone, or that a directory there is now agreed. Shelved entries that
-// collided with it, or that lie in it, may now be put in place.
+// noteVacated notes that a path is free, or is now a synced directory. Shelved entries that it blocked are retried.
 func (r *Replica) noteVacated(path string) {
 	if r.paths.count(shelvedName) > 0 {
 		r.paths.mark(path, vacated)
@@ -89,8 +88,8 @@ func (r *Replica) noteVacated(path string) {
 	}
 }
 
-// scanOtherSpelling follows up a look that found nothing at path and failed with err. An event names a file as the program
-// spelled it. So the file may exist under another spelling, or be gone.
+// scanOtherSpelling continues a scan that found nothing at path and failed with err. An event names a file as the
+// program spelled it, so the file may exist under another spelling, or be gone.
 func (r *Replica) scanOtherSpelling(path string, err error, scan bool) {
 	r.noteVacated(path)
 	var other *beneath.OtherSpelling
@@ -104,8 +103,7 @@ func (r *Replica) scanOtherSpelling(path string, err error, scan bool) {
 	}
 }
 
-// foundOtherSpellingsGone looks for what new names have replaced. A rename to FOO replaces foo, and no event tells
-// that.
+// foundOtherSpellingsGone finds what new names have replaced. A rename to FOO replaces foo without an event.
 func (r *Replica) foundOtherSpellingsGone(paths []string) {
 	if !r.shelf.Folds() {
 		return
@@ -119,11 +117,11 @@ func (r *Replica) foundOtherSpellingsGone(paths []string) {
 	}
 }
 
-// scanGoneNames lists a directory once, and looks at each recorded path in it that is gone.
+// scanGoneNames lists a directory once, and scans each recorded path in it that is gone.
 func (r *Replica) scanGoneNames(dir string) {
 	entries, err := r.root.ReadDir(cmp.Or(dir, "."))
 	if err != nil {
-		return // another look finds that
+		return // another scan reports the error
 	}
 	there := make(map[string]bool, len(entries))
 	for _, e := range entries {
@@ -140,8 +138,7 @@ func (r *Replica) scanGoneNames(dir string) {
 	}
 }
 
-// relocateShelved follows a move from path to there. It schedules a new try for a shelved entry that has moved, and for
-// the entries that collided with path.
+// relocateShelved follows a move. It retries a shelved entry that has moved, and those that clashed with path.
 func (r *Replica) relocateShelved(path, there string) {
 	r.noteVacated(path)
 	if r.isShelved(path) {
@@ -169,8 +166,7 @@ func (r *Replica) retryShelved() {
 	}
 }
 
-// retryClashing queues the shelved entries for which in has made room. The peers get their acknowledgements of in when
-// these are in place, too.
+// retryClashing queues the shelved entries for which in has made room. in is acknowledged when they are in place.
 func retryClashing(r *Replica, in *incoming) {
 	if !r.at(in.path).is(vacated) {
 		return

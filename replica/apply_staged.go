@@ -10,30 +10,29 @@ import (
 	"resonate/reconcile"
 )
 
-// This node gathers a peer's new directory until all that is announced below it has arrived. A worker writes it as a
-// temporary directory, and the loop renames that into place (apply_staged_commit.go). So no program sees a part of it, and the
-// work for each file (an intent, a rename, an event) is done once. A directory with more than maxStaged entries is made
-// at once, and its subdirectories are gathered in turn.
+// A peer's new directory is staged: this node gathers all that is announced below it, a worker writes it as a temporary
+// directory, and the loop renames that into place. So no program sees a part of it, and it needs one flush, rename and
+// event. A directory with maxStaged entries or more is created at once, and its subdirectories are staged.
 const (
 	maxStaged      = 1000                   // entries
-	maxStagedBytes = 4 << 20                // bytes of the files in it: half of what a near peer sends before it waits
-	maxStagedFile  = 1 << 20                // bytes of one file; a longer one comes in by itself, after the directory
-	gatherPause    = 700 * time.Millisecond // a build is written when nothing has arrived for this long
+	maxStagedBytes = 4 << 20                // half of what a near peer sends before it waits
+	maxStagedFile  = 1 << 20                // a larger file is applied alone, after the directory
+	gatherPause    = 700 * time.Millisecond // it is written when nothing has arrived for this long
 	gatherTime     = 10 * time.Second       // or when it is this old
 	maxStagers     = 2                      // directories that are written at a time
 )
 
-// A build is a new directory with what is known to lie in it and below.
+// A stagedDir is a new directory with all known paths below it.
 type stagedDir struct {
 	top         string
 	temp        string // where it is written
-	expected    int    // how many paths it will be, as the peer tells
+	expected    int    // how many paths the peer has announced for it
 	begun       time.Time
-	lastArrival time.Time       // when something last came for it
-	paths       []*stagedPath   // a directory before what lies in it; the top one first
-	bytes       int64           // of the files in built
+	lastArrival time.Time
+	paths       []*stagedPath   // parents first
+	bytes       int64           // of the files in paths
 	bundled     int             // how many of them are in bundles
-	arrived     map[string]bool // paths of built, and of what comes in by itself
+	arrived     map[string]bool // includes the paths that are applied alone
 	fetch       map[string]bool // paths of files that are being fetched for it
 
 	closed  bool // nothing joins it any more
@@ -42,16 +41,16 @@ type stagedDir struct {
 	err     error
 }
 
-// A built is one path of a build.
+// A stagedPath is one path of a stagedDir.
 type stagedPath struct {
 	in    *incoming
-	mine  *merkle.Entry // what was agreed before
-	entry *merkle.Entry // what is to be
+	mine  *merkle.Entry // the old synced version
+	entry *merkle.Entry // the new one
 	temp  string
 
 	disk     index.Disk
 	blocks   merkle.BlockList
-	fromData bool // it was written from the bytes that came along, which have its hash
+	fromData bool // it was written from verified inline data
 	late     bool // a directory whose mode and attributes are set when it is in place
 	err      error
 
@@ -60,7 +59,7 @@ type stagedPath struct {
 	unwritten []string  // the paths of the others
 }
 
-// openStaged returns the build that gathers a directory's contents, or nil if there is none or it is closed.
+// openStaged returns the stagedDir that gathers the contents of dir, or nil if there is none or it is closed.
 func (r *Replica) openStaged(dir string) *stagedDir {
 	if b := r.at(dir).staged; b != nil && !b.closed {
 		return b
@@ -68,13 +67,13 @@ func (r *Replica) openStaged(dir string) *stagedDir {
 	return nil
 }
 
-// stagedParent returns the build of the directory that in lies in.
+// stagedParent returns the stagedDir of the directory that contains in.
 func (r *Replica) stagedParent(in *incoming) *stagedDir {
 	dir, _ := merkle.SplitPath(in.path)
 	return r.at(dir).staged
 }
 
-// bypassStaged tells a build that a version in it comes in by itself. After a rule file, all others do.
+// bypassStaged notes that in is applied apart from its stagedDir. After a rule file, all other paths are too.
 func (r *Replica) bypassStaged(in *incoming) {
 	b := r.stagedParent(in)
 	if isRuleFile(in.path) {
@@ -86,8 +85,8 @@ func (r *Replica) bypassStaged(in *incoming) {
 	r.noteArrival(b)
 }
 
-// fetchForStaged starts to fetch a file that goes in with its directory. It returns false if the file must come in by
-// itself: the same content is on its way to another path, which may wait for this build.
+// fetchForStaged starts to fetch a file for a stagedDir. It returns false if the file must be applied alone: the same
+// content is on its way to another path, which may wait for this directory.
 func (r *Replica) fetchForStaged(in *incoming) (joins bool, err error) {
 	if err = r.fetch(in); errors.As(err, new(waitError)) {
 		r.bypassStaged(in)
@@ -97,7 +96,7 @@ func (r *Replica) fetchForStaged(in *incoming) (joins bool, err error) {
 	return true, err
 }
 
-// gatherInStaged adds a version to the build of its directory.
+// gatherInStaged adds a version to the stagedDir of its parent.
 func (r *Replica) gatherInStaged(in *incoming, plan reconcile.Plan) {
 	b := r.stagedParent(in)
 	delete(b.fetch, in.path)
@@ -105,13 +104,13 @@ func (r *Replica) gatherInStaged(in *incoming, plan reconcile.Plan) {
 	r.noteArrival(b)
 }
 
-// vacant tells whether e can be part of a build at a path: nothing is or was there, and e is small.
+// vacant reports whether e can be staged at a path: nothing is or was there, and e is small.
 func (r *Replica) vacant(path string, e *merkle.Entry) bool {
 	rec := r.catalog.Record(path)
 	switch {
 	case e == nil || rec != nil && (rec.Kind != 0 || rec.Ignored || rec.Behind):
 		return false
-	case r.shelf.Folds() || r.isShelved(path): // two names in it may be one here
+	case r.shelf.Folds() || r.isShelved(path): // two of its names may clash on this disk
 		return false
 	case r.at(path).is(deletePending|leftBehind|troubled) || r.carrier(path) != nil:
 		return false
@@ -119,12 +118,12 @@ func (r *Replica) vacant(path string, e *merkle.Entry) bool {
 	return e.Kind != merkle.File || e.Size <= maxStagedFile && e.Link.IsZero()
 }
 
-// mayGather tells whether in is a directory that the peer reports as neither empty nor too large.
+// mayGather reports whether in is a directory that the peer reports as neither empty nor too large.
 func (r *Replica) mayGather(in *incoming) bool {
 	return !r.o.Lazy && in.theirs.IsDir() && in.below > 0 && in.below < maxStaged && !r.tree.HasLive(in.path)
 }
 
-// beginStaged begins to gather what lies in a new directory.
+// beginStaged begins to gather the contents of a new directory.
 func (r *Replica) beginStaged(in *incoming, plan reconcile.Plan) {
 	b := &stagedDir{
 		top: in.path, expected: int(in.below) + 1, begun: time.Now(), lastArrival: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
@@ -134,7 +133,6 @@ func (r *Replica) beginStaged(in *incoming, plan reconcile.Plan) {
 	r.loop.WakeIn(gatherPause)
 }
 
-// joinStaged makes a version part of a build.
 func (r *Replica) joinStaged(b *stagedDir, in *incoming, plan reconcile.Plan) {
 	in.fetching, in.job = true, nil // peers that announce it later are not asked for it
 	b.arrived[in.path] = true
@@ -146,11 +144,11 @@ func (r *Replica) joinStaged(b *stagedDir, in *incoming, plan reconcile.Plan) {
 	}
 	if plan.Entry.IsDir() {
 		r.paths.setStaged(in.path, b)
-		r.resume(in.path) // for those that waited for a directory to come
+		r.resume(in.path) // for the versions that wait for this directory
 	}
 }
 
-// noteBypassed notes that a version below a build was dealt with by itself, perhaps in an ignored directory.
+// noteBypassed notes that a version below a stagedDir was handled alone, perhaps in an ignored directory.
 func (r *Replica) noteBypassed(in *incoming) {
 	if r.paths.count(beingStaged) == 0 || !in.theirs.Live() {
 		return
@@ -164,7 +162,7 @@ func (r *Replica) noteBypassed(in *incoming) {
 	}
 }
 
-// noteArrival notes that something arrived for a build. It closes the build if that is complete, or large enough.
+// noteArrival notes that a path of b has arrived, and closes b if it is complete or large enough.
 func (r *Replica) noteArrival(b *stagedDir) {
 	b.lastArrival = time.Now()
 	if (len(b.arrived)+b.bundled >= b.expected && len(b.fetch) == 0) || b.bytes >= maxStagedBytes {
@@ -172,7 +170,6 @@ func (r *Replica) noteArrival(b *stagedDir) {
 	}
 }
 
-// stagedDirs returns the builds that are under way.
 func (r *Replica) stagedDirs() (all []*stagedDir) {
 	for dir, p := range r.paths.with(beingStaged) {
 		if p.staged.top == dir {
@@ -182,7 +179,7 @@ func (r *Replica) stagedDirs() (all []*stagedDir) {
 	return all
 }
 
-// closeStagedDirs closes the builds that have waited long enough.
+// closeStagedDirs closes the staged directories that have waited long enough.
 func (r *Replica) closeStagedDirs(now time.Time) {
 	for _, b := range r.stagedDirs() {
 		switch wait := min(gatherPause-now.Sub(b.lastArrival), gatherTime-now.Sub(b.begun)); {
@@ -195,7 +192,7 @@ func (r *Replica) closeStagedDirs(now time.Time) {
 	}
 }
 
-// closeStaged starts a worker that writes the build.
+// closeStaged starts a worker that writes b.
 func (r *Replica) closeStaged(b *stagedDir) {
 	b.closed = true
 	if len(b.paths)+b.bundled == 1 { // the directory alone: no part can be missing
@@ -215,7 +212,7 @@ func (r *Replica) closeStaged(b *stagedDir) {
 	})
 }
 
-// spoilStaged stops the builds that the changed rules of dir affect from being put in place whole.
+// spoilStaged prevents the commit of the staged directories that the changed rules of dir affect.
 func (r *Replica) spoilStaged(dir string) {
 	for _, b := range r.stagedDirs() {
 		if folder.Below(dir)(b.top) || folder.Below(b.top)(dir) {

@@ -14,7 +14,7 @@ import (
 	"resonate/transfer"
 )
 
-// flushStaged logs the intents of a build that is written, and lands it when both are on the disk.
+// flushStaged logs the intents of a written stagedDir, and commits it when both are durable.
 func (r *Replica) flushStaged(b *stagedDir) {
 	if b.err == nil {
 		b.err = r.checkStaged(b)
@@ -35,7 +35,7 @@ func (r *Replica) flushStaged(b *stagedDir) {
 	}})
 }
 
-// toFlush returns the temporary files and directories of a build.
+// toFlush returns the temporary files and directories of b.
 func (b *stagedDir) toFlush() (paths []string) {
 	for _, w := range b.paths {
 		if w.err == nil && w.entry.Kind != merkle.Symlink {
@@ -48,8 +48,7 @@ func (b *stagedDir) toFlush() (paths []string) {
 	return paths
 }
 
-// commitStaged renames a build into place, and makes its contents agreed. If anything has interfered, it dissolves the
-// build.
+// commitStaged renames b into place and adds it to the tree. If anything has interfered, it dissolves b.
 func (r *Replica) commitStaged(b *stagedDir) {
 	err := b.err
 	if err == nil {
@@ -65,7 +64,7 @@ func (r *Replica) commitStaged(b *stagedDir) {
 	r.agreeStaged(b)
 }
 
-// checkStaged returns an error if the paths or rules of a build have changed since it was planned.
+// checkStaged returns an error if the paths or rules of b have changed since it was planned.
 func (r *Replica) checkStaged(b *stagedDir) error {
 	dir, _ := merkle.SplitPath(b.top)
 	if b.spoiled || (dir != "" && r.catalog.CurrentDisk(dir).Kind != merkle.Dir) {
@@ -84,7 +83,7 @@ func (r *Replica) checkStaged(b *stagedDir) error {
 	return nil
 }
 
-// intents returns the intents for all paths of a build. After a crash, its rename shows whether they took effect.
+// intents returns the intents for all paths of b. After a crash, its rename shows whether they took effect.
 func (b *stagedDir) intents() []index.Intent {
 	intents := make([]index.Intent, 0, len(b.paths))
 	for _, w := range b.paths {
@@ -108,7 +107,7 @@ func (b *stagedDir) intents() []index.Intent {
 	return intents
 }
 
-// putStaged renames a build into place.
+// putStaged renames b into place.
 func (r *Replica) putStaged(b *stagedDir) error {
 	for _, w := range b.paths {
 		if w.err == nil && !w.entry.IsDir() {
@@ -123,7 +122,7 @@ func (r *Replica) putStaged(b *stagedDir) error {
 	return r.inWritable(b.top, func() error { return r.root.Move("build.land", b.temp, b.top) })
 }
 
-// agreeStaged makes what is in a build agreed, now that it is in place. What could not be part of it goes on by itself.
+// agreeStaged adds the paths of b to the tree, now that it is in place. Those that failed continue alone.
 func (r *Replica) agreeStaged(b *stagedDir) {
 	now := time.Now()
 	for _, w := range b.paths {
@@ -152,7 +151,7 @@ func (r *Replica) agreeStaged(b *stagedDir) {
 			r.advance(in.path, now)
 			r.commitBundle(w)
 		default:
-			if w.entry.Kind == merkle.File { // a symlink was made anew, not from in.temp
+			if w.entry.Kind == merkle.File { // a symlink was created directly, not from in.temp
 				in.temp = ""
 			}
 			if w.fromData {
@@ -167,8 +166,8 @@ func (r *Replica) agreeStaged(b *stagedDir) {
 	}
 }
 
-// noteTimed remembers how a directory of a build was left, if it has an old mtime. A name that goes from it changes
-// that, so its event needs no look at each name.
+// noteTimed remembers the stat of a staged directory that has an old mtime. Removing a name would change that mtime, so
+// its event needs no scan of each name.
 func (r *Replica) noteTimed(w *stagedPath, renamed bool, now time.Time) {
 	d := w.disk
 	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(evidence.Racy, time.Duration(r.tick)) || w.in.dirMTime == 0 {
@@ -182,13 +181,13 @@ func (r *Replica) noteTimed(w *stagedPath, renamed bool, now time.Time) {
 	r.paths.setTimed(w.in.path, &info)
 }
 
-// asStaged tells whether a directory is as its build has left it. Any later change would show in its ctime.
+// asStaged reports whether a directory is unchanged since it was staged. Any later change would show in its ctime.
 func (r *Replica) asStaged(dir string, info beneath.Info) bool {
 	left := r.at(dir).timed
 	return left != nil && info.Inode == left.Inode && info.CTime == left.CTime && info.MTime == left.MTime && info.Mode == left.Mode
 }
 
-// dissolveStaged lets the versions of a build that is not in place go on one by one.
+// dissolveStaged gives up b. Its versions are then applied one by one.
 func (r *Replica) dissolveStaged(b *stagedDir) {
 	r.forgetStaged(b)
 	b.closed = true
@@ -201,7 +200,6 @@ func (r *Replica) dissolveStaged(b *stagedDir) {
 	}
 }
 
-// forgetStaged forgets a build.
 func (r *Replica) forgetStaged(b *stagedDir) {
 	for _, w := range b.paths {
 		if r.at(w.in.path).staged == b {
@@ -210,8 +208,7 @@ func (r *Replica) forgetStaged(b *stagedDir) {
 	}
 }
 
-// dismantleStaged takes apart a written build that cannot be put in place. It keeps the files as temporary files, and
-// removes the rest.
+// dismantleStaged removes a written stagedDir that cannot be committed, but keeps its files as temporary files.
 func (r *Replica) dismantleStaged(b *stagedDir) {
 	for _, w := range b.paths {
 		if w.entry.Kind != merkle.File || w.err != nil || w.disk.Kind == 0 {
@@ -226,7 +223,7 @@ func (r *Replica) dismantleStaged(b *stagedDir) {
 		if err == nil {
 			w.in.temp, w.in.disk, w.in.fetched = temp, w.disk, w.blocks
 		} else if w.in.temp != "" {
-			w.in.temp = "" // it was moved into the build, and is fetched again
+			w.in.temp = "" // it was moved into b, and is fetched again
 		}
 	}
 	if err := r.folder.RemoveTree(b.temp); err != nil && !folder.Absent(err) {

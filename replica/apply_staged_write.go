@@ -8,7 +8,7 @@ import (
 	"resonate/transfer"
 )
 
-// An openDir is the directory of a build that its writer is in.
+// An openDir is the directory in which the writer of a stagedDir is working.
 type openDir struct {
 	root *beneath.Root
 	*beneath.OwnDir
@@ -30,8 +30,7 @@ func (d *openDir) leave() {
 	}
 }
 
-// writeStaged writes a build as a temporary directory. It leaves out what it cannot write, which then comes in by
-// itself. It runs beside the loop.
+// writeStaged runs on a worker, and writes b as a temporary directory. Paths that fail are applied alone later.
 func (r *Replica) writeStaged(b *stagedDir) {
 	dir := &openDir{root: r.root}
 	defer dir.leave()
@@ -61,7 +60,6 @@ func (r *Replica) writeStaged(b *stagedDir) {
 	b.err = b.paths[0].err
 }
 
-// writeStagedPath makes one path of a build.
 func (r *Replica) writeStagedPath(w *stagedPath, dir *openDir) (err error) {
 	e, in := w.entry, w.in
 	switch {
@@ -84,7 +82,7 @@ func (r *Replica) writeStagedPath(w *stagedPath, dir *openDir) (err error) {
 	return err
 }
 
-// writeSmall makes a file of a build from its bytes.
+// writeSmall creates a staged file from its bytes.
 func (r *Replica) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []byte) (index.Disk, error) {
 	if above, _ := merkle.SplitPath(temp); r.folder.IsPlain(e, data) && dir.enter(above) == nil {
 		return r.folder.WritePlainIn(dir.OwnDir, temp, e, data)
@@ -93,16 +91,16 @@ func (r *Replica) writeSmall(dir *openDir, temp string, e *merkle.Entry, data []
 	return disk, err
 }
 
-// removeStagedFile removes what may be left of a file that could not be written: it must not be renamed in with the build.
+// removeStagedFile removes the rest of a file that could not be written: it must not be renamed into the folder.
 func (r *Replica) removeStagedFile(temp string) error {
 	return folder.IgnoreMissing(r.root.Remove("build.remove", temp))
 }
 
-// stagedLabels are those of the attributes of directories in a build.
+// stagedLabels are the fault labels for the attributes of staged directories.
 var stagedLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", Chmod: "build.chmod"}
 
-// setStagedMetadata sets the attributes and mtime of a directory in a build. The top one must stay writable for its owner until
-// it is in place: a rename into another directory changes it (rename(2): EACCES).
+// setStagedMetadata sets the attributes and mtime of a staged directory. The top one must stay writable for its owner
+// until it is in place: a rename into another directory changes it (rename(2): EACCES).
 func (r *Replica) setStagedMetadata(w *stagedPath, top bool, dir *openDir) (err error) {
 	const writable = 0o700
 	w.late = top && w.entry.Mode&writable != writable

@@ -6,7 +6,7 @@ import (
 )
 
 // discardTemp removes the temporary file of in. If that is the last name of a user's hard-linked file, it goes to the
-// history instead. A patched file is the history's, which takes it back.
+// history instead. A patched file belongs to the history, which takes it back.
 func (r *Replica) discardTemp(in *incoming) {
 	if folder.IsPatched(in.temp) {
 		return
@@ -20,8 +20,7 @@ func (r *Replica) discardTemp(in *incoming) {
 	r.temps.RemoveOrRetry("apply.unneeded", in.temp)
 }
 
-// dropFetched removes, when Run ends, the fetched files that still wait. Peers announce them again to the next run,
-// which reuses only long files.
+// dropFetched removes the fetched files that still wait when Run ends. The next run reuses only large ones.
 func (r *Replica) dropFetched() {
 	for _, queue := range r.paths.queues() {
 		for _, in := range queue {

@@ -15,18 +15,17 @@ import (
 	"resonate/replica/internal/fileapi"
 )
 
-// A script can change several files as one, under the locks of all their paths. If each file is as the script expects,
-// the loop replaces all of them in one turn. Otherwise it replaces none. The loop first writes the intents of a batch
-// (receive_batch.go), so a node that is killed half-way finishes the work at its next start. If something interferes, such as
-// a user who writes there at that instant, the loop takes back what it has done. The peers receive the changes as one
-// batch.
+// A script can change several files atomically, under the locks of all their paths. If each file is as the script
+// expects, the loop replaces all of them in one turn, and otherwise none. It first logs the intents of a batch, so a
+// node that is killed half-way finishes the work at its next start. If something interferes, such as a user's write,
+// the loop undoes its changes. The peers receive them as one batch (receive_batch.go).
 
 // A scriptPart is one attempt to put a script's change in place.
 type scriptPart struct {
 	*fileapi.Change
 	r   *Replica
 	in  incoming
-	was index.Disk // what stood there
+	was index.Disk // the file that it replaces
 }
 
 // Apply implements fileapi.Host.
@@ -110,7 +109,6 @@ func putParts(r *Replica, work []*scriptPart, by reconcile.Author) error {
 	return nil
 }
 
-// put puts the change in place.
 func (c *scriptPart) put() error {
 	r := c.r
 	err := r.put(&putting{in: &c.in, entry: c.New})
@@ -123,8 +121,7 @@ func (c *scriptPart) put() error {
 	return nil
 }
 
-// putRest handles changes that could neither be put in place as one nor be taken back. It queues the missing ones, so
-// that at least all of them arrive in the end.
+// putRest handles changes that could be neither completed nor undone. It queues the missing ones, so that all arrive.
 func putRest(r *Replica, work []*scriptPart, cause error) error {
 	for _, c := range work {
 		now, err := r.root.Lstat(c.Path)
@@ -138,8 +135,7 @@ func putRest(r *Replica, work []*scriptPart, cause error) error {
 		}
 		r.enqueue(in)
 	}
-	// The cause is not wrapped: it may say that something is to be tried again, and that would begin anew with what is
-	// half in place.
+	// The cause is not wrapped: it may ask for a retry, which would start over with half of the files in place.
 	return fmt.Errorf("some files are not written yet; the node continues to write them: %w: %v", control.ErrTimeout, cause)
 }
 
@@ -221,7 +217,7 @@ func (c *scriptPart) failed(err error) error {
 		return fileapi.LaterError{Why: "a program has it open for writing"}
 	case errors.Is(err, errIgnoredInTheWay):
 		return fmt.Errorf("%s: an ignored file is in the way: %w", in.path, control.ErrNotSynced)
-	case folder.Absent(err): // a directory went from under it
+	case folder.Absent(err): // a parent directory was removed
 		dir, _ := merkle.SplitPath(in.path)
 		r.scanPath(dir, false)
 		return fileapi.LaterError{Why: "its directory was just removed"}

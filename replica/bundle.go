@@ -9,11 +9,10 @@ import (
 )
 
 // The small plain files of a new directory are a bundle. They have no state of their own, here or at a peer: the
-// directory's announcement, its intent and its value in the index carry them, all in the encoding of merkle.Bundle.
-// A file gets a state and a stored record of its own when something happens to it alone. publish_newdir.go makes bundles,
-// Package session sends them, and receive_bundle.go receives them.
+// directory's announcement, intent and index value carry them, encoded as a merkle.Bundle. A file gets its own state
+// and stored record when something happens to it alone. See publish_newdir.go and receive_bundle.go.
 
-// A bundled is a bundle with what the loop has at hand of its files.
+// A bundled is a bundle with the paths and contents of its files.
 type bundled struct {
 	*index.Bundle
 	paths    []string
@@ -33,8 +32,8 @@ func (b *bundled) add(path string, f merkle.BundledFile, d index.Disk, blocks me
 	return true
 }
 
-// agreeBundle makes the files of a bundle agreed, and records them. Nothing is known of their paths yet. It calls each
-// before the tree has a file; the next call overwrites the entry. how names the step in the log.
+// agreeBundle adds the files of a bundle to the tree and the records. Their paths must be new. It calls each before it
+// adds a file; the next call overwrites the entry. how names the step in the log.
 func (r *Replica) agreeBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) {
 	logs := r.log.Enabled(r.ctx, slog.LevelDebug)
 	var e merkle.Entry

@@ -11,9 +11,9 @@ import (
 	"resonate/reconcile"
 )
 
-// What is to be done for a path, reconcile.Next decides. This file gathers the facts for it, and changes nothing.
+// This file gathers the facts from which reconcile.Next decides the next step of a path. It changes nothing.
 
-// facts returns what the state of a path tells.
+// facts returns the facts that follow from the state of a path.
 func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := r.localFacts(path, p, now)
 	if in := p.first(); in != nil {
@@ -25,7 +25,7 @@ func (r *Replica) facts(path string, p *pathState, now time.Time) reconcile.Fact
 	return f
 }
 
-// localFacts is facts without what peers have told.
+// localFacts is facts without the incoming versions.
 func (r *Replica) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := reconcile.Facts{
 		Path: path, Held: p.held.fact(),
@@ -66,7 +66,7 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 	}
 	for _, next := range p.incoming[1:] {
 		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)
-		t.Overtaken = t.Overtaken || order == merkle.After && in.durability != flushed // else a busy file never goes in
+		t.Overtaken = t.Overtaken || order == merkle.After && in.durability != flushed // else a file that keeps changing is never applied
 		t.Doubled = t.Doubled || order == merkle.Same && in.missed()
 	}
 	switch {
@@ -78,7 +78,7 @@ func (r *Replica) incomingFacts(p *pathState, in *incoming, now time.Time) recon
 	return t
 }
 
-// examine fills in what tree, disk and rules say of a path.
+// examine adds the expensive facts: those from the tree, the disk and the rules.
 func (r *Replica) examine(f *reconcile.Facts, now time.Time) {
 	p := r.at(f.Path)
 	f.Examined = true
@@ -92,7 +92,7 @@ func (r *Replica) examine(f *reconcile.Facts, now time.Time) {
 	}
 }
 
-// examineFor is examine for a version that is told.
+// examineFor is examine for an incoming version.
 func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p, mine, path := &f.Place, f.Place.Agreed, f.Path
 	p.Bygone = r.isObsolete(in, mine)
@@ -129,7 +129,7 @@ func (r *Replica) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	}
 }
 
-// needsContent tells whether the plan wants bytes that are not at the path already.
+// needsContent reports whether the plan wants bytes that are not at the path already.
 func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.Plan) bool {
 	e, path := plan.Entry, in.path
 	if plan.Copy == in.theirs {
@@ -145,8 +145,8 @@ func (r *Replica) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.
 	return !here && !r.holdsContent(path, e)
 }
 
-// needsOwnInode tells whether a version needs a new file although its content is here: a peer has replaced the file, or
-// the agreed metadata are to be set again on a file that has other names, which keep theirs.
+// needsOwnInode reports whether a version needs a new file although its content is here: a peer has replaced the file,
+// or the synced metadata are to be set again on a file that has other names, which keep theirs.
 func (r *Replica) needsOwnInode(in *incoming) bool {
 	if !in.own {
 		return replacesInMount(r, in)
@@ -155,7 +155,7 @@ func (r *Replica) needsOwnInode(in *incoming) bool {
 	return err == nil && info.Kind == beneath.File && info.Links > 1
 }
 
-// next returns what is to be done for a path now.
+// next returns the next step of a path.
 func (r *Replica) next(path string, now time.Time) reconcile.Step {
 	f := r.facts(path, r.at(path), now)
 	return r.decide(&f, now)
@@ -176,24 +176,24 @@ const (
 	scanning   reconcile.Work = (reconcile.AnyWork + 1) << iota // the first scan has not seen the whole folder
 	relinking                                                   // names of one file are to be compared when all else is done
 	comparing                                                   // the tree is being compared with a peer's
-	announcing                                                  // a peer has not dealt with all that it is told
+	announcing                                                  // a peer has not acknowledged all announcements
 )
 
 // Sets of kinds of work.
 const (
-	// unsent is what was changed here, and no peer knows.
+	// unsent is the local changes that no peer knows.
 	unsent = reconcile.Hashing | reconcile.Resting | reconcile.Publishing | reconcile.Withheld
 	// arriving is all that is on its way in.
 	arriving = reconcile.Receiving | reconcile.Stalled
-	// flowing goes on by itself, and ends soon.
+	// flowing is the work that proceeds by itself, and ends soon.
 	flowing = reconcile.Hashing | reconcile.Publishing | reconcile.Receiving
-	// changing changes the tree or the disk without a word from anybody.
+	// changing is the work that changes the tree or the disk without further input.
 	changing = scanning | flowing | reconcile.Refitting | relinking
-	// unsettled is that, and directories that stand on disk and are not agreed: peers may know more of them.
+	// unsettled adds the directories that are on disk but not in the tree: peers may know more about them.
 	unsettled = changing | reconcile.Settling
 )
 
-// workIndexes says by which fact the paths are found that may have some kinds of work.
+// workIndexes maps kinds of work to the fact by which their paths are found.
 var workIndexes = [...]struct {
 	work reconcile.Work
 	fact fact
@@ -203,8 +203,8 @@ var workIndexes = [...]struct {
 	{reconcile.Settling, deletePending}, {reconcile.Refitting, metadataDiffers},
 }
 
-// pending yields the paths that have some kinds of work left, each with its next step, unexamined. It may yield a path
-// once for each kind. With covers, it yields only those that covers is true of.
+// pending yields the paths that have work of the given kinds left, each with its next step, unexamined. It may yield a
+// path once for each kind. If covers is not nil, it selects the paths.
 func (r *Replica) pending(kinds reconcile.Work, covers func(string) bool) iter.Seq2[*pathState, reconcile.Step] {
 	return func(yield func(*pathState, reconcile.Step) bool) {
 		now := time.Now()
@@ -224,7 +224,7 @@ func (r *Replica) pending(kinds reconcile.Work, covers func(string) bool) iter.S
 	}
 }
 
-// busy tells whether any of some kinds of work is left.
+// busy reports whether work of the given kinds is left.
 func (r *Replica) busy(kinds reconcile.Work) bool {
 	if kinds&scanning != 0 && !r.scanned || kinds&relinking != 0 && len(r.relinked) > 0 {
 		return true
@@ -239,7 +239,7 @@ func (r *Replica) busy(kinds reconcile.Work) bool {
 	return r.busyAt(kinds, nil)
 }
 
-// busyAt is busy for the paths that covers is true of.
+// busyAt is busy for the covered paths.
 func (r *Replica) busyAt(kinds reconcile.Work, covers func(string) bool) bool {
 	for range r.pending(kinds, covers) {
 		return true

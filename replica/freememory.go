@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Much work leaves unused memory behind: garbage in a grown heap, large empty tables, and block lists that are in the
-// index by now. The replica frees all that when it comes to rest.
+// Much work leaves garbage, large empty tables, and block lists that the index has by now. An idle replica frees them.
 const (
 	muchWork  = 4096 // records loaded, changed or compared; a quarter of all records if that is more
 	restDelay = 500 * time.Millisecond
@@ -38,11 +37,11 @@ func (r *Replica) freeMemory(now time.Time) {
 	r.loop.Go(func() {
 		r.index.Unmap()
 		debug.FreeOSMemory()
-		debug.FreeOSMemory() // what pools hold goes the second time
+		debug.FreeOSMemory() // the second collection empties the sync.Pools
 	})
 }
 
-// shrunk returns m, or, where it is empty, a small one: a map never shrinks by itself.
+// shrunk returns m, or a new map if m is empty: a map never shrinks by itself.
 func shrunk[K comparable, V any](m map[K]V) map[K]V {
 	if len(m) == 0 {
 		return make(map[K]V)

@@ -17,12 +17,11 @@ import (
 )
 
 // Ignored paths follow one rule: a local change never changes the tree, and a peer's change changes the tree but never
-// the disk. So all trees become equal, whatever each machine ignores, and ignoring a path deletes it nowhere. A path
-// that was agreed before stays agreed. An entry whose record says that nothing is on disk is "not here", and is fetched
-// once no rule matches it. While a path is ignored, its record is marked (ignored): a file that goes missing then does
-// not count as deleted.
+// the disk. So all trees become equal, whatever each machine ignores, and ignoring a path deletes it nowhere. An entry
+// that is not on disk is fetched once no rule matches it. While a path is ignored, its record has the flag Ignored, so
+// a file that goes missing does not count as deleted.
 
-// errIgnoredInTheWay tells that what is ignored here stands where a peer's version is to go.
+// errIgnoredInTheWay reports that an ignored file is at the path of a peer's version.
 var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never replaced")
 
 // ignoredBy returns the rule that matches a path, or the zero Rule, and whether the path is ignored. The rule names its
@@ -31,8 +30,8 @@ func (r *Replica) ignoredBy(path string, isDir bool) (ignore.Rule, bool) {
 	return r.rules.Match(path, isDir)
 }
 
-// ignores tells whether a path is ignored here. Either a rule matches it, or it is a rule file that stayed behind, with
-// the files it ignores, in a directory that was deleted elsewhere.
+// ignores reports whether a path is ignored here. Either a rule matches it, or it is a rule file that stayed behind,
+// with the files it ignores, in a directory that was deleted elsewhere.
 func (r *Replica) ignores(path string, isDir bool) bool {
 	return r.rules.Ignored(path, isDir) || (isRuleFile(path) && r.staysBehind(path))
 }
@@ -41,7 +40,7 @@ func isRuleFile(path string) bool {
 	return path == ignore.Name || strings.HasSuffix(path, "/"+ignore.Name)
 }
 
-// staysBehind tells whether the directory of path stands here although it is not agreed any more.
+// staysBehind reports whether the directory of path is still on disk, although it is deleted in the tree.
 func (r *Replica) staysBehind(path string) bool {
 	dir, _ := merkle.SplitPath(path)
 	if dir == "" || r.catalog.CurrentDisk(dir).Kind != merkle.Dir {
@@ -51,7 +50,7 @@ func (r *Replica) staysBehind(path string) bool {
 	return !e.Live() && (e != nil || r.at(dir).is(leftBehind))
 }
 
-// ignoresKnown tells whether what is recorded at a path, or else agreed, is ignored here.
+// ignoresKnown reports whether a path is ignored. It takes the kind from the record, or else from the entry.
 func (r *Replica) ignoresKnown(path string) bool {
 	kind := merkle.Kind(0)
 	if rec := r.catalog.Record(path); rec != nil {
@@ -65,7 +64,7 @@ func (r *Replica) ignoresKnown(path string) bool {
 	return r.ignores(path, kind == merkle.Dir)
 }
 
-// ignoresIncoming tells whether a peer's version of a path is about what is ignored here.
+// ignoresIncoming reports whether the path of a peer's version is ignored here.
 func (r *Replica) ignoresIncoming(in *incoming) bool {
 	if in.theirs.Live() {
 		return r.rules.Ignored(in.path, in.theirs.IsDir())
@@ -73,7 +72,7 @@ func (r *Replica) ignoresIncoming(in *incoming) bool {
 	return r.ignoresKnown(in.path)
 }
 
-// foundIgnored handles a path at which something ignored stands.
+// foundIgnored handles an ignored path that exists on disk.
 func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 	if r.rules.Mounted(path) {
 		r.reportOtherDevice(path)
@@ -81,7 +80,7 @@ func (r *Replica) foundIgnored(path string, info beneath.Info, scan bool) {
 		r.problem(path, "", "")
 	}
 	if have := r.catalog.CurrentDisk(path).Kind; have != 0 && (have == merkle.Dir) != (info.Kind == beneath.Dir) && !r.ignoresKnown(path) {
-		r.foundMissing(path, scan) // what was synced is gone; what stands in its place is another matter
+		r.foundMissing(path, scan) // an ignored file of another kind has replaced the synced one
 		return
 	}
 	r.markIgnored(path)
@@ -110,8 +109,7 @@ func (r *Replica) markIgnored(path string) {
 	}
 }
 
-// missingIgnored handles a missing path that is or was ignored. It returns false if the caller is to treat it as a
-// deletion.
+// missingIgnored handles a missing path that is or was ignored. It returns false if this is a deletion.
 func (r *Replica) missingIgnored(path string) bool {
 	r.noteLeftShrank(path)
 	rec := r.catalog.Record(path)
@@ -135,8 +133,7 @@ func (r *Replica) missingIgnored(path string) bool {
 	return false
 }
 
-// noteLeftShrank notes that path has gone from a directory that stayed after a peer deleted it. The directory may be
-// removable now.
+// noteLeftShrank notes that path is gone. If its directory was left behind, that may be removable now.
 func (r *Replica) noteLeftShrank(path string) {
 	if dir, _ := merkle.SplitPath(path); r.at(dir).is(leftBehind) {
 		r.paths.mark(dir, deletePending)
@@ -144,8 +141,7 @@ func (r *Replica) noteLeftShrank(path string) {
 	}
 }
 
-// unmarkIgnored unmarks a path that is on disk and no longer ignored. It returns true if the file is unchanged, and a
-// newer version will replace it.
+// unmarkIgnored unmarks a path that is no longer ignored. It returns true if a newer version is about to replace it.
 func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 	rec := r.catalog.Record(path)
 	if rec == nil || (!rec.Ignored && !rec.Behind) {
@@ -165,7 +161,7 @@ func (r *Replica) unmarkIgnored(path string, info beneath.Info) bool {
 	return true
 }
 
-// fetchAbsent queues the agreed version of a path that is missing here because it was ignored.
+// fetchAbsent queues the synced version of a path that is missing here because it was ignored.
 func (r *Replica) fetchAbsent(path string) {
 	e := r.tree.Get(path)
 	if !e.Live() || len(r.at(path).incoming) > 0 || !r.wanted(path) || r.mayLack(path, e) && r.catalog.LastDisk(path).Kind == 0 && !r.isShelved(path) {
@@ -174,19 +170,19 @@ func (r *Replica) fetchAbsent(path string) {
 	r.enqueue(r.agreedVersion(path))
 }
 
-// wanted tells whether the agreed version of a path belongs here. It does not if its directory was deleted. Such an
+// wanted reports whether the synced version of a path belongs here. It does not if its directory was deleted. Such an
 // entry stays live only because the node that deleted the directory ignored it.
 func (r *Replica) wanted(path string) bool {
 	dir, _ := merkle.SplitPath(path)
 	return dir == "" || r.tree.Get(dir).Live()
 }
 
-// unseenHere tells whether a change was made without knowledge of what is agreed at its path.
+// unseenHere reports whether a change was made without knowledge of the synced version of its path.
 func (r *Replica) unseenHere(c *change) bool {
 	return reconcile.Unseen(r.tree.Get(c.path), r.catalog.CurrentDisk(c.path).Kind, c.attrs)
 }
 
-// agreeUnseen makes a plan for what is ignored here agreed, and leaves the disk alone.
+// agreeUnseen carries out a plan for an ignored path in the tree, and leaves the disk alone.
 func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 	mine, rec := r.tree.Get(in.path), r.catalog.Record(in.path)
 	switch {
@@ -214,8 +210,7 @@ func (r *Replica) agreeUnseen(in *incoming, plan reconcile.Plan) {
 	r.finish(in, plan.Entry)
 }
 
-// refreshRules reads a directory's rule file again, and acts on any change. If the file may not be completely saved, it
-// rests, so that it is not published, and refreshRules returns true.
+// refreshRules rereads a directory's rule file. If that may be half saved, it delays its publishing and returns true.
 func (r *Replica) refreshRules(dir string) (unsettled bool) {
 	return followRules(r, dir, r.rules.Refresh)
 }
@@ -225,10 +220,10 @@ func followRules(r *Replica, dir string, read func(dir string) (bool, error)) (u
 	path := merkle.Join(dir, ignore.Name)
 	switch unsettled = errors.Is(err, folder.ErrUnsettled); {
 	case unsettled:
-		if r.paths.setChange(path, nil); r.at(path).hashing == nil { // else hashed comes here again
+		if r.paths.setChange(path, nil); r.at(path).hashing == nil { // else hashed calls this again
 			rest(r, path, &hashState{}, ruleRest)
 		}
-	case errors.Is(err, folder.ErrBeingWritten) && !r.rules.UnreadIn(dir): // the known rules count until that has ended
+	case errors.Is(err, folder.ErrBeingWritten) && !r.rules.UnreadIn(dir): // the old rules apply until the write ends
 	case err != nil:
 		cause, remedy := folder.RulesProblem(err)
 		r.paths.mark(path, badRules)
@@ -261,7 +256,7 @@ func (r *Replica) mountChanged(dir string) {
 	r.rulesChanged(above)
 }
 
-// skipsWatch tells whether what lies in a directory is not to be watched. It may be called by any goroutine.
+// skipsWatch reports whether the watcher should skip a directory's contents. Any goroutine may call it.
 func (r *Replica) skipsWatch(dir string) bool {
 	if r.rules.Ignored(dir, true) {
 		return true
@@ -270,8 +265,7 @@ func (r *Replica) skipsWatch(dir string) bool {
 	return err == nil && !r.rules.Holds(info.Device)
 }
 
-// rulesChanged follows a change of the rules below a directory. It judges pending changes again at once, and all other
-// paths after a new scan.
+// rulesChanged applies the changed rules of dir: to pending changes at once, and to other paths after a scan.
 func (r *Replica) rulesChanged(dir string) {
 	covers := folder.Below(dir)
 	for path, c := range r.paths.changes() {
@@ -296,7 +290,7 @@ func (r *Replica) rulesChanged(dir string) {
 	r.watcher.Recheck(dir)
 }
 
-// ignoresChange tells whether what was found at a path is ignored.
+// ignoresChange reports whether what was found at a path is ignored.
 func (r *Replica) ignoresChange(c *change) bool {
 	if c.attrs != nil {
 		return r.ignores(c.path, c.attrs.Kind == merkle.Dir)
@@ -304,7 +298,7 @@ func (r *Replica) ignoresChange(c *change) bool {
 	return r.ignoresKnown(c.path)
 }
 
-// ignoresPart tells whether a path at or below from is ignored here, or would be after a move to to ("": no move). An
+// ignoresPart reports whether a path at or below from is ignored here, or would be after a move to to ("": no move). An
 // operation on the whole subtree is then applied, or announced, path by path.
 func (r *Replica) ignoresPart(from, to string) bool {
 	is := func(path string, isDir bool) bool {
@@ -318,12 +312,12 @@ func (r *Replica) ignoresPart(from, to string) bool {
 		found = e.Live() && is(path, e.IsDir())
 	}
 	if to != "" {
-		r.rules.Forget(to) // rules come along with what is moved there
+		r.rules.Forget(to) // a moved directory brings its own rules
 	}
 	return found
 }
 
-// hasLive tells whether a directory holds a live entry that is not ignored here. Only such an entry keeps it agreed.
+// hasLive reports whether a directory holds a live entry that is not ignored here. Only such an entry keeps it alive.
 func (r *Replica) hasLive(dir string) bool {
 	if !r.tree.HasLive(dir) {
 		return false
@@ -336,14 +330,13 @@ func (r *Replica) hasLive(dir string) bool {
 	return false
 }
 
-// rulesAlone tells whether a directory holds nothing but a rule file.
+// rulesAlone reports whether a directory holds nothing but a rule file.
 func (r *Replica) rulesAlone(dir string) bool {
 	entries, err := r.root.ReadDir(dir)
 	return err == nil && len(entries) == 1 && entries[0].Name == ignore.Name
 }
 
-// removeLeft removes a directory that is not agreed any more, with the rule file that stayed behind in it, if nothing
-// else is there.
+// removeLeft removes a directory that is deleted in the tree, if it is empty or holds only its old rule file.
 func (r *Replica) removeLeft(dir string) error {
 	if file := merkle.Join(dir, ignore.Name); r.rulesAlone(dir) && !r.tree.Get(file).Live() {
 		if err := r.temps.Archive(file, file); err != nil {
@@ -356,13 +349,13 @@ func (r *Replica) removeLeft(dir string) error {
 // leftBehindCause is the problem reported for a directory that stays although it was deleted elsewhere.
 const leftBehindCause = "deleted on another machine, but kept here because it contains ignored, held or unsyncable files"
 
-// leaveDir notes that a directory stays that was deleted elsewhere.
+// leaveDir reports a directory that stays although a peer has deleted it.
 func (r *Replica) leaveDir(dir string) {
 	r.paths.mark(dir, leftBehind)
 	r.problem(dir, leftBehindCause, "remove it if you no longer need its contents")
 }
 
-// findLeft finds the directories that stand here and are not agreed, as an earlier run has left them.
+// findLeft marks the directories that an earlier run left on disk, and that are not live in the tree.
 func (r *Replica) findLeft() {
 	for path := range r.catalog.RecordsWhere(func(rec *catalog.Record) bool { return rec.Kind == merkle.Dir }) {
 		if !r.tree.Get(path).Live() {
@@ -371,7 +364,7 @@ func (r *Replica) findLeft() {
 	}
 }
 
-// retryLeftBehind looks again at the directories that stayed: their contents may be gone.
+// retryLeftBehind retries the deletion of the directories that were left behind: their contents may be gone.
 func (r *Replica) retryLeftBehind() {
 	for dir := range r.paths.with(leftBehind) {
 		if r.catalog.Record(dir) == nil || r.catalog.CurrentDisk(dir).Kind != merkle.Dir || r.tree.Get(dir).Live() {
@@ -382,8 +375,7 @@ func (r *Replica) retryLeftBehind() {
 	}
 }
 
-// endLeft notes that a directory is gone, or agreed again. A rule file that stayed behind in it is one like any other
-// now.
+// endLeft notes that a directory that was left behind is gone or live again. Its rule file is no longer ignored.
 func (r *Replica) endLeft(dir string) {
 	if !r.at(dir).is(leftBehind) {
 		return

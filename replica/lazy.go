@@ -19,9 +19,9 @@ import (
 	"resonate/replica/internal/pins"
 )
 
-// With -lazy a file is fetched when a program reads it through the mount. Until then it is elsewhere: it is agreed, but
-// not on this disk, like an ignored file. Its absence is no deletion. Its record says only that nothing stands there,
-// so a run without -lazy, or of an earlier version, fetches it like any missing file.
+// With -lazy, a file is fetched when a program reads it through the mount. Until then it is "elsewhere": in the tree
+// but not on this disk, like an ignored file. Its absence is not a deletion. Its record says only that nothing is
+// there, so a run without -lazy, or an earlier release, fetches it like any missing file.
 
 // demanding is the loop's state of files that programs wait for.
 type demanding struct {
@@ -32,8 +32,8 @@ type demanding struct {
 type demand struct {
 	users int
 	since time.Time
-	over  chan struct{} // closed when it is here, or cannot be had
-	err   error         // why not
+	over  chan struct{} // closed when the download ends
+	err   error         // why it failed
 }
 
 func (r *Replica) openCache() (err error) {
@@ -51,8 +51,8 @@ var ErrElsewhere = errors.New("its content is only on machines that are unreacha
 // peerPatience is how long a program waits for a peer with the file to connect.
 const peerPatience = 2 * time.Second
 
-// mayLack tells whether what is agreed of a path need not be here until somebody reads it. Rules are needed at once,
-// names of one file share what is on disk, and what is empty takes no room.
+// mayLack reports whether a synced file need not be downloaded until a program reads it. Rule files are needed at once,
+// hard links share their content, and empty files take no room.
 func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 	if !r.o.Lazy || !e.Live() || e.Kind != merkle.File || e.Size == 0 || !e.Link.IsZero() || r.at(path).demand != nil {
 		return false
@@ -61,13 +61,13 @@ func (r *Replica) mayLack(path string, e *merkle.Entry) bool {
 	return !folder.RulesDependOn(name) && !r.pins.Covers(path)
 }
 
-// isElsewhere tells whether the content of a path is on other machines alone, and may stay there.
+// isElsewhere reports whether the content of a path is only on other machines, and may stay there.
 func (r *Replica) isElsewhere(path string) bool {
 	e := r.tree.Get(path)
 	return r.o.Lazy && e.Live() && e.Kind == merkle.File && r.catalog.LastDisk(path).Kind == 0 && !r.at(path).is(unpublished) && !r.isShelved(path) && !r.ignores(path, false)
 }
 
-// Fetch returns when the content that is agreed of a path is here, or nothing of it is to be had any more.
+// Fetch returns when the synced content of a path is on this disk, or can no longer be fetched.
 func (r *Replica) Fetch(ctx context.Context, path string) error {
 	var d *demand
 	err := r.loop.Do(ctx, func() {
@@ -99,7 +99,7 @@ func (r *Replica) Fetch(ctx context.Context, path string) error {
 	}
 }
 
-// tendDemands goes on with the files that programs wait for.
+// tendDemands starts and ends the downloads that programs wait for.
 func (r *Replica) tendDemands(now time.Time) {
 	for path, p := range r.paths.with(demanded) {
 		d, queue := p.demand, p.incoming
@@ -120,7 +120,7 @@ func (r *Replica) tendDemands(now time.Time) {
 	}
 }
 
-// endDemand tells the waiting programs that a file is here, or why not. They do not wait for what is still on its way.
+// endDemand wakes the programs that wait for a file, with err if it has not arrived.
 func (r *Replica) endDemand(path string, err error) {
 	d := r.at(path).demand
 	r.paths.setDemand(path, nil)
@@ -147,14 +147,13 @@ func (r *Replica) lazyLast(a, b merkle.NodeID) int {
 	return -1
 }
 
-// missesToFetch is how often a peer must ask for a file that is elsewhere before this node fetches it for the peer. Mostly
-// the next node that the peer asks has it.
+// missesToFetch is how often a peer must ask for a file that is elsewhere before this node fetches it for the peer.
 const missesToFetch = 3
 
-// maxMissed is for how many files such requests are counted.
+// maxMissed limits the number of files whose requests are counted.
 const maxMissed = 1 << 16
 
-// noteMiss fetches a file that is elsewhere for a peer that can get it only from this node.
+// noteMiss counts a request for a file that is elsewhere. Usually another node has it; if not, this one fetches it.
 func (r *Replica) noteMiss(path string) {
 	if !r.isElsewhere(path) {
 		return
@@ -171,7 +170,7 @@ func (r *Replica) noteMiss(path string) {
 	}
 }
 
-// endMisses is called when a version was applied to a path that peers have asked for in vain.
+// endMisses is called when a version was applied to a path that peers have requested without success.
 func (r *Replica) endMisses(path string, before, e *merkle.Entry) {
 	// A peer that gives a version up puts back what was there. One that finds the content asks less often.
 	origin := e.Version.Origin()
@@ -182,7 +181,7 @@ func (r *Replica) endMisses(path string, before, e *merkle.Entry) {
 	r.paths.setMisses(path, 0)
 }
 
-// holders names the members that have what is agreed of a path, as far as is known.
+// holders names the members that are known to have the synced version of a path.
 func (r *Replica) holders(path string) string {
 	e := r.tree.Get(path)
 	var names []string
@@ -197,13 +196,13 @@ func (r *Replica) holders(path string) string {
 	return strings.Join(names, ", ")
 }
 
-// An Elsewhere is a file whose content is on other machines alone.
+// An Elsewhere is a file that is not downloaded.
 type Elsewhere struct {
 	merkle.Attributes // Mode is what it would have here
 	UID, GID          uint32
 }
 
-// Elsewhere tells of a path whose content is not here; nil: it is here, or nothing is.
+// Elsewhere describes a file that is not downloaded. It returns nil for any other path.
 func (r *Replica) Elsewhere(path string) (out *Elsewhere) {
 	err := r.loop.Do(r.ctx, func() {
 		if r.isElsewhere(path) {
@@ -225,7 +224,7 @@ func (r *Replica) Elsewhere(path string) (out *Elsewhere) {
 
 // ElsewhereIn returns the names of the files in a directory whose content is not here.
 func (r *Replica) ElsewhereIn(dir string) (names []string) {
-	_ = r.loop.Do(r.ctx, func() { // at the end there are none
+	_ = r.loop.Do(r.ctx, func() { // a stopped replica has none
 		for name := range r.tree.Children(dir) {
 			if r.isElsewhere(merkle.Join(dir, name)) {
 				names = append(names, name)
@@ -235,7 +234,7 @@ func (r *Replica) ElsewhereIn(dir string) (names []string) {
 	return names
 }
 
-// ElsewhereBelow tells whether there is such a file anywhere below a directory.
+// ElsewhereBelow reports whether there is such a file anywhere below a directory.
 func (r *Replica) ElsewhereBelow(dir string) (has bool) {
 	_ = r.loop.Do(r.ctx, func() { has = r.elsewhereBelow(dir) })
 	return has
@@ -268,8 +267,8 @@ func (r *Replica) RemoveElsewhere(path string) (was bool, err error) {
 	return was, errors.Join(doErr, err)
 }
 
-// EmptyElsewhere puts an empty file in the place of one whose content is not here. That counts as a user's edit. It
-// returns false if there is no such file, or if its content is on its way.
+// EmptyElsewhere replaces a file that is not downloaded by an empty one, which counts as a user's edit. It returns
+// false if there is no such file, or if its content is on its way.
 func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
 	doErr := r.loop.Do(r.ctx, func() {
 		if was = r.isElsewhere(path) && len(r.at(path).incoming) == 0 && r.at(path).demand == nil; was {
@@ -279,9 +278,8 @@ func (r *Replica) EmptyElsewhere(path string) (was bool, err error) {
 	return was, errors.Join(doErr, err)
 }
 
-// putEmpty puts an empty file where e is agreed, and nothing of it is here. What is recorded is the file as it would be
-// with its content: so it is found to be changed. A kill in between makes it neither a deletion nor a file that was
-// made anew.
+// putEmpty creates an empty file for e, which is not downloaded. It records the size and mtime of e, so that the scan
+// finds an edit. A kill in between leaves neither a deletion nor a new file.
 func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 	empty := *e
 	empty.Size, empty.MTime = 0, time.Now().UnixNano()
@@ -303,7 +301,7 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 		return errors.Join(err, r.root.Remove("ondemand.remove", temp))
 	}
 	r.setDisk(path, disk, nil)
-	_ = r.catalog.WriteAhead() // where that fails, it is written down with what comes next
+	_ = r.catalog.WriteAhead() // on failure it is logged with what comes next
 	r.scanPath(path, false)
 	return nil
 }
@@ -311,7 +309,7 @@ func (r *Replica) putEmpty(path string, e *merkle.Entry) error {
 // WouldIgnore reports whether a synced path at or below from would be ignored after a rename, or hold rules.
 func (r *Replica) WouldIgnore(from, to string) (would bool) {
 	err := r.loop.Do(r.ctx, func() {
-		defer r.rules.Forget(to) // rules come along with what is moved there
+		defer r.rules.Forget(to) // a moved directory brings its own rules
 		_, name := merkle.SplitPath(to)
 		would = r.rules.Ignored(to, r.tree.Get(from).IsDir()) || folder.RulesDependOn(name) // rules must be on the disk, too
 		for path, e := range r.tree.All(from) {
@@ -321,8 +319,7 @@ func (r *Replica) WouldIgnore(from, to string) (would bool) {
 	return would || err != nil
 }
 
-// Rename renames what stands at a path, or is elsewhere, with all below it. Nothing may stand where it goes. The caller
-// has the locks.
+// Rename renames a path with all below it, downloaded or not. The target must not exist. The caller has the locks.
 func (r *Replica) Rename(ctx context.Context, from, to string) error {
 	var done bool
 	err := r.loop.Do(ctx, func() { r.scanPath(to, false) }) // the caller may just have removed it
@@ -351,7 +348,7 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 		return false, syscall.EEXIST
 	}
 	_, uses, admitted := r.admitMove(from, to, time.Now())
-	if !admitted || r.belowFile(to) { // a rename that is taken back would wake the loop, and be tried again at once
+	if !admitted || r.belowFile(to) { // an undone rename would wake the loop, and be retried at once
 		r.permits.EndUses(uses)
 		return false, nil
 	}
@@ -370,7 +367,7 @@ func (r *Replica) renameNow(from, to string) (bool, error) {
 			return false, err
 		}
 	}
-	if r.publishMove(from, to) && !r.tree.Get(from).Live() { // else it could not be written down
+	if r.publishMove(from, to) && !r.tree.Get(from).Live() { // else it could not be logged
 		return true, nil
 	}
 	err := fmt.Errorf("rename %s: the state cannot be written: %w", from, syscall.EIO)

@@ -31,8 +31,7 @@ func (h cacheHost) Downloading() (bytes int64) {
 	return bytes
 }
 
-// MayEvict implements cache.Host. A file with attributes that this
-// disk refused stays: only its record knows of them.
+// MayEvict implements cache.Host. A file with attributes that this disk refused stays: only its record has them.
 func (h cacheHost) MayEvict(path string, e *merkle.Entry) bool {
 	r := h.r
 	rec := r.catalog.Record(path)
@@ -54,7 +53,7 @@ func (h cacheHost) Evict(path string) error {
 	return err
 }
 
-// isAsAgreed reports whether the file that was moved from path to temp has no change that the watcher has yet to report.
+// isAsAgreed reports whether the file that was moved from path to temp has no change that is still unreported.
 func (r *Replica) isAsAgreed(path, temp string, recorded index.Disk, info beneath.Info) bool {
 	a, err := r.folder.AttributesAt(temp)
 	e := r.tree.Get(path)
@@ -63,10 +62,10 @@ func (r *Replica) isAsAgreed(path, temp string, recorded index.Disk, info beneat
 		(recorded.Owner == "" || a.Owner == recorded.Owner) && !(r.tick.Racy(recorded) && r.hasOtherContent(temp, info.Size, e.Content))
 }
 
-// errInUse tells that a program has a file open.
+// errInUse reports that a program has a file open.
 var errInUse = errors.New("a program has it open")
 
-// evict takes a file off the disk that a peer has.
+// evict removes a file that a peer has from the disk.
 func (r *Replica) evict(path string) error {
 	if r.root.InUse(path) {
 		return errInUse
@@ -87,7 +86,7 @@ func (r *Replica) evict(path string) error {
 		return err
 	}
 	info, err := r.root.Lstat(temp)
-	// somebody has written to it, or opened it, in this moment
+	// a program has just written to it or opened it
 	if err != nil || !r.isAsAgreed(path, temp, before.Disk(), info) || r.root.InUse(temp) {
 		if err := r.root.Move("evict.back", temp, path); err != nil {
 			r.temps.ArchiveOrRetry(temp, path)

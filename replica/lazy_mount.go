@@ -16,7 +16,7 @@ type Cache interface {
 	MovedFar(from, to string, mode uint32, size, mtime int64)
 }
 
-// CacheIn has a lazy node notify a Cache.
+// CacheIn registers the Cache that a lazy node notifies.
 func (r *Replica) CacheIn(c Cache) {
 	if r.o.Lazy {
 		r.cacheMount.Store(&c)
@@ -36,7 +36,7 @@ func beginDownload(r *Replica, path string) (done func(placed bool)) {
 	return func(bool) {}
 }
 
-// noteMovedFar notifies the mount of a rename, if that is of one file that is not downloaded. The tree has the new name.
+// noteMovedFar notifies the mount if a renamed file is not downloaded. The tree already has the new name.
 func noteMovedFar(r *Replica, from, to string) {
 	if r.cacheMount.Load() != nil && to != "" && r.catalog.LastDisk(from).Kind == 0 && r.isElsewhere(to) {
 		notifyMovedFar(r, from, to, r.tree.Get(to))
@@ -50,7 +50,7 @@ func notifyMovedFar(r *Replica, from, to string, e *merkle.Entry) {
 	}
 }
 
-// SetElsewhere changes the mode and the mtime of a file that is not downloaded; nil: it stays. The caller has a Hold. It
+// SetElsewhere changes the mode and mtime, if not nil, of a file that is not downloaded. The caller has a Hold. It
 // returns false if the file has to be changed on the disk.
 func (r *Replica) SetElsewhere(path string, mode *uint32, mtime *int64) (done bool) {
 	_ = r.loop.Do(r.ctx, func() {

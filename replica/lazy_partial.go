@@ -12,8 +12,8 @@ import (
 // A Coming is a file that is read while it is being fetched.
 type Coming = partial.Coming
 
-// FetchAhead begins to fetch the agreed content of a path, and returns as soon as it is known what is to come. It
-// returns nil if the file is here, is short, or cannot be had any more. The caller closes the Coming.
+// FetchAhead begins to fetch the synced content of a path, and returns as soon as it can be read. It returns nil if the
+// file is already here, is small, or can no longer be fetched. The caller closes the Coming.
 func (r *Replica) FetchAhead(ctx context.Context, path string) (*Coming, error) {
 	reader := &partial.Reader{Loop: r.loop, Sessions: r.sessions, Receiver: r.receiver, Host: partialHost{r}, Log: r.log}
 	return reader.Open(ctx, path)

@@ -57,12 +57,12 @@ func (r *Replica) changePins(ctx context.Context, paths []string, pinned bool, c
 	return n, errors.Join(doErr, err)
 }
 
-// Whereabouts tells in a word where the content of a path is.
+// Whereabouts returns where the content of a path is: "here", "elsewhere" or "pinned".
 func (r *Replica) Whereabouts(path string) string {
 	where := "here"
 	_ = r.loop.Do(r.ctx, func() {
 		switch {
-		case r.isElsewhere(path): // also what is pinned, until it has come
+		case r.isElsewhere(path): // also a pinned file, until it has arrived
 			where = "elsewhere"
 		case r.pins.Covers(path):
 			where = "pinned"
@@ -71,7 +71,7 @@ func (r *Replica) Whereabouts(path string) string {
 	return where
 }
 
-// fetchPinned has all that is pinned at and below a path come, as far as it is elsewhere.
+// fetchPinned starts the download of the missing pinned files at and below a path.
 func (r *Replica) fetchPinned(path string) {
 	if !r.pins.Covers(path) {
 		return
@@ -86,7 +86,7 @@ func (r *Replica) fetchPinned(path string) {
 	}
 }
 
-// onDemand tells of what is here, for the status; nil: everything is.
+// onDemand returns the cache's usage for the status, or nil without -lazy.
 func (r *Replica) onDemand() *control.OnDemand {
 	if !r.o.Lazy {
 		return nil

@@ -14,9 +14,9 @@ import (
 	"resonate/replica/internal/recovery"
 )
 
-// This file has the mount's renames onto a name that is taken, where one side is not downloaded. Each waits until it can
-// be done within one call of the loop, so a rename that fails has changed nothing. A kill in the middle loses no
-// content: at worst a replaced file is in the history already, or there is a conflict copy or a temporary name.
+// This file has the mount's renames onto an existing name, where one side is not downloaded. Each waits until it can be
+// done in one call of the loop, so a failed rename has changed nothing. A kill in the middle loses no content: at worst
+// a replaced file is already in the history, or a conflict copy or temporary name is left.
 
 // RenameOver is Rename for a caller with a Hold. The target may exist. It returns errors.ErrUnsupported if the source
 // has to be downloaded and renamed on the disk.
@@ -29,7 +29,7 @@ func (r *Replica) Exchange(ctx context.Context, a, b, via string) error {
 	return (&renameOver{r: r, from: a, to: b, via: via}).run(ctx)
 }
 
-// A taken is a rename onto a name that is taken.
+// A renameOver is a rename onto an existing name.
 type renameOver struct {
 	r        *Replica
 	from, to string
@@ -51,8 +51,8 @@ func (t *renameOver) run(ctx context.Context) (err error) {
 	return cmp.Or(err, wait)
 }
 
-// asMount lets changes be published without a lock until end is called. The mount has a Hold for them, which has no lock
-// if the leader or the lock holder has gone away.
+// asMount lets changes be published without a lock until end is called. The mount has a Hold for them, which has no
+// lock if the leader or the lock holder has gone away.
 func (r *Replica) asMount() (end func()) {
 	r.forMount = r.o.Partition != ReadOnly
 	return func() { r.forMount = false }
@@ -181,7 +181,7 @@ func (t *renameOver) renameFile(by reconcile.Author) error {
 	return nil
 }
 
-// publish makes another file the synced version of a path; nil: none.
+// publish makes file the synced version of a path, or deletes the path if file is nil.
 func (t *renameOver) publish(path string, file *merkle.Entry, by reconcile.Author) {
 	r, old := t.r, t.r.tree.Get(path)
 	e := reconcile.Publish(old, nil, by)

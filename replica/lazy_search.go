@@ -18,14 +18,14 @@ import (
 // searching is the loop's state of these searches.
 type searching struct {
 	sought   map[merkle.Hash]string // the files in the folder whose contents are on their way to other paths
-	listAt   time.Time              // sought is not built again before
+	listAt   time.Time              // the earliest time to rebuild sought
 	searched map[merkle.Hash]string // the files that searches of peers have found
 	search   folder.HistorySearch
 	noSearch bool // for tests: behave like a release that does not search
 }
 
 const (
-	searchTries = 4    // after so many fetches in vain, peers are asked to search
+	searchTries = 4    // after this many failed fetches, peers are asked to search
 	maxSearched = 1024 // entries of searching.searched
 )
 
@@ -34,7 +34,7 @@ func (r *Replica) onlyLazyAnnounced(in *incoming) bool {
 	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !r.lazy[p.ID] })
 }
 
-// searchContent is called when a version was fetched in vain. The version waits until the search has ended.
+// searchContent is called when a fetch has found no source. The version waits until the search has ended.
 func (r *Replica) searchContent(in *incoming) {
 	if r.noSearch || !r.onlyLazyAnnounced(in) || len(in.from) == 0 && !r.o.Lazy {
 		return

@@ -21,11 +21,11 @@ import (
 // names. One pass over all records per turn finds the names that are not known yet.
 func (r *Replica) joinLinks() {
 	if r.o.Mode == Receive {
-		return // that two names are one file here is not told
+		return // local hard links are not published
 	}
 	names := make(map[uint64][]string) // by inode
 	found := make(map[uint64]*change)
-	fresh := make(map[*change]bool) // the others have waited, and may be of how the file was before
+	fresh := make(map[*change]bool) // the other changes are older, and may be stale
 	unknown := false
 	for _, c := range r.paths.changes() {
 		if c.links < 2 || c.attrs == nil || c.joined {
@@ -60,8 +60,8 @@ func (r *Replica) joinLinks() {
 	}
 }
 
-// readAsRecorded tells whether a name of a file was read again and found to be what it was. Nobody has made a link
-// there: where names of different files share the inode, these are about to part (see refit).
+// readAsRecorded reports whether a hard-linked file was read again and is unchanged. Then no user has made a link: if
+// names of different files share the inode, repairMetadata is about to separate them.
 func (r *Replica) readAsRecorded(c *change) bool {
 	mine, disk := r.tree.Get(c.path), r.catalog.CurrentDisk(c.path)
 	return mine.Live() && !mine.Link.IsZero() && mine.Content == c.attrs.Content && disk.Inode == c.disk.Inode && disk.Size == c.disk.Size &&
@@ -74,7 +74,7 @@ func (r *Replica) joinLink(c *change, paths []string, fresh map[*change]bool) {
 	for _, path := range paths {
 		if e := r.tree.Get(path); e.Live() && id.IsZero() && r.catalog.CurrentDisk(path).Inode == c.disk.Inode {
 			id = e.Link
-			// A new name gets the agreed mtime too, which this disk may have rounded. Peers link only equal entries.
+			// A new name gets the synced mtime too, which this disk may have rounded. Peers link only equal entries.
 			c.attrs.MTime = r.metadata.UnroundedMTime(path, c.attrs, c.disk.MTime)
 		}
 	}
@@ -118,8 +118,7 @@ func (r *Replica) changedAlike(path string, c *change, id merkle.Hash) {
 	r.changed(alike)
 }
 
-// linkFor makes the temporary file of in as a link, if another name of the file is here and matches the version. It
-// returns a waitError if such a name is on its way.
+// linkFor makes in.temp a hard link to a matching name of the file. It returns a waitError if one is on its way.
 func (r *Replica) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	e := plan.Entry
 	if r.undoes(in) || plan.Copy == in.theirs || e.Link.IsZero() {
@@ -162,10 +161,10 @@ func (r *Replica) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 	return false, nil
 }
 
-// errNoLink tells that the file system refuses a link.
+// errNoLink reports that the file system refuses a link.
 var errNoLink = errors.New("no hard link")
 
-// linkWith is linkTo for one path; where links are refused, an error that wraps errNoLink tells why.
+// linkWith is linkTo for one path. If links are refused, the error wraps errNoLink.
 func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, error) {
 	other, disk := r.tree.Get(path), r.catalog.CurrentDisk(path)
 	if path == in.path || !other.Live() || !hardlinks.SameFile(other, e) || disk.Kind != merkle.File || !r.metadata.Matches(disk, other) ||
@@ -193,8 +192,8 @@ func (r *Replica) linkWith(in *incoming, e *merkle.Entry, path string) (bool, er
 	return true, nil
 }
 
-// linkIsStale tells whether in has a link from an earlier try that is of no use any more. The file was changed through
-// its other names since; or it is to be a conflict copy, which shares its inode with nothing.
+// linkIsStale reports whether in has a link from an earlier try that is of no use any more. The file was changed
+// through its other names since; or it is to be a conflict copy, which shares its inode with nothing.
 func (r *Replica) linkIsStale(in *incoming, plan reconcile.Plan) bool {
 	if !in.linked || in.temp == "" {
 		return false
@@ -219,7 +218,7 @@ func (r *Replica) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockLis
 	return nil, mine.Live() && mine.Content == e.Content && r.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
-// joins tells whether a path with the right content is to become another name of a file here. If so, it makes the link.
+// joins reports whether a path with the right content becomes a hard link to a file here, and if so makes the link.
 func (r *Replica) joins(p *putting) (bool, error) {
 	if p.entry.Kind != merkle.File || p.entry.Link.IsZero() || p.metadata || p.in.temp != "" || r.undoes(p.in) {
 		return false, nil
@@ -229,7 +228,7 @@ func (r *Replica) joins(p *putting) (bool, error) {
 
 // recordOtherNames records the new metadata of path for the names that share its inode. had is what was at path before.
 // It returns the names whose record differs from had: a program wrote to the file through one of them, and that change
-// is yet to be found. For a moment, names of other files may share the inode: see refit.
+// is yet to be found. For a moment, names of other files may share the inode: see repairMetadata.
 func (r *Replica) recordOtherNames(path string, had index.Disk) (written []string) {
 	from := r.catalog.CurrentDisk(path)
 	for _, q := range append(r.links.Siblings(path), r.links.Strangers(path)...) {
@@ -246,8 +245,8 @@ func (r *Replica) recordOtherNames(path string, had index.Disk) (written []strin
 	return written
 }
 
-// scanOtherNames looks at the other names of the file that was at path. A change made through path has raised no
-// event for them. The caller must not have replaced the record of path yet.
+// scanOtherNames scans the other names of the file that was at path: a change through path raises no event for them.
+// Call it before the record of path is replaced.
 func (r *Replica) scanOtherNames(path string) {
 	inode := r.catalog.CurrentDisk(path).Inode
 	names := r.links.OtherNames(path)

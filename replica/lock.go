@@ -18,7 +18,7 @@ import (
 // This file connects package permits to the changes. A change may also have its lock from a Hold of the mount, or wait
 // for a command that runs under a lock.
 
-// UseLocks has changes wait for the locks of their paths. It is to be called before Run.
+// UseLocks makes changes wait for the locks of their paths. Call it before Run.
 func (r *Replica) UseLocks(d *desk.Desk) {
 	r.locks = d
 	r.permits.UseDesk(d)
@@ -27,12 +27,12 @@ func (r *Replica) UseLocks(d *desk.Desk) {
 	r.mountLocks.UseDesk(d)
 }
 
-// sharesLocks tells whether the cluster has another member, which locks must keep out.
+// sharesLocks reports whether the cluster has another member, which locks must keep out.
 func (r *Replica) sharesLocks() bool {
 	return slices.ContainsFunc(r.cluster.List(), func(m members.Member) bool { return m.ID != members.ID(r.self) && !m.Forgotten })
 }
 
-// lockAwaited returns what the change of a path waits for because of locks; zero: nothing.
+// lockAwaited returns why locks delay the change of a path, or zero.
 func (r *Replica) lockAwaited(path string) reconcile.Reason {
 	held, ready := r.mountLocks.Covers(path)
 	switch {
@@ -52,12 +52,12 @@ func (r *Replica) lockAwaited(path string) reconcile.Reason {
 	return r.permits.Awaited(path)
 }
 
-// awaitsOwnLock tells whether a lock was asked for with the change of a path, and is not had yet.
+// awaitsOwnLock reports whether the change of a path waits for a command, or for a lock that it has requested.
 func (r *Replica) awaitsOwnLock(path string) bool {
 	return r.batches.Covers(path) || r.permits.Pending(path)
 }
 
-// awaitsNewest tells whether the change of a path has its lock, and waits for peers' versions.
+// awaitsNewest reports whether the change of a path has its lock, and waits for peers' versions.
 func (r *Replica) awaitsNewest(path string) bool {
 	if held, ready := r.mountLocks.Covers(path); held {
 		return !ready
@@ -67,7 +67,7 @@ func (r *Replica) awaitsNewest(path string) bool {
 
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
 
-// lockFor returns the token under which path may be changed; used tells that it is in use from now on.
+// lockFor returns the token under which path may be changed. If used is true, the caller must end that use.
 func (r *Replica) lockFor(path string) (token merkle.Token, used, ok bool) {
 	return r.lockOf(onePath(path), path)
 }
@@ -81,7 +81,7 @@ func (r *Replica) lockOf(s locking.Scope, path string) (token merkle.Token, used
 	return r.permits.Use(s, path)
 }
 
-// movedScopes is what the move of all that is agreed at a path needs.
+// movedScopes returns the scopes that a move has to lock.
 func (r *Replica) movedScopes(from, to string) []locking.Scope {
 	if e := r.tree.Get(from); e.Live() && !e.IsDir() {
 		return []locking.Scope{onePath(from), onePath(to)}
@@ -89,7 +89,7 @@ func (r *Replica) movedScopes(from, to string) []locking.Scope {
 	return []locking.Scope{{Kind: locking.Tree, Path: from}, {Kind: locking.Tree, Path: to}}
 }
 
-// admitMove returns the token for the move of all that is agreed at a path, and what is in use for it from now on.
+// admitMove returns the token for a move, and the uses of locks that the caller must end.
 func (r *Replica) admitMove(from, to string, now time.Time) (token merkle.Token, uses []locking.Scope, ok bool) {
 	if state := r.permits.State(now); state != reconcile.LocksGranted {
 		return token, nil, state == reconcile.NoLocks
@@ -107,7 +107,7 @@ func (r *Replica) admitMove(from, to string, now time.Time) (token merkle.Token,
 	return token, uses, true
 }
 
-// askLocks asks for the locks of changes, all of them with one request.
+// askLocks requests the locks of several changes with one request.
 func (r *Replica) askLocks(need []*change, now time.Time) {
 	if len(need) == 0 {
 		return
@@ -126,8 +126,8 @@ func (r *Replica) askLocks(need []*change, now time.Time) {
 	r.permits.Ask(paths, now)
 }
 
-// askMove asks for the locks of a move. All changes below its paths wait for them. If it cannot ask, the move is
-// published in parts, and each part asks for its own lock.
+// askMove requests the locks of a move. All changes below its paths wait for them. If it cannot, the move is published
+// in parts, and each part requests its own lock.
 func (r *Replica) askMove(from, to string, now time.Time) {
 	if r.permits.MayAskMove(now) && !r.awaitsOwnLock(from) && !r.awaitsOwnLock(to) {
 		r.permits.AskMove(from, to, r.movedScopes(from, to), now)

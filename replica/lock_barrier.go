@@ -18,16 +18,16 @@ import (
 
 // This file connects package barriers to the sessions and to the incoming versions.
 
-// awaitStep is how often a goroutine that waits for the loop asks again.
+// awaitStep is the interval at which a waiting step is tried again.
 const awaitStep = loop.PollInterval
 
-// handleBarrier answers a peer's barrier, or takes in the peer's answer to one.
+// handleBarrier answers a peer's barrier, or handles the peer's answer to one.
 func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	if m.Passed || m.Comes {
 		r.barriers.TakeAnswer(lockPeer{r, p}, m)
 		return
 	}
-	r.announcePuts() // the peer counts on having heard of all
+	r.announcePuts() // the peer relies on having heard of all versions
 	if r.mountLocks.HasLostLater(m) {
 		r.sessions.Send(p, &syncproto.Barrier{ID: m.ID, Passed: true, Later: true})
 		return
@@ -101,15 +101,15 @@ func (h barriersHost) ToRelay(to barriers.Peer, m *syncproto.Barrier) (paths []s
 	return paths
 }
 
-// announcedByOthers tells whether path has an incoming version that only peers other than p have announced.
+// announcedByOthers reports whether path has an incoming version that only peers other than p have announced.
 func (r *Replica) announcedByOthers(p *peer, path string) bool {
 	return slices.ContainsFunc(r.at(path).incoming, func(in *incoming) bool {
 		return len(in.from) > 0 && !slices.Contains(in.from, p) || in.bundle != nil && !slices.Contains(in.bundle.from, p)
 	})
 }
 
-// comesNow tells whether the incoming version at path arrives by itself. A version that waits for anything else may be
-// waiting for the asker's own lock.
+// comesNow reports whether the incoming version at path arrives by itself. A version that waits for anything else may
+// be waiting for the asker's own lock.
 func (r *Replica) comesNow(path string) bool {
 	p := r.at(path)
 	in := p.first()
@@ -136,8 +136,7 @@ func (r *Replica) Left(scopes []locking.Scope) []locking.Left {
 	return out
 }
 
-// AwaitNewest returns when the folder has the newest versions in s that reachable peers have. g is the grant of the
-// lock on s.
+// AwaitNewest returns when the folder has the newest versions in s that reachable peers have. g is the grant for s.
 func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.Grant) error {
 	ctx, cancel := context.WithTimeout(ctx, barriers.ContentTime)
 	defer cancel()

@@ -6,10 +6,10 @@ import (
 	"resonate/audit"
 )
 
-// A LockNote tells what became of a lock of the cluster.
+// A LockNote is an event of one of the cluster's locks.
 type LockNote struct {
 	audit.Record
-	Delegated bool      // it is kept by a node after use, and given up when somebody asks
+	Delegated bool      // a node keeps the lock after use, until another asks for it
 	Only      Outlet    // zero: the audit and listeners get it; if Delegated, only listeners do
 	Since     time.Time // of what was missed
 }
@@ -24,9 +24,9 @@ const (
 	ToListeners
 )
 
-// NoteLocks writes what became of locks to the audit, and sends it as events. A delegation changes hands with every
-// edit when two nodes work in one place, so only the current listeners hear of it. The audit still has the changes made
-// under it, with its token. NoteLocks waits for the loop, so the loop must not call it.
+// NoteLocks writes lock events to the audit, and sends them to listeners. A delegation changes hands with every edit
+// when two nodes work in one place, so only listeners get it; the audit still has the changes made under it, with its
+// token. The loop must not call NoteLocks.
 func (r *Replica) NoteLocks(notes []LockNote) {
 	if len(notes) == 0 {
 		return
@@ -45,10 +45,10 @@ func (r *Replica) NoteLocks(notes []LockNote) {
 	})
 }
 
-// Listened tells whether anybody listens to events. It may be called at any time.
+// Listened reports whether events have a listener. Any goroutine may call it.
 func (r *Replica) Listened() bool { return r.journal.HasListeners() }
 
-// StandsAt tells whether something stands at path in the folder. It may be called at any time.
+// StandsAt reports whether path exists in the folder. Any goroutine may call it.
 func (r *Replica) StandsAt(path string) bool {
 	if ScriptPath(path) != nil {
 		return false

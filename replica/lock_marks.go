@@ -5,7 +5,7 @@ import (
 	"resonate/locking"
 )
 
-// MarkLocked shows as read-only exactly the files in scopes, which other nodes hold. The loop must not call it.
+// MarkLocked makes exactly the files in scopes, which other nodes hold, read-only. The loop must not call it.
 func (r *Replica) MarkLocked(scopes []locking.Scope) {
 	r.loop.Post(func() { r.marks.SetLocked(scopes) })
 }

@@ -16,12 +16,12 @@ import (
 )
 
 // This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
-// conflict copy, and puts the agreed version back. It undoes a deletion or a change of metadata. A new path is in
+// conflict copy, and puts the synced version back. It undoes a deletion or a change of metadata. A new path is in
 // nobody's way, so it stays and waits until the lock ends.
 //
-// There is one exception. The change may have overwritten a version that the holder has not fetched yet, and waits for.
-// Nobody can put that version back. So the change waits until the holder has acknowledged the version, or has asked for
-// its content in vain. In that case the change is published, and is the newest version that the lock brings.
+// One exception: the change may have overwritten a version that the holder still waits for, and that cannot be put
+// back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
+// case the change is published, and is the newest version that the lock brings.
 
 // Refuse implements permits.Changes.
 func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
@@ -47,14 +47,13 @@ func (h permitsHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []st
 	return fresh, touched, undecided
 }
 
-// destroysContent reports whether the content of the agreed file is no longer at the path of c.
+// destroysContent reports whether the content of the synced file is no longer at the path of c.
 func (c *change) destroysContent(agreed *merkle.Entry) bool {
 	return agreed.Live() && agreed.Kind == merkle.File && agreed.Size > 0 && !c.sameContentAs(&change{attrs: &agreed.Attributes})
 }
 
 // undoesToo handles a path that has changed again while an earlier change is being undone. It returns false if c has
-// new content to keep. Then c is a change of its own. If nothing or debris stood at the path, c counts as made without
-// having seen the agreed version.
+// new content to keep. If the path was empty or held debris, c then counts as concurrent with the synced version.
 func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 	if !r.holdsNew(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
 		h.note(c)
@@ -68,7 +67,7 @@ func (r *Replica) undoesToo(h *heldChange, c *change) bool {
 	return false
 }
 
-// holdsNew tells whether a change has put something else in the place of what is agreed.
+// holdsNew reports whether a change has replaced the synced version by another content or kind.
 func (r *Replica) holdsNew(c *change) bool {
 	mine := r.tree.Get(c.path)
 	return c.attrs != nil && mine.Live() && (c.attrs.Kind != mine.Kind || r.isDestructive(c))
@@ -122,8 +121,7 @@ func (h permitsHost) UndoMove(from, to string, b *locking.Claim) {
 	}
 }
 
-// setAside undoes c, which another node's lock blocks, and keeps what was written under another name. It returns false
-// if it cannot do that now.
+// setAside undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
 func (r *Replica) setAside(c *change, b *locking.Claim) bool {
 	mine, now := r.tree.Get(c.path), time.Now()
 	rec := journal.RecordOf(c.path, mine)

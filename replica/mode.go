@@ -11,13 +11,13 @@ type Mode int
 // The modes.
 const (
 	Both    Mode = iota
-	Send         // what is changed here is published; what peers publish is not taken
-	Receive      // what peers publish is taken; what is changed here is held (publish_receiveonly.go)
+	Send         // local changes are published; peers' changes are not applied
+	Receive      // peers' changes are applied; local ones are held (publish_receiveonly.go)
 )
 
 var modes = []string{"both", "send", "receive"}
 
-// String returns m as a flag has it.
+// String returns m as a flag value.
 func (m Mode) String() string { return modes[m] }
 
 // MarshalText implements encoding.TextMarshaler.
@@ -33,18 +33,18 @@ func (m *Mode) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// A Partition says what a node does with changes of its own while no lock is to be had: it is cut off from a majority.
+// A Partition says what a node does with local changes while it is cut off from a majority, and gets no locks.
 type Partition int
 
-// What is done then.
+// The values of Partition.
 const (
-	Writable Partition = iota // they are published, and meet those of other nodes later
+	Writable Partition = iota // they are published, and reconciled with other nodes' changes later
 	ReadOnly                  // they wait
 )
 
 var partitions = []string{"writable", "readonly"}
 
-// String returns p as a flag has it.
+// String returns p as a flag value.
 func (p Partition) String() string { return partitions[p] }
 
 // MarshalText implements encoding.TextMarshaler.

@@ -20,10 +20,10 @@ import (
 // A Hold is the right to change some paths, with the newest version of them in the folder.
 type Hold = mountlock.Hold
 
-// HoldOptions say how a Hold is asked for.
+// HoldOptions are the options of a request for a Hold.
 type HoldOptions = mountlock.Options
 
-// Reach says how far what was written is to have come before fsync returns.
+// Reach says which nodes must have a write before fsync returns.
 type Reach = mountlock.Reach
 
 // The values of Reach.
@@ -54,14 +54,14 @@ func (r *Replica) HoldWith(ctx context.Context, scopes []locking.Scope, o HoldOp
 // EndHolds ends the released holds, until ctx ends.
 func (r *Replica) EndHolds(ctx context.Context) { r.mountLocks.EndHolds(ctx) }
 
-// Wrote has the loop look at a file that a mount has closed.
+// Wrote makes the loop scan a file that a mount has closed.
 func (r *Replica) Wrote(path string) { r.mountLocks.Wrote(path) }
 
 // ShowIn makes Wait call settle, which returns when the mount shows all that is in the folder.
 func (r *Replica) ShowIn(settle func(context.Context)) { r.mountLocks.ShowIn(settle) }
 
-// AwaitReach returns when the version of a path has come as far as asked. With ReachPeer, a deadline ends the wait for a
-// slow peer without an error: the file is on this disk.
+// AwaitReach returns when the version of a path has reached the given nodes. With ReachPeer, a deadline ends the wait
+// for a slow peer without an error: the file is on this disk.
 func (r *Replica) AwaitReach(ctx context.Context, path string, reach Reach) error {
 	return r.mountLocks.AwaitReach(ctx, path, reach)
 }

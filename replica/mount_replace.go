@@ -7,11 +7,11 @@ import (
 	"resonate/reconcile"
 )
 
-// A version tells when its file was last replaced by another one, as by a rename over it. A node that has seen that
-// takes the version for an edit in place, and programs that have the file open in its mount see it. Otherwise they keep
-// the old file. Versions of earlier releases do not tell, and pass for edits.
+// A version records when its file was last replaced by another, as by a rename over it. A node that has already seen
+// that replacement treats the version as an edit in place, which programs with the file open in its mount see.
+// Otherwise they keep the old file. Versions from earlier releases have no such mark, and count as edits.
 
-// markReplaced returns e, the new version of a change. agreed is the one before; nil: there is none.
+// markReplaced marks e, the new version of c, if the file was replaced. agreed is the previous version, or nil.
 func markReplaced(r *Replica, c *change, e, agreed *merkle.Entry) *merkle.Entry {
 	recorded := r.catalog.CurrentDisk(c.path)
 	other := recorded.Kind != merkle.File || recorded.Inode != c.disk.Inode
@@ -22,7 +22,7 @@ func markReplaced(r *Replica, c *change, e, agreed *merkle.Entry) *merkle.Entry 
 	return reconcile.MarkReplaced(e, agreed, other, r.catalog.Horizon())
 }
 
-// An Editor is a mount that is told what becomes of files which programs may have open: see fusefs.Editor.
+// An Editor is a mount that is notified of changes to files which programs may have open: see fusefs.Editor.
 type Editor interface {
 	Edit(path, temp string) (done func(swapped bool))
 	CutOff(path string)
@@ -36,16 +36,16 @@ type mounting struct {
 	arrivals   map[arrival]string
 }
 
-// EditIn has the node tell an Editor.
+// EditIn registers the Editor that the node notifies.
 func (r *Replica) EditIn(e Editor) { r.editor.Store(&e) }
 
-// An arrival tells files apart that a peer has sent: a rename keeps both values.
+// An arrival identifies a received file across a rename, which keeps both values.
 type arrival struct {
 	content merkle.Hash
 	mtime   int64
 }
 
-// maxArrivals is how many files are remembered that may be renamed ones.
+// maxArrivals limits how many received files are remembered.
 const maxArrivals = 4096
 
 // noteArrived remembers a file that was put in place. A rename over another file comes as that and a deletion.
@@ -81,7 +81,7 @@ func arrivedAs(r *Replica, path string, deletion *merkle.Entry) string {
 	return to
 }
 
-// beginSwap tells the mount that the temporary file of a put is about to take the place of the agreed one.
+// beginSwap tells the mount that the temporary file of a put is about to take the place of the synced one.
 func beginSwap(r *Replica, p *putting, temp string) (done func(swapped bool)) {
 	edit, agreed := r.editor.Load(), r.tree.Get(p.in.path)
 	if edit == nil || p.copyPath != "" || !reconcile.EditsInPlace(agreed, p.entry) {
@@ -90,7 +90,7 @@ func beginSwap(r *Replica, p *putting, temp string) (done func(swapped bool)) {
 	return (*edit).Edit(p.in.path, temp)
 }
 
-// replacesInMount reports whether a version is of another file than the agreed one, and a mount may have that open.
+// replacesInMount reports whether a version is of another file than the synced one, and a mount may have that open.
 func replacesInMount(r *Replica, in *incoming) bool {
 	if r.editor.Load() == nil {
 		return false
@@ -100,7 +100,7 @@ func replacesInMount(r *Replica, in *incoming) bool {
 		in.theirs.Version.Vector.Covers(agreed.Version.Vector)
 }
 
-// awaitedEmptyCopy is awaitedCopy for an empty file, which only a mount has to follow. Its date tells it from other empty files.
+// awaitedEmptyCopy is awaitedCopy for an empty file, which only a mount has to follow. Its mtime identifies it.
 func awaitedEmptyCopy(r *Replica, in *incoming, mine *merkle.Entry) string {
 	if r.editor.Load() == nil || r.paths.count(inbound) > fewChanges {
 		return ""

@@ -10,12 +10,11 @@ import (
 	"resonate/merkle"
 )
 
-// A pathState is all that is known of a path at which something is under way, beside its entry in the tree and its
-// record. Only the methods of pathTable change it: they keep the indexes in step.
+// A pathState is the work in progress at a path. Only the methods of pathTable change it: they update the indexes.
 type pathState struct {
 	path     string
-	facts    fact        // that it has
-	listed   fact        // in whose indexes it stands
+	facts    fact
+	listed   fact        // the facts whose indexes list it
 	change   *change     // changedHere
 	hashing  *hashState  // beingRead
 	held     *heldChange // onHold
@@ -31,78 +30,78 @@ type pathExtra struct {
 	rebase      *rebase          // beingRebased
 	retryAt     time.Time        // retrying
 	awaitedBy   []string         // blocking
-	timed       *beneath.Info    // mtimeSet: how a build has left the directory
+	timed       *beneath.Info    // mtimeSet: the directory's stat after it was staged
 	staged      *stagedDir       // beingStaged
-	repairAt    time.Time        // misfit
-	attempts    attempts         // refitted
-	clashesWith string           // shelvedName: what stands in its way; "": the name is refused
+	repairAt    time.Time        // metadataDiffers
+	attempts    attempts         // repairTried
+	clashesWith string           // shelvedName: the name that it clashes with; "": the name is refused
 	demand      *demand          // demanded
 	misses      int              // missed: how often
 	prefetch    *prefetch        // beingPrefetched
 	put         *merkle.Entry    // unansweredPut
 }
 
-// A fact is something that is known of a path, or a set of such.
+// A fact is a flag of a path, or a set of flags.
 type fact uint64
 
 const (
-	// What the user is told.
-	troubled      fact = 1 << iota // it cannot be synchronised
-	partlyRefused                  // some of it cannot be had on this disk
+	// Problems that the status shows.
+	troubled      fact = 1 << iota // it cannot be synced
+	partlyRefused                  // this disk cannot store all of it
 	badRules                       // it is a rule file that cannot be used
 
-	// What readers do.
-	beingRead      // the file is being read, or rests until it is read again
-	unsteady       // it rests: it changes whenever it is read
+	// Reading and hashing.
+	beingRead      // the file is being read, or waits to be read again
+	unsteady       // it changes during every read, and is left alone for a while
 	openForWriting // a program had it open for writing when it was read
 	rereadDue      // it was read in the tick of the clock in which it had changed
 
-	// What was changed here.
-	changedHere  // it is not as recorded, and no peer knows
-	beingRebased // that change is being made one with a peer's version
+	// Local changes.
+	changedHere  // it differs from its record, and is not published yet
+	beingRebased // that change is being combined with a peer's version
 	approved     // the user has decided about the file while it was being read
-	onHold       // a change waits for the user's word, or is being undone
-	onHoldBefore // the last run held a burst here, and this one has not looked yet
+	onHold       // a change needs approval, or is being undone
+	onHoldBefore // the last run held a burst here, and this one has not scanned it yet
 	reverted     // it was held and is as agreed again, while others are still being undone
 
-	// What peers have told.
+	// Incoming versions.
 	inbound  // versions are on their way in
 	runnable // something has happened that they may have waited for
-	retrying // they are looked at again at a time
+	retrying // they are retried at retryAt
 	blocking // versions of other paths wait for a change here
 
 	// Directories.
-	deletePending // a peer has deleted it, and something lives in it
-	deleterAway   // the same, and the node that can tell more is not connected
-	leftBehind    // a peer has deleted it, and it stays for what else it holds
-	mtimeDue      // its mtime is to be set when all is in
-	mtimeSet      // a build has given it an old mtime
+	deletePending // a peer has deleted it, but it has live entries
+	deleterAway   // the same, and the node that deleted it is not connected
+	leftBehind    // a peer has deleted it, but it holds files that are not synced
+	mtimeDue      // its mtime is set when nothing is in flight
+	mtimeSet      // it was staged with an old mtime
 	noRenames     // nothing can be renamed into it from elsewhere
-	beingStaged   // it is new, and is gathered to go in whole
+	beingStaged   // it is new, and part of a stagedDir
 
-	// What is recorded and may not be what is agreed.
+	// Records that may differ from their entries.
 	justRecorded    // in this turn
-	metadataDiffers // it is not
-	repairTried     // this node has tried to mend that
+	metadataDiffers // the record differs
+	repairTried     // this node has tried to repair that
 
-	// Names that this disk cannot have.
+	// Names that this disk cannot store.
 	shelvedName // it is agreed, and not on disk
-	vacated     // something has gone from here that may have been in the way of such a name
-	unshelving  // nothing stands against it any more, perhaps
+	vacated     // a name is gone that may have clashed with a shelved one
+	unshelving  // its obstacle may be gone
 
-	// Contents that somebody wants.
+	// Contents that are wanted.
 	demanded        // programs wait for it
 	missed          // peers have asked for it, and it is elsewhere
 	beingPrefetched // a peer has offered it
 
-	// What is to be written down.
+	// Recovery.
 	inDoubt       // it was written before a sync that failed
 	unansweredPut // an earlier run has put it for a script that got no answer
 
 	factCount = iota
 )
 
-// unpublished is true of a path at which something was found that no peer knows yet.
+// unpublished matches a path with a local change that no peer knows yet.
 const unpublished = changedHere | beingRead | onHold
 
 // isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
@@ -111,8 +110,7 @@ func (r *Replica) isIdle(path string, except fact) bool {
 	return r.at(path).facts&^except == 0 && !r.catalog.IsDirty(path) && !r.marks.IsDue(path) && !r.bases.IsQueued(path)
 }
 
-// coveredBy tells whether covers is true of a path, or of a file that has no state of its own because it is read or
-// received with that directory.
+// coveredBy reports whether covers matches the path, or a file without its own state that is read or received with it.
 func (p *pathState) coveredBy(covers func(string) bool) bool {
 	if in := p.first(); in != nil && in.bundle != nil && slices.ContainsFunc(in.bundle.paths, covers) {
 		return true
@@ -120,7 +118,7 @@ func (p *pathState) coveredBy(covers func(string) bool) bool {
 	return covers(p.path) || slices.ContainsFunc(p.hashing.unread(), func(s statResult) bool { return covers(s.path) })
 }
 
-// Each of these notes the value of a fact. The zero value takes the fact away.
+// Each of these sets the value of a fact. The zero value clears the fact.
 
 func (t *pathTable) setProblem(path string, v *control.Problem) {
 	t.noteExtra(path, troubled, v != nil).problem = v
@@ -194,7 +192,7 @@ func (t *pathTable) setPut(path string, v *merkle.Entry) {
 	t.noteExtra(path, unansweredPut, v != nil).put = v
 }
 
-// setShelved notes that a name cannot be on this disk; unmark takes that back.
+// setShelved notes that this disk cannot store a name; unmark clears that.
 func (t *pathTable) setShelved(path, twin string) {
 	t.noteExtra(path, shelvedName, true).clashesWith = twin
 }

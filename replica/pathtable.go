@@ -6,13 +6,12 @@ import (
 	"slices"
 )
 
-// A pathTable has the state of each path at which something is under way, and finds paths by their facts. A path of
-// which no fact is left leaves the table. The zero value is empty.
+// A pathTable holds the state of each path that has a fact, and finds paths by their facts. The zero value is empty.
 type pathTable struct {
 	states  map[string]*pathState
 	indexes [factCount]factIndex
 
-	// These take the zero values that are stored for a path without the fact.
+	// These absorb the zero values that setters store for a path without the fact.
 	spare      pathState
 	spareExtra pathExtra
 }
@@ -35,12 +34,12 @@ func (s *state) at(path string) *pathState {
 	return &atRest
 }
 
-// is tells whether the path has one of some facts.
+// is reports whether the path has any of the facts in f.
 func (p *pathState) is(f fact) bool { return p.facts&f != 0 }
 
 func (t *pathTable) index(f fact) *factIndex { return &t.indexes[bits.TrailingZeros64(uint64(f))] }
 
-// note notes whether a path has a fact, and returns the state in which the caller stores the value of that fact.
+// note sets or clears a fact, and returns the state in which the caller stores the fact's value.
 func (t *pathTable) note(path string, f fact, has bool) *pathState {
 	p := t.states[path]
 	switch {
@@ -84,10 +83,10 @@ func (t *pathTable) noteExtra(path string, f fact, has bool) *pathExtra {
 // mark gives a path a fact that has no value.
 func (t *pathTable) mark(path string, f fact) { t.note(path, f, true) }
 
-// unmark takes such a fact from a path.
+// unmark clears such a fact.
 func (t *pathTable) unmark(path string, f fact) { t.note(path, f, false) }
 
-// unmarkAll takes such a fact from all paths.
+// unmarkAll clears such a fact on all paths.
 func (t *pathTable) unmarkAll(f fact) {
 	for path := range t.with(f) {
 		t.unmark(path, f)
@@ -124,7 +123,7 @@ func values[T any](t *pathTable, f fact, value func(*pathState) T) iter.Seq2[str
 	}
 }
 
-// any tells whether covers is true of a path that has a fact.
+// any reports whether covers matches a path that has a fact.
 func (t *pathTable) any(f fact, covers func(string) bool) bool {
 	for path := range t.with(f) {
 		if covers(path) {
@@ -144,7 +143,7 @@ func (t *pathTable) sorted(f fact) []string {
 	return paths
 }
 
-// shrink gives back the memory of paths that have left: a map never does so by itself.
+// shrink frees the memory of removed paths: a map never shrinks by itself.
 func (t *pathTable) shrink() {
 	states := make(map[string]*pathState, len(t.states))
 	for path, p := range t.states {
@@ -160,7 +159,7 @@ func (x *factIndex) add(p *pathState, f fact) {
 	}
 }
 
-// fewListed is up to what length a list keeps its memory when it is empty.
+// fewListed is the capacity up to which an empty list keeps its memory.
 const fewListed = 64
 
 // tidy drops the paths that have lost the fact, when they are more than half of the list.

@@ -16,43 +16,43 @@ import (
 	"resonate/replica/internal/fsclock"
 )
 
-// A change is what was found at a path and is not as recorded.
+// A change is a difference between a path on disk and its record.
 type change struct {
 	path       string
 	cause      reconcile.Cause
-	attrs      *merkle.Attributes // nil: nothing stands there any more
+	attrs      *merkle.Attributes // nil: deleted
 	disk       index.Disk
 	ctime      int64  // of a file, as it was found; 0: not known
 	links      uint64 // of a file: how many names it has
 	blocks     merkle.BlockList
 	keepBlocks bool // the content is as before
 	data       []byte
-	scan       bool   // a scan has found it, and no event has told of it
+	scan       bool   // found by a scan, not by an event
 	moved      bool   // its inode has just gone from another path
 	renamedTo  string // of a deletion: where its inode was found
 
-	old      bool // it was found in an earlier turn, and may be of how things were then
-	judged   bool // it was found to be no part of a burst, or the user wants it
-	joined   bool // the other names of its file are seen to
+	old      bool // it was found in an earlier turn, and may be stale
+	judged   bool // it is not part of a burst, or the user has approved it
+	joined   bool // joinLinks has handled the other names of its file
 	together bool // a command has made it under its lock, and it is sent with the others
 	unseen   bool // it replaces a version whose content no connected node has
-	waived   bool // the holder of its lock has gone away: it is sent without
+	waived   bool // the holder of its lock is gone: it is sent without the lock
 
 	under   *change   // of the directory that it is in, where that has changed, too
 	reading int       // of a new directory: how many files in it are being read, for which it waits
-	read    int       // how many ever were
+	read    int       // how many there were in all
 	since   time.Time // since when it waits for a directory above it that waits for peers' versions
 }
 
-// hashState is that of a file being read.
+// A hashState is the state of a file that is being read.
 type hashState struct {
 	again   bool         // it changed meanwhile
-	event   bool         // an event has told of that
+	event   bool         // an event reported that
 	info    beneath.Info // as it was found
 	waiting []*change    // of new directories above it
 	until   time.Time    // it is left alone until then; zero: it is being read
 	dir     *newDir      // it is a new directory, whose files are read
-	rests   int          // how often it was left alone for a time, as it changed while it was read
+	rests   int          // how often it was left alone because it changed during a read
 }
 
 // publishing is the loop's state of the changes that are not published yet.
@@ -67,8 +67,8 @@ type publishing struct {
 	scanLane      lane
 	guard         reconcile.Guard
 	guarded       time.Time     // when the last deletion or rewrite was found
-	judgeAt       time.Time     // when the guard is to be asked again about changes that wait; zero: none does
-	draining      bool          // all events up to now are being waited for
+	judgeAt       time.Time     // when to ask the guard again about waiting changes; zero: none waits
+	draining      bool          // a flush of the watcher is running
 	drainedUpTo   time.Time     // all events up to then have been seen
 	drainWait     time.Duration // maxDrain; longer in tests
 	scans         int           // under way
@@ -76,10 +76,10 @@ type publishing struct {
 	interrupted   bool          // the last run did not exit cleanly
 	lastScan      time.Time     // when the whole folder was last seen
 	unclean       bool          // after an unclean boot, until the first scan has ended
-	before        string        // then: which boot it was
+	before        string        // the ID of that boot
 	rescan        map[string]bool
-	replacedAt    time.Time         // when a file was found replaced by an equal one; zero: the events up to then are seen
-	missingInodes map[uint64]string // inode -> path, of what changes says to have gone; may be out of date
+	replacedAt    time.Time         // when a file was found replaced by an equal one; zero: all events since are seen
+	missingInodes map[uint64]string // the paths of pending deletions, by inode; may be stale
 }
 
 func (p *publishing) init(b reconcile.Burst) {
@@ -96,7 +96,7 @@ func (r *Replica) changed(c *change) {
 		r.resume(c.path)
 		return
 	}
-	if r.mountLocks.InSection(c.path) { // the next holder of the lock needs it: it is no part of a burst
+	if r.mountLocks.InSection(c.path) { // the lock's next holder needs it, so it is never held
 		if c.judged = true; r.at(c.path).held.ofBurst() {
 			r.leaveToUser(c.path)
 		}
@@ -118,7 +118,7 @@ func (r *Replica) changed(c *change) {
 		c.judged = true
 	}
 	if before := r.at(c.path).change; before != nil {
-		c.scan = c.scan && before.scan // else an event has told of it: somebody did that
+		c.scan = c.scan && before.scan // else an event reported it, so a program made it
 		c.moved, c.renamedTo = c.moved || before.moved, before.renamedTo
 		c.judged = c.judged || before.judged && before.sameContentAs(c)
 	}
@@ -135,32 +135,33 @@ func (r *Replica) changed(c *change) {
 		r.replacedAt = time.Now()
 	}
 	dir, _ := merkle.SplitPath(c.path)
-	if c.attrs != nil && r.at(dir).hashing != nil && r.unknown(dir) { // it waits for its files, and has to go before this one
+	if c.attrs != nil && r.at(dir).hashing != nil && r.unknown(dir) { // the directory waits for its files, but must be published first
 		r.scanPath(dir, c.scan)
 	}
 	c.under = r.at(dir).change
 	r.paths.setChange(c.path, c)
 }
 
-// isDestructive tells whether c is one of the changes of which too many at once are held.
+// isDestructive reports whether c is a deletion or rewrite, which counts towards a burst.
 func (r *Replica) isDestructive(c *change) bool {
 	return reconcile.Destroys(r.tree.Get(c.path), c.attrs)
 }
 
-// sameContentAs tells whether two changes of a path do the same to its content.
+// sameContentAs reports whether two changes of a path leave the same content.
 func (c *change) sameContentAs(d *change) bool {
 	a, b := c.attrs, d.attrs
 	return a == nil && b == nil || a != nil && b != nil && a.Kind == b.Kind && a.Content == b.Content && a.Target == b.Target
 }
 
-// replacesEqual tells whether c is another file with the agreed content, and no event has said yet where it comes from.
+// replacesEqual reports whether c is a new inode with the synced content, whose origin no event has shown yet.
 func (c *change) replacesEqual(agreed *merkle.Entry, recorded index.Disk) bool {
 	return c.attrs != nil && !c.scan && !c.moved && agreed.Live() && recorded.Kind == merkle.File &&
 		c.disk.Inode != recorded.Inode && c.attrs.Content == agreed.Content
 }
 
-// renamedOver tells whether a user may have renamed a synced file over the recorded one. That is new content even if the
-// two are alike. Otherwise a peer's version of this path, with the deletion of the other, would leave no name for it.
+// renamedOver reports whether a user may have renamed a synced file over the recorded one. That is new content even if
+// the two are alike. Otherwise a peer's version of this path, with the deletion of the other, would leave no name for
+// it.
 func (c *change) renamedOver(r *Replica) bool {
 	p, recorded := r.at(c.path), r.catalog.CurrentDisk(c.path)
 	_, moved := r.missingInodes[c.disk.Inode] // the old name may have been missed after the file was read
@@ -169,8 +170,8 @@ func (c *change) renamedOver(r *Replica) bool {
 	return (c.moved || moved || deletion >= 0) && !c.scan && recorded.Kind == merkle.File && recorded.Inode != 0 && replaced
 }
 
-// unjudged tells whether a change may yet turn out to be part of a burst, or lies in a directory that has replaced a
-// file by such a change. A peer that heard of the directory's contents would remove the file for them.
+// unjudged reports whether a change may still turn out to be part of a burst, or is in a directory that replaced a file
+// by such a change. A peer that received the directory's contents would remove the file.
 func (r *Replica) unjudged(c *change) bool {
 	for ; c != nil; c = c.under {
 		if !c.judged && r.isDestructive(c) {
@@ -213,7 +214,7 @@ func (r *Replica) publishAll(out []*change, token merkle.Token) {
 	}
 }
 
-// isAsFound tells whether a path is still as it was found. A deleted directory raises only one event, which does not
+// isAsFound reports whether a path is still as it was found. A deleted directory raises only one event, which does not
 // lead to the new files in it that are not agreed yet.
 func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bool {
 	if c.attrs == nil && lost.above(c.path) != "" {
@@ -224,14 +225,14 @@ func (r *Replica) isAsFound(c *change, lost lostDirs, survey *beneath.Survey) bo
 	case c.cause == reconcile.LockedMerge, c.cause == reconcile.Implied: // for a meeting, the rebase looks itself
 		return true
 	case c.attrs == nil:
-		// Special files and ignored paths are not synchronised.
+		// Special files and ignored paths are not synced.
 		return folder.Absent(err) || err == nil && (folder.KindOf(info.Kind) == 0 || r.ignores(c.path, info.Kind == beneath.Dir))
 	}
 	// A peer's version of another name of the file may have changed its attributes.
 	return err == nil && folder.SameDisk(c.disk, info) && (c.ctime == 0 || c.ctime == info.CTime)
 }
 
-// publishOrder puts creations first, a directory before what lies in it; then deletions, the other way round.
+// publishOrder sorts creations first, parents before children, and then deletions, children before parents.
 func publishOrder(a, b *change) int {
 	switch {
 	case a.attrs != nil && b.attrs == nil:
@@ -244,14 +245,13 @@ func publishOrder(a, b *change) int {
 	return strings.Compare(a.path, b.path)
 }
 
-// author returns who makes a change now: this node, with its next stamp.
+// author returns this node with its next stamp.
 func (r *Replica) author() (reconcile.Author, error) {
 	stamp, err := r.catalog.Stamps.Next()
 	return reconcile.Author{Node: r.self, Stamp: stamp}, err
 }
 
-// publish puts a change, which is already on disk, into the tree, and then announces it. With isPart, the peers hear of
-// it with its operation instead.
+// publish adds a change on disk to the tree, and announces it unless isPart says that it is part of a treeOp.
 func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	if err := r.root.At("publish"); err != nil {
 		r.problem(c.path, "cannot be published: "+err.Error(), "resonate retries automatically")
@@ -299,7 +299,7 @@ func (r *Replica) publish(c *change, by reconcile.Author, isPart bool) {
 	r.publishEntry(c.path, e, c.data, isPart)
 }
 
-// publishEntry makes a new version of this node agreed. data is the content of a small file, if that is at hand.
+// publishEntry adds a new version by this node to the tree. data is the content of a small file, or nil.
 func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart bool) {
 	r.catalog.Stamped(reconcile.Author{Node: e.Version.Author, Stamp: e.Version.Stamp})
 	r.bases.Keep(path, e.Content, data)
@@ -313,7 +313,7 @@ func (r *Replica) publishEntry(path string, e *merkle.Entry, data []byte, isPart
 	r.log.Debug("published", "path", path, "kind", e.Kind.String())
 }
 
-// dropDisk notes that nothing stands at path any more.
+// dropDisk records that nothing is on disk at path.
 func (r *Replica) dropDisk(path string) {
 	if rec := r.catalog.Record(path); rec != nil {
 		*rec = catalog.Record{}
@@ -324,9 +324,8 @@ func (r *Replica) dropDisk(path string) {
 	}
 }
 
-// agree makes e the agreed entry of path, and announces it to all peers but from. If something still lives in a deleted
-// directory, the announcement waits until that is gone, too (see finishDelete). Otherwise a peer might think that a user
-// keeps it.
+// agree makes e the synced entry of path, and announces it to all peers but from. The deletion of a directory with live
+// entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.
 func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
 	r.agreeSilently(path, e)
 	if !e.Live() && r.at(path).is(deletePending) && r.hasLive(path) {
@@ -339,7 +338,7 @@ func (r *Replica) agree(path string, e *merkle.Entry, from *peer) {
 	}
 }
 
-// agreeSilently makes e what is agreed of path; the peers are told of it as part of something larger.
+// agreeSilently is agree without the announcement, for a part of a larger operation.
 func (r *Replica) agreeSilently(path string, e *merkle.Entry) {
 	old := r.tree.Get(path)
 	if old != nil && old.Link != e.Link {
@@ -352,8 +351,7 @@ func (r *Replica) agreeSilently(path string, e *merkle.Entry) {
 	r.markChanged(path)
 }
 
-// enter puts e into the tree, and tells those who keep track of entries. It keeps no reference to e. The caller sees to
-// it that the path is written down.
+// enter puts e into the tree and the indexes of entries. It keeps no reference to e. The caller must save the path.
 func (r *Replica) enter(path string, e *merkle.Entry) {
 	r.catalog.PutEntry(path, e)
 	r.guard.Agreed(path, e.Live())

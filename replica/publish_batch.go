@@ -8,22 +8,21 @@ import (
 	"resonate/reconcile"
 )
 
-// While a command runs under a lock, the changes in its scope gather. They are published as one operation when the
-// command ends, so no peer sees half of a successful installation (receive_batch.go). A restarted daemon goes on gathering,
-// because the command still runs.
+// While a command runs under a lock, the changes in its scope are collected. They are published as one batch when it
+// exits, so no peer sees half of them (receive_batch.go). A restarted daemon keeps collecting: the command still runs.
 
-// HoldBatch has changes in a scope gather from now on, for the lock id.
+// HoldBatch starts to collect the changes in s, for the lock id.
 func (r *Replica) HoldBatch(id locking.RequestID, s locking.Scope) {
 	r.loop.Post(func() { r.batches.Add(id, s) })
 }
 
-// Batches returns for which locks changes gather.
+// Batches returns the locks for which changes are being collected.
 func (r *Replica) Batches(ctx context.Context) (held map[locking.RequestID]locking.Scope, err error) {
 	err = r.loop.Do(ctx, func() { held = r.batches.All() })
 	return held, err
 }
 
-// EndBatch has all changes made so far under the lock id published as one. It returns when they are found and read.
+// EndBatch publishes the changes made under the lock id as one batch. It returns when they are found and read.
 // AwaitPublished returns when they are published.
 func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	var s locking.Scope
@@ -38,7 +37,7 @@ func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	r.loop.Post(func() {
 		for path, c := range r.paths.changes() {
 			if s.Covers(onePath(path)) {
-				c.together, c.judged = true, true // what a command did under a lock was asked for: it is no burst
+				c.together, c.judged = true, true // a command's changes under a lock are intended, so no burst
 			}
 		}
 		r.batches.Drop(id)
@@ -46,7 +45,7 @@ func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	return err
 }
 
-// Reading is at least so fast.
+// The slowest reading that AwaitRead allows for.
 const (
 	slowestByte = 100 * time.Nanosecond // 10 MB/s
 	slowestFile = 20 * time.Millisecond
@@ -84,20 +83,19 @@ func (r *Replica) AwaitRead(ctx context.Context, s locking.Scope) error {
 	return r.loop.Await(ctx, func() bool { return !r.readsIn(s) })
 }
 
-// readsIn tells whether a file in s is being read, or is about to be. A resting file does not count: another program
-// keeps writing to it.
+// readsIn reports whether a file in s is being read, or about to be. A file that keeps changing does not count.
 func (r *Replica) readsIn(s locking.Scope) bool {
 	now := time.Now()
 	covers := func(path string) bool { return s.Covers(onePath(path)) }
 	return r.paths.any(beingRead, func(path string) bool { return !r.at(path).hashing.until.After(now) && r.at(path).coveredBy(covers) })
 }
 
-// DropBatch has changes gather no more.
+// DropBatch stops collecting changes for the lock id.
 func (r *Replica) DropBatch(id locking.RequestID) {
 	r.loop.Post(func() { r.batches.Drop(id) })
 }
 
-// publishBatch publishes changes that are to go in as one elsewhere, too.
+// publishBatch publishes changes that peers must apply together.
 func (r *Replica) publishBatch(out []*change, by reconcile.Author) {
 	queued := make(map[*peer][]string)
 	paths := make([]string, len(out))

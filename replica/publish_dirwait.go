@@ -2,9 +2,8 @@ package replica
 
 import "resonate/merkle"
 
-// A new directory is published together with its contents, as one operation, so that peers can have all of it at once.
-// Its change waits while small files below it are read for the first time. It does not wait for long files, nor for
-// more than maxStaged files in all, so a large tree is published bit by bit.
+// A new directory is published with its contents, so that peers can apply it at once. Its change waits for the first
+// read of the small files below it, but not for more than maxStaged of them: a large tree is published in parts.
 
 // waitsForReading makes the changes of new directories above a file wait until the file is read. It returns them.
 func (r *Replica) waitsForReading(path string, size int64) (waiting []*change) {
@@ -30,7 +29,7 @@ func wasRead(waiting []*change) {
 	}
 }
 
-// gathers tells whether a change waits for files to be read, or is below one that does.
+// gathers reports whether a change waits for files to be read, or is below one that does.
 func (c *change) gathers() bool {
 	for ; c != nil; c = c.under {
 		if c.reading > 0 && c.read <= maxStaged {

@@ -12,13 +12,13 @@ import (
 	"resonate/replica/internal/session"
 )
 
-// This file takes the steps that reconcile.Next names for what was changed here. All changes of a turn go together: one
-// verdict is about all of them, one request asks for their locks, and one stamp is on them.
+// This file carries out the steps of reconcile.Next for local changes. All changes of a turn share one verdict on
+// bursts, one lock request and one stamp.
 
-// fewChanges are looked through in each turn of the loop, more of them at intervals.
+// Up to fewChanges changes are examined in each turn of the loop; more are examined at intervals.
 const fewChanges = 100
 
-// flush publishes the changes that have gathered, as far as they need not wait.
+// flush publishes the pending changes that need not wait.
 func (r *Replica) flush(now time.Time) {
 	if r.paths.count(changedHere) == 0 {
 		clear(r.missingInodes)
@@ -54,8 +54,8 @@ func (r *Replica) flush(now time.Time) {
 	r.publishChanges(verdict, nil)
 }
 
-// awaitsVerdict tells whether all changes are deletions, and the guard has nothing new to say of them yet. To ask for
-// the steps of thousands in each turn would take longer than to delete them.
+// awaitsVerdict reports whether all changes are deletions that still wait for the guard. Computing the steps of
+// thousands in each turn would take longer than deleting them.
 func (r *Replica) awaitsVerdict(now time.Time) bool {
 	if r.judgeAt.IsZero() {
 		return false
@@ -88,7 +88,7 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 	counted = guarded
 	waiting := r.toJudge(counted, now)
 	verdict, again := r.guard.Judge(waiting, now)
-	if verdict == reconcile.Hold { // unless the files are only elsewhere now
+	if verdict == reconcile.Hold { // unless the files were only moved
 		counted = r.notMoved(guarded)
 		waiting = r.toJudge(counted, now)
 		verdict, again = r.guard.Judge(waiting, now)
@@ -98,7 +98,7 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 	}
 	switch {
 	case r.guard.Burst == reconcile.Burst{}:
-	case !r.scanned && slices.ContainsFunc(guarded, r.awaitsScan): // judged as a whole, when the folder has been seen as a whole
+	case !r.scanned && slices.ContainsFunc(guarded, r.awaitsScan): // judged together after the first scan
 		verdict, again = reconcile.Wait, time.Second
 	case verdict == reconcile.Go && waiting.Deletions > waiting.Fleeting && !r.drained(r.guarded):
 		verdict, again = reconcile.Wait, maxDrain
@@ -109,8 +109,8 @@ func (r *Replica) judgeBurst(guarded []*change, now time.Time) (_ reconcile.Verd
 	return verdict, counted
 }
 
-// awaitsScan tells whether a deletion or rewrite is not to be judged before the first scan has ended. A rewrite that
-// no scan has found, as one of which an event tells, is judged as at any other time. A deletion may be half of a move.
+// awaitsScan reports whether a deletion or rewrite is judged only after the first scan. A rewrite that an event
+// reported is judged at once. A deletion may be half of a move.
 func (r *Replica) awaitsScan(c *change) bool { return c.scan || c.attrs == nil || r.unclean }
 
 // toJudge sums up changes for the guard.
@@ -136,8 +136,7 @@ func (r *Replica) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
 	return w
 }
 
-// ageChanges notes that the changes which are left were found in an earlier turn. Of small files that wait, only so
-// many bytes are kept.
+// ageChanges marks the remaining changes as old, and limits how much file content they keep in memory.
 func (r *Replica) ageChanges() {
 	size := 0
 	for _, c := range r.paths.changes() {
@@ -159,17 +158,17 @@ type round struct {
 	token            merkle.Token    // the highest of the locks
 	uses             []locking.Scope // delegations that are in use until the round ends
 	need             []*change       // locks are to be asked for
-	stale            []*change       // the disk is not so any more
+	stale            []*change       // the disk has changed since
 }
 
-// A cleared change waits for nothing but others, perhaps.
+// A cleared change can be published, unless it has to follow another one.
 type cleared struct {
 	*change
 	facts reconcile.Facts
 }
 
-// publishChanges publishes all changes that need not wait. With only, it publishes those that only selects, and these
-// do not wait for the rest of their directories.
+// publishChanges publishes the changes that need not wait. If only is not nil, it publishes just those that only
+// selects, and these do not wait for the rest of their directories.
 func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) bool) {
 	r.joinLinks()
 	o := &round{r: r, now: time.Now(), lost: r.lostDirs(), survey: r.root.Survey()}
@@ -187,7 +186,7 @@ func (r *Replica) publishChanges(verdict reconcile.Verdict, only func(*change) b
 	r.publishOrdered(o.unlocked, merkle.Token{})
 	r.publishOrdered(o.locked, o.token)
 	r.permits.EndUses(o.uses)
-	for _, c := range o.stale { // they stayed until now: what is in a new directory had to wait for it
+	for _, c := range o.stale { // kept until now, so that the contents of a new directory waited for it
 		if r.at(c.path).change == c {
 			r.paths.setChange(c.path, nil)
 		}
@@ -212,7 +211,7 @@ func (o *round) advance(c *change, f *reconcile.Facts) {
 		s = o.takeLock(c, f)
 	}
 	if s.Unlocked || s.Do == reconcile.DoAskLock || s.For == reconcile.ForMajority {
-		r.endRebase(c.path) // a version that comes before the lock is to be looked at, too
+		r.endRebase(c.path) // a version that arrives before the lock must be considered too
 	}
 	switch {
 	case s.Do == reconcile.DoAskLock:
@@ -228,7 +227,7 @@ func (o *round) advance(c *change, f *reconcile.Facts) {
 	r.paths.setChange(c.path, nil)
 }
 
-// takeLock uses the lock of a change if this node has it, goes on with its rebase, and returns the step after that.
+// takeLock uses the lock of a change if this node has it, continues its rebase, and returns the next step.
 func (o *round) takeLock(c *change, f *reconcile.Facts) reconcile.Step {
 	r := o.r
 	token, used, ok := r.lockFor(c.path)
@@ -258,7 +257,7 @@ func (o *round) use(c *change, token merkle.Token, used bool) {
 	}
 }
 
-// publishOrdered publishes those changes that wait for no other. What a command has made under its lock goes as one.
+// publishOrdered publishes the changes that wait for no other. Those of a command under a lock go as one batch.
 func (r *Replica) publishOrdered(list []cleared, token merkle.Token) {
 	var batch, others []*change
 	for _, c := range r.inOrder(list, time.Now()) {

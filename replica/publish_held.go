@@ -13,10 +13,9 @@ import (
 	"resonate/replica/internal/loop"
 )
 
-// A change that may be a mistake waits for the user's word: a burst of deletions and rewrites. A change that is being
-// undone is held until the agreed version is back.
+// A burst of deletions and rewrites is held for approval. A change that is being undone is held until it is replaced.
 
-// The kinds of held changes, as the user is told them.
+// The kinds of held changes, as the user sees them.
 const (
 	heldDeleted   = "deleted"   // by a burst
 	heldRewritten = "rewritten" // by a burst
@@ -26,7 +25,7 @@ const (
 	heldCopy      = "old-copy"  // it may come from an older copy of the folder
 )
 
-// A heldChange waits for the user's word.
+// A heldChange is a change that needs approval, or is being undone.
 type heldChange struct {
 	*change
 	kind       string
@@ -54,7 +53,7 @@ func (h *heldChange) note(c *change) {
 	}
 }
 
-// burstKind tells what a change of a burst has done.
+// burstKind returns the kind of a held change in a burst.
 func burstKind(c *change) string {
 	if c.attrs == nil {
 		return heldDeleted
@@ -62,7 +61,7 @@ func burstKind(c *change) string {
 	return heldRewritten
 }
 
-// ofBurst tells whether a held change is part of a burst, and waits for the user's word.
+// ofBurst reports whether a held change is part of a burst that needs approval.
 func (h *heldChange) ofBurst() bool {
 	return h != nil && (h.kind == heldDeleted || h.kind == heldRewritten) && !h.reinstated
 }
@@ -80,13 +79,13 @@ func (h *heldChange) fact() reconcile.Held {
 	return reconcile.HeldForWord
 }
 
-// isBack tells whether the user has restored the agreed version of a file that a burst deleted or rewrote.
+// isBack reports whether the user has restored the synced version of a file that a burst deleted or rewrote.
 func (r *Replica) isBack(h *heldChange, c *change) bool {
 	mine := r.tree.Get(c.path)
 	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !r.isDestructive(c)
 }
 
-// holdAgain holds a change again that was held when the last run ended. By now such changes may be too few for a burst.
+// holdAgain holds a change that the last run held. By now such changes may be too few for a burst.
 func (r *Replica) holdAgain(c *change) bool {
 	if !r.at(c.path).is(onHoldBefore) {
 		return false
@@ -103,7 +102,7 @@ func (r *Replica) holdAgain(c *change) bool {
 func (r *Replica) holdBurst(burst []*change, files int, now time.Time) {
 	for _, c := range burst {
 		r.holdChange(c, burstKind(c), now)
-		r.markChanged(c.path) // over a restart, too
+		r.markChanged(c.path) // so that the hold survives a restart
 		r.paths.setChange(c.path, nil)
 	}
 	r.journal.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: heldAsBurst})
@@ -130,14 +129,12 @@ func (r *Replica) heldWith(guarded []*change, now time.Time) (n int) {
 	return n
 }
 
-// undoing tells whether a held change is being undone at the user's wish. After a restart, such a change is of the kind
-// suspect.
+// undoing reports whether a held change is being undone at the user's request. After a restart its kind is suspect.
 func (h *heldChange) undoing() bool {
 	return h != nil && h.reinstated && (h.kind == heldDeleted || h.kind == heldRewritten || h.kind == heldSuspect)
 }
 
-// endHeld ends the hold on a path, because the agreed version is back. It marks an undone path as reverted while other
-// changes are still held.
+// endHeld ends a hold when the synced version is back. It marks an undone path as reverted while others are held.
 func (r *Replica) endHeld(path string) {
 	undone := r.at(path).held.undoing()
 	r.paths.setHeld(path, nil)
@@ -151,8 +148,7 @@ func (r *Replica) endHeld(path string) {
 // maxDrain bounds how long deletions wait for what the watcher has not handed over yet.
 const maxDrain = 100 * time.Millisecond
 
-// drained tells whether the loop has seen all events up to a moment. If not, it flushes the watcher: on a busy machine
-// the rest of a burst may be late.
+// drained reports whether the loop has seen all events up to a time. If not, it flushes the watcher, which may lag.
 func (r *Replica) drained(upTo time.Time) bool {
 	if r.drainedUpTo.After(upTo) {
 		return true
@@ -269,7 +265,7 @@ func (r *Replica) approve(paths []string) (n int, err error) {
 	return len(approved), nil
 }
 
-// release makes what is held at a path a change like any other, and returns that.
+// release turns the held change at a path into an ordinary one, and returns it.
 func (r *Replica) release(path string) *change {
 	c := r.at(path).held.change
 	c.judged = true
@@ -278,7 +274,7 @@ func (r *Replica) release(path string) *change {
 	return c
 }
 
-// revert undoes held changes. The agreed version is restored, and what stands there now goes to the history.
+// revert undoes held changes. It restores the synced versions, and moves the local files to the history.
 func (r *Replica) revert(paths []string) (n int) {
 	var which, anew []string
 	for path, h := range r.paths.holds() {
@@ -290,7 +286,7 @@ func (r *Replica) revert(paths []string) (n int) {
 			anew = append(anew, path)
 		}
 	}
-	n = r.dismissAll(anew) // first: it may lie in a directory that is to be a file again
+	n = r.dismissAll(anew) // first: they may be in a directory that becomes a file again
 	slices.Sort(which)
 	for _, path := range which {
 		r.reinstate(path)
@@ -301,7 +297,7 @@ func (r *Replica) revert(paths []string) (n int) {
 	return n + len(which)
 }
 
-// selects tells whether a user who named paths, or none for all, means path.
+// selects reports whether path is at or below one of paths. An empty list selects all.
 func selects(paths []string, path string) bool {
 	return len(paths) == 0 || folder.Below(paths...)(path)
 }

@@ -15,14 +15,14 @@ import (
 	"resonate/syncproto"
 )
 
-// An operation is a move, or a recursive deletion, of a path and all below it. It is sent as one message. A peer with
-// the same subtree derives the result from that. Any other peer asks for the single entries.
+// A treeOp is a move or a recursive deletion of a subtree. It is sent as one message. A peer with the same subtree
+// derives the result from that. Any other peer asks for the single entries.
 type treeOp struct {
 	from, to     string      // to "": deleted
 	state, stood merkle.Hash // of the subtrees at from and to, before it
 	by           reconcile.Author
-	entries      int           // how many live ones it was about, once it is done
-	flushed      *index.Intent // of a peer's operation: what is on the disk of it already; nil: nothing
+	entries      int           // the number of live entries that it affected, once it is done
+	flushed      *index.Intent // of a peer's operation: its intent, if that is durable already
 }
 
 // announceTreeOp sends an operation to all peers but the one that it came from.
@@ -30,14 +30,13 @@ func (r *Replica) announceTreeOp(op *treeOp, from *peer) {
 	r.sessions.AnnounceOperation(&session.Operation{From: op.from, To: op.to, State: op.state, Stood: op.stood, By: op.by}, from)
 }
 
-// movedTo finds out by the inode whether the new thing at path was moved from another path. If so, it publishes the
-// move. It does not look at what lies below: that gets a look of its own.
+// movedTo publishes a move if the inode at path has gone from another path. What is below it is scanned separately.
 func (r *Replica) movedTo(path string, info beneath.Info) {
 	from, ok := r.missingInodes[info.Inode]
-	if !ok || r.awaitsOwnLock(from) || r.awaitsOwnLock(path) { // as part of what has moved with its directory
+	if !ok || r.awaitsOwnLock(from) || r.awaitsOwnLock(path) { // it moved with its directory
 		return
 	}
-	if !r.hasMoved(from, path) { // info may be late, and what has happened since may have been seen already
+	if !r.hasMoved(from, path) { // info may be stale
 		return
 	}
 	// The target directory may be among these changes.
@@ -47,14 +46,13 @@ func (r *Replica) movedTo(path string, info beneath.Info) {
 	}
 }
 
-// hasMoved tells whether what was agreed and on disk at from, and is gone from there, stands at to.
+// hasMoved reports whether the synced file or directory at from is now at to.
 func (r *Replica) hasMoved(from, to string) bool {
 	now, err := r.root.Lstat(to)
 	return err == nil && r.movable(from, to, now)
 }
 
-// publishMove publishes a move as one operation. It returns false if the move or its target directory still waits for
-// locks.
+// publishMove publishes a move as one operation. It returns false if it or its target directory waits for locks.
 func (r *Replica) publishMove(from, to string) bool {
 	if r.precedingDir(to) != "" || r.belowFile(to) {
 		return false
@@ -72,7 +70,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	if err == nil {
 		err = r.noteRename(from, to)
 	}
-	if err != nil { // what went and what came is published one by one, when that can be
+	if err != nil { // the deletions and creations are published one by one later
 		r.log.Debug("a move is published in parts", "from", from, "to", to, "cause", err)
 		return true
 	}
@@ -92,8 +90,7 @@ func (r *Replica) publishMove(from, to string) bool {
 	return true
 }
 
-// publishLateMove publishes a move that has waited for its locks. It looks again at what was found under the new names
-// meanwhile.
+// publishLateMove publishes a move that has waited for its locks, and rescans the changes found at its target.
 func (r *Replica) publishLateMove(from, to string) {
 	found := r.takeChanges(to)
 	if !r.hasMoved(from, to) || !r.publishMove(from, to) {
@@ -131,7 +128,7 @@ func (r *Replica) giveChanges(taken map[string]*change) {
 	}
 }
 
-// movable tells whether info, found at to, is what was agreed and on disk at from, and gone from there.
+// movable reports whether info, found at to, is the synced file or directory that has gone from from.
 func (r *Replica) movable(from, to string, info beneath.Info) bool {
 	c, e, d := r.at(from).change, r.tree.Get(from), r.catalog.CurrentDisk(from)
 	switch {
@@ -158,8 +155,9 @@ func (r *Replica) movable(from, to string, info beneath.Info) bool {
 		r.checkMarker()
 }
 
-// hasChildOf tells whether the directory at to holds something that was recorded in from. A new directory may reuse the
-// inode of a removed one. For other kinds, size and mtime have already ruled that out. An empty one loses nothing by it.
+// hasChildOf reports whether the directory at to holds something that was recorded in from. A new directory may reuse
+// the inode of a removed one. For other kinds, size and mtime have already ruled that out. An empty one loses nothing
+// by it.
 func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
 	if kind != merkle.Dir || !r.tree.HasLive(from) {
 		return true
@@ -176,8 +174,7 @@ func (r *Replica) hasChildOf(from, to string, kind merkle.Kind) bool {
 	return false
 }
 
-// relocate moves all entries and records at and below from to to, as one operation. It returns the number of live
-// entries.
+// relocate moves the entries and records of a subtree. It returns the number of live entries.
 func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 	paths := []string{from}
 	for path := range r.tree.All(from) {
@@ -220,7 +217,7 @@ func (r *Replica) relocate(from, to string, by reconcile.Author) (n int) {
 	return n
 }
 
-// relocateMarks takes along what is noted of a path beside its record.
+// relocateMarks moves the state of a path that is not in its record.
 func (r *Replica) relocateMarks(path, there string) {
 	r.problem(path, "", "")
 	r.relocateShelved(path, there)
@@ -240,7 +237,7 @@ func (r *Replica) relocateMarks(path, there string) {
 	r.bases.Moved(path, there)
 }
 
-// handleMove does what a peer did: one rename(2) for all of it.
+// handleMove applies a peer's move with one rename(2).
 func (r *Replica) handleMove(p *peer, m *syncproto.Move) error {
 	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {
 		return err
@@ -257,7 +254,7 @@ func (r *Replica) handleMove(p *peer, m *syncproto.Move) error {
 	return nil
 }
 
-// author returns who made an operation that p tells of.
+// author returns the author of an operation that p has sent.
 func author(p *peer, node merkle.NodeID, stamp merkle.Stamp, token merkle.Token) reconcile.Author {
 	if node.IsZero() {
 		node = p.ID
@@ -265,8 +262,7 @@ func author(p *peer, node merkle.NodeID, stamp merkle.Stamp, token merkle.Token)
 	return reconcile.Author{Node: node, Stamp: stamp, Token: token}
 }
 
-// derivable tells whether this node can derive the result of an operation: the subtrees are the same, and nothing else
-// is about to change them.
+// derivable reports whether this node can derive an operation's result: the subtrees are equal, and nothing is pending.
 func (r *Replica) derivable(op *treeOp) bool {
 	if r.unclean || !r.scanned || op.by.Node == r.self || r.tree.State(op.from) != op.state || !r.tree.Get(op.from).Live() {
 		return false
@@ -280,8 +276,7 @@ func (r *Replica) derivable(op *treeOp) bool {
 	return !r.paths.any(inbound, covers) && !r.paths.any(onHold, covers) && !r.ignoresPart(op.from, op.to) && !r.rollback.CoversBelow(op.from, op.to)
 }
 
-// move renames op.from to op.to, if nothing stands there. Unpublished changes below it move along, and are published
-// under their new names.
+// move renames op.from to op.to if that is free. Unpublished changes below it are published under their new names.
 func (r *Replica) move(op *treeOp) bool {
 	rec := r.catalog.Record(op.from)
 	dir, _ := merkle.SplitPath(op.to)
@@ -326,21 +321,20 @@ func (r *Replica) move(op *treeOp) bool {
 	return true
 }
 
-// forgetOwnWrites has the watcher report again what the node has put at and below a path. That must be so before the
-// path is moved: a user may take it back at once.
+// forgetOwnWrites stops suppressing the events at and below a path. Call it before a move, which a user may undo.
 func (r *Replica) forgetOwnWrites(path string) {
 	if r.ownWrites.Drop(path); r.tree.HasLive(path) {
 		r.ownWrites.DropBelow(path)
 	}
 }
 
-// notDoneAsOne tells why an operation is not done as one; it is then done in parts, which tell what is in their way.
+// notDoneAsOne logs why an operation is applied in parts, and returns false. The parts report their own problems.
 func (r *Replica) notDoneAsOne(op *treeOp, cause error) bool {
 	r.log.Debug("not applied as one operation", "from", op.from, "to", op.to, "cause", cause)
 	return false
 }
 
-// scanMoved looks under its new name at what was changed here before it was moved.
+// scanMoved scans the unpublished changes of a moved subtree under their new names.
 func (r *Replica) scanMoved(op *treeOp) {
 	covers := folder.Below(op.from)
 	var again []string

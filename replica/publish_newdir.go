@@ -13,11 +13,10 @@ import (
 	"resonate/replica/internal/mountlock"
 )
 
-// A subtree that was read enters the tree in one step. Its directories are changes like any others, and reconcile.Next
-// decides about them. The files follow their directories under one lock and with one stamp. A file becomes a change of
-// its own only if something sets it apart, or if its directory has to wait.
+// A subtree that was read enters the tree in one step. Its directories are ordinary changes. The files follow them
+// under one lock and stamp. A file becomes a separate change only if it is special, or if its directory has to wait.
 
-// subtreeRead goes on with a subtree whose files have all been read.
+// subtreeRead continues with a subtree whose files have all been read.
 func (r *Replica) subtreeRead(t *subtree) {
 	t.lane.reading = false
 	t.lane.files -= len(t.jobs)
@@ -41,7 +40,7 @@ func (r *Replica) subtreeRead(t *subtree) {
 	}
 }
 
-// dirRead looks at a new directory, and at what was not read with it.
+// dirRead scans a new directory, and the paths in it that were not read with it.
 func (r *Replica) dirRead(p portion, scan bool) {
 	p.files = p.files[p.count:]
 	if h := r.at(p.path).hashing; h != nil && h.dir == p.newDir && len(p.files) == 0 {
@@ -54,7 +53,7 @@ func (r *Replica) dirRead(p portion, scan bool) {
 	p.others = nil
 }
 
-// setApart looks again at the files of a subtree to which something has happened. It returns the jobs of the others.
+// setApart rescans the files of a subtree that are not plain. It returns the jobs of the others.
 func (r *Replica) setApart(t *subtree) (plain []int) {
 	survey := r.root.Survey()
 	defer survey.Close()
@@ -69,7 +68,7 @@ func (r *Replica) setApart(t *subtree) (plain []int) {
 	return plain
 }
 
-// isPlain tells whether a file was read as it is, and nothing else is known of its path or its inode.
+// isPlain reports whether a file is unchanged since it was read, and nothing else is known of its path or inode.
 func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) bool {
 	_, missing := r.missingInodes[res.info.Inode]
 	if !res.stable || res.open || len(res.Over) > 0 || res.info.Links > 1 || missing || r.marks.Has(res.info.Inode) ||
@@ -79,8 +78,7 @@ func (r *Replica) isPlain(job hashJob, res *hashResult, survey *beneath.Survey) 
 	return r.isIdle(job.path, inbound|runnable|retrying) && r.stillAsRead(job, res, survey)
 }
 
-// lockBelow uses the locks of all below some directories. ok is false if this node lacks one, or if something else keeps
-// a directory from being published now.
+// lockBelow uses the locks of the subtrees at dirs. ok is false if one is missing, or a directory has to wait.
 func (r *Replica) lockBelow(dirs []string) (token merkle.Token, uses []locking.Scope, ok bool) {
 	state := r.permits.State(time.Now())
 	if r.o.Mode == Receive || r.anyHold() || r.permits.Lends() || state != reconcile.NoLocks && state != reconcile.LocksGranted {
@@ -105,8 +103,7 @@ func (r *Replica) lockBelow(dirs []string) (token merkle.Token, uses []locking.S
 	return token, uses, true
 }
 
-// graft publishes the files of a subtree whose directories are agreed by now. It returns the jobs of those that are
-// left.
+// graft publishes the files of a subtree whose directories are in the tree. It returns the remaining jobs.
 func (r *Replica) graft(t *subtree, plain []int, token merkle.Token) (left []int) {
 	by, err := r.author()
 	if err != nil || r.root.At("publish") != nil {

@@ -9,10 +9,10 @@ import (
 	"resonate/reconcile"
 )
 
-// A peer makes a directory for whatever it is told lives there, and moves a file out of the way for that. So changes
-// are published in the order of the tree: a new directory before what lies in it, a deleted one after.
+// A peer creates the parents of each live path, and moves files out of their way. So changes are published in tree
+// order: a new directory before its contents, a deleted one after them.
 
-// inOrder returns those changes that may be published now. The others wait, or are looked at anew.
+// inOrder returns the changes that may be published now. The others wait, or are scanned again.
 func (r *Replica) inOrder(list []cleared, now time.Time) []*change {
 	out := make([]*change, 0, len(list))
 	above := sync.OnceValue(r.aboveDeletions)
@@ -70,11 +70,11 @@ func (r *Replica) aboveDeletions() map[string]bool {
 	return above
 }
 
-// precedingDir returns a new directory above path whose change still waits, perhaps for its lock, or "". A peer that
-// heard of the path first would have to make the directory, and to make way for it.
+// precedingDir returns a new directory above path whose change still waits, or "". A peer that received the path first
+// would have to create the directory, and make way for it.
 func (r *Replica) precedingDir(path string) string {
 	for dir, _ := merkle.SplitPath(path); dir != "" && !r.tree.Get(dir).IsDir(); dir, _ = merkle.SplitPath(dir) {
-		// The directory has replaced what was agreed there, and no look has found that yet.
+		// The directory has replaced a synced file, and no scan has found that yet.
 		if r.at(dir).change == nil && r.tree.Get(dir).Live() {
 			r.scanPath(dir, false)
 		}
@@ -85,8 +85,8 @@ func (r *Replica) precedingDir(path string) string {
 	return ""
 }
 
-// belowFile tells whether a file or a link stands on the way to a path, as far as this node knows. What was found at
-// the path then lay in a directory that stood there for a moment. No event need tell that it has gone.
+// belowFile reports whether a parent of path is recorded as a file or symlink. The path was then in a directory that
+// existed briefly, and whose removal may raise no event.
 func (r *Replica) belowFile(path string) bool {
 	for dir, _ := merkle.SplitPath(path); dir != "" && !r.tree.Get(dir).IsDir(); dir, _ = merkle.SplitPath(dir) {
 		if kind := r.catalog.CurrentDisk(dir).Kind; kind != 0 && kind != merkle.Dir && r.at(dir).held == nil {

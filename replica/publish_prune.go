@@ -9,10 +9,10 @@ import (
 	"resonate/reconcile"
 )
 
-// A directory that has gone with many files leaves the tree in one step, as a new one enters it (publish_newdir.go): under one
-// lock, and with one look at the disk. If anything else is under way in it, each deletion takes its own steps.
+// A deleted directory with many files leaves the tree in one step, under one lock and with one stat. If anything else
+// is in progress in it, each deletion takes its own steps.
 
-// pruneDirs publishes the deletions of such directories. The guard has let all pass that wait.
+// pruneDirs publishes the deletions of such directories. The guard has passed all waiting changes.
 func (r *Replica) pruneDirs() {
 	if r.paths.count(changedHere) <= fewChanges || r.shelf.Folds() || needsGaps(r) {
 		return
@@ -28,7 +28,7 @@ func (r *Replica) pruneDirs() {
 	}
 }
 
-// prune publishes the deletion of a directory with all in it, if nothing speaks against that.
+// prune publishes the deletion of a directory with its contents, if it can.
 func (r *Replica) prune(dir string) {
 	token, uses, ok := r.lockBelow([]string{dir})
 	if !ok {
@@ -61,8 +61,8 @@ func (r *Replica) prune(dir string) {
 	r.resume(dir)
 }
 
-// announcePruned tells the peers of a deletion before the tree has it, so that they need not wait for that. One intent
-// stands for all of it until then. announcePruned returns false if that cannot be written.
+// announcePruned announces a deletion before the tree has it, so that peers need not wait. One intent covers it until
+// then. It returns false if that cannot be written.
 func (r *Replica) announcePruned(op *treeOp) bool {
 	if len(r.peers) == 0 {
 		return true
@@ -79,14 +79,13 @@ func (r *Replica) announcePruned(op *treeOp) bool {
 	return true
 }
 
-// A deleted is a path that has gone, with what is agreed of it.
+// A deleted is a deleted path with its synced entry.
 type deleted struct {
 	path   string
 	agreed *merkle.Entry
 }
 
-// plainlyGone returns all that lives at and below a directory, if a user has deleted each of it, and nothing else is
-// known of any. Otherwise it returns nil.
+// plainlyGone returns the live paths of a subtree if a user has deleted them all and nothing else is pending, or nil.
 func (r *Replica) plainlyGone(dir string) []deleted {
 	gone := []deleted{{dir, r.tree.Get(dir)}}
 	for path, e := range r.tree.All(dir) {

@@ -16,24 +16,24 @@ import (
 	"resonate/textmerge"
 )
 
-// Rebase: a change has its lock, but was made without having seen a peer's version. This node combines the two before
-// it publishes the change. By the policy, it merges them, or one keeps the name and the other is kept beside it or in
-// the history. The result has seen both. An agreed version can conflict in the same way, if both were made while no
-// lock could be had. It is rebased too, as a change that changes nothing (a meeting).
+// Rebase: a change has its lock, but has not seen a peer's version. This node combines the two before it publishes.
+// Depending on the policy it merges them, or keeps one as a conflict copy or in the history. The result has seen both.
+// A synced version can conflict in the same way, if both were made without locks. It is rebased as an empty change (see
+// beginLockedMerge).
 
 const (
-	rebaseAgain = 20 * time.Millisecond // between looks at what a rebase waits for
+	rebaseAgain = 20 * time.Millisecond // the polling interval of a waiting rebase
 
 	// Texts are merged at the same time until their sizes add up to maxMerging. Each counts as minMerging at least.
 	maxMerging = 2 * textmerge.MaxBytes
 	minMerging = maxMerging / 64
 )
 
-// A rebase is a change on its way to be made one with a peer's version, its rival, under a lock.
+// A rebase combines a change with a peer's version, its rival, under a lock.
 type rebase struct {
 	c     *change
 	in    *incoming
-	base  *merkle.Entry // what both were made of; nil: not known
+	base  *merkle.Entry // the common ancestor; nil: unknown
 	plan  reconcile.Plan
 	since time.Time
 	tries int  // of the rival, when the rebase began
@@ -41,11 +41,11 @@ type rebase struct {
 
 	text    reconcile.Text
 	outcome reconcile.Outcome
-	attrs   merkle.Attributes // of the outcome, unless the rival's content goes in
+	attrs   merkle.Attributes // of the outcome, unless the rival's content wins
 	made    *incoming         // the merged file, in a temporary one
 }
 
-// beginLockedMerge begins to resolve, under a lock, the conflict between the agreed version of a path and a peer's.
+// beginLockedMerge begins to resolve, under a lock, the conflict between the synced version of a path and a peer's.
 func (r *Replica) beginLockedMerge(path string) {
 	r.paths.setChange(path, &change{
 		path: path, cause: reconcile.LockedMerge, attrs: &r.tree.Get(path).Attributes, disk: r.catalog.CurrentDisk(path),
@@ -68,7 +68,7 @@ func (r *Replica) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Conf
 	return c
 }
 
-// looksBinary tells whether the file at a path is no text, by its beginning.
+// looksBinary reports whether the file at a path has a zero byte near its start.
 func (r *Replica) looksBinary(path string) bool {
 	f, err := r.root.OpenFile(path)
 	if err != nil {
@@ -93,7 +93,7 @@ func (r *Replica) endLockedMerge(c *change) {
 	r.resume(c.path)
 }
 
-// rebaseOf returns the rebase that a change needs now that it has its lock; nil: none.
+// rebaseOf returns the rebase that a change needs now that it has its lock, or nil.
 func (r *Replica) rebaseOf(c *change, token merkle.Token, now time.Time) *rebase {
 	p := r.at(c.path)
 	if b := p.rebase; b != nil && b.c == c && slices.Contains(p.incoming, b.in) {
@@ -105,7 +105,7 @@ func (r *Replica) rebaseOf(c *change, token merkle.Token, now time.Time) *rebase
 	return b
 }
 
-// keepLockFor has a rebase that is not over keep the delegation that was just taken for it, if used.
+// keepLockFor lets an unfinished rebase keep the delegation that was just used for it.
 func (r *Replica) keepLockFor(b *rebase, used bool, now time.Time) {
 	if used && b.used {
 		r.permits.EndUses([]locking.Scope{onePath(b.c.path)}) // one is enough
@@ -143,7 +143,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 			in.after = time.Time{} // others wait for the lock
 			base := r.bases.Common(c.path, in.theirs)
 			if base != nil && base.Content == c.attrs.Content && c.renamedOver(r) {
-				base = nil // another file, which must not pass for unchanged
+				base = nil // a different file, which must not count as unchanged
 			}
 			return &rebase{c: c, in: in, base: base, plan: plan, since: now, tries: in.tries, attrs: *c.attrs}
 		}
@@ -151,8 +151,7 @@ func (r *Replica) beginRebase(c *change, token merkle.Token, now time.Time) *reb
 	return nil
 }
 
-// onlyMetadataChanged tells whether a peer's version differs from its base in metadata alone. That change would be lost beside a
-// version with other content.
+// onlyMetadataChanged reports whether a peer's version differs from its base only in metadata, which an edit must keep.
 func (r *Replica) onlyMetadataChanged(path string, theirs *merkle.Entry) bool {
 	if theirs.Kind != merkle.File {
 		return false
@@ -196,7 +195,7 @@ func (r *Replica) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time) re
 	return s
 }
 
-// startTextMerge has the texts of a rebase merged beside the loop, unless too many are.
+// startTextMerge starts a worker that merges the texts of a rebase, unless too many merges are running.
 func (r *Replica) startTextMerge(b *rebase) {
 	size := max(b.c.attrs.Size, b.in.theirs.Size, minMerging)
 	if r.merging+size > maxMerging {
@@ -216,7 +215,7 @@ func (r *Replica) startTextMerge(b *rebase) {
 	})
 }
 
-// textsMerged goes on with a rebase whose texts were merged, or not.
+// textsMerged continues a rebase with the result of its text merge.
 func (r *Replica) textsMerged(b *rebase, m mergebase.Merged, err error) {
 	r.loop.WakeIn(0)
 	over := r.at(b.c.path).rebase != b
@@ -260,7 +259,7 @@ func (r *Replica) endRebase(path string) {
 	}
 }
 
-// tendRebases ends those of changes that are not there any more.
+// tendRebases ends the rebases whose changes are gone.
 func (r *Replica) tendRebases() {
 	for path, p := range r.paths.with(beingRebased) {
 		if p.change != p.rebase.c {
@@ -298,7 +297,7 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 		}
 		r.paths.setChange(c.path, c)
 		r.loop.WakeIn(rebaseAgain)
-	case errors.Is(err, errChangedHere): // what was found there comes as a change of its own
+	case errors.Is(err, errChangedHere): // the new state becomes a separate change
 		r.endRebase(c.path)
 	default:
 		r.log.Warn("cannot write the merged file: both versions are kept", "path", c.path, "cause", err)
@@ -311,14 +310,14 @@ func (r *Replica) publishRebased(c *change, by reconcile.Author) bool {
 	return true
 }
 
-// putRebased brings the disk to what a rebase has come to, and makes that agreed.
+// putRebased writes the outcome of a rebase to the disk and the tree.
 func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 	c, in, mine := b.c, b.in, r.tree.Get(b.c.path)
 	if info, err := r.root.Lstat(c.path); err != nil || !folder.SameDisk(c.disk, info) {
 		r.scanPath(c.path, false)
 		return errChangedHere
 	}
-	if r.at(c.path).hashing != nil { // what is being read was found before, and would undo what is put in place now
+	if r.at(c.path).hashing != nil { // the running read is older, and would undo this put
 		return errChangedHere
 	}
 	attrs := b.attrs
@@ -352,7 +351,7 @@ func (r *Replica) putRebased(b *rebase, by reconcile.Author) error {
 	return nil
 }
 
-// recordAsFound has what was found of a change be what is recorded.
+// recordAsFound records the file of a change as it was found.
 func (r *Replica) recordAsFound(c *change) {
 	blocks := c.blocks
 	if rec := r.catalog.Record(c.path); c.keepBlocks && rec != nil {
@@ -361,7 +360,7 @@ func (r *Replica) recordAsFound(c *change) {
 	r.setDisk(c.path, c.disk, blocks)
 }
 
-// putMetadataOver gives what stands there the metadata of e.
+// putMetadataOver gives the local file the metadata of e.
 func (r *Replica) putMetadataOver(b *rebase, e *merkle.Entry) error {
 	if reconcile.SameMetadata(&e.Attributes, b.c.attrs) {
 		r.recordAsFound(b.c)
@@ -370,13 +369,13 @@ func (r *Replica) putMetadataOver(b *rebase, e *merkle.Entry) error {
 	if err := r.put(&putting{in: &incoming{path: b.c.path, theirs: e}, entry: e, metadata: true, over: b.c}); err != nil {
 		return err
 	}
-	if !b.c.keepBlocks { // those recorded are of what was there before
+	if !b.c.keepBlocks { // the recorded blocks are those of the old content
 		r.setDisk(b.c.path, r.catalog.CurrentDisk(b.c.path), b.c.blocks)
 	}
 	return nil
 }
 
-// putTheirs puts the peer's content in, and then the metadata that the change is about.
+// putTheirs applies the peer's content, and then the local change of metadata.
 func (r *Replica) putTheirs(b *rebase, mine *merkle.Entry, by reconcile.Author) (*merkle.Entry, error) {
 	v := b.in.theirs
 	e := reconcile.Rebase(mine, v, &v.Attributes, by)
@@ -410,7 +409,7 @@ func (r *Replica) agreeRebased(b *rebase, e, mine *merkle.Entry, by reconcile.Au
 	switch b.outcome {
 	case reconcile.Merged:
 		r.log.Info("merged with a peer's change", "path", path)
-	case reconcile.Beside: // noteConflict has told
+	case reconcile.Beside: // noteConflict has logged it
 	default:
 		r.log.Info("handled a peer's concurrent change", "path", path, "policy", r.o.Policy.String())
 	}

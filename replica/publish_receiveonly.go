@@ -13,22 +13,19 @@ import (
 	"resonate/replica/internal/evidence"
 )
 
-// A node that only receives publishes nothing that is done in its folder. It holds each local change as it is, and
-// reports it. A held change is in no tree, so the trees still become equal and no node waits for it. The user may undo
-// it (revert). A peer's newer version of the path replaces it, because a backup follows its original. In both cases the
-// local file goes to the history, so nothing is lost. A path stays held if the newer version says nothing new about it.
+// A receive-only node holds and reports each local change. A held change is in no tree, so the trees still become equal
+// and no node waits for it. The user may revert it, and a peer's newer version replaces it, because a backup follows
+// its original. In both cases the local file goes to the history. It stays held if that version changes nothing.
 
-// errOnlyReceives tells that what is held here cannot be published.
 var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or run without -mode receive")
 
-// staysHeld tells whether a held change stays as it is until the user has it undone: nobody waits for that.
+// staysHeld reports whether a change stays held until the user reverts it. Nothing waits for that.
 func (h *heldChange) staysHeld() bool { return h != nil && h.kind == heldLocal && !h.reinstated }
 
-// local tells whether a held change is one that was made on a node that only receives.
+// local reports whether a held change is one that was made on a node that only receives.
 func (h *heldChange) local() bool { return h != nil && h.kind == heldLocal }
 
-// holdLocal holds a change on a node that only receives. It returns false on other nodes, and if c is implied or
-// changes nothing.
+// holdLocal holds a change on a receive-only node, unless it is implied or changes nothing. It reports whether it did.
 func (r *Replica) holdLocal(c *change) bool {
 	if r.o.Mode != Receive || c.cause == reconcile.Implied {
 		return false
@@ -49,18 +46,18 @@ func (r *Replica) holdLocal(c *change) bool {
 		r.log.Debug("local change is held: this node is receive-only", "path", c.path)
 	}
 	h.note(c)
-	r.resume(c.path) // a peer's version that waits goes in over it
+	r.resume(c.path) // a waiting version of a peer replaces it
 	return true
 }
 
-// holdsAsFound tells whether a file is as it was when its change was held. Then it need not be read again.
+// holdsAsFound reports whether a file is as it was when its change was held. Then it need not be read again.
 func (r *Replica) holdsAsFound(path string, info beneath.Info, scan bool) bool {
 	h := r.at(path).held
 	return h.staysHeld() && h.attrs != nil && folder.SameDisk(h.disk, info) && !r.attributesStale(h.disk, info, !scan) && !evidence.TouchedSince(h.disk, info) &&
 		(scan || !r.tick.ReadInTick(h.disk))
 }
 
-// holdsContent tells whether the held change at path is a file with the content of e, which then needs no fetch.
+// holdsContent reports whether the held change at path is a file with the content of e, which then needs no fetch.
 func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 	h := r.at(path).held
 	if !h.local() || h.attrs == nil || h.attrs.Kind != merkle.File || e.Kind != merkle.File || h.attrs.Content != e.Content {
@@ -70,8 +67,7 @@ func (r *Replica) holdsContent(path string, e *merkle.Entry) bool {
 	return err == nil && folder.SameDisk(h.disk, info) && !evidence.TouchedSince(h.disk, info) && (h.keepBlocks || !r.tick.ReadInTick(h.disk))
 }
 
-// undoInWay undoes a local change at a path that a peer's version needs as a directory. It returns true if the version
-// must wait for that.
+// undoInWay undoes a local change where a peer's version needs a directory. It returns true if the version must wait.
 func (r *Replica) undoInWay(dir string) bool {
 	h := r.at(dir).held
 	if !h.local() {
@@ -81,7 +77,7 @@ func (r *Replica) undoInWay(dir string) bool {
 	switch {
 	case isDir && e.IsDir():
 		return false
-	case e.Live(): // a file that makes way is kept beside it, and so it must be here
+	case e.Live(): // a displaced file becomes a conflict copy, so it must be on disk
 		r.reinstate(dir)
 		return true
 	case len(r.at(dir).incoming) > 0:
@@ -93,7 +89,7 @@ func (r *Replica) undoInWay(dir string) bool {
 	return !r.dismiss(dir)
 }
 
-// dismissBelow takes what is held below a path out of the way of what is to stand there.
+// dismissBelow dismisses the held new paths below a directory that is about to be replaced.
 func (r *Replica) dismissBelow(path string) {
 	if r.o.Mode != Receive {
 		return
@@ -108,7 +104,7 @@ func (r *Replica) dismissBelow(path string) {
 	r.dismissAll(which)
 }
 
-// dismissAll dismisses paths, what lies in a directory before it, and returns how many are gone.
+// dismissAll dismisses paths, children before parents, and returns how many are gone.
 func (r *Replica) dismissAll(paths []string) (n int) {
 	slices.SortFunc(paths, func(a, b string) int { return strings.Compare(b, a) })
 	for _, path := range paths {
@@ -119,8 +115,7 @@ func (r *Replica) dismissAll(paths []string) (n int) {
 	return n
 }
 
-// dismiss removes what is held at a path where nothing is agreed. A file goes to the history. A directory goes only if
-// it is empty. It returns false if something is still there.
+// dismiss moves a held new file to the history, or removes a held new directory if it is empty. It reports success.
 func (r *Replica) dismiss(path string) bool {
 	err := r.inWritable(path, func() error {
 		if r.folder.DiskAt(path).Kind == merkle.Dir {
@@ -140,7 +135,7 @@ func (r *Replica) dismiss(path string) bool {
 	return true
 }
 
-// scanHeld looks for held paths that are gone, after a scan. The scan misses them, because they have no record.
+// scanHeld finds the held paths that are gone. A full scan misses them, because they have no record.
 func (r *Replica) scanHeld(dir string) {
 	covers := folder.Below(dir)
 	for path, h := range r.paths.holds() {

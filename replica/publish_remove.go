@@ -13,8 +13,7 @@ import (
 // minRemoval is the least number of deletions that are announced as one operation.
 const minRemoval = 4
 
-// removals finds the directories that the changes in out delete with all their contents. It returns one operation for
-// each. It must be called before the tree changes.
+// removals returns a treeOp for each directory that out deletes completely. Call it before the tree changes.
 func (r *Replica) removals(out []*change, by reconcile.Author) (ops []*treeOp, inOps map[*change]bool) {
 	gone := make(map[string]*change)
 	var dirs []string
@@ -61,8 +60,7 @@ func (r *Replica) deletionsBelow(dir string, gone map[string]*change) []*change 
 	return parts
 }
 
-// handleRemoveAll applies a peer's deletion of a path and all below it. If it cannot do that in one step, it queues one
-// deletion for each path.
+// handleRemoveAll applies a peer's recursive deletion in one step, or else queues a deletion for each path.
 func (r *Replica) handleRemoveAll(p *peer, m *syncproto.RemoveAll) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
@@ -133,7 +131,7 @@ func (r *Replica) removeWhole(op *treeOp) bool {
 	return true
 }
 
-// removed makes the deletion of a directory and all below it agreed. It returns the number of deleted entries.
+// removed deletes a directory and all below it in the tree. It returns the number of deleted entries.
 func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 	doomed := []string{dir}
 	for path := range r.tree.All(dir) {
@@ -155,8 +153,8 @@ func (r *Replica) removed(dir string, by reconcile.Author) (n int) {
 	return n
 }
 
-// matchesRecords tells whether the directory at holds exactly what is recorded below dir. A program that has a file there open
-// for writing goes on writing to the file in the history.
+// matchesRecords reports whether the directory at holds exactly what is recorded below dir. A program that has a file
+// there open for writing goes on writing to the file in the history.
 func (r *Replica) matchesRecords(dir, at string) bool {
 	stats, err := r.root.StatDir(at)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"resonate/transfer"
 )
 
-// An incoming is a version of a path on its way in.
+// An incoming is a version of a path that is waiting to be applied.
 type incoming struct {
 	// What a peer has announced.
 	path     string
@@ -22,22 +22,22 @@ type incoming struct {
 	dirMTime int64
 	blocks   merkle.BlockList // nil: to be asked for
 	kept     string           // a file in the folder or the history that has its content; "": none is known
-	data     []byte           // of a small file, where it travelled along
-	count    uint64           // of blocks, as the peer tells; 0: not told
+	data     []byte           // the content of a small file, if it was sent inline
+	count    uint64           // of blocks, as announced; 0: unknown
 	differ   *syncproto.Difference
 	below    uint64    // of a directory: how many entries live below it at the peer
 	came     time.Time // when
 	from     []*peer   // the peers that have it, the newest last
-	acks     []ack     // to be answered when it is dealt with
+	acks     []ack     // sent when it has been handled
 	inBatch  *inBatch  // its batch; nil: none
 	bundle   *inBundle // of a directory: the files that came with it, while they have no states of their own
 
-	// Or it is what was agreed here.
+	// Or it is this node's synced version.
 	own         bool  // and the disk lacked it, or some of it
 	counted     bool  // it is part of the progress
-	forgottenBy *peer // and this peer has long deleted it
+	forgottenBy *peer // and this peer deleted it long ago
 
-	// Or it is the conflict copy of a peer's version. That peer is told of it, too: it may never see the conflict.
+	// Or it is the conflict copy of a peer's version. That peer gets it too: it may never see the conflict.
 	isCopy bool
 
 	// Its content.
@@ -52,8 +52,8 @@ type incoming struct {
 	durability durability
 	onFetch    func(temp string, err error) // for a version in no queue: the loop calls it when the fetch ends
 
-	// What earlier tries have come to.
-	alone    bool              // it cannot go in with its directory
+	// The results of earlier tries.
+	alone    bool              // it cannot be staged with its directory
 	unmerged bool              // it was not merged under a lock, and is reconciled like any other version
 	baseless bool              // a merge has found that this node lacks the content of the base
 	question *inquiry.Question // whether its authors merge it; nil: not asked
@@ -62,12 +62,12 @@ type incoming struct {
 	noRoom   error            // the disk was full
 	local    int              // how often it met a change made here
 	awaits   string           // the path at which something has to happen first
-	after    time.Time        // it is not tried again before
+	after    time.Time        // the earliest time of the next try
 	hinders  reconcile.Reason // why
 	busy     time.Time        // since when somebody has the file here open for writing
 }
 
-// first returns the version that is being worked on at a path; nil: none is on its way in.
+// first returns the incoming version that is being worked on at a path, or nil.
 func (p *pathState) first() *incoming {
 	if len(p.incoming) == 0 {
 		return nil
@@ -88,16 +88,16 @@ func (in *incoming) pause(reason reconcile.Reason, until time.Time) {
 	in.hinders, in.after = reason, until
 }
 
-// undoes tells whether a version is the agreed one, and undoes a held change.
+// undoes reports whether a version is the synced one, and undoes a held change.
 func (r *Replica) undoes(in *incoming) bool {
 	return in.own && r.at(in.path).held.fact() == reconcile.Undoing
 }
 
-// missed tells whether peers have announced the version, and were asked for its content in vain.
+// missed reports whether peers have announced the version, but fetching its content has failed.
 func (in *incoming) missed() bool { return len(in.from) > 0 && in.tries > 0 && in.temp == "" }
 
-// undoHasNoSource tells whether in is the agreed version, and the peers have said several times that they lack it. A user
-// has overwritten it there, too. in may be nil.
+// undoHasNoSource reports whether in, which may be nil, is the synced version, and the peers have repeatedly lacked its
+// content. A user has overwritten it there too.
 func (in *incoming) undoHasNoSource() bool {
 	return in != nil && in.own && in.temp == "" && in.hinders == reconcile.ForSource && in.tries > announcerTries
 }
@@ -109,12 +109,12 @@ type ack struct {
 	left *int // how many versions still share it; nil: only this one
 }
 
-// applying is the loop's state of what comes in.
+// applying is the loop's state of incoming versions.
 type applying struct {
 	inBatches       map[batchID]*inBatch     // on their way in
 	arriving        map[merkle.Hash][]string // by content: the paths of files on their way in
 	bundlesIn       map[*incoming]bool       // the versions that have a bundle
-	bundledContents map[merkle.Hash]string   // the directories of these, by the contents of their files; nil: to be made
+	bundledContents map[merkle.Hash]string   // their directories, by the contents of their files; nil: not built yet
 	received        progress.Incoming        // since nothing was last under way
 	lastDirect      time.Time                // when a direct peer last brought a version: see receive_detour.go
 	openBatches     map[*peer]*inBatch       // the batch that each peer is announcing
@@ -189,7 +189,7 @@ func (r *Replica) enqueue(in *incoming) {
 	r.resume(in.path)
 }
 
-// reinstate restores the agreed version of a held path. What stands there goes to the history.
+// reinstate restores the synced version of a held path. The local file goes to the history.
 func (r *Replica) reinstate(path string) {
 	h := r.at(path).held
 	if h == nil || h.reinstated {
@@ -200,7 +200,7 @@ func (r *Replica) reinstate(path string) {
 	r.fetchFirst(path, nil)
 }
 
-// fetchFirst queues what is agreed at a path, ahead of all that waits there. data is its content, if that is at hand.
+// fetchFirst queues the synced version of a path ahead of all others. data is its content, or nil.
 func (r *Replica) fetchFirst(path string, data []byte) {
 	in := r.agreedVersion(path)
 	in.data = data
@@ -209,7 +209,7 @@ func (r *Replica) fetchFirst(path string, data []byte) {
 	r.resume(path)
 }
 
-// agreedVersion returns what is agreed at a path, as a version that is to be put on disk.
+// agreedVersion returns the synced version of a path as an incoming one, to be put on disk.
 func (r *Replica) agreedVersion(path string) *incoming {
 	e := r.tree.Get(path)
 	blocks, err := r.catalog.BlockList(path)
@@ -220,7 +220,7 @@ func (r *Replica) agreedVersion(path string) *incoming {
 	return &incoming{path: path, theirs: e, blocks: blocks, own: true, came: time.Now()}
 }
 
-// withdraw gives up putting what is agreed at a path on disk.
+// withdraw cancels putting the synced version of a path on disk.
 func (r *Replica) withdraw(path string) {
 	for _, in := range slices.Clone(r.at(path).incoming) {
 		if in.own {
@@ -244,7 +244,7 @@ func (in *incoming) acknowledge() {
 	}
 }
 
-// endIncoming ends an incoming version.
+// endIncoming acknowledges a version that has been handled, and removes it from its queue.
 func (r *Replica) endIncoming(in *incoming) {
 	r.openBundle(in)
 	r.problem(in.path, "", "")
@@ -304,7 +304,7 @@ func (r *Replica) handleAnnouncements(p *peer, m *syncproto.Announcements) error
 	return nil
 }
 
-// enqueueAnnounced is take for a version that the peers in in.from have announced.
+// enqueueAnnounced is enqueue for a version that the peers in in.from have announced.
 func (r *Replica) enqueueAnnounced(in *incoming) {
 	for _, p := range in.from {
 		p.NoteVersion(in.path, in.theirs)

@@ -16,25 +16,25 @@ import (
 	"resonate/transfer"
 )
 
-// This file takes the steps that reconcile.Next names for versions on their way in.
+// This file carries out the steps of reconcile.Next for incoming versions.
 
-// errChangedHere tells that a path is not as recorded: what was found there is published first.
+// errChangedHere reports that a path differs from its record. That local change is published first.
 var errChangedHere = catalog.ErrChanged
 
-// errBusy tells that somebody has the file open for writing.
+// errBusy reports that somebody has the file open for writing.
 var errBusy = errors.New("open for writing")
 
-// A waitError tells that something at another path must happen first.
+// A waitError reports that something at another path must happen first.
 type waitError struct{ path string }
 
 func (w waitError) Error() string { return "waits for " + w.path }
 
 const (
 	maxBusy   = 10 * time.Second // how long a peer's version waits for a writer here to close the file
-	waitAgain = time.Second      // after which a version looks again for what it waits for
+	waitAgain = time.Second      // after this a waiting version is retried anyway
 )
 
-// resume has the loop go on, in this turn, with what waits at path, and with what waits elsewhere for path to change.
+// resume makes the versions at path, and those that wait for path, runnable in this turn.
 func (r *Replica) resume(path string) {
 	p := r.at(path)
 	waiting := p.awaitedBy
@@ -49,7 +49,7 @@ func (r *Replica) resume(path string) {
 	}
 }
 
-// retryAt has the loop go on with a path at a time.
+// retryAt schedules a retry of the versions at a path.
 func (r *Replica) retryAt(path string, at, now time.Time) {
 	r.paths.setRetryAt(path, at)
 	r.loop.WakeIn(at.Sub(now))
@@ -79,8 +79,7 @@ func (r *Replica) advanceAll(now time.Time) {
 	}
 }
 
-// advanceRunnable works on the paths that were resumed, and on those that this resumes. Parents go before children, and
-// deletions the other way round, so that they need not wait for each other.
+// advanceRunnable works on the runnable paths until none is left: parents first, but for deletions children first.
 func (r *Replica) advanceRunnable(now time.Time) {
 	for r.paths.count(runnable) > 0 {
 		paths := r.paths.sorted(runnable)
@@ -109,7 +108,7 @@ func (r *Replica) advance(path string, now time.Time) {
 func (r *Replica) advanceFirst(path string, now time.Time) bool {
 	in := r.at(path).first()
 	if in != nil {
-		in.awaits = ""         // that may be over: if not, the step that needs it finds out
+		in.awaits = ""         // if it still has to wait, a step finds that again
 		r.reread.ReadNow(path) // the version must not replace bytes that nobody has seen
 	}
 	f := r.facts(path, r.at(path), now)
@@ -163,7 +162,7 @@ func (r *Replica) advanceFirst(path string, now time.Time) bool {
 	}
 }
 
-// pauseVersion sees to it that a version which has to wait is looked at again.
+// pauseVersion schedules the retry of a version that has to wait.
 func (r *Replica) pauseVersion(in *incoming, s reconcile.Step, now time.Time) {
 	switch {
 	case s.For == reconcile.ForPath:
@@ -173,7 +172,7 @@ func (r *Replica) pauseVersion(in *incoming, s reconcile.Step, now time.Time) {
 	}
 }
 
-// prepare takes a step that may only clear the way for another. Then it notes the outcome in f, and returns true.
+// prepare takes a step that only prepares another. Then it notes the outcome in f, and returns true.
 func (r *Replica) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) (again bool, err error) {
 	switch s.Do {
 	case reconcile.DoUnlink:
@@ -218,7 +217,7 @@ func (r *Replica) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts)
 	return false, r.fetch(in)
 }
 
-// carryOut takes a step after which a version is dealt with, or is in the hands of others.
+// carryOut takes a step that finishes a version, or hands it on.
 func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 	switch s.Do {
 	case reconcile.DoRefuse:
@@ -250,7 +249,7 @@ func (r *Replica) carryOut(in *incoming, s reconcile.Step) error {
 	return nil
 }
 
-// agreeInTree makes e agreed, which changes nothing on disk; nil: what is agreed stays.
+// agreeInTree makes e the synced entry without changing the disk. If e is nil, the old entry stays.
 func (r *Replica) agreeInTree(in *incoming, e *merkle.Entry) {
 	switch {
 	case e != nil:
@@ -275,7 +274,7 @@ func (r *Replica) deleteForgotten(in *incoming) error {
 	if in.own {
 		r.crash.Report(in.path, crash.LostContent)
 	}
-	in.own = false // what goes in is a new version
+	in.own = false // the deletion is a new version
 	// A scan that finds the file missing publishes the same, so this needs no flush.
 	in.durability = flushed
 	return r.applyOwn(in, reconcile.Plan{Entry: reconcile.Publish(in.theirs, nil, by)}, by)
@@ -324,7 +323,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
-	case shelf.MayBeName(err) && r.shelf.Doubt(in.path): // perhaps the name cannot be had here
+	case shelf.MayBeName(err) && r.shelf.Doubt(in.path): // this disk may refuse the name
 		in.pause(reconcile.ForRetry, now)
 	case errors.Is(err, errBusy):
 		if in.busy.IsZero() {
@@ -335,7 +334,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 		in.tries++
 		in.pause(reconcile.ForRetry, now.Add(min(200*time.Millisecond<<min(in.tries, 8), 30*time.Second)))
 		r.keeper.Failed(in.theirs.Size, err)
-		if folder.NoRoom(err) && in.tries > 1 { // the history has given way after the first try
+		if folder.NoRoom(err) && in.tries > 1 { // the history freed space after the first try
 			in.noRoom = err
 			r.loop.WakeIn(0)
 		}
@@ -344,7 +343,7 @@ func (r *Replica) blocked(in *incoming, err error, now time.Time) {
 	r.retryAt(in.path, in.after, now)
 }
 
-// awaitPath has a version go on when something has happened at another path.
+// awaitPath makes a version wait for a change at another path.
 func (r *Replica) awaitPath(in *incoming, path string, now time.Time) {
 	in.awaits = path
 	other := r.at(path)
@@ -354,12 +353,12 @@ func (r *Replica) awaitPath(in *incoming, path string, now time.Time) {
 	if !slices.Contains(other.awaitedBy, in.path) {
 		r.paths.setAwaitedBy(path, append(other.awaitedBy, in.path))
 	}
-	if !r.at(in.path).is(retrying) { // what it waits for may have been over before it began to wait
+	if !r.at(in.path).is(retrying) { // that change may have happened already
 		r.retryAt(in.path, now.Add(waitAgain), now)
 	}
 }
 
-// yieldToUser pauses a version that has met a change made here, the longer the more often: that is published first.
+// yieldToUser delays a version, with backoff, so that a local change of its path is published first.
 func (r *Replica) yieldToUser(in *incoming, now time.Time) {
 	reason := reconcile.ForRetry
 	if r.heldAbove(in.path) {
@@ -369,7 +368,7 @@ func (r *Replica) yieldToUser(in *incoming, now time.Time) {
 	in.pause(reason, now.Add(min(time.Millisecond<<min(in.local, 12), 2*time.Second)))
 }
 
-// heldAbove tells whether the deletion of a directory above path waits for the user's word.
+// heldAbove reports whether the deletion of a directory above path needs approval.
 func (r *Replica) heldAbove(path string) bool {
 	for above, _ := merkle.SplitPath(path); above != ""; above, _ = merkle.SplitPath(above) {
 		if h := r.at(above).held; h.ofBurst() && h.attrs == nil {

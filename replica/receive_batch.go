@@ -16,9 +16,9 @@ import (
 	"resonate/syncproto"
 )
 
-// The changes that a command makes under its lock are published as one batch (publish_batch.go). A peer fetches the whole
-// batch first, and then puts all of it in place in one turn of the loop. It logs the intents beforehand, so that after
-// a kill it finishes the batch by itself at its next start.
+// The changes that a command makes under its lock are published as one batch (publish_batch.go). A peer fetches the
+// whole batch first, and then puts all of it in place in one turn of the loop. It logs the intents beforehand, so that
+// after a kill it finishes the batch by itself at its next start.
 
 const (
 	maxBatched = 16384 // changes; a larger batch is sent and applied piecemeal
@@ -31,13 +31,13 @@ type batchID struct {
 	stamp  merkle.Stamp
 }
 
-// An inBatch is a peer's batch on its way in.
+// An inBatch is a peer's batch that is being received.
 type inBatch struct {
 	id         batchID
 	announcers map[*peer]bool // the peers that are announcing it, or have announced it
 	announced  bool           // some peer has announced all of it
 	parts      map[*incoming]part
-	done       bool // or given up
+	done       bool // applied or given up
 
 	flushing bool // it is complete, and its intents and contents are being flushed
 }
@@ -51,7 +51,7 @@ const (
 	partPacked      // it has all that it needs, and waits for the others
 )
 
-// packed tells whether in waits for the rest of its batch.
+// packed reports whether in waits for the rest of its batch.
 func (in *incoming) packed() bool { return in.inBatch != nil && in.inBatch.parts[in] == partPacked }
 
 // pack makes in wait for the rest of its batch.
@@ -79,8 +79,7 @@ func (r *Replica) handleBatch(p *peer, m *syncproto.Batch) error {
 	return nil
 }
 
-// addToBatch adds a version that p has just announced to p's open batch. A rule file comes in by itself, because it
-// governs the other paths in the batch.
+// addToBatch adds a version to p's open batch. A rule file is applied alone, because it governs the other paths.
 func (r *Replica) addToBatch(p *peer, in *incoming) {
 	b := r.openBatches[p]
 	if b == nil || b.done || b.flushing || len(b.parts) >= maxBatched || isRuleFile(in.path) || !slices.Contains(r.at(in.path).incoming, in) {
@@ -90,7 +89,7 @@ func (r *Replica) addToBatch(p *peer, in *incoming) {
 	b.parts[in] = partOpen
 }
 
-// fetchForBatch sees to it that a part of a batch gets its content.
+// fetchForBatch gets the content of one part of a batch.
 func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 	in.inBatch.parts[in] = partOpen
 	linked, err := r.linkFor(in, plan)
@@ -110,8 +109,7 @@ func (r *Replica) fetchForBatch(in *incoming, plan reconcile.Plan) error {
 	return err
 }
 
-// holdsUp tells whether the rest of a batch waits for one of its parts. The batch does not wait for a part that a local
-// change blocks.
+// holdsUp reports whether a batch waits for one of its parts. It does not wait for one that a local change blocks.
 func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	queue := r.at(in.path).incoming
 	switch {
@@ -125,7 +123,7 @@ func (r *Replica) holdsUp(in *incoming, now time.Time) bool {
 	return in.tries > 0 && in.tries <= batchTries && in.after.After(now)
 }
 
-// followsAnother tells whether a batch is to go in after another one, which its author made before.
+// followsAnother reports whether a batch must wait for an earlier one by the same author.
 func (r *Replica) followsAnother(b *inBatch) bool {
 	return anyKey(r.inBatches, func(id batchID) bool {
 		return id.author == b.id.author && id.stamp < b.id.stamp && r.inBatches[id].announced
@@ -198,13 +196,13 @@ func (r *Replica) applyBatch(b *inBatch, now time.Time) {
 		return
 	}
 	for _, in := range parts {
-		in.alone = true // not gathered for its directory, which goes in now
+		in.alone = true // not staged, because its directory is applied now
 		r.resume(in.path)
 	}
 	r.sessions.AnnounceBatch(reconcile.Author{Node: b.id.author, Stamp: b.id.stamp}, len(parts), func() { r.advanceRunnable(now) })
 }
 
-// intendBatch writes down what is about to go in together.
+// intendBatch logs the intents of a batch.
 func (r *Replica) intendBatch(parts []*incoming) error {
 	intents := make([]index.Intent, len(parts))
 	for n, in := range parts {
@@ -216,8 +214,7 @@ func (r *Replica) intendBatch(parts []*incoming) error {
 	return r.appendIntent(intents...)
 }
 
-// dropBatchesOf gives up the batches that only p announced: their rest is unknown, or cannot be fetched. A peer that
-// has the whole batch announces it again.
+// dropBatchesOf gives up the batches that only p announced. A peer that has the whole batch announces it again.
 func (r *Replica) dropBatchesOf(p *peer) {
 	for id, b := range r.inBatches {
 		if delete(b.announcers, p); len(b.announcers) > 0 || b.flushing {
@@ -256,8 +253,7 @@ func (r *Replica) unfetch(in *incoming) {
 	}
 }
 
-// resumeBatch goes on with the parts of a batch that a kill of the last run left unapplied. Their content is on disk,
-// so no peer is asked.
+// resumeBatch queues the parts of a batch that a kill left unapplied. Their content is on disk, so no peer is asked.
 func (r *Replica) resumeBatch(intents []index.Intent) {
 	for _, i := range intents {
 		if !i.Batch || folder.Allowed(i.Path) != nil || i.Entry == nil || i.Entry.Kind > merkle.Tombstone {
@@ -266,7 +262,7 @@ func (r *Replica) resumeBatch(intents []index.Intent) {
 		in := &incoming{path: i.Path, theirs: i.Entry, dirMTime: i.Hint, alone: true, linked: !i.Entry.Link.IsZero()}
 		if i.Temp != "" {
 			if in.temp = r.claimTemp(i); in.temp == "" {
-				continue // it went in
+				continue // it was applied
 			}
 			in.disk, in.fetched = i.Disk, i.Blocks
 		}

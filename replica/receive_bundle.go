@@ -13,9 +13,8 @@ import (
 	"resonate/transfer"
 )
 
-// A peer's bundle stays with the version of its directory, as long as that is on its way into a build. The build's
-// writer makes the files straight from it. In every other case the bundle is opened: each file becomes a version of its
-// own, and reconcile.Next decides about it.
+// A peer's bundle stays with the version of its directory as long as that can be staged, and the files are written
+// straight from it. Otherwise the bundle is opened: each file becomes a separate incoming version.
 
 // An inBundle is the files that came with a directory.
 type inBundle struct {
@@ -25,7 +24,7 @@ type inBundle struct {
 	from     []*peer  // that have announced just these files
 }
 
-// has tells whether a name is in a bundle, which may be nil.
+// has reports whether a name is in a bundle, which may be nil.
 func (b *inBundle) has(name string) (found bool) {
 	if b != nil {
 		_, found = b.files.Find(name)
@@ -56,7 +55,7 @@ func (r *Replica) carrier(path string) *incoming {
 	return nil
 }
 
-// enqueueWithBundle is take for a directory that has files with it.
+// enqueueWithBundle is enqueue for a directory with a bundle.
 func (r *Replica) enqueueWithBundle(in *incoming, b *inBundle) {
 	p, first := in.from[0], r.at(in.path).first()
 	for _, path := range b.paths {
@@ -76,7 +75,7 @@ func (r *Replica) enqueueWithBundle(in *incoming, b *inBundle) {
 	}
 }
 
-// equals tells whether b, which may be nil, has the same files as c.
+// equals reports whether b, which may be nil, has the same files as c.
 func (b *inBundle) equals(c *inBundle) bool {
 	return b != nil && slices.EqualFunc(b.files, c.files, func(f, g merkle.BundledFile) bool {
 		v, w := f.Version, g.Version
@@ -108,8 +107,7 @@ func (r *Replica) detach(in *incoming) *inBundle {
 	return b
 }
 
-// openBundle makes each file that came with a directory a version of its own. A build that has the directory
-// does not land then.
+// openBundle makes each file of a bundle a separate version. A stagedDir with that directory is then dissolved.
 func (r *Replica) openBundle(in *incoming) {
 	if in.bundle != nil {
 		b := r.detach(in)
@@ -148,7 +146,7 @@ func (b *inBundle) version(path string) *incoming {
 	return in
 }
 
-// keepsBundle tells whether a step of a directory leaves its bundle closed.
+// keepsBundle reports whether a step of a directory leaves its bundle closed.
 func (r *Replica) keepsBundle(in *incoming, s reconcile.Step) bool {
 	switch s.Do {
 	case reconcile.DoWait:
@@ -159,7 +157,7 @@ func (r *Replica) keepsBundle(in *incoming, s reconcile.Step) bool {
 	return s.Do == reconcile.DoMakeWay
 }
 
-// goesInWhole tells whether reconcile.Next would have each file of a bundle gathered with its directory.
+// goesInWhole reports whether reconcile.Next would stage each file of a bundle with its directory.
 func (r *Replica) goesInWhole(in *incoming) bool {
 	b := in.bundle
 	if b.contents == nil || r.o.KeepOwner || r.shelf.Refuses() || r.rollback.CoversBelow(in.path) {
@@ -175,8 +173,8 @@ func (r *Replica) goesInWhole(in *incoming) bool {
 	return r.isNewHere(in)
 }
 
-// isNewHere tells whether nothing is agreed, recorded or changed at the paths of a bundle. A version that every member
-// has seen is not new either: it may have been deleted long ago.
+// isNewHere reports whether nothing is agreed, recorded or changed at the paths of a bundle. A version that every
+// member has seen is not new either: it may have been deleted long ago.
 func (r *Replica) isNewHere(in *incoming) bool {
 	b := in.bundle
 	for name := range r.tree.Names(in.path) {
@@ -194,7 +192,7 @@ func (r *Replica) isNewHere(in *incoming) bool {
 	return true
 }
 
-// writeBundle writes the files of a bundle into its temporary directory. It runs beside the loop.
+// writeBundle writes the files of a bundle into its temporary directory. It runs on a worker.
 func (r *Replica) writeBundle(w *stagedPath, dir *openDir) error {
 	b := w.bundle
 	w.written = newBundled(len(b.files))
@@ -217,8 +215,7 @@ func (r *Replica) writeBundle(w *stagedPath, dir *openDir) error {
 	return nil
 }
 
-// enqueueUnwritten takes the bundle from a directory that is in place by now. The files that could not be written go on by
-// themselves.
+// enqueueUnwritten detaches the bundle of a committed directory, and queues the files that could not be written.
 func (r *Replica) enqueueUnwritten(w *stagedPath) {
 	if w.bundle == nil {
 		return
@@ -228,7 +225,7 @@ func (r *Replica) enqueueUnwritten(w *stagedPath) {
 	}
 }
 
-// commitBundle makes the other files agreed.
+// commitBundle adds the written files of a bundle to the tree.
 func (r *Replica) commitBundle(w *stagedPath) {
 	in, b, done := w.in, w.bundle, w.written
 	if b == nil || len(done.Files) == 0 {

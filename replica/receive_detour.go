@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// With sites, a node prefers to fetch a content from a peer that it exchanges changes with directly. See package session.
+// With sites, a node prefers to fetch from a peer that it exchanges changes with directly. See package session.
 
 const (
 	// A node fetches from an indirect peer when nearer peers have brought nothing for fetchAfter, plus the time that
@@ -19,16 +19,16 @@ const (
 	detourPoll = 50 * time.Millisecond
 )
 
-// detouring is what is known of a version on its way in, between sites.
+// detouring is the state of an incoming version that waits for a nearer peer.
 type detouring struct {
 	detour  bool // its content is to come from a nearer peer than those that have announced it
-	hurried bool // but not any more: somebody waits for it
+	hurried bool // a caller waits for it, so any peer will do
 }
 
-// errDetour tells that a content is to come from a nearer peer than those that have announced it.
+// errDetour reports that a content is to come from a nearer peer than those that have announced it.
 var errDetour = fmt.Errorf("waiting for a closer peer to get it first: %w", waitError{})
 
-// takesDetour tells whether the fetch of in waits for a nearer peer, because only indirect peers have announced it.
+// takesDetour reports whether the fetch of in waits for a nearer peer, because only indirect peers have announced it.
 func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {
 	if slices.ContainsFunc(from, func(p *peer) bool { return !p.Indirect }) {
 		return false
@@ -49,7 +49,7 @@ func (r *Replica) takesDetour(in *incoming, from []*peer, now time.Time) bool {
 	return true
 }
 
-// noteDirectArrival notes the time if a direct peer has brought in.
+// noteDirectArrival notes the time if a direct peer has announced in.
 func (r *Replica) noteDirectArrival(in *incoming) {
 	if r.o.Site != "" && slices.ContainsFunc(in.from, func(p *peer) bool { return !p.Indirect }) {
 		r.lastDirect = time.Now()
@@ -74,7 +74,7 @@ func (r *Replica) hurry(covers func(string) bool) {
 	}
 }
 
-// hurry ends the wait for a nearer peer; false: there was none.
+// hurry ends the wait for a nearer peer, and reports whether there was one.
 func (in *incoming) hurry() bool {
 	waits := in.detour && !in.hurried
 	if in.hurried = true; waits {

@@ -14,8 +14,7 @@ import (
 	"resonate/transfer"
 )
 
-// fetch starts to fetch the content of an incoming version. A small file comes from the last connected peer that
-// announced it, a long one from all of them.
+// fetch starts to fetch a version's content: a small file from the last peer that announced it, a large one from all.
 func (r *Replica) fetch(in *incoming) error {
 	e, names := in.theirs, r.renames.FormerNames(in.path)
 	job := r.newJob(in, r.folder.TempName())
@@ -42,7 +41,7 @@ func (r *Replica) fetch(in *incoming) error {
 		return err
 	}
 	if !first.Put(job) {
-		if job.IsLong() { // what an earlier try has left is for the next one
+		if job.IsLong() { // keep the partial download for the next try
 			r.parts.Keep(job, nil)
 			r.forgetUnderway(in)
 		}
@@ -59,8 +58,7 @@ func (r *Replica) newJob(in *incoming, temp string) *transfer.Job {
 	return job
 }
 
-// planFetch makes a job a long one if it has several blocks, or they may be on this disk. It returns the source that is
-// to get the job.
+// planFetch makes job a long one if it has several blocks, or they may be on this disk. It returns the job's source.
 func (r *Replica) planFetch(in *incoming, job *transfer.Job, peers []*peer) (*transfer.Source, error) {
 	e := in.theirs
 	twin := cmp.Or(r.sameContent(e), in.kept)
@@ -98,7 +96,7 @@ func (r *Replica) addSources(in *incoming) {
 	}
 }
 
-// announcerTries is how often the peers that announced a content are asked in vain before others are asked too.
+// announcerTries is how often the peers that announced a content are asked before others are asked too.
 const announcerTries = 3
 
 // sources returns the connected peers that announced a version, the latest first. Silent and lazy peers come last. If
@@ -123,7 +121,7 @@ func (r *Replica) sources(in *incoming) []*peer {
 	return []*peer{r.peers[nodes[in.tries%len(nodes)]]}
 }
 
-// triesToReport is how often a content is asked for in vain, in some five seconds, before the user is told.
+// triesToReport is after how many failed fetches, or about five seconds, the status shows a problem.
 const triesToReport = 9
 
 // askAgainAfter returns the pause before a missing content is asked for again. No peer announces a file that its user
@@ -132,7 +130,7 @@ func askAgainAfter(tries int, missed time.Duration) time.Duration {
 	return min(20*time.Millisecond<<min(tries, 12), max(time.Second, missed/8), time.Minute)
 }
 
-// fetched goes on with a version whose content was fetched, or not.
+// fetched continues with a version whose fetch has ended.
 func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err error) {
 	data := j.Data
 	in.fetching, in.data, j.Data = false, nil, nil
@@ -164,7 +162,7 @@ func (r *Replica) fetched(in *incoming, j *transfer.Job, disk index.Disk, err er
 		if in.tries > triesToReport && r.ctx.Err() == nil {
 			r.problem(in.path, "no connected peer has its content", "connect a peer that has it: a peer that ignores the path does not forward it")
 		}
-	case errors.Is(err, transfer.ErrOtherBytes): // it changed during the announcement: it is fetched, or announced anew
+	case errors.Is(err, transfer.ErrOtherBytes): // it changed during the announcement: it is fetched, or announced again
 	case errors.Is(err, transfer.ErrNotBegun): // another peer is asked
 		in.after = time.Time{}
 	case errors.Is(err, syncproto.ErrClosed):
@@ -189,7 +187,7 @@ func (r *Replica) dropOldParts(now time.Time) {
 	r.parts.DropOld(now)
 }
 
-// equalToAny tells whether a connected peer has the same tree.
+// equalToAny reports whether a connected peer has the same tree.
 func (r *Replica) equalToAny() bool {
 	root := r.tree.Root().State
 	for _, p := range r.peers {

@@ -9,8 +9,8 @@ import (
 
 // This file finds out, from what this node has seen, which versions were deleted long ago.
 
-// enqueueForgotten deletes the agreed version of a path if a peer has deleted it long ago, and announces a version that was
-// made since. That one has not seen the dropped tombstone, and would conflict.
+// enqueueForgotten deletes the synced version of a path if p deleted it long ago, and now announces a later version.
+// That version has not seen the dropped tombstone, and would conflict.
 func (r *Replica) enqueueForgotten(p *peer, path string, theirs *merkle.Entry) {
 	mine := r.tree.Get(path)
 	if !mine.Live() || !reconcile.Concurrent(mine, theirs) {
@@ -23,7 +23,7 @@ func (r *Replica) enqueueForgotten(p *peer, path string, theirs *merkle.Entry) {
 	}
 }
 
-// isObsolete tells whether an incoming version was deleted so long ago that every member knows. mine, the agreed
+// isObsolete reports whether an incoming version was deleted so long ago that every member knows. mine, the synced
 // version, may have been made since.
 func (r *Replica) isObsolete(in *incoming, mine *merkle.Entry) bool {
 	if mine == nil {
@@ -32,8 +32,8 @@ func (r *Replica) isObsolete(in *incoming, mine *merkle.Entry) bool {
 	return len(in.from) > 0 && reconcile.Concurrent(mine, in.theirs) && r.wasForgotten(in)
 }
 
-// wasForgotten tells whether an incoming version was deleted here so long ago that its tombstone is dropped, and every peer
-// that announces it has missed the deletion.
+// wasForgotten reports whether an incoming version was deleted here so long ago that its tombstone is dropped, and
+// every peer that announces it has missed the deletion.
 func (r *Replica) wasForgotten(in *incoming) bool {
 	missed := func(holder merkle.Vector) bool {
 		return reconcile.Forgotten(in.path, in.theirs, holder, r.catalog.Seen(), r.catalog.Horizon())

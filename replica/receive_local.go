@@ -47,8 +47,8 @@ func (r *Replica) awaitedCopy(in *incoming, mine *merkle.Entry) string {
 	return r.bundledElsewhere(mine.Content)
 }
 
-// isAwaitedAbove tells whether a version that replaces a directory above path is ready, and waits for the directory to
-// be empty. The deletion of path must not wait then. The two would wait for each other if the content of path goes
+// isAwaitedAbove reports whether a version that replaces a directory above path is ready, and waits for the directory
+// to be empty. The deletion of path must not wait then. The two would wait for each other if the content of path goes
 // there, or to the place of another such directory.
 func (r *Replica) isAwaitedAbove(path string) bool {
 	for dir, _ := merkle.SplitPath(path); dir != ""; dir, _ = merkle.SplitPath(dir) {
@@ -70,8 +70,7 @@ func (a *applying) arrivesElsewhere(path string, content merkle.Hash) (string, b
 	return paths[i], true
 }
 
-// sameUnderway returns another path for which the content of in is already being fetched. in can copy the content from
-// there. It waits for that no longer than maxArrival.
+// sameUnderway returns another path whose running fetch brings the content of in. in waits for it up to maxArrival.
 func (r *Replica) sameUnderway(in *incoming) (string, bool) {
 	path, ok := r.underway[in.theirs.Content]
 	return path, ok && path != in.path && time.Since(in.came) < maxArrival
@@ -103,7 +102,7 @@ func (r *Replica) handOver(in *incoming) bool {
 	return false
 }
 
-// rememberList remembers the block list of the agreed file at path, which is about to be replaced.
+// rememberList remembers the block list of the synced file at path, which is about to be replaced.
 func (r *Replica) rememberList(path string) {
 	e := r.tree.Get(path)
 	if !e.Live() || e.Kind != merkle.File || e.Size < transfer.MinOldList*merkle.MinBlock {

@@ -8,10 +8,10 @@ import (
 	"resonate/syncproto"
 )
 
-// This file joins package inquiry to the sessions and to the states of paths.
+// This file connects package inquiry to the sessions and the paths.
 
-// maxBeforeQuery is the length of the queue to a peer above which merge queries and their answers are dropped. The asker
-// would give up before they arrive.
+// maxBeforeQuery is the length of the queue to a peer above which merge queries and their answers are dropped. The
+// asker would give up before they arrive.
 const maxBeforeQuery = 1 << 16
 
 // querySender returns the function that queues merge queries and answers for a peer; nil if it does not know them.
@@ -42,7 +42,7 @@ func askAuthors(r *Replica, in *incoming, f *reconcile.Facts) {
 	f.Place.Conflict.Authors = r.inquiries.State(in.question, now)
 }
 
-// handleMergeQuery takes in a peer's query, or its answer to one.
+// handleMergeQuery handles a peer's query, or its answer to one.
 func handleMergeQuery(r *Replica, p *peer, m *syncproto.MergeQuery) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
@@ -58,8 +58,7 @@ func handleMergeQuery(r *Replica, p *peer, m *syncproto.MergeQuery) error {
 	return nil
 }
 
-// mayResolve reports whether this node is on its way to resolve a conflict at the path of a peer's query. It is not if
-// the path waits for a user.
+// mayResolve reports whether this node is about to resolve a conflict at a query's path, without waiting for a user.
 func mayResolve(r *Replica, m *syncproto.MergeQuery, now time.Time) bool {
 	p := r.at(m.Path)
 	switch in := p.first(); {

@@ -17,7 +17,7 @@ import (
 // maxTreeOps is how many operations of one peer may wait for a flush.
 const maxTreeOps = 1024
 
-// An treeOpQueue holds these operations in their order.
+// A treeOpQueue holds these operations in order.
 type treeOpQueue struct {
 	waiting []*queuedTreeOp // the loop's
 
@@ -58,7 +58,7 @@ func (q *treeOpQueue) deliver(ctx context.Context, r *Replica, p *peer, m syncpr
 	return err
 }
 
-// treeOpOf returns the operation that a message is, or nil if it is none or not a valid one.
+// treeOpOf returns the operation in a message, or nil if it has no valid one.
 func treeOpOf(p *peer, m syncproto.Message) *treeOp {
 	switch m := m.(type) {
 	case *syncproto.Move:
@@ -118,7 +118,7 @@ func (o *treeOp) intent(r *Replica) index.Intent {
 	return i
 }
 
-// intend logs the intent of an operation that is about to be carried out, and sees to it that one is on the disk.
+// intend logs the intent of an operation that is about to be carried out, and ensures that one is durable.
 func (o *treeOp) intend(r *Replica) (index.Intent, error) {
 	i := o.intent(r)
 	ahead := o.flushed != nil && (o.flushed.Temp == "") == (i.Temp == "")

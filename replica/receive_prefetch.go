@@ -16,14 +16,14 @@ import (
 // an offer for nothing else. It checks each block by its hash. If the file is never announced, the node drops the
 // blocks like any other part.
 
-// A prefetch is a file that a peer has offered, until the last block has come. At most one of a peer goes on.
+// A prefetch is the running download of an offered file. Each peer has at most one.
 type prefetch struct {
 	*transfer.Job
 	from  *peer
 	since time.Time
 }
 
-// handleOffer takes in what a peer tells of a file that it is reading.
+// handleOffer handles the blocks that a peer offers of a file that it is still reading.
 func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
@@ -44,18 +44,18 @@ func (r *Replica) handleOffer(p *peer, m *syncproto.Offer) error {
 		delete(r.prefetches, p)
 		return nil
 	}
-	p.Source.Put(j.Job) // where that is closed, the session ends
+	p.Source.Put(j.Job) // if the source is closed, the session ends
 	return nil
 }
 
-// wantsOffer tells whether to prefetch an offered file: it is new here, nothing of it was kept, it is not ignored, and
-// the disk has room for twice its size.
+// wantsOffer reports whether to prefetch an offered file: it is new here, nothing of it was kept, it is not ignored,
+// and the disk has room for twice its size.
 func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
 	if r.o.Lazy || r.at(m.Path).prefetch != nil || r.parts.Has(m.Path) || len(r.at(m.Path).incoming) > 0 ||
 		r.tree.Get(m.Path).Live() || r.rules.Ignored(m.Path, false) {
 		return false
 	}
-	// A kept version may be made again.
+	// The file may be a copy of a version in the history.
 	if _, err := r.root.Lstat(m.Path); !folder.Absent(err) || len(r.folder.KeptVersions(m.Path, 1)) > 0 {
 		return false
 	}
@@ -68,7 +68,6 @@ func (r *Replica) wantsOffer(m *syncproto.Offer) bool {
 	return err == nil && uint64(m.Size) <= free/2
 }
 
-// startPrefetch begins with what a peer offers.
 func (r *Replica) startPrefetch(p *peer, m *syncproto.Offer) {
 	job, err := r.receiver.Prefetch(p.Source, m)
 	if err != nil {
@@ -84,8 +83,7 @@ func (r *Replica) startPrefetch(p *peer, m *syncproto.Offer) {
 // endPrefetch stops asking for blocks. Those already asked for still come, and then prefetched runs.
 func (r *Replica) endPrefetch(j *prefetch) { r.loop.Go(r.receiver.EndPrefetch(j.Job)) }
 
-// awaitPrefetch ends the prefetch of the file at path, or of the same content under another name. It returns a
-// waitError until that prefetch is over.
+// awaitPrefetch ends the prefetch of path, or of the same content elsewhere. It returns a waitError until that is over.
 func (r *Replica) awaitPrefetch(path string, content merkle.Hash) error {
 	j := r.at(path).prefetch
 	for _, other := range r.paths.with(beingPrefetched) {

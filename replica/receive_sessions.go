@@ -38,8 +38,8 @@ type ForgottenError = session.ForgottenError
 
 type peer = session.Peer
 
-// Serve keeps the folder in step with the node at the other end of link until the session ends or ctx does. It returns
-// why the peer must be refused, or nil where the session simply ended.
+// Serve syncs the folder with the node at the other end of link until the session or ctx ends. It returns why the peer
+// must be refused, or nil if the session simply ended.
 func (r *Replica) Serve(ctx context.Context, link Link) error {
 	var q treeOpQueue
 	return r.sessions.Serve(ctx, link, func(ctx context.Context, p *peer, m syncproto.Message) error { return q.deliver(ctx, r, p, m) })
@@ -54,8 +54,7 @@ func (r *Replica) ChangeMembers(ctx context.Context, change func(*members.Set) e
 	return r.sessions.ChangeMembers(ctx, change)
 }
 
-// Refuses returns why a node gets no session: it is forgotten, or this node is. Otherwise it returns nil. It may be
-// called at any time.
+// Refuses returns an error if the node id, or this node, has been forgotten. Any goroutine may call it.
 func (r *Replica) Refuses(id members.ID) error { return r.sessions.Refuses(merkle.NodeID(id)) }
 
 // AwaitAlone returns when no session is open any more, or with the cause for which ctx has ended.
@@ -194,7 +193,7 @@ func (h sessionHost) Unpublished() (c progress.Count) {
 	return c
 }
 
-// BurstPause is longer after many changes than a mount gathers files, unless a caller waits.
+// BurstPause returns, after many changes, a longer pause than a mount gathers files for, unless a caller waits.
 func (h sessionHost) BurstPause(changes int) time.Duration {
 	if changes > mountlock.RushFiles && h.r.waiters == 0 {
 		return mountlock.RushPause * 3 / 2
@@ -248,7 +247,7 @@ func (h blocksHost) MayOffer(path string, info beneath.Info) bool {
 		!r.contents.HasSize(info.Size)
 }
 
-// writeBackTime is after how long a change is on the disk without a flush.
+// writeBackTime is the time after which the kernel has written a change to disk without a flush.
 const writeBackTime = time.Minute
 
 func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at string, has, evicts bool) {

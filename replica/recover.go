@@ -7,7 +7,7 @@ import (
 	"resonate/replica/internal/recovery"
 )
 
-// recoverFrom takes over the intents that the last run has left: see package recovery.
+// recoverFrom processes the intents that the last run has left: see package recovery.
 func recoverFrom(r *Replica, intents []index.Intent) error {
 	return recovery.Run(recovery.Config{
 		Unclean: r.unclean, Deletion: new(change).fingerprint(), Folder: r.folder, Catalog: r.catalog, Journal: r.journal,

@@ -11,7 +11,7 @@ import (
 	"resonate/replica/internal/oldcopy"
 )
 
-// What the user is told of changes that are held after a backup was restored.
+// The causes shown for changes that are held after a backup was restored.
 const (
 	oldFolderCause = "the folder seems to be an older copy, so this may be an old version rather than your change"
 	oldStateCause  = "this node's state is older than its folder: waiting to compare the file with a peer's"
@@ -35,7 +35,7 @@ func (g *backupGuard) judging() bool {
 	return g.Mismatch.Kind != 0 && !(g.Mismatch.Scanned && g.r.scanned)
 }
 
-// takes judges a change, and reports whether it has dealt with it. Otherwise the change is a user's.
+// takes judges a change, and reports whether it has handled it. Otherwise the change is a user's.
 func (g *backupGuard) takes(c *change) bool {
 	r := g.r
 	verdict := g.judge(c)
@@ -48,7 +48,7 @@ func (g *backupGuard) takes(c *change) bool {
 	r.paths.unmark(c.path, onHoldBefore)
 	r.paths.setChange(c.path, nil)
 	switch verdict {
-	case oldcopy.Refit: // a record that differs from its entry gets the agreed metadata again
+	case oldcopy.Refit: // a record that differs from its entry gets the synced metadata again
 		if c.keepBlocks {
 			c.blocks = r.catalog.EnsureRecord(c.path).Blocks()
 		}
@@ -135,7 +135,7 @@ func (g *backupGuard) anyHeld() bool {
 	return false
 }
 
-// report tells the user how many changes need a decision.
+// report logs how many changes need a decision.
 func (g *backupGuard) report() {
 	n := 0
 	for _, h := range g.r.paths.holds() {

@@ -7,9 +7,9 @@ import (
 	"resonate/replica/internal/catalog"
 )
 
-// What is found on the disk is the user's, after a crash too. The synced version replaces it in two cases only: it is
-// crash debris, or an earlier run had begun to replace this very content. That run had a reason: a failed write-back or
-// a check had proved it damaged, the user had asked for a revert, or it was changed under another node's lock.
+// Files on disk belong to the user, even after a crash. The synced version replaces one only if it is crash debris, or
+// if an earlier run had begun to replace this very content: because a failed write-back or a check proved it damaged,
+// the user asked for a revert, or it was changed under another node's lock.
 
 // holdDamaged holds a change that is not a user's work, and fetches the synced version. It reports whether it did.
 func (r *Replica) holdDamaged(c *change) bool {
@@ -58,7 +58,7 @@ func (c *change) fingerprint() merkle.Hash {
 // Moves and recursive deletions are then published path by path: what peers derive from an operation has no gap.
 func needsGaps(r *Replica) bool { return r.crash.Saved() != nil && !r.catalog.WasEqual() }
 
-// leaveToUser ends the hold on a path that a user has written to. The agreed version does not go in again.
+// leaveToUser ends the hold on a path that a user has written to, and cancels restoring its synced version.
 func (r *Replica) leaveToUser(path string) {
 	r.paths.setHeld(path, nil)
 	r.withdraw(path)

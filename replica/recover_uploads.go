@@ -9,10 +9,10 @@ import (
 	"resonate/replica/internal/barriers"
 )
 
-// A node may be killed when it has told peers of a script's put, and has not answered the script. It cannot undo that
-// put, because a peer may have it. But if none has, another put may have taken the path, and the first is not to come
-// back as a conflict copy. So the node announces it only when the peers have told all that they have. If one of them
-// has a version of a later lock that has not seen it, the put goes to the history.
+// A node may be killed after it has announced a script's put, but before it has answered the script. It cannot undo
+// that put, because a peer may have it. But if none has, another put may have taken the path, and the first must not
+// return as a conflict copy. So the node announces it only after a barrier. If a peer has a version from a later lock
+// that has not seen the put, the put goes to the history.
 
 // openPuts is the loop's state of the puts that an earlier run has left unanswered.
 type openPuts struct {
@@ -20,7 +20,7 @@ type openPuts struct {
 	asked *barriers.Barrier // nil: no peer was asked yet
 }
 
-// loadPuts finds the unanswered puts that stand in the folder.
+// loadPuts finds the unanswered puts that are in the folder.
 func (r *Replica) loadPuts() {
 	r.puts.notes = r.files.Unanswered(func(path, content string) {
 		if e := r.tree.Get(path); e.Live() && e.Version.Author == r.self && e.Content.String() == content {
@@ -29,12 +29,12 @@ func (r *Replica) loadPuts() {
 	})
 }
 
-// isPut tells whether e is the unanswered put at a path.
+// isPut reports whether e is the unanswered put at a path.
 func (p *pathState) isPut(e *merkle.Entry) bool {
 	return p.put != nil && merkle.SameEntry(p.put, e)
 }
 
-// tendPuts asks the peers for all that they have, and then announces the unanswered puts.
+// tendPuts runs a barrier, and then announces the unanswered puts.
 func (r *Replica) tendPuts() {
 	switch {
 	case r.paths.count(unansweredPut) == 0:

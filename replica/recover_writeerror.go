@@ -14,8 +14,8 @@ import (
 
 // A disk reports a failed write only once. The next sync(2) succeeds although the data are lost, and reads succeed
 // while the data are in memory. So after an error the node doubts all files that were written since the last good sync.
-// After the next good sync it reads them from the disk itself. A file that differs from its agreed entry is then no
-// edit. The node restores the agreed content, from memory if it is still there, or else from a peer.
+// After the next good sync it reads them from the disk itself. A file that differs from its synced entry is then no
+// edit. The node restores the synced content, from memory if it is still there, or else from a peer.
 
 // doubting is the loop's state of these doubts.
 type doubting struct {
@@ -23,7 +23,7 @@ type doubting struct {
 	reading  bool
 }
 
-// A syncError tells that what was written may not be on the disk.
+// A syncError reports that what was written may not be on the disk.
 type syncError struct {
 	dir   string
 	cause error
@@ -32,7 +32,7 @@ type syncError struct {
 func (e *syncError) Error() string { return fmt.Sprintf("sync %s: %v", e.dir, e.cause) }
 func (e *syncError) Unwrap() error { return e.cause }
 
-// syncFolder puts on the disk all that a group records.
+// syncFolder flushes the files of a group of changes to the disk.
 func (r *Replica) syncFolder(group []index.Change) error {
 	err := r.root.At("commit.sync")
 	if err == nil {
@@ -44,7 +44,7 @@ func (r *Replica) syncFolder(group []index.Change) error {
 	return nil
 }
 
-// uncertain tells whether it is not known yet that the disk has all that was written.
+// uncertain reports whether a failed sync may have lost writes that are not verified yet.
 func (r *Replica) uncertain() bool { return r.doubts.unsynced || r.paths.count(inDoubt) > 0 }
 
 // synced handles the result of a group's sync.
@@ -111,8 +111,7 @@ func (r *Replica) trust(path string) {
 	r.markChanged(path)
 }
 
-// judgeDoubt acts on a doubted file that was read. A file that has changed meanwhile is checked again when that change
-// is published.
+// judgeDoubt acts on a doubted file that was read. If it has changed, it is checked again when that is published.
 func (r *Replica) judgeDoubt(it *check.Doubt) {
 	rec := r.catalog.Record(it.Path)
 	switch {

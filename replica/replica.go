@@ -1,6 +1,6 @@
-// Package replica keeps one folder on one machine in step with its peers: it scans, publishes and applies. It acts, and
-// does not decide. It gathers the facts of a path (facts.go), reconcile.Next names a step, and the replica takes that
-// step: publish_flush.go for what was changed here, receive_advance.go for what peers have told.
+// Package replica keeps one folder in sync with its peers: it scans, publishes and applies. It gathers the facts of a
+// path (facts.go), reconcile.Next decides on a step, and the replica carries it out: publish_flush.go for local
+// changes, receive_advance.go for peers' versions.
 //
 // One goroutine, the loop, owns all that is known of the folder: the tree, a record for each path, and a pathState for
 // each path at which something is under way. It alone changes the folder's files. Hashing, fetching and writing the
@@ -79,7 +79,7 @@ import (
 	"resonate/watcher"
 )
 
-// Options say which folder, and how. Dir, StateHome and Log must be set.
+// Options configure a Replica. Dir, StateHome and Log must be set.
 type Options struct {
 	Dir         string
 	Mode        Mode
@@ -90,7 +90,7 @@ type Options struct {
 	Site        string           // changes cross sites through one node of each; "": no site
 	CacheSize   int64            // with Lazy: how many bytes of peers' files stay here; 0: any
 	KeepOwner   bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
-	Fresh       bool             // begin anew: what was agreed before is forgotten, nothing is deleted
+	Fresh       bool             // forget the sync state, but delete no files
 	Version     string
 	Burst       reconcile.Burst
 	HistoryAge  time.Duration // how long displaced files are kept; 0: for ever
@@ -113,7 +113,7 @@ type Options struct {
 	EndTime        time.Duration             // for tests, which must not outrun a slow disk: 0 is endTime
 }
 
-// folder returns the options that are about the folder on this disk.
+// folder returns the options for package folder.
 func (o Options) folder() folder.Options {
 	return folder.Options{
 		Dir: o.Dir, StateHome: o.StateHome, ConfigHome: o.ConfigHome, RuntimeDir: o.RuntimeDir,
@@ -160,7 +160,7 @@ type Replica struct {
 	restorer  *history.Restorer
 	stagers   chan struct{} // a token for each new directory that is being written
 	scanTook  atomic.Int64
-	abandoned bool // Run ended before all was written down
+	abandoned bool // Run ended before all state was saved
 
 	// The features that have packages of their own. Each says which of its methods only the loop may call.
 	barriers   *barriers.Set
@@ -191,7 +191,7 @@ type Replica struct {
 	state // owned by the loop
 }
 
-// state is what the loop owns: no other goroutine touches it.
+// state is owned by the loop: no other goroutine accesses it.
 type state struct {
 	catalog *catalog.Catalog
 	tree    *merkle.Tree // the catalog's
@@ -219,10 +219,10 @@ type state struct {
 	backups    backupGuard
 	doubts     doubting
 	waiters    int       // callers of Wait
-	nextMarker time.Time // when the marker is looked at next
+	nextMarker time.Time // when the marker is checked next
 }
 
-// Open claims the folder and loads its state. It refuses a folder that another daemon has claimed, that lies inside
+// Open claims the folder and loads its state. It refuses a folder that another daemon has claimed, that is inside
 // another synced one, that cannot be written, or whose marker is gone. The error then names the remedy.
 func Open(o Options) (*Replica, error) {
 	if o.Witness {
@@ -241,7 +241,7 @@ func Open(o Options) (*Replica, error) {
 		stagers: make(chan struct{}, maxStagers),
 	}
 	r.ctx, r.stop = context.WithCancelCause(context.Background())
-	r.loop = loop.New(r.ctx) // what is left undone from here on is due in the loop
+	r.loop = loop.New(r.ctx) // from here on, deferred work is scheduled on the loop
 	r.initState()
 	r.receiver = transfer.NewReceiver(r.ctx, transfer.Options{
 		Folder: p, Post: r.loop.Post, Leave: func(temp string, cause error) { r.temps.Retry(temp, "", cause) },
@@ -315,8 +315,8 @@ func (r *Replica) State() string { return r.folder.State }
 // SocketPath returns where this daemon is to listen for commands.
 func (r *Replica) SocketPath() string { return r.folder.SocketPath() }
 
-// Run keeps the folder in step until ctx ends (nil), or until it must not be touched any more (an error that wraps
-// ErrStopped) or the disk fails. It waits for all that it started; sessions handed to Serve end with it.
+// Run keeps the folder in sync until ctx ends (nil), the folder must no longer be touched (an error that wraps
+// ErrStopped), or the disk fails. It waits for all its goroutines; sessions handed to Serve end with it.
 func (r *Replica) Run(ctx context.Context) error {
 	defer r.stop(nil)
 	defer context.AfterFunc(ctx, func() { r.stop(context.Cause(ctx)) })()
@@ -396,7 +396,7 @@ func (r *Replica) closeFiles() {
 	r.releaseFolder()
 }
 
-// releaseFolder closes all files, and lets go of the folder.
+// releaseFolder closes all files, and releases the claim on the folder.
 func (r *Replica) releaseFolder() {
 	if r.intents != nil {
 		r.intents.Close()
@@ -412,7 +412,7 @@ func (r *Replica) releaseFolder() {
 	r.folder.Close()
 }
 
-// problem tells the user why a path cannot be synchronised. An empty cause clears the problem.
+// problem reports why a path cannot be synced. An empty cause clears the problem.
 func (r *Replica) problem(path, cause, remedy string) {
 	if cause == "" {
 		if !r.at(path).is(badRules) {

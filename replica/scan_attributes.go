@@ -10,9 +10,8 @@ import (
 	"resonate/replica/internal/evidence"
 )
 
-// attributesStale tells whether the attributes of an otherwise unchanged file may have changed since they were last read. An
-// event may report a change within the same clock tick. On a coarse clock, any look may find one. So may the
-// first scan, if the last run did not get to the event or to its change.
+// attributesStale reports whether the attributes of an otherwise unchanged file may have changed since they were read.
+// A change in the same clock tick counts after an event, on a coarse clock, and in the first scan after a kill.
 func (r *Replica) attributesStale(d index.Disk, info beneath.Info, event bool) bool {
 	since := d.Looked
 	if event || r.tick.IsCoarse() || r.interrupted && !r.scanned {
@@ -28,8 +27,9 @@ func lookedAfter(then time.Time) int64 {
 	return min(time.Now().UnixNano(), then.Add(evidence.Racy/2).UnixNano())
 }
 
-// attributesDiffer tells whether an otherwise unchanged path has other attributes than its record. It updates attrs and
-// disk, which begin as the agreed and the recorded values. Attributes that this user may not read count as unchanged.
+// attributesDiffer reports whether an otherwise unchanged path has other attributes than its record. It updates attrs
+// and disk, which begin as the synced and the recorded values. Attributes that this user may not read count as
+// unchanged.
 func (r *Replica) attributesDiffer(path string, info beneath.Info, event bool, attrs *merkle.Attributes, disk *index.Disk) bool {
 	if !r.attributesStale(*disk, info, event) {
 		return false
@@ -67,7 +67,7 @@ func (r *Replica) noteScanned(path string, disk index.Disk, scan bool) {
 	}
 }
 
-// attributesAsRecorded tells whether the attributes at path are as recorded, mode and times aside.
+// attributesAsRecorded reports whether the attributes at path are as recorded, mode and times aside.
 func (r *Replica) attributesAsRecorded(path string, info beneath.Info) bool {
 	disk := r.catalog.CurrentDisk(path)
 	var attrs merkle.Attributes
@@ -85,8 +85,7 @@ func (r *Replica) scanAttributes(path string) {
 // completeChange adds to a local change the synced attributes that this disk cannot store.
 func (r *Replica) completeChange(c *change) { c.attrs = r.metadata.Complete(c.path, c.attrs, &c.disk) }
 
-// leftHalfway records what is at path after only some attributes could be set, so that it is not taken for a user's
-// change.
+// leftHalfway records a path whose attributes were only partly set, so that this does not look like a user's change.
 func (r *Replica) leftHalfway(path string) {
 	rec, now := r.catalog.EnsureRecord(path), r.folder.DiskAt(path)
 	if now.Kind == rec.Disk().Kind && now.Inode == rec.Disk().Inode {

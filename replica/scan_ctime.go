@@ -27,11 +27,11 @@ func (r *Replica) noteUnknownName(path string, info beneath.Info, gone bool) {
 // written replaces the ctime of a file that has had a write event and was not read since.
 const written = -1
 
-// doubtContent has the next look read a file whose bytes are not those that its times say.
+// doubtContent makes the next scan read a file whose times hide a change.
 func (r *Replica) doubtContent(path string) { r.catalog.EnsureRecord(path).CTime = written }
 
-// inodeChanged tells whether a file's content or metadata changed since it was recorded. It ignores directories. A file
-// that was last read in the tick in which it changed may have changed again after the daemon ended.
+// inodeChanged reports whether a file's content or metadata changed since it was recorded. It ignores directories. A
+// file that was last read in the tick in which it changed may have changed again after the daemon ended.
 func (r *Replica) inodeChanged(rec *catalog.Record, info beneath.Info) bool {
 	if evidence.TouchedSince(rec.Disk(), info) {
 		return true
@@ -43,7 +43,7 @@ func (r *Replica) inodeChanged(rec *catalog.Record, info beneath.Info) bool {
 	return !r.scanned && r.tick.IsCoarse() && (read && r.tick.ReadInTick(rec.Disk()) || r.tick.Racy(rec.Disk()))
 }
 
-// unwritten tells whether a file still holds its recorded content, as far as that is known without reading it. It
+// unwritten reports whether a file still holds its recorded content, as far as that is known without reading it. It
 // updates disk, which begins as the record.
 func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *index.Disk) bool {
 	rec := r.catalog.Record(path)
@@ -53,7 +53,7 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 	moved := r.inodeChanged(rec, info) || !r.evidence.InUse() && !r.at(path).rereadAt.IsZero()
 	// the time of reading stays: a write event may still be on its way
 	disk.CTime = info.CTime
-	// what is or was read is not recorded yet
+	// a running or finished read is not recorded yet
 	if c := r.at(path).change; r.at(path).hashing != nil || c != nil && !c.keepBlocks {
 		return false
 	}
@@ -66,7 +66,7 @@ func (r *Replica) unwritten(path string, info beneath.Info, scan bool, disk *ind
 	return !moved && (scan || !r.tick.Racy(rec.Disk()))
 }
 
-// knownAt returns the file at a path if its record is sure to be of the agreed content; else nil.
+// knownAt returns the file at a path if its record surely describes the synced content, or nil.
 func (r *Replica) knownAt(path string) *transfer.KnownFile {
 	rec, e := r.catalog.Record(path), r.tree.Get(path)
 	if rec == nil || rec.Suspect || rec.Ignored || rec.Behind || !e.Live() || e.Kind != merkle.File {
@@ -78,8 +78,7 @@ func (r *Replica) knownAt(path string) *transfer.KnownFile {
 	return &transfer.KnownFile{Disk: rec.Disk(), Content: e.Content}
 }
 
-// rescanStale looks again at the path of a change that is stale and will not be published. If the change kept the
-// content, an event reports any write since.
+// rescanStale rescans the path of a stale change. If the change kept the content, an event reports any write since.
 func (r *Replica) rescanStale(c *change) {
 	if c.keepBlocks {
 		defer r.evidence.UseOwn()()
@@ -127,8 +126,8 @@ func (r *Replica) detectMove(path string, info beneath.Info) {
 	}
 }
 
-// isMovedFile tells whether info, found at path, is the file that went missing at from. read tells that its content is
-// known to be the same. Otherwise the file is read after the move is announced.
+// isMovedFile reports whether info, found at path, is the file that went missing at from. read tells that its content
+// is known to be the same. Otherwise the file is read after the move is announced.
 func (r *Replica) isMovedFile(from, path string, info beneath.Info) (same, read bool) {
 	d, e := r.catalog.CurrentDisk(from), r.tree.Get(from)
 	since := d.CTime

@@ -18,7 +18,7 @@ import (
 // again until it has written that page to disk. So a file that was read while open for writing is read again when it is
 // closed.
 
-// scanForWaiter checks the disk for a waiter. It looks at a file, and scans a directory.
+// scanForWaiter compares a waiter's file or directory with the disk.
 func (r *Replica) scanForWaiter(w *waiter) {
 	covers := folder.Below(w.path)
 	for path := range r.paths.with(openForWriting) {
@@ -41,8 +41,7 @@ func (r *Replica) scanForWaiter(w *waiter) {
 	r.startScan(w.path, false) // one queued scan serves all waiters that ask meanwhile
 }
 
-// scanClosed compares files that somebody had open for writing with what is known of them. Most were read already, as
-// other events told of them.
+// scanClosed checks the files that writers have closed. Other events have caused most of them to be read already.
 func (r *Replica) scanClosed() {
 	survey := r.root.Survey()
 	defer survey.Close()
@@ -58,8 +57,8 @@ func (r *Replica) scanClosed() {
 	}
 }
 
-// scanWritten looks at a path that may have been written to. Coarse times do not show a write. The file is read like
-// any other change, unless it is damaged: a program that closes a file need not have written to it.
+// scanWritten scans a path that may have been written to. Coarse times do not show a write. The file is read like any
+// other change, unless it is damaged: a program that closes a file need not have written to it.
 func (r *Replica) scanWritten(path string) {
 	if r.tick.IsCoarse() {
 		defer r.evidence.Use(func(string) watcher.Change { return watcher.Content })()
@@ -69,14 +68,13 @@ func (r *Replica) scanWritten(path string) {
 	r.scanPath(path, doubted && !r.tick.IsCoarse())
 }
 
-// beingRead tells whether a file is queued or being read, and unchanged since it was found. A scan then has nothing to
-// add. With coarse times it returns false.
+// beingRead reports whether a file is queued or being read, and unchanged since. With coarse times it returns false.
 func (r *Replica) beingRead(path string, info beneath.Info) bool {
 	h := r.at(path).hashing
 	return h != nil && h.info == info && !r.tick.IsCoarse()
 }
 
-// asFound tells whether a file is unchanged since it was found. It may still be being read, or wait to be published.
+// asFound reports whether a file is unchanged since it was found. It may still be being read, or wait to be published.
 func (r *Replica) asFound(path string, info beneath.Info) bool {
 	c, rec := r.at(path).change, r.catalog.Record(path)
 	var d index.Disk

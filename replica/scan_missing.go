@@ -12,7 +12,7 @@ import (
 
 // An event of a path, an event of a directory above it, or a scan shows that a known path is gone.
 
-// foundMissing notes that nothing stands at path.
+// foundMissing notes that path, and all below it, is gone.
 func (r *Replica) foundMissing(path string, scan bool) {
 	r.foundMissingBelow(path, scan)
 	r.missing(path, scan)
@@ -21,7 +21,7 @@ func (r *Replica) foundMissing(path string, scan bool) {
 
 func (r *Replica) foundMissingBelow(path string, scan bool) {
 	for below := range r.tree.All(path) {
-		if c := r.at(below).change; c == nil || c.attrs != nil || c.scan { // else an event has told of it already
+		if c := r.at(below).change; c == nil || c.attrs != nil || c.scan { // else an event has reported it already
 			r.missing(below, scan)
 		}
 	}
@@ -35,7 +35,7 @@ func (r *Replica) missing(path string, scan bool) {
 	r.problem(path, "", "")
 	if r.ownWrites.Drop(path) {
 		if info, err := r.root.Lstat(path); err == nil && info.Kind != beneath.Dir {
-			r.found(path, info, scan) // it came back before the watcher was told to mind
+			r.found(path, info, scan) // it came back while its events were still suppressed
 			return
 		}
 	}
@@ -47,9 +47,9 @@ func (r *Replica) missing(path string, scan bool) {
 	r.changed(&change{path: path, scan: scan})
 }
 
-// foundGoneIn looks for what was known in a directory and is gone. What is new in it is reported by itself.
+// foundGoneIn finds the known paths in a directory that are gone. New ones have their own events.
 func (r *Replica) foundGoneIn(dir string) {
-	there := make(map[string]bool) // at the moment; to look at each name would cost three system calls
+	there := make(map[string]bool) // a stat of each name would cost three system calls
 	if entries, err := r.root.ReadDir(cmp.Or(dir, ".")); err == nil {
 		for _, e := range entries {
 			there[e.Name] = true
@@ -69,8 +69,8 @@ func (r *Replica) foundGoneIn(dir string) {
 // lostDirs remembers which directories are gone, so that a removed tree costs one look, not one for each file.
 type lostDirs struct {
 	r    *Replica
-	top  map[string]string // the top-most at or above it that is gone; "": it is there
-	seen map[string]bool   // of those that are gone: all that was known below was looked through
+	top  map[string]string // for each directory, the topmost missing one at or above it; "": it exists
+	seen map[string]bool   // the missing directories that were scanned
 }
 
 func (r *Replica) lostDirs() lostDirs {
@@ -95,8 +95,7 @@ func (l lostDirs) above(path string) string {
 	return top
 }
 
-// scanAbove tells whether path is gone with a directory above it. At the first such path, it notes the loss of all that
-// lay in the directory.
+// scanAbove reports whether path is gone with a directory above it. It scans that directory the first time.
 func (l lostDirs) scanAbove(path string) bool {
 	top := l.above(path)
 	if top == "" || folder.IsOurs(path) {
@@ -110,7 +109,7 @@ func (l lostDirs) scanAbove(path string) bool {
 	return l.r.foundGone(path)
 }
 
-// foundGone tells whether the deletion of a path was found and is not published yet.
+// foundGone reports whether the deletion of a path was found and is not published yet.
 func (r *Replica) foundGone(path string) bool {
 	c := r.at(path).change
 	return c != nil && c.attrs == nil

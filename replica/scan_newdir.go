@@ -12,11 +12,11 @@ import (
 	"resonate/replica/internal/session"
 )
 
-// The files of a new directory have no state of their own while they are read: the directory has one for all of them.
-// The readers take a subtree of such directories at a time, and the loop gets it back as a whole (publish_newdir.go). The next
-// subtree is read when a peer has been sent the last one, so that its small files are sent from memory.
+// The files of a new directory have no state of their own while they are read: the directory has one for all. The
+// readers take one subtree of such directories at a time, and return it whole (publish_newdir.go). The next is read
+// when a peer has been sent the last, so that its small files are sent from memory.
 
-// A standing is what a scan or an event has found at a path.
+// A statResult is what a scan or an event has found at a path.
 type statResult struct {
 	path string
 	info beneath.Info
@@ -25,13 +25,13 @@ type statResult struct {
 // A newDir is a directory of which nothing was known, with what was found in it.
 type newDir struct {
 	path   string
-	files  []statResult // that a subtree can hold, until they are back from the readers
+	files  []statResult // small plain files, until the readers return them
 	bytes  int64        // of files
 	begun  bool         // a subtree has taken files of it
-	others []statResult // that are looked at one by one, when the directory is
+	others []statResult // scanned one by one, together with the directory
 }
 
-// A subtree is new directories, each before those in it, whose files are read together.
+// A subtree is a group of new directories, parents first, whose files are read together.
 type subtree struct {
 	lane     *lane
 	portions []portion
@@ -41,7 +41,7 @@ type subtree struct {
 	bytes    int64
 }
 
-// A portion is the first files of a directory. Mostly these are all.
+// A portion is the first count files of a directory, usually all of them.
 type portion struct {
 	*newDir
 	count int
@@ -56,13 +56,13 @@ type lane struct {
 	reading bool
 }
 
-// mayReadWhole tells whether a directory is new, and nobody needs to know of each file in it.
+// mayReadWhole reports whether a directory is new, and nobody needs to know of each file in it.
 func (r *Replica) mayReadWhole(dir string) bool {
 	return r.unknown(dir) && r.at(dir).hashing == nil && len(r.missingInodes) == 0 && r.crash.Saved() == nil && !r.anyHold() &&
 		!r.backups.judging() && !r.ignores(dir, true)
 }
 
-// add notes what stands in the directory, and is no directory.
+// add adds a path that is not a directory.
 func (d *newDir) add(r *Replica, s statResult) {
 	if s.info.Kind != beneath.File || s.info.Size > maxStagedFile || s.info.Links > 1 || isRuleFile(s.path) || r.ignores(s.path, false) {
 		d.others = append(d.others, s)
@@ -72,7 +72,7 @@ func (d *newDir) add(r *Replica, s statResult) {
 	d.bytes += s.info.Size
 }
 
-// queue has the files of a new directory read.
+// queue queues the files of a new directory for reading.
 func (r *Replica) queue(l *lane, d *newDir) {
 	r.paths.setHashing(d.path, &hashState{dir: d})
 	l.dirs = append(l.dirs, d)
@@ -108,8 +108,7 @@ func (d *newDir) without(l listing) []beneath.Stat {
 	return slices.DeleteFunc(l.entries, func(e beneath.Stat) bool { return e.Err == nil && unread[e.Name] == e.Info })
 }
 
-// reportedNew takes over the new directories of which events tell, with all that they tell of in these. It returns the
-// other paths.
+// reportedNew queues the new directories in a batch of events, with their files. It returns the other paths.
 func (r *Replica) reportedNew(there []statResult) (left []statResult) {
 	var found []*newDir
 	byPath := make(map[string]*newDir)
@@ -147,8 +146,8 @@ func (r *Replica) readSubtrees(now time.Time) {
 	}
 }
 
-// outruns tells whether files that are read now would only wait in memory: for locks, or for a near peer that is still
-// being sent earlier ones. It waits only for those that have answered lately.
+// outruns reports whether files that are read now would only wait in memory: for locks, or for a near peer that is
+// still being sent earlier ones. It waits only for those that have answered lately.
 func (r *Replica) outruns(now time.Time) bool {
 	if r.paths.count(changedHere) >= maxStaged/2 && (r.permits.LastState() == reconcile.LocksSoon || now.Sub(r.permits.LastAsked()) < session.AckTime) {
 		r.loop.WakeIn(session.AckTime)
@@ -170,8 +169,7 @@ func (l *lane) begin(seen int) *subtree {
 	return t
 }
 
-// next takes what a peer can put in place at a time. It cuts a directory from those in it only if they never fit
-// together.
+// next takes as much as a peer can stage at once. It splits a directory tree only if it can never fit.
 func (l *lane) next() *subtree {
 	t := &subtree{lane: l}
 	for len(l.dirs) > 0 {
@@ -196,7 +194,7 @@ func (l *lane) next() *subtree {
 	return t
 }
 
-// fitting returns how many directories the first one is with those below it; 0: t has no room for all of them.
+// fitting returns the number of directories in the first directory's tree, or 0 if t has no room for them all.
 func (l *lane) fitting(t *subtree) (n int) {
 	entries, bytes, below := t.left+len(t.portions), t.bytes, folder.Below(l.dirs[0].path)
 	for ; n < len(l.dirs) && below(l.dirs[n].path); n++ {
@@ -208,7 +206,7 @@ func (l *lane) fitting(t *subtree) (n int) {
 	return n
 }
 
-// take adds as many files of a directory as there is room for, and tells whether these are all.
+// take adds as many files of a directory as fit, and reports whether that was all of them.
 func (t *subtree) take(d *newDir) bool {
 	p := portion{newDir: d, first: !d.begun}
 	d.begun = true
@@ -221,7 +219,7 @@ func (t *subtree) take(d *newDir) bool {
 	return p.count == len(d.files)
 }
 
-// readInSubtree takes in the result of one job of a subtree.
+// readInSubtree handles the result of one job of a subtree.
 func (r *Replica) readInSubtree(job hashJob, res hashResult) {
 	t := job.subtree
 	t.results[job.at] = res
@@ -230,7 +228,7 @@ func (r *Replica) readInSubtree(job hashJob, res hashResult) {
 	}
 }
 
-// unread returns what lies in a new directory and has not been looked at yet.
+// unread returns the paths in a new directory that are not read or scanned yet.
 func (h *hashState) unread() []statResult {
 	if h == nil || h.dir == nil {
 		return nil
@@ -241,14 +239,14 @@ func (h *hashState) unread() []statResult {
 	return slices.Concat(h.dir.files, h.dir.others)
 }
 
-// inUnreadDir tells whether a path lies in a new directory that waits for the readers. It may have no state of its own.
+// inUnreadDir reports whether a path is in a new directory that waits for the readers. It may have no state of its own.
 func (r *Replica) inUnreadDir(path string) bool {
 	dir, _ := merkle.SplitPath(path)
 	h := r.at(dir).hashing
 	return h != nil && h.dir != nil
 }
 
-// anyHold tells whether a mount or a command holds a lock. These wait for each path that is changed under them.
+// anyHold reports whether a mount or a command holds a lock. These wait for each path that is changed under them.
 func (r *Replica) anyHold() bool {
 	return r.mountLocks.Any() || r.batches.Len()+r.rollback.Len() > 0
 }

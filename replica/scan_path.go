@@ -48,10 +48,10 @@ type hashResult struct {
 	folder.Attributes
 }
 
-// observe takes in what the watcher reports.
+// observe handles a batch of events from the watcher.
 func (r *Replica) observe(b watcher.Batch) {
 	r.reports++
-	r.scanClosed()                 // before events tell that nothing but the date has changed
+	r.scanClosed()                 // before events report that only the mtime has changed
 	for _, path := range b.Paths { // rules first: they count for whatever else has changed
 		if dir, name := merkle.SplitPath(path); folder.RulesDependOn(name) && (dir == "" || r.folder.DiskAt(dir).Kind == merkle.Dir) {
 			r.refreshRules(dir)
@@ -61,7 +61,7 @@ func (r *Replica) observe(b watcher.Batch) {
 	defer r.evidence.Use(b.Change)()
 	lost, survey := r.lostDirs(), r.root.Survey()
 	defer survey.Close()
-	for _, path := range b.Paths { // what is gone first: it may be what is found elsewhere
+	for _, path := range b.Paths { // missing paths first: they may have been moved
 		if path == "." {
 			r.foundGoneIn("")
 		}
@@ -93,7 +93,7 @@ func (r *Replica) observe(b watcher.Batch) {
 	}
 }
 
-// scanPath finds out what stands at path now, and sets going what follows if that is not what the record says.
+// scanPath compares one path on disk with its record, and starts a read or notes a change if they differ.
 func (r *Replica) scanPath(path string, scan bool) {
 	if path == "" || path == "." || folder.IsOurs(path) {
 		if folder.IsOurs(path) {
@@ -116,7 +116,7 @@ func (r *Replica) scanPath(path string, scan bool) {
 	}
 }
 
-// found compares what stands at path with the record.
+// found is scanPath for a path that exists and has been statted.
 func (r *Replica) found(path string, info beneath.Info, scan bool) {
 	r.ownWrites.Drop(path)
 	r.marks.Found(path, info)
@@ -149,7 +149,7 @@ func (r *Replica) found(path string, info beneath.Info, scan bool) {
 		r.foundSimple(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, scan)
 	case beneath.Symlink:
 		target, err := r.root.Readlink(path)
-		// Something else stands there by now, and the watcher reports it.
+		// It was replaced meanwhile, and the watcher reports that.
 		if folder.Absent(err) || errors.Is(err, syscall.EINVAL) {
 			return
 		}
@@ -217,7 +217,7 @@ func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath
 	case rec != nil && attrs.Kind == merkle.Dir && rec.Disk().Kind == merkle.Dir && rec.Disk().Mode == info.Mode &&
 		disk.XattrHash == rec.Disk().XattrHash && disk.Owner == rec.Disk().Owner:
 		disk.Refused = rec.Disk().Refused
-		r.setDisk(path, disk, nil) // another directory of the same name: what lies in it is looked at by itself
+		r.setDisk(path, disk, nil) // a new directory of the same name: its contents are scanned separately
 		r.unchanged(path)
 		return
 	}
@@ -228,14 +228,13 @@ func (r *Replica) foundSimple(path string, attrs merkle.Attributes, info beneath
 	r.changed(&change{path: path, attrs: &attrs, disk: disk, scan: scan})
 }
 
-// modeChanged tells whether a path has another mode by now than info says: the attributes that were read since, an ACL
-// above all, go with that.
+// modeChanged reports whether the mode has changed since info. Attributes read since, such as an ACL, depend on it.
 func (r *Replica) modeChanged(path string, info beneath.Info) bool {
 	now, err := r.root.Lstat(path)
 	return err == nil && now.Mode != info.Mode
 }
 
-// unchanged notes that path is as recorded: an earlier change that waits has been taken back.
+// unchanged notes that path matches its record, and drops any pending change.
 func (r *Replica) unchanged(path string) {
 	r.paths.setChange(path, nil)
 	if rec := r.catalog.Record(path); rec != nil && (rec.Suspect || r.at(path).held != nil || r.at(path).is(onHoldBefore)) {
@@ -251,7 +250,7 @@ func (r *Replica) unchanged(path string) {
 	r.resume(path)
 }
 
-// hash has the file at path read. One that is being read already is read again afterwards.
+// hash queues the file at path for reading. One that is being read already is read again afterwards.
 func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 	if h := r.at(path).hashing; h != nil {
 		h.again, h.event, h.info = true, h.event || !scan, info
@@ -268,7 +267,7 @@ func (r *Replica) hash(path string, info beneath.Info, scan bool) {
 	r.queueJobs(hashJob{path: path, size: info.Size, scan: scan, seen: r.reports, moved: moved, recorded: r.recordedFor(path, info)})
 }
 
-// queueJobs hands jobs to the readers, or has them wait for these.
+// queueJobs queues jobs for the readers.
 func (r *Replica) queueJobs(jobs ...hashJob) {
 	for _, job := range jobs {
 		if job.scan {
@@ -280,14 +279,13 @@ func (r *Replica) queueJobs(jobs ...hashJob) {
 	r.feedHashers()
 }
 
-// So many files are read at a time, or so many bytes of them.
+// The limits of one batch of jobs.
 const (
 	readFiles = 32
 	readBytes = 1 << 20
 )
 
-// feedHashers hands queued jobs to the readers, as many as they take. Each reader takes only its share of the jobs that
-// come from events.
+// feedHashers hands queued jobs to idle readers. Jobs from events are spread evenly over them.
 func (r *Replica) feedHashers() {
 	r.hashQueue = feed(r.hashQueue, r.hashJobs, min(1+len(r.hashQueue)/(2*hashers()), readFiles))
 	r.scanQueue = feed(r.scanQueue, r.scanJobs, readFiles)
@@ -368,12 +366,12 @@ func (r *Replica) readAll(batch []hashJob, buf []byte) ([]hashResult, []byte) {
 	return results, buf
 }
 
-// read reads a file into blocks, and tells whether it stayed the same meanwhile.
+// read reads a file into blocks, and reports whether it stayed the same meanwhile.
 func (r *Replica) read(f *beneath.Reader, job hashJob, buf []byte) (res hashResult, _ []byte) {
 	path := job.path
 	var err error
 	res.begun, res.open = time.Now().UnixNano(), r.root.BusyWritingTo(f)
-	before := r.folder.Shown.Of(f.Opened()) // if a mark is taken away now, it is not as it was afterwards
+	before := r.folder.Shown.Of(f.Opened()) // if a read-only mark is removed now, the read counts as unstable
 	tracked := r.spans.BeginRead(f, job.recorded)
 	switch source := r.folder.Reader(r.ctx, f, job.scan); {
 	case before.Size <= inlineData:
@@ -411,7 +409,7 @@ func readShort(f io.Reader, size int64) ([]byte, error) {
 // longFile is the size in bytes from which on several goroutines read a file.
 const longFile = 8 << 20
 
-// hashed goes on with a file that was read.
+// hashed continues with a file that was read.
 func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	h := r.at(job.path).hashing
 	r.dropHashing(job.path)
@@ -442,7 +440,7 @@ func (r *Replica) hashed(job hashJob, res hashResult, survey *beneath.Survey) {
 	}
 }
 
-// stillAsRead tells whether the file that was read stands at its path unchanged.
+// stillAsRead reports whether the file that was read is still at its path, unchanged.
 func (r *Replica) stillAsRead(job hashJob, res *hashResult, survey *beneath.Survey) bool {
 	if job.scan && job.seen == r.reports { // what happens to the name by now raises an event
 		return true
@@ -489,7 +487,7 @@ func (r *Replica) contentRead(path string, res *hashResult) (merkle.Attributes, 
 	}, disk
 }
 
-// busyWriting tells the watcher whether somebody has the file open for writing.
+// busyWriting reports whether a program has the file open for writing.
 func (r *Replica) busyWriting(path string) bool {
 	busy, err := r.root.BusyWriting(path)
 	return busy && err == nil

@@ -13,8 +13,8 @@ import (
 
 // This file reads files again whose times may hide a write: see package fsclock.
 
-// noteOwnWrite has the watcher pass over the events of a file that the node puts in place. On a coarse clock it does
-// not do so for a file of this tick: a user's write would look the same.
+// noteOwnWrite makes the watcher skip the events of a file that the node puts in place. On a coarse clock it does not
+// for a file dated in this tick: a user's write would look the same.
 func (r *Replica) noteOwnWrite(path string, d index.Disk) {
 	if r.tick.IsCoarse() {
 		d.CTime = 0 // it tells nothing
@@ -24,8 +24,7 @@ func (r *Replica) noteOwnWrite(path string, d index.Disk) {
 	}
 }
 
-// readOnceMore schedules another read of a file that was read in the tick in which it changed. It does so only on a
-// coarse clock, where nothing else would show a change.
+// readOnceMore schedules another read of a file that was read in the tick of a coarse clock in which it changed.
 func (r *Replica) readOnceMore(path string, d index.Disk) {
 	if !r.tick.IsCoarse() || !r.tick.ReadInTick(d) {
 		return
@@ -59,8 +58,7 @@ func (r *Replica) readAgain(now time.Time) {
 	}
 }
 
-// readAgainNow reads at once the covered files that readOnceMore has noted. A caller needs all changes so far to be
-// known.
+// readAgainNow reads at once the covered files that readOnceMore has noted, for a caller that needs all changes.
 func (r *Replica) readAgainNow(covers func(path string) bool) {
 	for path := range r.paths.with(rereadDue) {
 		if info, err := r.root.Lstat(path); err == nil && info.Kind == beneath.File && covers(path) {
@@ -69,10 +67,9 @@ func (r *Replica) readAgainNow(covers func(path string) bool) {
 	}
 }
 
-// recordPlaced updates disk, the record of a temporary file, after the file was put in place. info describes what stands
-// there now. A program may have written to the file before that stat, and reset its mtime. So the record is set such
-// that the event of that write causes a read. A long file is exempt: no program does that to one so quickly, and a
-// needless read takes long.
+// recordPlaced updates disk, the record of a temporary file, from info, its stat after it was put in place. A program
+// may have written to it before that stat and reset its mtime, so the record makes the write's event cause a read. A
+// large file is exempt: no program does that so quickly, and a needless read is slow.
 func (r *Replica) recordPlaced(disk *index.Disk, info beneath.Info) {
 	if info.Inode != disk.Inode || info.Size != disk.Size || info.MTime != disk.MTime {
 		disk.CTime = written // a program has written to it since: the event is on its way

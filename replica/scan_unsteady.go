@@ -11,10 +11,10 @@ const (
 	restFor       = 3                     // times as long as the read took
 	longestRest   = 30 * time.Second
 	ruleRest      = 100 * time.Millisecond // of a rule file that may not be completely saved
-	restsToReport = 3                      // after so many the user is told
+	restsToReport = 3                      // after this many, the status shows a problem
 )
 
-// letRest lets a file rest that changed during a long read, and tells whether it did. took is the duration of the read.
+// letRest lets a file rest that changed during a read of length took, if that was long. It reports whether it did.
 func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 	if took < shortRead || !r.busyWriting(job.path) {
 		return false
@@ -26,7 +26,7 @@ func (r *Replica) letRest(job hashJob, h *hashState, took time.Duration) bool {
 	return true
 }
 
-// rest has a file read again after some time. h becomes its state.
+// rest schedules another read of a file after wait. h becomes its state.
 func rest(r *Replica, path string, h *hashState, wait time.Duration) {
 	h.until = time.Now().Add(wait)
 	r.paths.setHashing(path, h)
@@ -64,5 +64,5 @@ func (r *Replica) dropHashing(path string) {
 	r.resume(path)
 }
 
-// resting tells whether a file is left alone for a time.
+// resting reports whether a file is left alone for a time.
 func (h *hashState) resting() bool { return h != nil && !h.until.IsZero() }

@@ -47,7 +47,7 @@ func (r *Replica) startScan(dir string, first bool) {
 	ready := r.watcher.Ready()
 	r.loop.Go(func() {
 		if first {
-			select { // once all is watched, nothing changes unseen behind the scan
+			select { // once all is watched, no change after the scan is missed
 			case <-ready:
 			case <-r.ctx.Done():
 				return
@@ -138,7 +138,7 @@ func (s *scan) dir(dir string) {
 	}
 }
 
-// statDir lists a directory. It lets all other users of the disk go first.
+// statDir lists a directory with the lowest I/O priority.
 func (s *scan) statDir(dir string) ([]beneath.Stat, error) {
 	defer s.r.folder.Turn.Last()()
 	return s.r.root.StatDir(dir)
@@ -147,7 +147,7 @@ func (s *scan) statDir(dir string) ([]beneath.Stat, error) {
 // makeReadable is the remedy for what cannot be read.
 const makeReadable = check.MakeReadable
 
-// unreadable tells whether a directory could not be listed when last tried.
+// unreadable reports whether a directory could not be listed when last tried.
 func (r *Replica) unreadable(dir string) bool {
 	p := r.at(dir).problem
 	return p != nil && p.Remedy == makeReadable
@@ -165,8 +165,7 @@ func (s *scan) failed(path string, err error) {
 	})
 }
 
-// send hands what was listed to the loop, once that has taken the batch before. So an edit or a peer's message waits for
-// one batch at most.
+// send hands a batch to the loop once that has taken the previous one, so other work waits for one batch at most.
 func (s *scan) send() {
 	batch := s.batch
 	s.batch, s.entries = nil, 0
@@ -225,13 +224,13 @@ func (r *Replica) compare(l listing) {
 	}
 }
 
-// defersScan tells whether the look at a new directory waits for its own listing, so that it is published with its
-// contents. The look does not wait while an inode is missing: the directory may have been renamed.
+// defersScan reports whether a new directory is scanned with its own listing, so that it is published with its
+// contents. It is not while an inode is missing: the directory may have been renamed.
 func (r *Replica) defersScan(dir string) bool {
 	return len(r.missingInodes) == 0 && r.unknown(dir)
 }
 
-// unknown tells whether nothing is known of a path, not even that it has changed.
+// unknown reports whether nothing is known of a path, not even that it has changed.
 func (r *Replica) unknown(path string) bool {
 	return path != "" && r.catalog.Record(path) == nil && r.at(path).change == nil
 }

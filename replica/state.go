@@ -16,7 +16,7 @@ import (
 	"resonate/replica/internal/crash"
 )
 
-// load opens the index and the intents, and takes over what they tell.
+// load opens the index and the intents, and restores the state from them.
 func (r *Replica) load() error {
 	if err := r.openIndex(); err != nil {
 		return err
@@ -48,7 +48,7 @@ func (r *Replica) load() error {
 		r.catalog.Stamps.Above(r.catalog.Stamps.Floor)
 		r.crash.Begin(meta, r.catalog.Stamps.Last())
 	}
-	r.catalog.CommitAt(time.Now()) // from now on the end is unclean, until it comes
+	r.catalog.CommitAt(time.Now()) // the index counts as unclean until the final commit
 	dir := filepath.Join(r.folder.State, "intents")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -85,8 +85,8 @@ func (r *Replica) load() error {
 	return nil
 }
 
-// openIndex opens the index and loads the records. It mends a damaged index: the scan finds again what cannot be read,
-// and the peers' versions are merged in. It sets an index aside if nothing of it can be read.
+// openIndex opens the index and loads the records. It repairs a damaged index: the scan and the peers supply what is
+// lost. If nothing of it can be read, it sets the index aside.
 func (r *Replica) openIndex() (err error) {
 	path := filepath.Join(r.folder.State, "index.db")
 	for range 2 {
@@ -109,7 +109,7 @@ func (r *Replica) openIndex() (err error) {
 	return err
 }
 
-// loadRecords takes over all records.
+// loadRecords loads all records, and repairs the index if needed.
 func (r *Replica) loadRecords() error {
 	err := r.readIndex()
 	if !errors.Is(err, index.ErrDamaged) {
@@ -126,7 +126,7 @@ func (r *Replica) loadRecords() error {
 	return r.readIndex()
 }
 
-// readIndex takes over the records as they are read. It marks those that differ from their entries.
+// readIndex loads the records, and marks those that differ from their entries.
 func (r *Replica) readIndex() error {
 	return r.index.Load(func(path string, rec index.Record) error {
 		r.loadPath(path, rec)
@@ -137,7 +137,7 @@ func (r *Replica) readIndex() error {
 	})
 }
 
-// meta returns what is to be kept about the replica as a whole.
+// meta returns the stored state of the replica as a whole.
 func (r *Replica) meta(clean bool) *index.Meta {
 	boot := r.o.BootID
 	if r.unclean { // until the folder is scanned, a kill must not hide the crash
@@ -149,7 +149,7 @@ func (r *Replica) meta(clean bool) *index.Meta {
 	}
 	r.reread.Save(m)
 	r.backups.Save(m)
-	if clean { // no other is given: the next run need not go on a minute ahead of the clock
+	if clean { // no more stamps are issued, so the next run need not skip a minute ahead
 		m.Reserved = r.catalog.Stamps.Last()
 	}
 	for _, n := range merkle.SortedNodes(r.members) {
@@ -158,7 +158,7 @@ func (r *Replica) meta(clean bool) *index.Meta {
 	return m
 }
 
-// setDisk notes what a path looks like on disk: from now on, finding it so is no change.
+// setDisk records the state of a path on disk. A scan that finds this state finds no change.
 func (r *Replica) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 	rec := r.catalog.EnsureRecord(path)
 	if blocks != nil {
@@ -172,7 +172,7 @@ func (r *Replica) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
 	r.markChanged(path)
 }
 
-// markChanged has the record of path written down with the next group.
+// markChanged schedules the record of path for the next commit to the index.
 func (r *Replica) markChanged(path string) {
 	r.catalog.MarkChanged(path)
 	r.paths.mark(path, justRecorded)
@@ -180,7 +180,7 @@ func (r *Replica) markChanged(path string) {
 	r.worked++
 }
 
-// finalCommit writes down what is left when Run ends; clean tells that the files are as the records say.
+// finalCommit saves the remaining state when Run ends. clean says that the files match their records.
 func (r *Replica) finalCommit(clean bool) error {
 	if clean {
 		r.journal.Add(audit.Record{Kind: audit.Ended})
@@ -191,7 +191,7 @@ func (r *Replica) finalCommit(clean bool) error {
 			r.catalog.MarkDirty(path)
 		}
 	}
-	r.flusher = nil // what waits for it does not go in any more
+	r.flusher = nil // versions that wait for a flush are no longer applied
 	return r.catalog.FinalCommit(clean)
 }
 
@@ -203,8 +203,7 @@ func (h catalogHost) Meta(clean bool) *index.Meta               { return h.r.met
 func (h catalogHost) OldestIntent() uint64                      { return h.r.flusher.Oldest() }
 func (h catalogHost) Committed(err error, group []index.Change) { h.r.synced(err, group) }
 
-// BeforeIndex writes the audit, and syncs the folder's file system. If the audit fails, it goes on: other code retries
-// and reports that.
+// BeforeIndex writes the audit and syncs the folder. A failure of the audit is retried and reported elsewhere.
 func (h catalogHost) BeforeIndex(meta *index.Meta, group []index.Change) error {
 	r := h.r
 	if err := r.journal.Write(); err != nil {

@@ -7,11 +7,10 @@ import (
 	"resonate/replica/internal/catalog"
 )
 
-// Only these two functions convert between the state of a path and its stored form, for the index and for the log of
-// intents. The next start finds again what they leave out: it scans the disk, and the peers announce their versions
-// anew.
+// Only these two functions convert between the state of a path and its stored form, for the index and the intents. What
+// they leave out, the next start gets from its scan and from the peers.
 
-// loadPath takes over what an earlier run has saved of a path.
+// loadPath restores the saved state of a path.
 func (r *Replica) loadPath(path string, from index.Record) {
 	var rec catalog.Record
 	rec.Suspect, rec.Ignored, rec.Behind = from.Suspect, from.Ignored, from.Behind

@@ -11,9 +11,8 @@ import (
 	"resonate/syncproto"
 )
 
-// turn ends each round of the loop. Its stages follow the way of a change, so that one turn takes a change as far as it
-// can go: what was found here is published before a peer's version meets it, and peers are told when both are in the
-// tree.
+// turn ends each round of the loop. Its stages follow the way of a change, so that one turn takes it as far as
+// possible: local changes are published before peers' versions are applied, and peers are notified after both.
 func (r *Replica) turn(now time.Time) {
 	r.tendFolder(now)
 	r.tendOutgoing(now)
@@ -32,7 +31,7 @@ func (r *Replica) turn(now time.Time) {
 	r.loop.CheckConditions()
 }
 
-// tendFolder does what time alone makes due.
+// tendFolder runs the periodic and timed work.
 func (r *Replica) tendFolder(now time.Time) {
 	if !now.Before(r.nextMarker) {
 		r.nextMarker = now.Add(chores.Next(markerInterval))
@@ -40,7 +39,7 @@ func (r *Replica) tendFolder(now time.Time) {
 		if !r.busy(changing) {
 			r.ownWrites.Forget()
 		}
-		if len(r.members) == 0 { // nobody is to hear of deletions any more
+		if len(r.members) == 0 { // no member needs the tombstones
 			r.sessions.AdvanceHorizon()
 		}
 		r.sessions.Tend(now)
@@ -61,7 +60,7 @@ func (r *Replica) tendFolder(now time.Time) {
 	r.pause.Tend(now)
 }
 
-// tendOutgoing publishes what was changed here. It lets go of locks last, when the changes under them are in the tree.
+// tendOutgoing publishes local changes. It releases locks last, when the changes under them are in the tree.
 func (r *Replica) tendOutgoing(now time.Time) {
 	r.barriers.Tend(now)
 	r.mountLocks.Tend(now)
@@ -72,7 +71,7 @@ func (r *Replica) tendOutgoing(now time.Time) {
 	r.permits.ReleaseDone(now)
 }
 
-// tendIncoming puts in place what peers have told, and what is agreed and not on disk.
+// tendIncoming applies peers' versions, and synced versions that are missing on disk.
 func (r *Replica) tendIncoming(now time.Time) {
 	// These queue or resume versions.
 	r.retryShelved()
@@ -87,7 +86,7 @@ func (r *Replica) tendIncoming(now time.Time) {
 
 	r.advanceAll(now)
 
-	// These have waited for versions to be in.
+	// These wait for versions to be applied.
 	r.permits.TendLoans()
 	r.tendPuts()
 	r.finishDirs(now)
@@ -106,12 +105,12 @@ func (r *Replica) tidy(now time.Time) {
 	r.marks.Tend(now)
 }
 
-// markerInterval is how often the loop checks that the folder is still there. It also checks whenever that matters, and
-// after an event on the marker.
+// markerInterval is how often the loop checks that the folder is still there. It also checks after an event on the
+// marker, and before it publishes deletions, rewrites or moves.
 const markerInterval = 4 * time.Second
 
-// checkMarker stops the replica when the folder has been unmounted, replaced or emptied of its marker: what is missing
-// then was not deleted. It stops, too, when the folder is another node's by now.
+// checkMarker stops the replica if the folder was unmounted or replaced, lost its marker, or now belongs to another
+// node. Files that are missing then were not deleted.
 func (r *Replica) checkMarker() bool {
 	err := r.root.InPlace()
 	if err == nil {
